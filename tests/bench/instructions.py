@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 from callgrind import Callgrind
 from workloads.checkout import Checkout
 from workloads.databases import Grizzly
+from workloads.read_committed import COMMITTED
 from workloads.sessions import PARALLEL, PLAIN, HranaSession, Mode, run_tasks
 
 TABLE_ROWS, RESULT_ROWS, BULK_ROWS, BATCH_ROWS = 10000, 5000, 1000, 5000
 COLUMNS = "id INTEGER PRIMARY KEY, name TEXT, amount REAL"
 SELECT, INSERT = "SELECT id,name,amount FROM t WHERE ", "INSERT INTO w(name,amount) VALUES"
-READ_COMMITTED_PATH = Mode("/read-committed/", "/read-committed/")
 
 
 class Case(NamedTuple):
@@ -68,8 +68,8 @@ class Requests:
         self.write_for_long()
         yield Case("row of 1,000 INSERTs at /query", lambda _: client.post(bulk), 2, BULK_ROWS)
         yield self.checkout_case(PARALLEL)
-        if client.request("GET", READ_COMMITTED_PATH.path + "v2")[0] != 404:
-            yield self.checkout_case(READ_COMMITTED_PATH)
+        if client.request("GET", COMMITTED.path + "v2")[0] != 404:
+            yield self.checkout_case(COMMITTED)
         yield self.batch_case("row of 5,000 INSERTs at /parallel/", 1)
         yield self.batch_case("row of 50 INSERTs of 100 rows at /parallel/", 100)
 
