@@ -8,7 +8,7 @@
  * An answer is read no faster than its reader takes it: a fetch keeps at most REMOTE_FETCH_BUFFER bytes (and a piece as
  * the network brought it), then its connection waits. If the request is `at_once`, a connection that keeps waiting no
  * longer counts towards max_connections, so that slow clients do not take them all. Nor does that of a request
- * that `wants_own_connection`, up to own_connections_max.
+ * that `wants_own_connection`, or `may_wait_for_lock` and is late, up to own_connections_max.
  *
  * An address that cannot be reached, or whose connection breaks before an answer's head, is left alone for 50 ms,
  * doubling to 5 s with each further failure (backoff.h); then one request goes and looks, and the others follow when it

@@ -21,6 +21,7 @@
 #include "common/http/server.h"
 
 #define SLOW_READER_MS 100
+#define LATE_MS        20 /* after so long without a response, a request probably waits for a lock */
 #define ABANDONED      "it does not respond, or is not ready"
 
 static void arm(struct event *timer, uint64_t now_ms, uint64_t at_ms)
@@ -183,6 +184,7 @@ static void on_head(void *arg, int status, const char *content_type)
 		return;
 	}
 	f->has_progressed = true;
+	event_del(&f->timer);
 	f->was_resent = http_call_was_resent(f->call);
 	note_answered(f->at);
 	remote_fetch_on_head(f, status, content_type);
@@ -197,13 +199,26 @@ static void exempt_from_limit(struct remote_fetch *f)
 	f->pool->slow_readers++;
 }
 
-static void on_reader_timer(evutil_socket_t fd, short what, void *arg)
+/* Requests of level 0 leave half of these connections to those that they may be waiting for. */
+static bool may_own_connection(const struct remote_fetch *f)
+{
+	const unsigned max = f->pool->options.own_connections_max;
+
+	return f->pool->slow_readers < (f->request.level > 0 ? max : max / 2);
+}
+
+/* Before the head of the response, the other node is late. Afterwards the reader may be slow. */
+static void on_stall_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct remote_fetch *f = arg;
 
 	(void)fd;
 	(void)what;
-	if (!remote_fetch_is_paused(f) || f->pool->slow_readers >= f->pool->options.slow_readers_max)
+	if (!f->head_known && !may_own_connection(f)) {
+		arm(&f->timer, 0, LATE_MS);
+		return;
+	}
+	if (f->head_known && (!remote_fetch_is_paused(f) || f->pool->slow_readers >= f->pool->options.slow_readers_max))
 		return;
 	exempt_from_limit(f);
 	advance_soon(f->at);
@@ -261,12 +276,9 @@ static enum db_err put_patience(struct remote_fetch *f, struct errmsg *em)
 	return f->head.failed ? errmsg_set(em, DB_NOMEM, "%s: request: out of memory", f->address) : DB_OK;
 }
 
-/* Requests of level 0 leave half of these connections to those that they may be waiting for. */
 static bool gets_own_connection(const struct remote_fetch *f)
 {
-	const unsigned max = f->pool->options.own_connections_max;
-
-	return f->request.wants_own_connection && f->pool->slow_readers < (f->request.level > 0 ? max : max / 2);
+	return f->request.wants_own_connection && may_own_connection(f);
 }
 
 /* It may go now; it is in no queue. */
@@ -285,12 +297,14 @@ static void fetch_go(struct remote_fetch *f)
 		fetch_end(f, err, &em);
 		return;
 	}
-	evtimer_assign(&f->timer, f->pool->base, on_reader_timer, f);
+	evtimer_assign(&f->timer, f->pool->base, on_stall_timer, f);
 	f->place = FETCH_RUNNING;
 	f->at->in_flight++;
 	f->pool->in_flight++;
 	if (gets_own_connection(f))
 		exempt_from_limit(f);
+	else if (f->request.may_wait_for_lock)
+		arm(&f->timer, 0, LATE_MS);
 }
 
 static void fetch_refuse(struct remote_fetch *f)

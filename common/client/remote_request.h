@@ -37,6 +37,7 @@ struct remote_request {
 	 * and makes its own pauses. */
 	bool at_once;
 	bool wants_own_connection; /* beyond max_connections, because such requests wait for each other */
+	bool may_wait_for_lock;    /* so it gets such a connection if its response is late */
 	/* How many nodes have passed on the client's request to this one; 0: it is the client's own. Each level may
 	 * have one connection more than the one before: nodes that ask each other in a circle would otherwise hold all
 	 * of them while they wait for one. */

@@ -192,6 +192,14 @@ static bool is_parallel(const struct front_request *req)
 	return req->hrana != NULL && req->hrana->url == URL_PARALLEL;
 }
 
+static const char *explain_missing_path(const struct front_request *req)
+{
+	if (strstr(http_request_path(req->http), "/read-committed/") != NULL)
+		return "the master runs a release before 0.7.0, which has no /read-committed/: finish the upgrade";
+	return "the master runs a release before 0.5.0, which has no /parallel/: finish the upgrade, or use the URL "
+	       "without that path";
+}
+
 /* NO_MASTER means that the node is not the master any more, so the request waits for the next one. */
 static void relay(struct forward *f)
 {
@@ -211,9 +219,7 @@ static void relay(struct forward *f)
 			return;
 		}
 		if (is_parallel(f->req) && error.reason == QUERY_REASON_NO_SUCH_PATH) {
-			front_request_fail(f->req, QUERY_NOT_FOUND,
-					   "the master runs a release before 0.5.0, which has no /parallel/: finish the "
-					   "upgrade, or use the URL without that path");
+			front_request_fail(f->req, QUERY_NOT_FOUND, explain_missing_path(f->req));
 			return;
 		}
 		error.outcome_unknown =
@@ -322,6 +328,12 @@ static unsigned level_of(const struct front_request *req, bool to_master)
 	return front_request_hops(req);
 }
 
+/* A step that meets a lock is refused, and sent again. */
+static bool may_wait_for_lock(struct front_request *req)
+{
+	return req->hrana != NULL || (req->step == NULL && !forward_is_read(req));
+}
+
 /* Requests at /parallel/ have connections of their own, because they may wait for each other on the master. */
 static bool is_admitted(const struct forward *f)
 {
@@ -421,6 +433,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .may_skip_pool = f->to.may_skip_pool,
 	    .at_once = true,
 	    .wants_own_connection = is_parallel(req),
+	    .may_wait_for_lock = may_wait_for_lock(req),
 	    .level = level_of(req, to_master)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;

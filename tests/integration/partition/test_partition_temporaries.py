@@ -99,7 +99,8 @@ def a_transaction_may_end_with_create_temp_table(ctx):
     g.ok(SCHEMA + KINDS)
     statements = "INSERT INTO r(v) VALUES (1)", "CREATE TEMP TABLE x(a)"
     for c in g[1], g[2]:
-        open_stream(c).run("BEGIN", statements[1], "COMMIT")
+        for prefix in "/v2", "/concurrent/v2", "/parallel/v2", "/read-committed/v2":
+            open_stream(c, prefix=prefix).run("BEGIN", statements[1], "COMMIT")
         open_stream(c).run("BEGIN", *statements, "COMMIT")
         open_stream(c).ask(transaction(*statements))
         c.query(";".join(statements)).must_fail(403, "FORBIDDEN")
