@@ -48,6 +48,10 @@
 	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
 	"zeroblob(16));" CATALOG_ADDITIONS_SQL
 
+/* A router sends this text after an import of ids. Since release 0.7.0 a partition then also raises its revision, by
+ * which open transactions tell an import from DDL, even if an older router has run it. */
+#define CATALOG_IMPORT_SQL "UPDATE _grizzly_group SET version = version + 1"
+
 /* The stored values of is_refilled in FORMER_TABLES. */
 enum former_state {
 	FORMER_VACANT = 0,

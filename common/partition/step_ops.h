@@ -47,6 +47,7 @@ enum status_op {
 	STATUS_CLAIM_WAITS, /* returns the claimants that wait for others (key_waits.h) */
 	STATUS_END_DEADLOCK, /* ends the wait in the payload, which has the same form */
 	STATUS_HOLDERS_LIVE, /* the claimants in the payload, each a u64, have had row locks here, and are working */
+	STATUS_LOCKERS,      /* at a router: returns the transactions that DDL may pass; ABORTED before release 0.7.0 */
 };
 
 /* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */

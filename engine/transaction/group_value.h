@@ -11,7 +11,7 @@
 
 /* One run of a statement. All zero: nothing is known about it. */
 struct group_value {
-	uint64_t catalog_version; /* The ids and receipts are void under another, because rows may have moved. */
+	uint64_t catalog_version; /* Under another, the ids are void, and the rows of the receipts may have moved. */
 	uint64_t time_us;         /* 0: the statement has used none of the next four either */
 	uint64_t seed;
 	int64_t first_rowid;

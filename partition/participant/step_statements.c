@@ -45,7 +45,9 @@ static int run_prepared(struct query_conn *c, sqlite3_stmt *stmt, const struct q
 static enum statements_end run_trusted(struct query_conn *c, const struct query_statement *s, struct buf *rows,
 				       struct query_error *error)
 {
-	const char *sql = s->sql, *end = sql + s->sql_len;
+	static const char import[] = CATALOG_IMPORT_SQL ", revision = revision + 1";
+	const bool is_import = strcmp(s->sql, CATALOG_IMPORT_SQL) == 0;
+	const char *sql = is_import ? import : s->sql, *end = sql + (is_import ? strlen(import) : s->sql_len);
 	int rc = SQLITE_OK;
 
 	group_trust(c, true);

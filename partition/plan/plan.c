@@ -16,6 +16,7 @@
 #include "common/api/activity.h"
 #include "common/sql/splitter.h"
 #include "engine/query/ddl/built_index.h"
+#include "engine/query/ddl/conditional.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/repeatable.h"
@@ -102,6 +103,32 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 				       "CREATE TABLE ... AS cannot read a temporary table, because that exists only in "
 				       "partition 1; declare the columns, and use INSERT ... SELECT");
 	return QUERY_OK;
+}
+
+/* For conditional DDL. Another partition may have SQLite's tables of statistics. An index that is still being built has
+ * no name yet, and a fork does not know of it. */
+static enum query_code check_effect(struct planner *p, struct statement_plan *plan, struct query_error *error)
+{
+	const struct query_statement *s = &plan->statement;
+	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
+
+	if (p->conn->scope.temporary || plan->locks.are_wanted ||
+	    sql_has_word(head.name.start, head.name.end, "sqlite_"))
+		return QUERY_OK;
+	plan->has_no_effect = conditional_ddl_is_no_op(p->conn, s->sql, error);
+	if (plan->has_no_effect && !head.if_not_exists)
+		plan->has_no_effect =
+		    p->conn->planner == p && !schema_has(p->conn, error, "SELECT 1 FROM _grizzly_indexes");
+	return error->code;
+}
+
+void statement_plan_skip(struct statement_plan *plan)
+{
+	assert(plan->has_no_effect);
+	plan->statement = (struct query_statement){.sql = ";", .sql_len = 1};
+	plan->action = PLAN_ANYWHERE;
+	plan->changes_schema = plan->is_volatile = plan->claim.all = plan->claim.ordinary = false;
+	plan->partitions = (struct partition_set){0};
 }
 
 /* Without the role admin, DDL with IF [NOT] EXISTS only looks for its object, which one partition can do. */
@@ -221,6 +248,8 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 		plan_lookup(plan);
 	else
 		code = plan_ddl(p, plan, s, error);
+	if (code == QUERY_OK && s->is_conditional_ddl)
+		code = check_effect(p, plan, error);
 	if (code == QUERY_OK && p->conn->scope.temporary)
 		keep_with_temporaries(plan);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);

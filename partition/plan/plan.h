@@ -49,6 +49,7 @@ struct statement_plan {
 	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
 	bool makes_temporary; /* it creates a temporary table, view or trigger */
+	bool has_no_effect;   /* it is DDL whose IF [NOT] EXISTS skips it under this schema */
 	bool changes_schema;  /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
 	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */
 	struct partition_claim claim;
@@ -69,6 +70,7 @@ struct statement_plan {
 };
 
 struct planner;
+struct schema_graph;
 
 /* Sets *out to the planner of c, which c owns, brought up to date with what c sees now. NULL: c sees a plain
  * cluster. */
@@ -79,6 +81,9 @@ struct planner *planner_get_last(const struct query_conn *c);
 
 /* Valid until the planner is next brought up to date; see catalog_ref(). */
 const struct catalog *planner_catalog(const struct planner *p);
+
+/* Likewise for the graph of a planner from planner_get(). *out is NULL if the planner is no longer up to date. */
+enum query_code planner_get_graph(struct planner *p, struct schema_graph **out, struct query_error *error);
 
 /* The connection that has the planner's schema. */
 struct query_conn *planner_conn(const struct planner *p);
@@ -115,6 +120,8 @@ struct plan_walk {
  * the planner, so a walk may go on with another planner. */
 enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct statement_plan **out,
 			  struct query_error *error);
+/* Turns DDL that has no effect into an empty statement, which needs no locks and no new catalog. */
+void statement_plan_skip(struct statement_plan *plan);
 void statement_plan_free(struct statement_plan *plan); /* NULL is fine */
 
 /* For group_hooks: proves that each trigger of a partitioned table stays on its row's key. */

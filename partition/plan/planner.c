@@ -9,6 +9,7 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/repeatable.h"
 #include "engine/query/step.h"
+#include "partition/plan/schema_graph.h"
 
 /* A cached statement may name a table that is gone, and would fail only when it runs. Its `calls` may be
  * those of a view or trigger that has changed. */
@@ -21,6 +22,8 @@ static void take_catalog(struct planner *p, const struct catalog *catalog)
 	if (p->reads != NULL)
 		p->free_reads(p->reads);
 	p->reads = NULL;
+	schema_graph_unref(p->graph);
+	p->graph = NULL;
 	p->callers.are_known = false;
 	for (size_t i = 0; i < KNOWN_PLANS; i++) {
 		buf_fini(&p->known[i].text);
@@ -69,6 +72,24 @@ struct planner *planner_get_last(const struct query_conn *c)
 const struct catalog *planner_catalog(const struct planner *p)
 {
 	return p->catalog;
+}
+
+enum query_code planner_get_graph(struct planner *p, struct schema_graph **out, struct query_error *error)
+{
+	struct query_conn *c = p->conn;
+	int rc = SQLITE_OK;
+
+	if (p->graph == NULL) {
+		const enum authorizer_phase phase = c->authorizer.phase;
+		const int length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h */
+
+		c->authorizer.phase = AUTHORIZER_TRUSTED;
+		rc = schema_graph_read(c->db, p->catalog, &p->graph);
+		c->authorizer.phase = phase;
+		sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
+	}
+	*out = p->graph;
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
 struct query_conn *planner_conn(const struct planner *p)

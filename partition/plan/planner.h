@@ -40,6 +40,7 @@ struct planner {
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 	struct counter_callers callers;       /* for this catalog */
+	struct schema_graph *graph;           /* likewise; NULL until it is needed */
 };
 
 /* Returns `calls` for the plan of a statement of the planner's connection. */

@@ -87,7 +87,7 @@ static bool recall(struct planner *p, const struct query_request *r, struct requ
 
 static bool runs_as_it_is(const struct statement_plan *s)
 {
-	return !s->changes_schema && (!s->locks.are_wanted || s->locks.are_local) &&
+	return !s->changes_schema && !s->has_no_effect && (!s->locks.are_wanted || s->locks.are_local) &&
 	       (s->action == PLAN_ANYWHERE || s->action == PLAN_ONE || s->action == PLAN_CONTROL || s->with_id != NULL);
 }
 

@@ -152,6 +152,8 @@ void claim_service_answer(struct frontend *f, const struct step *step, struct bu
 		is_ok = end_deadlock(f->claims, step->payload);
 	else if (step->status_op == STATUS_HOLDERS_LIVE)
 		note_holders(f, step->payload);
+	else if (step->status_op == STATUS_LOCKERS)
+		group_txn_put_lockers(f, &answer);
 	else
 		is_ok = group_txn_is_running(f, step->id);
 	step_reply_encode_head(out, &(struct step_reply){.status = is_ok ? STEP_STATUS_OK : STEP_STATUS_ABORTED,

@@ -134,8 +134,11 @@ static void on_check(void *arg, unsigned partition, struct step_reply *reply)
 	struct group_txn *t = arg;
 
 	(void)partition, (void)reply;
-	if (keep_waiting(t) && partition_set_count(t->claims.partitions) > 1)
+	if (!keep_waiting(t))
+		return;
+	if (partition_set_count(t->claims.partitions) > 1)
 		txn_search_claim_waits(t);
+	txn_pass_lockers(t, true);
 }
 
 /* ---- a waiter that claims the schema */
@@ -208,5 +211,6 @@ void txn_leave_waiters(struct group_txn *t)
 void txn_await_claims(struct group_txn *t)
 {
 	txn_move(t, ROUTER_PAUSED);
+	txn_publish_tables(t);
 	wait_until_repeat(t);
 }

@@ -29,21 +29,22 @@ struct search {
 };
 
 /* The victim may be prepared in other partitions, but not where it waits. */
-static void abort_victim(const struct search *s, const struct key_wait *victim)
+void txn_send_to_victim(struct front_worker *w, const struct catalog *catalog, const struct key_wait *victim,
+			bool is_for_claims)
 {
 	struct step step = {STEP_KIND_RESOLVE, .id = victim->id};
-	const struct step_sending sending = {s->worker, s->catalog, victim->partition, &step,
+	const struct step_sending sending = {w, catalog, victim->partition, &step,
 					     .deadline_ms = clock_mono_ms() + STEP_MS};
 	struct query_error error;
 	struct buf wait = {0};
 
-	if (s->is_for_claims) {
+	if (is_for_claims) {
 		key_waits_put_claim(&wait, victim->id.random, victim->holder, victim->flags);
 		step =
 		    (struct step){STEP_KIND_STATUS, .status_op = STATUS_END_DEADLOCK, .payload = {wait.data, wait.len}};
 	}
 	if (step_send(&sending, &error) != QUERY_OK)
-		log_debug("a deadlock was not ended in partition %u: %s", victim->partition, error.message);
+		log_debug("a wait was not ended in partition %u: %s", victim->partition, error.message);
 	buf_fini(&wait);
 }
 
@@ -58,7 +59,7 @@ static void on_waits(struct round *round)
 	key_waits_choose_victims(&waits);
 	for (size_t i = 0; i < waits.count; i++)
 		if (waits.items[i].is_victim)
-			abort_victim(s, &waits.items[i]);
+			txn_send_to_victim(s->worker, s->catalog, &waits.items[i], s->is_for_claims);
 	atomic_store(&s->worker->frontend->deadlock_search_ms[s->is_for_claims], clock_mono_ms() + PAUSE_MS_MIN);
 	free(waits.items);
 	round_clear(round);
@@ -66,10 +67,15 @@ static void on_waits(struct round *round)
 	free(s);
 }
 
+struct step txn_step_for_waits(bool is_for_claims)
+{
+	if (is_for_claims)
+		return (struct step){STEP_KIND_STATUS, .status_op = STATUS_CLAIM_WAITS};
+	return (struct step){STEP_KIND_RUN, .run_op = RUN_WAITS};
+}
+
 static void search(struct front_worker *w, const struct catalog *catalog, bool is_for_claims)
 {
-	static const struct step for_keys = {STEP_KIND_RUN, .run_op = RUN_WAITS};
-	static const struct step for_claims = {STEP_KIND_STATUS, .status_op = STATUS_CLAIM_WAITS};
 	atomic_uint_fast64_t *next_ms = &w->frontend->deadlock_search_ms[is_for_claims];
 	uint_fast64_t due_ms = atomic_load(next_ms);
 	const uint64_t now_ms = clock_mono_ms();
@@ -84,7 +90,7 @@ static void search(struct front_worker *w, const struct catalog *catalog, bool i
 	s->catalog = catalog_ref(catalog);
 	s->round = (struct round){.catalog = s->catalog,
 				  .to = catalog->members,
-				  .step = is_for_claims ? for_claims : for_keys,
+				  .step = txn_step_for_waits(is_for_claims),
 				  .deadline_ms = now_ms + STEP_MS,
 				  .done = on_waits,
 				  .arg = s};
@@ -107,7 +113,9 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	schedule(t, PAUSE_MS_MIN + waited_ms / 4);
-	search(t->op.call->worker, t->catalog, false);
+	if (t->commit.keeps_locks)
+		search(t->op.call->worker, t->catalog, false);
+	txn_pass_lockers(t, false);
 }
 
 void txn_search_claim_waits(struct group_txn *t)

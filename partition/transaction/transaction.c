@@ -12,7 +12,7 @@
  *
  * A retry plans the operation again, because its entries may depend on rows that were read under the lost locks. The
  * client has seen the results of earlier operations, so their entries are only replayed, and another result is a
- * conflict. So is a new catalog, because the old one has chosen their partitions.
+ * conflict. So is a new catalog that concerns their tables, because the old one has chosen their partitions.
  *
  * Invariants, all asserted:
  * (1) The state changes only when no reply is due, so no callback finds the transaction freed or in another attempt.
@@ -67,6 +67,8 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	if (state != ROUTER_IDLE && !may_need_claims_again(t))
 		txn_release_all(t, call->worker);
 	txn_leave_waiters(t);
+	if (state == ROUTER_IDLE && (group_txn_has_row_locks(t) || t->tables.may_be_passed))
+		txn_publish_tables(t);
 	call->end = end;
 	if (end == GROUP_DONE)
 		query_error_set(&t->op.error, QUERY_OK, "%s", "");
@@ -226,14 +228,18 @@ static void restart(struct group_txn *t)
 
 static void restart_with_new_catalog(struct group_txn *t)
 {
-	if ((t->op.start > 0 && t->next_index > 0) || t->has_shown_error || t->has_own_catalog) {
+	const bool needs_log = (t->op.start > 0 && t->next_index > 0) || t->has_shown_error || t->has_own_catalog;
+
+	if (needs_log && !txn_follow_catalog(t)) {
 		conflict(t, -1);
 		return;
 	}
-	txn_release_connections(t, t->op.call->worker, t->parts);
 	txn_locks_fini(&t->op.locks);
 	txn_replay_forget_ids(t);
-	txn_forget_catalog(t);
+	if (!needs_log) {
+		txn_release_connections(t, t->op.call->worker, t->parts);
+		txn_forget_catalog(t);
+	}
 	restart(t);
 }
 
@@ -339,6 +345,7 @@ static void on_statement_error(struct group_txn *t)
 	if (has_run)
 		t->verified = t->count;
 	t->has_shown_error = true;
+	txn_note_statement(t, s);
 	t->next_index++;
 	t->op.error.statement = -1;
 	end_operation(t, ROUTER_IDLE, GROUP_STATEMENT_FAILED);
@@ -456,7 +463,7 @@ static void start_thread(struct group_txn *t)
 /* A transaction without locks may have generated an id that this one imports. A new catalog version makes it fail. */
 static void commit(struct group_txn *t)
 {
-	static const char sql[] = "UPDATE _grizzly_group SET version = version + 1";
+	static const char sql[] = CATALOG_IMPORT_SQL;
 	const struct partition_set all = t->catalog->members;
 
 	if (t->takes_ids && !(txn_claim(t, all, &(struct partition_claim){.all = true}) &&
@@ -498,6 +505,8 @@ void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bo
 
 static void on_planned(struct group_txn *t, enum txn_need need)
 {
+	if ((need == TXN_NEEDS_NOTHING || need == TXN_NEEDS_OPEN) && txn_revoke_passes(t))
+		need = TXN_NEEDS_LOCKS;
 	switch (need) {
 	case TXN_NEEDS_NOTHING:
 		run_log(t);

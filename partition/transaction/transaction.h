@@ -162,5 +162,7 @@ void group_txn_put_remote(const struct group_txn *t, struct buf *out);
 bool group_txn_is_running(struct frontend *f, struct txn_id id);
 /* Ends the transaction's wait for claims. False: this node does not run it. Any thread. */
 bool group_txn_wake(struct frontend *f, uint64_t claimant);
+/* Appends the response to STATUS_LOCKERS. Any thread. */
+void group_txn_put_lockers(struct frontend *f, struct buf *out);
 
 #endif

@@ -132,6 +132,7 @@ static void forget_effects(struct group_txn *t, size_t mark)
 		t->in[p].is_current &= t->in[p].sent <= mark;
 	t->settled = MIN(t->settled, mark);
 	t->verified = MIN(t->verified, mark);
+	t->tables.noted = MIN(t->tables.noted, mark);
 	t->schema_end = MIN(t->schema_end, mark);
 	if (t->applied > mark) {
 		planner_free(t->fork);

@@ -196,6 +196,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->is_random = plan->calls & CALLS_RANDOM;
 	e->needs_fork = plan->changes_schema || (plan->action == PLAN_CONTROL && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;
+	e->s.is_trusted = plan->has_no_effect && plan->action == PLAN_ANYWHERE; /* Only such a text may be empty. */
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
 	e->s.may_reserve = may_reserve(t, plan);
 	e->s.first_rowid = e->s.may_reserve ? txn_replay_old_rowid(t) : 0;
@@ -433,6 +434,11 @@ static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
 {
 	bool may_defer;
 
+	txn_note_tables(t, t->op.plan);
+	if (t->op.plan->has_no_effect && !t->claims.has_own_schema) {
+		statement_plan_skip(t->op.plan);
+		t->op.skips_ddl = true;
+	}
 	if (!txn_claim(t, t->op.plan->partitions, &t->op.plan->claim))
 		return txn_fail_for_memory(t);
 	may_defer = t->op.call->may_defer_cut && t->mode == GROUP_LOCKLESS && !t->op.plan->writes &&
@@ -575,6 +581,18 @@ static bool create_parts(struct group_txn *t)
 	return t->in != NULL;
 }
 
+static enum txn_need take_first_catalog(struct group_txn *t, struct planner *own)
+{
+	struct schema_graph *schema;
+
+	if (planner_get_graph(own, &schema, &t->op.error) != QUERY_OK)
+		return TXN_NEEDS_TO_FAIL;
+	if (schema == NULL)
+		return TXN_NEEDS_TIME;
+	txn_take_catalog(t, planner_catalog(own), schema);
+	return TXN_NEEDS_NOTHING;
+}
+
 enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 {
 	/* A private connection has the transaction's catalog anyway, and a writer refuses an old one. */
@@ -586,8 +604,8 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 		return TXN_NEEDS_TO_FAIL;
 	if (!t->has_own_catalog && own == NULL)
 		return TXN_NEEDS_OTHER_NODE;
-	if (t->catalog == NULL)
-		t->catalog = catalog_ref(planner_catalog(own));
+	if (t->catalog == NULL && (need = take_first_catalog(t, own)) != TXN_NEEDS_NOTHING)
+		return need;
 	if (t->in == NULL && !create_parts(t))
 		return txn_fail_for_memory(t);
 	if (own != NULL && planner_catalog(own)->version != t->catalog->version)

@@ -6,11 +6,13 @@
 #ifndef GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 
+#include "common/partition/key_waits.h"
 #include "common/sql/lock_clause.h"
 #include "engine/transaction/conn_pool.h"
 #include "engine/transaction/execution.h"
 #include "federation/remote/ask.h"
 #include "partition/plan/plan.h"
+#include "partition/plan/schema_graph.h"
 #include "partition/transaction/router_state.h"
 #include "partition/transaction/transaction.h"
 
@@ -88,6 +90,20 @@ struct txn_claims {
 	bool is_woken;
 };
 
+/* The schema objects of the transaction's statements. */
+struct txn_tables {
+	struct schema_graph *schema; /* of its catalog; NULL if the caller has supplied that */
+	struct name_set used;        /* by the entries before `noted`, and by statements that have left none */
+	size_t noted;
+	struct name_set changed; /* by its DDL */
+	bool needs_key_locks;    /* a replay may have other results */
+
+	/* The frontend's mutex guards these. */
+	bool may_be_passed;        /* by DDL that does not concern `published` */
+	struct name_set published; /* a copy of `used` */
+	struct name_set passed;    /* the objects of the transactions that its DDL has passed */
+};
+
 /* The last statement of an operation that locks rows. */
 struct txn_locks {
 	unsigned index;
@@ -129,6 +145,7 @@ struct txn_operation {
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
 	bool has_begin;        /* the request has a BEGIN, as a dump does */
 	bool temporary_last;   /* the statement that was planned last creates a temporary object */
+	bool skips_ddl;        /* see statement_plan_skip() */
 	bool on_writers;       /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 
 	/* Its result. */
@@ -147,7 +164,9 @@ struct txn_operation {
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
 	unsigned releases;  /* of group_txn_rollback(): the replies that are due, and 1 while it sends */
 	struct event *deadlock_timer;
-	uint64_t allowed_ms;                          /* from its start to its first deadline */
+	uint64_t stale_ms;   /* since when a partition has had another catalog than this node */
+	uint64_t inquiry_ms; /* when txn_pass_lockers() next asks */
+	uint64_t allowed_ms; /* from its start to its first deadline */
 	struct partition_set earlier_claims, yielded; /* see yield_other_partitions() in claim_waits.c */
 	unsigned blocked_in;                          /* the partition whose claims it waits for */
 	uint64_t blocker;                             /* as in struct claims_reply */
@@ -162,6 +181,7 @@ struct group_txn {
 	enum auth_role role;
 	enum group_mode mode;
 	struct txn_claims claims;
+	struct txn_tables tables;
 	size_t batch_max;
 	struct remote_asker asker;
 	uint64_t random; /* the state of the generator for seeds and ids */
@@ -219,6 +239,12 @@ static inline bool txn_relies_on_claims(const struct group_txn *t)
 static inline bool txn_has_claims(const struct group_txn *t)
 {
 	return t->claims.has_begun && t->claims.of_statements;
+}
+
+/* See txn_revoke_passes(), which would end its row locks. */
+static inline bool txn_may_pass_lockers(const struct group_txn *t)
+{
+	return (t->claims.changes_schema || t->op.skips_ddl) && !group_txn_has_row_locks(t);
 }
 
 static inline bool is_sql_error(const struct query_error *error)
@@ -312,6 +338,24 @@ void txn_take_keys(struct group_txn *t); /* from op.rows */
 /* Whether a round must precede further planning. After that round it removes the entries of the search. */
 bool txn_awaits_row_locks(struct group_txn *t);
 
+/* ---- transaction_tables.c */
+
+void txn_note_tables(struct group_txn *t, const struct statement_plan *plan);
+void txn_note_statement(struct group_txn *t, const struct query_statement *s); /* one that may leave no entry */
+void txn_publish_tables(struct group_txn *t);          /* for ddl_waits.c; before a wait, and after an operation */
+struct name_set txn_find_changes(struct group_txn *t); /* by its DDL and writes; the caller frees the set */
+uint64_t txn_hash_tables_of(const struct group_txn *t, const struct query_statement *s); /* schema_graph_hash() */
+void txn_take_catalog(struct group_txn *t, const struct catalog *catalog, struct schema_graph *schema);
+/* After an attempt has met another catalog. True: the log is still valid, and a new attempt may follow. */
+bool txn_follow_catalog(struct group_txn *t);
+void txn_tables_fini(struct txn_tables *tables);
+
+/* ---- ddl_waits.c */
+
+void txn_pass_lockers(struct group_txn *t, bool is_for_claims); /* again and again, while it waits */
+/* True: the log now concerns a transaction that its DDL has passed, so a new attempt must wait for that one. */
+bool txn_revoke_passes(struct group_txn *t);
+
 /* ---- claim_waits.c */
 
 bool txn_join_waiters(struct group_txn *t);  /* before each wait; false: there are too many, as op.error says */
@@ -322,6 +366,7 @@ void txn_await_claims(struct group_txn *t);  /* moves to ROUTER_PAUSED */
 
 /* With the frontend's mutex held. id is that of a claimant, or the random part of an attempt's. */
 struct group_txn *txn_find(struct frontend *f, uint64_t id);
+uint64_t txn_new_claimant(struct group_txn *t); /* an id for claims.id */
 void txn_move(struct group_txn *t, enum router_state to);
 void txn_begin_attempt(struct group_txn *t);  /* with a new id, and without locks */
 void txn_forget_catalog(struct group_txn *t); /* and the claims that depend on it */
@@ -342,7 +387,11 @@ void txn_abort_in_background(struct group_txn *t, struct front_worker *worker);
 
 void txn_watch_for_deadlock(struct group_txn *t);
 void txn_stop_watching(struct group_txn *t);
-void txn_search_claim_waits(struct group_txn *t); /* once, unless this node has just done so */
+void txn_search_claim_waits(struct group_txn *t);   /* once, unless this node has just done so */
+struct step txn_step_for_waits(bool is_for_claims); /* its response is for key_waits_read() */
+/* Lets the victim pass the holder of its claims, or else aborts its attempt in that partition. */
+void txn_send_to_victim(struct front_worker *w, const struct catalog *catalog, const struct key_wait *victim,
+			bool is_for_claims);
 
 /* ---- transaction.c */
 

@@ -5,7 +5,8 @@
 
 #include "partition/transaction/replays.h"
 
-#define ROUTER    0                   /* in place of a partition, for the picks of a search */
+#define ROUTER    0   /* in place of a partition, for the picks of a search */
+#define TABLES    255 /* likewise, for txn_hash_tables_of() the statement; releases before 0.7.0 ignore it */
 #define SEED_STEP ((uint64_t)1 << 32) /* between the entries of a statement; its pieces use the seeds in between */
 
 static struct batch_replay *batch_of(const struct group_txn *t)
@@ -101,11 +102,28 @@ bool txn_replays_locks(const struct group_txn *t)
 	return r != NULL && r->had_locks;
 }
 
+/* A statement that locks rows is the only one of its operation. */
+static bool has_same_tables(const struct group_txn *t, const struct group_value *old)
+{
+	struct rd hash = group_value_find_receipt(old, TABLES);
+
+	return old->catalog_version == t->catalog->version ||
+	       (hash.left > 0 && rd_u64le(&hash) == txn_hash_tables_of(t, t->op.request->statements));
+}
+
+static void add_tables(const struct group_txn *t, struct group_value *now)
+{
+	uint8_t hash[sizeof(uint64_t)];
+
+	store_u64le(hash, txn_hash_tables_of(t, t->op.request->statements));
+	group_value_add_receipt(now, TABLES, (struct rd){.p = hash, .left = sizeof(hash)});
+}
+
 static struct rd old_receipt(const struct group_txn *t, unsigned partition)
 {
 	const struct statement_replay *r = replay_of(t, t->next_index);
 
-	if (r == NULL || r->old.catalog_version != t->catalog->version)
+	if (r == NULL || !has_same_tables(t, &r->old))
 		return (struct rd){0};
 	return group_value_find_receipt(&r->old, partition);
 }
@@ -198,6 +216,8 @@ void txn_replay_collect(struct group_txn *t)
 		if (r != NULL && i == r->first_entry) {
 			r->now.catalog_version = t->catalog->version;
 			r->now.first_rowid = s->first_rowid;
+			if (r->now.receipts.len > 0)
+				add_tables(t, &r->now);
 		}
 	}
 }

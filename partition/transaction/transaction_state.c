@@ -41,6 +41,15 @@ void txn_begin_attempt(struct group_txn *t)
 	pthread_mutex_unlock(&t->frontend->mutex);
 }
 
+uint64_t txn_new_claimant(struct group_txn *t)
+{
+	uint64_t id = 0;
+
+	while (id == 0)
+		id = txn_random(t) >> (64 - CLAIMANT_BITS);
+	return id;
+}
+
 struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, const struct catalog *catalog)
 {
 	struct group_txn *t = calloc(1, sizeof(*t));
@@ -55,8 +64,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	t->asker = (struct remote_asker){.pool = f->options.pool, .access = f->options.access};
 	remote_asker_init(&t->asker);
 	sqlite3_randomness(sizeof(t->random), &t->random);
-	while (t->claims.id == 0)
-		t->claims.id = txn_random(t) >> (64 - CLAIMANT_BITS);
+	t->claims.id = txn_new_claimant(t);
 	t->claims.is_enabled = atomic_load(&f->group_claims);
 	txn_begin_attempt(t);
 	return t;
@@ -130,6 +138,8 @@ void txn_forget_catalog(struct group_txn *t)
 	id_stock_free(&t->ids);
 	catalog_unref(t->catalog);
 	t->catalog = NULL;
+	schema_graph_unref(t->tables.schema);
+	t->tables.schema = NULL;
 }
 
 void group_txn_free(struct group_txn *t)
@@ -146,6 +156,7 @@ void group_txn_free(struct group_txn *t)
 	planner_free(t->fork);
 	planner_free_guest(t->guest);
 	txn_forget_catalog(t);
+	txn_tables_fini(&t->tables);
 	remote_asker_fini(&t->asker);
 	free(t->entries);
 	free(t);

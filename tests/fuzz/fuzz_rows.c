@@ -15,6 +15,7 @@
 #include "engine/rows/results.h"
 #include "engine/rows/shipped_answer.h"
 #include "partition/locks/found_keys.h"
+#include "partition/plan/name_set.h"
 #include "tests/fuzz/fuzz.h"
 
 /* What was read: a typed answer of its own. */
@@ -267,6 +268,15 @@ static void fuzz_waits(const uint8_t *data, size_t size)
 	free(waits.items);
 }
 
+static void fuzz_names(const uint8_t *data, size_t size)
+{
+	struct rd in = {.p = data, .left = size};
+	struct name_set names = name_set_decode(&in);
+
+	FUZZ_CHECK(names.count <= NAME_SET_MAX && (names.is_everything || !in.bad));
+	name_set_fini(&names);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
@@ -292,6 +302,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_results(in.p, in.left);
 	fuzz_step(in.p, in.left);
 	fuzz_waits(in.p, in.left);
+	fuzz_names(in.p, in.left);
 	fuzz_keys(in.p, in.left);
 	fuzz_client(choice, in.p, in.left, step);
 	return 0;
