@@ -59,6 +59,13 @@ static bool may_have_key_locks(const struct hrana *h)
 	       frontend_get_catalog(h->req->http) != NULL;
 }
 
+/* It has no key locks yet, and neither has an earlier copy that may be committing. */
+static bool begins_replayable_transaction(const struct hrana *h)
+{
+	return h->pipeline.wants_replay_values && !baton_has_transaction(&h->baton) &&
+	       !pipeline_may_commit(&h->pipeline, &h->baton);
+}
+
 static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lost_holder)
 {
 	const struct pipeline *p = &h->pipeline;
@@ -81,7 +88,7 @@ static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lo
 		return ARRIVAL_OTHER;
 	}
 	if (may_have_key_locks(h))
-		return ARRIVAL_OTHER;
+		return begins_replayable_transaction(h) ? ARRIVAL_CLAIMS : ARRIVAL_OTHER;
 	return asks_for_locks(p) || writes_with_locks(h) ? ARRIVAL_LOCKS : ARRIVAL_CLAIMS;
 }
 
