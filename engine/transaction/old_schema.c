@@ -45,7 +45,7 @@ static int try_to_prepare(struct query_conn *c, const struct query_statement *s)
 	sql_put_without_locks(&text, s->sql, s->sql + s->sql_len);
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
-	rc = text.failed ? SQLITE_NOMEM : sqlite3_prepare_v2(c->db, (const char *)text.data, -1, &stmt, NULL);
+	rc = sql_prepare(c->db, &stmt, text.failed ? NULL : sqlite3_mprintf("%s", text.data));
 	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
 		rc = double_quotes_check(stmt, &c->authorizer);
 	guard_set_preparing(false);
