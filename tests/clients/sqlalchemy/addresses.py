@@ -41,7 +41,7 @@ def dead_host(is_listening):
 
 def plain(connect):
     for rest in ("", CLUSTER, "anybody" + CLUSTER, CLUSTER + "/concurrent", CLUSTER + "?tls=false&timeout=60",
-                 ":%s@/?host=%s" % (TOKEN, ADDRESS), CLUSTER.replace("127.0.0.1", "localhost")):
+                 ":%s@/?host=%s" % (TOKEN, ADDRESS), CLUSTER.replace("127.0.0.1", "localhost"), CLUSTER + "//"):
         connect(rest)
     connect("", url="http://" + ADDRESS, token=TOKEN)
     for rest, text in {"%s@%s" % (TOKEN, ADDRESS): "after a colon", CLUSTER + "?token=" + TOKEN: "unknown option",

@@ -59,10 +59,10 @@ def outlast_a_lease(c, lease_ms):
     await_free(c, 9)
 
 
-def kill_a_holder(c, sql):
+def kill_a_holder(c, sql, path=""):
     c.ok(TABLE)
     lease_ms = LEASE_MS * c.ctx.slow
-    environment = os.environ | {"GRIZZLY_URL": url_of(c), "GRIZZLY_TOKEN": c.token,
+    environment = os.environ | {"GRIZZLY_URL": url_of(c) + path, "GRIZZLY_TOKEN": c.token,
                                 "PYTHONPATH": os.path.dirname(grizzlydb.__path__[0])}
     with subprocess.Popen([sys.executable, "-B", "-c", FORKING_PROGRAM, sql, str(lease_ms)], env=environment,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
@@ -74,9 +74,10 @@ def kill_a_holder(c, sql):
         assert not is_free(c, 2)
 
 
-@scenario(replicas=0, cases={"explicit": (LOCK,), "advisory": (ADVISORY,)})
-def only_a_killed_process_loses_its_lock(c, sql):
-    kill_a_holder(c, sql)
+@scenario(replicas=0, cases={"explicit": (LOCK,), "advisory": (ADVISORY,),
+                             "write": ("DELETE FROM job WHERE id = %d", "/read-committed")})
+def only_a_killed_process_loses_its_lock(c, sql, path=""):
+    kill_a_holder(c, sql, path)
 
 
 @scenario(start=False, cases={"claims": (True, 2, LOCK), "key_locks": (False, 1, ADVISORY)})

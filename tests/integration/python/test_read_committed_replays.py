@@ -1,0 +1,114 @@
+"""At /read-committed/, the replays of grizzlydb and grizzly-proxy leave out plain reads, and still lose no update."""
+import json
+
+from support import hrana
+from support.driver import connect, raises, rows, url_of
+from support.failover_clients import CLIENTS, at_paths, fails
+from support.group import Group
+from support.harness import scenario
+from support.lock_replays import LOCK, TABLES, kill_master
+
+PATH = "/read-committed/"
+ADD = "UPDATE job SET n = n + 1 WHERE id = %d"
+READ = "SELECT n FROM job WHERE id = %d"
+# While job 9 is unchanged, it fails after many rows.
+FAILING_READ = "SELECT json(iif(n = 0 AND value = 2000, '{', 1)) FROM generate_series(1, 2000), job WHERE job.id = 9"
+
+
+def fail_over_and_run(c, client, sql):
+    with client.held_back():
+        kill_master(c)
+        c.ok(sql)
+
+
+def open_stream(client):
+    return hrana.open_stream(client.proxy, prefix=PATH + "v3")
+
+
+@at_paths(PATH, clients=CLIENTS, replicas=2)
+def only_a_change_of_a_locked_row_fails_the_replay(c, relay, client):
+    def note_path(request):
+        heads.append(request.head)
+        return request.forward()
+
+    c.ok(TABLES)
+    heads, relay.handle = [], note_path
+    worker, counter, locker = (client.connect() for _ in range(3))
+    assert worker("BEGIN IMMEDIATE", READ % 9, LOCK % 1, ADD % 2, "SAVEPOINT s", READ % 9, ADD % 2, READ % 2) == [(2,)]
+    with fails("SQLITE_ERROR", "JSON"):
+        worker(FAILING_READ)
+    assert counter("BEGIN", ADD % 3, READ % 3) == [(1,)]
+    locker("BEGIN", LOCK % 4)
+    fail_over_and_run(c, client, "UPDATE job SET n = 10 WHERE id IN (3, 4, 9)")
+    for run in counter, locker:
+        with fails():
+            run("COMMIT")
+    assert worker(READ % 9) == [(10,)]
+    c.ok(ADD % 9)
+    assert worker(READ % 9) == [(11,)]
+    assert worker("ROLLBACK TO s", "COMMIT", "SELECT n FROM job WHERE id IN (2, 3)") == [(1,), (10,)]
+    assert all(head.startswith((b"GET /ready ", b"POST " + PATH.encode())) for head in heads)
+
+
+@at_paths(PATH, replicas=2)
+def the_reads_of_an_exclusive_transaction_are_compared(c, _, client):
+    c.ok(TABLES)
+    run = client.connect()
+    run("BEGIN EXCLUSIVE", READ % 9, ADD % 1)
+    fail_over_and_run(c, client, ADD % 9)
+    with fails(client.LOSS, "another result"):
+        run("COMMIT")
+
+
+@at_paths(PATH, replicas=2)
+def plain_reads_do_not_fill_the_log(c, _, client):
+    c.ok(TABLES)
+    run = client.connect()
+    run("BEGIN", ADD % 1, *[READ % 9 + " -- " + "x" * 900000] * 20)
+    kill_master(c)
+    assert run("COMMIT", READ % 1) == [(1,)]
+
+
+@at_paths(PATH, clients=["proxy"], replicas=2)
+def conditions_and_stored_sql_of_reads_stay_as_they_were(c, _, client):
+    def batch(key):
+        conditions = [{"type": "ok", "step": 0}, {"type": "error", "step": 1}, {"type": "ok", "step": 1}]
+        writes = [{"stmt": {"sql": ADD % key}, "condition": condition} for condition in conditions]
+        return {"steps": [{"stmt": {"sql_id": 1}}, {"stmt": {"sql": FAILING_READ}}, *writes, {"stmt": {"sql_id": 1}}]}
+
+    c.ok(TABLES)
+    stream, read = open_stream(client).run("BEGIN"), {"type": "execute", "stmt": {"sql_id": 1}}
+    stream.pipeline({"type": "store_sql", "sql_id": 1, "sql": READ % 9}, read)
+    assert "replay" not in str(stream.pipeline(read, {"type": "batch", "batch": batch(1)}))
+    lines = stream.post("/cursor", batch=batch(2)).body
+    stream.baton = json.loads(lines.splitlines()[0])["baton"]
+    fail_over_and_run(c, client, ADD % 9)
+    assert hrana.rows_of(stream.ask(read)["result"]) == [(1,)] and b"replay" not in lines
+    assert stream.run("COMMIT").rows("SELECT n FROM job WHERE id <= 2") == [(2,), (2,)]
+
+
+@at_paths(PATH, clients=["proxy"], replicas=2)
+def the_reads_after_a_script_are_compared(c, _, client):
+    c.ok(TABLES)
+    stream = open_stream(client).run("BEGIN")
+    stream.ask({"type": "sequence", "sql": ADD % 1 + ";" + ADD % 2})
+    assert stream.value(READ % 1) == 1
+    fail_over_and_run(c, client, ADD % 1)
+    with hrana.fails("STREAM_EXPIRED", "another result"):
+        stream.run("COMMIT")
+
+
+@scenario(start=False)
+def the_driver_begins_late_in_a_group(ctx):
+    c = Group(ctx)[1]
+    c.ok(TABLES)
+    db = connect(c, url_of(c) + PATH, isolation_level="READ COMMITTED")
+    db.execute("BEGIN")
+    for n in range(2):
+        assert rows(db, READ % 1) == [(n,)]
+        c.ok(ADD % 1)
+    db.execute(ADD % 1)
+    db.commit()
+    assert rows(db, READ % 1) == [(3,)] and db.cluster_id()
+    with raises(ValueError, "isolation_level"):
+        db.isolation_level = "SERIALIZABLE"
