@@ -62,7 +62,9 @@ static void note_switch(struct search *s, const struct sql_token *value, bool is
 {
 	if (is_on && s->off.start != NULL && !s->has_begun && !s->may_be_skipped)
 		overwrite_with_on(&s->off);
-	s->off = is_on || s->is_stored ? (struct sql_token){0} : *value;
+	s->off = *value;
+	if (is_on || s->is_stored)
+		s->off.start = NULL;
 	s->has_begun = false;
 }
 
