@@ -47,10 +47,11 @@ class Drawing:
                       is_pipelined=self.chance(0.3), spelling=tuple(spelling))
 
     def with_paths(self, scripts):
-        """Moves some scripts to /read-committed/. No serial order need explain the reads of concurrent ones there."""
+        """Moves some scripts to /read-committed/. Concurrent ones have a serial order there only if they all send the
+        same single statement, because those lock the same rows."""
+        is_serial = len(scripts) == 1 or scripts[0].locks or len(set(scripts)) == len(scripts[0].statements) == 1
         for script in scripts:
             has_path = script.way in WAYS_WITH_PATH and (script.way, script.form) != (REPLICA, REQUEST)
-            is_serial = len(scripts) == 1 or script.locks or all(s.written_table for s in script.statements)
             yield dataclasses.replace(script, is_read_committed=has_path and is_serial and self.path_rng.random() < 0.5)
 
     def may_use_remote_tables(self, script):

@@ -289,7 +289,17 @@ def draw_value(dice, kind):
     return value
 
 
+def is_serial_at_read_committed(template):
+    """There, an UPDATE or DELETE misses rows that match later, so it must name one row. The test must also see from
+    a write's count whether it has changed anything."""
+    if template.startswith(("UPDATE", "DELETE")):
+        return "DELETE FROM lines" not in template and re.search(r"WHERE (id|sku|email|name) = \{\w+\}[^)]*$", template)
+    return " OR FAIL " not in template
+
+
 def draw_step(dice, client, templates):
+    if client.url == READ_COMMITTED:
+        templates = list(filter(is_serial_at_read_committed, templates))
     style, args = dice.choice(("literal", "positional", "mixed", "named")), {}
 
     def fill(match):

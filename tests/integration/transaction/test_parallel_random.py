@@ -5,7 +5,7 @@ wait can time out, so a deadlock that the master overlooks stops the round. Plai
 the final rows of the committed clients, in some serial order. A failed round is reduced before it is printed.
 
 Mixed rounds add transactions at /read-committed/ and at the plain URL. The serial order must then explain everything
-but the plain reads at /read-committed/. They also run with a short query.turn_ms, so that waiters pass claims.
+but the statements at /read-committed/ that change no row. With a short query.turn_ms, their waiters also pass claims.
 
 GRIZZLY_PARALLEL_SEED is the first seed, and GRIZZLY_PARALLEL_COUNT is the number of seeds. Each gives two rounds.
 """
@@ -95,7 +95,14 @@ class Interleaving:
     def is_settled(self):
         while self.collect():
             pass
-        return not self.pending or claim_metric(self.c, "waiters") == len(self.pending)
+        return not self.pending or claim_metric(self.c, "waiters") == len(self.pending) or self.all_are_queued()
+
+    def all_are_queued(self):
+        """No metric counts the requests that wait for the write lock."""
+        if not any(client.url == PLAIN and client.is_transaction for client in self.results):
+            return False
+        queries = self.c.ok("SHOW QUERIES")
+        return sum(row[queries["columns"].index("state")] == "waiting" for row in queries["rows"]) == len(self.pending)
 
     def collect(self):
         """Returns whether a response has come."""
@@ -120,8 +127,10 @@ def has_committed(client, results):
     return not client.is_transaction or (step.text == "COMMIT" and not result.code)
 
 
-def is_serial(step):
-    return not step.is_boundary and not (step.client.url == READ_COMMITTED and step.text.startswith(("SELECT", "WITH")))
+def is_serial(step, result):
+    if step.client.url != READ_COMMITTED:
+        return not step.is_boundary
+    return result.changes if step.writes else step.text.startswith(("SAVEPOINT", "RELEASE", "ROLLBACK TO"))
 
 
 def takes_claims(begin):
@@ -148,7 +157,7 @@ def repeats_order(db, order, contents):
     try:
         for results in order:
             db.execute("SAVEPOINT client")
-            if not all(repeats_step(db, step, result) for step, result in results if is_serial(step)):
+            if not all(repeats_step(db, step, result) for step, result in results if is_serial(step, result)):
                 return False
             db.execute("RELEASE client")
         return all(ordered(db.execute(sql)) == rows for sql, rows in contents.items())
