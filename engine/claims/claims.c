@@ -98,6 +98,16 @@ bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_
 	return is_outdated;
 }
 
+bool claimant_bypass_snapshot(struct claimant *c, const struct claim_set *reads)
+{
+	bool is_allowed;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_allowed = scheduler_bypass_snapshot(c->all->scheduler, &c->owner, reads);
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_allowed;
+}
+
 bool claimant_begin_write(struct claimant *c, uint64_t label)
 {
 	struct claims *all = c->all;

@@ -67,6 +67,7 @@ struct intent claims_get_intent(struct claims *all, uint64_t form);
 /* Before a parallel transaction takes a snapshot. */
 bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
 bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_set *set); /* for these claims */
+bool claimant_bypass_snapshot(struct claimant *c, const struct claim_set *reads);          /* see scheduler.h */
 /* Before a job goes to the writer. Returns whether the job must claim its writes. */
 bool claimant_begin_write(struct claimant *c, uint64_t label);
 /* Before a write that may change any row, and cannot be undone. */

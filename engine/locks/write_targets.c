@@ -16,7 +16,7 @@ static bool has_plain_key(const struct claim_table *t)
 /* INDEXED BY may name a partial index, which only the original WHERE can use. */
 bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t)
 {
-	return has_plain_key(t) && !sql_has_token(s->sql, s->sql + s->sql_len, "INDEXED");
+	return has_plain_key(t) && !sql_comes_next(sql_outline_head(s->sql, s->sql + s->sql_len).source, "INDEXED");
 }
 
 /* The original condition stays in the text for the sake of its parameters, but is never evaluated. */

@@ -1,9 +1,12 @@
 /* isolation.c - see isolation.h. The numbers refer to the invariants of stream.h. */
 #include "engine/transaction/isolation.h"
 
+#include <assert.h>
+
 #include "engine/query/feed/capture.h"
 #include "engine/query/repeatable.h"
 #include "engine/transaction/as_query.h"
+#include "engine/transaction/logging.h"
 #include "engine/transaction/row_locks.h"
 
 /* ---- the beginning */
@@ -140,6 +143,27 @@ bool isolation_claim_schema(struct segment *g, const struct query_statement *sta
 
 /* ---- a statement */
 
+/* A write that commits in its request waits for the rows that it changes. With a finder it also waits for the open
+ * transactions that could make it fail or skip a row, which is worth the writer's time only for a few statements. */
+static bool checks_keys_in_batch(const struct segment *g, const struct execution *x, enum sql_kind kind)
+{
+	const struct stream_run *run = g->run;
+
+	if (run->at.state.txn != TXN_NONE ? !run->at.state.is_read_committed : !run->options.is_read_committed)
+		return false;
+	if ((kind != SQL_DML && kind != SQL_WITH) || x->locks != NULL || segment_has_temporaries(g))
+		return false;
+	return run->at.step - run->start.step < TXN_LOG_SHORT_COUNT && run->at.offset == 0 && capture_is_possible() &&
+	       claimant_finds_other_locker(x->claimant);
+}
+
+static void begin_in_batch(const struct segment *g, struct execution *x, struct read_committed *level)
+{
+	*level = (struct read_committed){.given = x->statement, .is_in_batch = true};
+	x->finder = claim_finder_for_locks(g->on.conn, x->claimant->all);
+	x->read_committed = level;
+}
+
 void isolation_begin_statement(const struct segment *g, struct execution *x, const struct statement_text *text,
 			       struct read_committed *level)
 {
@@ -147,24 +171,49 @@ void isolation_begin_statement(const struct segment *g, struct execution *x, con
 
 	if (has_claims && statement_has_claims(x->statement, text->kind))
 		x->finder = claim_finder_of(g->reader, x->claimant->all);
+	if (g->place == PLACE_BATCH && checks_keys_in_batch(g, x, text->kind))
+		begin_in_batch(g, x, level);
 	if (!is_read_committed(g->run) || g->place == PLACE_BATCH || sql_is_control(text->kind))
 		return;
 	*level = (struct read_committed){.given = x->statement,
 					 .provisional = &g->log->provisional,
 					 .has_old_snapshot =
 					     has_claims && g->place == PLACE_PRIVATE && has_old_snapshot(g->run),
+					 .may_bypass = !txn_log_is_short(g->log),
 					 .may_mark = !g->log->has_unsigned_write,
 					 .is_plain_read = true}; /* if it cannot be prepared */
 	x->read_committed = level;
 	x->hashes_rows = x->random != NULL;
 }
 
-void isolation_end_statement(const struct segment *g, const struct execution *x, enum execution_end end)
+/* Runs a plain read on the thread's own connection, with the private one's settings and budget. */
+static enum execution_end bypass_snapshot(const struct segment *g, struct executor on, struct execution *x)
 {
-	struct read_committed *level = x->read_committed;
+	struct guard *own = guard_suspend();
+	enum execution_end end = EXECUTION_FATAL;
 
-	if (level == NULL)
-		return;
+	assert(own == &on.conn->guard && g->place == PLACE_PRIVATE);
+	on.conn = g->reader;
+	on.may_write = x->read_committed->has_old_snapshot = false;
+	x->finder = NULL;
+	guard_arm(&on.conn->guard, own->ops_max, own->deadline_ms, own->cancelled);
+	on.conn->guard.ops = own->ops;
+	on.conn->guard.allocations_max = own->allocations_max;
+	if (conn_state_set(on.conn, &g->run->at.state.conn, x->error) == QUERY_OK)
+		end = execution_run(&on, x);
+	own->ops = on.conn->guard.ops;
+	guard_disarm(&on.conn->guard);
+	conn_state_reset(on.conn);
+	if (end == EXECUTION_OVER_BUDGET) /* The budget may have ended while the schema was read. */
+		statement_cache_forget_old_schema(on.conn->cache);
+	guard_resume(own);
+	return end;
+}
+
+static void end_statement(const struct segment *g, const struct execution *x, enum execution_end end)
+{
+	const struct read_committed *level = x->read_committed;
+
 	if (end == EXECUTION_FAILED &&
 	    sql_main_kind_of(level->given->sql, level->given->sql + level->given->sql_len) == SQL_READ)
 		g->run->answer.needs_no_replay = read_committed_needs_no_replay(x);
@@ -172,5 +221,19 @@ void isolation_end_statement(const struct segment *g, const struct execution *x,
 		g->log->has_unsigned_write |= end == EXECUTION_FAILED || x->signer == NULL || !x->is_dml;
 	claim_set_clear(&x->claimant->locks);
 	claimant_end_replay(x->claimant);
+}
+
+enum execution_end isolation_run(struct segment *g, struct executor on, struct execution *x, enum sql_kind kind)
+{
+	enum execution_end end = logging_run(g, on, x, kind);
+	struct read_committed *level = x->read_committed;
+
+	if (level == NULL)
+		return end;
+	if (level->bypasses)
+		end = bypass_snapshot(g, on, x);
+	if (!level->is_in_batch)
+		end_statement(g, x, end);
 	read_committed_fini(level);
+	return end;
 }

@@ -19,9 +19,10 @@ bool isolation_use_snapshot(struct segment *g, const struct statement_text *text
 bool isolation_claim_schema(struct segment *g, const struct query_statement *statement,
 			    const struct statement_text *text);
 
-/* These enclose an execution. The first gives it its finder, and `level` if that applies. */
+/* Gives an execution its finder, and `level` if that applies. isolation_run() must follow. */
 void isolation_begin_statement(const struct segment *g, struct execution *x, const struct statement_text *text,
 			       struct read_committed *level);
-void isolation_end_statement(const struct segment *g, const struct execution *x, enum execution_end end);
+/* Like logging_run(). */
+enum execution_end isolation_run(struct segment *g, struct executor on, struct execution *x, enum sql_kind kind);
 
 #endif

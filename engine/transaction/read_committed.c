@@ -11,9 +11,10 @@ static bool has_token(const struct query_statement *s, const char *keywords)
 
 static enum execution_end request(const struct execution *x)
 {
-	const enum claim_verdict verdict = claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0});
-
-	return verdict == CLAIMS_GRANTED ? EXECUTION_DONE : EXECUTION_WAITS;
+	if (x->read_committed->is_in_batch ||
+	    claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0}) == CLAIMS_GRANTED)
+		return EXECUTION_DONE;
+	return EXECUTION_WAITS;
 }
 
 /* ---- the snapshot */
@@ -26,12 +27,12 @@ static enum execution_end probe(struct statement_run *r, const struct execution 
 	const bool needs_check = level->has_old_snapshot && !level->is_checked;
 	enum execution_end end;
 
-	level->facts = (struct committed_statement){.provisional = level->provisional,
-						    .skips_rows = needs_check && x->locks != NULL &&
-								  has_token(level->given, "SKIP")};
+	level->facts = (struct committed_statement){.provisional = level->provisional};
 	*reads = claim_finder_begin_committed(x->finder, r->on->conn, text, r->statement, &level->facts);
 	if ((end = execution_check_after_finder(r)) != EXECUTION_DONE || !needs_check)
 		return end;
+	if (x->locks != NULL && has_token(level->given, "SKIP")) /* It reads beyond its LIMIT. */
+		claim_finder_widen_reads(x->finder);
 	level->is_checked = !(r->statement->calls_extension && !r->statement->writes) &&
 			    !claimant_snapshot_is_outdated(x->claimant, *reads);
 	return level->is_checked ? EXECUTION_DONE : EXECUTION_WAITS;
@@ -53,16 +54,42 @@ enum execution_end read_committed_check_snapshot(struct statement_run *r, struct
 
 /* ---- reads */
 
-static enum execution_end run_read(struct statement_run *r, struct execution *x)
+static bool may_show_provisional(const struct statement_run *r, const struct execution *x)
 {
 	const struct read_committed *level = x->read_committed;
-	enum execution_end end;
+
+	if (provisional_columns_are_empty(level->provisional) || level->bypasses)
+		return false;
+	if (x->finder == NULL)
+		return !r->statement->is_pragma;
+	return level->facts.uses_provisional ||
+	       (r->on->conn->counters.rowid_is_hidden && has_token(level->given, "last_insert_rowid"));
+}
+
+/* SQLite's own tables and the PRAGMAs have no claims that would show the transaction's writes. */
+static bool can_bypass(const struct statement_run *r, const struct execution *x, const struct claim_set *reads)
+{
+	const struct read_committed *level = x->read_committed;
+	const char *sql = r->text->sql, *end = sql + r->text->sql_len;
+
+	if (!level->may_bypass || x->locks != NULL || x->remote != NULL || r->statement->calls_extension)
+		return false;
+	if (may_show_provisional(r, x) || sql_has_word(sql, end, "sqlite_") || sql_has_word(sql, end, "pragma"))
+		return false;
+	if (!level->facts.has_fixed_reads)
+		claim_finder_widen_reads(x->finder);
+	return claimant_bypass_snapshot(x->claimant, reads);
+}
+
+static enum execution_end run_read(struct statement_run *r, struct execution *x)
+{
+	struct read_committed *level = x->read_committed;
+	enum execution_end end = EXECUTION_DONE;
 	struct claim_set *reads;
 
-	if (provisional_columns_are_empty(level->provisional)) {
-		end = read_committed_check_snapshot(r, x);
-	} else {
+	if ((level->has_old_snapshot && !level->is_checked) || !provisional_columns_are_empty(level->provisional)) {
 		end = probe(r, x, r->text, &reads);
+		level->bypasses = end == EXECUTION_WAITS && can_bypass(r, x, reads);
 		if (level->facts.uses_provisional)
 			claim_set_add_all(&x->claimant->locks, reads);
 		claim_finder_end_statement(x->finder, false);
@@ -70,18 +97,6 @@ static enum execution_end run_read(struct statement_run *r, struct execution *x)
 	if (end == EXECUTION_DONE && (x->locks != NULL || level->facts.uses_provisional))
 		end = request(x);
 	return end == EXECUTION_DONE ? executor_run(r) : end;
-}
-
-static bool may_show_provisional(const struct statement_run *r, const struct execution *x)
-{
-	const struct read_committed *level = x->read_committed;
-
-	if (provisional_columns_are_empty(level->provisional))
-		return false;
-	if (x->finder == NULL)
-		return !r->statement->is_pragma;
-	return level->facts.uses_provisional ||
-	       (r->on->conn->counters.rowid_is_hidden && has_token(level->given, "last_insert_rowid"));
 }
 
 /* A statement that only calls an extension may change one of its settings. */
@@ -149,7 +164,8 @@ static enum execution_end select_rows(struct statement_run *r, struct execution 
 	enum execution_end end =
 	    probe(r, x, is_restricted && !level->facts.reads_other_rows ? level->unrestricted : r->text, &reads);
 
-	if (end == EXECUTION_DONE && (!level->facts.finds_one_row || level->picks.len > 0) && can_pick(r, x)) {
+	if (end == EXECUTION_DONE && !level->is_in_batch && (!level->facts.finds_one_row || level->picks.len > 0) &&
+	    can_pick(r, x)) {
 		claim_finder_end_statement(x->finder, false);
 		if ((end = restrict_to_targets(r, x)) != EXECUTION_DONE)
 			return end;
@@ -202,18 +218,30 @@ static void ask_for_empty_write(const struct statement_run *r, const struct clai
 	asked->bytes.failed |= claims->bytes.failed;
 }
 
+/* The commit claims the written rows. */
+static void ask_for_skipped_rows(const struct claim_set *claims, struct claim_set *asked)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(claims, c)) != NULL;)
+		if (c->shape.is_transient)
+			claim_set_add_exact(asked, c);
+}
+
+/* offset: the length of the set before the statement. */
+static void make_transient(const struct claim_set *asked, size_t offset)
+{
+	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;)
+		c->shape.is_transient |= (uint8_t *)c >= asked->bytes.data + offset;
+}
+
 /* The hook has not reported the row at which the statement has failed. unbound: r before it ran. */
 static enum execution_end await_failed_rows(struct statement_run *unbound, const struct execution *x)
 {
-	const struct claim_set *asked = &x->claimant->locks;
 	enum execution_end end = EXECUTION_DONE;
 	struct buf picks = {0};
 
 	if (!has_failed_early(unbound) && can_pick(unbound, x))
 		end = write_targets_find(unbound, x->finder, x->claimant, &picks);
 	buf_fini(&picks);
-	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;)
-		c->shape.is_transient = true;
 	return end;
 }
 
@@ -227,6 +255,8 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 		return EXECUTION_WAITS;
 	if (level->is_empty)
 		ask_for_empty_write(r, claims, has_failed, &x->claimant->locks);
+	else if (level->is_in_batch)
+		ask_for_skipped_rows(claims, &x->claimant->locks);
 	else
 		claim_set_add_all(&x->claimant->locks, claims);
 	if (level->is_empty && !has_failed && level->picks.len == 0 && level->facts.target != NULL)
@@ -237,6 +267,7 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 static enum execution_end run_write(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
 {
 	struct read_committed *level = x->read_committed;
+	const size_t earlier_bytes = level->is_in_batch ? x->claimant->locks.bytes.len : 0;
 	struct statement_run unbound = *r;
 	struct binder binder = *r->binder;
 	const struct claim_set *claims;
@@ -259,6 +290,8 @@ static enum execution_end run_write(struct statement_run *r, struct execution *x
 		check = ask_for_write(r, x, has_failed, claims);
 	if (check == EXECUTION_DONE && has_failed && level->is_empty)
 		check = await_failed_rows(&unbound, x);
+	if (level->is_in_batch || (has_failed && level->is_empty))
+		make_transient(&x->claimant->locks, earlier_bytes);
 	if (check == EXECUTION_DONE)
 		check = request(x);
 	return check == EXECUTION_DONE ? end : check;

@@ -12,6 +12,8 @@ struct read_committed {
 	const struct query_statement *given;     /* as the client has sent it */
 	struct provisional_columns *provisional; /* of the transaction */
 	bool has_old_snapshot;                   /* which lacks some commit, and can move */
+	bool may_bypass;                         /* moving that would need a long replay */
+	bool is_in_batch;                        /* of the writer, which requests its claims with those of the commit */
 	bool may_mark;                           /* a client's replay checks all earlier writes of the transaction */
 	bool is_replay;                          /* a client repeats it, and has brought old_hash and `picks` */
 	uint64_t old_hash;
@@ -20,6 +22,7 @@ struct read_committed {
 	bool is_plain_read; /* or one with locks: no replay on this master repeats it */
 	bool is_empty;      /* it is a write that has changed nothing, so a replay only sets the counters */
 	bool must_restart;  /* with EXECUTION_WAITS: x->statement has changed, and nothing has run yet */
+	bool bypasses;      /* likewise: it is to run without a finder, on the latest commit alone */
 	bool is_checked;    /* the old snapshot is recent enough for the rows that it selects */
 	struct buf picks;   /* see write_targets.h; empty: it is not restricted */
 

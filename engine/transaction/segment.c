@@ -348,8 +348,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
-	end = logging_run(g, on, &x, text->kind);
-	isolation_end_statement(g, &x, end);
+	end = isolation_run(g, on, &x, text->kind);
 	buf_fini(&random.bytes);
 	buf_fini(&x.calls.bytes);
 	if (is_private_commit(g, text->kind, end) && run_go_back(run, &run->at)) {

@@ -74,6 +74,29 @@ static void check_lock_receipt(const char *text, const uint8_t *data, size_t siz
 	buf_fini(&picks);
 }
 
+static void check_write_value(const char *text, const uint8_t *data, size_t size)
+{
+	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
+	const struct query_statement statement = {.sql = "DELETE FROM t", .sql_len = 13};
+	struct lock_receipt receipt = {1, 2, 3, 4, 5};
+	struct buf value = {0}, picks = {0};
+	uint64_t hash = 0;
+
+	buf_printf(&value, "lock:write:%s:%c", text, '\0');
+	FUZZ_CHECK(!replay_value_read_write(text, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(!replay_value_read_write((const char *)value.data, &signer, &statement, &hash, &receipt, &picks));
+	buf_clear(&value);
+	buf_put(&picks, data, size);
+	replay_value_format_locks(&value, &signer, &statement, &receipt, &picks);
+	replay_value_format_write(&value, &signer, &statement, 9, &receipt, &picks);
+	buf_put_u8(&value, '\0');
+	buf_clear(&picks);
+	FUZZ_CHECK(replay_value_read_write((const char *)value.data, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(hash == 9 && picks.len == size);
+	buf_fini(&value);
+	buf_fini(&picks);
+}
+
 static void check_group_value(const char *text, const uint8_t *data, size_t size)
 {
 	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
@@ -140,6 +163,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_key(text);
 	check_replay_value(text, data, size);
 	check_lock_receipt(text, data, size);
+	check_write_value(text, data, size);
 	check_group_value(text, data, size);
 	check_record(data, size);
 	free(text);

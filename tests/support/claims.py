@@ -12,6 +12,10 @@ def parallel(c, node=None, token=None):
     return open_stream(c, node, "/parallel/v2", token)
 
 
+def read_committed(c, node=None, token=None):
+    return open_stream(c, node, "/read-committed/v2", token)
+
+
 def claim_metric(c, name):
     return int(sum(metrics(c)["grizzly_claim_" + name].values()))
 

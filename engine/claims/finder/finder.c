@@ -283,7 +283,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->serial++;
 	f->source = c;
 	f->statement = statement;
-	f->form = f->assigned = f->written_count = f->fired_count = 0;
+	f->form = f->assigned = f->written_count = f->direct_count = f->fired_count = 0;
 	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = f->is_last_scan_unique = false;
 	f->outer_watch = c->row_watch;
 	f->outer_watch_arg = c->row_watch_arg;
@@ -367,7 +367,7 @@ static void probe_statement(struct claim_finder *f, bool has_failed)
 		claim_everything(f);
 	find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len},
 						     .has_failed = has_failed,
-						     .lists_updated_keys = has_failed && f->committed != NULL});
+						     .is_committed_failure = has_failed && f->committed != NULL});
 	if (remote != NULL)
 		remote->ops->take_back(remote, f->probe);
 }
@@ -395,10 +395,13 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 	f->committed = committed;
 	claim_finder_begin_statement(f, c, statement, prepared, false);
 	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
-	if (committed->skips_rows)
-		claim_named_tables(f, (struct sql_lexer){statement->sql, statement->sql + statement->sql_len});
 	f->serial++; /* Triggers claim whole tables again, in case the caller clears them. */
 	return &f->set;
+}
+
+void claim_finder_widen_reads(struct claim_finder *f)
+{
+	claim_named_tables(f, (struct sql_lexer){f->statement->sql, f->statement->sql + f->statement->sql_len});
 }
 
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed)

@@ -58,10 +58,10 @@ const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, s
 struct committed_statement {
 	/* Given. */
 	const struct provisional_columns *provisional; /* of its transaction */
-	bool skips_rows; /* SKIP LOCKED reads beyond its LIMIT, so all tables that it names count as read */
 
 	/* Found. */
 	bool uses_provisional;
+	bool has_fixed_reads; /* they would be the same on any snapshot */
 	bool schema_has_or_fail;
 	const struct claim_table *target; /* of an UPDATE or DELETE whose WHERE alone selects the rows; else NULL */
 	bool finds_one_row;               /* of that table at most, by a unique key */
@@ -72,6 +72,7 @@ struct committed_statement {
 struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
 					       const struct query_statement *statement,
 					       const struct statement *prepared, struct committed_statement *committed);
+void claim_finder_widen_reads(struct claim_finder *f); /* adds all rows of the tables that this statement names */
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);

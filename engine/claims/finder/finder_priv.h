@@ -46,6 +46,7 @@ struct probe_query {
 	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
 	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
+	bool ends_at_error;   /* it is an INSERT that has failed at the latest at its first row that was not reported */
 	bool selects_targets, reads_other_rows; /* see struct committed_statement */
 	sqlite3_stmt *select;                   /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
@@ -110,6 +111,7 @@ struct claim_finder {
 	bool has_met_ties, has_stopped_in_ties;
 	struct fired_row *fired;
 	size_t written_count, fired_count;
+	size_t direct_count; /* of the rows that are not nested */
 
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
@@ -122,7 +124,7 @@ struct probed_sql {
 	const struct fired_row *row; /* NULL: it is the client's */
 	bool is_condition;           /* the text is a trigger's WHEN */
 	bool has_failed;             /* so the hook may not have reported the rows that decide its result */
-	bool lists_updated_keys;     /* of a failed UPDATE, as `inserted` */
+	bool is_committed_failure;   /* the client's statement has failed at READ COMMITTED */
 };
 
 /* ---- finder.c */

@@ -232,14 +232,17 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
-	q->may_skip_rows = sql->has_failed || ignores_conflicts(q->target, o);
+	q->may_skip_rows = ignores_conflicts(q->target, o);
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
 		q->may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
 	q->reads_other_rows = q->may_skip_rows;
+	q->ends_at_error = sql->is_committed_failure && o->verb == VERB_INSERT && !q->may_skip_rows && !o->selects &&
+			   clause_is_empty(o->upsert);
+	q->may_skip_rows |= sql->has_failed;
 	if (o->verb == VERB_INSERT)
 		put_insert(out, o, t, q);
 	else
-		put_change(out, o, t, sql->lists_updated_keys, q);
+		put_change(out, o, t, sql->is_committed_failure, q);
 	q->assigned = t != NULL ? claim_table_assigned(t, o) : 0;
 	if (sql->has_failed || (o->verb == VERB_UPDATE && ignores_conflicts(q->target, o)))
 		q->skipped_columns = q->assigned;

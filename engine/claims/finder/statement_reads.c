@@ -55,7 +55,7 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 		if (v != NULL)
 			sql_check(&rows, bind_truncated(q->select, i + 1, *v));
 	}
-	while (sql_next(&rows))
+	for (size_t count = 0; !(q->ends_at_error && count > f->direct_count) && sql_next(&rows); count++)
 		if (q->inserted_count > 0)
 			sql_check(&rows, claim_inserted_keys(f));
 	sql_close(&rows);
@@ -134,6 +134,9 @@ static void describe_selection(struct claim_finder *f, struct sql_lexer text)
 	const struct probe_query *q = f->query;
 
 	f->committed->uses_provisional = uses_provisional(f, text);
+	f->committed->has_fixed_reads = q->has_one_scan;
+	for (size_t i = 0; i < q->plan_count; i++)
+		f->committed->has_fixed_reads &= q->plans[i].order_count == 0;
 	f->committed->target = q->selects_targets ? q->target->table : NULL;
 	f->committed->finds_one_row = q->has_one_scan && f->is_last_scan_unique && f->set.count <= 1;
 	f->committed->reads_other_rows = q->reads_other_rows;
@@ -142,7 +145,8 @@ static void describe_selection(struct claim_finder *f, struct sql_lexer text)
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const size_t len = (size_t)(sql->text.end - sql->text.p);
-	const uint64_t seed = (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed + sql->lists_updated_keys;
+	const uint64_t seed =
+	    (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed + sql->is_committed_failure;
 	const uint64_t hash = XXH3_64bits_withSeed(sql->text.p, len, seed);
 	struct probe_query *q = lru_take(&f->queries, hash);
 

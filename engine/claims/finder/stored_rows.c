@@ -12,12 +12,16 @@
 
 uint64_t provisional_columns_of(const struct provisional_columns *p, uint64_t table)
 {
-	uint64_t columns = p->tables.failed ? ALL_COLUMNS : 0;
+	uint64_t columns = 0;
 
-	for (size_t at = 0; at + 16 <= p->tables.len; at += 16)
-		if (load_u64le(p->tables.data + at) == table)
-			columns |= load_u64le(p->tables.data + at + 8);
-	return columns;
+	if (provisional_columns_are_empty(p))
+		return 0;
+	for (struct rd in = {.p = p->tables.data, .left = p->tables.len}; in.left > 0 && !in.bad;) {
+		const uint64_t listed_table = rd_u64le(&in), listed_columns = rd_u64le(&in);
+
+		columns |= listed_table == table ? listed_columns : 0;
+	}
+	return p->tables.failed ? ALL_COLUMNS : columns;
 }
 
 static void add_provisional(const struct stored_rows *s, uint64_t table, uint64_t columns)

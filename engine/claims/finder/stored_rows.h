@@ -11,7 +11,7 @@
 #include "engine/claims/rules/row_claim.h"
 #include "engine/query/conn.h"
 
-/* The columns in which a transaction has values that no hash covers. All zero: none. The owner frees `tables`. */
+/* The columns in which a transaction has values that no hash covers. All zero or NULL: none. The owner frees `tables`. */
 struct provisional_columns {
 	struct buf tables;
 };
@@ -20,7 +20,7 @@ uint64_t provisional_columns_of(const struct provisional_columns *p, uint64_t ta
 
 static inline bool provisional_columns_are_empty(const struct provisional_columns *p)
 {
-	return p->tables.len == 0 && !p->tables.failed;
+	return p == NULL || (p->tables.len == 0 && !p->tables.failed);
 }
 
 struct stored_rows {

@@ -296,6 +296,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
 	r.is_nested = hook_row_is_nested(db);
+	f->direct_count += !r.is_nested;
 	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
 	r.old.known = r.new.known = 0;
 	if (r.event != VERB_INSERT)

@@ -108,6 +108,9 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, e->claim, e->owner) ||
 	    check_ignores(e->claim, search->claim, o))
 		return VISIT_NEXT;
+	/* The writer has executed that commit before this one. */
+	if (search->claim->shape.is_transient && o->step == STEP_CLAIMS_COMMIT && owner_is_committing(e->owner))
+		return VISIT_NEXT;
 	passed = find_passed(o, e->owner);
 	return passed == NULL || passed->harm < harm_of(o, search->claim, e) ? VISIT_FOUND : VISIT_NEXT;
 }

@@ -58,6 +58,7 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 		return;
 	if ((is_full && (is_private || c->no_wait)) || !ARRAY_RESERVE(o->own, o->own_capacity, count + 1) ||
 	    (e = claim_entry_create(c)) == NULL) {
+		o->has_dropped_claim = true;
 		o->request.is_incomplete |= !is_private || claim_is_lock(&c->shape);
 		return;
 	}

@@ -67,47 +67,6 @@ static void free_chain(struct scheduler *s, struct claim_entry **chain)
 
 /* ---- waits */
 
-static bool is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
-{
-	union claim_buffer buffer;
-	struct row_claim *read;
-
-	if (!claim_is_lock(&c->shape))
-		return c->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, c);
-	read = row_claim_copy(&buffer, c, ALL_COLUMNS);
-	read->shape.kind = CLAIM_READ;
-	read->shape.columns = ALL_COLUMNS;
-	return write_history_outdates(&s->history, o->snapshot, read);
-}
-
-bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set)
-{
-	assert(o->has_snapshot);
-	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
-		if (is_outdated(s, o, c))
-			return true;
-	return set->bytes.failed || o->snapshot < s->history.last_forgotten;
-}
-
-static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
-{
-	const bool has_new_locks = o->is_read_committed && o->request.lock_hash != o->snapshot_locks;
-	const uint64_t polled = o->request.polled_table;
-	union claim_buffer buffer;
-
-	if (!o->has_snapshot || o->step >= STEP_CLAIMS_COMMIT)
-		return false;
-	/* It has held these claims since its snapshot. A long replay could outlast the history again and again. */
-	if (o->has_moved && !(o->is_read_committed ? has_new_locks : o->request.has_locks) &&
-	    o->snapshot < s->history.last_forgotten)
-		return false;
-	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next)
-		if ((has_new_locks || !claim_is_lock(&e->claim->shape)) && is_outdated(s, o, e->claim))
-			return true;
-	return polled != 0 && write_history_outdates(&s->history, o->snapshot,
-						     row_claim_init(&buffer, CLAIM_READ, polled, ALL_COLUMNS));
-}
-
 static void move_queue(struct claim_owner *head, uint64_t moved_ms)
 {
 	struct claim_owner *waiter;
@@ -173,7 +132,7 @@ static void grant(struct scheduler *s, struct claim_owner *o)
 	}
 	end_wait(s, o);
 	note_locks(s, o);
-	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
+	o->verdict = snapshot_is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
 	o->has_moved = (o->claims_tables || o->is_read_committed) && o->verdict == CLAIMS_STALE;
 }
 
@@ -405,6 +364,7 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 		TAILQ_REMOVE(&s->by_snapshot, o, by_snapshot);
 	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
 	o->has_snapshot = true;
+	o->has_bypassed = false;
 	o->snapshot = s->history.last_commit;
 	o->snapshot_locks = o->request.lock_hash;
 }

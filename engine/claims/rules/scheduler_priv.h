@@ -1,6 +1,7 @@
 /*
  * scheduler_priv.h - the parts of the scheduler. scheduler.c keeps the graph of waits, blockers.c finds its edges,
- * timeouts.c ends waits, and own_claims.c compares a request with the earlier claims of the same owner.
+ * timeouts.c ends waits, snapshots.c compares a request with the latest commits, and own_claims.c with the earlier
+ * claims of the same owner.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
@@ -31,6 +32,10 @@ void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o);
 void scheduler_check_all(struct scheduler *s);
 /* Drops the owner's request, and ends its wait if it has one. */
 void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure);
+
+/* ---- snapshots.c */
+
+bool snapshot_is_stale(const struct scheduler *s, const struct claim_owner *o); /* for o->asked */
 
 /* ---- own_claims.c */
 

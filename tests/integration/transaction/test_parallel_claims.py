@@ -299,3 +299,17 @@ def an_undone_migration_hides_no_later_write(c):
 def finding_claims_leaves_a_statement_its_memory(c):
     sql = "WITH b AS MATERIALIZED (SELECT zeroblob(50000) || value AS v FROM generate_series(1, 1500)) "
     assert parallel(c).run("BEGIN").value(sql + "SELECT count(v) FROM b") == 1500
+
+
+@scenario(shared=True)
+def programs_that_check_the_schema_after_begin_immediate_wait_for_each_other(c):
+    for check, change in [("SELECT count(*) FROM \"sqlite_master\" WHERE name = 'made'", "CREATE TABLE made(x)"),
+                          ("PRAGMA user_version", "PRAGMA user_version = 1")]:
+        first, second = (parallel(c).run("BEGIN IMMEDIATE") for _ in range(2))
+        assert first.value(check) == 0
+        at_once(c, parallel(c).run, "BEGIN", check, "COMMIT")
+        found = waiting(c, second.value, check)
+        first.run(change, "COMMIT")
+        assert found.result() == 1
+        second.run("COMMIT")
+    c.ok("DROP TABLE made; PRAGMA user_version = 0")

@@ -46,13 +46,20 @@ struct client {
 	} statements[STATEMENTS_MAX];
 	int count, next, commits;
 	bool waits;
+	bool shares_select;                  /* its writes also read all rows, and no write follows from its intents */
 	unsigned snapshot[ROWS], seen[ROWS]; /* versions; 0: it has not read the row */
+};
+
+enum workload {
+	WORK_RANDOM,
+	WORK_ORDERED, /* all take their rows in ascending order, so there is no deadlock */
+	WORK_SHARED_SELECT,
 };
 
 struct world {
 	struct scheduler *s;
 	unsigned random;
-	bool is_ordered; /* all take their rows in ascending order, so there is no deadlock */
+	enum workload workload;
 	unsigned executed[ROWS], visible[ROWS], conflicts;
 	struct client clients[CLIENTS];
 };
@@ -60,6 +67,21 @@ struct world {
 static int pick(struct world *w, int count)
 {
 	return rand_r(&w->random) % count;
+}
+
+/* A client reads and writes a row of its own, if it has one, and then reads all. A few write again after that SELECT,
+ * which has given it an intent for everybody. */
+static void plan_shared_select(struct world *w, struct client *c)
+{
+	const enum row_claim_kind kinds[] = {CLAIM_READ, CLAIM_WRITE, CLAIM_INTENT, CLAIM_WRITE};
+	const int own = (int)(c - w->clients), count = pick(w, 8) == 0 ? 4 : 3;
+
+	*c = (struct client){.commits = c->commits, .shares_select = true};
+	for (int i = 0; i < count; i++) {
+		c->statements[c->count].kind = kinds[i];
+		c->statements[c->count].row = kinds[i] == CLAIM_INTENT ? ALL_ROWS : own;
+		c->count += own < ROWS || kinds[i] == CLAIM_INTENT;
+	}
 }
 
 static void plan(struct world *w, struct client *c)
@@ -70,7 +92,7 @@ static void plan(struct world *w, struct client *c)
 		c->phase = COMMITS;
 	}
 	for (int i = 0, row = -1; i < c->count; i++) {
-		row = w->is_ordered ? row + 1 + pick(w, ROWS - row - (c->count - i)) : pick(w, ROWS);
+		row = w->workload == WORK_ORDERED ? row + 1 + pick(w, ROWS - row - (c->count - i)) : pick(w, ROWS);
 		c->statements[i].row = row;
 		c->statements[i].kind = c->kind == TRANSACTION ? (enum row_claim_kind)pick(w, 4) : CLAIM_WRITE;
 	}
@@ -78,6 +100,8 @@ static void plan(struct world *w, struct client *c)
 		c->statements[0].row = ALL_ROWS;
 		c->count = 1;
 	}
+	if (w->workload == WORK_SHARED_SELECT)
+		plan_shared_select(w, c);
 	scheduler_join(w->s, &c->owner, 1);
 }
 
@@ -85,7 +109,8 @@ static bool writes(const struct client *c, int row)
 {
 	for (int i = 0; i < c->count; i++)
 		if ((c->statements[i].row == row || c->statements[i].row == ALL_ROWS) &&
-		    (c->statements[i].kind == CLAIM_WRITE || c->statements[i].kind == CLAIM_INTENT))
+		    (c->statements[i].kind == CLAIM_WRITE ||
+		     (c->statements[i].kind == CLAIM_INTENT && !c->shares_select)))
 			return true;
 	return false;
 }
@@ -117,6 +142,8 @@ static void run_statement(struct world *w, struct client *c)
 	add_claim(&set, kind, row);
 	if (kind > CLAIM_WRITE)
 		add_claim(&set, CLAIM_READ, row);
+	if (kind == CLAIM_WRITE && c->shares_select)
+		add_claim(&set, CLAIM_READ, ALL_ROWS);
 	if (!request(w, c, STEP_CLAIMS_STATEMENT, &set))
 		return;
 	for (int i = 0; i < ROWS && kind != CLAIM_WRITE; i++)
@@ -180,17 +207,17 @@ static bool simulate(struct world *w)
 	return is_done;
 }
 
-static void run_seeds(bool is_ordered)
+static void run_seeds(enum workload workload)
 {
 	const unsigned first = (unsigned)unit_env_number("SEED", 1);
 	uint64_t deadlocks = 0;
 
 	for (unsigned seed = first; seed < first + unit_env_number("SEEDS", UNIT_MANY(200)); seed++) {
-		struct world w = {.s = scheduler_create(), .random = seed, .is_ordered = is_ordered};
+		struct world w = {.s = scheduler_create(), .random = seed, .workload = workload};
 
 		for (int i = 0; i < CLIENTS; i++)
 			plan(&w, &w.clients[i]);
-		if (!simulate(&w) || (is_ordered && w.conflicts > 0)) {
+		if (!simulate(&w) || (workload != WORK_RANDOM && w.conflicts > 0)) {
 			printf("SEED=%u: %u conflicts\n", seed, w.conflicts);
 			CU_FAIL("a client has starved, or has read a row that changed");
 		}
@@ -200,17 +227,22 @@ static void run_seeds(bool is_ordered)
 			scheduler_leave(w.s, &w.clients[i].owner);
 		scheduler_free(w.s);
 	}
-	UNIT_EQ(deadlocks == 0, is_ordered);
+	UNIT_EQ(deadlocks == 0, workload == WORK_ORDERED);
 }
 
 UNIT_TEST(no_waiter_waits_for_ever)
 {
-	run_seeds(false);
+	run_seeds(WORK_RANDOM);
 }
 
 UNIT_TEST(without_a_deadlock_no_read_changes_before_its_commit)
 {
-	run_seeds(true);
+	run_seeds(WORK_ORDERED);
+}
+
+UNIT_TEST(an_intent_that_others_have_taught_causes_no_conflict)
+{
+	run_seeds(WORK_SHARED_SELECT);
 }
 
 /* ---- single rules */

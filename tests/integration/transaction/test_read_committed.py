@@ -1,0 +1,299 @@
+"""Transactions at /read-committed/: their snapshots, locks and replays. tests/interleavings compares with PostgreSQL."""
+from support import tokens
+from support.claims import PATIENT, at_once, claim_metric, parallel, read_committed, waiting
+from support.harness import scenario
+from support.hrana import encode, execute, fails, open_stream, rows_of
+from support.metrics import metrics
+
+SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+HASTY = {"replicas": 0, "settings": {"query": dict(PATIENT, turn_ms=200)}}
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS user(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 0);
+CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, user INT REFERENCES user ON DELETE CASCADE);
+CREATE TABLE IF NOT EXISTS late(a INT REFERENCES user DEFERRABLE INITIALLY DEFERRED, b INT REFERENCES job);
+CREATE TABLE IF NOT EXISTS pair(id INT, kind TEXT, n, PRIMARY KEY(kind, id)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS named(id TEXT PRIMARY KEY, n INT);
+CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, what);
+CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
+CREATE TRIGGER IF NOT EXISTS audited AFTER INSERT ON named
+BEGIN INSERT INTO audit(what) VALUES (new.id); INSERT INTO words VALUES (new.id); END;
+DELETE FROM late; DELETE FROM job; DELETE FROM user; DELETE FROM pair; DELETE FROM named; DELETE FROM audit;
+DELETE FROM words;
+INSERT INTO user(id, name) VALUES (1, 'a'), (2, 'b'), (3, 'c');
+INSERT INTO job VALUES (1, 'new', 1), (2, 'new', 1), (3, 'done', 2);
+INSERT INTO pair VALUES (1, '07', 0), (2, '7', 0), (3, 'it''s', 1);
+"""
+ADD = "UPDATE user SET n = n + 1 WHERE id = %d"
+READ = "SELECT n FROM user WHERE id = %d"
+NEW_JOB = "INSERT INTO job(state) VALUES ('new')"
+
+
+def begin(c, *sqls):
+    return read_committed(c).run("BEGIN", *sqls)
+
+
+def stored(c, sql):
+    return read_committed(c).rows(sql)
+
+
+def outlast_a_timeout(c):
+    reader, before = parallel(c).run("BEGIN", "SELECT * FROM pair"), claim_metric(c, "timeouts_total")
+    c.ok("UPDATE pair SET n = n + 1")
+    assert claim_metric(c, "timeouts_total") > before
+    reader.run("ROLLBACK")
+
+
+def with_replay(sql, value=True):
+    return {"type": "execute", "stmt": {"sql": sql, "replay": value}}
+
+
+def replay_value(s, sql, value=True):
+    return s.ask(with_replay(sql, value))["result"].get("replay")
+
+
+# ---- reads
+
+@scenario(shared=True, quick=True)
+def a_plain_read_sees_each_commit_and_its_own_writes(c):
+    for start in ["BEGIN"], ["BEGIN IMMEDIATE", ADD % 2], ["SAVEPOINT s", ADD % 2], ["BEGIN", READ % 2 + " FOR UPDATE"]:
+        c.ok(SCHEMA)
+        s, own = read_committed(c).run(*start), start.count(ADD % 2)
+        for n in range(3):
+            other = at_once(c, begin, c, ADD % 1)
+            assert at_once(c, s.value, "SELECT sum(n) FROM user") == own + n
+            at_once(c, other.run, "COMMIT")
+            assert s.value(READ % 1) == n + 1
+        s.run("COMMIT")
+        assert stored(c, READ % 2) == [(own,)]
+    assert claim_metric(c, "bytes") == 0
+
+
+@scenario(shared=True)
+def a_reader_neither_delays_nor_awaits_the_write_lock(c):
+    c.ok(SCHEMA)
+    for token in None, tokens.add(c, "viewer", "read"):
+        s = read_committed(c, token=token).run("BEGIN", READ % 1)
+        holder = at_once(c, open_stream(c).run, "BEGIN IMMEDIATE", "CREATE TABLE added AS SELECT 7")
+        assert at_once(c, s.value, READ % 1) == 0
+        holder.run("COMMIT")
+        assert s.value("SELECT * FROM added") == 7
+        at_once(c, c.ok, "DROP TABLE added")
+        s.run("COMMIT")
+
+
+@scenario(**HASTY)
+def a_writer_sees_a_new_schema(c):
+    c.ok(SCHEMA)
+    s = begin(c, NEW_JOB)
+    c.ok("CREATE TABLE added AS SELECT 7")
+    assert s.value("SELECT * FROM added") == 7
+    c.ok("PRAGMA user_version = 3")
+    assert s.value("PRAGMA user_version") == 3
+    s.run("COMMIT")
+
+
+@scenario(shared=True)
+def the_other_kinds_of_begin_keep_their_snapshot(c):
+    for start in "BEGIN READONLY", "BEGIN CONCURRENT":
+        c.ok(SCHEMA)
+        s = read_committed(c).run(start, READ % 1)
+        c.ok(ADD % 1)
+        assert s.value(READ % 1) == 0 and replay_value(s, READ % 1) is None
+        s.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_long_transaction_reads_changing_rows_without_replays(c):
+    c.ok(SCHEMA)
+    s = begin(c, ADD % 2, *[NEW_JOB] * 70)
+    before = metrics(c)["grizzly_transaction_replays_total"]
+    for n in range(1, 6):
+        c.ok(ADD % 1)
+        assert s.run(NEW_JOB).rows("SELECT n, changes() FROM user WHERE id = 1") == [(n, 1)]
+    assert metrics(c)["grizzly_transaction_replays_total"] == before
+    assert s.value("SELECT sum(n) FROM user") == 6
+    c.ok("UPDATE user SET n = 2 WHERE id = 3")
+    assert s.value("SELECT b.n FROM user a JOIN user b ON b.id = a.n WHERE a.id = 3") == 1
+    s.run("COMMIT")
+
+
+@scenario(shared=True)
+def keys_that_triggers_generate_conflict_only_once_they_are_read(c):
+    c.ok(SCHEMA)
+    first, second = (at_once(c, begin, c, "INSERT INTO named VALUES ('%s', 0)" % key) for key in "xy")
+    assert at_once(c, first.rows, "SELECT what FROM audit") == [("x",)]
+    assert at_once(c, first.rows, "SELECT * FROM named") == [("x", 0)]
+    key = waiting(c, first.value, "SELECT id FROM audit WHERE what = 'x'")
+    second.run("COMMIT")
+    assert key.result() == 2
+    first.run("COMMIT")
+    assert stored(c, "SELECT * FROM audit") == [(1, "y"), (2, "x")]
+    assert stored(c, "SELECT count(*) FROM words('x OR y')") == [(2,)]
+
+
+# ---- writes
+
+@scenario(quick=True, **HASTY)
+def no_timer_passes_a_written_row_or_key(c):
+    take = "UPDATE job SET state = 'run' WHERE id = 1 AND state = 'new' RETURNING id"
+    insert = "INSERT INTO user(name) VALUES ('d') ON CONFLICT DO NOTHING RETURNING name"
+    for first, second, rows in [
+        (ADD % 1, ADD % 1 + " RETURNING n", [(2,)]),
+        (take, take, []),
+        (insert, insert, []),
+        ("UPDATE user SET name = 'z' WHERE id = 3", insert.replace("'d'", "'c'"), [("c",)]),
+        ("INSERT INTO user VALUES (1, 'a', 0) ON CONFLICT DO UPDATE SET n = 5", ADD % 1 + " RETURNING n", [(6,)]),
+        ("DELETE FROM user WHERE id = 1", take, []),
+        ("INSERT INTO job VALUES (9, 'new', 3)", "DELETE FROM user WHERE id = 3 RETURNING id", [(3,)]),
+    ]:
+        for is_alone in False, True:
+            c.ok(SCHEMA)
+            holder, s = begin(c, first), read_committed(c) if is_alone else begin(c)
+            result = waiting(c, s.rows, second)
+            outlast_a_timeout(c)
+            assert not result.done(), second
+            holder.run("COMMIT")
+            assert result.result() == rows, second
+            s.run(*[] if is_alone else ["COMMIT"])
+
+
+@scenario(shared=True, quick=True)
+def a_condition_holds_back_no_row_that_would_match(c):
+    named = {"type": "execute", "stmt": {"sql": "UPDATE job AS j SET state = :new WHERE j.state = :old", "named_args": [
+        {"name": "old", "value": encode("new")}, {"name": "new", "value": encode("run")}]}}
+    for request, left in [
+        (execute("SELECT id FROM job WHERE state = 'new' FOR UPDATE"), [0, 1, 2]),
+        (execute("UPDATE job SET state = ? WHERE state LIKE ? RETURNING ?", "run", "n%", 1), [0]),
+        (named, [0]),
+        (execute("UPDATE job SET state = 'run' WHERE id = (SELECT min(id) FROM job) -- c"), [0, 2]),
+        (execute("DELETE FROM job WHERE id = (SELECT id FROM job LIMIT 1 FOR UPDATE SKIP LOCKED)"), [0, 2]),
+        (execute("WITH w(s) AS (VALUES (?)) DELETE FROM main.job NOT INDEXED WHERE state IN w;", "new"), [0]),
+        (execute("DELETE FROM job -- c"), [0]),
+        (execute("DELETE FROM job WHERE id = 0"), [0, 1, 2]),
+    ]:
+        c.ok(SCHEMA)
+        s = begin(c)
+        changes = s.ask(request)["result"]["affected_row_count"]
+        at_once(c, c.ok, "INSERT INTO job(id, state) VALUES (0, 'new')")
+        assert s.rows("SELECT state, changes() FROM job WHERE id = 0") == [("new", changes)]
+        s.run("COMMIT")
+        assert [key for key, in stored(c, "SELECT id FROM job WHERE state = 'new'")] == left, request
+
+
+@scenario(shared=True)
+def a_write_finds_its_rows_with_any_kind_of_key(c):
+    for columns, keys in [
+        ("k TEXT, j INT DEFAULT 7, n, PRIMARY KEY(j, k)", "('07'), ('7'), ('x')"),
+        ("k PRIMARY KEY, n", "(1e-320 / 3), (0.1 + 0.2), (0.3)"),
+        ("k PRIMARY KEY, n", "(NULL), (NULL), (NULL)"),
+        ("k PRIMARY KEY, n", "('a' || char(0) || 'b'), (CAST(x'ff27' AS TEXT)), ('a')"),
+        ("k PRIMARY KEY, n", "(x''), (-9223372036854775808), ('')"),
+        ("k TEXT COLLATE NOCASE, n, PRIMARY KEY(k COLLATE BINARY)", "('a'), ('b'), ('A')"),
+        ("v AS (n), k, rowid, n", "(1), (1), (1)"),
+    ]:
+        c.ok("CREATE TABLE odd(%s); INSERT INTO odd(k) VALUES %s; UPDATE odd SET n = oid" % (columns, keys))
+        begin(c, "UPDATE odd SET n = n + 10 WHERE n < 3", "COMMIT")
+        assert stored(c, "SELECT n FROM odd ORDER BY oid") == [(11,), (12,), (3,)], keys
+        c.ok("DROP TABLE odd")
+
+
+@scenario(shared=True)
+def a_failed_write_keeps_only_the_rows_of_or_fail(c):
+    c.ok(SCHEMA)
+    s = begin(c)
+    for sql in "INSERT INTO user(name) VALUES ('x'), ('c')", "INSERT OR FAIL INTO user(name) VALUES ('y'), ('a')":
+        with fails("SQLITE_CONSTRAINT"):
+            s.run(sql)
+    at_once(c, c.ok, "DELETE FROM user WHERE name = 'c'")
+    s.run("COMMIT")
+    assert stored(c, "SELECT name FROM user ORDER BY 1") == [("a",), ("b",), ("y",)]
+
+
+@scenario(**HASTY)
+def a_commit_fails_rather_than_store_another_value(c):
+    c.ok(SCHEMA)
+    s = begin(c, "UPDATE user SET n = 5 + (SELECT n FROM user WHERE id = 2) WHERE id = 1")
+    assert s.value(READ % 1) == 5
+    c.ok(ADD % 2)
+    with fails("SQLITE_BUSY", "UPDATE user"):
+        s.run("COMMIT")
+    assert stored(c, READ % 1) == [(0,)]
+
+
+@scenario(shared=True)
+def a_deferred_foreign_key_is_checked_at_commit(c):
+    for start, end in ("BEGIN", "COMMIT"), ("SAVEPOINT s", "RELEASE s"):
+        c.ok(SCHEMA)
+        child = read_committed(c).run(start, "INSERT INTO late VALUES (3, NULL)")
+        parent, bystander = at_once(c, begin, c, "DELETE FROM user WHERE id = 3"), begin(c, ADD % 1)
+        commit = waiting(c, child.run, end)
+        parent.run("COMMIT")
+        with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+            commit.result()
+        assert child.run("ROLLBACK").rows("SELECT * FROM late") == []
+        bystander.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_savepoint_begins_a_transaction_without_the_write_lock(c):
+    c.ok(SCHEMA)
+    other = begin(c, ADD % 2)
+    s = at_once(c, read_committed(c).run, "SAVEPOINT a", ADD % 1, "SAVEPOINT a", ADD % 1, "RELEASE a")
+    assert other.value(READ % 3 + " FOR UPDATE NOWAIT") == other.value(READ % 1) == 0
+    at_once(c, s.run, "RELEASE a")
+    assert other.value(READ % 1) == 2
+    at_once(c, s.ask, {"type": "sequence", "sql": "SAVEPOINT b; %s; RELEASE b; %s" % (ADD % 1, ADD % 1)})
+    assert other.value(READ % 1) == 4
+    other.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_serializable_reader_keeps_its_claims_beside_it(c):
+    c.ok(SCHEMA)
+    reader = parallel(c).run("BEGIN", READ % 1)
+    writer = waiting(c, begin, c, ADD % 1, "COMMIT")
+    reader.run("UPDATE user SET n = 10 WHERE id = 1", "COMMIT")
+    writer.result()
+    assert stored(c, READ % 1) == [(11,)]
+
+
+# ---- replays by clients
+
+@scenario(shared=True)
+def only_plain_reads_after_signed_writes_need_no_replay(c):
+    c.ok(SCHEMA)
+    s = begin(c)
+    assert replay_value(s, "SELECT random()") is False
+    assert replay_value(s, ADD % 1).startswith("lock:") and replay_value(s, READ % 2 + " FOR UPDATE").startswith("lock:")
+    assert replay_value(s, READ % 1) is False
+    assert s.pipeline(with_replay("SELECT json(name) FROM user"))[0]["error"]["replay"] is False
+    assert "replay" not in s.pipeline(with_replay("DELETE FROM missing"))[0]["error"]
+    assert replay_value(s.run(ADD % 1), READ % 1) is None
+    s.run("ROLLBACK")
+
+
+@scenario(shared=True)
+def a_replay_gets_the_same_rows_or_fails(c):
+    take = "UPDATE job SET state = 'run' WHERE state = 'new' RETURNING id"
+    for sql, meanwhile, holds in [
+        (take, [NEW_JOB], True),
+        ("SELECT id FROM job WHERE state = 'new' FOR UPDATE", [NEW_JOB], True),
+        ("DELETE FROM job WHERE id = 4 RETURNING id", [NEW_JOB], True),
+        ("INSERT INTO user(name) VALUES (random()) RETURNING *", [ADD % 1], True),
+        (take, ["UPDATE job SET state = 'done'"], False),
+        (ADD % 1, [ADD % 1], False),
+        (ADD % 1, ["BEGIN", ADD % 1, "ROLLBACK"], False),
+    ]:
+        c.ok(SCHEMA)
+        s = begin(c)
+        first = s.ask(with_replay(sql))["result"]
+        s.run("ROLLBACK", *meanwhile, "BEGIN")
+        again, = s.pipeline(with_replay(sql, first["replay"]))
+        if holds:
+            assert rows_of(again["response"]["result"]) == rows_of(first), sql
+        else:
+            assert again["error"]["reason"] == "lock_lost", sql
+        s.run("COMMIT" if holds else "ROLLBACK")
+    with fails("SQLITE_BUSY"):
+        replay_value(s.run("BEGIN"), ADD % 2, first["replay"])
+    s.run("ROLLBACK")
