@@ -79,7 +79,6 @@ bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
 	c->owner.passes_claims = c->passes_claims;
 	c->owner.has_key_locks = c->has_key_locks;
 	c->owner.will_lock = c->will_lock;
-	c->owner.is_read_committed = c->is_read_committed;
 	is_granted = c->owner.has_snapshot || scheduler_request(all->scheduler, &c->owner, STEP_CLAIMS_BEGIN, NULL,
 								clock_mono_ms()) == CLAIMS_GRANTED;
 	if (is_granted)
@@ -218,6 +217,7 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 		verdict = CLAIMS_GRANTED;
 	} else {
 		c->owner.is_replay = c->serves_replay;
+		c->owner.is_read_committed = c->is_read_committed;
 		c->owner.passes_claims = c->passes_claims;
 		verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
 		c->failure = c->owner.failure;
@@ -288,7 +288,7 @@ void claimant_release(struct claimant *c)
 		leave(c);
 	free_locks(c);
 	c->receipt = (struct lock_receipt){0};
-	c->may_be_replayed = false;
+	c->may_be_replayed = c->is_read_committed = false;
 }
 
 /* ---- locks */

@@ -35,7 +35,7 @@ struct claimant {
 	struct lock_receipt receipt; /* of the locks that it has got */
 	bool serves_replay;          /* the caller sets it: the request repeats a part of a lost transaction */
 	bool runs_ddl;               /* the caller sets it before it claims the write lock */
-	bool is_read_committed;      /* the caller sets it before each snapshot */
+	bool is_read_committed;      /* the caller sets it; the release clears it */
 	bool may_be_replayed;        /* its client has got such a receipt */
 
 	/* Of a transaction over partitions (group_claims.h). */

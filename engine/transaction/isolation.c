@@ -160,6 +160,7 @@ static bool checks_keys_in_batch(const struct segment *g, const struct execution
 static void begin_in_batch(const struct segment *g, struct execution *x, struct read_committed *level)
 {
 	*level = (struct read_committed){.given = x->statement, .is_in_batch = true};
+	x->claimant->is_read_committed = true;
 	x->finder = claim_finder_for_locks(g->on.conn, x->claimant->all);
 	x->read_committed = level;
 }

@@ -253,6 +253,8 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 
 	if (level->has_old_snapshot && claimant_snapshot_is_outdated(x->claimant, claims))
 		return EXECUTION_WAITS;
+	if (level->is_empty && has_failed && has_failed_early(r) && level->unrestricted != NULL && x->locks == NULL)
+		claim_set_clear(&x->claimant->locks); /* It has not reached all its picks. */
 	if (level->is_empty)
 		ask_for_empty_write(r, claims, has_failed, &x->claimant->locks);
 	else if (level->is_in_batch)

@@ -122,7 +122,7 @@ struct wait_edge blockers_find_holder(const struct scheduler *s, const struct cl
 	    .search = {.claim = c, .visit = visit_held}, .waiter = o, .is_for_lock = is_for_lock};
 	const struct claim_entry *e = claim_index_find(&s->held, &b.search);
 
-	return e != NULL ? (struct wait_edge){e->owner, c, harm_of(o, c, e), is_for_lock} : (struct wait_edge){0};
+	return e != NULL ? (struct wait_edge){e->owner, c, harm_of(o, c, e), is_for_lock, 0} : (struct wait_edge){0};
 }
 
 /* ---- earlier waiters */
@@ -138,9 +138,24 @@ static bool may_wait_for(const struct claim_owner *waiter, const struct claim_ow
 	return false;
 }
 
+/* A private write has a lock for each row, and a commit has only the write. */
+static bool stands_for_row(const struct claim_owner *o, const struct row_claim *c)
+{
+	return claim_is_lock(&c->shape) || (o->step == STEP_CLAIMS_COMMIT && c->shape.kind == CLAIM_WRITE);
+}
+
+static bool is_reached(const struct claim_entry *wanted)
+{
+	const struct claim_owner *o = wanted->owner;
+
+	return o->reached == 0 || (wanted->position < o->reached && stands_for_row(o, wanted->claim));
+}
+
 /* A lock with no_wait may take a free row that a waiter wants together with others, but not again and again. */
 static bool is_ahead(const struct claim_entry *wanted, const struct claim_owner *o, const struct row_claim *c)
 {
+	if (!is_reached(wanted))
+		return false;
 	if (c->no_wait)
 		return wanted->owner != o && wanted->owner->is_overtaken;
 	if (wanted->owner->yields && c->shape.table == SCHEMA_TABLE && !o->will_lock)
@@ -175,7 +190,7 @@ static struct wait_edge find_waiter(const struct scheduler *s, const struct clai
 	    .search = {c, o->has_waited || c->no_wait, visit_wanted}, .waiter = o, .is_for_lock = is_for_lock};
 	const struct claim_entry *e = o->has_write_lock ? NULL : claim_index_find(&s->wanted, &b.search);
 
-	return e != NULL ? (struct wait_edge){e->owner, c, HARM_QUEUE, is_for_lock} : (struct wait_edge){0};
+	return e != NULL ? (struct wait_edge){e->owner, c, HARM_QUEUE, is_for_lock, 0} : (struct wait_edge){0};
 }
 
 /* ---- a request */
@@ -220,6 +235,25 @@ static struct wait_edge find_for_rows(const struct scheduler *s, const struct cl
 	return found;
 }
 
+/* PostgreSQL locks one row after another, so a waiter does not delay the users of its later rows. */
+static struct wait_edge find_first_locked_row(const struct scheduler *s, const struct claim_owner *o)
+{
+	struct wait_edge found = {0};
+
+	for (size_t i = 0; i < o->asked_count && found.blocker == NULL; i++) {
+		const struct row_claim *c = o->own[o->held_count + i].claim;
+
+		if (!stands_for_row(o, c))
+			continue;
+		if (!o->skips_queue && !o->request.no_wait)
+			found = find_waiter(s, o, c, true);
+		if (found.blocker == NULL)
+			found = blockers_find_holder(s, o, c, true);
+		found.reached = i + 1;
+	}
+	return found;
+}
+
 static bool needs_known_writes(const struct claim_owner *o)
 {
 	return o->passes_claims ? o->request.excludes_writers : o->request.has_locks;
@@ -227,8 +261,10 @@ static bool needs_known_writes(const struct claim_owner *o)
 
 static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)
 {
-	struct wait_edge found = find_for_rows(s, o, true);
+	struct wait_edge found = o->is_read_committed ? find_first_locked_row(s, o) : (struct wait_edge){0};
 
+	if (found.blocker == NULL)
+		found = find_for_rows(s, o, true);
 	if (found.blocker != NULL)
 		return found;
 	found = (struct wait_edge){.harm = HARM_LOCK, .is_for_lock = true};

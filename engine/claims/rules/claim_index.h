@@ -22,7 +22,10 @@ struct claim_entry {
 	/* For the index's user. */
 	struct claim_owner *owner;
 	struct claim_entry *next;
-	uint64_t commit; /* in the history: the number of its commit */
+	union {
+		uint64_t position; /* in its request */
+		uint64_t commit;   /* in the history: the number of its commit */
+	};
 
 	/* Private. */
 	struct claim_group *group;

@@ -67,7 +67,7 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 	e->owner = o;
 	e->next = o->asked;
 	o->asked = e;
-	o->asked_count++;
+	e->position = o->asked_count++;
 	s->counters.bytes += e->bytes;
 	describe_request(&o->request, c, hash);
 }

@@ -197,6 +197,7 @@ static void set_blocker(struct claim_owner *o, const struct wait_edge *b)
 	o->blocker = b->blocker;
 	o->blocked_claim = b->claim;
 	o->harm = b->harm;
+	o->reached = b->reached;
 	o->waits_for_lock = b->is_for_lock;
 	o->is_overtaken |= b->harm == HARM_LOCK && b->blocker->lock_ticket > o->ticket;
 }

@@ -121,6 +121,7 @@ struct claim_owner {
 	} * own; /* the held claims and then the asked ones, for searches that touch little memory */
 	size_t own_capacity;
 	const struct row_claim *blocked_claim;
+	size_t reached;      /* see struct wait_edge */
 	bool waits_for_lock; /* so only its deadline ends the wait */
 	struct claim_owners dependents;
 	struct claim_owners *list; /* that has it: its blocker's dependents, or one of the scheduler's; may be NULL */

@@ -50,6 +50,7 @@ struct wait_edge {
 	const struct row_claim *claim; /* of the waiter; NULL for a wait that concerns no particular rows */
 	enum claim_harm harm;
 	bool is_for_lock;
+	size_t reached; /* others queue only for so many of the waiter's first claims; 0: for all */
 };
 
 struct wait_edge blockers_find(const struct scheduler *s, const struct claim_owner *o); /* for o->asked */

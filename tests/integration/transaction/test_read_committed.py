@@ -181,6 +181,19 @@ def a_condition_holds_back_no_row_that_would_match(c):
 
 
 @scenario(shared=True)
+def a_waiter_delays_only_the_rows_that_it_has_reached(c):
+    for sqls in ["BEGIN", "UPDATE user SET n = n * 10", "COMMIT"], ["UPDATE user SET n = n * 10"]:
+        c.ok(SCHEMA)
+        holder = begin(c, ADD % 2)
+        waiters = [waiting(c, read_committed(c).run, *sqls), waiting(c, begin, c, ADD % 1, "COMMIT")]
+        at_once(c, begin, c, ADD % 3, "COMMIT")
+        holder.run("COMMIT")
+        for waiter in waiters:
+            waiter.result()
+        assert stored(c, "SELECT n FROM user") == [(1,), (10,), (10,)]
+
+
+@scenario(shared=True)
 def a_write_finds_its_rows_with_any_kind_of_key(c):
     for columns, keys in [
         ("k TEXT, j INT DEFAULT 7, n, PRIMARY KEY(j, k)", "('07'), ('7'), ('x')"),
