@@ -61,9 +61,9 @@ static void lock_found_row(struct claim_finder *f, const struct claim_table *t, 
 	claim_set_add_exact(&f->keys, claim_row_lock(&buffer, t, &found));
 }
 
-/* Locks the row that has this key, if there is one. An SQLite result code. */
-static int lock_duplicate(struct claim_finder *f, const struct claim_table *t, const struct table_index *x,
-			  const struct row_values *row)
+/* Looks for a row that has this key. An SQLite result code. */
+static int find_duplicate(struct claim_finder *f, const struct claim_table *t, const struct table_index *x,
+			  const struct row_values *row, bool locks, bool *is_found)
 {
 	struct lru *cache = claim_finder_statements(f->source);
 	struct sql_cursor q = {.rc = SQLITE_NOMEM};
@@ -78,7 +78,7 @@ static int lock_duplicate(struct claim_finder *f, const struct claim_table *t, c
 		q = sql_open_cached(f->source->db, &lookup, (const char *)sql.data);
 		for (uint64_t left = x->columns; left != 0 && q.rc == SQLITE_OK;)
 			sql_check(&q, bind_value(lookup, position++, &row->at[columns_take(&left)]));
-		if (sql_next(&q))
+		if ((*is_found = sql_next(&q)) && locks)
 			lock_found_row(f, t, lookup);
 		sql_close(&q);
 		if (lookup != NULL)
@@ -88,22 +88,45 @@ static int lock_duplicate(struct claim_finder *f, const struct claim_table *t, c
 	return q.rc;
 }
 
-/* As in PostgreSQL, the statement waits for any writer of a duplicate, and DO UPDATE locks it even without a change. */
-static int await_duplicate(struct claim_finder *f, const struct claim_table *t, const struct table_index *x,
-			   const struct row_values *row)
+static bool is_conflict_target(const struct probe_query *q, const struct table_index *x)
+{
+	return (x->columns & ~q->conflict_target) == 0;
+}
+
+/* As in PostgreSQL, the statement waits for any writer of a duplicate, and DO UPDATE locks it even without a change.
+ * *is_decided: the duplicate exists, so the row's other keys do not matter. */
+static int await_duplicate(struct claim_finder *f, const struct table_index *x, const struct row_values *row,
+			   bool *is_decided)
 {
 	const struct probe_query *q = f->query;
+	const struct claim_table *t = q->target->table;
+	const bool locks = q->may_skip_update && is_conflict_target(q, x);
+	const bool has_further_keys = q->may_skip_rows || q->conflict_target != x->columns;
 	union claim_buffer buffer;
-	struct row_claim *c = claim_unique_check(&buffer, t, x, row);
+	struct row_claim *c = x->is_unique ? claim_unique_check(&buffer, t, x, row) : NULL;
 
-	if (c == NULL)
+	if (c == NULL || (!q->may_skip_rows && !is_conflict_target(q, x)))
 		return SQLITE_OK;
 	c->shape.columns = ALL_COLUMNS;
 	c->shape.is_transient = true;
 	claim_set_add(&f->set, c);
-	if (!q->may_skip_update || (x->columns & ~q->conflict_target) != 0 || !claim_table_has_usable_key(t))
+	if (!claim_table_has_usable_key(t) || !(locks || (has_further_keys && q->assigned == 0)))
 		return SQLITE_OK;
-	return lock_duplicate(f, t, x, row);
+	return find_duplicate(f, t, x, row, locks, is_decided);
+}
+
+/* The order is PostgreSQL's: the primary key, and then the other indexes from the oldest on. */
+static int await_duplicates(struct claim_finder *f, const struct claim_table *t, const struct row_values *row)
+{
+	bool is_decided = false;
+	int rc = SQLITE_OK;
+
+	for (int is_key = 1; is_key >= 0; is_key--)
+		for (size_t i = t->index_count; i > 0 && rc == SQLITE_OK && (!is_decided || f->query->assigned != 0);
+		     i--)
+			if ((t->indexes[i - 1].columns == t->key) == is_key)
+				rc = await_duplicate(f, &t->indexes[i - 1], row, &is_decided);
+	return rc;
 }
 
 /* A key that the statement leaves to the rowid, or to a default such as uuidv4(), is assumed to be new. */
@@ -112,19 +135,15 @@ int claim_proposed_row(struct claim_finder *f, const struct row_values *row)
 	const struct probe_query *q = f->query;
 	const struct claim_table *t = q->target->table;
 	const bool checks_all = f->committed == NULL || q->may_skip_rows;
-	int rc = SQLITE_OK;
 
-	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count && rc == SQLITE_OK; x++) {
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
 		if (!x->is_unique || (x->columns & (row->known | t->generated | t->repeating)) == 0)
 			continue;
-		if (!checks_all && (x->columns & ~q->conflict_target) != 0)
-			continue;
-		claim_unique_key(&f->set, t, x, row, q->updates_existing ? ALL_COLUMNS : 0);
-		if (f->committed != NULL)
-			rc = await_duplicate(f, t, x, row);
+		if (checks_all || is_conflict_target(q, x))
+			claim_unique_key(&f->set, t, x, row, q->updates_existing ? ALL_COLUMNS : 0);
 	}
 	for (size_t i = 0; i < t->reference_count && checks_all; i++)
 		if (t->references[i].is_to_parent)
 			claim_foreign_key(&f->set, &t->references[i], row, row->known);
-	return rc;
+	return f->committed != NULL ? await_duplicates(f, t, row) : SQLITE_OK;
 }

@@ -7,6 +7,8 @@
 
 #include "common/base/container.h"
 
+#define SMALL_REQUEST_MAX 64 /* claims */
+
 /* ---- lists and chains */
 
 /* list may be NULL. */
@@ -202,6 +204,14 @@ static void set_blocker(struct claim_owner *o, const struct wait_edge *b)
 	o->is_overtaken |= b->harm == HARM_LOCK && b->blocker->lock_ticket > o->ticket;
 }
 
+/* The end of one wait may decide a statement, so a small one runs again before it waits for another of its rows. It keeps
+ * its place in the queues. */
+static bool runs_again_first(const struct claim_owner *o, const struct wait_edge *next)
+{
+	return o->is_read_committed && o->verdict == CLAIMS_WAIT && o->step != STEP_CLAIMS_LOCK &&
+	       o->harm == HARM_LOCK && next->claim != o->blocked_claim && o->asked_count <= SMALL_REQUEST_MAX;
+}
+
 static void check(struct scheduler *s, struct claim_owner *o)
 {
 	struct wait_edge b;
@@ -213,6 +223,12 @@ static void check(struct scheduler *s, struct claim_owner *o)
 	b = blockers_find(s, o);
 	if (b.blocker == NULL) {
 		grant(s, o);
+		return;
+	}
+	if (runs_again_first(o, &b)) {
+		end_wait(s, o);
+		o->verdict = CLAIMS_REFUSED;
+		o->has_moved = false;
 		return;
 	}
 	if (o->verdict != CLAIMS_WAIT) {
@@ -367,7 +383,7 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 	o->has_snapshot = true;
 	o->has_bypassed = false;
 	o->snapshot = s->history.last_commit;
-	o->snapshot_locks = o->request.lock_hash;
+	o->snapshot_locks = o->verdict < CLAIMS_WAIT ? o->request.lock_hash : 0;
 }
 
 void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o)

@@ -41,7 +41,7 @@ enum claim_verdict {
 	CLAIMS_GRANTED,
 	CLAIMS_STALE, /* granted, but the statement must run again on a new snapshot */
 	CLAIMS_WAIT,
-	CLAIMS_REFUSED, /* the owner has a failure, or else a lock with no_wait is taken */
+	CLAIMS_REFUSED, /* the owner has a failure, or else must repeat its step, as when a lock with no_wait is taken */
 };
 
 /* Why an owner must end its transaction. */
