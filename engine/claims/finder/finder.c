@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "engine/probe/stand_ins.h"
+#include "engine/query/ddl/stored_notes.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/functions/django/django_functions.h"
 #include "engine/query/functions/functions.h"
@@ -136,9 +137,17 @@ bool finder_schema_is_current(const struct claim_finder *f)
 	return read_version(f->source, &version) == SQLITE_OK && version == f->version;
 }
 
-static int count_receipt_tables(sqlite3 *db)
+static int count_internal_tables(sqlite3 *db)
 {
-	return sql_table_exists(db, "main", RECEIPTS_TABLE) + sql_table_exists(db, "main", RECEIPTS_KEYS_TABLE);
+	return sql_table_exists(db, "main", RECEIPTS_TABLE) + sql_table_exists(db, "main", RECEIPTS_KEYS_TABLE) +
+	       sql_table_exists(db, "main", STORED_NOTES_TABLE);
+}
+
+/* A private INSERT may create the table of notes, and a committed schema may then get the same version. */
+static bool has_same_schema(const struct claim_finder *f, sqlite3 *db, int64_t version, int recompilations)
+{
+	return f->has_schema && version == f->version && recompilations == f->recompilations &&
+	       (!f->has_notes_table || sql_table_exists(db, "main", STORED_NOTES_TABLE));
 }
 
 static int update_schema(struct claim_finder *f, struct query_conn *c)
@@ -148,13 +157,14 @@ static int update_schema(struct claim_finder *f, struct query_conn *c)
 
 	if (rc == SQLITE_OK && f->sees_uncommitted_ddl)
 		recompilations = sqlite3_stmt_status(c->claims->schema_version, SQLITE_STMTSTATUS_REPREPARE, false);
-	if (rc != SQLITE_OK || (f->has_schema && version == f->version && recompilations == f->recompilations))
+	if (rc != SQLITE_OK || has_same_schema(f, c->db, version, recompilations))
 		return rc;
 	forget_schema(f);
 	f->version = version;
 	f->recompilations = recompilations;
 	rc = claim_schema_read(&f->schema, c->db);
-	f->receipt_tables = count_receipt_tables(c->db);
+	f->internal_tables = count_internal_tables(c->db);
+	f->has_notes_table = sql_table_exists(c->db, "main", STORED_NOTES_TABLE);
 	f->is_partition = group_has_catalog(c);
 	f->has_schema = rc == SQLITE_OK;
 	return rc;
@@ -438,13 +448,13 @@ void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 	watch_rows(f);
 }
 
-/* The first write with an idempotency key should not wait for all open transactions. */
-static bool has_only_added_receipt_table(const struct claim_finder *f)
+/* The first write with an idempotency key, or the first copy of a table, should not wait for all open transactions. */
+static bool has_only_added_internal_tables(const struct claim_finder *f)
 {
 	int64_t version = 0;
 
-	return f->has_schema && read_version(f->source, &version) == SQLITE_OK && version == f->version + 1 &&
-	       count_receipt_tables(f->source->db) == f->receipt_tables + 1;
+	return f->has_schema && read_version(f->source, &version) == SQLITE_OK && version > f->version &&
+	       count_internal_tables(f->source->db) - f->internal_tables == version - f->version;
 }
 
 /* DDL may be rolled back, and other DDL then gets the same version. So the schema is forgotten after each. */
@@ -454,7 +464,7 @@ const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 	if (!finder_schema_is_current(f)) {
 		if (!f->is_partition && group_has_catalog(f->source)) /* No holder of a lock could commit afterwards. */
 			claim_everything(f);
-		else if (!has_only_added_receipt_table(f))
+		else if (!has_only_added_internal_tables(f))
 			claim_pseudo_table(f, SCHEMA_TABLE);
 		forget_schema(f);
 	}

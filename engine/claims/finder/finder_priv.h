@@ -82,8 +82,8 @@ struct claim_finder {
 	/* For one version of the schema. */
 	bool has_schema;
 	int64_t version;
-	int receipt_tables; /* that exist; each is created by the first write that needs it */
-	bool is_partition;
+	int internal_tables; /* that exist; each is created by the first write that needs it */
+	bool is_partition, has_notes_table;
 	bool sees_uncommitted_ddl; /* so two schemas may have one version */
 	int recompilations;        /* of the statement that reads the version; each rollback of DDL causes one */
 	struct claim_schema schema;

@@ -5,7 +5,7 @@
 
 #include "engine/query/conn.h"
 
-#define NOTES     RECEIPTS_PREFIX "rebuilds"
+#define NOTES     STORED_NOTES_TABLE
 #define IS_RECENT "time >= unixepoch() - 600"
 #define NOTES_MAX 1000
 

@@ -9,6 +9,8 @@
 
 #include "engine/query/ddl/rebuild.h"
 
+#define STORED_NOTES_TABLE "_grizzly_rebuilds"
+
 /* Stores a NOTE_COPIED or a NOTE_SET_ASIDE, and removes the notes that have expired. */
 void stored_notes_add(struct query_conn *c, const struct table_note *n, struct query_error *error);
 /* Appends the notes of the last 10 minutes, the oldest first. */

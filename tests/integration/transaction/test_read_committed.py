@@ -210,6 +210,17 @@ def a_write_finds_its_rows_with_any_kind_of_key(c):
         c.ok("DROP TABLE odd")
 
 
+@scenario(replicas=0, settings={"query": PATIENT, "http": {"workers": 1}})
+def the_first_copy_of_a_table_counts_as_no_change_of_the_schema(c):
+    copy = "INSERT INTO audit SELECT id, name FROM user"
+    c.ok(SCHEMA)
+    begin(c, copy, NEW_JOB, "ROLLBACK")
+    c.ok("CREATE TABLE added AS SELECT 0 n")
+    bystander = begin(c, "UPDATE added SET n = 1")
+    at_once(c, begin, c, copy, "COMMIT")
+    bystander.run("COMMIT")
+
+
 @scenario(shared=True)
 def a_failed_write_keeps_only_the_rows_of_or_fail(c):
     c.ok(SCHEMA)
