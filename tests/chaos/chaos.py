@@ -3,7 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
-             [--parallel] [--drop-claims PERCENT] [--driver] [--proxy]
+             [--parallel] [--drop-claims PERCENT] [--driver] [--proxy] [--path PATH]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -20,6 +20,7 @@ With --hosts each node is on a test host of its own, and hosts are cut off, paus
 With --parallel some clients lock rows, and a lock must have one holder (locks.py).
 With --driver the clients use the Python driver (driver_clients.py).
 With --proxy they use grizzly-proxy, which is killed too (proxy_clients.py).
+With --path either kind uses /read-committed/ or /, and checks the promises of that path (paths.py).
 
 Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
 Exit codes: 0 passed, 1 failed, 2 usage, 3 only deadlines were missed, 77 no test hosts here.
@@ -49,6 +50,7 @@ import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
 import locks  # noqa: E402
+import paths  # noqa: E402
 import proxy_clients  # noqa: E402
 import schedule  # noqa: E402
 import transactions  # noqa: E402
@@ -76,6 +78,7 @@ class Run:
         self.ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), directory,
                            build_sanitizer(options.build_dir))
         self.slow = self.ctx.slow
+        self.prefix = (options.path or transactions.PARALLEL).rstrip("/")  # of the driver and the proxy
         self.stopping = threading.Event()
         self.lock = threading.Lock()
         self.processes = 0
@@ -112,7 +115,7 @@ class Run:
 
     def connect(self, dice, prefix):
         if self.proxies:
-            return self.proxies.connect(dice)
+            return self.proxies.connect(dice, prefix)
         return driver_clients.Client(dice, self.cluster, self.draw_addresses(dice), prefix)
 
     # -- one after the other
@@ -179,12 +182,14 @@ class Run:
             chosen.append(driver_clients.ProgramWorkload(self.seed))
         if self.options.parallel:
             chosen.append(locks.Locks(self.seed))
+        if self.options.path:
+            chosen.insert(0, paths.BY_PATH[self.options.path](self.seed))
         for w in chosen:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()
         self.history = history.History(self.history_path)
         if self.options.proxy:
-            self.proxies = proxy_clients.Proxies(self, c, self.seed)
+            self.proxies = proxy_clients.Proxies(self, c, self.seed, self.prefix)
             self.proxies.start()
         worker_class = driver_clients.Worker if self.options.driver else workloads.Worker
         workers = [worker_class(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
@@ -262,7 +267,7 @@ class Run:
     def judge(self, chosen):
         ops = history.load(self.history_path)
         if self.options.driver:
-            print(driver_clients.describe(ops))
+            print(driver_clients.describe(ops, self.prefix))
         for check in checks.check_errors, checks.check_conflicts, checks.check_lsns:
             with self.findings.during(check.__name__):
                 self.findings.add(VIOLATION, *check(ops))
@@ -335,7 +340,8 @@ class HostsRun(Run):
 
 def run_seed(options, seed, totals):
     """Returns the run's exit code."""
-    name = "chaos, %s%s, seed %d" % ("three hosts" if options.hosts else "one host", claims.describe(options), seed)
+    clients = claims.describe(options) + (" at " + options.path if options.path else "")
+    name = "chaos, %s%s, seed %d" % ("three hosts" if options.hosts else "one host", clients, seed)
     command = command_line(os.path.abspath(__file__), dict(vars(options), seed=seed, runs=None, workloads=None))
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
     run = (HostsRun if options.hosts else Run)(options, seed, directory)
@@ -385,7 +391,13 @@ def main():
     transactions.add_options(parser)
     claims.add_options(parser)
     driver_clients.add_options(parser)
+    parser.add_argument("--path", choices=paths.BY_PATH, help="of the driver's or the proxy's URL; implies --driver")
     options = parser.parse_args()
+    if options.path:
+        if options.workload not in ("all", "register"):
+            parser.error("--path has its own workloads")
+        options.driver, options.workload = True, "register"
+        options.reserve_rowids = "off"  # That setting gives up the order of keys at /.
     driver_clients.apply_options(options)
     claims.apply_options(options)
     if options.check:

@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.dirname(HERE))
 from findings import EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, fail_line, settle  # noqa: E402
 
 UNIT_TESTS = ("test_linear", "test_checks", "test_locks", "test_findings", "test_breaker", "test_end_state",
-              "test_soak_levels")
+              "test_soak_levels", "test_paths")
 LIMIT = 1 << 31
 
 
@@ -46,6 +46,8 @@ def batches(build_dir, seed, seconds, is_sample):
     parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
     driver, proxy = (command("chaos.py", parallel_seconds, client, "--pause-ms", "10", "--pool", "default")
                      for client in ("--driver", "--proxy"))
+    read_committed, root = ([client + ["--path", path] for client in (driver, proxy)]
+                            for path in ("/read-committed/", "/"))
     changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
     groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
                                               ["--workload", "locks", *changing_claims])]
@@ -54,9 +56,10 @@ def batches(build_dir, seed, seconds, is_sample):
         pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [dice.choice(groups), lifecycle]]
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
                               *changing_claims)
-        return [dice.choice(pairs) + [soak], [dice.choice(parallel), dice.choice([driver, proxy]), small_group]]
+        client = dice.choice([driver, proxy, *read_committed, *root])
+        return [dice.choice(pairs) + [soak], [dice.choice(parallel), client, small_group]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
-            [three_hosts + ["--parallel"], proxy], *([variant] for variant in groups)]
+            [three_hosts + ["--parallel"], proxy], read_committed, root, *([variant] for variant in groups)]
 
 
 def run_unit_tests(name, seed):

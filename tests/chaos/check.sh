@@ -6,7 +6,7 @@
 # CHAOS_SECONDS: how long the attack takes (20). CHAOS_SEED: the seed of every run, below 2^31 (a fresh one).
 # CHAOS_SAMPLE: if set, the seed chooses one chaos run and one lifecycle run, of which one has a group. The soak test
 # runs beside them. Three short runs at /parallel/ follow: on a cluster, on a group, and through the Python driver
-# or grizzly-proxy, as the seed chooses.
+# or grizzly-proxy, as the seed chooses. That last run may use /read-committed/ or / instead.
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
 	echo "GRIZZLY_SKIP_INTEGRATION is set"

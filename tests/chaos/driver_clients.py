@@ -149,20 +149,21 @@ class Worker(workloads.Worker):
         return self.clients[key]
 
     def attempt(self, request):
-        client, body = self.driver(transactions.PARALLEL), request.body
+        url = self.run_state.prefix
+        client, body = self.driver(url), request.body
         if "statements" not in body:
-            return self.record(request, "linearizable", transactions.PARALLEL,
+            return self.record(request, "linearizable", url,
                                lambda: request.result(self, client.run(body["sql"], body.get("params", ()))))
-        return self.record(request, "BEGIN", transactions.PARALLEL, lambda: request.result(
+        return self.record(request, "BEGIN", url, lambda: request.result(
             self, {"results": client.run_together(body["statements"])}))
 
     def transact(self, transaction):
-        if transaction.f == ProgramWorkload.name:
-            return self.record(transaction, transaction.begin, transactions.PARALLEL,
-                               lambda: transaction.steps(self.driver(transactions.PARALLEL)))
-        url = transaction.url or transactions.draw_url(self.dice, True)
-        if self.run_state.options.proxy:
-            url = transactions.PARALLEL
+        url, options = self.run_state.prefix, self.run_state.options
+        if self.workload.takes_connection:
+            url = transaction.url or url
+            return self.record(transaction, transaction.begin, url, lambda: transaction.steps(self.driver(url)))
+        if not options.proxy and not options.path:
+            url = transaction.url or transactions.draw_url(self.dice, True)
         client = self.driver(url)
         return self.record(transaction, transaction.begin, url,
                            lambda: client.transact(transaction.begin, lambda: transaction.steps(client.rows)))
@@ -187,6 +188,7 @@ class Worker(workloads.Worker):
 class ProgramWorkload(workloads.Workload):
     """The programs of programs.py, which keep their own record of outcomes."""
     name, workers = "programs", 8
+    takes_connection = True
     final_queries = programs.FINAL_QUERIES
 
     def __init__(self, seed):
@@ -208,7 +210,7 @@ class ProgramWorkload(workloads.Workload):
 
 
 def fits(transaction, options):
-    """grizzly-proxy sends everything to /parallel/."""
+    """grizzly-proxy sends the requests of / to /parallel/."""
     if options.proxy and transaction.url != transactions.PARALLEL:
         return False
     return transaction.mode not in (None, transactions.ONE_REQUEST)
@@ -221,13 +223,13 @@ def await_no_transactions(c):
            20, "the abandoned transactions to expire", interval_s=0.1)
 
 
-def describe(ops):
+def describe(ops, prefix=transactions.PARALLEL):
     """Tells how much the driver has hidden, and why it could not learn an outcome."""
     again = [op for op in ops if op.result.get("began_again")]
-    unknown = [op for op in ops if op.url == transactions.PARALLEL and op.outcome == "info"]
+    unknown = [op for op in ops if op.url == prefix and op.outcome == "info"]
     reasons = collections.Counter(op.result.get("message", op.result.get("err", "no response yet")) for op in unknown)
     return ("\trelays: %s\n\tdriver: random transactions begun again %d, of these committed %d; "
-            "OutcomeUnknown at /parallel/ %d%s") % (
+            "OutcomeUnknown at %s/ %d%s") % (
         ", ".join("%s %d" % fault for fault in sorted(relay.done.items())),
-        len(again), sum(op.outcome == "ok" for op in again), len(unknown),
+        len(again), sum(op.outcome == "ok" for op in again), prefix, len(unknown),
         "".join("\n\t\t%d: %s" % (count, reason) for reason, count in reasons.items()))

@@ -48,12 +48,13 @@ class WatchedRelay(relay.Relay):
 
 
 class Client(driver_clients.Connection):
-    def __init__(self, dice, sidecar):
+    def __init__(self, dice, sidecar, prefix):
         self.dice, self.sidecar = dice, sidecar
         self.number, self.watch = next(sidecar.numbers), WatchedRelay(dice.random())
         sidecar.relays[self.number] = self.watch
         self.http = sidecar.proxy.client(timeout_s=6 * driver_clients.TIMEOUT_S, keep_alive=True)
-        self.plain = PlainClient(self.http, dice.choice(list(SHAPES)), dice.choice(("", transactions.PARALLEL)))
+        prefixes = ("", prefix) if prefix == sidecar.prefix else (prefix,)
+        self.plain = PlainClient(self.http, dice.choice(list(SHAPES)), dice.choice(prefixes))
         self.plain.stream.headers[CLIENT_HEADER] = str(self.number)
         self.earlier_error = None
 
@@ -112,11 +113,11 @@ def tag_of(c):
 class Sidecar:
     """A grizzly-proxy, and the relays between it and the cluster."""
 
-    def __init__(self, c, dice, addresses, has_relay):
-        self.c, self.has_relay = c, has_relay
+    def __init__(self, c, dice, addresses, prefix, has_relay):
+        self.c, self.prefix, self.has_relay = c, prefix, has_relay
         self.numbers, self.relays, self.listeners = itertools.count(), {}, []
         self.own_relay = WatchedRelay(dice.random())  # for the probes, and for clients that have left
-        self.proxy = LocalProxy(c, "--retry-for", str(driver_clients.TIMEOUT_S * c.ctx.slow),
+        self.proxy = LocalProxy(c, "--retry-for", str(driver_clients.TIMEOUT_S * c.ctx.slow), "--path", prefix + "/",
                                 urls=self.route_to(addresses), ready=False,
                                 environment=lambda: c.ctx.environment() | {TAG: tag_of(c)})
 
@@ -142,18 +143,18 @@ class Sidecar:
 class Proxies(threading.Thread):
     """The proxies of a run. The thread kills, stops and pauses them."""
 
-    def __init__(self, run, c, seed):
+    def __init__(self, run, c, seed, prefix=transactions.PARALLEL):
         super().__init__(name="the proxies' faults", daemon=True)
         self.c, self.findings, self.draw_addresses = c, run.findings, run.draw_addresses
         self.dice, self.started = random.Random("%d proxies" % seed), time.monotonic()
         self.ending, self.lock = threading.Event(), threading.Lock()
         self.faults, self.counts = collections.Counter(), collections.Counter()  # counts: of processes that have ended
         atexit.register(kill_tagged, tag_of(c))
-        self.sidecars = [Sidecar(c, self.dice, self.draw_addresses(self.dice), has_relay=number < PROXY_COUNT)
+        self.sidecars = [Sidecar(c, self.dice, self.draw_addresses(self.dice), prefix, has_relay=number < PROXY_COUNT)
                          for number in range(1, PROXY_COUNT + 1)]
 
-    def connect(self, dice):
-        return Client(dice, dice.choice(self.sidecars))
+    def connect(self, dice, prefix=transactions.PARALLEL):
+        return Client(dice, dice.choice(self.sidecars), prefix)
 
     def run(self):
         with self.findings.during(self.name):

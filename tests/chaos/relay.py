@@ -78,14 +78,14 @@ class Relay:
                     threading.Thread(target=held.popleft().forward, daemon=True).start()
 
     def draw_fault(self, request: Request) -> str | None:
-        is_parallel = b" /parallel/" in request.head
-        # The driver cannot end a transaction whose first response is lost, and all writes would wait for its lock.
-        if BEGIN.search(request.body) and (b"BEGIN EXCLUSIVE" in request.body or not is_parallel):
+        # The driver does not cancel such a request if its response is lost, and all writes would wait for its lock.
+        if b"BEGIN EXCLUSIVE" in request.body:
             return None
         if self.dice.random() >= (FAULT_CHANCE_WITH_KEY if request.has_key else FAULT_CHANCE):
             return None
         fault: str = transactions.draw(self.dice, FAULTS)
-        if fault in COPYING_FAULTS and not is_parallel:  # Other URLs have no keys.
+        # No client can end the transaction of a copy that it does not know of, so that one should hold no lock.
+        if fault in COPYING_FAULTS and BEGIN.search(request.body) and b" /parallel/" not in request.head:
             return None
         done[fault] += 1
         return fault

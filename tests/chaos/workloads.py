@@ -182,6 +182,7 @@ class Workload:
     """retries: whether a write that was certainly refused is sent again. check() takes the history, and the
     rows of each of final_queries."""
     retries = False
+    takes_connection = False  # A Transaction's steps get a driver's connection, and send BEGIN and COMMIT themselves.
 
     def __init__(self, seed):
         self.seed = seed
