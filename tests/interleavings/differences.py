@@ -9,9 +9,12 @@ KEPT_LOCK = "ROLLBACK TO releases no lock"
 SURVIVED_ERROR = "a statement's error aborts no transaction"
 NO_SHARED_LOCK = "FOR UPDATE and the writes of child rows do not delay each other"
 WAKE_ORDER = "woken sessions continue in another order that PostgreSQL also allows"
-QUEUE_WAIT = "a wait for a free row that a waiting statement wants"
+ROW_ORDER = "a waiting statement keeps the rows that come earlier in SQLite's order"
+EARLY_TRIGGER = "SQLite runs a row's trigger before a later row fails"
+QUEUE_WAIT = "a wait for a free row that a waiting statement has not reached"
 
-LISTED = PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER
+LISTED = (PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER,
+          ROW_ORDER, EARLY_TRIGGER)
 
 # `at` is an index into the history, and `expected` is PostgreSQL's Result for the session, or None if it waits.
 Difference = collections.namedtuple("Difference", "name at session expected")

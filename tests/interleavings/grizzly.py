@@ -67,7 +67,7 @@ class Session(Connection):
             return Result(sorted_rows(hrana.rows_of(result)),
                           result["affected_row_count"] if statement.role == WRITE else None)
         error = error_name(response["error"])
-        if error in ABORTS:
+        if error in ABORTS or (statement.sql == "COMMIT" and self.path == PARALLEL):  # That stays open there.
             self.send_pipeline(hrana.execute("ROLLBACK"), hrana.CLOSE)
             self.receive_pipeline()
         return Result(error=error)

@@ -8,9 +8,10 @@ import collections
 import functools
 import itertools
 
-from interleavings.differences import CLAIM_WAIT, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT, Difference, describe
-from interleavings.footprints import combined
-from interleavings.history import CONFLICT, DEADLOCK, LOCKED
+from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT, ROW_ORDER,
+                                       Difference, describe)
+from interleavings.footprints import combined, up_to_first_of
+from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT
 from interleavings.postgresql import is_in_cycle
 from interleavings.schemas import equals
@@ -63,6 +64,7 @@ class GuidedRun:
         self.transactions = collections.defaultdict(Transaction)
         self.waiting = {}  # the step of each session
         self.wanted = collections.defaultdict(list)  # the executions of those steps that were tried out
+        self.awaited = collections.defaultdict(set)  # the transactions for which they then waited
         self.at, self.differences = 0, []
 
     def run(self, interleaving, history, orders):
@@ -77,9 +79,10 @@ class GuidedRun:
                     self.check_response(self.waiting[session], event.responses[session])
                     del self.waiting[session]
                     self.wanted.pop(session, None)
+                    self.awaited.pop(session, None)
                 for step, expected in [(step, self.try_out(step)) for step in self.waiting.values()]:
                     if expected:
-                        self.explain_wait(step, None, expected, (KEPT_LOCK, CLAIM_WAIT, QUEUE_WAIT))
+                        self.check_wait(step, expected)
             except Unexplained:
                 break
             self.at += 1
@@ -104,13 +107,19 @@ class GuidedRun:
 
     def try_out(self, step):
         expected = self.postgresql.try_out(step)
+        for blocker in () if expected else self.postgresql.blockers[step.session]:
+            self.awaited[step.session].add(self.transactions[blocker])
         self.wanted[step.session] += self.executions(step, expected)
         return expected
 
     def wanted_footprint(self, step):
         if step.statement.sql == "COMMIT":
-            return self.transactions[step.session].footprint(is_undone=False)._replace(reads=(), locks=set())
+            return self.transactions[step.session].footprint(is_undone=False)._replace(reads=(), locks=())
         return footprint_of(self.wanted[step.session])
+
+    def reached_footprint(self, step):
+        held = footprint_of(execution for other in self.others(step).values() for execution in other.executions)
+        return combined(up_to_first_of(held.locks, e.footprint, e.contents) for e in self.wanted[step.session])
 
     def causes_of_wait(self, step):
         """Yields each cause, with the session that it makes the step wait for."""
@@ -125,7 +134,9 @@ class GuidedRun:
         for earlier in itertools.takewhile(lambda other: other is not step, self.waiting.values()):
             if self.tracer.have_conflicting_locks(wanted, self.wanted_footprint(earlier)):
                 yield QUEUE_WAIT, earlier.session
-            elif self.tracer.have_conflicting_claims(wanted, self.wanted_footprint(earlier)):
+            if self.tracer.have_conflicting_locks(wanted, self.reached_footprint(earlier)):
+                yield ROW_ORDER, earlier.session
+            if self.tracer.have_conflicting_claims(wanted, self.wanted_footprint(earlier)):
                 yield CLAIM_WAIT, earlier.session
 
     def explain_wait(self, step, actual, expected, possible_causes):
@@ -134,6 +145,19 @@ class GuidedRun:
         if not cause:
             self.fail(step, actual, expected)
         self.note(cause, step, expected)
+
+    def check_wait(self, step, expected):
+        """The step would not wait in PostgreSQL if it began now. But one that has begun to wait there stays behind
+        its blocker, and then behind the row's next holder, even if the row no longer matches."""
+        others = self.others(step).values()
+        held = set(combined(other.footprint(is_undone=False) for other in others).locks)
+        locked_tables = {table.name for table, _ in held.intersection(self.reached_footprint(step).locks)}
+        if self.awaited[step.session].intersection(others) or (locked_tables and self.awaited[step.session]):
+            return
+        if expected.error == UNIQUE and "INSERT INTO entry" in step.statement.sql and "account" in locked_tables:
+            self.note(EARLY_TRIGGER, step, expected)
+        else:
+            self.explain_wait(step, None, expected, (KEPT_LOCK, CLAIM_WAIT, ROW_ORDER, QUEUE_WAIT))
 
     def blockers(self, causes):
         """PostgreSQL names only the holder of the first row that a statement waits for; the footprints add the rest."""
@@ -153,7 +177,7 @@ class GuidedRun:
         elif actual.error == LOCKED:
             expected = self.try_out(step)
             if expected != actual:
-                self.explain_wait(step, actual, expected, (KEPT_LOCK, QUEUE_WAIT))
+                self.explain_wait(step, actual, expected, (KEPT_LOCK, ROW_ORDER, QUEUE_WAIT))
         else:
             executions = [] if actual.error else self.executions(step, actual)
             expected = self.postgresql.execute(self.skip_kept_locks(step, actual))
@@ -183,8 +207,8 @@ class GuidedRun:
             return step
         kept = {lock for other in self.others(step).values() for lock in other.footprint(is_undone=True).locks}
         queued = {lock for other in self.waiting.values() if other is not step
-                  for lock in self.wanted_footprint(other).locks}
-        for name, locks in ((KEPT_LOCK, kept), (QUEUE_WAIT, kept | queued)):
+                  for lock in self.reached_footprint(other).locks}
+        for name, locks in ((KEPT_LOCK, kept), (ROW_ORDER, kept | queued)):
             narrowed = without_rows(step, [lock for lock in locks if lock[0] in step.statement.locked_tables])
             if self.postgresql.try_out(narrowed) == actual:
                 self.note(name, step, expected)
@@ -197,6 +221,8 @@ class GuidedRun:
         if sql == SET_SAVEPOINT:
             transaction.savepoint = len(transaction.executions)
         elif sql == ROLLBACK_TO:
+            for awaited in self.awaited.values():
+                awaited.discard(transaction)
             for execution in transaction.executions[transaction.savepoint:]:
                 execution.is_undone = True
         elif step.statement.role == END or not step.transaction:

@@ -16,7 +16,7 @@ POSTGRESQL = "postgresql"
 class Rounds:
     def __init__(self, subject, reference):
         self.subject, self.comparison = subject, Comparison(reference)
-        self.counts, self.kinds = collections.Counter(), collections.Counter()
+        self.counts = collections.Counter()
         self.seeds = collections.defaultdict(list)  # for the name of each difference
 
     def play(self, interleaving):
@@ -41,7 +41,6 @@ class Rounds:
         steps, has_survived_error = {}, False
         for step, responses, _ in history:
             steps[step.session] = step
-            self.kinds[step.statement.kind] += 1
             self.counts["statements"] += 1
             self.counts["waits"] += step.session not in responses
             for session, result in responses.items():

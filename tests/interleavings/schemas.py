@@ -1,5 +1,4 @@
 """The schemas: the tables account and entry, with each kind of primary key and each feature that connects rows."""
-import collections
 import itertools
 
 KEY_KINDS = INTEGER, TEXT, COMPOSITE, NO_KEY = "integer", "text", "composite", "keyless"
@@ -8,9 +7,6 @@ FOREIGN_KEYS = {"restrict": "ON DELETE RESTRICT",
                 "set_null": "ON DELETE SET NULL ON UPDATE SET NULL",
                 "deferred": "DEFERRABLE INITIALLY DEFERRED"}
 FEATURES = ("plain", "index", "unique", "check", "trigger", *FOREIGN_KEYS)
-
-# A write to `columns` of `table` looks for rows of `other_table` with the same values in `other_columns`.
-Lookup = collections.namedtuple("Lookup", "table columns other_table other_columns")
 
 
 def literal(value):
@@ -38,6 +34,7 @@ class Table:
         self.key_list, self.column_list = ", ".join(key), ", ".join(self.columns)
         self.is_key_unique = is_key_unique
         self.unique_keys = [key] if is_key_unique else []
+        self.indexes = []
 
 
 class Schema:
@@ -51,11 +48,8 @@ class Schema:
         self.tables = self.account, self.entry
         if feature == "unique":
             self.account.unique_keys.append(self.account.extra)
-        to_account = Lookup(self.entry, self.entry.extra, self.account, self.account.key)
-        self.trigger_lookups = [to_account] if feature == "trigger" else []
-        self.key_lookups = [Lookup(table, key, table, key) for table in self.tables for key in table.unique_keys]
-        if feature in FOREIGN_KEYS:
-            self.key_lookups += [to_account, Lookup(self.account, self.account.key, self.entry, self.entry.extra)]
+        if feature in ("index", "cascade"):
+            self.account.indexes, self.entry.indexes = [("balance",)], [self.entry.extra]
 
     def key(self, number):
         """The values of the key with that number. Keys sort as their numbers do."""
@@ -81,11 +75,9 @@ class Schema:
         return "CREATE TABLE %s (%s)" % (table.name, ", ".join(parts))
 
     def create_tables(self):
-        sqls = [self.create_table(table) for table in self.tables]
-        if self.feature in ("index", "cascade"):
-            sqls += ["CREATE INDEX account_balance ON account (balance)",
-                     "CREATE INDEX entry_payer ON entry (%s)" % ", ".join(self.entry.extra)]
-        return sqls
+        return [*map(self.create_table, self.tables),
+                *(f"CREATE INDEX {table.name}_{columns[0]} ON {table.name} ({', '.join(columns)})"
+                  for table in self.tables for columns in table.indexes)]
 
     def triggers(self):
         """The event and the body of each trigger on entry."""
