@@ -23,8 +23,9 @@ EVERY_MOMENT = [(BEFORE, "update" + NAME % "product"),
                 (AFTER, r"\bcommit\b"),
                 (AFTER, r"(?<![\w.])%d\b" % SINGLE_STOCK),
                 (AFTER, r"(?<![\w.])%d\b" % BATCH_STOCKS[-1])]
-PATHS = {"": "", "_at_parallel": "/parallel/"}
+PATHS = {"": "", "_at_read_committed": "/read-committed/"}
 CASES = {program + suffix: (program, path) for program in BUYERS for suffix, path in PATHS.items()}
+CASES |= {"drizzle_at_parallel": ("drizzle", "/parallel/"), "libsql_at_root": ("libsql", "/")}
 
 
 class Killer:
@@ -52,8 +53,9 @@ class Killer:
 
 def check_failovers(c, program, path, buyers, moments):
     """Returns the number of replayed transactions."""
-    killer = Killer(c, moments)
-    with contextlib.closing(Proxy((c.address, c.port), killer)) as relay, LocalProxy(c, urls=[relay.url]) as proxy:
+    killer, options = Killer(c, moments), ["--path", "/"] if path else []
+    relay = Proxy((c.address, c.port), killer)
+    with contextlib.closing(relay), LocalProxy(c, *options, urls=[relay.url]) as proxy:
         check_shop(c, program, proxy.url + path, buyers)
         assert killer.moments == []
         assert (proxy.count("lost_transactions_total"), proxy.count("unknown_outcomes_total")) == (0, 0)

@@ -15,7 +15,7 @@ from support.proxy import INTERIM, NO_ROUTE, OWN_ERRORS, Proxy, without_date
 
 ADD = "UPDATE account SET n = n + 1 WHERE id = 1 RETURNING n"
 IDS = range(1, 5)  # in both partitions
-PATHS = {"root": "/", "concurrent": "/concurrent/", "read_committed": "/read-committed/"}  # places on a cluster
+PATHS = {"root": "/", "concurrent": "/concurrent/", "read_committed": "/read-committed/", "group_root": "/"}
 
 
 def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
@@ -24,7 +24,7 @@ def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
 
     def register(function):
         def run(ctx, kind, place):
-            c = start(ctx, place == "group", replicas, settings)
+            c = start(ctx, place.startswith("group"), replicas, settings)
             relay = Proxy((c.address, c.port))
             with contextlib.ExitStack() as cleanup:
                 function(c, relay, kind(c, relay, cleanup, PATHS.get(place, "")))
@@ -188,7 +188,7 @@ def a_lost_response_applies_nothing_twice(c, relay, client):
         assert caught and balance(c) == total
 
 
-@case(["cluster", "group", "root"], replicas=2)
+@case(["cluster", "group", "root", "group_root"], replicas=2)
 def a_commit_in_doubt_whose_replay_differs_is_settled(c, relay, client):
     for count, has_committed in enumerate((True, False), 1):
         def fail_over(request):
