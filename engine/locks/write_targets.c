@@ -19,8 +19,9 @@ bool write_targets_are_possible(const struct query_statement *s, const struct cl
 	return has_plain_key(t) && !sql_comes_next(sql_outline_head(s->sql, s->sql + s->sql_len).source, "INDEXED");
 }
 
-/* The original condition stays in the text for the sake of its parameters, but is never evaluated. */
-void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks)
+/* A unary plus hides the keys from the planner. Even an unused condition stays in the text, for its parameters. */
+void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks,
+				  bool keeps_where)
 {
 	struct sql_outline o;
 
@@ -30,10 +31,12 @@ void write_targets_put_restricted(struct buf *out, const struct query_statement 
 	}
 	buf_put(out, s->sql, (size_t)(o.where.p - s->sql));
 	buf_puts(out, clause_is_empty(o.where) ? "\nWHERE " : " ");
+	buf_puts(out, keeps_where ? "+(" : "(");
 	buf_put(out, picks->data, picks->len);
+	buf_puts(out, ")");
 	if (!clause_is_empty(o.where)) {
-		sql_put_span(out, " AND CASE WHEN 0 = 1 THEN (", o.where);
-		buf_puts(out, ") ELSE 1 END ");
+		sql_put_span(out, keeps_where ? " AND (" : " AND CASE WHEN 0 = 1 THEN (", o.where);
+		buf_puts(out, keeps_where ? ")" : ") ELSE 1 END ");
 	}
 	buf_put(out, o.where.end, (size_t)(s->sql + s->sql_len - o.where.end));
 	buf_put_u8(out, '\0');

@@ -16,8 +16,10 @@
 enum execution_end write_targets_find(struct statement_run *r, struct claim_finder *finder, struct claimant *claimant,
 				      struct buf *picks);
 
-/* Appends the statement with that condition in the place of its WHERE. A NUL follows, outside the length. */
-void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks);
+/* Appends the statement with that condition. A NUL follows, outside the length. keeps_where: the original one stays true
+ * for locked rows, so it goes on deciding the plan, and with it the order of the rows. */
+void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks,
+				  bool keeps_where);
 
 /* Whether the statement's text and its table allow that. */
 bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t);

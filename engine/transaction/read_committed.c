@@ -19,7 +19,14 @@ static enum execution_end request(const struct execution *x)
 
 /* ---- the snapshot */
 
-/* Begins the finder's statement. The SQL of an extension's function has no claims, so any commit may outdate it. */
+/* SQLite's own tables and the SQL of an extension's function have no claims, so any commit may outdate them. */
+static bool has_unknown_reads(const struct statement_run *r)
+{
+	return (r->statement->calls_extension && !r->statement->writes) ||
+	       sql_has_word(r->text->sql, r->text->sql + r->text->sql_len, "sqlite_s");
+}
+
+/* Begins the finder's statement. */
 static enum execution_end probe(struct statement_run *r, const struct execution *x, const struct query_statement *text,
 				struct claim_set **reads)
 {
@@ -33,8 +40,7 @@ static enum execution_end probe(struct statement_run *r, const struct execution 
 		return end;
 	if (x->locks != NULL && has_token(level->given, "SKIP")) /* It reads beyond its LIMIT. */
 		claim_finder_widen_reads(x->finder);
-	level->is_checked = !(r->statement->calls_extension && !r->statement->writes) &&
-			    !claimant_snapshot_is_outdated(x->claimant, *reads);
+	level->is_checked = !has_unknown_reads(r) && !claimant_snapshot_is_outdated(x->claimant, *reads);
 	return level->is_checked ? EXECUTION_DONE : EXECUTION_WAITS;
 }
 
@@ -142,7 +148,7 @@ static enum execution_end restrict_to_targets(struct statement_run *r, struct ex
 		end = write_targets_find(r, x->finder, x->claimant, &level->picks);
 	if (end != EXECUTION_DONE || level->picks.len == 0)
 		return end;
-	write_targets_put_restricted(&level->text, x->statement, &level->picks);
+	write_targets_put_restricted(&level->text, x->statement, &level->picks, level->facts.has_local_condition);
 	if (level->text.failed)
 		return executor_fail(r, SQLITE_NOMEM);
 	level->unrestricted = x->statement;

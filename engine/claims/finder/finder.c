@@ -298,6 +298,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->outer_watch = c->row_watch;
 	f->outer_watch_arg = c->row_watch_arg;
 	claim_set_clear(&f->set);
+	f->set.is_large = f->committed != NULL;
 	c->guard.armed = false;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	if ((rc = update_schema(f, c)) == SQLITE_OK && statement != NULL && f->probe == NULL)

@@ -57,14 +57,15 @@ const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, s
 /* A statement at READ COMMITTED has no intents, but gets locks for its written rows, and key checks. */
 struct committed_statement {
 	/* Given. */
-	const struct provisional_columns *provisional; /* of its transaction */
+	struct provisional_columns *provisional; /* of its transaction; the finder adds virtual tables */
 
 	/* Found. */
 	bool uses_provisional;
 	bool has_fixed_reads; /* they would be the same on any snapshot */
 	bool schema_has_or_fail;
-	const struct claim_table *target; /* of an UPDATE or DELETE whose WHERE alone selects the rows; else NULL */
+	const struct claim_table *target; /* of an UPDATE or DELETE that can be restricted to keys; else NULL */
 	bool finds_one_row;               /* of that table at most, by a unique key */
+	bool has_local_condition;         /* its WHERE depends only on the row that it tests */
 	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
 };
 

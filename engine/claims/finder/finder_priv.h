@@ -42,13 +42,13 @@ struct probe_query {
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
 	bool shows_order; /* the order of the rows decides its result, or the keys that it generates */
-	bool checks_foreign_keys;
+	bool checks_foreign_keys, names_rowid;
 	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
 	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
 	bool ends_at_error;   /* it is an INSERT that has failed at the latest at its first row that was not reported */
-	bool selects_targets, reads_other_rows; /* see struct committed_statement */
-	sqlite3_stmt *select;                   /* NULL: the probe has nothing to run */
+	bool selects_targets, has_local_condition, reads_other_rows; /* see struct committed_statement */
+	sqlite3_stmt *select;                                        /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
 	size_t plan_count, plan_capacity;
 
@@ -58,6 +58,7 @@ struct probe_query {
 	bool updates_existing, may_skip_update; /* by DO UPDATE */
 	uint64_t conflict_target;               /* the columns that its upsert names */
 	uint64_t assigned;                      /* see claim_table_assigned() */
+	uint64_t provisional;     /* the columns of a virtual table to which a replay may give other values */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */

@@ -9,6 +9,7 @@
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
+#include "engine/query/functions/sql_functions.h"
 
 #define SELECT_BYTES_MAX ((size_t)64 << 10)
 
@@ -130,12 +131,30 @@ static bool may_read_rows(struct sql_lexer l)
 	return false;
 }
 
+/* The outcome of `SET position = position + 1` depends on the order of the rows, if that column is unique. */
+static bool may_shift_keys(const struct sql_outline *o, const struct claim_table *t)
+{
+	uint64_t computed = 0;
+
+	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);) {
+		const uint64_t columns = claim_table_columns_in(t, sql_take_assigned(&value));
+
+		computed |= claim_table_columns_in(t, value) != 0 ? columns : 0;
+	}
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->is_unique && (x->columns & computed) != 0)
+			return true;
+	return false;
+}
+
 static void put_change(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool lists_keys,
 		       struct probe_query *q)
 {
 	struct sql_lexer assignments = o->source, returning = o->returning, assignment;
 
-	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit);
+	q->has_local_condition = !may_read_rows(o->where) && !sql_text_calls(o->where, CALLS_RANDOM);
+	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit) &&
+			     (q->has_local_condition || !may_shift_keys(o, t));
 	q->reads_other_rows |= (o->verb == VERB_UPDATE && may_read_rows(o->source)) || may_read_rows(o->returning);
 	sql_put_span(out, "", o->with);
 	buf_puts(out, "SELECT ");
@@ -229,6 +248,10 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 	/* Only the client's own statement shows a rowid or a count. */
 	if (q->target->type == OBJECT_VIRTUAL) {
 		q->is_coarse = sql->row == NULL && !inserts_given_rowids(o);
+		if (sql->row == NULL && (o->verb == VERB_UPDATE || may_read_rows(o->source)))
+			q->provisional = ALL_COLUMNS;
+		else if (sql->row != NULL && o->verb == VERB_INSERT && !inserts_given_rowids(o))
+			q->provisional = COLUMN_BIT(COLUMN_ROWID);
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
@@ -345,6 +368,16 @@ static bool checks_foreign_keys(struct sql_lexer text)
 	return sql_has_token(text.p, text.end, "foreign_key_check pragma_foreign_key_check");
 }
 
+static bool names_rowid(const struct claim_finder *f, struct sql_lexer text)
+{
+	struct sql_lexer l = text;
+
+	for (struct sql_token token; sql_token_next(&l, &token);)
+		if (token_names_rowid(&token))
+			return true;
+	return claim_schema_views_have(&f->schema, text, "rowid _rowid_ oid");
+}
+
 bool statement_has_claims(const struct query_statement *s, enum sql_kind kind)
 {
 	if (kind == SQL_PRAGMA)
@@ -370,6 +403,7 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 		sql_put_span(&select, "", text_of(&numbered));
 	}
 	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;
+	q->names_rowid = select.len > 0 && names_rowid(f, text_of(&select));
 	if (!q->is_coarse && select.len > 0)
 		q->is_coarse = !prepare(f, text_of(&select));
 	buf_fini(&numbered);

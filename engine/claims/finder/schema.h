@@ -69,7 +69,9 @@ struct schema_object {
 	uint64_t id;                               /* the hash of its table's name */
 	struct claim_table *table;                 /* NULL until it is needed */
 	uint64_t read_in, written_in, inserted_in; /* the last statements that have claimed all its rows */
-	struct schema_object *next_named;          /* for named_tables.c */
+	uint64_t generated_in;                     /* the last statement whose trigger has generated a rowid */
+	int64_t generated_rowid;
+	struct schema_object *next_named; /* for named_tables.c */
 };
 
 /* All zero: empty. */

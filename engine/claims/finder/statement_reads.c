@@ -112,33 +112,37 @@ static bool may_depend_on_ties(const struct claim_finder *f, struct sql_lexer te
 	       (sql_has_token(text.p, text.end, choosing) || claim_schema_views_have(&f->schema, text, choosing));
 }
 
-static bool uses_provisional(const struct claim_finder *f, struct sql_lexer text)
+static bool uses_provisional(const struct claim_finder *f)
 {
 	const struct provisional_columns *provisional = f->committed->provisional;
 	const struct probe_query *q = f->query;
 
+	if (provisional_columns_are_empty(provisional))
+		return false;
 	for (size_t i = 0; i < q->plan_count; i++)
 		if (provisional_columns_of(provisional, q->plans[i].table->id) & q->plans[i].used)
 			return true;
-	for (const struct row_claim *c = NULL; q->is_coarse && (c = claim_set_next(&f->set, c)) != NULL;) {
+	for (const struct row_claim *c = NULL; (c = claim_set_next(&f->set, c)) != NULL;) {
 		const uint64_t columns = provisional_columns_of(provisional, c->shape.table);
 
-		if (columns != 0 && (columns != COLUMN_BIT(COLUMN_ROWID) || sql_has_word(text.p, text.end, "rowid")))
+		if (columns != 0 && ((q->is_coarse && columns != COLUMN_BIT(COLUMN_ROWID)) || q->names_rowid))
 			return true;
 	}
 	return false;
 }
 
-static void describe_selection(struct claim_finder *f, struct sql_lexer text)
+static void describe_selection(struct claim_finder *f)
 {
 	const struct probe_query *q = f->query;
 
-	f->committed->uses_provisional = uses_provisional(f, text);
+	f->committed->uses_provisional = uses_provisional(f);
 	f->committed->has_fixed_reads = q->has_one_scan;
 	for (size_t i = 0; i < q->plan_count; i++)
 		f->committed->has_fixed_reads &= q->plans[i].order_count == 0;
 	f->committed->target = q->selects_targets ? q->target->table : NULL;
-	f->committed->finds_one_row = q->has_one_scan && f->is_last_scan_unique && f->set.count <= 1;
+	f->committed->finds_one_row =
+	    q->has_one_scan && f->is_last_scan_unique && !q->names_collation && f->set.count <= 1;
+	f->committed->has_local_condition = q->has_local_condition;
 	f->committed->reads_other_rows = q->reads_other_rows;
 }
 
@@ -168,7 +172,9 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	if (q->target != NULL)
 		claim_silent_triggers(f, q->target, sql->has_failed);
 	if (f->committed != NULL && sql->row == NULL && !sql->has_failed)
-		describe_selection(f, sql->text);
+		describe_selection(f);
+	if (f->committed != NULL && q->provisional != 0)
+		provisional_columns_add(f->committed->provisional, q->target->id, q->provisional);
 	f->query = NULL;
 	/* Remote tables last for one statement. A guard may have stopped the compilation. */
 	if (len > CACHED_SQL_BYTES_MAX || f->source->remote != NULL ||

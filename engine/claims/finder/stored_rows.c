@@ -24,12 +24,12 @@ uint64_t provisional_columns_of(const struct provisional_columns *p, uint64_t ta
 	return p->tables.failed ? ALL_COLUMNS : columns;
 }
 
-static void add_provisional(const struct stored_rows *s, uint64_t table, uint64_t columns)
+void provisional_columns_add(struct provisional_columns *p, uint64_t table, uint64_t columns)
 {
-	if (s->provisional == NULL || (columns & ~provisional_columns_of(s->provisional, table)) == 0)
+	if (p == NULL || (columns & ~provisional_columns_of(p, table)) == 0)
 		return;
-	buf_put_u64le(&s->provisional->tables, table);
-	buf_put_u64le(&s->provisional->tables, columns);
+	buf_put_u64le(&p->tables, table);
+	buf_put_u64le(&p->tables, columns);
 }
 
 static bool may_have_provisional_rowids(const struct claim_table *t)
@@ -41,7 +41,7 @@ static void note_insert(struct stored_rows *s, const struct claim_table *t, bool
 {
 	if (!may_have_provisional_rowids(t) || (t->sql.key.count == 0 && !is_nested))
 		return;
-	add_provisional(s, t->id, COLUMN_BIT(t->rowid));
+	provisional_columns_add(s->provisional, t->id, COLUMN_BIT(t->rowid));
 	s->may_copy_rowid |= (t->triggered & COLUMN_BIT(t->rowid)) != 0 || s->schema->has_last_rowid_call;
 }
 
@@ -106,7 +106,7 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	if (op == SQLITE_DROP_TABLE || (t = find_table(s, schema, table)) == NULL)
 		return;
 	if (s->may_copy_rowid && hook_row_is_nested(db)) {
-		add_provisional(s, t->id, ALL_COLUMNS);
+		provisional_columns_add(s->provisional, t->id, ALL_COLUMNS);
 		return;
 	}
 	if (op == SQLITE_INSERT)

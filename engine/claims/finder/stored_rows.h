@@ -4,6 +4,7 @@
  * At READ COMMITTED no replay repeats the plain reads, so this hash proves that a write stores what the client may have
  * read back. It omits the provisional values, which SQLite generates anew in each replay: the rowids of a table with
  * another primary key, those that triggers generate, and any row that a trigger may have copied one into.
+ * It also omits virtual tables, whose shadow tables depend on the rows of others.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_STORED_ROWS_H
 #define GRIZZLY_ENGINE_CLAIMS_FINDER_STORED_ROWS_H
@@ -17,6 +18,7 @@ struct provisional_columns {
 };
 
 uint64_t provisional_columns_of(const struct provisional_columns *p, uint64_t table);
+void provisional_columns_add(struct provisional_columns *p, uint64_t table, uint64_t columns);
 
 static inline bool provisional_columns_are_empty(const struct provisional_columns *p)
 {

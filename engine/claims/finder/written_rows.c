@@ -20,6 +20,7 @@ struct written_row {
 	const struct claim_table *table;
 	enum sql_verb event;
 	bool is_nested; /* a trigger or a foreign key writes it */
+	bool is_own; /* a trigger has just inserted it, so others may have locked a private row with the same rowid */
 	struct row_values old, new;
 	uint64_t changed;
 	uint64_t assigned; /* a replay may change these too, if they have other values by then */
@@ -104,9 +105,9 @@ static void claim_version(struct claim_finder *f, const struct written_row *r, c
 /* Whether the row's claims may be merged into a range, which could contain rows that others have locked. */
 static bool needs_key_claim(struct claim_finder *f)
 {
-	if (f->set.count < CLAIM_SET_EXACT_MAX)
+	if (!claim_set_is_full(&f->set))
 		return false;
-	return f->keeps_keys || (f->keeps_keys = claims_have_seen_locks(f->claims));
+	return f->committed != NULL || f->keeps_keys || (f->keeps_keys = claims_have_seen_locks(f->claims));
 }
 
 static void claim_key(struct claim_finder *f, const struct written_row *r)
@@ -132,8 +133,8 @@ static void claim_write(struct claim_finder *f, const struct written_row *r)
 	c->form = intent_key(f, r->table->id);
 	c->key = r->table->key;
 	c->unsettled = unsettled_columns(r);
-	c->shape.ignores_locks = r->event != VERB_INSERT && needs_key_claim(f);
-	if (c->shape.ignores_locks)
+	c->shape.ignores_locks = r->event != VERB_INSERT && (r->is_own || needs_key_claim(f));
+	if (c->shape.ignores_locks && !r->is_own && f->committed == NULL) /* Otherwise a lock stands for the key. */
 		claim_key(f, r);
 	if (r->event != VERB_INSERT)
 		claim_version(f, r, c, &r->old);
@@ -162,7 +163,8 @@ static void lock_row(struct claim_finder *f, struct written_row *r)
 {
 	union claim_buffer buffer;
 
-	claim_set_add_exact(&f->keys, claim_row_lock(&buffer, r->table, &r->old));
+	if (!r->is_own)
+		claim_set_add_exact(&f->keys, claim_row_lock(&buffer, r->table, &r->old));
 	if (r->changed == 0)
 		r->changed = COLUMN_BIT(COLUMN_OTHERS);
 }
@@ -297,6 +299,11 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
 	r.is_nested = hook_row_is_nested(db);
 	f->direct_count += !r.is_nested;
+	r.is_own = r.event != VERB_INSERT && object->generated_in == f->serial && object->generated_rowid == old_rowid;
+	if (r.event == VERB_INSERT && unsettled_columns(&r) != 0 && f->statement != NULL) {
+		object->generated_in = f->serial;
+		object->generated_rowid = new_rowid;
+	}
 	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
 	r.old.known = r.new.known = 0;
 	if (r.event != VERB_INSERT)

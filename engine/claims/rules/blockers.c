@@ -37,9 +37,13 @@ static bool is_key_check(const struct row_claim *c)
 static bool check_ignores(const struct row_claim *check, const struct row_claim *write,
 			  const struct claim_owner *writer)
 {
-	if (check->shape.key_check == KEY_CHECK_PARENT)
-		return write->shape.ignores_locks && involves_lock(check, write);
-	return check->shape.key_check == KEY_CHECK_DEFERRED && writer->step < STEP_CLAIMS_COMMIT;
+	if (check->shape.key_check == KEY_CHECK_DEFERRED)
+		return writer->step < STEP_CLAIMS_COMMIT;
+	/* The statements of this commit have already waited, with more exact claims. */
+	if (is_key_check(check) && !involves_lock(check, write))
+		return writer->is_read_committed && writer->has_written && writer->step == STEP_CLAIMS_COMMIT &&
+		       !owner_is_committing(writer);
+	return check->shape.key_check == KEY_CHECK_PARENT && write->shape.ignores_locks;
 }
 
 static struct passed_owner *find_passed(const struct claim_owner *o, const struct claim_owner *other)

@@ -175,8 +175,9 @@ void claim_set_add(struct claim_set *set, const struct row_claim *c)
 		}
 	}
 	buf_put(&set->bytes, c, row_claim_size(c));
-	if (++set->count <= CLAIM_SET_EXACT_MAX)
+	if (!claim_set_is_full(set))
 		set->merged_from = set->bytes.len;
+	set->count++;
 }
 
 void claim_set_add_exact(struct claim_set *set, const struct row_claim *c)

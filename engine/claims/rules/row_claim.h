@@ -29,6 +29,7 @@ enum {
 #define MIGRATION_TABLE 2
 
 #define CLAIM_SET_EXACT_MAX 512
+#define CLAIM_SET_LARGE_MAX 4096
 
 enum row_claim_kind {
 	CLAIM_READ,
@@ -116,10 +117,16 @@ struct claim_set {
 	struct buf bytes;
 	size_t count;
 	size_t merged_from;    /* the offset behind the exact claims */
+	bool is_large;         /* CLAIM_SET_LARGE_MAX applies, also after claim_set_clear() */
 	uint64_t polled_table; /* SKIP LOCKED has found no row in it, which any newer write outdates; 0: none */
 };
 
-/* Beyond CLAIM_SET_EXACT_MAX claims, similar ones merge into one with wider ranges. If memory is short, c is dropped. */
+static inline bool claim_set_is_full(const struct claim_set *set)
+{
+	return set->count >= (set->is_large ? CLAIM_SET_LARGE_MAX : CLAIM_SET_EXACT_MAX);
+}
+
+/* Once the set is full, similar claims merge into one with wider ranges. If memory is short, c is dropped. */
 void claim_set_add(struct claim_set *set, const struct row_claim *c);
 /* These two never merge claims. */
 void claim_set_add_exact(struct claim_set *set, const struct row_claim *c);

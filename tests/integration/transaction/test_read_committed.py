@@ -89,6 +89,10 @@ def a_writer_sees_a_new_schema(c):
     assert s.value("SELECT * FROM added") == 7
     c.ok("PRAGMA user_version = 3")
     assert s.value("PRAGMA user_version") == 3
+    c.ok("CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT)")
+    for key in 1, 2:
+        c.ok("INSERT INTO counted DEFAULT VALUES")
+        assert s.value("SELECT seq FROM sqlite_sequence") == key
     s.run("COMMIT")
 
 
@@ -219,6 +223,46 @@ def the_first_copy_of_a_table_counts_as_no_change_of_the_schema(c):
     bystander = begin(c, "UPDATE added SET n = 1")
     at_once(c, begin, c, copy, "COMMIT")
     bystander.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_write_visits_its_rows_in_the_order_of_sqlite(c):
+    c.ok("CREATE TABLE list(id TEXT PRIMARY KEY, l INT, pos INT, UNIQUE(l, pos));"
+         "INSERT INTO list VALUES ('z', 1, 1), ('y', 1, 2), ('x', 1, 3)")
+    for where in "", "WHERE l = 1", "WHERE l = (SELECT max(l) FROM list)":
+        s = begin(c)
+        assert s.rows("UPDATE list SET pos = pos - 1 %s RETURNING id" % where) == [("z",), ("y",), ("x",)]
+        s.run("COMMIT")
+
+
+@scenario(**SHARED)
+def writes_of_other_rows_do_not_wait(c):
+    numbers = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
+    c.ok(SCHEMA + numbers % 9000 + "INSERT INTO job(state) SELECT 'old' FROM n; CREATE TABLE event(k);"
+         "CREATE TABLE total(id INTEGER PRIMARY KEY, k UNIQUE, n); CREATE TRIGGER sum AFTER INSERT ON event BEGIN "
+         "INSERT OR IGNORE INTO total(k, n) VALUES (new.k, 0); UPDATE total SET n = n + 1 WHERE k = new.k; END")
+    for sqls in [
+        ("UPDATE job SET state = 'x' WHERE id % 2 = 0", "UPDATE job SET state = 'y' WHERE id = 8001"),
+        [numbers % 800 + "INSERT INTO user(name) SELECT 2 * i + %d FROM n" % rest for rest in (0, 1)],
+        ("INSERT INTO event VALUES (1)", "INSERT INTO event VALUES (2)"),
+        ("UPDATE user SET n = 9 WHERE name = 'A' COLLATE NOCASE", "INSERT INTO user(name) VALUES ('A')"),
+    ]:
+        first = begin(c, sqls[0])
+        at_once(c, begin, c, sqls[1], "COMMIT")
+        first.run("COMMIT")
+
+
+@scenario(**HASTY)
+def values_that_no_hash_covers_are_stored_as_they_were_read(c):
+    insert = "INSERT INTO named VALUES (random(), 0)"
+    c.ok(SCHEMA + "CREATE VIEW numbered AS SELECT oid AS r FROM named")
+    for write, read in [(insert, "SELECT * FROM numbered"), (insert, "SELECT rowid FROM words"),
+                        (insert, "SELECT last_insert_rowid()"),
+                        ("UPDATE words SET body = body || 'x'", "SELECT body FROM words")]:
+        s = begin(c, write, read)
+        c.ok(write)
+        with fails("SQLITE_BUSY"):
+            s.run("COMMIT")
 
 
 @scenario(shared=True)
