@@ -344,6 +344,14 @@ bool claimant_finds_write_lock_taken(const struct claimant *c)
 	return is_taken;
 }
 
+void claimant_await_deferred_keys(struct claimant *c)
+{
+	pthread_mutex_lock(&c->all->mutex);
+	if (claimant_is_transaction(c))
+		scheduler_list_deferred_checks(&c->owner, &c->locks);
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
 bool claimant_finds_other_locker(const struct claimant *c)
 {
 	bool is_found;

@@ -121,6 +121,8 @@ static inline void claimant_explain_failure(const struct claimant *c, struct que
 bool claimant_finds_taken(const struct claimant *c, const struct row_claim *lock);
 bool claimant_finds_write_lock_taken(const struct claimant *c);
 
+void claimant_await_deferred_keys(struct claimant *c); /* with its commit; see scheduler_list_deferred_checks() */
+
 bool claimant_finds_other_locker(const struct claimant *c); /* whose lock excludes writers */
 /* Whether a holder of the write lock has kept lockers waiting for too long. The writer does not see those. */
 bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint64_t own_turn_ms);

@@ -233,10 +233,13 @@ static void ask_for_skipped_rows(const struct claim_set *claims, struct claim_se
 }
 
 /* offset: the length of the set before the statement. */
-static void make_transient(const struct claim_set *asked, size_t offset)
+static void make_transient(const struct claim_set *asked, size_t offset, bool is_in_batch)
 {
-	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;)
+	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;) {
 		c->shape.is_transient |= (uint8_t *)c >= asked->bytes.data + offset;
+		if (is_in_batch && c->shape.key_check == KEY_CHECK_DEFERRED) /* The statement's commit has failed. */
+			c->shape.key_check = KEY_CHECK_EXISTING;
+	}
 }
 
 /* The hook has not reported the row at which the statement has failed. unbound: r before it ran. */
@@ -299,7 +302,7 @@ static enum execution_end run_write(struct statement_run *r, struct execution *x
 	if (check == EXECUTION_DONE && has_failed && level->is_empty)
 		check = await_failed_rows(&unbound, x);
 	if (level->is_in_batch || (has_failed && level->is_empty))
-		make_transient(&x->claimant->locks, earlier_bytes);
+		make_transient(&x->claimant->locks, earlier_bytes, level->is_in_batch);
 	if (check == EXECUTION_DONE)
 		check = request(x);
 	return check == EXECUTION_DONE ? end : check;

@@ -363,10 +363,12 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&
 	    capture_end_transaction(g->on.conn, NULL, &run->error) != QUERY_OK)
 		end = EXECUTION_FATAL;
-	if (is_failed_commit(g, text->kind, end))
+	if (is_failed_commit(g, text->kind, end)) {
+		claimant_await_deferred_keys(x.claimant);
 		fail_transaction(g);
-	else if (end == EXECUTION_DONE || end == EXECUTION_FAILED)
+	} else if (end == EXECUTION_DONE || end == EXECUTION_FAILED) {
 		follow_connection(g);
+	}
 	if (end != EXECUTION_WRITES) {
 		conclude(g, &x, end);
 		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, was_in_transaction) &&

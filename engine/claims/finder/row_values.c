@@ -191,7 +191,7 @@ struct row_claim *claim_reference_check(union claim_buffer *b, const struct clai
 		claim_compare(c, reference->other, other, COMPARE_EQUAL, row->at[own]);
 	}
 	if (reference->is_to_parent)
-		c->shape.key_check = KEY_CHECK_PARENT;
+		c->shape.key_check = KEY_CHECK_EXISTING;
 	else
 		c->shape.key_check = reference->is_deferred ? KEY_CHECK_DEFERRED : KEY_CHECK_ROWS;
 	return c;

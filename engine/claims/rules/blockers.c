@@ -38,12 +38,12 @@ static bool check_ignores(const struct row_claim *check, const struct row_claim 
 			  const struct claim_owner *writer)
 {
 	if (check->shape.key_check == KEY_CHECK_DEFERRED)
-		return writer->step < STEP_CLAIMS_COMMIT;
+		return writer->step < STEP_CLAIMS_COMMIT || !write->shape.ignores_locks;
 	/* The statements of this commit have already waited, with more exact claims. */
 	if (is_key_check(check) && !involves_lock(check, write))
 		return writer->is_read_committed && writer->has_written && writer->step == STEP_CLAIMS_COMMIT &&
 		       !owner_is_committing(writer);
-	return check->shape.key_check == KEY_CHECK_PARENT && write->shape.ignores_locks;
+	return check->shape.key_check == KEY_CHECK_EXISTING && write->shape.ignores_locks;
 }
 
 static struct passed_owner *find_passed(const struct claim_owner *o, const struct claim_owner *other)

@@ -257,3 +257,18 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 	if (c->form != 0)
 		add_intended_reads(s, o, c);
 }
+
+void scheduler_list_deferred_checks(const struct claim_owner *o, struct claim_set *out)
+{
+	for (const struct claim_entry *e = o->held; e != NULL; e = e->next) {
+		union claim_buffer buffer;
+		struct row_claim *c;
+
+		if (e->claim->shape.key_check != KEY_CHECK_DEFERRED)
+			continue;
+		c = row_claim_copy(&buffer, e->claim, ALL_COLUMNS);
+		c->shape.key_check = KEY_CHECK_EXISTING;
+		c->shape.is_transient = true;
+		claim_set_add_exact(out, c);
+	}
+}

@@ -44,8 +44,8 @@ enum row_claim_kind {
 enum key_check {
 	KEY_CHECK_NONE,
 	KEY_CHECK_ROWS,     /* for a duplicate, or for the children of a deleted parent */
-	KEY_CHECK_PARENT,   /* for a parent, so new rows do not matter */
-	KEY_CHECK_DEFERRED, /* for children by a deferred foreign key, so only their commits matter */
+	KEY_CHECK_EXISTING, /* for a parent, or for a child that violates its key, so new rows do not matter */
+	KEY_CHECK_DEFERRED, /* for children by a deferred foreign key, so only commits of new ones matter */
 };
 
 /* The part of a claim that does not depend on values. */

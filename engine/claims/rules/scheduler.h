@@ -170,6 +170,8 @@ bool scheduler_bypass_snapshot(const struct scheduler *s, struct claim_owner *o,
  * writes and locks of a statement, and then waits only for the locks of others. */
 enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
 				     const struct claim_set *set, uint64_t now_ms);
+/* A deferred foreign key has failed the owner's commit. Adds the claims with which it waits for removers of children. */
+void scheduler_list_deferred_checks(const struct claim_owner *o, struct claim_set *out);
 /* Whether a request for this lock with no_wait would be refused. */
 bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *lock);
 

@@ -303,6 +303,16 @@ def a_deferred_foreign_key_is_checked_at_commit(c):
 
 
 @scenario(shared=True)
+def the_deletes_of_a_parent_and_its_deferred_child_both_commit(c):
+    for sqls in ["BEGIN", "DELETE FROM user WHERE id = 3", "COMMIT"], ["DELETE FROM user WHERE id = 3"]:
+        c.ok(SCHEMA + "INSERT INTO late VALUES (3, NULL)")
+        child = begin(c, "DELETE FROM late")
+        parent = waiting(c, read_committed(c).run, *sqls)
+        child.run("COMMIT")
+        assert parent.result().rows(READ % 3) == []
+
+
+@scenario(shared=True)
 def a_savepoint_begins_a_transaction_without_the_write_lock(c):
     c.ok(SCHEMA)
     other = begin(c, ADD % 2)
