@@ -158,11 +158,11 @@ class Worker(workloads.Worker):
             self, {"results": client.run_together(body["statements"])}))
 
     def transact(self, transaction):
-        url, options = self.run_state.prefix, self.run_state.options
+        url = self.run_state.prefix
         if self.workload.takes_connection:
             url = transaction.url or url
             return self.record(transaction, transaction.begin, url, lambda: transaction.steps(self.driver(url)))
-        if not options.proxy and not options.path:
+        if url == transactions.PARALLEL and not self.run_state.options.proxy:
             url = transaction.url or transactions.draw_url(self.dice, True)
         client = self.driver(url)
         return self.record(transaction, transaction.begin, url,

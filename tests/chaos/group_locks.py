@@ -9,6 +9,7 @@ import driver_clients
 import end_state
 import history
 import locks
+import transactions
 import workloads
 from findings import VIOLATION
 
@@ -18,6 +19,7 @@ COMMITTED = "transactions with row locks"
 
 class LockClients:
     """Gives a workloads.Worker the interface of a cluster's run. Each worker keeps to one partition's endpoint."""
+    prefix = transactions.PARALLEL
 
     def __init__(self, run: Any) -> None:
         self.run, self.options, self.seed, self.slow = run, run.options, run.options.seed, run.ctx.slow

@@ -9,7 +9,7 @@ import time
 import transactions
 import workloads
 
-COUNTERS, ACCOUNTS, OPEN_JOBS = 3, 8, 4
+COUNTERS, ACCOUNTS, OPEN_JOBS = 2, 8, 4
 INCREMENTS = ("UPDATE counter SET n = n + 1 WHERE id = ?",
               "INSERT INTO counter VALUES (?, 1) ON CONFLICT DO UPDATE SET n = n + 1")
 READ_COUNTER = "SELECT n FROM counter WHERE id = ?"
@@ -113,7 +113,8 @@ class ReadCommitted(PathWorkload):
         key = dice.randint(1, COUNTERS)
         execute(dice.choice(INCREMENTS), key)
         (n,), = execute(READ_COUNTER, key)
-        self.read_changing_rows(execute, dice)
+        for _ in range(3):  # Only a replay that follows the read can lose the update.
+            self.read_changing_rows(execute, dice)
         return [["count", key, n]]
 
     def overwrite(self, execute, dice):
