@@ -247,7 +247,7 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		return;
 	/* Only the client's own statement shows a rowid or a count. */
 	if (q->target->type == OBJECT_VIRTUAL) {
-		q->is_coarse = sql->row == NULL && !inserts_given_rowids(o);
+		q->is_coarse = sql->row == NULL && (sql->is_committed_failure || !inserts_given_rowids(o));
 		if (sql->row == NULL && (o->verb == VERB_UPDATE || may_read_rows(o->source)))
 			q->provisional = ALL_COLUMNS;
 		else if (sql->row != NULL && o->verb == VERB_INSERT && !inserts_given_rowids(o))

@@ -59,6 +59,15 @@ static uint64_t hash_value(uint64_t hash, int cid, const struct query_value *v)
 	return XXH3_64bits_withSeed(&v->integer, sizeof(v->integer), seed);
 }
 
+/* Some versions of SQLite do not report the columns after a virtual one, which may be computed from them. */
+static void note_unreported(const struct stored_rows *s, const struct claim_table *t, int cid)
+{
+	const uint64_t column = COLUMN_BIT(claim_table_column(t, cid));
+
+	if (cid != t->sql.rowid_cid && (cid >= COLUMN_OTHERS || (column & t->virtuals) == 0))
+		provisional_columns_add(s->provisional, t->id, column | t->virtuals);
+}
+
 static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, bool is_old, int64_t rowid)
 {
 	const int64_t key = t->rowid < 0 || may_have_provisional_rowids(t) ? 0 : rowid;
@@ -69,8 +78,8 @@ static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, boo
 		struct query_value v;
 
 		if (reported == NULL)
-			continue;
-		if (query_value_from_sqlite(&v, reported))
+			note_unreported(s, t, cid);
+		else if (query_value_from_sqlite(&v, reported))
 			hash = hash_value(hash, cid, &v);
 		else
 			s->rc = SQLITE_NOMEM;

@@ -198,18 +198,20 @@ static void set_blocker(struct claim_owner *o, const struct wait_edge *b)
 	move_to(o, &b->blocker->dependents);
 	o->blocker = b->blocker;
 	o->blocked_claim = b->claim;
+	o->blocker_number = b->blocker->number;
 	o->harm = b->harm;
 	o->reached = b->reached;
 	o->waits_for_lock = b->is_for_lock;
 	o->is_overtaken |= b->harm == HARM_LOCK && b->blocker->lock_ticket > o->ticket;
 }
 
-/* The end of one wait may decide a statement, so a small one runs again before it waits for another of its rows. It keeps
+/* The end of one wait may decide a statement, so a small one runs again before it waits for another owner. It keeps
  * its place in the queues. */
 static bool runs_again_first(const struct claim_owner *o, const struct wait_edge *next)
 {
 	return o->is_read_committed && o->verdict == CLAIMS_WAIT && o->step != STEP_CLAIMS_LOCK &&
-	       o->harm == HARM_LOCK && next->claim != o->blocked_claim && o->asked_count <= SMALL_REQUEST_MAX;
+	       o->harm == HARM_LOCK && next->blocker->number != o->blocker_number &&
+	       o->asked_count <= SMALL_REQUEST_MAX;
 }
 
 static void check(struct scheduler *s, struct claim_owner *o)

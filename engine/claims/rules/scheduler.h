@@ -85,7 +85,7 @@ struct claim_owner {
 	enum claim_harm harm;        /* of passing that */
 
 	/* Private. */
-	uint64_t number;
+	uint64_t number, blocker_number;
 	uint64_t ticket;   /* its place in the queue; 0: its last step is complete */
 	uint64_t snapshot; /* see history.h */
 	uint64_t began_ms, active_ms;

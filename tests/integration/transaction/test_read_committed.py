@@ -82,13 +82,17 @@ def a_reader_neither_delays_nor_awaits_the_write_lock(c):
 
 
 @scenario(**HASTY)
-def a_writer_sees_a_new_schema(c):
+def a_writer_sees_the_changes_that_have_no_exact_claims(c):
     c.ok(SCHEMA)
     s = begin(c, NEW_JOB)
     c.ok("CREATE TABLE added AS SELECT 7")
     assert s.value("SELECT * FROM added") == 7
     c.ok("PRAGMA user_version = 3")
     assert s.value("PRAGMA user_version") == 3
+    c.ok("INSERT INTO words(rowid) VALUES (1)")
+    assert s.value("SELECT count(*) FROM words") == 1
+    c.ok("DELETE FROM words")
+    s.run("INSERT INTO words(rowid) VALUES (1)")
     c.ok("CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT)")
     for key in 1, 2:
         c.ok("INSERT INTO counted DEFAULT VALUES")
@@ -255,9 +259,11 @@ def writes_of_other_rows_do_not_wait(c):
 @scenario(**HASTY)
 def values_that_no_hash_covers_are_stored_as_they_were_read(c):
     insert = "INSERT INTO named VALUES (random(), 0)"
-    c.ok(SCHEMA + "CREATE VIEW numbered AS SELECT oid AS r FROM named")
+    c.ok(SCHEMA + "CREATE VIEW numbered AS SELECT oid AS r FROM named;"
+         "CREATE TABLE computed(k PRIMARY KEY, v AS (n), n) WITHOUT ROWID")
     for write, read in [(insert, "SELECT * FROM numbered"), (insert, "SELECT rowid FROM words"),
                         (insert, "SELECT last_insert_rowid()"),
+                        ("INSERT INTO computed SELECT random(), count(*) FROM computed", "SELECT n FROM computed"),
                         ("UPDATE words SET body = body || 'x'", "SELECT body FROM words")]:
         s = begin(c, write, read)
         c.ok(write)
