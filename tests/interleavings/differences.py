@@ -12,6 +12,7 @@ WAKE_ORDER = "woken sessions continue in another order that PostgreSQL also allo
 ROW_ORDER = "a waiting statement keeps the rows that come earlier in SQLite's order"
 EARLY_TRIGGER = "SQLite runs a row's trigger before a later row fails"
 QUEUE_WAIT = "a wait for a free row that a waiting statement has not reached"
+EARLY_VIOLATION = "not reached: a statement violates a constraint in one system while it waits in the other"
 
 LISTED = (PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER,
           ROW_ORDER, EARLY_TRIGGER)

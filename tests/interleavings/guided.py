@@ -8,10 +8,10 @@ import collections
 import functools
 import itertools
 
-from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT, ROW_ORDER,
-                                       Difference, describe)
+from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT,
+                                       ROW_ORDER, Difference, describe)
 from interleavings.footprints import combined, up_to_first_of
-from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE
+from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE, VIOLATIONS
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT
 from interleavings.postgresql import is_in_cycle
 from interleavings.schemas import equals
@@ -142,6 +142,8 @@ class GuidedRun:
     def explain_wait(self, step, actual, expected, possible_causes):
         causes = {cause for cause, _ in self.causes_of_wait(step)}
         cause = next((cause for cause in possible_causes if cause in causes), None)
+        if not cause and not actual and expected.error in VIOLATIONS:
+            cause = EARLY_VIOLATION
         if not cause:
             self.fail(step, actual, expected)
         self.note(cause, step, expected)
@@ -178,6 +180,8 @@ class GuidedRun:
             expected = self.try_out(step)
             if expected != actual:
                 self.explain_wait(step, actual, expected, (KEPT_LOCK, ROW_ORDER, QUEUE_WAIT))
+        elif actual.error in VIOLATIONS and step.statement.role == WRITE and not self.postgresql.try_out(step):
+            self.note(EARLY_VIOLATION, step, None)
         else:
             executions = [] if actual.error else self.executions(step, actual)
             expected = self.postgresql.execute(self.skip_kept_locks(step, actual))

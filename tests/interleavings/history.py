@@ -4,7 +4,7 @@ import collections
 from interleavings.interleaving import SESSIONS, Step
 from interleavings.statements import READ, Statement
 
-UNIQUE, FOREIGN_KEY, CHECK = "unique violation", "foreign key violation", "check violation"
+UNIQUE, FOREIGN_KEY, CHECK = VIOLATIONS = "unique violation", "foreign key violation", "check violation"
 LOCKED, DEADLOCK, CONFLICT = "lock not available", "deadlock", "SQLITE_BUSY"
 ABORTS = DEADLOCK, CONFLICT
 
