@@ -14,7 +14,7 @@ void claim_new_key(struct claim_finder *f, const struct claim_table *t, const st
 	union claim_buffer buffer;
 
 	if (f->committed != NULL && claim_unique_check(&buffer, t, x, row) != NULL)
-		claim_set_add(&f->set, &buffer.claim);
+		claim_set_add_exact(&f->keys, &buffer.claim);
 	else
 		claim_unique_key(&f->set, t, x, row, 0);
 }
@@ -24,15 +24,16 @@ void claim_reference(struct claim_finder *f, const struct claim_table *t, const 
 		     const struct row_values *row, uint64_t changed)
 {
 	const bool is_unenforced = f->source->scope.switched[SWITCH_FOREIGN_KEYS];
+	const struct row_claim *check = NULL;
 	union claim_buffer buffer;
 
 	if ((reference_columns(reference) & changed) == 0)
 		return;
 	if (f->committed != NULL && (is_unenforced || (reference->is_to_parent && reference->is_deferred)))
 		return;
-	if (f->committed != NULL && claim_reference_check(&buffer, t, reference, row) != NULL)
-		claim_set_add(&f->set, &buffer.claim);
-	else
+	if (f->committed != NULL && (check = claim_reference_check(&buffer, t, reference, row)) != NULL)
+		claim_set_add_exact(&f->keys, check);
+	if (check == NULL || reference_converts_children(reference, row))
 		claim_foreign_key(&f->set, reference, row, changed);
 }
 

@@ -102,7 +102,7 @@ struct claim_finder {
 	uint64_t form;
 	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
-	struct claim_set keys; /* of the written rows whose claims `set` has merged, and all locks */
+	struct claim_set keys; /* of the written rows whose claims `set` has merged, and locks and key checks */
 	bool keeps_keys;
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;

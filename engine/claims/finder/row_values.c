@@ -184,8 +184,7 @@ struct row_claim *claim_reference_check(union claim_buffer *b, const struct clai
 	for (size_t i = 0; i < reference->count; i++) {
 		const int own = reference->own_columns[i], other = reference->other_columns[i];
 
-		if (other == COLUMN_OTHERS || converts_children(reference, row, i) ||
-		    t->types[own].collation != reference->other->types[other].collation)
+		if (other == COLUMN_OTHERS || t->types[own].collation != reference->other->types[other].collation)
 			return NULL;
 		c->shape.columns |= COLUMN_BIT(other);
 		claim_compare(c, reference->other, other, COMPARE_EQUAL, row->at[own]);
@@ -195,6 +194,14 @@ struct row_claim *claim_reference_check(union claim_buffer *b, const struct clai
 	else
 		c->shape.key_check = reference->is_deferred ? KEY_CHECK_DEFERRED : KEY_CHECK_ROWS;
 	return c;
+}
+
+bool reference_converts_children(const struct table_reference *reference, const struct row_values *row)
+{
+	for (size_t i = 0; i < reference->count; i++)
+		if (converts_children(reference, row, i))
+			return true;
+	return false;
 }
 
 struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row)

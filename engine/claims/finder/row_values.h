@@ -29,6 +29,9 @@ struct row_claim *claim_unique_check(union claim_buffer *b, const struct claim_t
 				     const struct row_values *row);
 struct row_claim *claim_reference_check(union claim_buffer *b, const struct claim_table *t,
 					const struct table_reference *reference, const struct row_values *row);
+/* Whether children may also spell this parent's number in texts, which its key check misses. */
+bool reference_converts_children(const struct table_reference *reference, const struct row_values *row);
+
 struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row);
 
 static inline uint64_t reference_columns(const struct table_reference *reference)

@@ -32,14 +32,15 @@ void provisional_columns_add(struct provisional_columns *p, uint64_t table, uint
 	buf_put_u64le(&p->tables, columns);
 }
 
-static bool may_have_provisional_rowids(const struct claim_table *t)
+/* is_chosen: the statement has set or reserved it. */
+static bool has_stable_rowid(const struct claim_table *t, bool is_chosen)
 {
-	return t->rowid >= 0 && (t->sql.key.count > 0 || t->trigger_omits_rowid);
+	return t->rowid >= 0 && t->sql.key.count == 0 && (is_chosen || !t->trigger_omits_rowid);
 }
 
 static void note_insert(struct stored_rows *s, const struct claim_table *t, bool is_nested)
 {
-	if (!may_have_provisional_rowids(t) || (t->sql.key.count == 0 && !is_nested))
+	if (t->rowid < 0 || has_stable_rowid(t, !is_nested))
 		return;
 	provisional_columns_add(s->provisional, t->id, COLUMN_BIT(t->rowid));
 	s->may_copy_rowid |= (t->triggered & COLUMN_BIT(t->rowid)) != 0 || s->schema->has_last_rowid_call;
@@ -68,9 +69,8 @@ static void note_unreported(const struct stored_rows *s, const struct claim_tabl
 		provisional_columns_add(s->provisional, t->id, column | t->virtuals);
 }
 
-static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, bool is_old, int64_t rowid)
+static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, bool is_old, int64_t key)
 {
-	const int64_t key = t->rowid < 0 || may_have_provisional_rowids(t) ? 0 : rowid;
 	uint64_t hash = XXH3_64bits_withSeed(&key, sizeof(key), t->id + is_old);
 
 	for (int cid = 0; (size_t)cid < t->sql.all_count; cid++) {
@@ -118,6 +118,9 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 		provisional_columns_add(s->provisional, t->id, ALL_COLUMNS);
 		return;
 	}
+	if (!has_stable_rowid(t, op == SQLITE_INSERT ? !hook_row_is_nested(db)
+						     : op == SQLITE_UPDATE && old_rowid != new_rowid))
+		old_rowid = new_rowid = 0;
 	if (op == SQLITE_INSERT)
 		note_insert(s, t, hook_row_is_nested(db));
 	else

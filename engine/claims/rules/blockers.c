@@ -34,15 +34,22 @@ static bool is_key_check(const struct row_claim *c)
 	return c->shape.key_check != KEY_CHECK_NONE;
 }
 
-static bool check_ignores(const struct row_claim *check, const struct row_claim *write,
-			  const struct claim_owner *writer)
+/* A wide write at READ COMMITTED comes with exact key checks. Those find a real conflict in the checker's own writes,
+ * if these are exact. Its commit has nothing new for which it would have to wait. */
+static bool needs_no_wide_write(const struct claim_owner *checker, const struct claim_owner *writer)
+{
+	if (!writer->is_read_committed || !writer->has_written)
+		return false;
+	return !checker->has_wide_writes || (writer->step == STEP_CLAIMS_COMMIT && !owner_is_committing(writer));
+}
+
+static bool check_ignores(const struct row_claim *check, const struct claim_owner *checker,
+			  const struct row_claim *write, const struct claim_owner *writer)
 {
 	if (check->shape.key_check == KEY_CHECK_DEFERRED)
 		return writer->step < STEP_CLAIMS_COMMIT || !write->shape.ignores_locks;
-	/* The statements of this commit have already waited, with more exact claims. */
 	if (is_key_check(check) && !involves_lock(check, write))
-		return writer->is_read_committed && writer->has_written && writer->step == STEP_CLAIMS_COMMIT &&
-		       !owner_is_committing(writer);
+		return !check->shape.is_transient && needs_no_wide_write(checker, writer);
 	return check->shape.key_check == KEY_CHECK_EXISTING && write->shape.ignores_locks;
 }
 
@@ -109,8 +116,8 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
 	    !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
-	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, e->claim, e->owner) ||
-	    check_ignores(e->claim, search->claim, o))
+	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, o, e->claim, e->owner) ||
+	    check_ignores(e->claim, e->owner, search->claim, o))
 		return VISIT_NEXT;
 	/* The writer has executed that commit before this one. */
 	if (search->claim->shape.is_transient && o->step == STEP_CLAIMS_COMMIT && owner_is_committing(e->owner))

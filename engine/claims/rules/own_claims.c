@@ -42,7 +42,7 @@ static void describe_request(struct claim_request *r, const struct row_claim *c,
 	r->excludes_writers |= c->shape.kind == CLAIM_LOCK || c->shape.key_check != KEY_CHECK_NONE;
 	r->writes_schema |= c->shape.kind == CLAIM_WRITE && c->shape.table == SCHEMA_TABLE;
 	r->writes_any_table |= c->shape.table == ANY_TABLE;
-	r->key_count += is_key_or_lock(c);
+	r->key_count += is_key_or_lock(c) || c->shape.key_check != KEY_CHECK_NONE;
 }
 
 /* A commit is checked even if the owner holds its claims, because it may have passed a reader to get them. Its claims
@@ -95,6 +95,8 @@ static bool may_stay_exact(const struct scheduler *s, const struct claim_owner *
 		return true;
 	if (is_key_or_lock(c))
 		return key_count < OWNER_KEYS_MAX;
+	if (c->shape.key_check != KEY_CHECK_NONE) /* The other half is left to locks. */
+		return key_count < OWNER_KEYS_MAX / 2;
 	if (o->claims_tables || count >= 2 * OWNER_EXACT_CLAIMS_MAX)
 		return false;
 	return count < OWNER_EXACT_CLAIMS_MAX || !is_busy_table(o, c->shape.table);
@@ -245,6 +247,8 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 	if (c->shape.kind == CLAIM_LOCK)
 		note_lock(&o->request, c);
 	s->has_seen_locks |= claim_is_lock(&c->shape) || c->shape.key_check != KEY_CHECK_NONE;
+	if (c->shape.kind == CLAIM_WRITE)
+		o->has_wide_writes |= !is_exact || (c->key & ~c->shape.pinned) != 0;
 	add(s, o, c);
 	if (is_key_or_lock(c) || c->shape.is_transient)
 		return;

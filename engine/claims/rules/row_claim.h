@@ -29,7 +29,7 @@ enum {
 #define MIGRATION_TABLE 2
 
 #define CLAIM_SET_EXACT_MAX 512
-#define CLAIM_SET_LARGE_MAX 4096
+#define CLAIM_SET_LARGE_MAX 2048
 
 enum row_claim_kind {
 	CLAIM_READ,

@@ -26,7 +26,7 @@
 
 /* Beyond the first three limits, a new claim covers its whole table. Beyond the last, it is dropped or refused. */
 #define OWNER_EXACT_CLAIMS_MAX 4096
-#define OWNER_KEYS_MAX         40000 /* locks and key claims, which the previous limit does not count */
+#define OWNER_KEYS_MAX         40000 /* locks, key checks and key claims, which the previous limit does not count */
 #define EXACT_CLAIM_BYTES_MAX  ((size_t)48 << 20)
 #define CLAIM_BYTES_MAX        ((size_t)56 << 20)
 
@@ -97,6 +97,7 @@ struct claim_owner {
 	uint64_t snapshot_locks;  /* the lock_hash that its current step had been granted before the snapshot */
 	enum claim_step step;
 	bool has_snapshot, has_bypassed, has_written, has_dropped_claim;
+	bool has_wide_writes; /* which stand for several rows each */
 	bool has_moved; /* with claims_tables or is_read_committed: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */

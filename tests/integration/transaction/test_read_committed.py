@@ -10,7 +10,7 @@ HASTY = {"replicas": 0, "settings": {"query": dict(PATIENT, turn_ms=200)}}
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS user(id INTEGER PRIMARY KEY, name TEXT UNIQUE, n INT DEFAULT 0);
 CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, user INT REFERENCES user ON DELETE CASCADE);
-CREATE TABLE IF NOT EXISTS late(a INT REFERENCES user DEFERRABLE INITIALLY DEFERRED, b INT REFERENCES job);
+CREATE TABLE IF NOT EXISTS late(a INT REFERENCES user DEFERRABLE INITIALLY DEFERRED, b REFERENCES job);
 CREATE TABLE IF NOT EXISTS pair(id INT, kind TEXT, n, PRIMARY KEY(kind, id)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS named(id TEXT PRIMARY KEY, n INT);
 CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, what);
@@ -149,9 +149,12 @@ def no_timer_passes_a_written_row_or_key(c):
         (ADD % 1, ADD % 1 + " RETURNING n", [(2,)]),
         (take, take, []),
         (insert, insert, []),
+        ("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2200) INSERT INTO user(name) SELECT i FROM n",
+         insert.replace("'d'", "2190"), []),
         ("UPDATE user SET name = 'z' WHERE id = 3", insert.replace("'d'", "'c'"), [("c",)]),
         ("INSERT INTO user VALUES (1, 'a', 0) ON CONFLICT DO UPDATE SET n = 5", ADD % 1 + " RETURNING n", [(6,)]),
         ("DELETE FROM user WHERE id = 1", take, []),
+        ("DELETE FROM job WHERE id = 3", "INSERT INTO late(b) SELECT 3 FROM job WHERE id = 3 RETURNING b", []),
         ("INSERT INTO job VALUES (9, 'new', 3)", "DELETE FROM user WHERE id = 3 RETURNING id", [(3,)]),
     ]:
         for is_alone in False, True:
@@ -248,6 +251,7 @@ def writes_of_other_rows_do_not_wait(c):
     for sqls in [
         ("UPDATE job SET state = 'x' WHERE id % 2 = 0", "UPDATE job SET state = 'y' WHERE id = 8001"),
         [numbers % 800 + "INSERT INTO user(name) SELECT 2 * i + %d FROM n" % rest for rest in (0, 1)],
+        (numbers % 6000 + "INSERT INTO job SELECT -2 * i, '', 1 FROM n", "INSERT INTO job VALUES (-9001, '', 1)"),
         ("INSERT INTO event VALUES (1)", "INSERT INTO event VALUES (2)"),
         ("UPDATE user SET n = 9 WHERE name = 'A' COLLATE NOCASE", "INSERT INTO user(name) VALUES ('A')"),
     ]:
