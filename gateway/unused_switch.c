@@ -18,6 +18,7 @@ struct search {
 	/* Of the current text. */
 	bool is_stored;
 	bool may_be_skipped;
+	bool backs_up_commit; /* it is skipped only after a COMMIT has succeeded */
 };
 
 /* Whether the statement sets foreign_keys to a value of one short token. */
@@ -80,7 +81,7 @@ static void note_statement(struct search *s, struct sql_lexer l)
 		s->off.start = NULL;
 	else if (kind == SQL_BEGIN || kind == SQL_SAVEPOINT)
 		s->has_begun = true;
-	else if (kind == SQL_COMMIT || kind == SQL_ROLLBACK)
+	else if ((kind == SQL_COMMIT || kind == SQL_ROLLBACK) && (!s->may_be_skipped || s->backs_up_commit))
 		s->has_begun = false;
 }
 
@@ -115,6 +116,7 @@ void unused_switch_rewrite_pipeline(struct pipeline *p, bool has_extensions)
 
 		s.is_stored = step->has_sql_id;
 		s.may_be_skipped = step->condition != 0;
+		s.backs_up_commit = pipeline_step_is_fallback(p, i) && p->steps[i - 1].text.kind == SQL_COMMIT;
 		if (step_executes(step) && step->refusal == NULL && step->statement.sql != NULL)
 			search_text(&s, &step->statement);
 	}

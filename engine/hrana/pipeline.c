@@ -595,6 +595,17 @@ bool pipeline_step_needs_transaction(const struct pipeline *p, size_t index)
 	return p->steps[index].condition != 0 && is_certain(&conditions[p->steps[index].condition - 1], false);
 }
 
+bool pipeline_step_is_fallback(const struct pipeline *p, size_t index)
+{
+	const struct condition *conditions = (const void *)p->conditions.data, *c;
+	const struct pipeline_step *step = &p->steps[index];
+
+	if (step->condition == 0)
+		return false;
+	c = &conditions[step->condition - 1];
+	return c[0].kind == IF_NOT && c[1].kind == IF_OK && step->batch + 1 + c[1].step == index - 1;
+}
+
 bool pipeline_tracks_autocommit(const struct pipeline *p)
 {
 	if (pipeline_is_cursor(p))

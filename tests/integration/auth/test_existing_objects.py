@@ -113,6 +113,11 @@ def a_writer_may_turn_foreign_keys_off_around_nothing(ctx, is_group):
             tokens.assert_denied(s.client.query(";".join(sqls)))
         skipped = {"stmt": statement(ON), "condition": {"type": "error", "step": 0}}
         assert error_codes(s, [*unconditional(OFF), skipped])[0] == "SQLITE_AUTH"
+        for end, condition in (("COMMIT", {"type": "error", "step": 1}),
+                               ("ROLLBACK", {"type": "not", "cond": {"type": "ok", "step": 1}})):
+            steps = unconditional(OFF, "BEGIN", end, ON, "INSERT INTO t VALUES (random())", "COMMIT")
+            steps[2]["condition"] = condition  # The transaction stays open, so SQLite would ignore ON.
+            assert error_codes(s, steps)[0] == "SQLITE_AUTH", end
         s.ask({"type": "store_sql", "sql_id": 1, "sql": OFF})
         assert error_codes(s, [{"stmt": {"sql_id": 1}}, *unconditional(ON)])[0] == "SQLITE_AUTH"
         assert s.value("PRAGMA foreign_keys") == 1
