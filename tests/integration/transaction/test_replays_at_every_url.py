@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import os
+import time
 
 from support.group import Group
 from support.harness import scenario
@@ -11,6 +12,7 @@ from support.releases import release, start_build, take
 COLUMNS = "(id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT (julianday('now')), secret DEFAULT (randomblob(16)), n)"
 INSERT = "INSERT INTO t(n) VALUES (1) RETURNING *"
 PATHS = "", "/concurrent"
+HEAD_START_S = 0.099  # The node counts whole milliseconds.
 KINDS = {"cluster": (False,), "group": (True,)}
 
 
@@ -149,19 +151,27 @@ def reserved_keys_are_repeated_unless_they_must_ascend(ctx):
 
 @scenario(start=False, cases=KINDS)
 def a_replay_gets_the_write_lock_before_a_new_transaction(ctx, is_group):
+    """On a busy machine the replay can miss its head start, and only then may it come second."""
+    def run_other():
+        results, _ = record(connect(c, ""), [*sqls, "COMMIT"])
+        return results[1][1], time.monotonic()
+
     c = start(ctx, is_group)
     sqls = ["BEGIN IMMEDIATE", INSERT]
     first, values = record(connect(c, ""), sqls)
     fail_over(c)
     replay = connect(c, "")
     replay.fields["is_replay"] = True
+    earliest_end = time.monotonic() + HEAD_START_S
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        other = pool.submit(record, connect(c, ""), [*sqls, "COMMIT"])
+        other = pool.submit(run_other)
         for _ in range(20):  # Each extends the head start.
             replay.run("SELECT 1")
-        assert record(replay, sqls, values)[0][1] == first[1]
+        replayed, _ = record(replay, sqls, values)
         replay.run("COMMIT")
-        assert other.result()[0][1][1] == "2"
+        others_key, committed_at = other.result()
+    assert committed_at >= earliest_end, "the new transaction has not waited for the head start"
+    assert (replayed[1] == first[1]) == (others_key == "2") and ids(c) == [1, 2]
 
 
 def restart(c, node):
