@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from .download import Download
 from .hrana import PipelineResponse
-from .sql_text import Kind, Lock, Statement, parse
+from .sql_text import Kind, Lock, Statement, creates_temporary, parse
 from .stream import Stream
 from .transaction import Transaction
 from .transport import Transport
@@ -41,6 +41,7 @@ class Session:
     def __init__(self, transport: Transport) -> None:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
+        self._may_have_temporaries = False
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
         self.is_read_committed = False  # A framework has set that level.
         self.has_read_committed_path = transport.hosts.is_read_committed
@@ -149,11 +150,21 @@ class Session:
             raise response.error.to_exception()
         return response
 
+    def _must_omit_key(self, statement: Statement) -> bool:
+        """Rows that exceed an idempotency record would end the stream, and its temporary tables. Programs at / and
+        /concurrent/ may rely on larger results, and those at the other paths on the key."""
+        if not self._may_have_temporaries or self.in_transaction:
+            return False
+        return statement.may_have_returning and not self._stream.transport.hosts.is_parallel
+
     def _write(self, statement: Statement, bound: str) -> PipelineResponse:
+        self._may_have_temporaries |= statement.verb == "CREATE" and creates_temporary(bound)
+        if self._must_omit_key(statement):
+            return self._send([bound], Kind.OTHER)
         try:
             return self._send([bound], statement.kind)
         except sqlite3.DataError:
-            if self.in_transaction or not statement.is_dml or "RETURNING" not in statement.json.upper():
+            if self.in_transaction or not statement.may_have_returning:
                 raise
         with self._own_transaction():  # The rows do not fit into an idempotency record, but the result of COMMIT does.
             return self._send([bound], statement.kind)

@@ -77,6 +77,16 @@ def a_lost_first_request_leaves_no_lock(c, relay, client):
     c.wait(lambda: caught and not open_transactions(c), 10, "the first attempt to be cancelled")
 
 
+@at_paths("/", "/concurrent/", clients=("driver",))
+def rows_that_exceed_an_idempotency_record_cost_no_temporary_table(c, _, client):
+    c.ok(EVENTS)
+    for create in "create temp table scratch", 'CREATE TABLE IF NOT EXISTS "temp".scratch':
+        run = client.connect()
+        (text,), = run(create + " AS SELECT 7", APPEND + " RETURNING hex(zeroblob(600000))")
+        assert len(text) == 1200000 and run("SELECT * FROM scratch") == [(7,)]
+    assert keys(c) == [1, 2]
+
+
 @at_paths("/", "/concurrent/")
 def older_nodes_get_no_key(c, relay, client):
     def refuse_keys(request):
