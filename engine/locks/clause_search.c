@@ -22,28 +22,39 @@ struct own_query {
 };
 
 /* The query has parts of the client's text, so the rules for clients hold. It also needs the statement's
- * optimizations, which decide the order of unsorted rows. Frees sql. */
+ * optimizations, which decide the order of unsorted rows. */
+static int compile_query(const struct clause_search *s, struct own_query *q, struct buf *sql)
+{
+	struct query_conn *c = s->run->on->conn;
+	const uint64_t warnings = double_quotes_warnings();
+	int rc;
+
+	parameters_finish(sql);
+	if (sql->failed)
+		return SQLITE_NOMEM;
+	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
+	guard_set_preparing(true);
+	distinct_switch_begin(&c->authorizer.distinct, s->statement.p, s->statement.end);
+	rc = sql_open_cached(c->db, &q->stmt, text_of(sql).p).rc;
+	distinct_switch_end(&c->authorizer.distinct);
+	guard_set_preparing(false);
+	q->has_quoted_strings = double_quotes_count_own(text_of(sql).p, warnings) > 0;
+	return rc;
+}
+
+/* Frees sql. */
 static int open_query(const struct clause_search *s, struct own_query *q, struct buf *sql)
 {
 	struct query_conn *c = s->run->on->conn;
-	const unsigned risks = s->run->statement->distinct_risks;
-	const uint64_t warnings = double_quotes_warnings();
-	int rc = SQLITE_NOMEM;
+	int rc;
 
 	*q = (struct own_query){0};
-	parameters_finish(sql);
-	if (!sql->failed) {
-		q->hash = sql->len <= CACHED_SQL_BYTES_MAX ? XXH3_64bits_withSeed(sql->data, sql->len, risks) : 0;
-		q->stmt = q->hash != 0 ? lru_take(claim_finder_statements(c), q->hash) : NULL;
-		authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-		guard_set_preparing(true);
-		distinct_switch_begin(&c->authorizer.distinct, s->statement.p, s->statement.end);
-		rc = sql_open_cached(c->db, &q->stmt, text_of(sql).p).rc;
-		distinct_switch_end(&c->authorizer.distinct);
-		guard_set_preparing(false);
-		q->has_quoted_strings = double_quotes_count_own(text_of(sql).p, warnings) > 0;
-		authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	if (!sql->failed && sql->len <= CACHED_SQL_BYTES_MAX) {
+		q->hash = XXH3_64bits_withSeed(sql->data, sql->len, s->run->statement->distinct_risks);
+		q->stmt = lru_take(claim_finder_statements(c), q->hash);
 	}
+	rc = q->stmt != NULL ? SQLITE_OK : compile_query(s, q, sql);
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	buf_fini(sql);
 	for (int i = 1; rc == SQLITE_OK && i <= sqlite3_bind_parameter_count(q->stmt); i++) {
 		const struct query_value *v = binder_peek(s->run->binder, s->run->statement, i);

@@ -272,12 +272,13 @@ static bool needs_known_writes(const struct claim_owner *o)
 
 static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)
 {
-	struct wait_edge found = o->is_read_committed ? find_first_locked_row(s, o) : (struct wait_edge){0};
+	struct wait_edge found = find_for_rows(s, o, true);
 
-	if (found.blocker == NULL)
-		found = find_for_rows(s, o, true);
-	if (found.blocker != NULL)
-		return found;
+	if (found.blocker != NULL) {
+		const struct wait_edge first = o->is_read_committed ? find_first_locked_row(s, o) : found;
+
+		return first.blocker != NULL ? first : found;
+	}
 	found = (struct wait_edge){.harm = HARM_LOCK, .is_for_lock = true};
 	if (needs_known_writes(o) && o->step == STEP_CLAIMS_STATEMENT && !o->has_write_lock)
 		found.blocker = TAILQ_FIRST(&s->write_lockers); /* (5) */
