@@ -135,12 +135,24 @@ static bool can_pick(const struct statement_run *r, const struct execution *x)
 {
 	const struct read_committed *level = x->read_committed;
 
-	return level->unrestricted == NULL && has_stable_targets(x) &&
+	return level->probed == NULL && has_stable_targets(x) &&
 	       write_targets_are_possible(r->text, level->facts.target);
+}
+
+/* NULL: out of memory. */
+static const struct query_statement *restrict_text(struct restricted_text *out, const struct execution *x,
+						   bool keeps_where)
+{
+	write_targets_put_restricted(&out->sql, x->statement, &x->read_committed->picks, keeps_where);
+	out->statement = *x->statement;
+	out->statement.sql = (const char *)out->sql.data;
+	out->statement.sql_len = out->sql.len;
+	return out->sql.failed ? NULL : &out->statement;
 }
 
 static enum execution_end restrict_to_targets(struct statement_run *r, struct execution *x)
 {
+	const struct query_statement *restricted;
 	struct read_committed *level = x->read_committed;
 	enum execution_end end = EXECUTION_DONE;
 
@@ -148,27 +160,23 @@ static enum execution_end restrict_to_targets(struct statement_run *r, struct ex
 		end = write_targets_find(r, x->finder, x->claimant, &level->picks);
 	if (end != EXECUTION_DONE || level->picks.len == 0)
 		return end;
-	write_targets_put_restricted(&level->text, x->statement, &level->picks, level->facts.has_local_condition);
-	if (level->text.failed)
+	/* The finder has cached the original text, and so gets that if its reads do not matter. */
+	level->probed = level->facts.reads_other_rows ? restrict_text(&level->by_keys, x, false) : x->statement;
+	restricted = restrict_text(&level->restricted, x, level->facts.has_local_condition);
+	if (restricted == NULL || level->probed == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
-	level->unrestricted = x->statement;
-	level->restricted = *x->statement;
-	level->restricted.sql = (const char *)level->text.data;
-	level->restricted.sql_len = level->text.len;
-	x->statement = &level->restricted;
+	x->statement = restricted;
 	level->must_restart = true;
 	return EXECUTION_WAITS;
 }
 
-/* Leaves the finder's statement open if it returns EXECUTION_DONE. The finder has cached the unrestricted text, and so
- * gets that if its reads do not matter. */
+/* Leaves the finder's statement open if it returns EXECUTION_DONE. */
 static enum execution_end select_rows(struct statement_run *r, struct execution *x)
 {
 	const struct read_committed *level = x->read_committed;
-	const bool is_restricted = level->unrestricted != NULL;
+	const bool is_restricted = level->probed != NULL;
 	struct claim_set *reads;
-	enum execution_end end =
-	    probe(r, x, is_restricted && !level->facts.reads_other_rows ? level->unrestricted : r->text, &reads);
+	enum execution_end end = probe(r, x, is_restricted ? level->probed : r->text, &reads);
 
 	if (end == EXECUTION_DONE && !level->is_in_batch && (!level->facts.finds_one_row || level->picks.len > 0) &&
 	    can_pick(r, x)) {
@@ -210,16 +218,21 @@ static bool has_changed_nothing(const struct statement_run *r, const struct exec
 	       !(r->is_conflict && (x->read_committed->facts.schema_has_or_fail || has_token(r->text, "FAIL")));
 }
 
+/* Whether PostgreSQL would have made this key check before the statement's error. It looks for parents last. */
+static bool has_reached(const struct statement_run *r, const struct claim_shape *check)
+{
+	if (check->key_check == KEY_CHECK_EXISTING)
+		return has_violated(r, SQLITE_CONSTRAINT_FOREIGNKEY);
+	return !check->is_transient || !(has_failed_early(r) || has_violated(r, SQLITE_CONSTRAINT_TRIGGER));
+}
+
 /* No replay repeats an empty write, so it only waits for the open transactions that could change its outcome. */
 static void ask_for_empty_write(const struct statement_run *r, const struct claim_set *claims, bool has_failed,
 				struct claim_set *asked)
 {
-	const bool has_reached_keys =
-	    !has_failed || !(has_failed_early(r) || has_violated(r, SQLITE_CONSTRAINT_TRIGGER));
-
 	for (const struct row_claim *c = NULL; (c = claim_set_next(claims, c)) != NULL;)
 		if (claim_is_lock(&c->shape) ||
-		    (c->shape.key_check != KEY_CHECK_NONE && (has_reached_keys || !c->shape.is_transient)))
+		    (c->shape.key_check != KEY_CHECK_NONE && (!has_failed || has_reached(r, &c->shape))))
 			claim_set_add_exact(asked, c);
 	asked->bytes.failed |= claims->bytes.failed;
 }
@@ -262,7 +275,7 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 
 	if (level->has_old_snapshot && claimant_snapshot_is_outdated(x->claimant, claims))
 		return EXECUTION_WAITS;
-	if (level->is_empty && has_failed && has_failed_early(r) && level->unrestricted != NULL && x->locks == NULL)
+	if (level->is_empty && has_failed && has_failed_early(r) && level->probed != NULL && x->locks == NULL)
 		claim_set_clear(&x->claimant->locks); /* It has not reached all its picks. */
 	if (level->is_empty)
 		ask_for_empty_write(r, claims, has_failed, &x->claimant->locks);
@@ -316,5 +329,6 @@ enum execution_end read_committed_run(struct statement_run *r, struct execution 
 void read_committed_fini(struct read_committed *level)
 {
 	buf_fini(&level->picks);
-	buf_fini(&level->text);
+	buf_fini(&level->restricted.sql);
+	buf_fini(&level->by_keys.sql);
 }

@@ -27,9 +27,11 @@ struct read_committed {
 	struct buf picks;   /* see write_targets.h; empty: it is not restricted */
 
 	/* Private. */
-	const struct query_statement *unrestricted; /* NULL unless x->statement is `restricted` */
-	struct query_statement restricted;
-	struct buf text;
+	const struct query_statement *probed; /* in the place of x->statement; NULL unless that is `restricted` */
+	struct restricted_text {
+		struct query_statement statement;
+		struct buf sql;
+	} restricted, by_keys;
 	struct committed_statement facts;
 };
 

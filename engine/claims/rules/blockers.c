@@ -254,7 +254,7 @@ static struct wait_edge find_first_locked_row(const struct scheduler *s, const s
 	for (size_t i = 0; i < o->asked_count && found.blocker == NULL; i++) {
 		const struct row_claim *c = o->own[o->held_count + i].claim;
 
-		if (!stands_for_row(o, c))
+		if (!stands_for_row(o, c) && !is_key_check(c))
 			continue;
 		if (!o->skips_queue && !o->request.no_wait)
 			found = find_waiter(s, o, c, true);

@@ -205,12 +205,13 @@ static void set_blocker(struct claim_owner *o, const struct wait_edge *b)
 	o->is_overtaken |= b->harm == HARM_LOCK && b->blocker->lock_ticket > o->ticket;
 }
 
-/* The end of one wait may decide a statement, so a small one runs again before it waits for another owner. It keeps
+/* The end of one wait may decide a statement, so a small one runs again before it waits for something else. It keeps
  * its place in the queues. */
 static bool runs_again_first(const struct claim_owner *o, const struct wait_edge *next)
 {
 	return o->is_read_committed && o->verdict == CLAIMS_WAIT && o->step != STEP_CLAIMS_LOCK &&
-	       o->harm == HARM_LOCK && next->blocker->number != o->blocker_number &&
+	       o->harm == HARM_LOCK &&
+	       (next->blocker->number != o->blocker_number || next->claim != o->blocked_claim) &&
 	       o->asked_count <= SMALL_REQUEST_MAX;
 }
 

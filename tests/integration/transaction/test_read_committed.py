@@ -176,6 +176,7 @@ def a_condition_holds_back_no_row_that_would_match(c):
         (execute("SELECT id FROM job WHERE state = 'new' FOR UPDATE"), [0, 1, 2]),
         (execute("UPDATE job SET state = ? WHERE state LIKE ? RETURNING ?", "run", "n%", 1), [0]),
         (named, [0]),
+        (execute("UPDATE job SET state = (SELECT name FROM user WHERE id = 1) WHERE state = 'new'"), [0]),
         (execute("UPDATE job SET state = 'run' WHERE id = (SELECT min(id) FROM job) -- c"), [0, 2]),
         (execute("DELETE FROM job WHERE id = (SELECT id FROM job LIMIT 1 FOR UPDATE SKIP LOCKED)"), [0, 2]),
         (execute("WITH w(s) AS (VALUES (?)) DELETE FROM main.job NOT INDEXED WHERE state IN w;", "new"), [0]),
