@@ -156,6 +156,18 @@ static void lock_whole_tables(struct clause_search *s)
 	}
 }
 
+/* False: out of memory. */
+static bool add_hash(const struct clause_search *s, sqlite3_stmt *rows)
+{
+	uint64_t hash = s->query.tables[0].table->id;
+
+	for (int i = 0; i < first_key_column(s, rows); i++)
+		if (!stored_rows_hash_value(&hash, i, sqlite3_column_value(rows, i)))
+			return false;
+	*s->hash += hash;
+	return true;
+}
+
 /* In a join, a key of NULLs stands for a missing row. */
 static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 {
@@ -171,6 +183,8 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 			if (row.nulls != s->query.tables[i].table->key || !s->query.has_outer_join)
 				claim_set_add_exact(&s->locks, &row.lock.claim);
 		}
+		if (s->hash != NULL && !add_hash(s, rows))
+			return SQLITE_NOMEM;
 		if (has_too_many(s)) {
 			lock_whole_tables(s);
 			return SQLITE_DONE;

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/store/store.h"
 #include "engine/locks/clause_search.h"
+#include "engine/locks/row_proof.h"
 #include "engine/locks/tie_breakers.h"
 #include "engine/probe/parameters.h"
 
@@ -14,7 +15,7 @@ struct statement_search {
 	struct statement_run *run;
 	struct lock_search *search;
 	struct buf text; /* with the clauses that are left */
-	bool is_rewritten, has_ties, lists_keys;
+	bool is_rewritten, has_ties, lists_keys, has_proof;
 };
 
 /* A temporary table may hide one whose key the tie breakers would name. */
@@ -58,7 +59,7 @@ static void put_locked_keys(struct buf *out, const struct clause_search *s)
 	buf_puts(out, ")");
 }
 
-static enum execution_end search_clause(const struct statement_search *all, struct sql_lexer statement,
+static enum execution_end search_clause(struct statement_search *all, struct sql_lexer statement,
 					struct lock_clause clause)
 {
 	struct lock_search *search = all->search;
@@ -70,7 +71,7 @@ static enum execution_end search_clause(const struct statement_search *all, stru
 	if (search->is_advisory || search->is_replay)
 		clause.policy = LOCK_WAIT;
 	s.policy = clause.policy;
-	s.lists_keys = all->lists_keys && !skips;
+	s.lists_keys = all->lists_keys || all->has_proof;
 	rc = clause_search_read(&s, &clause);
 	if (all->has_ties && !skips)
 		key_query_widen(&s.query, KEYS_UNKNOWN, NULL);
@@ -79,13 +80,14 @@ static enum execution_end search_clause(const struct statement_search *all, stru
 		search->is_empty_poll = s.query.is_main && search->picks.len > 0 && s.locks.count == 0;
 	if (end == EXECUTION_DONE)
 		claim_set_add_all(&search->claimant->locks, &s.locks);
-	if (end == EXECUTION_DONE && can_be_restricted(&s))
+	if (end == EXECUTION_DONE && all->lists_keys && !skips && can_be_restricted(&s))
 		put_locked_keys(&search->locked_keys, &s);
+	all->has_proof = all->has_proof && end == EXECUTION_DONE && row_proof_add(&search->proof, &s);
 	clause_search_fini(&s);
 	return end;
 }
 
-static enum execution_end search_old_picks(const struct statement_search *all, struct sql_lexer statement,
+static enum execution_end search_old_picks(struct statement_search *all, struct sql_lexer statement,
 					   struct lock_clause clause)
 {
 	struct lock_search *search = all->search;
@@ -105,7 +107,7 @@ static enum execution_end search_old_picks(const struct statement_search *all, s
 }
 
 /* The parameters get numbers, because the key queries omit and repeat parts of the text. */
-static enum execution_end search_next_clause(const struct statement_search *all)
+static enum execution_end search_next_clause(struct statement_search *all)
 {
 	struct buf numbered = {0}, plain = {0};
 	struct lock_clauses clauses;
@@ -184,9 +186,16 @@ static enum execution_end search_statement(struct statement_run *r, struct lock_
 	enum execution_end end = EXECUTION_DONE;
 	bool lacks_memory;
 
+	all.has_proof =
+	    search->wants_keys && !r->statement->writes && !search->is_replay && row_proof_is_useful(search->statement);
+	buf_clear(&search->proof.queries);
 	buf_put(&all.text, search->statement->sql, search->statement->sql_len);
 	if (!all.text.failed && (!search->is_advisory || sql_spell_advisory_locks(&all.text, r->statement->dml)))
 		end = search_clauses(&all);
+	if (end == EXECUTION_DONE && all.has_proof)
+		end = row_proof_run(r, search);
+	else
+		buf_clear(&search->proof.queries);
 	if (end == EXECUTION_DONE && all.is_rewritten)
 		put_rewritten(&search->restricted, &all);
 	lacks_memory = all.text.failed || search->restricted.failed || search->locked_keys.failed ||
@@ -226,13 +235,15 @@ enum execution_end locked_rows_find(struct statement_run *r, struct lock_search 
 		return executor_fail(r, SQLITE_NOMEM);
 	if (sqlite3_stmt_isexplain(r->statement->stmt) != 0)
 		return EXECUTION_DONE;
-	end = locked_rows_admit(r);
-	return end == EXECUTION_DONE ? search_statement(r, search) : end;
+	if ((end = locked_rows_admit(r)) != EXECUTION_DONE)
+		return end;
+	return search->proof.is_old ? row_proof_run(r, search) : search_statement(r, search);
 }
 
 void lock_search_fini(struct lock_search *search)
 {
 	buf_fini(&search->old_picks);
+	buf_fini(&search->proof.queries);
 	buf_fini(&search->picks);
 	buf_fini(&search->locked_keys);
 	buf_fini(&search->restricted);

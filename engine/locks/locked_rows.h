@@ -14,6 +14,13 @@
 
 #define LOCKED_ROWS_MAX 10000 /* of a statement; beyond it whole tables are locked, and SKIP LOCKED fails */
 
+/* See row_proof.h. */
+struct row_proof {
+	struct buf queries; /* each ends with a NUL; empty: there is no proof */
+	uint64_t hash;      /* of their rows */
+	bool is_old;        /* the client has brought it, and it replaces the statement's clauses */
+};
+
 struct lock_search {
 	/* Given. */
 	const struct query_statement *statement; /* as the client has sent it */
@@ -24,6 +31,8 @@ struct lock_search {
 	bool is_replay;        /* it has had its rows before, so it waits for them whatever its clauses say */
 	bool wants_keys;       /* no claim will keep other rows from matching, so a replay needs `locked_keys` */
 	struct buf old_picks;  /* `picks` or `locked_keys` of that time; owned */
+
+	struct row_proof proof; /* given if it is old, and else found with wants_keys */
 
 	/* Found. */
 	bool is_complete;

@@ -37,7 +37,8 @@ static void apply_write_part(const struct segment *g, const struct execution *x,
 	struct lock_receipt old;
 
 	level->is_replay = true;
-	if (replay_value_read_write(value, x->signer, level->given, &level->old_hash, &old, &level->picks))
+	if (replay_value_read_hashed(REPLAY_OF_WRITE, value, x->signer, level->given, &level->old_hash, &old,
+				     &level->picks))
 		lock_replay_use_receipt(x->claimant, g->on.conn, &old);
 }
 
@@ -71,6 +72,20 @@ static const struct query_statement *given_statement(const struct execution *x)
 	return x->locks != NULL ? x->locks->search.statement : x->statement;
 }
 
+static void put_lock_part(struct buf *out, const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+	const struct lock_search *search = &x->locks->search;
+	const struct row_proof *proof = &search->proof;
+
+	if (proof->is_old || (proof->queries.len > 0 && level != NULL && level->is_plain_read && level->may_mark))
+		replay_value_format_hashed(REPLAY_OF_ROWS, out, x->locks->signer, search->statement, proof->hash,
+					   &x->claimant->receipt, &proof->queries);
+	else
+		replay_value_format_locks(out, x->locks->signer, search->statement, &x->claimant->receipt,
+					  search->picks.len > 0 ? &search->picks : &search->locked_keys);
+}
+
 void client_replay_put_value(const struct execution *x)
 {
 	const struct query_statement *given = given_statement(x);
@@ -79,15 +94,11 @@ void client_replay_put_value(const struct execution *x)
 	x->answer->needs_no_replay = read_committed_needs_no_replay(x);
 	if (x->answer->needs_no_replay)
 		return;
-	if (x->locks != NULL && x->locks->signer != NULL) {
-		const struct lock_search *search = &x->locks->search;
-
-		replay_value_format_locks(out, x->locks->signer, given, &x->claimant->receipt,
-					  search->picks.len > 0 ? &search->picks : &search->locked_keys);
-	}
+	if (x->locks != NULL && x->locks->signer != NULL)
+		put_lock_part(out, x);
 	if (x->signer != NULL && x->read_committed != NULL && x->is_dml)
-		replay_value_format_write(out, x->signer, given, x->stored_hash, &x->claimant->receipt,
-					  &x->read_committed->picks);
+		replay_value_format_hashed(REPLAY_OF_WRITE, out, x->signer, given, x->stored_hash,
+					   &x->claimant->receipt, &x->read_committed->picks);
 	if (out->len > 0 && x->claimant != NULL)
 		x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
 	if (x->signer != NULL && x->needs_replay_value)

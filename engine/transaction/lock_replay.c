@@ -59,7 +59,11 @@ void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 	search->wants_keys = g->run->at.state.is_read_committed;
 	if (step->replay_value == NULL || had_no_locks(step->replay_value, locks))
 		return;
-	is_valid =
-	    replay_value_read_locks(step->replay_value, locks->signer, search->statement, &old, &search->old_picks);
+	search->proof.is_old =
+	    search->wants_keys &&
+	    replay_value_read_hashed(REPLAY_OF_ROWS, step->replay_value, locks->signer, search->statement,
+				     &search->proof.hash, &old, &search->proof.queries);
+	is_valid = search->proof.is_old || replay_value_read_locks(step->replay_value, locks->signer, search->statement,
+								   &old, &search->old_picks);
 	lock_replay_apply(search, g->on.conn, is_valid ? &old : NULL);
 }

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
+#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +18,6 @@
 #define TERM_SIZE      (sizeof(TERM_TAG) + 8)
 #define LOCK_PREFIX    "lock:"
 #define GROUP_PREFIX   "lock:group:"
-#define WRITE_PREFIX   "lock:write:"
 
 /* Signs all of the value behind its signature. The prefix keeps one kind of value from passing for the other. */
 static bool sign(uint8_t out[EVP_MAX_MD_SIZE], const struct replay_signer *signer, const struct query_statement *s,
@@ -37,6 +37,20 @@ static bool sign(uint8_t out[EVP_MAX_MD_SIZE], const struct replay_signer *signe
 	return is_signed;
 }
 
+/* Encrypts or decrypts all behind the signature, which serves as the nonce. */
+static bool apply_cipher(const struct replay_signer *signer, const struct buf *value)
+{
+	uint8_t *text = value->data + SIGNATURE_SIZE, key[SHA256_DIGEST_LENGTH];
+	EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+	int written = 0;
+	const bool is_done = cipher != NULL && SHA256(signer->secret, sizeof(signer->secret), key) != NULL &&
+			     EVP_EncryptInit_ex(cipher, EVP_aes_256_ctr(), NULL, key, value->data) == 1 &&
+			     EVP_EncryptUpdate(cipher, text, &written, text, (int)(value->len - SIGNATURE_SIZE)) == 1;
+
+	EVP_CIPHER_CTX_free(cipher);
+	return is_done;
+}
+
 static void put_signed(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
 		       const char *prefix, struct buf *value)
 {
@@ -45,6 +59,7 @@ static void put_signed(struct buf *out, const struct replay_signer *signer, cons
 	buf_puts(out, prefix);
 	if (!value->failed && sign(signature, signer, s, prefix, value) && buf_reserve(out, 2 * value->len + 1)) {
 		memcpy(value->data, signature, SIGNATURE_SIZE);
+		out->failed |= signer->encrypts && *prefix != '\0' && !apply_cipher(signer, value);
 		hex_format((char *)out->data + out->len, value->data, value->len);
 		out->len += 2 * value->len;
 	} else {
@@ -180,7 +195,9 @@ static bool read_lock_part(const char *text, const struct replay_signer *signer,
 			   const char *prefix, struct buf *contents)
 {
 	struct buf value = {0};
-	const bool is_taken = parse_locks(text, prefix, &value) && has_signature(signer, s, prefix, &value);
+	const bool is_taken = parse_locks(text, prefix, &value) &&
+			      (!signer->encrypts || apply_cipher(signer, &value)) &&
+			      has_signature(signer, s, prefix, &value);
 
 	if (is_taken)
 		buf_put(contents, value.data + SIGNATURE_SIZE, value.len - SIGNATURE_SIZE);
@@ -210,23 +227,25 @@ bool replay_value_read_locks(const char *text, const struct replay_signer *signe
 	return is_taken;
 }
 
-void replay_value_format_write(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			       uint64_t hash, const struct lock_receipt *receipt, const struct buf *picks)
+void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
+				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,
+				const struct buf *picks)
 {
 	struct buf contents = {0};
 
 	buf_put_u64le(&contents, hash);
 	replay_value_put_receipt(&contents, receipt, picks);
-	put_lock_part(out, signer, s, WRITE_PREFIX, &contents);
+	put_lock_part(out, signer, s, prefix, &contents);
 	buf_fini(&contents);
 }
 
-bool replay_value_read_write(const char *text, const struct replay_signer *signer, const struct query_statement *s,
-			     uint64_t *hash, struct lock_receipt *receipt, struct buf *picks)
+bool replay_value_read_hashed(const char *prefix, const char *text, const struct replay_signer *signer,
+			      const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
+			      struct buf *picks)
 {
-	const char *part = strstr(text, WRITE_PREFIX);
+	const char *part = strstr(text, prefix);
 	struct buf contents = {0};
-	bool is_taken = part != NULL && read_lock_part(part, signer, s, WRITE_PREFIX, &contents);
+	bool is_taken = part != NULL && read_lock_part(part, signer, s, prefix, &contents);
 
 	if (is_taken) {
 		struct rd in = {.p = contents.data, .left = contents.len};

@@ -16,6 +16,8 @@
  *
  *   "lock:write:", the hex of: signature, u64 hash of its rows, struct lock_receipt, the picks of its WHERE; ":"
  *
+ * A SELECT with a row proof (engine/locks/row_proof.h) has the same with "lock:rows:" and its queries, as its receipt.
+ *
  * Pure, and the text is hostile.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
@@ -32,6 +34,7 @@
 struct replay_signer {
 	uint8_t secret[REPLAY_SECRET_SIZE]; /* the same on all nodes */
 	const char *token_name;
+	bool encrypts; /* the parts with locks, whose keys and hashes would reveal columns that the role may not read */
 };
 
 /* Appends the text, or nothing if there is no value. Memory: out->failed. */
@@ -49,11 +52,15 @@ void replay_value_format_locks(struct buf *out, const struct replay_signer *sign
 bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 			     struct lock_receipt *receipt, struct buf *picks);
 
-/* The same for a write at READ COMMITTED. */
-void replay_value_format_write(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			       uint64_t hash, const struct lock_receipt *receipt, const struct buf *picks);
-bool replay_value_read_write(const char *text, const struct replay_signer *signer, const struct query_statement *s,
-			     uint64_t *hash, struct lock_receipt *receipt, struct buf *picks);
+/* The same for the parts of READ COMMITTED. */
+#define REPLAY_OF_WRITE "lock:write:"
+#define REPLAY_OF_ROWS  "lock:rows:"
+void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
+				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,
+				const struct buf *picks);
+bool replay_value_read_hashed(const char *prefix, const char *text, const struct replay_signer *signer,
+			      const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
+			      struct buf *picks);
 
 /* The same for the receipts of a group's partitions (group_value.h), whose prefix is "lock:group:". */
 void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,

@@ -256,6 +256,7 @@ static const struct replay_signer *signer_of(struct hrana *h)
 		return NULL;
 	auth_get_secret(frontend_get_options(h->req->worker->frontend)->auth, h->signer.secret);
 	h->signer.token_name = h->req->query->activity->token;
+	h->signer.encrypts = h->is_read_committed && auth_grant_is_restricted(http_request_grant(h->req->http));
 	return &h->signer;
 }
 

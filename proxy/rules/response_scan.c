@@ -14,6 +14,7 @@
 #include "common/base/hex.h"
 #include "common/base/integer.h"
 #include "common/json/json.h"
+#include "engine/transaction/replay_value.h"
 
 #define DEPTH_OF_REQUEST 3
 #define DEPTH_OF_STEPS   6
@@ -190,6 +191,8 @@ static void take_replay_value(struct response_scan *s, struct span value)
 	free(hint->value);
 	hint->value = strndup(span_inside(value).p, span_len(span_inside(value)));
 	s->is_invalid |= hint->value == NULL;
+	if (hint->value != NULL && strncmp(hint->value, REPLAY_OF_ROWS, strlen(REPLAY_OF_ROWS)) == 0)
+		s->omits_segment = true; /* The node compares the locked rows. */
 }
 
 static void take_success(struct response_scan *s)

@@ -83,15 +83,17 @@ static void check_write_value(const char *text, const uint8_t *data, size_t size
 	uint64_t hash = 0;
 
 	buf_printf(&value, "lock:write:%s:%c", text, '\0');
-	FUZZ_CHECK(!replay_value_read_write(text, &signer, &statement, &hash, &receipt, &picks));
-	FUZZ_CHECK(!replay_value_read_write((const char *)value.data, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(!replay_value_read_hashed(REPLAY_OF_WRITE, text, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(!replay_value_read_hashed(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
+					     &receipt, &picks));
 	buf_clear(&value);
 	buf_put(&picks, data, size);
 	replay_value_format_locks(&value, &signer, &statement, &receipt, &picks);
-	replay_value_format_write(&value, &signer, &statement, 9, &receipt, &picks);
+	replay_value_format_hashed(REPLAY_OF_WRITE, &value, &signer, &statement, 9, &receipt, &picks);
 	buf_put_u8(&value, '\0');
 	buf_clear(&picks);
-	FUZZ_CHECK(replay_value_read_write((const char *)value.data, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(replay_value_read_hashed(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
+					    &receipt, &picks));
 	FUZZ_CHECK(hash == 9 && picks.len == size);
 	buf_fini(&value);
 	buf_fini(&picks);

@@ -91,6 +91,12 @@ class Response:
         """Returns a hash of all that the program can learn from the response."""
         raise NotImplementedError
 
+    def replay_digest(self) -> bytes:
+        """Like digest(), but without the rows of a last statement whose locked rows the server compares itself."""
+        if self.error is None and self.replay_values and (self.replay_values[-1] or "").startswith("lock:rows:"):
+            return b"locked" + self.digest_of_first(len(self.replay_values) - 1)
+        return self.digest()
+
     def digest_of_first(self, count: int) -> bytes:
         """Returns the digest of a pipeline with only the first statements, which have succeeded."""
         raise NotImplementedError

@@ -365,7 +365,7 @@ class Stream:
             else:
                 response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values,
                                             members=members)
-            if entry.digest not in (None, self._accept(response).digest()) or response.is_autocommit:
+            if entry.digest not in (None, self._accept(response).replay_digest()) or response.is_autocommit:
                 raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
                               "had another result when it was replayed; roll it back and try again")
             if has_lock_receipt(entry.replay_values) and not has_lock_receipt(response.replay_values):

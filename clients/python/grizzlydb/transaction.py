@@ -30,7 +30,7 @@ def _entry_of(statements: Sequence[str], response: Response) -> LogEntry | None:
     nothing, and would hardly meet the same lock again."""
     values, error = response.replay_values, response.error
     if not response.ends_with_marked_read and not (error is not None and error.is_row_locked):
-        return LogEntry(statements, isinstance(response, CursorResponse), values, response.digest())
+        return LogEntry(statements, isinstance(response, CursorResponse), values, response.replay_digest())
     count = len(values) if error is not None else len(values) - 1
     return LogEntry(statements[:count], False, values[:count], response.digest_of_first(count)) if count else None
 

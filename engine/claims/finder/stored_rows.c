@@ -49,15 +49,18 @@ static void note_insert(struct stored_rows *s, const struct claim_table *t, bool
 /* ---- the hash */
 
 /* A NULL does not count, so that ADD COLUMN changes no hash. */
-static uint64_t hash_value(uint64_t hash, int cid, const struct query_value *v)
+bool stored_rows_hash_value(uint64_t *hash, int cid, sqlite3_value *value)
 {
-	const uint64_t seed = hash + ((uint64_t)cid << 8) + v->type;
+	const uint64_t seed = *hash + ((uint64_t)cid << 8);
+	struct query_value v;
 
-	if (v->type == QUERY_NULL)
-		return hash;
-	if (query_value_has_bytes(v))
-		return XXH3_64bits_withSeed(v->data.bytes, v->data.len, seed);
-	return XXH3_64bits_withSeed(&v->integer, sizeof(v->integer), seed);
+	if (!query_value_from_sqlite(&v, value))
+		return false;
+	if (query_value_has_bytes(&v))
+		*hash = XXH3_64bits_withSeed(v.data.bytes, v.data.len, seed + v.type);
+	else if (v.type != QUERY_NULL)
+		*hash = XXH3_64bits_withSeed(&v.integer, sizeof(v.integer), seed + v.type);
+	return true;
 }
 
 /* Some versions of SQLite do not report the columns after a virtual one, which may be computed from them. */
@@ -75,13 +78,10 @@ static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, boo
 
 	for (int cid = 0; (size_t)cid < t->sql.all_count; cid++) {
 		sqlite3_value *reported = cid != t->sql.rowid_cid ? hook_value(s->conn->db, t, cid, is_old) : NULL;
-		struct query_value v;
 
 		if (reported == NULL)
 			note_unreported(s, t, cid);
-		else if (query_value_from_sqlite(&v, reported))
-			hash = hash_value(hash, cid, &v);
-		else
+		else if (!stored_rows_hash_value(&hash, cid, reported))
 			s->rc = SQLITE_NOMEM;
 	}
 	return hash;

@@ -45,4 +45,7 @@ int stored_rows_begin(struct stored_rows *s, struct query_conn *c, struct query_
 		      struct provisional_columns *provisional);
 int stored_rows_end(const struct stored_rows *s);
 
+/* Extends the hash of a row by one of its columns. False: out of memory. */
+bool stored_rows_hash_value(uint64_t *hash, int cid, sqlite3_value *value);
+
 #endif

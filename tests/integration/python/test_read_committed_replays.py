@@ -51,6 +51,21 @@ def only_a_change_of_a_locked_row_fails_the_replay(c, relay, client):
 
 
 @at_paths(PATH, replicas=2)
+def a_select_with_locks_may_also_return_rows_that_change(c, _, client):
+    joined = "SELECT a.n, b.n FROM job a, job b WHERE a.id = %d AND b.id = 9 AND b.n = 0 FOR UPDATE OF a"
+    c.ok(TABLES)
+    worker, loser, other = (client.connect() for _ in range(3))
+    worker("BEGIN", joined % 1, "SELECT * FROM (SELECT * FROM job WHERE id = 2 FOR UPDATE SKIP LOCKED), job")
+    loser("BEGIN", joined % 3)
+    fail_over_and_run(c, client, "UPDATE job SET n = 10 WHERE id IN (3, 9)")
+    with fails():
+        loser("COMMIT")
+    assert worker(READ % 9) == [(10,)]
+    assert other("BEGIN", "SELECT id FROM job WHERE id <= 3 FOR UPDATE SKIP LOCKED") == [(3,)]
+    worker("COMMIT")
+
+
+@at_paths(PATH, replicas=2)
 def the_reads_of_an_exclusive_transaction_are_compared(c, _, client):
     c.ok(TABLES)
     run = client.connect()

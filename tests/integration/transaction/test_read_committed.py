@@ -371,6 +371,7 @@ def a_replay_gets_the_same_rows_or_fails(c):
         ("INSERT INTO user(name) VALUES (random()) RETURNING *", [ADD % 1], True),
         (take, ["UPDATE job SET state = 'done'"], False),
         (ADD % 1, [ADD % 1], False),
+        ("SELECT * FROM user u JOIN job ON user = u.id FOR UPDATE OF u", [ADD % 1], False),
         (ADD % 1, ["BEGIN", ADD % 1, "ROLLBACK"], False),
     ]:
         c.ok(SCHEMA)
@@ -386,3 +387,16 @@ def a_replay_gets_the_same_rows_or_fails(c):
     with fails("SQLITE_BUSY"):
         replay_value(s.run("BEGIN"), ADD % 2, first["replay"])
     s.run("ROLLBACK")
+
+
+@scenario(**SHARED)
+def a_replay_value_reveals_no_key_to_a_role_with_rights_on_tables(c):
+    sql = "UPDATE named SET n = 1"
+    c.ok(SCHEMA + "INSERT INTO named VALUES ('secret', 0)")
+    tokens.reload_with(c, roles={"blind": {"update": ["named"]}})
+    s = read_committed(c, token=tokens.add(c, "blind", "blind"))
+    value = replay_value(s.run("BEGIN"), sql)
+    assert b"secret".hex() not in value
+    assert replay_value(s.run("ROLLBACK", "BEGIN"), sql, value).startswith("lock:")
+    s.run("COMMIT")
+    assert b"secret".hex() in replay_value(begin(c), sql)
