@@ -34,7 +34,7 @@
 struct replay_signer {
 	uint8_t secret[REPLAY_SECRET_SIZE]; /* the same on all nodes */
 	const char *token_name;
-	bool encrypts; /* the parts with locks, whose keys and hashes would reveal columns that the role may not read */
+	bool encrypts; /* the parts with locks, whose hashes cover tables that the role may not read */
 };
 
 /* Appends the text, or nothing if there is no value. Memory: out->failed. */

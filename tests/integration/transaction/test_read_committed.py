@@ -1,4 +1,4 @@
-"""Transactions at /read-committed/: their snapshots, locks and replays. tests/interleavings compares with PostgreSQL."""
+"""Transactions at /read-committed/: snapshots, locks and replays. tests/interleavings compares with PostgreSQL."""
 from support import tokens
 from support.claims import PATIENT, at_once, claim_metric, parallel, read_committed, waiting
 from support.harness import scenario
@@ -353,7 +353,8 @@ def only_plain_reads_after_signed_writes_need_no_replay(c):
     c.ok(SCHEMA)
     s = begin(c)
     assert replay_value(s, "SELECT random()") is False
-    assert replay_value(s, ADD % 1).startswith("lock:") and replay_value(s, READ % 2 + " FOR UPDATE").startswith("lock:")
+    assert replay_value(s, ADD % 1).startswith("lock:")
+    assert replay_value(s, READ % 2 + " FOR UPDATE").startswith("lock:")
     assert replay_value(s, READ % 1) is False
     assert s.pipeline(with_replay("SELECT json(name) FROM user"))[0]["error"]["replay"] is False
     assert "replay" not in s.pipeline(with_replay("DELETE FROM missing"))[0]["error"]
@@ -390,11 +391,11 @@ def a_replay_gets_the_same_rows_or_fails(c):
 
 
 @scenario(**SHARED)
-def a_replay_value_reveals_no_key_to_a_role_with_rights_on_tables(c):
+def a_role_with_rights_on_tables_gets_encrypted_replay_values(c):
     sql = "UPDATE named SET n = 1"
     c.ok(SCHEMA + "INSERT INTO named VALUES ('secret', 0)")
-    tokens.reload_with(c, roles={"blind": {"update": ["named"]}})
-    s = read_committed(c, token=tokens.add(c, "blind", "blind"))
+    tokens.reload_with(c, roles={"editor": {"select": ["named"], "update": ["named"]}})
+    s = read_committed(c, token=tokens.add(c, "editor", "editor"))
     value = replay_value(s.run("BEGIN"), sql)
     assert b"secret".hex() not in value
     assert replay_value(s.run("ROLLBACK", "BEGIN"), sql, value).startswith("lock:")
