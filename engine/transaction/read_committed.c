@@ -23,7 +23,7 @@ static enum execution_end request(const struct execution *x)
 static bool has_unknown_reads(const struct statement_run *r)
 {
 	return (r->statement->calls_extension && !r->statement->writes) ||
-	       sql_has_word(r->text->sql, r->text->sql + r->text->sql_len, "sqlite_s");
+	       sql_has_word(r->text->sql, r->text->sql + r->text->sql_len, "sqlite_");
 }
 
 /* Begins the finder's statement. */
