@@ -373,3 +373,12 @@ def consumers_do_each_job_once(c):
     c.ok(SCHEMA + "REPLACE INTO job SELECT value, 0, NULL, 0 FROM generate_series(1, 200)")
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         assert sorted(sum(pool.map(consume, range(8)), [])) == list(range(1, 201))
+
+
+@scenario(shared=True)
+def a_write_after_the_lock_of_a_view_in_one_request_waits(c):
+    c.ok(SCHEMA)
+    holder = begin(c, LOCK % 1)
+    write = waiting(c, parallel(c).ask, transaction("SELECT * FROM shown WHERE id = 2 FOR UPDATE", NOTE))
+    holder.run("COMMIT")
+    write.result()
