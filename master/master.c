@@ -166,6 +166,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .rowids = m->options.rowids,
 					      .commit_timeout_ms = m->options.config->commit_timeout_ms,
 					      .lock_wait_ms = m->options.config->query.turn_ms,
+					      .parallel_long_writes = m->options.config->query.parallel_long_writes,
 					      .queue_max = m->options.config->query.write_queue_max,
 					      .lock_waiters_max = m->options.lock_waiters_max,
 					      .batch_us = WRITER_BATCH_US,

@@ -173,6 +173,7 @@ struct cluster_config {
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
 		unsigned transaction_connections;
+		bool parallel_long_writes;
 		bool auto_analyze;
 		bool force_auto_analyze;
 		bool reserve_rowids;

@@ -339,6 +339,16 @@ uint64_t writer_stuck_ms(struct writer *w)
 	return work_pulse_stuck_ms(&w->pulse, clock_mono_ms());
 }
 
+void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail)
+{
+	w->adoptions_total[outcome]++;
+	if (outcome == ADOPTION_BAD_STRUCTURE || outcome == ADOPTION_FAILED)
+		log_warn("writer: the pages of a long write are not adopted why=%s: %s", adoption_outcome_name(outcome),
+			 detail != NULL ? detail : "");
+	else
+		log_debug("writer: a long write has the outcome %s", adoption_outcome_name(outcome));
+}
+
 void writer_get_counters(struct writer *w, struct writer_counters *out)
 {
 	pthread_mutex_lock(&w->mutex);
@@ -348,6 +358,8 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	memcpy(out->lock_ends_total, w->txn.lock.ends_total, sizeof(out->lock_ends_total));
 	out->lock_total_us = w->txn.lock.held_total_us;
 	out->dry_runs_total = w->dry_runs_total;
+	for (int i = 0; i < ADOPTION_OUTCOME_COUNT; i++)
+		out->adoptions_total[i] = w->adoptions_total[i];
 	out->key_holders_total = w->key_holders_total;
 	out->key_waits_total = w->key_waits_total;
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);

@@ -20,6 +20,7 @@
 
 #include "common/feed/retention.h"
 #include "engine/query/idempotency/receipts.h"
+#include "common/store/adoption/outcome.h"
 #include "common/store/store.h"
 #include "engine/query/statistics/policy.h"
 #include "master/writer/write_jobs.h"
@@ -38,6 +39,7 @@ struct writer_options {
 	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
+	bool parallel_long_writes;       /* the setting */
 	unsigned queue_max;              /* jobs waiting */
 	unsigned lock_waiters_max;       /* the same, while a transaction has locks; 0: no other limit */
 	struct statistics_facts statistics; /* those that never change */
@@ -64,6 +66,7 @@ struct writer_counters {
 	uint64_t key_waiters;    /* writes that wait for locked keys of a partition */
 	uint64_t lock_waiters;   /* writes and transactions that wait for the write lock */
 	uint64_t lock_ends_total[LOCK_END_COUNT];
+	uint64_t adoptions_total[ADOPTION_OUTCOME_COUNT];
 	uint64_t lock_total_us;
 	uint64_t key_holders_total; /* transactions that have released locked keys */
 	uint64_t key_waits_total;   /* times that an open transaction has got its keys only after a wait */

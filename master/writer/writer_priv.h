@@ -149,6 +149,7 @@ struct writer {
 	bool stopping;
 	uint64_t batches_total, jobs_total, dry_runs_total;
 	_Atomic uint64_t key_holders_total, key_waits_total;
+	_Atomic uint64_t adoptions_total[ADOPTION_OUTCOME_COUNT];
 	/* The likely size of the next batch: the jobs just committed, whose clients will write again, and those that
 	 * wait already. A short wait for them pays, because a batch costs a sync and a dozen wake-ups on three nodes.
 	 * With one client it is 1, and nothing ever waits. */
@@ -178,6 +179,9 @@ static inline bool writer_has_ready(const struct writer *w)
 /* writer.c. Takes db, and adds the options that the writer and its dry runs share. Free *out after an error too. */
 enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
 			   struct query_conn_options options, struct errmsg *em);
+
+/* Counts and logs the outcome of a long write. detail may be NULL. Any thread. */
+void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail);
 
 /* writer_admission.c; mutex held */
 

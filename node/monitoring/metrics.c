@@ -130,6 +130,18 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 	}
 }
 
+static void put_long_writes(struct metrics_text *m, const struct writer_counters *writer)
+{
+	char labels[48];
+
+	metrics_family(m, "long_writes_total", "counter",
+		       "Long writes of this term whose pages were adopted, and refusals by reason.");
+	for (int outcome = 0; outcome < ADOPTION_OUTCOME_COUNT; outcome++) {
+		snprintf(labels, sizeof(labels), "outcome=\"%s\"", adoption_outcome_name(outcome));
+		metrics_sample(m, labels, writer->adoptions_total[outcome]);
+	}
+}
+
 static void put_queries(struct metrics_text *m, const struct node_env *env)
 {
 	struct frontend_counters front;
@@ -152,6 +164,7 @@ static void put_queries(struct metrics_text *m, const struct node_env *env)
 		    "Writes of this term that took long while others waited, and first ran beside them.",
 		    writer.dry_runs_total);
 	metrics_one(m, "write_queue_length", "gauge", "Write requests waiting for the writer.", writer.queue_length);
+	put_long_writes(m, &writer);
 	put_transactions(m, &front, &writer);
 }
 
