@@ -25,7 +25,7 @@ print_help() {
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, read-committed,
-	                   cost (counts instructions); may be repeated
+	                   long-writes, cost (counts instructions); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
@@ -33,7 +33,7 @@ print_help() {
 	                   or those of them that --only names; also cost, hops, partitions, workloads and group-rates,
 	                   if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, read-committed,
-	                   cost and django take
+	                   long-writes, cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
@@ -43,16 +43,17 @@ print_help() {
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
-	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries: measure only the lines
-	                   whose title contains TEXT
+	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries, long-writes:
+	                   measure only the lines whose title contains TEXT
 	                   read-committed: one of "hot rows", posts, "order entry", checkout and "slow jobs"
 	  --key-locks      group-rates: also measure a group without query.group_claims
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads,
-	                   read-committed and django with two standbys of which one must confirm, federation and
-	                   federated-queries with postgres_fdw, feed with wal2json; clients uses it whenever it is installed
+	                   read-committed, long-writes and django with two standbys of which one must confirm,
+	                   federation and federated-queries with postgres_fdw, feed with wal2json;
+	                   clients uses it whenever it is installed
 	  --json FILE      write every figure there
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured

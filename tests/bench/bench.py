@@ -47,6 +47,7 @@ from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from workloads.group_cost import GroupCost  # noqa: E402
 from workloads.group_rates import GroupRates  # noqa: E402
+from workloads.long_writes import LongWrites  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
 from workloads.read_committed import ReadCommitted  # noqa: E402
 
@@ -680,6 +681,9 @@ class Bench:
     def read_committed(self):
         ReadCommitted(self).run()
 
+    def long_writes(self):
+        LongWrites(self).run()
+
     def django(self):
         measure_django(self)
 
@@ -688,7 +692,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory", "temporary", "federated-queries", "read-committed", "cost")
+                  "move-memory", "temporary", "federated-queries", "read-committed", "long-writes", "cost")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 
@@ -828,8 +832,8 @@ def main():
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
-                        help="of --beside, cost, partitions, hops, workloads, read-committed, group-*, django and "
-                        "driver-failover")
+                        help="of --beside, cost, partitions, hops, workloads, read-committed, group-*, django, "
+                        "long-writes and driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
@@ -845,7 +849,8 @@ def main():
                         help="workloads, read-committed, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
     parser.add_argument("--match", default="",
-                        help="cost, read-committed, group-*, streams, driver-failover: only the titles with this text")
+                        help="cost, read-committed, group-*, streams, driver-failover, long-writes: "
+                        "only the titles with this text")
     parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import abc
+import collections
 import contextlib
 import itertools
 import os
@@ -20,6 +21,7 @@ from workloads.sessions import TIMEOUT_S, HranaSession, Mode, PostgresSession, Q
 
 COPIED = "COPY TO ALL PARTITIONS"
 CLAIM_COUNTER = re.compile(r"^grizzly_claim_(waits|deadlocks)_total(?:\{.*\})? (\S+)$", re.MULTILINE)
+LONG_WRITE_COUNTER = re.compile(r'^grizzly_long_writes_total\{.*outcome="(\w+)".*\} (\S+)$', re.MULTILINE)
 
 
 def cpu_seconds_of(parents: list[int]) -> float:
@@ -124,14 +126,21 @@ class Grizzly(Database):
         return "grizzly://:%s@127.0.0.1:%d" % (self.clusters[0].token(), port)
 
     def claim_counters(self) -> dict[str, float]:
-        counters: dict[str, float] = {}
+        return dict(self.counters(CLAIM_COUNTER))
+
+    def long_write_outcomes(self) -> collections.Counter[str]:
+        return self.counters(LONG_WRITE_COUNTER)
+
+    def counters(self, pattern: re.Pattern[str]) -> collections.Counter[str]:
+        """Sums the masters' metrics. The pattern's groups are a name and a value."""
+        counters = collections.Counter[str]()
         for cluster in self.clusters:
             with contextlib.closing(cluster.client()) as client:
                 status, body = client.request("GET", "/metrics")
             if status != 200:
                 raise BenchError("/metrics: %d: %s" % (status, body[:300].decode()))
-            for name, value in CLAIM_COUNTER.findall(body.decode()):
-                counters[name] = counters.get(name, 0) + float(value)
+            for name, value in pattern.findall(body.decode()):
+                counters[name] += int(value)
         return counters
 
 

@@ -15,6 +15,7 @@ import socket
 import struct
 import time
 import types
+import uuid
 from collections.abc import Coroutine, Generator, Iterable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
@@ -35,6 +36,7 @@ class Mode(NamedTuple):
     declares_read_only: bool = True
     sends_locks: bool = False  # PostgreSQL receives FOR UPDATE in any mode
     begins_late: bool = False  # with the first write or lock, as grizzlydb does at READ COMMITTED
+    sends_keys: bool = False  # each request has an idempotency key, which suits only standalone writes
 
 
 PARALLEL, CONCURRENT = Mode("/parallel/", "/parallel/"), Mode("/concurrent/", "/concurrent/")
@@ -192,7 +194,8 @@ class HranaSession(Session):
 
     def pipeline(self, requests: list[str]) -> bytes:
         body = f'{{"baton":{self.baton},"requests":[{",".join(requests)}]}}'
-        return f"{self.head}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+        key = "\r\nGrizzly-Idempotency-Key: " + uuid.uuid4().hex if self.mode.sends_keys else ""
+        return f"{self.head}{key}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
 
     def results(self) -> Any:
         status, body = self.client.read_answer()
