@@ -115,3 +115,11 @@ struct store_hold store_get_read_hold(sqlite3 *db)
 
 	return (struct store_hold){.is_held = f->is_fixed, .snapshot = f->fixed};
 }
+
+enum db_err store_open_reader_beside(sqlite3 *trial, sqlite3 **out, struct errmsg *em)
+{
+	const struct db_file *f = db_file_of(trial);
+
+	assert(f->kind == DB_TRIAL && f->lock >= SQLITE_LOCK_SHARED);
+	return vfs_connect(f->store->vfs, DB_READER, &f->snapshot, out, em);
+}

@@ -35,5 +35,7 @@ bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 void store_read_at(sqlite3 *db, const struct store_hold *hold);
 /* A copy of the hold that db was last given, only for store_read_at(). It is not held if db sees the visible snapshot. */
 struct store_hold store_get_read_hold(sqlite3 *db);
+/* Opens a reader of the snapshot on which a trial's transaction has begun. Close it before that transaction ends. */
+enum db_err store_open_reader_beside(sqlite3 *trial, sqlite3 **out, struct errmsg *em);
 
 #endif

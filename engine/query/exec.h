@@ -37,6 +37,7 @@ struct query_conn_options {
 	void *yields_arg;
 	/* Of a connection that writes: */
 	struct rowid_counters *rowids; /* borrowed; NULL: it reserves no rowids */
+	bool may_be_adopted;           /* it is a trial whose pages the writer may commit: side_effects.h */
 	struct receipts_bounds receipts;
 	uint64_t (*next_lsn)(void *arg); /* what the open transaction's record will have, for its receipts; NULL: 0 */
 	void *next_lsn_arg;

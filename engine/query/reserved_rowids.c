@@ -122,15 +122,19 @@ static int reset_counters(struct query_conn *c, const char *sql)
 
 	if (name == NULL)
 		return SQLITE_NOMEM;
-	if (f.verb <= VERB_DELETE || !sql_table_exists(c->db, "main", name))
-		rowid_counters_reset(c->options.rowids, f.verb <= VERB_DELETE ? NULL : name);
+	if (f.verb <= VERB_DELETE || !sql_table_exists(c->db, "main", name)) {
+		const char *table = f.verb <= VERB_DELETE ? NULL : name;
+
+		rowid_counters_reset(c->options.rowids, table);
+		private_rowids_reset(&c->rowids.unpublished, table);
+	}
 	sqlite3_free(name);
 	return SQLITE_OK;
 }
 
 static bool is_writer(const struct query_conn *c)
 {
-	return c->options.next_lsn != NULL;
+	return c->options.next_lsn != NULL && !c->rowids.is_private_run;
 }
 
 static bool is_permanent(const struct query_conn *c)
@@ -186,6 +190,34 @@ static int64_t rows_to_reserve(const struct running_insert *in)
 	return in->rows > 0 ? (int64_t)in->rows : ROWS_OF_SELECT;
 }
 
+/* n is the locked counter of a table that begin_private_insert() has added. */
+static void announce(struct query_conn *c, struct rowid_counter *n, int64_t last)
+{
+	private_table_announce(private_rowids_find(&c->rowids.unpublished, n->table), n, last);
+}
+
+/* The statement treats the existing reservations as it would on the writer, so they count as no collision. */
+static int begin_private_insert(struct query_conn *c, uint64_t table)
+{
+	struct private_table *t = private_rowids_add(&c->rowids.unpublished, c->options.rowids, table);
+	struct rowid_counter *n;
+
+	if (t == NULL)
+		return SQLITE_NOMEM;
+	n = rowid_counters_lock(c->options.rowids, table);
+	t->old_reserved = n->reserved;
+	private_table_announce(t, n, n->reserved);
+	rowid_counters_unlock(c->options.rowids);
+	return SQLITE_OK;
+}
+
+/* Whether a private run rewrites an INSERT … SELECT although nothing is reserved now. It does not for an empty table,
+ * into which SQLite may copy the rowids of the source. */
+static bool expects_reservations(const struct query_conn *c, const struct running_insert *in)
+{
+	return c->rowids.is_private_run && in->rows == 0 && in->largest > 0 && in->largest < ROWID_MAX;
+}
+
 /* True if SQLite may generate the rowids. A reservation that begins during the writer's statement then avoids them. */
 static bool leave_to_sqlite(struct query_conn *c, const struct running_insert *in)
 {
@@ -194,6 +226,8 @@ static bool leave_to_sqlite(struct query_conn *c, const struct running_insert *i
 
 	if (is_free && is_writer(c) && in->largest < ROWID_MAX)
 		n->announced = in->largest + rows_to_reserve(in);
+	if (is_free && c->rowids.is_private_run && in->largest < ROWID_MAX)
+		announce(c, n, in->largest + rows_to_reserve(in));
 	rowid_counters_unlock(c->options.rowids);
 	return is_free;
 }
@@ -201,6 +235,7 @@ static bool leave_to_sqlite(struct query_conn *c, const struct running_insert *i
 int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 {
 	struct statement *original = *s;
+	struct running_insert *in = &c->rowids.insert;
 	const struct catalog_table *listed;
 	const struct catalog *catalog;
 	struct rowid_table *t = NULL;
@@ -213,6 +248,9 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 	if (original->inserts_into == NULL)
 		return SQLITE_OK;
 	if (may_hold(c) && is_writer(c) && (rc = hold(c, rowid_counters_hash(original->inserts_into))) != SQLITE_OK)
+		return rc;
+	if (c->rowids.is_private_run &&
+	    (rc = begin_private_insert(c, rowid_counters_hash(original->inserts_into))) != SQLITE_OK)
 		return rc;
 	if (!must_rewrite(c) && !may_meet_reservations(c, original->inserts_into))
 		return SQLITE_OK;
@@ -231,27 +269,41 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 	original->rewritten_for = t->serial;
 	if (original->rewritten == NULL)
 		return SQLITE_OK;
-	c->rowids.insert = (struct running_insert){.table = t, .rows = original->rewritten_rows, .largest = largest};
-	if (!must_rewrite(c) && leave_to_sqlite(c, &c->rowids.insert))
-		return SQLITE_OK;
+	*in = (struct running_insert){.table = t, .rows = original->rewritten_rows, .largest = largest};
+	if (!must_rewrite(c) && leave_to_sqlite(c, in)) {
+		if (!expects_reservations(c, in))
+			return SQLITE_OK;
+		in->only_counts = true;
+		in->last = largest;
+		in->end = largest + rows_to_reserve(in);
+	}
 	*s = original->rewritten;
 	return may_hold(c) ? hold(c, t->hash) : SQLITE_OK;
 }
 
 /* ---- the rows that were inserted */
 
+static void count_note(struct query_conn *c, const struct rowid_note *note)
+{
+	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, note->table);
+
+	n->used = MAX(n->used, note->rowids.last);
+	rowid_set_add(&n->inserted, note->rowids);
+	n->used_lsn = c->options.next_lsn(c->options.next_lsn_arg);
+	if (may_hold(c) && n->holders > 0) /* Other records may pass the write lock's holder. */
+		n->uncommitted = MAX(n->uncommitted, note->rowids.last);
+	rowid_counters_unlock(c->options.rowids);
+}
+
 static void count_notes(struct query_conn *c)
 {
 	while (c->rowids.note_count > 0) {
 		const struct rowid_note *note = &c->rowids.notes[--c->rowids.note_count];
-		struct rowid_counter *n = rowid_counters_lock(c->options.rowids, note->table);
 
-		n->used = MAX(n->used, note->rowids.last);
-		rowid_set_add(&n->inserted, note->rowids);
-		n->used_lsn = c->options.next_lsn(c->options.next_lsn_arg);
-		if (may_hold(c) && n->holders > 0) /* Other records may pass the write lock's holder. */
-			n->uncommitted = MAX(n->uncommitted, note->rowids.last);
-		rowid_counters_unlock(c->options.rowids);
+		if (c->options.may_be_adopted)
+			private_rowids_note(&c->rowids.unpublished, c->options.rowids, note->table, note->rowids);
+		else
+			count_note(c, note);
 	}
 }
 
@@ -272,7 +324,38 @@ static void note_row(void *arg, int op, const char *schema, const char *table, s
 	if (r->note_count == ROWID_NOTES_MAX)
 		count_notes(c);
 	if (strcmp(schema, "main") == 0)
-		r->notes[r->note_count++] = (struct rowid_note){table, rowid_counters_hash(table), {rowid, rowid}};
+		r->notes[r->note_count++] = (struct rowid_note){table, rowid_counters_hash(table), {rowid, rowid}, 0};
+}
+
+/* Announces the rowids from this one on, unless the statement has done that. Returns the last announced one. */
+static int64_t announce_row(struct query_conn *c, uint64_t table, int64_t rowid)
+{
+	struct private_table *t = private_rowids_add(&c->rowids.unpublished, c->options.rowids, table);
+	struct rowid_counter *n;
+
+	if (t == NULL)
+		return INT64_MAX;
+	if (rowid <= t->announced)
+		return t->announced;
+	n = rowid_counters_lock(c->options.rowids, table);
+	if (!t->has_announced && is_permanent(c)) /* Those reservations may have ended long ago. */
+		t->old_reserved = n->reserved;
+	if (c->random == NULL && rowid > t->old_reserved && rowid <= n->reserved) /* A replay has its own there. */
+		c->rowids.unpublished.has_collided = true;
+	private_table_announce(t, n, rowid + ROWS_OF_SELECT);
+	rowid_counters_unlock(c->options.rowids);
+	return t->announced;
+}
+
+static void note_private_row(void *arg, int op, const char *schema, const char *table, sqlite3_int64 rowid)
+{
+	struct query_conn *c = arg;
+	struct reserved_rowids *r = &c->rowids;
+
+	note_row(c, op, schema, table, rowid);
+	for (struct rowid_note *note = r->notes; note < r->notes + r->note_count; note++)
+		if (note->rowids.last > note->announced)
+			note->announced = announce_row(c, note->table, note->rowids.last);
 }
 
 static void count_row(void *arg, int op, const char *schema, const char *table, sqlite3_int64 rowid)
@@ -285,7 +368,7 @@ static void count_row(void *arg, int op, const char *schema, const char *table, 
 		n->used = MAX(n->used, rowid);
 		rowid_counters_unlock(c->options.rowids);
 	}
-	if (is_writer(c))
+	if (is_writer(c) || c->options.may_be_adopted)
 		note_row(c, op, schema, table, rowid);
 }
 
@@ -302,12 +385,12 @@ static int64_t *own_count(const struct query_conn *c, struct rowid_counter *n)
  * snapshot sees them all, and so gets the rowids that SQLite would generate. */
 static int64_t largest_unseen(struct query_conn *c, const struct rowid_counter *n)
 {
-	int64_t largest = n->announced;
+	int64_t largest = MAX(n->announced, n->private_end);
 
 	if (c->random == NULL)
 		return n->reserved;
 	if (is_permanent(c))
-		return MAX(n->reserved, n->used);
+		return MAX(MAX(n->reserved, n->used), n->private_end);
 	if (n->holders > 1)
 		largest = MAX(largest, MAX(n->reserved, n->uncommitted));
 	if (!is_writer(c) && conn_snapshot_lsn(c) < n->used_lsn)
@@ -331,10 +414,16 @@ static void reserve(struct query_conn *c, struct running_insert *in)
 			in->last = MAX(in->last, gap_end);
 		}
 		in->count_before = *count;
+	} else if (c->rowids.is_private_run && in->last < MAX(n->reserved, n->abandoned)) {
+		in->last = MAX(n->reserved, n->abandoned);
+		in->only_counts = false;
 	}
 	if (in->last < ROWID_MAX) {
 		in->end = in->last + rows_to_reserve(in);
-		*count = MAX(*count, in->end);
+		if (c->rowids.is_private_run)
+			announce(c, n, in->end);
+		else
+			*count = MAX(*count, in->end);
 		n->was_reserved = true;
 	}
 	rowid_counters_unlock(c->options.rowids);
@@ -371,8 +460,10 @@ void reserved_rowids_end(struct query_conn *c)
 
 	count_notes(c); /* first, so that the counter covers the announced rowids at all times */
 	c->rowids.takes_notes = false;
+	if (c->rowids.is_private_run)
+		private_rowids_settle(&c->rowids.unpublished);
 	/* A client's replay value brings rowids that this master has not reserved yet. */
-	if (in->table != NULL && (in->end != INT64_MAX || may_hold(c)) && c->options.rowids != NULL)
+	else if (in->table != NULL && (in->end != INT64_MAX || may_hold(c)) && c->options.rowids != NULL)
 		settle_counter(c, in);
 	in->table = NULL;
 }
@@ -409,7 +500,10 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	}
 	if (in->last >= ROWID_MAX)
 		return SQLITE_OK;
-	*rowid = ++in->last;
+	in->last++;
+	if (in->only_counts)
+		return SQLITE_OK;
+	*rowid = in->last;
 	if (tape != NULL && tape->first_rowid == 0)
 		tape->first_rowid = *rowid;
 	if (tape != NULL && tape->has_old_rowids && tape->is_under_lock && *rowid <= in->largest) {
@@ -448,14 +542,24 @@ int reserved_rowids_install(struct query_conn *c)
 {
 	if (c->options.rowids != NULL && is_permanent(c))
 		sqlite3_update_hook(c->db, count_row, c);
-	else if (c->options.rowids != NULL && is_writer(c))
+	else if (c->options.rowids != NULL && (is_writer(c) || c->options.may_be_adopted))
 		sqlite3_update_hook(c->db, note_row, c);
 	return sqlite3_create_function(c->db, "grizzly_rowid", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, on_key, NULL,
 				       NULL);
 }
 
+void reserved_rowids_begin_private_run(struct query_conn *c, struct rowid_counters *all)
+{
+	if (all == NULL)
+		return;
+	c->options.rowids = all;
+	c->options.may_be_adopted = c->rowids.is_private_run = true;
+	sqlite3_update_hook(c->db, note_private_row, c);
+}
+
 void reserved_rowids_fini(struct reserved_rowids *r)
 {
+	private_rowids_clear(&r->unpublished);
 	while (r->count > 0)
 		forget_table(r, r->tables);
 	free(r->tables);

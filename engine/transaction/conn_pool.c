@@ -232,6 +232,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 	}
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
+	private_rowids_clear(&p->conn->rowids.unpublished);
 	store_read_at(p->conn->db, NULL);
 	release_snapshot(p);
 	p->used_ms = clock_mono_ms();

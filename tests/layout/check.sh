@@ -32,6 +32,7 @@ common/wire                    common/auth common/wal
 engine/probe                   common/sql common/api
 engine/query                   common/auth common/sql common/api common/feed engine/query/functions
 engine/query                   common/partition
+engine/query/adoption          common/sql common/store common/store/adoption engine/query engine/query/functions
 engine/query/diagnostics       common/sql common/api engine/query
 engine/query/dump              common/sql common/api common/partition engine/query
 engine/rows                    common/sql common/api common/partition engine/query

@@ -18,6 +18,7 @@ const char *adoption_outcome_name(enum adoption_outcome outcome)
 	    [ADOPTION_LARGE_INDEX] = "large_index",
 	    [ADOPTION_TRANSACTION] = "transaction",
 	    [ADOPTION_STATEMENT] = "statement",
+	    [ADOPTION_RESERVED_ROWID] = "reserved_rowid",
 	};
 
 	return names[outcome];

@@ -21,6 +21,7 @@ enum adoption_outcome {
 	ADOPTION_LARGE_INDEX,
 	ADOPTION_TRANSACTION, /* the write must wait for an open transaction */
 	ADOPTION_STATEMENT,   /* it has SQL that only the writer can run */
+	ADOPTION_RESERVED_ROWID,
 
 	ADOPTION_OUTCOME_COUNT
 };

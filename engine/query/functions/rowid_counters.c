@@ -71,7 +71,7 @@ struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t t
 	for (size_t i = 0; i < BUCKET_SIZE; i++) {
 		if (bucket[i].table == table)
 			return &bucket[i];
-		if (bucket[i].holders == 0)
+		if (bucket[i].holders == 0 && bucket[i].private_runs == 0)
 			evicted = i;
 	}
 	is_full = bucket[evicted].table != 0; /* Then this table may have lost a counter too. */
@@ -90,8 +90,11 @@ void rowid_counters_unlock(struct rowid_counters *all)
 static void reset(const struct rowid_counters *all, struct rowid_counter *n)
 {
 	if (n->holders == 0)
-		*n = (struct rowid_counter){
-		    .table = n->table, .gap_until_ms = all->gap_until_ms, .inserted = n->inserted};
+		*n = (struct rowid_counter){.table = n->table,
+					    .gap_until_ms = all->gap_until_ms,
+					    .inserted = n->inserted,
+					    .private_end = n->private_end,
+					    .private_runs = n->private_runs};
 }
 
 void rowid_counters_reset(struct rowid_counters *all, const char *table)

@@ -38,6 +38,10 @@ struct rowid_counter {
 
 	struct rowid_set inserted; /* by the writer */
 
+	/* Of long writes that are not adopted yet (private_rowids.h). */
+	int64_t private_end; /* the largest rowid that they have announced */
+	unsigned private_runs;
+
 	/* Unless permanent. */
 	uint64_t used_lsn;   /* a snapshot with this record has all rows that count in `used` */
 	int64_t uncommitted; /* the largest rowid of the write lock's holder */
