@@ -19,11 +19,11 @@ SETTINGS = {"heartbeat": {"misses": 100}, "query": {"stream_idle_ms": 600000}}  
 KEYS_MAX = 200
 
 
-def start(ctx, order):
+def start(ctx, order, settings=SETTINGS):
     old = last_release(ctx)
-    g = Group(ctx, 1, first=start_build(ctx, old, settings=SETTINGS))
+    g = Group(ctx, 1, first=start_build(ctx, old, settings=settings))
     if len(order) > 1:
-        g.add(start_build(ctx, old, g[1], settings=SETTINGS))
+        g.add(start_build(ctx, old, g[1], settings=settings))
         g.rebalance()
     return g
 
@@ -173,11 +173,9 @@ def open_transactions_commit_whole_or_not_at_all(ctx, order, urls):
             assert open_stream(c).rows("SELECT * FROM t ORDER BY k, half") == sorted(clients.committed)
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True,
-          full_only={"group_from_the_first": "only another order"})
-def the_python_driver_hides_the_upgrade(ctx, order):
-    g = start(ctx, order)
-    load = DriverLoad(g[len(order)], threads=4)
+def upgrade_under_load(g, order, generates_keys):
+    """The driver runs its transactions at /parallel/."""
+    load = DriverLoad(g[len(order)], threads=4, generates_keys=generates_keys)
     try:
         for step, _ in upgrade_steps(g, order):
             load.await_progress()
@@ -186,6 +184,19 @@ def the_python_driver_hides_the_upgrade(ctx, order):
     finally:
         calls = load.stop()
     assert not count_errors(calls), load.messages
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True,
+          full_only={"group_from_the_first": "only another order"})
+def the_python_driver_hides_the_upgrade(ctx, order):
+    upgrade_under_load(start(ctx, order), order, generates_keys=False)
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="the same steps under another load")
+def generated_keys_outlast_the_upgrade(ctx, order):
+    """Each release replays transactions whose keys the other has reserved. A group needs claims for that."""
+    settings = {**SETTINGS, "query": {**SETTINGS["query"], "group_claims": True}}
+    upgrade_under_load(start(ctx, order, settings), order, generates_keys=True)
 
 
 @scenario(start=False, timeout_s=900, long=True, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")})
