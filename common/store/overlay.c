@@ -198,6 +198,42 @@ void overlay_truncate(struct overlay *o, uint32_t size_pages)
 		o->low_size_pages = size_pages;
 }
 
+void overlay_renumber(struct overlay *o, uint32_t (*new_pgno)(const void *arg, uint32_t pgno), const void *arg)
+{
+	if (o->page_count == 0)
+		return;
+	for (uint32_t i = o->page_count; i-- > 0;) {
+		const uint32_t last = o->page_count - 1;
+
+		o->pgnos[i] = new_pgno(arg, o->pgnos[i]);
+		if (o->pgnos[i] != 0)
+			continue;
+		o->pgnos[i] = o->pgnos[last]; /* The last page, which has its new number already, fills the gap. */
+		memmove(overlay_image(o, i), overlay_image(o, last), WAL_PAGE_SIZE);
+		o->page_count--;
+	}
+	memset(o->table, 0, o->table_cap * sizeof(*o->table));
+	for (uint32_t i = 0; i < o->page_count; i++) {
+		struct overlay_slot *slot = slot_of(o, o->pgnos[i]);
+
+		assert(slot->pgno == 0);
+		*slot = (struct overlay_slot){o->pgnos[i], i};
+	}
+}
+
+void overlay_swap(struct overlay *a, struct overlay *b)
+{
+	const struct overlay was_a = *a;
+
+	*a = *b;
+	*b = was_a;
+}
+
+uint8_t *overlay_edit(struct overlay *o, uint32_t pgno)
+{
+	return (uint8_t *)(uintptr_t)overlay_find(o, pgno);
+}
+
 const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno)
 {
 	const struct overlay_slot *slot;

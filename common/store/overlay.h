@@ -50,6 +50,12 @@ void overlay_reset(struct overlay *o);
 enum db_err overlay_write(struct overlay *o, uint32_t pgno, const uint8_t *page, struct errmsg *em);
 void overlay_truncate(struct overlay *o, uint32_t size_pages); /* <= its size; a larger one is ignored */
 
+/* Gives each page the number that new_pgno returns, or drops it for 0. The numbers must differ. Images move only if a
+ * page is dropped. The sizes are left to the caller. */
+void overlay_renumber(struct overlay *o, uint32_t (*new_pgno)(const void *arg, uint32_t pgno), const void *arg);
+void overlay_swap(struct overlay *a, struct overlay *b);
+
+uint8_t *overlay_edit(struct overlay *o, uint32_t pgno);             /* NULL: not written */
 const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno); /* NULL: not written */
 uint8_t *overlay_image(const struct overlay *o, uint32_t i);         /* i < page_count */
 

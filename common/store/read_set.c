@@ -124,7 +124,7 @@ void read_set_end_statement(sqlite3 *db)
 
 int read_set_check_statement(const struct read_set *set, sqlite3 *db, int64_t schema_version, bool *is_same)
 {
-	const struct db_file *f = db_file_of(db);
+	struct db_file *f = db_file_of(db);
 	const int rc = sqlite3_db_cacheflush(db);
 	uint64_t sum = (uint64_t)schema_version;
 
@@ -135,6 +135,7 @@ int read_set_check_statement(const struct read_set *set, sqlite3 *db, int64_t sc
 	for (size_t i = 0; i < set->count; i++) {
 		if (db_file_has_written(f, set->pages[i]))
 			return SQLITE_OK;
+		db_file_track_read(f, set->pages[i]); /* This check takes the place of reading the page. */
 		sum += hash_page(f->store, db_file_snapshot(f), set->pages[i]);
 	}
 	*is_same = sum == set->sum;

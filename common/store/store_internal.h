@@ -29,6 +29,7 @@
 #include "common/store/page_index.h"
 #include "common/store/record_clock.h"
 #include "common/store/snapshots.h"
+#include "common/store/staging.h"
 #include "common/store/store.h"
 #include "common/store/txn_gate.h"
 #include "common/store/sums.h"
@@ -113,6 +114,7 @@ struct store {
 	uint64_t term;              /* owner */
 	struct pin_slot *owner_pin; /* owner: for apply and cut */
 	struct overlay overlay;     /* owner */
+	struct staging staging;     /* owner */
 	struct errmsg seal_error;   /* owner */
 	uint64_t yields_until_us;   /* owner: store_yield_to_disk(); 0: the writer connection waits for the disk */
 	uint32_t awaited_pgno;      /* owner: likewise */

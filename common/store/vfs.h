@@ -11,6 +11,7 @@
 
 #include "common/base/err.h"
 #include "common/store/overlay.h"
+#include "common/store/page_set.h"
 #include "common/store/snapshots.h"
 
 struct read_set;
@@ -25,6 +26,15 @@ enum db_kind {
 	DB_WRITER, /* sees the tip, and seals what it commits */
 	DB_HELPER, /* a second writer, for the owner's own work between two transactions of the first */
 	DB_TRIAL,  /* sees the visible snapshot and its own writes, which nobody else ever does */
+};
+
+/* The state of a trial that an adoption needs (adoption/adoption.h). */
+struct db_tracking {
+	bool is_on;
+	struct page_set reads;       /* the pages of its snapshot that the current transaction has read */
+	bool lacks_reads;            /* Some are missing from the set. */
+	bool has_committed;          /* SQLite's parsed schema may be one that the store has never had. */
+	struct overlay *commit_into; /* an empty overlay that gets the pages of a commit; NULL: they are dropped */
 };
 
 /* One connection's main database file; SQLite allocates it. */
@@ -57,6 +67,8 @@ struct db_file {
 	uint32_t fetches;      /* how many of them this transaction has fetched */
 	uint32_t doubts;       /* store.doubts when its page cache was last dropped */
 	uint32_t damaged_pgno; /* for which a read has last failed; SQLITE_FCNTL_LAST_ERRNO tells it */
+	uint64_t staging_epoch; /* of a writer or helper: store.staging.epoch when its page cache was last dropped */
+	struct db_tracking tracking;
 };
 
 /* Opens a connection through v; a reader that sees only *fixed, unless that is NULL. Called under no lock; any thread.
@@ -76,6 +88,8 @@ struct db_file *db_file_of(sqlite3 *db);
 /* Whether the page is in f's overlay; and the state that f sees below that. */
 bool db_file_has_written(const struct db_file *f, uint32_t pgno);
 struct snapshot db_file_snapshot(const struct db_file *f);
+/* Notes that the transaction depends on this page, if f tracks its reads. */
+void db_file_track_read(struct db_file *f, uint32_t pgno);
 /* The database that the journal called name belongs to; name is what SQLite handed to xOpen. */
 struct db_file *db_file_of_journal(const char *name);
 

@@ -18,7 +18,8 @@
  * page, so that SQLite asks for a copy.
  *
  * Invariants: (1) SQLite writes whole pages of WAL_PAGE_SIZE only, and only under a reserved lock. (2) Whenever the
- * writer or a trial falls back to SHARED or below, its overlay is empty and its journal is.
+ * writer or a trial falls back to SHARED or below, its overlay is empty and its journal is. Only staging.h fills an
+ * overlay outside a transaction.
  */
 #include "common/store/vfs.h"
 
@@ -79,6 +80,18 @@ struct snapshot db_file_snapshot(const struct db_file *f)
 	return (struct snapshot){lsn_seen(f), size_below(f)};
 }
 
+void db_file_track_read(struct db_file *f, uint32_t pgno)
+{
+	if (f->tracking.is_on && pgno <= f->snapshot.db_size_pages && !page_set_add(&f->tracking.reads, pgno))
+		f->tracking.lacks_reads = true;
+}
+
+/* Whether pages were staged or dropped since f last dropped its cache. */
+static bool has_missed_staging(const struct db_file *f)
+{
+	return writes_tip(f) && f->staging_epoch != f->store->staging.epoch;
+}
+
 /* Copies a page of the store. SQLITE_BUSY: store_yield_to_disk() asked for it. */
 static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 {
@@ -122,6 +135,7 @@ static int read_page(struct db_file *f, uint32_t pgno, size_t offset, size_t len
 
 	if (f->read_set != NULL)
 		read_set_add(f, pgno);
+	db_file_track_read(f, pgno);
 	if (page == NULL && len == WAL_PAGE_SIZE && (f->kind != DB_TRIAL || f->fetches++ >= TRIAL_MAPPED_PAGES))
 		return read_stored(f, pgno, out);
 	if (page == NULL) /* such a trial's page, or a part of the header, which every transaction begins with */
@@ -151,6 +165,10 @@ static void pin(struct db_file *f)
 		f->snapshot = f->fixed; /* held, or not older than what is pinned: every version it needs is kept */
 	if (f->read_set != NULL)
 		read_set_restart(f);
+	if (f->tracking.is_on) { /* db_read() empties SQLite's cache next. */
+		page_set_clear(&f->tracking.reads);
+		f->tracking.lacks_reads = false;
+	}
 }
 
 static int db_close(sqlite3_file *file)
@@ -159,11 +177,13 @@ static int db_close(sqlite3_file *file)
 
 	snapshots_slot_release(f->pin);
 	if (f->kind == DB_WRITER) {
+		staging_drop(&f->store->staging, f->overlay);
 		overlay_reset(f->overlay);
 		atomic_store(&f->store->writer_open, false);
 	}
 	if (f->kind == DB_TRIAL)
 		overlay_fini(f->overlay);
+	page_set_fini(&f->tracking.reads);
 	return SQLITE_OK;
 }
 
@@ -205,14 +225,16 @@ static int db_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 		return rc;
 	/* Records that the writer did not write may repeat a change counter it has seen before (a log tail that was cut
 	 * and written anew), and a cache may hold a damaged page from when checksums were missing. Show SQLite a
-	 * different counter, so that it gives up its cache. A read set must also see every page. */
+	 * different counter, so that it gives up its cache. A read set and tracking must also see every page. */
 	if ((f->kind == DB_WRITER && f->store->writer_cache_stale) || f->doubts != atomic_load(&f->store->doubts) ||
-	    f->read_set != NULL) {
+	    f->read_set != NULL || f->tracking.is_on || has_missed_staging(f)) {
 		for (i = 0; i < len; i++)
 			bytes[i] = (uint8_t)~bytes[i];
 		f->doubts = atomic_load(&f->store->doubts);
 		if (f->kind == DB_WRITER)
 			f->store->writer_cache_stale = false;
+		if (writes_tip(f))
+			f->staging_epoch = f->store->staging.epoch;
 	}
 	return rc;
 }
@@ -297,7 +319,10 @@ static int db_lock(sqlite3_file *file, int level)
 	if (f->lock == SQLITE_LOCK_NONE && level >= SQLITE_LOCK_SHARED)
 		pin(f);
 	if (level > SQLITE_LOCK_SHARED && f->lock <= SQLITE_LOCK_SHARED) { /* a transaction that writes begins */
-		assert(!f->overlay->active);                               /* a writer and its helper take turns */
+		if (has_missed_staging(f)) /* A running statement has kept the cache. */
+			return SQLITE_BUSY_SNAPSHOT;
+		/* a writer and its helper take turns */
+		assert(!f->overlay->active || (writes_tip(f) && f->store->staging.is_staged));
 		memset(f->error, 0, sizeof(*f->error));
 	}
 	if (level > f->lock)
@@ -311,6 +336,8 @@ static void drop_unsealed(struct db_file *f)
 {
 	if (!f->overlay->active)
 		return;
+	if (writes_tip(f))
+		staging_drop(&f->store->staging, f->overlay);
 	overlay_reset(f->overlay);
 	if (f->journal != NULL)
 		scratch_truncate(f->journal, 0, NULL); /* to 0 cannot fail */
@@ -357,6 +384,7 @@ static int refuse_pragma(const struct db_file *f, char **arg)
 /* The writer's pin would keep the log that it waits for. SQLite holds only copies of its pages, so the pin can go. */
 static enum db_err seal(struct db_file *f)
 {
+	const bool has_new_cookie = staging_before_seal(&f->store->staging, f->overlay);
 	enum db_err err = store_seal(f->store);
 
 	for (int waits = 0; err == DB_FULL && waits < WAL_SPACE_WAITS; waits++) {
@@ -370,7 +398,19 @@ static enum db_err seal(struct db_file *f)
 		f->store->seal_error = (struct errmsg){0};
 		err = store_seal(f->store);
 	}
+	if (err == DB_OK)
+		staging_after_seal(&f->store->staging, has_new_cookie);
 	return err;
+}
+
+/* The pages that no adoption takes are forgotten when the trial unlocks. */
+static void commit_trial(struct db_file *f)
+{
+	if (!f->overlay->active)
+		return;
+	f->tracking.has_committed = true;
+	if (f->tracking.commit_into != NULL)
+		overlay_swap(f->overlay, f->tracking.commit_into);
 }
 
 static int db_file_control(sqlite3_file *file, int op, void *arg)
@@ -383,9 +423,13 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 		if (writes_tip(f) && (f->doubts != atomic_load(&f->store->doubts) ||
 				      atomic_load(&f->store->sums_state) == STORE_SUMS_WRONG))
 			return SQLITE_IOERR_DATA;
+		if (has_missed_staging(f)) /* Pages were staged or cancelled during the transaction. */
+			return SQLITE_IOERR_WRITE;
 		if (writes_tip(f) && seal(f) != DB_OK)
 			return write_failed(f);
-		return SQLITE_OK; /* what a trial commits is forgotten when it unlocks */
+		if (f->kind == DB_TRIAL)
+			commit_trial(f);
+		return SQLITE_OK;
 	case SQLITE_FCNTL_LAST_ERRNO:
 		*(int *)arg = (int)f->damaged_pgno;
 		return SQLITE_OK;
@@ -491,6 +535,7 @@ int db_file_open(struct db_file *f, struct store *s, enum db_kind kind)
 	if (writes_tip(f)) {
 		f->overlay = &s->overlay;
 		f->error = &s->seal_error;
+		f->staging_epoch = s->staging.epoch;
 	} else if (kind == DB_TRIAL) {
 		overlay_init(&f->own, s->tmp_dir);
 		f->overlay = &f->own;

@@ -18,6 +18,7 @@ common/sql
 common/api                     common/auth common/sql
 common/wal
 common/store                   common/wal
+common/store/adoption          common/store
 common/http                    common/auth common/sql common/api
 common/client                  common/auth common/http
 common/bucket                  common/client
@@ -75,6 +76,7 @@ partition/participant          engine/transaction engine/claims engine/claims/fi
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store engine/query
+master/writer                  common/store/adoption
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
 master/writer                  common/feed engine/locks engine/transaction master/index
 master/writer                  common/partition partition/participant
