@@ -11,7 +11,7 @@
 
 #include "common/base/err.h"
 #include "common/store/overlay.h"
-#include "common/store/page_set.h"
+#include "common/store/pgno_set.h"
 #include "common/store/snapshots.h"
 
 struct read_set;
@@ -31,7 +31,7 @@ enum db_kind {
 /* The state of a trial that an adoption needs (adoption/adoption.h). */
 struct db_tracking {
 	bool is_on;
-	struct page_set reads;       /* the pages of its snapshot that the current transaction has read */
+	struct pgno_set reads;       /* the pages of its snapshot that the current transaction has read */
 	bool lacks_reads;            /* Some are missing from the set. */
 	bool has_committed;          /* SQLite's parsed schema may be one that the store has never had. */
 	struct overlay *commit_into; /* an empty overlay that gets the pages of a commit; NULL: they are dropped */

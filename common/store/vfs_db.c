@@ -82,7 +82,7 @@ struct snapshot db_file_snapshot(const struct db_file *f)
 
 void db_file_track_read(struct db_file *f, uint32_t pgno)
 {
-	if (f->tracking.is_on && pgno <= f->snapshot.db_size_pages && !page_set_add(&f->tracking.reads, pgno))
+	if (f->tracking.is_on && pgno <= f->snapshot.db_size_pages && !pgno_set_add(&f->tracking.reads, pgno))
 		f->tracking.lacks_reads = true;
 }
 
@@ -166,7 +166,7 @@ static void pin(struct db_file *f)
 	if (f->read_set != NULL)
 		read_set_restart(f);
 	if (f->tracking.is_on) { /* db_read() empties SQLite's cache next. */
-		page_set_clear(&f->tracking.reads);
+		pgno_set_clear(&f->tracking.reads);
 		f->tracking.lacks_reads = false;
 	}
 }
@@ -183,7 +183,7 @@ static int db_close(sqlite3_file *file)
 	}
 	if (f->kind == DB_TRIAL)
 		overlay_fini(f->overlay);
-	page_set_fini(&f->tracking.reads);
+	pgno_set_fini(&f->tracking.reads);
 	return SQLITE_OK;
 }
 

@@ -46,7 +46,7 @@ void adoption_track_reads(sqlite3 *trial)
 
 bool adoption_has_read(sqlite3 *trial, uint32_t pgno)
 {
-	return page_set_has(&file_of_trial(trial)->tracking.reads, pgno);
+	return pgno_set_has(&file_of_trial(trial)->tracking.reads, pgno);
 }
 
 static enum adoption_outcome report(const struct refusal *why, struct errmsg *em)
@@ -172,8 +172,8 @@ static bool commit_trial(struct adoption *a, sqlite3 *trial, struct refusal *why
 static bool compute_diff(struct adoption *a, const struct db_tracking *tracking, const struct adoption_options *options,
 			 struct refusal *why)
 {
-	const struct page_set none = {0};
-	struct page_set written = {0};
+	const struct pgno_set none = {0};
+	struct pgno_set written = {0};
 	const struct page_txn txn = {.before = &a->before,
 				     .after = &a->after,
 				     .written = &written,
@@ -189,7 +189,7 @@ static bool compute_diff(struct adoption *a, const struct db_tracking *tracking,
 	for (uint32_t i = 0; ok && i < a->pages.page_count; i++)
 		ok = collect_page(&written, a->pages.pgnos[i], why);
 	ok = ok && page_diff_compute(&a->diff, &txn, why);
-	page_set_fini(&written);
+	pgno_set_fini(&written);
 	return ok;
 }
 

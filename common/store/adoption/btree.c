@@ -135,7 +135,7 @@ bool btree_visit_pointers(const struct db_view *v, uint32_t pgno, btree_visitor 
 
 struct collector {
 	const struct db_view *view;
-	struct page_set *targets;
+	struct pgno_set *targets;
 };
 
 static bool collect_target(void *arg, uint32_t at, uint32_t target, struct refusal *why)
@@ -146,12 +146,12 @@ static bool collect_target(void *arg, uint32_t at, uint32_t target, struct refus
 	return db_view_check_pointer(c->view, target, why) && collect_page_once(c->targets, target, why);
 }
 
-bool btree_collect_targets(const struct db_view *v, uint32_t pgno, struct page_set *targets, struct refusal *why)
+bool btree_collect_targets(const struct db_view *v, uint32_t pgno, struct pgno_set *targets, struct refusal *why)
 {
 	return btree_visit_pointers(v, pgno, collect_target, &(struct collector){v, targets}, why);
 }
 
-bool btree_collect_tree(const struct db_view *v, uint32_t root, struct page_set *tree, struct refusal *why)
+bool btree_collect_tree(const struct db_view *v, uint32_t root, struct pgno_set *tree, struct refusal *why)
 {
 	assert(tree->count == 0);
 	if (!collect_page(tree, root, why))

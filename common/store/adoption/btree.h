@@ -49,9 +49,9 @@ bool btree_visit_pointers(const struct db_view *v, uint32_t pgno, btree_visitor 
 			  struct refusal *why) MUST_CHECK;
 
 /* Adds the targets of those pointers to a set, which must not have any of them yet. */
-bool btree_collect_targets(const struct db_view *v, uint32_t pgno, struct page_set *targets,
+bool btree_collect_targets(const struct db_view *v, uint32_t pgno, struct pgno_set *targets,
 			   struct refusal *why) MUST_CHECK;
 /* Fills an empty set with all pages of a b-tree, including its overflow pages. */
-bool btree_collect_tree(const struct db_view *v, uint32_t root, struct page_set *tree, struct refusal *why) MUST_CHECK;
+bool btree_collect_tree(const struct db_view *v, uint32_t root, struct pgno_set *tree, struct refusal *why) MUST_CHECK;
 
 #endif

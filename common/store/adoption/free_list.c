@@ -23,12 +23,12 @@ struct free_list free_list_of(const struct db_view *v)
 				  .page_count = load_u32be(v->first + DB_HEADER_FREE_PAGES)};
 }
 
-static bool take_page(const struct db_view *v, uint32_t pgno, struct page_set *pages, struct refusal *why)
+static bool take_page(const struct db_view *v, uint32_t pgno, struct pgno_set *pages, struct refusal *why)
 {
 	return db_view_check_pointer(v, pgno, why) && collect_page_once(pages, pgno, why);
 }
 
-static bool take_trunk(struct free_list *list, const struct db_view *v, struct page_set *pages, struct refusal *why)
+static bool take_trunk(struct free_list *list, const struct db_view *v, struct pgno_set *pages, struct refusal *why)
 {
 	const uint8_t *trunk = db_view_page(v, list->first_trunk, why);
 	uint32_t leaf_count;
@@ -47,7 +47,7 @@ static bool take_trunk(struct free_list *list, const struct db_view *v, struct p
 	return true;
 }
 
-bool free_list_take(struct free_list *list, const struct db_view *v, size_t wanted, struct page_set *pages,
+bool free_list_take(struct free_list *list, const struct db_view *v, size_t wanted, struct pgno_set *pages,
 		    struct refusal *why)
 {
 	while (list->first_trunk != 0 && pages->count < wanted)
@@ -59,7 +59,7 @@ bool free_list_take(struct free_list *list, const struct db_view *v, size_t want
 	return true;
 }
 
-bool free_list_collect(const struct db_view *v, struct page_set *pages, struct refusal *why)
+bool free_list_collect(const struct db_view *v, struct pgno_set *pages, struct refusal *why)
 {
 	struct free_list list = free_list_of(v);
 
@@ -79,7 +79,7 @@ static void prepend_trunk(struct free_list *list, const uint32_t *pages, uint32_
 	list->page_count += count;
 }
 
-bool free_list_prepend(struct free_list *list, struct page_format format, const struct page_set *pages,
+bool free_list_prepend(struct free_list *list, struct page_format format, const struct pgno_set *pages,
 		       struct new_trunks *trunks, struct refusal *why)
 {
 	const size_t pages_per_trunk = 1 + leaf_slots(format) - UNUSED_LEAF_SLOTS;

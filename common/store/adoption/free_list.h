@@ -29,13 +29,13 @@ struct free_list free_list_of(const struct db_view *v);
 
 /* Moves whole trunks with their leaves from the front of the list into a set, until the set has at least `wanted` pages
  * or the list is empty. */
-bool free_list_take(struct free_list *list, const struct db_view *v, size_t wanted, struct page_set *pages,
+bool free_list_take(struct free_list *list, const struct db_view *v, size_t wanted, struct pgno_set *pages,
 		    struct refusal *why) MUST_CHECK;
 /* Fills an empty set with all free pages. */
-bool free_list_collect(const struct db_view *v, struct page_set *pages, struct refusal *why) MUST_CHECK;
+bool free_list_collect(const struct db_view *v, struct pgno_set *pages, struct refusal *why) MUST_CHECK;
 
 /* Puts a sorted set of pages at the front of the list, the lowest first. */
-bool free_list_prepend(struct free_list *list, struct page_format format, const struct page_set *pages,
+bool free_list_prepend(struct free_list *list, struct page_format format, const struct pgno_set *pages,
 		       struct new_trunks *trunks, struct refusal *why) MUST_CHECK;
 void new_trunks_fini(struct new_trunks *trunks);
 

@@ -10,9 +10,9 @@
 struct side {
 	const struct db_view *view;
 	struct schema_roots *schema;
-	struct page_set free;
-	struct page_set exempt;  /* the pages of the exempt b-tree */
-	struct page_set targets; /* the roots, and the targets of the pointers in the changed pages */
+	struct pgno_set free;
+	struct pgno_set exempt;  /* the pages of the exempt b-tree */
+	struct pgno_set targets; /* the roots, and the targets of the pointers in the changed pages */
 };
 
 struct comparison {
@@ -28,25 +28,25 @@ static bool read_side(struct side *s, struct refusal *why)
 
 static void side_fini(struct side *s)
 {
-	page_set_fini(&s->free);
-	page_set_fini(&s->exempt);
-	page_set_fini(&s->targets);
+	pgno_set_fini(&s->free);
+	pgno_set_fini(&s->exempt);
+	pgno_set_fini(&s->targets);
 }
 
 /* The exempt b-tree does not count. So its old pages stay as they are, and the pages that it has gained are free. */
 static bool is_in_use(const struct side *s, uint32_t pgno)
 {
 	return pgno <= s->view->size_pages && pgno != page_format_lock_byte_pgno(s->view->format) &&
-	       !page_set_has(&s->free, pgno) && !page_set_has(&s->exempt, pgno);
+	       !pgno_set_has(&s->free, pgno) && !pgno_set_has(&s->exempt, pgno);
 }
 
 static bool find_exempt_pages(struct comparison *c, struct refusal *why)
 {
 	const uint32_t root = c->txn->exempt_root;
 
-	if (!page_set_has(&c->before.schema->roots, root))
+	if (!pgno_set_has(&c->before.schema->roots, root))
 		return true;
-	if (!page_set_has(&c->after.schema->roots, root))
+	if (!pgno_set_has(&c->after.schema->roots, root))
 		return refuse(why, ADOPTION_SHARED_TABLE, "the transaction has dropped a shared table");
 	if (!btree_collect_tree(c->before.view, root, &c->before.exempt, why) ||
 	    !btree_collect_tree(c->after.view, root, &c->after.exempt, why))
@@ -83,12 +83,12 @@ static bool classify(struct comparison *c, uint32_t pgno, struct refusal *why)
 		return collect_page(&c->diff->freed, pgno, why);
 	if (!is_used)
 		return true;
-	if (!page_set_has(c->txn->written, pgno))
+	if (!pgno_set_has(c->txn->written, pgno))
 		return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u was allocated but not written", pgno);
 	return collect_page(&c->diff->allocated, pgno, why);
 }
 
-static bool classify_set(struct comparison *c, const struct page_set *set, struct refusal *why)
+static bool classify_set(struct comparison *c, const struct pgno_set *set, struct refusal *why)
 {
 	for (size_t i = 0; i < set->count; i++)
 		if (!classify(c, set->pages[i], why))
@@ -123,7 +123,7 @@ static bool collect_roots(struct side *s, struct refusal *why)
 	return true;
 }
 
-static bool collect_old_targets(struct comparison *c, const struct page_set *pages, struct refusal *why)
+static bool collect_old_targets(struct comparison *c, const struct pgno_set *pages, struct refusal *why)
 {
 	for (size_t i = 0; i < pages->count; i++)
 		if (!btree_collect_targets(c->before.view, pages->pages[i], &c->before.targets, why))
@@ -132,9 +132,9 @@ static bool collect_old_targets(struct comparison *c, const struct page_set *pag
 }
 
 /* Also finds the referrers. */
-static bool collect_new_targets(struct comparison *c, const struct page_set *pages, struct refusal *why)
+static bool collect_new_targets(struct comparison *c, const struct pgno_set *pages, struct refusal *why)
 {
-	struct page_set *targets = &c->after.targets;
+	struct pgno_set *targets = &c->after.targets;
 
 	for (size_t i = 0; i < pages->count; i++) {
 		const size_t first_target = targets->count;
@@ -142,7 +142,7 @@ static bool collect_new_targets(struct comparison *c, const struct page_set *pag
 		if (!btree_collect_targets(c->after.view, pages->pages[i], targets, why))
 			return false;
 		for (size_t k = first_target; k < targets->count; k++)
-			if (page_set_has(&c->diff->allocated, targets->pages[k]) &&
+			if (pgno_set_has(&c->diff->allocated, targets->pages[k]) &&
 			    !collect_page(&c->diff->referrers, pages->pages[i], why))
 				return false;
 	}
@@ -150,7 +150,7 @@ static bool collect_new_targets(struct comparison *c, const struct page_set *pag
 }
 
 /* Checks that the pointers that only this side has lead exactly to the pages that only this side uses. */
-static bool check_balance(const struct side *s, const struct side *other, const struct page_set *used_only_here,
+static bool check_balance(const struct side *s, const struct side *other, const struct pgno_set *used_only_here,
 			  struct refusal *why)
 {
 	for (size_t i = 0; i < s->targets.count; i++) {
@@ -158,11 +158,11 @@ static bool check_balance(const struct side *s, const struct side *other, const 
 
 		if (!is_in_use(s, pgno))
 			return refuse(why, ADOPTION_BAD_STRUCTURE, "a pointer leads to the free page %u", pgno);
-		if (!page_set_has(&other->targets, pgno) && !page_set_has(used_only_here, pgno))
+		if (!pgno_set_has(&other->targets, pgno) && !pgno_set_has(used_only_here, pgno))
 			return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u has gained or lost a pointer", pgno);
 	}
 	for (size_t i = 0; i < used_only_here->count; i++)
-		if (!page_set_has(&s->targets, used_only_here->pages[i]))
+		if (!pgno_set_has(&s->targets, used_only_here->pages[i]))
 			return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u was allocated or freed without its pointer",
 				      used_only_here->pages[i]);
 	return true;
@@ -184,7 +184,7 @@ static bool check_pointers(struct comparison *c, struct refusal *why)
 
 /* ---- dependencies */
 
-static bool depend_on(struct comparison *c, const struct page_set *set, struct refusal *why)
+static bool depend_on(struct comparison *c, const struct pgno_set *set, struct refusal *why)
 {
 	for (size_t i = 0; i < set->count; i++) {
 		const uint32_t pgno = set->pages[i];
@@ -212,7 +212,7 @@ bool page_diff_compute(struct page_diff *d, const struct page_txn *txn, struct r
 	const bool ok = read_side(&c.before, why) && read_side(&c.after, why) && find_exempt_pages(&c, why) &&
 			classify_pages(&c, why) && check_pointers(&c, why) && find_dependencies(&c, why);
 
-	page_set_sort(&d->allocated);
+	pgno_set_sort(&d->allocated);
 	side_fini(&c.before);
 	side_fini(&c.after);
 	schema_roots_fini(&old_schema);
@@ -221,15 +221,15 @@ bool page_diff_compute(struct page_diff *d, const struct page_txn *txn, struct r
 
 bool page_diff_has_image(const struct page_diff *d, uint32_t pgno)
 {
-	return page_set_has(&d->allocated, pgno) || page_set_has(&d->modified, pgno);
+	return pgno_set_has(&d->allocated, pgno) || pgno_set_has(&d->modified, pgno);
 }
 
 void page_diff_fini(struct page_diff *d)
 {
-	page_set_fini(&d->allocated);
-	page_set_fini(&d->freed);
-	page_set_fini(&d->modified);
-	page_set_fini(&d->referrers);
-	page_set_fini(&d->dependencies);
+	pgno_set_fini(&d->allocated);
+	pgno_set_fini(&d->freed);
+	pgno_set_fini(&d->modified);
+	pgno_set_fini(&d->referrers);
+	pgno_set_fini(&d->dependencies);
 	schema_roots_fini(&d->schema);
 }

@@ -20,20 +20,20 @@
 /* A transaction, as its pages show it. */
 struct page_txn {
 	const struct db_view *before, *after;
-	const struct page_set *written; /* includes every page whose bytes differ */
-	const struct page_set *read;
+	const struct pgno_set *written; /* includes every page whose bytes differ */
+	const struct pgno_set *read;
 	uint32_t exempt_root; /* as in adoption_options */
 };
 
 /* All zero at first. */
 struct page_diff {
-	struct page_set allocated; /* in use only after the transaction; sorted */
-	struct page_set freed;     /* in use only before it */
-	struct page_set modified;  /* in use before and after it, with other bytes; always has page 1 */
-	struct page_set referrers; /* the allocated and modified pages that point to an allocated page */
+	struct pgno_set allocated; /* in use only after the transaction; sorted */
+	struct pgno_set freed;     /* in use only before it */
+	struct pgno_set modified;  /* in use before and after it, with other bytes; always has page 1 */
+	struct pgno_set referrers; /* the allocated and modified pages that point to an allocated page */
 	/* The pages in use before the transaction that it has read, written or freed, and those of the schema. Page 1 is
 	 * left out, because every commit changes it. */
-	struct page_set dependencies;
+	struct pgno_set dependencies;
 	struct schema_roots schema; /* after the transaction */
 };
 

@@ -31,14 +31,14 @@ bool refuse_for_memory(struct refusal *why)
 	return refuse_for_error(why);
 }
 
-bool collect_page(struct page_set *set, uint32_t pgno, struct refusal *why)
+bool collect_page(struct pgno_set *set, uint32_t pgno, struct refusal *why)
 {
-	return page_set_add(set, pgno) || refuse_for_memory(why);
+	return pgno_set_add(set, pgno) || refuse_for_memory(why);
 }
 
-bool collect_page_once(struct page_set *set, uint32_t pgno, struct refusal *why)
+bool collect_page_once(struct pgno_set *set, uint32_t pgno, struct refusal *why)
 {
-	if (page_set_has(set, pgno))
+	if (pgno_set_has(set, pgno))
 		return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u has two pointers", pgno);
 	return collect_page(set, pgno, why);
 }

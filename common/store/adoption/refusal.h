@@ -10,7 +10,7 @@
 
 #include "common/base/err.h"
 #include "common/store/adoption/outcome.h"
-#include "common/store/page_set.h"
+#include "common/store/pgno_set.h"
 
 struct refusal {
 	enum adoption_outcome outcome;
@@ -22,8 +22,8 @@ bool refuse(struct refusal *why, enum adoption_outcome outcome, const char *form
 bool refuse_for_error(struct refusal *why); /* why->em has the error already. */
 bool refuse_for_memory(struct refusal *why);
 
-/* page_set_add() with a refusal. The second also refuses a page that is a member already. */
-bool collect_page(struct page_set *set, uint32_t pgno, struct refusal *why) MUST_CHECK;
-bool collect_page_once(struct page_set *set, uint32_t pgno, struct refusal *why) MUST_CHECK;
+/* pgno_set_add() with a refusal. The second also refuses a page that is a member already. */
+bool collect_page(struct pgno_set *set, uint32_t pgno, struct refusal *why) MUST_CHECK;
+bool collect_page_once(struct pgno_set *set, uint32_t pgno, struct refusal *why) MUST_CHECK;
 
 #endif

@@ -7,22 +7,22 @@
 
 uint32_t relocation_new_pgno(const struct relocation *r, uint32_t pgno)
 {
-	const struct page_set *allocated = &r->diff->allocated;
+	const struct pgno_set *allocated = &r->diff->allocated;
 
-	return page_set_has(allocated, pgno) ? r->numbers.pages[page_set_rank(allocated, pgno)] : pgno;
+	return pgno_set_has(allocated, pgno) ? r->numbers.pages[pgno_set_rank(allocated, pgno)] : pgno;
 }
 
 /* ---- allocating and freeing */
 
 /* The lowest pages become new numbers, and the others stay free. */
-static bool divide_free_pages(struct relocation *r, struct page_set *taken, struct page_set *unused,
+static bool divide_free_pages(struct relocation *r, struct pgno_set *taken, struct pgno_set *unused,
 			      struct refusal *why)
 {
-	page_set_sort(taken);
+	pgno_set_sort(taken);
 	for (size_t i = 0; i < taken->count; i++) {
 		const uint32_t pgno = taken->pages[i];
 
-		if (page_set_has(&r->diff->dependencies, pgno))
+		if (pgno_set_has(&r->diff->dependencies, pgno))
 			return refuse(why, ADOPTION_PAGE_CHANGED, "another write has freed page %u", pgno);
 		if (!collect_page(i < r->diff->allocated.count ? &r->numbers : unused, pgno, why))
 			return false;
@@ -42,19 +42,19 @@ static bool extend_file(struct relocation *r, struct refusal *why)
 	return true;
 }
 
-static bool release_pages(struct relocation *r, struct page_set *unused, struct refusal *why)
+static bool release_pages(struct relocation *r, struct pgno_set *unused, struct refusal *why)
 {
 	for (size_t i = 0; i < r->diff->freed.count; i++)
 		if (!collect_page_once(unused, r->diff->freed.pages[i], why))
 			return false;
-	page_set_sort(unused);
+	pgno_set_sort(unused);
 	return free_list_prepend(&r->free_list, r->tip->format, unused, &r->trunks, why);
 }
 
 /* Both the old and the new numbers ascend, so the pages keep the order in the file that SQLite has given them. */
 static bool choose_numbers(struct relocation *r, struct refusal *why)
 {
-	struct page_set taken = {0}, unused = {0};
+	struct pgno_set taken = {0}, unused = {0};
 	size_t wanted = r->diff->allocated.count;
 	bool ok;
 
@@ -64,8 +64,8 @@ static bool choose_numbers(struct relocation *r, struct refusal *why)
 	r->free_list = free_list_of(r->tip);
 	ok = free_list_take(&r->free_list, r->tip, wanted, &taken, why) && divide_free_pages(r, &taken, &unused, why) &&
 	     extend_file(r, why) && release_pages(r, &unused, why);
-	page_set_fini(&taken);
-	page_set_fini(&unused);
+	pgno_set_fini(&taken);
+	pgno_set_fini(&unused);
 	return ok;
 }
 
@@ -138,9 +138,9 @@ static const uint8_t *read_result(void *arg, uint32_t pgno)
 {
 	const struct relocation *r = arg;
 
-	if (page_set_has(&r->numbers, pgno))
-		return r->after->read(r->after->arg, r->diff->allocated.pages[page_set_rank(&r->numbers, pgno)]);
-	if (page_set_has(&r->diff->modified, pgno))
+	if (pgno_set_has(&r->numbers, pgno))
+		return r->after->read(r->after->arg, r->diff->allocated.pages[pgno_set_rank(&r->numbers, pgno)]);
+	if (pgno_set_has(&r->diff->modified, pgno))
 		return r->after->read(r->after->arg, pgno);
 	for (size_t i = 0; i < r->trunks.count; i++)
 		if (r->trunks.pgnos[i] == pgno)
@@ -150,7 +150,7 @@ static const uint8_t *read_result(void *arg, uint32_t pgno)
 
 /* targets begins with the roots. The rewritten pages must add each other new page, and the new trunks each freed page.
  * No page may be added twice, so none of them is both free and in use. */
-static bool check_targets(const struct relocation *r, const struct db_view *result, struct page_set *targets,
+static bool check_targets(const struct relocation *r, const struct db_view *result, struct pgno_set *targets,
 			  struct refusal *why)
 {
 	struct free_list list = free_list_of(result);
@@ -159,14 +159,14 @@ static bool check_targets(const struct relocation *r, const struct db_view *resu
 		if (!btree_collect_targets(result, relocation_new_pgno(r, r->diff->referrers.pages[i]), targets, why))
 			return false;
 	for (size_t i = 0; i < r->numbers.count; i++)
-		if (!page_set_has(targets, r->numbers.pages[i]))
+		if (!pgno_set_has(targets, r->numbers.pages[i]))
 			return refuse(why, ADOPTION_BAD_STRUCTURE, "the new page %u has no pointer",
 				      r->numbers.pages[i]);
 	for (size_t i = 0; i < r->trunks.count; i++)
 		if (!free_list_take(&list, result, targets->count + 1, targets, why))
 			return false;
 	for (size_t i = 0; i < r->diff->freed.count; i++)
-		if (!page_set_has(targets, r->diff->freed.pages[i]))
+		if (!pgno_set_has(targets, r->diff->freed.pages[i]))
 			return refuse(why, ADOPTION_BAD_STRUCTURE, "the freed page %u is lost",
 				      r->diff->freed.pages[i]);
 	return true;
@@ -212,6 +212,6 @@ bool relocation_run(struct relocation *r, struct refusal *why)
 
 void relocation_fini(struct relocation *r)
 {
-	page_set_fini(&r->numbers);
+	pgno_set_fini(&r->numbers);
 	new_trunks_fini(&r->trunks);
 }

@@ -22,7 +22,7 @@ struct relocation {
 	uint8_t *(*edit)(void *arg, uint32_t pgno);
 
 	/* The result, all zero at first. */
-	struct page_set numbers; /* numbers.pages[i] replaces diff->allocated.pages[i]. */
+	struct pgno_set numbers; /* numbers.pages[i] replaces diff->allocated.pages[i]. */
 	struct new_trunks trunks;
 	struct free_list free_list;
 	uint32_t size_pages;

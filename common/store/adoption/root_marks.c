@@ -6,7 +6,7 @@
 #include "common/store/adoption/schema_roots.h"
 
 struct new_roots {
-	const struct page_set *old_roots;
+	const struct pgno_set *old_roots;
 	sqlite3_str *list; /* separated by commas */
 };
 
@@ -17,7 +17,7 @@ static int list_if_new(void *arg, int column_count, char **values, char **names)
 
 	(void)column_count;
 	(void)names;
-	if (!page_set_has(found->old_roots, root))
+	if (!pgno_set_has(found->old_roots, root))
 		sqlite3_str_appendf(found->list, "%s%u", sqlite3_str_length(found->list) > 0 ? "," : "", root);
 	return 0;
 }
@@ -34,7 +34,7 @@ static int mark(sqlite3 *db, const char *list)
 	return rc;
 }
 
-int root_marks_add(sqlite3 *db, const struct page_set *old_roots)
+int root_marks_add(sqlite3 *db, const struct pgno_set *old_roots)
 {
 	struct new_roots found = {old_roots, sqlite3_str_new(NULL)};
 	int rc =

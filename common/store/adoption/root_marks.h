@@ -4,10 +4,10 @@
 
 #include <sqlite3.h>
 
-#include "common/store/page_set.h"
+#include "common/store/pgno_set.h"
 
 /* Adds ROOT_MARK to each root in db's open transaction that is not in old_roots. SQLite keeps its parsed schema, so the
  * transaction can still commit. Returns an SQLite result code. */
-int root_marks_add(sqlite3 *db, const struct page_set *old_roots);
+int root_marks_add(sqlite3 *db, const struct pgno_set *old_roots);
 
 #endif

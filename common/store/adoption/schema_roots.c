@@ -120,8 +120,8 @@ bool schema_roots_read(struct schema_roots *s, const struct db_view *v, struct r
 
 void schema_roots_fini(struct schema_roots *s)
 {
-	page_set_fini(&s->pages);
-	page_set_fini(&s->roots);
+	pgno_set_fini(&s->pages);
+	pgno_set_fini(&s->roots);
 	free(s->marked);
 	*s = (struct schema_roots){0};
 }

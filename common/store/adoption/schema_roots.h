@@ -28,8 +28,8 @@ struct marked_root {
 
 /* All zero at first. */
 struct schema_roots {
-	struct page_set pages; /* of sqlite_schema itself */
-	struct page_set roots; /* of all tables and indexes, without their marks */
+	struct pgno_set pages; /* of sqlite_schema itself */
+	struct pgno_set roots; /* of all tables and indexes, without their marks */
 	struct marked_root *marked;
 	size_t marked_count, marked_capacity;
 };

@@ -1,5 +1,5 @@
-/* page_set.c - see page_set.h. */
-#include "common/store/page_set.h"
+/* pgno_set.c - see pgno_set.h. */
+#include "common/store/pgno_set.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -8,16 +8,16 @@
 
 #define BLOCK_PAGES 8192u
 
-void page_set_fini(struct page_set *set)
+void pgno_set_fini(struct pgno_set *set)
 {
 	for (size_t i = 0; i < set->block_count; i++)
 		free(set->blocks[i]);
 	free(set->blocks);
 	free(set->pages);
-	*set = (struct page_set){0};
+	*set = (struct pgno_set){0};
 }
 
-static uint8_t *byte_of(const struct page_set *set, uint32_t pgno)
+static uint8_t *byte_of(const struct pgno_set *set, uint32_t pgno)
 {
 	return &set->blocks[pgno / BLOCK_PAGES][pgno % BLOCK_PAGES / 8];
 }
@@ -27,21 +27,21 @@ static uint8_t bit_of(uint32_t pgno)
 	return (uint8_t)(1u << pgno % 8);
 }
 
-void page_set_clear(struct page_set *set)
+void pgno_set_clear(struct pgno_set *set)
 {
 	for (size_t i = 0; i < set->count; i++)
 		*byte_of(set, set->pages[i]) = 0;
 	set->count = 0;
 }
 
-bool page_set_has(const struct page_set *set, uint32_t pgno)
+bool pgno_set_has(const struct pgno_set *set, uint32_t pgno)
 {
 	const size_t block = pgno / BLOCK_PAGES;
 
 	return block < set->block_count && set->blocks[block] != NULL && (*byte_of(set, pgno) & bit_of(pgno)) != 0;
 }
 
-static bool reserve_block(struct page_set *set, size_t block)
+static bool reserve_block(struct pgno_set *set, size_t block)
 {
 	if (!ARRAY_RESERVE(set->blocks, set->block_capacity, block + 1))
 		return false;
@@ -52,9 +52,9 @@ static bool reserve_block(struct page_set *set, size_t block)
 	return set->blocks[block] != NULL;
 }
 
-bool page_set_add(struct page_set *set, uint32_t pgno)
+bool pgno_set_add(struct pgno_set *set, uint32_t pgno)
 {
-	if (page_set_has(set, pgno))
+	if (pgno_set_has(set, pgno))
 		return true;
 	if (!reserve_block(set, pgno / BLOCK_PAGES) || !ARRAY_RESERVE(set->pages, set->capacity, set->count + 1))
 		return false;
@@ -70,13 +70,13 @@ static int by_number(const void *a, const void *b)
 	return x < y ? -1 : x > y;
 }
 
-void page_set_sort(struct page_set *set)
+void pgno_set_sort(struct pgno_set *set)
 {
 	if (set->count > 1)
 		qsort(set->pages, set->count, sizeof(*set->pages), by_number);
 }
 
-size_t page_set_rank(const struct page_set *set, uint32_t pgno)
+size_t pgno_set_rank(const struct pgno_set *set, uint32_t pgno)
 {
 	const uint32_t *member = bsearch(&pgno, set->pages, set->count, sizeof(*set->pages), by_number);
 
