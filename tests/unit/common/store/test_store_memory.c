@@ -6,6 +6,7 @@
  * operation says so and left nothing behind: the same operation then succeeds, checksums fit, and a reopened store
  * holds what was acknowledged and nothing else.
  */
+#include "tests/unit/common/store/adoption/adoption_fixture.h"
 #include "tests/unit/common/store/store_fixture.h"
 
 #define ATTEMPTS_MAX 500
@@ -63,6 +64,27 @@ static bool disarm(void)
 {
 	allocations_left = -1;
 	return failed;
+}
+
+UNIT_TEST(an_adoption_without_memory_changes_nothing)
+{
+	struct fixture f;
+	bool hit = true;
+
+	set_up(&f);
+	SQL(f.w, GROW_A ";" GROW_B ";" GROW_B "; DELETE FROM b");
+	for (long n = 0; hit; n++) {
+		sqlite3 *trial = begin_trial(&f, "CREATE TABLE c AS SELECT * FROM a; DELETE FROM a");
+		enum adoption_outcome outcome;
+
+		arm(n);
+		outcome = stage(trial);
+		hit = disarm();
+		CU_ASSERT_EQUAL_FATAL(outcome, hit ? ADOPTION_FAILED : ADOPTION_OK);
+		SQL(f.w, "BEGIN IMMEDIATE; COMMIT");
+		UNIT_EQ(VALUE(f.w, "SELECT count(*) FROM a"), hit ? 2 : 0);
+	}
+	tear_down(&f, 0);
 }
 
 static void test_a_commit_without_memory_changes_nothing(void)
