@@ -126,6 +126,25 @@ bool claimant_begin_write(struct claimant *c, uint64_t label)
 	return c->role == CLAIMANT_WRITE;
 }
 
+/* Mutex held. */
+static void uncount(struct claims *all)
+{
+	if (--all->counted > 0 || all->for_counted.role == CLAIMANT_ABSENT)
+		return;
+	scheduler_leave(all->scheduler, &all->for_counted.owner);
+	all->for_counted.role = CLAIMANT_ABSENT;
+}
+
+void claimant_stop_counting(struct claimant *c, uint64_t label)
+{
+	assert(c->role == CLAIMANT_COUNTED);
+	pthread_mutex_lock(&c->all->mutex);
+	c->role = CLAIMANT_WRITE;
+	scheduler_join(c->all->scheduler, &c->owner, label);
+	uncount(c->all);
+	claims_unlock(c->all);
+}
+
 bool claimant_claim_everything(struct claimant *c, uint64_t label)
 {
 	union claim_buffer buffer;
@@ -229,6 +248,31 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	return verdict;
 }
 
+/* Only the owner's own requests change the claims that it holds, so this needs no mutex. */
+bool claimant_list_writes(const struct claimant *c, bool has_ddl, struct claim_set *out)
+{
+	union claim_buffer buffer;
+	struct claim_set keys = {0};
+
+	if (has_ddl && claimant_finds_other_locker(c)) /* It may have dropped a table with locked rows. */
+		return false;
+	if (has_ddl)
+		claim_set_add(out, row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS));
+	for (size_t i = 0; i < c->owner.held_count; i++) {
+		const struct row_claim *held = c->owner.own[i].claim;
+
+		if (held->shape.kind != CLAIM_WRITE)
+			continue;
+		if (held->shape.ignores_locks)
+			claim_set_add(out, held);
+		else /* A merged claim would wait for the locks of other rows. */
+			claim_set_add_exact(&keys, held);
+	}
+	claim_set_add_all(out, &keys);
+	buf_fini(&keys.bytes);
+	return (has_ddl || claimant_is_transaction(c)) && !c->owner.has_dropped_claim && c->all->drop_percent == 0;
+}
+
 void claimant_set_turn(struct claimant *c, uint64_t turn_ms)
 {
 	struct claimant *holder = c->role == CLAIMANT_COUNTED ? &c->all->for_counted : c;
@@ -269,12 +313,10 @@ static void leave(struct claimant *c)
 	assert(c->wait.wake == NULL);
 	all->write_lockers -= c->has_write_lock;
 	c->has_write_lock = false;
-	if (c->role != CLAIMANT_COUNTED) {
+	if (c->role != CLAIMANT_COUNTED)
 		scheduler_leave(all->scheduler, &c->owner);
-	} else if (--all->counted == 0 && all->for_counted.role != CLAIMANT_ABSENT) {
-		scheduler_leave(all->scheduler, &all->for_counted.owner);
-		all->for_counted.role = CLAIMANT_ABSENT;
-	}
+	else
+		uncount(all);
 	if (c->role == CLAIMANT_TRANSACTION && --all->transactions == 0)
 		all->in_use_until_ms = MAX(all->in_use_until_ms, clock_coarse_ms() + IN_USE_MS);
 	claims_unlock(all);

@@ -70,12 +70,16 @@ bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_
 bool claimant_bypass_snapshot(struct claimant *c, const struct claim_set *reads);          /* see scheduler.h */
 /* Before a job goes to the writer. Returns whether the job must claim its writes. */
 bool claimant_begin_write(struct claimant *c, uint64_t label);
+/* A counted write must claim its writes after all. It will take long, and transactions should not wait for it. */
+void claimant_stop_counting(struct claimant *c, uint64_t label);
 /* Before a write that may change any row, and cannot be undone. */
 bool claimant_claim_everything(struct claimant *c, uint64_t label);
 /* Before a transaction takes the write lock. It may pass the holders of locks; see engine/locks/write_check.h. */
 bool claimant_claim_write_lock(struct claimant *c, uint64_t label);
 void claimant_note_activity(struct claimant *c); /* before each further request under the write lock */
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set);
+/* Adds the claims for a transaction's commit without a replay. False: some of its writes are unknown. */
+bool claimant_list_writes(const struct claimant *c, bool has_ddl, struct claim_set *out);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);
 /* The transaction goes on without the write lock, under which it has committed nothing. Its earlier claims remain. */

@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/store/adoption/adoption.h"
 #include "common/store/overlay.h"
 #include "common/store/txn_gate.h"
 #include "engine/rows/grizzly_rows.h"
@@ -46,7 +47,7 @@ static void release_snapshot(struct pooled_conn *p)
 	p->entered = NULL;
 }
 
-static void close_conn(struct pooled_conn *p)
+void conn_pool_close(struct pooled_conn *p)
 {
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
@@ -65,6 +66,8 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
 	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=750", NULL, NULL, NULL) == SQLITE_OK &&
 	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
+		if (pool->options.may_be_adopted)
+			adoption_track_reads(db);
 		if (grizzly_rows_register(db) == SQLITE_OK)
 			return p;
 		query_conn_free(p->conn);
@@ -186,7 +189,7 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 	if (rc == SQLITE_OK)
 		return p;
 	conn_error(p->conn, rc, error);
-	close_conn(p);
+	conn_pool_close(p);
 	return NULL;
 }
 
@@ -227,7 +230,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 {
 	assert(!p->conn->guard.armed);
 	if (query_conn_is_spent(p->conn) || db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
-		close_conn(p);
+		conn_pool_close(p);
 		return;
 	}
 	conn_rollback(p->conn);
@@ -292,7 +295,7 @@ void conn_pool_sweep(struct conn_pool *pool, uint64_t keep_lsn, uint64_t now_ms)
 	struct pooled_conn *p;
 
 	while ((p = take_expired(pool, keep_lsn, now_ms)) != NULL)
-		close_conn(p);
+		conn_pool_close(p);
 }
 
 struct conn_pool_counters conn_pool_get_counters(struct conn_pool *pool)

@@ -17,7 +17,8 @@ struct conn_pool;
 
 struct pooled_conn {
 	struct query_conn *conn;
-	bool is_resumed; /* it is as the owner left it; otherwise it has only run BEGIN */
+	bool is_resumed;        /* it is as the owner left it; otherwise it has only run BEGIN */
+	size_t unchecked_count; /* of the transaction's first statements, whose reads may have run elsewhere */
 
 	/* An older snapshot that the owner makes it read. The pool releases it after the rollback. */
 	struct store_holds *holds;
@@ -49,6 +50,8 @@ struct pooled_conn *conn_pool_resume(struct conn_pool *pool, uint64_t owner, uin
 /* Both return a connection whose guard is disarmed. The first leaves its transaction open if there is room. */
 void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position);
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p);
+
+void conn_pool_close(struct pooled_conn *p); /* instead, if it cannot be used again */
 
 /* Instead of returning the connection, the owner keeps it, so that it is never evicted. Returns its memory. */
 size_t conn_pool_detach(struct pooled_conn *p);

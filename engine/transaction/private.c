@@ -98,6 +98,22 @@ void private_return_conn(const struct stream_run *run, struct pooled_conn *p, bo
 	count_large_bytes(s, is_large ? s->conn_bytes + s->log.end.bytes : 0);
 }
 
+bool private_may_commit_in_place(const struct stream_run *run)
+{
+	const struct txn_log_mark *end = &run->stream->log.end;
+
+	return run->start.state.txn == TXN_PRIVATE && run->start.state.is_parallel &&
+	       run->last_write <= run->start.step && !end->has_gap && !end->has_moved;
+}
+
+struct pooled_conn *private_take_for_commit(struct stream *s)
+{
+	struct pooled_conn *own = s->conn;
+
+	s->conn = NULL;
+	return own != NULL ? own : conn_pool_resume(s->conns, s->number, s->log.end.count);
+}
+
 void private_end(struct stream *s)
 {
 	if (s->conn != NULL)

@@ -23,6 +23,11 @@ bool private_is_due(const struct stream_run *run, const struct txn_log *log, uin
 struct pooled_conn *private_take_conn(struct stream *s, struct query_error *error);
 void private_return_conn(const struct stream_run *run, struct pooled_conn *p, bool is_intact);
 
+/* Whether the next segment is the transaction's COMMIT, and its connection could run that without a replay. */
+bool private_may_commit_in_place(const struct stream_run *run);
+/* Takes that connection, for conn_pool_close(). NULL: the transaction has lost it. */
+struct pooled_conn *private_take_for_commit(struct stream *s);
+
 /* The stream's transaction has ended, or has taken the write lock. Call it before s->state shows that. */
 void private_end(struct stream *s);
 

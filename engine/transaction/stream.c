@@ -305,6 +305,14 @@ static void run_privately(struct segment *g, struct query_conn *c, const atomic_
 	g->on.limits = NULL;
 }
 
+/* A RELEASE that commits has already run on the connection. */
+static bool needs_conn_again(const struct stream_run *run, const struct query_conn *c)
+{
+	if (run->next == PLACE_BATCH)
+		return c->options.may_be_adopted && !run->at.state.began_by_savepoint;
+	return run->next == PLACE_DONE || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
+}
+
 void stream_run_private(struct stream_run *run, struct query_conn *reader, const atomic_bool *cancelled)
 {
 	struct stream *s = run->stream;
@@ -328,16 +336,17 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 		return;
 	}
 	g.has_entered = p->is_resumed;
-	if (!p->is_resumed)
+	if (!p->is_resumed) {
 		s->log.end.replayed += before.effect_count;
+		p->unchecked_count = before.has_moved ? 0 : txn_log_count_to_last_read(&s->log);
+	}
 	run_privately(&g, p->conn, cancelled);
 	redirect(&g, &before);
 	if (run->next == PLACE_LOCK) /* The writer begins the segment again. */
 		run->options.limits.deadline_ms += clock_coarse_ms() - began_ms;
 	if (run->next != PLACE_SLOW_PRIVATE) {
-		const bool pauses = run->next == PLACE_DONE || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
-
-		private_return_conn(run, p, pauses && g.has_entered && run->at.state.txn == TXN_PRIVATE);
+		private_return_conn(
+		    run, p, needs_conn_again(run, p->conn) && g.has_entered && run->at.state.txn == TXN_PRIVATE);
 		return;
 	}
 	/* If each request lost the connection in this way, the time would be quadratic. */
@@ -417,6 +426,17 @@ static void repeat_lost_work(struct stream_run *run)
 	run->next = PLACE_BATCH;
 }
 
+/* False: the segment must not run; see keyed_run_look_up(). */
+static bool begin_write(struct stream_run *run, struct query_conn *c)
+{
+	assert(run->start.state.txn != TXN_LOCK);
+	run_go_back(run, &run->start); /* (1) */
+	run->has_begun = false;
+	run->next = PLACE_FAILED;
+	c->pace.outgrown = false;
+	return keyed_run_look_up(run, c);
+}
+
 enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
 				 bool *batch_lost)
 {
@@ -425,12 +445,7 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 			    .on = {.conn = c, .pace = c->write_pace, .may_spend = true},
 			    .log = &run->stream->log};
 
-	assert(run->start.state.txn != TXN_LOCK);
-	run_go_back(run, &run->start); /* (1) */
-	run->has_begun = false;
-	run->next = PLACE_FAILED;
-	c->pace.outgrown = false;
-	if (!keyed_run_look_up(run, c)) {
+	if (!begin_write(run, c)) {
 		*batch_lost = !conn_in_transaction(c);
 		if (run->is_repeated)
 			return QUERY_OK;
@@ -459,6 +474,33 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		repeat_lost_work(run);
 	*error = run->error;
 	return error->code;
+}
+
+bool stream_run_commit_in_place(struct stream_run *run, struct query_conn *c)
+{
+	struct segment g = {.run = run,
+			    .place = PLACE_BATCH,
+			    .on = {.conn = c, .pace = QUERY_PATIENT, .may_spend = true},
+			    .log = &run->stream->log,
+			    .has_entered = true};
+
+	assert(private_may_commit_in_place(run));
+	if (!begin_write(run, c))
+		return false;
+	run_on_writer(&g);
+	return run->next != PLACE_FAILED && !g.is_lost && run->at.state.txn == TXN_NONE &&
+	       run->pipeline->steps[run->start.step].outcome == STEP_OK && clean_up(run, c) == QUERY_OK;
+}
+
+bool stream_run_mentions(const struct stream_run *run, const char *word)
+{
+	for (size_t i = run->start.step; i < run->pipeline->step_count; i++) {
+		const char *sql = run->pipeline->steps[i].statement.sql;
+
+		if (sql != NULL && strcasestr(sql, word) != NULL)
+			return true;
+	}
+	return txn_log_mentions(&run->stream->log, word);
 }
 
 static void take_log(struct stream_run *run, struct txn_log *log)

@@ -215,6 +215,11 @@ static inline uint64_t stream_run_replay_us(const struct stream_run *run)
 enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
 				 bool *batch_lost);
 
+/* The same segment without its replay, on the connection of private_take_for_commit(). False: it has not committed. */
+bool stream_run_commit_in_place(struct stream_run *run, struct query_conn *c);
+/* Whether the word is anywhere in the SQL of the pipeline or of the open transaction. */
+bool stream_run_mentions(const struct stream_run *run, const char *word);
+
 /* How a segment in PLACE_LOCK leaves the writer's transaction. */
 enum lock_need {
 	LOCK_NEEDS_LOG,        /* it may be rolled back: the log has the stream's transaction */

@@ -154,6 +154,30 @@ bool txn_log_is_replayed_often(const struct txn_log *log)
 	return txn_replays_are_many(log->end.replayed, log->end.count + log->end.of_all.ops / OPS_OF_A_REPLAYED);
 }
 
+size_t txn_log_count_to_last_read(const struct txn_log *log)
+{
+	const struct txn_entry *effect = log->first_effect;
+	size_t count = 0, reads = log->end.count - log->end.effect_count;
+
+	for (const struct txn_entry *e = log->first; reads > 0; e = e->next, count++) {
+		if (e == effect)
+			effect = e->next_effect;
+		else
+			reads--;
+	}
+	return count;
+}
+
+bool txn_log_mentions(const struct txn_log *log, const char *word)
+{
+	const char *last = NULL;
+
+	for (const struct txn_entry *e = log->first; e != NULL; last = e->statement.sql, e = e->next)
+		if (e->statement.sql != last && strcasestr(e->statement.sql, word) != NULL)
+			return true;
+	return false;
+}
+
 /* ---- replays */
 
 /* The statements came in many requests, so together they may exceed the limits on memory of one. */
@@ -163,8 +187,8 @@ static void renew_memory_limits(struct guard *guard)
 	guard_resume(guard_suspend());
 }
 
-enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
-				  const struct query_statement **changed, struct query_error *error)
+static enum execution_end replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
+				 size_t count_max, const struct query_statement **changed, struct query_error *error)
 {
 	const struct txn_entry *e = scope == REPLAY_ALL ? log->first : log->first_effect;
 	enum execution_end end = EXECUTION_DONE;
@@ -179,7 +203,8 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 		return EXECUTION_FATAL;
 	if (scope == REPLAY_ALL && log->end.has_gap)
 		return EXECUTION_FAILED;
-	for (; e != NULL && end == EXECUTION_DONE; e = scope == REPLAY_ALL ? e->next : e->next_effect) {
+	for (; e != NULL && end == EXECUTION_DONE && count_max-- > 0;
+	     e = scope == REPLAY_ALL ? e->next : e->next_effect) {
 		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
 			renew_memory_limits(&on->conn->guard);
 		end = txn_entry_replay(e, &as_before, error);
@@ -189,7 +214,13 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	return end;
 }
 
-bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *batch_lost)
+enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
+				  const struct query_statement **changed, struct query_error *error)
+{
+	return replay(log, on, scope, SIZE_MAX, changed, error);
+}
+
+bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c, bool *batch_lost)
 {
 	const struct executor on = {.conn = c, .pace = QUERY_PATIENT, .may_write = true};
 	const struct query_statement *changed;
@@ -200,7 +231,7 @@ bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *
 	if (*batch_lost)
 		return false;
 	guard_arm(&c->guard, CHECK_OPS_MAX, 0, NULL);
-	holds = txn_log_replay(log, &on, REPLAY_ALL, &changed, &error) == EXECUTION_DONE;
+	holds = replay(log, &on, REPLAY_ALL, count, &changed, &error) == EXECUTION_DONE;
 	guard_disarm(&c->guard);
 	*batch_lost = query_savepoint_close(c, false, &error) != QUERY_OK;
 	conn_state_reset(c);

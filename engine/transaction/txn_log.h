@@ -97,8 +97,12 @@ enum replay_scope {
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
 				  const struct query_statement **changed, struct query_error *error);
 
-/* Whether a short log shows the same behind all that the writer's open batch has done. Changes nothing, unless
- * *batch_lost is set as by query_write(). */
-bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *batch_lost);
+/* The number of statements up to the last one that REPLAY_EFFECTS leaves out. */
+size_t txn_log_count_to_last_read(const struct txn_log *log);
+bool txn_log_mentions(const struct txn_log *log, const char *word); /* anywhere in its SQL, in any case */
+
+/* Whether the first `count` statements are short, and show the same behind all that the writer's open batch has done.
+ * Changes nothing, unless *batch_lost is set as by query_write(). */
+bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c, bool *batch_lost);
 
 #endif

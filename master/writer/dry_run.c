@@ -3,7 +3,8 @@
  *
  * Each dry run has a connection of its own over the visible snapshot (store_open_trial()), and is always rolled back.
  * The threads have a low priority, so that endless jobs take little from others. When more jobs wait than there are
- * threads, each gets a time slice (time_slice.h).
+ * threads, each gets a time slice (time_slice.h). With query.parallel_long_writes, the same threads have the normal
+ * priority, and execute private runs (private_run.c).
  */
 #include "master/writer/writer_priv.h"
 
@@ -20,9 +21,9 @@
 #define NICE 10 /* this work may be for nothing */
 
 /* Called while a job runs. Takes no lock, because a thread of low priority may lose the CPU while it holds one. */
-static bool must_preempt(void *arg)
+bool dry_run_must_preempt(void *thread)
 {
-	struct dry_run_thread *t = arg;
+	struct dry_run_thread *t = thread;
 
 	if (t->writer->dry_runs.stopping ||
 	    (t->writer->dry_runs.others_wait && thread_cpu_us() - t->began_cpu_us >= t->allowed_us))
@@ -56,29 +57,46 @@ static enum query_code write_job(struct query_conn *conn, const struct write_job
 	return code;
 }
 
+enum query_code dry_run_write(struct query_conn *conn, const struct write_job *job, struct buf *answer,
+			      struct query_error *error)
+{
+	struct errmsg em = {0};
+
+	if (write_job(conn, job, answer, error) == QUERY_OK)
+		error->code = QUERY_OK;
+	else if (store_trial_error(conn->db, &em) != DB_OK)
+		job_use_stores_reason(error, &em);
+	return error->code;
+}
+
+struct query_conn *dry_run_connect(const struct writer *w, bool (*yields)(void *arg), void *arg,
+				   struct query_error *error)
+{
+	const struct query_conn_options options = {.statement_cache_max = 32, .yields = yields, .yields_arg = arg};
+	struct query_conn *conn = NULL;
+	struct errmsg em = {0};
+	sqlite3 *db;
+
+	if (store_open_trial(w->options.store, &db, &em) == DB_OK && writer_connect(w, &conn, db, options, &em) == DB_OK)
+		return conn;
+	query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	query_conn_free(conn);
+	return NULL;
+}
+
 /* Runs the job as the writer would, and undoes it. */
 static void execute(struct dry_run_thread *t, const struct write_job *job, struct query_error *error)
 {
-	const struct query_conn_options options = {.statement_cache_max = 32, .yields = must_preempt, .yields_arg = t};
-	struct query_conn *conn = NULL;
+	struct query_conn *conn = dry_run_connect(t->writer, dry_run_must_preempt, t, error);
 	struct errmsg em = {0};
 	struct buf answer = {0};
-	sqlite3 *db;
 
-	if (store_open_trial(t->writer->options.store, &db, &em) != DB_OK ||
-	    writer_connect(t->writer, &conn, db, options, &em) != DB_OK) {
-		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-		goto done;
+	if (conn != NULL && capture_if_on(conn, error) == QUERY_OK) {
+		if (job->alone || query_batch_begin(conn, &em) == DB_OK)
+			dry_run_write(conn, job, &answer, error);
+		else
+			query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	}
-	if (capture_if_on(conn, error) != QUERY_OK)
-		goto done;
-	if (!job->alone && query_batch_begin(conn, &em) != DB_OK)
-		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	else if (write_job(conn, job, &answer, error) == QUERY_OK)
-		error->code = QUERY_OK;
-	else if (store_trial_error(db, &em) != DB_OK)
-		job_use_stores_reason(error, &em);
-done:
 	buf_fini(&answer);
 	query_conn_free(conn);
 }
@@ -91,11 +109,14 @@ static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 	const uint64_t now_us = clock_mono_us();
 	const struct slice_run run = {job->measured_us, now_us - began_us};
 	enum query_code code = job->error.code;
+	/* The text COMMIT says nothing about the time of the next one. */
+	const bool is_commit = job->adoption.mode != RUN_UNDECIDED && job->stream != NULL &&
+			       job->stream->start.state.txn == TXN_PRIVATE;
 
-	if (code == QUERY_OK) {
+	if (code == QUERY_OK && !is_commit) {
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		w->history.dry_run = run;
-	} else if (code == QUERY_TIMEOUT) {
+	} else if (code == QUERY_TIMEOUT && !is_commit) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}
 	if (code != QUERY_OK && job->error.reason != QUERY_REASON_LOCKED &&
@@ -103,9 +124,10 @@ static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 		job_end(&w->jobs, job, WRITE_ERROR);
 		return;
 	}
+	if (code != QUERY_OK)
+		job->adoption.mode = RUN_REFUSED;
 	job->retry = RETRY_APART; /* no other job should wait for it in the same batch */
 	job_move(&w->jobs, job, JOB_MEASURED);
-	pthread_cond_signal(&w->work);
 }
 
 /* Called and left with the mutex held. */
@@ -114,21 +136,28 @@ static void run_job(struct dry_run_thread *t, struct write_job *job)
 	struct writer *w = t->writer;
 	struct query_error error = {.statement = -1};
 	const uint64_t began_us = clock_mono_us();
+	bool has_tables = true;
 
 	pthread_mutex_unlock(&w->mutex);
 	log_set_request_id(job->trace_id);
 	t->preempted = false;
 	t->allowed_us = time_slice_background_us(job->dry_runs++);
 	t->began_cpu_us = thread_cpu_us();
-	execute(t, job, &error);
+	if (job->adoption.mode == RUN_PRIVATE || job->adoption.mode == RUN_IN_PLACE)
+		has_tables = private_run_execute(t, job, &error);
+	else
+		execute(t, job, &error);
 	log_set_request_id(NULL);
 	job->error = error;
 	job->measured_us = thread_cpu_us() - t->began_cpu_us;
 	pthread_mutex_lock(&w->mutex);
-	if (t->preempted && error.code != QUERY_OK)
+	if (!has_tables)
+		writer_await_tables(w, job, writer_find_conflicting_run(w, job));
+	else if (t->preempted && error.code != QUERY_OK)
 		job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
 	else
 		finish(w, job, began_us);
+	pthread_cond_signal(&w->work);
 }
 
 /* Called and left with the mutex held. */
@@ -169,12 +198,13 @@ static void run_thread(void *arg)
 /* The threads start with the first dry run, so that a promotion does not wait for them. False: no thread runs. */
 static bool start_threads(struct writer *w)
 {
+	const int nice = w->options.parallel_long_writes ? 0 : NICE;
 	bool any = false;
 
 	for (struct dry_run_thread *t = w->dry_runs.threads; t < w->dry_runs.threads + DRY_RUN_THREADS; t++) {
 		struct errmsg em = {0};
 
-		if (!t->thread.started && thread_start(&t->thread, "write-trial", NICE, run_thread, t, &em) != DB_OK)
+		if (!t->thread.started && thread_start(&t->thread, "write-trial", nice, run_thread, t, &em) != DB_OK)
 			log_warn("writer: %s", em.text);
 		any = any || t->thread.started;
 	}

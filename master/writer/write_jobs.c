@@ -12,6 +12,7 @@
 #include "common/partition/lock_wait.h"
 #include "common/sql/form.h"
 #include "engine/transaction/stream.h"
+#include "master/writer/private_result.h"
 
 #define FORM_BYTES_MAX 4096 /* a longer text is mostly data, on whose amount its time depends */
 #define FORMS_MAX      16   /* the same holds for a job with more distinct texts */
@@ -25,8 +26,9 @@ static const struct {
 } states[JOB_STATE_COUNT] = {
     [JOB_IDLE] = {TO(JOB_QUEUED) | TO(JOB_AWAITS_LOCK) | TO(JOB_HOLDS_LOCK) | TO(JOB_PATIENT)},
     [JOB_QUEUED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
+    [JOB_AWAITS_TABLES] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_DRY_RUN] = {TO(JOB_DRY_RUN) | TO(JOB_ENDED), .waits = true, .expires = true},
-    [JOB_DRY_RUN] = {TO(JOB_MEASURED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_ENDED)},
+    [JOB_DRY_RUN] = {TO(JOB_MEASURED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_AWAITS_TABLES) | TO(JOB_ENDED)},
     [JOB_MEASURED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_HOLDS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true},
@@ -36,7 +38,7 @@ static const struct {
     [JOB_AWAITS_INDEX] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_INDEXING] = {TO(JOB_EXECUTING) | TO(JOB_AWAITS_INDEX) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_PATIENT] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
-    [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) |
+    [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) | TO(JOB_AWAITS_TABLES) |
 		       TO(JOB_AWAITS_KEYS) | TO(JOB_AWAITS_CLAIMS) | TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
     [JOB_EXECUTED] = {TO(JOB_SEALED) | TO(JOB_QUEUED) | TO(JOB_ENDED)},
     [JOB_SEALED] = {TO(JOB_ENDED), .expires = true},
@@ -98,6 +100,7 @@ static enum activity_state activity_state_of(const struct write_job *job)
 		return ACTIVITY_AWAITS_LOCK;
 	case JOB_AWAITS_KEYS:
 	case JOB_AWAITS_CLAIMS:
+	case JOB_AWAITS_TABLES:
 		return ACTIVITY_AWAITS_KEYS;
 	case JOB_AWAITS_DRY_RUN:
 		return ACTIVITY_WAITING;
@@ -111,6 +114,16 @@ static enum activity_state activity_state_of(const struct write_job *job)
 	}
 }
 
+static void release_tables(struct jobs *jobs, struct write_job *holder)
+{
+	holder->adoption.tables.are_held = false;
+	for (struct write_job *job = jobs->in[JOB_AWAITS_TABLES].head, *next; job != NULL; job = next) {
+		next = job->next;
+		if (job->adoption.holder == holder)
+			job_move(jobs, job, JOB_QUEUED);
+	}
+}
+
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 {
 	enum job_state from = job->state;
@@ -119,11 +132,14 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 		     (from == JOB_EXECUTED || from == JOB_BLOCKED || from == JOB_AWAITS_KEYS || from == JOB_INDEXING);
 
 	assert(job_may_move(from, to));
+	if (from == JOB_MEASURED || (from == JOB_DRY_RUN && to != JOB_MEASURED))
+		release_tables(jobs, job);
 	if (from != JOB_IDLE)
 		unlink_job(&jobs->in[from], job);
 	job->state = to;
 	if (to != JOB_IDLE)
-		link_job(&jobs->in[to], job, first, to == JOB_AWAITS_KEYS || from == JOB_AWAITS_CLAIMS);
+		link_job(&jobs->in[to], job, first,
+			 to == JOB_AWAITS_KEYS || from == JOB_AWAITS_CLAIMS || from == JOB_AWAITS_TABLES);
 	assert(jobs->in[JOB_EXECUTING].count <= 1); /* (1) */
 	if (states[to].waits) {                     /* (2) */
 		memset(&job->error, 0, sizeof(job->error));
@@ -194,6 +210,15 @@ bool jobs_have_id(const struct jobs *jobs, const char *request_id)
 	return false;
 }
 
+const char *job_receipt_id(const struct write_job *job)
+{
+	const struct stream_run *run = job->stream;
+
+	if (run == NULL)
+		return job->request->request_id;
+	return run->options.key != NULL && !run->start.has_committed ? run->options.key->id : NULL;
+}
+
 /* ---- outcomes */
 
 void job_end(struct jobs *jobs, struct write_job *job, enum write_outcome outcome)
@@ -241,6 +266,9 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 		query_error_set(error, QUERY_TIMEOUT,
 				"the write waited too long for its turn and was not executed: another transaction has "
 				"locked its rows");
+	} else if (job->state == JOB_AWAITS_TABLES) {
+		query_error_set(error, QUERY_TIMEOUT,
+				"the write waited too long for its turn and was not executed: a long write uses its table");
 	} else if (job->state == JOB_AWAITS_KEYS) {
 		lock_wait_time_out(error, job->decider);
 	} else if (job->state == JOB_INDEXING || job->state == JOB_AWAITS_INDEX) {
@@ -340,6 +368,11 @@ void jobs_deliver(struct write_job *ended)
 		ended = job->next;
 		if (job->claims_writer != NULL)
 			claimant_cancel_wait(job->claimant);
+		if (job->adoption.has_long_turn)
+			claimant_set_turn(job->claimant, 0);
+		private_result_free(job->adoption.result);
+		table_claims_fini(&job->adoption.tables);
+		job->adoption = (struct job_adoption){0};
 		if (job->outcome == WRITE_DONE)
 			log_record("write committed", job, job->lsn);
 		else if (job->error.outcome_unknown)

@@ -17,11 +17,13 @@
 
 #include "common/api/answer.h"
 #include "common/api/request.h"
+#include "master/writer/table_claims.h"
 #include "partition/participant/step_rules.h"
 
 enum job_state {
 	JOB_IDLE,           /* belongs to its submitter */
 	JOB_QUEUED,         /* waits for the writer thread */
+	JOB_AWAITS_TABLES,  /* writes a table that a private run has claimed; jobs_abort() ends it before that run */
 	JOB_AWAITS_DRY_RUN, /* exceeded its time slice, and waits for a thread of dry_run.c */
 	JOB_DRY_RUN,        /* runs on that thread */
 	JOB_MEASURED,       /* finished its dry run, and waits for the writer thread */
@@ -65,6 +67,23 @@ enum feed_switch {
 	FEED_SWITCH_GROUP_OFF,  /* leaves any other feed alone */
 	FEED_SWITCH_PRIVATE_ON, /* these two leave a feed alone that clients have started */
 	FEED_SWITCH_PRIVATE_OFF,
+};
+
+/* The state of a job under query.parallel_long_writes. */
+struct job_adoption {
+	enum {
+		RUN_UNDECIDED,
+		RUN_IN_PLACE, /* its COMMIT runs on the transaction's own connection */
+		RUN_PRIVATE,  /* its SQL runs on a new connection */
+		RUN_REFUSED,  /* it runs as without the setting */
+	} mode;
+	unsigned refusals;              /* of its private runs */
+	struct private_result *result;  /* owned; NULL: it has none to adopt */
+	struct table_claims tables;     /* guarded by the writer's mutex */
+	const struct write_job *holder; /* for which it is JOB_AWAITS_TABLES */
+	bool may_be_endless;            /* its SQL has timed out lately, so its first run blocks nobody */
+	bool has_released_tables;       /* while its result waited for claims */
+	bool has_long_turn;             /* see job_extend_turn() */
 };
 
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
@@ -121,6 +140,7 @@ struct write_job {
 	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or RUN_WAITS */
 	struct writer *claims_writer; /* set once it has waited for claims */
 	bool has_claims;              /* that wait is over */
+	struct job_adoption adoption;
 	struct step_clock clock;
 	size_t response_bytes; /* as passed to memory_hold_response() */
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */
@@ -141,6 +161,9 @@ struct jobs {
 
 /* A hash of its SQL without the parameters; never 0. by_form leaves the literals out too, but takes longer. */
 uint64_t job_hash_sql(const struct write_job *job, bool by_form);
+
+/* The id of the idempotency record that the job must look up, or NULL. */
+const char *job_receipt_id(const struct write_job *job);
 
 bool job_may_move(enum job_state from, enum job_state to);
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to);

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "engine/query/partition_rules/group.h"
@@ -21,6 +22,9 @@
 #define EARLY_JOBS  16 /* so many are executed while the batch still waits for more */
 #define SWEEP_MS    20 /* how often waiting jobs are checked against their deadlines */
 #define IDLE_SWEEP_MS 1000
+
+/* Tests set this variable to the percentage of short writes that query.parallel_long_writes treats as long. */
+#define FORCE_VARIABLE "GRIZZLY_TEST_LONG_WRITES"
 
 /* ---- the threads */
 
@@ -339,16 +343,6 @@ uint64_t writer_stuck_ms(struct writer *w)
 	return work_pulse_stuck_ms(&w->pulse, clock_mono_ms());
 }
 
-void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail)
-{
-	w->adoptions_total[outcome]++;
-	if (outcome == ADOPTION_BAD_STRUCTURE || outcome == ADOPTION_FAILED)
-		log_warn("writer: the pages of a long write are not adopted why=%s: %s", adoption_outcome_name(outcome),
-			 detail != NULL ? detail : "");
-	else
-		log_debug("writer: a long write has the outcome %s", adoption_outcome_name(outcome));
-}
-
 void writer_get_counters(struct writer *w, struct writer_counters *out)
 {
 	pthread_mutex_lock(&w->mutex);
@@ -362,6 +356,7 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 		out->adoptions_total[i] = w->adoptions_total[i];
 	out->key_holders_total = w->key_holders_total;
 	out->key_waits_total = w->key_waits_total;
+	out->table_waiters = writer_count(w, JOB_AWAITS_TABLES);
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
 	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
 	pthread_mutex_unlock(&w->mutex);
@@ -416,6 +411,10 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	for (unsigned i = 0; i < DRY_RUN_THREADS; i++)
 		w->dry_runs.threads[i].writer = w;
 	pthread_cond_init(&w->dry_runs.work, NULL);
+	pthread_cond_init(&w->dry_runs.pause, NULL);
+	w->dry_runs.forced_percent = integer_or_zero(getenv(FORCE_VARIABLE), 100);
+	if (options->group != NULL)
+		w->group_hooks = *options->group;
 	w->sealed_lsn = options->first_lsn;
 	claim_note_change(&w->changes, NULL, store_tip_lsn(options->store));
 	w->feed.is_current = options->feed == NULL;
@@ -428,8 +427,8 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	err = store_open_writer(options->store, &w->db, em);
 	if (err == DB_OK)
 		err = writer_connect(w, &w->conn, w->db, conn_options, em);
-	if (err == DB_OK && options->group != NULL)
-		group_set_hooks(w->conn, options->group);
+	if (err == DB_OK)
+		group_set_hooks(w->conn, &w->group_hooks);
 	if (err != DB_OK) {
 		writer_stop(w);
 		writer_free(w);
@@ -484,6 +483,7 @@ void writer_free(struct writer *w)
 		return;
 	assert(w->stopping && !writer_has(w, JOB_QUEUED) && w->in_flight == 0);
 	pthread_cond_destroy(&w->dry_runs.work);
+	pthread_cond_destroy(&w->dry_runs.pause);
 	query_conn_free(w->conn);
 	sqlite3_free(w->statistics.table);
 	pthread_cond_destroy(&w->work);

@@ -6,7 +6,8 @@
  * replicas; then it is sealed into one log record. A second thread syncs what was sealed. A job gets its response when
  * its batch is committed, even if it failed or changed nothing, because it may have seen uncommitted data.
  *
- * A write that takes long while others wait is undone, and gets a dry run (time_slice.h, dry_run.c).
+ * A write that takes long while others wait is undone, and gets a dry run (time_slice.h, dry_run.c). With
+ * query.parallel_long_writes, the writer then commits the pages of that run (private_run.c, writer_adoption.c).
  *
  * Errors: if a whole batch is rolled back (disk full, too large, a trigger), its jobs are executed again one by one, so
  * that only the job at fault fails. Without a quorum, jobs end with NO_QUORUM, which says whether the outcome is
@@ -63,6 +64,7 @@ struct writer_counters {
 	uint64_t jobs_total;
 	uint64_t queue_length;
 	uint64_t dry_runs_total; /* writes that took long while others waited */
+	uint64_t table_waiters;  /* writes that wait for the tables of a private run */
 	uint64_t key_waiters;    /* writes that wait for locked keys of a partition */
 	uint64_t lock_waiters;   /* writes and transactions that wait for the write lock */
 	uint64_t lock_ends_total[LOCK_END_COUNT];

@@ -13,7 +13,7 @@
 unsigned writer_waiting_count(const struct writer *w)
 {
 	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED) +
-	       writer_count(w, JOB_AWAITS_CLAIMS);
+	       writer_count(w, JOB_AWAITS_CLAIMS) + writer_count(w, JOB_AWAITS_TABLES);
 }
 
 static bool ends_a_wait(const struct write_job *job)

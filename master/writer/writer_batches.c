@@ -32,11 +32,12 @@ void writer_sweep(struct writer *w)
 
 	writer_check_claim_waits(w);
 	pthread_mutex_lock(&w->mutex);
+	has_woken = writer_has(w, JOB_AWAITS_TABLES); /* Their holder may expire. */
 	jobs_expire(&w->jobs, now_ms, w->options.commit_timeout_ms, writer_lacks_quorum(w, now_ms));
 	for (enum job_state state = JOB_QUEUED; state < JOB_STATE_COUNT; state++)
 		if (writer_has(w, state))
 			thread_note_work(&w->timeout_thread);
-	has_woken = jobs_wake_due(&w->jobs, now_ms);
+	has_woken |= jobs_wake_due(&w->jobs, now_ms);
 	sync_is_late = w->txn.lock.delayed_count > 0 && now_ms * 1000 > w->txn.lock.sync_due_us;
 	writer_unlock(w);
 	if (has_woken)

@@ -6,15 +6,36 @@
  */
 #include "master/writer/writer_priv.h"
 
-struct claim_finder *writer_begin_claims(struct writer *w, const struct write_job *job)
+#include "common/base/clock.h"
+
+struct claimant *job_claimant(const struct write_job *job)
+{
+	return job->stream != NULL ? &job->stream->stream->claimant : job->locker;
+}
+
+void job_require_claims(struct write_job *job)
+{
+	if (job->claimant == NULL && (job->claimant = job_claimant(job)) != NULL)
+		claimant_stop_counting(job->claimant, activity_id(job->request->activity));
+}
+
+void job_extend_turn(struct write_job *job)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	job->adoption.has_long_turn = true;
+	claimant_set_turn(job->claimant, job->deadline_ms > now_ms ? job->deadline_ms - now_ms : 0);
+}
+
+struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn)
 {
 	struct claim_finder *finder;
 
-	if (job->claimant == NULL || w->stand_in != NULL) /* An index that is already built does not wait. */
+	if (job->claimant == NULL)
 		return NULL;
 	claim_set_clear(&job->claimant->locks); /* of an earlier execution */
-	if ((finder = claim_finder_of(w->conn, job->claimant->all)) != NULL)
-		claim_finder_begin_commit(finder, w->conn);
+	if ((finder = claim_finder_of(conn, job->claimant->all)) != NULL)
+		claim_finder_begin_commit(finder, conn);
 	return finder;
 }
 

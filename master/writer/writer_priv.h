@@ -4,7 +4,8 @@
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
  * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
  * writer_steps.c runs the steps of transactions over several partitions. writer_admission.c refuses jobs in overload,
- * and writer_claims.c makes them wait for parallel transactions.
+ * and writer_claims.c makes them wait for parallel transactions. writer_adoption.c commits the pages of private runs,
+ * and writer_tables.c makes other jobs wait for their tables.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -18,6 +19,7 @@
 #include "common/base/pulse.h"
 #include "common/base/thread.h"
 #include "engine/query/exec.h"
+#include "engine/query/partition_rules/group.h"
 #include "engine/transaction/stream.h"
 #include "master/index/index_build.h"
 #include "master/writer/time_slice.h"
@@ -41,6 +43,7 @@ struct time_slice {
 	bool may_yield;        /* instead of waiting for the disk */
 	uint32_t yielded_pgno; /* the page for which it has yielded; 0: it has not */
 	bool is_load;          /* has no dry run, so it is preempted only when the writer stops */
+	bool may_go_private;   /* is preempted after LONG_WRITE_US even if nobody waits */
 	bool is_index;         /* is preempted even if nobody waits, and continues as a concurrent build */
 };
 
@@ -106,6 +109,9 @@ struct dry_run_thread {
 struct dry_runs {
 	struct dry_run_thread threads[DRY_RUN_THREADS];
 	pthread_cond_t work;
+	pthread_cond_t pause;    /* is never signalled */
+	uint64_t forced_percent; /* only tests set it */
+	unsigned force_seed;
 	atomic_bool others_wait; /* a job is JOB_AWAITS_DRY_RUN, or was until it timed out; read without the mutex */
 	atomic_bool stopping;    /* likewise */
 };
@@ -114,6 +120,7 @@ struct writer {
 	struct writer_options options;
 	sqlite3 *db; /* belongs to conn; for sqlite3_interrupt() */
 	struct query_conn *conn;
+	struct group_hooks group_hooks;
 	struct dry_runs dry_runs;
 	struct thread writer_thread, sync_thread, timeout_thread;
 	struct work_pulse pulse; /* detects a stall of the writer thread */
@@ -180,9 +187,6 @@ static inline bool writer_has_ready(const struct writer *w)
 enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
 			   struct query_conn_options options, struct errmsg *em);
 
-/* Counts and logs the outcome of a long write. detail may be NULL. Any thread. */
-void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail);
-
 /* writer_admission.c; mutex held */
 
 unsigned writer_waiting_count(const struct writer *w);
@@ -199,6 +203,40 @@ struct write_job *writer_start_next(struct writer *w, enum job_state from, uint6
 bool dry_runs_add(struct writer *w, struct write_job *job);
 /* Ends the threads. Their jobs return to JOB_AWAITS_DRY_RUN. Mutex not held. */
 void dry_runs_stop(struct writer *w);
+
+/* These three are shared with private_run.c. NULL: error is set. */
+struct query_conn *dry_run_connect(const struct writer *w, bool (*yields)(void *arg), void *arg,
+				   struct query_error *error);
+enum query_code dry_run_write(struct query_conn *conn, const struct write_job *job, struct buf *answer,
+			      struct query_error *error);
+bool dry_run_must_preempt(void *thread);
+
+/* private_run.c */
+
+/* Sets job->adoption.result or the error. False: it sets neither, because another run has one of the job's tables. */
+bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct query_error *error);
+
+/* writer_adoption.c; on the writer thread */
+
+/* Counts and logs the outcome of a long write. detail may be NULL. */
+void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail);
+bool writer_may_run_privately(const struct writer *w, const struct write_job *job);
+void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
+/* Whether a COMMIT should have its pages adopted although its replay is short. Mutex held. */
+bool writer_prefers_commit_in_place(const struct writer *w, const struct write_job *job);
+void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */
+/* Commits job->adoption.result, or moves the job to a state in which it waits. */
+void writer_adopt(struct writer *w, struct write_job *job);
+
+/* writer_tables.c */
+
+/* These three take the mutex. */
+bool writer_has_private_runs(struct writer *w);
+const struct write_job *writer_find_table_holder(struct writer *w, const struct claim_set *written); /* or NULL */
+void writer_note_written_tables(struct writer *w, const struct claim_set *written);
+/* These two need it. The holder may be NULL, or have ended since it was found; the job is then queued. */
+const struct write_job *writer_find_conflicting_run(struct writer *w, const struct write_job *job);
+void writer_await_tables(struct writer *w, struct write_job *job, const struct write_job *holder);
 
 /* writer_batches.c */
 
@@ -315,8 +353,13 @@ void writer_block(struct writer *w, struct write_job *job);
 
 /* ---- writer_claims.c */
 
-/* Begins to collect the claims of the job's writes. NULL: it needs none. */
-struct claim_finder *writer_begin_claims(struct writer *w, const struct write_job *job);
+/* The claimant of a client's job, even if it need not claim its writes. NULL: it has none. */
+struct claimant *job_claimant(const struct write_job *job);
+void job_require_claims(struct write_job *job); /* sets job->claimant to that */
+/* Those who wait for the job's claims do not pass it after query.turn_ms. */
+void job_extend_turn(struct write_job *job);
+/* Begins to collect the claims of the job's writes. NULL: it needs none, or memory is short. */
+struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);
 

@@ -15,7 +15,7 @@
 #define YIELD_US   1000
 #define YIELDS_MAX 8
 
-#define LONG_REPLAY_US 100000
+#define LONG_WRITE_US 100000
 
 /* ---- the open batch */
 
@@ -174,6 +174,8 @@ bool writer_must_preempt(void *arg)
 	    (slice->preempted || elapsed_us < slice->allowed_us ||
 	     !time_slice_is_over(slice->allowed_us, thread_cpu_us() - slice->began_cpu_us, elapsed_us)))
 		return slice->preempted;
+	if (slice->may_go_private && elapsed_us > LONG_WRITE_US)
+		return slice->preempted = true;
 	pthread_mutex_lock(&w->mutex);
 	slice->preempted = slice->is_load ? w->stopping : slice->is_index || others_wait(w);
 	pthread_mutex_unlock(&w->mutex);
@@ -184,6 +186,7 @@ void writer_defer(struct writer *w, struct write_job *job)
 {
 	bool is_index = writer_is_index(job);
 
+	writer_plan_private_run(w, job);
 	pthread_mutex_lock(&w->mutex);
 	w->dry_runs_total += !is_index;
 	if (is_index) {
@@ -227,7 +230,7 @@ static bool is_measured_replay(const struct write_job *job)
 
 static bool is_long_replay(const struct write_job *job)
 {
-	return job->stream != NULL && stream_run_replay_us(job->stream) > LONG_REPLAY_US;
+	return job->stream != NULL && stream_run_replay_us(job->stream) > LONG_WRITE_US;
 }
 
 static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64_t now_us)
@@ -236,6 +239,17 @@ static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64
 		return time_slice_measured_us(stream_run_replay_us(job->stream), 2);
 	return job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
 				 : time_slice_first_us(&w->history, job->sql_hash, now_us);
+}
+
+/* Whether a job that may run privately should do so without a time slice. Mutex held. */
+static bool starts_privately(struct writer *w, const struct write_job *job)
+{
+	const bool is_long = is_measured_replay(job) ? is_long_replay(job) : w->slice.allowed_us > LONG_WRITE_US;
+
+	if (is_long || job->dry_runs > 0 || job->adoption.may_be_endless)
+		return true;
+	return writer_prefers_commit_in_place(w, job) ||
+	       (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent;
 }
 
 /* False: job does not run now, and has been moved to another state. */
@@ -289,6 +303,10 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 	w->slice.is_index = writer_is_index(job);
 	/* Clients that write now will write again before an endless write times out. */
 	defers = w->slice.allowed_us == 0 && (others_wait(w) || w->in_flight > 0 || w->expected_jobs > 1);
+	if ((w->slice.may_go_private = writer_may_run_privately(w, job))) {
+		job->adoption.may_be_endless = w->slice.allowed_us == 0;
+		defers = starts_privately(w, job);
+	}
 	pthread_mutex_unlock(&w->mutex);
 	if (defers)
 		writer_defer(w, job);
@@ -302,6 +320,8 @@ static void end_slice(struct writer *w, struct write_job *job)
 	struct slice_run run = {.elapsed_us = now_us - w->slice.began_us};
 	enum query_code code = job->error.code;
 
+	if (run.elapsed_us > LONG_WRITE_US && job->trusted_sql == NULL)
+		writer_count_obstacle(w, job);
 	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL || is_measured_replay(job))
 		return;
 	run.cpu_us = thread_cpu_us() - w->slice.began_cpu_us;
@@ -486,7 +506,8 @@ static void execute_with_locker(struct writer *w, struct write_job *job, bool *b
 /* Returns the claims of the job's writes, or NULL if it needs none. */
 static const struct claim_set *execute_with_claims(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	struct claim_finder *finder = writer_begin_claims(w, job);
+	/* An index that is already built does not wait. */
+	struct claim_finder *finder = w->stand_in == NULL ? job_begin_claims(job, w->conn) : NULL;
 
 	*batch_lost = !conn_in_transaction(w->conn); /* The finder has failed to read a page. */
 	if (!*batch_lost)
@@ -494,11 +515,20 @@ static const struct claim_set *execute_with_claims(struct writer *w, struct writ
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
+static void await_tables(struct writer *w, struct write_job *job, const struct write_job *holder)
+{
+	job_extend_turn(job);
+	pthread_mutex_lock(&w->mutex);
+	writer_await_tables(w, job, holder);
+	pthread_mutex_unlock(&w->mutex);
+}
+
 /* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and now
  * waits. */
 static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	const struct claim_set *claims = NULL;
+	const struct write_job *holder = NULL;
 	bool is_blocked = false, is_claimed = false, keeps;
 
 	*batch_lost = query_savepoint_open(w->conn, &job->error) != QUERY_OK;
@@ -508,8 +538,12 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 		return true;
 	if (job->error.code == QUERY_OK && w->txn.checks_each)
 		is_blocked = writer_batch_conflicts(w, batch_lost);
-	if (job->error.code == QUERY_OK && claims != NULL && !is_blocked)
-		is_claimed = claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
+	if (job->error.code == QUERY_OK && claims != NULL && !is_blocked) {
+		holder = writer_find_table_holder(w, claims);
+		is_claimed = holder != NULL || claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
+		if (!is_claimed)
+			writer_note_written_tables(w, claims);
+	}
 	keeps = !is_blocked && !is_claimed;
 	*batch_lost = *batch_lost || query_savepoint_close(w->conn, keeps, &job->error) != QUERY_OK;
 	if (keeps)
@@ -521,6 +555,8 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 	}
 	if (is_blocked)
 		writer_block(w, job);
+	else if (holder != NULL)
+		await_tables(w, job, holder);
 	else
 		writer_await_claims(w, job);
 	return false;
@@ -535,6 +571,8 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 		return;
 	}
+	if (writer_has_private_runs(w))
+		job_require_claims(job); /* They show which tables it writes. */
 	if (!w->txn.checks_each && job->claimant == NULL)
 		execute_with_locker(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))
@@ -583,6 +621,10 @@ void writer_run_job(struct writer *w, struct write_job *job)
 
 	timings_add(w->options.timings, TIMING_WRITE_WAIT, clock_mono_us() - job->submitted_us);
 	writer_suspend_txn(w);
+	if (job->adoption.result != NULL) {
+		writer_adopt(w, job);
+		return;
+	}
 	if (!begin_slice(w, job))
 		return;
 	if (must_seal_before(w, job))

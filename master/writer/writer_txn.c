@@ -258,7 +258,7 @@ bool writer_batch_conflicts(struct writer *w, bool *batch_lost)
 	if (w->txn.log.end.count <= 1) /* BEGIN has no result */
 		return false;
 	w->slice = (struct time_slice){.allowed_us = SLICE_UNLIMITED};
-	holds = txn_log_still_holds(&w->txn.log, w->conn, batch_lost);
+	holds = txn_log_still_holds(&w->txn.log, w->txn.log.end.count, w->conn, batch_lost);
 	w->slice = of_job;
 	return !holds;
 }

@@ -140,6 +140,8 @@ static void put_long_writes(struct metrics_text *m, const struct writer_counters
 		snprintf(labels, sizeof(labels), "outcome=\"%s\"", adoption_outcome_name(outcome));
 		metrics_sample(m, labels, writer->adoptions_total[outcome]);
 	}
+	metrics_one(m, "long_write_waiters", "gauge", "Writes that wait for the tables of a long write.",
+		    writer->table_waiters);
 }
 
 static void put_queries(struct metrics_text *m, const struct node_env *env)

@@ -11,6 +11,8 @@ const char *adoption_outcome_name(enum adoption_outcome outcome)
 	    [ADOPTION_FILE_FORMAT] = "file_format",
 	    [ADOPTION_BAD_STRUCTURE] = "bad_structure",
 	    [ADOPTION_FAILED] = "failed",
+	    [ADOPTION_REPEATED] = "repeated",
+	    [ADOPTION_REPLAY] = "replay",
 	    [ADOPTION_FEED] = "feed",
 	    [ADOPTION_GROUP] = "group",
 	    [ADOPTION_EXTENSIONS] = "extensions",

@@ -8,12 +8,14 @@ enum adoption_outcome {
 	/* The store's reasons. */
 	ADOPTION_PAGE_CHANGED,
 	ADOPTION_SCHEMA_CHANGED,
-	ADOPTION_SHARED_TABLE, /* sqlite_sequence, or the idempotency records */
+	ADOPTION_SHARED_TABLE, /* sqlite_sequence */
 	ADOPTION_FILE_FORMAT,
 	ADOPTION_BAD_STRUCTURE, /* a bug, or a corrupt database */
 	ADOPTION_FAILED,        /* for lack of memory or disk space, or because of a damaged page */
 
 	/* The writer's reasons. */
+	ADOPTION_REPEATED, /* its idempotency key has a record */
+	ADOPTION_REPLAY,   /* a COMMIT cannot use the transaction's own connection */
 	ADOPTION_FEED,
 	ADOPTION_GROUP,
 	ADOPTION_EXTENSIONS,

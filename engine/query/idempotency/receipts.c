@@ -287,8 +287,12 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
 {
 	enum query_code code = QUERY_OK;
 	struct sql_cursor q;
-	const enum id_state state = seek_state(c, request->request_id, &q);
+	enum id_state state;
 
+	*found = false;
+	if (c->receipts.deferred != NULL)
+		return QUERY_OK;
+	state = seek_state(c, request->request_id, &q);
 	*found = state == ID_COMMITTED;
 	if (*found)
 		code = take_answer(c, request, out, lsn, error);
@@ -484,9 +488,25 @@ enum query_code receipts_refuse_size(size_t len, struct query_error *error)
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error)
 {
+	struct deferred_receipt *deferred = c->receipts.deferred;
+
 	if (len > RECEIPTS_ANSWER_MAX)
 		return receipts_refuse_size(len, error);
-	return finish(c, append(c, request, answer, len, true), error);
+	if (deferred == NULL)
+		return finish(c, append(c, request, answer, len, true), error);
+	query_request_fingerprint(request, deferred->fingerprint);
+	deferred->answer.len = 0;
+	buf_put(&deferred->answer, answer, len);
+	return deferred->answer.failed ? query_error_set_memory(error) : QUERY_OK;
+}
+
+enum query_code receipts_keep_deferred(struct query_conn *c, const char *id, const struct deferred_receipt *receipt,
+				       struct query_error *error)
+{
+	const struct query_request request = {.request_id = id, .fingerprint = receipt->fingerprint};
+
+	return receipt->answer.len > 0 ? receipts_keep(c, &request, receipt->answer.data, receipt->answer.len, error)
+				       : QUERY_OK;
 }
 
 /* ---- moves between partitions */

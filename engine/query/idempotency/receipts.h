@@ -73,6 +73,12 @@ struct receipts_bounds {
 	uint64_t bytes_max;
 };
 
+/* The receipt of a private run, which the writer stores. All zero: none. The owner frees the answer. */
+struct deferred_receipt {
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	struct buf answer;
+};
+
 struct query_conn;
 
 /* The state of one connection, whose statements are made when first needed; part of query_conn. */
@@ -90,6 +96,7 @@ struct receipts {
 		sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
 		struct receipt_ages ages;
 	} of_ids, of_keys;
+	struct deferred_receipt *deferred; /* if set, receipts_find() finds nothing, and receipts_keep() fills this */
 };
 void receipts_init(struct receipts *r, uint64_t age_max_ms);
 void receipts_fini(struct receipts *r);
@@ -114,6 +121,9 @@ enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf
  * RECEIPTS_ANSWER_MAX. After an error the request must be undone. */
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error);
+/* The same for a deferred receipt, if it is not empty. */
+enum query_code receipts_keep_deferred(struct query_conn *c, const char *id, const struct deferred_receipt *receipt,
+				       struct query_error *error);
 /* Sets the error of an answer with more than RECEIPTS_ANSWER_MAX bytes. */
 enum query_code receipts_refuse_size(size_t len, struct query_error *error);
 /* Keeps a receipt that has moved from another partition, unless it is here already. It removes none, so that this

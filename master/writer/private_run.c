@@ -1,0 +1,201 @@
+/*
+ * private_run.c - a dry run whose pages are kept for the writer (query.parallel_long_writes; see writer_priv.h).
+ *
+ * The run claims each table when it first uses it. It never waits while it holds claims: if another run has the table,
+ * it stops and gives up its own. docs/internals/long-writes.md has the reasons.
+ */
+#include "master/writer/writer_priv.h"
+
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/store/txn_gate.h"
+#include "engine/locks/locked_rows.h"
+#include "engine/transaction/private.h"
+#include "master/writer/private_result.h"
+#include "master/writer/table_watch.h"
+
+/* A run that finds a table changed starts again if it is young. An older one goes on, to find all its tables. */
+#define RESTART_US   100000
+#define RESTARTS_MAX 8
+
+#define COMMIT_POLL_US 500
+#define COMMIT_WAIT_US 1000000
+
+struct private_run {
+	struct dry_run_thread *thread;
+	struct writer *writer;
+	struct write_job *job;
+	struct private_result *result;
+	struct table_watch watch;
+	uint64_t polled_ms;
+	uint64_t restarts_until_us; /* of the thread's CPU time */
+	bool must_restart, must_wait;
+};
+
+/* ---- claims */
+
+/* Mutex held. */
+static void check_other_runs(struct private_run *run)
+{
+	struct table_claims *tables = &run->job->adoption.tables;
+
+	run->must_wait |= tables->are_held && writer_find_conflicting_run(run->writer, run->job) != NULL;
+	tables->are_held &= !run->must_wait;
+}
+
+static void claim_table(void *arg, uint64_t table, bool writes)
+{
+	struct private_run *run = arg;
+	struct table_claims *tables = &run->job->adoption.tables;
+	const bool is_young = thread_cpu_us() < run->restarts_until_us;
+
+	pthread_mutex_lock(&run->writer->mutex);
+	table_claims_add(tables, table, writes);
+	check_other_runs(run);
+	run->must_restart = tables->are_held && tables->is_outdated && (is_young || run->must_restart);
+	pthread_mutex_unlock(&run->writer->mutex);
+}
+
+/* Jobs that the writer has executed before the claims must be in the snapshot. Mutex held. */
+static void await_earlier_writes(struct writer *w)
+{
+	const uint64_t until_us = clock_mono_us() + COMMIT_WAIT_US, sealed_lsn = store_tip_lsn(w->options.store);
+
+	while ((w->open || w->in_flight > 0 || writer_has(w, JOB_EXECUTING)) && w->committed_lsn <= sealed_lsn &&
+	       !w->stopping && clock_mono_us() < until_us)
+		clock_wait(&w->dry_runs.pause, &w->mutex, clock_mono_us() + COMMIT_POLL_US);
+}
+
+static void begin_claims(struct private_run *run)
+{
+	struct job_adoption *a = &run->job->adoption;
+
+	pthread_mutex_lock(&run->writer->mutex);
+	table_claims_restart(&a->tables);
+	a->tables.are_held = !a->may_be_endless;
+	check_other_runs(run);
+	if (!run->must_wait)
+		await_earlier_writes(run->writer);
+	pthread_mutex_unlock(&run->writer->mutex);
+}
+
+static bool must_stop(void *arg)
+{
+	struct private_run *run = arg;
+	const uint64_t now_ms = clock_coarse_ms();
+
+	if (now_ms != run->polled_ms && !guard_is_in_allocator()) {
+		run->polled_ms = now_ms;
+		table_watch_poll(&run->watch);
+	}
+	return run->must_restart || run->must_wait || dry_run_must_preempt(run->thread);
+}
+
+/* ---- a run on a new connection */
+
+static enum query_code write_with_claims(struct private_run *run, struct query_conn *conn, struct query_error *error)
+{
+	const struct write_job *job = run->job;
+	const struct row_locker locker = {locked_rows_hook, job->locker, locked_rows_end_hook};
+	struct claim_finder *finder = job_begin_claims(job, conn);
+	enum query_code code;
+
+	if (finder == NULL)
+		return query_error_set_memory(error);
+	conn->locker = job->locker != NULL ? &locker : NULL;
+	code = dry_run_write(conn, job, &run->result->answer, error);
+	conn->locker = NULL;
+	claim_set_add_all(&run->result->written_rows, claim_finder_end_commit(finder));
+	return code;
+}
+
+static void execute(struct private_run *run, struct query_conn *conn, struct query_error *error)
+{
+	const char *id = job_receipt_id(run->job);
+	struct errmsg em = {0};
+
+	if (id != NULL && !receipts_prove_unused(conn, id)) { /* The writer answers a repeated request at once. */
+		run->result->outcome = ADOPTION_REPEATED;
+		return;
+	}
+	conn->receipts.deferred = &run->result->receipt;
+	group_set_hooks(conn, &run->writer->group_hooks);
+	reserved_rowids_begin_private_run(conn, run->writer->options.rowids);
+	adoption_track_reads(conn->db);
+	if (query_batch_begin(conn, &em) != DB_OK) {
+		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+		return;
+	}
+	if (table_watch_begin(&run->watch, conn, error) != QUERY_OK || write_with_claims(run, conn, error) != QUERY_OK)
+		return;
+	table_watch_poll(&run->watch);
+	if (!run->must_restart && !run->must_wait)
+		private_result_collect(run->result, conn, run->job);
+}
+
+static void connect_and_execute(struct private_run *run, struct query_error *error)
+{
+	struct store *store = run->writer->options.store;
+	struct query_conn *conn;
+
+	txn_gate_enter(store); /* New statistics would change the schema. */
+	run->watch = (struct table_watch){.on_use = claim_table, .arg = run};
+	if ((conn = dry_run_connect(run->writer, must_stop, run, error)) != NULL)
+		execute(run, conn, error);
+	query_conn_free(conn);
+	table_watch_fini(&run->watch);
+	txn_gate_leave(store);
+}
+
+/* ---- the COMMIT of a transaction, on the connection that has its writes */
+
+static void commit_in_place(struct write_job *job, struct private_result *result)
+{
+	struct stream *s = job->stream->stream;
+	struct pooled_conn *p = private_take_for_commit(s);
+
+	result->outcome = ADOPTION_REPLAY;
+	if (p == NULL)
+		return;
+	p->conn->receipts.deferred = &result->receipt;
+	result->unchecked_count = p->unchecked_count;
+	claim_set_clear(&job->claimant->locks);
+	if (claimant_list_writes(job->claimant, s->log.end.has_schema_sql, &result->written_rows) &&
+	    stream_run_commit_in_place(job->stream, p->conn))
+		private_result_collect(result, p->conn, job);
+	conn_pool_close(p);
+}
+
+/* ---- the whole */
+
+static void run_once(struct private_run *run, struct query_error *error)
+{
+	*error = (struct query_error){.statement = -1};
+	if ((run->result = calloc(1, sizeof(*run->result))) == NULL) {
+		query_error_set_memory(error);
+	} else if (run->job->adoption.mode == RUN_IN_PLACE) {
+		commit_in_place(run->job, run->result);
+	} else {
+		begin_claims(run);
+		if (!run->must_wait)
+			connect_and_execute(run, error);
+	}
+	if (error->code == QUERY_OK && !run->must_restart && !run->must_wait)
+		run->job->adoption.result = run->result;
+	else
+		private_result_free(run->result);
+}
+
+bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct query_error *error)
+{
+	for (unsigned restarts = 0;; restarts++) {
+		struct private_run run = {.thread = t, .writer = t->writer, .job = job};
+
+		t->began_cpu_us = thread_cpu_us();
+		run.restarts_until_us = restarts < RESTARTS_MAX ? t->began_cpu_us + RESTART_US : 0;
+		run_once(&run, error);
+		if (!run.must_restart)
+			return !run.must_wait;
+	}
+}

@@ -1,0 +1,257 @@
+/*
+ * writer_adoption.c - decides which jobs run privately, and commits their results (private_run.c, writer_priv.h).
+ *
+ * An adoption has a batch of its own, because only the rollback of the whole batch can undo its pages. A refusal
+ * changes nothing, and the job is executed again.
+ */
+#include "master/writer/writer_priv.h"
+
+#include <assert.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "engine/query/feed/capture.h"
+#include "engine/transaction/private.h"
+#include "master/writer/private_result.h"
+
+#define IN_PLACE_ROWS_MIN 1000 /* A smaller transaction is replayed, which saves opening a new connection. */
+#define PRIVATE_RUNS_MAX  3    /* of one job */
+#define WAITING_MAX       4    /* results that wait for claims; each may take as much space as a batch */
+
+void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail)
+{
+	w->adoptions_total[outcome]++;
+	if (outcome == ADOPTION_BAD_STRUCTURE || outcome == ADOPTION_FAILED)
+		log_warn("writer: the pages of a long write are not adopted why=%s: %s", adoption_outcome_name(outcome),
+			 detail != NULL ? detail : "");
+	else
+		log_debug("writer: a long write has the outcome %s %s", adoption_outcome_name(outcome),
+			  detail != NULL ? detail : "");
+}
+
+/* ---- the decision */
+
+/* The feed, a group and an index build watch the rows on the writer's connection. */
+static enum adoption_outcome find_obstacle(const struct writer *w, const struct write_job *job)
+{
+	if (job->step != NULL || group_last_catalog(w->conn) != NULL)
+		return ADOPTION_GROUP;
+	if (!w->feed.is_current || w->conn->capture != NULL)
+		return ADOPTION_FEED;
+	if (w->options.extensions != NULL)
+		return ADOPTION_EXTENSIONS;
+	if (w->conn->row_hook != NULL)
+		return ADOPTION_INDEX_BUILD;
+	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request) || !capture_is_possible())
+		return ADOPTION_STATEMENT;
+	return ADOPTION_OK;
+}
+
+static bool is_candidate(const struct writer *w, const struct write_job *job)
+{
+	return w->options.parallel_long_writes && job->adoption.mode != RUN_REFUSED && !writer_is_index(job);
+}
+
+bool writer_may_run_privately(const struct writer *w, const struct write_job *job)
+{
+	return is_candidate(w, job) && find_obstacle(w, job) == ADOPTION_OK;
+}
+
+void writer_count_obstacle(struct writer *w, struct write_job *job)
+{
+	enum adoption_outcome obstacle;
+
+	if (!is_candidate(w, job) || (obstacle = find_obstacle(w, job)) == ADOPTION_OK)
+		return;
+	job->adoption.mode = RUN_REFUSED;
+	writer_count_adoption(w, obstacle, NULL);
+}
+
+static bool may_commit_in_place(const struct write_job *job)
+{
+	return job->adoption.mode == RUN_UNDECIDED && job->stream != NULL && private_may_commit_in_place(job->stream);
+}
+
+bool writer_prefers_commit_in_place(const struct writer *w, const struct write_job *job)
+{
+	return may_commit_in_place(job) && job->stream->stream->log.end.changed_rows >= IN_PLACE_ROWS_MIN &&
+	       writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
+}
+
+void writer_plan_private_run(struct writer *w, struct write_job *job)
+{
+	writer_count_obstacle(w, job);
+	if (!is_candidate(w, job))
+		return;
+	job->adoption.mode = may_commit_in_place(job) ? RUN_IN_PLACE : RUN_PRIVATE;
+	job_require_claims(job);
+	job_extend_turn(job);
+}
+
+/* ---- refusals */
+
+static void drop_result(struct write_job *job)
+{
+	private_result_free(job->adoption.result);
+	job->adoption.result = NULL;
+}
+
+/* The next run claims all its tables from the start. That does not stop the holder of the write lock. */
+static bool may_succeed_again(const struct job_adoption *a, enum adoption_outcome outcome)
+{
+	if (outcome == ADOPTION_PAGE_CHANGED || outcome == ADOPTION_SHARED_TABLE)
+		return a->tables.is_outdated || a->has_released_tables;
+	return outcome == ADOPTION_SCHEMA_CHANGED || outcome == ADOPTION_RESERVED_ROWID ||
+	       outcome == ADOPTION_TRANSACTION;
+}
+
+/* Decides how the job is executed next. The caller moves it. */
+static void refuse(struct writer *w, struct write_job *job, enum adoption_outcome outcome)
+{
+	struct job_adoption *a = &job->adoption;
+
+	writer_count_adoption(w, outcome, a->result->why.text);
+	if (a->mode == RUN_IN_PLACE || outcome == ADOPTION_REPEATED) /* Its SQL has not been measured. */
+		job->measured_us = job->dry_runs = 0;
+	if (a->mode != RUN_IN_PLACE && (++a->refusals == PRIVATE_RUNS_MAX || !may_succeed_again(a, outcome)))
+		a->mode = RUN_REFUSED;
+	a->may_be_endless = a->has_released_tables = false;
+	drop_result(job);
+}
+
+/* ---- the adoption */
+
+static bool has_room_to_wait(struct writer *w)
+{
+	unsigned count = 0;
+
+	pthread_mutex_lock(&w->mutex);
+	for (const struct write_job *job = w->jobs.in[JOB_AWAITS_CLAIMS].head; job != NULL; job = job->next)
+		count += job->adoption.result != NULL;
+	pthread_mutex_unlock(&w->mutex);
+	return count < WAITING_MAX;
+}
+
+/* False: the job waits. Its pages stay valid if its blockers only read, but it has to find its row locks again. */
+static bool claim_rows(struct writer *w, struct write_job *job)
+{
+	const bool has_locks = job->claimant->locks.count > 0 || job->claimant->locks.polled_table != 0;
+
+	if (claimant_request(job->claimant, STEP_CLAIMS_COMMIT, &job->adoption.result->written_rows) < CLAIMS_WAIT)
+		return true;
+	job->adoption.has_released_tables = true;
+	if (has_locks || !has_room_to_wait(w))
+		refuse(w, job, ADOPTION_TRANSACTION);
+	writer_await_claims(w, job);
+	return false;
+}
+
+static bool earlier_reads_hold(struct writer *w, const struct txn_log *log, struct private_result *r)
+{
+	bool holds, batch_lost;
+
+	if (query_batch_begin(w->conn, &r->why) != DB_OK)
+		return false;
+	holds = txn_log_still_holds(log, r->unchecked_count, w->conn, &batch_lost);
+	query_batch_rollback(w->conn);
+	return holds;
+}
+
+/* Checks all that the validation of the pages leaves out. */
+static enum adoption_outcome check(struct writer *w, const struct write_job *job, struct private_result *r)
+{
+	const enum adoption_outcome outcome = r->outcome != ADOPTION_OK ? r->outcome : find_obstacle(w, job);
+	const char *id = job_receipt_id(job);
+
+	if (outcome != ADOPTION_OK)
+		return outcome;
+	if (claimant_has_failed(job->claimant))
+		return ADOPTION_STATEMENT;
+	if (id != NULL && !receipts_prove_unused(w->conn, id))
+		return ADOPTION_REPEATED;
+	if (r->unchecked_count > 0 && !earlier_reads_hold(w, &job->stream->stream->log, r))
+		return ADOPTION_REPLAY;
+	return side_effects_check(&r->effects, w->conn, &r->why);
+}
+
+static enum db_err reload_schema(struct writer *w, struct private_result *r)
+{
+	const int rc =
+	    adoption_changes_schema(r->pages) ? statement_cache_forget_old_schema(w->conn->cache) : SQLITE_OK;
+
+	return rc == SQLITE_OK ? DB_OK : conn_db_error(w->conn, rc, &r->why, "cannot read the schema");
+}
+
+/* Writes the tables that all jobs share. */
+static enum adoption_outcome complete_batch(struct writer *w, const struct write_job *job, struct private_result *r)
+{
+	struct query_error error;
+	bool batch_lost;
+
+	if (reload_schema(w, r) != DB_OK || side_effects_apply(&r->effects, w->conn, &r->why) != DB_OK)
+		return ADOPTION_FAILED;
+	if (receipts_keep_deferred(w->conn, job_receipt_id(job), &r->receipt, &error) != QUERY_OK) {
+		errmsg_set(&r->why, DB_IO, "%s", error.message);
+		return ADOPTION_FAILED;
+	}
+	conn_state_reset(w->conn);
+	return writer_batch_conflicts(w, &batch_lost) ? ADOPTION_TRANSACTION : ADOPTION_OK;
+}
+
+/* After ADOPTION_OK, the open batch has all changes of the job. */
+static enum adoption_outcome begin_batch(struct writer *w, const struct write_job *job, struct private_result *r)
+{
+	enum adoption_outcome outcome = adoption_apply(r->pages, &r->why);
+
+	if (outcome != ADOPTION_OK)
+		return outcome;
+	outcome = writer_begin_batch(w) ? complete_batch(w, job, r) : ADOPTION_FAILED;
+	if (outcome == ADOPTION_OK)
+		return outcome;
+	query_batch_rollback(w->conn);
+	writer_set_open(w, false);
+	adoption_cancel(w->options.store);
+	return reload_schema(w, r) == DB_OK ? outcome : ADOPTION_FAILED;
+}
+
+/* The job may have ended when the batch is sealed. */
+static void seal(struct writer *w, struct write_job *job, struct private_result *r)
+{
+	writer_count_adoption(w, ADOPTION_OK, NULL);
+	writer_note_change(w, job, w->conn->ids.key_count);
+	writer_note_written_tables(w, &r->written_rows);
+	job->answer = r->answer;
+	r->answer = (struct buf){0};
+	job->adoption.result = NULL;
+	writer_move(w, job, JOB_EXECUTED);
+	writer_commit_batch(w);
+	if (reload_schema(w, r) != DB_OK) /* A failed commit has dropped the adopted one. */
+		log_warn("writer: %s", r->why.text);
+	private_result_free(r);
+}
+
+void writer_adopt(struct writer *w, struct write_job *job)
+{
+	struct private_result *r = job->adoption.result;
+	enum adoption_outcome outcome;
+
+	assert(job->state == JOB_EXECUTING && job->claimant != NULL);
+	w->slice = (struct time_slice){.allowed_us = SLICE_UNLIMITED};
+	if (clock_mono_ms() >= job->deadline_ms || activity_is_cancelled(job->request->activity)) {
+		query_error_set(&job->error, QUERY_TIMEOUT, "the write waited too long and was not executed");
+		writer_fail(w, job);
+		return;
+	}
+	writer_seal(w);
+	if ((outcome = check(w, job, r)) == ADOPTION_OK && !claim_rows(w, job))
+		return;
+	if (outcome == ADOPTION_OK && (outcome = begin_batch(w, job, r)) == ADOPTION_OK) {
+		seal(w, job, r);
+		return;
+	}
+	refuse(w, job, outcome);
+	if (outcome == ADOPTION_TRANSACTION)
+		writer_block(w, job);
+	else
+		writer_move(w, job, JOB_QUEUED); /* behind the jobs that have waited for its tables */
+}

@@ -1,0 +1,270 @@
+"""query.parallel_long_writes: who waits for a long write, and when its pages are adopted.
+
+An open transaction that has read a write's rows holds that write between its private run and its adoption.
+"""
+import contextlib
+import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from support.claims import parallel, read_committed, waiting
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream, uuid7
+from support.long_writes import has_outcomes, outcomes, start, table_waiters
+from support.metrics import metrics
+
+SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, n);
+    CREATE TABLE other(id INTEGER PRIMARY KEY AUTOINCREMENT, n);
+    CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+    INSERT INTO t(n) VALUES (0), (0), (0); INSERT INTO other(n) VALUES (0)"""
+COUNT = "(WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT %d) SELECT count(*) FROM c)"
+ENDLESS = "DELETE FROM t WHERE id = 1; UPDATE t SET n = " + COUNT % -1
+LEVELS = {"parallel": [parallel], "read_committed": [read_committed]}
+
+
+def start_site(ctx, percent=100, **query):
+    c = start(ctx, percent, **query)
+    c.ok(SCHEMA, request_id="schema")
+    return c
+
+
+def values(c, table):
+    return [n for n, in open_stream(c).rows("SELECT n FROM %s ORDER BY id" % table)]
+
+
+def queries(c):
+    listed = c.ok("SHOW QUERIES")
+    return [dict(zip(listed["columns"], row)) for row in listed["rows"]]
+
+
+def in_background(action, *arguments, **more):
+    pool = ThreadPoolExecutor(1)
+    future = pool.submit(action, *arguments, **more)
+    pool.shutdown(wait=False)
+    return future
+
+
+def await_waiter(c, action, *arguments):
+    """Repeats the action until it waits for a table."""
+    before = table_waiters(c)
+    while True:
+        future = in_background(action, *arguments)
+        c.wait(lambda: future.done() or table_waiters(c) > before, 30, "a response or a wait")
+        if not future.done():
+            return future
+        future.result()
+
+
+@contextlib.contextmanager
+def endless_write(c):
+    before = sum(metrics(c)["grizzly_write_trials_total"].values())
+    write = in_background(c.query, ENDLESS)
+    c.wait(lambda: sum(metrics(c)["grizzly_write_trials_total"].values()) > before, 30, "the private run")
+    query_id, = (row["id"] for row in queries(c) if "RECURSIVE" in row["sql"])
+    yield query_id
+    c.ok("CANCEL QUERY '%s'" % query_id)
+    assert not write.result().ok
+
+
+@scenario(start=False, tsan=True, cases={"short": [0], "long": [100]})
+def only_writers_of_its_tables_wait(ctx, percent):
+    c = start_site(ctx, percent, turn_ms=10)
+    with endless_write(c) as query_id:
+        waiters = [await_waiter(c, c.ok, "UPDATE t SET n = n + 1 WHERE id = 2")]
+        if percent == 0:  # Only the foreign key reads this table.
+            waiters.append(await_waiter(c, c.ok, "INSERT INTO child VALUES (NULL)"))
+            waiters.append(await_waiter(c, c.ok, "CREATE TABLE new(a)"))
+        blocked = [row for row in queries(c) if row["blocked_by"] == query_id]
+        assert len(blocked) == len(waiters), queries(c)
+        c.ok("INSERT INTO other(n) VALUES (1)", request_id="beside")
+        parallel(c).run("BEGIN", "SELECT * FROM t", "INSERT INTO other(n) VALUES (2)", "COMMIT")
+        open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO other(n) VALUES (3)", "COMMIT")
+        late = c.query("UPDATE t SET n = 9", timeout_ms=300 * ctx.slow)
+        assert late.code == "TIMEOUT" and not any(waiter.done() for waiter in waiters), late
+    for waiter in waiters:
+        waiter.result()
+    assert values(c, "other") == [0, 1, 2, 3] and values(c, "t")[::2] == [0, 0]
+
+
+@scenario(start=False, tsan=True, quick=True)
+def a_long_write_is_adopted_beside_writers_of_its_table(ctx):
+    c, stop = start_site(ctx, 0), threading.Event()
+
+    def insert(table):
+        for count in itertools.count(1):
+            c.ok("INSERT INTO %s(n) VALUES (-1)" % table, request_id="%s-%d" % (table, count))
+            if stop.is_set():
+                return count
+
+    writers = {table: in_background(insert, table) for table in ("t", "other")}
+    try:
+        c.ok("UPDATE t SET n = n + %s WHERE n >= 0" % (COUNT % 1000000), request_id="long")
+    finally:
+        stop.set()
+    for table, writer in writers.items():
+        assert writer.result() == values(c, table).count(-1)
+    assert values(c, "t")[:3] == [1000000] * 3 and outcomes(c)["adopted"] > 0, outcomes(c)
+    c.check_integrity()
+
+
+@scenario(start=False)
+def a_write_that_has_timed_out_blocks_nobody_the_next_time(ctx):
+    c = start_site(ctx, 0)
+    assert c.query(ENDLESS, timeout_ms=3000).code == "TIMEOUT"
+    with endless_write(c):
+        for _ in range(50):
+            c.ok("UPDATE t SET n = n + 1")
+    assert values(c, "t") == [50] * 3
+
+
+@scenario(start=False, tsan=True)
+def pages_outlast_a_wait_for_readers_but_not_for_writers(ctx):
+    c = start_site(ctx)
+    reader = parallel(c).run("BEGIN", "SELECT * FROM t")
+    with has_outcomes(c, adopted=2):
+        write = waiting(c, c.ok, "INSERT INTO t(n) VALUES (1)")
+        c.ok("INSERT INTO other(n) VALUES (zeroblob(50000))", request_id="beside")
+        reader.run("COMMIT")
+        write.result()
+    reader.run("BEGIN", "SELECT * FROM t")
+    with has_outcomes(c, adopted=2, page_changed=1):
+        write = waiting(c, c.ok, "UPDATE t SET n = n * 2")
+        reader.run("UPDATE t SET n = 5 WHERE id = 1", "COMMIT")
+        write.result()
+    assert values(c, "t") == [10, 0, 0, 2]
+    c.check_integrity()
+
+
+@scenario(start=False)
+def a_write_with_an_idempotency_key_commits_once(ctx):
+    c = start_site(ctx)
+    reader = parallel(c).run("BEGIN", "SELECT * FROM t")
+
+    def send():
+        return c.ok("UPDATE t SET n = n + 1 RETURNING random() AS r", request_id="once")
+
+    with has_outcomes(c, adopted=1, repeated=2):
+        copies = [waiting(c, send), waiting(c, send)]
+        reader.run("COMMIT")
+        answers = [copy.result() for copy in copies] + [send()]
+    assert len({(str(a["rows"]), a["lsn"]) for a in answers}) == 1, answers
+    key, results = uuid7(), []
+    for s in parallel(c), parallel(c):
+        s.headers["Grizzly-Idempotency-Key"] = key
+        results.append(s.rows("UPDATE t SET n = n + 1 RETURNING random()"))
+    assert results[0] == results[1] and values(c, "t") == [2] * 3
+
+
+@scenario(start=False)
+def sql_that_reads_the_sequences_sees_the_latest(ctx):
+    c = start_site(ctx)
+    c.ok("CREATE TABLE copy(name, seq);"
+         "CREATE TRIGGER copies AFTER DELETE ON t BEGIN INSERT INTO copy SELECT * FROM sqlite_sequence; END")
+    for seq, sql in (2, "DELETE FROM t WHERE id = 1"), (3, "INSERT INTO copy SELECT * FROM SQLITE_SEQUENCE"):
+        reader = parallel(c).run("BEGIN", "SELECT * FROM copy")
+        write = waiting(c, c.ok, sql)
+        c.ok("INSERT INTO other(n) VALUES (1)")
+        reader.run("COMMIT")
+        write.result()
+        assert reader.value("SELECT max(seq) FROM copy WHERE name = 'other'") == seq
+        c.ok("DROP TRIGGER IF EXISTS copies")
+
+
+@scenario(start=False)
+def the_holder_of_the_write_lock_keeps_its_results(ctx):
+    c = start_site(ctx)
+    holder = open_stream(c).run("BEGIN IMMEDIATE", "SELECT * FROM t")
+    with has_outcomes(c, adopted=2, transaction=1):
+        c.ok("INSERT INTO other(n) VALUES (1)")
+        write = in_background(c.ok, "CREATE TABLE new AS SELECT * FROM t; UPDATE t SET n = n * 2 + 1")
+        c.wait(lambda: outcomes(c)["transaction"], 30, "the refusal")
+        holder.run("UPDATE t SET n = 5", "COMMIT")
+        write.result()
+    assert values(c, "t") == [11] * 3 and values(c, "new") == [5] * 3
+
+
+@scenario(start=False, cases=LEVELS)
+def a_locked_row_stops_an_adoption(ctx, level):
+    c = start_site(ctx, turn_ms=10)
+    for sql in "UPDATE t SET n = n + 1", "SELECT * FROM t WHERE id = 1 FOR UPDATE; UPDATE other SET n = 7":
+        holder = level(c).run("BEGIN", "SELECT * FROM t WHERE id = 1 FOR UPDATE")
+        write = waiting(c, c.ok, sql)
+        holder.run("UPDATE t SET n = n * 2 + 1 WHERE id = 1", "COMMIT")
+        write.result()
+    assert values(c, "t") == [5, 1, 1] and values(c, "other") == [7]
+
+
+@scenario(start=False, tsan=True, cases=LEVELS)
+def an_import_commits_without_a_replay(ctx, level):
+    c = start_site(ctx, 0)
+    inserts = [execute("INSERT INTO t(n) VALUES (?)", n) for n in range(1500)]
+    s = level(c).run("BEGIN", "SELECT n FROM other WHERE id = 1")
+    s.pipeline(*inserts)
+    c.ok("INSERT INTO other(n) VALUES (zeroblob(50000))")
+    s.headers["Grizzly-Idempotency-Key"] = uuid7()
+    with has_outcomes(c, adopted=1):
+        s.pipeline(*inserts, execute("COMMIT"))
+    assert values(c, "t")[3:] == 2 * list(range(1500)) and s.value("SELECT last_insert_rowid()") == 3003
+    c.check_integrity()
+
+
+@scenario(start=False)
+def an_import_into_a_new_table_commits_without_a_replay(ctx):
+    c = start_site(ctx, 0, turn_ms=2000)
+    s = parallel(c).run("BEGIN", "CREATE TABLE new(id INTEGER PRIMARY KEY AUTOINCREMENT, n UNIQUE)")
+    s.pipeline(*[execute("INSERT INTO new(n) VALUES (?)", n) for n in range(1500)])
+    beside, count = in_background(c.ok, "INSERT INTO other(n) VALUES (zeroblob(50000))"), itertools.count(1500)
+    while not beside.done():  # until the transaction has given the write lock back
+        s.rows("INSERT INTO new(n) VALUES (?)", next(count))
+    s.rows("INSERT INTO new(n) VALUES (?)", next(count))
+    c.ok("INSERT INTO other(n) VALUES (zeroblob(50000))")
+    with has_outcomes(c, adopted=1):
+        s.run("COMMIT")
+    assert values(c, "new") == list(range(next(count)))
+    c.check_integrity()
+
+
+@scenario(start=False)
+def a_commit_is_replayed_if_another_row_of_its_page_has_changed(ctx):
+    c = start_site(ctx)
+    s = parallel(c).run("BEGIN", "UPDATE t SET n = 1 WHERE id = 1")
+    c.ok("UPDATE t SET n = 2 WHERE id = 2")
+    with has_outcomes(c, page_changed=1, adopted=1):
+        s.run("COMMIT")
+    assert values(c, "t") == [1, 2, 0]
+
+
+@scenario(start=False, cases={"before": [0], "after": [1]})
+def a_commit_fails_if_one_of_its_reads_has_changed(ctx, position):
+    c, sqls = start_site(ctx, turn_ms=10), ["UPDATE t SET n = 1"]
+    sqls.insert(position, "SELECT n FROM other")
+    s = parallel(c).run("BEGIN", *sqls)
+    c.ok("UPDATE other SET n = 2")
+    with fails("SQLITE_BUSY"):
+        s.run("COMMIT")
+    assert values(c, "t") == [0] * 3
+
+
+@scenario(start=False, cases=LEVELS)
+def a_commit_checks_deferred_foreign_keys(ctx, level):
+    c = start_site(ctx)
+    s = level(c).run("BEGIN", "INSERT INTO child VALUES (99)")
+    with fails("SQLITE_CONSTRAINT"):
+        s.run("COMMIT")
+    assert open_stream(c).rows("SELECT * FROM child") == []
+
+
+@scenario(start=False, cases={"feed": ("START FEED", "feed"),
+                              "group": ("ALTER TABLE other PARTITION BY (id)", "group")})
+def the_metric_says_why_a_write_runs_in_the_writer(ctx, sql, reason):
+    c = start_site(ctx, 0)
+    c.ok(sql)
+    with has_outcomes(c, **{reason: 1}):
+        c.ok("UPDATE t SET n = " + COUNT % 3000000)
+    assert values(c, "t") == [3000000] * 3
+
+
+@scenario(replicas=0)
+def nothing_is_adopted_by_default(c):
+    with has_outcomes(c):
+        c.ok(SCHEMA + "; UPDATE t SET n = " + COUNT % 3000000)
