@@ -174,12 +174,13 @@ static enum adoption_outcome check(struct writer *w, const struct write_job *job
 	return side_effects_check(&r->effects, w->conn, &r->why);
 }
 
-static enum db_err reload_schema(struct writer *w, struct private_result *r)
+/* SQLite would prepare statements with the schema from before an adoption, or with that of a dropped one. */
+static void reload_schema(struct writer *w)
 {
-	const int rc =
-	    adoption_changes_schema(r->pages) ? statement_cache_forget_old_schema(w->conn->cache) : SQLITE_OK;
+	const int rc = statement_cache_forget_old_schema(w->conn->cache);
 
-	return rc == SQLITE_OK ? DB_OK : conn_db_error(w->conn, rc, &r->why, "cannot read the schema");
+	if (rc != SQLITE_OK) /* The next statement meets the same error. */
+		log_warn("writer: cannot read the schema: %s", sqlite3_errstr(rc));
 }
 
 /* Writes the tables that all jobs share. */
@@ -188,7 +189,8 @@ static enum adoption_outcome complete_batch(struct writer *w, const struct write
 	struct query_error error;
 	bool batch_lost;
 
-	if (reload_schema(w, r) != DB_OK || side_effects_apply(&r->effects, w->conn, &r->why) != DB_OK)
+	reload_schema(w);
+	if (side_effects_apply(&r->effects, w->conn, &r->why) != DB_OK)
 		return ADOPTION_FAILED;
 	if (receipts_keep_deferred(w->conn, job_receipt_id(job), &r->receipt, &error) != QUERY_OK) {
 		errmsg_set(&r->why, DB_IO, "%s", error.message);
@@ -211,10 +213,10 @@ static enum adoption_outcome begin_batch(struct writer *w, const struct write_jo
 	query_batch_rollback(w->conn);
 	writer_set_open(w, false);
 	adoption_cancel(w->options.store);
-	return reload_schema(w, r) == DB_OK ? outcome : ADOPTION_FAILED;
+	reload_schema(w);
+	return outcome;
 }
 
-/* The job may have ended when the batch is sealed. */
 static void seal(struct writer *w, struct write_job *job, struct private_result *r)
 {
 	writer_count_adoption(w, ADOPTION_OK, NULL);
@@ -222,12 +224,10 @@ static void seal(struct writer *w, struct write_job *job, struct private_result 
 	writer_note_written_tables(w, &r->written_rows);
 	job->answer = r->answer;
 	r->answer = (struct buf){0};
-	job->adoption.result = NULL;
+	drop_result(job); /* Its snapshot would keep log segments whose space the record may need. */
 	writer_move(w, job, JOB_EXECUTED);
 	writer_commit_batch(w);
-	if (reload_schema(w, r) != DB_OK) /* A failed commit has dropped the adopted one. */
-		log_warn("writer: %s", r->why.text);
-	private_result_free(r);
+	reload_schema(w);
 }
 
 void writer_adopt(struct writer *w, struct write_job *job)

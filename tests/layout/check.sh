@@ -45,6 +45,7 @@ engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/locks                   common/partition common/store engine/query/functions
 engine/rights                  common/auth common/sql common/api engine/query engine/query/functions
+engine/transaction             common/store/adoption
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
@@ -79,6 +80,7 @@ master/index                   common/sql common/store engine/query
 master/writer                  common/store/adoption
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
 master/writer                  common/feed engine/locks engine/transaction master/index
+master/writer                  engine/claims/rules engine/claims/finder engine/query/adoption
 master/writer                  common/partition partition/participant
 replica/salvage                common/sql common/api common/wal common/store engine/query/functions engine/query
 replica                        common/api common/wal common/store engine/query common/wire replica/salvage
