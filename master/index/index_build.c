@@ -11,6 +11,7 @@
 #include "common/store/integrity.h"
 #include "master/index/index_changes.h"
 #include "master/index/index_texts.h"
+#include "master/index/index_trial.h"
 
 #define OF_UNFINISHED "FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'"
 #define TABLE_TEXT    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q"
@@ -31,6 +32,13 @@ enum phase {
 	PHASE_GONE,
 };
 
+/* A trial precedes the work of PHASE_BEGUN or PHASE_CLEARING. */
+enum trial_state {
+	TRIAL_NONE,
+	TRIAL_WANTED, /* until readers see the unfinished index */
+	TRIAL_STARTED,
+};
+
 struct index_build {
 	struct index_build_options options;
 	struct index_texts texts;
@@ -45,6 +53,8 @@ struct index_build {
 	bool is_described; /* texts has the statements on entries */
 	bool violated;     /* two rows have the same key, and must not */
 	unsigned catch_up; /* slices of it */
+	enum trial_state trial_state;
+	struct index_trial trial;
 	struct {
 		struct thread thread;
 		atomic_bool done; /* the first row is there; then the writer's thread may use what follows */
@@ -355,6 +365,47 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 	return DB_OK;
 }
 
+/* ---- the trial */
+
+static void end_trial(struct index_build *b)
+{
+	index_trial_end(&b->trial);
+	b->trial_state = TRIAL_NONE;
+}
+
+/* After a refusal the phase stays, so the next step begins the slices. */
+static void commit_trial(struct index_build *b)
+{
+	const enum adoption_outcome outcome = index_trial_commit(&b->trial, b->db);
+
+	b->options.count_trial(b->options.arg, outcome, b->trial.reason.text);
+	if (outcome == ADOPTION_OK)
+		b->phase = b->phase == PHASE_CLEARING ? PHASE_GONE : PHASE_CATCHING_UP;
+}
+
+static enum db_err step_trial(struct index_build *b, struct errmsg *em)
+{
+	const bool fills = b->phase == PHASE_BEGUN;
+
+	if (b->trial_state == TRIAL_WANTED) {
+		b->trial_state = TRIAL_STARTED;
+		index_trial_start(&b->trial, &b->options, fills ? &b->texts : NULL);
+		return DB_OK;
+	}
+	/* The adoption would not notice a change before the trial's snapshot. */
+	if (fills && !is_unchanged(b)) {
+		b->options.count_trial(b->options.arg, ADOPTION_SCHEMA_CHANGED, NULL);
+		return errmsg_set(em, DB_INVALID, "the table was altered meanwhile");
+	}
+	b->violated = b->trial.has_duplicates;
+	if (!b->violated)
+		commit_trial(b);
+	end_trial(b);
+	return DB_OK;
+}
+
+/* ---- steps */
+
 enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em)
 {
 	unsigned doublings = b->catch_up / CATCH_UP_DOUBLES;
@@ -362,6 +413,8 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 
 	if (b->following.failed && b->phase != PHASE_CLEARING)
 		return errmsg_set(em, DB_IO, "a change made meanwhile could not be noted");
+	if (b->trial_state != TRIAL_NONE)
+		return step_trial(b, em);
 	switch (b->phase) {
 	case PHASE_BEGUN:
 		b->phase = PHASE_SORTING;
@@ -385,7 +438,9 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 
 bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn)
 {
-	if (b->phase == PHASE_BEGUN)
+	if (b->trial_state == TRIAL_STARTED)
+		return atomic_load(&b->trial.is_done);
+	if (b->phase == PHASE_BEGUN || b->trial_state == TRIAL_WANTED)
 		return committed_lsn >= b->begun_lsn;
 	return b->phase != PHASE_SORTING || atomic_load(&b->sort.done);
 }
@@ -419,6 +474,7 @@ void index_build_end(struct index_build *b)
 {
 	index_changes_stop(&b->following);
 	b->violated = false;
+	end_trial(b);
 	end_sort(b);
 	forget_statements(b); /* removing the index needs other ones */
 	find_unfinished(b);
@@ -436,6 +492,7 @@ static enum db_err create(struct index_build **out, const struct index_build_opt
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	b->options = *options;
 	b->is_described = true;
+	b->trial_state = options->trial_bytes_max > 0 ? TRIAL_WANTED : TRIAL_NONE;
 	b->schema_version = -1;
 	err = store_open_helper(options->store, &b->db, em);
 	if (err == DB_OK)
@@ -450,6 +507,7 @@ void index_build_free(struct index_build *b)
 	if (b == NULL)
 		return;
 	index_changes_stop(&b->following);
+	end_trial(b);
 	end_sort(b);
 	forget_statements(b);
 	sqlite3_finalize(b->get_version);
@@ -511,6 +569,7 @@ enum db_err index_build_clear(struct index_build **out, const struct index_build
 		return err;
 	b = *out;
 	b->phase = PHASE_CLEARING;
+	b->begun_lsn = store_tip_lsn(options->store);
 	b->texts.table = sql_query_text(b->db, NULL, "SELECT tbl_name " OF_UNFINISHED);
 	b->texts.condition = sqlite3_mprintf("1");
 	b->texts.result.from = sqlite3_mprintf("%s", BUILT_INDEX_UNFINISHED);

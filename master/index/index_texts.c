@@ -16,7 +16,8 @@ void index_texts_fini(struct index_texts *t)
 	char **const texts[] = {
 	    &t->result.from, &t->result.name, &t->result.sql, &t->result.no_op, &t->result.original, &t->table,
 	    &t->unfinished,  &t->entries,     &t->sorted,     &t->insert,       &t->remove,          &t->refresh,
-	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->equal_to_row,    &t->violation};
+	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->equal_to_row,    &t->violation,
+	    &t->filled,      &t->keys};
 	size_t i;
 
 	for (i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -74,8 +75,8 @@ static void take_condition(struct index_texts *t, struct sql_lexer l)
 	t->condition = t->partial ? sqlite3_mprintf("(%.*s\n)", (int)(l.end - l.p), l.p) : sqlite3_mprintf("1");
 }
 
-/* Takes the name, the table and the columns of an index, and writes the text of the unfinished index. False: the text
- * has something else, or memory is short. */
+/* Takes the name, the table and the columns of an index, and writes the texts of the unfinished index. False: the
+ * text has something else, or memory is short. */
 static bool take_columns(struct index_texts *t, struct sql_lexer *l, const char *name)
 {
 	const char *from;
@@ -86,7 +87,9 @@ static bool take_columns(struct index_texts *t, struct sql_lexer *l, const char 
 	if (!sql_take(l, "ON") || !sql_take_name(l, t->table) || !sql_take_parentheses(l))
 		return false;
 	t->unfinished = sqlite3_mprintf("CREATE INDEX " BUILT_INDEX_UNFINISHED "%.*s" NO_ROW, (int)(l->p - from), from);
-	return t->unfinished != NULL;
+	t->filled = sqlite3_mprintf("CREATE %sINDEX " BUILT_INDEX_UNFINISHED "%.*s", t->unique ? "UNIQUE " : "",
+				    (int)(l->end - from), from);
+	return t->unfinished != NULL && t->filled != NULL;
 }
 
 static bool is_parsed(const struct index_texts *t)
@@ -188,6 +191,8 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 
 	t->entries = sqlite3_mprintf("CREATE TABLE " INDEX_ENTRIES "(%sr INTEGER, PRIMARY KEY(%sr)) WITHOUT ROWID",
 				     l[DECLARED], l[KEY]);
+	t->keys = sqlite3_mprintf("SELECT %.*s FROM main.\"%w\" NOT INDEXED WHERE %s", names, l[NAMES], t->table,
+				  t->condition);
 	t->sorted = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" NOT INDEXED WHERE %s ORDER BY %s%s", l[NAMES], rowid,
 				    t->table, t->condition, l[ORDER], rowid);
 	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l[VALUES], last);
@@ -211,7 +216,7 @@ static bool is_written(const struct index_texts *t)
 {
 	return t->entries != NULL && t->sorted != NULL && t->insert != NULL && t->remove != NULL &&
 	       t->refresh != NULL && t->equal != NULL && t->equal_to_row != NULL && t->changes != NULL &&
-	       t->note != NULL && t->violation != NULL;
+	       t->note != NULL && t->violation != NULL && t->keys != NULL;
 }
 
 /* The table must have a named rowid and no generated columns, and the index must have no expressions. */

@@ -25,10 +25,12 @@ struct index_texts {
 	char *table;      /* as the schema has it */
 	char *condition;  /* of a partial index, in parentheses; "1" of others */
 	char *unfinished; /* the text of the index while it is built */
+	char *filled;     /* the same with the client's UNIQUE and condition */
 	bool partial, unique;
 	unsigned column_count;          /* of its key */
 	int columns[INDEX_COLUMNS_MAX]; /* their places in the table */
 	char *entries;                  /* CREATE TABLE of the imposter */
+	char *keys;                     /* SELECT of the keys of all entries, in any order */
 	char *sorted;                   /* SELECT of all entries, in their order */
 	char *insert;                   /* of one entry into the imposter */
 	char *remove;                   /* likewise, whether it is there or not */

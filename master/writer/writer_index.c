@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -24,6 +25,8 @@
 #define RECHECK_US    2000 /* while a built index waits for prepared transactions */
 /* A database of 16 MiB: an index may take long to be dropped, which SQLite does not interrupt. */
 #define LARGE_PAGES 4096u
+/* Other writes wait while the record of an adopted index is written and replicated. */
+#define TRIAL_BYTES_MAX ((uint64_t)32 << 20)
 
 /* ---- jobs */
 
@@ -88,9 +91,19 @@ static void on_sorted(void *arg)
 	pthread_mutex_unlock(&w->mutex);
 }
 
+static void count_trial(void *arg, enum adoption_outcome outcome, const char *detail)
+{
+	writer_count_adoption(arg, outcome, detail);
+}
+
 static struct index_build_options options_of(struct writer *w)
 {
-	return (struct index_build_options){.store = w->options.store, .writer = w->conn, .wake = on_sorted, .arg = w};
+	struct index_build_options options = {
+	    .store = w->options.store, .writer = w->conn, .wake = on_sorted, .count_trial = count_trial, .arg = w};
+
+	if (w->options.parallel_long_writes)
+		options.trial_bytes_max = MIN(TRIAL_BYTES_MAX, store_transaction_bytes_max(w->options.store));
+	return options;
 }
 
 /* Has the records that a build has written since `lsn` synced and sent, as a batch without jobs. Takes batch. */
@@ -123,6 +136,19 @@ static void run_request(struct writer *w, struct write_job *job, const struct bu
 	writer_seal(w);
 }
 
+/* Begins to remove the unfinished index, if there is one. */
+static void begin_removal(struct writer *w, struct index_build_options options)
+{
+	struct index_build *build = NULL;
+	struct errmsg em = {0};
+
+	if (!sql_query_int(w->db, NULL, "SELECT 1 FROM sqlite_schema WHERE name = %Q", BUILT_INDEX_UNFINISHED))
+		return;
+	if (index_build_clear(&build, &options, &em) != DB_OK)
+		log_warn("writer: an unfinished index cannot be removed: %s", em.text);
+	set_build(w, build);
+}
+
 /* Drops the index that job names, and begins to remove its entries. False: nothing was done. */
 static bool drop_index(struct writer *w, struct write_job *job)
 {
@@ -138,7 +164,7 @@ static bool drop_index(struct writer *w, struct write_job *job)
 	sqlite3_close(db);
 	if (ok) {
 		run_request(w, job, &texts.result);
-		writer_find_left_index(w);
+		begin_removal(w, options_of(w));
 		pthread_mutex_lock(&w->mutex);
 		time_slice_note_index_step(&w->history, STEP_US,
 					   clock_mono_us()); /* the response goes before the first step */
@@ -328,13 +354,8 @@ void writer_restart_index(struct writer *w)
 
 void writer_find_left_index(struct writer *w)
 {
-	const struct index_build_options options = options_of(w);
-	struct index_build *build = NULL;
-	struct errmsg em = {0};
+	struct index_build_options options = options_of(w);
 
-	if (!sql_query_int(w->db, NULL, "SELECT 1 FROM sqlite_schema WHERE name = %Q", BUILT_INDEX_UNFINISHED))
-		return;
-	if (index_build_clear(&build, &options, &em) != DB_OK)
-		log_warn("writer: an unfinished index cannot be removed: %s", em.text);
-	set_build(w, build);
+	options.trial_bytes_max = 0; /* a trial would wait for the commit of a batch, and a new master has none */
+	begin_removal(w, options);
 }

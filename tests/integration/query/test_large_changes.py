@@ -1,12 +1,17 @@
-"""Indexes that take long, built in slices beside other writes."""
+"""Indexes that take long, built beside other writes: in slices, or in a trial whose pages are adopted."""
+import concurrent.futures
 import http.client
 import threading
 
+from support import tokens
 from support.harness import scenario
 from support.hrana import open_stream
 from support.load import Load
+from support.metrics import metrics
 
 ROWS = 200000
+ADOPTING = {"query": {"parallel_long_writes": True}}
+MODES = {"in_slices": (None,), "adopted": (ADOPTING,)}
 UNFINISHED = "SELECT count(*) FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
@@ -16,13 +21,18 @@ def fill(c):
          "SELECT n, 'name ' || (n * 7919 %% %d), n FROM c" % (ROWS, ROWS))
 
 
+def outcomes(c, outcome):
+    return sum(n for labels, n in metrics(c)["grizzly_long_writes_total"].items() if '"%s"' % outcome in labels)
+
+
 def unfinished(c):
     return c.query(UNFINISHED).value
 
 
-@scenario(timeout_s=90, long=True)
-def an_index_is_built_beside_writes_and_survives_its_master(c):
+@scenario(timeout_s=90, long=True, start=False, cases=MODES)
+def an_index_is_built_beside_writes_and_survives_its_master(ctx, settings):
     """The master dies amid the work: the next one takes out what there is, and does what the client asks again."""
+    c = ctx.cluster(settings=settings).start()
     fill(c)
     load = Load(c)
     answers = []
@@ -51,8 +61,9 @@ def an_index_is_built_beside_writes_and_survives_its_master(c):
     c.check_integrity()
 
 
-@scenario(replicas=0, long=True, timeout_s=180)
-def a_column_is_dropped_right_after_its_index(c):
+@scenario(long=True, timeout_s=180, start=False, cases=MODES)
+def a_column_is_dropped_right_after_its_index(ctx, settings):
+    c = ctx.cluster(replicas=0, settings=settings).start()
     c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17);"
          "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b); CREATE INDEX a ON t(a); CREATE INDEX b ON t(b);"
          "INSERT INTO t SELECT value, value, value FROM generate_series(1, 50000)", timeout_ms=60000)
@@ -64,3 +75,29 @@ def a_column_is_dropped_right_after_its_index(c):
     assert c.query("PRAGMA integrity_check(t)", timeout_ms=60000).rows == [["ok"]]
     s.run("ALTER TABLE t DROP COLUMN b", "COMMIT")
     assert unfinished(c) == 0 and c.query("SELECT * FROM t WHERE id = 7").rows == [[7]]
+
+
+@scenario(settings=ADOPTING, long=True, tsan=True, timeout_s=180)
+def a_migration_adopts_its_indexes_beside_the_feed(c):
+    """These are the statements of a Django migration with atomic = False."""
+    fill(c)
+    c.ok("INSERT INTO other SELECT zeroblob(1e6) FROM generate_series(1, 12)")  # a small database drops at once
+    c.ok("START FEED")
+    before = outcomes(c, "adopted")
+    s = open_stream(c, prefix="/parallel/v2", token=tokens.add(c, "migrations", "migrate"))
+    s.run("PRAGMA foreign_keys = OFF")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        created = pool.submit(s.run, 'CREATE UNIQUE INDEX "names" ON "big" ("name" DESC)')
+        while not created.done():
+            c.ok("UPDATE big SET name = name || '!' WHERE id = 7; INSERT INTO big(name) VALUES (random())")
+        created.result()
+    assert outcomes(c, "adopted") == before + 1
+    assert c.query("PRAGMA integrity_check").value == "ok"
+    s.run('DROP INDEX "names"')
+    c.wait(lambda: unfinished(c) == 0, 30, "the removal")
+    assert outcomes(c, "adopted") == before + 2
+    c.ok("INSERT INTO big(name) VALUES ('name 9')")
+    assert c.query("CREATE UNIQUE INDEX names ON big(name)").message == "UNIQUE constraint failed: big.name"
+    c.wait(lambda: unfinished(c) == 0, 30, "the removal")
+    c.wait_converged()
+    c.check_integrity()

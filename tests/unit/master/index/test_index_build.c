@@ -18,16 +18,29 @@ struct rig {
 	struct index_build_options options;
 	pthread_mutex_t mutex;
 	pthread_cond_t woken;
-	unsigned wakes; /* under mutex */
 	uint32_t random;
+	unsigned outcomes[ADOPTION_OUTCOME_COUNT];
 };
+
+#define TRIAL_BYTES_MAX (1 << 20)
+
+static uint64_t suite_trial_bytes_max;
+
+static void count_trial(void *arg, enum adoption_outcome outcome, const char *detail)
+{
+	struct rig *r = arg;
+
+	if (outcome == ADOPTION_BAD_STRUCTURE)
+		fprintf(stderr, "%s\n", detail);
+	UNIT_NE(outcome, ADOPTION_BAD_STRUCTURE);
+	r->outcomes[outcome]++;
+}
 
 static void on_wake(void *arg)
 {
 	struct rig *r = arg;
 
 	pthread_mutex_lock(&r->mutex);
-	r->wakes++;
 	pthread_cond_signal(&r->woken);
 	pthread_mutex_unlock(&r->mutex);
 }
@@ -42,6 +55,8 @@ static void rig_open(struct rig *r)
 	UNIT_OK(store_open_writer(r->store, &r->db, &em), &em);
 	UNIT_OK(query_conn_create(&r->conn, r->db, &conn_options, &em), &em);
 	r->options = (struct index_build_options){.store = r->store, .writer = r->conn, .wake = on_wake, .arg = r};
+	r->options.trial_bytes_max = suite_trial_bytes_max;
+	r->options.count_trial = count_trial;
 }
 
 static void rig_init(struct rig *r, uint32_t seed)
@@ -156,6 +171,15 @@ static void change_something(struct rig *r)
 	sqlite3_free(sql);
 }
 
+static void await_step(struct rig *r, const struct index_build *b)
+{
+	commit(r);
+	pthread_mutex_lock(&r->mutex);
+	while (!index_build_is_due(b, store_visible_lsn(r->store)))
+		pthread_cond_wait(&r->woken, &r->mutex);
+	pthread_mutex_unlock(&r->mutex);
+}
+
 /* Steps until the index is complete, with changes_max changes between two slices. */
 static const struct built_index *build(struct rig *r, struct index_build *b, unsigned changes_max)
 {
@@ -166,12 +190,8 @@ static const struct built_index *build(struct rig *r, struct index_build *b, uns
 		commit(r);
 		for (i = left > 0 ? draw(r, changes_max + 1) : 0; i > 0; i--, left--)
 			change_something(r);
-		if (++rounds > 2) { /* it is being sorted */
-			pthread_mutex_lock(&r->mutex);
-			while (r->wakes == 0)
-				pthread_cond_wait(&r->woken, &r->mutex);
-			pthread_mutex_unlock(&r->mutex);
-		}
+		if (++rounds > 2) /* it is being sorted */
+			await_step(r, b);
 		if (index_build_is_due(b, store_visible_lsn(r->store)) && index_build_step(b, 0, &em) != DB_OK) {
 			fprintf(stderr, "seed: %s\n", em.text);
 			CU_FAIL("a slice failed");
@@ -454,6 +474,195 @@ static void test_other_statements_are_left_alone(void)
 	rig_close(&r);
 }
 
+/* Returns when the sort or the trial has read its snapshot. */
+static struct index_build *begin_and_read(struct rig *r, const char *sql)
+{
+	struct errmsg em = {0};
+	struct index_build *b;
+
+	UNIT_OK(index_build_begin(&b, &r->options, sql, strlen(sql), &em), &em);
+	await_step(r, b);
+	UNIT_OK(index_build_step(b, 0, &em), &em);
+	await_step(r, b);
+	return b;
+}
+
+static void finish_and_check(struct rig *r, struct index_build *b)
+{
+	const struct built_index *index = build(r, b, 0);
+	struct query_error error = {0};
+
+	CU_ASSERT_PTR_NOT_NULL_FATAL(index);
+	UNIT_EQ(write_as(r, index->no_op, index, &error), QUERY_OK);
+	index_build_end(b);
+	CU_ASSERT(index_build_is_gone(b));
+	index_build_free(b);
+	CU_ASSERT(is_intact(r));
+}
+
+static void test_rows_from_before_add_column_change_meanwhile(void)
+{
+	static const char *const changes[] = {"update t set e = 'paid' where id < 9", "delete from t where id % 2",
+					      "update t set e = null, f = null where id = 3",
+					      "replace into t(id, u, e) values (3, 4, 'paid')",
+					      "update t set id = -id where id = 3"};
+	struct index_build *b;
+	struct rig r;
+
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+		rig_init(&r, 1);
+		fill(&r);
+		write_ok(&r, "alter table t add e text default 'new'; alter table t add f real default 1;"
+			     "update t set e = null where id = 5");
+		b = begin_and_read(&r, "create index i on t(e, a, f)");
+		write_ok(&r, changes[i]);
+		finish_and_check(&r, b);
+		rig_close(&r);
+	}
+}
+
+/* ---- trials */
+
+#define CHANGE_ROWS                                                                                                    \
+	"delete from t where id % 3 = 0; update t set a = -a, b = upper(b) where id % 5 = 0;"                          \
+	"insert into t(a, b, c) select a, b, zeroblob(5000) from t limit 20"
+
+UNIT_TEST(an_index_is_adopted_unless_it_is_large_or_the_schema_changes)
+{
+	static const struct {
+		const char *before, *index, *meanwhile;
+		enum adoption_outcome outcome;
+	} cases[] = {
+	    {"analyze", "create index i on t(b desc, d, c collate rtrim)", CHANGE_ROWS, ADOPTION_OK},
+	    {"select 1", "create unique index i on t(u)", CHANGE_ROWS "; reindex", ADOPTION_OK},
+	    {"select 1", "create unique index i on t(c) where id <= 10 and b <> 'it''s' -- few", CHANGE_ROWS, ADOPTION_OK},
+	    {"select 1", "create index i on t(a) where a < 0", CHANGE_ROWS, ADOPTION_OK},
+	    {"select 1", "create index i on t(a)", "delete from t", ADOPTION_OK},
+	    {"update t set c = randomblob(9000) where id < 30", "create index i on t(c)", CHANGE_ROWS, ADOPTION_OK},
+	    {"update t set c = zeroblob(2000)", "create index i on t(c) where id < 30", CHANGE_ROWS, ADOPTION_OK},
+	    {"update t set c = zeroblob(1010)", "create index i on t(c)", CHANGE_ROWS, ADOPTION_LARGE_INDEX},
+	    {"update t set c = zeroblob(2e6) where id = 800", "create index i on t(c)", CHANGE_ROWS, ADOPTION_LARGE_INDEX},
+	    {"select 1", "create index i on t(a)", CHANGE_ROWS "; create table other(x)", ADOPTION_SCHEMA_CHANGED},
+	};
+	struct index_build *b;
+	struct rig r;
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		rig_init(&r, 1);
+		fill(&r);
+		write_ok(&r, cases[i].before);
+		b = begin_and_read(&r, cases[i].index);
+		write_ok(&r, cases[i].meanwhile);
+		finish_and_check(&r, b);
+		UNIT_EQ(r.outcomes[cases[i].outcome], 1);
+		rig_close(&r);
+	}
+}
+
+/* The trial's edit of sqlite_schema then allocates and frees pages, without a new version of the schema. */
+UNIT_TEST(an_index_with_a_long_condition_is_adopted)
+{
+	struct index_build *b;
+	unsigned count = 0;
+	struct rig r;
+
+	rig_init(&r, 1);
+	fill(&r);
+	for (int length = 3600; length < 9000; length += 450) {
+		char *sql = sqlite3_mprintf("create index i%d on t(a) where b <> '%.*c'", length, length, 'x');
+
+		b = begin_and_read(&r, sql);
+		write_ok(&r, CHANGE_ROWS);
+		finish_and_check(&r, b);
+		count++;
+		sqlite3_free(sql);
+	}
+	UNIT_EQ(r.outcomes[ADOPTION_OK], count);
+	rig_close(&r);
+}
+
+UNIT_TEST(a_dropped_index_is_removed_by_a_trial_or_else_in_slices)
+{
+	static const struct {
+		uint64_t bytes_max;
+		const char *meanwhile;
+		enum adoption_outcome outcome;
+	} cases[] = {
+	    {TRIAL_BYTES_MAX, CHANGE_ROWS, ADOPTION_OK},
+	    {WAL_PAGE_SIZE, CHANGE_ROWS, ADOPTION_LARGE_INDEX},
+	    {TRIAL_BYTES_MAX, "create index i on t(a)", ADOPTION_SCHEMA_CHANGED},
+	    {TRIAL_BYTES_MAX, "drop table t", ADOPTION_SCHEMA_CHANGED},
+	};
+	static const char drop[] = "drop index i";
+	struct query_error error = {0};
+	struct index_texts texts;
+	struct errmsg em = {0};
+	struct index_build *b;
+	struct rig r;
+	sqlite3 *db;
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		rig_init(&r, 1);
+		fill(&r);
+		write_ok(&r, "update t set c = zeroblob(9000) where id < 30; create index i on t(c); analyze");
+		UNIT_OK(store_open_helper(r.store, &db, &em), &em);
+		CU_ASSERT_FATAL(index_texts_parse_drop(&texts, db, drop, strlen(drop)));
+		sqlite3_close(db);
+		UNIT_EQ(write_as(&r, texts.result.no_op, &texts.result, &error), QUERY_OK);
+		index_texts_fini(&texts);
+		r.options.trial_bytes_max = cases[i].bytes_max;
+		UNIT_OK(index_build_clear(&b, &r.options, &em), &em);
+		UNIT_OK(index_build_step(b, 0, &em), &em);
+		await_step(&r, b);
+		write_ok(&r, cases[i].meanwhile);
+		CU_ASSERT_PTR_NULL(build(&r, b, 0));
+		index_build_free(b);
+		UNIT_EQ(r.outcomes[cases[i].outcome], 1);
+		UNIT_EQ(value(&r, "select count(*) from sqlite_schema where name like '%building%'"), 0);
+		CU_ASSERT(is_intact(&r));
+		rig_close(&r);
+	}
+}
+
+/* A timeout, a cancellation, VACUUM and a load end a build like this. */
+UNIT_TEST(a_build_is_given_up_before_during_and_after_its_trial)
+{
+	static const char sql[] = "create index i on t(a)";
+	struct errmsg em = {0};
+	struct index_build *b;
+	struct rig r;
+
+	rig_init(&r, 1);
+	fill(&r);
+	for (int moments = 0; moments <= 4; moments++) {
+		UNIT_OK(index_build_begin(&b, &r.options, sql, strlen(sql), &em), &em);
+		for (int i = 0; i < moments; i++) {
+			if (i % 2 == 0)
+				await_step(&r, b);
+			else
+				UNIT_OK(index_build_step(b, 0, &em), &em);
+		}
+		index_build_end(b);
+		CU_ASSERT_PTR_NULL(build(&r, b, 0));
+		index_build_free(b);
+		CU_ASSERT(is_intact(&r));
+	}
+	UNIT_EQ(r.outcomes[ADOPTION_OK], 1);
+	rig_close(&r);
+}
+
+static int use_trials(void)
+{
+	suite_trial_bytes_max = TRIAL_BYTES_MAX;
+	return 0;
+}
+
+static int use_slices(void)
+{
+	suite_trial_bytes_max = 0;
+	return 0;
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -465,13 +674,16 @@ int main(void)
 	    {"equal keys are found when they are there in the end",
 	     test_equal_keys_are_found_when_they_are_there_in_the_end},
 	    {"other statements are left alone", test_other_statements_are_left_alone},
+	    {"rows from before ADD COLUMN change meanwhile", test_rows_from_before_add_column_change_meanwhile},
 	    {NULL, NULL},
 	};
+	static const struct unit_suite suites[] = {
+	    {"index_trial", tests, use_trials}, {"index_build", tests, use_slices}, {NULL, NULL, NULL}};
 	struct errmsg em = {0};
 
 	if (store_init_sqlite(&em) != DB_OK) {
 		fprintf(stderr, "%s\n", em.text);
 		return 1;
 	}
-	return unit_run("index_build", tests);
+	return unit_run_suites(suites);
 }
