@@ -20,6 +20,7 @@ struct index_changes {
 	const struct index_texts *texts; /* borrowed */
 	struct query_conn *writer;        /* whose changes are noted; NULL: nobody's */
 	sqlite3_stmt *note;
+	sqlite3_stmt *key_of_row; /* on the writer's connection */
 	bool failed; /* a change could not be noted: the index would be wrong */
 };
 

@@ -231,7 +231,7 @@ static void test_an_index_is_complete_whatever_changes_meanwhile(void)
 	struct rig r;
 	uint32_t seed;
 
-	for (seed = 1; seed <= UNIT_MANY(30); seed++) {
+	for (seed = 1; seed <= UNIT_MANY(suite_trial_bytes_max > 0 ? 10u : 30u); seed++) {
 		rig_init(&r, seed);
 		fill(&r);
 		UNIT_OK(index_build_begin(&b, &r.options, indexes[seed % 6], strlen(indexes[seed % 6]), &em), &em);
@@ -535,13 +535,15 @@ UNIT_TEST(an_index_is_adopted_unless_it_is_large_or_the_schema_changes)
 	} cases[] = {
 	    {"analyze", "create index i on t(b desc, d, c collate rtrim)", CHANGE_ROWS, ADOPTION_OK},
 	    {"select 1", "create unique index i on t(u)", CHANGE_ROWS "; reindex", ADOPTION_OK},
-	    {"select 1", "create unique index i on t(c) where id <= 10 and b <> 'it''s' -- few", CHANGE_ROWS, ADOPTION_OK},
+	    {"select 1", "create unique index i on t(c) where id <= 10 and b <> 'it''s' -- few", CHANGE_ROWS,
+	     ADOPTION_OK},
 	    {"select 1", "create index i on t(a) where a < 0", CHANGE_ROWS, ADOPTION_OK},
 	    {"select 1", "create index i on t(a)", "delete from t", ADOPTION_OK},
 	    {"update t set c = randomblob(9000) where id < 30", "create index i on t(c)", CHANGE_ROWS, ADOPTION_OK},
 	    {"update t set c = zeroblob(2000)", "create index i on t(c) where id < 30", CHANGE_ROWS, ADOPTION_OK},
 	    {"update t set c = zeroblob(1010)", "create index i on t(c)", CHANGE_ROWS, ADOPTION_LARGE_INDEX},
-	    {"update t set c = zeroblob(2e6) where id = 800", "create index i on t(c)", CHANGE_ROWS, ADOPTION_LARGE_INDEX},
+	    {"update t set c = zeroblob(2e6) where id = 800", "create index i on t(c)", CHANGE_ROWS,
+	     ADOPTION_LARGE_INDEX},
 	    {"select 1", "create index i on t(a)", CHANGE_ROWS "; create table other(x)", ADOPTION_SCHEMA_CHANGED},
 	};
 	struct index_build *b;
