@@ -13,6 +13,7 @@ set -euo pipefail
 release=bookworm
 mirror=
 base=
+package=
 keep=no
 port=28470
 proxy_port=28469
@@ -20,8 +21,9 @@ declare -A instance_ports=([blog]=28870 [shop-2]=29270 [wiki]=29670)
 
 print_help() {
 	cat <<-END
-	Usage: tests/package/run.sh [--mirror URL] [--release NAME] [--base TARBALL] [--keep]
+	Usage: tests/package/run.sh [--package FILE] [--mirror URL] [--release NAME] [--base TARBALL] [--keep]
 
+	  --package FILE  test this file of \`make deb\`, instead of building one
 	  --mirror URL    Debian mirror (the one that this machine's apt uses)
 	  --release NAME  release of Debian ($release)
 	  --base TARBALL  a debootstrapped system to use; made there when missing, to be used again
@@ -31,7 +33,7 @@ print_help() {
 
 while [ $# -gt 0 ]; do
 	case $1 in
-	--mirror | --release | --base)
+	--package | --mirror | --release | --base)
 		take_value "$1" $#
 		declare "${1#--}=$2"
 		shift 2
@@ -47,6 +49,7 @@ while [ $# -gt 0 ]; do
 	*) usage_error "unknown option: $1" ;;
 	esac
 done
+[[ -z $package || -f $package ]] || usage_error "--package: there is no file \"$package\""
 [ "$(id -u)" -eq 0 ] || die "needs root: debootstrap and chroot"
 install_packages "${build_packages[@]}" debhelper debootstrap
 
@@ -194,12 +197,22 @@ manual_faults() {
 	done
 }
 
-say "building two packages"
-first=$("$top_dir/scripts/build-deb.sh" --out "$work/1" --revision 1 | tail -n 1)
-second=$("$top_dir/scripts/build-deb.sh" --out "$work/2" --revision 2 | tail -n 1)
+# make_successor PACKAGE FILE: packs the same files with a higher version, which saves a second build.
+make_successor() {
+	dpkg-deb --raw-extract "$1" "$work/successor"
+	sed -i 's/^Version: .*/&+next/' "$work/successor/DEBIAN/control"
+	dpkg-deb -Znone --build "$work/successor" "$2" >/dev/null
+}
+
+if [ -z "$package" ]; then
+	say "building the package"
+	package=$("$top_dir/scripts/build-deb.sh" --out "$work" | tail -n 1)
+fi
+successor=$work/successor.deb
+make_successor "$package" "$successor"
 make_system
 
-install_package "$first"
+install_package "$package"
 say "ok   installs"
 expect "programs run" "$(in_root grizzly-supervisor --version)" "grizzly-supervisor"
 expect "has a user" "$(in_root id grizzly)" "(grizzly)"
@@ -257,7 +270,7 @@ for name in "${!instance_ports[@]}"; do
 	load_instance "$name" &
 	loads+=($!)
 done
-install_package "$second"
+install_package "$successor"
 rm "$work/loading"
 wait "${loads[@]}"
 for name in "${!instance_ports[@]}"; do
@@ -272,7 +285,7 @@ expect "one cluster is restarted after the other" \
 [ "$(pids | grep -cxF "$before" || true)" = 0 ] || die "an upgrade leaves old processes running"
 expect "each node is restarted, one after the other" "$(cat "$work/install.log")" "the supervisor runs"
 # shellcheck disable=SC2016 # dpkg-query expands it
-expect "is upgraded" "$(in_root dpkg-query -W -f '${Version}' grizzly)" "-2"
+expect "is upgraded" "$(in_root dpkg-query -W -f '${Version}' grizzly)" "+next"
 expect "keeps its defaults" "$(cat "$root/etc/default/grizzly")" "$port"
 expect "keeps the proxy's defaults" "$(cat "$root/etc/default/grizzly-proxy")" "$proxy_port"
 expect "an upgrade enables neither the proxy nor its socket" "[$(enabled_services)]" "[grizzly.service]"
@@ -303,7 +316,7 @@ expect "removing keeps the data" "$(ls "$root/var/lib/grizzly")" "cluster.json"
 for name in "${!instance_ports[@]}"; do
 	expect "removing ends the instance $name" "$(ask_instance "$name" 'SELECT 1' || true)" "Failed to connect"
 done
-install_package "$second"
+install_package "$successor"
 start_instance blog
 expect "installed again, an instance has its data" "$(ask_instance blog 'SELECT max(a) FROM t')" "[[1]]"
 start_service
@@ -321,8 +334,8 @@ say "ok   purging leaves nothing"
 
 # An application's host, as docs/start/production.md sets it up.
 in_root systemctl --quiet mask grizzly
-install_package "$first"
-install_package "$second"
+install_package "$package"
+install_package "$successor"
 expect "a masked cluster stays masked" "$(readlink "$root/etc/systemd/system/grizzly.service")" "/dev/null"
 expect "that host has no cluster" "[$(ls "$root/var/lib/grizzly")]" "[log]"
 say "the package is fine"
