@@ -31,7 +31,8 @@ void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, cons
 
 /* ---- the decision */
 
-/* The feed, a group and an index build watch the rows on the writer's connection. */
+/* The feed, a group and an index build watch the rows on the writer's connection. Only that one refuses writes
+ * through a stale index. */
 static enum adoption_outcome find_obstacle(const struct writer *w, const struct write_job *job)
 {
 	if (job->step != NULL || group_last_catalog(w->conn) != NULL)
@@ -40,7 +41,7 @@ static enum adoption_outcome find_obstacle(const struct writer *w, const struct 
 		return ADOPTION_FEED;
 	if (w->options.extensions != NULL)
 		return ADOPTION_EXTENSIONS;
-	if (w->conn->row_hook != NULL)
+	if (w->conn->row_hook != NULL || w->conn->libraries.has_stale)
 		return ADOPTION_INDEX_BUILD;
 	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request) || !capture_is_possible())
 		return ADOPTION_STATEMENT;
@@ -72,10 +73,9 @@ static bool may_commit_in_place(const struct write_job *job)
 	return job->adoption.mode == RUN_UNDECIDED && job->stream != NULL && private_may_commit_in_place(job->stream);
 }
 
-bool writer_prefers_commit_in_place(const struct writer *w, const struct write_job *job)
+bool job_prefers_commit_in_place(const struct write_job *job)
 {
-	return may_commit_in_place(job) && job->stream->stream->log.end.changed_rows >= IN_PLACE_ROWS_MIN &&
-	       writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
+	return may_commit_in_place(job) && job->stream->stream->log.end.changed_rows >= IN_PLACE_ROWS_MIN;
 }
 
 void writer_plan_private_run(struct writer *w, struct write_job *job)

@@ -222,8 +222,8 @@ bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct
 void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail);
 bool writer_may_run_privately(const struct writer *w, const struct write_job *job);
 void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
-/* Whether a COMMIT should have its pages adopted although its replay is short. Mutex held. */
-bool writer_prefers_commit_in_place(const struct writer *w, const struct write_job *job);
+/* Whether a COMMIT should have its pages adopted although its replay is short. */
+bool job_prefers_commit_in_place(const struct write_job *job);
 void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */
 /* Commits job->adoption.result, or moves the job to a state in which it waits. */
 void writer_adopt(struct writer *w, struct write_job *job);

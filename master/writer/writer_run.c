@@ -15,7 +15,8 @@
 #define YIELD_US   1000
 #define YIELDS_MAX 8
 
-#define LONG_WRITE_US 100000
+#define LONG_WRITE_US      100000
+#define VERY_LONG_WRITE_US 1000000
 
 /* ---- the open batch */
 
@@ -244,12 +245,15 @@ static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64
 /* Whether a job that may run privately should do so without a time slice. Mutex held. */
 static bool starts_privately(struct writer *w, const struct write_job *job)
 {
-	const bool is_long = is_measured_replay(job) ? is_long_replay(job) : w->slice.allowed_us > LONG_WRITE_US;
+	const uint64_t needed_us = is_measured_replay(job) ? stream_run_replay_us(job->stream) : w->slice.allowed_us;
 
-	if (is_long || job->dry_runs > 0 || job->adoption.may_be_endless)
+	if (job->dry_runs > 0 || job->adoption.may_be_endless ||
+	    (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent)
 		return true;
-	return writer_prefers_commit_in_place(w, job) ||
-	       (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent;
+	/* Otherwise a shorter job would wait for a longer one, and then make that start again. */
+	if (writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) >= DRY_RUN_THREADS)
+		return needed_us > VERY_LONG_WRITE_US;
+	return needed_us > LONG_WRITE_US || job_prefers_commit_in_place(job);
 }
 
 /* False: job does not run now, and has been moved to another state. */
