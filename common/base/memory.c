@@ -6,6 +6,8 @@
 #include <stdatomic.h>
 #include <sys/param.h>
 
+#include "common/base/block_cache.h"
+
 #define MIB           ((int64_t)1 << 20)
 #define REQUEST_BYTES (400 * MIB)
 #define TOTAL_BYTES   (768 * MIB)
@@ -57,6 +59,7 @@ void memory_shrink_own_heap(void)
 {
 	void *volatile block = malloc(64 << 10); /* glibc shrinks a thread's heap only when it frees this much */
 
+	block_cache_flush();
 	mallopt(M_TRIM_THRESHOLD, 0);
 	free(block);
 	mallopt(M_TRIM_THRESHOLD, kept_bytes());
@@ -89,6 +92,7 @@ size_t memory_meter_stop(void)
 		return (size_t)used;
 	}
 	if (meter.reserved > 0) {
+		block_cache_flush();
 		if (meter.excess != MEMORY_WITHIN_LIMITS || meter.reserved - used > limits.total_bytes / ASSURED_SHARE)
 			malloc_trim(0); /* other threads cannot use what this one has freed */
 		reserved_bytes -= meter.reserved;
@@ -139,11 +143,6 @@ static __attribute__((noinline)) bool may_grow_to(int64_t bytes)
 		meter.excess = reserve(bytes);
 	return meter.excess == MEMORY_WITHIN_LIMITS ||
 	       (meter.on_excess != NULL && bytes - meter.reserved - STEP_BYTES <= meter.on_excess());
-}
-
-bool memory_meter_is_on(void)
-{
-	return meter.depth > 0;
 }
 
 size_t memory_meter_reserved(void)

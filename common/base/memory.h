@@ -41,7 +41,6 @@ enum memory_excess { MEMORY_WITHIN_LIMITS, MEMORY_OVER_REQUEST, MEMORY_OVER_TOTA
 void memory_meter_start(int64_t (*on_excess)(void));
 /* Turns it off, if it is on. Returns the bytes that are still allocated. */
 size_t memory_meter_stop(void);
-bool memory_meter_is_on(void);
 /* Returns the bytes that this thread's meter has reserved. A request that needs less than 1 MiB reserves none. */
 size_t memory_meter_reserved(void);
 /* The first limit that was exceeded since the meter started. */

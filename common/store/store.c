@@ -36,10 +36,12 @@
 enum db_err store_init_sqlite(struct errmsg *em)
 {
 	/* URI names off: ATTACH could choose another vfs with one. Statement journals are scratch files from the start,
-	 * or SQLite would allocate 64 KiB for each write, which also counts against the statement's budget. */
+	 * or SQLite would allocate 64 KiB for each write, which also counts against the statement's budget.
+	 * Likewise, a page cache starts empty, or the temporary b-tree of each RETURNING would allocate 20 pages. */
 	if (sqlite3_config(SQLITE_CONFIG_MULTITHREAD) != SQLITE_OK ||
 	    sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0) != SQLITE_OK ||
 	    sqlite3_config(SQLITE_CONFIG_STMTJRNL_SPILL, 0) != SQLITE_OK ||
+	    sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0) != SQLITE_OK ||
 	    sqlite3_config(SQLITE_CONFIG_URI, 0) != SQLITE_OK)
 		return errmsg_set(em, DB_INVALID, "SQLite is in use already");
 	if (sqlite3_initialize() != SQLITE_OK)

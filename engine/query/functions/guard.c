@@ -3,6 +3,7 @@
 
 #include <stddef.h>
 
+#include "common/base/block_cache.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "engine/query/functions/table_function.h"
@@ -16,9 +17,7 @@
 #define BLOCK_HEADER_BYTES 16 /* what malloc() adds to each block */
 #define OVERDRAFT_BYTES    (2 << 20)
 
-/* File statics, for SQLite hands its memory functions no context: its own allocator, and the armed guard of this
- * thread. */
-static sqlite3_mem_methods memory;
+/* The armed guard of this thread, because SQLite passes no context to its memory functions. */
 static _Thread_local struct guard *running;
 
 enum guard_stop guard_check(struct guard *g)
@@ -111,7 +110,7 @@ static bool counts_as_too_much(int bytes)
 	       (running->preparing || running->extended == NULL);
 }
 
-static bool refuses(int bytes)
+static inline bool refuses(int bytes)
 {
 	bool is_refused;
 
@@ -137,46 +136,58 @@ static int64_t on_excess(void)
 	return running->extended != NULL ? memory_get_limits()->request_bytes / 4 : OVERDRAFT_BYTES;
 }
 
-/* The allocator rounds sizes up, so the meter learns a block's size afterwards. */
+static int rounded_size(int bytes)
+{
+	return (int)block_rounded_size((size_t)bytes);
+}
+
+static int size_of(void *block)
+{
+	return (int)block_size(block);
+}
+
 static void *watched_malloc(int bytes)
 {
-	void *block = refuses(bytes) ? NULL : memory.xMalloc(bytes);
+	const int64_t charged = rounded_size(bytes) + BLOCK_HEADER_BYTES;
+	void *block;
 
-	if (block == NULL || !memory_meter_is_on() || memory_charge(memory.xSize(block) + BLOCK_HEADER_BYTES))
-		return block;
-	memory.xFree(block);
-	return NULL;
+	if (refuses(bytes) || !memory_charge(charged))
+		return NULL;
+	if ((block = block_alloc((size_t)bytes)) == NULL)
+		memory_charge(-charged);
+	return block;
 }
 
 static void watched_free(void *block)
 {
-	if (memory_meter_is_on())
-		memory_charge(-(memory.xSize(block) + BLOCK_HEADER_BYTES));
-	memory.xFree(block);
+	memory_charge(-(size_of(block) + BLOCK_HEADER_BYTES));
+	block_free(block);
 }
 
 static void *watched_realloc(void *old, int bytes)
 {
+	const int64_t charged = rounded_size(bytes) - size_of(old);
 	void *block;
 
-	if (refuses(bytes) || !memory_charge(bytes - memory.xSize(old)))
+	if (refuses(bytes) || !memory_charge(charged))
 		return NULL;
-	block = memory.xRealloc(old, bytes);
-	memory_charge(memory.xSize(block != NULL ? block : old) - bytes); /* an excess stops the statement later */
+	if ((block = block_resize(old, (size_t)bytes)) == NULL)
+		memory_charge(-charged);
 	return block;
 }
 
 int guard_watch_memory(void)
 {
 	sqlite3_mem_methods watched;
-	int rc = sqlite3_config(SQLITE_CONFIG_GETMALLOC, &memory);
+	int rc = sqlite3_config(SQLITE_CONFIG_GETMALLOC, &watched);
 
 	if (rc != SQLITE_OK)
 		return rc;
-	watched = memory;
 	watched.xMalloc = watched_malloc;
 	watched.xFree = watched_free;
 	watched.xRealloc = watched_realloc;
+	watched.xSize = size_of;
+	watched.xRoundup = rounded_size;
 	return sqlite3_config(SQLITE_CONFIG_MALLOC, &watched);
 }
 
