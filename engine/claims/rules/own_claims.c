@@ -4,10 +4,13 @@
 #include <sys/param.h>
 
 #include "common/base/array.h"
+#include "common/base/container.h"
 
 /* These keep the time of a long transaction linear. */
 #define COMPARED_MAX     256 /* of its latest claims */
 #define READS_BY_KEY_MAX 256 /* in one step */
+
+#define FEW_CLAIMS 16 /* It is quicker to compare them all than to search the index. */
 
 /* Beyond OWNER_EXACT_CLAIMS_MAX, a table with fewer of the latest claims still gets exact ones, up to twice as many. */
 #define BUSY_TABLE_CLAIMS 16
@@ -19,12 +22,41 @@ static size_t first_compared(size_t count)
 
 static bool has_claim(const struct claim_owner *o, uint64_t hash, size_t first)
 {
-	const size_t count = o->held_count + o->asked_count;
-
-	for (size_t i = MAX(first, first_compared(count)); i < count; i++)
-		if (o->own[i].hash == hash)
+	first = MAX(first, first_compared(o->held_count + o->asked_count));
+	for (size_t n = o->own_buckets[hash % OWN_BUCKET_COUNT]; n > first; n = o->own[n - 1].older)
+		if (o->own[n - 1].hash == hash)
 			return true;
 	return false;
+}
+
+static void append_asked(struct claim_owner *o, const struct row_claim *c, uint64_t hash)
+{
+	const size_t position = o->held_count + o->asked_count++;
+	uint32_t *bucket = &o->own_buckets[hash % OWN_BUCKET_COUNT];
+
+	o->own[position] = (struct own_claim){hash, c->shape.table, c, *bucket};
+	*bucket = (uint32_t)position + 1;
+	if (c->unsettled != 0)
+		o->unsettled_end = position + 1;
+}
+
+void own_claims_drop_asked(struct claim_owner *o)
+{
+	while (o->asked_count > 0) {
+		const struct own_claim *last = &o->own[o->held_count + --o->asked_count];
+
+		o->own_buckets[last->hash % OWN_BUCKET_COUNT] = last->older;
+	}
+}
+
+void own_claims_drop_transient(struct claim_owner *o)
+{
+	const size_t end = o->held_count + o->asked_count;
+
+	own_claims_drop_asked(o);
+	for (size_t i = o->held_count; i < end; i++)
+		if (!o->own[i].claim->shape.is_transient)
+			append_asked(o, o->own[i].claim, o->own[i].hash);
 }
 
 static bool is_key_or_lock(const struct row_claim *c)
@@ -62,12 +94,12 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 		o->request.is_incomplete |= !is_private || claim_is_lock(&c->shape);
 		return;
 	}
-	o->own[count] = (struct own_claim){hash, c->shape.table, e->claim};
 	e->bytes += 2 * sizeof(o->own[0]);
 	e->owner = o;
 	e->next = o->asked;
 	o->asked = e;
-	e->position = o->asked_count++;
+	e->position = o->asked_count;
+	append_asked(o, e->claim, hash);
 	s->counters.bytes += e->bytes;
 	describe_request(&o->request, c, hash);
 }
@@ -181,16 +213,44 @@ static void settle_rowid(struct scheduler *s, struct claim_owner *o, const struc
 		intents_learn(&s->intents, write, all_rows);
 }
 
+struct own_search {
+	struct claim_search base;
+	const struct claim_owner *owner;
+	size_t visited;
+};
+
+/* The index also has the claims of other owners, so a long search gives up. */
+static enum claim_visit visit_held(struct claim_search *base, const struct claim_entry *e)
+{
+	struct own_search *search = CONTAINER_OF(base, struct own_search, base);
+
+	if (++search->visited > FEW_CLAIMS)
+		return VISIT_FOUND;
+	return e->owner == search->owner && row_claims_conflict(e->claim, base->claim) ? VISIT_FOUND : VISIT_NEXT;
+}
+
+/* False: c conflicts with none of the claims that its owner holds, which is usual for the rows of an import. */
+static bool may_conflict_with_own(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
+{
+	struct own_search search = {.base = {.claim = c, .visit = visit_held}, .owner = o};
+
+	return o->held_count <= FEW_CLAIMS || claim_index_find(&s->held, &search.base) != NULL;
+}
+
 static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	const enum row_claim_kind opposite = c->shape.kind == CLAIM_READ ? CLAIM_WRITE : CLAIM_READ;
+	const size_t first = first_compared(o->held_count);
+	const bool may_conflict = may_conflict_with_own(s, o, c);
 
-	for (size_t i = first_compared(o->held_count); i < o->held_count; i++) {
+	if (!may_conflict && (opposite == CLAIM_READ || o->unsettled_end <= first))
+		return;
+	for (size_t i = first; i < o->held_count; i++) {
 		const struct row_claim *earlier = o->own[i].claim;
 
 		if (o->own[i].table != c->shape.table || earlier->shape.kind != opposite)
 			continue;
-		if (earlier->form != 0 && row_claims_conflict(earlier, c))
+		if (may_conflict && earlier->form != 0 && row_claims_conflict(earlier, c))
 			intents_learn(&s->intents, earlier, c);
 		if (opposite == CLAIM_WRITE && meets_moving_rowid(earlier, c) && o->reads_by_key++ < READS_BY_KEY_MAX)
 			settle_rowid(s, o, earlier);

@@ -91,8 +91,9 @@ static void drop_request(struct scheduler *s, struct claim_owner *o)
 {
 	if (o->asked != NULL)
 		scheduler_uncheck_dependents(s, o);
+	own_claims_drop_asked(o);
 	free_chain(s, &o->asked);
-	o->asked_count = o->reads_by_key = 0;
+	o->reads_by_key = 0;
 	o->request = (struct claim_request){0};
 }
 
@@ -297,14 +298,7 @@ static void complete_step(struct claim_owner *o)
 static void drop_transient_claims(struct scheduler *s, struct claim_owner *o)
 {
 	struct claim_entry *dropped = NULL;
-	size_t kept = 0;
 
-	for (size_t i = 0; i < o->asked_count; i++)
-		if (!o->own[o->held_count + i].claim->shape.is_transient)
-			o->own[o->held_count + kept++] = o->own[o->held_count + i];
-	if (kept == o->asked_count)
-		return;
-	o->asked_count = kept;
 	for (struct claim_entry **link = &o->asked, *e; (e = *link) != NULL;) {
 		if (e->claim->shape.is_transient) {
 			*link = e->next;
@@ -314,6 +308,9 @@ static void drop_transient_claims(struct scheduler *s, struct claim_owner *o)
 			link = &e->next;
 		}
 	}
+	if (dropped == NULL)
+		return;
+	own_claims_drop_transient(o);
 	free_chain(s, &dropped);
 	scheduler_uncheck_dependents(s, o);
 	scheduler_check_all(s);

@@ -30,6 +30,8 @@
 #define EXACT_CLAIM_BYTES_MAX  ((size_t)48 << 20)
 #define CLAIM_BYTES_MAX        ((size_t)56 << 20)
 
+#define OWN_BUCKET_COUNT 64
+
 enum claim_step {
 	STEP_CLAIMS_BEGIN,     /* a transaction claims the schema */
 	STEP_CLAIMS_STATEMENT, /* on the transaction's own snapshot */
@@ -119,8 +121,11 @@ struct claim_owner {
 	struct own_claim {
 		uint64_t hash, table;
 		const struct row_claim *claim;
-	} * own; /* the held claims and then the asked ones, for searches that touch little memory */
+		uint32_t older; /* the next in its hash bucket, counted from 1; 0: none */
+	} * own;                /* the held claims and then the asked ones, for searches that touch little memory */
 	size_t own_capacity;
+	uint32_t own_buckets[OWN_BUCKET_COUNT]; /* the newest claim of each, counted likewise */
+	size_t unsettled_end;                   /* no claim from this position on has unsettled columns */
 	const struct row_claim *blocked_claim;
 	size_t reached;      /* see struct wait_edge */
 	bool waits_for_lock; /* so only its deadline ends the wait */

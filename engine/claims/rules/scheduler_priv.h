@@ -41,6 +41,9 @@ bool snapshot_is_stale(const struct scheduler *s, const struct claim_owner *o); 
 
 /* Adds c to o->asked unless the owner holds it, with the claims that follow from it. Learns intents. */
 void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c);
+/* These remove all asked claims, or the transient ones, from o->own. The caller frees their entries afterwards. */
+void own_claims_drop_asked(struct claim_owner *o);
+void own_claims_drop_transient(struct claim_owner *o);
 bool own_claims_lock_in(const struct claim_request *r, uint64_t table);
 
 /* ---- blockers.c */

@@ -303,6 +303,31 @@ UNIT_TEST(an_intent_is_learned_and_forgotten)
 	scheduler_free(s);
 }
 
+UNIT_TEST(a_long_transaction_finds_its_own_claims)
+{
+	enum { READ_ROWS = 200 };
+	struct scheduler *s = scheduler_create();
+	struct claim_owner o;
+
+	scheduler_join(s, &o, 1);
+	for (int i = 0; i < 2 * READ_ROWS; i++) {
+		struct claim_set set = {0};
+
+		add_claim(&set, CLAIM_READ, READ_ROWS);
+		claim_set_next(&set, NULL)->shape.is_transient = true;
+		add_claim(&set, CLAIM_READ, i % READ_ROWS);
+		UNIT_EQ(scheduler_request(s, &o, STEP_CLAIMS_STATEMENT, &set, 1), CLAIMS_GRANTED);
+		buf_fini(&set.bytes);
+	}
+	UNIT_EQ(o.held_count, READ_ROWS);
+	ask(s, &o, STEP_CLAIMS_STATEMENT, CLAIM_WRITE, READ_ROWS);
+	UNIT_EQ(scheduler_intent(s, FORM).writes, 0);
+	ask(s, &o, STEP_CLAIMS_STATEMENT, CLAIM_WRITE, 0);
+	UNIT_EQ(scheduler_intent(s, FORM).writes, COLUMN_BIT(VALUE));
+	scheduler_leave(s, &o);
+	scheduler_free(s);
+}
+
 UNIT_TEST(the_history_is_bounded_and_a_forgotten_commit_outdates_a_snapshot)
 {
 	struct scheduler *s = scheduler_create();
