@@ -25,9 +25,13 @@ static void put_token(struct buf *out, const char *before, const struct sql_toke
 	sql_put_span(out, before, (struct sql_lexer){t->start, t->end});
 }
 
-static bool has_subquery(struct sql_lexer span)
+/* Whether an expression has a subquery, or IN with a table. */
+static bool may_read_rows(struct sql_lexer l)
 {
-	return !clause_is_empty(span) && sql_has_token(span.p, span.end, "SELECT");
+	for (struct sql_token token; !clause_is_empty(l) && sql_token_next(&l, &token);)
+		if (sql_token_is_word(&token, "SELECT") || (sql_token_is_word(&token, "IN") && !sql_take_mark(&l, '(')))
+			return true;
+	return false;
 }
 
 /* ---- UPDATE and DELETE */
@@ -80,7 +84,7 @@ static void put_assignment(struct buf *out, const struct sql_outline *o, const s
 		sql_put_span(out, ".", assigned);
 	}
 	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
-	    clause_is_empty(o->from) && !has_subquery(value) && !may_fail(t, columns, value))
+	    clause_is_empty(o->from) && !may_read_rows(value) && !may_fail(t, columns, value))
 		return;
 	sql_put_span(out, ", (", value);
 	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
@@ -120,15 +124,6 @@ static void put_updated_keys(struct buf *out, const struct sql_outline *o, const
 		sql_put_name(out, ".", claim_column_name(t, column));
 		buf_puts(out, ", ");
 	}
-}
-
-/* Whether an expression has a subquery, or IN with a table. */
-static bool may_read_rows(struct sql_lexer l)
-{
-	for (struct sql_token token; !clause_is_empty(l) && sql_token_next(&l, &token);)
-		if (sql_token_is_word(&token, "SELECT") || (sql_token_is_word(&token, "IN") && !sql_take_mark(&l, '(')))
-			return true;
-	return false;
 }
 
 /* The outcome of `SET position = position + 1` depends on the order of the rows, if that column is unique. */
@@ -207,7 +202,7 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 {
 	const bool is_upsert = !clause_is_empty(o->upsert);
 
-	q->is_coarse = has_subquery(o->upsert) || has_subquery(o->returning);
+	q->is_coarse = may_read_rows(o->upsert) || may_read_rows(o->returning);
 	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
 	q->may_skip_update =
 	    q->updates_existing && (q->may_skip_rows || sql_has_token(o->upsert.p, o->upsert.end, "WHERE"));
@@ -216,7 +211,7 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	if (t != NULL && (q->may_skip_rows || is_upsert))
 		list_inserted(q, t, o->columns);
 	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
-	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !has_subquery(o->source)))
+	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !may_read_rows(o->source)))
 		return;
 	sql_put_span(out, "", o->with);
 	sql_put_span(out, "SELECT * FROM (", o->source);
@@ -226,7 +221,7 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 static bool inserts_given_rowids(const struct sql_outline *o)
 {
 	return o->verb == VERB_INSERT && !clause_is_empty(o->columns) &&
-	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !has_subquery(o->source);
+	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !may_read_rows(o->source);
 }
 
 /* ---- any statement */

@@ -13,6 +13,7 @@ CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, rank INT, not
 CREATE TABLE IF NOT EXISTS stock(name TEXT PRIMARY KEY, n INT CHECK (n >= 0), note TEXT) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sale(id INTEGER PRIMARY KEY, twice AS (2 * id), item TEXT, code TEXT);
 CREATE UNIQUE INDEX IF NOT EXISTS by_code ON sale(lower(code));
+CREATE TABLE IF NOT EXISTS vip(person INT);
 CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, item TEXT);
 CREATE TABLE IF NOT EXISTS code(id INTEGER PRIMARY KEY, text TEXT, untyped, owner INT);
 CREATE TABLE IF NOT EXISTS badge(text TEXT REFERENCES person, untyped REFERENCES person, seen INT);
@@ -35,7 +36,7 @@ CREATE TRIGGER IF NOT EXISTS sell AFTER INSERT ON sale BEGIN
 END;
 DELETE FROM badge; DELETE FROM gauge; DELETE FROM tag;
 DELETE FROM post; DELETE FROM person; DELETE FROM job; DELETE FROM stock; DELETE FROM sale; DELETE FROM audit;
-DELETE FROM words; DELETE FROM code;
+DELETE FROM words; DELETE FROM code; DELETE FROM vip;
 INSERT INTO code VALUES (1, 'z', 9, 1), (2, '01', 8, 3);
 INSERT INTO person VALUES (1, 'a@x', '10', 0), (2, 'b@x', '20', 0), (3, 'c@x', '30', 0), (4, 'd@x', '40', 0);
 INSERT INTO post VALUES (1, 1, 'one', 1), (2, 2, 'two', 2), (3, 2, 'three', 3);
@@ -221,6 +222,14 @@ ORDERS = [
     ([SELL_AS % "c", "SELECT id FROM audit WHERE item = 'nut'"], bump(1), "INSERT INTO audit VALUES (7, '')"),
     ([SELL_AS % "d", "SELECT * FROM audit WHERE id = 0"], SELL_AS % "e", "INSERT INTO audit VALUES (0, '')"),
 ]
+# IN reads a table without the word SELECT.
+IN_TABLE = [(statements, bump(2), "INSERT INTO vip VALUES (0)") for statements in (
+    "INSERT INTO job(rank) VALUES (0 IN vip) RETURNING rank",
+    "INSERT INTO job(rank) VALUES (0) RETURNING rank IN vip",
+    "INSERT INTO job(id) VALUES (1) ON CONFLICT DO UPDATE SET rank = 1 WHERE 0 NOT IN main.vip",
+    "UPDATE person SET n = n IN vip WHERE id = 1 RETURNING n",
+    "INSERT INTO words(rowid, body) VALUES (7 + (0 IN vip), 'a')",
+)]
 
 
 def check(c, write, statements, free, blocked):
@@ -240,7 +249,7 @@ def check(c, write, statements, free, blocked):
 
 @scenario(shared=True, quick=True, tsan=["constraints"], timeout_s=180,
           cases={"reads": (READS,), "queues": (QUEUES,), "writes": (WRITES,), "constraints": (CONSTRAINTS,),
-                 "failures": (FAILURES,), "orders": (ORDERS,)})
+                 "failures": (FAILURES,), "orders": (ORDERS,), "in_table": (IN_TABLE,)})
 def only_conflicting_writes_wait_for(c, cases):
     def in_transaction(sql):
         s = parallel(c)
