@@ -286,7 +286,7 @@ static void claim_everything(struct claim_finder *f)
 /* The client's budget does not pay for reading the schema. */
 static void begin(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement)
 {
-	const bool was_armed = c->guard.armed;
+	struct schema_access access;
 	int rc;
 
 	assert(f->source == NULL && f->fired == NULL);
@@ -299,12 +299,11 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->outer_watch_arg = c->row_watch_arg;
 	claim_set_clear(&f->set);
 	f->set.is_large = f->committed != NULL;
-	c->guard.armed = false;
-	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	if ((rc = update_schema(f, c)) == SQLITE_OK && statement != NULL && f->probe == NULL)
+	access = schema_access_begin(c);
+	rc = f->has_schema && stored_rows_use_schema(c, &f->schema) ? SQLITE_OK : update_schema(f, c);
+	if (rc == SQLITE_OK && statement != NULL && f->probe == NULL)
 		rc = open_probe(f);
-	c->authorizer.phase = AUTHORIZER_STEP;
-	c->guard.armed = was_armed;
+	schema_access_end(c, access);
 	if (rc == SQLITE_OK)
 		return;
 	log_warn("a statement claims everything, because the schema cannot be read: %s", sqlite3_errstr(rc));

@@ -205,6 +205,11 @@ void scan_claim_whole_table(struct claim_finder *f, uint64_t table, uint64_t col
 
 int scans_add_table(struct claim_finder *f, struct schema_object *object); /* to the probe; an SQLite result code */
 
+/* ---- stored_rows.c */
+
+/* Whether stored_rows_begin() has brought this schema up to date for c's current statement. */
+bool stored_rows_use_schema(const struct query_conn *c, const struct claim_schema *schema);
+
 /* ---- written_rows.c */
 
 conn_row_hook claim_written_row; /* its argument is the finder */

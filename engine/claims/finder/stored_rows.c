@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include "common/api/typed_value.h"
-#include "engine/claims/finder/finder.h"
+#include "engine/claims/finder/finder_priv.h"
 #include "engine/claims/finder/hook_values.h"
 #include "engine/query/feed/capture.h"
 
@@ -142,6 +142,11 @@ int stored_rows_begin(struct stored_rows *s, struct query_conn *c, struct query_
 	if (s->rc == SQLITE_OK)
 		capture_watch_rows(c, on_row, s);
 	return s->rc;
+}
+
+bool stored_rows_use_schema(const struct query_conn *c, const struct claim_schema *schema)
+{
+	return c->row_watch == on_row && ((const struct stored_rows *)c->row_watch_arg)->schema == schema;
 }
 
 int stored_rows_end(const struct stored_rows *s)
