@@ -257,7 +257,8 @@ struct http_request {
 
 /* Headers that are in every reply, put among evhttp's own for as long as it writes them: evhttp would copy each. */
 struct http_lent {
-	struct evkeyval headers[4];
+	struct evkeyval headers[3];
+	char lines[QUERY_REQUEST_ID_MAX + 192];
 	char length[NUMBER_TEXT_MAX];
 	unsigned count;
 };

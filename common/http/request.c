@@ -93,6 +93,25 @@ static void lend(struct http_lent *lent, struct evkeyvalq *headers, const char *
 	TAILQ_INSERT_TAIL(headers, header, next);
 }
 
+/* evhttp calls printf() for each header, and searches their list several times. So the others follow as further lines
+ * in the value of Date, which evhttp would add if it found none. */
+static void lend_common_headers(struct http_lent *lent, struct evkeyvalq *headers, const struct http_request *req,
+				const char *content_type)
+{
+	static const char id_name[] = "\r\n" HTTP_REQUEST_ID_HEADER ": ", type_name[] = "\r\nContent-Type: ";
+	char *end = stpcpy(lent->lines, http_worker_date(req->worker));
+
+	static_assert(sizeof(req->worker->date) + sizeof(id_name) + sizeof(req->id) <= sizeof(lent->lines), "they fit");
+	end = stpcpy(stpcpy(end, id_name), req->id);
+	lend(lent, headers, "Date", lent->lines);
+	if (content_type == NULL)
+		return;
+	if ((size_t)(end - lent->lines) + sizeof(type_name) + strlen(content_type) <= sizeof(lent->lines))
+		strcpy(stpcpy(end, type_name), content_type);
+	else
+		lend(lent, headers, "Content-Type", content_type);
+}
+
 void http_request_take_headers_back(struct evhttp_request *ereq, struct http_lent *lent)
 {
 	while (lent->count > 0) {
@@ -124,10 +143,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 	if (log_is_wanted(LOG_LEVEL_DEBUG))
 		http_trace_answered(req, status);
 	lent->count = 0;
-	if (content_type != NULL)
-		lend(lent, headers, "Content-Type", content_type);
-	lend(lent, headers, HTTP_REQUEST_ID_HEADER, req->id);
-	lend(lent, headers, "Date", http_worker_date(w));
+	lend_common_headers(lent, headers, req, content_type);
 	if (status == 429 && evhttp_find_header(headers, "Retry-After") == NULL)
 		evhttp_add_header(headers, "Retry-After", HTTP_RETRY_AFTER_S);
 	if (closes_connection(req, status))

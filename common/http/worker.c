@@ -167,6 +167,7 @@ static enum db_err create_loop(struct http_worker *w, struct errmsg *em)
 		return errmsg_set(em, DB_NOMEM, "cannot create an evhttp");
 	/* Every method: a request that evhttp refuses by itself gets an HTML page, one refused by us our JSON. */
 	evhttp_set_allowed_methods(w->http, UINT16_MAX);
+	evhttp_set_default_content_type(w->http, NULL); /* It does not see that of lend_common_headers(). */
 	evhttp_set_bevcb(w->http, http_conn_create, w);
 	evhttp_set_gencb(w->http, http_request_arrived, w);
 	event_assign(&w->inbox_event, w->base, w->inbox.fd, EV_READ | EV_PERSIST, on_inbox, w);
