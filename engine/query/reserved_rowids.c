@@ -34,12 +34,18 @@ static bool shows_rowid(const struct sql_table *t)
 static int probe(const struct rowid_table *t, int64_t rowid, int64_t *result)
 {
 	struct sql_cursor q = {.stmt = t->probe};
+	int64_t of_table = 0, of_sequence = 0;
 
 	sql_bind_int(&q, rowid);
-	*result = sql_next(&q) ? sql_int(&q, 0) : 0;
+	if (sql_next(&q)) {
+		of_table = sql_int(&q, 0);
+		of_sequence = sql_int(&q, 1);
+	}
+	*result = MAX(of_table, of_sequence);
 	return sql_close(&q);
 }
 
+/* This runs before each INSERT, so it avoids max(), whose calls are costly. */
 static char *probe_sql(sqlite3 *db, const struct sql_table *t, int *has_sequence)
 {
 	const char *key = sql_table_rowid(t);
@@ -49,7 +55,7 @@ static char *probe_sql(sqlite3 *db, const struct sql_table *t, int *has_sequence
 	if (sqlite3_table_column_metadata(db, "main", t->name, key, NULL, NULL, NULL, NULL, has_sequence) != SQLITE_OK)
 		return NULL;
 	return sqlite3_mprintf("SELECT iif(?1, EXISTS (SELECT 1 FROM main.\"%w\" WHERE \"%w\" = ?1), "
-			       "max(ifnull((SELECT max(\"%w\") FROM main.\"%w\"), 0), ifnull((SELECT %s = %Q), 0)))",
+			       "(SELECT \"%w\" FROM main.\"%w\" ORDER BY 1 DESC)), iif(?1, 0, (SELECT %s = %Q))",
 			       t->name, key, key, t->name,
 			       *has_sequence ? "seq + 0 FROM main.sqlite_sequence WHERE name" : "NULL", t->name);
 }
