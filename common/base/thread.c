@@ -7,12 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <time.h>
 
 #include "common/base/block_cache.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+
+#define CPU_ESTIMATE_US 200
 
 /* The new thread owns this, because a detached one has no struct thread. */
 struct launch {
@@ -154,4 +157,18 @@ uint64_t thread_cpu_us(void)
 
 	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
 	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+uint64_t thread_cpu_estimate_us(void)
+{
+	static _Thread_local uint64_t read_at_us, read_cpu_us, estimate_us;
+	uint64_t elapsed_us = clock_mono_us() - read_at_us;
+
+	if (elapsed_us >= CPU_ESTIMATE_US) {
+		read_cpu_us = thread_cpu_us();
+		read_at_us = clock_mono_us();
+		elapsed_us = 0;
+	}
+	estimate_us = MAX(estimate_us, read_cpu_us + elapsed_us);
+	return estimate_us;
 }

@@ -63,5 +63,8 @@ void thread_stop(struct thread *t);         /* thread_request_stop(), then threa
 void thread_detach(struct thread *t);       /* nobody will join the thread */
 
 uint64_t thread_cpu_us(void); /* the CPU time that the calling thread has used */
+/* The same with few system calls: for 0.2 ms after each, it assumes that the thread has been running. It may so be that
+ * much too high, but it never decreases. */
+uint64_t thread_cpu_estimate_us(void);
 
 #endif

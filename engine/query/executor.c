@@ -263,7 +263,7 @@ enum execution_end executor_run(struct statement_run *r)
 {
 	struct query_conn *c = r->on->conn;
 	const int64_t total_before = counters_total(&c->counters);
-	const uint64_t began_cpu_us = r->on->cpu_us != NULL ? thread_cpu_us() : 0;
+	const uint64_t began_cpu_us = r->on->cpu_us != NULL ? thread_cpu_estimate_us() : 0;
 	const size_t first_param = r->binder->taken;
 	enum execution_end end;
 	int rc;
@@ -276,6 +276,6 @@ enum execution_end executor_run(struct statement_run *r)
 	end = c->remote == NULL ? run_bound(r) : c->remote->ops->run(c->remote, r, first_param, run_bound);
 	r->counters.total_changes = counters_total(&c->counters) - total_before;
 	if (r->on->cpu_us != NULL)
-		*r->on->cpu_us += thread_cpu_us() - began_cpu_us;
+		*r->on->cpu_us += thread_cpu_estimate_us() - began_cpu_us;
 	return end;
 }

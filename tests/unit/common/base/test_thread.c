@@ -127,3 +127,16 @@ UNIT_TEST(a_polling_thread_becomes_idle_and_new_work_wakes_it)
 	}
 	thread_stop(&p.thread);
 }
+
+UNIT_TEST(the_estimate_of_cpu_time_ascends_and_follows_the_real_one)
+{
+	uint64_t previous_us = 0;
+
+	for (int i = 0; i < 5000; i++) {
+		const uint64_t before_us = thread_cpu_us(), estimate_us = thread_cpu_estimate_us();
+
+		CU_ASSERT(estimate_us >= previous_us && estimate_us <= thread_cpu_us() + 200);
+		CU_ASSERT(estimate_us >= before_us / 2);
+		previous_us = estimate_us;
+	}
+}
