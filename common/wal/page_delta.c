@@ -1,4 +1,4 @@
-/* page_delta.c - see page_delta.h. Pages are compared eight bytes at a time. */
+/* page_delta.c - see page_delta.h. Pages are compared in blocks, and unequal blocks eight bytes at a time. */
 #include "common/wal/page_delta.h"
 
 #include <string.h>
@@ -8,6 +8,7 @@
 
 #define PIECE_HEADER 4u
 #define WORD         8u
+#define BLOCK        256u
 
 struct delta_writer {
 	const uint8_t *page;
@@ -31,25 +32,35 @@ static bool write_piece(struct delta_writer *w)
 	return true;
 }
 
-bool page_delta_make(const uint8_t *old, const uint8_t *page, uint8_t *out, size_t *len)
+static bool write_block(struct delta_writer *w, const uint8_t *old, size_t start)
 {
-	struct delta_writer w = {.page = page, .out = out};
+	const uint8_t *page = w->page;
 	size_t at, first, last;
 
-	for (at = 0; at < WAL_PAGE_SIZE; at += WORD) {
+	for (at = start; at < start + BLOCK; at += WORD) {
 		if (memcmp(old + at, page + at, WORD) == 0)
 			continue;
 		for (first = at; old[first] == page[first];)
 			first++;
 		for (last = at + WORD - 1; old[last] == page[last];)
 			last--;
-		if (w.end == 0 || first > w.end + PIECE_HEADER) { /* a new piece costs more than a small gap */
-			if (!write_piece(&w))
+		if (w->end == 0 || first > w->end + PIECE_HEADER) { /* a new piece costs more than a small gap */
+			if (!write_piece(w))
 				return false;
-			w.start = first;
+			w->start = first;
 		}
-		w.end = last + 1;
+		w->end = last + 1;
 	}
+	return true;
+}
+
+bool page_delta_make(const uint8_t *old, const uint8_t *page, uint8_t *out, size_t *len)
+{
+	struct delta_writer w = {.page = page, .out = out};
+
+	for (size_t at = 0; at < WAL_PAGE_SIZE; at += BLOCK)
+		if (memcmp(old + at, page + at, BLOCK) != 0 && !write_block(&w, old, at))
+			return false;
 	if (!write_piece(&w))
 		return false;
 	*len = w.len;
