@@ -33,14 +33,19 @@ bool hex_is_digits(const char *text, size_t len)
 	return true;
 }
 
+static int value_of(char digit)
+{
+	return digit <= '9' ? digit - '0' : digit - 'a' + 10;
+}
+
 bool hex_parse(uint8_t *out, size_t size, const char *text)
 {
 	size_t i;
 
-	if (strlen(text) != 2 * size || !hex_is_digits(text, 2 * size))
+	if (strspn(text, "0123456789abcdef") != 2 * size || text[2 * size] != '\0')
 		return false;
 	for (i = 0; i < size; i++)
-		out[i] = (uint8_t)hex_byte(text + 2 * i);
+		out[i] = (uint8_t)(value_of(text[2 * i]) << 4 | value_of(text[2 * i + 1]));
 	return true;
 }
 

@@ -60,7 +60,7 @@ static struct hrana *hrana_create(struct http_request *http)
 	query->role = auth_grant_sql_role(http_request_grant(http));
 	front_request_begin_activity(req);
 	query->statements = h->samples;
-	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
+	strcpy(query->trace_id, http_request_id(http));
 	h->req = req;
 	return h;
 }
