@@ -11,7 +11,8 @@ from pathlib import Path
 from bench_cluster import BenchError
 
 # A profile has no thread names, so these threads are recognised by their start functions: the HTTP workers, the
-# writer, the log's sync thread, and the threads of slow queries and dry runs. The others' work depends on the clock.
+# writer, the log's sync thread, and the threads of slow queries and of dry and private runs. The others' work
+# depends on the clock.
 SERVING_THREAD = re.compile(r"^fn=(worker_main|run_writer|run_sync|run_thread)$", re.MULTILINE)
 TOTAL = re.compile(r"^totals: (\d+)$", re.MULTILINE)
 # Callgrind counts each byte of `rep movsb` and `rep stosb` as an instruction.

@@ -5,6 +5,7 @@ import collections
 import contextlib
 import statistics
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from callgrind import Callgrind
@@ -70,8 +71,11 @@ class Requests:
         yield self.checkout_case(PARALLEL)
         if client.request("GET", COMMITTED.path + "v2")[0] != 404:
             yield self.checkout_case(COMMITTED)
-        yield self.batch_case("row of 5,000 INSERTs at /parallel/", 1)
-        yield self.batch_case("row of 50 INSERTs of 100 rows at /parallel/", 100)
+        yield from self.batch_cases("at /parallel/")
+
+    def batch_cases(self, suffix: str) -> Iterator[Case]:
+        yield self.batch_case("row of 5,000 INSERTs " + suffix, 1)
+        yield self.batch_case("row of 50 INSERTs of 100 rows " + suffix, 100)
 
 
 def count_round(callgrind: Callgrind, case: Case) -> float:
@@ -81,15 +85,23 @@ def count_round(callgrind: Callgrind, case: Case) -> float:
     return callgrind.count(case.title) / case.repetitions / case.rows
 
 
-def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
+def count_cluster(bench: Any, build_dir: str, cases_of: Callable[[Requests], Iterator[Case]],
+                  **settings: Any) -> Iterator[tuple[str, list[float]]]:
     """Yields each case's title and rounds. The median ignores the first round's cost of filling the caches."""
     callgrind = Callgrind(build_dir, bench.work_dir)
     rounds = bench.args.rounds or bench.rounds
     with contextlib.ExitStack() as stack:
-        db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000)
-        for case in Requests(stack, db).cases():
+        db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000,
+                     **settings)
+        for case in cases_of(Requests(stack, db)):
             if bench.args.match in case.title:
                 yield case.title, [count_round(callgrind, case) for _ in range(rounds)]
+
+
+def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
+    yield from count_cluster(bench, build_dir, Requests.cases)
+    if b"parallel_long_writes" in Path(build_dir, "grizzly-supervisor").read_bytes():  # An older build would refuse it.
+        yield from count_cluster(bench, build_dir, lambda r: r.batch_cases("with adoption"), parallel_long_writes=True)
 
 
 def measure_instructions(bench: Any) -> None:
