@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/file/reserve.h"
@@ -142,6 +143,17 @@ enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uin
 			err = write_portion(d, fd, name, offset + n, em);
 	}
 	return err;
+}
+
+bool wal_file_allocate(const struct wal_dir *d, int fd, uint64_t len)
+{
+	const int slot = disk_pulse_begin(d->pulse);
+	const int failed = posix_fallocate(fd, 0, (off_t)len);
+	struct stat st;
+
+	disk_pulse_end(d->pulse, slot, false);
+	/* Some file systems, such as ZFS, only set the size. */
+	return failed == 0 && fstat(fd, &st) == 0 && (uint64_t)st.st_blocks * S_BLKSIZE >= len;
 }
 
 enum db_err wal_file_load(const struct wal_dir *d, int fd, const char *name, size_t len, struct errmsg *em)

@@ -83,7 +83,7 @@ void segment_free(struct segment *s)
 }
 
 enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64_t number, size_t size,
-			   struct errmsg *em)
+			   bool is_for_one_record, struct errmsg *em)
 {
 	const struct wal_dir plain = wal_dir_without_reserve(*d);
 	char name[SEGMENT_NAME_MAX];
@@ -97,8 +97,9 @@ enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for a log segment");
 	err = wal_file_create(d, name, &s->fd, em);
-	/* Written, not fallocated: fdatasync into blocks that were written once need not touch the file's metadata. */
-	if (err == DB_OK)
+	/* Written, not fallocated: fdatasync into blocks that were written once need not touch the file's metadata.
+	 * That does not pay for one large record: every write would wait while the disk takes the file twice. */
+	if (err == DB_OK && !(is_for_one_record && wal_file_allocate(d, s->fd, size)))
 		err = wal_file_zero(&plain, s->fd, name, 0, size, em);
 	if (err == DB_OK)
 		err = wal_file_sync(d, s->fd, name, em);

@@ -66,9 +66,10 @@ struct segment {
 };
 
 /* Creates <number>.spare, filled with zeros and durable. size is a multiple of 8. On error no file is left behind
- * (unless removing it fails too: a .tmp, which the next wal_open() removes). */
+ * (unless removing it fails too: a .tmp, which the next wal_open() removes). is_for_one_record: a single append
+ * will fill it. */
 enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64_t number, size_t size,
-			   struct errmsg *em);
+			   bool is_for_one_record, struct errmsg *em);
 /* Opens and maps a file that exists; nothing in it is looked at. */
 enum db_err segment_open(struct segment **out, const struct wal_dir *d, const char *name, struct errmsg *em);
 void segment_free(struct segment *s); /* NULL is fine; unmaps and closes, the file stays */

@@ -239,7 +239,7 @@ enum db_err wal_prepare(struct wal *w, struct errmsg *em)
 		return err;
 	err = log_check_space(w, w->segment_size_bytes, em);
 	if (err == DB_OK)
-		err = log_note_write(w, segment_create(&s, &w->dir, number, w->segment_size_bytes, em));
+		err = log_note_write(w, segment_create(&s, &w->dir, number, w->segment_size_bytes, false, em));
 	if (err == DB_OK)
 		discard_spare(w, s);
 	return err;

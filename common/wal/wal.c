@@ -246,6 +246,7 @@ static enum db_err check_continues(const struct wal *w, const struct wal_record 
 static enum db_err begin_segment(struct wal *w, const struct wal_record *r, struct errmsg *em)
 {
 	uint64_t number, size = segment_size_for(WAL_RECORD_HEADER_SIZE + r->payload_len);
+	const bool is_large = size > w->segment_size_bytes;
 	bool has_deltas = r->has_deltas;
 	uint64_t synced_lsn;
 	struct segment *s = NULL, *old = NULL;
@@ -254,7 +255,7 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	pthread_mutex_lock(&w->lock);
 	if (!log_reserve_segment(w))
 		err = errmsg_set(em, DB_NOMEM, "no memory for another log segment");
-	else if (w->spare_count > 0 && size <= w->segment_size_bytes)
+	else if (w->spare_count > 0 && !is_large)
 		s = w->spares[--w->spare_count];
 	number = ++w->file_number;
 	synced_lsn = w->durable_lsn;
@@ -268,7 +269,7 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	if (s == NULL && err == DB_OK && r->payload_len > 0)
 		err = log_check_space(w, size, em);
 	if (s == NULL && err == DB_OK)
-		err = log_note_write(w, segment_create(&s, &w->dir, number, (size_t)size, em));
+		err = log_note_write(w, segment_create(&s, &w->dir, number, (size_t)size, is_large, em));
 	w->lacking_bytes = err == DB_FULL ? size : 0;
 	if (err != DB_OK)
 		return err;
