@@ -41,14 +41,19 @@ enum db_err store_check_record(const struct wal_record *r, uint32_t size_pages, 
 	return DB_OK;
 }
 
-/* While the record is synced the disk reads what applying it will look at. */
+/* While the record is synced the disk reads what applying it will look at: the pages that its deltas start from,
+ * and the others only while their checksums must be computed. */
 static void prefetch_old_pages(struct store *s, const struct wal_record *r)
 {
-	uint32_t i;
+	const bool has_sums = atomic_load(&s->sums_state) == STORE_SUMS_PROVED;
+	struct wal_pages pages;
+	struct wal_page page;
 
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
-	for (i = 0; i < r->page_count && i < STORE_PREFETCH_PAGES; i++)
-		store_prefetch(s, wal_record_pgno(r, i));
+	wal_pages_begin(&pages, r);
+	for (uint32_t i = 0; wal_pages_next(&pages, &page); i++)
+		if (page.image == NULL || (!has_sums && i < STORE_PREFETCH_PAGES))
+			store_prefetch(s, page.pgno);
 	snapshots_unpin(s->owner_pin);
 }
 

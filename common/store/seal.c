@@ -123,6 +123,28 @@ static bool add_delta(struct seal *seal, const struct sealed_page *p, struct ver
 	return true;
 }
 
+/* The same with a delta that an adoption has made. */
+static bool add_ready_delta(struct seal *seal, const struct sealed_page *p, struct version *v, size_t *len)
+{
+	struct ready_deltas *ready = &seal->s->staging.deltas;
+	struct ready_delta delta;
+
+	if (ready->count == 0 || !ready_deltas_take(ready, p->pgno, store_hash_before(seal->s, p->pgno), p->image, &delta))
+		return false;
+	v->data = delta.image;
+	v->image_chunk = delta.image_chunk;
+	*len = delta.len;
+	buf_put_u64le(&seal->deltas, p->hash);
+	buf_put(&seal->deltas, ready->bytes.data + delta.at, delta.len);
+	return true;
+}
+
+/* A large adoption has tried nearly all of its pages already. */
+static bool makes_deltas(const struct seal *seal)
+{
+	return !seal->s->staging.is_staged || seal->page_count <= DELTAS_MAX;
+}
+
 static bool may_hold_deltas(const struct store *s)
 {
 	return atomic_load(&s->writes_deltas) &&
@@ -131,17 +153,20 @@ static bool may_hold_deltas(const struct store *s)
 
 static void choose_deltas(struct seal *seal)
 {
-	uint32_t i, tries = may_hold_deltas(seal->s) ? DELTAS_MAX : 0;
+	const bool is_allowed = may_hold_deltas(seal->s);
+	uint32_t i, tries = makes_deltas(seal) ? DELTAS_MAX : 0;
 	struct sealed_page *p;
 	size_t len;
 
-	if (tries > 0)
+	if (is_allowed)
 		store_recycle_images(seal->s);
 	for (i = 0; i < seal->page_count; i++) {
+		struct version *v = &seal->change->versions[i];
+
 		p = &seal->pages[i];
-		seal->change->versions[i].hash = p->hash;
+		v->hash = p->hash;
 		p->delta_len = WAL_PAGE_WHOLE;
-		if (i < tries && add_delta(seal, p, &seal->change->versions[i], &len))
+		if (is_allowed && (add_ready_delta(seal, p, v, &len) || (i < tries && add_delta(seal, p, v, &len))))
 			p->delta_len = (uint32_t)len;
 	}
 	seal->record.has_deltas = seal->deltas.len > 0;
@@ -261,7 +286,7 @@ enum db_err store_seal(struct store *s)
 				  s->overlay.size_pages, PAGE_INDEX_PGNO_MAX);
 	err = collect_pages(&seal, &s->seal_error);
 	if (err == DB_OK) {
-		for (uint32_t i = 0; i < seal.page_count && i < STORE_PREFETCH_PAGES; i++)
+		for (uint32_t i = 0; makes_deltas(&seal) && i < seal.page_count && i < STORE_PREFETCH_PAGES; i++)
 			store_prefetch(s, seal.pages[i].pgno);
 		update_checksum(&seal);
 		if (seal.page_count > 0 || s->overlay.size_pages != s->applied.db_size_pages)

@@ -24,10 +24,13 @@ static uint32_t skip_used_cookies(struct staging *st, struct overlay *writer)
 	return cookie_distance(st, first);
 }
 
-void staging_begin(struct staging *st, struct overlay *writer, struct overlay *pages, uint32_t tip_cookie)
+void staging_begin(struct staging *st, struct overlay *writer, struct overlay *pages, struct ready_deltas *deltas,
+		   uint32_t tip_cookie)
 {
 	assert(!st->is_staged && !writer->active && overlay_find(pages, 1) != NULL);
 	overlay_swap(writer, pages);
+	st->deltas = *deltas;
+	*deltas = (struct ready_deltas){0};
 	st->is_staged = true;
 	st->epoch++;
 	st->tip_cookie = tip_cookie;
@@ -39,6 +42,7 @@ void staging_drop(struct staging *st, struct overlay *writer)
 	if (!st->is_staged)
 		return;
 	overlay_reset(writer);
+	ready_deltas_fini(&st->deltas);
 	st->is_staged = false;
 	st->epoch++;
 	if (st->staged_distance > 0)
@@ -52,6 +56,8 @@ bool staging_before_seal(struct staging *st, struct overlay *writer)
 
 void staging_after_seal(struct staging *st, bool has_new_cookie)
 {
+	if (st->is_staged)
+		ready_deltas_fini(&st->deltas);
 	st->is_staged = false;
 	if (has_new_cookie)
 		st->used_cookies = 0;

@@ -17,18 +17,21 @@
 #include <stdint.h>
 
 #include "common/store/overlay.h"
+#include "common/store/ready_deltas.h"
 
 /* All zero at first. */
 struct staging {
 	bool is_staged;
+	struct ready_deltas deltas; /* of the staged pages */
 	uint64_t epoch;
 	uint32_t tip_cookie;      /* when pages were last staged */
 	uint32_t staged_distance; /* of their cookie from that */
 	uint32_t used_cookies;    /* So many cookies after tip_cookie must be skipped. */
 };
 
-/* Exchanges the writer's empty overlay with pages, which include page 1. */
-void staging_begin(struct staging *st, struct overlay *writer, struct overlay *pages, uint32_t tip_cookie);
+/* Exchanges the writer's empty overlay with pages, which include page 1. Takes the deltas. */
+void staging_begin(struct staging *st, struct overlay *writer, struct overlay *pages, struct ready_deltas *deltas,
+		   uint32_t tip_cookie);
 /* Empties the writer's overlay if it has staged pages. */
 void staging_drop(struct staging *st, struct overlay *writer);
 

@@ -337,6 +337,7 @@ void store_close(struct store *s)
 		s->first = c->next;
 		change_free(s, c);
 	}
+	staging_drop(&s->staging, &s->overlay);
 	images_free(s->images);
 	page_index_free(s->index);
 	wal_close(s->wal);

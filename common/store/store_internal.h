@@ -146,7 +146,8 @@ static inline void store_prefetch(struct store *s, uint32_t pgno)
 	if (pgno <= s->applied.db_size_pages && page_index_find(s->index, pgno, UINT64_MAX) == NULL)
 		base_file_prefetch(&s->base, pgno);
 }
-/* So many pages of a record at the most: more would push each other out of memory, and lie side by side anyway. */
+/* So many pages of a record at the most, beside those known to be deltas: more would push each other out of memory,
+ * and lie side by side anyway. */
 #define STORE_PREFETCH_PAGES 4096u
 
 /* changes.c. Of the page that the next record replaces: the one at the tip, or zeros where the database has no such page.

@@ -24,6 +24,7 @@ struct adoption {
 	struct overlay pages; /* the trial's, until they are staged */
 	struct db_view before, after;
 	struct page_diff diff;
+	struct ready_deltas deltas;
 	bool changes_schema;
 	bool is_applied;
 };
@@ -208,6 +209,19 @@ static bool drop_other_pages(struct adoption *a, struct refusal *why)
 	return db_view_open(&a->after, why);
 }
 
+/* A page without a delta is stored whole, so a failure here is no reason to refuse. */
+static void make_deltas(struct adoption *a)
+{
+	a->deltas.images = a->store->images;
+	for (size_t i = 0; i < a->diff.modified.count; i++) {
+		const uint32_t pgno = a->diff.modified.pages[i];
+		const uint8_t *old = read_before(a, pgno);
+
+		if (old == NULL || !ready_deltas_add(&a->deltas, pgno, old, read_after(a, pgno)))
+			return;
+	}
+}
+
 enum adoption_outcome adoption_prepare(struct adoption **out, sqlite3 *trial, const struct adoption_options *options,
 				       struct errmsg *em)
 {
@@ -226,6 +240,7 @@ enum adoption_outcome adoption_prepare(struct adoption **out, sqlite3 *trial, co
 		adoption_free(a);
 		return report(&why, em);
 	}
+	make_deltas(a);
 	a->changes_schema = schema_cookie(&a->after) != schema_cookie(&a->before);
 	*out = a;
 	return ADOPTION_OK;
@@ -321,7 +336,7 @@ static bool stage(struct adoption *a, const struct db_view *tip, struct refusal 
 	const bool ok = relocation_run(&r, why) && move_overlay(a, &r, why) && check_size(a, why);
 
 	if (ok)
-		staging_begin(&a->store->staging, &a->store->overlay, &a->pages, schema_cookie(tip));
+		staging_begin(&a->store->staging, &a->store->overlay, &a->pages, &a->deltas, schema_cookie(tip));
 	relocation_fini(&r);
 	return ok;
 }
@@ -349,6 +364,7 @@ void adoption_free(struct adoption *a)
 	if (a == NULL)
 		return;
 	page_diff_fini(&a->diff);
+	ready_deltas_fini(&a->deltas);
 	overlay_fini(&a->pages);
 	snapshots_slot_release(a->pin);
 	free(a);

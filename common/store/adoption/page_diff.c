@@ -213,6 +213,7 @@ bool page_diff_compute(struct page_diff *d, const struct page_txn *txn, struct r
 			classify_pages(&c, why) && check_pointers(&c, why) && find_dependencies(&c, why);
 
 	pgno_set_sort(&d->allocated);
+	pgno_set_sort(&d->modified);
 	side_fini(&c.before);
 	side_fini(&c.after);
 	schema_roots_fini(&old_schema);

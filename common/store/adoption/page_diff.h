@@ -29,7 +29,7 @@ struct page_txn {
 struct page_diff {
 	struct pgno_set allocated; /* in use only after the transaction; sorted */
 	struct pgno_set freed;     /* in use only before it */
-	struct pgno_set modified;  /* in use before and after it, with other bytes; always has page 1 */
+	struct pgno_set modified;  /* in use before and after it, with other bytes; sorted; always has page 1 */
 	struct pgno_set referrers; /* the allocated and modified pages that point to an allocated page */
 	/* The pages in use before the transaction that it has read, written or freed, and those of the schema. Page 1 is
 	 * left out, because every commit changes it. */

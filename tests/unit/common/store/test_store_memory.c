@@ -80,11 +80,13 @@ UNIT_TEST(an_adoption_without_memory_changes_nothing)
 		arm(n);
 		outcome = stage(trial);
 		hit = disarm();
-		CU_ASSERT_EQUAL_FATAL(outcome, hit ? ADOPTION_FAILED : ADOPTION_OK);
+		CU_ASSERT(outcome == ADOPTION_OK || (hit && outcome == ADOPTION_FAILED)); /* Deltas are optional. */
 		SQL(f.w, "BEGIN IMMEDIATE; COMMIT");
-		UNIT_EQ(VALUE(f.w, "SELECT count(*) FROM a"), hit ? 2 : 0);
+		UNIT_EQ(VALUE(f.w, "SELECT count(*) FROM a"), outcome == ADOPTION_OK ? 0 : 2);
+		if (outcome == ADOPTION_OK)
+			SQL(f.w, "INSERT INTO a SELECT * FROM c; DROP TABLE c");
 	}
-	tear_down(&f, 0);
+	tear_down(&f, 2);
 }
 
 static void test_a_commit_without_memory_changes_nothing(void)

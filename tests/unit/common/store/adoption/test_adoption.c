@@ -241,7 +241,7 @@ UNIT_TEST(an_empty_database_and_auto_vacuum_are_refused)
 	struct fixture f;
 
 	fixture_new(&f);
-	UNIT_EQ(adopt(&f, begin_trial(&f, "CREATE TABLE a(v)")), ADOPTION_FILE_FORMAT);
+	UNIT_EQ(stage(begin_trial(&f, "CREATE TABLE a(v)")), ADOPTION_FILE_FORMAT);
 	SQL(f.w, "PRAGMA auto_vacuum = INCREMENTAL; CREATE TABLE a(v)");
 	UNIT_EQ(adopt(&f, begin_trial(&f, GROW_A)), ADOPTION_FILE_FORMAT);
 	tear_down(&f, 0);
@@ -418,6 +418,35 @@ UNIT_TEST(pages_in_a_scratch_file_are_adopted)
 	UNIT_EQ(race(&f, GROW_A "; INSERT INTO a VALUES (zeroblob(18 << 20)); DELETE FROM a WHERE rowid = 2", GROW_B),
 		ADOPTION_OK);
 	tear_down(&f, 2);
+}
+
+/* ---- the record */
+
+static struct wal_record last_record(struct fixture *f)
+{
+	struct wal_record record = {0};
+
+	UNIT_EQ(wal_read(store_wal(f->s), store_tip_lsn(f->s), &record, NULL), DB_OK);
+	return record;
+}
+
+UNIT_TEST(a_large_update_is_stored_as_deltas_if_every_node_reads_them)
+{
+	static const char update[] = "UPDATE c SET n = n + 1";
+	struct fixture f;
+
+	set_up(&f);
+	SQL(f.w, "CREATE TABLE c AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1500) "
+		 "SELECT 10 AS n, randomblob(3000) FROM n");
+	store_set_deltas(f.s, false);
+	UNIT_EQ(adopt(&f, begin_trial(&f, update)), ADOPTION_OK);
+	CU_ASSERT(!last_record(&f).has_deltas);
+	store_set_deltas(f.s, true);
+	UNIT_EQ(stage(begin_trial(&f, update)), ADOPTION_OK);
+	SQL(f.w, "UPDATE c SET n = n + 7 WHERE rowid = 900"); /* This outdates one of the deltas. */
+	UNIT_LT(last_record(&f).payload_len, 20 * WAL_PAGE_SIZE);
+	UNIT_EQ(VALUE(f.w, "SELECT sum(n) FROM c"), 1500 * 12 + 7);
+	tear_down(&f, 1);
 }
 
 /* ---- the lock-byte page */

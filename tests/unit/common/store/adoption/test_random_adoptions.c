@@ -19,7 +19,7 @@ struct totals {
 };
 
 struct world {
-	struct fixture f;
+	struct fixture f, replica;
 	sqlite3 *helper, *plain;
 	struct rng rng;
 	struct totals *totals;
@@ -31,8 +31,25 @@ static bool one_in(struct world *w, uint64_t n)
 	return rng_once_in(&w->rng, n);
 }
 
+/* A replica checks each record's deltas and checksums against its own pages. */
+static void replicate(struct world *w)
+{
+	for (uint64_t lsn = store_tip_lsn(w->replica.s) + 1; lsn <= store_tip_lsn(w->f.s); lsn++) {
+		struct wal_record record;
+		struct errmsg em = {0};
+		const uint8_t *bytes;
+		size_t len;
+
+		CU_ASSERT_EQUAL_FATAL(wal_read(store_wal(w->f.s), lsn, &record, &em), DB_OK);
+		bytes = wal_record_bytes(&record, &len);
+		UNIT_OK(store_append_record(w->replica.s, bytes, len, &em), &em);
+		UNIT_OK(store_apply(w->replica.s, lsn, &em), &em);
+	}
+}
+
 static void publish(struct world *w)
 {
+	replicate(w);
 	store_set_committed(w->f.s, store_tip_lsn(w->f.s));
 }
 
@@ -86,6 +103,7 @@ static void run_others(struct world *w)
 	if (one_in(w, 2))
 		publish(w);
 	if (one_in(w, 40)) {
+		replicate(w);
 		fixture_commit(&w->f);
 		fixture_checkpoint(&w->f);
 	}
@@ -181,6 +199,7 @@ static void open_world(struct world *w)
 	struct errmsg em = {0};
 
 	fixture_new(&w->f);
+	fixture_new(&w->replica);
 	UNIT_OK(store_open_helper(w->f.s, &w->helper, &em), &em);
 	UNIT_EQ(sqlite3_open(":memory:", &w->plain), SQLITE_OK);
 	SQL(w->plain, "PRAGMA temp_store = MEMORY");
@@ -201,12 +220,14 @@ static void close_world(struct world *w)
 	UNIT_EQ(workload_digest(w->f.r), workload_digest(w->plain));
 	UNIT_EQ(sqlite3_close(w->plain), SQLITE_OK);
 	fixture_close(&w->f);
+	fixture_close(&w->replica);
 	unit_rmtree(w->f.dir);
+	unit_rmtree(w->replica.dir);
 }
 
 UNIT_TEST(adoptions_beside_other_writes_equal_plain_sqlite)
 {
-	const uint64_t wanted = unit_env_number("UNIT_ROUNDS", UNIT_MANY(300));
+	const uint64_t wanted = unit_env_number("UNIT_ROUNDS", UNIT_MANY(200));
 	struct totals t = {0};
 
 	for (uint64_t seed = unit_env_number("UNIT_SEED", 1); t.committed < wanted; seed++) {
