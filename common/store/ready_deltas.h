@@ -17,7 +17,7 @@
 #include "common/base/buf.h"
 #include "common/store/images.h"
 
-/* Each delta needs an image on every node until the next checkpoint. So many fit into IMAGES_MEMORY_MAX with room left. */
+/* Each delta needs an image on every node until the next checkpoint. So many fit into IMAGES_MEMORY_MAX. */
 #define READY_DELTAS_MAX 16384u
 
 struct ready_delta {

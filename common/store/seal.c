@@ -129,7 +129,8 @@ static bool add_ready_delta(struct seal *seal, const struct sealed_page *p, stru
 	struct ready_deltas *ready = &seal->s->staging.deltas;
 	struct ready_delta delta;
 
-	if (ready->count == 0 || !ready_deltas_take(ready, p->pgno, store_hash_before(seal->s, p->pgno), p->image, &delta))
+	if (ready->count == 0 ||
+	    !ready_deltas_take(ready, p->pgno, store_hash_before(seal->s, p->pgno), p->image, &delta))
 		return false;
 	v->data = delta.image;
 	v->image_chunk = delta.image_chunk;

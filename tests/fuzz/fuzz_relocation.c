@@ -3,8 +3,8 @@
  *
  * The first byte chooses a page format, a transaction, and another write that commits first. SQLite writes the three
  * files: before the transaction, after it, and the tip. The second byte is the exempt root. Then each five bytes change
- * one byte in some of those files. Undamaged files must be adopted. Damaged ones may be refused, but the result may fail
- * SQLite's quick_check only if one of the three fails it too.
+ * one byte in some of those files. Undamaged files must be adopted. Damaged ones may be refused, but the result may
+ * fail SQLite's quick_check only if one of the three fails it too.
  */
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/common/store/adoption/memory_files.h"

@@ -25,7 +25,6 @@ struct adoption {
 	struct db_view before, after;
 	struct page_diff diff;
 	struct ready_deltas deltas;
-	bool changes_schema;
 	bool is_applied;
 };
 
@@ -241,14 +240,8 @@ enum adoption_outcome adoption_prepare(struct adoption **out, sqlite3 *trial, co
 		return report(&why, em);
 	}
 	make_deltas(a);
-	a->changes_schema = schema_cookie(&a->after) != schema_cookie(&a->before);
 	*out = a;
 	return ADOPTION_OK;
-}
-
-bool adoption_changes_schema(const struct adoption *a)
-{
-	return a->changes_schema;
 }
 
 /* ---- applying, on the owner's thread */

@@ -41,14 +41,12 @@ bool adoption_has_read(sqlite3 *trial, uint32_t pgno);
  * store_hold, keep that until adoption_apply() has returned. After a refusal, *out is NULL. */
 enum adoption_outcome adoption_prepare(struct adoption **out, sqlite3 *trial, const struct adoption_options *options,
 				       struct errmsg *em);
-/* Whether the trial has changed the schema's version. As after another connection's DDL, SQLite notices that only when
- * it runs a statement that uses a table. The same holds after such an adoption was dropped. */
-bool adoption_changes_schema(const struct adoption *a);
 
 /* Validates the pages against the tip and relocates them. Call it once, on the owner's thread, while the writer and
  * its helpers have no transaction and no running statement. After ADOPTION_OK, the next BEGIN IMMEDIATE on one of those
  * connections starts from the adopted pages. Its COMMIT seals them, even if it writes nothing itself. Its ROLLBACK or
- * failure drops them, but ROLLBACK TO does not. */
+ * failure drops them, but ROLLBACK TO does not. As after another connection's DDL, SQLite notices an adopted or dropped
+ * schema only when it runs a statement that uses a table. */
 enum adoption_outcome adoption_apply(struct adoption *a, struct errmsg *em);
 /* Drops the applied pages if that transaction cannot begin. It does nothing if they are sealed or dropped already.
  * Owner thread, outside a transaction. */

@@ -31,8 +31,8 @@ struct page_diff {
 	struct pgno_set freed;     /* in use only before it */
 	struct pgno_set modified;  /* in use before and after it, with other bytes; sorted; always has page 1 */
 	struct pgno_set referrers; /* the allocated and modified pages that point to an allocated page */
-	/* The pages in use before the transaction that it has read, written or freed, and those of the schema. Page 1 is
-	 * left out, because every commit changes it. */
+	/* The pages in use before the transaction that it has read, written or freed, and those of the schema. Page 1
+	 * is left out, because every commit changes it. */
 	struct pgno_set dependencies;
 	struct schema_roots schema; /* after the transaction */
 };

@@ -186,6 +186,22 @@ UNIT_TEST(a_transaction_without_changes_adds_no_record)
 	tear_down(&f, 1);
 }
 
+UNIT_TEST(a_reader_with_cached_pages_sees_the_adoption)
+{
+	struct fixture f;
+	sqlite3 *trial;
+
+	set_up(&f);
+	trial = begin_trial(&f, "PRAGMA user_version = 7");
+	SQL(f.w, "UPDATE b SET v = 6"); /* The tip now has the change counter that the trial will commit. */
+	fixture_commit(&f);
+	UNIT_EQ(VALUE(f.r, "PRAGMA user_version"), 0);
+	UNIT_EQ(adopt(&f, trial), ADOPTION_OK);
+	fixture_commit(&f);
+	UNIT_EQ(VALUE(f.r, "PRAGMA user_version"), 7);
+	tear_down(&f, 1);
+}
+
 UNIT_TEST(new_virtual_tables_write_at_the_commit)
 {
 	struct fixture f;

@@ -8,7 +8,7 @@
 
 /*
  * In a template, @ is the family and ^ the source. These are random, and the same throughout one template:
- * $K a key, $N a number of rows, $S a seed, $L a length of up to three pages, and $T one of a few names, most of them long.
+ * $K a key, $N a number of rows, $S a seed, $L a length of up to three pages, and $T one of five names.
  */
 #define KEYS     "WITH RECURSIVE c(i) AS (SELECT $K UNION ALL SELECT i + 1 FROM c LIMIT $N) "
 #define IN_RANGE " BETWEEN $K AND $K + $N"
