@@ -12,6 +12,7 @@ import os
 import sqlite3
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
 from typing import Any, NamedTuple
@@ -32,12 +33,13 @@ KEYED = PARALLEL._replace(sends_keys=True)
 COLUMNS = "customer, amount, note"
 OTHER_TABLE = "INSERT INTO visit(page) VALUES (?)"
 SAME_TABLE = ("UPDATE sale SET amount = amount + 1 WHERE id = ?", "INSERT INTO sale(%s) VALUES (?, 1, 'new')" % COLUMNS)
-UPDATE, CREATE_INDEX = "UPDATE sale SET customer = customer + 1", "CREATE INDEX sale_note ON sale(note)"
+UPDATE, CREATE_INDEX = "UPDATE sale AS {} SET customer = customer + 1", "CREATE INDEX {} ON sale(note)"
 Statement = tuple[str, list[int | str]]
 
 
 def alone(sql: str) -> Callable[[int], list[Statement]]:
-    return lambda rows: [(sql, [])]
+    """{} stands for a new name in each round, because the master schedules a text by its last duration."""
+    return lambda rows: [(sql.format("n" + uuid.uuid4().hex), [])]
 
 
 def import_rows(rows: int) -> Iterator[Statement]:
@@ -60,13 +62,13 @@ class Case(NamedTuple):
 
 CASES = {
     "UPDATE of an indexed column": Case(alone(UPDATE)),
-    "UPDATE of a plain column": Case(alone("UPDATE sale SET amount = amount + 1")),
-    "DELETE of three quarters": Case(alone("DELETE FROM sale WHERE id % 4 > 0")),
-    "INSERT … SELECT": Case(alone("INSERT INTO archive(%s) SELECT %s FROM sale" % (COLUMNS, COLUMNS))),
+    "UPDATE of a plain column": Case(alone("UPDATE sale AS {} SET amount = amount + 1")),
+    "DELETE of three quarters": Case(alone("DELETE FROM sale AS {} WHERE id % 4 > 0")),
+    "INSERT … SELECT": Case(alone("INSERT INTO archive(%s) SELECT %s FROM sale AS {}" % (COLUMNS, COLUMNS))),
     "UPDATE beside writers, as in Django": Case(alone(UPDATE), is_django=True),
     "COMMIT of an import": Case(import_rows, is_import=True),
     "CREATE INDEX": Case(alone(CREATE_INDEX)),
-    "DROP INDEX (SQLite: its creation)": Case(alone("DROP INDEX sale_note"), undoes=CREATE_INDEX)}
+    "DROP INDEX (SQLite: its creation)": Case(alone("DROP INDEX sale_note"), undoes=CREATE_INDEX.format("sale_note"))}
 
 
 def preparation(case: Case, rows: int, generated_key: str) -> Iterator[str]:
