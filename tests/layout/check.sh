@@ -76,7 +76,7 @@ partition/participant          common/sql common/api common/partition engine/que
 partition/participant          engine/transaction engine/claims engine/claims/finder
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
-master/index                   common/sql common/store engine/query
+master/index                   common/sql common/store common/store/adoption engine/query
 master/writer                  common/store/adoption
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
 master/writer                  common/feed engine/locks engine/transaction master/index
