@@ -1,22 +1,30 @@
 """Clusters with query.parallel_long_writes, and the outcomes of their long writes."""
 import collections
 import contextlib
-import os
-from unittest import mock
 
 from support.claims import PATIENT
 from support.metrics import metrics
 
+VARIABLE = "GRIZZLY_TEST_LONG_WRITES"
+
+
+def force(c, percent):
+    """From its next start, the cluster treats this percentage of its short writes as long."""
+    c.environment = lambda: {**c.ctx.environment(), VARIABLE: str(percent)}
+    return c
+
+
+def new_cluster(ctx, percent=100, replicas=0, **settings):
+    settings["query"] = {**PATIENT, "parallel_long_writes": True, **settings.get("query", {})}
+    return force(ctx.cluster(replicas=replicas, settings=settings), percent)
+
 
 def start(ctx, percent=100, replicas=0, **query):
-    """A cluster that treats this percentage of its short writes as long."""
-    settings = {"query": {**PATIENT, "parallel_long_writes": True, **query}}
-    with mock.patch.dict(os.environ, GRIZZLY_TEST_LONG_WRITES=str(percent)):
-        return ctx.cluster(replicas=replicas, settings=settings).start()
+    return new_cluster(ctx, percent, replicas, query=query).start()
 
 
 def outcomes(c):
-    samples = metrics(c)["grizzly_long_writes_total"]
+    samples = metrics(c).get("grizzly_long_writes_total", {})
     return collections.Counter({labels.split('outcome="')[1].split('"')[0]: int(n) for labels, n in samples.items()})
 
 
