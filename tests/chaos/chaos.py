@@ -3,7 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
-             [--parallel] [--drop-claims PERCENT] [--driver] [--proxy] [--path PATH]
+             [--parallel] [--drop-claims PERCENT] [--driver] [--proxy] [--path PATH] [--long-writes PERCENT]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -21,6 +21,7 @@ With --parallel some clients lock rows, and a lock must have one holder (locks.p
 With --driver the clients use the Python driver (driver_clients.py).
 With --proxy they use grizzly-proxy, which is killed too (proxy_clients.py).
 With --path either kind uses /read-committed/ or /, and checks the promises of that path (paths.py).
+With --long-writes that share of the writes runs privately, and the master adopts their pages.
 
 Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
 Exit codes: 0 passed, 1 failed, 2 usage, 3 only deadlines were missed, 77 no test hosts here.
@@ -42,7 +43,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 
-from support import certs  # noqa: E402
+from support import certs, long_writes  # noqa: E402
 import checks  # noqa: E402
 import claims  # noqa: E402
 import driver_clients  # noqa: E402
@@ -132,6 +133,9 @@ class Run:
         settings = dict(SETTINGS, durability=self.options.durability,
                         query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
+        if self.options.long_writes:
+            settings["query"]["parallel_long_writes"] = True
+            os.environ[long_writes.VARIABLE] = str(self.options.long_writes)
         if self.options.driver:
             settings["query"]["stream_idle_ms"] = driver_clients.STREAM_IDLE_MS * self.slow
             settings |= driver_clients.prepare(self.seed, 256 << 10)
@@ -223,8 +227,9 @@ class Run:
             breaker.join(60 * self.slow)
 
     def start_followers(self):
-        """Every fifth run has no change feed. With async, a failover may make a position GONE."""
-        if self.seed % 5 == 0 or self.options.durability == "async":
+        """Every fifth run has no change feed. With async, a failover may make a position GONE. The feed would
+        also prevent all adoptions."""
+        if self.seed % 5 == 0 or self.options.durability == "async" or self.options.long_writes:
             return []
         self.cluster.ok("START FEED")
         return [Follower(self.seed, lambda dice: self.client(dice.randrange(3), self.choose_node(dice, "stale")),
@@ -242,12 +247,25 @@ class Run:
         c.wait_all_up(60)
         if self.proxies:
             self.proxies.await_replays()
+        if self.options.long_writes:
+            self.check_adoptions()
         if "serial" in self.options.workloads:
             with self.findings.during("the evictions"):
                 transactions.await_evictions(self.ctx.clusters)
             if self.options.parallel and not self.options.driver:
                 with self.findings.during("the waits for claims"):
                     claims.await_waits(self.ctx.clusters)
+
+    def check_adoptions(self):
+        """The clients must still run, because a new master counts from 0."""
+        def outcomes():
+            return sum(map(long_writes.outcomes, self.ctx.clusters), collections.Counter())
+
+        with self.findings.during("the adoptions"):
+            self.cluster.wait(lambda: outcomes()["adopted"], 30, "an adoption", interval_s=0.1)
+            print("\tlong writes on the last master: %s" % dict(outcomes()))
+        if report := self.ctx.find_in_logs(["why=bad_structure"]):
+            self.findings.add(VIOLATION, report)
 
     def check_nodes(self):
         with self.findings.during("the end of the waits"):
@@ -341,6 +359,7 @@ class HostsRun(Run):
 def run_seed(options, seed, totals):
     """Returns the run's exit code."""
     clients = claims.describe(options) + (" at " + options.path if options.path else "")
+    clients += ", long writes" if options.long_writes else ""
     name = "chaos, %s%s, seed %d" % ("three hosts" if options.hosts else "one host", clients, seed)
     command = command_line(os.path.abspath(__file__), dict(vars(options), seed=seed, runs=None, workloads=None))
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
@@ -392,6 +411,8 @@ def main():
     claims.add_options(parser)
     driver_clients.add_options(parser)
     parser.add_argument("--path", choices=paths.BY_PATH, help="of the driver's or the proxy's URL; implies --driver")
+    parser.add_argument("--long-writes", type=int, choices=range(1, 101), metavar="PERCENT",
+                        help="set query.parallel_long_writes, and treat this share of the writes as long")
     options = parser.parse_args()
     if options.path:
         if options.workload not in ("all", "register"):

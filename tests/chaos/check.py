@@ -43,7 +43,7 @@ def batches(build_dir, seed, seconds, is_sample):
     soak = command("soak.py", seconds * 5)
     parallel_seconds = seconds // 2 if is_sample else seconds * 2
     serial = command("chaos.py", parallel_seconds, "--workload", "serial")
-    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
+    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30", "--long-writes", "30"]]
     driver, proxy = (command("chaos.py", parallel_seconds, client, "--pause-ms", "10", "--pool", "default")
                      for client in ("--driver", "--proxy"))
     read_committed, root = ([client + ["--path", path] for client in (driver, proxy)]

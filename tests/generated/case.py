@@ -12,8 +12,8 @@ REQUEST, TRANSACTION, AUTOCOMMIT = "one request", "transaction", "autocommit"
 FORMS = dict.fromkeys(WAYS, (REQUEST, TRANSACTION, TRANSACTION, AUTOCOMMIT)) | {
     QUERY: (REQUEST,), RQLITE: (REQUEST,), REPLICA: (REQUEST, REQUEST, REQUEST, TRANSACTION, AUTOCOMMIT),
     CURSOR: (TRANSACTION, AUTOCOMMIT), DRIVER: (TRANSACTION, AUTOCOMMIT)}
-ROLE, STATISTICS, FEED, TEMPORARY, OTHER_CLIENTS, KILL = SURROUNDINGS = (
-    "role", "statistics", "feed", "temporary table", "other clients", "kill")
+ROLE, STATISTICS, FEED, TEMPORARY, OTHER_CLIENTS, KILL, LONG_WRITES = SURROUNDINGS = (
+    "role", "statistics", "feed", "temporary table", "other clients", "kill", "long writes")
 REMOTE_PLACES = {REMOTE, REMOTE_GROUP}
 
 
@@ -71,6 +71,7 @@ class Case:
         for site, part in schema.parts().items():
             lines += ["-- " + site, *(sql + ";" for sql in part.create() + part.analyze())]
         remarks = ", with the feed" * schema.has_feed + ", without group_claims" * (not schema.has_group_claims)
+        remarks += ", with parallel_long_writes" * schema.has_long_writes
         for script in self.scripts:
             lines.append("-- %s: %s%s" % (schema.home, script.describe(), remarks))
             for statement in script.statements:

@@ -3,8 +3,8 @@ import collections
 import itertools
 
 from generated.calls import HIDING_PLACES
-from generated.case import (FEED, KILL, OTHER_CLIENTS, READ_COMMITTED, ROLE, STATISTICS, SURROUNDINGS, TEMPORARY, WAYS,
-                            WAYS_WITH_PATH)
+from generated.case import (FEED, KILL, LONG_WRITES, OTHER_CLIENTS, READ_COMMITTED, ROLE, STATISTICS, SURROUNDINGS,
+                            TEMPORARY, WAYS, WAYS_WITH_PATH)
 from generated.schema import PARTITIONED, PLACES, REMOTE, REMOTE_GROUP
 from generated.spelling import STYLES
 
@@ -26,7 +26,7 @@ class Coverage:
         temporary = script.temporary_tables
         surroundings = {ROLE: script.has_role, STATISTICS: schema.has_statistics, FEED: schema.has_feed,
                         TEMPORARY: temporary, OTHER_CLIENTS: case.scripts[1:], KILL: script.kill_before is not None,
-                        READ_COMMITTED: script.is_read_committed}
+                        READ_COMMITTED: script.is_read_committed, LONG_WRITES: schema.has_long_writes}
         common = frozenset([script.way, *script.spelling, *(name for name, is_on in surroundings.items() if is_on)])
         self.statements.update(common | schema.places_of(statement.tables - temporary)
                                for statement, outcome in zip(script.statements, executed.outcomes) if not outcome.error)

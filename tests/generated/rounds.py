@@ -13,8 +13,10 @@ from generated.drawing import Drawing
 from generated.schema import GROUP
 from generated.shrinking import Shrinker, signature
 from generated.verdict import excuse
+from support.long_writes import outcomes
 
 FEDERATED = "statements with a remote table"
+ADOPTED = "adopted writes"
 
 
 def draw_application(seed, layouts=LAYOUTS):
@@ -22,7 +24,8 @@ def draw_application(seed, layouts=LAYOUTS):
     cycle = seed // len(layouts) % 4  # Each layout soon meets the statistics and the feed.
     return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
                        has_feed=cycle == 1 or rng.random() < 0.15,
-                       has_group_claims=layout.home != GROUP or rng.random() < 0.7)
+                       has_group_claims=layout.home != GROUP or rng.random() < 0.7,
+                       has_long_writes=seed % 5 in (2, 4))
 
 
 class Rounds:
@@ -37,6 +40,8 @@ class Rounds:
         """Yields the shrunk script of each new finding."""
         drawing, self.schema = drawing_class(application.rng, application), application.schema
         for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
+            if draw == drawing.scripts_with_kill:  # The next master counts from 0.
+                self.count_adoptions()
             case, finding = self.check(Case(self.schema, tuple(drawing.with_paths(draw()))))
             if not finding:
                 continue
@@ -44,6 +49,11 @@ class Rounds:
             seeds.append(seed)
             if len(seeds) <= self.shrunk_max and seeds.count(seed) == 1:
                 yield "-- seed %d\n%s" % (seed, Shrinker(self.checker, case, finding).run())
+
+    def count_adoptions(self):
+        counts = outcomes(self.checker.sites[self.schema.home].first)
+        assert counts["bad_structure"] == counts["failed"] == 0, counts
+        self.counts[ADOPTED] += counts["adopted"]
 
     def check(self, case):
         """Returns the case without the statements that are too expensive, and its finding or None."""

@@ -40,6 +40,7 @@ class Schema:
     has_statistics: bool = False
     has_feed: bool = False
     has_group_claims: bool = True
+    has_long_writes: bool = False
 
     def table(self, name):
         return next((table for table in self.tables if table.name == name), None)

@@ -106,6 +106,7 @@ def simpler_schemas(schema):
     yield replace(schema, has_statistics=False)
     yield replace(schema, has_feed=False)
     yield replace(schema, has_group_claims=True)
+    yield replace(schema, has_long_writes=False)
     yield from (replace(schema, definitions=rest) for rest in without_parts(schema.definitions))
     yield from (replace(schema, tables=t) for t in with_each(schema.tables, lambda t: [replace(t, place=LOCAL)]))
 

@@ -7,7 +7,7 @@ from generated.application import SECRET_PREFIX
 from generated.case import Finding
 from generated.drawing import PARTITIONS
 from generated.schema import CLUSTER, GROUP, REMOTE, REMOTE_GROUP
-from support import feed, tokens
+from support import feed, long_writes, tokens
 from support.feed_copy import Copy
 from support.group import Group, address
 from support.local_proxy import LocalProxy
@@ -50,7 +50,18 @@ class Home(Site):
         self.proxy = LocalProxy(self.first)
         self.replica = self.first.replicas()[0]
         self.copy = None
-        self.has_group_claims = True
+        self.has_group_claims, self.has_long_writes = True, False
+
+    def set_long_writes(self, value):
+        """The setting needs a restart. With it, all writes count as long, so that a finding repeats."""
+        if value == self.has_long_writes:
+            return
+        for c in self.clusters.values():
+            c.stop()
+            c.config["query"]["parallel_long_writes"] = self.has_long_writes = value
+            c.write_config()
+            long_writes.force(c, 100).start()
+        self.await_recovery()
 
     def set_group_claims(self, value):
         if value != self.has_group_claims:
@@ -110,6 +121,7 @@ class Sites(dict):
         while self.created:
             site, part = self.created.popitem()
             self[site].first.ok(";".join(part.drop() + ["DROP TABLE IF EXISTS sqlite_stat1"] * part.has_statistics))
+        self[schema.home].set_long_writes(schema.has_long_writes)
         self[schema.home].set_feed(schema.has_feed)
         self[schema.home].set_group_claims(schema.has_group_claims)
         for site, part in schema.parts().items():

@@ -1,7 +1,7 @@
 """The generated test of tests/generated, with fixed seeds. Its run.py takes other seeds, and repeats a finding."""
 from generated.application import LAYOUTS
 from generated.coverage import PAIRS, REFUSED
-from generated.rounds import Rounds, draw_application
+from generated.rounds import ADOPTED, Rounds, draw_application
 from generated.sites import Sites
 from support.harness import scenario
 
@@ -16,4 +16,5 @@ def all_features_agree_with_sqlite(ctx):
     ctx.note(rounds.summary())
     assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
+    assert rounds.counts[ADOPTED] > 0
     assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
