@@ -175,6 +175,14 @@ static void run_or_shed(struct dry_run_thread *t, struct write_job *job)
 	pthread_mutex_lock(&w->mutex);
 }
 
+/* A private run must not lose its work to a job that an idle thread is about to take. Mutex held. */
+static void note_waiters(struct writer *w)
+{
+	const unsigned idle = w->options.parallel_long_writes ? DRY_RUN_THREADS - writer_count(w, JOB_DRY_RUN) : 0;
+
+	w->dry_runs.others_wait = writer_count(w, JOB_AWAITS_DRY_RUN) > idle;
+}
+
 static void run_thread(void *arg)
 {
 	struct dry_run_thread *t = arg;
@@ -185,7 +193,7 @@ static void run_thread(void *arg)
 	pthread_mutex_lock(&w->mutex);
 	while (!w->dry_runs.stopping) {
 		job = jobs_take(&w->jobs, JOB_AWAITS_DRY_RUN, JOB_DRY_RUN);
-		w->dry_runs.others_wait = writer_count(w, JOB_AWAITS_DRY_RUN) > 0;
+		note_waiters(w);
 		if (job != NULL)
 			run_or_shed(t, job);
 		else
@@ -217,7 +225,7 @@ bool dry_runs_add(struct writer *w, struct write_job *job)
 	if (!writer_admits_dry_run(w, job) || !start_threads(w))
 		return false;
 	job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
-	w->dry_runs.others_wait = true;
+	note_waiters(w);
 	pthread_cond_signal(&w->dry_runs.work);
 	return true;
 }

@@ -13,6 +13,7 @@ struct write_job;
 struct private_result {
 	enum adoption_outcome outcome; /* so far; the rest is complete only with ADOPTION_OK */
 	struct errmsg why;
+	struct query_error error; /* of the SQL; if it is set, there is nothing to adopt */
 
 	struct adoption *pages;
 	struct side_effects effects;

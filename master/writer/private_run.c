@@ -110,6 +110,16 @@ static enum query_code write_with_claims(struct private_run *run, struct query_c
 	return code;
 }
 
+/* The job may repeat one that its snapshot lacks. The writer can tell that without running the SQL again. */
+static void leave_error_to_writer(struct private_run *run, struct query_error *error)
+{
+	if (job_receipt_id(run->job) == NULL || !job_error_depends_on_data(error->code) ||
+	    error->reason == QUERY_REASON_LOCKED)
+		return;
+	run->result->error = *error;
+	*error = (struct query_error){.statement = -1};
+}
+
 static void execute(struct private_run *run, struct query_conn *conn, struct query_error *error)
 {
 	const char *id = job_receipt_id(run->job);
@@ -127,8 +137,12 @@ static void execute(struct private_run *run, struct query_conn *conn, struct que
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 		return;
 	}
-	if (table_watch_begin(&run->watch, conn, error) != QUERY_OK || write_with_claims(run, conn, error) != QUERY_OK)
+	if (table_watch_begin(&run->watch, conn, error) != QUERY_OK)
 		return;
+	if (write_with_claims(run, conn, error) != QUERY_OK) {
+		leave_error_to_writer(run, error);
+		return;
+	}
 	table_watch_poll(&run->watch);
 	if (!run->must_restart && !run->must_wait)
 		private_result_collect(run->result, conn, run->job);

@@ -146,6 +146,18 @@ static bool claim_rows(struct writer *w, struct write_job *job)
 	return false;
 }
 
+/* A COMMIT in place has claimed no tables, so it waits for those of others like any commit. It keeps its pages. */
+static bool yields_to_run(struct writer *w, struct write_job *job)
+{
+	const struct write_job *holder;
+
+	if (job->adoption.mode != RUN_IN_PLACE)
+		return false;
+	if ((holder = writer_find_table_holder(w, &job->adoption.result->written_rows)) != NULL)
+		writer_yield_to_run(w, job, holder);
+	return holder != NULL;
+}
+
 static bool earlier_reads_hold(struct writer *w, const struct txn_log *log, struct private_result *r)
 {
 	bool holds, batch_lost;
@@ -230,6 +242,19 @@ static void seal(struct writer *w, struct write_job *job, struct private_result 
 	reload_schema(w);
 }
 
+/* As any error that depends on data, it is sent when a batch is committed. */
+static void report_error(struct writer *w, struct write_job *job)
+{
+	job->error = job->adoption.result->error;
+	drop_result(job);
+	if (!writer_begin_batch(w)) {
+		writer_fail(w, job);
+		return;
+	}
+	writer_move(w, job, JOB_EXECUTED);
+	writer_commit_batch(w);
+}
+
 void writer_adopt(struct writer *w, struct write_job *job)
 {
 	struct private_result *r = job->adoption.result;
@@ -243,7 +268,11 @@ void writer_adopt(struct writer *w, struct write_job *job)
 		return;
 	}
 	writer_seal(w);
-	if ((outcome = check(w, job, r)) == ADOPTION_OK && !claim_rows(w, job))
+	if ((outcome = check(w, job, r)) == ADOPTION_OK && r->error.code != QUERY_OK) {
+		report_error(w, job);
+		return;
+	}
+	if (outcome == ADOPTION_OK && (yields_to_run(w, job) || !claim_rows(w, job)))
 		return;
 	if (outcome == ADOPTION_OK && (outcome = begin_batch(w, job, r)) == ADOPTION_OK) {
 		seal(w, job, r);

@@ -237,6 +237,8 @@ void writer_note_written_tables(struct writer *w, const struct claim_set *writte
 /* These two need it. The holder may be NULL, or have ended since it was found; the job is then queued. */
 const struct write_job *writer_find_conflicting_run(struct writer *w, const struct write_job *job);
 void writer_await_tables(struct writer *w, struct write_job *job, const struct write_job *holder);
+/* The same for the executing job, whose claims must outlast the wait. Mutex not held. */
+void writer_yield_to_run(struct writer *w, struct write_job *job, const struct write_job *holder);
 
 /* writer_batches.c */
 

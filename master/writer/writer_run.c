@@ -519,14 +519,6 @@ static const struct claim_set *execute_with_claims(struct writer *w, struct writ
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
-static void await_tables(struct writer *w, struct write_job *job, const struct write_job *holder)
-{
-	job_extend_turn(job);
-	pthread_mutex_lock(&w->mutex);
-	writer_await_tables(w, job, holder);
-	pthread_mutex_unlock(&w->mutex);
-}
-
 /* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and now
  * waits. */
 static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
@@ -560,7 +552,7 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 	if (is_blocked)
 		writer_block(w, job);
 	else if (holder != NULL)
-		await_tables(w, job, holder);
+		writer_yield_to_run(w, job, holder);
 	else
 		writer_await_claims(w, job);
 	return false;

@@ -75,3 +75,11 @@ void writer_await_tables(struct writer *w, struct write_job *job, const struct w
 	if (run == NULL)
 		job_move(&w->jobs, job, JOB_QUEUED);
 }
+
+void writer_yield_to_run(struct writer *w, struct write_job *job, const struct write_job *holder)
+{
+	job_extend_turn(job);
+	pthread_mutex_lock(&w->mutex);
+	writer_await_tables(w, job, holder);
+	pthread_mutex_unlock(&w->mutex);
+}

@@ -37,6 +37,10 @@ def queries(c):
     return [dict(zip(listed["columns"], row)) for row in listed["rows"]]
 
 
+def trials(c):
+    return sum(metrics(c)["grizzly_write_trials_total"].values())
+
+
 def in_background(action, *arguments, **more):
     pool = ThreadPoolExecutor(1)
     future = pool.submit(action, *arguments, **more)
@@ -57,9 +61,9 @@ def await_waiter(c, action, *arguments):
 
 @contextlib.contextmanager
 def endless_write(c):
-    before = sum(metrics(c)["grizzly_write_trials_total"].values())
+    before = trials(c)
     write = in_background(c.query, ENDLESS)
-    c.wait(lambda: sum(metrics(c)["grizzly_write_trials_total"].values()) > before, 30, "the private run")
+    c.wait(lambda: trials(c) > before, 30, "the private run")
     query_id, = (row["id"] for row in queries(c) if "RECURSIVE" in row["sql"])
     yield query_id
     c.ok("CANCEL QUERY '%s'" % query_id)
@@ -105,6 +109,49 @@ def a_long_write_is_adopted_beside_writers_of_its_table(ctx):
         assert writer.result() == values(c, table).count(-1)
     assert values(c, "t")[:3] == [1000000] * 3 and outcomes(c)["adopted"] > 0, outcomes(c)
     c.check_integrity()
+
+
+@scenario(start=False)
+def a_second_long_write_does_not_restart_the_first(ctx):
+    c = start_site(ctx)
+    with endless_write(c):
+        waiter = await_waiter(c, c.ok, "UPDATE t SET n = n + 1")
+        c.ok("UPDATE other SET n = " + COUNT % 1500000)  # Meanwhile the first uses up its time slice.
+        before = trials(c)
+        for _ in range(100):
+            c.ok("UPDATE other SET n = n + 1")
+        assert trials(c) == before + 100  # A restart would release the table, and the waiter would run again.
+    waiter.result()
+
+
+@scenario(start=False, tsan=True)
+def an_import_waits_for_a_long_write_and_keeps_its_pages(ctx):
+    c = start_site(ctx, 0)
+    s = parallel(c).run("BEGIN")
+    s.pipeline(*[execute("INSERT INTO child VALUES (NULL)")] * 1500)
+    with endless_write(c):
+        # This write passes until the run has its tables, and changes no page that the import has used.
+        waiter = await_waiter(c, c.ok, "UPDATE t SET n = n + 1")
+        commit = in_background(s.run, "COMMIT")
+        c.wait(lambda: commit.done() or table_waiters(c) == 2, 30, "a response or a wait")
+        assert not commit.done()
+    commit.result()
+    waiter.result()
+    assert s.value("SELECT count(*) FROM child") == 1500 and set(+outcomes(c)) == {"adopted"}, outcomes(c)
+
+
+@scenario(start=False)
+def a_failed_write_with_a_request_id_does_not_run_in_the_writer(ctx):
+    c = start_site(ctx)
+
+    def executions():
+        counts = metrics(c)["grizzly_request_stage_seconds_count"]
+        return sum(n for labels, n in counts.items() if labels.endswith('kind="write",stage="execute"'))
+
+    before = executions()
+    assert c.query("UPDATE t SET n = 1; UPDATE t SET id = 1", request_id="fails").code == "CONSTRAINT"
+    assert executions() == before and values(c, "t") == [0] * 3
+    c.ok("UPDATE t SET n = 2", request_id="fails")
 
 
 @scenario(start=False)
