@@ -133,14 +133,16 @@ static bool has_room_to_wait(struct writer *w)
 }
 
 /* False: the job waits. Its pages stay valid if its blockers only read, but it has to find its row locks again. */
-static bool claim_rows(struct writer *w, struct write_job *job)
+static bool claim_rows(struct writer *w, struct write_job *job, bool has_applied_pages)
 {
 	const bool has_locks = job->claimant->locks.count > 0 || job->claimant->locks.polled_table != 0;
 
 	if (claimant_request(job->claimant, STEP_CLAIMS_COMMIT, &job->adoption.result->written_rows) < CLAIMS_WAIT)
 		return true;
 	job->adoption.has_released_tables = true;
-	if (has_locks || !has_room_to_wait(w))
+	if (has_applied_pages)
+		adoption_cancel(w->options.store);
+	if (has_applied_pages || has_locks || !has_room_to_wait(w))
 		refuse(w, job, ADOPTION_TRANSACTION);
 	writer_await_claims(w, job);
 	return false;
@@ -212,14 +214,24 @@ static enum adoption_outcome complete_batch(struct writer *w, const struct write
 	return writer_batch_conflicts(w, &batch_lost) ? ADOPTION_TRANSACTION : ADOPTION_OK;
 }
 
+/* False: the job waits. After a wait the pages come first, because a granted request loses its place in the queue for
+ * the claims. If the job had to run again then, it would wait for all who had been waiting for it. */
+static bool claim_and_apply(struct writer *w, struct write_job *job, enum adoption_outcome *outcome)
+{
+	struct private_result *r = job->adoption.result;
+	const bool has_waited = job->adoption.has_released_tables;
+
+	if (!has_waited && !claim_rows(w, job, false))
+		return false;
+	*outcome = adoption_apply(r->pages, &r->why);
+	return !has_waited || *outcome != ADOPTION_OK || claim_rows(w, job, true);
+}
+
 /* After ADOPTION_OK, the open batch has all changes of the job. */
 static enum adoption_outcome begin_batch(struct writer *w, const struct write_job *job, struct private_result *r)
 {
-	enum adoption_outcome outcome = adoption_apply(r->pages, &r->why);
+	const enum adoption_outcome outcome = writer_begin_batch(w) ? complete_batch(w, job, r) : ADOPTION_FAILED;
 
-	if (outcome != ADOPTION_OK)
-		return outcome;
-	outcome = writer_begin_batch(w) ? complete_batch(w, job, r) : ADOPTION_FAILED;
 	if (outcome == ADOPTION_OK)
 		return outcome;
 	query_batch_rollback(w->conn);
@@ -272,7 +284,7 @@ void writer_adopt(struct writer *w, struct write_job *job)
 		report_error(w, job);
 		return;
 	}
-	if (outcome == ADOPTION_OK && (yields_to_run(w, job) || !claim_rows(w, job)))
+	if (outcome == ADOPTION_OK && (yields_to_run(w, job) || !claim_and_apply(w, job, &outcome)))
 		return;
 	if (outcome == ADOPTION_OK && (outcome = begin_batch(w, job, r)) == ADOPTION_OK) {
 		seal(w, job, r);

@@ -241,6 +241,17 @@ def a_locked_row_stops_an_adoption(ctx, level):
     assert values(c, "t") == [5, 1, 1] and values(c, "other") == [7]
 
 
+@scenario(start=False)
+def a_write_that_runs_again_keeps_its_place_in_the_queue_for_a_row(ctx):
+    c, add = start_site(ctx), "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n"
+    holder, later = read_committed(c).run("BEGIN", add), read_committed(c).run("BEGIN")
+    write = waiting(c, c.ok, "UPDATE t SET n = n * 10")
+    seen = waiting(c, later.value, add)
+    holder.run("COMMIT")
+    assert seen.result() == 11
+    write.result()
+
+
 @scenario(start=False, tsan=True, cases=LEVELS)
 def an_import_commits_without_a_replay(ctx, level):
     c = start_site(ctx, 0)
