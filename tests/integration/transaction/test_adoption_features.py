@@ -63,6 +63,26 @@ def a_backup_and_the_archive_restore_points_between_adoptions(ctx):
 
 
 @scenario(start=False)
+def time_travel_reaches_adopted_rows_and_skips_no_adoption(ctx):
+    """Time travel needs the feed, and nothing is adopted while that is on."""
+    c, total = start(ctx), "SELECT sum(n) FROM t"
+    c.ok("CREATE TABLE t(n)")
+    with has_outcomes(c, adopted=1):
+        c.ok("INSERT INTO t SELECT 1 FROM generate_series(1, 2000)")
+    c.ok("START FEED")
+    adopted = outcomes(c)["adopted"]
+    then = c.ok("INSERT INTO t VALUES (1)")["lsn"]
+    c.ok("UPDATE t SET n = 2")
+    assert outcomes(c)["adopted"] == adopted
+    assert (c.query(total, as_of=then).value, c.query(total).value) == (2001, 4002)
+    c.ok("STOP FEED")
+    with has_outcomes(c, adopted=1):
+        c.ok("UPDATE t SET n = 3")
+    c.ok("START FEED")
+    c.query(total, as_of=then).must_fail(410, "GONE")
+
+
+@scenario(start=False)
 def live_queries_see_each_adoption(ctx):
     c, sql = start(ctx, replicas=1), "SELECT count(*), max(n) FROM t"
     c.ok("CREATE TABLE t(n)")
