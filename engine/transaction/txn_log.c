@@ -97,6 +97,8 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost
 	end->count++;
 	end->bytes += txn_entry_bytes(e);
 	add_cost(&end->of_all, cost);
+	if (log->end.last_effect != e && txn_log_is_short(log))
+		log->end.early_count = log->end.count;
 	return true;
 }
 
@@ -191,6 +193,7 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 				 size_t count_max, const struct query_statement **changed, struct query_error *error)
 {
 	const struct txn_entry *e = scope == REPLAY_ALL ? log->first : log->first_effect;
+	const struct txn_entry *effect = log->first_effect;
 	enum execution_end end = EXECUTION_DONE;
 	struct executor as_before = *on;
 
@@ -203,8 +206,12 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 		return EXECUTION_FATAL;
 	if (scope == REPLAY_ALL && log->end.has_gap)
 		return EXECUTION_FAILED;
-	for (; e != NULL && end == EXECUTION_DONE && count_max-- > 0;
-	     e = scope == REPLAY_ALL ? e->next : e->next_effect) {
+	for (size_t i = 0; e != NULL && end == EXECUTION_DONE && i < count_max;
+	     i++, e = scope == REPLAY_ALL ? e->next : e->next_effect) {
+		if (e == effect)
+			effect = e->next_effect;
+		else if (i < log->deferred_count)
+			continue;
 		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
 			renew_memory_limits(&on->conn->guard);
 		end = txn_entry_replay(e, &as_before, error);
@@ -227,6 +234,7 @@ bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_c
 	struct query_error error;
 	bool holds;
 
+	assert(log->deferred_count == 0);
 	*batch_lost = query_savepoint_open(c, &error) != QUERY_OK;
 	if (*batch_lost)
 		return false;

@@ -47,6 +47,7 @@ struct txn_log_mark {
 	size_t count, effect_count, bytes;
 	struct txn_cost of_all, of_effects;
 	uint64_t changed_rows;
+	size_t early_count;  /* of the statements up to the last read with which the log was still short */
 	size_t replayed;     /* statements that were repeated beside the writer */
 	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
@@ -61,6 +62,7 @@ struct txn_log {
 	struct txn_log_mark end;
 	struct rowid_holds rowids; /* until txn_log_clear() */
 	bool is_slow;              /* its private segments run on slow-query threads */
+	size_t deferred_count;     /* a replay leaves the reads among that many statements to txn_log_still_holds() */
 
 	/* At READ COMMITTED, until txn_log_clear(). */
 	struct provisional_columns provisional;

@@ -94,6 +94,23 @@ static bool must_stop(void *arg)
 
 /* ---- a run on a new connection */
 
+/* A web request first reads its session and its user. The writer checks such reads, so their tables need no claims. */
+static enum query_code write_without_early_reads(struct private_run *run, struct query_conn *conn,
+						 struct query_error *error)
+{
+	const struct write_job *job = run->job;
+	struct txn_log *log;
+	enum query_code code;
+
+	if (job->stream == NULL || job->stream->start.state.txn != TXN_PRIVATE)
+		return dry_run_write(conn, job, &run->result->answer, error);
+	log = &job->stream->stream->log;
+	log->deferred_count = run->result->unchecked_count = log->end.early_count;
+	code = dry_run_write(conn, job, &run->result->answer, error);
+	log->deferred_count = 0;
+	return code;
+}
+
 static enum query_code write_with_claims(struct private_run *run, struct query_conn *conn, struct query_error *error)
 {
 	const struct write_job *job = run->job;
@@ -104,7 +121,7 @@ static enum query_code write_with_claims(struct private_run *run, struct query_c
 	if (finder == NULL)
 		return query_error_set_memory(error);
 	conn->locker = job->locker != NULL ? &locker : NULL;
-	code = dry_run_write(conn, job, &run->result->answer, error);
+	code = write_without_early_reads(run, conn, error);
 	conn->locker = NULL;
 	claim_set_add_all(&run->result->written_rows, claim_finder_end_commit(finder));
 	return code;

@@ -292,6 +292,18 @@ def a_commit_is_replayed_if_another_row_of_its_page_has_changed(ctx):
     assert values(c, "t") == [1, 2, 0]
 
 
+@scenario(start=False)
+def a_replay_does_not_claim_the_tables_of_its_first_reads(ctx):
+    c = start_site(ctx, 0)
+    s = parallel(c).run("BEGIN", "SELECT n FROM other WHERE id = 1", "UPDATE t SET n = 1 WHERE id = 1")
+    commit = in_background(s.pipeline, execute("COMMIT"), execute("UPDATE t SET n = " + COUNT % -1))
+    waiter = await_waiter(c, c.ok, "UPDATE t SET n = n + 1 WHERE id = 2")
+    c.ok("INSERT INTO other(n) VALUES (1)")
+    c.ok("CANCEL QUERY '%s'" % next(row["blocked_by"] for row in queries(c) if row["blocked_by"]))
+    assert commit.exception() is not None
+    waiter.result()
+
+
 @scenario(start=False, cases={"before": [0], "after": [1]})
 def a_commit_fails_if_one_of_its_reads_has_changed(ctx, position):
     c, sqls = start_site(ctx, turn_ms=10), ["UPDATE t SET n = 1"]
