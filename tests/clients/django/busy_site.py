@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import sys
+import time
 
 import django
 import visitors
@@ -61,6 +62,7 @@ urlpatterns = [path("log-in/<int:number>", log_in), path("post/<int:number>", po
 
 
 def visit(client: Client, number: int) -> None:
+    time.sleep(0.05)  # The visitors leave most of the CPU to the task.
     client.post(f"/log-in/{number}")
     if number % 8 == 0:
         key = int(client.post(f"/post/{number}").content)

@@ -300,7 +300,7 @@ def a_replay_does_not_claim_the_tables_of_its_first_reads(ctx):
     waiter = await_waiter(c, c.ok, "UPDATE t SET n = n + 1 WHERE id = 2")
     c.ok("INSERT INTO other(n) VALUES (1)")
     c.ok("CANCEL QUERY '%s'" % next(row["blocked_by"] for row in queries(c) if row["blocked_by"]))
-    assert commit.exception() is not None
+    assert commit.result()[-1]["type"] == "error"
     waiter.result()
 
 
