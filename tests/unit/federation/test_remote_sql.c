@@ -173,6 +173,7 @@ static void test_many_keys_in_one_request(void)
 	int ids[] = {0, 1};
 	struct remote_condition c[2] = {{.column = 0, .op = SQLITE_INDEX_CONSTRAINT_EQ},
 					{.column = 2, .op = SQLITE_INDEX_CONSTRAINT_ISNOTNULL}};
+	struct remote_order by_id = {0, false};
 	struct query_value values[3][2] = {{integer(3)}, {integer(7)}, {integer(1)}};
 	const struct query_value *keys = (const struct query_value *)values;
 	struct remote_shape s = {
@@ -181,17 +182,19 @@ static void test_many_keys_in_one_request(void)
 	assert_keys(&s, keys, 3, "0,3,ANNA;2,1,Anna;"); /* a JSON array */
 	values[1][0] = (struct query_value){.type = QUERY_REAL, .real = 2.0};
 	assert_keys(&s, keys, 1, "0,3,ANNA;");
+	s.orders = &by_id; /* Without an index, the order of the join depends on the version of SQLite. */
+	s.order_count = 1;
 	c[0] = (struct remote_condition){.column = 1, .op = SQLITE_INDEX_CONSTRAINT_EQ};
 	values[0][0] = text("ANNA");
 	values[1][0] = text("\xff");
 	values[2][0] = text("BOB");
-	assert_keys(&s, keys, 3, "0,1,Anna;0,3,ANNA;2,2,bob;"); /* VALUES, for the odd text */
+	assert_keys(&s, keys, 3, "0,1,Anna;2,2,bob;0,3,ANNA;"); /* VALUES, for the odd text */
 	c[1] = (struct remote_condition){.column = 0, .op = SQLITE_INDEX_CONSTRAINT_LE};
 	values[0][1] = integer(2);
 	values[1][1] = values[2][1] = integer(9);
 	assert_keys(&s, keys, 3, "0,1,Anna;2,2,bob;");
 	c[1] = (struct remote_condition){.column = 0, .op = SQLITE_INDEX_CONSTRAINT_EQ, .is_in = true}; /* left out */
-	assert_keys(&s, keys, 3, "0,1,Anna;0,3,ANNA;2,2,bob;");
+	assert_keys(&s, keys, 3, "0,1,Anna;2,2,bob;0,3,ANNA;");
 }
 
 static void test_numbers_are_compared_with_texts_here_only(void)
