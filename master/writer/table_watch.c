@@ -11,9 +11,13 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 		   sqlite3_int64 new_rowid)
 {
 	struct table_watch *watch = arg;
-	struct schema_object *object = claim_schema_find(&watch->schema, table);
+	struct schema_object *object;
 
 	(void)db, (void)op, (void)old_rowid, (void)new_rowid;
+	if (table == watch->last_written)
+		return;
+	watch->last_written = table;
+	object = claim_schema_find(&watch->schema, table);
 	if (object == NULL || object->written_in != 0 || strcmp(schema, "main") != 0)
 		return;
 	object->written_in = 1;

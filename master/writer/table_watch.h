@@ -17,6 +17,7 @@ struct table_watch {
 
 	/* Private. */
 	sqlite3 *db;
+	const char *last_written; /* SQLite passes the same pointer for all rows of a table */
 	struct claim_schema schema;
 	struct unread_root {
 		uint32_t pgno;
