@@ -161,8 +161,10 @@ def an_unacknowledged_record_is_applied_once_after_a(ctx, fault, way):
     c, key = start(ctx, durability="all", commit_timeout_ms=2000 * ctx.slow), hrana.uuid7()
     write, (frozen,) = hold_commit(c, way(c, key), c.replicas()[1:])
     ending = in_background(fault, c)
-    succeeds(write)  # Either response is right.
+    # A switchover needs the frozen replica, and may give up before the write does.
+    c.wait(lambda: write.done() or ctx.find_in_logs(["a switchover is under way"]), 20, "the fault")
     c.thaw(frozen)
+    succeeds(write)  # Either response is right.
     ending.result()
     c.wait_writable()
     check_retries(c, way, key, is_applied=True)
