@@ -7,7 +7,7 @@ from support import tokens
 from support.harness import scenario
 from support.hrana import open_stream
 from support.load import Load
-from support.metrics import metrics
+from support.long_writes import outcomes
 
 ROWS = 200000
 ADOPTING = {"query": {"parallel_long_writes": True}}
@@ -19,10 +19,6 @@ def fill(c):
     c.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, n); CREATE TABLE other(n)")
     c.ok("INSERT INTO big WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT %d) "
          "SELECT n, 'name ' || (n * 7919 %% %d), n FROM c" % (ROWS, ROWS))
-
-
-def outcomes(c, outcome):
-    return sum(n for labels, n in metrics(c)["grizzly_long_writes_total"].items() if '"%s"' % outcome in labels)
 
 
 def unfinished(c):
@@ -83,7 +79,7 @@ def a_migration_adopts_its_indexes_beside_the_feed(c):
     fill(c)
     c.ok("INSERT INTO other SELECT zeroblob(1e6) FROM generate_series(1, 12)")  # a small database drops at once
     c.ok("START FEED")
-    before = outcomes(c, "adopted")
+    before = outcomes(c)["adopted"]
     s = open_stream(c, prefix="/parallel/v2", token=tokens.add(c, "migrations", "migrate"))
     s.run("PRAGMA foreign_keys = OFF")
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -91,11 +87,11 @@ def a_migration_adopts_its_indexes_beside_the_feed(c):
         while not created.done():
             c.ok("UPDATE big SET name = name || '!' WHERE id = 7; INSERT INTO big(name) VALUES (random())")
         created.result()
-    assert outcomes(c, "adopted") == before + 1
+    assert outcomes(c)["adopted"] == before + 1
     assert c.query("PRAGMA integrity_check").value == "ok"
     s.run('DROP INDEX "names"')
     c.wait(lambda: unfinished(c) == 0, 30, "the removal")
-    assert outcomes(c, "adopted") == before + 2
+    assert outcomes(c)["adopted"] == before + 2
     c.ok("INSERT INTO big(name) VALUES ('name 9')")
     assert c.query("CREATE UNIQUE INDEX names ON big(name)").message == "UNIQUE constraint failed: big.name"
     c.wait(lambda: unfinished(c) == 0, 30, "the removal")

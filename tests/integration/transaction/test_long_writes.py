@@ -5,9 +5,9 @@ An open transaction that has read a write's rows holds that write between its pr
 import contextlib
 import itertools
 import threading
-from concurrent.futures import ThreadPoolExecutor
 
 from support.claims import parallel, read_committed, waiting
+from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, uuid7
 from support.long_writes import has_outcomes, outcomes, start, table_waiters
@@ -33,19 +33,11 @@ def values(c, table):
 
 
 def queries(c):
-    listed = c.ok("SHOW QUERIES")
-    return [dict(zip(listed["columns"], row)) for row in listed["rows"]]
+    return c.query("SHOW QUERIES", format="objects").rows
 
 
 def trials(c):
     return sum(metrics(c)["grizzly_write_trials_total"].values())
-
-
-def in_background(action, *arguments, **more):
-    pool = ThreadPoolExecutor(1)
-    future = pool.submit(action, *arguments, **more)
-    pool.shutdown(wait=False)
-    return future
 
 
 def await_waiter(c, action, *arguments):
