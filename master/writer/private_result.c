@@ -25,7 +25,8 @@ static bool may_name_sequence(struct query_conn *trial, const struct write_job *
 	       is_in_schema;
 }
 
-static enum adoption_outcome collect(struct private_result *r, struct query_conn *trial, const struct write_job *job)
+enum adoption_outcome private_result_collect(struct private_result *r, struct query_conn *trial,
+					     const struct write_job *job)
 {
 	enum adoption_outcome outcome;
 
@@ -40,11 +41,6 @@ static enum adoption_outcome collect(struct private_result *r, struct query_conn
 	}
 	return adoption_prepare(&r->pages, trial->db,
 				&(struct adoption_options){.exempt_root = r->effects.sequence.root}, &r->why);
-}
-
-void private_result_collect(struct private_result *r, struct query_conn *trial, const struct write_job *job)
-{
-	r->outcome = collect(r, trial, job);
 }
 
 void private_result_free(struct private_result *r)

@@ -23,9 +23,9 @@ struct private_result {
 	size_t unchecked_count; /* of the first statements of a transaction, whose reads the pages do not cover */
 };
 
-/* Takes the pages and the side effects from a connection on which the job has run, and sets the outcome. The
- * connection must be closed afterwards. */
-void private_result_collect(struct private_result *r, struct query_conn *trial, const struct write_job *job);
+/* Takes the pages and the side effects from a connection on which the job has run. Close that afterwards. */
+enum adoption_outcome private_result_collect(struct private_result *r, struct query_conn *trial,
+					     const struct write_job *job);
 void private_result_free(struct private_result *r); /* NULL is fine */
 
 #endif

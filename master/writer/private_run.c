@@ -162,7 +162,7 @@ static void execute(struct private_run *run, struct query_conn *conn, struct que
 	}
 	table_watch_poll(&run->watch);
 	if (!run->must_restart && !run->must_wait)
-		private_result_collect(run->result, conn, run->job);
+		run->result->outcome = private_result_collect(run->result, conn, run->job);
 }
 
 static void connect_and_execute(struct private_run *run, struct query_error *error)
@@ -194,7 +194,7 @@ static void commit_in_place(struct write_job *job, struct private_result *result
 	claim_set_clear(&job->claimant->locks);
 	if (claimant_list_writes(job->claimant, s->log.end.has_schema_sql, &result->written_rows) &&
 	    stream_run_commit_in_place(job->stream, p->conn))
-		private_result_collect(result, p->conn, job);
+		result->outcome = private_result_collect(result, p->conn, job);
 	conn_pool_close(p);
 }
 
