@@ -10,8 +10,6 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/pulse.h"
-#include "common/file/dirs.h"
-#include "common/file/spill.h"
 #include "common/wire/pump.h"
 #include "replica/ack_watch.h"
 #include "replica/catch_up.h"
@@ -41,11 +39,9 @@ struct outbox {
 
 struct replica {
 	struct replica_options options;
-	pthread_mutex_t mutex; /* guards walreceiver, ack_watch, pieces, snapshot and the pump's exchange */
+	pthread_mutex_t mutex; /* guards walreceiver, ack_watch, snapshot and the pump's exchange */
 	struct walreceiver *walreceiver;
 	struct ack_watch ack_watch;
-	struct buf piece;                   /* a record that arrives in pieces, up to WIRE_CHUNK_MAX bytes */
-	struct spill large_piece;           /* a larger one */
 	char salvage_note[WIRE_REASON_MAX]; /* what status says of a tail that could not be kept; may be empty */
 	uint64_t salvage_failed_ms;         /* when keeping the tail failed first; 0: it did not */
 	struct wire_snapshot_begin begin;   /* of the snapshot being received */
@@ -203,50 +199,11 @@ static enum db_err io_append(void *arg, const uint8_t *record, size_t len, struc
 	return store_append_record(store_of(arg), record, len, em);
 }
 
-static enum db_err append_large_piece(struct replica *r, uint64_t offset, const uint8_t *piece, size_t len,
-				      uint64_t record_len, struct errmsg *em)
-{
-	enum db_err err = DB_OK;
-
-	if (offset == 0) {
-		spill_close(&r->large_piece);
-		if (record_len > WAL_RECORD_BYTES_MAX)
-			return errmsg_set(em, DB_TOO_LARGE, "a record of %zu bytes", (size_t)record_len);
-		err = spill_open(&r->large_piece, dirs_path("%s/tmp", r->options.dir).text, (size_t)record_len, em);
-	}
-	if (err != DB_OK)
-		return err;
-	if (r->large_piece.data == NULL || offset + len > r->large_piece.size)
-		return errmsg_set(em, DB_GAP, "a piece without its beginning");
-	memcpy(r->large_piece.data + offset, piece, len);
-	if (offset + len < record_len)
-		return DB_OK;
-	err = store_append_record(r->options.store, r->large_piece.data, r->large_piece.size, em);
-	spill_close(&r->large_piece);
-	return err;
-}
-
 static enum db_err io_append_piece(void *arg, uint64_t offset, const uint8_t *piece, size_t len, uint64_t record_len,
 				   struct errmsg *em)
 {
-	struct replica *r = arg;
-	enum db_err err = DB_OK;
-
-	if (record_len > WIRE_CHUNK_MAX)
-		return append_large_piece(r, offset, piece, len, record_len, em);
-	if (offset == 0) {
-		buf_fini(&r->piece);
-		if (!buf_reserve(&r->piece, (size_t)record_len))
-			return errmsg_set(em, DB_FULL, "no memory for a record of %zu bytes", (size_t)record_len);
-	}
-	if (offset != r->piece.len)
-		return errmsg_set(em, DB_GAP, "a piece without its beginning");
-	buf_put(&r->piece, piece, len);
-	if (r->piece.len == record_len) {
-		err = store_append_record(r->options.store, r->piece.data, r->piece.len, em);
-		buf_fini(&r->piece);
-	}
-	return err;
+	(void)record_len; /* the store has the record's header */
+	return store_append_piece(store_of(arg), offset, piece, len, em);
 }
 
 static enum db_err io_sync(void *arg, struct errmsg *em)
@@ -446,8 +403,6 @@ void replica_free(struct replica *r)
 		return;
 	mesh_way_close(r->outbox.way);
 	walreceiver_free(r->walreceiver);
-	buf_fini(&r->piece);
-	spill_close(&r->large_piece);
 	snapshot_target_free(r->snapshot);
 	pthread_mutex_destroy(&r->outbox.mutex);
 	pthread_mutex_destroy(&r->status_mutex);

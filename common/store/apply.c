@@ -89,6 +89,36 @@ enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t le
 	return DB_OK;
 }
 
+static enum db_err append_payload(struct store *s, uint64_t offset, const uint8_t *piece, size_t len, struct errmsg *em)
+{
+	struct wal_record r = s->incoming;
+	enum db_err err = wal_append_piece(s->wal, &r, offset, piece, len, em);
+
+	for (int waits = 0; err == DB_FULL && waits < WAL_SPACE_WAITS && wal_await_space(s->wal); waits++)
+		err = wal_append_piece(s->wal, &r, offset, piece, len, em);
+	if (err == DB_OK && r.payload != NULL) {
+		atomic_store(&s->tip_lsn, r.lsn);
+		prefetch_old_pages(s, &r);
+	}
+	return err;
+}
+
+enum db_err store_append_piece(struct store *s, uint64_t offset, const uint8_t *piece, size_t len, struct errmsg *em)
+{
+	struct wal_record header;
+	enum db_err err;
+
+	if (offset >= WAL_RECORD_HEADER_SIZE)
+		return append_payload(s, offset - WAL_RECORD_HEADER_SIZE, piece, len, em);
+	if (offset > 0 || len < WAL_RECORD_HEADER_SIZE)
+		return errmsg_set(em, DB_CORRUPT, "the first piece of a record lacks a part of the header");
+	err = wal_record_decode_header(&header, piece, em);
+	if (err != DB_OK)
+		return err;
+	s->incoming = header;
+	return append_payload(s, 0, piece + WAL_RECORD_HEADER_SIZE, len - WAL_RECORD_HEADER_SIZE, em);
+}
+
 /* The database checksum after c, by our own checksums of the pages that it replaces. */
 static uint64_t checksum_after(struct store *s, const struct change *c, uint32_t size_pages)
 {

@@ -161,6 +161,9 @@ bool store_lacks_commits(const struct store *s);
  * to the log; no sync, no apply. DB_GAP: lsn is not tip + 1 or the chain does not join. DB_CORRUPT: the bytes are bad.
  */
 enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t len, struct errmsg *em);
+/* The same for a record that arrives in pieces, in order. The first has the whole header, and the last appends the
+ * record. An incomplete record may be abandoned. DB_INVALID instead of DB_GAP: the piece does not continue the log. */
+enum db_err store_append_piece(struct store *s, uint64_t offset, const uint8_t *piece, size_t len, struct errmsg *em);
 /* Indexes the pages of every record after applied_lsn up to lsn (<= tip) and checks each record's checksums against our
  * own. A damaged page of ours is no error. DB_DIVERGED: the record was built on other pages than ours. After any error
  * the log is cut before that record, so it must not have been acknowledged. */

@@ -116,6 +116,7 @@ struct store {
 	struct overlay overlay;     /* owner */
 	struct staging staging;     /* owner */
 	struct errmsg seal_error;   /* owner */
+	struct wal_record incoming; /* owner: the header of the record that store_append_piece() receives */
 	uint64_t yields_until_us;   /* owner: store_yield_to_disk(); 0: the writer connection waits for the disk */
 	uint32_t awaited_pgno;      /* owner: likewise */
 	uint32_t yielded_pgno;      /* owner: see store_end_yielding() */

@@ -181,9 +181,24 @@ static enum db_err check_deltas(const struct wal_record *r, struct errmsg *em)
 	return DB_OK;
 }
 
+enum db_err wal_record_decode_payload(struct wal_record *r, const uint8_t *payload, struct errmsg *em)
+{
+	const struct iovec whole = {.iov_base = (void *)(uintptr_t)payload, .iov_len = (size_t)r->payload_len};
+	enum db_err err;
+
+	if (wal_record_checksum(r, &whole, 1) != r->checksum)
+		return errmsg_set(em, DB_CORRUPT, "record %" PRIu64 ": checksum mismatch", r->lsn);
+	r->payload = payload;
+	err = check_page_numbers(r, em);
+	if (err == DB_OK && r->has_deltas)
+		err = check_deltas(r, em);
+	if (err != DB_OK)
+		r->payload = NULL;
+	return err;
+}
+
 enum db_err wal_record_decode(struct wal_record *r, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
-	XXH3_state_t state;
 	enum db_err err;
 
 	memset(r, 0, sizeof(*r));
@@ -195,18 +210,7 @@ enum db_err wal_record_decode(struct wal_record *r, const uint8_t *bytes, size_t
 	if (len - WAL_RECORD_HEADER_SIZE < r->payload_len)
 		return errmsg_set(em, DB_GAP, "record %" PRIu64 " cut short: %zu bytes of %" PRIu64, r->lsn, len,
 				  WAL_RECORD_HEADER_SIZE + r->payload_len);
-	XXH3_64bits_reset(&state);
-	XXH3_64bits_update(&state, bytes, HASHED_HEADER_SIZE);
-	XXH3_64bits_update(&state, bytes + WAL_RECORD_HEADER_SIZE, (size_t)r->payload_len);
-	if (XXH3_64bits_digest(&state) != r->checksum)
-		return errmsg_set(em, DB_CORRUPT, "record %" PRIu64 ": checksum mismatch", r->lsn);
-	r->payload = bytes + WAL_RECORD_HEADER_SIZE;
-	err = check_page_numbers(r, em);
-	if (err == DB_OK && r->has_deltas)
-		err = check_deltas(r, em);
-	if (err != DB_OK)
-		r->payload = NULL;
-	return err;
+	return wal_record_decode_payload(r, bytes + WAL_RECORD_HEADER_SIZE, em);
 }
 
 /* The updates below cannot fail: XXH3 reports an error only for a NULL state. */

@@ -95,6 +95,8 @@ enum db_err wal_record_decode_header(struct wal_record *r, const uint8_t *header
  * ascend, are >= 1 and <= db_size_pages. On DB_OK r->payload points into bytes. DB_GAP: len is shorter than the record.
  * DB_CORRUPT: anything else wrong. */
 enum db_err wal_record_decode(struct wal_record *r, const uint8_t *bytes, size_t len, struct errmsg *em);
+/* The same after wal_record_decode_header(), for r->payload_len bytes that need not follow the header. */
+enum db_err wal_record_decode_payload(struct wal_record *r, const uint8_t *payload, struct errmsg *em);
 
 /* Encodes the header of r (r->checksum included, as is) into 80 bytes. */
 void wal_record_encode_header(const struct wal_record *r, uint8_t header[WAL_RECORD_HEADER_SIZE]);

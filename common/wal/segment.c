@@ -280,6 +280,11 @@ enum db_err segment_write(const struct segment *s, const struct wal_dir *d, uint
 	return err;
 }
 
+size_t segment_next_payload(const struct segment *s)
+{
+	return s->used + MIN_FRAME_AND_HEADER;
+}
+
 void segment_publish(struct segment *s, uint64_t record_size)
 {
 	assert(s->walked && s->indexed == s->count);

@@ -97,6 +97,7 @@ bool segment_reserve(struct segment *s); /* room in offsets for one more; false:
 void segment_put_frame(const struct segment *s, uint8_t frame[FRAME_SIZE], uint64_t synced_lsn, uint64_t checksum);
 enum db_err segment_write(const struct segment *s, const struct wal_dir *d, uint64_t synced_lsn, uint64_t checksum,
 			  const struct iovec *pieces, size_t piece_count, struct errmsg *em);
+size_t segment_next_payload(const struct segment *s); /* the offset of the next record's payload */
 void segment_publish(struct segment *s, uint64_t record_size);
 
 uint64_t segment_last_lsn(const struct segment *s); /* first_lsn - 1 when it is empty */

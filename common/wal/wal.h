@@ -95,6 +95,13 @@ uint64_t wal_size_bytes(struct wal *w);
 enum db_err wal_append(struct wal *w, const struct iovec *pieces, int piece_count, struct wal_record *out,
 		       struct errmsg *em);
 
+/* Appends a record that arrives over time, without a temporary copy. Call it for each piece of the payload, in order;
+ * *r is the decoded header. The last piece verifies the record, appends it and sets r->payload. Until then the record
+ * has no frame, so readers and recovery ignore it and the caller may abandon it. DB_CORRUPT: the record is damaged.
+ * Other errors are those of wal_append(), and the piece may then be repeated. */
+enum db_err wal_append_piece(struct wal *w, struct wal_record *r, uint64_t offset, const uint8_t *piece, size_t len,
+			     struct errmsg *em);
+
 /* fdatasyncs everything appended before the call; *durable_lsn says how far that is (NULL is allowed). A failure is
  * final: the log refuses every later append and sync with DB_IO, for what the kernel holds can no longer be trusted. */
 enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em);

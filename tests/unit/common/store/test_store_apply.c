@@ -2,6 +2,7 @@
  * test_store_apply.c - a replica's store: the master's records appended, applied, cut; divergence; hostile records.
  */
 #include <fcntl.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -186,6 +187,121 @@ static void test_gaps_forks_old_terms_and_bad_bytes_are_refused(void)
 	CU_ASSERT_EQUAL(store_apply(p.replica.s, 3, &em), DB_INVALID);
 	free(bytes);
 	pair_close(&p);
+}
+
+/* Sends the first len bytes of a record. */
+static enum db_err send_pieces(struct pair *p, const uint8_t *bytes, size_t len, size_t piece_len, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (size_t at = 0; at < len && err == DB_OK; at += piece_len)
+		err = store_append_piece(p->replica.s, at, bytes + at, MIN(piece_len, len - at), em);
+	return err;
+}
+
+/* Gives the master one record more than the replica has, and returns a copy of it. */
+static uint8_t *insert_blob(struct pair *p, int blob_len, size_t *len)
+{
+	SQL(p->master.w, "create table if not exists t(b)");
+	replicate(p);
+	SQL(p->master.w, "insert into t values (randomblob(%d))", blob_len);
+	return record_copy(p->master.s, store_tip_lsn(p->master.s), len);
+}
+
+static void test_records_arrive_in_pieces_of_any_size(void)
+{
+	static const size_t piece_lens[] = {WAL_RECORD_HEADER_SIZE, 4097, 32768, 1 << 20};
+	struct pair p;
+	struct errmsg em = {0};
+
+	pair_new(&p);
+	for (int i = 0; i < 16; i++) { /* within a segment, beyond its end, and larger than one */
+		size_t len;
+		uint8_t *bytes = insert_blob(&p, 1 + i * 15000, &len);
+
+		UNIT_OK(send_pieces(&p, bytes, len, piece_lens[i % 4], &em), &em);
+		CU_ASSERT_EQUAL(store_tip_lsn(p.replica.s), store_tip_lsn(p.master.s));
+		CU_ASSERT_EQUAL(send_pieces(&p, bytes, len, 4096, &em), DB_INVALID);
+		free(bytes);
+	}
+	replica_close(&p.replica);
+	replica_open(&p.replica);
+	CU_ASSERT_EQUAL(store_tip_lsn(p.replica.s), store_tip_lsn(p.master.s));
+	replicate(&p);
+	fixture_checkpoint(&p.master);
+	fixture_checkpoint(&p.replica);
+	CU_ASSERT(files_are_equal(p.master.dir, p.replica.dir, "main.db"));
+	pair_close(&p);
+}
+
+static void test_bad_pieces_append_nothing(void)
+{
+	struct pair p;
+	struct errmsg em = {0};
+	uint8_t *bytes;
+	size_t len;
+
+	pair_new(&p);
+	bytes = insert_blob(&p, 50000, &len);
+	CU_ASSERT_EQUAL(store_append_piece(p.replica.s, 4096, bytes, 4096, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(send_pieces(&p, bytes, len, WAL_RECORD_HEADER_SIZE - 1, &em), DB_CORRUPT);
+	UNIT_OK(send_pieces(&p, bytes, 4096, 4096, &em), &em);
+	CU_ASSERT_EQUAL(store_append_piece(p.replica.s, len - 8, bytes, 9, &em), DB_INVALID);
+	CU_ASSERT_EQUAL(store_append_piece(p.replica.s, len - 8, bytes + len - 8, 8, &em), DB_CORRUPT);
+	for (size_t at = 0; at < len; at += at < 100 ? 1 : 997) {
+		enum db_err err;
+
+		bytes[at] ^= 0x40;
+		err = send_pieces(&p, bytes, len, 4096, &em);
+		bytes[at] ^= 0x40;
+		/* With a larger length in its header, the record is merely incomplete. */
+		CU_ASSERT(err == DB_CORRUPT || err == DB_INVALID || (err == DB_OK && at < WAL_RECORD_HEADER_SIZE));
+		CU_ASSERT_EQUAL(store_tip_lsn(p.replica.s), 1);
+	}
+	UNIT_OK(send_pieces(&p, bytes, len, 4096, &em), &em);
+	CU_ASSERT_EQUAL(store_tip_lsn(p.replica.s), 2);
+	free(bytes);
+	pair_close(&p);
+}
+
+/* The master dies before the last byte, and the replica takes over. */
+static void abandon_record(int blob_len, bool restarts)
+{
+	struct pair p;
+	struct errmsg em = {0};
+	uint8_t *bytes;
+	uint64_t lsn;
+	size_t len;
+
+	pair_new(&p);
+	bytes = insert_blob(&p, blob_len, &len);
+	UNIT_OK(send_pieces(&p, bytes, len - 1, 32768, &em), &em);
+	fixture_checkpoint(&p.replica);
+	wal_trim(store_wal(p.replica.s), 2);
+	if (restarts) {
+		replica_close(&p.replica);
+		replica_open(&p.replica);
+	}
+	store_set_term(p.replica.s, 5);
+	UNIT_OK(store_append_term_start(p.replica.s, &lsn, &em), &em);
+	CU_ASSERT_EQUAL(lsn, 2);
+	CU_ASSERT_EQUAL(wal_bytes_from(store_wal(p.replica.s), 1), p.replica.options.segment_size_bytes);
+	CU_ASSERT_EQUAL(store_append_piece(p.replica.s, len - 1, bytes + len - 1, 1, &em), DB_INVALID);
+	replica_close(&p.replica);
+	replica_open(&p.replica);
+	CU_ASSERT_EQUAL(store_tip_lsn(p.replica.s), 2);
+	CU_ASSERT_EQUAL(VALUE(p.replica.r, "select count(*) from t"), 0);
+	CU_ASSERT(fixture_verifies(p.replica.s));
+	free(bytes);
+	pair_close(&p);
+}
+
+static void test_an_abandoned_record_leaves_neither_rows_nor_a_large_segment(void)
+{
+	abandon_record(50000, false);
+	abandon_record(50000, true);
+	abandon_record(1000000, false);
+	abandon_record(1000000, true);
 }
 
 /* A record with a right checksum of its own whose content makes no sense. */
@@ -668,6 +784,10 @@ static const struct unit_test tests[] = {
     {"what a snapshot left can be discarded", test_what_a_snapshot_left_can_be_discarded},
     {"a replica becomes byte-identical", test_a_replica_becomes_byte_identical},
     {"gaps, forks, old terms and bad bytes are refused", test_gaps_forks_old_terms_and_bad_bytes_are_refused},
+    {"records arrive in pieces of any size", test_records_arrive_in_pieces_of_any_size},
+    {"bad pieces append nothing", test_bad_pieces_append_nothing},
+    {"an abandoned record leaves neither rows nor a large segment",
+     test_an_abandoned_record_leaves_neither_rows_nor_a_large_segment},
     {"forged records are errors and change nothing", test_forged_records_are_errors_and_change_nothing},
     {"an altered base page is no divergence", test_an_altered_base_page_is_no_divergence},
     {"a cut tail is forgotten and another one applies", test_a_cut_tail_is_forgotten_and_another_one_applies},
