@@ -139,14 +139,13 @@ static int check_module(struct authorizer *a, const char *module)
 
 static int take_transaction(struct authorizer *a, const char *verb)
 {
-	if (a->phase != AUTHORIZER_PREPARE && a->extensions != NULL) { /* the client's statement is atomic already */
+	/* From rtreecheck() or a function of an extension. The client's statement is atomic already. */
+	if (a->phase != AUTHORIZER_PREPARE) {
 		bool undoes = strcmp(verb, "ROLLBACK") == 0 && a->nested_role > AUTH_READ;
 
 		return undoes ? authorizer_deny(a, "a function of an extension has failed; the statement is undone")
 			      : SQLITE_IGNORE;
 	}
-	if (a->phase != AUTHORIZER_PREPARE)
-		return authorizer_deny(a, "BEGIN, COMMIT and ROLLBACK are allowed only as statements");
 	if (strcmp(verb, "BEGIN") == 0)
 		return take_control(a, CONTROL_BEGIN, NULL);
 	return take_control(a, strcmp(verb, "COMMIT") == 0 ? CONTROL_COMMIT : CONTROL_ROLLBACK, NULL);

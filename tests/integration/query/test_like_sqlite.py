@@ -137,6 +137,13 @@ def pragmas_follow_every_change_on_every_node(c):
             assert [r["rows"] for r in got] == [[[0, i % 2 + 1, column]], [[0, "turn", 0, "c", 0]], [[column]]], got
 
 
+@scenario(shared=True)
+def rtreecheck_works_outside_a_transaction(c):
+    """In SQLite 3.40 the function runs a BEGIN of its own."""
+    c.ok("CREATE VIRTUAL TABLE checked USING rtree(id, low, high); INSERT INTO checked VALUES (1, 2, 3)")
+    assert c.query("SELECT rtreecheck('checked')").value == "ok"
+
+
 @scenario(timeout_s=120)
 def restored_schemas_serve_and_change(c):
     """Of a file whose schema uses JSON and names a function and a collation that only its program has."""
