@@ -5,6 +5,10 @@
 #include "common/base/log.h"
 #include "common/wal/log.h"
 
+/* A large record's segment has this part of a normal one to spare, for the writes that wait behind the record. They
+ * would otherwise wait for another segment too, and the next spare would be filled meanwhile. */
+#define SLACK_DIVISOR 64
+
 /* The header of a record that comes in pieces, and whether the pieces are as long as it says. */
 static enum db_err decode_pieces(struct wal_record *r, const struct iovec *pieces, size_t count, struct errmsg *em)
 {
@@ -52,8 +56,9 @@ static enum db_err check_continues(const struct wal *w, const struct wal_record 
 /* Makes a new last segment for r. Nothing changes in w unless it is DB_OK. */
 static enum db_err begin_segment(struct wal *w, const struct wal_record *r, struct errmsg *em)
 {
-	uint64_t number, size = segment_size_for(WAL_RECORD_HEADER_SIZE + r->payload_len);
-	const bool is_large = size > w->segment_size_bytes;
+	const uint64_t record_size = WAL_RECORD_HEADER_SIZE + r->payload_len;
+	const bool is_large = segment_size_for(record_size) > w->segment_size_bytes;
+	uint64_t number, size;
 	bool has_deltas = r->has_deltas;
 	uint64_t synced_lsn;
 	struct segment *s = NULL, *old = NULL;
@@ -71,8 +76,7 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	if (w->segment_count > 0 && w->segments[w->segment_count - 1]->version != SEGMENT_VERSION_WHOLE)
 		has_deltas = true;
 	pthread_mutex_unlock(&w->lock);
-	if (size < w->segment_size_bytes)
-		size = w->segment_size_bytes;
+	size = is_large ? segment_size_for(record_size + w->segment_size_bytes / SLACK_DIVISOR) : w->segment_size_bytes;
 	if (s == NULL && err == DB_OK && r->payload_len > 0)
 		err = log_check_space(w, size, em);
 	if (s == NULL && err == DB_OK)
@@ -204,8 +208,11 @@ enum db_err wal_append_piece(struct wal *w, struct wal_record *r, uint64_t offse
 	if (err != DB_OK)
 		return err;
 	err = wal_file_write(&dir, s->fd, s->name, segment_next_payload(s) + offset, piece, len, em);
-	if (err != DB_OK || offset + len < r->payload_len)
+	if (err != DB_OK)
 		return log_note_write(w, err);
+	wal_file_start_writeback(&dir, s->fd, segment_next_payload(s) + offset, len);
+	if (offset + len < r->payload_len)
+		return DB_OK;
 	err = wal_record_decode_payload(&verified, s->map + segment_next_payload(s), em);
 	if (err != DB_OK)
 		return err;

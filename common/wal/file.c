@@ -145,6 +145,19 @@ enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uin
 	return err;
 }
 
+void wal_file_start_writeback(const struct wal_dir *d, int fd, uint64_t offset, uint64_t len)
+{
+	const uint64_t from = offset - offset % WAL_PORTION_BYTES;
+	const uint64_t to = offset + len - (offset + len) % WAL_PORTION_BYTES;
+	int slot;
+
+	if (to == from)
+		return;
+	slot = disk_pulse_begin(d->pulse);
+	(void)sync_file_range(fd, (off_t)from, (off_t)(to - from), SYNC_FILE_RANGE_WRITE);
+	disk_pulse_end(d->pulse, slot, false);
+}
+
 bool wal_file_allocate(const struct wal_dir *d, int fd, uint64_t len)
 {
 	const int slot = disk_pulse_begin(d->pulse);

@@ -47,6 +47,8 @@ enum db_err wal_file_zero(const struct wal_dir *d, int fd, const char *name, uin
 /* Occupies the blocks of an empty file's first len bytes without writing them. They read as zeros. Returns false if the
  * file system has not done that, for whatever reason; the caller then writes zeros, which reports a full disk. */
 bool wal_file_allocate(const struct wal_dir *d, int fd, uint64_t len);
+/* Starts to write the portions that end in this range to the disk. The next sync is shorter, and reports any error. */
+void wal_file_start_writeback(const struct wal_dir *d, int fd, uint64_t offset, uint64_t len);
 /* Reads the first len bytes into the page cache. Unlike a read of the mapping, this survives a bad sector. */
 enum db_err wal_file_load(const struct wal_dir *d, int fd, const char *name, size_t len, struct errmsg *em);
 /* fdatasync(): the content, and the size when it changed. */
