@@ -350,12 +350,11 @@ static int disk_before(void *ctx, enum wal_op op, const char *name, size_t *len)
 {
 	struct disk *disk = ctx;
 
-	(void)name;
-	if (!disk->full || (op != WAL_OP_WRITE && op != WAL_OP_CREATE))
+	/* Only the record's own write fails, because the store repeats the creation of a segment. */
+	if (!disk->full || op != WAL_OP_WRITE || strstr(name, ".wal") == NULL)
 		return 0;
 	disk->full = false;
-	if (len != NULL)
-		*len /= 2;
+	*len /= 2;
 	return ENOSPC;
 }
 

@@ -286,6 +286,23 @@ static void test_large_record_gets_its_own_segment(void)
 	wal_close(w);
 }
 
+static void test_a_small_record_fits_behind_a_large_one(void)
+{
+	char dir[UNIT_PATH_MAX];
+	const struct wal_options options = {.dir = dir, .segment_size_bytes = 1 << 20};
+	struct wal *w;
+
+	unit_tmpdir(dir);
+	CU_ASSERT_EQUAL_FATAL(wal_open(&w, &options, NULL), DB_OK);
+	append(w, 1, 300);
+	append(w, 1, 3);
+	CU_ASSERT_EQUAL(count_files(dir, ".wal"), 1);
+	append(w, 1, 3);
+	CU_ASSERT_EQUAL(count_files(dir, ".wal"), 2);
+	check_log(w, 3);
+	wal_close(w);
+}
+
 static void test_cut_removes_for_good(void)
 {
 	char dir[UNIT_PATH_MAX];
@@ -876,6 +893,7 @@ int main(void)
 	    {"missing segment is corruption", test_missing_segment_is_corruption},
 	    {"log joins its base", test_log_joins_its_base},
 	    {"large record gets its own segment", test_large_record_gets_its_own_segment},
+	    {"a small record fits behind a large one", test_a_small_record_fits_behind_a_large_one},
 	    {"cut removes for good", test_cut_removes_for_good},
 	    {"crash at any step of switching segments", test_crash_at_any_step_of_switching_segments},
 	    {"crash at any step of a cut", test_crash_at_any_step_of_a_cut},
