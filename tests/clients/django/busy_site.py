@@ -16,11 +16,12 @@ from django.urls import path
 
 AUTHORS = 20
 MODERATOR = AUTHORS + 1
+TIMEOUT_S = 300  # A new post can wait for a whole task, which is slow under a sanitizer.
 OPTIONS = json.loads(sys.argv[1])
 
 settings.configure(
     DATABASES={"default": {"ENGINE": "grizzlydb.django", "HOST": os.environ["GRIZZLY_URL"] + OPTIONS["path"],
-                           "ATOMIC_REQUESTS": OPTIONS["is_atomic"]}},
+                           "ATOMIC_REQUESTS": OPTIONS["is_atomic"], "OPTIONS": {"timeout": TIMEOUT_S}}},
     ROOT_URLCONF=__name__, ALLOWED_HOSTS=["testserver"], SECRET_KEY="only for tests",
     DEFAULT_AUTO_FIELD="django.db.models.BigAutoField", USE_TZ=True)
 django.setup()
