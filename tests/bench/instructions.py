@@ -93,9 +93,11 @@ def count_cluster(bench: Any, build_dir: str, cases_of: Callable[[Requests], Ite
     with contextlib.ExitStack() as stack:
         db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000,
                      **settings)
-        for case in cases_of(Requests(stack, db)):
+        requests = Requests(stack, db)
+        for case in cases_of(requests):
             if bench.args.match in case.title:
                 yield case.title, [count_round(callgrind, case) for _ in range(rounds)]
+                requests.client.close()  # On a busy machine, the next case can outlast http.idle_timeout_ms.
 
 
 def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
