@@ -2,7 +2,7 @@
  * libnng.h - the libnng sockets behind "nng://" addresses (link.h). Only the link module and grizzly-sink use it.
  *
  * Debian 12 has NNG 1.5.2, which crashes, hangs or stops accepting when a connection ends at the wrong moment. Newer
- * versions keep some of these faults. Six rules avoid them, and tests/unit/common/wire/test_link_faults.c provokes them:
+ * versions keep some of these faults. Seven rules avoid them; tests/unit/common/wire/test_link_faults.c provokes them:
  *
  * (1) A PUSH socket has one connection in its life. NNG puts a closed pipe back among the ready ones (its issue 1653).
  * (2) A message has at most LINK_NNG_MESSAGE_MAX bytes. Linux writes that much to a Unix socket whole or not at all. If
@@ -15,6 +15,8 @@
  * (5) A connection that never brings an answer is replaced, because it may lead to a deaf listener (link_rpc.c,
  *     master/replication/sender.c).
  * (6) If closing a PUSH socket takes 10 s all the same, the node exits, and its supervisor starts it again.
+ * (7) A listener's aio is never freed. From 1.9 on, nng_aio_stop() does not wait for an operation that is just
+ *     completing, which then uses the aio and calls its callback.
  */
 #ifndef GRIZZLY_COMMON_WIRE_LIBNNG_H
 #define GRIZZLY_COMMON_WIRE_LIBNNG_H
@@ -43,12 +45,16 @@ void libnng_push_free(struct libnng_push *p); /* NULL is fine */
 
 struct libnng_listener;
 
-/* open_socket: nng_pull0_open or nng_rep0_open. Errors as link_pull_create(). */
+/* open_socket: nng_pull0_open or nng_rep0_open. on_received is the callback of its aio, and may be NULL.
+ * Errors as link_pull_create(). */
 enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_socket)(nng_socket *), const char *url,
-				   struct errmsg *em);
+				   void (*on_received)(void *arg), void *arg, struct errmsg *em);
 nng_socket libnng_listener_socket(const struct libnng_listener *l);
+nng_aio *libnng_listener_aio(const struct libnng_listener *l); /* for nng_recv_aio() */
 /* Touches the file, so that the PUSH links that are connected there close their ends and connect again. Any thread. */
 void libnng_listener_dismiss_peers(struct libnng_listener *l);
-void libnng_listener_free(struct libnng_listener *l); /* removes the file, and leaves the socket open; NULL is fine */
+/* Removes the file and stops the aio; on_received does not run afterwards. l stays allocated, because its socket stays
+ * open (3). NULL is fine. */
+void libnng_listener_stop(struct libnng_listener *l);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +26,10 @@
 struct libnng_listener {
 	char url[LINK_URL_MAX]; /* ipc:// */
 	nng_socket sock;
+	nng_aio *aio;
+	void (*on_received)(void *arg);
+	void *arg;
+	atomic_bool is_stopped;
 	struct thread watcher; /* owns the rest; not started if this NNG does not have the fault */
 	nng_listener listener;
 	int64_t uncounted; /* connections that have ended without an error: REP closes on a malformed request */
@@ -110,8 +115,17 @@ static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *watcher)
 	thread_note_work(watcher);
 }
 
+/* nng_aio_stop() waits for a callback that has begun, and a later one sees is_stopped (7). */
+static void on_completed(void *arg)
+{
+	struct libnng_listener *l = arg;
+
+	if (!atomic_load(&l->is_stopped))
+		l->on_received(l->arg);
+}
+
 enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_socket)(nng_socket *), const char *url,
-				   struct errmsg *em)
+				   void (*on_received)(void *arg), void *arg, struct errmsg *em)
 {
 	struct libnng_listener *l = calloc(1, sizeof(*l));
 	enum db_err err;
@@ -123,7 +137,11 @@ enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_sock
 	err = link_ipc_url(l->url, link_url_path(url), em);
 	if (err != DB_OK)
 		goto free_listener;
+	l->on_received = on_received;
+	l->arg = arg;
 	rv = open_socket(&l->sock);
+	if (rv == 0)
+		rv = nng_aio_alloc(&l->aio, on_received != NULL ? on_completed : NULL, l);
 	if (rv == 0)
 		rv = nng_socket_set_size(l->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
 	for (int event = 0; event < NNG_PIPE_EV_NUM && rv == 0; event++)
@@ -138,10 +156,11 @@ enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_sock
 	if (err == DB_OK)
 		*out = l;
 	else
-		libnng_listener_free(l);
+		libnng_listener_stop(l);
 	return err;
 close_socket:
 	nng_close(l->sock); /* it never had a connection */
+	nng_aio_free(l->aio);
 free_listener:
 	free(l);
 	return err;
@@ -152,17 +171,23 @@ nng_socket libnng_listener_socket(const struct libnng_listener *l)
 	return l->sock;
 }
 
+nng_aio *libnng_listener_aio(const struct libnng_listener *l)
+{
+	return l->aio;
+}
+
 void libnng_listener_dismiss_peers(struct libnng_listener *l)
 {
 	if (utimensat(AT_FDCWD, link_url_path(l->url), NULL, 0) != 0 && errno != ENOENT)
 		log_warn("link: cannot touch %s: %s", l->url, strerror(errno));
 }
 
-/* l stays allocated, because the open socket still reports its pipe events there. */
-void libnng_listener_free(struct libnng_listener *l)
+void libnng_listener_stop(struct libnng_listener *l)
 {
 	if (l == NULL)
 		return;
+	atomic_store(&l->is_stopped, true);
+	nng_aio_stop(l->aio);
 	thread_stop(&l->watcher);
 	unlink(link_url_path(l->url)); /* else the next listener removes it */
 }

@@ -71,7 +71,6 @@ struct link_pull {
 	size_t arrival_count;
 	struct pull_peer arrivals[LINK_PIPES_MAX]; /* of a lane: connections that have no seat yet */
 	struct libnng_listener *nng;               /* NULL: no nng:// address */
-	nng_aio *nng_message;
 	_Atomic uint64_t nng_active_ms; /* as active_ms */
 	pthread_mutex_t delivering;     /* held during on_message, for one message at a time from both kinds */
 	_Atomic enum link_kind kind;
@@ -111,11 +110,12 @@ static void on_nng_message(void *arg)
 {
 	struct link_pull *p = arg;
 	link_urgent_fn is_urgent = atomic_load(&p->is_urgent);
-	nng_msg *msg = nng_aio_get_msg(p->nng_message);
+	nng_aio *aio = libnng_listener_aio(p->nng);
+	nng_msg *msg = nng_aio_get_msg(aio);
 	bool urgent;
 
-	if (nng_aio_result(p->nng_message) != 0)
-		return; /* link_pull_free() */
+	if (nng_aio_result(aio) != 0)
+		return;
 	urgent = is_urgent != NULL && is_urgent(nng_msg_body(msg), nng_msg_len(msg));
 	if (!urgent)
 		atomic_store_explicit(&p->nng_active_ms, UINT64_MAX, memory_order_relaxed);
@@ -124,7 +124,7 @@ static void on_nng_message(void *arg)
 	if (!urgent)
 		atomic_store_explicit(&p->nng_active_ms, clock_mono_ms(), memory_order_relaxed);
 	nng_msg_free(msg);
-	nng_recv_aio(libnng_listener_socket(p->nng), p->nng_message);
+	nng_recv_aio(libnng_listener_socket(p->nng), aio);
 }
 
 /* Hands over the messages that are whole. False: the peer is none of ours. */
@@ -333,11 +333,9 @@ static enum db_err listen_with_libnng(struct link_pull *p, const char *url, stru
 
 	if (p->nng != NULL)
 		return errmsg_set(em, DB_INVALID, "cannot listen at %s: too many addresses", url);
-	if (p->nng_message == NULL && nng_aio_alloc(&p->nng_message, on_nng_message, p) != 0)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = libnng_listener_create(&p->nng, nng_pull0_open, url, em);
+	err = libnng_listener_create(&p->nng, nng_pull0_open, url, on_nng_message, p, em);
 	if (err == DB_OK)
-		nng_recv_aio(libnng_listener_socket(p->nng), p->nng_message);
+		nng_recv_aio(libnng_listener_socket(p->nng), libnng_listener_aio(p->nng));
 	return err;
 }
 
@@ -373,9 +371,7 @@ void link_pull_free(struct link_pull *p)
 		wake_up(p->wake_fd);
 	thread_join(&p->thread);
 	link_pull_free(p->lane);
-	nng_aio_stop(p->nng_message);
-	nng_aio_free(p->nng_message);
-	libnng_listener_free(p->nng);
+	libnng_listener_stop(p->nng);
 	for (i = 0; i < p->door_count; i++)
 		door_close(&p->doors[i]);
 	for (i = 0; i < LINK_PIPES_MAX; i++)

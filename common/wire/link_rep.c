@@ -19,7 +19,6 @@
 struct link_rep {
 	struct rpc_server *own; /* NULL: the rest is used */
 	struct libnng_listener *listener;
-	nng_aio *request; /* without a callback; stopping it ends the thread */
 	link_request_fn on_request;
 	void *arg;
 	struct thread thread;
@@ -39,28 +38,27 @@ static void answer(struct link_rep *r, nng_msg *msg, struct buf *reply)
 static void serve(void *arg)
 {
 	struct link_rep *r = arg;
+	nng_aio *request = libnng_listener_aio(r->listener);
 	struct buf reply = {0};
 
 	for (;;) {
-		nng_recv_aio(libnng_listener_socket(r->listener), r->request);
-		nng_aio_wait(r->request);
-		if (nng_aio_result(r->request) != 0)
+		nng_recv_aio(libnng_listener_socket(r->listener), request);
+		nng_aio_wait(request);
+		if (nng_aio_result(request) != 0)
 			break;
-		answer(r, nng_aio_get_msg(r->request), &reply);
+		answer(r, nng_aio_get_msg(request), &reply);
 	}
 	buf_fini(&reply);
 }
 
 static enum db_err start_libnng(struct link_rep *r, const char *url, struct errmsg *em)
 {
-	enum db_err err = libnng_listener_create(&r->listener, nng_rep0_open, url, em);
+	enum db_err err = libnng_listener_create(&r->listener, nng_rep0_open, url, NULL, NULL, em);
 	int rv;
 
 	if (err != DB_OK)
 		return err;
 	rv = nng_socket_set_ms(libnng_listener_socket(r->listener), NNG_OPT_SENDTIMEO, REPLY_TIMEOUT_MS);
-	if (rv == 0)
-		rv = nng_aio_alloc(&r->request, NULL, NULL);
 	if (rv != 0)
 		return link_error(em, rv, "cannot set up a socket for", url);
 	return thread_start(&r->thread, "link-rep", 0, serve, r, em);
@@ -90,10 +88,7 @@ void link_rep_free(struct link_rep *r)
 	if (r == NULL)
 		return;
 	rpc_server_free(r->own);
-	if (r->thread.started)
-		nng_aio_stop(r->request);
+	libnng_listener_stop(r->listener); /* which ends the thread */
 	thread_join(&r->thread);
-	nng_aio_free(r->request);
-	libnng_listener_free(r->listener);
 	free(r);
 }

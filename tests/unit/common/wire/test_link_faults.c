@@ -8,6 +8,9 @@
  */
 #include "common/wire/link.h"
 
+#include <dlfcn.h>
+#include <malloc.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +28,9 @@
 #define SMALL         400
 #define LISTENERS_MAX 40 /* each keeps descriptors until the program ends */
 
+#define UNLOCK_DELAY_US 400
+#define DELIVERY_STEPS  40 /* more than the unlocks that NNG needs for one message */
+
 static const uint8_t req_hello[PIPELINE_HELLO_LEN] = {0, 'S', 'P', 0, 0, 0x30, 0, 0};
 
 static unsigned seed = 1, rounds = 60;
@@ -32,6 +38,23 @@ static unsigned seed = 1, rounds = 60;
 static size_t random_below(size_t limit)
 {
 	return (size_t)rand_r(&seed) % limit;
+}
+
+static atomic_bool delays_unlocks;
+static _Thread_local bool is_test_thread;
+
+/* Replaces libc's function, to widen the gaps between the critical sections of NNG's threads. */
+int pthread_mutex_unlock(pthread_mutex_t *mutex)
+{
+	static _Thread_local int (*unlock)(pthread_mutex_t *);
+	int rc;
+
+	if (unlock == NULL)
+		*(void **)&unlock = dlsym(RTLD_NEXT, "pthread_mutex_unlock");
+	rc = unlock(mutex);
+	if (atomic_load_explicit(&delays_unlocks, memory_order_relaxed) && !is_test_thread)
+		usleep(UNLOCK_DELAY_US);
+	return rc;
 }
 
 /* A socket file in each spelling. */
@@ -287,6 +310,37 @@ static void a_receiver_may_be_freed_while_messages_arrive(void)
 	close_a_socket();
 }
 
+static void a_receiver_may_be_freed_at_each_step_of_a_delivery(void)
+{
+	char dir[UNIT_PATH_MAX];
+	struct receiver r;
+	struct place place;
+
+	unit_tmpdir(dir);
+	is_test_thread = true;
+	mallopt(M_PERTURB, 0x5a); /* so that a use after free crashes without a sanitizer */
+	for (unsigned i = 0; i < 2 * DELIVERY_STEPS; i++) {
+		unsigned count;
+		int fd;
+
+		place_in(&place, dir, i);
+		receiver_start(&r, &place, i % 2 == 1);
+		fd = connect_as_peer(&place, &r);
+		send_message(fd);
+		AWAIT(atomic_load(&r.count) == 1);
+		atomic_store(&delays_unlocks, true);
+		send_message(fd);
+		usleep(i / 2 * UNLOCK_DELAY_US);
+		receiver_stop(&r);
+		count = atomic_load(&r.count);
+		atomic_store(&delays_unlocks, false);
+		usleep(2 * UNLOCK_DELAY_US);
+		CU_ASSERT_EQUAL(atomic_load(&r.count), count);
+		close(fd);
+	}
+	close_a_socket();
+}
+
 /* Whether a new connection is heard within RETRY_MS. */
 static bool is_heard(const struct place *p, struct receiver *r)
 {
@@ -368,6 +422,7 @@ int main(void)
 	    {"a receiver may die inside the largest message", a_receiver_may_die_inside_the_largest_message},
 	    {"a sender may close inside the largest message", a_sender_may_close_inside_the_largest_message},
 	    {"a receiver may be freed while messages arrive", a_receiver_may_be_freed_while_messages_arrive},
+	    {"a receiver may be freed at each step of a delivery", a_receiver_may_be_freed_at_each_step_of_a_delivery},
 	    {"a listener survives hang-ups before the handshake", a_listener_survives_hang_ups_before_the_handshake},
 	    {"a requester may be freed while its reply arrives", a_requester_may_be_freed_while_its_reply_arrives},
 	    {NULL, NULL},
