@@ -2,6 +2,9 @@
 
 Each round begins with a new table on idle servers. The master's CPU time is counted until they are idle again, and
 includes the other clients' writes. PostgreSQL takes longest, so it is measured only once unless --rounds is given.
+
+Each round also shifts the values. Otherwise its new pages could equal the free pages of the last round's tables, and a
+log record omits unchanged pages.
 """
 from __future__ import annotations
 
@@ -37,24 +40,24 @@ UPDATE, CREATE_INDEX = "UPDATE sale AS {} SET customer = customer + 1", "CREATE 
 Statement = tuple[str, list[int | str]]
 
 
-def alone(sql: str) -> Callable[[int], list[Statement]]:
+def alone(sql: str) -> Callable[[int, int], list[Statement]]:
     """{} stands for a new name in each round, because the master schedules a text by its last duration."""
-    return lambda rows: [(sql.format("n" + uuid.uuid4().hex), [])]
+    return lambda rows, shift: [(sql.format("n" + uuid.uuid4().hex), [])]
 
 
-def import_rows(rows: int) -> Iterator[Statement]:
+def import_rows(rows: int, shift: int) -> Iterator[Statement]:
     sql = "INSERT INTO archive(%s) VALUES %s" % (COLUMNS, ",".join(["(?,?,?)"] * ROWS_PER_INSERT))
     yield "BEGIN", []
     for first in range(0, rows, ROWS_PER_INSERT):
         args: list[int | str] = []
         for i in range(first, first + ROWS_PER_INSERT):
-            args += i * 4999 % 50021, i % 1000, "note of sale %d" % i
+            args += (i * 4999 + shift) % 50021, i % 1000, "note of sale %d" % i
         yield sql, args
     yield "COMMIT", []
 
 
 class Case(NamedTuple):
-    statements: Callable[[int], Iterable[Statement]]  # waits count during the last one
+    statements: Callable[[int, int], Iterable[Statement]]  # waits count during the last one
     is_django: bool = False  # AUTOINCREMENT, idempotency keys, and writers of the same table
     is_import: bool = False
     undoes: str = ""  # runs before; SQLite's time for this statement is the baseline
@@ -71,7 +74,7 @@ CASES = {
     "DROP INDEX (SQLite: its creation)": Case(alone("DROP INDEX sale_note"), undoes=CREATE_INDEX.format("sale_note"))}
 
 
-def preparation(case: Case, rows: int, generated_key: str) -> Iterator[str]:
+def preparation(case: Case, rows: int, shift: int, generated_key: str) -> Iterator[str]:
     key = generated_key if case.is_django else generated_key.removesuffix(" AUTOINCREMENT")
     for table in "visit", "sale", "archive":
         yield "DROP TABLE IF EXISTS " + table
@@ -79,8 +82,9 @@ def preparation(case: Case, rows: int, generated_key: str) -> Iterator[str]:
     for table in "sale", "archive":
         yield "CREATE TABLE %s(id %s, customer INT, amount INT, note TEXT)" % (table, key)
     if not case.is_import:
+        value = f"(i * 4999 + {shift})"
         yield (f"INSERT INTO sale({COLUMNS}) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE "
-               f"i < {rows}) SELECT i * 4999 % 50021, i % 1000, 'note of sale ' || (i * 4999 % 400009) FROM n")
+               f"i < {rows}) SELECT {value} % 50021, i % 1000, 'note of sale ' || ({value} % 400009) FROM n")
     for table in "sale", "archive":
         yield f"CREATE INDEX {table}_customer ON {table}(customer)"
 
@@ -97,8 +101,8 @@ def wait_until_idle(db: Database) -> None:
 class Race:
     """One long write beside clients that write single rows."""
 
-    def __init__(self, db: Database, case: Case, rows: int) -> None:
-        self.db, self.case, self.statements = db, case, list(case.statements(rows))
+    def __init__(self, db: Database, case: Case, rows: int, shift: int) -> None:
+        self.db, self.case, self.statements = db, case, list(case.statements(rows, shift))
         self.other_table, self.same_table = Attempts(), Attempts()
         self.seconds, self.is_over = 0.0, False
 
@@ -154,6 +158,7 @@ class LongWrites:
     def __init__(self, bench: Any) -> None:
         self.bench, self.args = bench, bench.args
         self.rows = QUICK_ROWS if self.args.quick else ROWS
+        self.shifts = itertools.count(step=100)
         self.recorder = Recorder(self.args.rounds or bench.rounds)
         bench.results["long-writes"] = self.recorder.results
 
@@ -177,11 +182,12 @@ class LongWrites:
                 print_case(title, self.recorder.alternate(title, cases), outcomes)
 
     def measure(self, db: Database, case: Case, outcomes: collections.Counter[str]) -> Figures:
-        for sql in preparation(case, self.rows, db.GENERATED_KEY):
+        shift = next(self.shifts)
+        for sql in preparation(case, self.rows, shift, db.GENERATED_KEY):
             db.query(sql)
         if case.undoes:
             db.query(case.undoes)
-        race = Race(db, case, self.rows)
+        race = Race(db, case, self.rows, shift)
         wait_until_idle(db)
         if not isinstance(db, Grizzly):
             figures = race.run()
@@ -196,11 +202,11 @@ class LongWrites:
         return figures
 
     def measure_sqlite(self, case: Case) -> Figures:
-        statements = [(case.undoes, [])] if case.undoes else list(case.statements(self.rows))
+        statements = [(case.undoes, [])] if case.undoes else list(case.statements(self.rows, 0))
         with (tempfile.TemporaryDirectory(dir=self.bench.work_dir) as directory,
               contextlib.closing(sqlite3.connect(os.path.join(directory, "db"), isolation_level=None)) as db):
             db.executescript("PRAGMA journal_mode = WAL; PRAGMA cache_size = -32000")  # as the master's writer
-            for sql in preparation(case, self.rows, Grizzly.GENERATED_KEY):
+            for sql in preparation(case, self.rows, 0, Grizzly.GENERATED_KEY):
                 db.execute(sql)
             began, cpu_s = time.monotonic(), time.process_time()
             for sql, args in statements:
