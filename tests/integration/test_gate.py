@@ -210,12 +210,12 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios_and_variants(ct
               "function": file if file in ("cases", "released", "shared") else (file, n)}
              for file, (count, marks) in files.items() for n in range(count)]
     changed = {spec["name"] for spec in specs if spec["file"].startswith("new")}
-    plans = [plan.plan_gate(specs, changed, seed) for seed in range(80)]
+    plans = [plan.plan_gate(specs, changed, seed) for seed in range(160)]
     assert plans[0] == plan.plan_gate(specs, changed, 0) != plans[1]
     for found in plans:
         assert list(found.values()).count("asan") == plan.ASAN_BUDGET
         assert set(places(found, "ordinary")) == {"plain", "asan"} and len(places(found, "shared")) == 1
-        assert places(found, "long") == {"plain": 4, "omitted": 28}
+        assert places(found, "long") == {"plain": 2, "omitted": 30}
         assert places(found, "upgrade") == places(found, "no_asan") == places(found, "new_no_asan") == {"plain": 3}
         assert places(found, "new") == {"asan": 3} and places(found, "quick") == {"quick": 3}
         assert places(found, "new_full") == {"omitted": 3} and "omitted" not in places(found, "released")
@@ -231,7 +231,7 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios_and_variants(ct
     assert places(found, "ordinary") == {"asan": plan.ASAN_BUDGET, "plain": plan.ASAN_BUDGET}
     assert places(found, "shared") == {"plain": 20}
     changed = {spec["name"] for spec in specs if spec["file"] == "long"}
-    assert places(plan.plan_gate(specs, changed, 0), "long") == {"asan": 3, "plain": 4, "omitted": 25}
+    assert places(plan.plan_gate(specs, changed, 0), "long") == {"asan": 3, "plain": 2, "omitted": 27}
 
 
 @scenario(start=False, no_asan=NO_PROGRAM, timeout_s=120, long=True)

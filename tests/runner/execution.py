@@ -30,10 +30,17 @@ REPEATS_MAX = 5  # More missed deadlines in one run are not bad luck.
 class Run:
     build_dir: str
     sanitizer: str
-    scratch_dir: str
+    disk_dir: str
+    memory_dir: str
+    is_gate: bool
+
+    def prefers_memory(self, spec: dict) -> bool:
+        """Memory saves a tenth of the CPU time. Outside the gate, the plain build always tests the real file system."""
+        return bool(self.sanitizer) or (self.is_gate and not spec["marks"] & {"long", "no_asan"})
 
     def context(self, spec: dict, suffix: str) -> Context:
-        directory = os.path.join(self.scratch_dir, "%s.%s" % (spec["file"], suffix))
+        parent = self.memory_dir if self.prefers_memory(spec) else self.disk_dir
+        directory = os.path.join(parent, "%s.%s" % (spec["file"], suffix))
         os.makedirs(directory)
         return Context(self.build_dir, SOURCE_DIR, directory, self.sanitizer, spec["tables"])
 
@@ -166,11 +173,11 @@ class Processors:
         return has_room
 
 
-def scratch_parent(prefers_memory):
-    """The plain build tests the real file system. The slower builds use memory if there is enough."""
+def memory_parent() -> str | None:
+    """A tmpfs, if it has room and TMPDIR is not set. None stands for the default directory."""
     with contextlib.suppress(FileNotFoundError):
         fs = os.statvfs(TMPFS)
-        if prefers_memory and not fs.f_flag & os.ST_NOEXEC and fs.f_bavail * fs.f_frsize >= TMPFS_BYTES_MIN:
+        if not fs.f_flag & os.ST_NOEXEC and fs.f_bavail * fs.f_frsize >= TMPFS_BYTES_MIN:
             return os.environ.get("TMPDIR", TMPFS)
     return None
 
@@ -224,7 +231,7 @@ def require_build(build_dir: str) -> None:
         sys.exit(2)
 
 
-def execute(specs: list[dict], build_dir: str, jobs: int) -> list[Report]:
+def execute(specs: list[dict], build_dir: str, jobs: int, is_gate: bool = False) -> list[Report]:
     """Prints each report as it arrives, and then the costs. A process cannot test a sanitizer's build after a plain
     one, because the preloaded library stays in its environment."""
     build_dir = os.path.abspath(build_dir)
@@ -237,7 +244,8 @@ def execute(specs: list[dict], build_dir: str, jobs: int) -> list[Report]:
         os.environ["LD_PRELOAD"] = library
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES)), hard))
-    run = Run(build_dir, sanitizer, tempfile.mkdtemp(prefix="gz-", dir=scratch_parent(sanitizer)))
+    disk_dir, memory_dir = tempfile.mkdtemp(prefix="gz-"), tempfile.mkdtemp(prefix="gz-", dir=memory_parent())
+    run = Run(build_dir, sanitizer, disk_dir, memory_dir, is_gate)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     gc.freeze()  # Otherwise a collection in a child process copies every page of the imported modules.
     reports = []
@@ -246,6 +254,7 @@ def execute(specs: list[dict], build_dir: str, jobs: int) -> list[Report]:
             print_report(report)
             reports.append(report)
     finally:
-        remove_directory(run.scratch_dir)
+        remove_directory(disk_dir)
+        remove_directory(memory_dir)
     print_costs(reports, {spec["name"] for spec in specs if "long" in spec["marks"]}, SLOWDOWN[sanitizer])
     return reports

@@ -44,7 +44,7 @@ def main() -> int:
         return 0
 
     specs = [spec for spec in specs if plan[spec["name"]] == options.what]
-    reports = execute(specs, os.path.join(SOURCE_DIR, "build-" + options.what), options.jobs)
+    reports = execute(specs, os.path.join(SOURCE_DIR, "build-" + options.what), options.jobs, is_gate=True)
     partial = {report.name for report in reports if report.has_read_sanitizer and report.result != FAIL}
     if options.what == ASAN and partial:
         print("%d scenarios check less under a sanitizer, and now run in the plain build" % len(partial))

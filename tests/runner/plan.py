@@ -6,7 +6,7 @@ from runner.discovery import split_batches
 
 ASAN_BUDGET = 100  # scenarios, the changed ones first
 LONG_ASAN_BUDGET = 3  # of those, because a long one costs as much as ten others
-LONG_ROTATION = 8  # The gate runs one of this many long scenarios.
+LONG_ROTATION = 16  # The gate runs one of this many long scenarios.
 VARIANT_ROTATION = 3  # It runs one of this many variants of a function: its cases, and those against a group.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")
 UNROTATED_FILES = (*UPGRADE_FILES, "generated")  # Their long scenarios always run.

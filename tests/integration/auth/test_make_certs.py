@@ -22,7 +22,7 @@ def describe(ctx, *options):
             for path in pathlib.Path(ctx.directory).rglob("node.pem")}
 
 
-@scenario(start=False, no_asan="runs none of our programs")
+@scenario(start=False, no_asan="runs none of our programs", long=True)
 def a_renewal_keeps_the_names_of_each_certificate(ctx):
     assert run_script(ctx, *NAMES, "--for", "10.0.0.1") == []
     names = describe(ctx, "-ext", "subjectAltName")

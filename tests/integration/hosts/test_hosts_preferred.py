@@ -37,7 +37,7 @@ def await_move(host, wait_s):
     host.wait(lambda: host.status()["master"] == host.own_node(), wait_s + 30, "the master to move")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def the_master_moves_to_a_preferred_host(ctx):
     hosts = Hosts(ctx).start()
     rows = Rows(hosts)

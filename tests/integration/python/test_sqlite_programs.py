@@ -142,7 +142,7 @@ def a_group_has_the_write_lock_and_case_sensitive_like(ctx):
     assert rows(db, "SELECT max(s) LIKE 'A', sum(s LIKE ?) FROM t WHERE s NOT LIKE 'A'", "a") == [(0, 1)]
 
 
-@scenario(timeout_s=120, replicas=0)
+@scenario(timeout_s=120, replicas=0, long=True)
 def migrate_warns_if_another_project_uses_the_cluster(c):
     def warnings(name, *words, **variables):
         databases = json.dumps({"default": {"ENGINE": "grizzlydb.django", "NAME": name}})
