@@ -29,9 +29,10 @@ struct replication {
 	struct write_load load;
 	uint64_t announced_lsn; /* what on_committed was told */
 	bool announcing;        /* a thread is telling it */
-	uint32_t spare;         /* replicas whose last acknowledgement came after the commit */
+	uint32_t spare;         /* replicas without a vote, or whose last acknowledgement came after the commit */
 	bool ticker_idle;
 	struct thread ticker;
+	struct transfer_order transfer_order; /* needs no lock */
 };
 
 /* ---- committing */
@@ -72,7 +73,8 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 
 	pthread_mutex_lock(&r->mutex);
 	r->spare &= ~(1u << index);
-	if (lsn <= r->commit.committed_lsn && r->options.config->durability == DURABILITY_QUORUM)
+	if ((lsn <= r->commit.committed_lsn || !members_votes(r->members.entries[index].state)) &&
+	    r->options.config->durability == DURABILITY_QUORUM)
 		r->spare |= 1u << index;
 	moved = commit_on_durable(&r->commit, index, lsn) > r->announced_lsn;
 	note_load(r);
@@ -91,18 +93,20 @@ void replication_on_local_durable(struct replication *r, uint64_t lsn)
 void replication_on_sealed(struct replication *r)
 {
 	uint32_t spare;
+	bool ticks_soon;
 	size_t i;
 
 	pthread_mutex_lock(&r->mutex);
 	atomic_store(&r->sendable_lsn,
 		     store_tip_lsn(r->options.store)); /* under the mutex, so that it never goes back */
 	note_load(r);
-	spare = r->ticker_idle ? 0 : r->spare;
+	spare = r->spare;
+	ticks_soon = !r->ticker_idle;
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_rdlock(&r->senders_lock);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (r->senders[i] != NULL)
-			sender_on_sealed(r->senders[i], (spare >> i & 1) != 0);
+			sender_on_sealed(r->senders[i], (spare >> i & 1) != 0, ticks_soon);
 	pthread_rwlock_unlock(&r->senders_lock);
 }
 
@@ -329,6 +333,7 @@ static enum db_err add_sender(struct replication *r, unsigned index, const struc
 					       .members_version = &r->hosts_version,
 					       .sendable_lsn = &r->sendable_lsn,
 					       .archived_lsn = r->options.archived_lsn,
+					       .transfer_order = &r->transfer_order,
 					       .look = look,
 					       .arg = r};
 	struct sender *s;

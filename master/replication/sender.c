@@ -46,6 +46,7 @@ struct sender {
 	/* It is being sent a snapshot, message after message: other threads must not kick the pump, or they would send
 	 * the rest of it. */
 	atomic_bool in_snapshot;
+	atomic_bool is_spare;  /* see sender_on_sealed() */
 	atomic_int minor;      /* of its messages; MINOR_UNKNOWN: none has come yet */
 	uint64_t created_ms;   /* constant */
 	pthread_mutex_t mutex; /* guards everything below */
@@ -62,6 +63,7 @@ struct sender {
 	uint64_t young_until_ms; /* of its connection; 0: there is none */
 	uint64_t answer_ms;      /* ANSWER_MS to ANSWER_MS_MAX */
 	uint64_t answer_due_ms;  /* of its connection; 0: no answer is awaited */
+	bool by_libnng;          /* its connection, so the replica is on this host */
 	bool flush_commit;       /* tell the committed LSN even when there is nothing else to say */
 	uint64_t spoken_us;      /* when the last message was built */
 	struct wire_msg msg;     /* the message being built: large, hence not on the stack */
@@ -261,6 +263,22 @@ static bool pace_snapshot(struct sender *s, const struct write_load *load, uint6
 	return snapshot_pace_rests(&s->pace, load, &task, now_us);
 }
 
+/* False: the next piece of a large record waits for other replicas (transfer_order.h). Each tick still sends one, which
+ * serves as the keep-alive. Mutex held. */
+static bool may_send_piece(const struct sender *s, uint64_t committed_lsn, uint64_t now_us)
+{
+	struct walsender_status status;
+	struct transfer transfer;
+
+	if (!s->by_libnng)
+		return true;
+	walsender_get_status(s->walsender, &status);
+	transfer = (struct transfer){.record_bytes = status.partial_bytes,
+				     .is_committed = status.partial_lsn <= committed_lsn,
+				     .is_to_spare = atomic_load(&s->is_spare)};
+	return transfer_order_admit(s->options.transfer_order, &transfer, now_us) || s->flush_commit;
+}
+
 /* Mutex held. NULL: nothing is to be said. */
 static nng_msg *build_message(struct sender *s, uint64_t committed_lsn, uint64_t now_us)
 {
@@ -294,7 +312,7 @@ static nng_msg *next_message(void *arg)
 	pthread_mutex_lock(&s->mutex);
 	now_us = clock_mono_us();
 	s->resting = atomic_load(&s->in_snapshot) && pace_snapshot(s, &load, now_us);
-	if (!s->resting) {
+	if (!s->resting && may_send_piece(s, committed_lsn, now_us)) {
 		message = build_message(s, committed_lsn, now_us);
 		s->flush_commit = false;
 		if (message != NULL)
@@ -333,6 +351,7 @@ static void on_connected(void *arg, bool connected)
 	get_own_address(s, s->options.self.http_port, http_address);
 	pthread_mutex_lock(&s->mutex);
 	walsender_set_addresses(s->walsender, ack_address, http_address);
+	s->by_libnng = by_libnng;
 	s->answer_due_ms = by_libnng ? clock_mono_ms() + s->answer_ms : 0;
 	walsender_set_chunk_max(s->walsender, by_libnng ? LINK_NNG_CHUNK_MAX : WIRE_CHUNK_MAX);
 	s->young_until_ms = connected ? clock_mono_ms() + YOUNG_MS : 0;
@@ -341,10 +360,11 @@ static void on_connected(void *arg, bool connected)
 	pthread_mutex_unlock(&s->mutex);
 }
 
-void sender_on_sealed(struct sender *s, bool is_spare)
+void sender_on_sealed(struct sender *s, bool is_spare, bool ticks_soon)
 {
+	atomic_store_explicit(&s->is_spare, is_spare, memory_order_relaxed);
 	if (!atomic_load_explicit(&s->in_snapshot, memory_order_relaxed) &&
-	    !(is_spare && pump_kind(s->pump) == LINK_LIBNNG))
+	    !(is_spare && ticks_soon && pump_kind(s->pump) == LINK_LIBNNG))
 		pump_kick(s->pump);
 }
 

@@ -17,6 +17,7 @@
 #include "common/store/store.h"
 #include "common/wire/mesh.h"
 #include "common/wire/wire.h"
+#include "master/replication/transfer_order.h"
 #include "master/replication/walsender.h"
 #include "master/snapshot/write_load.h"
 
@@ -33,6 +34,7 @@ struct sender_options {
 	const atomic_uint_fast64_t *members_version; /* for HELLO; borrowed */
 	const atomic_uint_fast64_t *sendable_lsn;    /* later records wait for their group commit; borrowed */
 	const atomic_uint_fast64_t *archived_lsn;    /* for COMMIT; borrowed */
+	struct transfer_order *transfer_order;       /* borrowed */
 	/* Returns the committed LSN; *load: how busy writes keep us. Any thread, holding no lock. */
 	uint64_t (*look)(void *arg, struct write_load *load);
 	void *arg;
@@ -47,8 +49,9 @@ void sender_free(struct sender *s); /* waits for callbacks under way; NULL is fi
 
 const char *sender_id(const struct sender *s); /* "node2" */
 
-/* New records lie in the log. is_spare: on this host they may wait for the next tick. */
-void sender_on_sealed(struct sender *s, bool is_spare);
+/* New records lie in the log. is_spare: the last commit did not need this replica. If it is on this host, the records
+ * may then wait for the next tick, if that comes soon. */
+void sender_on_sealed(struct sender *s, bool is_spare, bool ticks_soon);
 void sender_kick(struct sender *s);   /* there may be something to send */
 void sender_redial(struct sender *s); /* a new connection and stream, unless it has just connected */
 /* The minor version of a message of the replica, before sender_on_message(). True: it is another than before. */

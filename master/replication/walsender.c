@@ -571,6 +571,8 @@ void walsender_get_status(const struct walsender *w, struct walsender_status *ou
 	out->snapshot_pages = w->state == WALSENDER_SNAPSHOT ? w->windows.size_pages : 0;
 	out->snapshot_done = w->state == WALSENDER_SNAPSHOT ? snapshot_windows_settled(&w->windows) : 0;
 	out->snapshot_moves = can_move(w);
+	out->partial_lsn = w->record.lsn;
+	out->partial_bytes = w->record_offset > 0 ? w->record.payload_len : 0;
 	out->acked_lsn = w->acked_lsn;
 	out->applied_lsn = w->applied_lsn;
 	out->db_checksum = w->db_checksum;

@@ -125,6 +125,8 @@ struct walsender_status {
 	uint32_t snapshot_pages; /* of the snapshot being sent; 0: none is */
 	uint32_t snapshot_done;  /* of these: sent, or there already */
 	bool snapshot_moves;     /* walsender_move_snapshot() can be of use */
+	uint64_t partial_lsn;    /* of the record of which only the first pieces were sent */
+	uint64_t partial_bytes;  /* its whole payload; 0: there is none */
 	uint64_t acked_lsn;
 	uint64_t applied_lsn;
 	uint64_t db_checksum;

@@ -73,6 +73,24 @@ def one_replica_back_is_quorum_enough(c):
         c.thaw(pid)
 
 
+@scenario(timeout_s=90, tsan=True)
+def either_replica_alone_commits_a_large_record(c):
+    """The replica that was frozen last is the spare one, which normally receives such a record after the commit."""
+    c.ok("CREATE TABLE big(v)")
+    c.wait_all_up()
+    supervisor = c.freeze("supervisor")
+    for node in c.last_replicas * 2:
+        c.ok("INSERT INTO big VALUES (randomblob(4000000))")
+        pid = c.freeze_pid(c.last_pids[node])
+        c.ok("INSERT INTO big VALUES (randomblob(4000000))")
+        c.thaw(pid)
+    c.thaw(supervisor)
+    c.wait_all_up()
+    c.wait_converged()
+    for node in c.replicas():
+        assert c.query("SELECT sum(length(v)) FROM big", node=node, consistency="stale").value == 8 * 4000000
+
+
 @scenario(timeout_s=60, settings=SETTINGS)
 def replicas_killed_without_a_supervisor_then_all_is_restarted(c):
     c.ok("CREATE TABLE n(v); INSERT INTO n VALUES (1)")

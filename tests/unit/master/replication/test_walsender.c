@@ -677,15 +677,21 @@ static void test_a_record_larger_than_a_message_travels_in_pieces(void)
 static void test_a_connection_lost_inside_a_large_record_starts_it_again(void)
 {
 	struct fixture *f = fixture_create(1);
+	struct walsender_status status;
 	int i;
 
 	log_seal(&f->s.log, 1, 700, 2);
 	connect_line(f);
 	for (i = 0; i < 3; i++)
 		step(f); /* hello, start, first piece */
+	walsender_get_status(f->s.walsender, &status);
+	UNIT_EQ(status.partial_lsn, 1);
+	UNIT_EQ(status.partial_bytes, wal_payload_size(700));
 	walsender_on_connected(f->s.walsender, false, f->now_ms);
 	connect_line(f);
 	run(f);
+	walsender_get_status(f->s.walsender, &status);
+	UNIT_EQ(status.partial_bytes, 0);
 	check_equal(f);
 	fixture_free(f);
 }
