@@ -135,6 +135,7 @@ start_instance() {
 	as_grizzly sh -c "$script $(sed -n 's|^ExecStart=||p' <<<"$unit") --daemon" >"$work/start.log" 2>&1 ||
 		{ cat "$work/start.log" >&2 && die "the instance $1 does not start"; }
 	wait_ready "${instance_ports[$1]}"
+	wait_listed "grizzly@$1"
 }
 
 # ask_instance NAME SQL
@@ -159,6 +160,19 @@ wait_ready() {
 	local give_up=$((SECONDS + 60))
 	until [ "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$1/ready")" = 200 ]; do
 		[ "$SECONDS" -lt "$give_up" ] || die "port $1 is not ready within a minute"
+		sleep 0.1
+	done
+}
+
+running_services() {
+	in_root grizzly-supervisor list | awk '$4 == "running" { print $1 }' | xargs
+}
+
+# wait_listed SERVICE. A master is ready up to one heartbeat before its supervisor knows of it.
+wait_listed() {
+	local give_up=$((SECONDS + 60))
+	until [[ " $(running_services) " == *" $1 "* ]]; do
+		[ "$SECONDS" -lt "$give_up" ] || die "$1 is not listed as running within a minute"
 		sleep 0.1
 	done
 }
@@ -245,8 +259,7 @@ for name in "${!instance_ports[@]}"; do
 done
 expect "an instance's directories are private" "$(in_root stat -c '%a %U' /var/{lib,log}/grizzly-blog | xargs)" \
 	"700 grizzly 700 grizzly"
-expect "list" "$(in_root grizzly-supervisor list | awk '$4 == "running" { print $1 }' | xargs)" \
-	"grizzly grizzly@blog grizzly@shop-2 grizzly@wiki"
+expect "list" "$(running_services)" "grizzly grizzly@blog grizzly@shop-2 grizzly@wiki"
 expect "logrotate" "$(in_root sh -c 'command -v logrotate >/dev/null || apt-get install -y -qq logrotate >/dev/null 2>&1;
 	logrotate --force /etc/logrotate.d/grizzly && ls /var/log/grizzly')" "node1.log.1"
 expect "logrotate covers the instances" "$(ls "$root/var/log/grizzly-blog")" "node1.log.1"
