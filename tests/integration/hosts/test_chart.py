@@ -174,7 +174,9 @@ def each_partition_has_its_own_pods_and_services(ctx):
     assert settings_of(objects)["remote"]["allow"] == ["other:1", "db-*.db-*hosts.shop.svc:8080"]
     assert [v["value"] for n in names for v in pod_of(objects, name=n)["spec"]["containers"][0]["env"][1:]] == [
         "s3://b/db/partition2", "s3://b/db/partition3"]
-    assert ("Job", "db-add") not in render(ctx)
+    assert container_of(objects)["readinessProbe"]["initialDelaySeconds"] == 15  # two pods outlast the DNS cache
+    single = render(ctx)
+    assert ("Job", "db-add") not in single and "initialDelaySeconds" not in container_of(single)["readinessProbe"]
 
 
 def sidecar_pod(ctx):

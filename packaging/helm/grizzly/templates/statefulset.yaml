@@ -107,6 +107,11 @@ spec:
               port: {{ $port }}
               scheme: {{ include "grizzly.scheme" . | upper }}
             {{- end }}
+            {{- if gt (int .Values.partitions) 1 }}
+            # Other partitions find a replaced pod through DNS, which caches for 30 s. So a rollout must not replace all
+            # pods within that time. minReadySeconds does not slow it in every version of Kubernetes.
+            initialDelaySeconds: 15
+            {{- end }}
             periodSeconds: 1
             failureThreshold: 5
           # The endpoint does not respond while a host waits or recovers, so this probe asks the supervisor. Only exit
