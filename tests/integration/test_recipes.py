@@ -24,11 +24,11 @@ GO_FROM_DIRECTORY = r'go mod edit -require \1@v0.0.0 -replace \1="$GRIZZLY_TESTS
 # The heading, the table, and a part of the request that would commit the visit.
 RECIPES = {"django": ("Django", "shop_visit", b"COMMIT"), "sqlalchemy": ("SQLAlchemy", "visit", b"COMMIT"),
            "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT")}
-# The page says that a recipe works at the other URLs if only its path changes.
-PATHS = {"": "/read-committed/", "_serializable": "/parallel/", "_single_writer": "/"}
+# A recipe works at the other URLs if only its path changes.
+PATHS = {"_read_committed": "/read-committed/", "_serializable": "/parallel/", "_single_writer": "/"}
 CASES = {name + suffix: (*recipe, path) for name, recipe in RECIPES.items() for suffix, path in PATHS.items()}
-CASES["http"] = ("Plain HTTP", "visit", b"/home", "/read-committed/")
-QUICK_CASES = {"django", "sqlalchemy", "javascript", "http"}
+CASES["http"] = ("Plain HTTP", "visit", b"/home", "/parallel/")
+QUICK_CASES = {"django_read_committed", "sqlalchemy_read_committed", "javascript_serializable", "http"}
 
 
 def as_script(text):
@@ -94,7 +94,7 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit, path)
     c = ctx.cluster(replicas=2)
     directory, environment = checkout(c), environment_for(c, heading)
     c.start()
-    page = read_document(c, "docs/start/connect.md").replace("/read-committed/", path)
+    page = re.sub("/read-committed/|/parallel/", path, read_document(c, "docs/start/connect.md"))
     script = as_script(chapter(page, "Create the tokens")) + "mkdir app; cd app\n" + as_script(chapter(page, heading))
     ports, relay = Ports(0), Proxy((c.address, c.port), fail_over_at_commit)
     try:

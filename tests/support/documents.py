@@ -1,9 +1,13 @@
 """Reads the pages of the documentation: their chapters and code blocks. It also prepares a place to run those."""
 import os
+import pathlib
 import re
 import stat
 
 FENCE = re.compile(r"^```(\w+)[ ]*([^\n]*)\n(.*?)^```$", re.M | re.S)
+URL_PATH = re.compile(r"http://127\.0\.0\.1:\d+(/[\w/-]*)?")
+RECIPE_OF_CLIENT = {"django": "Django", "sqlalchemy": "SQLAlchemy", "go": "Go",
+                    **dict.fromkeys(("proxy", "knex", "kysely", "drizzle", "prisma"), "JavaScript")}
 
 
 def read_document(c, name):
@@ -19,6 +23,24 @@ def blocks(text):
 def chapter(text, heading):
     """What stands below a heading of the second level."""
     return text.split("\n## %s\n" % heading)[1].split("\n## ")[0]
+
+
+def pasted_paths(text):
+    """The paths of the drivers' URLs in the fenced blocks, in order. Python takes a missing one for /parallel/."""
+    paths = (path for _, _, body in blocks(text) for path in URL_PATH.findall(body))
+    return [path or "/parallel/" for path in paths if not path or path.endswith("/")]
+
+
+def recommended_path(source_dir, client):
+    """The path, such as "/parallel/", of the first URL that the manual in source_dir has a user of the client paste.
+
+    The client is "grizzlydb" or a key of RECIPE_OF_CLIENT. A recipe without a URL uses the one that all recipes export.
+    """
+    docs = pathlib.Path(source_dir, "docs")
+    if client == "grizzlydb":
+        return pasted_paths((docs / "develop/python-driver.md").read_text(encoding="utf-8"))[0]
+    page = (docs / "start/connect.md").read_text(encoding="utf-8")
+    return pasted_paths(chapter(page, RECIPE_OF_CLIENT[client]) + chapter(page, "Create the tokens"))[0]
 
 
 def checkout(c):
