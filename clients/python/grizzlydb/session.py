@@ -5,7 +5,9 @@ import contextlib
 import sqlite3
 from collections.abc import Iterable, Iterator
 
+from . import advice
 from .download import Download
+from .hosts import DEFAULT_PATH
 from .hrana import PipelineResponse
 from .sql_text import Kind, Lock, Statement, creates_temporary, parse
 from .stream import Stream
@@ -15,6 +17,9 @@ from .transport import Transport
 BATCH_STATEMENTS_MAX = 500
 BATCH_BYTES_MAX = 768 << 10  # With the rest of the request, this stays below 1 MiB, which is nginx's default limit.
 QUEUED_MAX = 100
+
+_MODES_WITH_LEVEL_OF_PATH = ("", "DEFERRED", "IMMEDIATE")
+_USE_PARALLEL = "replace the URL's path /read-committed/ with /parallel/"
 
 
 def _batches(statements: Iterable[str]) -> Iterator[list[str]]:
@@ -118,6 +123,9 @@ class Session:
         assert self._stream.transaction is not None
         self._stream.transaction.implicit_mode = mode
         self._stream.transaction.is_open_in_sqlite = False
+        self._stream.transaction.path = None
+        if mode == "IMMEDIATE" and self.has_read_committed_path:
+            advice.log_once(advice.lost_updates("SQLAlchemy's isolation_level IMMEDIATE", _USE_PARALLEL))
 
     def commit(self) -> None:
         if self.in_transaction:
@@ -175,7 +183,7 @@ class Session:
         if self.in_transaction:
             yield
             return
-        self.begin("IMMEDIATE")
+        self._stream.begin(parse("BEGIN IMMEDIATE").bind())  # Unlike the program's, it has the level of the URL's path.
         try:
             try:
                 yield
@@ -225,6 +233,7 @@ class Session:
         elif statement.kind is Kind.BEGIN:
             transaction = self._stream.begin(bound)
             transaction.begins_late = self._begins_late and statement.argument in ("", "DEFERRED")
+            self._choose_path(transaction, statement.argument)
             if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
                 self._send([], Kind.WRITE)
         elif statement.kind is Kind.SAVEPOINT:
@@ -243,6 +252,11 @@ class Session:
         else:
             self._stream.rollback()
 
+    def _choose_path(self, transaction: Transaction, mode: str) -> None:
+        """A program sends BEGIN IMMEDIATE to protect its reads, but /read-committed/ takes it for a plain BEGIN."""
+        if mode == "IMMEDIATE" and self.has_read_committed_path:
+            transaction.path = self._stream.transport.hosts.root + DEFAULT_PATH
+
     def _join(self, transaction: Transaction, mode: str, bound: str) -> None:
         """Applies the program's BEGIN to an implicit transaction. A new transaction would lack its claims."""
         current = transaction.implicit_mode
@@ -251,6 +265,11 @@ class Session:
         if not transaction.is_implicit or not (keeps_mode or can_change):
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
         transaction.implicit_mode, transaction.is_open_in_sqlite = None, True
+        if not transaction.has_started:
+            self._choose_path(transaction, mode)
+        elif mode == "IMMEDIATE" and self.has_read_committed_path and current in _MODES_WITH_LEVEL_OF_PATH:
+            advice.log_once(advice.lost_updates("BEGIN IMMEDIATE after other statements of its transaction",
+                                                f"send it first, or {_USE_PARALLEL}"))
         if keeps_mode:
             return
         transaction.begins_late = False

@@ -130,7 +130,8 @@ class Stream:
              cause: Failure | None = None) -> CursorResponse:
         """Sends a read, and has consume() take its first rows. After a cause, it repeats a read that broke off."""
         def attempt() -> CursorResponse:
-            response = CursorResponse(self.transport, self._baton, statements, self._replay_values(), self._lease())
+            response = CursorResponse(self.transport, self._baton, statements, self._replay_values(), self._lease(),
+                                      self._path())
             consume(response)
             return self._accept(response)
 
@@ -149,7 +150,7 @@ class Stream:
             if transaction is not None and not transaction.has_written and self.transport.takes_keys():
                 self.transport.read_clock()  # for the key of COMMIT, before others wait for the changed rows
             return self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values(),
-                                                 members=self._lease()))
+                                                 members=self._lease(), path=self._path()))
 
         response = self._run(attempt)
         if transaction is not None:
@@ -170,6 +171,9 @@ class Stream:
 
     def _replay_values(self) -> Sequence[str | None] | None:
         return () if self.transaction is not None and self.transaction.log is not None else None
+
+    def _path(self) -> str | None:
+        return None if self.transaction is None else self.transaction.path
 
     def _lease(self) -> str:
         """Returns the member of a request's body that asks for a lease, if the transaction needs one."""
@@ -359,12 +363,12 @@ class Stream:
             response: Response
             if entry.is_read:
                 response = cursor = CursorResponse(self.transport, self._baton, entry.statements, entry.replay_values,
-                                                   members)
+                                                   members, transaction.path)
                 while not cursor.is_complete:
                     cursor.read_rows()
             else:
                 response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values,
-                                            members=members)
+                                            members=members, path=transaction.path)
             if entry.digest not in (None, self._accept(response).replay_digest()) or response.is_autocommit:
                 raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
                               "had another result when it was replayed; roll it back and try again")
@@ -391,7 +395,7 @@ class Stream:
     def _send_rollback(self, transaction: Transaction, baton: str | None) -> None:
         for _ in range(len(self.transport.hosts.addresses) + 1):
             try:
-                response = PipelineResponse(self.transport, baton, _ROLLBACK)
+                response = PipelineResponse(self.transport, baton, _ROLLBACK, path=transaction.path)
             except Failure as failure:
                 if failure.is_unanswered or failure.code == CERTIFICATE:
                     continue

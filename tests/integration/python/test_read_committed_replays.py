@@ -3,7 +3,7 @@ import json
 
 from support import hrana
 from support.driver import connect, raises, rows, url_of
-from support.failover_clients import CLIENTS, at_paths, fails
+from support.failover_clients import CLIENTS, Driver, at_paths, fails
 from support.group import Group
 from support.harness import scenario
 from support.lock_replays import LOCK, TABLES, kill_master
@@ -34,7 +34,8 @@ def only_a_change_of_a_locked_row_fails_the_replay(c, relay, client):
     c.ok(TABLES)
     heads, relay.handle = [], note_path
     worker, counter, locker = (client.connect() for _ in range(3))
-    assert worker("BEGIN IMMEDIATE", READ % 9, LOCK % 1, ADD % 2, "SAVEPOINT s", READ % 9, ADD % 2, READ % 2) == [(2,)]
+    begin = "BEGIN" if isinstance(client, Driver) else "BEGIN IMMEDIATE"  # The driver would make that serializable.
+    assert worker(begin, READ % 9, LOCK % 1, ADD % 2, "SAVEPOINT s", READ % 9, ADD % 2, READ % 2) == [(2,)]
     with fails("SQLITE_ERROR", "JSON"):
         worker(FAILING_READ)
     assert counter("BEGIN", ADD % 3, READ % 3) == [(1,)]

@@ -20,6 +20,7 @@ from django.utils.asyncio import async_unsafe
 
 import grizzlydb
 
+from .. import advice
 from . import project_names, settings, transports
 from .client import DatabaseClient
 from .creation import DatabaseCreation, is_test_command
@@ -144,6 +145,8 @@ class DatabaseWrapper(base.DatabaseWrapper):
             self.transaction_mode = session.transaction_mode
             if isinstance(self.connection, grizzlydb.Connection):
                 self.connection._session.is_read_committed = session.isolation_level == settings.READ_COMMITTED
+                if session.ignores_immediate:
+                    advice.log_once(self._immediate_warning())
             if session.init_command:
                 self.connection.executescript(session.init_command)
             # Django checks the version here, which would cost a request.
@@ -163,7 +166,13 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def prepare_database(self) -> None:
         """Only `migrate` calls this."""
+        if not self.uses_sqlite and self._session().ignores_immediate:
+            advice.print_instead_of_logging(self._immediate_warning())
         project_names.check(self)
+
+    def _immediate_warning(self) -> str:
+        return advice.lost_updates(f"The transaction_mode IMMEDIATE of settings.DATABASES[{self.alias!r}]",
+                                   "give the URL the path /parallel/, and set no isolation_level READ COMMITTED")
 
     def is_in_memory_db(self) -> bool:
         return self.uses_sqlite and bool(super().is_in_memory_db())

@@ -59,6 +59,7 @@ class Session:
     transaction_mode: str | None
     init_command: str
     isolation_level: str | None
+    ignores_immediate: bool  # The entry has that transaction_mode.
 
 
 def uses_sqlite(entry: Mapping[str, Any]) -> bool:
@@ -155,9 +156,9 @@ def read_session(entry: Mapping[str, Any]) -> Session:
             raise SettingError(f"OPTIONS['isolation_level'] cannot be {level}, because the URL has the path "
                                "/read-committed/. Remove one of them.")
         level = READ_COMMITTED
-    if level == READ_COMMITTED and mode == "IMMEDIATE":  # A late BEGIN is followed by its write or lock at once.
-        mode = None
-    return Session(mode, command, level)
+    # A late BEGIN is followed by its write or lock at once.
+    ignores_immediate = level == READ_COMMITTED and mode == "IMMEDIATE"
+    return Session(None if ignores_immediate else mode, command, level, ignores_immediate)
 
 
 def _read_isolation_level(value: object) -> str | None:
