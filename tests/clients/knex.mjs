@@ -5,7 +5,7 @@ import knex from "knex";
 import { serve } from "./application.mjs";
 import { authToken, url } from "./cluster.mjs";
 
-// The driver gives up for good if its socket breaks during a request. docs/develop/clients.md recommends this check.
+// The driver gives up for good if its socket breaks during a request. docs/reference/libsql.md names this check.
 const validate = (connection) => new Promise((resolve) => connection.exec("SELECT 1", (error) => resolve(!error)));
 const db = knex({
   client,

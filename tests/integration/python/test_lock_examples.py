@@ -69,6 +69,22 @@ def a_worker_skips_a_locked_job_in(c, page, worker, model):
     assert c.query("SELECT state FROM job ORDER BY id").rows == [["new"], ["done"], ["done"]]
 
 
+@scenario(timeout_s=120, replicas=0, settings={"query": {"turn_ms": 60000}})
+def four_clients_at_the_recipes_url_do_each_job_and_sell_each_item_once(c):
+    create_queue(c)
+    c.ok("""INSERT INTO job(recipient) SELECT value FROM generate_series(1, 37);
+            CREATE TABLE items(id INTEGER PRIMARY KEY, stock); INSERT INTO items VALUES (7, 3)""")
+    client = example_with(c, "../start/connect", "createClient").split("async function")[0].replace(":8079", ":8080")
+    printed = run_node(c, client + example_with(c, "locks", "send(job.recipient)") + """
+        const send = console.log;
+        async function sell() { %s }
+        await Promise.all([1, 2, 3, 4].map(async () => { await sell(); while (await workOnce()); }));
+        """ % example_with(c, "transactions", "stock - 1"))
+    assert len(printed.split()) == len(set(printed.split())) == 40
+    assert c.query("SELECT DISTINCT state FROM job").rows == [["done"]]
+    assert c.query("SELECT stock FROM items").value == 0
+
+
 @scenario(timeout_s=120, replicas=0)
 def the_queue_without_locks_works_with_the_rust_driver(c):
     create_queue(c)
