@@ -13,7 +13,7 @@
 
 struct background {
 	struct job job;
-	enum path_prefix prefix;
+	enum url_path prefix;
 	const char *path;
 	struct buf body;
 };
@@ -55,7 +55,7 @@ static void free_background(struct job *job)
 	free(b);
 }
 
-static struct buf *add(struct proxy *p, enum path_prefix prefix, struct span headers, const char *path)
+static struct buf *add(struct proxy *p, enum url_path prefix, struct span headers, const char *path)
 {
 	static const struct job_kind kind = {resume, expire, free_background, NULL};
 	struct background *b = calloc(1, sizeof(*b));
@@ -72,7 +72,7 @@ static struct buf *add(struct proxy *p, enum path_prefix prefix, struct span hea
 	return &b->body;
 }
 
-void background_cancel(struct proxy *p, enum path_prefix prefix, struct span headers, const char *cancel_key)
+void background_cancel(struct proxy *p, enum url_path prefix, struct span headers, const char *cancel_key)
 {
 	struct buf *body = add(p, prefix, headers, "/cancel");
 
@@ -80,7 +80,7 @@ void background_cancel(struct proxy *p, enum path_prefix prefix, struct span hea
 		buf_printf(body, "{\"cancel_key\":\"%s\"}", cancel_key);
 }
 
-void background_close(struct proxy *p, enum path_prefix prefix, struct span headers, const char *baton)
+void background_close(struct proxy *p, enum url_path prefix, struct span headers, const char *baton)
 {
 	struct buf *body = baton_parse(baton).key != 0 ? add(p, prefix, headers, PIPELINE_PATH) : NULL;
 

@@ -12,9 +12,9 @@
 struct proxy;
 
 /* These end a transaction that no client can reach, so that others need not wait for the master's timeouts. */
-void background_cancel(struct proxy *p, enum path_prefix prefix, struct span headers, const char *cancel_key);
+void background_cancel(struct proxy *p, enum url_path prefix, struct span headers, const char *cancel_key);
 /* Does nothing if the baton names no stream. */
-void background_close(struct proxy *p, enum path_prefix prefix, struct span headers, const char *baton);
+void background_close(struct proxy *p, enum url_path prefix, struct span headers, const char *baton);
 
 /* The proxy does not see the failover of another partition. Heartbeats make that partition's new master keep other
  * lockers waiting for a while, until the holder's next statement takes its locks again. */

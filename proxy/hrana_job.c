@@ -96,7 +96,7 @@ static bool has_failed_replay(const struct journal *j)
 
 static bool needs_key_support(const struct hrana_job *h)
 {
-	return h->outcome.plan.key >= KEY_OF_PROXY && !prefix_is_parallel(h->prefix);
+	return h->outcome.plan.key >= KEY_OF_PROXY && !url_path_has_claims(h->prefix);
 }
 
 /* An older node may have become the master since the proxy has asked. */
@@ -216,7 +216,7 @@ static void send_attempt(struct hrana_job *h, int host)
 
 /* ---- the idempotency key */
 
-static void send_side(struct hrana_job *h, int host, enum path_prefix prefix, const char *path,
+static void send_side(struct hrana_job *h, int host, enum url_path prefix, const char *path,
 		      void (*on_end)(struct upstream *u))
 {
 	const struct upstream_request request = {.host = host,
@@ -258,7 +258,7 @@ static void on_clock(struct upstream *u)
 	retry(h, u->failed_since_ms);
 }
 
-static void ask_for_time(struct hrana_job *h, int host, enum path_prefix prefix, void (*on_end)(struct upstream *u))
+static void ask_for_time(struct hrana_job *h, int host, enum url_path prefix, void (*on_end)(struct upstream *u))
 {
 	buf_clear(&h->body);
 	buf_puts(&h->body, MASTER_CLOCK_REQUEST);
@@ -288,7 +288,7 @@ static bool check_key_support(struct hrana_job *h, int host)
 
 	if (support->generation != h->job.proxy->hosts.generation ||
 	    (!support->is_at_all_paths && clock_mono_ms() >= support->asked_ms + OLD_NODES_MS)) {
-		ask_for_time(h, host, PREFIX_READ_COMMITTED, on_key_support);
+		ask_for_time(h, host, URL_READ_COMMITTED, on_key_support);
 		return false;
 	}
 	if (support->is_at_all_paths)
@@ -350,7 +350,7 @@ static void revoke_key(struct hrana_job *h, int host)
 	buf_clear(&h->body);
 	buf_printf(&h->body, "{\"idempotency_key\":\"%s\",\"timeout_ms\":%" PRIu64 "}", h->key, revocation_ms(h));
 	/* Release 0.6.0 has no /concurrent/revoke. */
-	send_side(h, host, h->prefix == PREFIX_CONCURRENT ? PREFIX_NONE : h->prefix, "/revoke", on_revocation);
+	send_side(h, host, h->prefix == URL_CONCURRENT ? URL_PLAIN : h->prefix, "/revoke", on_revocation);
 }
 
 /* ---- the journal */

@@ -12,7 +12,7 @@
 
 struct hrana_job {
 	struct job job;
-	enum path_prefix prefix;
+	enum url_path prefix;
 	struct pipeline pipeline;
 	struct baton baton; /* the client's */
 	const char *token;

@@ -61,7 +61,7 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 	    .hash = response_scan_replay_hash(&h->scan),
 	    .hints = &h->scan.hints,
 	    .is_replayable = !plan->may_commit && !plan->as_pipeline && !h->scan.is_aborted && is_whole,
-	    .is_omitted = j->prefix == PREFIX_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
+	    .is_omitted = j->prefix == URL_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
 	    .changes_stored_sql = plan->changes_stored_sql,
 	    .baton = h->scan.baton,
 	    .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
@@ -190,7 +190,7 @@ bool hrana_response_take(struct upstream *u, struct span piece)
 /* The node has refused the request before it looked at the stream, as for an expired token. The baton is still valid. */
 static bool has_left_stream(const struct hrana_job *h)
 {
-	if (!prefix_is_parallel(h->prefix) && h->failure.error.code != QUERY_UNAUTHORIZED)
+	if (!url_path_has_claims(h->prefix) && h->failure.error.code != QUERY_UNAUTHORIZED)
 		return false;
 	return h->job.upstream.status != 200 && h->baton.id != NULL && h->outcome.plan.is_known &&
 	       !h->outcome.is_in_doubt && !h->outcome.plan.changes_stored_sql;

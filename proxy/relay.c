@@ -42,7 +42,7 @@ static bool is_hrana(const struct http_request *http)
 {
 	struct hrana_route route;
 
-	return path_is_hrana(http_request_path(http), PREFIX_NONE, &route);
+	return path_is_hrana(http_request_path(http), URL_PLAIN, &route);
 }
 
 static const char *put_unparsed(const struct http_request *http, const void *body, size_t len,
@@ -50,7 +50,7 @@ static const char *put_unparsed(const struct http_request *http, const void *bod
 {
 	struct hrana_route route;
 
-	if (!path_is_hrana(http_request_path(http), PREFIX_NONE, &route) ||
+	if (!path_is_hrana(http_request_path(http), URL_PLAIN, &route) ||
 	    !unparsed_put_results(out, route.form, body, len, error))
 		return NULL;
 	return content_type_of_form(route.form);

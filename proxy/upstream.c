@@ -125,7 +125,7 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 	buf_puts(out, r->method != NULL ? r->method : "POST");
 	buf_puts(out, " ");
 	buf_puts(out, url->prefix);
-	buf_puts(out, prefix_text(r->prefix));
+	buf_puts(out, url_path_text(r->prefix));
 	buf_puts(out, r->path);
 	if (r->options != NULL)
 		buf_printf(out, "?%s", r->options);

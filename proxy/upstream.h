@@ -15,7 +15,7 @@ struct proxy;
 struct upstream_request {
 	int host;
 	const char *method; /* NULL: POST */
-	enum path_prefix prefix;
+	enum url_path prefix;
 	const char *path;
 	const char *options;         /* behind the "?"; may be NULL */
 	struct span headers;         /* whole lines */
@@ -49,7 +49,7 @@ struct upstream {
 	int host;
 	uint64_t received_bytes;
 	bool is_abandoned, is_cancelled;
-	enum path_prefix prefix;
+	enum url_path prefix;
 	struct span headers;
 	char cancel_key[CANCEL_KEY_SIZE];
 };

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/api/url_path.h"
 #include "common/base/hex.h"
 #include "common/client/remote_request.h"
 #include "common/client/resolver.h"
@@ -299,15 +300,13 @@ bool http_url_address(const char *url, char out[CONFIG_ADDRESS_MAX])
 
 size_t http_url_base_len(const char *url, size_t len)
 {
-	static const char *const paths[] = {"/parallel", "/read-committed", "/concurrent"};
-
 	while (len > 0 && url[len - 1] == '/')
 		len--;
-	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-		const size_t path_len = strlen(paths[i]);
+	for (enum url_path path = URL_PLAIN + 1; path < URL_PATH_COUNT; path++) {
+		const size_t path_len = strlen(url_path_text(path));
 
 		if (len > path_len && url[len - path_len - 1] != '/' &&
-		    memcmp(url + len - path_len, paths[i], path_len) == 0)
+		    memcmp(url + len - path_len, url_path_text(path), path_len) == 0)
 			return len - path_len;
 	}
 	return len;

@@ -100,8 +100,10 @@ static bool is_finished(struct sql_lexer l)
 /* l is after BEGIN. */
 static enum begin_kind read_begin(struct sql_lexer l)
 {
-	if (sql_take(&l, "IMMEDIATE") || sql_take(&l, "EXCLUSIVE"))
+	if (sql_take(&l, "IMMEDIATE"))
 		return BEGIN_IMMEDIATE;
+	if (sql_take(&l, "EXCLUSIVE"))
+		return BEGIN_EXCLUSIVE;
 	sql_take(&l, "TRANSACTION");
 	if (sql_take(&l, "CONCURRENT"))
 		return is_finished(l) ? BEGIN_CONCURRENT : BEGIN_DEFERRED;
@@ -123,11 +125,9 @@ struct statement_text statement_text_read(const char *sql, size_t len)
 
 	text.locks = sql_find_lock_clauses(&clauses, l.p, l.end);
 	text.no_wait = lock_clauses_find(&clauses, LOCK_NOWAIT) != NULL;
-	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN")) {
+	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN"))
 		text.begin = read_begin(l);
-		text.is_exclusive = sql_take(&l, "EXCLUSIVE");
-	} else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_finished(l)) {
+	else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_finished(l))
 		text.kind = SQL_ROLLBACK_TO;
-	}
 	return text;
 }

@@ -76,12 +76,11 @@ bool sql_is_explain(const char *p, const char *end);
 
 /* ---- statements of interactive transactions */
 
-enum begin_kind { BEGIN_DEFERRED, BEGIN_IMMEDIATE, BEGIN_CONCURRENT, BEGIN_READONLY };
+enum begin_kind { BEGIN_DEFERRED, BEGIN_IMMEDIATE, BEGIN_EXCLUSIVE, BEGIN_CONCURRENT, BEGIN_READONLY };
 
 struct statement_text {
 	enum sql_kind kind;
 	enum begin_kind begin; /* of SQL_BEGIN */
-	bool is_exclusive;     /* BEGIN EXCLUSIVE, which counts as BEGIN_IMMEDIATE */
 	bool is_federated;     /* it names a host:port@table */
 	bool has_quoted_ref;   /* or a "host:port@table", which may be local (table_refs.h) */
 	bool locks, no_wait;   /* it has FOR UPDATE; with NOWAIT */

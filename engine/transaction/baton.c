@@ -57,8 +57,8 @@ _Static_assert(sizeof(BATON_WITHOUT_STATE) == 2 * FLAGS_AT + 1, "it has no optio
 
 static bool is_empty_in_group(const struct stream_run *run)
 {
-	return run->at.state.txn == TXN_GROUP && run->at.state.is_parallel && !run->stream->has_used_partitions &&
-	       run->at.step == run->pipeline->step_count;
+	return run->at.state.txn == TXN_GROUP && stream_traits(&run->at.state)->takes_claims &&
+	       !run->stream->has_used_partitions && run->at.step == run->pipeline->step_count;
 }
 
 /* The log's first entry is the BEGIN. A long cursor sends its baton before its statement is logged. */
@@ -66,7 +66,7 @@ static bool may_have_claims(const struct stream_run *run)
 {
 	const struct stream_state *state = &run->at.state;
 
-	if (!state->is_parallel || !stream_has_transaction(state) || is_empty_in_group(run))
+	if (!stream_traits(state)->takes_claims || !stream_has_transaction(state) || is_empty_in_group(run))
 		return false;
 	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 ||
 	       claimant_has_locked(&run->stream->claimant) || run->at.step < run->pipeline->step_count;

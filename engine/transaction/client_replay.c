@@ -21,13 +21,12 @@ static bool repeats_keys(const struct segment *g)
 {
 	const struct rowid_counters *counters = g->on.conn->options.rowids;
 
-	return g->run->options.url == URL_PARALLEL || (counters != NULL && rowid_counters_are_permanent(counters));
+	return url_path_has_claims(g->run->options.url) || (counters != NULL && rowid_counters_are_permanent(counters));
 }
 
-/* At /parallel/, only BEGIN EXCLUSIVE counts as BEGIN_IMMEDIATE. */
 static bool is_single_writer(const struct stream_state *state)
 {
-	return state->begin == BEGIN_IMMEDIATE || (state->begin == BEGIN_DEFERRED && !state->is_parallel);
+	return state->kind == KIND_WRITE_LOCK || state->kind == KIND_DEFERRED;
 }
 
 /* An invalid value leaves the hash of a write that stores nothing. */
@@ -108,5 +107,5 @@ void client_replay_put_value(const struct execution *x)
 /* A script has no replay value, so the gap would move the keys of a migration that is replayed. */
 bool client_replay_leaves_gap(const struct segment *g)
 {
-	return g->run->options.url == URL_PARALLEL && !(g->run->pipeline->is_replay && g->place == PLACE_LOCK);
+	return url_path_has_claims(g->run->options.url) && !(g->run->pipeline->is_replay && g->place == PLACE_LOCK);
 }

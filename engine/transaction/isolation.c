@@ -11,49 +11,29 @@
 
 /* ---- the beginning */
 
-/* EXCLUSIVE, READONLY and CONCURRENT mean the same at each URL. */
-static bool takes_level_of_url(const struct statement_text *text)
-{
-	return text->kind == SQL_SAVEPOINT ||
-	       (text->kind == SQL_BEGIN && text->begin <= BEGIN_IMMEDIATE && !text->is_exclusive);
-}
-
-static enum begin_kind begin_kind_of(const struct stream_run *run, const struct statement_text *text)
-{
-	const struct stream_state *state = &run->at.state;
-
-	if (state->is_parallel && (text->kind == SQL_BEGIN || state->is_read_committed))
-		return BEGIN_CONCURRENT;
-	if (text->kind != SQL_BEGIN || run->options.role < AUTH_WRITE)
-		return BEGIN_DEFERRED;
-	return run->options.url == URL_CONCURRENT && text->begin != BEGIN_READONLY ? BEGIN_CONCURRENT : text->begin;
-}
-
 /* Without the preupdate hook, writes could not lock their rows. */
 void isolation_choose(struct stream_run *run, const struct statement_text *text)
 {
-	const bool is_ordinary = run->options.url == URL_PARALLEL && takes_level_of_url(text);
-	struct stream_state *state = &run->at.state;
+	enum url_path path = run->options.url;
 
-	state->is_parallel = is_ordinary && run->options.role >= AUTH_WRITE;
-	state->is_read_committed =
-	    is_ordinary && run->options.is_read_committed && !state->is_in_group && capture_is_possible();
-	state->is_immediate = text->kind == SQL_BEGIN && text->begin == BEGIN_IMMEDIATE;
-	state->begin = begin_kind_of(run, text);
+	if (path == URL_READ_COMMITTED && (run->at.state.is_in_group || !capture_is_possible()))
+		path = URL_PARALLEL;
+	run->at.state.kind = txn_kind_choose(path, text, run->options.role >= AUTH_WRITE);
 }
 
 void isolation_join_group(struct stream_state *state)
 {
-	if (state->began_by_savepoint)
-		state->begin = BEGIN_DEFERRED;
-	state->is_read_committed = false;
+	if (state->kind == KIND_READ_COMMITTED)
+		state->kind = state->began_by_savepoint ? KIND_CLAIMS_THEN_LOCK : KIND_CLAIMS;
+	else if (state->kind == KIND_READ_COMMITTED_READER)
+		state->kind = KIND_DEFERRED;
 }
 
 /* ---- snapshots */
 
 static bool is_read_committed(const struct stream_run *run)
 {
-	return run->at.state.is_read_committed && run->at.state.txn != TXN_NONE;
+	return stream_traits(&run->at.state)->renews_snapshot && run->at.state.txn != TXN_NONE;
 }
 
 /* A transaction needs no claims if it ends in this request and has only read, or has also begun in it (2). They cannot
@@ -62,14 +42,14 @@ static bool takes_claims(const struct segment *g, const struct statement_text *t
 {
 	const struct stream_run *run = g->run;
 
-	if (!run->at.state.is_parallel || run->at.state.txn == TXN_NONE || segment_is_on_writer(g) ||
+	if (!stream_traits(&run->at.state)->takes_claims || run->at.state.txn == TXN_NONE || segment_is_on_writer(g) ||
 	    g->log->end.has_gap)
 		return false;
 	if (g->place == PLACE_PRIVATE) /* After DDL it needs the write lock, or uses only new tables. */
 		return !g->log->end.has_schema_sql;
 	if (claimant_holds_locks(&run->stream->claimant)) /* It must see all that the last holder has written. */
 		return true;
-	if (run->at.state.is_read_committed)
+	if (stream_traits(&run->at.state)->renews_snapshot)
 		return row_locks_are_wanted(run, text);
 	return run->at.step >= run->last_end || (!run->has_begun && run->at.step < run->last_write);
 }
@@ -99,7 +79,7 @@ bool isolation_use_snapshot(struct segment *g, const struct statement_text *text
 	if (segment_is_on_writer(g) || run->at.state.txn == TXN_NONE)
 		return true;
 	if (!stream->snapshot.is_held && !sql_is_control(text->kind)) {
-		stream->claimant.is_read_committed = run->at.state.is_read_committed;
+		stream->claimant.is_read_committed = stream_traits(&run->at.state)->renews_snapshot;
 		if (takes_claims(g, text) &&
 		    !claimant_begin_snapshot(&stream->claimant, activity_id(run->options.activity)))
 			return false;
@@ -131,7 +111,7 @@ bool isolation_claim_schema(struct segment *g, const struct query_statement *sta
 	struct claimant *claimant = &run->stream->claimant;
 	union claim_buffer buffer;
 
-	if (!run->at.state.is_immediate || run->at.state.is_read_committed || !takes_claims(g, text) ||
+	if (!stream_traits(&run->at.state)->claims_schema || !takes_claims(g, text) ||
 	    !claimant_is_transaction(claimant) || !reads_schema(statement, text->kind))
 		return true;
 	claim_set_add(&claimant->locks, row_claim_init(&buffer, CLAIM_READ, MIGRATION_TABLE, ALL_COLUMNS));
@@ -149,7 +129,7 @@ static bool checks_keys_in_batch(const struct segment *g, const struct execution
 {
 	const struct stream_run *run = g->run;
 
-	if (run->at.state.txn != TXN_NONE ? !run->at.state.is_read_committed : !run->options.is_read_committed)
+	if (run->at.state.txn != TXN_NONE ? !is_read_committed(run) : run->options.url != URL_READ_COMMITTED)
 		return false;
 	if ((kind != SQL_DML && kind != SQL_WITH) || x->locks != NULL || segment_has_temporaries(g))
 		return false;

@@ -56,7 +56,7 @@ void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 	if (!step->wants_replay_value || g->run->options.signer == NULL || g->run->at.state.txn == TXN_NONE)
 		return;
 	locks->signer = g->run->options.signer;
-	search->wants_keys = g->run->at.state.is_read_committed;
+	search->wants_keys = stream_traits(&g->run->at.state)->renews_snapshot;
 	if (step->replay_value == NULL || had_no_locks(step->replay_value, locks))
 		return;
 	search->proof.is_old =

@@ -15,11 +15,11 @@
 
 void logging_note_tables(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
 {
-	const struct stream_state *state = &g->run->at.state;
+	const struct txn_traits *traits = stream_traits(&g->run->at.state);
 
 	if (g->place != PLACE_LOCK && !(g->place == PLACE_PRIVATE && g->log->has_left_lock))
 		return;
-	if (!state->is_parallel || state->begin != BEGIN_CONCURRENT || row_locks_are_wanted(g->run, text))
+	if (!traits->takes_claims || !traits->writes_privately || row_locks_are_wanted(g->run, text))
 		g->log->new_tables.needs_lock = true;
 	new_tables_note(&g->log->new_tables, statement, text->kind);
 }
@@ -49,7 +49,7 @@ bool logging_has_used_no_rows(const struct txn_log *log)
 static bool log_statement(struct segment *g, const struct execution *x, enum sql_kind kind, struct txn_cost cost,
 			  struct read_set *proof)
 {
-	const bool may_be_large = g->on.may_write && g->run->at.state.is_parallel;
+	const bool may_be_large = g->on.may_write && stream_traits(&g->run->at.state)->takes_claims;
 	const size_t bytes_max = MAX(TXN_LOG_BYTES_MAX, may_be_large ? private_bytes_max() : 0);
 	struct txn_log *log = g->log;
 
@@ -111,7 +111,7 @@ enum execution_end logging_run(struct segment *g, struct executor on, struct exe
 		read_proof_free(proof);
 		return end;
 	}
-	if (kind == SQL_RELEASE && end == EXECUTION_FAILED && g->run->at.state.is_read_committed)
+	if (kind == SQL_RELEASE && end == EXECUTION_FAILED && stream_traits(&g->run->at.state)->renews_snapshot)
 		return end; /* It has had no effect, and the writer may try it again. */
 	if (x->read_committed != NULL)
 		x->counters_after = counters_get(&c->counters);

@@ -8,7 +8,8 @@ static bool may_have_old_schema(const struct segment *g)
 {
 	const struct stream_run *run = g->run;
 
-	if (g->reader == NULL || g->is_over || run->options.url == URL_PLAIN || run->at.state.is_read_committed)
+	if (g->reader == NULL || g->is_over || run->options.url == URL_PLAIN ||
+	    stream_traits(&run->at.state)->renews_snapshot)
 		return false;
 	/* Its own DDL may be the cause. */
 	if (g->place == PLACE_PRIVATE && g->log->end.has_schema_sql)

@@ -7,7 +7,7 @@
 #ifndef GRIZZLY_ENGINE_TRANSACTION_PLACE_H
 #define GRIZZLY_ENGINE_TRANSACTION_PLACE_H
 
-#include "common/sql/statement_kind.h"
+#include "engine/transaction/txn_kind.h"
 
 enum place {
 	PLACE_READER,       /* an HTTP worker's connection, under a budget */
@@ -28,7 +28,7 @@ enum place {
 enum txn_state {
 	TXN_NONE,
 	TXN_OPEN,    /* between segments it has only read, on a snapshot that the stream holds */
-	TXN_PRIVATE, /* BEGIN CONCURRENT has written, in its log and perhaps on a kept connection */
+	TXN_PRIVATE, /* it has written privately, in its log and perhaps on a kept connection */
 	TXN_LOCK,    /* it has the write lock, and the writer has its log */
 	TXN_GROUP,   /* it is in a group of partitions, and the gateway has its state */
 };
@@ -36,7 +36,7 @@ enum txn_state {
 struct place_facts {
 	enum place here;
 	enum txn_state txn;
-	enum begin_kind begin; /* of the open transaction, or of the statement that opens one */
+	enum txn_kind txn_kind; /* of the open transaction, or of the statement that opens one */
 	bool has_temporaries;
 	bool may_write_privately; /* see private.h */
 

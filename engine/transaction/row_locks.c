@@ -6,9 +6,9 @@
 /* NULL: the transaction may lock rows. */
 static const char *refusal_of(const struct stream_state *state)
 {
-	if (state->txn != TXN_NONE && state->begin == BEGIN_READONLY)
+	if (state->txn != TXN_NONE && state->kind == KIND_SNAPSHOT)
 		return "FOR UPDATE cannot be used in a READONLY transaction";
-	if (state->txn != TXN_NONE && state->begin == BEGIN_CONCURRENT && !state->is_parallel)
+	if (state->txn != TXN_NONE && state->kind == KIND_OPTIMISTIC)
 		return "FOR UPDATE cannot be used in a CONCURRENT transaction, which blocks nobody; use the URL "
 		       "/parallel/";
 	return NULL;
@@ -21,7 +21,7 @@ bool row_locks_are_wanted(const struct stream_run *run, const struct statement_t
 	if (text->locks)
 		return run_current(run)->kind != STEP_DESCRIBE;
 	return run_current(run)->wants_advisory_lock && sql_is_read_or_dml(text->kind) &&
-	       run->options.url == URL_PARALLEL && run->options.role >= AUTH_WRITE && state->txn != TXN_NONE &&
+	       url_path_has_claims(run->options.url) && run->options.role >= AUTH_WRITE && state->txn != TXN_NONE &&
 	       refusal_of(state) == NULL;
 }
 
@@ -30,7 +30,7 @@ bool row_locks_need_writer(const struct stream_run *run, const struct statement_
 	const struct stream_state *state = &run->at.state;
 
 	return row_locks_are_wanted(run, text) &&
-	       (state->txn == TXN_NONE || !state->is_parallel || run->at.step < run->last_end);
+	       (state->txn == TXN_NONE || !stream_traits(state)->takes_claims || run->at.step < run->last_end);
 }
 
 /* NULL: only the statement's rows can make NOWAIT fail. */
@@ -38,7 +38,8 @@ static const char *obstacle_of(const struct stream_run *run)
 {
 	const struct claimant *claimant = &run->stream->claimant;
 	const struct stream_state *state = &run->at.state;
-	const bool takes_write_lock = state->txn == TXN_OPEN && !state->is_parallel && run->at.step >= run->last_end;
+	const bool takes_write_lock =
+	    state->txn == TXN_OPEN && !stream_traits(state)->takes_claims && run->at.step >= run->last_end;
 
 	if (state->is_in_group)
 		return NULL;
@@ -84,13 +85,13 @@ bool row_locks_begin(struct statement_locks *locks, const struct segment *g, con
 			      "FOR UPDATE cannot follow a read that cannot be replayed, such as an unfinished cursor");
 		return false;
 	}
-	*locks = (struct statement_locks){.search = {.statement = statement,
-						     .claimant = claimant,
-						     .is_advisory = !text->locks,
-						     .has_old_snapshot = !is_on_writer &&
-									 !g->run->at.state.is_read_committed &&
-									 g->run->last_wait <= g->run->at.step},
-					  .are_requested_at_commit = g->place == PLACE_BATCH};
+	*locks = (struct statement_locks){
+	    .search = {.statement = statement,
+		       .claimant = claimant,
+		       .is_advisory = !text->locks,
+		       .has_old_snapshot = !is_on_writer && !stream_traits(&g->run->at.state)->renews_snapshot &&
+					   g->run->last_wait <= g->run->at.step},
+	    .are_requested_at_commit = g->place == PLACE_BATCH};
 	locks->search.finder = is_on_writer ? claim_finder_for_locks(g->on.conn, claimant->all)
 					    : claim_finder_of(g->reader, claimant->all);
 	sql_put_without_locks(&locks->plain, statement->sql, statement->sql + statement->sql_len);

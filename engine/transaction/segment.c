@@ -90,7 +90,7 @@ static void fail_transaction(struct segment *g)
 
 static bool is_readonly(const struct stream_state *state)
 {
-	return state->txn != TXN_NONE && state->begin == BEGIN_READONLY;
+	return state->txn != TXN_NONE && state->kind == KIND_SNAPSHOT;
 }
 
 /* DDL is tried privately, because it may fail without the write lock. Only a worker's budget keeps that try short. */
@@ -109,7 +109,7 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 	bool has_temporaries = segment_has_temporaries(g);
 	const struct place_facts facts = {.here = g->place,
 					  .txn = state->txn,
-					  .begin = state->begin,
+					  .txn_kind = state->kind,
 					  .has_temporaries = has_temporaries,
 					  .may_write_privately = may_write_privately(g, text->kind),
 					  .kind = text->kind,
@@ -305,7 +305,7 @@ static bool is_private_commit(const struct segment *g, enum sql_kind kind, enum 
 static bool is_failed_commit(const struct segment *g, enum sql_kind kind, enum execution_end end)
 {
 	return end == EXECUTION_FAILED && (kind == SQL_COMMIT || kind == SQL_RELEASE) &&
-	       g->run->at.state.is_read_committed && g->run->error.code == QUERY_CONSTRAINT;
+	       stream_traits(&g->run->at.state)->renews_snapshot && g->run->error.code == QUERY_CONSTRAINT;
 }
 
 /* locks may be NULL. */
@@ -316,7 +316,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	const struct query_conn *c = g->on.conn;
 	bool has_result = run_current(run)->kind != STEP_SEQUENCE;
 	struct random_tape random = {
-	    .may_reserve = true, .holds = &g->log->rowids, .must_reserve = run->options.url == URL_PARALLEL};
+	    .may_reserve = true, .holds = &g->log->rowids, .must_reserve = url_path_has_claims(run->options.url)};
 	struct execution x = {.statement = statement,
 			      .remote = remote_step_reads(run),
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
@@ -345,7 +345,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	isolation_begin_statement(g, &x, text, &level);
 	if (gets_replay_value)
 		client_replay_begin(g, &x);
-	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
+	x.hides_rowids = x.is_logged && stream_traits(&run->at.state)->writes_privately && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = isolation_run(g, on, &x, text->kind);

@@ -49,7 +49,7 @@ size_t stream_bytes(const struct stream *s)
 /* A transaction takes the write lock if it does not end as expected, which a parallel one should avoid. */
 static bool script_may_end(const struct stream_run *run, const struct query_statement *script)
 {
-	return run->options.url != URL_PARALLEL || script->sql == NULL ||
+	return !url_path_has_claims(run->options.url) || script->sql == NULL ||
 	       sql_has_token(script->sql, script->sql + script->sql_len, "COMMIT END");
 }
 
@@ -100,7 +100,7 @@ void stream_run_fini(struct stream_run *run)
 void stream_run_repeat(struct stream_run *run)
 {
 	const bool is_whole = run->has_begun && run->begun.step < run->last_end && run->begun.step < run->last_write;
-	const bool may_write = run->options.role >= AUTH_WRITE && run->at.state.begin != BEGIN_READONLY;
+	const bool may_write = run->options.role >= AUTH_WRITE && run->at.state.kind != KIND_SNAPSHOT;
 
 	assert(health_is_aborted(run->at.state.health));
 	if (is_whole && may_write && run->repeat != REPEAT_EXCLUSIVE && run->next != PLACE_FAILED &&
@@ -131,7 +131,7 @@ void stream_run_go_on(struct stream_run *run)
 		txn_log_clear(&stream->log);
 		store_release(stream->holds, &stream->snapshot);
 	}
-	if (stream->state.is_read_committed && stream->state.txn == TXN_OPEN && stream->conn == NULL)
+	if (stream_traits(&stream->state)->renews_snapshot && stream->state.txn == TXN_OPEN && stream->conn == NULL)
 		store_release(stream->holds, &stream->snapshot); /* Without writes, a new one costs nothing. */
 	if (run->has_saved) {
 		buf_fini(&stream->temporaries);
@@ -202,7 +202,7 @@ void stream_run_end_early(struct stream_run *run)
 	    activity_is_cancelled(run->options.activity))
 		return;
 	stream_run_note(run, QUERY_OK);
-	run->stream->log.end.has_gap |= !run->at.state.is_read_committed;
+	run->stream->log.end.has_gap |= !stream_traits(&run->at.state)->renews_snapshot;
 	run->next = PLACE_DONE;
 }
 
@@ -229,7 +229,7 @@ static bool needs_lock(const struct segment *g)
 	if (run->next == PLACE_FAILED && store_trial_error(g->on.conn->db, &(struct errmsg){0}) != DB_OK)
 		return true; /* The writer reports why the store refuses its pages. */
 	if (g->is_over_budget)
-		return !run->at.state.is_parallel || !private_may_stay(run, g->log);
+		return !stream_traits(&run->at.state)->takes_claims || !private_may_stay(run, g->log);
 	return run->next != PLACE_FAILED && run->next != PLACE_CLAIMS && run->at.state.txn == TXN_PRIVATE &&
 	       !private_may_stay(run, g->log);
 }
@@ -326,7 +326,7 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 	struct pooled_conn *p;
 
 	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
-	assert(s->state.begin == BEGIN_CONCURRENT);
+	assert(stream_traits(&s->state)->writes_privately);
 	if (s->log.is_slow && !g.is_slow) {
 		run->next = PLACE_SLOW_PRIVATE;
 		return;
@@ -365,12 +365,12 @@ void stream_run_end_wait(struct stream_run *run)
 	if (s->state.txn == TXN_LOCK) /* Its wait for a row has interrupted this claim, which is granted at once. */
 		claimant_claim_write_lock(&s->claimant, 0);
 	if (claimant_is_stale(&s->claimant) ||
-	    (s->snapshot.is_held && (s->state.is_read_committed || run->awaits_schema))) {
+	    (s->snapshot.is_held && (stream_traits(&s->state)->renews_snapshot || run->awaits_schema))) {
 		txn_log_move(&s->log);
 		store_release(s->holds, &s->snapshot);
 	}
 	run->awaits_schema = false;
-	if (txn_log_is_replayed_often(&s->log) && !s->state.is_read_committed)
+	if (txn_log_is_replayed_often(&s->log) && !stream_traits(&s->state)->renews_snapshot)
 		claimant_claim_tables(&s->claimant);
 }
 

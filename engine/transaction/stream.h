@@ -21,6 +21,7 @@
 #include "engine/transaction/conn_pool.h"
 #include "engine/transaction/health.h"
 #include "engine/transaction/place.h"
+#include "engine/transaction/txn_kind.h"
 #include "engine/transaction/txn_log.h"
 
 #define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
@@ -44,15 +45,17 @@ struct stream_state {
 	struct conn_state conn;
 	enum txn_state txn;
 	enum health health; /* see run_apply() */
-	enum begin_kind begin;
-	uint32_t turn_ms; /* see turn.h; 0: the default */
-	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
-	bool is_read_committed; /* see read_committed.h */
-	bool is_immediate;      /* it began with BEGIN IMMEDIATE, whatever `begin` says */
+	enum txn_kind kind; /* of the open transaction, or of the one that the current statement may begin */
+	uint32_t turn_ms;   /* see turn.h; 0: the default */
 	bool is_closed;
 	bool is_in_group;                          /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
+
+static inline const struct txn_traits *stream_traits(const struct stream_state *state)
+{
+	return &txn_traits_of[state->kind];
+}
 
 /* Whether the master has a transaction for the stream, which may be aborted. */
 static inline bool stream_has_transaction(const struct stream_state *state)
@@ -90,12 +93,6 @@ struct run_point {
 	bool has_committed; /* under the idempotency key */
 };
 
-enum stream_url {
-	URL_PLAIN,
-	URL_CONCURRENT, /* every BEGIN that may write is BEGIN CONCURRENT */
-	URL_PARALLEL,   /* see stream_state.is_parallel */
-};
-
 /* See keyed_run.h. */
 struct run_key {
 	char id[KEY_ID_SIZE];
@@ -108,8 +105,7 @@ struct stream_run;
 struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;
-	enum stream_url url;
-	bool is_read_committed;             /* the path is /read-committed/, whose url is URL_PARALLEL */
+	enum url_path url;
 	uint64_t turn_ms, turn_max_ms;      /* query.turn_ms and query.timeout_max_ms */
 	struct query_read_limits limits;    /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct stream_loss *loss;     /* needed to run any step */

@@ -189,12 +189,12 @@ bool forward_resends_locked(struct forward *f, const struct query_error *error)
 
 static bool is_parallel(const struct front_request *req)
 {
-	return req->hrana != NULL && req->hrana->url == URL_PARALLEL;
+	return req->hrana != NULL && url_path_has_claims(req->hrana->url);
 }
 
 static const char *explain_missing_path(const struct front_request *req)
 {
-	if (strstr(http_request_path(req->http), "/read-committed/") != NULL)
+	if (req->hrana->url == URL_READ_COMMITTED)
 		return "the master runs a release before 0.7.0, which has no /read-committed/: finish the upgrade";
 	return "the master runs a release before 0.5.0, which has no /parallel/: finish the upgrade, or use the URL "
 	       "without that path";

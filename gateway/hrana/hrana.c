@@ -14,10 +14,6 @@
 #include "gateway/parsed_size.h"
 #include "gateway/rights.h"
 
-#define CONCURRENT_PREFIX     "/concurrent/"
-#define PARALLEL_PREFIX       "/parallel/"
-#define READ_COMMITTED_PREFIX "/read-committed/"
-
 #define STREAM_IN_USE "the stream's cursor was not read to its end, or its last request is still running"
 
 /* A response that breaks off has no baton, so a driver that would then drop its own gets this much in one piece. */
@@ -74,18 +70,6 @@ static enum pipeline_form form_of(const char *path)
 	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
 }
 
-static bool is_read_committed(const char *path)
-{
-	return strncmp(path, READ_COMMITTED_PREFIX, strlen(READ_COMMITTED_PREFIX)) == 0;
-}
-
-static enum stream_url url_of(const char *path)
-{
-	if (strncmp(path, PARALLEL_PREFIX, strlen(PARALLEL_PREFIX)) == 0 || is_read_committed(path))
-		return URL_PARALLEL;
-	return strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0 ? URL_CONCURRENT : URL_PLAIN;
-}
-
 /* The shell asks for autocommit mode as Turso's drivers do, but it replays its transaction after an HTTP error. Released
  * shells can be told only by their headers: a time limit, Accept, and no User-Agent. */
 static bool may_drop_baton(const struct http_request *http)
@@ -101,7 +85,7 @@ static bool may_drop_baton(const struct http_request *http)
 /* A forwarding node has parsed the body, and needs the error's status. */
 static bool may_report_unparsed(const struct http_request *http)
 {
-	if (url_of(http_request_path(http)) == URL_PARALLEL)
+	if (url_path_has_claims(url_path_of(http_request_path(http))))
 		return http_request_header(http, FORWARDED_HEADER) == NULL;
 	return may_drop_baton(http);
 }
@@ -111,7 +95,7 @@ static const char *put_unparsed(const struct http_request *http, const void *bod
 {
 	enum pipeline_form form = form_of(http_request_path(http));
 
-	if (url_of(http_request_path(http)) == URL_PARALLEL)
+	if (url_path_has_claims(url_path_of(http_request_path(http))))
 		return unparsed_put_results(out, form, body, len, error) ? content_type_of_form(form) : NULL;
 	return unparsed_put_failure(out, form, body, len, error) ? content_type_of_form(form) : NULL;
 }
@@ -124,8 +108,9 @@ struct http_refusal_hook frontend_hrana_refusal_hook(void)
 static void fail_unparsed(struct front_request *req, const void *body, size_t len, const struct query_error *error)
 {
 	static const char probe[] = "_autocommit\"";
-	bool needs_baton = may_report_unparsed(req->http) && len > 0 &&
-			   (req->hrana->url == URL_PARALLEL || memmem(body, len, probe, sizeof(probe) - 1) != NULL);
+	bool needs_baton =
+	    may_report_unparsed(req->http) && len > 0 &&
+	    (url_path_has_claims(req->hrana->url) || memmem(body, len, probe, sizeof(probe) - 1) != NULL);
 	struct buf out = {0};
 	const char *content_type = needs_baton ? put_unparsed(req->http, body, len, error, &out) : NULL;
 
@@ -149,11 +134,10 @@ static enum query_code read_key(struct hrana *h, struct query_error *error)
 		return QUERY_OK;
 	if (pipeline_is_cursor(&h->pipeline) || pipeline_is_v1(&h->pipeline))
 		return query_error_set(error, QUERY_BAD_REQUEST, IDEMPOTENCY_KEY_HEADER " works only for pipelines");
-	if (h->url != URL_PARALLEL && !key_is_uuid7(value))
+	if (!url_path_has_claims(h->url) && !key_is_uuid7(value))
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       IDEMPOTENCY_KEY_HEADER " must be a UUIDv7 here; other keys work only for "
-							      "pipelines at " PARALLEL_PREFIX
-							      " and " READ_COMMITTED_PREFIX);
+							      "pipelines at /parallel/ and /read-committed/");
 	if (run_key_init(&h->key, value, h->req->query->activity->token, &h->pipeline, &h->baton, error) != QUERY_OK)
 		return error->code;
 	if (h->req->query->role < AUTH_WRITE)
@@ -187,8 +171,7 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	h->url = url_of(path);
-	h->is_read_committed = is_read_committed(path);
+	h->url = url_path_of(path);
 	parsed_size_begin();
 	if (parsed_size_end(http, false, pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error),
 			    &error) != QUERY_OK) {
@@ -256,7 +239,7 @@ static const struct replay_signer *signer_of(struct hrana *h)
 		return NULL;
 	auth_get_secret(frontend_get_options(h->req->worker->frontend)->auth, h->signer.secret);
 	h->signer.token_name = h->req->query->activity->token;
-	h->signer.encrypts = h->is_read_committed && auth_grant_is_restricted(http_request_grant(h->req->http));
+	h->signer.encrypts = h->url == URL_READ_COMMITTED && auth_grant_is_restricted(http_request_grant(h->req->http));
 	return &h->signer;
 }
 
@@ -286,7 +269,6 @@ static void begin_run(struct hrana *h)
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
 					    .url = h->url,
-					    .is_read_committed = h->is_read_committed,
 					    .turn_ms = config->query.turn_ms,
 					    .turn_max_ms = config->query.timeout_max_ms,
 					    .loss = &h->loss,
@@ -474,7 +456,7 @@ static bool stays_in_transaction(const struct hrana *h)
 /* At /parallel/, a refusal must succeed even if there is no room for a stream, so the SQL that it stores is dropped. */
 static bool must_keep_stream(const struct hrana *h)
 {
-	return stream_run_needs_stream(&h->run) && !(h->is_refused && h->url == URL_PARALLEL);
+	return stream_run_needs_stream(&h->run) && !(h->is_refused && url_path_has_claims(h->url));
 }
 
 /* False: the master would have to keep the stream, and cannot. Clients of /v2 and of cursors take a null baton for a
@@ -498,8 +480,8 @@ static bool put_baton(struct hrana *h)
 
 size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
 {
-	bool needs_baton =
-	    h->url == URL_PARALLEL ? h->pipeline.baton != NULL : h->drops_baton && baton_has_transaction(&h->baton);
+	bool needs_baton = url_path_has_claims(h->url) ? h->pipeline.baton != NULL
+						       : h->drops_baton && baton_has_transaction(&h->baton);
 
 	return (needs_baton || hrana_is_keyed(h)) && !pipeline_is_cursor(&h->pipeline) ? UNBROKEN_BYTES : usual;
 }

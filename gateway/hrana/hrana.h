@@ -25,9 +25,8 @@
 struct hrana {
 	struct front_request *req;
 	struct pipeline pipeline;
-	enum stream_url url;
-	bool is_read_committed; /* as in struct run_options */
-	bool drops_baton;       /* see pipeline_tracks_autocommit() */
+	enum url_path url;
+	bool drops_baton; /* see pipeline_tracks_autocommit() */
 	struct baton baton;
 	bool has_key;       /* the request has the header IDEMPOTENCY_KEY_HEADER */
 	struct run_key key; /* its id is "" unless the request may also commit */

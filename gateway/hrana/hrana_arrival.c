@@ -36,7 +36,8 @@ static bool asks_for_locks(const struct pipeline *p)
 /* Outside /parallel/, only the clients that replay transactions themselves pay for the head start. */
 static bool waits_for_replays(const struct hrana *h)
 {
-	return h->url == URL_PARALLEL || h->has_key || h->pipeline.wants_replay_values || asks_for_locks(&h->pipeline);
+	return url_path_has_claims(h->url) || h->has_key || h->pipeline.wants_replay_values ||
+	       asks_for_locks(&h->pipeline);
 }
 
 static bool writes_with_locks(const struct hrana *h)
@@ -44,7 +45,9 @@ static bool writes_with_locks(const struct hrana *h)
 	const struct pipeline *p = &h->pipeline;
 	bool is_in_transaction = baton_has_transaction(&h->baton);
 
-	for (const struct pipeline_step *s = p->steps; h->is_read_committed && s < p->steps + p->step_count; s++) {
+	if (h->url != URL_READ_COMMITTED)
+		return false;
+	for (const struct pipeline_step *s = p->steps; s < p->steps + p->step_count; s++) {
 		if (is_in_transaction && step_executes(s) && (s->statement.sql == NULL || sql_may_write(s->text.kind)))
 			return true;
 		is_in_transaction |= step_executes(s) && sql_is_control(s->text.kind);
@@ -55,7 +58,7 @@ static bool writes_with_locks(const struct hrana *h)
 /* A parked request would keep them from the replays. The partitions delay its row locks instead. */
 static bool may_have_key_locks(const struct hrana *h)
 {
-	return (h->url != URL_PARALLEL || !atomic_load(&h->req->worker->frontend->group_claims)) &&
+	return (!url_path_has_claims(h->url) || !atomic_load(&h->req->worker->frontend->group_claims)) &&
 	       frontend_get_catalog(h->req->http) != NULL;
 }
 

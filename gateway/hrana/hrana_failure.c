@@ -48,7 +48,7 @@ static bool needs_baton(const struct hrana *h)
 {
 	if (h->req->is_forwarded)
 		return false;
-	if (h->url == URL_PARALLEL)
+	if (url_path_has_claims(h->url))
 		return h->pipeline.baton != NULL || pipeline_leaves_work_open(&h->pipeline);
 	return h->drops_baton && (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
 }

@@ -50,7 +50,7 @@ static void on_body(void *arg, const void *bytes, size_t len)
 	else
 		step_results_feed_json(&q->steps.results, bytes, len);
 	if (a->out.len <
-	    (h->url == URL_PARALLEL || hrana_is_keyed(h) ? hrana_piece_bytes(h, PIECE_BYTES) : PIECE_BYTES))
+	    (url_path_has_claims(h->url) || hrana_is_keyed(h) ? hrana_piece_bytes(h, PIECE_BYTES) : PIECE_BYTES))
 		return;
 	a->sent_bytes += a->out.len;
 	if (hrana_open_reply(h) && hrana_prepare_piece(h)) {

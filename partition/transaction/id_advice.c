@@ -130,14 +130,14 @@ bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statemen
 
 	if (find_bulk_insert(h, statement, &table, &error) != QUERY_OK) {
 		log_warn("cannot tell whether an INSERT has generated ids: %s", error.message);
-		return h->url == URL_PARALLEL;
+		return url_path_has_claims(h->url);
 	}
-	if (table != NULL && h->url != URL_PARALLEL) {
+	if (table != NULL && !url_path_has_claims(h->url)) {
 		pthread_mutex_lock(&f->mutex);
 		sqlite3_snprintf(sizeof(f->bulk_insert_table), f->bulk_insert_table, "%s", table->name);
 		pthread_mutex_unlock(&f->mutex);
 	}
-	return table != NULL && h->url == URL_PARALLEL;
+	return table != NULL && url_path_has_claims(h->url);
 }
 
 /* ---- PARTITION BY */

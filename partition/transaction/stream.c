@@ -171,10 +171,9 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 	if (!open_level(h, NULL))
 		return false;
 	/* As on one cluster, a transaction that ends in the same request does not risk a conflict. */
-	h->stream->in_group->is_lockless =
-	    run->at.state.begin == BEGIN_CONCURRENT && !run->at.state.is_parallel && run->at.step >= run->last_end;
+	h->stream->in_group->is_lockless = run->at.state.kind == KIND_OPTIMISTIC && run->at.step >= run->last_end;
 	if (run->repeat == REPEAT_EXCLUSIVE ||
-	    (run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE")))
+	    (run->at.state.kind == KIND_WRITE_LOCK && sql_take(&text, "BEGIN EXCLUSIVE")))
 		return call(h, STREAM_LOCK_ALL);
 	return pass(run);
 }
@@ -287,7 +286,7 @@ static bool adopt_transaction(struct hrana *h)
 			return false;
 	assert(h->stream->in_group != NULL); /* The log begins with BEGIN or SAVEPOINT. */
 	h->stream->in_group->before = s->log.before;
-	h->stream->in_group->is_lockless = state->begin == BEGIN_CONCURRENT && !state->is_parallel;
+	h->stream->in_group->is_lockless = state->kind == KIND_OPTIMISTIC;
 	txn_log_clear(&s->log);
 	store_release(s->holds, &s->snapshot);
 	claimant_release(&s->claimant);
@@ -344,12 +343,13 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 	const struct stream_txn *t = h->stream->in_group;
 	bool prefers_cut = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0 ||
 			   run->options.role < AUTH_WRITE || pipeline_is_cursor(run->pipeline);
-	bool reads_in_txn = t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || run->at.state.is_parallel ||
-			    run->repeat != REPEAT_NONE || (t->is_lockless && !prefers_cut);
+	bool reads_in_txn = t->txn != NULL || run->at.state.kind == KIND_WRITE_LOCK ||
+			    stream_traits(&run->at.state)->takes_claims || run->repeat != REPEAT_NONE ||
+			    (t->is_lockless && !prefers_cut);
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);
-	if (writes && run->at.state.begin == BEGIN_READONLY)
+	if (writes && run->at.state.kind == KIND_SNAPSHOT)
 		return fail_statement(&h->run, "SQLITE_READONLY", "attempt to write in a READONLY transaction", "");
 	return call(h, writes || (reads_in_txn && t->cut == NULL) ? STREAM_EXECUTE : STREAM_READ);
 }
@@ -392,8 +392,9 @@ bool hrana_run_in_group(struct hrana *h)
 		return ask_query(h);
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);
-	if (run->at.state.txn != TXN_NONE && run->at.state.is_parallel && h->stream->in_group->cut == NULL &&
-	    pragma_takes_write_lock(statement.sql, statement.sql_len) && is_one_statement(&statement))
+	if (run->at.state.txn != TXN_NONE && stream_traits(&run->at.state)->takes_claims &&
+	    h->stream->in_group->cut == NULL && pragma_takes_write_lock(statement.sql, statement.sql_len) &&
+	    is_one_statement(&statement))
 		return call(h, STREAM_LOCK_ALL);
 	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
 		return true;

@@ -241,7 +241,7 @@ static void on_read(struct slow_fill *fill)
 	const struct query_error *error = &c->fill.error;
 
 	log_set_request_id(c->h->req->query->trace_id);
-	if (c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY && !pragma_ignores_data(c->request->statements))
+	if (c->t != NULL && c->h->run.at.state.kind != KIND_SNAPSHOT && !pragma_ignores_data(c->request->statements))
 		remember_read(c, error);
 	if (error->code == QUERY_OK)
 		end_results(c, true, &c->fill.error);
@@ -694,7 +694,7 @@ static void start_operation(struct stream_call *c)
 	if (*txn == NULL && (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) != NULL &&
 	    c->t != NULL) {
 		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
-		if (h->run.at.state.is_parallel)
+		if (stream_traits(&h->run.at.state)->takes_claims)
 			group_txn_set_parallel(*txn, h->run.repeat != REPEAT_NONE);
 	}
 	if (stream->log.end.has_gap) {

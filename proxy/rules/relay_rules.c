@@ -8,13 +8,6 @@
 
 #define RQLITE_QUERY "/db/query" /* A node refuses writes at all paths with this prefix. */
 
-static const char *const prefixes[] = {
-    [PREFIX_NONE] = "",
-    [PREFIX_CONCURRENT] = "/concurrent",
-    [PREFIX_PARALLEL] = "/parallel",
-    [PREFIX_READ_COMMITTED] = "/read-committed",
-};
-
 static const char *const paths[] = {
     [FORM_V2_PIPELINE] = "/v2/pipeline",
     [FORM_V3_PIPELINE] = "/v3/pipeline",
@@ -29,34 +22,24 @@ static bool take_prefix(const char **text, const char *prefix)
 	return has_prefix;
 }
 
-static enum path_prefix take_path_prefix(const char **path)
+static enum url_path take_path_prefix(const char **path)
 {
-	for (enum path_prefix prefix = PREFIX_CONCURRENT; prefix <= PREFIX_READ_COMMITTED; prefix++)
-		if (take_prefix(path, prefixes[prefix]))
-			return prefix;
-	return PREFIX_NONE;
+	const enum url_path prefix = url_path_of(*path);
+
+	*path += strlen(url_path_text(prefix));
+	return prefix;
 }
 
-const char *prefix_text(enum path_prefix prefix)
-{
-	return prefixes[prefix];
-}
-
-bool prefix_parse(const char *text, enum path_prefix *prefix)
+bool prefix_parse(const char *text, enum url_path *prefix)
 {
 	*prefix = take_path_prefix(&text);
-	return strcmp(text, "/") == 0 || (text[0] == '\0' && *prefix != PREFIX_NONE);
+	return strcmp(text, "/") == 0 || (text[0] == '\0' && *prefix != URL_PLAIN);
 }
 
-bool prefix_is_parallel(enum path_prefix prefix)
-{
-	return prefix == PREFIX_PARALLEL || prefix == PREFIX_READ_COMMITTED;
-}
-
-bool path_is_hrana(const char *path, enum path_prefix default_prefix, struct hrana_route *route)
+bool path_is_hrana(const char *path, enum url_path default_prefix, struct hrana_route *route)
 {
 	route->prefix = take_path_prefix(&path);
-	if (route->prefix == PREFIX_NONE)
+	if (route->prefix == URL_PLAIN)
 		route->prefix = default_prefix;
 	if (strncmp(path, "//", 2) == 0) /* libSQL's Rust driver appends its path to the URL's final slash. */
 		path++;

@@ -2,24 +2,19 @@
 #ifndef GRIZZLY_PROXY_RULES_RELAY_RULES_H
 #define GRIZZLY_PROXY_RULES_RELAY_RULES_H
 
+#include "common/api/url_path.h"
 #include "common/json/framer.h"
 #include "engine/hrana/pipeline.h"
 
-/* The path of an application's URL, which chooses the kind of its transactions. */
-enum path_prefix { PREFIX_NONE, PREFIX_CONCURRENT, PREFIX_PARALLEL, PREFIX_READ_COMMITTED };
-
-const char *prefix_text(enum path_prefix prefix);              /* without a final slash */
-bool prefix_parse(const char *text, enum path_prefix *prefix); /* with or without one */
-/* Each node that has such a prefix takes idempotency keys there, and reports a lost stream with status 200. */
-bool prefix_is_parallel(enum path_prefix prefix);
+bool prefix_parse(const char *text, enum url_path *prefix); /* with or without a final slash */
 
 struct hrana_route {
-	enum path_prefix prefix;
+	enum url_path prefix;
 	enum pipeline_form form;
 };
 
 /* Whether the path takes a pipeline or cursor of Hrana 2 or 3. A path without a prefix gets the default. */
-bool path_is_hrana(const char *path, enum path_prefix default_prefix, struct hrana_route *route);
+bool path_is_hrana(const char *path, enum url_path default_prefix, struct hrana_route *route);
 const char *path_of_form(enum pipeline_form form); /* without a prefix */
 /* Whether its response goes on for as long as the client stays, and must not be delayed. */
 bool path_is_live(const char *path);

@@ -233,7 +233,7 @@ static void check_unparsed(const struct buf *body, const struct query_error *err
 }
 
 /* False: the stream is closed. */
-static bool run_line(struct stream *stream, enum stream_url url, const char *p, const char *end)
+static bool run_line(struct stream *stream, enum url_path url, const char *p, const char *end)
 {
 	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
 	const struct stream_loss no_loss = {0};
@@ -284,7 +284,7 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 	return goes_on;
 }
 
-static void run_input(const uint8_t *data, size_t size, enum stream_url url)
+static void run_input(const uint8_t *data, size_t size, enum url_path url)
 {
 	const char *p = (const char *)data, *line_end;
 	struct stream stream = {.claimant.all = claims};

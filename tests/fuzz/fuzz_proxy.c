@@ -164,8 +164,8 @@ static void check_others(struct span text, struct span response)
 	relayed.content_type = "application/sql";
 	relayed.options = span_of(&path).p;
 	relayed_effect_of(&relayed);
-	if (path_is_hrana(relayed.options, PREFIX_PARALLEL, &route))
-		FUZZ_CHECK(prefix_text(route.prefix) != NULL && path_of_form(route.form) != NULL);
+	if (path_is_hrana(relayed.options, URL_PARALLEL, &route))
+		FUZZ_CHECK(url_path_text(route.prefix) != NULL && path_of_form(route.form) != NULL);
 	failure_of_status(&failure, 503, false, response.p, span_len(response));
 	FUZZ_CHECK(failure.kind != NO_FAILURE && failure.error.code != QUERY_OK);
 	master_clock_read(&(struct master_clock){0}, response, 0, (struct local_time){0});

@@ -20,7 +20,7 @@ common/wal
 common/store                   common/wal
 common/store/adoption          common/store
 common/http                    common/auth common/sql common/api
-common/client                  common/auth common/http
+common/client                  common/auth common/api common/http
 common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
 common/feed                    common/auth common/sql common/api

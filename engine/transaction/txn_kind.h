@@ -1,0 +1,36 @@
+/*
+ * txn_kind.h - the kinds of transaction: which one a statement begins at each path, and what each does. Pure.
+ * docs/reference/transaction-rules.md has the same table for users.
+ */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_TXN_KIND_H
+#define GRIZZLY_ENGINE_TRANSACTION_TXN_KIND_H
+
+#include "common/api/url_path.h"
+#include "common/sql/statement_kind.h"
+
+enum txn_kind {
+	KIND_DEFERRED,   /* takes the write lock at its first write; also a statement outside a transaction */
+	KIND_WRITE_LOCK, /* takes it at BEGIN */
+	KIND_OPTIMISTIC, /* blocks nobody, and fails at COMMIT if a result has changed */
+	KIND_SNAPSHOT,
+	KIND_CLAIMS, /* waits for those that use the same rows, instead of failing at COMMIT */
+	KIND_CLAIMS_IMMEDIATE,
+	KIND_CLAIMS_THEN_LOCK,
+	KIND_READ_COMMITTED,        /* see read_committed.h */
+	KIND_READ_COMMITTED_READER, /* of a role that cannot write */
+	KIND_COUNT
+};
+
+struct txn_traits {
+	bool writes_privately; /* on a connection of conn_pool.h, as far as private.h allows */
+	bool takes_claims;
+	bool claims_schema;   /* see isolation_claim_schema() */
+	bool renews_snapshot; /* for each statement */
+};
+
+extern const struct txn_traits txn_traits_of[KIND_COUNT];
+
+/* The kind that the statement begins outside a transaction. may_write: the client's role does. */
+enum txn_kind txn_kind_choose(enum url_path path, const struct statement_text *text, bool may_write);
+
+#endif
