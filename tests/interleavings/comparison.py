@@ -5,10 +5,11 @@ PostgreSQL first gets the same steps in the same order. Only if it responds diff
 import functools
 import itertools
 
-from interleavings.differences import LOCKS_AGAIN, NO_SHARED_LOCK, RUNS_AGAIN, WAKE_ORDER, Difference, describe
+from interleavings.differences import (ANOTHER_OUTCOME, EARLY_VIOLATION, EXTRA_WAIT, LOCKS_AGAIN, MISSING_WAIT,
+                                       NO_SHARED_LOCK, RUNS_AGAIN, WAKE_ORDER, Difference, describe)
 from interleavings.footprints import Tracer
 from interleavings.guided import GuidedRun
-from interleavings.history import DEADLOCK
+from interleavings.history import DEADLOCK, record
 from interleavings.interleaving import SESSIONS
 from interleavings.schemas import FOREIGN_KEYS
 
@@ -25,6 +26,15 @@ def other_orders(orders, last):
     for at in range(last, -1, -1):
         for order in itertools.islice(itertools.permutations(orders[at]), 1, None):
             yield [*orders[:at], order, *orders[at + 1:]]
+
+
+def results_of(session, history):
+    return [event.responses[session] for event in history if session in event.responses]
+
+
+def outcome(interleaving, history, session, number):
+    """The result of one of the session's statements, and the stored rows."""
+    return results_of(session, history)[number:number + 1], history[-len(interleaving.schema.tables):]
 
 
 class Comparison:
@@ -44,10 +54,10 @@ class Comparison:
                     return Difference(name, at, session, expected.get(session))
         return None
 
-    def best_guided_run(self, interleaving, history):
+    def best_guided_run(self, interleaving, history, passes_extra_waits=False):
         """The order of responses does not tell in which order the server has run the woken statements."""
         def attempt(orders):
-            run = GuidedRun(self.postgresql, self.tracer(interleaving.schema))
+            run = GuidedRun(self.postgresql, self.tracer(interleaving.schema), passes_extra_waits)
             return run.run(interleaving, history, orders), orders
 
         best, orders = attempt(list(likely_orders(history)))
@@ -75,13 +85,26 @@ class Comparison:
             not first.expected or first.expected.error or "SKIP LOCKED" in history[first.at].step.statement.sql)
         return LOCKS_AGAIN if is_about_locks else RUNS_AGAIN
 
+    def with_consequence(self, interleaving, history, difference):
+        """A guided run cannot show what PostgreSQL does after a wait of its own, so it runs the interleaving alone."""
+        if difference.expected or not difference.name.endswith((MISSING_WAIT, EARLY_VIOLATION)):
+            return difference
+        own_history = []
+        record(self.postgresql, interleaving, own_history)
+        statement = difference.session, len(results_of(difference.session, history[:difference.at]))
+        if outcome(interleaving, own_history, *statement) == outcome(interleaving, history, *statement):
+            return difference
+        return difference._replace(name=difference.name + ANOTHER_OUTCOME)
+
     def differences(self, interleaving, history):
         first = self.first_difference(interleaving, history)
         if not first:
             return []
         run, orders = self.best_guided_run(interleaving, history)
+        if run.at < len(history) and EXTRA_WAIT in run.differences[-1].name:  # The later results count too.
+            run, orders = self.best_guided_run(interleaving, history, passes_extra_waits=True)
         # Before the first difference, PostgreSQL has had the same waits, and only the end of the guided run matters.
         found = [difference for difference in run.differences if difference.at >= min(first.at, run.at)]
-        if found and found[0].at <= first.at:
-            return found
-        return [first._replace(name=self.cause(interleaving, history, orders, first)), *found]
+        if not found or found[0].at > first.at:
+            found.insert(0, first._replace(name=self.cause(interleaving, history, orders, first)))
+        return [self.with_consequence(interleaving, history, difference) for difference in found]

@@ -12,6 +12,7 @@ WAKE_ORDER = "woken sessions continue in another order that PostgreSQL also allo
 ROW_ORDER = "a waiting statement keeps the rows that come earlier in SQLite's order"
 EARLY_TRIGGER = "SQLite runs a row's trigger before a later row fails"
 QUEUE_WAIT = "a wait for a free row that a waiting statement has not reached"
+QUEUE_REFUSAL = "NOWAIT fails for a free row that a waiting statement has not reached"
 EARLY_VIOLATION = "not reached: a statement violates a constraint in one system while it waits in the other"
 
 LISTED = (PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER,
@@ -19,6 +20,14 @@ LISTED = (PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED
 
 # `at` is an index into the history, and `expected` is PostgreSQL's Result for the session, or None if it waits.
 Difference = collections.namedtuple("Difference", "name at session expected")
+
+EXTRA_WAIT, MISSING_WAIT = ": waits, but in PostgreSQL: ", ", but in PostgreSQL: waits"
+ANOTHER_OUTCOME = ", and its result or a stored row differs"
+
+
+def is_only_a_wait(name):
+    """Whether an unlisted difference leaves all results and stored rows as they are in PostgreSQL."""
+    return name in (QUEUE_WAIT, EARLY_VIOLATION) or EXTRA_WAIT in name or name.endswith(MISSING_WAIT)
 
 
 def describe(statement, actual, expected):

@@ -37,6 +37,12 @@ def implied_reads(schema, change):
     (account, entry), (table, old, new) = schema.tables, change
     reads, parents = [], []
     checks = [search(table, key, change.values(new, key)) for key in table.unique_keys if new and change.alters(key)]
+    for index in table.unique_indexes if new else ():
+        if change.alters(index.inputs(table)):
+            row = dict(zip(table.columns, new))
+            checks.append(Read(table, table.columns, index.duplicates(row)))
+            # The claim on the key ignores the index's WHERE.
+            reads.append(Read(table, index.inputs(table), index._replace(where="").duplicates(row)))
     if schema.feature == "trigger" and table is entry:
         reads = [search(account, account.key, change.values(row, entry.extra)) for row in change.rows()]
     if schema.feature in FOREIGN_KEYS and table is entry and new and change.alters(entry.extra):
@@ -54,7 +60,7 @@ def scan_orders(locks, contents):
     """Grizzly finds a statement's rows with a query of its own, which may use any index."""
     yield locks
     for table, rows in contents.items():
-        for index in table.unique_keys + table.indexes:
+        for index in table.unique_keys + table.indexes + [index.columns for index in table.unique_indexes]:
             places = list(map(table.columns.index, index))
             ordered = sorted(rows, key=lambda row: [(row[i] is not None, row[i]) for i in places])
             yield [lock for row in ordered if (lock := (table, row[:len(table.key)])) in locks]
@@ -111,7 +117,7 @@ class Tracer:
         _, attempts, changes = self.run(contents, sql.replace(" FOR UPDATE SKIP LOCKED", ""))
         implied = combined(implied_reads(self.schema, change) for change in attempts)
         if statement.kind == "DO UPDATE WHERE":  # It locks the row even if its condition is false.
-            attempts = self.run(contents, sql.partition(" WHERE")[0])[1]
+            attempts = self.run(contents, re.sub("(DO UPDATE .*?) WHERE .*", r"\1", sql))[1]
         return implied._replace(reads=[*statement.reads, *implied.reads] if changes else (), changes=changes,
                                 locks=[change.lock() for change in attempts if change.old])
 

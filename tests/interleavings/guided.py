@@ -8,8 +8,8 @@ import collections
 import functools
 import itertools
 
-from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT,
-                                       ROW_ORDER, Difference, describe)
+from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM, QUEUE_REFUSAL,
+                                       QUEUE_WAIT, ROW_ORDER, Difference, describe)
 from interleavings.footprints import combined, up_to_first_of
 from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE, VIOLATIONS
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT
@@ -59,8 +59,8 @@ def without_rows(step, locks):
 
 
 class GuidedRun:
-    def __init__(self, postgresql, tracer):
-        self.postgresql, self.tracer = postgresql, tracer
+    def __init__(self, postgresql, tracer, passes_extra_waits):
+        self.postgresql, self.tracer, self.passes_extra_waits = postgresql, tracer, passes_extra_waits
         self.transactions = collections.defaultdict(Transaction)
         self.waiting = {}  # the step of each session
         self.wanted = collections.defaultdict(list)  # the executions of those steps that were tried out
@@ -144,9 +144,11 @@ class GuidedRun:
         cause = next((cause for cause in possible_causes if cause in causes), None)
         if not cause and not actual and expected.error in VIOLATIONS:
             cause = EARLY_VIOLATION
+        if not cause and not actual and self.passes_extra_waits:
+            cause = describe(step.statement, actual, expected)
         if not cause:
             self.fail(step, actual, expected)
-        self.note(cause, step, expected)
+        self.note(QUEUE_REFUSAL if actual and cause == QUEUE_WAIT else cause, step, expected)
 
     def check_wait(self, step, expected):
         """The step would not wait in PostgreSQL if it began now. But one that has begun to wait there stays behind

@@ -40,7 +40,7 @@ def draw(seed):
     schema = rng.choice(SCHEMAS)
     grammar = Grammar(rng, schema)
     accounts, entries = (sorted(rng.sample(range(1, KEY_COUNT + 1), KEY_COUNT - 1)) for _ in schema.tables)
-    contents = {schema.account: [(*schema.key(i), grammar.number(), i) for i in accounts],
+    contents = {schema.account: [(*schema.key(i), grammar.number(), *schema.account_extra(rng, i)) for i in accounts],
                 schema.entry: [(*schema.key(i), grammar.number(), *schema.key(rng.choice(accounts))) for i in entries]}
     queues = [list(draw_session(rng, grammar, session)) for session in SESSIONS[:rng.randint(2, len(SESSIONS))]]
     turns = [queue for queue in queues for _ in queue]

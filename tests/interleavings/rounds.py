@@ -3,7 +3,7 @@ import collections
 import contextlib
 
 from interleavings.comparison import Comparison
-from interleavings.differences import LISTED, SURVIVED_ERROR
+from interleavings.differences import ANOTHER_OUTCOME, LISTED, SURVIVED_ERROR, is_only_a_wait
 from interleavings.grizzly import Grizzly
 from interleavings.history import ABORTS, record, script
 from interleavings.interleaving import draw, smaller
@@ -34,8 +34,9 @@ class Rounds:
             its_history, differences = self.play(variant)
             if difference.name in differences:
                 return self.shrunk_script(variant, its_history, differences[difference.name])
-        return "%s\n   -- but %s in PostgreSQL: %s" % (
-            script(interleaving, history[:difference.at + 1]), difference.session, difference.expected or "waits")
+        text = script(interleaving, history[:difference.at + 1])
+        rest = script(interleaving, history).removeprefix(text) if difference.name.endswith(ANOTHER_OUTCOME) else ""
+        return "%s\n   -- but %s in PostgreSQL: %s%s" % (text, difference.session, difference.expected or "waits", rest)
 
     def count(self, seed, history):
         steps, has_survived_error = {}, False
@@ -65,9 +66,14 @@ class Rounds:
     def findings(self):
         return [name for name in self.seeds if name not in LISTED]
 
+    def findings_in_results(self):
+        return [name for name in self.findings() if not is_only_a_wait(name)]
+
     def summary(self):
         lines = [", ".join("%s: %d" % item for item in self.counts.items())]
-        for title, names in (("listed differences", set(LISTED) & set(self.seeds)), ("findings", self.findings())):
+        for title, names in (("listed differences", set(LISTED) & set(self.seeds)),
+                             ("findings only in who waits", list(filter(is_only_a_wait, self.findings()))),
+                             ("findings in a result or a stored row", self.findings_in_results())):
             lines.append("Interleavings with %s:%s" % (title, "" if names else " none"))
             lines += ["%7d %s (seeds %s)" % (len(self.seeds[name]), name, " ".join(map(str, self.seeds[name][:6])))
                       for name in sorted(names, key=lambda name: (-len(self.seeds[name]), name))]

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Sends seeded interleavings of transactions to Grizzly and to PostgreSQL at READ COMMITTED, and prints a short script
-for each kind of difference that is not listed. The exit code is 1 after such a finding."""
+for each kind of difference that is not listed. The exit code is 1 after such a finding in a result or a stored row, and
+3 if the findings concern only who waits."""
 import argparse
 import os
 import sys
@@ -15,6 +16,8 @@ from runner.execution import memory_parent  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 
+EXIT_OTHER_RESULT, EXIT_OTHER_WAIT = 1, 3
+
 
 def run(ctx, options):
     with open_rounds(ctx.cluster(replicas=0, settings=SETTINGS).start(), options.subject) as rounds:
@@ -26,7 +29,9 @@ def run(ctx, options):
                 print("%s\nstopped at seed %d" % (rounds.summary(), seed))
                 raise
         print(rounds.summary())
-        return 1 if rounds.findings() else 0
+        if rounds.findings_in_results():
+            return EXIT_OTHER_RESULT
+        return EXIT_OTHER_WAIT if rounds.findings() else 0
 
 
 def main():

@@ -2,7 +2,7 @@
 import collections
 import re
 
-from interleavings.schemas import TEXT, equals, listed, pairs
+from interleavings.schemas import DEFAULT_CODE, TEXT, equals, listed, pairs
 
 BEGIN, END, SAVEPOINT, READ, LOCK, WRITE = "BEGIN", "COMMIT or ROLLBACK", "savepoint", "read", "FOR UPDATE", "write"
 KEY_COUNT = 5
@@ -29,6 +29,11 @@ class Grammar:
         forms = {self.update_by_key: 6, self.update: 3, self.delete: 3, self.insert: 4, self.upsert: 4,
                  self.update_key: 1, self.update_extra: 2, self.write_with_subquery: 2, self.insert_select: 1,
                  self.lock: 5, self.lock_join: 1, self.take_job: 1}
+        if self.account.unique_indexes or schema.feature == "default":
+            self.tables += [self.account] * 4
+            forms |= {self.upsert: 12, self.update_extra: 4}
+        if schema.feature == "default" and DEFAULT_CODE not in self.hot_keys:
+            self.hot_keys[0] = DEFAULT_CODE
         self.forms = rng.choices(list(forms), forms.values(), k=rng.randint(2, 6))
 
     def statement(self):
@@ -49,13 +54,22 @@ class Grammar:
     def extra(self, table):
         if self.rng.random() < 0.1:
             return (None,) * len(table.extra)
-        return self.key() if table is self.entry else (self.rng.randint(1, KEY_COUNT + 2),)
+        if table is self.entry:
+            return self.key()
+        return self.schema.account_extra(self.rng, self.pick(*self.hot_keys, *self.rng.sample(range(1, KEY_COUNT + 3), 2)))
 
     def new_key(self):
         return self.pick(self.key(), self.schema.key(KEY_COUNT + self.rng.randint(1, 2)))
 
     def row(self, table):
         return listed((*self.new_key(), self.number(), *self.extra(table)))
+
+    def values(self, table, count=1):
+        """The part of an INSERT after the table's name."""
+        if self.schema.feature == "default" and table is self.account and self.rng.random() < 0.6:
+            rows = (listed((*self.new_key(), self.number())) for _ in range(count))
+            return "(%s, balance) VALUES (%s)" % (table.key_list, "), (".join(rows))
+        return "VALUES (%s)" % "), (".join(self.row(table) for _ in range(count))
 
     def by_key(self, table):
         return equals(table.key, self.key()) + self.pick("", "", "", " AND " + self.by_number(table))
@@ -81,7 +95,7 @@ class Grammar:
         return self.pick("", "", " RETURNING " + table.number, " RETURNING " + table.column_list)
 
     def limit(self, table):
-        order = table.key_list if table.is_key_unique else table.column_list + " NULLS FIRST"
+        order = table.key_list if table.is_key_unique else ", ".join(c + " NULLS FIRST" for c in table.columns)
         return " ORDER BY %s%s LIMIT %d" % (self.pick("", table.number + " DESC, "), order, self.pick(1, 1, 2))
 
     # -- forms
@@ -118,20 +132,25 @@ class Grammar:
         return write("DELETE", f"DELETE FROM {table.name} WHERE {where}{self.returning(table)}")
 
     def insert(self, table):
-        rows = "), (".join(self.row(table) for _ in range(self.pick(1, 1, 1, 2)))
-        return write("INSERT", f"INSERT INTO {table.name} VALUES ({rows}){self.returning(table)}")
+        values = self.values(table, self.pick(1, 1, 1, 2))
+        return write("INSERT", f"INSERT INTO {table.name} {values}{self.returning(table)}")
 
     def upsert(self, table):
-        if not table.unique_keys:
+        targets = ["(%s)" % ", ".join(key) for key in table.unique_keys] + [i.target() for i in table.unique_indexes]
+        if not targets:
             return self.insert(table)
-        target = "(%s)" % ", ".join(self.rng.choice(table.unique_keys))
+        target, source = self.rng.choice(targets), self.rng.choice(self.tables)
         old, new = table.name + "." + table.number, "excluded." + table.number
-        kind, action = self.pick(
-            ("DO NOTHING", self.pick("", target + " ") + "DO NOTHING"),
+        inner = self.condition(source)
+        total = f"(SELECT coalesce(sum({source.number}), 0) FROM {source.name} WHERE {inner})"
+        kind, action, *searches = self.pick(
+            ("DO NOTHING", "DO NOTHING"),
+            ("DO NOTHING", target + " DO NOTHING"),
             ("DO UPDATE", f"{target} DO UPDATE SET {table.number} = {self.pick(new, old + ' + 1')}"),
-            ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {new}"))
-        return write(kind, f"INSERT INTO {table.name} VALUES ({self.row(table)}) "
-                           f"ON CONFLICT {action}{self.returning(table)}")
+            ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {new}"),
+            ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {total}", (source, inner)))
+        return write(kind, f"INSERT INTO {table.name} {self.values(table)} ON CONFLICT {action}{self.returning(table)}",
+                     *searches)
 
     def write_with_subquery(self, table):
         kind, source = "write with a subquery", self.rng.choice(self.tables)

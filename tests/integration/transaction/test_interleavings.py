@@ -1,4 +1,5 @@
 """The test of tests/interleavings, with fixed seeds. Its run.py takes other seeds, and repeats a finding."""
+from interleavings.differences import ANOTHER_OUTCOME
 from interleavings.grizzly import PARALLEL, READ_COMMITTED, SETTINGS
 from interleavings.history import DEADLOCK
 from interleavings.rounds import POSTGRESQL, open_rounds
@@ -29,6 +30,6 @@ def postgresql_does_not_differ_from_itself(c):
 @scenario(replicas=0, settings=SETTINGS, timeout_s=120, full_only="it checks only the test itself")
 def no_listed_difference_excuses_the_path_parallel(c):
     rounds, _ = compare(c, PARALLEL, 200, shrunk_max=0)
-    assert set(rounds.findings()) >= {
+    assert {name.removesuffix(ANOTHER_OUTCOME) for name in rounds.findings()} >= {
         "read: waits, but in PostgreSQL: succeeds", "write: waits, but in PostgreSQL: succeeds",
         "FOR UPDATE: waits, but in PostgreSQL: succeeds", "write: succeeds, but in PostgreSQL: waits"}
