@@ -117,10 +117,10 @@ class Response:
 class PipelineResponse(Response):
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
                  replay_values: Sequence[str | None] | None = None, key: Key | None = None, members: str = "",
-                 path: str | None = None) -> None:
+                 path: str = "") -> None:
         body = (f'{{"baton":{quote_json(baton)},"requests":[{{"type":"batch",{_batch(statements, replay_values)}}},'
                 f'{{"type":"get_autocommit"}}]{members}}}')
-        transport.post("/v3/pipeline", body.encode(), key, path)
+        transport.post(path + "/v3/pipeline", body.encode(), key)
         try:
             self._read(_parse_json(transport.read_all().decode())[0], len(statements))
         except MALFORMED:
@@ -154,7 +154,7 @@ class CursorResponse(Response):
     """The rows of the last statement, as they arrive. The other statements must return none."""
 
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
-                 replay_values: Sequence[str | None] | None = None, members: str = "", path: str | None = None) -> None:
+                 replay_values: Sequence[str | None] | None = None, members: str = "", path: str = "") -> None:
         self.replay_values = []
         self.columns: Columns = ()
         self.is_complete = False
@@ -166,7 +166,7 @@ class CursorResponse(Response):
         self._partial: list[bytes] = []  # the beginning of the next line
         self._has_baton = self._has_ended = False
         body = f'{{"baton":{quote_json(baton)},{_batch(statements, replay_values)}{members}}}'
-        transport.post("/v3/cursor", body.encode(), path=path)
+        transport.post(path + "/v3/cursor", body.encode())
         while not self._rows and not self._has_ended:
             self._receive()
 

@@ -123,7 +123,7 @@ class Session:
         assert self._stream.transaction is not None
         self._stream.transaction.implicit_mode = mode
         self._stream.transaction.is_open_in_sqlite = False
-        self._stream.transaction.path = None
+        self._stream.transaction.path = ""
         if mode == "IMMEDIATE" and self.has_read_committed_path:
             advice.log_once(advice.lost_updates("SQLAlchemy's isolation_level IMMEDIATE", _USE_PARALLEL))
 
@@ -255,7 +255,7 @@ class Session:
     def _choose_path(self, transaction: Transaction, mode: str) -> None:
         """A program sends BEGIN IMMEDIATE to protect its reads, but /read-committed/ takes it for a plain BEGIN."""
         if mode == "IMMEDIATE" and self.has_read_committed_path:
-            transaction.path = self._stream.transport.hosts.root + DEFAULT_PATH
+            transaction.path = DEFAULT_PATH
 
     def _join(self, transaction: Transaction, mode: str, bound: str) -> None:
         """Applies the program's BEGIN to an implicit transaction. A new transaction would lack its claims."""

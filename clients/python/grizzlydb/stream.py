@@ -172,8 +172,8 @@ class Stream:
     def _replay_values(self) -> Sequence[str | None] | None:
         return () if self.transaction is not None and self.transaction.log is not None else None
 
-    def _path(self) -> str | None:
-        return None if self.transaction is None else self.transaction.path
+    def _path(self) -> str:
+        return "" if self.transaction is None else self.transaction.path
 
     def _lease(self) -> str:
         """Returns the member of a request's body that asks for a lease, if the transaction needs one."""

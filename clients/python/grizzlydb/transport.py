@@ -156,14 +156,14 @@ class Transport:
         with contextlib.suppress(OSError):
             self._write(self._socket, f"POST {self.hosts.path}/cancel", f"Content-Length: {len(body)}\r\n", body)
 
-    def post(self, route: str, body: bytes, key: Key | None = None, path: str | None = None) -> None:
+    def post(self, route: str, body: bytes, key: Key | None = None) -> None:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body.
 
-        A path replaces that of the URL."""
+        A route that begins with /parallel replaces the URL's path."""
         if key is not None and not key.text:
             key.make(self.read_clock())
         is_at_root = route == "/revoke" and not self.hosts.is_parallel  # Release 0.6.0 has no /concurrent/revoke.
-        path = path or (self.hosts.root if is_at_root else self.hosts.path)
+        path = self.hosts.root if is_at_root or route.startswith(DEFAULT_PATH) else self.hosts.path
         self._post(path + route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
 
     def get(self, route: str) -> None:
