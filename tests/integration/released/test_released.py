@@ -9,7 +9,7 @@ import pathlib
 import shutil
 import subprocess
 
-from support import feed, network, tokens
+from support import certs, feed, network, tokens
 from support.backups import back_up, look_into
 from support.harness import scenario
 from support.hosts import Hosts
@@ -330,8 +330,8 @@ def group_of_0_4_0_is_restored_from(ctx, arguments, orders):
     assert restore_group(ctx, *arguments).query(ORDERS).rows == [orders]
 
 
-def keyed(c, key, baton=None, token=None):
-    s = open_stream(c, prefix="/parallel/v3", token=token)
+def keyed(c, key, baton=None, token=None, prefix="/parallel/v3"):
+    s = open_stream(c, prefix=prefix, token=token)
     s.headers, s.baton = {"Grizzly-Idempotency-Key": key}, baton
     return s
 
@@ -479,3 +479,64 @@ def group_of_0_6_0_with_locks_roles_and_revoked_writes(ctx):
         assert c.query(ORDERS).rows == [[2, 524547, 14]] and c.query(NOTES).rows == [["paid"]]
         assert tokens.ask(c, teller, "UPDATE customer SET balance = balance").http == 200
         assert tokens.ask(c, teller, ORDERS).http == 403
+
+
+@scenario(start=False)
+def adopted_pages_and_idempotency_keys_of_0_7_0(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.7.0") / "data").start()
+    assert c.query(BEARS).rows == [[301, 5672, 75460.5, 80, 201, 42, 33]]
+    assert c.query("SELECT count(*), sum(n), sum(length(body)) FROM sheet").rows == [[1100, 3300, 2385900]]
+    assert c.query("SELECT count(*) FROM early JOIN late USING (name)").value == 301
+
+    assert keyed(c, "01a2da14305070008000000000000001", prefix="/v3").rows(INSERT_TICKET) == [(1, -11)]
+    baton = "c409000000000000dc05000000000000dc050000000000000091126096dd62b4f1d7f2455855a7116218"
+    keyed(c, "released-4", baton, prefix="/read-committed/v3").run("COMMIT")
+    assert c.ok('INSERT INTO track SELECT id FROM "shop:8080@price"', request_id="released-10")["repeated"]
+    assert c.query("SELECT count(*) FROM track").value == 1521
+
+    assert c.query("INSERT INTO sheet(n, body) VALUES (0, '') RETURNING id").value > 1200
+    check_receipt_and_tokens(c, 4, ("reader", "read"))
+
+
+@scenario(start=False)
+def archive_of_0_7_0_with_adoptions(ctx):
+    top = enter(ctx, "0.7.0")
+    early = restore(ctx, "early", "backup.db", "--archive", "data/archive", "--to-lsn", "9")
+    assert count(early, "sight") == 40 and rows_in(early, "SELECT sum(n) FROM sheet") == [(3600,)]
+    c = cluster_in(ctx, top / "data").start()
+    wait_archived(c, c.ok("INSERT INTO bear(name) VALUES ('new')")["lsn"])
+    late = restore(ctx, "late", "backup.db", "--archive", "data/archive", "--to-end")
+    assert (count(late, "bear"), count(late, "sight")) == (302, 80)
+
+
+@scenario(start=False)
+def node_of_0_7_0_from_another_architecture_is_read_at_its_second_address(ctx):
+    top = enter(ctx, "0.7.0")
+    moved = cluster_in(ctx, top / "moved", 19570, 0).start()
+    for access in "INDEXED BY price_round", "NOT INDEXED":
+        assert moved.query("SELECT id FROM price %s WHERE round(euro,1) = 2.5 ORDER BY id" % access).rows == [[10], [21]]
+    assert "rebuilding index" in (top / "moved" / "log" / "node1.log").read_text()
+    assert moved.query("SELECT length(body) FROM scan").value == 17000000
+    moved.check_integrity()
+    c = cluster_in(ctx, top / "data").start()
+    assert c.query('SELECT count(*) FROM "shop:8080@price"').value == 21
+
+
+@scenario(start=False)
+def hosts_of_0_7_0_remember_suspended_moves_and_the_names_of_their_certificate(ctx):
+    hosts = Hosts(ctx)
+    top = unpack(ctx, "0.7.0", "--transform=s/^h/host/")
+    for host in hosts:
+        host.tls = certs.trusting(str(top / "certs"))
+    # With host 3 absent, only node1 has a log that can win the election.
+    hosts[2].start_supervisor()
+    hosts[1].start_supervisor()
+    assert hosts.master() is hosts[1]
+    assert hosts.wait(lambda: hosts[1].query(NOTES).rows, 20, "the notes") == [["moved"], ["suspended"]]
+    preferred = hosts[2].status()["preferred_hosts"]
+    assert (preferred["state"], preferred["wait_ms"]) == ("suspended", 60000)
+
+    shutil.copy(top / "certs" / "nameless.pem", top / "certs" / "node.pem")
+    hosts[3].start_supervisor()
+    hosts.wait(lambda: any(p["code"] == "certificate_name_lost" and "10.77.0.3" in p["message"]
+                           for p in hosts[1].status()["problems"]), 20, "the lost name in status")
