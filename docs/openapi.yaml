@@ -994,11 +994,14 @@ components:
           description: With CONSTRAINT, the name of SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`.
         reason:
           type: string
-          enum: [role, change_in_progress, request_id, key_reused, too_long, stale_index, cut_gone, locked]
+          enum: [role, change_in_progress, request_id, key_reused, too_long, stale_index, cut_gone, locked, deadlock,
+                 lock_lost]
           description: |
             Distinguishes errors that have the same code.
             - `role` (FORBIDDEN): the request needs a token with a higher role.
             - `locked` (CONFLICT): `FOR UPDATE NOWAIT` has met a lock.
+            - `deadlock` (CONFLICT or SQLITE_BUSY): a deadlock of row locks has aborted the transaction.
+            - `lock_lost` (CONFLICT or SQLITE_BUSY): another client may have had a lock of a replayed transaction.
             - `change_in_progress` (CONFLICT): another membership change must finish first.
             - `request_id` (TOO_LARGE): the response is too large to be stored with an idempotency key.
             - `key_reused` (BAD_REQUEST): another request has committed with this `request_id` or idempotency key.
