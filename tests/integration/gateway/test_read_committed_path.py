@@ -61,7 +61,7 @@ def a_group_replays_locks_at_the_path(ctx):
     assert g.query("SELECT sum(n) FROM job").value == 1
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_node_of_release_0_6_refuses_the_path(ctx):
     def check_refusal(node, text):
         with fails("NOT_FOUND", text, http=404):

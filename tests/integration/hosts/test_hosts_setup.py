@@ -12,7 +12,7 @@ from support.harness import scenario
 from support.host_checks import fails, succeeds
 from support.hosts import Hosts
 from support.metrics import metrics
-from support.releases import last_release
+from support.releases import release
 from support.s3_mock import SECRET, S3Mock
 
 
@@ -161,11 +161,11 @@ def a_wrong_renewal_of_certificates_is_named(ctx):
         await_findings(hosts)
 
 
-@scenario(start=False, timeout_s=900, long=True)
-def a_host_of_the_last_release_is_compared_as_far_as_it_reports(ctx):
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
+def a_host_of_release_0_6_is_compared_as_far_as_it_reports(ctx):
     hosts = Hosts(ctx, count=2, settings={"archive": {"dir": ctx.directory + "/archive"}}, tls=True)
     new, old = hosts
-    old.supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
+    old.supervisor_bin = os.path.join(release(ctx, "6eaf2ae7"), "grizzly-supervisor")
     hosts.start()
     await_findings([new])
     new.config["roles"] = {"app": {"select": ["t"]}}

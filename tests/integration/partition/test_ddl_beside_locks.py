@@ -180,7 +180,7 @@ def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, claims):
     assert counts == [g.query(LOCK_JOB).value, g.query(LOCK_TASK).value]
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_partition_of_release_0_6_takes_part(ctx):
     settings = {"query": dict(PATIENT, group_claims=True)}
     g = Group(ctx, 1, settings=settings)

@@ -96,6 +96,11 @@ def a_group_of_0_5_0_is_upgraded_under_load(ctx, order):
     check_upgrade(ctx, release(ctx, "c87a081c"), order)
 
 
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
+def a_group_of_0_6_0_is_upgraded_under_load(ctx, order):
+    check_upgrade(ctx, release(ctx, "6eaf2ae7"), order)
+
+
 def check_table_comes_back(ctx, order, old_build, old_knows_copies):
     new, old = order
     builds = {new: ctx.build_dir, old: old_build}

@@ -206,9 +206,10 @@ def each_change_of_the_architecture_costs_one_rebuild(c):
     check_reads(c)
 
 
-@scenario(start=False, timeout_s=900, long=True, no_asan="it preloads a library")
+@scenario(start=False, timeout_s=900, long=True, no_asan="it preloads a library",
+          full_only="builds a second old release")
 def an_upgrade_records_the_architecture_and_rebuilds_nothing(ctx):
-    old = last_release(ctx)
+    old = release(ctx, "6eaf2ae7")  # the last one that records no architecture
     c = filled(restart(ctx.cluster(replicas=0), {}, old), 10)
     assert rebuilds_after_a_write(restart(c, {})) == 0
     assert rebuilds_after_a_write(restart(c, {}, old)) == 0

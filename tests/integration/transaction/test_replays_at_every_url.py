@@ -180,7 +180,8 @@ def restart(c, node):
     c.wait_writable()
 
 
-@scenario(start=False, timeout_s=900, long=True, cases={"old_master": (True,), "old_replica": (False,)})
+@scenario(start=False, timeout_s=900, long=True, cases={"old_master": (True,), "old_replica": (False,)},
+          full_only="builds a second old release")
 def release_0_6_fails_the_probe_and_refuses_the_key(ctx, is_master_old):
     old = release(ctx, "6eaf2ae7")
     of_master, of_replica = (old, ctx.build_dir) if is_master_old else (ctx.build_dir, old)
