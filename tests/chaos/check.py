@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.dirname(HERE))
 from findings import EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, fail_line, settle  # noqa: E402
 
 UNIT_TESTS = ("test_linear", "test_checks", "test_locks", "test_findings", "test_breaker", "test_end_state",
-              "test_soak_levels", "test_paths")
+              "test_soak_levels", "test_paths", "test_idioms")
 LIMIT = 1 << 31
 
 
@@ -48,6 +48,7 @@ def batches(build_dir, seed, seconds, is_sample):
                      for client in ("--driver", "--proxy"))
     read_committed, root = ([client + ["--path", path] for client in (driver, proxy)]
                             for path in ("/read-committed/", "/"))
+    invariants = [os.path.join(HERE, "invariants.py"), "--build-dir", build_dir, "--seed", str(seed)]
     changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
     groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
                                               ["--workload", "locks", *changing_claims])]
@@ -57,9 +58,11 @@ def batches(build_dir, seed, seconds, is_sample):
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
                               *changing_claims)
         client = dice.choice([driver, proxy, *read_committed, *root])
-        return [dice.choice(pairs) + [soak], [dice.choice(parallel), client, small_group]]
+        return [dice.choice(pairs) + [soak], [dice.choice(parallel), client, small_group],
+                [invariants + ["--faults", "8", "--transactions", "1000"]]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
-            [three_hosts + ["--parallel"], proxy], read_committed, root, *([variant] for variant in groups)]
+            [three_hosts + ["--parallel"], proxy], read_committed, root, [invariants],
+            *([variant] for variant in groups)]
 
 
 def run_unit_tests(name, seed):

@@ -7,6 +7,7 @@
 # CHAOS_SAMPLE: if set, the seed chooses one chaos run and one lifecycle run, of which one has a group. The soak test
 # runs beside them. Three short runs at /parallel/ follow: on a cluster, on a group, and through the Python driver
 # or grizzly-proxy, as the seed chooses. That last run may use /read-committed/ or / instead.
+# The test of the applications' invariants comes last, and has half as many faults then.
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
 	echo "GRIZZLY_SKIP_INTEGRATION is set"

@@ -1,0 +1,70 @@
+"""The faults of invariants.py. Each begins while the holders have their locks, and raises an exception if it has not
+happened. `stage` has the holders and their rivals; a fault may release the holders early."""
+import contextlib
+
+from support.cluster import ClusterError, MissedDeadline
+from support.lock_replays import open_transactions
+
+COMMIT_TIMEOUT_MS = 500
+LEASE_MS = 1500  # A switchover first waits 1 s for the holders.
+RIVALS_AFTER_FAILOVER_S, RIVALS_AFTER_TIMEOUT_S, RIVALS_AFTER_EXPIRY_S = 0.5, 0.4, 0.2
+PROBE = "UPDATE account SET balance = balance + 1 WHERE id = 0"
+
+
+def settings(slow):
+    """The time limits are short, but the supervisor does not replace a stopped replica. With the default
+    depth of the pipeline, only two commits would reach the log during a stall."""
+    return {"commit_timeout_ms": COMMIT_TIMEOUT_MS * slow, "commit_pipeline_depth": 64,
+            "heartbeat": {"misses": 100, "stall_ms": 60000},
+            "query": {"stream_idle_ms": LEASE_MS * slow, "turn_ms": 1000 * slow}}
+
+
+@contextlib.contextmanager
+def stopped(c, pids):
+    with contextlib.ExitStack() as thaws:
+        for pid in pids:
+            thaws.callback(c.thaw, pid)
+            c.freeze_pid(pid)
+        yield
+
+
+def await_next_master(c, term, stage):
+    c.wait(lambda: (status := c.status())["master"] and status["term"] > term and c.query(PROBE).ok, 20, "a new master")
+    stage.await_rivals(RIVALS_AFTER_FAILOVER_S)
+
+
+def none(c, stage):
+    """The rivals have already had their time."""
+
+
+def kill(c, stage):
+    status = c.status()
+    c.kill(status["master"])
+    await_next_master(c, status["term"], stage)
+
+
+def switchover(c, stage):
+    term = c.status()["term"]
+    done = c.command("switchover", "--to", c.replicas()[0])
+    if done.returncode != 0:
+        raise MissedDeadline("the switchover has not happened: " + done.stderr)
+    await_next_master(c, term, stage)
+
+
+def stall(c, stage):
+    """The holders commit without a quorum. Their time limits end shortly after that of the probe."""
+    with stopped(c, [c.pid(node) for node in c.replicas()]):
+        stage.release()
+        response = c.query(PROBE)
+        if response.code != "NO_QUORUM":
+            raise ClusterError("a write without replicas has not reached its time limit: " + response.text)
+        stage.await_rivals(RIVALS_AFTER_TIMEOUT_S)
+
+
+def pause(c, stage):
+    with stopped(c, stage.holder_pids):
+        transactions = set(open_transactions(c))
+        if not transactions:
+            raise MissedDeadline("all transactions have expired before the pause")
+        c.wait(lambda: transactions.isdisjoint(open_transactions(c)), 20, "the leases to end", interval_s=0.05)
+        stage.await_rivals(RIVALS_AFTER_EXPIRY_S)

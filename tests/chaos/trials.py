@@ -1,0 +1,87 @@
+"""Draws the rounds of invariants.py from a seed, and judges their history. Pure."""
+import collections
+import itertools
+import random
+import re
+
+from findings import HARNESS_ERROR, VIOLATION
+from idioms import IDIOMS, KEY_STEP
+
+NO_FAULT = "none"
+FAULTS = (NO_FAULT, "kill", "switchover", "stall", "pause")
+IDIOMS_PER_CLIENT = 2  # in each round
+OUTCOMES = {"ok": "acknowledged", "fail": "failed", "info": "unknown"}
+# A conflict or a fault explains these. Any other error means that a client's idiom does not work.
+EXPECTED_ERROR = re.compile("SQLITE_BUSY|database is locked|STREAM_EXPIRED|TransactionLost|TIMEOUT|NO_QUORUM|NO_MASTER|"
+                            "UNIQUE constraint failed: tag")
+
+# The fault is aimed at the holders of the trials in `aimed`. Those in `others` run before, during and after it.
+Round = collections.namedtuple("Round", "number fault aimed others")
+Trial = collections.namedtuple("Trial", "key idiom client fault")
+
+
+def draw_faults(dice, kinds, count):
+    """Each kind has its turn before any has a second one. The first round has no fault, and warms the clients up."""
+    faults, real = [NO_FAULT], [kind for kind in kinds if kind != NO_FAULT]
+    while real and len(faults) - faults.count(NO_FAULT) < count:
+        faults += dice.sample(kinds, len(kinds))
+    while len(faults) - faults.count(NO_FAULT) > count:
+        faults.pop()
+    return faults
+
+
+def draw_rounds(seed, idioms, clients, faults, transaction_count):
+    """A fault is aimed at each client. The clients take the idioms in turn, so that each pair meets each fault."""
+    dice, keys = random.Random("trials %d" % seed), itertools.count(KEY_STEP, KEY_STEP)
+    idioms, clients = dice.sample(idioms, len(idioms)), dice.sample(clients, len(clients))
+    turns = {fault: itertools.count(dice.randrange(len(idioms)), IDIOMS_PER_CLIENT) for fault in FAULTS}
+    rounds, planned = [], 0
+    for number, fault in enumerate(faults, 1):
+        turn = next(turns[fault])
+        aimed = [Trial(next(keys), idioms[(turn + i) % len(idioms)], client, fault)
+                 for first, client in enumerate(clients) for i in range(first, first + IDIOMS_PER_CLIENT)]
+        planned += sum(IDIOMS[trial.idiom].transaction_count for trial in aimed)
+        others = []
+        while planned < transaction_count * number / len(faults):
+            others.append(Trial(next(keys), dice.choice(idioms), dice.choice(clients), fault))
+            planned += IDIOMS[others[-1].idiom].transaction_count
+        rounds.append(Round(number, fault, aimed, others))
+    return rounds
+
+
+def ops_by_key(ops):
+    found = collections.defaultdict(list)
+    for op in ops:
+        found[op.key].append(op)
+    return found
+
+
+def is_effective(ops):
+    """Whether a trial has tested anything: its holder has had its locks, and a transaction was acknowledged."""
+    return any("released" in op.result for op in ops) and any(op.outcome == "ok" for op in ops)
+
+
+def judge(rounds, ops, rows):
+    """Yields the kind, the trial and the text of each finding. `ops` and `rows` are dictionaries by key."""
+    for this in rounds:
+        if not any(is_effective(ops[trial.key]) for trial in this.aimed):
+            yield HARNESS_ERROR, this.aimed[0], "round %d has tested nothing" % this.number
+        for trial in this.aimed + this.others:
+            own = ops[trial.key]
+            details = "".join("\n\t%r" % op for op in own) + "\n\tfinal rows: %s" % dict(rows[trial.key])
+            for text in IDIOMS[trial.idiom].check(own, rows[trial.key]):
+                yield VIOLATION, trial, text + details
+            for op in own:
+                if op.outcome == "fail" and not EXPECTED_ERROR.search(op.result["err"]):
+                    yield HARNESS_ERROR, trial, "an unexpected error: %r" % op
+
+
+def counts_by(field, rounds, ops):
+    """For each idiom, client or fault: its transactions by outcome, and the effective trials that faults were aimed at."""
+    counts = collections.defaultdict(collections.Counter)
+    for this in rounds:
+        for trial in this.aimed + this.others:
+            counts[getattr(trial, field)].update(OUTCOMES[op.outcome] for op in ops[trial.key])
+        for trial in this.aimed:
+            counts[getattr(trial, field)]["aimed"] += is_effective(ops[trial.key])
+    return counts
