@@ -72,7 +72,9 @@ class Run:
                 for table, row in idioms.IDIOMS[trial.idiom].first_rows(trial.key, self.dice):
                     rows[table].append(repr(row).replace("None", "NULL"))
         inserts = ["INSERT INTO %s VALUES %s" % (table, ", ".join(map(str, values))) for table, values in rows.items()]
-        self.cluster.ok("; ".join([idioms.TABLES, *inserts]), request_id="tables")
+        sql = "; ".join([idioms.TABLES, *inserts])
+        # On a busy machine, this large write may exceed the short time limit of commits.
+        self.cluster.wait(lambda: self.cluster.ok(sql, request_id="tables"), 20, "the tables")
 
     def run_lane(self, lane):
         for trial in lane:

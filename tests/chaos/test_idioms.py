@@ -47,7 +47,7 @@ class Checks(unittest.TestCase):
         expect("book 1 is lost", 1, [])
         expect("ticket 2 is stored", 2, [[0, 1], [1, 2]], op("book", 2, "fail"))
         expect("ticket 2 is stored", 2, [[0, 1], [1, 2]], op("book", 2))
-        expect("ticket 1 is stored", 2, [[0, 1], [1, 1]])
+        expect("ticket 2 is stored", 3, [[0, 1], [1, 2], [2, 2]], op("book", 2, "info"))
         expect("a seat is free", 2, [[0, 1]], op("book", 2))
         expect("another seat", 2, [[0, 1], [1, 2]], op("book", 2, seen=0))
 
@@ -101,7 +101,8 @@ class Rounds(unittest.TestCase):
         self.assertEqual(self.kinds(op("deposit", 1, "fail", err="STREAM_EXPIRED"), op("add", 2)), [HARNESS_ERROR])
 
     def test_a_broken_idiom_is_no_ordinary_failure(self):
-        self.assertEqual(self.kinds(op("deposit", 1, "fail", err="TypeError", released=1), op("add", 2)), [HARNESS_ERROR])
+        broken = op("deposit", 1, "fail", err="TypeError", released=1)
+        self.assertEqual(self.kinds(broken, op("add", 2)), [HARNESS_ERROR])
 
     def test_sixteen_faults_meet_each_idiom_of_each_client(self):
         seed, clients = int(os.environ.get("CHAOS_SEED", 1)), list("abc")

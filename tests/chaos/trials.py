@@ -77,7 +77,7 @@ def judge(rounds, ops, rows):
 
 
 def counts_by(field, rounds, ops):
-    """For each idiom, client or fault: its transactions by outcome, and the effective trials that faults were aimed at."""
+    """For each idiom, client or fault: its transactions by outcome, and its aimed trials that were effective."""
     counts = collections.defaultdict(collections.Counter)
     for this in rounds:
         for trial in this.aimed + this.others:

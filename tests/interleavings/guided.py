@@ -8,8 +8,8 @@ import collections
 import functools
 import itertools
 
-from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM, QUEUE_REFUSAL,
-                                       QUEUE_WAIT, ROW_ORDER, Difference, describe)
+from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM,
+                                       QUEUE_REFUSAL, QUEUE_WAIT, ROW_ORDER, Difference, describe)
 from interleavings.footprints import combined, up_to_first_of
 from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE, VIOLATIONS
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT

@@ -56,7 +56,8 @@ class Grammar:
             return (None,) * len(table.extra)
         if table is self.entry:
             return self.key()
-        return self.schema.account_extra(self.rng, self.pick(*self.hot_keys, *self.rng.sample(range(1, KEY_COUNT + 3), 2)))
+        number = self.pick(*self.hot_keys, *self.rng.sample(range(1, KEY_COUNT + 3), 2))
+        return self.schema.account_extra(self.rng, number)
 
     def new_key(self):
         return self.pick(self.key(), self.schema.key(KEY_COUNT + self.rng.randint(1, 2)))
@@ -148,7 +149,8 @@ class Grammar:
             ("DO NOTHING", target + " DO NOTHING"),
             ("DO UPDATE", f"{target} DO UPDATE SET {table.number} = {self.pick(new, old + ' + 1')}"),
             ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {new}"),
-            ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {total}", (source, inner)))
+            ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {total}",
+             (source, inner)))
         return write(kind, f"INSERT INTO {table.name} {self.values(table)} ON CONFLICT {action}{self.returning(table)}",
                      *searches)
 
