@@ -26,16 +26,19 @@ from support.releases import PROGRAMS, export_tree, git, release_commit, take  #
 # The scenarios that do not run. A pattern is the beginning of FOLDER/FILE/SCENARIO.
 OMITTED = {
     "the build and the tests themselves": """
-        ./bench/ ./build/ ./runner/ ./gate/ hosts/chart/ query/json/texts_are_taken_and_read_as_by_python
+        ./arm64/ ./bench/ ./build/ ./runner/ ./gate/ hosts/chart/ query/json/texts_are_taken_and_read_as_by_python
         python/package/ python/driver_parsers/""",
     "files, protocols between nodes and the console's markup, on which no user's program depends": """
-        released/ replication/ store/ */*upgrade/ query/stale_indexes/ partition/partition_steps/ node/console""",
+        released/ replication/ store/ */*upgrade/ query/stale_indexes/ partition/partition_steps/ node/console
+        transaction/upgraded_streams/""",
     "faults and load, with requests that other scenarios send too": """
         hosts/clocks/ hosts/resolver/ hosts/hosts_failover/ hosts/hosts_first_host/ hosts/hosts_lease/
         hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/
-        supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
-    "random tests, whose expected results come from SQLite": """
-        */*_diff/ query/generated feed/feed_random/ transaction/parallel_random/""",
+        supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/
+        transaction/adoption_faults/""",
+    "random tests, whose expected results come from SQLite or PostgreSQL": """
+        */*_diff/ query/generated feed/feed_random/ transaction/parallel_random/ transaction/adoption_random/
+        transaction/interleavings/""",
     "it would look for the pages that today's scripts name in the release's manual": "./docs/pages_named_in",
     "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
 }

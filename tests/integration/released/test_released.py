@@ -514,7 +514,8 @@ def node_of_0_7_0_from_another_architecture_is_read_at_its_second_address(ctx):
     top = enter(ctx, "0.7.0")
     moved = cluster_in(ctx, top / "moved", 19570, 0).start()
     for access in "INDEXED BY price_round", "NOT INDEXED":
-        assert moved.query("SELECT id FROM price %s WHERE round(euro,1) = 2.5 ORDER BY id" % access).rows == [[10], [21]]
+        rows = moved.query("SELECT id FROM price %s WHERE round(euro,1) = 2.5 ORDER BY id" % access).rows
+        assert rows == [[10], [21]]
     assert "rebuilding index" in (top / "moved" / "log" / "node1.log").read_text()
     assert moved.query("SELECT length(body) FROM scan").value == 17000000
     moved.check_integrity()
