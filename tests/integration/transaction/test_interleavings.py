@@ -27,7 +27,7 @@ def postgresql_does_not_differ_from_itself(c):
     assert rounds.counts["identical"] == rounds.counts["interleavings"], rounds.summary()
 
 
-@scenario(replicas=0, settings=SETTINGS, timeout_s=120, full_only="it checks only the test itself")
+@scenario(replicas=0, settings=SETTINGS, timeout_s=120, long=True, full_only="it checks only the test itself")
 def no_listed_difference_excuses_the_path_parallel(c):
     rounds, _ = compare(c, PARALLEL, 200, shrunk_max=0)
     assert {name.removesuffix(ANOTHER_OUTCOME) for name in rounds.findings()} >= {
