@@ -175,9 +175,9 @@ static bool begin_claims(struct write *w)
 
 	if (w->job.feed != FEED_SWITCH_NONE || w->job.trusted_sql != NULL)
 		return true;
+	w->job.locker = claimant;
 	if (w->job.alone)
 		return claimant_claim_everything(claimant, label);
-	w->job.locker = claimant;
 	w->job.claimant = claimant_begin_write(claimant, label) ? claimant : NULL;
 	return true;
 }

@@ -333,6 +333,20 @@ void claimant_release(struct claimant *c)
 	c->may_be_replayed = c->is_read_committed = false;
 }
 
+void claimant_hand_over(struct claimant *c, struct claimant *heir)
+{
+	*heir = (struct claimant){.all = c->all, .role = c->role, .has_write_lock = c->has_write_lock};
+	pthread_mutex_lock(&c->all->mutex);
+	assert(c->wait.wake == NULL);
+	if (c->role == CLAIMANT_COUNTED)
+		note_grants(c);
+	else if (c->role != CLAIMANT_ABSENT)
+		scheduler_hand_over(c->all->scheduler, &c->owner, &heir->owner);
+	c->role = CLAIMANT_ABSENT;
+	c->has_write_lock = false;
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
 /* ---- locks */
 
 bool claims_have_seen_locks(struct claims *all)

@@ -82,6 +82,8 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 bool claimant_list_writes(const struct claimant *c, bool has_ddl, struct claim_set *out);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);
+/* Its commit is in the log, but not visible yet. The heir keeps its claims and locks, and must be released instead. */
+void claimant_hand_over(struct claimant *c, struct claimant *heir);
 /* The transaction goes on without the write lock, under which it has committed nothing. Its earlier claims remain. */
 void claimant_release_write_lock(struct claimant *c);
 /* From now on its claims cover whole tables, so that it waits or needs a new snapshot only once for each. */

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -257,6 +258,10 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 	struct query_error *error = &job->error;
 
 	if (is_in_log(job)) {
+		/* The submitter of a step keeps its claims itself. Without memory, the job waits for the next sweep. */
+		if (job->step == NULL && (job->stream != NULL || job->locker != NULL) &&
+		    (job->heir = malloc(sizeof(*job->heir))) == NULL)
+			return;
 		set_unknown(error);
 		if (job->request->request_id != NULL && job->record_lsn > jobs->unknown_lsn)
 			jobs->unknown_lsn = job->record_lsn;

@@ -17,6 +17,7 @@
 
 #include "common/api/answer.h"
 #include "common/api/request.h"
+#include "engine/claims/claims.h"
 #include "master/writer/table_claims.h"
 #include "partition/participant/step_rules.h"
 
@@ -86,6 +87,12 @@ struct job_adoption {
 	bool has_long_turn;             /* see job_extend_turn() */
 };
 
+/* Keeps the claims of a job that has timed out, until its record is committed and so visible. */
+struct claims_heir {
+	struct claims_heir *next;
+	struct claimant claimant;
+};
+
 /* One write request. The submitter zeroes it and fills the first part; the writer owns it until it calls done().
  * All pointers are borrowed. */
 struct write_job {
@@ -140,6 +147,7 @@ struct write_job {
 	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or RUN_WAITS */
 	struct writer *claims_writer; /* set once it has waited for claims */
 	bool has_claims;              /* that wait is over */
+	struct claims_heir *heir;     /* owned; set by jobs_expire() if the job's claims must outlast it */
 	struct job_adoption adoption;
 	struct step_clock clock;
 	size_t response_bytes; /* as passed to memory_hold_response() */

@@ -448,6 +448,7 @@ uint64_t writer_ready_lsn(const struct writer *w)
 
 void writer_stop(struct writer *w)
 {
+	struct batches in_doubt = STAILQ_HEAD_INITIALIZER(in_doubt);
 	struct batch *batch;
 
 	pthread_mutex_lock(&w->mutex);
@@ -469,12 +470,15 @@ void writer_stop(struct writer *w)
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
 	w->build = NULL;
-	for (; (batch = STAILQ_FIRST(&w->batches)) != NULL; w->in_flight--) {
-		STAILQ_REMOVE_HEAD(&w->batches, entry);
-		free(batch);
-	}
+	STAILQ_CONCAT(&in_doubt, &w->batches);
+	w->in_flight = 0;
 	jobs_abort(&w->jobs);
 	writer_unlock(w);
+	while ((batch = STAILQ_FIRST(&in_doubt)) != NULL) {
+		STAILQ_REMOVE_HEAD(&in_doubt, entry);
+		claims_heirs_release(batch->heirs);
+		free(batch);
+	}
 }
 
 void writer_free(struct writer *w)

@@ -15,6 +15,9 @@ void writer_unlock(struct writer *w)
 	struct write_job *ended = jobs_take_ended(&w->jobs);
 
 	pthread_mutex_unlock(&w->mutex);
+	for (struct write_job *job = ended; job != NULL; job = job->next)
+		if (job->heir != NULL)
+			writer_keep_claims(w, job);
 	jobs_deliver(ended);
 }
 
@@ -89,6 +92,7 @@ void writer_on_committed(struct writer *w, uint64_t lsn)
 		pthread_cond_signal(&w->work);
 	while ((batch = STAILQ_FIRST(&done)) != NULL) {
 		STAILQ_REMOVE_HEAD(&done, entry);
+		claims_heirs_release(batch->heirs);
 		finish_batch(w, batch);
 	}
 	jobs_deliver(ended);

@@ -6,6 +6,9 @@
  */
 #include "master/writer/writer_priv.h"
 
+#include <assert.h>
+#include <stdlib.h>
+
 #include "common/base/clock.h"
 
 struct claimant *job_claimant(const struct write_job *job)
@@ -89,4 +92,35 @@ void writer_check_claim_waits(struct writer *w)
 	pthread_mutex_unlock(&w->mutex);
 	if (claims != NULL)
 		claims_check_waits(claims);
+}
+
+void claims_heirs_release(struct claims_heir *first)
+{
+	for (struct claims_heir *heir = first, *next; heir != NULL; heir = next) {
+		next = heir->next;
+		claimant_release(&heir->claimant);
+		free(heir);
+	}
+}
+
+/* Otherwise the next holder of a lock would read the rows as they were before this job. */
+void writer_keep_claims(struct writer *w, struct write_job *job)
+{
+	struct claims_heir *heir = job->heir;
+	struct batch *batch;
+
+	job->heir = heir->next = NULL;
+	claimant_hand_over(job_claimant(job), &heir->claimant);
+	pthread_mutex_lock(&w->mutex);
+	STAILQ_FOREACH(batch, &w->batches, entry)
+		if (batch->lsn >= job->record_lsn)
+			break;
+	if (job->record_lsn > w->committed_lsn) {
+		assert(batch != NULL);
+		heir->next = batch->heirs;
+		batch->heirs = heir;
+		heir = NULL;
+	}
+	pthread_mutex_unlock(&w->mutex);
+	claims_heirs_release(heir);
 }

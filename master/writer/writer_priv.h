@@ -32,6 +32,7 @@ struct batch {
 	uint64_t sealed_us;
 	uint64_t overdue_ms; /* the time from which its quorum counts as lost */
 	unsigned job_count;  /* when it was sealed */
+	struct claims_heir *heirs; /* of its jobs that have timed out */
 };
 STAILQ_HEAD(batches, batch);
 
@@ -364,5 +365,8 @@ void job_extend_turn(struct write_job *job);
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);
+/* Passes the claims of an ended job to job->heir, and that to the job's batch. Takes the mutex. */
+void writer_keep_claims(struct writer *w, struct write_job *job);
+void claims_heirs_release(struct claims_heir *first); /* and frees them. Mutex not held */
 
 #endif

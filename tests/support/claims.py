@@ -16,6 +16,10 @@ def read_committed(c, node=None, token=None):
     return open_stream(c, node, "/read-committed/v2", token)
 
 
+def begin(c, *sqls):
+    return read_committed(c).run("BEGIN", *sqls)
+
+
 def claim_metric(c, name):
     return int(sum(metrics(c)["grizzly_claim_" + name].values()))
 
@@ -42,6 +46,14 @@ def at_once(c, action, *arguments):
     future = attempt(c, action, *arguments)
     assert claim_metric(c, "waits_total") == before, ("it has waited", arguments)
     return future.result()
+
+
+def outlast_a_timeout(c, table):
+    """Returns when a write of the table's column n has passed a claim, as all earlier waiters for one have then."""
+    reader, before = parallel(c).run("BEGIN", "SELECT * FROM " + table), claim_metric(c, "timeouts_total")
+    c.ok("UPDATE %s SET n = n + 1" % table)
+    assert claim_metric(c, "timeouts_total") > before
+    reader.run("ROLLBACK")
 
 
 def teach(c, *sqls):

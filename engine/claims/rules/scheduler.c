@@ -462,6 +462,36 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	assert(TAILQ_EMPTY(&o->dependents));
 }
 
+#define REPLACE_IN(list, o, heir, field)                                                                               \
+	do {                                                                                                           \
+		TAILQ_INSERT_AFTER(list, o, heir, field);                                                              \
+		TAILQ_REMOVE(list, o, field);                                                                          \
+	} while (0)
+
+void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir)
+{
+	struct claim_owner *waiter;
+
+	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
+	*heir = *o;
+	for (struct claim_entry *e = heir->held; e != NULL; e = e->next)
+		e->owner = heir;
+	for (struct claim_entry *e = heir->asked; e != NULL; e = e->next)
+		e->owner = heir;
+	TAILQ_INIT(&heir->dependents);
+	TAILQ_CONCAT(&heir->dependents, &o->dependents, listed);
+	TAILQ_FOREACH(waiter, &heir->dependents, listed) {
+		waiter->blocker = heir;
+		waiter->list = &heir->dependents;
+	}
+	if (o->has_snapshot)
+		REPLACE_IN(&s->by_snapshot, o, heir, by_snapshot);
+	if (o->has_write_lock)
+		REPLACE_IN(&s->write_lockers, o, heir, in_write_lockers);
+	if (o->excludes_writers)
+		REPLACE_IN(&s->row_lockers, o, heir, in_row_lockers);
+}
+
 /* ---- the whole */
 
 uint64_t scheduler_blocker_label(const struct scheduler *s, const struct claim_owner *o)

@@ -301,6 +301,27 @@ UNIT_TEST(lockers_and_writers_keep_their_order_beyond_any_timeout)
 	close_world(&w);
 }
 
+UNIT_TEST(an_heir_keeps_the_locks_the_waiters_and_the_writes_of_a_commit)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+	struct claim_owner heir;
+
+	scheduler_note_snapshot(w.s, &c[0].owner);
+	scheduler_note_snapshot(w.s, &c[1].owner);
+	UNIT_EQ(ask(&w, &c[0], CLAIM_LOCK, 1), CLAIMS_GRANTED);
+	UNIT_EQ(ask(&w, &c[1], CLAIM_LOCK, 1), CLAIMS_WAIT);
+	UNIT_EQ(ask_in(&w, &c[0], STEP_CLAIMS_COMMIT, (struct wish){CLAIM_WRITE, 1, false}), CLAIMS_GRANTED);
+	scheduler_hand_over(w.s, &c[0].owner, &heir);
+	scheduler_join(w.s, &c[0].owner, 0);
+	pass_time(&w, 2 * TURN_MS);
+	UNIT_EQ(c[1].owner.verdict, CLAIMS_WAIT);
+	UNIT_EQ(try_lock(&w, &c[0], 1), CLAIMS_REFUSED);
+	scheduler_leave(w.s, &heir);
+	UNIT_EQ(c[1].owner.verdict, CLAIMS_STALE);
+	close_world(&w);
+}
+
 UNIT_TEST(a_waiter_for_many_rows_is_overtaken_only_once)
 {
 	struct world w;
