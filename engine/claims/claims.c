@@ -452,6 +452,19 @@ uint64_t claims_get_term(struct claims *all)
 	return term;
 }
 
+void claimant_note_rows(const struct claimant *c, const struct claim_set *locks, const struct claim_set *duplicates)
+{
+	struct lock_receipt receipt = c->receipt;
+
+	if (locks == NULL && duplicates->count == 0)
+		return;
+	pthread_mutex_lock(&c->all->mutex);
+	if (locks != NULL)
+		lock_grants_add(c->all->grants, locks, &receipt, clock_wall_us());
+	lock_grants_add_duplicates(c->all->grants, duplicates, &receipt, clock_wall_us());
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
 void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old)
 {
 	c->is_replaying = true;

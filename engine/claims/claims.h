@@ -144,6 +144,10 @@ static inline bool claimant_has_locked(const struct claimant *c)
 	return c->receipt.attempt_us != 0;
 }
 
+/* Tells later replays of rows that a write has used without requesting their locks: those that it writes in the
+ * writer's batch, which may be NULL, and its duplicates. */
+void claimant_note_rows(const struct claimant *c, const struct claim_set *locks, const struct claim_set *duplicates);
+
 /* Between these calls, the claimant fails if it requests a lock that others may have had since that receipt. */
 void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old);
 void claimant_end_replay(struct claimant *c);

@@ -139,6 +139,18 @@ static void list_key(struct clause_search *s, size_t table, const struct locked_
 		put_key(&s->keys[table], &row->key, s->query.tables[table].table->key);
 }
 
+static int add_lock(struct clause_search *s, const struct claim_table *t, const struct locked_row *row)
+{
+	claim_set_add_exact(&s->locks, &row->lock.claim);
+	return s->hashes_values ? row_lookup_hash(s->run->on->conn, t, &row->key, &s->values) : SQLITE_OK;
+}
+
+static void clear_locks(struct clause_search *s)
+{
+	claim_set_clear(&s->locks);
+	s->values = (struct locked_values){0};
+}
+
 static bool has_too_many(const struct clause_search *s)
 {
 	return s->locks.count + s->search->claimant->locks.count > LOCKED_ROWS_MAX;
@@ -148,7 +160,8 @@ static void lock_whole_tables(struct clause_search *s)
 {
 	union claim_buffer buffer;
 
-	claim_set_clear(&s->locks);
+	clear_locks(s);
+	s->values.is_incomplete = true;
 	s->lists_keys = false;
 	for (size_t i = 0; i < s->query.table_count; i++) {
 		make_lock(s, row_claim_init(&buffer, CLAIM_LOCK, s->query.tables[i].table->id, 0));
@@ -180,8 +193,10 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 		for (size_t i = 0; i < s->query.table_count; i++) {
 			read_row(s, &row, s->query.tables[i].table, rows, &position);
 			list_key(s, i, &row);
-			if (row.nulls != s->query.tables[i].table->key || !s->query.has_outer_join)
-				claim_set_add_exact(&s->locks, &row.lock.claim);
+			if (row.nulls == s->query.tables[i].table->key && s->query.has_outer_join)
+				continue;
+			if ((rc = add_lock(s, s->query.tables[i].table, &row)) != SQLITE_OK)
+				return rc;
 		}
 		if (s->hash != NULL && !add_hash(s, rows))
 			return SQLITE_NOMEM;
@@ -203,6 +218,7 @@ static int lock_all_reads(struct clause_search *s)
 	const struct claim_set *reads;
 	union claim_buffer buffer;
 
+	s->values.is_incomplete = true;
 	if (r->binder->taken > 0)
 		text.params += r->binder->taken;
 	reads = claim_finder_find_locked_reads(s->search->finder, r->on->conn, &text, r->statement);
@@ -234,25 +250,26 @@ static bool is_free(const struct clause_search *s, sqlite3_stmt *rows)
 	return true;
 }
 
-static void pick_row(struct clause_search *s, sqlite3_stmt *rows)
+static int pick_row(struct clause_search *s, sqlite3_stmt *rows)
 {
-	int position = first_key_column(s, rows);
+	int position = first_key_column(s, rows), rc = SQLITE_OK;
 	struct locked_row row;
 
-	for (size_t i = 0; i < s->query.table_count; i++) {
+	for (size_t i = 0; i < s->query.table_count && rc == SQLITE_OK; i++) {
 		read_row(s, &row, s->query.tables[i].table, rows, &position);
 		if (row.nulls != 0)
 			s->query.inexact = INEXACT_NULL;
-		claim_set_add_exact(&s->locks, &row.lock.claim);
+		rc = add_lock(s, s->query.tables[i].table, &row);
 		put_key(&s->keys[i], &row.key, s->query.tables[i].table->key);
 	}
 	if (has_too_many(s))
 		s->query.inexact = INEXACT_TOO_MANY;
+	return rc;
 }
 
 static void forget_picks(struct clause_search *s)
 {
-	claim_set_clear(&s->locks);
+	clear_locks(s);
 	for (size_t i = 0; i < s->query.table_count; i++)
 		buf_fini(&s->keys[i]);
 }
@@ -273,7 +290,8 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
 			s->query.inexact = INEXACT_OFFSET;
 		if (limit != 0 && is_free(s, rows)) {
-			pick_row(s, rows);
+			if ((rc = pick_row(s, rows)) != SQLITE_OK)
+				return rc;
 			picked++;
 		}
 		if (picked == limit || s->query.inexact != NULL)
@@ -352,7 +370,7 @@ static enum execution_end lock_found_rows(struct clause_search *s)
 		c->random = NULL;
 		if (tape.read == 0)
 			break;
-		claim_set_clear(&s->locks);
+		clear_locks(s);
 		key_query_widen_for_random(&s->query);
 	}
 	return end;

@@ -12,6 +12,8 @@ struct clause_search {
 	enum lock_policy policy;
 	struct key_query query;
 	struct claim_set locks;
+	bool hashes_values; /* of the locked rows */
+	struct locked_values values;
 	uint64_t *hash;                     /* not NULL: that of each row is added to it */
 	struct buf keys[LOCKED_TABLES_MAX]; /* a list of SQL literals for each table */
 	bool lists_keys; /* also without SKIP LOCKED; the search clears it if the literals would not be exact */

@@ -72,6 +72,7 @@ static enum execution_end search_clause(struct statement_search *all, struct sql
 		clause.policy = LOCK_WAIT;
 	s.policy = clause.policy;
 	s.lists_keys = all->lists_keys || all->has_proof;
+	s.hashes_values = search->wants_keys && !search->is_advisory;
 	rc = clause_search_read(&s, &clause);
 	if (all->has_ties && !skips)
 		key_query_widen(&s.query, KEYS_UNKNOWN, NULL);
@@ -80,6 +81,8 @@ static enum execution_end search_clause(struct statement_search *all, struct sql
 		search->is_empty_poll = s.query.is_main && search->picks.len > 0 && s.locks.count == 0;
 	if (end == EXECUTION_DONE)
 		claim_set_add_all(&search->claimant->locks, &s.locks);
+	search->values.hash += s.values.hash;
+	search->values.is_incomplete |= s.values.is_incomplete;
 	if (end == EXECUTION_DONE && all->lists_keys && !skips && can_be_restricted(&s))
 		put_locked_keys(&search->locked_keys, &s);
 	all->has_proof = all->has_proof && end == EXECUTION_DONE && row_proof_add(&search->proof, &s);
@@ -203,8 +206,14 @@ static enum execution_end search_statement(struct statement_run *r, struct lock_
 	buf_fini(&all.text);
 	if (end != EXECUTION_DONE)
 		return end;
-	search->is_complete = !lacks_memory;
-	return search->is_complete ? EXECUTION_DONE : executor_fail(r, SQLITE_NOMEM);
+	if (lacks_memory)
+		return executor_fail(r, SQLITE_NOMEM);
+	if (search->has_old_values && (search->values.is_incomplete || search->values.hash != search->old_values)) {
+		claimant_fail_replay(search->claimant);
+		return EXECUTION_WAITS;
+	}
+	search->is_complete = true;
+	return EXECUTION_DONE;
 }
 
 enum execution_end locked_rows_admit(struct statement_run *r)
@@ -231,6 +240,7 @@ enum execution_end locked_rows_find(struct statement_run *r, struct lock_search 
 	buf_clear(&search->locked_keys);
 	buf_clear(&search->restricted);
 	search->is_complete = search->is_empty_poll = false;
+	search->values = (struct locked_values){0};
 	if (search->finder == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
 	if (sqlite3_stmt_isexplain(r->statement->stmt) != 0)

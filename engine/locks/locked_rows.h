@@ -32,10 +32,14 @@ struct lock_search {
 	bool wants_keys;       /* no claim will keep other rows from matching, so a replay needs `locked_keys` */
 	struct buf old_picks;  /* `picks` or `locked_keys` of that time; owned */
 
+	bool has_old_values; /* a replay fails unless its rows have this hash */
+	uint64_t old_values;
+
 	struct row_proof proof; /* given if it is old, and else found with wants_keys */
 
 	/* Found. */
 	bool is_complete;
+	struct locked_values values; /* with wants_keys, unless it is advisory */
 	bool is_empty_poll;     /* the whole statement is a SELECT that has picked no row */
 	struct buf picks;       /* the condition that selects the rows of SKIP LOCKED; else empty */
 	struct buf locked_keys; /* a like condition for any other single clause, if there is an exact one */

@@ -5,18 +5,11 @@
 #include "engine/locks/clause_search.h"
 #include "engine/probe/parameters.h"
 
-static bool has_plain_key(const struct claim_table *t)
-{
-	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
-		if (x->is_unique && x->is_plain && x->columns == t->key)
-			return true;
-	return false;
-}
-
 /* INDEXED BY may name a partial index, which only the original WHERE can use. */
 bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t)
 {
-	return has_plain_key(t) && !sql_comes_next(sql_outline_head(s->sql, s->sql + s->sql_len).source, "INDEXED");
+	return claim_table_has_plain_key(t) &&
+	       !sql_comes_next(sql_outline_head(s->sql, s->sql + s->sql_len).source, "INDEXED");
 }
 
 /* A unary plus hides the keys from the planner. Even an unused condition stays in the text, for its parameters. */

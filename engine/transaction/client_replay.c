@@ -77,12 +77,16 @@ static void put_lock_part(struct buf *out, const struct execution *x)
 	const struct lock_search *search = &x->locks->search;
 	const struct row_proof *proof = &search->proof;
 
-	if (proof->is_old || (proof->queries.len > 0 && level != NULL && level->is_plain_read && level->may_mark))
+	if (proof->is_old || (proof->queries.len > 0 && level != NULL && level->is_plain_read && level->may_mark)) {
 		replay_value_format_hashed(REPLAY_OF_ROWS, out, x->locks->signer, search->statement, proof->hash,
 					   &x->claimant->receipt, &proof->queries);
-	else
-		replay_value_format_locks(out, x->locks->signer, search->statement, &x->claimant->receipt,
-					  search->picks.len > 0 ? &search->picks : &search->locked_keys);
+		return;
+	}
+	replay_value_format_locks(out, x->locks->signer, search->statement, &x->claimant->receipt,
+				  search->picks.len > 0 ? &search->picks : &search->locked_keys);
+	if (search->values.hash != 0 && !search->values.is_incomplete)
+		replay_value_format_hashed(REPLAY_OF_VALUES, out, x->locks->signer, search->statement,
+					   search->values.hash, &x->claimant->receipt, &(struct buf){0});
 }
 
 void client_replay_put_value(const struct execution *x)

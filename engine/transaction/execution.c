@@ -263,11 +263,17 @@ static enum execution_end run_when_granted(struct statement_run *r, struct execu
 
 static enum execution_end run_at_level(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
 {
+	enum execution_end end = EXECUTION_DONE;
+
 	if (x->read_committed != NULL && x->finder != NULL)
 		return read_committed_run(r, x, stored);
+	if (x->read_committed != NULL && x->read_committed->needs_finder && !x->read_committed->bypasses)
+		return executor_fail(r, SQLITE_NOMEM);
 	if (x->read_committed != NULL && x->read_committed->has_old_snapshot) /* Nothing tells which rows it reads. */
 		return EXECUTION_WAITS;
-	return run_when_granted(r, x);
+	if (x->read_committed != NULL && x->has_write_lock)
+		end = read_committed_await_duplicates(r, x);
+	return end == EXECUTION_DONE ? run_when_granted(r, x) : end;
 }
 
 static enum execution_end run_hashed(struct statement_run *r, struct execution *x)
@@ -284,9 +290,9 @@ static enum execution_end run_hashed(struct statement_run *r, struct execution *
 	end = run_at_level(r, x, &stored);
 	if (stored_rows_end(&stored) != SQLITE_OK && (end == EXECUTION_DONE || end == EXECUTION_FAILED))
 		return executor_abort(r, QUERY_INTERNAL, "the written rows cannot be read");
-	x->stored_hash = stored.hash;
+	x->stored_hash = stored.hash + (level != NULL ? level->facts.skipped.hash : 0);
 	show(x, &stored.hash, sizeof(stored.hash));
-	if (end != EXECUTION_DONE || level == NULL || !level->is_replay || level->old_hash == stored.hash)
+	if (end != EXECUTION_DONE || level == NULL || !level->is_replay || level->old_hash == x->stored_hash)
 		return end;
 	claimant_fail_replay(x->claimant);
 	return EXECUTION_WAITS;

@@ -52,7 +52,7 @@ struct execution {
 
 	/* Found. */
 	uint64_t shown;          /* if it is logged: the hash of all that the client learns of it */
-	uint64_t stored_hash;    /* with hashes_rows; it is part of `shown` */
+	uint64_t stored_hash;    /* with hashes_rows: of the rows that it has written or locked */
 	bool has_effect;         /* later statements of the transaction may depend on it */
 	bool is_dml;             /* it is an INSERT, UPDATE or DELETE */
 	bool ignores_data;       /* its rows are not part of `shown`: repeatable.h */

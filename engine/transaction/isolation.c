@@ -124,22 +124,18 @@ bool isolation_claim_schema(struct segment *g, const struct query_statement *sta
 /* ---- a statement */
 
 /* A write that commits in its request waits for the rows that it changes. With a finder it also waits for the open
- * transactions that could make it fail or skip a row, which is worth the writer's time only for a few statements. */
-static bool checks_keys_in_batch(const struct segment *g, const struct execution *x, enum sql_kind kind)
+ * transactions that could make it fail or skip a row. Even if there is none, a lost one may come back in a replay,
+ * which must learn of this write although it may have changed no value. */
+static bool needs_finder_in_batch(const struct stream_run *run, enum sql_kind kind)
 {
-	const struct stream_run *run = g->run;
-
 	if (run->at.state.txn != TXN_NONE ? !is_read_committed(run) : run->options.url != URL_READ_COMMITTED)
 		return false;
-	if ((kind != SQL_DML && kind != SQL_WITH) || x->locks != NULL || segment_has_temporaries(g))
-		return false;
-	return run->at.step - run->start.step < TXN_LOG_SHORT_COUNT && run->at.offset == 0 && capture_is_possible() &&
-	       claimant_finds_other_locker(x->claimant);
+	return (kind == SQL_DML || kind == SQL_WITH) && capture_is_possible();
 }
 
 static void begin_in_batch(const struct segment *g, struct execution *x, struct read_committed *level)
 {
-	*level = (struct read_committed){.given = x->statement, .is_in_batch = true};
+	*level = (struct read_committed){.given = x->statement, .needs_finder = true, .is_in_batch = true};
 	x->claimant->is_read_committed = true;
 	x->finder = claim_finder_for_locks(g->on.conn, x->claimant->all);
 	x->read_committed = level;
@@ -149,19 +145,21 @@ void isolation_begin_statement(const struct segment *g, struct execution *x, con
 			       struct read_committed *level)
 {
 	const bool has_claims = takes_claims(g, text) && claimant_is_transaction(x->claimant);
+	const bool needs_finder = has_claims && statement_has_claims(x->statement, text->kind);
 
-	if (has_claims && statement_has_claims(x->statement, text->kind))
+	if (needs_finder)
 		x->finder = claim_finder_of(g->reader, x->claimant->all);
-	if (g->place == PLACE_BATCH && checks_keys_in_batch(g, x, text->kind))
+	if (g->place == PLACE_BATCH && needs_finder_in_batch(g->run, text->kind))
 		begin_in_batch(g, x, level);
 	if (!is_read_committed(g->run) || g->place == PLACE_BATCH || sql_is_control(text->kind))
 		return;
 	*level = (struct read_committed){.given = x->statement,
+					 .needs_finder = needs_finder,
 					 .provisional = &g->log->provisional,
 					 .has_old_snapshot =
 					     has_claims && g->place == PLACE_PRIVATE && has_old_snapshot(g->run),
 					 .may_bypass = !txn_log_is_short(g->log),
-					 .may_mark = !g->log->has_unsigned_write,
+					 .may_mark = !g->log->has_unproven_rows,
 					 .is_plain_read = true}; /* if it cannot be prepared */
 	x->read_committed = level;
 	x->hashes_rows = x->random != NULL;
@@ -191,6 +189,17 @@ static enum execution_end bypass_snapshot(const struct segment *g, struct execut
 	return end;
 }
 
+/* Whether a replay could meet other values in the rows that the statement has locked, and not notice. */
+static bool has_unproven_locks(const struct execution *x)
+{
+	const struct statement_locks *locks = x->locks;
+
+	if (locks != NULL && !locks->search.is_advisory &&
+	    (locks->signer == NULL || locks->search.values.is_incomplete))
+		return true;
+	return x->read_committed->facts.skipped.is_incomplete;
+}
+
 static void end_statement(const struct segment *g, const struct execution *x, enum execution_end end)
 {
 	const struct read_committed *level = x->read_committed;
@@ -199,7 +208,9 @@ static void end_statement(const struct segment *g, const struct execution *x, en
 	    sql_main_kind_of(level->given->sql, level->given->sql + level->given->sql_len) == SQL_READ)
 		g->run->answer.needs_no_replay = read_committed_needs_no_replay(x);
 	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && x->has_effect && !level->is_empty)
-		g->log->has_unsigned_write |= end == EXECUTION_FAILED || x->signer == NULL || !x->is_dml;
+		g->log->has_unproven_rows |= end == EXECUTION_FAILED || x->signer == NULL || !x->is_dml;
+	if (end == EXECUTION_DONE)
+		g->log->has_unproven_rows |= has_unproven_locks(x);
 	claim_set_clear(&x->claimant->locks);
 	claimant_end_replay(x->claimant);
 }

@@ -46,6 +46,18 @@ static bool had_no_locks(const char *text, const struct statement_locks *locks)
 	return is_ordinary && locks->search.is_advisory;
 }
 
+/* Release 0.7.0 gives no such part. */
+static void read_old_values(struct statement_locks *locks, const char *text)
+{
+	struct lock_search *search = &locks->search;
+	struct lock_receipt receipt;
+	struct buf no_picks = {0};
+
+	search->has_old_values = replay_value_read_hashed(REPLAY_OF_VALUES, text, locks->signer, search->statement,
+							  &search->old_values, &receipt, &no_picks);
+	buf_fini(&no_picks);
+}
+
 void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 {
 	const struct pipeline_step *step = run_current(g->run);
@@ -65,5 +77,7 @@ void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 				     &search->proof.hash, &old, &search->proof.queries);
 	is_valid = search->proof.is_old || replay_value_read_locks(step->replay_value, locks->signer, search->statement,
 								   &old, &search->old_picks);
+	if (search->wants_keys)
+		read_old_values(locks, step->replay_value);
 	lock_replay_apply(search, g->on.conn, is_valid ? &old : NULL);
 }

@@ -19,11 +19,26 @@ static enum execution_end request(const struct execution *x)
 
 /* ---- the snapshot */
 
-/* SQLite's own tables and the SQL of an extension's function have no claims, so any commit may outdate them. */
-static bool has_unknown_reads(const struct statement_run *r)
+/* The SQL of an extension's function has no claims either, so any commit may outdate it. */
+static bool has_unknown_reads(const struct statement_run *r, const struct execution *x)
 {
-	return (r->statement->calls_extension && !r->statement->writes) ||
-	       sql_has_word(r->text->sql, r->text->sql + r->text->sql_len, "sqlite_");
+	return x->read_committed->facts.has_unknown_reads || (r->statement->calls_extension && !r->statement->writes);
+}
+
+/* SKIP LOCKED reads beyond its LIMIT. */
+static bool may_read_other_rows(const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+
+	return level->facts.has_inexact_reads || (x->locks != NULL && has_token(level->given, "SKIP"));
+}
+
+static bool is_outdated(const struct statement_run *r, const struct execution *x, const struct claim_set *reads)
+{
+	if (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, reads))
+		return true;
+	return may_read_other_rows(x) &&
+	       claimant_snapshot_is_outdated(x->claimant, claim_finder_possible_reads(x->finder));
 }
 
 /* Begins the finder's statement. */
@@ -38,9 +53,7 @@ static enum execution_end probe(struct statement_run *r, const struct execution 
 	*reads = claim_finder_begin_committed(x->finder, r->on->conn, text, r->statement, &level->facts);
 	if ((end = execution_check_after_finder(r)) != EXECUTION_DONE || !needs_check)
 		return end;
-	if (x->locks != NULL && has_token(level->given, "SKIP")) /* It reads beyond its LIMIT. */
-		claim_finder_widen_reads(x->finder);
-	level->is_checked = !has_unknown_reads(r) && !claimant_snapshot_is_outdated(x->claimant, *reads);
+	level->is_checked = !is_outdated(r, x, *reads);
 	return level->is_checked ? EXECUTION_DONE : EXECUTION_WAITS;
 }
 
@@ -72,18 +85,17 @@ static bool may_show_provisional(const struct statement_run *r, const struct exe
 	       (r->on->conn->counters.rowid_is_hidden && has_token(level->given, "last_insert_rowid"));
 }
 
-/* SQLite's own tables and the PRAGMAs have no claims that would show the transaction's writes. */
+/* Only claims can show that a read needs none of the transaction's writes. */
 static bool can_bypass(const struct statement_run *r, const struct execution *x, const struct claim_set *reads)
 {
 	const struct read_committed *level = x->read_committed;
-	const char *sql = r->text->sql, *end = sql + r->text->sql_len;
 
-	if (!level->may_bypass || x->locks != NULL || x->remote != NULL || r->statement->calls_extension)
+	if (!level->may_bypass || x->locks != NULL || x->remote != NULL || r->statement->is_pragma)
 		return false;
-	if (may_show_provisional(r, x) || sql_has_word(sql, end, "sqlite_") || sql_has_word(sql, end, "pragma"))
+	if (has_unknown_reads(r, x) || may_show_provisional(r, x))
 		return false;
-	if (!level->facts.has_fixed_reads)
-		claim_finder_widen_reads(x->finder);
+	if (!level->facts.has_fixed_reads || level->facts.has_inexact_reads)
+		reads = claim_finder_possible_reads(x->finder);
 	return claimant_bypass_snapshot(x->claimant, reads);
 }
 
@@ -248,8 +260,8 @@ static void ask_for_skipped_rows(const struct claim_set *claims, struct claim_se
 /* offset: the length of the set before the statement. */
 static void make_transient(const struct claim_set *asked, size_t offset, bool is_in_batch)
 {
-	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;) {
-		c->shape.is_transient |= (uint8_t *)c >= asked->bytes.data + offset;
+	for (struct row_claim *c = claim_set_at(asked, offset); c != NULL; c = claim_set_next(asked, c)) {
+		c->shape.is_transient = true;
 		if (is_in_batch && c->shape.key_check == KEY_CHECK_DEFERRED) /* The statement's commit has failed. */
 			c->shape.key_check = KEY_CHECK_EXISTING;
 	}
@@ -273,8 +285,9 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 {
 	struct read_committed *level = x->read_committed;
 
-	if (level->has_old_snapshot && claimant_snapshot_is_outdated(x->claimant, claims))
+	if (level->has_old_snapshot && (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, claims)))
 		return EXECUTION_WAITS;
+	claimant_note_rows(x->claimant, level->is_in_batch && !has_failed ? claims : NULL, level->facts.duplicates);
 	if (level->is_empty && has_failed && has_failed_early(r) && level->probed != NULL && x->locks == NULL)
 		claim_set_clear(&x->claimant->locks); /* It has not reached all its picks. */
 	if (level->is_empty)
@@ -324,6 +337,23 @@ static enum execution_end run_write(struct statement_run *r, struct execution *x
 enum execution_end read_committed_run(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
 {
 	return r->statement->writes ? run_write(r, x, stored) : run_read(r, x);
+}
+
+enum execution_end read_committed_await_duplicates(struct statement_run *r, struct execution *x)
+{
+	const size_t earlier_bytes = x->claimant->locks.bytes.len;
+	struct committed_statement facts = {0};
+	struct claim_finder *finder;
+
+	if (!r->statement->dml || !claimant_finds_other_locker(x->claimant))
+		return EXECUTION_DONE;
+	if ((finder = claim_finder_for_locks(r->on->conn, x->claimant->all)) == NULL)
+		return executor_fail(r, SQLITE_NOMEM);
+	claim_finder_begin_committed(finder, r->on->conn, r->text, r->statement, &facts);
+	claim_finder_end_statement(finder, false);
+	claim_set_add_all(&x->claimant->locks, facts.duplicates);
+	make_transient(&x->claimant->locks, earlier_bytes, false);
+	return execution_check_after_finder(r);
 }
 
 void read_committed_fini(struct read_committed *level)

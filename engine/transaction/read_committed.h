@@ -11,10 +11,11 @@ struct read_committed {
 	/* Given. */
 	const struct query_statement *given;     /* as the client has sent it */
 	struct provisional_columns *provisional; /* of the transaction */
+	bool needs_finder;                       /* so it fails if memory was short for one */
 	bool has_old_snapshot;                   /* which lacks some commit, and can move */
 	bool may_bypass;                         /* moving that would need a long replay */
 	bool is_in_batch;                        /* of the writer, which requests its claims with those of the commit */
-	bool may_mark;                           /* a client's replay checks all earlier writes of the transaction */
+	bool may_mark; /* a client's replay checks all earlier writes and locks of the transaction */
 	bool is_replay;                          /* a client repeats it, and has brought old_hash and `picks` */
 	uint64_t old_hash;
 
@@ -38,6 +39,9 @@ struct read_committed {
 /* These take an admitted statement. After EXECUTION_WAITS it runs again on a new snapshot. */
 enum execution_end read_committed_check_snapshot(struct statement_run *r, struct execution *x); /* before its locks */
 enum execution_end read_committed_run(struct statement_run *r, struct execution *x, const struct stored_rows *stored);
+
+/* Before a write under the write lock, which may have passed the remover of a duplicate: asks to wait for its lock. */
+enum execution_end read_committed_await_duplicates(struct statement_run *r, struct execution *x);
 
 /* Sets is_plain_read for a statement that has run, with or without a finder. */
 void read_committed_classify(const struct statement_run *r, const struct execution *x);

@@ -17,6 +17,7 @@
  *   "lock:write:", the hex of: signature, u64 hash of its rows, struct lock_receipt, the picks of its WHERE; ":"
  *
  * A SELECT with a row proof (engine/locks/row_proof.h) has the same with "lock:rows:" and its queries, as its receipt.
+ * Any other receipt at READ COMMITTED is followed by "lock:values:", with the hash of the locked rows, if there is one.
  *
  * Pure, and the text is hostile.
  */
@@ -55,6 +56,7 @@ bool replay_value_read_locks(const char *text, const struct replay_signer *signe
 /* The same for the parts of READ COMMITTED. */
 #define REPLAY_OF_WRITE "lock:write:"
 #define REPLAY_OF_ROWS  "lock:rows:"
+#define REPLAY_OF_VALUES "lock:values:"
 void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
 				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,
 				const struct buf *picks);

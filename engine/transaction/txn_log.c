@@ -121,7 +121,7 @@ void txn_log_clear(struct txn_log *log)
 	rowid_holds_release(&log->rowids);
 	new_tables_clear(&log->new_tables);
 	buf_fini(&log->provisional.tables);
-	log->is_slow = log->has_left_lock = log->has_unsigned_write = false;
+	log->is_slow = log->has_left_lock = log->has_unproven_rows = false;
 }
 
 bool txn_log_is_short(const struct txn_log *log)

@@ -66,7 +66,7 @@ struct txn_log {
 
 	/* At READ COMMITTED, until txn_log_clear(). */
 	struct provisional_columns provisional;
-	bool has_unsigned_write; /* for which the client has no replay value with a hash */
+	bool has_unproven_rows; /* it has written or locked them, and the client has no replay value with their hash */
 
 	/* For a parallel transaction that has taken the write lock. */
 	uint64_t locked_ms;

@@ -41,8 +41,6 @@ def implied_reads(schema, change):
         if change.alters(index.inputs(table)):
             row = dict(zip(table.columns, new))
             checks.append(Read(table, table.columns, index.duplicates(row)))
-            # The claim on the key ignores the index's WHERE.
-            reads.append(Read(table, index.inputs(table), index._replace(where="").duplicates(row)))
     if schema.feature == "trigger" and table is entry:
         reads = [search(account, account.key, change.values(row, entry.extra)) for row in change.rows()]
     if schema.feature in FOREIGN_KEYS and table is entry and new and change.alters(entry.extra):

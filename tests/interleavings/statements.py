@@ -144,15 +144,15 @@ class Grammar:
         old, new = table.name + "." + table.number, "excluded." + table.number
         inner = self.condition(source)
         total = f"(SELECT coalesce(sum({source.number}), 0) FROM {source.name} WHERE {inner})"
-        kind, action, *searches = self.pick(
+        kind, action, *claimed = self.pick(
             ("DO NOTHING", "DO NOTHING"),
             ("DO NOTHING", target + " DO NOTHING"),
             ("DO UPDATE", f"{target} DO UPDATE SET {table.number} = {self.pick(new, old + ' + 1')}"),
             ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {new}"),
             ("DO UPDATE WHERE", f"{target} DO UPDATE SET {table.number} = {new} WHERE {old} < {total}",
-             (source, inner)))
-        return write(kind, f"INSERT INTO {table.name} {self.values(table)} ON CONFLICT {action}{self.returning(table)}",
-                     *searches)
+             table, source))
+        sql = f"INSERT INTO {table.name} {self.values(table)} ON CONFLICT {action}{self.returning(table)}"
+        return Statement(WRITE, kind, sql, [Read(whole, whole.columns, "1") for whole in claimed])
 
     def write_with_subquery(self, table):
         kind, source = "write with a subquery", self.rng.choice(self.tables)

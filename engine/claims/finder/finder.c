@@ -40,6 +40,8 @@ static void close_probe(struct claim_finder *f)
 static void forget_schema(struct claim_finder *f)
 {
 	close_probe(f);
+	scratch_free(f->scratch);
+	f->scratch = NULL;
 	claim_schema_fini(&f->schema);
 	f->has_schema = false;
 }
@@ -55,6 +57,8 @@ static void free_finder(struct claim_finder *f)
 		return;
 	forget_schema(f);
 	buf_fini(&f->set.bytes);
+	buf_fini(&f->possible_reads.bytes);
+	buf_fini(&f->duplicates.bytes);
 	free(f);
 }
 
@@ -204,26 +208,37 @@ static void total_changes(sqlite3_context *context, int argc, sqlite3_value **ar
 /* A random key of an INSERT is new, so any value will do. Elsewhere the probe would read other rows than the source. */
 static void random_value(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	const struct claim_finder *f = sqlite3_user_data(context);
+	struct claim_finder *f = sqlite3_user_data(context);
 
 	(void)argc, (void)argv;
+	f->has_inexact_values = true;
 	if (f->query->inserted_count == 0 || f->query->plan_count > 0)
 		sqlite3_result_error(context, "the probe has no random values", -1);
+}
+
+/* With the source's VFS, the connection sees the time that the statement sees. */
+int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard *guard)
+{
+	const struct django_options options = {
+	    .guard = guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
+	sqlite3_vfs *vfs = NULL;
+	int rc = sqlite3_file_control(f->source->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+
+	if (rc == SQLITE_OK)
+		rc = sqlite3_open_v2(":memory:", db, SQLITE_OPEN_READWRITE, vfs->zName);
+	if (rc != SQLITE_OK || (rc = sql_exec(*db, "PRAGMA temp_store=memory")) != SQLITE_OK)
+		return rc;
+	guard_install(guard, *db);
+	if ((rc = sql_functions_restrict(*db)) == SQLITE_OK)
+		rc = functions_install_with(*db, &options, NULL);
+	return rc == SQLITE_OK ? functions_install_patterns(*db, guard) : rc;
 }
 
 /* The functions of extensions are only stand-ins. */
 static int add_functions(struct claim_finder *f)
 {
-	const struct django_options options = {
-	    .guard = &f->guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
-	int rc = sql_functions_restrict(f->probe);
+	int rc = sqlite3_create_module(f->probe, "vector_top_k", NULL, NULL); /* It reads a table without a stand-in. */
 
-	if (rc == SQLITE_OK)
-		rc = functions_install_with(f->probe, &options, NULL);
-	if (rc == SQLITE_OK)
-		rc = functions_install_patterns(f->probe, &f->guard);
-	if (rc == SQLITE_OK) /* It reads a table without a stand-in. */
-		rc = sqlite3_create_module(f->probe, "vector_top_k", NULL, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(f->probe, "last_insert_rowid", 0, SQLITE_UTF8, f, last_insert_rowid, NULL,
 					     NULL);
@@ -246,17 +261,12 @@ static int deny_pragmas(void *arg, int action, const char *name, const char *val
 	return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
 }
 
-/* With the source's VFS, the probe sees the time that the statement sees. */
 static int open_probe(struct claim_finder *f)
 {
-	sqlite3_vfs *vfs = NULL;
-	int rc = sqlite3_file_control(f->source->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
+	int rc = finder_open_memory(f, &f->probe, &f->guard);
 
-	if (rc == SQLITE_OK)
-		rc = sqlite3_open_v2(":memory:", &f->probe, SQLITE_OPEN_READWRITE, vfs->zName);
-	if (rc != SQLITE_OK || (rc = sql_exec(f->probe, "PRAGMA temp_store=memory")) != SQLITE_OK)
+	if (rc != SQLITE_OK)
 		return rc;
-	guard_install(&f->guard, f->probe);
 	rc = add_functions(f);
 	for (size_t i = 0; i < f->schema.count && rc == SQLITE_OK; i++) {
 		struct schema_object *o = &f->schema.objects[i];
@@ -295,6 +305,8 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->direct_count = f->fired_count = 0;
 	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = f->is_last_scan_unique = false;
+	f->derives_columns = f->has_or_ignore = f->has_unprobed_triggers = false;
+	f->own_proposed.table = NULL;
 	f->outer_watch = c->row_watch;
 	f->outer_watch_arg = c->row_watch_arg;
 	claim_set_clear(&f->set);
@@ -403,15 +415,26 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 					       const struct statement *prepared, struct committed_statement *committed)
 {
 	f->committed = committed;
+	committed->duplicates = &f->duplicates;
+	claim_set_clear(&f->duplicates);
 	claim_finder_begin_statement(f, c, statement, prepared, false);
 	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
+	committed->has_unknown_reads |= !f->has_schema;
 	f->serial++; /* Triggers claim whole tables again, in case the caller clears them. */
 	return &f->set;
 }
 
-void claim_finder_widen_reads(struct claim_finder *f)
+const struct claim_set *claim_finder_possible_reads(struct claim_finder *f)
 {
+	const struct claim_set claims = f->set;
+
+	f->set = f->possible_reads;
+	claim_set_clear(&f->set);
 	claim_named_tables(f, (struct sql_lexer){f->statement->sql, f->statement->sql + f->statement->sql_len});
+	f->serial++; /* The statement has not claimed those tables. */
+	f->possible_reads = f->set;
+	f->set = claims;
+	return &f->possible_reads;
 }
 
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed)
@@ -426,6 +449,11 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 		if (can_probe)
 			find_trigger_reads(f, row, has_failed);
 	}
+	if (can_probe)
+		claim_unprobed_triggers(f, has_failed);
+	claim_unexplained_skips(f, &f->own_proposed, f->direct_count);
+	if (f->own_proposed.table != NULL && f->direct_count < f->own_proposed.count)
+		f->committed->skipped = f->own_proposed.locked;
 	leave_probe(f, &before);
 	return end(f);
 }

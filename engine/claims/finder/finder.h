@@ -7,7 +7,8 @@
  *
  * Writes: the preupdate hook reports each row, also from triggers and cascades. Constraints and triggers add reads.
  *
- * Nothing here fails. If the probe cannot run a statement within its budget, whole tables are claimed.
+ * Nothing here fails. If the probe cannot run a statement within its budget, whole tables are claimed. At READ
+ * COMMITTED no replay finds a missed claim, so struct committed_statement also tells what the finder does not know.
  * A finder belongs to a connection, and serves all connections that the same thread uses.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
@@ -16,6 +17,7 @@
 #include "common/sql/statement_kind.h"
 #include "common/base/lru.h"
 #include "engine/claims/claims.h"
+#include "engine/claims/finder/row_lookup.h"
 #include "engine/claims/finder/stored_rows.h"
 #include "engine/query/conn.h"
 
@@ -61,19 +63,25 @@ struct committed_statement {
 
 	/* Found. */
 	bool uses_provisional;
-	bool has_fixed_reads; /* they would be the same on any snapshot */
+	bool has_fixed_reads;   /* they would be the same on any snapshot */
+	bool has_inexact_reads; /* SQLite may read other rows of the same tables than the probe */
+	bool has_unknown_reads; /* of tables whose changes have no claims */
 	bool schema_has_or_fail;
 	const struct claim_table *target; /* of an UPDATE or DELETE that can be restricted to keys; else NULL */
 	bool finds_one_row;               /* of that table at most, by a unique key */
 	bool has_local_condition;         /* its WHERE depends only on the row that it tests */
 	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
+	struct locked_values skipped;     /* of the rows that an upsert has locked, unless it has updated them all */
+	const struct claim_set
+	    *duplicates; /* a lock's claim for each row at which it may have skipped one, or failed */
 };
 
 /* Replaces claim_finder_begin_statement(), and returns the reads that the probe has found. The caller may clear them. */
 struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
 					       const struct query_statement *statement,
 					       const struct statement *prepared, struct committed_statement *committed);
-void claim_finder_widen_reads(struct claim_finder *f); /* adds all rows of the tables that this statement names */
+/* All rows of the tables that this statement names. They are not among its claims. */
+const struct claim_set *claim_finder_possible_reads(struct claim_finder *f);
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);

@@ -36,8 +36,10 @@ struct scan_plan {
 struct probe_query {
 	uint64_t form;
 	struct schema_object *target; /* of a write; else NULL */
-	bool is_select;
+	bool is_select, is_insert;
 	bool is_coarse;    /* all tables that it names are claimed */
+	bool omits_reads;  /* likewise, but the probe also runs the rest of it */
+	bool lacks_tables; /* see claim_schema_lacks_tables(); only set at READ COMMITTED */
 	bool has_one_scan; /* so the scans do not depend on the rows */
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
@@ -55,10 +57,14 @@ struct probe_query {
 	/* If an INSERT's rows may meet existing ones, the SELECT yields them, with these columns of the target. */
 	int *inserted;
 	size_t inserted_count, inserted_capacity;
+	uint64_t listed;                        /* the same as a set */
 	bool updates_existing, may_skip_update; /* by DO UPDATE */
+	bool may_skip_duplicates;               /* or it has failed, perhaps at one */
+	bool has_or_ignore;                     /* which overrides the conflict clauses of its triggers */
+	bool may_replace_nulls;                 /* by their defaults */
 	uint64_t conflict_target;               /* the columns that its upsert names */
 	uint64_t assigned;                      /* see claim_table_assigned() */
-	uint64_t provisional;     /* the columns of a virtual table to which a replay may give other values */
+	uint64_t provisional; /* the columns of a virtual or unknown table to which a replay may give other values */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
@@ -68,6 +74,8 @@ struct probe_query {
 	} * row_parameters;
 };
 
+#define FIRED_VALUE_BYTES_MAX 4096 /* longer ones are truncated */
+
 /* A written row whose triggers must be probed. */
 struct fired_row {
 	struct fired_row *next;
@@ -76,6 +84,17 @@ struct fired_row {
 	struct row_values old, new;
 	char bytes[];
 };
+
+/* The rows that the probe has found for an INSERT that may skip some. */
+struct proposed_rows {
+	const struct claim_table *table; /* NULL: the statement is no such INSERT */
+	size_t count;                    /* of those that it writes, unless it skips one for an unknown reason */
+	bool has_unknown_key;            /* so that reason may be a duplicate that was not found */
+	uint64_t deciding_columns;       /* of a duplicate, beside its key */
+	struct locked_values locked;
+};
+
+struct scratch;
 
 struct claim_finder {
 	struct claims *claims;
@@ -90,6 +109,7 @@ struct claim_finder {
 	struct claim_schema schema;
 	sqlite3 *probe; /* NULL until it is needed */
 	struct lru queries;
+	struct scratch *scratch; /* likewise NULL */
 
 	/* For one statement or commit. */
 	uint64_t serial;
@@ -103,7 +123,10 @@ struct claim_finder {
 	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
 	struct claim_set keys; /* of the written rows whose claims `set` has merged, and locks and key checks */
-	bool keeps_keys;
+	struct claim_set possible_reads, duplicates;
+	bool keeps_keys, derives_columns;
+	bool has_or_ignore;                /* as in the client's probe_query */
+	struct proposed_rows own_proposed; /* by the client's statement */
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
 	bool may_go_slow;
@@ -111,12 +134,15 @@ struct claim_finder {
 	/* A scan with ties, on which others may depend, has found several rows; has stopped before its end. */
 	bool has_met_ties, has_stopped_in_ties;
 	struct fired_row *fired;
+	bool has_unprobed_triggers; /* see fired_in */
 	size_t written_count, fired_count;
 	size_t direct_count; /* of the rows that are not nested */
 
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
 	bool fetches_rows, is_last_scan_unique;
+	bool has_inexact_values; /* it has used a truncated, unknown or random one */
+	struct proposed_rows proposed;
 };
 
 /* A statement of the client or of a trigger. */
@@ -126,11 +152,14 @@ struct probed_sql {
 	bool is_condition;           /* the text is a trigger's WHEN */
 	bool has_failed;             /* so the hook may not have reported the rows that decide its result */
 	bool is_committed_failure;   /* the client's statement has failed at READ COMMITTED */
+	bool inherits_ignore;        /* from the statement that has fired its trigger */
 };
 
 /* ---- finder.c */
 
 bool finder_schema_is_current(const struct claim_finder *f); /* on the source */
+/* Opens a connection in memory with Grizzly's own functions. An SQLite result code; *db needs closing in any case. */
+int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard *guard);
 
 static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
 {
@@ -141,6 +170,9 @@ static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
 
 struct probe_query *probe_query_create(struct claim_finder *f, const struct probed_sql *sql); /* NULL: out of memory */
 void probe_query_free(void *query);
+bool probe_may_read_rows(struct sql_lexer expression); /* with a subquery, or IN with a table */
+/* Whether it is an INSERT that may skip a row because of a duplicate. */
+bool probe_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *write);
 
 /* ---- statement_reads.c */
 
@@ -153,15 +185,26 @@ void claim_new_key(struct claim_finder *f, const struct claim_table *t, const st
 		   const struct row_values *row);
 void claim_reference(struct claim_finder *f, const struct claim_table *t, const struct table_reference *reference,
 		     const struct row_values *row, uint64_t changed);
+
+/* ---- duplicates.c */
+
 /* For a row that the running probe query would insert. An SQLite result code. */
-int claim_proposed_row(struct claim_finder *f, const struct row_values *row);
+int claim_proposed_row(struct claim_finder *f, struct row_values *row);
+/* Makes the statement wait for all who remove a key from the table, or change these columns. */
+void claim_any_duplicate(struct claim_finder *f, const struct claim_table *t, uint64_t columns);
+/* Does that if the statement has written fewer rows than its known duplicates explain. */
+void claim_unexplained_skips(struct claim_finder *f, const struct proposed_rows *proposed, size_t written_count);
 
 /* ---- named_tables.c */
 
 /* Claims all rows of each table that the text names, directly or through views and virtual tables. */
 void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
+/* The same for the triggers of the tables that have fired them too often to probe them. */
+void claim_unprobed_triggers(struct claim_finder *f, bool has_failed);
 /* The same for the triggers of a write's target that can run although the hook reports no row. */
 void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed);
+/* Makes the virtual tables that the trigger writes provisional. */
+void note_virtual_writes(struct claim_finder *f, const struct sql_trigger *trigger);
 /* Claims both ends of the foreign keys that the text's foreign_key_check may examine. */
 void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 
@@ -204,6 +247,13 @@ void scan_claim_whole_table(struct claim_finder *f, uint64_t table, uint64_t col
 /* ---- scans.c */
 
 int scans_add_table(struct claim_finder *f, struct schema_object *object); /* to the probe; an SQLite result code */
+
+/* ---- scratch.c */
+
+/* Adds the derived columns whose inputs are known or `defaulted`. Their values last until the next old or new row. */
+void scratch_derive(struct claim_finder *f, const struct claim_table *t, struct row_values *row, uint64_t defaulted,
+		    bool is_old);
+void scratch_free(struct scratch *s); /* NULL is fine */
 
 /* ---- stored_rows.c */
 

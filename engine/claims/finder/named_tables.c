@@ -34,9 +34,74 @@ void claim_named_tables(struct claim_finder *f, struct sql_lexer text)
 	}
 }
 
-static void claim_trigger(struct claim_finder *f, struct sql_trigger trigger)
+/* NULL: the body has no further write. */
+static struct schema_object *next_target(const struct claim_finder *f, struct sql_lexer *body, struct sql_outline *o)
 {
-	claim_named_tables(f, sql_trigger_when_and_body(&trigger));
+	struct schema_object *target = NULL;
+
+	for (struct sql_lexer statement; target == NULL && sql_trigger_take_statement(body, &statement);)
+		if (sql_outline_write(o, statement.p, (size_t)(statement.end - statement.p)))
+			target = claim_schema_find_token(&f->schema, &o->name);
+	return target;
+}
+
+void note_virtual_writes(struct claim_finder *f, const struct sql_trigger *trigger)
+{
+	struct sql_lexer body = trigger->body;
+	struct sql_outline o;
+
+	for (const struct schema_object *target; (target = next_target(f, &body, &o)) != NULL;)
+		if (target->type == OBJECT_VIRTUAL)
+			provisional_columns_add(f->committed->provisional, target->id, ALL_COLUMNS);
+}
+
+/* The hook reports neither a skipped row nor a write to a view. */
+static void claim_unreported_writes(struct claim_finder *f, const struct sql_trigger *trigger)
+{
+	struct sql_lexer body = trigger->body;
+	struct sql_outline o;
+
+	for (struct schema_object *target; (target = next_target(f, &body, &o)) != NULL;) {
+		const bool may_skip =
+		    probe_may_skip_duplicates(target, &o) || (f->has_or_ignore && o.verb == VERB_INSERT);
+
+		if (target->written_in != f->serial && target->type == OBJECT_VIEW) {
+			target->written_in = f->serial;
+			claim_silent_triggers(f, target, false);
+		} else if (may_skip && claim_table_get(&f->schema, target, f->source->db) != NULL) {
+			claim_any_duplicate(f, target->table, 0);
+		}
+	}
+}
+
+static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trigger, bool has_failed)
+{
+	claim_named_tables(f, sql_trigger_when_and_body(trigger));
+	if (f->committed == NULL)
+		return;
+	f->committed->has_unknown_reads |= claim_schema_lacks_tables(&f->schema, sql_trigger_when_and_body(trigger));
+	if (has_failed)
+		return;
+	note_virtual_writes(f, trigger);
+	claim_unreported_writes(f, trigger);
+}
+
+static void claim_all_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed)
+{
+	for (size_t i = f->schema.first_trigger; i < f->schema.count; i++) {
+		if (f->schema.objects[i].id == target->id) {
+			const struct sql_trigger trigger = sql_trigger_read(f->schema.objects[i].sql);
+
+			claim_trigger(f, &trigger, has_failed);
+		}
+	}
+}
+
+void claim_unprobed_triggers(struct claim_finder *f, bool has_failed)
+{
+	for (size_t i = 0; f->has_unprobed_triggers && i < f->schema.first_trigger; i++)
+		if (f->schema.objects[i].fired_in == f->serial)
+			claim_all_triggers(f, &f->schema.objects[i], has_failed);
 }
 
 void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed)
@@ -45,10 +110,9 @@ void claim_silent_triggers(struct claim_finder *f, const struct schema_object *t
 
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
 		if (!t->triggers[i].is_after && (has_failed || t->triggers[i].raises_ignore))
-			claim_trigger(f, t->triggers[i]);
-	for (size_t i = f->schema.first_trigger; target->type == OBJECT_VIEW && i < f->schema.count; i++)
-		if (f->schema.objects[i].id == target->id)
-			claim_trigger(f, sql_trigger_read(f->schema.objects[i].sql));
+			claim_trigger(f, &t->triggers[i], has_failed);
+	if (target->type == OBJECT_VIEW)
+		claim_all_triggers(f, target, has_failed);
 }
 
 /* NULL: the text is no PRAGMA with a table as its argument. */

@@ -25,8 +25,7 @@ static void put_token(struct buf *out, const char *before, const struct sql_toke
 	sql_put_span(out, before, (struct sql_lexer){t->start, t->end});
 }
 
-/* Whether an expression has a subquery, or IN with a table. */
-static bool may_read_rows(struct sql_lexer l)
+bool probe_may_read_rows(struct sql_lexer l)
 {
 	for (struct sql_token token; !clause_is_empty(l) && sql_token_next(&l, &token);)
 		if (sql_token_is_word(&token, "SELECT") || (sql_token_is_word(&token, "IN") && !sql_take_mark(&l, '(')))
@@ -84,7 +83,7 @@ static void put_assignment(struct buf *out, const struct sql_outline *o, const s
 		sql_put_span(out, ".", assigned);
 	}
 	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
-	    clause_is_empty(o->from) && !may_read_rows(value) && !may_fail(t, columns, value))
+	    clause_is_empty(o->from) && !probe_may_read_rows(value) && !may_fail(t, columns, value))
 		return;
 	sql_put_span(out, ", (", value);
 	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
@@ -98,6 +97,7 @@ static void add_inserted(struct probe_query *q, int column)
 		q->inserted[q->inserted_count++] = column;
 	else
 		q->is_coarse = true;
+	q->listed |= column >= 0 ? COLUMN_BIT(column) : 0;
 }
 
 /* Lists the new values of an UPDATE like those of an INSERT, as far as constraints use them. */
@@ -147,10 +147,11 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 {
 	struct sql_lexer assignments = o->source, returning = o->returning, assignment;
 
-	q->has_local_condition = !may_read_rows(o->where) && !sql_text_calls(o->where, CALLS_RANDOM);
+	q->has_local_condition = !probe_may_read_rows(o->where) && !sql_text_calls(o->where, CALLS_RANDOM);
 	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit) &&
 			     (q->has_local_condition || !may_shift_keys(o, t));
-	q->reads_other_rows |= (o->verb == VERB_UPDATE && may_read_rows(o->source)) || may_read_rows(o->returning);
+	q->reads_other_rows |=
+	    (o->verb == VERB_UPDATE && probe_may_read_rows(o->source)) || probe_may_read_rows(o->returning);
 	sql_put_span(out, "", o->with);
 	buf_puts(out, "SELECT ");
 	if (lists_keys && t != NULL && o->verb == VERB_UPDATE)
@@ -202,7 +203,8 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 {
 	const bool is_upsert = !clause_is_empty(o->upsert);
 
-	q->is_coarse = may_read_rows(o->upsert) || may_read_rows(o->returning);
+	q->is_insert = true;
+	q->omits_reads = probe_may_read_rows(o->upsert) || probe_may_read_rows(o->returning);
 	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
 	q->may_skip_update =
 	    q->updates_existing && (q->may_skip_rows || sql_has_token(o->upsert.p, o->upsert.end, "WHERE"));
@@ -211,7 +213,7 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	if (t != NULL && (q->may_skip_rows || is_upsert))
 		list_inserted(q, t, o->columns);
 	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
-	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !may_read_rows(o->source)))
+	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !probe_may_read_rows(o->source)))
 		return;
 	sql_put_span(out, "", o->with);
 	sql_put_span(out, "SELECT * FROM (", o->source);
@@ -221,15 +223,72 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 static bool inserts_given_rowids(const struct sql_outline *o)
 {
 	return o->verb == VERB_INSERT && !clause_is_empty(o->columns) &&
-	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !may_read_rows(o->source);
+	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !probe_may_read_rows(o->source);
+}
+
+/* ---- virtual tables */
+
+/* Whether the expression names no column. In a trigger, NEW and OLD have become parameters. */
+static bool is_given_value(struct sql_lexer l)
+{
+	for (struct sql_token token; sql_token_next(&l, &token);)
+		if (sql_token_is_name(&token) && !sql_token_is_literal(&token) && !sql_token_is_word(&token, "NULL") &&
+		    !sql_take_mark(&l, '('))
+			return false;
+	return true;
+}
+
+/* Whether an UPDATE or DELETE does the same to the same row, whatever others have written. */
+static bool changes_given_row(const struct sql_outline *o)
+{
+	struct sql_lexer where = o->where;
+	struct sql_token table;
+	const struct sql_token column = sql_take_qualified(&where, &table);
+
+	if (!token_names_rowid(&column) || !sql_take_mark(&where, '=') || !is_given_value(where) ||
+	    probe_may_read_rows(where) || !clause_is_empty(o->from))
+		return false;
+	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);) {
+		sql_take_assigned(&value);
+		if (!is_given_value(value) || probe_may_read_rows(value))
+			return false;
+	}
+	return true;
+}
+
+/* Only the client's own statement shows a rowid or a count. */
+static void describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
+				   const struct sql_outline *o)
+{
+	struct probe_query *q = f->query;
+	const bool is_clients = sql->row == NULL;
+	const bool reads_rows = o->verb == VERB_INSERT ? probe_may_read_rows(o->source) : !changes_given_row(o);
+
+	q->is_coarse = is_clients && (sql->is_committed_failure || !inserts_given_rowids(o));
+	q->omits_reads = f->committed != NULL && reads_rows;
+	if (reads_rows || (is_clients && o->verb == VERB_UPDATE))
+		q->provisional = ALL_COLUMNS;
+	else if (!is_clients && o->verb == VERB_INSERT && !inserts_given_rowids(o))
+		q->provisional = COLUMN_BIT(COLUMN_ROWID);
 }
 
 /* ---- any statement */
 
+static bool table_has_token(const struct schema_object *table, const char *keywords)
+{
+	return sql_has_token(table->sql, table->sql + strlen(table->sql), keywords);
+}
+
 static bool ignores_conflicts(const struct schema_object *target, const struct sql_outline *o)
 {
-	return o->conflict == WRITE_OR_IGNORE ||
-	       sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE");
+	return o->conflict == WRITE_OR_IGNORE || table_has_token(target, "IGNORE");
+}
+
+bool probe_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *o)
+{
+	return o->verb == VERB_INSERT &&
+	       (ignores_conflicts(target, o) ||
+		(!clause_is_empty(o->upsert) && sql_has_token(o->upsert.p, o->upsert.end, "NOTHING WHERE")));
 }
 
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
@@ -238,19 +297,20 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 	struct probe_query *q = f->query;
 	const struct claim_table *t;
 
-	if ((q->target = claim_schema_find_token(&f->schema, &o->name)) == NULL)
+	q->has_or_ignore = o->conflict == WRITE_OR_IGNORE;
+	if ((q->target = claim_schema_find_token(&f->schema, &o->name)) == NULL) {
+		q->provisional = ALL_COLUMNS;
 		return;
-	/* Only the client's own statement shows a rowid or a count. */
+	}
 	if (q->target->type == OBJECT_VIRTUAL) {
-		q->is_coarse = sql->row == NULL && (sql->is_committed_failure || !inserts_given_rowids(o));
-		if (sql->row == NULL && (o->verb == VERB_UPDATE || may_read_rows(o->source)))
-			q->provisional = ALL_COLUMNS;
-		else if (sql->row != NULL && o->verb == VERB_INSERT && !inserts_given_rowids(o))
-			q->provisional = COLUMN_BIT(COLUMN_ROWID);
+		describe_virtual_write(f, sql, o);
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
-	q->may_skip_rows = ignores_conflicts(q->target, o);
+	q->may_skip_rows = ignores_conflicts(q->target, o) || sql->inherits_ignore;
+	q->may_skip_duplicates = t != NULL && (probe_may_skip_duplicates(q->target, o) ||
+					       (o->verb == VERB_INSERT && (sql->inherits_ignore || sql->has_failed)));
+	q->may_replace_nulls = table_has_token(q->target, "REPLACE");
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
 		q->may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
 	q->reads_other_rows = q->may_skip_rows;
@@ -398,6 +458,7 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 		sql_put_span(&select, "", text_of(&numbered));
 	}
 	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;
+	q->lacks_tables = f->committed != NULL && claim_schema_lacks_tables(&f->schema, sql->text);
 	q->names_rowid = select.len > 0 && names_rowid(f, text_of(&select));
 	if (!q->is_coarse && select.len > 0)
 		q->is_coarse = !prepare(f, text_of(&select));

@@ -16,7 +16,7 @@ void row_values_set(struct row_values *row, int column, sqlite3_value *value)
 		row->known |= COLUMN_BIT(column);
 }
 
-static bool has_null(const struct row_values *row, uint64_t columns)
+bool row_values_have_null(const struct row_values *row, uint64_t columns)
 {
 	for (uint64_t left = columns & row->known; left != 0;)
 		if (row->at[columns_take(&left)].type == QUERY_NULL)
@@ -87,7 +87,7 @@ static void pin(struct row_claim *c, const struct claim_table *t, const struct r
 void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns)
 {
 	pin(c, t, row, columns & t->described, COMPARE_EQUAL);
-	c->shape.pinned &= t->indexed | t->constrained;
+	c->shape.pinned &= t->indexed | t->constrained | t->computed;
 }
 
 /* An expression is assumed to differ if its columns do, apart from case. That holds for lower(), the usual one. */
@@ -98,7 +98,7 @@ void claim_unique_key(struct claim_set *set, const struct claim_table *t, const 
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, t->id, columns | x->columns | x->filter);
 
 	for (size_t i = 0; i < x->order_count; i++)
-		if (has_null(row, COLUMN_BIT(x->order[i])))
+		if (row_values_have_null(row, COLUMN_BIT(x->order[i])))
 			return;
 	pin(c, t, row, x->columns, COMPARE_ALIKE);
 	claim_set_add(set, c);
@@ -148,7 +148,7 @@ void claim_foreign_key(struct claim_set *set, const struct table_reference *refe
 		if ((row->known & COLUMN_BIT(own)) && !converts_children(reference, row, i))
 			claim_compare(c, reference->other, other, COMPARE_ALIKE, row->at[own]);
 	}
-	if ((own_columns & changed) == 0 || has_null(row, own_columns))
+	if ((own_columns & changed) == 0 || row_values_have_null(row, own_columns))
 		return;
 	claim_converted_children(set, c, reference, row);
 	claim_set_add(set, c);
@@ -158,18 +158,17 @@ void claim_foreign_key(struct claim_set *set, const struct table_reference *refe
 
 static bool has_key(const struct row_values *row, uint64_t columns)
 {
-	return (columns & ~row->known) == 0 && !has_null(row, columns);
+	return (columns & ~row->known) == 0 && !row_values_have_null(row, columns);
 }
 
-/* A trigger's rowid may collide with a reserved one by chance, which must cause no deadlock. */
 struct row_claim *claim_unique_check(union claim_buffer *b, const struct claim_table *t, const struct table_index *x,
 				     const struct row_values *row)
 {
-	struct row_claim *c = row_claim_init(b, CLAIM_READ, t->id, x->columns);
+	struct row_claim *c = row_claim_init(b, CLAIM_READ, t->id, x->key);
 
-	if (!x->is_plain || !has_key(row, x->columns) || (t->trigger_omits_rowid && x->order[0] == t->rowid))
+	if (x->key == 0 || !has_key(row, x->key))
 		return NULL;
-	pin(c, t, row, x->columns, COMPARE_EQUAL);
+	pin(c, t, row, x->key, COMPARE_EQUAL);
 	c->shape.key_check = KEY_CHECK_ROWS;
 	return c;
 }

@@ -11,6 +11,7 @@ struct row_values {
 
 /* The column stays unknown if memory is short. */
 void row_values_set(struct row_values *row, int column, sqlite3_value *value);
+bool row_values_have_null(const struct row_values *row, uint64_t columns); /* among the known ones */
 
 /* As row_claim_narrow(), for a value that first gets the column's affinity. */
 bool claim_compare(struct row_claim *c, const struct claim_table *t, int column, enum comparison comparison,
@@ -33,6 +34,18 @@ struct row_claim *claim_reference_check(union claim_buffer *b, const struct clai
 bool reference_converts_children(const struct table_reference *reference, const struct row_values *row);
 
 struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row);
+
+/* Whether the row is known to have no key in a unique index, or to be outside a partial one. */
+static inline bool row_lacks_entry(const struct table_index *x, const struct row_values *row)
+{
+	return row_values_have_null(row, x->key);
+}
+
+/* A trigger's rowid may equal a reserved one, which must cause no deadlock. So a new one gets no key check. */
+static inline bool key_may_collide_by_chance(const struct claim_table *t, const struct table_index *x)
+{
+	return t->trigger_omits_rowid && x->order[0] == t->rowid;
+}
 
 static inline uint64_t reference_columns(const struct table_reference *reference)
 {

@@ -126,7 +126,7 @@ static double rows_by_index(const struct table_index *x, struct restrictions r)
 	size_t prefix = 0;
 	double rows;
 
-	if (x->is_unique && x->filter == 0 && (x->columns & ~r.equal) == 0)
+	if (x->is_unique && x->is_plain && (x->columns & ~r.equal) == 0)
 		return 1;
 	while (prefix < x->order_count && (r.equal & COLUMN_BIT(x->order[prefix])))
 		prefix++;

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/sql/table_walk.h"
 
 static enum object_type type_of(const char *type, bool has_pages)
 {
@@ -41,9 +42,9 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 }
 
 /* Returns the virtual table whose name begins that of a shadow table, or NULL. */
-static const struct schema_object *find_owner(const struct claim_schema *s, const char *shadow)
+static struct schema_object *find_owner(const struct claim_schema *s, const char *shadow)
 {
-	const struct schema_object *owner = NULL;
+	struct schema_object *owner = NULL;
 	char *name = strdup(shadow), *end;
 
 	while (owner == NULL && name != NULL && (end = strrchr(name, '_')) != NULL) {
@@ -61,11 +62,12 @@ static int mark_shadow_tables(const struct claim_schema *s, sqlite3 *db)
 
 	while (sql_next(&q)) {
 		struct schema_object *shadow = claim_schema_find(s, sql_text(&q, 0));
-		const struct schema_object *owner = find_owner(s, sql_text(&q, 0));
+		struct schema_object *owner = find_owner(s, sql_text(&q, 0));
 
 		if (shadow != NULL && owner != NULL) {
 			shadow->type = OBJECT_VIRTUAL;
 			shadow->id = owner->id;
+			shadow->has_shadow_tables = owner->has_shadow_tables = true;
 		}
 	}
 	return sql_close(&q);
@@ -132,7 +134,9 @@ static void list_named_views(const struct claim_schema *s, struct sql_lexer text
 	}
 }
 
-bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords)
+typedef bool text_test(const void *arg, struct sql_lexer text);
+
+static bool holds_for_a_view(const struct claim_schema *s, struct sql_lexer text, text_test *test, const void *arg)
 {
 	const struct schema_object **views = calloc(s->count + 1, sizeof(*views));
 	bool found = false;
@@ -143,9 +147,49 @@ bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text
 	list_named_views(s, text, views, &count);
 	for (size_t i = 0; i < count && !found; i++) {
 		text = (struct sql_lexer){views[i]->sql, views[i]->sql + strlen(views[i]->sql)};
-		found = sql_has_token(text.p, text.end, keywords);
+		found = test(arg, text);
 		list_named_views(s, text, views, &count);
 	}
 	free(views);
 	return found;
+}
+
+static bool text_has_keyword(const void *keywords, struct sql_lexer text)
+{
+	return sql_has_token(text.p, text.end, keywords);
+}
+
+bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords)
+{
+	return holds_for_a_view(s, text, text_has_keyword, keywords);
+}
+
+/* A virtual table without shadow tables may show anything. The name of another cluster's table has an @. */
+static bool has_claims(const struct claim_schema *s, struct sql_token name, struct sql_lexer rest)
+{
+	const struct schema_object *o = claim_schema_find_token(s, &name);
+
+	if (o != NULL)
+		return o->type != OBJECT_VIRTUAL || o->has_shadow_tables;
+	if (sql_token_is_word(&name, "vector_top_k") && sql_take_mark(&rest, '(') && sql_token_next(&rest, &name))
+		return claim_schema_find_token(s, &name) != NULL;
+	return sql_token_is_any(&name, "json_each json_tree jsonb_each jsonb_tree generate_series") ||
+	       memchr(name.start, '@', (size_t)(name.end - name.start)) != NULL;
+}
+
+static bool text_lacks_tables(const void *schema, struct sql_lexer text)
+{
+	struct table_walk walk = {.lexer = text};
+	bool found = false;
+
+	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ | USE_WRITE, &name);)
+		found = !has_claims(schema, name, walk.lexer);
+	found |= walk.outer.failed;
+	buf_fini(&walk.outer);
+	return found;
+}
+
+bool claim_schema_lacks_tables(const struct claim_schema *s, struct sql_lexer text)
+{
+	return text_lacks_tables(s, text) || holds_for_a_view(s, text, text_lacks_tables, s);
 }

@@ -20,6 +20,10 @@ struct table_index {
 	uint64_t filter;  /* those in its WHERE */
 	bool is_unique, has_descending;
 	bool is_plain; /* it has all rows, and compares their columns as `=` does */
+
+	/* Of a unique one. */
+	uint64_t key;         /* the columns, also computed ones, that name an entry; 0: none do */
+	struct buf condition; /* on the computed ones, for row_lookup_open(); it begins with AND */
 };
 
 /* One end of a foreign key. */
@@ -45,8 +49,17 @@ struct claim_table {
 	uint64_t repeating;   /* with such a default that calls no function, so that several rows get the same */
 	uint64_t rejecting;   /* NOT NULL, or in a STRICT table */
 	uint64_t described;   /* those for which the claim of a row has the values */
+	uint64_t unique;      /* in a unique index, or in its WHERE */
 	uint64_t constrained; /* in a CHECK, a unique key, a foreign key or the expression of a generated column */
 	uint64_t triggered;   /* named in a trigger */
+
+	/* Each expression, own collation and WHERE of a unique index gets a computed column, after the table's own. It is
+	 * NULL for a row outside the index. Claims thus name the entries of any index as they name those of a plain one. */
+	uint64_t computed;
+	uint64_t derived;               /* those, and the columns of keys that are generated or have a default */
+	uint64_t inputs[COLUMN_OTHERS]; /* from which a derived column follows */
+	uint64_t scratch_columns, random_defaults;
+	struct buf scratch_sql, computed_sql; /* see scratch.c */
 
 	/* Whether an INSERT into it, in any table's trigger, gives the rowid or leaves it to SQLite. */
 	bool trigger_gives_rowid, trigger_omits_rowid;
@@ -66,9 +79,11 @@ enum object_type { OBJECT_TABLE, OBJECT_VIRTUAL, OBJECT_VIEW, OBJECT_INDEX, OBJE
 struct schema_object {
 	enum object_type type;
 	char *name, *sql;
+	bool has_shadow_tables;
 	uint64_t id;                               /* the hash of its table's name */
 	struct claim_table *table;                 /* NULL until it is needed */
 	uint64_t read_in, written_in, inserted_in; /* the last statements that have claimed all its rows */
+	uint64_t fired_in; /* the last statement with too many of its rows to probe their triggers */
 	uint64_t generated_in;                     /* the last statement whose trigger has generated a rowid */
 	int64_t generated_rowid;
 	struct schema_object *next_named; /* for named_tables.c */
@@ -91,6 +106,8 @@ struct schema_object *claim_schema_find_token(const struct claim_schema *s, cons
 
 /* Whether one of the keywords is in a view that the text may read, at any depth. Without memory the answer is yes. */
 bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords);
+/* Whether the text or such a view names a table whose changes have no claims, such as sqlite_sequence or pragma_…. */
+bool claim_schema_lacks_tables(const struct claim_schema *s, struct sql_lexer text);
 
 /* ---- table_description.c */
 
@@ -104,9 +121,18 @@ uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer te
 bool claim_column_is_numeric(const struct claim_table *t, int column);                  /* by its affinity */
 /* Whether SQL can name the columns of its key, and claims can hold their values. */
 bool claim_table_has_usable_key(const struct claim_table *t);
+bool claim_table_has_plain_key(const struct claim_table *t); /* whose index serves `=` */
+bool index_column_is_plain(const struct claim_table *t, const struct sql_index_column *c);
 const char *claim_column_name(const struct claim_table *t, int column);
 /* The columns to which an UPDATE or an upsert may give new values. */
 uint64_t claim_table_assigned(const struct claim_table *t, const struct sql_outline *write);
 enum collation collation_named(const char *name);
+
+/* ---- derived_columns.c; both return an SQLite result code */
+
+/* Sets the key of a unique index. items and where are parts of its CREATE INDEX, or empty. */
+int claim_table_describe_key(struct claim_table *t, struct table_index *x, const struct sql_index *index,
+			     struct sql_lexer items, struct sql_lexer where);
+int claim_table_describe_derived(struct claim_table *t, const char *table_sql, sqlite3 *db); /* after all indexes */
 
 #endif

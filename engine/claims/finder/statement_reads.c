@@ -25,11 +25,13 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 }
 
 /* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */
-static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
+static int bind_truncated(struct claim_finder *f, int index, struct query_value v, size_t bytes_max)
 {
-	if (query_value_has_bytes(&v) && v.data.len > BOUND_BYTES_MAX)
-		v.data.len = BOUND_BYTES_MAX;
-	return bind_value(stmt, index, &v);
+	if (query_value_has_bytes(&v) && v.data.len >= bytes_max) {
+		v.data.len = bytes_max;
+		f->has_inexact_values = true;
+	}
+	return bind_value(f->query->select, index, &v);
 }
 
 static int claim_inserted_keys(struct claim_finder *f)
@@ -53,7 +55,10 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 		const struct query_value *v = parameter_value(f, row, (size_t)i);
 
 		if (v != NULL)
-			sql_check(&rows, bind_truncated(q->select, i + 1, *v));
+			sql_check(&rows,
+				  bind_truncated(f, i + 1, *v, row != NULL ? FIRED_VALUE_BYTES_MAX : BOUND_BYTES_MAX));
+		else
+			f->has_inexact_values = true;
 	}
 	for (size_t count = 0; !(q->ends_at_error && count > f->direct_count) && sql_next(&rows); count++)
 		if (q->inserted_count > 0)
@@ -76,29 +81,35 @@ static bool run_without_rows(struct claim_finder *f, const struct fired_row *row
 	return is_complete;
 }
 
-static void run_or_widen(struct claim_finder *f, const struct fired_row *row)
+/* False: it has claimed more than the rows that the probe has found. */
+static bool run_or_widen(struct claim_finder *f, const struct fired_row *row)
 {
 	const struct probe_query *q = f->query;
 
 	if (q->has_limit && f->source->guard.ops_max == 0)
 		f->guard.ops_max = SLOW_OPS_MAX;
 	if (run(f, row, true))
-		return;
+		return true;
 	if (q->has_limit && f->may_go_slow && f->guard.stop != GUARD_GO && f->source->guard.stop == GUARD_GO)
 		f->source->guard.stop = GUARD_OVER_BUDGET;
 	if (q->has_one_scan && run_without_rows(f, row))
-		return;
+		return false;
 	for (size_t i = 0; i < q->plan_count; i++)
 		scan_claim_whole_table(f, q->plans[i].table->id, q->plans[i].reads);
 	if (q->inserted_count > 0)
 		scan_claim_whole_table(f, q->target->id, ALL_COLUMNS);
+	return false;
 }
 
-static void claim_skipped_keys(struct claim_finder *f, const struct claim_table *t, uint64_t columns)
+static void claim_skipped_keys(struct claim_finder *f, const struct claim_table *t, uint64_t columns, bool has_failed)
 {
-	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
-		if (x->is_unique && ((x->columns | x->filter) & columns) != 0)
-			scan_claim_whole_table(f, t->id, x->columns | x->filter);
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
+		if (!x->is_unique || ((x->columns | x->filter) & columns) == 0)
+			continue;
+		scan_claim_whole_table(f, t->id, x->columns | x->filter);
+		if (f->committed != NULL && !has_failed)
+			claim_any_duplicate(f, t, 0);
+	}
 }
 
 /* The order of a complete scan matters only if the statement then chooses among its rows. */
@@ -112,6 +123,11 @@ static bool may_depend_on_ties(const struct claim_finder *f, struct sql_lexer te
 	       (sql_has_token(text.p, text.end, choosing) || claim_schema_views_have(&f->schema, text, choosing));
 }
 
+static bool names_tables(const struct probe_query *q)
+{
+	return q->is_coarse || q->omits_reads;
+}
+
 static bool uses_provisional(const struct claim_finder *f)
 {
 	const struct provisional_columns *provisional = f->committed->provisional;
@@ -119,13 +135,15 @@ static bool uses_provisional(const struct claim_finder *f)
 
 	if (provisional_columns_are_empty(provisional))
 		return false;
+	if (q->lacks_tables && provisional_columns_of(provisional, ANY_TABLE) != 0)
+		return true;
 	for (size_t i = 0; i < q->plan_count; i++)
 		if (provisional_columns_of(provisional, q->plans[i].table->id) & q->plans[i].used)
 			return true;
 	for (const struct row_claim *c = NULL; (c = claim_set_next(&f->set, c)) != NULL;) {
 		const uint64_t columns = provisional_columns_of(provisional, c->shape.table);
 
-		if (columns != 0 && ((q->is_coarse && columns != COLUMN_BIT(COLUMN_ROWID)) || q->names_rowid))
+		if (columns != 0 && ((names_tables(q) && columns != COLUMN_BIT(COLUMN_ROWID)) || q->names_rowid))
 			return true;
 	}
 	return false;
@@ -146,35 +164,80 @@ static void describe_selection(struct claim_finder *f)
 	f->committed->reads_other_rows = q->reads_other_rows;
 }
 
+/* A trigger is probed after its writes, so each of its rows must then have a duplicate. */
+static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *sql, bool is_complete, bool is_inexact)
+{
+	const struct probe_query *q = f->query;
+	struct proposed_rows *proposed = &f->proposed;
+
+	proposed->table = q->may_skip_duplicates ? q->target->table : NULL;
+	proposed->deciding_columns = q->may_skip_update ? ALL_COLUMNS : 0;
+	proposed->has_unknown_key |= !is_complete || is_inexact || q->has_limit || q->may_replace_nulls;
+	if (!is_complete) {
+		proposed->count = SIZE_MAX;
+		proposed->locked.is_incomplete = q->may_skip_update;
+	}
+	if (sql->row != NULL)
+		claim_unexplained_skips(f, proposed, 0);
+	else
+		f->own_proposed = *proposed;
+}
+
+/* No replay checks the reads, so the caller must learn where the probe may have differed from SQLite. */
+static void describe_committed(struct claim_finder *f, const struct probed_sql *sql, bool is_complete)
+{
+	const struct probe_query *q = f->query;
+	const bool is_inexact = f->has_inexact_values || f->source->scope.temporary || may_depend_on_ties(f, sql->text);
+
+	f->committed->has_unknown_reads |= q->lacks_tables;
+	if (sql->row == NULL && !sql->has_failed) {
+		describe_selection(f);
+		f->committed->has_inexact_reads = is_inexact && q->plan_count > 0;
+		f->has_or_ignore = q->has_or_ignore;
+	}
+	if (q->provisional != 0)
+		provisional_columns_add(f->committed->provisional, q->target != NULL ? q->target->id : ANY_TABLE,
+					q->provisional);
+	note_proposed_rows(f, sql, is_complete, is_inexact);
+}
+
+static uint64_t hash_of(const struct claim_finder *f, const struct probed_sql *sql)
+{
+	const uint64_t flags = sql->has_failed | (f->committed != NULL) << 1 | sql->inherits_ignore << 2;
+
+	return XXH3_64bits_withSeed(sql->text.p, (size_t)(sql->text.end - sql->text.p),
+				    (sql->row != NULL ? sql->row->table->id : 0) + flags);
+}
+
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const size_t len = (size_t)(sql->text.end - sql->text.p);
-	const uint64_t seed =
-	    (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed + sql->is_committed_failure;
-	const uint64_t hash = XXH3_64bits_withSeed(sql->text.p, len, seed);
+	const uint64_t hash = hash_of(f, sql);
 	struct probe_query *q = lru_take(&f->queries, hash);
+	bool is_complete;
 
-	if (q == NULL && (q = probe_query_create(f, sql)) == NULL)
+	if (q == NULL && (q = probe_query_create(f, sql)) == NULL) {
+		f->set.bytes.failed = true;
 		return;
+	}
 	f->query = q;
 	f->form = q->form;
 	f->assigned = q->assigned;
-	if (q->is_coarse)
+	f->has_inexact_values = false;
+	f->proposed = (struct proposed_rows){0};
+	if (names_tables(q))
 		claim_named_tables(f, sql->text);
-	else if (q->select != NULL)
-		run_or_widen(f, sql->row);
+	is_complete = !q->is_coarse && (q->select == NULL || run_or_widen(f, sql->row));
 	if (f->covers_ties && may_depend_on_ties(f, sql->text))
 		claim_named_tables(f, sql->text);
 	if (q->checks_foreign_keys)
 		claim_checked_foreign_keys(f, sql->text);
 	if (q->skipped_columns != 0)
-		claim_skipped_keys(f, q->target->table, q->skipped_columns);
+		claim_skipped_keys(f, q->target->table, q->skipped_columns, sql->has_failed);
 	if (q->target != NULL)
 		claim_silent_triggers(f, q->target, sql->has_failed);
-	if (f->committed != NULL && sql->row == NULL && !sql->has_failed)
-		describe_selection(f);
-	if (f->committed != NULL && q->provisional != 0)
-		provisional_columns_add(f->committed->provisional, q->target->id, q->provisional);
+	if (f->committed != NULL)
+		describe_committed(f, sql, is_complete);
 	f->query = NULL;
 	/* Remote tables last for one statement. A guard may have stopped the compilation. */
 	if (len > CACHED_SQL_BYTES_MAX || f->source->remote != NULL ||
@@ -189,12 +252,14 @@ void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, boo
 {
 	for (size_t i = 0; i < row->table->trigger_count; i++) {
 		struct sql_trigger trigger = row->table->triggers[i];
-		struct probed_sql sql = {.row = row, .has_failed = has_failed};
+		struct probed_sql sql = {.row = row, .has_failed = has_failed, .inherits_ignore = f->has_or_ignore};
 
 		if (trigger.event != row->event)
 			continue;
 		if (!clause_is_empty(trigger.when))
 			find_statement_reads(f, &(struct probed_sql){trigger.when, row, .is_condition = true});
+		if (f->committed != NULL && !has_failed && probe_may_read_rows(trigger.when))
+			note_virtual_writes(f, &trigger);
 		while (sql_trigger_take_statement(&trigger.body, &sql.text))
 			find_statement_reads(f, &sql);
 	}

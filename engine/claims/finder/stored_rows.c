@@ -94,6 +94,8 @@ static const struct claim_table *find_table(struct stored_rows *s, const char *s
 	struct schema_access access;
 	const struct claim_table *t;
 
+	if (object != NULL && object->type == OBJECT_VIRTUAL && s->may_copy_rowid)
+		provisional_columns_add(s->provisional, object->id, ALL_COLUMNS);
 	if (object == NULL || object->type != OBJECT_TABLE)
 		return NULL;
 	access = schema_access_begin(s->conn);

@@ -11,7 +11,7 @@
 
 /* The columns of the PRAGMAs table_xinfo, index_list and foreign_key_list. */
 enum { INFO_CID, INFO_DEFAULT = 4 };
-enum { INDEX_NAME = 1, INDEX_IS_UNIQUE, INDEX_IS_PARTIAL = 4 };
+enum { INDEX_NAME = 1, INDEX_IS_UNIQUE, INDEX_ORIGIN, INDEX_IS_PARTIAL };
 enum { REFERENCE_ID, REFERENCE_POSITION, REFERENCE_PARENT, REFERENCE_FROM, REFERENCE_TO };
 
 /* ---- columns */
@@ -72,6 +72,14 @@ bool claim_column_is_numeric(const struct claim_table *t, int column)
 bool claim_table_has_usable_key(const struct claim_table *t)
 {
 	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
+}
+
+bool claim_table_has_plain_key(const struct claim_table *t)
+{
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->is_unique && x->is_plain && x->columns == t->key)
+			return true;
+	return false;
 }
 
 const char *claim_column_name(const struct claim_table *t, int column)
@@ -143,31 +151,36 @@ static int add_index(struct claim_table *t, const struct table_index *x)
 	t->indexes[t->index_count++] = *x;
 	t->indexed |= x->columns;
 	if (x->is_unique)
-		t->constrained |= x->columns | x->filter;
+		t->unique |= x->columns | x->filter;
+	t->constrained |= t->unique;
 	return SQLITE_OK;
 }
 
-static void read_index_text(const struct claim_table *t, const char *sql, struct table_index *x)
+/* Finds the list and the WHERE of a CREATE INDEX. */
+static void read_index_text(const char *sql, struct sql_lexer *items, struct sql_lexer *where)
 {
-	struct sql_lexer l = {sql, sql + strlen(sql)}, columns;
+	struct sql_lexer l = {sql, sql + strlen(sql)};
 	struct sql_token token;
 
-	while (!sql_take_inside(&l, &columns))
+	while (!sql_take_inside(&l, items))
 		if (!sql_token_next(&l, &token))
 			return;
-	x->columns |= claim_table_columns_in(t, columns);
-	x->filter = claim_table_columns_in(t, l);
+	*where = sql_take_clause(&l, "WHERE", 0);
+}
+
+bool index_column_is_plain(const struct claim_table *t, const struct sql_index_column *c)
+{
+	const enum collation collation = collation_named(c->collation);
+
+	return c->cid >= 0 && c->cid < COLUMN_OTHERS && collation != COLLATION_UNKNOWN &&
+	       collation == t->types[c->cid].collation;
 }
 
 static bool compares_like_columns(const struct claim_table *t, const struct sql_index *index)
 {
-	for (const struct sql_index_column *c = index->columns; c < index->columns + index->count; c++) {
-		const enum collation collation = collation_named(c->collation);
-
-		if (c->cid < 0 || c->cid >= COLUMN_OTHERS || collation == COLLATION_UNKNOWN ||
-		    collation != t->types[c->cid].collation)
+	for (const struct sql_index_column *c = index->columns; c < index->columns + index->count; c++)
+		if (!index_column_is_plain(t, c))
 			return false;
-	}
 	return true;
 }
 
@@ -175,8 +188,9 @@ static int read_index(const struct claim_schema *s, struct claim_table *t, sqlit
 {
 	const struct schema_object *object = claim_schema_find(s, sql_text(row, INDEX_NAME));
 	struct table_index x = {.is_unique = sql_int(row, INDEX_IS_UNIQUE) != 0};
+	struct sql_lexer items = {0}, where = {0};
 	struct sql_index index;
-	const int rc = sql_index_read(&index, db, "main", sql_text(row, INDEX_NAME));
+	int rc = sql_index_read(&index, db, "main", sql_text(row, INDEX_NAME));
 
 	for (size_t i = 0; i < index.count && index.columns[i].cid >= 0; i++) {
 		const int column = claim_table_column(t, index.columns[i].cid);
@@ -187,10 +201,18 @@ static int read_index(const struct claim_schema *s, struct claim_table *t, sqlit
 			x.order[x.order_count++] = column;
 	}
 	x.is_plain = rc == SQLITE_OK && sql_int(row, INDEX_IS_PARTIAL) == 0 && compares_like_columns(t, &index);
+	if (object != NULL) {
+		read_index_text(object->sql, &items, &where);
+		x.columns |= claim_table_columns_in(t, items);
+		x.filter = claim_table_columns_in(t, where);
+	}
+	/* The schema lacks the texts of internal indexes, such as one that is being built. */
+	if (rc == SQLITE_OK && x.is_unique && (object != NULL || sql_text(row, INDEX_ORIGIN)[0] != 'c'))
+		rc = claim_table_describe_key(t, &x, &index, items, where);
 	sql_index_fini(&index);
-	if (object != NULL)
-		read_index_text(t, object->sql, &x);
-	return rc == SQLITE_OK ? add_index(t, &x) : rc;
+	if (rc != SQLITE_OK || (rc = add_index(t, &x)) != SQLITE_OK)
+		buf_fini(&x.condition);
+	return rc;
 }
 
 static int read_indexes(const struct claim_schema *s, struct claim_table *t, sqlite3 *db)
@@ -198,8 +220,9 @@ static int read_indexes(const struct claim_schema *s, struct claim_table *t, sql
 	struct sql_cursor q = sql_open(db, "PRAGMA main.index_list(%Q)", t->sql.name);
 
 	if (t->sql.key.count == 0)
-		sql_check(&q, add_index(t, &(struct table_index){
-					       {t->rowid}, 1, t->key, .is_unique = true, .is_plain = true}));
+		sql_check(&q,
+			  add_index(t, &(struct table_index){
+					   {t->rowid}, 1, t->key, .is_unique = true, .is_plain = true, .key = t->key}));
 	while (sql_next(&q))
 		sql_check(&q, read_index(s, t, db, &q));
 	return sql_close(&q);
@@ -342,12 +365,23 @@ static void read_trigger_writes(struct claim_table *t, const char *sql)
 	}
 }
 
+static void forget_indexes(struct claim_table *t)
+{
+	while (t->index_count > 0)
+		buf_fini(&t->indexes[--t->index_count].condition);
+	buf_fini(&t->scratch_sql);
+	buf_fini(&t->computed_sql);
+	t->computed = 0;
+}
+
 static int complete(const struct claim_schema *s, struct claim_table *t, const char *sql, sqlite3 *db)
 {
 	int rc;
 
-	t->index_count = t->reference_count = t->trigger_count = 0;
-	if ((rc = read_defaults(t, db)) == SQLITE_OK && (rc = read_indexes(s, t, db)) == SQLITE_OK)
+	forget_indexes(t);
+	t->reference_count = t->trigger_count = 0;
+	if ((rc = read_defaults(t, db)) == SQLITE_OK && (rc = read_indexes(s, t, db)) == SQLITE_OK &&
+	    (rc = claim_table_describe_derived(t, sql, db)) == SQLITE_OK)
 		rc = read_references(s, t, db, NULL, sql);
 	for (struct schema_object *o = s->objects; o < s->objects + s->count && rc == SQLITE_OK; o++) {
 		if (o->type == OBJECT_TRIGGER && strcasestr(o->sql, t->sql.name) != NULL)
@@ -361,6 +395,7 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 	t->described |= t->indexed | (t->all & COLUMN_BIT(COLUMN_ROWID));
 	for (uint64_t left = t->all; left != 0 && __builtin_popcountll(t->described) < DESCRIBED_COLUMNS;)
 		t->described |= COLUMN_BIT(columns_take(&left));
+	t->described |= t->computed;
 	return rc;
 }
 
@@ -378,6 +413,7 @@ void claim_table_free(struct claim_table *t)
 	if (t == NULL)
 		return;
 	sql_table_fini(&t->sql);
+	forget_indexes(t);
 	free(t->indexes);
 	free(t->references);
 	free(t->triggers);

@@ -14,8 +14,6 @@
 #define WRITTEN_ROWS_MAX 20000
 #define FIRED_ROWS_MAX   256
 
-#define FIRED_VALUE_BYTES_MAX 4096
-
 struct written_row {
 	const struct claim_table *table;
 	enum sql_verb event;
@@ -44,6 +42,19 @@ static void read_values(struct row_values *row, const struct claim_table *t, sql
 	}
 }
 
+/* Only key checks need these values, and the first of them counts as a lock. */
+static void derive_values(struct claim_finder *f, struct written_row *r)
+{
+	if ((r->table->derived & (r->table->computed | r->table->virtuals)) == 0)
+		return;
+	if (!f->derives_columns && !(f->derives_columns = f->committed != NULL || claims_have_seen_locks(f->claims)))
+		return;
+	if (r->event != VERB_INSERT)
+		scratch_derive(f, r->table, &r->old, 0, true);
+	if (r->event != VERB_DELETE)
+		scratch_derive(f, r->table, &r->new, 0, false);
+}
+
 static bool is_unchanged(const struct written_row *r, int column)
 {
 	struct query_value a = r->old.at[column], b = r->new.at[column];
@@ -61,7 +72,7 @@ static bool is_unchanged(const struct written_row *r, int column)
 /* Scans return rows in the order of their rowids, so a new rowid counts as a new row. */
 static uint64_t changed_columns(const struct written_row *r)
 {
-	uint64_t changed = r->table->all;
+	uint64_t changed = r->table->all | r->table->computed;
 
 	if (r->event != VERB_UPDATE || (r->table->rowid >= 0 && !is_unchanged(r, r->table->rowid)))
 		return ALL_COLUMNS;
@@ -69,6 +80,12 @@ static uint64_t changed_columns(const struct written_row *r)
 		const int column = columns_take(&left);
 
 		if (is_unchanged(r, column))
+			changed &= ~COLUMN_BIT(column);
+	}
+	for (uint64_t left = r->table->computed; left != 0;) {
+		const int column = columns_take(&left);
+
+		if ((r->table->inputs[column] & changed) == 0)
 			changed &= ~COLUMN_BIT(column);
 	}
 	return changed;
@@ -134,7 +151,8 @@ static void claim_write(struct claim_finder *f, const struct written_row *r)
 	c->key = r->table->key;
 	c->unsettled = unsettled_columns(r);
 	c->shape.ignores_locks = r->event != VERB_INSERT && (r->is_own || needs_key_claim(f));
-	if (c->shape.ignores_locks && !r->is_own && f->committed == NULL) /* Otherwise a lock stands for the key. */
+	c->shape.has_old_rows = c->shape.ignores_locks && !r->is_own;
+	if (c->shape.has_old_rows && f->committed == NULL) /* Otherwise a lock stands for the key. */
 		claim_key(f, r);
 	if (r->event != VERB_INSERT)
 		claim_version(f, r, c, &r->old);
@@ -154,17 +172,22 @@ static void claim_all_rows(struct claim_finder *f, struct schema_object *table, 
 	c->shape.ignores_locks = is_insert;
 	c->form = intent_key(f, table->id);
 	claim_set_add(&f->set, c);
-	if (f->committed != NULL && !is_insert && table->type == OBJECT_TABLE)
-		claim_set_add_exact(&f->keys, row_claim_init(&buffer, CLAIM_LOCK, table->id, 0));
+	if (f->committed == NULL || is_insert || table->type != OBJECT_TABLE)
+		return;
+	c = row_claim_init(&buffer, CLAIM_LOCK, table->id, 0);
+	c->removes_key = true;
+	claim_set_add_exact(&f->keys, c);
 }
 
 /* As in PostgreSQL, an UPDATE that changes no value still counts as a write of its row. */
 static void lock_row(struct claim_finder *f, struct written_row *r)
 {
 	union claim_buffer buffer;
+	struct row_claim *lock = claim_row_lock(&buffer, r->table, &r->old);
 
+	lock->removes_key = (r->changed & r->table->unique) != 0;
 	if (!r->is_own)
-		claim_set_add_exact(&f->keys, claim_row_lock(&buffer, r->table, &r->old));
+		claim_set_add_exact(&f->keys, lock);
 	if (r->changed == 0)
 		r->changed = COLUMN_BIT(COLUMN_OTHERS);
 }
@@ -242,6 +265,12 @@ static bool keep_for_triggers(struct claim_finder *f, struct written_row *r)
 	return true;
 }
 
+static void leave_triggers_unprobed(struct claim_finder *f, struct schema_object *table)
+{
+	table->fired_in = f->serial;
+	f->has_unprobed_triggers = true;
+}
+
 static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 {
 	const struct claim_table *t = r->table;
@@ -257,10 +286,8 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 		deciding |= t->triggered;
 	if (deciding != 0 && f->committed == NULL) /* Otherwise the row is locked. */
 		claim_old_values(f, r, deciding);
-	if (!fires || keep_for_triggers(f, r))
-		return;
-	for (size_t i = 0; i < t->trigger_count; i++)
-		claim_named_tables(f, sql_trigger_when_and_body(&t->triggers[i]));
+	if (fires && !keep_for_triggers(f, r))
+		leave_triggers_unprobed(f, claim_schema_find(&f->schema, t->sql.name));
 }
 
 /* ---- the hook */
@@ -294,6 +321,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	if (op == SQLITE_DROP_TABLE || ++f->written_count > WRITTEN_ROWS_MAX ||
 	    (r.table = describe(f, object)) == NULL) {
 		claim_all_rows(f, object, op == SQLITE_INSERT);
+		leave_triggers_unprobed(f, object);
 		return;
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
@@ -310,6 +338,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 		read_values(&r.old, r.table, db, true, old_rowid);
 	if (r.event != VERB_DELETE)
 		read_values(&r.new, r.table, db, false, new_rowid);
+	derive_values(f, &r);
 	r.changed = changed_columns(&r);
 	if (f->committed != NULL && r.event != VERB_INSERT)
 		lock_row(f, &r);

@@ -48,6 +48,12 @@ static bool check_ignores(const struct row_claim *check, const struct claim_owne
 {
 	if (check->shape.key_check == KEY_CHECK_DEFERRED)
 		return writer->step < STEP_CLAIMS_COMMIT || !write->shape.ignores_locks;
+	if (check->shape.key_check == KEY_CHECK_DUPLICATE && write->shape.kind == CLAIM_WRITE)
+		return write->shape.ignores_locks && !write->shape.has_old_rows;
+	/* An intent has no computed columns. */
+	if (is_key_check(check) && write->shape.kind != CLAIM_WRITE &&
+	    (check->shape.ranged & ~write->shape.ranged) != 0)
+		return true;
 	if (is_key_check(check) && !involves_lock(check, write))
 		return !check->shape.is_transient && needs_no_wide_write(checker, writer);
 	return check->shape.key_check == KEY_CHECK_EXISTING && write->shape.ignores_locks;

@@ -8,6 +8,7 @@
 #define BUCKET_SIZE 8
 
 enum table_part { ANY_ROW, ALL_ROWS };
+enum row_use { LOCKED, MET_AS_DUPLICATE };
 
 struct grant {
 	uint64_t subject; /* the hash of a row, or of a table_part */
@@ -32,14 +33,14 @@ static bool names_one_row(const struct row_claim *c)
 	return c->key != 0 && c->shape.ranged == c->key;
 }
 
-static uint64_t hash_row(const struct row_claim *c)
+static uint64_t hash_row(const struct row_claim *c, enum row_use use)
 {
-	return XXH3_64bits_withSeed(c->ranges, row_claim_size(c) - sizeof(*c), c->shape.table);
+	return XXH3_64bits_withSeed(c->ranges, row_claim_size(c) - sizeof(*c), c->shape.table + use);
 }
 
-static uint64_t hash_table(const struct row_claim *c, enum table_part part)
+static uint64_t hash_table(const struct row_claim *c, enum table_part part, enum row_use use)
 {
-	return XXH3_64bits_withSeed(&part, sizeof(part), c->shape.table);
+	return XXH3_64bits_withSeed(&part, sizeof(part), c->shape.table + use);
 }
 
 /* Returns the position of the subject's grant, or else that of the oldest one. */
@@ -94,23 +95,42 @@ static void renew(struct lock_grants *g, struct lock_receipt *receipt, uint64_t 
 	receipt->grant = ++g->last;
 }
 
-void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us)
+static void add_rows(struct lock_grants *g, const struct claim_set *set, enum row_use use, struct lock_receipt *receipt,
+		     uint64_t now_us)
 {
 	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
 		if (claim_is_lock(&c->shape) && !c->shape.is_transient) {
 			renew(g, receipt, now_us);
-			add(g, hash_table(c, ANY_ROW), receipt->holder);
-			add(g, names_one_row(c) ? hash_row(c) : hash_table(c, ALL_ROWS), receipt->holder);
+			add(g, hash_table(c, ANY_ROW, use), receipt->holder);
+			add(g, names_one_row(c) ? hash_row(c, use) : hash_table(c, ALL_ROWS, use), receipt->holder);
 		}
 	}
 }
 
+void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us)
+{
+	add_rows(g, set, LOCKED, receipt, now_us);
+}
+
+void lock_grants_add_duplicates(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt,
+				uint64_t now_us)
+{
+	add_rows(g, set, MET_AS_DUPLICATE, receipt, now_us);
+}
+
+static bool has_other_use(const struct lock_grants *g, const struct row_claim *c, enum row_use use, uint64_t holder,
+			  uint64_t after)
+{
+	if (last_of_others(g, hash_table(c, ANY_ROW, use), holder) <= after)
+		return false;
+	return !names_one_row(c) || last_of_others(g, hash_row(c, use), holder) > after ||
+	       last_of_others(g, hash_table(c, ALL_ROWS, use), holder) > after;
+}
+
 static bool has_other(const struct lock_grants *g, const struct row_claim *c, uint64_t holder, uint64_t after)
 {
-	if (last_of_others(g, hash_table(c, ANY_ROW), holder) <= after)
-		return false;
-	return !names_one_row(c) || last_of_others(g, hash_row(c), holder) > after ||
-	       last_of_others(g, hash_table(c, ALL_ROWS), holder) > after;
+	return has_other_use(g, c, LOCKED, holder, after) ||
+	       (c->removes_key && has_other_use(g, c, MET_AS_DUPLICATE, holder, after));
 }
 
 static bool knows_grants_since(const struct lock_grants *g, const struct lock_receipt *r)

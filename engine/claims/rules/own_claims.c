@@ -91,7 +91,8 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 	if ((is_full && (is_private || c->no_wait)) || !ARRAY_RESERVE(o->own, o->own_capacity, count + 1) ||
 	    (e = claim_entry_create(c)) == NULL) {
 		o->has_dropped_claim = true;
-		o->request.is_incomplete |= !is_private || claim_is_lock(&c->shape);
+		o->request.is_incomplete |=
+		    !is_private || claim_is_lock(&c->shape) || c->shape.key_check != KEY_CHECK_NONE;
 		return;
 	}
 	e->bytes += 2 * sizeof(o->own[0]);
@@ -153,10 +154,13 @@ static void add(struct scheduler *s, struct claim_owner *o, const struct row_cla
 	}
 	whole_table = row_claim_init(&table_buffer, c->shape.kind, c->shape.table, widened_columns(c));
 	whole_table->shape.ignores_locks = c->shape.ignores_locks;
+	whole_table->shape.has_old_rows = c->shape.has_old_rows;
 	whole_table->shape.is_transient = c->shape.is_transient;
+	if (c->shape.key_check == KEY_CHECK_DUPLICATE)
+		whole_table->shape.key_check = KEY_CHECK_DUPLICATE;
 	if (s->has_seen_locks && c->shape.kind == CLAIM_WRITE && !c->shape.ignores_locks && !is_key_or_lock(c)) {
 		add(s, o, row_claim_key_of(&key_buffer, c));
-		whole_table->shape.ignores_locks = true;
+		whole_table->shape.ignores_locks = whole_table->shape.has_old_rows = true;
 	}
 	add_entry(s, o, whole_table);
 }

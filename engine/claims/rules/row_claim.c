@@ -67,8 +67,8 @@ uint64_t row_claim_hash(const struct row_claim *c)
 {
 	const struct claim_shape *s = &c->shape;
 	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
-	const uint64_t fields[] = {s->table, s->columns,   s->ranged, s->kind,      s->is_phantom,  s->ignores_locks,
-				   c->form,  c->unsettled, ranges,    s->key_check, s->is_transient};
+	const uint64_t fields[] = {s->table, s->columns,   s->ranged, s->kind,      s->is_phantom,   s->ignores_locks,
+				   c->form,  c->unsettled, ranges,    s->key_check, s->is_transient, s->has_old_rows};
 
 	return XXH3_64bits(fields, sizeof(fields));
 }
@@ -120,7 +120,7 @@ bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape
 static bool checks_key_of(const struct claim_shape *check, const struct claim_shape *write)
 {
 	return check->key_check != KEY_CHECK_NONE && write->kind == CLAIM_WRITE &&
-	       (check->ranged & ~(check->pinned & write->pinned)) == 0;
+	       (check->key_check == KEY_CHECK_DUPLICATE || (check->ranged & ~(check->pinned & write->pinned)) == 0);
 }
 
 bool claim_shapes_exclude(const struct claim_shape *a, const struct claim_shape *b)
@@ -151,6 +151,7 @@ static void widen(struct row_claim *c, const struct row_claim *similar)
 	uint64_t left = c->shape.ranged;
 
 	c->shape.columns |= similar->shape.columns;
+	c->shape.has_old_rows |= similar->shape.has_old_rows;
 	c->unsettled |= similar->unsettled;
 	for (size_t i = 0; left != 0; i++) {
 		const int column = columns_take(&left);
@@ -161,14 +162,14 @@ static void widen(struct row_claim *c, const struct row_claim *similar)
 	}
 }
 
-static struct row_claim *claim_at(const struct claim_set *set, size_t offset)
+struct row_claim *claim_set_at(const struct claim_set *set, size_t offset)
 {
 	return offset < set->bytes.len ? (void *)(set->bytes.data + offset) : NULL;
 }
 
 void claim_set_add(struct claim_set *set, const struct row_claim *c)
 {
-	for (struct row_claim *m = claim_at(set, set->merged_from); m != NULL; m = claim_set_next(set, m)) {
+	for (struct row_claim *m = claim_set_at(set, set->merged_from); m != NULL; m = claim_set_next(set, m)) {
 		if (are_similar(&m->shape, &c->shape)) {
 			widen(m, c);
 			return;
@@ -204,6 +205,6 @@ void claim_set_clear(struct claim_set *set)
 struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous)
 {
 	if (previous == NULL)
-		return claim_at(set, 0);
-	return claim_at(set, (size_t)((const uint8_t *)previous - set->bytes.data) + row_claim_size(previous));
+		return claim_set_at(set, 0);
+	return claim_set_at(set, (size_t)((const uint8_t *)previous - set->bytes.data) + row_claim_size(previous));
 }

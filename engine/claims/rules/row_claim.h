@@ -43,9 +43,10 @@ enum row_claim_kind {
 /* At READ COMMITTED, the read by which a constraint looks up one key. It excludes the writes of that key like a lock. */
 enum key_check {
 	KEY_CHECK_NONE,
-	KEY_CHECK_ROWS,     /* for a duplicate, or for the children of a deleted parent */
-	KEY_CHECK_EXISTING, /* for a parent, or for a child that violates its key, so new rows do not matter */
-	KEY_CHECK_DEFERRED, /* for children by a deferred foreign key, so only commits of new ones matter */
+	KEY_CHECK_ROWS,      /* for a duplicate, or for the children of a deleted parent */
+	KEY_CHECK_EXISTING,  /* for a parent, or for a child that violates its key, so new rows do not matter */
+	KEY_CHECK_DEFERRED,  /* for children by a deferred foreign key, so only commits of new ones matter */
+	KEY_CHECK_DUPLICATE, /* for a duplicate that exists, so new rows do not matter; even a range excludes writes */
 };
 
 /* The part of a claim that does not depend on values. */
@@ -58,7 +59,8 @@ struct claim_shape {
 	/* An intent for rows that do not match yet. Their other values are unknown, so it would conflict with all reads
 	 * by another key. It is limited to the reads that have ranges for the same columns. */
 	bool is_phantom;
-	bool ignores_locks; /* a write of new rows, or of rows that have key claims too */
+	bool ignores_locks : 1; /* a write of new rows, or of rows that have key claims too */
+	bool has_old_rows : 1;  /* it may be the latter */
 	uint8_t key_check;  /* an enum key_check */
 	bool is_transient;  /* its statement waits for it, but does not keep it */
 };
@@ -69,6 +71,7 @@ struct row_claim {
 	uint64_t key;                /* of a write, or of a single row's lock: the columns that identify the row */
 	uint64_t unsettled;          /* of a write: the columns to which a replay may give other values */
 	bool no_wait;                /* of a lock: its request is refused instead of waiting */
+	bool removes_key;            /* of a lock: its row is deleted, or may lose a unique key */
 	struct value_range ranges[]; /* in the order of their columns */
 };
 
@@ -134,5 +137,6 @@ void claim_set_add_all(struct claim_set *set, const struct claim_set *other);
 void claim_set_clear(struct claim_set *set);
 /* Returns the claim after `previous`, or the first after NULL. NULL: there is none. */
 struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous);
+struct row_claim *claim_set_at(const struct claim_set *set, size_t offset); /* an earlier length of its bytes */
 
 #endif

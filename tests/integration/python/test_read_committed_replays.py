@@ -67,6 +67,38 @@ def a_select_with_locks_may_also_return_rows_that_change(c, _, client):
 
 
 @at_paths(PATH, replicas=2)
+def a_row_that_was_locked_and_reloaded_loses_no_update(c, _, client):
+    c.ok(TABLES + "; CREATE VIEW jobs AS SELECT * FROM job")
+    runs = {1: client.connect(), 2: client.connect()}
+    for key, table in (1, "job"), (2, "jobs"):
+        assert runs[key]("BEGIN", "SELECT id FROM %s WHERE id = %d FOR UPDATE" % (table, key), READ % key) == [(0,)]
+    fail_over_and_run(c, client, "UPDATE job SET n = n + 50")
+    for key, run in runs.items():
+        with fails():
+            run("UPDATE job SET n = 1 WHERE id = %d" % key, "COMMIT")
+    assert c.query("SELECT n FROM job WHERE id <= 2").rows == [[50], [50]]
+
+
+@at_paths(PATH, replicas=2)
+def a_duplicate_is_not_removed_by_a_replay_after_an_insert_has_met_it(c, _, client):
+    c.ok(TABLES)
+    skipped, violated, untouched, updater = (client.connect() for _ in range(4))
+    for key, run in enumerate([skipped, violated, untouched], 1):
+        run("BEGIN", "DELETE FROM job WHERE id = %d" % key)
+    updater("BEGIN", ADD % 4, LOCK % 5)
+    with client.held_back():
+        kill_master(c)
+        direct = hrana.open_stream(c, prefix=PATH + "v3").run("INSERT OR IGNORE INTO job VALUES (1, 7), (4, 7), (5, 7)")
+        with hrana.fails("SQLITE_CONSTRAINT"):
+            direct.run("INSERT INTO job VALUES (2, 7)")
+    for run in skipped, violated:
+        with fails():
+            run("COMMIT")
+    untouched("COMMIT")
+    assert updater("COMMIT", "SELECT * FROM job WHERE id <= 4") == [(1, 0), (2, 0), (4, 1)]
+
+
+@at_paths(PATH, replicas=2)
 def the_reads_of_an_exclusive_transaction_are_compared(c, _, client):
     c.ok(TABLES)
     run = client.connect()

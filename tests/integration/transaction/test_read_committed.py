@@ -1,8 +1,8 @@
 """Transactions at /read-committed/: snapshots, locks and replays. tests/interleavings compares with PostgreSQL."""
 from support import tokens
-from support.claims import PATIENT, at_once, claim_metric, parallel, read_committed, waiting
+from support.claims import PATIENT, at_once, begin, claim_metric, outlast_a_timeout, parallel, read_committed, waiting
 from support.harness import scenario
-from support.hrana import encode, execute, fails, open_stream, rows_of
+from support.hrana import encode, execute, fails, open_stream, rows_of, transaction
 from support.metrics import metrics
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
@@ -28,19 +28,8 @@ READ = "SELECT n FROM user WHERE id = %d"
 NEW_JOB = "INSERT INTO job(state) VALUES ('new')"
 
 
-def begin(c, *sqls):
-    return read_committed(c).run("BEGIN", *sqls)
-
-
 def stored(c, sql):
     return read_committed(c).rows(sql)
-
-
-def outlast_a_timeout(c):
-    reader, before = parallel(c).run("BEGIN", "SELECT * FROM pair"), claim_metric(c, "timeouts_total")
-    c.ok("UPDATE pair SET n = n + 1")
-    assert claim_metric(c, "timeouts_total") > before
-    reader.run("ROLLBACK")
 
 
 def with_replay(sql, value=True):
@@ -98,6 +87,43 @@ def a_writer_sees_the_changes_that_have_no_exact_claims(c):
         c.ok("INSERT INTO counted DEFAULT VALUES")
         assert s.value("SELECT seq FROM sqlite_sequence") == key
     s.run("COMMIT")
+
+
+@scenario(replicas=0, settings={"query": dict(PATIENT, turn_ms=20)})
+def a_writer_sees_commits_in_tables_that_the_probe_does_not_know(c):
+    c.ok(SCHEMA + "CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO counted DEFAULT VALUES;"
+         "CREATE VIEW last AS SELECT seq FROM sqlite_sequence; CREATE VIEW outside AS SELECT * FROM last;"
+         "CREATE VIRTUAL TABLE terms USING fts5vocab(words, row)")
+    for log in [NEW_JOB], [NEW_JOB] * 70:
+        for write, read in [("PRAGMA user_version = %d" % len(log), "SELECT * FROM pragma_user_version"),
+                            ("INSERT INTO counted DEFAULT VALUES", "SELECT * FROM outside"),
+                            ("INSERT INTO counted DEFAULT VALUES", "SELECT n FROM user WHERE id = 1 UNION SELECT * FROM last"),
+                            ("INSERT INTO words VALUES ('bear')", "SELECT sum(cnt) FROM terms")]:
+            s = begin(c, *log)
+            before = s.rows(read)
+            c.ok(write)
+            assert before != s.rows(read) == stored(c, read), read
+            s.run("COMMIT")
+    s = begin(c, *[NEW_JOB] * 70, "INSERT INTO counted VALUES (50)")
+    c.ok(ADD % 1)
+    assert s.value("SELECT * FROM outside") == 50
+    s.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_writer_sees_commits_in_the_rows_that_sqlite_picks_among_ties(c):
+    first = "FROM post p JOIN author a ON a.id = p.author LIMIT 1"
+    c.ok(SCHEMA + """CREATE TABLE author(id INTEGER PRIMARY KEY, credit INT);
+        CREATE TABLE post(id INTEGER PRIMARY KEY, author INT, body TEXT);
+        CREATE INDEX pa ON post(author); CREATE INDEX pb ON post(body);
+        INSERT INTO author VALUES (1, 0), (2, 0); INSERT INTO post VALUES (1, 2, ''), (2, 1, '')""")
+    for credit, sql in enumerate(["SELECT a.credit " + first,
+                                  "INSERT INTO audit(what) SELECT a.credit %s RETURNING what" % first,
+                                  "UPDATE pair SET n = id WHERE id = (SELECT a.credit %s) RETURNING n" % first], 1):
+        s = begin(c, NEW_JOB)
+        c.ok("UPDATE author SET credit = %d WHERE id = 1" % credit)
+        assert s.rows(sql) == [(credit,)], sql
+        s.run("COMMIT")
 
 
 @scenario(shared=True)
@@ -161,7 +187,7 @@ def no_timer_passes_a_written_row_or_key(c):
             c.ok(SCHEMA)
             holder, s = begin(c, first), read_committed(c) if is_alone else begin(c)
             result = waiting(c, s.rows, second)
-            outlast_a_timeout(c)
+            outlast_a_timeout(c, "pair")
             assert not result.done(), second
             holder.run("COMMIT")
             assert result.result() == rows, second
@@ -265,15 +291,53 @@ def writes_of_other_rows_do_not_wait(c):
 def values_that_no_hash_covers_are_stored_as_they_were_read(c):
     insert = "INSERT INTO named VALUES (random(), 0)"
     c.ok(SCHEMA + "CREATE VIEW numbered AS SELECT oid AS r FROM named;"
-         "CREATE TABLE computed(k PRIMARY KEY, v AS (n), n) WITHOUT ROWID")
+         "CREATE TABLE computed(k PRIMARY KEY, v AS (n), n) WITHOUT ROWID;"
+         "CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO counted DEFAULT VALUES")
     for write, read in [(insert, "SELECT * FROM numbered"), (insert, "SELECT rowid FROM words"),
                         (insert, "SELECT last_insert_rowid()"),
                         ("INSERT INTO computed SELECT random(), count(*) FROM computed", "SELECT n FROM computed"),
-                        ("UPDATE words SET body = body || 'x'", "SELECT body FROM words")]:
+                        ("UPDATE words SET body = body || 'x'", "SELECT body FROM words"),
+                        ("UPDATE sqlite_sequence SET seq = seq + 100", "SELECT seq FROM sqlite_sequence")]:
         s = begin(c, write, read)
         c.ok(write)
         with fails("SQLITE_BUSY"):
             s.run("COMMIT")
+
+
+@scenario(**HASTY)
+def a_virtual_table_stores_what_was_read_back(c):
+    rename = "UPDATE user SET name = 'new' WHERE id = 1"
+    trigger = "CREATE TRIGGER t %s BEGIN %s; END"
+    copy = "INSERT INTO words(rowid, body) SELECT 9, name FROM user WHERE id = 1"
+    for definition, write, meanwhile in [
+        (trigger % ("AFTER INSERT ON job", copy), NEW_JOB, rename),
+        (trigger % ("AFTER INSERT ON job", "UPDATE words SET body = (SELECT name FROM user WHERE id = 1)"), NEW_JOB, rename),
+        (trigger % ("AFTER INSERT ON job", "UPDATE words SET body = body || '!' WHERE rowid = 1"), NEW_JOB,
+         "UPDATE words SET body = 'z'"),
+        (trigger % ("AFTER INSERT ON job WHEN (SELECT name FROM user WHERE id = 1) = 'a'",
+                    "DELETE FROM words WHERE rowid = 1"), NEW_JOB, rename),
+        (trigger % ("INSTEAD OF INSERT ON names", "INSERT INTO words(rowid, body) VALUES (9, new.name)"),
+         "INSERT INTO names SELECT name FROM user WHERE id = 1", rename),
+        ("", "DELETE FROM words WHERE words MATCH 'a'", "UPDATE words SET body = iif(rowid = 1, 'b', 'a')"),
+    ]:
+        c.ok("DROP TRIGGER IF EXISTS t;" + SCHEMA + "CREATE VIEW IF NOT EXISTS names AS SELECT name FROM user;"
+             "INSERT INTO words(rowid, body) VALUES (1, 'a'), (2, 'b');" + definition)
+        s = begin(c, write, "SELECT rowid, body FROM words")
+        c.ok(meanwhile)
+        with fails("SQLITE_BUSY"):
+            s.run("COMMIT")
+
+
+@scenario(shared=True)
+def a_search_after_writes_by_rowid_stays_a_plain_read(c):
+    c.ok(SCHEMA + "INSERT INTO words(rowid, body) VALUES (1, 'a'), (2, 'b'), (3, 'c');"
+         "CREATE TABLE page(id INTEGER PRIMARY KEY, body); CREATE TRIGGER paged AFTER INSERT ON page "
+         "BEGIN UPDATE words SET body = lower(new.body) WHERE rowid = new.id; END")
+    s = begin(c)
+    for sql in "INSERT INTO page VALUES (1, 'X')", "DELETE FROM words WHERE rowid = 2":
+        replay_value(s, sql)
+        assert replay_value(s, "SELECT body FROM words('x')") is False
+    s.run("COMMIT")
 
 
 @scenario(shared=True)
@@ -388,6 +452,59 @@ def a_replay_gets_the_same_rows_or_fails(c):
     with fails("SQLITE_BUSY"):
         replay_value(s.run("BEGIN"), ADD % 2, first["replay"])
     s.run("ROLLBACK")
+
+
+LOCKS = [
+    "SELECT id FROM user WHERE id = 1 FOR UPDATE",
+    "SELECT 1 FROM user ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
+    "SELECT count(*) FROM user FOR UPDATE NOWAIT",
+    "SELECT id FROM user ORDER BY id LIMIT 1 OFFSET 0 FOR UPDATE",
+    "SELECT job.id FROM job JOIN user ON user.id = user WHERE job.id = 1 FOR UPDATE",
+    "INSERT INTO audit(what) SELECT id FROM user WHERE id = 1 FOR UPDATE",
+    "INSERT INTO user(id) VALUES (1) ON CONFLICT DO UPDATE SET n = 1 WHERE 0",
+    "SELECT id FROM pair WHERE id = 1 FOR UPDATE",
+    "SELECT k FROM measured FOR UPDATE",
+]
+
+
+@scenario(shared=True, quick=True)
+def a_replay_fails_if_any_column_of_a_locked_row_has_changed(c):
+    for sql in LOCKS:
+        c.ok(SCHEMA + "CREATE TABLE IF NOT EXISTS measured(k REAL PRIMARY KEY, n); REPLACE INTO measured VALUES (.1, 0)")
+        s = begin(c)
+        value = replay_value(s, sql)
+        assert replay_value(s, READ % 1) is False, sql
+        c.ok("UPDATE job SET state = 'old' WHERE id = 3")
+        value = replay_value(s.run("ROLLBACK", "BEGIN"), sql, value)
+        s.run("ROLLBACK")
+        c.ok("UPDATE user SET n = 5 WHERE id = 1; UPDATE pair SET n = 5; UPDATE measured SET n = 5")
+        assert s.run("BEGIN").pipeline(with_replay(sql, value))[0]["error"]["reason"] == "lock_lost", sql
+        s.run("ROLLBACK")
+
+
+@scenario(shared=True)
+def a_replay_fails_if_one_request_has_locked_its_row_by_a_write(c):
+    lock = "SELECT id FROM user WHERE id = 1 FOR UPDATE"
+    c.ok(SCHEMA)
+    s = begin(c)
+    value = replay_value(s, lock)
+    s.run("ROLLBACK").ask(transaction("UPDATE user SET n = n WHERE id = 1", NEW_JOB))
+    assert s.run("BEGIN").pipeline(with_replay(lock, value))[0]["error"]["reason"] == "lock_lost"
+    s.run("ROLLBACK")
+
+
+@scenario(shared=True)
+def reads_need_a_replay_after_a_lock_without_a_hash(c):
+    c.ok(SCHEMA + "CREATE TABLE nameless(k PRIMARY KEY); INSERT INTO nameless VALUES (NULL)")
+    for request in [with_replay("SELECT id FROM (SELECT * FROM user) FOR UPDATE"),
+                    with_replay("SELECT 1 FROM nameless FOR UPDATE"),
+                    with_replay("INSERT OR IGNORE INTO user(id) SELECT 1 FROM pragma_user_version WHERE 1 "
+                                "ON CONFLICT DO UPDATE SET n = 1 WHERE 0"),
+                    execute(READ % 1 + " FOR UPDATE"), {"type": "sequence", "sql": READ % 1 + " FOR UPDATE"}]:
+        s = begin(c)
+        s.ask(request)
+        assert replay_value(s, READ % 1) is None, request
+        s.run("ROLLBACK")
 
 
 @scenario(**SHARED)
