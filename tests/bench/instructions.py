@@ -3,16 +3,19 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import itertools
+import json
 import statistics
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from bench_cluster import BenchError
 from callgrind import Callgrind
 from workloads.checkout import Checkout
 from workloads.databases import Grizzly
 from workloads.read_committed import COMMITTED
-from workloads.sessions import PARALLEL, PLAIN, HranaSession, Mode, run_tasks
+from workloads.sessions import PARALLEL, PLAIN, HranaSession, Mode, hrana_statement, run_tasks
 
 TABLE_ROWS, RESULT_ROWS, BULK_ROWS, BATCH_ROWS = 10000, 5000, 1000, 5000
 COLUMNS = "id INTEGER PRIMARY KEY, name TEXT, amount REAL"
@@ -58,6 +61,33 @@ class Requests:
         return Case("checkout at " + mode.path,
                     lambda n: run_tasks(collections.deque([self.checkout.transact(s, 0, n)]), 0), 40)
 
+    def lock_case(self, title: str, clause: str) -> Case:
+        """Asks for a replay value, as the Python driver and the proxy do."""
+        s = self.session(COMMITTED)
+
+        def transact(n: int) -> None:
+            select = json.loads(hrana_statement(SELECT + "id=?" + clause, [n * 31 + 1]))
+            s.execute("BEGIN")
+            s.sock.sendall(s.pipeline([json.dumps({"type": "execute", "stmt": select | {"replay": True}})]))
+            if "error" in (result := s.results()[0]):
+                raise BenchError("a read failed: %.300s" % result)
+            s.execute("ROLLBACK")
+
+        return Case(title, transact, 100)
+
+    def insert_case(self, title: str, table: str) -> Case:
+        s, names = self.session(COMMITTED), map(str, itertools.count())
+        return Case(title, lambda _: s.execute("INSERT INTO %s(name) VALUES (?)" % table, next(names)), 100)
+
+    def committed_cases(self) -> Iterator[Case]:
+        self.db.create("mail", COLUMNS)
+        self.db.query("CREATE UNIQUE INDEX mail_name ON mail(lower(name))")
+        yield self.checkout_case(COMMITTED)
+        yield self.lock_case("transaction that reads a row", "")
+        yield self.lock_case("the same with FOR UPDATE", " FOR UPDATE")
+        yield self.insert_case("INSERT at /read-committed/", "w")
+        yield self.insert_case("the same with a unique lower(name)", "mail")
+
     def cases(self) -> Iterator[Case]:
         client, hrana = self.client, self.session(PLAIN)
         bulk = {"statements": [{"sql": INSERT + "(?,?)", "params": ["name", n + 0.5]} for n in range(BULK_ROWS)]}
@@ -70,7 +100,7 @@ class Requests:
         yield Case("row of 1,000 INSERTs at /query", lambda _: client.post(bulk), 2, BULK_ROWS)
         yield self.checkout_case(PARALLEL)
         if client.request("GET", COMMITTED.path + "v2")[0] != 404:
-            yield self.checkout_case(COMMITTED)
+            yield from self.committed_cases()
         yield from self.batch_cases("at /parallel/")
 
     def batch_cases(self, suffix: str) -> Iterator[Case]:
