@@ -37,6 +37,11 @@ def outcome(interleaving, history, session, number):
     return results_of(session, history)[number:number + 1], history[-len(interleaving.schema.tables):]
 
 
+def first_early_violation(run):
+    """A woken statement may meet its duplicate before another one locks that."""
+    return next((difference.at for difference in run.differences if difference.name == EARLY_VIOLATION), run.at)
+
+
 class Comparison:
     def __init__(self, postgresql):
         self.postgresql, self.tracer = postgresql, functools.cache(Tracer)
@@ -60,13 +65,16 @@ class Comparison:
             run = GuidedRun(self.postgresql, self.tracer(interleaving.schema), passes_extra_waits)
             return run.run(interleaving, history, orders), orders
 
-        best, orders = attempt(list(likely_orders(history)))
-        while best.at < len(history):
-            better = next((pair for pair in map(attempt, other_orders(orders, best.at)) if pair[0].at > best.at), None)
-            if not better:
-                break
-            best, orders = better
-        return best, orders
+        def improve(run, orders, measure):
+            while (at := measure(run)) < len(history):
+                better = next((pair for pair in map(attempt, other_orders(orders, at))
+                               if measure(pair[0]) > at and pair[0].at >= run.at), None)
+                if not better:
+                    break
+                run, orders = better
+            return run, orders
+
+        return improve(*improve(*attempt(list(likely_orders(history))), lambda run: run.at), first_early_violation)
 
     def cause(self, interleaving, history, orders, first):
         """The guided run has no difference here. It departs from the direct run in three ways, which are tried."""
