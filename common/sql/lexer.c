@@ -548,6 +548,16 @@ bool sql_has_token(const char *sql, const char *end, const char *keywords)
 	return false;
 }
 
+bool sql_has_phrase(const char *sql, const char *end, const char *words)
+{
+	struct sql_lexer l = {sql, end};
+
+	for (struct sql_token t; !sql_comes_next(l, words);)
+		if (!sql_token_next(&l, &t))
+			return false;
+	return true;
+}
+
 /* A word may directly follow a byte order mark, and the digits of ?1 or 0x1. */
 bool sql_has_word(const char *sql, const char *end, const char *prefix)
 {

@@ -146,6 +146,8 @@ struct sql_token sql_take_qualified(struct sql_lexer *l, struct sql_token *schem
 bool sql_has_word(const char *sql, const char *end, const char *prefix);
 /* Whether sql_token_is_any() holds for one of the text's tokens. */
 bool sql_has_token(const char *sql, const char *end, const char *keywords);
+/* Whether sql_comes_next() holds anywhere in the text. */
+bool sql_has_phrase(const char *sql, const char *end, const char *words);
 /* Whether the text has a host:port@table, valid or malformed. */
 bool sql_has_ref(const char *sql, const char *end);
 /* How many bytes of a piece of SQL an error message quotes, for "%.*s". */

@@ -13,6 +13,10 @@
 #define IN_USE_MS 10000
 #define CHECK_MS  10
 
+/* Replays are expected for so long after a promotion, and after each sign of a lost transaction. */
+#define NEW_TERM_MS 10000
+#define LOSS_MS     60000
+
 /* Tests set this variable to a percentage, to show that no result depends on claims. */
 #define DROP_VARIABLE "GRIZZLY_TEST_DROP_CLAIMS"
 
@@ -201,7 +205,7 @@ static bool is_dropped(struct claims *all, enum claim_step step)
 /* Mutex held. */
 static bool check_replay(struct claimant *c)
 {
-	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed))
+	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed, c->is_read_committed))
 		return true;
 	claimant_fail_replay(c);
 	return false;
@@ -212,6 +216,19 @@ static void note_grants(struct claimant *c)
 {
 	if (c->locks.count > 0)
 		lock_grants_add(c->all->grants, &c->locks, &c->receipt, clock_wall_us());
+}
+
+/* Mutex held. */
+static bool expects_replays(const struct claims *all)
+{
+	return clock_coarse_ms() < all->replays_until_ms;
+}
+
+/* Mutex held. A replay only repeats what its transaction has used before. */
+static void note_uses(const struct claimant *c, const struct claim_set *set)
+{
+	if (!c->serves_replay && !c->is_replaying)
+		lock_grants_add_uses(c->all->grants, set, c->receipt.holder);
 }
 
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
@@ -243,6 +260,8 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	}
 	if (verdict == CLAIMS_GRANTED)
 		note_grants(c);
+	if (verdict == CLAIMS_GRANTED && set != NULL)
+		note_uses(c, set);
 	claims_unlock(all);
 	free_locks(c);
 	return verdict;
@@ -303,13 +322,20 @@ void claimant_release_write_lock(struct claimant *c)
 	claims_unlock(c->all);
 }
 
+/* Mutex held. A counted write's commit has requested nothing. */
+static void note_counted_write(struct claimant *c)
+{
+	note_grants(c);
+	lock_grants_add_unknown_use(c->all->grants);
+}
+
 static void leave(struct claimant *c)
 {
 	struct claims *all = c->all;
 
 	pthread_mutex_lock(&all->mutex);
-	if (c->role == CLAIMANT_COUNTED) /* Its commit has requested nothing. */
-		note_grants(c);
+	if (c->role == CLAIMANT_COUNTED)
+		note_counted_write(c);
 	assert(c->wait.wake == NULL);
 	all->write_lockers -= c->has_write_lock;
 	c->has_write_lock = false;
@@ -333,18 +359,33 @@ void claimant_release(struct claimant *c)
 	c->may_be_replayed = c->is_read_committed = false;
 }
 
+/* Mutex held. Its rows are unknown, so the heir claims the write lock, at once. */
+static void inherit_counted_write(struct claimant *heir)
+{
+	struct claims *all = heir->all;
+
+	heir->role = CLAIMANT_WRITE;
+	scheduler_join(all->scheduler, &heir->owner, 0);
+	heir->owner.passes_claims = true;
+	scheduler_request(all->scheduler, &heir->owner, STEP_CLAIMS_LOCK, NULL, clock_mono_ms());
+	scheduler_hand_over(all->scheduler, &heir->owner, &heir->owner);
+	uncount(all);
+}
+
 void claimant_hand_over(struct claimant *c, struct claimant *heir)
 {
 	*heir = (struct claimant){.all = c->all, .role = c->role, .has_write_lock = c->has_write_lock};
 	pthread_mutex_lock(&c->all->mutex);
 	assert(c->wait.wake == NULL);
-	if (c->role == CLAIMANT_COUNTED)
-		note_grants(c);
-	else if (c->role != CLAIMANT_ABSENT)
+	if (c->role == CLAIMANT_COUNTED) {
+		note_counted_write(c);
+		inherit_counted_write(heir);
+	} else if (c->role != CLAIMANT_ABSENT) {
 		scheduler_hand_over(c->all->scheduler, &c->owner, &heir->owner);
+	}
 	c->role = CLAIMANT_ABSENT;
 	c->has_write_lock = false;
-	pthread_mutex_unlock(&c->all->mutex);
+	claims_unlock(c->all);
 }
 
 /* ---- locks */
@@ -435,10 +476,27 @@ bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint
 
 /* ---- replays of locks */
 
+/* Mutex held. */
+static void expect_replays(struct claims *all, uint64_t for_ms)
+{
+	all->replays_until_ms = MAX(all->replays_until_ms, clock_coarse_ms() + for_ms);
+	all->in_use_until_ms = MAX(all->in_use_until_ms, all->replays_until_ms);
+}
+
 void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term)
 {
 	pthread_mutex_lock(&all->mutex);
 	lock_grants_begin_term(all->grants, term, previous_term, clock_wall_us());
+	if (previous_term != 0)
+		expect_replays(all, NEW_TERM_MS);
+	pthread_mutex_unlock(&all->mutex);
+}
+
+void claims_expect_replays(struct claims *all)
+{
+	pthread_mutex_lock(&all->mutex);
+	lock_grants_note_loss(all->grants);
+	expect_replays(all, LOSS_MS);
 	pthread_mutex_unlock(&all->mutex);
 }
 
@@ -452,17 +510,18 @@ uint64_t claims_get_term(struct claims *all)
 	return term;
 }
 
-void claimant_note_rows(const struct claimant *c, const struct claim_set *locks, const struct claim_set *duplicates)
+bool claimant_must_watch_write(const struct claimant *c)
 {
-	struct lock_receipt receipt = c->receipt;
+	struct claims *all = c->all;
+	bool must_watch;
 
-	if (locks == NULL && duplicates->count == 0)
-		return;
-	pthread_mutex_lock(&c->all->mutex);
-	if (locks != NULL)
-		lock_grants_add(c->all->grants, locks, &receipt, clock_wall_us());
-	lock_grants_add_duplicates(c->all->grants, duplicates, &receipt, clock_wall_us());
-	pthread_mutex_unlock(&c->all->mutex);
+	pthread_mutex_lock(&all->mutex);
+	must_watch = scheduler_has_other_locker(all->scheduler, &c->owner) ||
+		     (c->role >= CLAIMANT_WRITE && expects_replays(all));
+	if (!must_watch)
+		lock_grants_add_unknown_use(all->grants);
+	pthread_mutex_unlock(&all->mutex);
+	return must_watch;
 }
 
 void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old)

@@ -82,7 +82,7 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 bool claimant_list_writes(const struct claimant *c, bool has_ddl, struct claim_set *out);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);
-/* Its commit is in the log, but not visible yet. The heir keeps its claims and locks, and must be released instead. */
+/* Its commit is in the log, but not visible yet. The heir keeps its locks, and must be released instead. */
 void claimant_hand_over(struct claimant *c, struct claimant *heir);
 /* The transaction goes on without the write lock, under which it has committed nothing. Its earlier claims remain. */
 void claimant_release_write_lock(struct claimant *c);
@@ -144,9 +144,11 @@ static inline bool claimant_has_locked(const struct claimant *c)
 	return c->receipt.attempt_us != 0;
 }
 
-/* Tells later replays of rows that a write has used without requesting their locks: those that it writes in the
- * writer's batch, which may be NULL, and its duplicates. */
-void claimant_note_rows(const struct claimant *c, const struct claim_set *locks, const struct claim_set *duplicates);
+/* A transaction has lost its locks. For a minute, all writes now report the rows that they use without changing them.
+ * After that, a write that does not fails its replay at READ COMMITTED. */
+void claims_expect_replays(struct claims *all);
+/* Before a write that needs a finder only because of the locks of others, which may be lost ones. */
+bool claimant_must_watch_write(const struct claimant *c);
 
 /* Between these calls, the claimant fails if it requests a lock that others may have had since that receipt. */
 void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old);

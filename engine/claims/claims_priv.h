@@ -14,7 +14,7 @@ struct claims {
 	struct lock_grants *grants;
 	size_t transactions, counted, write_lockers;
 	TAILQ_HEAD(, claimant) waiting;
-	uint64_t in_use_until_ms, next_check_ms;
+	uint64_t in_use_until_ms, replays_until_ms, next_check_ms;
 	uint64_t write_lock_tried_ms; /* when NOWAIT last found it taken */
 	struct claimant for_counted;  /* claims everything in their place, from the first transaction on */
 	bool is_writer_busy;

@@ -67,7 +67,7 @@ enum execution_end write_check_run(struct statement_run *r, struct claimant *cla
 
 	if (claimant->locks.count > 0 && claimant_request(claimant, STEP_CLAIMS_LOCK, NULL) != CLAIMS_GRANTED)
 		return EXECUTION_WAITS;
-	if (!may_write || !claimant_finds_other_locker(claimant))
+	if (!may_write || !claimant_must_watch_write(claimant))
 		return executor_run(r);
 	if ((finder = claim_finder_for_locks(r->on->conn, claimant->all)) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);

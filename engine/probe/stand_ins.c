@@ -15,7 +15,7 @@ int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, st
 	for (size_t i = 0; i < t->all_count; i++) {
 		const struct sql_column *c = &t->all[i];
 		const enum sql_affinity affinity =
-		    c->cid == options.key_cid ? options.key_affinity : sql_affinity(c->type);
+		    c->cid == options.key_cid ? options.key_affinity : sql_column_affinity(c->type, t->is_strict);
 
 		sqlite3_str_appendf(text, "%s\"%w\" %s%s COLLATE \"%w\"", i > 0 ? "," : "",
 				    strcmp(c->name, "ROWID") == 0 ? "rowid" : c->name, sql_affinity_type(affinity),

@@ -124,13 +124,13 @@ bool isolation_claim_schema(struct segment *g, const struct query_statement *sta
 /* ---- a statement */
 
 /* A write that commits in its request waits for the rows that it changes. With a finder it also waits for the open
- * transactions that could make it fail or skip a row. Even if there is none, a lost one may come back in a replay,
- * which must learn of this write although it may have changed no value. */
+ * transactions that could make it fail or skip a row, and tells replays of its duplicates. */
 static bool needs_finder_in_batch(const struct stream_run *run, enum sql_kind kind)
 {
 	if (run->at.state.txn != TXN_NONE ? !is_read_committed(run) : run->options.url != URL_READ_COMMITTED)
 		return false;
-	return (kind == SQL_DML || kind == SQL_WITH) && capture_is_possible();
+	return (kind == SQL_DML || kind == SQL_WITH) && capture_is_possible() &&
+	       claimant_must_watch_write(&run->stream->claimant);
 }
 
 static void begin_in_batch(const struct segment *g, struct execution *x, struct read_committed *level)
@@ -190,14 +190,16 @@ static enum execution_end bypass_snapshot(const struct segment *g, struct execut
 }
 
 /* Whether a replay could meet other values in the rows that the statement has locked, and not notice. */
-static bool has_unproven_locks(const struct execution *x)
+static bool has_unproven_locks(const struct execution *x, bool has_failed)
 {
 	const struct statement_locks *locks = x->locks;
+	const struct read_committed *level = x->read_committed;
 
-	if (locks != NULL && !locks->search.is_advisory &&
-	    (locks->signer == NULL || locks->search.values.is_incomplete))
+	if (locks != NULL && !locks->search.is_advisory && locks->search.is_complete &&
+	    (has_failed || locks->signer == NULL || locks->search.values.is_incomplete))
 		return true;
-	return x->read_committed->facts.skipped.is_incomplete;
+	return !has_failed &&
+	       (level->facts.skipped.is_incomplete || (level->probed != NULL && level->facts.may_skip_targets));
 }
 
 static void end_statement(const struct segment *g, const struct execution *x, enum execution_end end)
@@ -209,8 +211,8 @@ static void end_statement(const struct segment *g, const struct execution *x, en
 		g->run->answer.needs_no_replay = read_committed_needs_no_replay(x);
 	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && x->has_effect && !level->is_empty)
 		g->log->has_unproven_rows |= end == EXECUTION_FAILED || x->signer == NULL || !x->is_dml;
-	if (end == EXECUTION_DONE)
-		g->log->has_unproven_rows |= has_unproven_locks(x);
+	if (end == EXECUTION_DONE || end == EXECUTION_FAILED)
+		g->log->has_unproven_rows |= has_unproven_locks(x, end == EXECUTION_FAILED);
 	claim_set_clear(&x->claimant->locks);
 	claimant_end_replay(x->claimant);
 }

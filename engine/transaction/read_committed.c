@@ -67,7 +67,7 @@ enum execution_end read_committed_check_snapshot(struct statement_run *r, struct
 	if (x->finder == NULL)
 		return EXECUTION_WAITS;
 	end = probe(r, x, r->text, &reads);
-	claim_finder_end_statement(x->finder, false);
+	claim_finder_end_unexecuted(x->finder);
 	return end;
 }
 
@@ -185,20 +185,22 @@ static enum execution_end restrict_to_targets(struct statement_run *r, struct ex
 /* Leaves the finder's statement open if it returns EXECUTION_DONE. */
 static enum execution_end select_rows(struct statement_run *r, struct execution *x)
 {
-	const struct read_committed *level = x->read_committed;
+	struct read_committed *level = x->read_committed;
 	const bool is_restricted = level->probed != NULL;
 	struct claim_set *reads;
 	enum execution_end end = probe(r, x, is_restricted ? level->probed : r->text, &reads);
 
+	if (!is_restricted && level->facts.may_skip_targets) /* A replay must lock the skipped rows again. */
+		buf_clear(&level->picks);
 	if (end == EXECUTION_DONE && !level->is_in_batch && (!level->facts.finds_one_row || level->picks.len > 0) &&
 	    can_pick(r, x)) {
-		claim_finder_end_statement(x->finder, false);
+		claim_finder_end_unexecuted(x->finder);
 		if ((end = restrict_to_targets(r, x)) != EXECUTION_DONE)
 			return end;
 		end = probe(r, x, r->text, &reads);
 	}
 	if (end != EXECUTION_DONE)
-		claim_finder_end_statement(x->finder, false);
+		claim_finder_end_unexecuted(x->finder);
 	else if ((is_restricted || level->facts.finds_one_row) && has_stable_targets(x) &&
 		 !level->facts.reads_other_rows)
 		claim_set_clear(reads);
@@ -235,6 +237,9 @@ static bool has_reached(const struct statement_run *r, const struct claim_shape 
 {
 	if (check->key_check == KEY_CHECK_EXISTING)
 		return has_violated(r, SQLITE_CONSTRAINT_FOREIGNKEY);
+	if (check->key_check == KEY_CHECK_DUPLICATE && check->ranged == 0 &&
+	    has_violated(r, SQLITE_CONSTRAINT_FOREIGNKEY))
+		return false;
 	return !check->is_transient || !(has_failed_early(r) || has_violated(r, SQLITE_CONSTRAINT_TRIGGER));
 }
 
@@ -287,7 +292,6 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 
 	if (level->has_old_snapshot && (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, claims)))
 		return EXECUTION_WAITS;
-	claimant_note_rows(x->claimant, level->is_in_batch && !has_failed ? claims : NULL, level->facts.duplicates);
 	if (level->is_empty && has_failed && has_failed_early(r) && level->probed != NULL && x->locks == NULL)
 		claim_set_clear(&x->claimant->locks); /* It has not reached all its picks. */
 	if (level->is_empty)
@@ -339,20 +343,36 @@ enum execution_end read_committed_run(struct statement_run *r, struct execution 
 	return r->statement->writes ? run_write(r, x, stored) : run_read(r, x);
 }
 
+/* The write lock's holder waits for no write, but for locks. */
+static void ask_for_duplicates(const struct claim_set *claims, struct claim_set *asked)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(claims, c)) != NULL;) {
+		union claim_buffer buffer;
+		struct row_claim *lock;
+
+		if (c->shape.key_check != KEY_CHECK_DUPLICATE)
+			continue;
+		lock = row_claim_copy(&buffer, c, c->key);
+		lock->shape.kind = CLAIM_LOCK;
+		lock->shape.columns = 0;
+		lock->shape.key_check = KEY_CHECK_NONE;
+		claim_set_add_exact(asked, lock);
+		claim_set_add_exact(asked, c);
+	}
+	asked->bytes.failed |= claims->bytes.failed;
+}
+
 enum execution_end read_committed_await_duplicates(struct statement_run *r, struct execution *x)
 {
-	const size_t earlier_bytes = x->claimant->locks.bytes.len;
 	struct committed_statement facts = {0};
 	struct claim_finder *finder;
 
-	if (!r->statement->dml || !claimant_finds_other_locker(x->claimant))
+	if (!r->statement->dml || !claimant_must_watch_write(x->claimant))
 		return EXECUTION_DONE;
 	if ((finder = claim_finder_for_locks(r->on->conn, x->claimant->all)) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
 	claim_finder_begin_committed(finder, r->on->conn, r->text, r->statement, &facts);
-	claim_finder_end_statement(finder, false);
-	claim_set_add_all(&x->claimant->locks, facts.duplicates);
-	make_transient(&x->claimant->locks, earlier_bytes, false);
+	ask_for_duplicates(claim_finder_end_unexecuted(finder), &x->claimant->locks);
 	return execution_check_after_finder(r);
 }
 

@@ -140,6 +140,8 @@ bool hrana_admit(struct hrana *h, uint64_t term)
 	struct frontend *f = h->req->worker->frontend;
 	const bool has_lost_holder = !renew_leases(h, term);
 
+	if (h->req->query->role >= AUTH_WRITE && (has_lost_holder || h->pipeline.is_replay))
+		claims_expect_replays(f->claims);
 	if (rolls_back_for_replay(h))
 		streams_roll_back(f->streams, h->baton.key, h->baton.id);
 	if (awaits_release(h))

@@ -239,6 +239,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
 	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term) {
+		claims_expect_replays(t->claims);
 		t->releasing++;
 		lost_locks_record(role, &s->stream.claimant.receipt, release_locks, s);
 	} else {

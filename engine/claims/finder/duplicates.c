@@ -7,6 +7,8 @@
  */
 #include "engine/claims/finder/finder_priv.h"
 
+#include <stdlib.h>
+
 #include "common/sql/literal.h"
 #include "engine/query/bind.h"
 
@@ -42,8 +44,10 @@ static void put_lookup(struct buf *out, const struct claim_table *t, const struc
 	buf_put(out, x->condition.data, x->condition.len);
 }
 
-/* A trigger's row is looked up after the statement, when it may have provisional values, so it gets no hash. */
-static int note_duplicate(struct claim_finder *f, const struct claim_table *t, sqlite3_stmt *lookup, bool locks)
+/* Narrows the check to the duplicate's row. A trigger's row is looked up after the statement, when it may have
+ * provisional values, so it gets no hash. */
+static int note_duplicate(struct claim_finder *f, const struct claim_table *t, sqlite3_stmt *lookup, bool locks,
+			  struct row_claim *check)
 {
 	struct row_values found = {0};
 	union claim_buffer buffer;
@@ -51,27 +55,71 @@ static int note_duplicate(struct claim_finder *f, const struct claim_table *t, s
 
 	for (uint64_t left = claim_table_has_usable_key(t) ? t->key : 0; left != 0;)
 		row_values_set(&found, columns_take(&left), sqlite3_column_value(lookup, position++));
-	claim_set_add_exact(&f->duplicates, claim_row_lock(&buffer, t, &found));
-	if (!locks || found.known != t->key)
+	check->shape.key_check = KEY_CHECK_DUPLICATE;
+	check->shape.columns = ALL_COLUMNS;
+	if (found.known != t->key)
 		return SQLITE_OK;
-	claim_set_add_exact(&f->keys, &buffer.claim);
+	claim_pin_key(check, t, &found);
+	if (!locks)
+		return SQLITE_OK;
+	claim_set_add_exact(&f->keys, claim_row_lock(&buffer, t, &found));
 	return f->query->row_parameters == NULL ? row_lookup_hash(f->source, t, &found, &f->proposed.locked)
 						: SQLITE_OK;
 }
 
 /* Looks for a row that has this key. An SQLite result code. */
-static int find_duplicate(struct claim_finder *f, const struct claim_table *t, const struct table_index *x,
-			  const struct row_values *row, bool locks, bool *is_found)
+static int find_duplicate(struct claim_finder *f, const struct table_index *x, const struct row_values *row, bool locks,
+			  struct row_claim *check)
 {
+	const struct claim_table *t = f->query->target->table;
 	struct row_lookup lookup;
 	struct buf sql = {0};
 
 	put_lookup(&sql, t, x);
 	lookup = row_lookup_open(f->source, &sql, row, x->key);
-	if ((*is_found = sql_next(&lookup.cursor)))
-		sql_check(&lookup.cursor, note_duplicate(f, t, lookup.cursor.stmt, locks));
+	if (sql_next(&lookup.cursor))
+		sql_check(&lookup.cursor, note_duplicate(f, t, lookup.cursor.stmt, locks, check));
 	return row_lookup_close(&lookup);
 }
+
+/* ---- duplicates among the statement's own rows */
+
+struct new_key {
+	uint64_t hash;
+	size_t row;
+};
+
+static int compare_new_keys(const void *left, const void *right)
+{
+	const struct new_key *a = left, *b = right;
+
+	if (a->hash != b->hash)
+		return a->hash < b->hash ? -1 : 1;
+	return (a->row > b->row) - (a->row < b->row);
+}
+
+/* Without memory, no row counts. */
+size_t count_repeated_keys(struct claim_finder *f)
+{
+	struct new_key *keys = (void *)f->new_keys.data;
+	const size_t key_count = f->new_keys.len / sizeof(*keys);
+	bool *is_counted = key_count > 1 && f->proposed.count > 1 ? calloc(f->proposed.count, sizeof(bool)) : NULL;
+	size_t count = 0;
+
+	if (is_counted == NULL)
+		return 0;
+	qsort(keys, key_count, sizeof(*keys), compare_new_keys);
+	for (size_t i = 1; i < key_count; i++) {
+		if (keys[i].hash == keys[i - 1].hash && keys[i].row != keys[i - 1].row && !is_counted[keys[i].row]) {
+			is_counted[keys[i].row] = true;
+			count++;
+		}
+	}
+	free(is_counted);
+	return count;
+}
+
+/* ---- waits */
 
 static bool is_conflict_target(const struct probe_query *q, const struct table_index *x)
 {
@@ -93,12 +141,14 @@ static int await_duplicate(struct claim_finder *f, const struct table_index *x, 
 		f->proposed.has_unknown_key |= !row_lacks_entry(x, row);
 		return SQLITE_OK;
 	}
-	if (q->may_skip_duplicates)
-		rc = find_duplicate(f, t, x, row, q->may_skip_update && is_conflict_target(q, x), is_found);
-	c->shape.columns = ALL_COLUMNS;
+	if (q->may_skip_duplicates) {
+		buf_put(&f->new_keys, &(struct new_key){row_claim_hash(c), f->proposed.count}, sizeof(struct new_key));
+		rc = find_duplicate(f, x, row, q->may_skip_update && is_conflict_target(q, x), c);
+	}
+	*is_found = c->shape.key_check == KEY_CHECK_DUPLICATE;
 	c->shape.is_transient = true;
-	if (*is_found)
-		c->shape.key_check = KEY_CHECK_DUPLICATE;
+	if (q->updates_existing && !q->may_skip_duplicates)
+		c->shape.columns = ALL_COLUMNS;
 	if (*is_found || !key_may_collide_by_chance(t, x))
 		claim_set_add(&f->set, c);
 	return rc;
@@ -110,11 +160,13 @@ static int await_duplicates(struct claim_finder *f, const struct row_values *row
 {
 	const struct probe_query *q = f->query;
 	const struct claim_table *t = q->target->table;
+	const bool checks_all = q->assigned != 0 || q->may_replace;
+	const size_t earlier_bytes = f->new_keys.len;
 	bool has_duplicate = false, is_found;
 	int rc = SQLITE_OK;
 
 	for (int is_key = 1; is_key >= 0; is_key--) {
-		for (size_t i = t->index_count; i > 0 && rc == SQLITE_OK && (!has_duplicate || q->assigned != 0); i--) {
+		for (size_t i = t->index_count; i > 0 && rc == SQLITE_OK && (!has_duplicate || checks_all); i--) {
 			const struct table_index *x = &t->indexes[i - 1];
 
 			if (!x->is_unique || (x->columns == t->key) != is_key || (x->key & new_values) != 0 ||
@@ -124,7 +176,10 @@ static int await_duplicates(struct claim_finder *f, const struct row_values *row
 			has_duplicate |= is_found;
 		}
 	}
-	f->proposed.count += !has_duplicate || q->updates_existing;
+	if (has_duplicate)
+		f->new_keys.len = earlier_bytes;
+	f->proposed.count++;
+	f->proposed.explained_count += has_duplicate;
 	return rc;
 }
 
@@ -133,16 +188,14 @@ static int await_duplicates(struct claim_finder *f, const struct row_values *row
 static void claim_proposed_key(struct claim_finder *f, const struct table_index *x, const struct row_values *row)
 {
 	const struct claim_table *t = f->query->target->table;
-	const uint64_t columns = f->query->updates_existing ? ALL_COLUMNS : 0;
 	union claim_buffer buffer;
 	struct row_claim *c = f->committed != NULL && !x->is_plain ? claim_unique_check(&buffer, t, x, row) : NULL;
 
 	if (c != NULL) {
-		c->shape.columns |= columns;
 		c->shape.key_check = KEY_CHECK_NONE;
 		claim_set_add(&f->set, c);
 	} else if (f->committed == NULL || !row_lacks_entry(x, row)) {
-		claim_unique_key(&f->set, t, x, row, columns);
+		claim_unique_key(&f->set, t, x, row, f->query->updates_existing ? ALL_COLUMNS : 0);
 	}
 }
 
@@ -172,19 +225,35 @@ int claim_proposed_row(struct claim_finder *f, struct row_values *row)
 
 /* ---- unknown duplicates */
 
-void claim_any_duplicate(struct claim_finder *f, const struct claim_table *t, uint64_t columns)
+void claim_any_duplicate(struct claim_finder *f, const struct schema_object *table, uint64_t columns)
 {
 	union claim_buffer buffer;
-	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, t->id, t->unique | columns);
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, table->id,
+					     table->table != NULL ? table->table->unique | columns : ALL_COLUMNS);
 
 	c->shape.key_check = KEY_CHECK_DUPLICATE;
 	c->shape.is_transient = true;
 	claim_set_add(&f->set, c);
-	claim_set_add_exact(&f->duplicates, row_claim_init(&buffer, CLAIM_LOCK, t->id, 0));
 }
 
-void claim_unexplained_skips(struct claim_finder *f, const struct proposed_rows *proposed, size_t written_count)
+void claim_unknown_keys(struct claim_finder *f, const struct proposed_rows *proposed)
 {
-	if (proposed->table != NULL && proposed->has_unknown_key && written_count < proposed->count)
-		claim_any_duplicate(f, proposed->table, proposed->deciding_columns);
+	if (proposed->may_skip && proposed->has_unknown_key && proposed->explained_count < proposed->count)
+		claim_any_duplicate(f, proposed->target, proposed->deciding_columns);
+}
+
+/* The counts also show a skip that the probe has missed for a reason that nobody has foreseen. */
+void claim_unwritten_rows(struct claim_finder *f, bool has_failed)
+{
+	const struct proposed_rows *proposed = &f->own_proposed;
+	const struct direct_rows *written = &f->direct;
+	const bool has_skipped = proposed->may_skip && written->inserted + written->updated < proposed->count;
+
+	if (has_skipped && written->inserted + proposed->explained_count < proposed->count &&
+	    (!has_failed || proposed->has_unknown_key))
+		claim_any_duplicate(f, proposed->target, proposed->deciding_columns);
+	if (has_skipped)
+		f->committed->skipped = proposed->locked;
+	if (!has_failed && written->inserted < proposed->count)
+		claim_early_triggers(f, proposed->target, VERB_INSERT, f->has_or_ignore);
 }

@@ -58,7 +58,7 @@ static void free_finder(struct claim_finder *f)
 	forget_schema(f);
 	buf_fini(&f->set.bytes);
 	buf_fini(&f->possible_reads.bytes);
-	buf_fini(&f->duplicates.bytes);
+	buf_fini(&f->new_keys);
 	free(f);
 }
 
@@ -211,7 +211,6 @@ static void random_value(sqlite3_context *context, int argc, sqlite3_value **arg
 	struct claim_finder *f = sqlite3_user_data(context);
 
 	(void)argc, (void)argv;
-	f->has_inexact_values = true;
 	if (f->query->inserted_count == 0 || f->query->plan_count > 0)
 		sqlite3_result_error(context, "the probe has no random values", -1);
 }
@@ -303,10 +302,11 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->serial++;
 	f->source = c;
 	f->statement = statement;
-	f->form = f->assigned = f->written_count = f->direct_count = f->fired_count = 0;
-	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = f->is_last_scan_unique = false;
+	f->form = f->assigned = f->written_count = f->fired_count = 0;
+	f->direct = (struct direct_rows){0};
+	f->keeps_keys = f->is_last_scan_unique = false;
 	f->derives_columns = f->has_or_ignore = f->has_unprobed_triggers = false;
-	f->own_proposed.table = NULL;
+	f->own_proposed = (struct proposed_rows){0};
 	f->outer_watch = c->row_watch;
 	f->outer_watch_arg = c->row_watch_arg;
 	claim_set_clear(&f->set);
@@ -415,8 +415,6 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 					       const struct statement *prepared, struct committed_statement *committed)
 {
 	f->committed = committed;
-	committed->duplicates = &f->duplicates;
-	claim_set_clear(&f->duplicates);
 	claim_finder_begin_statement(f, c, statement, prepared, false);
 	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
 	committed->has_unknown_reads |= !f->has_schema;
@@ -451,10 +449,15 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 	}
 	if (can_probe)
 		claim_unprobed_triggers(f, has_failed);
-	claim_unexplained_skips(f, &f->own_proposed, f->direct_count);
-	if (f->own_proposed.table != NULL && f->direct_count < f->own_proposed.count)
-		f->committed->skipped = f->own_proposed.locked;
+	if (can_probe && f->own_proposed.target != NULL)
+		claim_unwritten_rows(f, has_failed);
 	leave_probe(f, &before);
+	return end(f);
+}
+
+const struct claim_set *claim_finder_end_unexecuted(struct claim_finder *f)
+{
+	claim_unknown_keys(f, &f->own_proposed);
 	return end(f);
 }
 

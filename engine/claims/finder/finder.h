@@ -69,17 +69,18 @@ struct committed_statement {
 	bool schema_has_or_fail;
 	const struct claim_table *target; /* of an UPDATE or DELETE that can be restricted to keys; else NULL */
 	bool finds_one_row;               /* of that table at most, by a unique key */
+	bool may_skip_targets;            /* by IGNORE, so that it locks rows which it does not write */
 	bool has_local_condition;         /* its WHERE depends only on the row that it tests */
 	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
 	struct locked_values skipped;     /* of the rows that an upsert has locked, unless it has updated them all */
-	const struct claim_set
-	    *duplicates; /* a lock's claim for each row at which it may have skipped one, or failed */
 };
 
 /* Replaces claim_finder_begin_statement(), and returns the reads that the probe has found. The caller may clear them. */
 struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
 					       const struct query_statement *statement,
 					       const struct statement *prepared, struct committed_statement *committed);
+/* Ends such a statement that has not run. It claims unknown duplicates only if their keys are unknown too. */
+const struct claim_set *claim_finder_end_unexecuted(struct claim_finder *f);
 /* All rows of the tables that this statement names. They are not among its claims. */
 const struct claim_set *claim_finder_possible_reads(struct claim_finder *f);
 

@@ -36,6 +36,7 @@ struct scan_plan {
 struct probe_query {
 	uint64_t form;
 	struct schema_object *target; /* of a write; else NULL */
+	enum sql_verb verb;           /* likewise */
 	bool is_select, is_insert;
 	bool is_coarse;    /* all tables that it names are claimed */
 	bool omits_reads;  /* likewise, but the probe also runs the rest of it */
@@ -43,11 +44,14 @@ struct probe_query {
 	bool has_one_scan; /* so the scans do not depend on the rows */
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
+	bool draws_numbers;                     /* with random(), unlike keys that are meant to be new */
+	bool has_subquery_values, chooses_rows; /* see ties.c */
 	bool shows_order; /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys, names_rowid;
 	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
 	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
+	bool may_omit_rows;   /* of a table, likewise or by an upsert, after their BEFORE triggers have run */
 	bool ends_at_error;   /* it is an INSERT that has failed at the latest at its first row that was not reported */
 	bool selects_targets, has_local_condition, reads_other_rows; /* see struct committed_statement */
 	sqlite3_stmt *select;                                        /* NULL: the probe has nothing to run */
@@ -58,13 +62,15 @@ struct probe_query {
 	int *inserted;
 	size_t inserted_count, inserted_capacity;
 	uint64_t listed;                        /* the same as a set */
+	size_t row_count;                       /* in VALUES; SIZE_MAX: it has a SELECT */
 	bool updates_existing, may_skip_update; /* by DO UPDATE */
 	bool may_skip_duplicates;               /* or it has failed, perhaps at one */
 	bool has_or_ignore;                     /* which overrides the conflict clauses of its triggers */
-	bool may_replace_nulls;                 /* by their defaults */
+	bool may_replace;                       /* a duplicate, or NULL by a default, because of its table */
 	uint64_t conflict_target;               /* the columns that its upsert names */
 	uint64_t assigned;                      /* see claim_table_assigned() */
 	uint64_t provisional; /* the columns of a virtual or unknown table to which a replay may give other values */
+	int rowid_position;   /* of an INSERT there: the SELECT's column with the rowid, counted from 1; else 0 */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
@@ -81,17 +87,34 @@ struct fired_row {
 	struct fired_row *next;
 	const struct claim_table *table;
 	enum sql_verb event;
+	bool is_nested;
 	struct row_values old, new;
 	char bytes[];
 };
 
-/* The rows that the probe has found for an INSERT that may skip some. */
+/* The rows that the probe has found for an INSERT that may not insert them all. */
 struct proposed_rows {
-	const struct claim_table *table; /* NULL: the statement is no such INSERT */
-	size_t count;                    /* of those that it writes, unless it skips one for an unknown reason */
-	bool has_unknown_key;            /* so that reason may be a duplicate that was not found */
-	uint64_t deciding_columns;       /* of a duplicate, beside its key */
+	struct schema_object *target; /* NULL: the statement is no such INSERT */
+	bool may_skip;                /* rather than only update */
+	size_t count;                 /* SIZE_MAX: unknown */
+	size_t explained_count;       /* of those whose duplicate it has found, or is an earlier one of them */
+	bool has_unknown_key;         /* so a duplicate may not have been found */
+	uint64_t deciding_columns;    /* of a duplicate, beside its key */
 	struct locked_values locked;
+};
+
+/* Those that the statement has written itself, without a trigger or a cascade. */
+struct direct_rows {
+	size_t inserted, updated;
+};
+
+/* What the scans of one probe query tell of rows that SQLite may visit in another order (ties.c). */
+struct met_ties {
+	bool has_several, has_stopped; /* a scan with ties has found several rows; has stopped before its end */
+	uint64_t last_step;            /* counts the scans that have begun, and the sorted ones that have stopped */
+	uint64_t first_choice;         /* the step after which a scan could first choose among ties, or UINT64_MAX */
+	bool has_left_rows;            /* such a scan has stopped before a further row */
+	bool has_led_to_scans;         /* and others have begun at its rows */
 };
 
 struct scratch;
@@ -123,7 +146,7 @@ struct claim_finder {
 	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
 	struct claim_set keys; /* of the written rows whose claims `set` has merged, and locks and key checks */
-	struct claim_set possible_reads, duplicates;
+	struct claim_set possible_reads;
 	bool keeps_keys, derives_columns;
 	bool has_or_ignore;                /* as in the client's probe_query */
 	struct proposed_rows own_proposed; /* by the client's statement */
@@ -131,18 +154,19 @@ struct claim_finder {
 	size_t memory_before;
 	bool may_go_slow;
 	bool covers_ties; /* see claim_finder_find_locked_reads() */
-	/* A scan with ties, on which others may depend, has found several rows; has stopped before its end. */
-	bool has_met_ties, has_stopped_in_ties;
 	struct fired_row *fired;
 	bool has_unprobed_triggers; /* see fired_in */
 	size_t written_count, fired_count;
-	size_t direct_count; /* of the rows that are not nested */
+	struct direct_rows direct;
 
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
 	bool fetches_rows, is_last_scan_unique;
 	bool has_inexact_values; /* it has used a truncated, unknown or random one */
+	bool has_null_rowid;     /* see rowid_position */
 	struct proposed_rows proposed;
+	struct buf new_keys; /* of those rows; see duplicates.c */
+	struct met_ties ties;
 };
 
 /* A statement of the client or of a trigger. */
@@ -171,8 +195,24 @@ static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
 struct probe_query *probe_query_create(struct claim_finder *f, const struct probed_sql *sql); /* NULL: out of memory */
 void probe_query_free(void *query);
 bool probe_may_read_rows(struct sql_lexer expression); /* with a subquery, or IN with a table */
+bool write_ignores_conflicts(const struct schema_object *target, const struct sql_outline *write);
 /* Whether it is an INSERT that may skip a row because of a duplicate. */
-bool probe_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *write);
+bool write_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *write);
+
+/* ---- virtual_writes.c */
+
+/* Describes a write to a virtual table in f->query. Returns whether the probe must yield the rows of its VALUES. */
+bool describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
+			    const struct sql_outline *write);
+uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complete); /* after the probe has run it */
+
+/* ---- ties.c */
+
+void ties_describe_query(const struct claim_schema *schema, struct probe_query *q, struct sql_lexer select);
+bool ties_matter(const struct probe_query *q, const struct scan_plan *p);
+/* Whether a lock of the probe's reads could miss a row; whether a read could. */
+bool ties_may_hide_locked_rows(const struct claim_finder *f);
+bool ties_may_hide_read_rows(const struct claim_finder *f);
 
 /* ---- statement_reads.c */
 
@@ -190,10 +230,13 @@ void claim_reference(struct claim_finder *f, const struct claim_table *t, const 
 
 /* For a row that the running probe query would insert. An SQLite result code. */
 int claim_proposed_row(struct claim_finder *f, struct row_values *row);
+size_t count_repeated_keys(struct claim_finder *f); /* afterwards: the rows that collide only with earlier ones */
 /* Makes the statement wait for all who remove a key from the table, or change these columns. */
-void claim_any_duplicate(struct claim_finder *f, const struct claim_table *t, uint64_t columns);
-/* Does that if the statement has written fewer rows than its known duplicates explain. */
-void claim_unexplained_skips(struct claim_finder *f, const struct proposed_rows *proposed, size_t written_count);
+void claim_any_duplicate(struct claim_finder *f, const struct schema_object *table, uint64_t columns);
+/* Does that if one of the rows has neither a known key nor a known duplicate. */
+void claim_unknown_keys(struct claim_finder *f, const struct proposed_rows *proposed);
+/* After the client's INSERT: the claims of the rows that it has not inserted. */
+void claim_unwritten_rows(struct claim_finder *f, bool has_failed);
 
 /* ---- named_tables.c */
 
@@ -201,8 +244,11 @@ void claim_unexplained_skips(struct claim_finder *f, const struct proposed_rows 
 void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
 /* The same for the triggers of the tables that have fired them too often to probe them. */
 void claim_unprobed_triggers(struct claim_finder *f, bool has_failed);
-/* The same for the triggers of a write's target that can run although the hook reports no row. */
-void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed);
+/* The same for the triggers of f->query's target that can run although the hook reports no row. */
+void claim_silent_triggers(struct claim_finder *f, const struct probed_sql *write);
+/* The same for all BEFORE and INSTEAD OF triggers of an event, or of any after VERB_OTHER. */
+void claim_early_triggers(struct claim_finder *f, const struct schema_object *target, enum sql_verb event,
+			  bool inherits_ignore);
 /* Makes the virtual tables that the trigger writes provisional. */
 void note_virtual_writes(struct claim_finder *f, const struct sql_trigger *trigger);
 /* Claims both ends of the foreign keys that the text's foreign_key_check may examine. */

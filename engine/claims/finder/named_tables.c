@@ -55,64 +55,103 @@ void note_virtual_writes(struct claim_finder *f, const struct sql_trigger *trigg
 			provisional_columns_add(f->committed->provisional, target->id, ALL_COLUMNS);
 }
 
-/* The hook reports neither a skipped row nor a write to a view. */
-static void claim_unreported_writes(struct claim_finder *f, const struct sql_trigger *trigger)
+/* Which triggers of a table run, and how. */
+struct firing {
+	enum sql_verb event; /* VERB_OTHER: any */
+	bool excludes_after, has_failed, inherits_ignore;
+};
+
+static void claim_triggers(struct claim_finder *f, const struct schema_object *target, struct firing firing);
+
+static bool may_skip_rows(struct claim_finder *f, struct schema_object *target, const struct sql_outline *o,
+			  bool inherits_ignore)
+{
+	const struct claim_table *t = claim_table_get(&f->schema, target, f->source->db);
+
+	if (target->type == OBJECT_VIEW || o->verb == VERB_DELETE)
+		return false;
+	if (o->verb == VERB_UPDATE && t != NULL && (claim_table_assigned(t, o) & t->unique) == 0)
+		return false;
+	return inherits_ignore || write_ignores_conflicts(target, o) || write_may_skip_duplicates(target, o);
+}
+
+/* The hook reports neither a skipped row nor a write to a view, although their triggers run. */
+static void claim_unreported_writes(struct claim_finder *f, const struct sql_trigger *trigger, bool inherits_ignore)
 {
 	struct sql_lexer body = trigger->body;
 	struct sql_outline o;
 
 	for (struct schema_object *target; (target = next_target(f, &body, &o)) != NULL;) {
-		const bool may_skip =
-		    probe_may_skip_duplicates(target, &o) || (f->has_or_ignore && o.verb == VERB_INSERT);
+		const bool ignores = inherits_ignore || o.conflict == WRITE_OR_IGNORE;
 
-		if (target->written_in != f->serial && target->type == OBJECT_VIEW) {
-			target->written_in = f->serial;
-			claim_silent_triggers(f, target, false);
-		} else if (may_skip && claim_table_get(&f->schema, target, f->source->db) != NULL) {
-			claim_any_duplicate(f, target->table, 0);
+		if (may_skip_rows(f, target, &o, inherits_ignore))
+			claim_any_duplicate(f, target, 0);
+		if (target->walked_in[ignores] != f->serial) {
+			target->walked_in[ignores] = f->serial;
+			claim_early_triggers(f, target, VERB_OTHER, ignores);
 		}
 	}
 }
 
-static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trigger, bool has_failed)
+static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trigger, struct firing firing)
 {
 	claim_named_tables(f, sql_trigger_when_and_body(trigger));
 	if (f->committed == NULL)
 		return;
 	f->committed->has_unknown_reads |= claim_schema_lacks_tables(&f->schema, sql_trigger_when_and_body(trigger));
-	if (has_failed)
+	if (firing.has_failed)
 		return;
 	note_virtual_writes(f, trigger);
-	claim_unreported_writes(f, trigger);
+	claim_unreported_writes(f, trigger, firing.inherits_ignore);
 }
 
-static void claim_all_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed)
+static void claim_triggers(struct claim_finder *f, const struct schema_object *target, struct firing firing)
 {
 	for (size_t i = f->schema.first_trigger; i < f->schema.count; i++) {
-		if (f->schema.objects[i].id == target->id) {
-			const struct sql_trigger trigger = sql_trigger_read(f->schema.objects[i].sql);
+		struct sql_trigger trigger;
 
-			claim_trigger(f, &trigger, has_failed);
-		}
+		if (f->schema.objects[i].id != target->id)
+			continue;
+		trigger = sql_trigger_read(f->schema.objects[i].sql);
+		if ((firing.event == VERB_OTHER || trigger.event == firing.event) &&
+		    !(firing.excludes_after && trigger.is_after))
+			claim_trigger(f, &trigger, firing);
 	}
 }
 
 void claim_unprobed_triggers(struct claim_finder *f, bool has_failed)
 {
+	const struct firing firing = {.has_failed = has_failed,
+				      .inherits_ignore = f->has_or_ignore || f->schema.has_or_ignore};
+
 	for (size_t i = 0; f->has_unprobed_triggers && i < f->schema.first_trigger; i++)
 		if (f->schema.objects[i].fired_in == f->serial)
-			claim_all_triggers(f, &f->schema.objects[i], has_failed);
+			claim_triggers(f, &f->schema.objects[i], firing);
 }
 
-void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed)
+void claim_early_triggers(struct claim_finder *f, const struct schema_object *target, enum sql_verb event,
+			  bool inherits_ignore)
 {
-	const struct claim_table *t = target->table;
+	claim_triggers(f, target,
+		       (struct firing){.event = event, .excludes_after = true, .inherits_ignore = inherits_ignore});
+}
+
+/* The client's INSERT needs its early triggers only if it has left out a row, which claim_unwritten_rows() knows. */
+void claim_silent_triggers(struct claim_finder *f, const struct probed_sql *write)
+{
+	const struct probe_query *q = f->query;
+	const struct claim_table *t = q->target->table;
+	const struct firing firing = {.has_failed = write->has_failed,
+				      .inherits_ignore = q->has_or_ignore || write->inherits_ignore};
 
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
-		if (!t->triggers[i].is_after && (has_failed || t->triggers[i].raises_ignore))
-			claim_trigger(f, &t->triggers[i], has_failed);
-	if (target->type == OBJECT_VIEW)
-		claim_all_triggers(f, target, has_failed);
+		if (!t->triggers[i].is_after && (write->has_failed || t->triggers[i].raises_ignore))
+			claim_trigger(f, &t->triggers[i], firing);
+	if (q->target->type == OBJECT_VIEW)
+		claim_triggers(f, q->target, firing);
+	else if (f->committed != NULL && q->may_omit_rows && !write->has_failed &&
+		 (write->row != NULL || !q->is_insert))
+		claim_early_triggers(f, q->target, q->verb, firing.inherits_ignore);
 }
 
 /* NULL: the text is no PRAGMA with a table as its argument. */

@@ -199,6 +199,22 @@ static void list_inserted(struct probe_query *q, const struct claim_table *t, st
 			add_inserted(q, claim_table_find_column(t, &name));
 }
 
+static size_t count_rows(struct sql_lexer source)
+{
+	size_t count = clause_is_empty(source); /* DEFAULT VALUES */
+
+	for (struct sql_lexer row; !clause_is_empty(source) && sql_take_row(&source, &row);)
+		count++;
+	return clause_is_empty(source) ? count : SIZE_MAX;
+}
+
+static void put_source(struct buf *out, const struct sql_outline *o)
+{
+	sql_put_span(out, "", o->with);
+	sql_put_span(out, "SELECT * FROM (", o->source);
+	buf_puts(out, ")");
+}
+
 static void put_insert(struct buf *out, const struct sql_outline *o, const struct claim_table *t, struct probe_query *q)
 {
 	const bool is_upsert = !clause_is_empty(o->upsert);
@@ -213,81 +229,29 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	if (t != NULL && (q->may_skip_rows || is_upsert))
 		list_inserted(q, t, o->columns);
 	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
-	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !probe_may_read_rows(o->source)))
-		return;
-	sql_put_span(out, "", o->with);
-	sql_put_span(out, "SELECT * FROM (", o->source);
-	buf_puts(out, ")");
-}
-
-static bool inserts_given_rowids(const struct sql_outline *o)
-{
-	return o->verb == VERB_INSERT && !clause_is_empty(o->columns) &&
-	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !probe_may_read_rows(o->source);
-}
-
-/* ---- virtual tables */
-
-/* Whether the expression names no column. In a trigger, NEW and OLD have become parameters. */
-static bool is_given_value(struct sql_lexer l)
-{
-	for (struct sql_token token; sql_token_next(&l, &token);)
-		if (sql_token_is_name(&token) && !sql_token_is_literal(&token) && !sql_token_is_word(&token, "NULL") &&
-		    !sql_take_mark(&l, '('))
-			return false;
-	return true;
-}
-
-/* Whether an UPDATE or DELETE does the same to the same row, whatever others have written. */
-static bool changes_given_row(const struct sql_outline *o)
-{
-	struct sql_lexer where = o->where;
-	struct sql_token table;
-	const struct sql_token column = sql_take_qualified(&where, &table);
-
-	if (!token_names_rowid(&column) || !sql_take_mark(&where, '=') || !is_given_value(where) ||
-	    probe_may_read_rows(where) || !clause_is_empty(o->from))
-		return false;
-	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);) {
-		sql_take_assigned(&value);
-		if (!is_given_value(value) || probe_may_read_rows(value))
-			return false;
-	}
-	return true;
-}
-
-/* Only the client's own statement shows a rowid or a count. */
-static void describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
-				   const struct sql_outline *o)
-{
-	struct probe_query *q = f->query;
-	const bool is_clients = sql->row == NULL;
-	const bool reads_rows = o->verb == VERB_INSERT ? probe_may_read_rows(o->source) : !changes_given_row(o);
-
-	q->is_coarse = is_clients && (sql->is_committed_failure || !inserts_given_rowids(o));
-	q->omits_reads = f->committed != NULL && reads_rows;
-	if (reads_rows || (is_clients && o->verb == VERB_UPDATE))
-		q->provisional = ALL_COLUMNS;
-	else if (!is_clients && o->verb == VERB_INSERT && !inserts_given_rowids(o))
-		q->provisional = COLUMN_BIT(COLUMN_ROWID);
+	if (q->inserted_count > 0)
+		q->row_count = count_rows(o->source);
+	if (!clause_is_empty(o->source) && (q->inserted_count > 0 || probe_may_read_rows(o->source)))
+		put_source(out, o);
 }
 
 /* ---- any statement */
 
-static bool table_has_token(const struct schema_object *table, const char *keywords)
+/* Whether a constraint of the table has this conflict clause. */
+static bool table_has_clause(const struct schema_object *table, const char *words)
 {
-	return sql_has_token(table->sql, table->sql + strlen(table->sql), keywords);
+	return sql_has_phrase(table->sql, table->sql + strlen(table->sql), words);
 }
 
-static bool ignores_conflicts(const struct schema_object *target, const struct sql_outline *o)
+bool write_ignores_conflicts(const struct schema_object *target, const struct sql_outline *o)
 {
-	return o->conflict == WRITE_OR_IGNORE || table_has_token(target, "IGNORE");
+	return o->conflict == WRITE_OR_IGNORE || table_has_clause(target, "CONFLICT IGNORE");
 }
 
-bool probe_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *o)
+bool write_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *o)
 {
 	return o->verb == VERB_INSERT &&
-	       (ignores_conflicts(target, o) ||
+	       (write_ignores_conflicts(target, o) ||
 		(!clause_is_empty(o->upsert) && sql_has_token(o->upsert.p, o->upsert.end, "NOTHING WHERE")));
 }
 
@@ -297,32 +261,36 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 	struct probe_query *q = f->query;
 	const struct claim_table *t;
 
+	q->verb = o->verb;
 	q->has_or_ignore = o->conflict == WRITE_OR_IGNORE;
 	if ((q->target = claim_schema_find_token(&f->schema, &o->name)) == NULL) {
 		q->provisional = ALL_COLUMNS;
 		return;
 	}
 	if (q->target->type == OBJECT_VIRTUAL) {
-		describe_virtual_write(f, sql, o);
+		if (describe_virtual_write(f, sql, o))
+			put_source(out, o);
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
-	q->may_skip_rows = ignores_conflicts(q->target, o) || sql->inherits_ignore;
-	q->may_skip_duplicates = t != NULL && (probe_may_skip_duplicates(q->target, o) ||
+	q->may_skip_rows = write_ignores_conflicts(q->target, o) || sql->inherits_ignore;
+	q->may_skip_duplicates = t != NULL && (write_may_skip_duplicates(q->target, o) ||
 					       (o->verb == VERB_INSERT && (sql->inherits_ignore || sql->has_failed)));
-	q->may_replace_nulls = table_has_token(q->target, "REPLACE");
+	q->may_replace = table_has_clause(q->target, "CONFLICT REPLACE");
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
 		q->may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
 	q->reads_other_rows = q->may_skip_rows;
 	q->ends_at_error = sql->is_committed_failure && o->verb == VERB_INSERT && !q->may_skip_rows && !o->selects &&
 			   clause_is_empty(o->upsert);
 	q->may_skip_rows |= sql->has_failed;
+	q->may_omit_rows = t != NULL && (q->may_skip_rows || !clause_is_empty(o->upsert));
 	if (o->verb == VERB_INSERT)
 		put_insert(out, o, t, q);
 	else
 		put_change(out, o, t, sql->is_committed_failure, q);
 	q->assigned = t != NULL ? claim_table_assigned(t, o) : 0;
-	if (sql->has_failed || (o->verb == VERB_UPDATE && ignores_conflicts(q->target, o)))
+	if (sql->has_failed ||
+	    (o->verb == VERB_UPDATE && (write_ignores_conflicts(q->target, o) || sql->inherits_ignore)))
 		q->skipped_columns = q->assigned;
 	q->shows_order = o->verb == VERB_INSERT || !clause_is_empty(o->returning);
 }
@@ -401,14 +369,18 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 	struct probe_text plain = {0};
 	int rc = SQLITE_NOMEM;
 
-	q->has_one_scan = q->inserted_count == 0 && has_one_scan(f, select);
+	q->has_one_scan = q->inserted_count == 0 && q->rowid_position == 0 && has_one_scan(f, select);
 	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
 	q->has_order = sql_has_token(select.p, select.end, "ORDER");
 	q->names_collation = comparisons_name_collation(select, &f->schema);
 	q->may_have_left_join = comparisons_may_be_in_left_join(select, &f->schema);
 	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
+	q->draws_numbers = q->inserted_count > 0 && sql_text_calls(select, CALLS_RANDOM) &&
+			   sql_has_token(select.p, select.end, "random rand");
+	ties_describe_query(&f->schema, q, select);
 	probe_text_make(&plain, PROBE_TEXT_VIEW, select.p, (size_t)(select.end - select.p), NULL);
-	compare_negations(&plain.text);
+	if (f->committed == NULL) /* The two conditions differ for a text, which only a replay would notice. */
+		compare_negations(&plain.text);
 	parameters_finish(&plain.text);
 	guard_set_preparing(true);
 	if (!plain.text.failed)

@@ -203,11 +203,16 @@ bool reference_converts_children(const struct table_reference *reference, const 
 	return false;
 }
 
+void claim_pin_key(struct row_claim *c, const struct claim_table *t, const struct row_values *row)
+{
+	claim_pin_row(c, t, row, t->key);
+	c->key = t->key;
+}
+
 struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row)
 {
 	struct row_claim *c = row_claim_init(b, CLAIM_LOCK, t->id, 0);
 
-	claim_pin_row(c, t, row, t->key);
-	c->key = t->key;
+	claim_pin_key(c, t, row);
 	return c;
 }

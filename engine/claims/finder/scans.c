@@ -6,6 +6,7 @@
 #include "engine/claims/finder/finder_priv.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "engine/probe/stand_ins.h"
 
@@ -28,6 +29,7 @@ struct scan {
 	sqlite3_stmt *rows;  /* on the source, at a row; NULL: the scan has ended */
 	uint64_t rows_hash;
 	size_t row_count;
+	uint64_t first_step; /* see struct met_ties */
 };
 
 /* ---- rows */
@@ -118,14 +120,26 @@ static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 
 /* ---- a scan */
 
+/* This moves a scan that has stopped to its next row. */
 static void note_ties(const struct scan *s)
 {
 	struct claim_finder *f = s->finder;
+	struct met_ties *ties = &f->ties;
+	const bool has_led_to_scans = ties->last_step > s->first_step;
+	bool has_left_rows;
 
-	if (s->row_count == 0 || !s->plan->has_ties || f->query->has_one_scan || f->query->plan_count == 1)
+	ties->last_step += s->rows != NULL && s->plan->order_count > 0;
+	if (s->row_count == 0 || !ties_matter(f->query, s->plan))
 		return;
-	f->has_met_ties |= s->row_count > 1;
-	f->has_stopped_in_ties |= s->rows != NULL;
+	ties->has_several |= s->row_count > 1;
+	ties->has_stopped |= s->rows != NULL;
+	if (f->committed == NULL || !(has_led_to_scans || f->query->has_subquery_values))
+		return;
+	has_left_rows = s->rows != NULL && sqlite3_step(s->rows) != SQLITE_DONE;
+	ties->has_left_rows |= has_left_rows;
+	ties->has_led_to_scans |= has_left_rows && has_led_to_scans;
+	if (has_left_rows || s->row_count > 1)
+		ties->first_choice = MIN(ties->first_choice, has_led_to_scans ? s->first_step : ties->last_step);
 }
 
 static void end_scan(struct scan *s)
@@ -134,7 +148,6 @@ static void end_scan(struct scan *s)
 	struct claim_shape intent = s->intent;
 	struct row_values last;
 
-	note_ties(s);
 	if (has_stopped)
 		read_row(s, &last);
 	intent.is_phantom = s->finder->fetches_rows && s->row_count <= INTENT_ROWS_MAX;
@@ -149,6 +162,7 @@ static void end_scan(struct scan *s)
 		else
 			scan_claim_add(s->finder, read, &intent);
 	}
+	note_ties(s);
 	close_rows(s);
 	claim_set_clear(&s->reads);
 	s->row_count = 0;
@@ -205,6 +219,7 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	if (s->plan != p)
 		s->intent = scan_intent(s->finder, p->table->id, p->reads);
 	s->plan = p;
+	s->first_step = ++s->finder->ties.last_step;
 	s->finder->is_last_scan_unique = p->is_unique;
 	s->converting = 0;
 	for (int i = 0; i < count; i++)

@@ -36,6 +36,7 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 		return false;
 	o->id = XXH3_64bits(table_name, strlen(table_name)) | (uint64_t)1 << 63;
 	s->has_or_fail |= has_keyword(o->sql, "FAIL");
+	s->has_or_ignore |= o->type == OBJECT_TRIGGER && sql_has_phrase(o->sql, o->sql + strlen(o->sql), "OR IGNORE");
 	s->has_last_rowid_call |= has_keyword(o->sql, "last_insert_rowid");
 	s->first_trigger += o->type != OBJECT_TRIGGER;
 	return true;
@@ -167,14 +168,18 @@ bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text
 /* A virtual table without shadow tables may show anything. The name of another cluster's table has an @. */
 static bool has_claims(const struct claim_schema *s, struct sql_token name, struct sql_lexer rest)
 {
+	static const char *const pure_functions[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree",
+						     "generate_series"};
 	const struct schema_object *o = claim_schema_find_token(s, &name);
 
 	if (o != NULL)
 		return o->type != OBJECT_VIRTUAL || o->has_shadow_tables;
 	if (sql_token_is_word(&name, "vector_top_k") && sql_take_mark(&rest, '(') && sql_token_next(&rest, &name))
 		return claim_schema_find_token(s, &name) != NULL;
-	return sql_token_is_any(&name, "json_each json_tree jsonb_each jsonb_tree generate_series") ||
-	       memchr(name.start, '@', (size_t)(name.end - name.start)) != NULL;
+	for (size_t i = 0; i < sizeof(pure_functions) / sizeof(pure_functions[0]); i++)
+		if (sql_token_is_named(&name, pure_functions[i]))
+			return true;
+	return memchr(name.start, '@', (size_t)(name.end - name.start)) != NULL;
 }
 
 static bool text_lacks_tables(const void *schema, struct sql_lexer text)

@@ -15,6 +15,7 @@
 
 #define STATEMENTS_MAX 64
 #define ROW_OPS_MAX    200000
+#define ROW_BYTES_MAX  (1 << 20) /* The copies of a row count against its request's memory. */
 
 struct scratch {
 	sqlite3 *db;
@@ -55,10 +56,12 @@ static struct scratch *scratch_create(struct claim_finder *f)
 	if ((rc = finder_open_memory(f, &s->db, &s->guard)) == SQLITE_OK)
 		rc = stand_ins_add_functions(s->db, f->source->db);
 	schema_access_end(f->source, access);
-	if (rc == SQLITE_OK)
-		return s;
-	scratch_free(s);
-	return NULL;
+	if (rc != SQLITE_OK) {
+		scratch_free(s);
+		return NULL;
+	}
+	sqlite3_limit(s->db, SQLITE_LIMIT_LENGTH, ROW_BYTES_MAX);
+	return s;
 }
 
 static void put_insert(struct buf *out, const struct claim_table *t, uint64_t columns)

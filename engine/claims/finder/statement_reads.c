@@ -60,9 +60,12 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 		else
 			f->has_inexact_values = true;
 	}
-	for (size_t count = 0; !(q->ends_at_error && count > f->direct_count) && sql_next(&rows); count++)
+	for (size_t count = 0; !(q->ends_at_error && count > f->direct.inserted) && sql_next(&rows); count++) {
 		if (q->inserted_count > 0)
 			sql_check(&rows, claim_inserted_keys(f));
+		if (q->rowid_position > 0)
+			f->has_null_rowid |= sqlite3_column_type(q->select, q->rowid_position - 1) == SQLITE_NULL;
+	}
 	sql_close(&rows);
 	sqlite3_clear_bindings(q->select);
 	return rows.rc == SQLITE_OK;
@@ -101,26 +104,17 @@ static bool run_or_widen(struct claim_finder *f, const struct fired_row *row)
 	return false;
 }
 
-static void claim_skipped_keys(struct claim_finder *f, const struct claim_table *t, uint64_t columns, bool has_failed)
+static void claim_skipped_keys(struct claim_finder *f, struct schema_object *table, uint64_t columns, bool has_failed)
 {
+	const struct claim_table *t = table->table;
+
 	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
 		if (!x->is_unique || ((x->columns | x->filter) & columns) == 0)
 			continue;
 		scan_claim_whole_table(f, t->id, x->columns | x->filter);
 		if (f->committed != NULL && !has_failed)
-			claim_any_duplicate(f, t, 0);
+			claim_any_duplicate(f, table, 0);
 	}
-}
-
-/* The order of a complete scan matters only if the statement then chooses among its rows. */
-static bool may_depend_on_ties(const struct claim_finder *f, struct sql_lexer text)
-{
-	static const char choosing[] = "LIMIT GROUP OVER min max";
-
-	if (f->has_stopped_in_ties)
-		return true;
-	return f->has_met_ties &&
-	       (sql_has_token(text.p, text.end, choosing) || claim_schema_views_have(&f->schema, text, choosing));
 }
 
 static bool names_tables(const struct probe_query *q)
@@ -158,27 +152,43 @@ static void describe_selection(struct claim_finder *f)
 	for (size_t i = 0; i < q->plan_count; i++)
 		f->committed->has_fixed_reads &= q->plans[i].order_count == 0;
 	f->committed->target = q->selects_targets ? q->target->table : NULL;
+	f->committed->may_skip_targets = q->selects_targets && q->may_skip_rows;
 	f->committed->finds_one_row =
-	    q->has_one_scan && f->is_last_scan_unique && !q->names_collation && f->set.count <= 1;
+	    q->has_one_scan && f->is_last_scan_unique && !q->names_collation && f->set.count <= 1 && !q->may_skip_rows;
 	f->committed->has_local_condition = q->has_local_condition;
 	f->committed->reads_other_rows = q->reads_other_rows;
 }
 
-/* A trigger is probed after its writes, so each of its rows must then have a duplicate. */
+/* A trigger is probed after its writes. So each of its rows must have a duplicate by then, if they are still the same. */
+static void claim_skips_of_trigger(struct claim_finder *f, const struct probed_sql *sql)
+{
+	const struct probe_query *q = f->query;
+
+	if (f->proposed.may_skip && q->plan_count > 0 && !sql->has_failed)
+		claim_any_duplicate(f, q->target, f->proposed.deciding_columns);
+	else
+		claim_unknown_keys(f, &f->proposed);
+}
+
 static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *sql, bool is_complete, bool is_inexact)
 {
 	const struct probe_query *q = f->query;
+	const bool may_differ = is_inexact || (q->has_limit && q->plan_count > 0);
 	struct proposed_rows *proposed = &f->proposed;
 
-	proposed->table = q->may_skip_duplicates ? q->target->table : NULL;
+	proposed->target = q->is_insert && q->may_omit_rows ? q->target : NULL;
+	proposed->may_skip = q->may_skip_duplicates;
 	proposed->deciding_columns = q->may_skip_update ? ALL_COLUMNS : 0;
-	proposed->has_unknown_key |= !is_complete || is_inexact || q->has_limit || q->may_replace_nulls;
+	proposed->has_unknown_key |= !is_complete || may_differ || q->may_replace;
+	proposed->explained_count += count_repeated_keys(f);
+	if (may_differ && sql->row == NULL)
+		proposed->explained_count = 0;
 	if (!is_complete) {
-		proposed->count = SIZE_MAX;
+		proposed->count = q->row_count;
 		proposed->locked.is_incomplete = q->may_skip_update;
 	}
 	if (sql->row != NULL)
-		claim_unexplained_skips(f, proposed, 0);
+		claim_skips_of_trigger(f, sql);
 	else
 		f->own_proposed = *proposed;
 }
@@ -187,17 +197,21 @@ static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *
 static void describe_committed(struct claim_finder *f, const struct probed_sql *sql, bool is_complete)
 {
 	const struct probe_query *q = f->query;
-	const bool is_inexact = f->has_inexact_values || f->source->scope.temporary || may_depend_on_ties(f, sql->text);
+	const bool may_be_shadowed = f->source->scope.temporary && q->plan_count > 0;
+	const bool is_inexact =
+	    f->has_inexact_values || q->draws_numbers || may_be_shadowed || ties_may_hide_read_rows(f);
+	const uint64_t provisional = virtual_write_provisional(f, is_complete);
 
 	f->committed->has_unknown_reads |= q->lacks_tables;
 	if (sql->row == NULL && !sql->has_failed) {
 		describe_selection(f);
 		f->committed->has_inexact_reads = is_inexact && q->plan_count > 0;
-		f->has_or_ignore = q->has_or_ignore;
 	}
-	if (q->provisional != 0)
+	if (provisional != 0)
 		provisional_columns_add(f->committed->provisional, q->target != NULL ? q->target->id : ANY_TABLE,
-					q->provisional);
+					provisional);
+	if (q->target != NULL && q->target->type == OBJECT_VIRTUAL && q->may_skip_rows)
+		claim_any_duplicate(f, q->target, 0);
 	note_proposed_rows(f, sql, is_complete, is_inexact);
 }
 
@@ -223,19 +237,23 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	f->query = q;
 	f->form = q->form;
 	f->assigned = q->assigned;
-	f->has_inexact_values = false;
+	f->has_inexact_values = f->has_null_rowid = false;
 	f->proposed = (struct proposed_rows){0};
+	f->ties = (struct met_ties){.first_choice = UINT64_MAX};
+	buf_clear(&f->new_keys);
+	if (f->committed != NULL && sql->row == NULL)
+		f->has_or_ignore = q->has_or_ignore;
 	if (names_tables(q))
 		claim_named_tables(f, sql->text);
 	is_complete = !q->is_coarse && (q->select == NULL || run_or_widen(f, sql->row));
-	if (f->covers_ties && may_depend_on_ties(f, sql->text))
+	if (f->covers_ties && ties_may_hide_locked_rows(f))
 		claim_named_tables(f, sql->text);
 	if (q->checks_foreign_keys)
 		claim_checked_foreign_keys(f, sql->text);
 	if (q->skipped_columns != 0)
-		claim_skipped_keys(f, q->target->table, q->skipped_columns, sql->has_failed);
+		claim_skipped_keys(f, q->target, q->skipped_columns, sql->has_failed);
 	if (q->target != NULL)
-		claim_silent_triggers(f, q->target, sql->has_failed);
+		claim_silent_triggers(f, sql);
 	if (f->committed != NULL)
 		describe_committed(f, sql, is_complete);
 	f->query = NULL;
@@ -250,15 +268,18 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 /* This runs after the statement, so it does not know whether a trigger's WHEN was true. */
 void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed)
 {
+	const bool inherits_ignore =
+	    f->has_or_ignore || (f->committed != NULL && row->is_nested && f->schema.has_or_ignore);
+
 	for (size_t i = 0; i < row->table->trigger_count; i++) {
 		struct sql_trigger trigger = row->table->triggers[i];
-		struct probed_sql sql = {.row = row, .has_failed = has_failed, .inherits_ignore = f->has_or_ignore};
+		struct probed_sql sql = {.row = row, .has_failed = has_failed, .inherits_ignore = inherits_ignore};
 
 		if (trigger.event != row->event)
 			continue;
 		if (!clause_is_empty(trigger.when))
 			find_statement_reads(f, &(struct probed_sql){trigger.when, row, .is_condition = true});
-		if (f->committed != NULL && !has_failed && probe_may_read_rows(trigger.when))
+		if (f->committed != NULL && !has_failed && (trigger.raises_ignore || probe_may_read_rows(trigger.when)))
 			note_virtual_writes(f, &trigger);
 		while (sql_trigger_take_statement(&trigger.body, &sql.text))
 			find_statement_reads(f, &sql);

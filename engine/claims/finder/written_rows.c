@@ -20,14 +20,18 @@ struct written_row {
 	bool is_nested; /* a trigger or a foreign key writes it */
 	bool is_own; /* a trigger has just inserted it, so others may have locked a private row with the same rowid */
 	struct row_values old, new;
+	uint64_t old_defaults; /* these columns were added after the row was written, so they have their defaults */
 	uint64_t changed;
 	uint64_t assigned; /* a replay may change these too, if they have other values by then */
 };
 
 /* ---- values */
 
-static void read_values(struct row_values *row, const struct claim_table *t, sqlite3 *db, bool is_old, int64_t rowid)
+static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t rowid)
 {
+	struct row_values *row = is_old ? &r->old : &r->new;
+	const struct claim_table *t = r->table;
+
 	for (int cid = 0; (size_t)cid < t->sql.all_count && cid < COLUMN_OTHERS; cid++) {
 		sqlite3_value *v = hook_value(db, t, cid, is_old);
 
@@ -35,6 +39,8 @@ static void read_values(struct row_values *row, const struct claim_table *t, sql
 			continue;
 		if (!is_old || !(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL)
 			row_values_set(row, cid, v);
+		else if (t->sql.all[cid].is_not_null)
+			r->old_defaults |= COLUMN_BIT(cid);
 	}
 	if (t->rowid >= 0) {
 		row->at[t->rowid] = (struct query_value){.type = QUERY_INTEGER, .integer = rowid};
@@ -50,7 +56,7 @@ static void derive_values(struct claim_finder *f, struct written_row *r)
 	if (!f->derives_columns && !(f->derives_columns = f->committed != NULL || claims_have_seen_locks(f->claims)))
 		return;
 	if (r->event != VERB_INSERT)
-		scratch_derive(f, r->table, &r->old, 0, true);
+		scratch_derive(f, r->table, &r->old, r->old_defaults, true);
 	if (r->event != VERB_DELETE)
 		scratch_derive(f, r->table, &r->new, 0, false);
 }
@@ -132,8 +138,8 @@ static void claim_key(struct claim_finder *f, const struct written_row *r)
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, 0);
 
-	claim_pin_row(c, r->table, &r->old, r->table->key);
-	c->key = r->table->key;
+	claim_pin_key(c, r->table, &r->old);
+	c->is_unchanged = r->changed == 0;
 	c->unsettled = r->changed == 0 ? unsettled_columns(r) : 0;
 	if (needs_key_claim(f))
 		claim_set_add_exact(&f->keys, c);
@@ -170,6 +176,7 @@ static void claim_all_rows(struct claim_finder *f, struct schema_object *table, 
 		return;
 	*claimed_in = f->serial;
 	c->shape.ignores_locks = is_insert;
+	c->is_unchanged = !is_insert && table->type == OBJECT_TABLE;
 	c->form = intent_key(f, table->id);
 	claim_set_add(&f->set, c);
 	if (f->committed == NULL || is_insert || table->type != OBJECT_TABLE)
@@ -257,7 +264,7 @@ static bool keep_for_triggers(struct claim_finder *f, struct written_row *r)
 
 	if (row == NULL)
 		return false;
-	*row = (struct fired_row){f->fired, r->table, r->event, r->old, r->new};
+	*row = (struct fired_row){f->fired, r->table, r->event, r->is_nested, r->old, r->new};
 	keep_values(&row->old, columns, row->bytes);
 	keep_values(&row->new, columns, row->bytes + old_size);
 	f->fired = row;
@@ -318,6 +325,8 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 		f->outer_watch(f->outer_watch_arg, db, op, schema, table, old_rowid, new_rowid);
 	if (object == NULL)
 		return;
+	if (f->committed != NULL && (op == SQLITE_INSERT || op == SQLITE_UPDATE) && !hook_row_is_nested(db))
+		++*(op == SQLITE_INSERT ? &f->direct.inserted : &f->direct.updated);
 	if (op == SQLITE_DROP_TABLE || ++f->written_count > WRITTEN_ROWS_MAX ||
 	    (r.table = describe(f, object)) == NULL) {
 		claim_all_rows(f, object, op == SQLITE_INSERT);
@@ -326,18 +335,17 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
 	r.is_nested = hook_row_is_nested(db);
-	f->direct_count += !r.is_nested;
 	r.is_own = r.event != VERB_INSERT && object->generated_in == f->serial && object->generated_rowid == old_rowid;
 	if (r.event == VERB_INSERT && unsettled_columns(&r) != 0 && f->statement != NULL) {
 		object->generated_in = f->serial;
 		object->generated_rowid = new_rowid;
 	}
 	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
-	r.old.known = r.new.known = 0;
+	r.old.known = r.new.known = r.old_defaults = 0;
 	if (r.event != VERB_INSERT)
-		read_values(&r.old, r.table, db, true, old_rowid);
+		read_values(&r, db, true, old_rowid);
 	if (r.event != VERB_DELETE)
-		read_values(&r.new, r.table, db, false, new_rowid);
+		read_values(&r, db, false, new_rowid);
 	derive_values(f, &r);
 	r.changed = changed_columns(&r);
 	if (f->committed != NULL && r.event != VERB_INSERT)

@@ -273,7 +273,7 @@ static struct wait_edge find_first_locked_row(const struct scheduler *s, const s
 
 static bool needs_known_writes(const struct claim_owner *o)
 {
-	return o->passes_claims ? o->request.excludes_writers : o->request.has_locks;
+	return o->passes_claims ? o->request.excludes_writers : o->request.has_locks || o->request.checks_duplicates;
 }
 
 static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)

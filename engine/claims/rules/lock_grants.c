@@ -6,9 +6,10 @@
 
 #define BUCKETS     8192
 #define BUCKET_SIZE 8
+#define USES_MAX    64 /* of one request; further ones count for their tables, so that they displace no lock */
 
 enum table_part { ANY_ROW, ALL_ROWS };
-enum row_use { LOCKED, MET_AS_DUPLICATE };
+enum row_use { LOCKED, MET_AS_DUPLICATE, WRITTEN_UNCHANGED };
 
 struct grant {
 	uint64_t subject; /* the hash of a row, or of a table_part */
@@ -23,7 +24,8 @@ struct bucket {
 
 struct lock_grants {
 	uint64_t term, previous_term, term_us;
-	uint64_t last, last_before_term; /* numbers of grants */
+	uint64_t last, last_before_term, last_before_loss; /* numbers of grants */
+	uint64_t first_known;                              /* the rows of earlier ones may have had unknown uses */
 	uint64_t last_attempt_us;
 	struct bucket buckets[BUCKETS];
 };
@@ -95,27 +97,45 @@ static void renew(struct lock_grants *g, struct lock_receipt *receipt, uint64_t 
 	receipt->grant = ++g->last;
 }
 
-static void add_rows(struct lock_grants *g, const struct claim_set *set, enum row_use use, struct lock_receipt *receipt,
-		     uint64_t now_us)
+static void add_row(struct lock_grants *g, const struct row_claim *c, enum row_use use, uint64_t holder)
 {
-	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
-		if (claim_is_lock(&c->shape) && !c->shape.is_transient) {
-			renew(g, receipt, now_us);
-			add(g, hash_table(c, ANY_ROW, use), receipt->holder);
-			add(g, names_one_row(c) ? hash_row(c, use) : hash_table(c, ALL_ROWS, use), receipt->holder);
-		}
-	}
+	add(g, hash_table(c, ANY_ROW, use), holder);
+	add(g, names_one_row(c) ? hash_row(c, use) : hash_table(c, ALL_ROWS, use), holder);
 }
 
 void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us)
 {
-	add_rows(g, set, LOCKED, receipt, now_us);
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
+		if (claim_is_lock(&c->shape) && !c->shape.is_transient) {
+			renew(g, receipt, now_us);
+			add_row(g, c, LOCKED, receipt->holder);
+		}
+	}
 }
 
-void lock_grants_add_duplicates(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt,
-				uint64_t now_us)
+void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder)
 {
-	add_rows(g, set, MET_AS_DUPLICATE, receipt, now_us);
+	size_t count = 0;
+
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
+		union claim_buffer buffer;
+
+		if (!c->is_unchanged && c->shape.key_check != KEY_CHECK_DUPLICATE)
+			continue;
+		g->last++;
+		add_row(g, row_claim_copy(&buffer, c, ++count <= USES_MAX ? c->key & c->shape.pinned : 0),
+			c->is_unchanged ? WRITTEN_UNCHANGED : MET_AS_DUPLICATE, holder);
+	}
+}
+
+void lock_grants_add_unknown_use(struct lock_grants *g)
+{
+	g->first_known = g->last_before_loss + 1;
+}
+
+void lock_grants_note_loss(struct lock_grants *g)
+{
+	g->last_before_loss = g->last;
 }
 
 static bool has_other_use(const struct lock_grants *g, const struct row_claim *c, enum row_use use, uint64_t holder,
@@ -127,9 +147,9 @@ static bool has_other_use(const struct lock_grants *g, const struct row_claim *c
 	       last_of_others(g, hash_table(c, ALL_ROWS, use), holder) > after;
 }
 
-static bool has_other(const struct lock_grants *g, const struct row_claim *c, uint64_t holder, uint64_t after)
+static bool has_used(const struct lock_grants *g, const struct row_claim *c, uint64_t holder, uint64_t after)
 {
-	return has_other_use(g, c, LOCKED, holder, after) ||
+	return after < g->first_known || has_other_use(g, c, WRITTEN_UNCHANGED, holder, after) ||
 	       (c->removes_key && has_other_use(g, c, MET_AS_DUPLICATE, holder, after));
 }
 
@@ -140,14 +160,18 @@ static bool knows_grants_since(const struct lock_grants *g, const struct lock_re
 	return r->term == g->term || (r->term == g->previous_term && (r->expiry_us == 0 || g->term_us < r->expiry_us));
 }
 
-bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since)
+bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since,
+			    bool counts_uses)
 {
 	const uint64_t after = since->term == g->term ? since->grant : g->last_before_term;
 
-	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
-		if (claim_is_lock(&c->shape) &&
-		    (!knows_grants_since(g, since) || has_other(g, c, since->holder, after)))
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
+		if (!claim_is_lock(&c->shape))
+			continue;
+		if (!knows_grants_since(g, since) || has_other_use(g, c, LOCKED, since->holder, after) ||
+		    (counts_uses && has_used(g, c, since->holder, after)))
 			return true;
+	}
 	return false;
 }
 
@@ -156,7 +180,7 @@ void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previ
 	g->term = term;
 	g->previous_term = previous_term;
 	g->term_us = now_us;
-	g->last_before_term = g->last;
+	g->last_before_term = g->last_before_loss = ++g->last;
 }
 
 uint64_t lock_grants_term(const struct lock_grants *g)

@@ -28,11 +28,15 @@ uint64_t lock_grants_term(const struct lock_grants *g);
 
 /* Notes the locks among these claims, and updates the receipt of their transaction. */
 void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us);
-/* The same for rows at which a statement has skipped its own, or failed. They count only for locks that remove a key. */
-void lock_grants_add_duplicates(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt,
-				uint64_t now_us);
-/* Whether another holder may have had one of the locks since that receipt. If it is of the previous term, the caller
- * must also know that its master has not ended them. */
-bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since);
+/* Notes the rows that a write has used without a change, which no hash would show: those that it has written unchanged,
+ * and its duplicates. A duplicate counts only for a lock that removes a key. holder may be 0. */
+void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder);
+/* A write may have used any row. That concerns only the locks from before the last loss, because others are still held. */
+void lock_grants_add_unknown_use(struct lock_grants *g);
+void lock_grants_note_loss(struct lock_grants *g);
+/* Whether another holder may have had one of the locks since that receipt, or used its row. If the receipt is of the
+ * previous term, the caller must also know that its master has not ended them. */
+bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since,
+			    bool counts_uses);
 
 #endif

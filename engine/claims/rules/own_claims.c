@@ -68,6 +68,7 @@ static void describe_request(struct claim_request *r, const struct row_claim *c,
 {
 	if (claim_is_lock(&c->shape))
 		r->lock_hash += hash;
+	r->checks_duplicates |= c->shape.key_check == KEY_CHECK_DUPLICATE;
 	if (c->shape.is_transient)
 		return;
 	r->has_locks |= claim_is_lock(&c->shape);

@@ -153,6 +153,7 @@ static void widen(struct row_claim *c, const struct row_claim *similar)
 	c->shape.columns |= similar->shape.columns;
 	c->shape.has_old_rows |= similar->shape.has_old_rows;
 	c->unsettled |= similar->unsettled;
+	c->is_unchanged |= similar->is_unchanged;
 	for (size_t i = 0; left != 0; i++) {
 		const int column = columns_take(&left);
 

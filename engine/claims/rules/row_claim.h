@@ -68,10 +68,11 @@ struct claim_shape {
 struct row_claim {
 	struct claim_shape shape;
 	uint64_t form;               /* the key of intents.h; 0: nothing is learned about its statement */
-	uint64_t key;                /* of a write, or of a single row's lock: the columns that identify the row */
+	uint64_t key;                /* of a write, a duplicate or one row's lock: the columns that identify the row */
 	uint64_t unsettled;          /* of a write: the columns to which a replay may give other values */
 	bool no_wait;                /* of a lock: its request is refused instead of waiting */
 	bool removes_key;            /* of a lock: its row is deleted, or may lose a unique key */
+	bool is_unchanged;           /* of a write: it may have left a row as it was */
 	struct value_range ranges[]; /* in the order of their columns */
 };
 

@@ -468,11 +468,10 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 		TAILQ_REMOVE(list, o, field);                                                                          \
 	} while (0)
 
-void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir)
+static void replace_owner(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir)
 {
 	struct claim_owner *waiter;
 
-	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
 	*heir = *o;
 	for (struct claim_entry *e = heir->held; e != NULL; e = e->next)
 		e->owner = heir;
@@ -490,6 +489,17 @@ void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct clai
 		REPLACE_IN(&s->write_lockers, o, heir, in_write_lockers);
 	if (o->excludes_writers)
 		REPLACE_IN(&s->row_lockers, o, heir, in_row_lockers);
+}
+
+void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir)
+{
+	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
+	if (heir != o)
+		replace_owner(s, o, heir);
+	heir->turn_ms = 0;
+	heir->is_abandoned = true;
+	scheduler_uncheck_dependents(s, heir);
+	scheduler_check_all(s);
 }
 
 /* ---- the whole */

@@ -14,8 +14,8 @@
  * (2) The blockers form no cycle, so each chain ends at an owner that does not wait.
  * (3) Two owners hold conflicting claims only after a deadlock or a timeout, or if one asked with no_wait.
  * (4) No lock and no write is granted while another owner holds a lock or key check that excludes it.
- * (5) No statement gets a lock while another owner has the write lock, whose earlier writes are unknown. A granted
- *     commit that writes ANY_TABLE counts as such an owner.
+ * (5) No statement gets a lock or skips a duplicate while another owner has the write lock, whose earlier writes are
+ *     unknown. A granted commit that writes ANY_TABLE counts as such an owner.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
@@ -108,7 +108,7 @@ struct claim_owner {
 	bool is_overtaken;                              /* in its current step, by a lock with no_wait */
 	bool yields;                                    /* it waits for everything, but new transactions may begin */
 	struct claim_request {
-		bool has_locks, excludes_writers, no_wait;
+		bool has_locks, excludes_writers, no_wait, checks_duplicates;
 		bool writes_schema, writes_any_table;
 		bool is_incomplete; /* memory was short for a claim that (4) needs */
 		size_t key_count, locked_table_count;
@@ -157,7 +157,7 @@ void scheduler_free(struct scheduler *s); /* all owners have left; NULL is fine 
 void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label);
 /* The owner has ended, even if it waits. Its commit, if it had one, is visible. */
 void scheduler_leave(struct scheduler *s, struct claim_owner *o);
-/* The heir takes the place of an owner that does not wait, which thereby leaves without releasing anything. */
+/* The heir takes the place of an owner that does not wait, and may be the same. It delays only those who need a lock. */
 void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir);
 /* The owner takes back its granted step LOCK. */
 void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o);

@@ -99,6 +99,51 @@ def a_duplicate_is_not_removed_by_a_replay_after_an_insert_has_met_it(c, _, clie
 
 
 @at_paths(PATH, replicas=2)
+def a_write_that_changes_no_value_counts_as_a_lock_at_any_url(c, _, client):
+    touch = "UPDATE job SET n = n WHERE id = %d"
+    rivals = [("", []), ("", ["BEGIN IMMEDIATE"]), ("/parallel", ["BEGIN IMMEDIATE"]), ("/concurrent", ["BEGIN"]),
+              ("/read-committed", [])]
+    c.ok(TABLES)
+    runs = [client.connect() for _ in range(len(rivals) + 2)]
+    for key, run in enumerate(runs, 1):
+        run("BEGIN", LOCK % key, "SELECT count(*) FROM trial")
+    with client.held_back():
+        kill_master(c)
+        c.ok(touch % 1)
+        for key, (path, opening) in enumerate(rivals, 2):
+            hrana.open_stream(c, prefix=path + "/v3").run(
+                *opening, touch % key, "INSERT INTO trial VALUES (%d)" % key, *["COMMIT"] * len(opening))
+    for run in runs[:-1]:
+        with fails():
+            run("INSERT INTO trial DEFAULT VALUES", "COMMIT")
+    runs[-1]("COMMIT")
+
+
+@at_paths(PATH, replicas=2)
+def neither_own_duplicates_nor_large_writes_of_others_fail_a_replay(c, _, client):
+    c.ok(TABLES)
+    run = client.connect()
+    run("BEGIN", "INSERT OR IGNORE INTO job VALUES (1, 7)", "DELETE FROM job WHERE id = 1")
+    with client.held_back():
+        kill_master(c)
+        direct = hrana.open_stream(c, prefix=PATH + "v3")
+        direct.run("INSERT INTO trial SELECT value FROM generate_series(1, 19000)")
+        for _ in range(6):
+            direct.run("UPDATE trial SET id = id", "UPDATE trial SET id = id + 20000")
+    assert run("COMMIT", "SELECT min(id) FROM job") == [(2,)]
+
+
+@at_paths(PATH, replicas=2)
+def a_row_that_an_update_has_locked_and_skipped_loses_no_update(c, _, client):
+    c.ok(TABLES)
+    run = client.connect()
+    assert run("BEGIN", "UPDATE OR IGNORE job SET id = 2 WHERE id = 1", READ % 1) == [(0,)]
+    fail_over_and_run(c, client, ADD % 1)
+    with fails(client.LOSS, "another result"):
+        run("UPDATE job SET n = 5 WHERE id = 1", "COMMIT")
+
+
+@at_paths(PATH, replicas=2)
 def the_reads_of_an_exclusive_transaction_are_compared(c, _, client):
     c.ok(TABLES)
     run = client.connect()

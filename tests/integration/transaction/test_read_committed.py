@@ -127,6 +127,31 @@ def a_writer_sees_commits_in_the_rows_that_sqlite_picks_among_ties(c):
 
 
 @scenario(shared=True)
+def ties_cause_a_replay_only_if_their_order_matters(c):
+    c.ok(SCHEMA + """CREATE TABLE shop(id INTEGER PRIMARY KEY, n); CREATE TABLE maker(id INTEGER PRIMARY KEY, n);
+        CREATE TABLE item(id INTEGER PRIMARY KEY, shop INT, maker INT, name);
+        CREATE INDEX by_shop ON item(shop, maker); CREATE INDEX by_name ON item(name);
+        INSERT INTO shop VALUES (1, 0), (2, 0), (3, 0); INSERT INTO maker SELECT * FROM shop;
+        INSERT INTO item VALUES (1, 1, 2, 'a'), (2, 1, 1, 'b'), (3, 2, 1, 'c')""")
+    s = begin(c, NEW_JOB)
+    before = metrics(c)["grizzly_transaction_replays_total"]
+    for sql in ["SELECT n FROM shop s WHERE id = 1 AND EXISTS (SELECT 1 FROM item WHERE shop = s.id)",
+                "SELECT s.n FROM item i JOIN shop s ON s.id = i.shop WHERE i.name = 'a' LIMIT 1",
+                "SELECT m.n, count(*) FROM item i JOIN maker m ON m.id = i.maker WHERE i.shop = 1 GROUP BY 1",
+                "SELECT (SELECT max(name) FROM item WHERE shop = s.id) FROM shop s WHERE id = 1"]:
+        c.ok("UPDATE shop SET n = n + 1 WHERE id = 3; UPDATE maker SET n = n + 1 WHERE id = 3")
+        assert s.rows(sql) == stored(c, sql)
+        assert metrics(c)["grizzly_transaction_replays_total"] == before, sql
+    for sql in ["SELECT n FROM maker WHERE id = (SELECT maker FROM item WHERE shop = 1)",
+                "SELECT n FROM maker WHERE id = (SELECT maker FROM item WHERE shop = 1 ORDER BY shop + 0)",
+                "SELECT n FROM maker WHERE id = (SELECT substr(group_concat(maker), 1, 1) FROM item WHERE shop = 1)"]:
+        for key in 1, 2:
+            c.ok("UPDATE maker SET n = n + 1 WHERE id = %d" % key)
+            assert s.rows(sql) == stored(c, sql), sql
+    s.run("COMMIT")
+
+
+@scenario(shared=True)
 def the_other_kinds_of_begin_keep_their_snapshot(c):
     for start in "BEGIN READONLY", "BEGIN CONCURRENT":
         c.ok(SCHEMA)
@@ -328,11 +353,29 @@ def a_virtual_table_stores_what_was_read_back(c):
             s.run("COMMIT")
 
 
+@scenario(**HASTY)
+def a_virtual_table_keeps_the_keys_and_other_columns_that_were_read_back(c):
+    for table, write, meanwhile in [
+        ("fts5(a, b)", "INSERT INTO v(rowid, a) VALUES (new.user, 'own')", "INSERT INTO v(a) VALUES ('other')"),
+        ("fts5(a, b)", "UPDATE v SET a = 'own' WHERE rowid = 1", "UPDATE v SET b = 'other'"),
+        ("fts4(a, b)", "INSERT INTO v(a) VALUES ('own')", "INSERT INTO v(a) VALUES ('other')"),
+        ("rtree(id, a, b)", "INSERT INTO v VALUES (NULL, 5, 5)", "INSERT INTO v VALUES (NULL, 6, 6)"),
+    ]:
+        c.ok("DROP TRIGGER IF EXISTS t; DROP TABLE IF EXISTS v; %s CREATE VIRTUAL TABLE v USING %s;"
+             "INSERT INTO v(a, b) VALUES (0, 0); CREATE TRIGGER t AFTER INSERT ON job BEGIN %s; END"
+             % (SCHEMA, table, write))
+        s = begin(c, NEW_JOB, "SELECT %s* FROM v" % ("" if "rtree" in table else "docid, " if "4" in table else "rowid, "))
+        c.ok(meanwhile)
+        with fails("SQLITE_BUSY"):
+            s.run("COMMIT")
+
+
 @scenario(shared=True)
 def a_search_after_writes_by_rowid_stays_a_plain_read(c):
     c.ok(SCHEMA + "INSERT INTO words(rowid, body) VALUES (1, 'a'), (2, 'b'), (3, 'c');"
          "CREATE TABLE page(id INTEGER PRIMARY KEY, body); CREATE TRIGGER paged AFTER INSERT ON page "
-         "BEGIN UPDATE words SET body = lower(new.body) WHERE rowid = new.id; END")
+         "BEGIN UPDATE words SET body = lower(new.body) WHERE rowid = new.id;"
+         "INSERT INTO words(rowid, body) VALUES (new.id + 10, new.body); END")
     s = begin(c)
     for sql in "INSERT INTO page VALUES (1, 'X')", "DELETE FROM words WHERE rowid = 2":
         replay_value(s, sql)
@@ -500,6 +543,7 @@ def reads_need_a_replay_after_a_lock_without_a_hash(c):
                     with_replay("SELECT 1 FROM nameless FOR UPDATE"),
                     with_replay("INSERT OR IGNORE INTO user(id) SELECT 1 FROM pragma_user_version WHERE 1 "
                                 "ON CONFLICT DO UPDATE SET n = 1 WHERE 0"),
+                    with_replay("UPDATE OR IGNORE user SET name = 'b' WHERE id = 1"),
                     execute(READ % 1 + " FOR UPDATE"), {"type": "sequence", "sql": READ % 1 + " FOR UPDATE"}]:
         s = begin(c)
         s.ask(request)

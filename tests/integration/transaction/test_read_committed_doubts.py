@@ -1,7 +1,7 @@
 """A commit that times out with an unknown outcome keeps its locks and claims, until it is visible or the master ends."""
 import signal
 
-from support.claims import PATIENT, at_once, begin, claim_metric, waiting
+from support.claims import PATIENT, at_once, begin, claim_metric, parallel, waiting
 from support.cluster import alive
 from support.harness import scenario
 from support.hrana import HranaError, open_stream
@@ -62,6 +62,17 @@ def a_write_that_was_only_counted_delays_the_first_lock(c):
     result = waiting(c, begin(c).rows, LOCK % 1)
     thaw(c, pids)
     assert result.result() == [(0,)]
+
+
+@scenario(**STALLING)
+def such_a_commit_delays_no_serializable_reader(c):
+    for path in "", "/parallel":  # The first write is only counted.
+        c.ok(SCHEMA)
+        pids = time_out(c, open_stream(c, prefix=path + "/v2"), "UPDATE event SET seats = 0")
+        reader = parallel(c).run("BEGIN")
+        assert at_once(c, reader.value, "SELECT max(seats) FROM event") == 1
+        reader.run("ROLLBACK")
+        thaw(c, pids)
 
 
 @scenario(**STALLING)

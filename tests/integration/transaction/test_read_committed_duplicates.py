@@ -1,7 +1,7 @@
 """At /read-committed/, a write skips a row only if its duplicate stays, whatever the form of the index or the write."""
 from support.claims import PATIENT, at_once, begin, outlast_a_timeout, parallel, read_committed, waiting
 from support.harness import scenario
-from support.hrana import execute, fails
+from support.hrana import execute, fails, open_stream
 
 ALONE = {"replicas": 0, "settings": {"query": PATIENT}}
 HASTY = {"replicas": 0, "settings": {"query": dict(PATIENT, turn_ms=50)}}
@@ -33,6 +33,7 @@ KEYS = [
 
 def create(c, columns="k TEXT", index="(k) WHERE state = 'new'", more=""):
     c.ok("DROP VIEW IF EXISTS near; DROP VIEW IF EXISTS far; DROP TABLE IF EXISTS job; DROP TABLE IF EXISTS event;"
+         "DROP TABLE IF EXISTS seen; DROP TABLE IF EXISTS source;"
          "CREATE TABLE job(id INTEGER PRIMARY KEY, state DEFAULT 'new', %s); CREATE TABLE event(k);"
          "CREATE TABLE IF NOT EXISTS clock AS SELECT 0 n; %s" % (columns, more))
     if index:
@@ -98,6 +99,28 @@ def rows_outside_a_partial_index_delay_no_insert(c):
 
 
 @scenario(**ALONE)
+def ordinary_skips_do_not_wait_for_the_removers_of_other_rows(c):
+    create_queue(c, columns="k TEXT, token UNIQUE, note DEFAULT (replace('ignore', 'a', 'b'))", index="(lower(k))")
+    c.ok("INSERT INTO job(id, k) VALUES (3, 'old'); ALTER TABLE job ADD late NOT NULL DEFAULT 1;"
+         "CREATE UNIQUE INDEX two ON job(k) WHERE late")
+    others = [begin(c, "DELETE FROM job WHERE id = 2"), begin(c, "UPDATE job SET note = 1 WHERE id = 3")]
+    for sql in [ENQUEUE, "INSERT OR IGNORE INTO job(k) VALUES ('a'), ('x'), ('A'), ('a'), ('b')",
+                "INSERT OR IGNORE INTO job(k, token) VALUES ('x', uuidv4())",
+                "INSERT OR IGNORE INTO job(k) SELECT value FROM \"json_each\"('[\"x\", \"y\"]') LIMIT 5",
+                "INSERT INTO job(k) VALUES ('x'), ('z') ON CONFLICT DO UPDATE SET note = 2 WHERE note = 1"]:
+        at_once(c, begin, c, sql, "ROLLBACK")
+    for s in others:
+        s.run("COMMIT")
+
+
+@scenario(**ALONE)
+def the_key_of_a_large_row_takes_no_memory_of_its_request(c):
+    create(c, columns="k", index="(k ->> 'id')")
+    s = begin(c, "INSERT INTO job(k) VALUES (json_object('id', 1, 'text', hex(zeroblob(30000000))))", "ROLLBACK")
+    assert s.value("SELECT count(*) FROM job") == 0
+
+
+@scenario(**ALONE)
 def a_serializable_reader_of_another_row_delays_no_insert(c):
     create_queue(c, index="(lower(k))")
     reader = parallel(c).run("BEGIN", "SELECT state, k FROM job WHERE id = 2")
@@ -109,6 +132,10 @@ BY_TRIGGER = "CREATE TRIGGER t AFTER INSERT ON event BEGIN %s INTO job(k) VALUES
 BY_VIEWS = """CREATE VIEW near AS SELECT k FROM event; CREATE VIEW far AS SELECT k FROM event;
     CREATE TRIGGER i INSTEAD OF INSERT ON near BEGIN INSERT OR IGNORE INTO job(k) VALUES (new.k); END;
     CREATE TRIGGER o INSTEAD OF INSERT ON far BEGIN INSERT INTO near VALUES (new.k); END;"""
+SEEN = "CREATE TABLE seen(k UNIQUE); INSERT INTO seen VALUES ('x');"
+BEFORE_SEEN = SEEN + "CREATE TRIGGER b BEFORE %s ON seen BEGIN INSERT OR IGNORE INTO job(k) VALUES (new.k); END;"
+PASS_ON = "CREATE TRIGGER p AFTER INSERT ON event BEGIN %s; END;"
+PLAIN_VIEW = "CREATE VIEW near AS SELECT k FROM event; CREATE TRIGGER i INSTEAD OF INSERT ON near BEGIN %s; END;"
 UPSERT = "INSERT INTO job(k) VALUES ('x') ON CONFLICT(k) WHERE state = 'new' DO UPDATE SET k = k WHERE %s"
 FORMS = [
     ({}, execute(UPSERT % "0")),
@@ -129,6 +156,28 @@ FORMS = [
     ({"more": BY_TRIGGER % "INSERT OR IGNORE"},
      execute(NUMBERS % 300 + "INSERT INTO event SELECT iif(i = 300, 'x', 'other') FROM n")),
     ({"more": BY_VIEWS}, execute("INSERT INTO far VALUES ('x')")),
+    ({"more": BEFORE_SEEN % "INSERT"}, execute("INSERT OR IGNORE INTO seen VALUES ('x')")),
+    ({"more": BEFORE_SEEN % "INSERT"}, execute("INSERT INTO seen VALUES ('x') ON CONFLICT DO UPDATE SET k = k")),
+    ({"more": BEFORE_SEEN % "UPDATE" + "INSERT INTO seen VALUES ('other')"},
+     execute("UPDATE OR IGNORE seen SET k = 'x' WHERE k = 'other'")),
+    ({"more": BEFORE_SEEN % "INSERT" + PASS_ON % "INSERT OR IGNORE INTO seen VALUES (new.k)"},
+     execute("INSERT INTO event VALUES ('x')")),
+    ({"more": BEFORE_SEEN % "INSERT" + PLAIN_VIEW % "INSERT OR IGNORE INTO seen VALUES (new.k)"},
+     execute("INSERT INTO near VALUES ('x')")),
+    ({"more": PLAIN_VIEW % "INSERT INTO job(k) VALUES (new.k)"}, execute("INSERT OR IGNORE INTO near VALUES ('x')")),
+    ({"more": PLAIN_VIEW % "UPDATE OR IGNORE job SET id = 3, k = new.k WHERE id = 2"},
+     execute("INSERT INTO near VALUES ('x')")),
+    ({"more": PASS_ON % "UPDATE job SET id = 3, k = new.k WHERE id = 2"},
+     execute("INSERT OR IGNORE INTO event VALUES ('x')")),
+    ({"more": "CREATE TABLE seen(k); CREATE TRIGGER s AFTER INSERT ON seen BEGIN INSERT INTO job(k) VALUES (new.k); END;"
+      + PASS_ON % "INSERT OR IGNORE INTO seen VALUES (new.k)"}, execute("INSERT INTO event VALUES ('x')")),
+    ({"more": SEEN + PASS_ON % "INSERT OR IGNORE INTO job(k) SELECT k FROM seen; DELETE FROM seen"},
+     execute("INSERT INTO event VALUES (0)")),
+    ({"more": "CREATE TABLE source(k, done TEXT); INSERT INTO source VALUES ('x', 'no')"},
+     execute("INSERT OR IGNORE INTO job(k) SELECT k FROM source WHERE NOT done")),
+    ({"more": "CREATE TABLE source(a ANY) STRICT; INSERT INTO source VALUES ('1')"},
+     execute("INSERT OR IGNORE INTO job(k) SELECT iif(a = 1, 'other', 'x') FROM source")),
+    ({}, execute("INSERT OR IGNORE INTO job(k) VALUES (iif(length(randomblob(1)), 'x', 'y'))")),
 ]
 
 
@@ -199,3 +248,21 @@ def the_holder_of_the_write_lock_fails_rather_than_skip_such_a_row(c):
         s.run(ENQUEUE)
     s.run("ROLLBACK")
     remover.run("COMMIT")
+
+
+@scenario(replicas=0, settings={"query": dict(PATIENT, turn_ms=1000)})
+def a_skip_waits_for_the_holder_of_the_write_lock(c):
+    create_queue(c)
+    s = begin(c, "INSERT INTO event VALUES (0)")
+    remover = open_stream(c).run("BEGIN IMMEDIATE", DELETE)
+    result = waiting(c, s.run, ENQUEUE)
+    remover.run("COMMIT")
+    assert result.result().run("COMMIT").value(COUNT) == 1
+
+
+@scenario(**HASTY)
+def a_skip_in_a_virtual_table_waits_for_its_removers(c):
+    create(c, more="CREATE VIRTUAL TABLE box USING rtree(id, a, b); INSERT INTO box VALUES (1, 0, 0)")
+    s = begin(c)
+    run_behind(c, begin(c, "DELETE FROM box WHERE id = 1"), s.run, "INSERT OR IGNORE INTO box VALUES (1, 2, 2)", "COMMIT")
+    assert s.rows("SELECT * FROM box") == [(1, 2, 2)]

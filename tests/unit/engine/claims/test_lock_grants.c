@@ -36,7 +36,7 @@ static struct lock_receipt grant(struct lock_grants *g, uint64_t table, int64_t 
 static bool is_lost(const struct lock_grants *g, int64_t row, struct lock_receipt receipt)
 {
 	struct claim_set set = lock_of(TABLE, row);
-	const bool is_found = lock_grants_find_other(g, &set, &receipt);
+	const bool is_found = lock_grants_find_other(g, &set, &receipt, true);
 
 	buf_fini(&set.bytes);
 	return is_found;
@@ -100,5 +100,63 @@ UNIT_TEST(only_a_receipt_of_the_previous_master_counts)
 	UNIT_EQ(is_lost(g, 1, old), false);
 	lock_grants_begin_term(g, 7, 6, NOW_US);
 	UNIT_EQ(is_lost(g, 1, old), true);
+	lock_grants_free(g);
+}
+
+/* A write has used the rows from `first` to `last` without a change. */
+static void use(struct lock_grants *g, int64_t first, int64_t last, bool is_duplicate)
+{
+	struct claim_set set = {0};
+
+	for (int64_t row = first; row <= last; row++) {
+		struct claim_set one = lock_of(TABLE, row);
+		struct row_claim *c = claim_set_at(&one, 0);
+
+		c->shape.kind = is_duplicate ? CLAIM_READ : CLAIM_WRITE;
+		c->shape.key_check = is_duplicate ? KEY_CHECK_DUPLICATE : KEY_CHECK_NONE;
+		c->is_unchanged = !is_duplicate;
+		claim_set_add_all(&set, &one);
+		buf_fini(&one.bytes);
+	}
+	lock_grants_add_uses(g, &set, 0);
+	buf_fini(&set.bytes);
+}
+
+UNIT_TEST(a_use_counts_for_its_row_and_many_count_for_their_table)
+{
+	struct lock_grants *g = lock_grants_create();
+	const struct lock_receipt first = grant(g, TABLE, 1, 0), second = grant(g, TABLE, 2, 0);
+	struct claim_set set = lock_of(TABLE, 2);
+
+	use(g, 1, 1, false);
+	use(g, 2, 2, true);
+	UNIT_EQ(is_lost(g, 1, first), true);
+	UNIT_EQ(is_lost(g, 2, second), false);
+	claim_set_at(&set, 0)->removes_key = true;
+	UNIT_EQ(lock_grants_find_other(g, &set, &second, true), true);
+	use(g, 10, 100000, false);
+	UNIT_EQ(is_lost(g, 2, second), true);
+	UNIT_EQ(lock_grants_find_other(g, &set, &second, false), false);
+	buf_fini(&set.bytes);
+	lock_grants_free(g);
+}
+
+UNIT_TEST(an_unknown_use_concerns_only_the_locks_from_before_a_loss)
+{
+	struct lock_grants *g = lock_grants_create();
+	const struct lock_receipt lost = grant(g, TABLE, 1, 0);
+	struct lock_receipt held;
+
+	lock_grants_add_unknown_use(g);
+	lock_grants_note_loss(g);
+	UNIT_EQ(is_lost(g, 1, lost), false);
+	held = grant(g, TABLE, 2, 0);
+	lock_grants_add_unknown_use(g);
+	UNIT_EQ(is_lost(g, 1, lost), true);
+	UNIT_EQ(is_lost(g, 2, held), false);
+	lock_grants_begin_term(g, 1, 0, NOW_US);
+	UNIT_EQ(is_lost(g, 2, held), false);
+	lock_grants_add_unknown_use(g);
+	UNIT_EQ(is_lost(g, 2, held), true);
 	lock_grants_free(g);
 }

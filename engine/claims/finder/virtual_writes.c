@@ -1,0 +1,144 @@
+/*
+ * virtual_writes.c - see finder_priv.h: what a replay may store in a virtual table.
+ *
+ * No hash covers such a table. So a write makes all its columns provisional, unless it has one of the forms here, which
+ * store the same values whatever others have written.
+ */
+#include "engine/claims/finder/finder_priv.h"
+
+#include "engine/probe/probe_text.h"
+
+/* ---- the table */
+
+struct module {
+	struct sql_token name, first_column;
+	size_t column_count;
+	bool has_content_option; /* so its rows are in another table, or nowhere */
+};
+
+static struct module module_of(const struct schema_object *table)
+{
+	struct sql_lexer l = {table->sql, table->sql + strlen(table->sql)}, arguments, item;
+	struct module m = {0};
+	struct sql_token token;
+
+	while (sql_token_next(&l, &token) && !sql_token_is_word(&token, "USING"))
+		continue;
+	m.name = sql_token_take(&l);
+	if (!sql_take_inside(&l, &arguments))
+		return m;
+	while (sql_take_item(&arguments, &item)) {
+		token = sql_token_take(&item);
+		if (sql_take_mark(&item, '='))
+			m.has_content_option |= sql_token_is_named(&token, "content");
+		else if (m.column_count++ == 0)
+			m.first_column = token;
+	}
+	return m;
+}
+
+static bool is_rtree(const struct module *m)
+{
+	return sql_token_is_named(&m->name, "rtree") || sql_token_is_named(&m->name, "rtree_i32");
+}
+
+static bool names_rowid(const struct module *m, const struct sql_token *column)
+{
+	if (is_rtree(m))
+		return sql_token_same_name(column, &m->first_column);
+	return token_names_rowid(column) ||
+	       (sql_token_is_named(column, "docid") && !sql_token_is_named(&m->name, "fts5"));
+}
+
+/* ---- the write */
+
+/* Counted from 1; 0: the INSERT gives no rowid. */
+static int rowid_position(const struct module *m, struct sql_lexer columns)
+{
+	int position = 1;
+
+	if (clause_is_empty(columns))
+		return is_rtree(m);
+	for (struct sql_lexer item; sql_take_item(&columns, &item); position++) {
+		const struct sql_token column = sql_token_take(&item);
+
+		if (names_rowid(m, &column))
+			return position;
+	}
+	return 0;
+}
+
+/* Whether the expression names no column. In a trigger, NEW and OLD have become parameters. */
+static bool is_given_value(struct sql_lexer l)
+{
+	if (probe_may_read_rows(l))
+		return false;
+	for (struct sql_token token; sql_token_next(&l, &token);)
+		if (sql_token_is_name(&token) && !sql_token_is_literal(&token) && !sql_token_is_word(&token, "NULL") &&
+		    !sql_take_mark(&l, '('))
+			return false;
+	return true;
+}
+
+/* Whether an UPDATE or DELETE names one row, and keeps none of its values. */
+static bool replaces_given_row(const struct module *m, const struct sql_outline *o)
+{
+	struct sql_lexer where = o->where;
+	struct sql_token table;
+	const struct sql_token column = sql_take_qualified(&where, &table);
+	size_t count = is_rtree(m);
+
+	if (m->has_content_option || !names_rowid(m, &column) || !sql_take_mark(&where, '=') ||
+	    !is_given_value(where) || !clause_is_empty(o->from))
+		return false;
+	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);
+	     count++) {
+		struct sql_lexer assigned = sql_take_assigned(&value);
+		const struct sql_token name = sql_token_take(&assigned);
+
+		if (names_rowid(m, &name) || !is_given_value(value))
+			return false;
+	}
+	return o->verb == VERB_DELETE || count == m->column_count;
+}
+
+/* FTS takes a value in the column with its own name as a command, such as 'rebuild'. */
+static uint64_t provisional_of_insert(const struct module *m, const struct sql_outline *o, bool is_clients,
+				      bool has_rowid)
+{
+	if (probe_may_read_rows(o->source) ||
+	    (!has_rowid && !clause_is_empty(o->columns) && sql_list_has_name(o->columns, &o->name)))
+		return ALL_COLUMNS;
+	if (has_rowid || is_clients)
+		return 0;
+	return sql_token_is_named(&m->name, "fts5") ? COLUMN_BIT(COLUMN_ROWID) : ALL_COLUMNS;
+}
+
+/* Only the client's own statement shows a rowid or a count. */
+bool describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql, const struct sql_outline *o)
+{
+	struct probe_query *q = f->query;
+	const struct module m = module_of(q->target);
+	const bool is_clients = sql->row == NULL, is_insert = o->verb == VERB_INSERT;
+	const bool reads_rows = is_insert ? probe_may_read_rows(o->source) : !replaces_given_row(&m, o);
+	const int position = is_insert && !reads_rows ? rowid_position(&m, o->columns) : 0;
+
+	q->is_coarse = is_clients && (sql->is_committed_failure || position == 0);
+	if (f->committed == NULL)
+		return false;
+	q->may_skip_rows = o->verb != VERB_DELETE && (q->has_or_ignore || sql->inherits_ignore);
+	q->omits_reads = reads_rows;
+	if (q->may_skip_rows || reads_rows || (is_clients && o->verb == VERB_UPDATE))
+		q->provisional = ALL_COLUMNS;
+	else if (is_insert)
+		q->provisional = provisional_of_insert(&m, o, is_clients, position != 0);
+	q->rowid_position = q->provisional == 0 ? position : 0;
+	return q->rowid_position != 0;
+}
+
+uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complete)
+{
+	const struct probe_query *q = f->query;
+
+	return q->rowid_position != 0 && (f->has_null_rowid || !is_complete) ? ALL_COLUMNS : q->provisional;
+}
