@@ -254,7 +254,7 @@ def the_holder_of_the_write_lock_fails_rather_than_skip_such_a_row(c):
 def a_skip_waits_for_the_holder_of_the_write_lock(c):
     create_queue(c)
     s = begin(c, "INSERT INTO event VALUES (0)")
-    remover = open_stream(c).run("BEGIN IMMEDIATE", DELETE)
+    remover = open_stream(c).run("BEGIN IMMEDIATE", DELETE, "UPDATE clock SET n = 1")
     result = waiting(c, s.run, ENQUEUE)
     remover.run("COMMIT")
     assert result.result().run("COMMIT").value(COUNT) == 1
