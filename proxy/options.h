@@ -19,8 +19,8 @@ struct host_url {
 struct proxy_options {
 	struct host_url urls[HOSTS_MAX];
 	int url_count;
-	enum url_path default_prefix;    /* --path */
-	struct client_tls tls;           /* borrows the arguments */
+	enum url_path default_prefix; /* --path */
+	struct client_tls tls;        /* borrows the arguments */
 	char listen_host[REMOTE_ADDRESS_MAX];
 	unsigned listen_port;
 	bool is_insecure;

@@ -40,10 +40,10 @@ struct lock_search {
 	/* Found. */
 	bool is_complete;
 	struct locked_values values; /* with wants_keys, unless it is advisory */
-	bool is_empty_poll;     /* the whole statement is a SELECT that has picked no row */
-	struct buf picks;       /* the condition that selects the rows of SKIP LOCKED; else empty */
-	struct buf locked_keys; /* a like condition for any other single clause, if there is an exact one */
-	struct buf restricted;  /* the text to run, if it has picks or tie breakers; a NUL is outside its length */
+	bool is_empty_poll;          /* the whole statement is a SELECT that has picked no row */
+	struct buf picks;            /* the condition that selects the rows of SKIP LOCKED; else empty */
+	struct buf locked_keys;      /* a like condition for any other single clause, if there is an exact one */
+	struct buf restricted;       /* the text to run, if it has picks or tie breakers; a NUL is outside its length */
 };
 
 /* r is admitted, and its statement is the client's without the clauses. */

@@ -15,8 +15,8 @@ struct read_committed {
 	bool has_old_snapshot;                   /* which lacks some commit, and can move */
 	bool may_bypass;                         /* moving that would need a long replay */
 	bool is_in_batch;                        /* of the writer, which requests its claims with those of the commit */
-	bool may_mark; /* a client's replay checks all earlier writes and locks of the transaction */
-	bool is_replay;                          /* a client repeats it, and has brought old_hash and `picks` */
+	bool may_mark;  /* a client's replay checks all earlier writes and locks of the transaction */
+	bool is_replay; /* a client repeats it, and has brought old_hash and `picks` */
 	uint64_t old_hash;
 
 	/* Found. */

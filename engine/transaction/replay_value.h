@@ -54,8 +54,8 @@ bool replay_value_read_locks(const char *text, const struct replay_signer *signe
 			     struct lock_receipt *receipt, struct buf *picks);
 
 /* The same for the parts of READ COMMITTED. */
-#define REPLAY_OF_WRITE "lock:write:"
-#define REPLAY_OF_ROWS  "lock:rows:"
+#define REPLAY_OF_WRITE  "lock:write:"
+#define REPLAY_OF_ROWS   "lock:rows:"
 #define REPLAY_OF_VALUES "lock:values:"
 void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
 				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,

@@ -37,8 +37,8 @@ struct journal {
 	char stale_baton[BATON_SIZE]; /* of a stream that an interrupted replay has left; "": none */
 	STAILQ_HEAD(, journal_entry) entries;
 	struct stored_sql stored;
-	enum url_path prefix;    /* of the request that began the transaction */
-	struct buf headers;      /* for requests on behalf of the client */
+	enum url_path prefix; /* of the request that began the transaction */
+	struct buf headers;   /* for requests on behalf of the client */
 
 	bool can_replay; /* The entries are complete. */
 	bool knows_stored_sql, may_have_temporaries;

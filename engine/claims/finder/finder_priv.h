@@ -150,7 +150,7 @@ struct claim_finder {
 	bool keeps_keys, derives_columns;
 	bool has_or_ignore;                /* as in the client's probe_query */
 	struct proposed_rows own_proposed; /* by the client's statement */
-	struct guard guard; /* of the probe, and of the source while it serves the probe */
+	struct guard guard;                /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
 	bool may_go_slow;
 	bool covers_ties; /* see claim_finder_find_locked_reads() */

@@ -61,8 +61,8 @@ struct claim_shape {
 	bool is_phantom;
 	bool ignores_locks : 1; /* a write of new rows, or of rows that have key claims too */
 	bool has_old_rows : 1;  /* it may be the latter */
-	uint8_t key_check;  /* an enum key_check */
-	bool is_transient;  /* its statement waits for it, but does not keep it */
+	uint8_t key_check;      /* an enum key_check */
+	bool is_transient;      /* its statement waits for it, but does not keep it */
 };
 
 struct row_claim {

@@ -97,7 +97,7 @@ def a_writer_sees_commits_in_tables_that_the_probe_does_not_know(c):
     for log in [NEW_JOB], [NEW_JOB] * 70:
         for write, read in [("PRAGMA user_version = %d" % len(log), "SELECT * FROM pragma_user_version"),
                             ("INSERT INTO counted DEFAULT VALUES", "SELECT * FROM outside"),
-                            ("INSERT INTO counted DEFAULT VALUES", "SELECT n FROM user WHERE id = 1 UNION SELECT * FROM last"),
+                            ("INSERT INTO counted DEFAULT VALUES", READ % 1 + " UNION SELECT * FROM last"),
                             ("INSERT INTO words VALUES ('bear')", "SELECT sum(cnt) FROM terms")]:
             s = begin(c, *log)
             before = s.rows(read)
@@ -336,7 +336,8 @@ def a_virtual_table_stores_what_was_read_back(c):
     copy = "INSERT INTO words(rowid, body) SELECT 9, name FROM user WHERE id = 1"
     for definition, write, meanwhile in [
         (trigger % ("AFTER INSERT ON job", copy), NEW_JOB, rename),
-        (trigger % ("AFTER INSERT ON job", "UPDATE words SET body = (SELECT name FROM user WHERE id = 1)"), NEW_JOB, rename),
+        (trigger % ("AFTER INSERT ON job", "UPDATE words SET body = (SELECT name FROM user WHERE id = 1)"),
+         NEW_JOB, rename),
         (trigger % ("AFTER INSERT ON job", "UPDATE words SET body = body || '!' WHERE rowid = 1"), NEW_JOB,
          "UPDATE words SET body = 'z'"),
         (trigger % ("AFTER INSERT ON job WHEN (SELECT name FROM user WHERE id = 1) = 'a'",
@@ -355,16 +356,16 @@ def a_virtual_table_stores_what_was_read_back(c):
 
 @scenario(**HASTY)
 def a_virtual_table_keeps_the_keys_and_other_columns_that_were_read_back(c):
-    for table, write, meanwhile in [
-        ("fts5(a, b)", "INSERT INTO v(rowid, a) VALUES (new.user, 'own')", "INSERT INTO v(a) VALUES ('other')"),
-        ("fts5(a, b)", "UPDATE v SET a = 'own' WHERE rowid = 1", "UPDATE v SET b = 'other'"),
-        ("fts4(a, b)", "INSERT INTO v(a) VALUES ('own')", "INSERT INTO v(a) VALUES ('other')"),
-        ("rtree(id, a, b)", "INSERT INTO v VALUES (NULL, 5, 5)", "INSERT INTO v VALUES (NULL, 6, 6)"),
+    for table, key, write, meanwhile in [
+        ("fts5(a, b)", "rowid", "INSERT INTO v(rowid, a) VALUES (new.user, 'own')", "INSERT INTO v(a) VALUES (1)"),
+        ("fts5(a, b)", "rowid", "UPDATE v SET a = 'own' WHERE rowid = 1", "UPDATE v SET b = 'other'"),
+        ("fts4(a, b)", "docid", "INSERT INTO v(a) VALUES ('own')", "INSERT INTO v(a) VALUES ('other')"),
+        ("rtree(id, a, b)", "id", "INSERT INTO v VALUES (NULL, 5, 5)", "INSERT INTO v VALUES (NULL, 6, 6)"),
     ]:
         c.ok("DROP TRIGGER IF EXISTS t; DROP TABLE IF EXISTS v; %s CREATE VIRTUAL TABLE v USING %s;"
              "INSERT INTO v(a, b) VALUES (0, 0); CREATE TRIGGER t AFTER INSERT ON job BEGIN %s; END"
              % (SCHEMA, table, write))
-        s = begin(c, NEW_JOB, "SELECT %s* FROM v" % ("" if "rtree" in table else "docid, " if "4" in table else "rowid, "))
+        s = begin(c, NEW_JOB, "SELECT %s, a, b FROM v" % key)
         c.ok(meanwhile)
         with fails("SQLITE_BUSY"):
             s.run("COMMIT")
@@ -513,7 +514,8 @@ LOCKS = [
 @scenario(shared=True, quick=True)
 def a_replay_fails_if_any_column_of_a_locked_row_has_changed(c):
     for sql in LOCKS:
-        c.ok(SCHEMA + "CREATE TABLE IF NOT EXISTS measured(k REAL PRIMARY KEY, n); REPLACE INTO measured VALUES (.1, 0)")
+        c.ok(SCHEMA + "CREATE TABLE IF NOT EXISTS measured(k REAL PRIMARY KEY, n);"
+             "REPLACE INTO measured VALUES (.1, 0)")
         s = begin(c)
         value = replay_value(s, sql)
         assert replay_value(s, READ % 1) is False, sql

@@ -1,4 +1,4 @@
-"""A commit that times out with an unknown outcome keeps its locks and claims, until it is visible or the master ends."""
+"""A commit that times out with an unknown outcome keeps its locks, until it is visible or the master ends."""
 import signal
 
 from support.claims import PATIENT, at_once, begin, claim_metric, parallel, waiting
@@ -6,8 +6,8 @@ from support.cluster import alive
 from support.harness import scenario
 from support.hrana import HranaError, open_stream
 
-STALLING = {"replicas": 2, "settings": {
-    "query": PATIENT, "commit_timeout_ms": 60000, "heartbeat": {"misses": 100, "interval_ms": 1000, "stall_ms": 600000}}}
+HEARTBEAT = {"misses": 100, "interval_ms": 1000, "stall_ms": 600000}
+STALLING = {"replicas": 2, "settings": {"query": PATIENT, "commit_timeout_ms": 60000, "heartbeat": HEARTBEAT}}
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS event(id INTEGER PRIMARY KEY, seats); CREATE TABLE IF NOT EXISTS ticket(event, name UNIQUE);
 DELETE FROM ticket; REPLACE INTO event VALUES (1, 1), (2, 1); INSERT INTO ticket VALUES (2, 'old')

@@ -169,7 +169,8 @@ FORMS = [
      execute("INSERT INTO near VALUES ('x')")),
     ({"more": PASS_ON % "UPDATE job SET id = 3, k = new.k WHERE id = 2"},
      execute("INSERT OR IGNORE INTO event VALUES ('x')")),
-    ({"more": "CREATE TABLE seen(k); CREATE TRIGGER s AFTER INSERT ON seen BEGIN INSERT INTO job(k) VALUES (new.k); END;"
+    ({"more": "CREATE TABLE seen(k);"
+              "CREATE TRIGGER s AFTER INSERT ON seen BEGIN INSERT INTO job(k) VALUES (new.k); END;"
       + PASS_ON % "INSERT OR IGNORE INTO seen VALUES (new.k)"}, execute("INSERT INTO event VALUES ('x')")),
     ({"more": SEEN + PASS_ON % "INSERT OR IGNORE INTO job(k) SELECT k FROM seen; DELETE FROM seen"},
      execute("INSERT INTO event VALUES (0)")),
@@ -264,5 +265,5 @@ def a_skip_waits_for_the_holder_of_the_write_lock(c):
 def a_skip_in_a_virtual_table_waits_for_its_removers(c):
     create(c, more="CREATE VIRTUAL TABLE box USING rtree(id, a, b); INSERT INTO box VALUES (1, 0, 0)")
     s = begin(c)
-    run_behind(c, begin(c, "DELETE FROM box WHERE id = 1"), s.run, "INSERT OR IGNORE INTO box VALUES (1, 2, 2)", "COMMIT")
-    assert s.rows("SELECT * FROM box") == [(1, 2, 2)]
+    run_behind(c, begin(c, "DELETE FROM box WHERE id = 1"), s.run, "INSERT OR IGNORE INTO box VALUES (1, 2, 2)")
+    assert s.run("COMMIT").rows("SELECT * FROM box") == [(1, 2, 2)]
