@@ -8,6 +8,7 @@ struct sql_trigger {
 	enum sql_verb event; /* INSERT, UPDATE or DELETE */
 	bool is_after;       /* rather than BEFORE or INSTEAD OF */
 	bool raises_ignore;
+	bool has_or_ignore;    /* which the triggers of that write inherit */
 	struct sql_lexer when; /* without the keyword; empty if there is none */
 	struct sql_lexer body; /* all after BEGIN */
 };

@@ -228,7 +228,7 @@ static bool expects_replays(const struct claims *all)
 static void note_uses(const struct claimant *c, const struct claim_set *set)
 {
 	if (!c->serves_replay && !c->is_replaying)
-		lock_grants_add_uses(c->all->grants, set, c->receipt.holder);
+		lock_grants_add_uses(c->all->grants, set, c->receipt.holder, expects_replays(c->all));
 }
 
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
@@ -395,7 +395,7 @@ bool claims_have_seen_locks(struct claims *all)
 	bool has_seen;
 
 	pthread_mutex_lock(&all->mutex);
-	has_seen = scheduler_has_seen_locks(all->scheduler);
+	has_seen = scheduler_has_seen_locks(all->scheduler) || expects_replays(all);
 	pthread_mutex_unlock(&all->mutex);
 	return has_seen;
 }

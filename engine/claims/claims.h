@@ -103,7 +103,7 @@ static inline bool claimant_is_counted(const struct claimant *c)
 
 /* ---- locks */
 
-bool claims_have_seen_locks(struct claims *all);
+bool claims_have_seen_locks(struct claims *all); /* or expect their replays */
 
 static inline bool claimant_holds_locks(const struct claimant *c)
 {

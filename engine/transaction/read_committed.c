@@ -290,7 +290,9 @@ static enum execution_end ask_for_write(const struct statement_run *r, const str
 {
 	struct read_committed *level = x->read_committed;
 
-	if (level->has_old_snapshot && (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, claims)))
+	if (level->has_old_snapshot && (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, claims) ||
+					(level->facts.trigger_reads->count > 0 &&
+					 claimant_snapshot_is_outdated(x->claimant, level->facts.trigger_reads))))
 		return EXECUTION_WAITS;
 	if (level->is_empty && has_failed && has_failed_early(r) && level->probed != NULL && x->locks == NULL)
 		claim_set_clear(&x->claimant->locks); /* It has not reached all its picks. */

@@ -147,7 +147,7 @@ static int await_duplicate(struct claim_finder *f, const struct table_index *x, 
 	}
 	*is_found = c->shape.key_check == KEY_CHECK_DUPLICATE;
 	c->shape.is_transient = true;
-	if (q->updates_existing && !q->may_skip_duplicates)
+	if (!q->may_skip_duplicates) /* Then nothing has shown that there is no duplicate. */
 		c->shape.columns = ALL_COLUMNS;
 	if (*is_found || !key_may_collide_by_chance(t, x))
 		claim_set_add(&f->set, c);

@@ -58,6 +58,7 @@ static void free_finder(struct claim_finder *f)
 	forget_schema(f);
 	buf_fini(&f->set.bytes);
 	buf_fini(&f->possible_reads.bytes);
+	buf_fini(&f->trigger_reads.bytes);
 	buf_fini(&f->new_keys);
 	free(f);
 }
@@ -305,7 +306,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
 	f->direct = (struct direct_rows){0};
 	f->keeps_keys = f->is_last_scan_unique = false;
-	f->derives_columns = f->has_or_ignore = f->has_unprobed_triggers = false;
+	f->derives_columns = f->has_or_ignore = f->has_nested_ignore = f->has_unprobed_triggers = false;
 	f->own_proposed = (struct proposed_rows){0};
 	f->outer_watch = c->row_watch;
 	f->outer_watch_arg = c->row_watch_arg;
@@ -415,6 +416,8 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 					       const struct statement *prepared, struct committed_statement *committed)
 {
 	f->committed = committed;
+	committed->trigger_reads = &f->trigger_reads;
+	claim_set_clear(&f->trigger_reads);
 	claim_finder_begin_statement(f, c, statement, prepared, false);
 	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
 	committed->has_unknown_reads |= !f->has_schema;
@@ -424,14 +427,9 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 
 const struct claim_set *claim_finder_possible_reads(struct claim_finder *f)
 {
-	const struct claim_set claims = f->set;
-
-	f->set = f->possible_reads;
-	claim_set_clear(&f->set);
-	claim_named_tables(f, (struct sql_lexer){f->statement->sql, f->statement->sql + f->statement->sql_len});
-	f->serial++; /* The statement has not claimed those tables. */
-	f->possible_reads = f->set;
-	f->set = claims;
+	claim_set_clear(&f->possible_reads);
+	list_named_tables(f, (struct sql_lexer){f->statement->sql, f->statement->sql + f->statement->sql_len},
+			  &f->possible_reads);
 	return &f->possible_reads;
 }
 
@@ -442,6 +440,8 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 
 	if (can_probe && has_failed)
 		probe_statement(f, true);
+	if (can_probe && f->own_proposed.target != NULL)
+		claim_unwritten_rows(f, has_failed);
 	for (struct fired_row *row; (row = f->fired) != NULL; free(row)) {
 		f->fired = row->next;
 		if (can_probe)
@@ -449,8 +449,6 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 	}
 	if (can_probe)
 		claim_unprobed_triggers(f, has_failed);
-	if (can_probe && f->own_proposed.target != NULL)
-		claim_unwritten_rows(f, has_failed);
 	leave_probe(f, &before);
 	return end(f);
 }

@@ -65,6 +65,7 @@ struct probe_query {
 	size_t row_count;                       /* in VALUES; SIZE_MAX: it has a SELECT */
 	bool updates_existing, may_skip_update; /* by DO UPDATE */
 	bool may_skip_duplicates;               /* or it has failed, perhaps at one */
+	bool inherits_ignore;                   /* and has none of its own */
 	bool has_or_ignore;                     /* which overrides the conflict clauses of its triggers */
 	bool may_replace;                       /* a duplicate, or NULL by a default, because of its table */
 	uint64_t conflict_target;               /* the columns that its upsert names */
@@ -136,6 +137,7 @@ struct claim_finder {
 
 	/* For one statement or commit. */
 	uint64_t serial;
+	uint64_t naming; /* its sum with that is the mark of read_in */
 	struct query_conn *source;
 	const struct query_statement *statement; /* NULL in a commit */
 	const struct statement *prepared;
@@ -146,9 +148,10 @@ struct claim_finder {
 	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
 	struct claim_set keys; /* of the written rows whose claims `set` has merged, and locks and key checks */
-	struct claim_set possible_reads;
+	struct claim_set possible_reads, trigger_reads;
 	bool keeps_keys, derives_columns;
 	bool has_or_ignore;                /* as in the client's probe_query */
+	bool has_nested_ignore;            /* in a trigger that has run */
 	struct proposed_rows own_proposed; /* by the client's statement */
 	struct guard guard;                /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
@@ -204,6 +207,7 @@ bool write_may_skip_duplicates(const struct schema_object *target, const struct 
 /* Describes a write to a virtual table in f->query. Returns whether the probe must yield the rows of its VALUES. */
 bool describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
 			    const struct sql_outline *write);
+bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *write, bool inherits_ignore);
 uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complete); /* after the probe has run it */
 
 /* ---- ties.c */
@@ -242,11 +246,13 @@ void claim_unwritten_rows(struct claim_finder *f, bool has_failed);
 
 /* Claims all rows of each table that the text names, directly or through views and virtual tables. */
 void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
-/* The same for the triggers of the tables that have fired them too often to probe them. */
+void list_named_tables(struct claim_finder *f, struct sql_lexer text,
+		       struct claim_set *out); /* without claiming them */
+/* Claims them for the triggers of the tables that have fired them too often to probe them. */
 void claim_unprobed_triggers(struct claim_finder *f, bool has_failed);
 /* The same for the triggers of f->query's target that can run although the hook reports no row. */
 void claim_silent_triggers(struct claim_finder *f, const struct probed_sql *write);
-/* The same for all BEFORE and INSTEAD OF triggers of an event, or of any after VERB_OTHER. */
+/* For all BEFORE and INSTEAD OF triggers of an event, or of any after VERB_OTHER. Their reads go to trigger_reads. */
 void claim_early_triggers(struct claim_finder *f, const struct schema_object *target, enum sql_verb event,
 			  bool inherits_ignore);
 /* Makes the virtual tables that the trigger writes provisional. */

@@ -9,8 +9,8 @@ static struct schema_object *push_named(const struct claim_finder *f, struct sch
 	while (sql_token_next(&text, &token)) {
 		struct schema_object *o = claim_schema_find_token(&f->schema, &token);
 
-		if (o != NULL && o->read_in != f->serial) {
-			o->read_in = f->serial;
+		if (o != NULL && o->read_in != f->serial + f->naming) {
+			o->read_in = f->serial + f->naming;
 			o->next_named = stack;
 			stack = o;
 		}
@@ -32,6 +32,18 @@ void claim_named_tables(struct claim_finder *f, struct sql_lexer text)
 		if (o->type == OBJECT_VIEW || o->type == OBJECT_VIRTUAL)
 			stack = push_named(f, stack, (struct sql_lexer){o->sql, o->sql + strlen(o->sql)});
 	}
+}
+
+void list_named_tables(struct claim_finder *f, struct sql_lexer text, struct claim_set *out)
+{
+	const struct claim_set claims = f->set;
+
+	f->set = *out;
+	f->naming++;
+	claim_named_tables(f, text);
+	f->naming++; /* The statement has not claimed those tables. */
+	*out = f->set;
+	f->set = claims;
 }
 
 /* NULL: the body has no further write. */
@@ -63,14 +75,24 @@ struct firing {
 
 static void claim_triggers(struct claim_finder *f, const struct schema_object *target, struct firing firing);
 
+/* A rowid that an INSERT leaves out is new. */
+static bool writes_key(const struct claim_table *t, const struct sql_outline *o)
+{
+	if (o->verb == VERB_UPDATE)
+		return (claim_table_assigned(t, o) & t->unique) != 0;
+	return o->verb == VERB_INSERT &&
+	       (clause_is_empty(o->columns) || t->computed != 0 ||
+		((claim_table_columns_in(t, o->columns) | t->defaulted | t->generated) & t->unique) != 0);
+}
+
 static bool may_skip_rows(struct claim_finder *f, struct schema_object *target, const struct sql_outline *o,
 			  bool inherits_ignore)
 {
 	const struct claim_table *t = claim_table_get(&f->schema, target, f->source->db);
 
-	if (target->type == OBJECT_VIEW || o->verb == VERB_DELETE)
-		return false;
-	if (o->verb == VERB_UPDATE && t != NULL && (claim_table_assigned(t, o) & t->unique) == 0)
+	if (target->type != OBJECT_TABLE)
+		return target->type == OBJECT_VIRTUAL && virtual_write_may_skip(target, o, inherits_ignore);
+	if (t != NULL && !writes_key(t, o))
 		return false;
 	return inherits_ignore || write_ignores_conflicts(target, o) || write_may_skip_duplicates(target, o);
 }
@@ -84,6 +106,7 @@ static void claim_unreported_writes(struct claim_finder *f, const struct sql_tri
 	for (struct schema_object *target; (target = next_target(f, &body, &o)) != NULL;) {
 		const bool ignores = inherits_ignore || o.conflict == WRITE_OR_IGNORE;
 
+		f->has_nested_ignore |= ignores;
 		if (may_skip_rows(f, target, &o, inherits_ignore))
 			claim_any_duplicate(f, target, 0);
 		if (target->walked_in[ignores] != f->serial) {
@@ -95,7 +118,10 @@ static void claim_unreported_writes(struct claim_finder *f, const struct sql_tri
 
 static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trigger, struct firing firing)
 {
-	claim_named_tables(f, sql_trigger_when_and_body(trigger));
+	if (firing.excludes_after) /* Claims would make every upsert wait for the tables of a validation. */
+		list_named_tables(f, sql_trigger_when_and_body(trigger), &f->trigger_reads);
+	else
+		claim_named_tables(f, sql_trigger_when_and_body(trigger));
 	if (f->committed == NULL)
 		return;
 	f->committed->has_unknown_reads |= claim_schema_lacks_tables(&f->schema, sql_trigger_when_and_body(trigger));
@@ -122,7 +148,7 @@ static void claim_triggers(struct claim_finder *f, const struct schema_object *t
 void claim_unprobed_triggers(struct claim_finder *f, bool has_failed)
 {
 	const struct firing firing = {.has_failed = has_failed,
-				      .inherits_ignore = f->has_or_ignore || f->schema.has_or_ignore};
+				      .inherits_ignore = f->has_or_ignore || f->has_nested_ignore};
 
 	for (size_t i = 0; f->has_unprobed_triggers && i < f->schema.first_trigger; i++)
 		if (f->schema.objects[i].fired_in == f->serial)

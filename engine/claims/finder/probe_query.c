@@ -276,6 +276,7 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 	q->may_skip_rows = write_ignores_conflicts(q->target, o) || sql->inherits_ignore;
 	q->may_skip_duplicates = t != NULL && (write_may_skip_duplicates(q->target, o) ||
 					       (o->verb == VERB_INSERT && (sql->inherits_ignore || sql->has_failed)));
+	q->inherits_ignore = sql->inherits_ignore && !write_may_skip_duplicates(q->target, o);
 	q->may_replace = table_has_clause(q->target, "CONFLICT REPLACE");
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
 		q->may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;

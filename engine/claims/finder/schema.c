@@ -36,7 +36,6 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 		return false;
 	o->id = XXH3_64bits(table_name, strlen(table_name)) | (uint64_t)1 << 63;
 	s->has_or_fail |= has_keyword(o->sql, "FAIL");
-	s->has_or_ignore |= o->type == OBJECT_TRIGGER && sql_has_phrase(o->sql, o->sql + strlen(o->sql), "OR IGNORE");
 	s->has_last_rowid_call |= has_keyword(o->sql, "last_insert_rowid");
 	s->first_trigger += o->type != OBJECT_TRIGGER;
 	return true;

@@ -83,6 +83,7 @@ struct schema_object {
 	uint64_t id;                               /* the hash of its table's name */
 	struct claim_table *table;                 /* NULL until it is needed */
 	uint64_t read_in, written_in, inserted_in; /* the last statements that have claimed all its rows */
+	uint64_t changed_in;                       /* the last that has written one */
 	uint64_t walked_in[2];                     /* likewise for its triggers, without and with an inherited IGNORE */
 	uint64_t fired_in;     /* the last statement with too many of its rows to probe their triggers */
 	uint64_t generated_in; /* the last statement whose trigger has generated a rowid */
@@ -95,7 +96,6 @@ struct claim_schema {
 	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
 	size_t count, capacity, first_trigger;
 	bool has_or_fail;         /* or RAISE(FAIL), so a failed statement may keep some of its rows */
-	bool has_or_ignore;       /* in a trigger, whose nested triggers inherit it */
 	bool has_last_rowid_call; /* of last_insert_rowid(), probably in a trigger */
 };
 

@@ -159,12 +159,20 @@ static void describe_selection(struct claim_finder *f)
 	f->committed->reads_other_rows = q->reads_other_rows;
 }
 
+static bool reads_changed_table(const struct claim_finder *f)
+{
+	for (size_t i = 0; i < f->query->plan_count; i++)
+		if (claim_schema_find(&f->schema, f->query->plans[i].table->sql.name)->changed_in == f->serial)
+			return true;
+	return false;
+}
+
 /* A trigger is probed after its writes. So each of its rows must have a duplicate by then, if they are still the same. */
 static void claim_skips_of_trigger(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const struct probe_query *q = f->query;
 
-	if (f->proposed.may_skip && q->plan_count > 0 && !sql->has_failed)
+	if (f->proposed.may_skip && !q->inherits_ignore && !sql->has_failed && reads_changed_table(f))
 		claim_any_duplicate(f, q->target, f->proposed.deciding_columns);
 	else
 		claim_unknown_keys(f, &f->proposed);
@@ -268,8 +276,7 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 /* This runs after the statement, so it does not know whether a trigger's WHEN was true. */
 void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed)
 {
-	const bool inherits_ignore =
-	    f->has_or_ignore || (f->committed != NULL && row->is_nested && f->schema.has_or_ignore);
+	const bool inherits_ignore = f->has_or_ignore || (row->is_nested && f->has_nested_ignore);
 
 	for (size_t i = 0; i < row->table->trigger_count; i++) {
 		struct sql_trigger trigger = row->table->triggers[i];

@@ -12,7 +12,6 @@
 
 struct module {
 	struct sql_token name, first_column;
-	size_t column_count;
 	bool has_content_option; /* so its rows are in another table, or nowhere */
 };
 
@@ -31,7 +30,7 @@ static struct module module_of(const struct schema_object *table)
 		token = sql_token_take(&item);
 		if (sql_take_mark(&item, '='))
 			m.has_content_option |= sql_token_is_named(&token, "content");
-		else if (m.column_count++ == 0)
+		else if (m.first_column.kind == SQL_TOKEN_END)
 			m.first_column = token;
 	}
 	return m;
@@ -80,26 +79,60 @@ static bool is_given_value(struct sql_lexer l)
 	return true;
 }
 
-/* Whether an UPDATE or DELETE names one row, and keeps none of its values. */
-static bool replaces_given_row(const struct module *m, const struct sql_outline *o)
+static bool assigns_rowid(const struct module *m, const struct sql_outline *o)
+{
+	for (struct sql_lexer list = o->source, item; o->verb == VERB_UPDATE && sql_take_item(&list, &item);)
+		if (!clause_is_empty(item = sql_take_assigned(&item)) && rowid_position(m, item) != 0)
+			return true;
+	return false;
+}
+
+/* Whether an UPDATE or DELETE does the same to the same row, whatever others have written. */
+static bool changes_given_row(const struct module *m, const struct sql_outline *o)
 {
 	struct sql_lexer where = o->where;
 	struct sql_token table;
 	const struct sql_token column = sql_take_qualified(&where, &table);
-	size_t count = is_rtree(m);
 
-	if (m->has_content_option || !names_rowid(m, &column) || !sql_take_mark(&where, '=') ||
-	    !is_given_value(where) || !clause_is_empty(o->from))
+	if (!names_rowid(m, &column) || !sql_take_mark(&where, '=') || !is_given_value(where) ||
+	    !clause_is_empty(o->from))
 		return false;
-	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);
-	     count++) {
-		struct sql_lexer assigned = sql_take_assigned(&value);
-		const struct sql_token name = sql_token_take(&assigned);
-
-		if (names_rowid(m, &name) || !is_given_value(value))
+	for (struct sql_lexer list = o->source, value; o->verb == VERB_UPDATE && sql_take_item(&list, &value);) {
+		sql_take_assigned(&value);
+		if (!is_given_value(value))
 			return false;
 	}
-	return o->verb == VERB_DELETE || count == m->column_count;
+	return true;
+}
+
+/* Whether a trigger's INSERT takes its rowid from NEW or OLD, which may have become a parameter. */
+static bool copies_rowid(struct sql_lexer source, int position)
+{
+	struct sql_lexer row, value = {0};
+	struct sql_token table, column;
+
+	if (!sql_take_row(&source, &row) || !clause_is_empty(source))
+		return false;
+	while (position-- > 0)
+		sql_take_item(&row, &value);
+	column = sql_take_qualified(&value, &table);
+	return sql_token_take(&value).kind == SQL_TOKEN_END &&
+	       (column.kind == SQL_TOKEN_VARIABLE || table.kind != SQL_TOKEN_END);
+}
+
+/* A trigger that keeps an index in step with its table inherits IGNORE, but the table's own key check decides. */
+bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *o, bool inherits_ignore)
+{
+	const struct module m = module_of(table);
+	const bool has_ignore = o->conflict == WRITE_OR_IGNORE;
+	int position;
+
+	if (m.has_content_option || !(has_ignore || inherits_ignore))
+		return false;
+	if (o->verb != VERB_INSERT)
+		return assigns_rowid(&m, o);
+	position = rowid_position(&m, o->columns);
+	return position != 0 && (has_ignore || !copies_rowid(o->source, position));
 }
 
 /* FTS takes a value in the column with its own name as a command, such as 'rebuild'. */
@@ -120,15 +153,16 @@ bool describe_virtual_write(const struct claim_finder *f, const struct probed_sq
 	struct probe_query *q = f->query;
 	const struct module m = module_of(q->target);
 	const bool is_clients = sql->row == NULL, is_insert = o->verb == VERB_INSERT;
-	const bool reads_rows = is_insert ? probe_may_read_rows(o->source) : !replaces_given_row(&m, o);
+	const bool reads_rows = is_insert ? probe_may_read_rows(o->source) : !changes_given_row(&m, o);
 	const int position = is_insert && !reads_rows ? rowid_position(&m, o->columns) : 0;
 
 	q->is_coarse = is_clients && (sql->is_committed_failure || position == 0);
 	if (f->committed == NULL)
 		return false;
-	q->may_skip_rows = o->verb != VERB_DELETE && (q->has_or_ignore || sql->inherits_ignore);
+	q->may_skip_rows = virtual_write_may_skip(q->target, o, sql->inherits_ignore);
 	q->omits_reads = reads_rows;
-	if (q->may_skip_rows || reads_rows || (is_clients && o->verb == VERB_UPDATE))
+	if (q->may_skip_rows || reads_rows || (is_clients && o->verb == VERB_UPDATE) ||
+	    (m.has_content_option && !is_insert))
 		q->provisional = ALL_COLUMNS;
 	else if (is_insert)
 		q->provisional = provisional_of_insert(&m, o, is_clients, position != 0);

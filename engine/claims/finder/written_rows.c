@@ -287,8 +287,10 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 	if (r->event != VERB_DELETE)
 		claim_unique_keys(f, r);
 	claim_references(f, r);
-	for (size_t i = 0; i < t->trigger_count; i++)
-		fires |= t->triggers[i].event == r->event;
+	for (const struct sql_trigger *trigger = t->triggers; trigger < t->triggers + t->trigger_count; trigger++) {
+		fires |= trigger->event == r->event;
+		f->has_nested_ignore |= trigger->event == r->event && trigger->has_or_ignore && f->committed != NULL;
+	}
 	if (fires && r->event != VERB_INSERT)
 		deciding |= t->triggered;
 	if (deciding != 0 && f->committed == NULL) /* Otherwise the row is locked. */
@@ -314,6 +316,15 @@ static const struct claim_table *describe(struct claim_finder *f, struct schema_
 	return t;
 }
 
+/* A virtual table writes its shadow tables with statements of its own, which do not count as nested. */
+static void count_direct_row(struct direct_rows *rows, const struct schema_object *table, sqlite3 *db, int op)
+{
+	if (table->type != OBJECT_TABLE || hook_row_is_nested(db))
+		return;
+	rows->inserted += op == SQLITE_INSERT;
+	rows->updated += op == SQLITE_UPDATE;
+}
+
 void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
 		       sqlite3_int64 new_rowid)
 {
@@ -325,8 +336,9 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 		f->outer_watch(f->outer_watch_arg, db, op, schema, table, old_rowid, new_rowid);
 	if (object == NULL)
 		return;
-	if (f->committed != NULL && (op == SQLITE_INSERT || op == SQLITE_UPDATE) && !hook_row_is_nested(db))
-		++*(op == SQLITE_INSERT ? &f->direct.inserted : &f->direct.updated);
+	object->changed_in = f->serial;
+	if (f->committed != NULL)
+		count_direct_row(&f->direct, object, db, op);
 	if (op == SQLITE_DROP_TABLE || ++f->written_count > WRITTEN_ROWS_MAX ||
 	    (r.table = describe(f, object)) == NULL) {
 		claim_all_rows(f, object, op == SQLITE_INSERT);

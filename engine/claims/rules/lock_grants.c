@@ -6,7 +6,10 @@
 
 #define BUCKETS     8192
 #define BUCKET_SIZE 8
-#define USES_MAX    64 /* of one request; further ones count for their tables, so that they displace no lock */
+
+/* The uses that one request notes by row. More would displace the locks. */
+#define USES_MAX            4096
+#define UNEXPECTED_USES_MAX 64
 
 enum table_part { ANY_ROW, ALL_ROWS };
 enum row_use { LOCKED, MET_AS_DUPLICATE, WRITTEN_UNCHANGED };
@@ -113,18 +116,23 @@ void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct 
 	}
 }
 
-void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder)
+void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder, bool expects_replays)
 {
+	const size_t count_max = expects_replays ? USES_MAX : UNEXPECTED_USES_MAX;
 	size_t count = 0;
 
 	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
 		union claim_buffer buffer;
+		const struct row_claim *row;
 
 		if (!c->is_unchanged && c->shape.key_check != KEY_CHECK_DUPLICATE)
 			continue;
+		row = row_claim_copy(&buffer, c, ++count <= count_max ? c->key & c->shape.pinned : 0);
 		g->last++;
-		add_row(g, row_claim_copy(&buffer, c, ++count <= USES_MAX ? c->key & c->shape.pinned : 0),
-			c->is_unchanged ? WRITTEN_UNCHANGED : MET_AS_DUPLICATE, holder);
+		if (names_one_row(row) || expects_replays)
+			add_row(g, row, c->is_unchanged ? WRITTEN_UNCHANGED : MET_AS_DUPLICATE, holder);
+		else /* A use of the whole table would also count for the locks that are still held. */
+			lock_grants_add_unknown_use(g);
 	}
 }
 

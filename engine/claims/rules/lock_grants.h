@@ -30,7 +30,7 @@ uint64_t lock_grants_term(const struct lock_grants *g);
 void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us);
 /* Notes the rows that a write has used without a change, which no hash would show: those that it has written unchanged,
  * and its duplicates. A duplicate counts only for a lock that removes a key. holder may be 0. */
-void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder);
+void lock_grants_add_uses(struct lock_grants *g, const struct claim_set *set, uint64_t holder, bool expects_replays);
 /* A write may have used any row. That concerns only the locks from before the last loss, because others are still held. */
 void lock_grants_add_unknown_use(struct lock_grants *g);
 void lock_grants_note_loss(struct lock_grants *g);

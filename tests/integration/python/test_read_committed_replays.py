@@ -128,7 +128,9 @@ def neither_own_duplicates_nor_large_writes_of_others_fail_a_replay(c, _, client
         kill_master(c)
         direct = hrana.open_stream(c, prefix=PATH + "v3")
         direct.run("INSERT INTO trial SELECT value FROM generate_series(1, 19000)")
-        for _ in range(6):
+        direct.run("INSERT INTO job SELECT id + 10, 0 FROM trial LIMIT 1000", "UPDATE job SET n = 0 WHERE id > 10",
+                   "INSERT OR IGNORE INTO job SELECT * FROM job WHERE id BETWEEN 10 AND 300")
+        for _ in range(2):
             direct.run("UPDATE trial SET id = id", "UPDATE trial SET id = id + 20000")
     assert run("COMMIT", "SELECT min(id) FROM job") == [(2,)]
 

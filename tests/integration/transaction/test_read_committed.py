@@ -355,10 +355,9 @@ def a_virtual_table_stores_what_was_read_back(c):
 
 
 @scenario(**HASTY)
-def a_virtual_table_keeps_the_keys_and_other_columns_that_were_read_back(c):
+def a_virtual_table_keeps_the_keys_that_were_read_back(c):
     for table, key, write, meanwhile in [
         ("fts5(a, b)", "rowid", "INSERT INTO v(rowid, a) VALUES (new.user, 'own')", "INSERT INTO v(a) VALUES (1)"),
-        ("fts5(a, b)", "rowid", "UPDATE v SET a = 'own' WHERE rowid = 1", "UPDATE v SET b = 'other'"),
         ("fts4(a, b)", "docid", "INSERT INTO v(a) VALUES ('own')", "INSERT INTO v(a) VALUES ('other')"),
         ("rtree(id, a, b)", "id", "INSERT INTO v VALUES (NULL, 5, 5)", "INSERT INTO v VALUES (NULL, 6, 6)"),
     ]:

@@ -114,6 +114,33 @@ def ordinary_skips_do_not_wait_for_the_removers_of_other_rows(c):
 
 
 @scenario(**ALONE)
+def ordinary_triggers_make_no_skipping_write_wait(c):
+    c.ok("""CREATE TABLE owner(id INTEGER PRIMARY KEY, n); INSERT INTO owner VALUES (1, 0), (2, 0), (3, 0);
+        CREATE TABLE doc(id INTEGER PRIMARY KEY, slug UNIQUE, owner REFERENCES owner ON DELETE CASCADE);
+        CREATE TABLE audit(id INTEGER PRIMARY KEY, slug); CREATE TABLE tag(name UNIQUE);
+        CREATE VIRTUAL TABLE inside USING fts5(slug, owner); CREATE VIRTUAL TABLE beside USING fts5(slug, content=doc);
+        CREATE TRIGGER unrelated AFTER DELETE ON tag BEGIN INSERT OR IGNORE INTO tag VALUES (1); END;
+        CREATE TRIGGER valid BEFORE INSERT ON doc WHEN (SELECT n FROM owner WHERE id = new.owner) < 0
+        BEGIN SELECT RAISE(ABORT, 'closed'); END;
+        CREATE TRIGGER i AFTER INSERT ON doc BEGIN INSERT INTO audit(slug) VALUES (new.slug);
+        INSERT INTO inside(rowid, slug) VALUES (new.id, new.slug);
+        INSERT INTO beside(rowid, slug) VALUES (new.id, new.slug); END;
+        CREATE TRIGGER u AFTER UPDATE ON doc BEGIN UPDATE inside SET slug = new.slug WHERE rowid = new.id; END;
+        CREATE TRIGGER d AFTER DELETE ON doc BEGIN DELETE FROM inside WHERE rowid = old.id;
+        INSERT INTO beside(beside, rowid, slug) VALUES ('delete', old.id, old.slug); END;
+        INSERT INTO doc VALUES (1, 'a', 1), (2, 'b', 2), (3, 'c', 3)""")
+    other = begin(c, "DELETE FROM owner WHERE id = 3", "DELETE FROM audit WHERE id = 3")
+    for sql in ["INSERT OR IGNORE INTO doc(slug, owner) VALUES ('a', 1), ('new', 1)", "DELETE FROM owner WHERE id = 2",
+                "INSERT INTO doc(slug, owner) VALUES ('a', 1) ON CONFLICT DO UPDATE SET slug = 'z'"]:
+        at_once(c, begin, c, sql, "ROLLBACK")
+    other.run("ROLLBACK")
+    s = begin(c, "INSERT INTO tag VALUES (0)")
+    c.ok("UPDATE owner SET n = -1 WHERE id = 1")
+    with fails("SQLITE_CONSTRAINT", "closed"):
+        s.run("INSERT INTO doc(slug, owner) VALUES ('b', 1) ON CONFLICT DO UPDATE SET slug = 'z'")
+
+
+@scenario(**ALONE)
 def the_key_of_a_large_row_takes_no_memory_of_its_request(c):
     create(c, columns="k", index="(k ->> 'id')")
     s = begin(c, "INSERT INTO job(k) VALUES (json_object('id', 1, 'text', hex(zeroblob(30000000))))", "ROLLBACK")

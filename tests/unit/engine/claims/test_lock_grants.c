@@ -118,7 +118,7 @@ static void use(struct lock_grants *g, int64_t first, int64_t last, bool is_dupl
 		claim_set_add_all(&set, &one);
 		buf_fini(&one.bytes);
 	}
-	lock_grants_add_uses(g, &set, 0);
+	lock_grants_add_uses(g, &set, 0, true);
 	buf_fini(&set.bytes);
 }
 
@@ -134,6 +134,8 @@ UNIT_TEST(a_use_counts_for_its_row_and_many_count_for_their_table)
 	UNIT_EQ(is_lost(g, 2, second), false);
 	claim_set_at(&set, 0)->removes_key = true;
 	UNIT_EQ(lock_grants_find_other(g, &set, &second, true), true);
+	use(g, 10, 4000, false);
+	UNIT_EQ(is_lost(g, 2, second), false);
 	use(g, 10, 100000, false);
 	UNIT_EQ(is_lost(g, 2, second), true);
 	UNIT_EQ(lock_grants_find_other(g, &set, &second, false), false);

@@ -307,6 +307,7 @@ UNIT_TEST(an_heir_keeps_the_locks_the_waiters_and_the_writes_of_a_commit)
 	struct client *c = open_world(&w);
 	struct claim_owner heir;
 
+	c[1].owner.is_read_committed = true;
 	scheduler_note_snapshot(w.s, &c[0].owner);
 	scheduler_note_snapshot(w.s, &c[1].owner);
 	UNIT_EQ(ask(&w, &c[0], CLAIM_LOCK, 1), CLAIMS_GRANTED);
