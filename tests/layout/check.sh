@@ -80,7 +80,7 @@ master/index                   common/sql common/store common/store/adoption eng
 master/writer                  common/store/adoption
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
 master/writer                  common/feed engine/locks engine/transaction master/index
-master/writer                  engine/claims/rules engine/claims/finder engine/query/adoption
+master/writer                  engine/claims engine/claims/rules engine/claims/finder engine/query/adoption
 master/writer                  common/partition partition/participant
 replica/salvage                common/sql common/api common/wal common/store engine/query/functions engine/query
 replica                        common/api common/wal common/store engine/query common/wire replica/salvage
