@@ -11,12 +11,13 @@ NO_SHARED_LOCK = "FOR UPDATE and the writes of child rows do not delay each othe
 WAKE_ORDER = "woken sessions continue in another order that PostgreSQL also allows"
 ROW_ORDER = "a waiting statement keeps the rows that come earlier in SQLite's order"
 EARLY_TRIGGER = "SQLite runs a row's trigger before a later row fails"
+SECOND_CHECK = "PostgreSQL checks an unchanged foreign key again at the second write of its row"
 QUEUE_WAIT = "a wait for a free row that a waiting statement has not reached"
 QUEUE_REFUSAL = "NOWAIT fails for a free row that a waiting statement has not reached"
 EARLY_VIOLATION = "not reached: a statement violates a constraint in one system while it waits in the other"
 
 LISTED = (PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER,
-          ROW_ORDER, EARLY_TRIGGER)
+          ROW_ORDER, EARLY_TRIGGER, SECOND_CHECK)
 
 # `at` is an index into the history, and `expected` is PostgreSQL's Result for the session, or None if it waits.
 Difference = collections.namedtuple("Difference", "name at session expected")

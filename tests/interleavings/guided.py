@@ -9,8 +9,8 @@ import functools
 import itertools
 
 from interleavings.differences import (CLAIM_WAIT, EARLY_TRIGGER, EARLY_VIOLATION, KEPT_LOCK, PASSED_CLAIM,
-                                       QUEUE_REFUSAL, QUEUE_WAIT, ROW_ORDER, Difference, describe)
-from interleavings.footprints import combined, up_to_first_of
+                                       QUEUE_REFUSAL, QUEUE_WAIT, ROW_ORDER, SECOND_CHECK, Difference, describe)
+from interleavings.footprints import Footprint, combined, search, up_to_first_of
 from interleavings.history import CONFLICT, DEADLOCK, LOCKED, UNIQUE, VIOLATIONS
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT
 from interleavings.postgresql import is_in_cycle
@@ -121,6 +121,11 @@ class GuidedRun:
         held = footprint_of(execution for other in self.others(step).values() for execution in other.executions)
         return combined(up_to_first_of(held.locks, e.footprint, e.contents) for e in self.wanted[step.session])
 
+    def has_undone_child(self, step, other):
+        """Whether the session has written and undone a child of a parent that the other has removed."""
+        parents = self.transactions[step.session].footprint(is_undone=True).parents
+        return self.tracer.changes_reads(footprint_of(other.executions), Footprint(reads=parents))
+
     def causes_of_wait(self, step):
         """Yields each cause, with the session that it makes the step wait for."""
         wanted = self.wanted_footprint(step)
@@ -128,6 +133,8 @@ class GuidedRun:
             if self.tracer.have_conflicting_locks(wanted, transaction.footprint(is_undone=False)):
                 yield HELD_LOCK, session
             if self.tracer.have_conflicting_locks(wanted, transaction.footprint(is_undone=True)):
+                yield KEPT_LOCK, session
+            if step.statement.sql == "COMMIT" and self.has_undone_child(step, transaction):
                 yield KEPT_LOCK, session
             if self.tracer.have_conflicting_claims(wanted, footprint_of(transaction.executions)):
                 yield CLAIM_WAIT, session
@@ -187,9 +194,22 @@ class GuidedRun:
         else:
             executions = [] if actual.error else self.executions(step, actual)
             expected = self.postgresql.execute(self.skip_kept_locks(step, actual))
+            if not expected and step.statement.sql == "COMMIT" and self.checks_parent_again(step):
+                self.note(SECOND_CHECK, step, None)
+                raise Unexplained
             if expected != actual:
                 self.fail(step, actual, expected)
             self.track(step, actual, executions)
+
+    def checks_parent_again(self, step):
+        """Whether the session has written a child twice, whose parent another session has removed."""
+        account, entry = self.tracer.schema.tables
+        changes = [c for c in self.transactions[step.session].footprint(is_undone=False).changes if c.table is entry]
+        parents = [search(account, account.key, later.values(later.new, entry.extra))
+                   for earlier, later in itertools.combinations(changes, 2)
+                   if earlier.new and later.new and later.old == earlier.new]
+        return any(self.tracer.changes_reads(other.footprint(is_undone=False), Footprint(reads=parents))
+                   for other in self.others(step).values())
 
     def check_deadlock(self, step, actual):
         if is_in_cycle(step.session, self.blockers([HELD_LOCK])):
