@@ -13,10 +13,6 @@
 #define IN_USE_MS 10000
 #define CHECK_MS  10
 
-/* Replays are expected for so long after a promotion, and after each sign of a lost transaction. */
-#define NEW_TERM_MS 10000
-#define LOSS_MS     60000
-
 /* Tests set this variable to a percentage, to show that no result depends on claims. */
 #define DROP_VARIABLE "GRIZZLY_TEST_DROP_CLAIMS"
 
@@ -202,35 +198,6 @@ static bool is_dropped(struct claims *all, enum claim_step step)
 	       (step == STEP_CLAIMS_STATEMENT || !scheduler_has_seen_locks(all->scheduler));
 }
 
-/* Mutex held. */
-static bool check_replay(struct claimant *c)
-{
-	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed, c->is_read_committed))
-		return true;
-	claimant_fail_replay(c);
-	return false;
-}
-
-/* Mutex held. */
-static void note_grants(struct claimant *c)
-{
-	if (c->locks.count > 0)
-		lock_grants_add(c->all->grants, &c->locks, &c->receipt, clock_wall_us());
-}
-
-/* Mutex held. */
-static bool expects_replays(const struct claims *all)
-{
-	return clock_coarse_ms() < all->replays_until_ms;
-}
-
-/* Mutex held. A replay only repeats what its transaction has used before. */
-static void note_uses(const struct claimant *c, const struct claim_set *set)
-{
-	if (!c->serves_replay && !c->is_replaying)
-		lock_grants_add_uses(c->all->grants, set, c->receipt.holder, expects_replays(c->all));
-}
-
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();
@@ -247,7 +214,7 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	pthread_mutex_lock(&all->mutex);
 	if (has_locks || (set != NULL && is_dropped(all, step)))
 		set = &c->locks;
-	if (!check_replay(c)) {
+	if (!claimant_passes_replay_check(c)) {
 		verdict = CLAIMS_REFUSED;
 	} else if (c->role == CLAIMANT_COUNTED) { /* So nobody else can have a lock. */
 		verdict = CLAIMS_GRANTED;
@@ -259,9 +226,7 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 		c->failure = c->owner.failure;
 	}
 	if (verdict == CLAIMS_GRANTED)
-		note_grants(c);
-	if (verdict == CLAIMS_GRANTED && set != NULL)
-		note_uses(c, set);
+		claimant_note_grant(c, set);
 	claims_unlock(all);
 	free_locks(c);
 	return verdict;
@@ -322,20 +287,13 @@ void claimant_release_write_lock(struct claimant *c)
 	claims_unlock(c->all);
 }
 
-/* Mutex held. A counted write's commit has requested nothing. */
-static void note_counted_write(struct claimant *c)
-{
-	note_grants(c);
-	lock_grants_add_unknown_use(c->all->grants);
-}
-
 static void leave(struct claimant *c)
 {
 	struct claims *all = c->all;
 
 	pthread_mutex_lock(&all->mutex);
 	if (c->role == CLAIMANT_COUNTED)
-		note_counted_write(c);
+		claimant_note_counted_write(c);
 	assert(c->wait.wake == NULL);
 	all->write_lockers -= c->has_write_lock;
 	c->has_write_lock = false;
@@ -378,7 +336,7 @@ void claimant_hand_over(struct claimant *c, struct claimant *heir)
 	pthread_mutex_lock(&c->all->mutex);
 	assert(c->wait.wake == NULL);
 	if (c->role == CLAIMANT_COUNTED) {
-		note_counted_write(c);
+		claimant_note_counted_write(c);
 		inherit_counted_write(heir);
 	} else if (c->role != CLAIMANT_ABSENT) {
 		scheduler_hand_over(c->all->scheduler, &c->owner, &heir->owner);
@@ -395,7 +353,7 @@ bool claims_have_seen_locks(struct claims *all)
 	bool has_seen;
 
 	pthread_mutex_lock(&all->mutex);
-	has_seen = scheduler_has_seen_locks(all->scheduler) || expects_replays(all);
+	has_seen = scheduler_has_seen_locks(all->scheduler) || claims_await_replays(all);
 	pthread_mutex_unlock(&all->mutex);
 	return has_seen;
 }
@@ -472,85 +430,6 @@ bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint
 	has_expired = c->all->write_lock_tried_ms >= idle_since_ms + turn_ms;
 	pthread_mutex_unlock(&c->all->mutex);
 	return has_expired || (since_ms != UINT64_MAX && clock_mono_ms() >= MIN(since_ms, idle_since_ms) + turn_ms);
-}
-
-/* ---- replays of locks */
-
-/* Mutex held. */
-static void expect_replays(struct claims *all, uint64_t for_ms)
-{
-	all->replays_until_ms = MAX(all->replays_until_ms, clock_coarse_ms() + for_ms);
-	all->in_use_until_ms = MAX(all->in_use_until_ms, all->replays_until_ms);
-}
-
-void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term)
-{
-	pthread_mutex_lock(&all->mutex);
-	lock_grants_begin_term(all->grants, term, previous_term, clock_wall_us());
-	if (previous_term != 0)
-		expect_replays(all, NEW_TERM_MS);
-	pthread_mutex_unlock(&all->mutex);
-}
-
-void claims_expect_replays(struct claims *all)
-{
-	pthread_mutex_lock(&all->mutex);
-	lock_grants_note_loss(all->grants);
-	expect_replays(all, LOSS_MS);
-	pthread_mutex_unlock(&all->mutex);
-}
-
-uint64_t claims_get_term(struct claims *all)
-{
-	uint64_t term;
-
-	pthread_mutex_lock(&all->mutex);
-	term = lock_grants_term(all->grants);
-	pthread_mutex_unlock(&all->mutex);
-	return term;
-}
-
-bool claimant_must_watch_write(const struct claimant *c)
-{
-	struct claims *all = c->all;
-	bool must_watch;
-
-	pthread_mutex_lock(&all->mutex);
-	must_watch = scheduler_has_other_locker(all->scheduler, &c->owner) ||
-		     (c->role >= CLAIMANT_WRITE && expects_replays(all));
-	if (!must_watch)
-		lock_grants_add_unknown_use(all->grants);
-	pthread_mutex_unlock(&all->mutex);
-	return must_watch;
-}
-
-void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old)
-{
-	c->is_replaying = true;
-	c->replayed = *old;
-	if (c->receipt.holder == 0)
-		c->receipt.holder = old->holder;
-}
-
-void claimant_end_replay(struct claimant *c)
-{
-	c->is_replaying = false;
-}
-
-void claimant_fail_replay(struct claimant *c)
-{
-	c->failure = FAILURE_LOST;
-	claim_set_clear(&c->locks);
-}
-
-bool claimant_check_replay(struct claimant *c)
-{
-	bool is_valid;
-
-	pthread_mutex_lock(&c->all->mutex);
-	is_valid = check_replay(c);
-	pthread_mutex_unlock(&c->all->mutex);
-	return is_valid;
 }
 
 /* ---- waits */

@@ -1,4 +1,4 @@
-/* claims_priv.h - the state that claims.c and group_claims.c share. */
+/* claims_priv.h - the state that claims.c, lock_replays.c and group_claims.c share. */
 #ifndef GRIZZLY_ENGINE_CLAIMS_CLAIMS_PRIV_H
 #define GRIZZLY_ENGINE_CLAIMS_CLAIMS_PRIV_H
 
@@ -24,5 +24,12 @@ struct claims {
 void claims_unlock(struct claims *all); /* first wakes the claimants whose waits have ended */
 void claims_join_as_transaction(struct claimant *c, uint64_t label); /* mutex held; it may have joined before */
 void claimant_add_scope(struct claimant *c);                         /* to c->locks */
+
+/* ---- lock_replays.c; mutex held */
+
+bool claims_await_replays(const struct claims *all);
+bool claimant_passes_replay_check(struct claimant *c);                     /* for c->locks; false: it has failed */
+void claimant_note_grant(struct claimant *c, const struct claim_set *set); /* of c->locks and the set, if any */
+void claimant_note_counted_write(struct claimant *c);                      /* whose commit has requested nothing */
 
 #endif

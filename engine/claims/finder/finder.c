@@ -301,6 +301,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 
 	assert(f->source == NULL && f->fired == NULL);
 	f->serial++;
+	f->read_serial++;
 	f->source = c;
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
@@ -422,6 +423,7 @@ struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct qu
 	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
 	committed->has_unknown_reads |= !f->has_schema;
 	f->serial++; /* Triggers claim whole tables again, in case the caller clears them. */
+	f->read_serial++;
 	return &f->set;
 }
 

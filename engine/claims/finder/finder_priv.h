@@ -137,7 +137,7 @@ struct claim_finder {
 
 	/* For one statement or commit. */
 	uint64_t serial;
-	uint64_t naming; /* its sum with that is the mark of read_in */
+	uint64_t read_serial; /* for read_in; it also changes when named tables go to another set */
 	struct query_conn *source;
 	const struct query_statement *statement; /* NULL in a commit */
 	const struct statement *prepared;

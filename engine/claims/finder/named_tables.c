@@ -9,8 +9,8 @@ static struct schema_object *push_named(const struct claim_finder *f, struct sch
 	while (sql_token_next(&text, &token)) {
 		struct schema_object *o = claim_schema_find_token(&f->schema, &token);
 
-		if (o != NULL && o->read_in != f->serial + f->naming) {
-			o->read_in = f->serial + f->naming;
+		if (o != NULL && o->read_in != f->read_serial) {
+			o->read_in = f->read_serial;
 			o->next_named = stack;
 			stack = o;
 		}
@@ -39,9 +39,9 @@ void list_named_tables(struct claim_finder *f, struct sql_lexer text, struct cla
 	const struct claim_set claims = f->set;
 
 	f->set = *out;
-	f->naming++;
+	f->read_serial++;
 	claim_named_tables(f, text);
-	f->naming++; /* The statement has not claimed those tables. */
+	f->read_serial++; /* The statement has not claimed those tables. */
 	*out = f->set;
 	f->set = claims;
 }
