@@ -100,8 +100,8 @@ static struct scratch_query open_query(struct scratch *s, const struct claim_tab
 	(is_insert ? put_insert : put_select)(&sql, t, columns);
 	if (sql_check(&q.cursor, sql_exec(s->db, "%.*s", (int)t->scratch_sql.len, t->scratch_sql.data)))
 		sql_check(&q.cursor, sql.failed ? SQLITE_NOMEM
-						: sqlite3_prepare_v2(s->db, (const char *)sql.data, (int)sql.len,
-								     &q.cursor.stmt, NULL));
+						: sql_prepare(s->db, &q.cursor.stmt,
+							      sqlite3_mprintf("%.*s", (int)sql.len, sql.data)));
 	buf_fini(&sql);
 	return q;
 }
