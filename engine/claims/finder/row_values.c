@@ -192,6 +192,8 @@ struct row_claim *claim_reference_check(union claim_buffer *b, const struct clai
 		c->shape.key_check = KEY_CHECK_EXISTING;
 	else
 		c->shape.key_check = reference->is_deferred ? KEY_CHECK_DEFERRED : KEY_CHECK_ROWS;
+	if (c->shape.key_check == KEY_CHECK_ROWS) /* As in PostgreSQL, it also waits for a child that gets a new key. */
+		c->shape.columns |= reference->other->key;
 	return c;
 }
 

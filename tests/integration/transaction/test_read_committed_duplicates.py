@@ -258,6 +258,16 @@ def a_violation_waits_for_a_duplicate_that_is_going_away(c):
 
 
 @scenario(**ALONE)
+def a_violation_waits_for_a_child_that_gets_a_new_key(c):
+    c.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id TEXT PRIMARY KEY, p REFERENCES parent);"
+         "INSERT INTO parent VALUES (1); INSERT INTO child VALUES ('a', 1)")
+    mover = begin(c, "UPDATE child SET id = 'b'")
+    result = waiting(c, begin, c, "UPDATE parent SET id = 2", "COMMIT")
+    mover.run("DELETE FROM child", "COMMIT")
+    assert result.result().value("SELECT id FROM parent") == 2
+
+
+@scenario(**ALONE)
 def an_upsert_locks_the_duplicate_that_it_does_not_update(c):
     for condition in "0", "EXISTS (SELECT 1 FROM event)":
         create_queue(c)
