@@ -207,7 +207,7 @@ int claim_proposed_row(struct claim_finder *f, struct row_values *row)
 	const bool checks_all = f->committed == NULL || q->may_skip_rows;
 	uint64_t new_values = 0;
 
-	if (f->committed != NULL && q->is_insert)
+	if (f->committed != NULL && q->verb == VERB_INSERT)
 		new_values = complete_inserted(f, t, row);
 	else if (f->committed != NULL)
 		scratch_derive(f, t, row, 0, false);

@@ -37,7 +37,7 @@ struct probe_query {
 	uint64_t form;
 	struct schema_object *target; /* of a write; else NULL */
 	enum sql_verb verb;           /* likewise */
-	bool is_select, is_insert;
+	bool is_select;
 	bool is_coarse;    /* all tables that it names are claimed */
 	bool omits_reads;  /* likewise, but the probe also runs the rest of it */
 	bool lacks_tables; /* see claim_schema_lacks_tables(); only set at READ COMMITTED */
@@ -109,7 +109,7 @@ struct direct_rows {
 	size_t inserted, updated;
 };
 
-/* What the scans of one probe query tell of rows that SQLite may visit in another order (ties.c). */
+/* The scans of one probe query record here the tied rows, which SQLite may visit in another order (ties.c). */
 struct met_ties {
 	bool has_several, has_stopped; /* a scan with ties has found several rows; has stopped before its end */
 	uint64_t last_step;            /* counts the scans that have begun, and the sorted ones that have stopped */

@@ -176,7 +176,7 @@ void claim_silent_triggers(struct claim_finder *f, const struct probed_sql *writ
 	if (q->target->type == OBJECT_VIEW)
 		claim_triggers(f, q->target, firing);
 	else if (f->committed != NULL && q->may_omit_rows && !write->has_failed &&
-		 (write->row != NULL || !q->is_insert))
+		 (write->row != NULL || q->verb != VERB_INSERT))
 		claim_early_triggers(f, q->target, q->verb, firing.inherits_ignore);
 }
 

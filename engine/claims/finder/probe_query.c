@@ -219,7 +219,6 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 {
 	const bool is_upsert = !clause_is_empty(o->upsert);
 
-	q->is_insert = true;
 	q->omits_reads = probe_may_read_rows(o->upsert) || probe_may_read_rows(o->returning);
 	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
 	q->may_skip_update =

@@ -184,7 +184,7 @@ static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *
 	const bool may_differ = is_inexact || (q->has_limit && q->plan_count > 0);
 	struct proposed_rows *proposed = &f->proposed;
 
-	proposed->target = q->is_insert && q->may_omit_rows ? q->target : NULL;
+	proposed->target = q->verb == VERB_INSERT && q->may_omit_rows ? q->target : NULL;
 	proposed->may_skip = q->may_skip_duplicates;
 	proposed->deciding_columns = q->may_skip_update ? ALL_COLUMNS : 0;
 	proposed->has_unknown_key |= !is_complete || may_differ || q->may_replace;

@@ -139,8 +139,7 @@ bool virtual_write_may_skip(const struct schema_object *table, const struct sql_
 static uint64_t provisional_of_insert(const struct module *m, const struct sql_outline *o, bool is_clients,
 				      bool has_rowid)
 {
-	if (probe_may_read_rows(o->source) ||
-	    (!has_rowid && !clause_is_empty(o->columns) && sql_list_has_name(o->columns, &o->name)))
+	if (!has_rowid && !clause_is_empty(o->columns) && sql_list_has_name(o->columns, &o->name))
 		return ALL_COLUMNS;
 	if (has_rowid || is_clients)
 		return 0;
