@@ -11,7 +11,7 @@ from support.documents import blocks, chapter, read_document, recommended_path
 from support.driver import grizzlydb, raises, url_of
 from support.harness import scenario
 from support.local_proxy import LocalProxy
-from support.lock_replays import ADD, LOCK, TABLES, begin
+from support.lock_replays import ADD, LOCK, TABLES, begin, open_transactions
 from support.npm import client_environment, provide_clients
 
 READ_COMMITTED, PARALLEL = "/read-committed/", "/parallel/"
@@ -117,12 +117,15 @@ ADD_OTHER = "UPDATE job SET n = n + 1 WHERE id = 2"
 
 def waits_for(c, holder, path, *sqls):
     """Whether a transaction at the path waits for an open one, which is then rolled back."""
-    def count_waiters():
-        return sum(row["state"].startswith("waiting") for row in c.query("SHOW QUERIES", format="objects").rows)
+    holder_ids = open_transactions(c)  # none after a plain read at READ COMMITTED
+
+    def is_blocked():
+        """The state "waiting" is not enough, because every write has it in the writer's queue."""
+        return any(row["blocked_by"] in holder_ids for row in c.query("SHOW QUERIES", format="objects").rows)
 
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         other = thread.submit(lambda: begin(c, *sqls, path=path).commit())
-        c.wait(lambda: other.done() or count_waiters(), 20, "the transaction to wait or end")
+        c.wait(lambda: other.done() or is_blocked(), 20, "the transaction to wait or end")
         has_waited = not other.done()
         holder.rollback()
         other.result()
