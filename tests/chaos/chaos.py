@@ -136,6 +136,10 @@ class Run:
         if self.options.long_writes:
             settings["query"]["parallel_long_writes"] = True
             os.environ[long_writes.VARIABLE] = str(self.options.long_writes)
+        if self.options.path == "/":
+            # All clients wait for one write lock and probe the cluster meanwhile, with a TLS handshake for each probe.
+            # The holder's requests compete with those, and must fit into its time limit.
+            settings["query"]["turn_ms"] *= self.slow * (2 if links == "tls" else 1)
         if self.options.driver:
             settings["query"]["stream_idle_ms"] = driver_clients.STREAM_IDLE_MS * self.slow
             settings |= driver_clients.prepare(self.seed, 256 << 10)
@@ -242,8 +246,12 @@ class Run:
             self.proxies.end_faults()
         c.wait_writable(end_state.recovery_s(self.findings))
         before = [w.oks for w in workers]
-        c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
-               "every client to be served again")
+        try:
+            c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
+                   "every client to be served again")
+        finally:
+            if unserved := [w.name for w, n in zip(workers, before) if w.oks == n]:
+                print("\tnot served: %s; all errors: %s" % (", ".join(unserved), dict(self.errors)))
         c.wait_all_up(60)
         if self.proxies:
             self.proxies.await_replays()

@@ -94,6 +94,7 @@ class Proxy(Listener):
 
     def connect(self) -> socket.socket:
         far = socket.create_connection(self.far, self.timeout_s)
+        far.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # The request follows the TLS handshake at once.
         return self.tls.wrap_socket(far, server_hostname=self.far[0]) if self.tls else far
 
     def serve(self, near: socket.socket) -> None:
