@@ -2,7 +2,7 @@
 import collections
 import dataclasses
 
-from generated import calls
+from generated import calls, generated_keys, sorted_sources, virtual_tables
 from generated.queries import Index, Queries, Relation
 from generated.schema import (CLUSTER, FILLER_ID, GROUP, LOCAL, PARTITIONED, REFERENCE, REMOTE, REMOTE_GROUP,
                               Definition, Schema, Table)
@@ -15,6 +15,10 @@ TYPES = {"int": ("INTEGER",), "real": ("REAL",), "text": ("TEXT",), "any": ("",)
          "odd": ("", "", "INT", "TEXT", "REAL", "NUMERIC", "BLOB", "VARCHAR(9) COLLATE NOCASE", "FLOATING POINT")}
 # home: the site that receives the statements. places: of the four tables. cases: in a round; cheap ones get more.
 Layout = collections.namedtuple("Layout", "home places cases")
+MIGRATION_LAYOUTS = (  # These have one table, in one of the places.
+    Layout(CLUSTER, (LOCAL,), 60),
+    Layout(GROUP, (PARTITIONED, PARTITIONED, REFERENCE, LOCAL), 30),
+)
 LAYOUTS = (
     Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, LOCAL), 250),
     Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 170),
@@ -24,6 +28,7 @@ LAYOUTS = (
     Layout(GROUP, (LOCAL, REFERENCE, REMOTE, REMOTE_GROUP), 60),
     Layout(GROUP, (PARTITIONED, REFERENCE, LOCAL, REMOTE), 60),
     Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 170),
+    *MIGRATION_LAYOUTS,
 )
 FEDERATED_LAYOUTS = (
     Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 170),
@@ -37,6 +42,14 @@ TEMPORARY_TABLE = "t5"
 RANDOM_VIEW = "v4"
 
 
+def draw_names(rng, are_keywords):
+    names = {}
+    for name in ["id", "g", *KINDS, *(letter + str(i) for letter in "tvc" for i in range(10))]:
+        names[name] = keyword_name(rng, names.values()) if are_keywords else name
+    names[SECRET_TABLE] = SECRET_PREFIX + names[SECRET_TABLE]
+    return names
+
+
 class Application:
     """schema is for the databases; tables and views are the same objects for the grammar."""
 
@@ -45,7 +58,7 @@ class Application:
         self.rng = rng
         self.collation = " COLLATE NOCASE" if has_nocase else " COLLATE RTRIM"
         self.has_keyword_names = rng.random() < 0.4
-        self.schema = Schema(home, self.draw_names(), (), **surroundings)
+        self.schema = Schema(home, draw_names(rng, self.has_keyword_names), (), **surroundings)
         styles = [style for style in (QUOTES, COMMENTS, NO_SPACES) if rng.random() < 0.3]
         self.speller = Speller(rng, styles, self.schema.names)
         self.tables, self.views = [], []
@@ -56,15 +69,12 @@ class Application:
             self.add_table("t%d" % i, place)
         for i in range(3):
             self.add_view("v%d" % i)
+        for name in sorted_sources.VIEWS:
+            self.add_sorted_view(name)
         self.define(RANDOM_VIEW, "CREATE VIEW %s AS SELECT id AS c0 FROM t0 ORDER BY random() LIMIT 1" % RANDOM_VIEW)
         self.call = calls.add_objects(self, rng.choice(home_places))
-
-    def draw_names(self):
-        names = {}
-        for name in ["id", "g", *KINDS, *(letter + str(i) for letter in "tvc" for i in range(10))]:
-            names[name] = keyword_name(self.rng, names.values()) if self.has_keyword_names else name
-        names[SECRET_TABLE] = SECRET_PREFIX + names[SECRET_TABLE]
-        return names
+        generated_keys.add_table(self, rng.choice(home_places))
+        virtual_tables.add_tables(self)
 
     def spelled(self, template):
         return self.speller.spell(Statement(template)).for_sqlite[0]
@@ -154,3 +164,9 @@ class Application:
         sql, columns = Queries(self.rng, self.at(sites, self.tables), self.at(sites, self.views)).subquery(1)
         self.views.append(Relation(name, columns, []))
         self.define(name, "CREATE VIEW %s AS %s" % (name, sql))
+
+    def add_sorted_view(self, name):
+        table = self.rng.choice(self.tables)
+        queries = Queries(self.rng, self.at([self.schema.site_of(table.name)], self.tables), [])
+        self.views.append(Relation(name, sorted_sources.COLUMNS, []))
+        self.define(name, "CREATE VIEW %s AS %s" % (name, sorted_sources.select(queries, table)))

@@ -3,11 +3,10 @@ import collections
 import concurrent.futures
 import contextlib
 import dataclasses
-import itertools
 
 from generated import allowed, reference
 from generated.application import SECRET_TABLE
-from generated.case import PARALLEL, REQUEST, TRANSACTION, Finding, Script
+from generated.case import AUTOCOMMIT, PARALLEL, REQUEST, TRANSACTION, Finding, Script
 from generated.drawing import CLIENTS
 from generated.sessions import open_session, run_script
 from generated.statement import Outcome, exact
@@ -38,6 +37,22 @@ def random_value(executed):
                  if statement.shows_random and outcome.rows), 0)
 
 
+def transactions_of(executed):
+    script = executed.script
+    if script.form != AUTOCOMMIT:
+        return [executed]
+    return [Executed(dataclasses.replace(script, statements=(statement,)), (outcome,))
+            for statement, outcome in zip(script.statements, executed.outcomes)]
+
+
+def committed_sql(order):
+    """Yields the successful writes of each transaction."""
+    for script, outcomes in (transaction for executed in order for transaction in transactions_of(executed)):
+        sqls = tuple(s.with_literals for s, o in zip(script.statements, outcomes) if s.written_table and not o.error)
+        if sqls and (script.form != TRANSACTION or script.end == "COMMIT"):
+            yield sqls
+
+
 class Checker:
     """schema has the rows that the sites should have now, and image is the same database for SQLite."""
 
@@ -48,7 +63,7 @@ class Checker:
         self.executed, self.refusals, self.stored = [], [], {}  # of the last case
 
     def install(self, schema):
-        self.image = reference.image_of(schema.create(has_places=False, has_indexes=False))
+        self.image = reference.image_of(schema, schema.create(has_places=False, has_indexes=False))
         self.schema = None
         self.sites.install(schema)
         self.schema, self.home, self.prefixes = schema, self.sites[schema.home], schema.prefixes(self.sites.addresses)
@@ -110,32 +125,43 @@ class Checker:
                 compare_outcomes(executed, outcomes)
             return
         self.stored = self.sites.contents(written_sites)
-        image, contents = self.serial_result(schema, self.image, reference.SIMPLE)
+        if schema.history:  # A wrong index then shrinks to the statement that has made it.
+            self.sites.check_integrity()
+        image, contents, order = self.serial_result(schema, self.image, reference.SIMPLE)
         if schema.has_feed and schema.home in written_sites:
             compare_contents("wrong rows from the feed", contents, self.home.followed_contents(schema.at(schema.home)))
-        self.schema, self.image = schema.with_rows(contents) if written_sites else schema, image
+        self.schema, self.image = schema.after(committed_sql(order), contents) if written_sites else schema, image
 
     def serial_result(self, schema, image, planner):
-        """The image and the rows after the first order of the scripts that explains the last case."""
+        """The image and the rows after the first order of the transactions that explains the last case; that order."""
         findings = []
-        for order in itertools.permutations(self.executed):
-            try:
-                return self.replay(order, schema, image, planner)
-            except Finding as finding:
-                if finding.kind == "wrong error" and "constraint" not in (finding.actual.error or "constraint"):
-                    raise  # No order explains it.
-                findings.append(finding)
-        if len(findings) > 1:
-            raise Finding("no serial order gives these results", findings[0].expected, findings[0].actual)
-        raise findings[0]
 
-    def replay(self, order, schema, image, planner):
-        for executed in order:
-            outcomes, image = reference.run(image, executed.script, planner, random_value(executed))
-            compare_outcomes(executed, outcomes)
-        contents = reference.contents(image, schema)
-        compare_contents("wrong stored rows", contents, self.stored)
-        return image, contents
+        def results(image, clients, order):
+            """clients: the transactions that each has left."""
+            try:
+                if order:
+                    outcomes, image = reference.run(image, order[-1].script, planner, random_value(order[-1]))
+                    compare_outcomes(order[-1], outcomes)
+                if not any(clients):
+                    contents = reference.contents(image, schema)
+                    compare_contents("wrong stored rows", contents, self.stored)
+                    yield image, contents, order
+            except Finding as finding:
+                findings.append((len(order), finding))
+                return
+            for i, left in enumerate(clients):
+                if left:
+                    yield from results(image, [*clients[:i], left[1:], *clients[i + 1:]], [*order, left[0]])
+
+        is_concurrent = len(self.executed) > 1
+        clients = list(map(transactions_of, self.executed)) if is_concurrent else [self.executed]
+        if result := next(results(image, clients, []), None):
+            return result
+        _, finding = max(findings, key=lambda pair: pair[0])
+        is_other_error = finding.kind == "wrong error" and "constraint" not in (finding.actual.error or "constraint")
+        if is_concurrent and not is_other_error:
+            raise Finding("no serial order gives these results", finding.expected, finding.actual)
+        raise finding
 
     # ---- locks
 

@@ -3,7 +3,8 @@ import copy
 import dataclasses
 import re
 
-from generated import calls, locking_reads, reference, token_edges, writes
+from generated import (calls, generated_keys, locking_reads, reference, sorted_sources, token_edges, virtual_tables,
+                       writes)
 from generated.application import SECRET_TABLE, TEMPORARY_TABLE
 from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
                             REQUEST, TRANSACTION, WAYS, WAYS_WITH_PATH, Script)
@@ -16,6 +17,7 @@ from generated.statement import Statement
 
 PARTITIONS = CLIENTS = 3
 DEFIANT = 0.04  # the share of scripts that ignore what the manual says is refused
+SORTED = 0.06  # the share of statements that rely on the order of a subquery
 INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FROM %s WHERE",
            "SELECT id FROM %s ORDER BY 2", "SELECT json('{' || count(*)) FROM %s", "SELECT 1 FROM %s WHERE count(*)")
 
@@ -98,9 +100,13 @@ class Drawing:
         targets = self.targets(queries) or queries.tables
 
         def write():
-            return writes.write(queries, self.rng.choice(targets))
+            draw = sorted_sources.update if queries.tables[1:] and self.chance(SORTED) else writes.write
+            return draw(queries, self.rng.choice(targets))
 
-        return [self.chosen(queries, write if self.chance(write_share) else queries.read) for _ in range(count)]
+        def read():
+            return sorted_sources.read(queries) if self.chance(SORTED) else queries.read()
+
+        return [self.chosen(queries, write if self.chance(write_share) else read) for _ in range(count)]
 
     # ---- the kinds of cases; each returns its scripts
 
@@ -144,6 +150,17 @@ class Drawing:
         call = self.application.call if place else self.rng.choice(calls.CALLS)
         script = dataclasses.replace(script, spelling=script.spelling + (place,) * bool(place))
         return [self.filled(script, calls.script(queries, self.targets(queries), call, place))]
+
+    def new_keys(self, script=None):
+        """A given script runs beside others."""
+        is_alone, script = script is None, script or self.empty_script()
+        place = self.schema.table(generated_keys.TABLE).place
+        queries = self.queries(script, REMOTE_PLACES if place != LOCAL else ())
+        return [self.filled(script, generated_keys.script(queries, place, is_alone))]
+
+    def virtual_table(self, script=None):
+        script = script or self.empty_script()
+        return [self.filled(script, virtual_tables.script(self.queries(script)))]
 
     def with_temporary_table(self, script):
         """Begins the script with a temporary table, which may hide a stored one."""
@@ -193,8 +210,8 @@ class Drawing:
     def concurrent_script(self):
         script = self.empty_script(forms=(REQUEST, TRANSACTION) if self.chance(0.5) else [REQUEST])
         script = dataclasses.replace(script, end="COMMIT")
-        if self.chance(0.1):
-            script, = self.hidden_call(script)
+        if self.chance(0.3):
+            script, = self.rng.choice((self.hidden_call, self.new_keys, self.virtual_table))(script)
             return self.concurrent_script() if script.statements[-1].shows_random else script
         queries = self.queries(script)
         target = self.rng.choice(self.targets(queries)[:2] or self.application.tables[:1])
@@ -212,13 +229,14 @@ class Drawing:
 
     def scripts(self):
         kinds = {self.reads: 42, self.reads_and_writes: 24, self.hidden_call: 6, self.temporary_table: 4,
-                 self.edges_of_tokens: 3, self.row_locks: 12, self.concurrent_writes: 9}
+                 self.edges_of_tokens: 3, self.row_locks: 12, self.concurrent_writes: 10, self.new_keys: 4,
+                 self.virtual_table: 5}
         return self.rng.choices(list(kinds), kinds.values())[0]()
 
     def scripts_with_kill(self):
         """The proxy and the driver hide a kill at any moment. Other clients meet it after their last response."""
         kind = self.rng.choice((self.reads_and_writes, self.reads_and_writes, self.hidden_call, self.hidden_call,
-                                self.temporary_table, self.concurrent_writes))
+                                self.temporary_table, self.concurrent_writes, self.new_keys, self.virtual_table))
         scripts = kind()
         for _ in range(3):
             scripts = scripts if scripts[0].way in (PROXY, DRIVER) else kind()

@@ -13,6 +13,11 @@ FILTERS = ("{0} >= {2} AND {0} < {3}", "substr({0}, «1», «1») = {2}", "coale
            "{0} LIKE {2} || '%'", "CASE {0} WHEN {2} THEN {1} AND 1 ELSE 1 END", "({0} > {2}) IS NOT TRUE", "{0}",
            "iif({0} > {2}, {1}, {3})", "({0} <> {2} AND {1} IS NOT {3})", "{0} BETWEEN {2} AND {3} = «0»",
            "typeof({0}) = typeof({2})")
+# {0} is a key of the remote table, and {1} and {2} are terms of the other table.
+LOOKUPS = {"int": ("{0} BETWEEN {1} AND {1} + «2»", "{0} > {1} - «2» AND {0} <= {1}", "{0} = {1} + «1»",
+                   "{0} IN ({1}, {2})", "({0} = {1} OR {0} = {2})"),
+           "text": ("{0} BETWEEN {1} AND {1} || 'b'", "{0} >= {1} AND {0} < lower({2})", "{0} = lower({1})",
+                    "{0} IN ({1}, {2})")}
 
 
 class FederatedQueries(Queries):
@@ -23,6 +28,9 @@ class FederatedQueries(Queries):
 
     def remote_table(self):
         return self.rng.choice([table for table in self.tables if table.name in self.sites] or self.tables)
+
+    def preferred_table(self):
+        return self.remote_table()
 
     @contextlib.contextmanager
     def at_one_site(self):
@@ -154,9 +162,19 @@ class FederatedQueries(Queries):
                                         self.order(term.sql for term in terms), self.limit())
         return Statement(self.with_ctes(sql), sorted_columns=len(terms), is_limited=True)
 
+    def lookup(self):
+        """A join by a period or a computed key, as in a report."""
+        outer, remote = self.source(0), self.aliased(self.remote_table())
+        key = self.term_of([remote], self.rng.choice(("int", "int", "text")))
+        terms = [self.term_of([outer], key.kind if self.chance(0.8) else None).sql for _ in range(2)]
+        return Statement(self.with_ctes("SELECT count(*), sum(%s.id) FROM %s %s %s ON %s" % (
+            remote.alias, outer.sql, self.rng.choice(("JOIN", "JOIN", "LEFT JOIN")), remote.sql,
+            self.rng.choice(LOOKUPS[key.kind]).format(key.sql, *terms))))
+
     def totals(self):
         return Statement(self.compound()[0])
 
     def read(self):
-        kinds = {super().read: 60, self.annotated: 15, self.remote_page: 14, self.unqualified: 7, self.totals: 4}
+        kinds = {super().read: 60, self.annotated: 15, self.remote_page: 14, self.unqualified: 7, self.totals: 4,
+                 self.lookup: 8}
         return self.rng.choices(list(kinds), kinds.values())[0]()

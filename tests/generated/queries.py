@@ -57,6 +57,9 @@ class Queries:
         yield
         self.tables, self.views = tables, views
 
+    def preferred_table(self):
+        return self.rng.choice(self.tables)
+
     # ---- expressions
 
     def constant(self, column):

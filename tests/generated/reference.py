@@ -5,6 +5,7 @@ import contextlib
 import ctypes
 import sqlite3
 
+from generated import functions
 from generated.case import REQUEST, TRANSACTION
 from generated.statement import Outcome
 
@@ -15,6 +16,7 @@ ROWS_MAX = 500
 LIBRARY = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
 ENTRY_POINT = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p)
 
+Image = collections.namedtuple("Image", "pages has_extension")
 # How SQLite plans: the optimizations that are off, and further PRAGMAs.
 Planner = collections.namedtuple("Planner", "off pragmas")
 SIMPLE = Planner(FAULTY_OPTIMIZATIONS, "PRAGMA automatic_index = OFF")
@@ -24,7 +26,7 @@ class TooExpensive(Exception):
     """Its argument is the statement."""
 
 
-def connect(image=None, planner=SIMPLE):
+def connect(image=Image(None, False), planner=SIMPLE):
     @ENTRY_POINT
     def on_open(handle, _message, _api):
         return LIBRARY.sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, ctypes.c_void_p(handle), planner.off)
@@ -34,8 +36,9 @@ def connect(image=None, planner=SIMPLE):
         db = sqlite3.connect(":memory:", isolation_level=None, cached_statements=0)
     finally:
         LIBRARY.sqlite3_cancel_auto_extension(on_open)
-    if image:
-        db.deserialize(image)
+    functions.install(db, image.has_extension)
+    if image.pages:
+        db.deserialize(image.pages)
     db.executescript("PRAGMA foreign_keys = ON; PRAGMA temp_store = MEMORY;" + planner.pragmas)
     return contextlib.closing(db)
 
@@ -48,10 +51,10 @@ def is_valid(sql):
             return False
 
 
-def image_of(sqls):
-    with connect() as db:
+def image_of(schema, sqls):
+    with connect(Image(None, schema.has_extension)) as db:
         db.executescript(";\n".join(["PRAGMA user_version = 0", *sqls]))
-        return db.serialize()
+        return Image(db.serialize(), schema.has_extension)
 
 
 def contents(image, schema):
@@ -87,4 +90,4 @@ def run(image, script, planner=SIMPLE, random_value=0):
                 return outcomes[-1:] * len(script.statements), image
         if db.in_transaction:
             db.execute(script.end if script.form == TRANSACTION else "COMMIT")
-        return outcomes, db.serialize() if script.written_tables else image
+        return outcomes, image._replace(pages=db.serialize()) if script.written_tables else image

@@ -1,15 +1,17 @@
 """A round is one seed: a schema, and the cases that run on it one after the other."""
 import collections
+import pathlib
 import random
 import sqlite3
 from dataclasses import replace
 
 from generated import reference
-from generated.application import LAYOUTS, Application
+from generated.application import LAYOUTS, MIGRATION_LAYOUTS, Application
 from generated.case import Case, Finding
 from generated.checks import Checker
 from generated.coverage import Coverage
 from generated.drawing import Drawing
+from generated.migration_drawing import MigratedApplication, MigrationDrawing
 from generated.schema import GROUP
 from generated.shrinking import Shrinker, signature
 from generated.verdict import excuse
@@ -22,10 +24,12 @@ ADOPTED = "adopted writes"
 def draw_application(seed, layouts=LAYOUTS):
     rng, layout = random.Random(seed), layouts[seed % len(layouts)]
     cycle = seed // len(layouts) % 4  # Each layout soon meets the statistics and the feed.
+    surroundings = {"has_feed": cycle == 1 or rng.random() < 0.15, "has_long_writes": seed % 7 in (0, 2, 4),
+                    "has_group_claims": layout.home != GROUP or rng.random() < 0.7}
+    if layout in MIGRATION_LAYOUTS:
+        return MigratedApplication(rng, layout, has_extension=seed % 3 > 0, **surroundings)
     return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
-                       has_feed=cycle == 1 or rng.random() < 0.15,
-                       has_group_claims=layout.home != GROUP or rng.random() < 0.7,
-                       has_long_writes=seed % 5 in (2, 4))
+                       **surroundings)
 
 
 class Rounds:
@@ -38,6 +42,8 @@ class Rounds:
 
     def run(self, seed, application, drawing_class=Drawing):
         """Yields the shrunk script of each new finding."""
+        if isinstance(application, MigratedApplication):
+            drawing_class = MigrationDrawing
         drawing, self.schema = drawing_class(application.rng, application), application.schema
         for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
             if draw == drawing.scripts_with_kill:  # The next master counts from 0.
@@ -49,6 +55,11 @@ class Rounds:
             seeds.append(seed)
             if len(seeds) <= self.shrunk_max and seeds.count(seed) == 1:
                 yield "-- seed %d\n%s" % (seed, Shrinker(self.checker, case, finding).run())
+        try:
+            self.checker.sites.check_integrity()
+        except Finding as finding:
+            self.seeds_of_findings[signature(finding)].append(seed)
+            yield "-- seed %d\n-- %s" % (seed, finding)
 
     def count_adoptions(self):
         counts = outcomes(self.checker.sites[self.schema.home].first)
@@ -88,8 +99,12 @@ class Rounds:
             self.counts["statements with SQLite's error"] += sum(bool(o.error) for o in executed.outcomes)
         return None
 
+    def count_online_builds(self):
+        return sum(pathlib.Path(path).read_bytes().count(b"is built beside other writes")
+                   for path in self.checker.sites.ctx.logs())
+
     def summary(self):
-        return "\n".join(["SQLite " + sqlite3.sqlite_version,
+        return "\n".join(["SQLite " + sqlite3.sqlite_version, "%8d online index builds" % self.count_online_builds(),
                           *("%8d %s" % (count, name) for name, count in sorted(self.counts.items())),
                           *("%8d FOUND: %s %s, seeds %s" % (len(seeds), kind, text, sorted(set(seeds))[:8])
                             for (kind, _, text), seeds in self.seeds_of_findings.items()),

@@ -12,17 +12,31 @@ import tempfile
 sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
-from generated.application import FEDERATED_LAYOUTS, LAYOUTS  # noqa: E402
+from generated.application import FEDERATED_LAYOUTS, LAYOUTS, MIGRATION_LAYOUTS  # noqa: E402
 from generated.drawing import Drawing, FederatedDrawing  # noqa: E402
+from generated.fetches import Fetches  # noqa: E402
 from generated.rounds import FEDERATED, Rounds, draw_application  # noqa: E402
 from generated.sites import Sites  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
+from support.releases import release  # noqa: E402
+
+
+def compare_fetches(ctx, options):
+    fetches, losses = Fetches(ctx, release(ctx, options.beside)), 0
+    for seed in range(options.seed, options.seed + options.rounds):
+        for report in fetches.run(seed):
+            print(report + "\n", flush=True)
+            losses += 1
+    print("\n".join("%8d %s" % (count, name) for name, count in [*fetches.counts.items(), ("losses", losses)]))
+    return 1 if losses else 0
 
 
 def run(ctx, options):
     rounds = Rounds(Sites(ctx), options.shrink)
     layouts, drawing, seeds = LAYOUTS, Drawing, range(options.seed, options.seed + options.rounds)
+    if options.migrations:
+        layouts = MIGRATION_LAYOUTS
     if options.federated:
         layouts, drawing = FEDERATED_LAYOUTS, FederatedDrawing
         seeds = itertools.takewhile(lambda _: rounds.counts[FEDERATED] < options.federated,
@@ -44,10 +58,13 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--seed", type=int, default=1, help="of the first round (1)")
-    length = parser.add_mutually_exclusive_group()
-    length.add_argument("--rounds", type=int, default=1, help="each has one schema and about 800 statements (1)")
-    length.add_argument("--federated", type=int, metavar="COUNT",
-                        help="draw statements with remote tables, and run rounds until so many have been compared")
+    parser.add_argument("--rounds", type=int, default=1, help="each has one schema and about 600 statements (1)")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--federated", type=int, metavar="COUNT",
+                      help="draw statements with remote tables, and run rounds until so many have been compared")
+    mode.add_argument("--migrations", action="store_true", help="run only the rounds in which the schema changes")
+    mode.add_argument("--beside", metavar="REVISION",
+                      help="compare the rows and requests of federated reads with those of that commit instead")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()
@@ -55,7 +72,7 @@ def main():
     ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-generated-"),
                   build_sanitizer(build_dir))
     try:
-        return run(ctx, options)
+        return compare_fetches(ctx, options) if options.beside else run(ctx, options)
     finally:
         crash = ctx.find_crash()
         remove_directory(ctx.directory)

@@ -25,10 +25,13 @@ class Table:
     # Filler rows shape the statistics, and are then deleted. So the plans are those of large tables, but run quickly.
     filler_count: int = 0
     filler: dict = None  # the expression for each column
+    module: str = None  # of a virtual table
+    generated_key: str = None  # "" or " AUTOINCREMENT" if the database chooses each id, which is then not compared
 
     @property
     def stored_columns(self):
-        return [name for name, declaration in self.columns.items() if " AS " not in declaration]
+        return [name for name, declaration in self.columns.items()
+                if " AS " not in declaration and (name != "id" or self.generated_key is None)]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,6 +44,8 @@ class Schema:
     has_feed: bool = False
     has_group_claims: bool = True
     has_long_writes: bool = False
+    has_extension: bool = False
+    history: tuple = ()  # of a MigratedSchema: the SQL of each transaction since the tables were created
 
     def table(self, name):
         return next((table for table in self.tables if table.name == name), None)
@@ -71,7 +76,8 @@ class Schema:
     def parts(self):
         return {site: self.at(site) for site in dict.fromkeys(self.site_of(table.name) for table in self.tables)}
 
-    def with_rows(self, contents):
+    def after(self, transactions, contents):
+        """The database that these transactions have left, with these rows."""
         return dataclasses.replace(self, tables=tuple(dataclasses.replace(table, rows=tuple(
             dict(zip(table.stored_columns, row)) for row in contents[table.name])) for table in self.tables))
 
@@ -82,8 +88,11 @@ class Schema:
 
     def create_table(self, table):
         parts = [("%s %s" % (self.spelled(name), declaration)).strip() for name, declaration in table.columns.items()]
-        return "CREATE TABLE %s(%s, PRIMARY KEY(%s))%s" % (
-            self.spelled(table.name), ", ".join(parts), self.spelled(*table.key), table.options)
+        if table.module:
+            return "CREATE VIRTUAL TABLE %s USING %s(%s)" % (self.spelled(table.name), table.module, ", ".join(parts))
+        key = self.spelled(*table.key) + (table.generated_key or "")
+        return "CREATE TABLE %s(%s, PRIMARY KEY(%s))%s" % (self.spelled(table.name), ", ".join(parts), key,
+                                                           table.options)
 
     def placement(self, table):
         return "ALTER TABLE %s %s" % (self.spelled(table.name), "COPY TO ALL PARTITIONS" if table.place == REFERENCE
@@ -91,7 +100,8 @@ class Schema:
 
     def insert_rows(self, table):
         rows = ("(%s)" % ", ".join(literal(row[name]) for name in table.stored_columns) for row in table.rows)
-        return "INSERT INTO %s VALUES %s" % (self.spelled(table.name), ", ".join(rows))
+        return "INSERT INTO %s(%s) VALUES %s" % (self.spelled(table.name), self.spelled(*table.stored_columns),
+                                                 ", ".join(rows))
 
     def select_rows(self, table):
         return "SELECT %s FROM %s" % (self.spelled(*table.stored_columns), self.spelled(table.name))
@@ -103,6 +113,10 @@ class Schema:
         return [*map(self.create_table, tables), *map(self.placement, placed),
                 *(self.insert_rows(table) for table in self.tables if table.rows),
                 *(d.statement.for_sqlite[0] for d in self.definitions if has_indexes or d.name[0] != "i")]
+
+    def requests(self):
+        """create(), as it is sent to Grizzly."""
+        return [self.create()]
 
     def fill(self):
         return ["WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series LIMIT %d) "
@@ -120,3 +134,20 @@ class Schema:
     def drop(self):
         return [*("DROP VIEW " + self.spelled(d.name) for d in reversed(self.definitions) if d.name[0] == "v"),
                 *("DROP TABLE " + self.spelled(table.name) for table in reversed(self.tables))]
+
+
+class MigratedSchema(Schema):
+    """Its tables have their first definitions. A dump would lose how each row and index was written."""
+
+    def after(self, transactions, contents):
+        return dataclasses.replace(self, history=(*self.history, *transactions))
+
+    def select_rows(self, table):
+        return "SELECT * FROM " + self.spelled(table.name)
+
+    def create(self, has_places=True, has_indexes=True):
+        """It always has its indexes, because they are constraints, and decide whether DDL fails."""
+        return super().create(has_places) + [sql for transaction in self.history for sql in transaction]
+
+    def requests(self):
+        return [super().create(), *self.history]

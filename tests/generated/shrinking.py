@@ -107,6 +107,7 @@ def simpler_schemas(schema):
     yield replace(schema, has_feed=False)
     yield replace(schema, has_group_claims=True)
     yield replace(schema, has_long_writes=False)
+    yield replace(schema, has_extension=False)
     yield from (replace(schema, definitions=rest) for rest in without_parts(schema.definitions))
     yield from (replace(schema, tables=t) for t in with_each(schema.tables, lambda t: [replace(t, place=LOCAL)]))
 
@@ -134,6 +135,7 @@ def shorter_views(definition):
 
 PASSES = (
     lambda case: (replace(case, scripts=rest) for rest in without_parts(case.scripts) if rest),
+    lambda case: (replace(case, schema=replace(case.schema, history=h)) for h in without_parts(case.schema.history)),
     lambda case: with_each_script(case, simpler_scripts),
     lambda case: [replace(case, schema=replace(case.schema, has_statistics=False, has_feed=False))],
     lambda case: [without_unused(case)],
@@ -156,8 +158,11 @@ class Shrinker:
 
     def errors_of(self, case):
         if self.images[0] is not case.schema:
-            self.images = case.schema, reference.image_of(case.schema.create(has_places=False))
-        return {None} | {o.error for script in case.scripts for o in reference.run(self.images[1], script)[0]}
+            self.images = case.schema, reference.image_of(case.schema, case.schema.create(has_places=False))
+        runs = [reference.run(self.images[1], script) for script in case.scripts]
+        for _, image in runs:
+            reference.contents(image, case.schema)  # It fails if half of a migration has lost a table.
+        return {None} | {outcome.error for outcomes, _ in runs for outcome in outcomes}
 
     def finding_of(self, case):
         """SQLite rejects most candidates, which is much quicker than running them."""

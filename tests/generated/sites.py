@@ -3,13 +3,15 @@ import os
 import sqlite3
 import string
 
+from generated import functions
 from generated.application import SECRET_PREFIX
 from generated.case import Finding
 from generated.drawing import PARTITIONS
-from generated.schema import CLUSTER, GROUP, REMOTE, REMOTE_GROUP
+from generated.schema import CLUSTER, GROUP, REMOTE, REMOTE_GROUP, MigratedSchema, Schema
 from support import feed, long_writes, tokens
 from support.feed_copy import Copy
 from support.group import Group, address
+from support.harness import build_preloaded
 from support.local_proxy import LocalProxy
 from support.protocols import json_rows
 
@@ -19,12 +21,29 @@ SETTINGS = {
     "query": {"group_claims": True},
     "heartbeat": {"interval_ms": 250, "misses": 40, "stall_ms": 60000},  # Only a kill may cause a failover.
 }
+ONLINE_DROP_BYTES = 16 << 20  # A database of this size drops its indexes online.
+
+
+def library(ctx, name):
+    path = os.path.join(ctx.directory, name + ".so")
+    if not os.path.exists(path):
+        build_preloaded(os.path.join(os.path.dirname(__file__), name + ".c"), path)
+    return path
+
+
+def environment_for(ctx, schema):
+    """With long writes, all writes count as long, so that a finding repeats."""
+    environment = ctx.environment() | {long_writes.VARIABLE: "100"}
+    if isinstance(schema, MigratedSchema):
+        environment["LD_PRELOAD"] = library(ctx, "slow_index") + ":" + environment.get("LD_PRELOAD", "")
+        environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"
+    return environment
 
 
 class Site:
-    def __init__(self, ctx, partitions, replicas=0, settings=None):
+    def __init__(self, ctx, partitions, replicas=0, settings=None, first=None):
         """Only the first partition has replicas."""
-        self.first = ctx.cluster(replicas=replicas, settings=SETTINGS | (settings or {})).start()
+        self.first = first or ctx.cluster(replicas=replicas, settings=SETTINGS | (settings or {})).start()
         self.group = Group(ctx, partitions, settings=SETTINGS | (settings or {}), first=self.first)
         self.clusters = self.group.clusters
         self.admin = self.first.client()
@@ -50,17 +69,23 @@ class Home(Site):
         self.proxy = LocalProxy(self.first)
         self.replica = self.first.replicas()[0]
         self.copy = None
-        self.has_group_claims, self.has_long_writes = True, False
+        self.has_group_claims, self.started_for = True, (Schema, False, False)
+        if partitions == 1:
+            self.run(["CREATE TABLE ballast AS SELECT zeroblob(%d) FROM generate_series(1, 16)" %
+                      (ONLINE_DROP_BYTES // 16), "DROP TABLE ballast"])
 
-    def set_long_writes(self, value):
-        """The setting needs a restart. With it, all writes count as long, so that a finding repeats."""
-        if value == self.has_long_writes:
+    def restart_for(self, schema):
+        needs = type(schema), schema.has_long_writes, schema.has_extension
+        if needs == self.started_for:
             return
+        self.started_for, ctx = needs, self.first.ctx
         for c in self.clusters.values():
             c.stop()
-            c.config["query"]["parallel_long_writes"] = self.has_long_writes = value
+            c.config["query"]["parallel_long_writes"] = schema.has_long_writes
+            c.config["sql"] = {"extensions": [library(ctx, "extension")] if schema.has_extension else []}
             c.write_config()
-            long_writes.force(c, 100).start()
+            c.environment = lambda: environment_for(ctx, schema)
+            c.start()
         self.await_recovery()
 
     def set_group_claims(self, value):
@@ -69,23 +94,25 @@ class Home(Site):
                 tokens.reload_with(c, query=c.config["query"] | {"group_claims": value})
         self.has_group_claims = value
 
-    def set_feed(self, is_on):
+    def set_feed(self, is_on, has_extension):
         """The site must have no tables."""
         if is_on != bool(self.copy):
             self.admin.query("START FEED" + " ON ALL PARTITIONS" * (len(self.clusters) > 1) if is_on
                              else "STOP FEED").must()
         self.copy = Copy() if is_on else None
         if is_on:
+            functions.install(self.copy.db, has_extension)
             self.copy.apply(feed.changes(self.admin)[-1])
 
     def followed_contents(self, schema):
-        """The rows that a consumer of the feed has."""
+        """The rows that a consumer of the feed has. Virtual tables make no events."""
         for line in feed.changes(self.admin, after=self.copy.id):
             try:
                 self.copy.apply(line)
             except (AssertionError, sqlite3.Error) as error:
                 raise Finding("an event of the feed", line, error) from None
-        return {table.name: self.copy.db.execute(schema.select_rows(table)).fetchall() for table in schema.tables}
+        return {table.name: self.copy.db.execute(schema.select_rows(table)).fetchall()
+                for table in schema.tables if not table.module}
 
     def await_replica(self, client):
         client.query("SELECT 1", consistency="session", min_lsn=self.admin.query("SELECT 1").must()["lsn"]).must()
@@ -121,12 +148,13 @@ class Sites(dict):
         while self.created:
             site, part = self.created.popitem()
             self[site].first.ok(";".join(part.drop() + ["DROP TABLE IF EXISTS sqlite_stat1"] * part.has_statistics))
-        self[schema.home].set_long_writes(schema.has_long_writes)
-        self[schema.home].set_feed(schema.has_feed)
+        self[schema.home].restart_for(schema)
+        self[schema.home].set_feed(schema.has_feed, schema.has_extension)
         self[schema.home].set_group_claims(schema.has_group_claims)
         for site, part in schema.parts().items():
-            self[site].run(part.create())
-            self.created[site] = part
+            for sqls in part.requests():
+                self[site].run(sqls)
+                self.created[site] = part
             self.analyze(self[site], part)
 
     def analyze(self, site, part):
@@ -139,3 +167,10 @@ class Sites(dict):
     def contents(self, sites):
         return {table.name: rows for site, part in self.created.items() if site in sites
                 for table, rows in zip(part.tables, self[site].run(list(map(part.select_rows, part.tables))))}
+
+    def check_integrity(self):
+        """In a group, the PRAGMA checks all partitions."""
+        for site in self.created:
+            rows, = self[site].run(["PRAGMA integrity_check"])
+            if [list(row) for row in rows] != [["ok"]]:
+                raise Finding("integrity_check has failed", "ok", rows)

@@ -15,18 +15,22 @@ REVERSED = Planner(FAULTY_OPTIMIZATIONS, reference.SIMPLE.pragmas + "; PRAGMA re
 WITHOUT_CONSTANT_PROPAGATION = Planner(FAULTY_OPTIMIZATIONS | 0x8000, reference.SIMPLE.pragmas)
 
 
-def other_plans(schema, statistics):
+def local_plans(schema, statistics):
     """Yields images with indexes, and planners. statistics: SQL that gives SQLite those of the nodes."""
-    indexed = reference.image_of(schema.create(has_places=False))
+    indexed = reference.image_of(schema, schema.create(has_places=False))
     yield indexed, ORDINARY
     yield indexed, Planner(FAULTY_OPTIMIZATIONS - DISTINCT_OPTIMIZATIONS, "")
     if statistics:
-        yield reference.image_of(schema.create(has_places=False) + statistics), ORDINARY
+        yield reference.image_of(schema, schema.create(has_places=False) + statistics), ORDINARY
+
+
+def other_plans(schema, statistics):
+    yield from local_plans(schema, statistics)
     if any(table.place != LOCAL for table in schema.tables):  # Such a table has other costs, and so other join orders.
         for table, rows in itertools.product(schema.tables, (1, 100, 10 ** 9)):
             size = "INSERT INTO sqlite_stat1 VALUES (%s, NULL, '%d')" % (literal(schema.names[table.name]), rows)
             create = schema.create(has_places=False, has_indexes=False)
-            yield reference.image_of([*create, "ANALYZE sqlite_schema", size]), ORDINARY
+            yield reference.image_of(schema, [*create, "ANALYZE sqlite_schema", size]), ORDINARY
 
 
 def text_with_views(schema, statement):

@@ -4,6 +4,8 @@ import dataclasses
 import functools
 import re
 
+from generated.values import literal
+
 WORD, TABLE, QUALIFIER, PARAMETER, LOCK = "word", "table", "qualifier", "parameter", "lock"
 ADDRESS = re.compile(r"127[.\d]+:\d+@")
 
@@ -44,6 +46,7 @@ class Statement:
     locked_table: str = None  # The result begins with the keys of locked rows of this table.
     shows_random: bool = False  # The result is the value that random() has had in this script.
     is_arbitrary: bool = False  # SQL does not even define the number of rows.
+    relies_on_inner_order: bool = False  # The result depends on the ORDER BY of a subquery in FROM.
 
     def with_tokens(self, tokens):
         return dataclasses.replace(self, tokens=tuple(tokens), template="".join(token.template for token in tokens))
@@ -56,6 +59,14 @@ class Statement:
     @functools.cached_property
     def for_sqlite(self):
         return self.render({}, has_locks=False)
+
+    @property
+    def with_literals(self):
+        return "".join((" %s " % literal(t.value) if t.kind == PARAMETER else t.text) + t.gap for t in self.tokens)
+
+    @property
+    def is_ddl(self):
+        return self.template.startswith(("CREATE", "ALTER", "DROP"))
 
     def for_grizzly(self, prefixes):
         is_same = not self.locked_table and self.tables.isdisjoint(prefixes)
@@ -93,7 +104,7 @@ class Statement:
         names = [ADDRESS.sub("", name) if self.quoted_addresses else name for name in actual.columns]
         if list(expected.columns) != names:
             return "column names"
-        if self.written_table and actual.changes not in (None, expected.changes):
+        if self.written_table and not self.is_ddl and actual.changes not in (None, expected.changes):
             return "count of changes"
         return None
 

@@ -1,9 +1,12 @@
 """Tells Grizzly's faults from those of SQLite."""
+import dataclasses
+
 from generated import reference, sqlite_faults
 from generated.case import Finding
 
 UNDEFINED = "undefined: the result depends on the order of a scan"
 UNDEFINED_ERROR = "undefined: SQLite raises the error for a value that no row has"
+UNDEFINED_ORDER = "undefined: with its indexes, plain SQLite loses the order of that subquery too"
 
 
 def results(executed, schema, image, planner):
@@ -48,6 +51,18 @@ def fault_of_sqlite(checker, case, finding):
     return None
 
 
+def loses_inner_order(checker, case, finding):
+    """Whether plain SQLite's indexes change a result that relies on a subquery's order. Other reads do not count."""
+    executed = [(dataclasses.replace(script, statements=tuple(
+        s for s in script.statements if finding.statement in (None, s) or not s.relies_on_inner_order or s.written_table
+    )), outcomes) for script, outcomes in checker.executed]
+    if not any(s.relies_on_inner_order for script, _ in executed for s in script.statements):
+        return False
+    expected = results(executed, case.schema, checker.image, reference.SIMPLE)
+    return any(results(executed, case.schema, *plan) != expected
+               for plan in sqlite_faults.local_plans(case.schema, checker.sites.statistics(case.schema)))
+
+
 def excuse(checker, case, finding):
     """Why the checker's last finding does not fail the test, or None."""
     if not finding.kind.startswith(("wrong", "no serial")):
@@ -57,6 +72,8 @@ def excuse(checker, case, finding):
     arguments = checker.executed, case.schema, checker.image
     if results(*arguments, reference.SIMPLE) != results(*arguments, sqlite_faults.REVERSED):
         return UNDEFINED
+    if finding.kind != "wrong error" and loses_inner_order(checker, case, finding):
+        return UNDEFINED_ORDER
     planner = sqlite_faults.WITHOUT_CONSTANT_PROPAGATION
     if finding.kind == "wrong error" and agrees(checker, case, checker.image, planner):
         return UNDEFINED_ERROR

@@ -1,0 +1,93 @@
+"""Compares what federated reads fetch with what another release fetches. A bad plan has the right result.
+
+The remote tables keep their filler rows here, so that a lookup and a scan differ widely.
+"""
+import collections
+import dataclasses
+import random
+
+from generated import reference
+from generated.application import Application, Layout
+from generated.case import QUERY, REQUEST, Script
+from generated.drawing import FederatedDrawing
+from generated.schema import CLUSTER, LOCAL, REMOTE
+from generated.sites import SETTINGS, Site
+from generated.spelling import LITERALS
+from generated.sqlite_faults import ORDINARY
+from support import federation, releases
+
+LAYOUTS = Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 300), Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 300)
+REMOTE_ROWS = 5000
+LOSS = 10
+ROWS_PER_REQUEST = 50  # Smaller counts are rounded up to this, and a request takes about as long as so many rows.
+TIMEOUT_MS = 10000
+COMPARED = "statements whose fetches were compared"
+
+
+class Fetched(collections.namedtuple("Fetched", "rows requests")):
+    @property
+    def cost(self):
+        return self.rows + self.requests * ROWS_PER_REQUEST
+
+    def is_loss_beside(self, old):
+        """A plan may trade rows for requests, or requests for rows, unless that doubles their combined cost."""
+        is_tenfold = self.rows >= LOSS * max(old.rows, ROWS_PER_REQUEST) or self.requests >= LOSS * max(old.requests, 1)
+        return is_tenfold and self.cost > 2 * old.cost
+
+
+def fetched_by(site, sql):
+    """None if the statement fails."""
+    response = site.admin.query(sql, timeout_ms=TIMEOUT_MS)
+    if not response.ok:
+        return None
+    return Fetched(*(sum(node[key] for node in response.json.get("remote", ())) for key in Fetched._fields))
+
+
+def with_large_remote_tables(schema):
+    """A child gets no filler rows, because they would lack a parent."""
+    return dataclasses.replace(schema, tables=tuple(
+        dataclasses.replace(t, filler_count=REMOTE_ROWS * (t.place == REMOTE and "REFERENCES" not in t.columns["id"]))
+        for t in schema.tables))
+
+
+class Fetches:
+    def __init__(self, ctx, old_build):
+        self.remote = Site(ctx, 1)
+        settings = federation.knows(self.remote.first)
+        self.new = Site(ctx, 1, settings=settings)
+        self.old = Site(ctx, 1, first=releases.start_build(ctx, old_build, replicas=0, settings=SETTINGS | settings))
+        self.counts = collections.Counter()
+
+    def run(self, seed):
+        """Yields a report of each loss."""
+        application = Application(random.Random(seed), LAYOUTS[seed % len(LAYOUTS)], has_nocase=seed % 3 > 0)
+        schema = with_large_remote_tables(application.schema)
+        parts = {self.remote: schema.at(REMOTE), self.new: schema.at(CLUSTER), self.old: schema.at(CLUSTER)}
+        for site, part in parts.items():
+            site.run(part.create() + part.fill())
+        prefixes = schema.prefixes({REMOTE: federation.address(self.remote.first)})
+        for statement in self.cheap_reads(application, schema):
+            sql, _ = statement.for_grizzly(prefixes)
+            if loss := self.find_loss(sql) and self.find_loss(sql):  # The first run may also fetch the schema.
+                yield "-- seed %d\n%s;\n-- %s" % (seed, sql, loss)
+            self.counts[COMPARED] += 1
+        for site, part in parts.items():
+            site.run(part.drop())
+
+    def cheap_reads(self, application, schema):
+        drawing, script = FederatedDrawing(application.rng, application), Script(QUERY, REQUEST, spelling=(LITERALS,))
+        with reference.connect(reference.image_of(schema, schema.create() + schema.fill()), ORDINARY) as db:
+            db.set_progress_handler(lambda: True, 10 * reference.STEPS_MAX)
+            for _ in range(application.cases):
+                statement, = drawing.filled(script, drawing.statements(drawing.queries(script), 1, 0)).statements
+                try:
+                    if not reference.outcome_of(db, statement).error:
+                        yield statement
+                except reference.TooExpensive:
+                    self.counts["skipped: too many rows or steps"] += 1
+
+    def find_loss(self, sql):
+        old, new = fetched_by(self.old, sql), fetched_by(self.new, sql)
+        if old and (not new or new.is_loss_beside(old)):
+            return "the other release: %s; this one: %s" % (old, new or "an error")
+        return None
