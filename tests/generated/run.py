@@ -9,7 +9,7 @@ import os
 import sys
 import tempfile
 
-sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path[0] = TESTS_DIR = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
 from generated.application import FEDERATED_LAYOUTS, LAYOUTS, MIGRATION_LAYOUTS  # noqa: E402
@@ -69,7 +69,7 @@ def main():
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()
     build_dir = os.path.abspath(options.build_dir)
-    ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-generated-"),
+    ctx = Context(build_dir, os.path.dirname(TESTS_DIR), tempfile.mkdtemp(prefix="grizzly-generated-"),
                   build_sanitizer(build_dir))
     try:
         return compare_fetches(ctx, options) if options.beside else run(ctx, options)

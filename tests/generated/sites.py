@@ -169,8 +169,8 @@ class Sites(dict):
                 for table, rows in zip(part.tables, self[site].run(list(map(part.select_rows, part.tables))))}
 
     def check_integrity(self):
-        """In a group, the PRAGMA checks all partitions."""
+        """In a group, the PRAGMA checks all partitions. Plain SQLite, too, objects to a new TEXT DEFAULT FALSE."""
         for site in self.created:
-            rows, = self[site].run(["PRAGMA integrity_check"])
-            if [list(row) for row in rows] != [["ok"]]:
-                raise Finding("integrity_check has failed", "ok", rows)
+            rows, = self[site].run(["PRAGMA integrity_check(10000)"])
+            if faults := [text for text, in rows if text != "ok" and not text.startswith("NUMERIC value in ")]:
+                raise Finding("integrity_check has failed", "ok", faults)

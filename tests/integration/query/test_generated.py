@@ -1,9 +1,11 @@
 """The generated test of tests/generated, with fixed seeds. Its run.py takes other seeds, and repeats a finding."""
 from generated.application import LAYOUTS
 from generated.coverage import PAIRS, REFUSED
+from generated.fetches import COMPARED, Fetches
 from generated.rounds import ADOPTED, Rounds, draw_application
 from generated.sites import Sites
 from support.harness import scenario
+from support.releases import last_release
 
 
 @scenario(start=False, timeout_s=600, long=True, tsan=True)
@@ -16,5 +18,14 @@ def all_features_agree_with_sqlite(ctx):
     ctx.note(rounds.summary())
     assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
-    assert rounds.counts[ADOPTED] > 0
+    assert rounds.counts[ADOPTED] > 0 and rounds.count_online_builds() > 0
     assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
+
+
+@scenario(start=False, timeout_s=1200, long=True, full_only="it only adds rounds with large tables")
+def federated_reads_fetch_about_as_much_as_in_the_last_release(ctx):
+    fetches = Fetches(ctx, last_release(ctx))
+    reports = [report for seed in range(12 // ctx.slow) for report in fetches.run(seed)]
+    ctx.note("%d statements" % fetches.counts[COMPARED])
+    assert not reports, "\n\n".join(["repeat a round with tests/generated/run.py --beside REVISION --seed N", *reports])
+    assert fetches.counts[COMPARED] > 100
