@@ -20,7 +20,8 @@ LAYOUTS = Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 300), Layout(CLUSTER, 
 REMOTE_ROWS = 5000
 LOSS = 10
 ROWS_PER_REQUEST = 50  # Smaller counts are rounded up to this, and a request takes about as long as so many rows.
-TIMEOUT_MS = 10000
+REPEATS = 12
+TIMEOUT_MS = 5000
 COMPARED = "statements whose fetches were compared"
 
 
@@ -68,7 +69,7 @@ class Fetches:
         prefixes = schema.prefixes({REMOTE: federation.address(self.remote.first)})
         for statement in self.cheap_reads(application, schema):
             sql, _ = statement.for_grizzly(prefixes)
-            if loss := self.find_loss(sql) and self.find_loss(sql):  # The first run may also fetch the schema.
+            if loss := self.find_loss(sql):
                 yield "-- seed %d\n%s;\n-- %s" % (seed, sql, loss)
             self.counts[COMPARED] += 1
         for site, part in parts.items():
@@ -87,7 +88,9 @@ class Fetches:
                     self.counts["skipped: too many rows or steps"] += 1
 
     def find_loss(self, sql):
-        old, new = fetched_by(self.old, sql), fetched_by(self.new, sql)
-        if old and (not new or new.is_loss_beside(old)):
-            return "the other release: %s; this one: %s" % (old, new or "an error")
-        return None
+        """It must repeat, because a scan that the statement does not need in the end may or may not arrive."""
+        for _ in range(REPEATS):
+            old, new = fetched_by(self.old, sql), fetched_by(self.new, sql)
+            if not old or new and not new.is_loss_beside(old):
+                return None
+        return "the other release: %s; this one: %s" % (old, new or "an error")
