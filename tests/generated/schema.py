@@ -2,7 +2,7 @@
 import collections
 import dataclasses
 
-from generated.spelling import plain
+from generated.spelling import plain, quoted
 from generated.values import literal
 
 LOCAL, REMOTE, REMOTE_GROUP, PARTITIONED, REFERENCE = PLACES = (
@@ -87,9 +87,10 @@ class Schema:
     # ---- SQL
 
     def create_table(self, table):
-        parts = [("%s %s" % (self.spelled(name), declaration)).strip() for name, declaration in table.columns.items()]
         if table.module:
-            return "CREATE VIRTUAL TABLE %s USING %s(%s)" % (self.spelled(table.name), table.module, ", ".join(parts))
+            return "CREATE VIRTUAL TABLE %s USING %s(%s)" % (
+                self.spelled(table.name), table.module, ", ".join(quoted(self.names[name]) for name in table.columns))
+        parts = [("%s %s" % (self.spelled(name), declaration)).strip() for name, declaration in table.columns.items()]
         key = self.spelled(*table.key) + (table.generated_key or "")
         return "CREATE TABLE %s(%s, PRIMARY KEY(%s))%s" % (self.spelled(table.name), ", ".join(parts), key,
                                                            table.options)
