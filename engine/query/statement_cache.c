@@ -316,6 +316,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 {
 	enum sql_kind kind = sql_kind_of(sql, end);
 	bool readonly = sqlite3_stmt_readonly(s->stmt) != 0;
+	bool is_insert = false;
 	const char *stand_in;
 
 	s->needs = AUTH_READ;
@@ -352,6 +353,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	if (s->writes && s->alters == NULL) {
 		const struct sql_outline head = sql_outline_head(sql, end);
 
+		is_insert = head.verb == VERB_INSERT;
 		s->has_head = head.verb >= VERB_CREATE_TABLE || head.selects;
 		s->resets_rowids = s->dml ? sql_token_is_named(&head.name, "sqlite_sequence")
 					  : head.verb == VERB_CREATE_TABLE || head.verb == VERB_RENAME_TABLE;
@@ -359,7 +361,8 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	}
 	if (s->is_pragma && s->pragma_writes && (stand_in = optimize_stand_in(sql, end, &s->optimizes)) != NULL)
 		return replace(c, s, sqlite3_mprintf("%s", stand_in));
-	if (!s->dml || c->authorizer->inserts_into[0] == '\0')
+	/* The authorizer also sees the INSERTs that an R*Tree prepares when a connection first uses it. */
+	if (!is_insert || c->authorizer->inserts_into[0] == '\0')
 		return SQLITE_OK;
 	s->inserts_into = strdup(c->authorizer->inserts_into);
 	return s->inserts_into != NULL ? SQLITE_OK : SQLITE_NOMEM;
