@@ -51,16 +51,17 @@ def refusal(case, script, statements, error):
 
 def abort(case, script, error):
     """The reason for which the whole transaction may fail with this error, or None."""
-    # The write lock gives no replay values, and neither does a partition that evaluates the source of an INSERT.
-    selects_in_group = case.schema.home == GROUP and any(" SELECT " in s.template for s in script.statements)
-    lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_in_group)
+    # The write lock gives no replay values, and neither does another cluster that evaluates the source of an INSERT.
+    has_other_clusters = case.schema.home == GROUP or case.schema.places_of(script.tables) & REMOTE_PLACES
+    selects_elsewhere = has_other_clusters and any(" SELECT " in s.template for s in script.statements)
+    lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_elsewhere)
     tables = {table.name for table in case.schema.tables_behind(script.tables)}
     has_partial_index = any(d.name[0] == "i" and " WHERE " in d.statement.template and d.tables <= tables
                             for d in case.schema.definitions)
     return first_match(error, {
         "SQLite's error for OR with a partial index": ("query planner error", has_partial_index and
                                                        script.form != AUTOCOMMIT),
-        "a replay with other random values": ("another result", script.kill_before and lacks_replay_value),
+        "a replay with other random values": ("another result|lock_lost", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })
 
