@@ -7,6 +7,7 @@
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_study.h"
 
+#define TRIAL_PLANS_MAX  3
 #define LOOKED_UP_MIN    100   /* so many rows are always looked up */
 #define LOCAL_ROWS_MAX   20000 /* of a small local table; no more are counted */
 #define LOCAL_PER_REMOTE 64    /* so many local rows are read in the time that one remote row is fetched and joined */
@@ -43,7 +44,7 @@ static bool has_fewer_rows(struct query_conn *c, int root, uint64_t limit)
 
 /* ---- plans */
 
-/* The scan that is expected to fetch the most rows at once; NULL: there is none. */
+/* The scan of SQLite's own plan that is expected to fetch the most rows at once; NULL: there is none. */
 static const struct remote_scan *largest_scan(const struct remote_query *q)
 {
 	const struct remote_scan *largest = NULL;
@@ -51,7 +52,8 @@ static const struct remote_scan *largest_scan(const struct remote_query *q)
 	for (size_t i = 0; i < q->scan_count; i++) {
 		const struct remote_scan *scan = q->scans[i];
 
-		if (scan->chosen && scan->may_be_large && (largest == NULL || scan->rows > largest->rows))
+		if (scan->is_in_first_plan && scan->may_be_large && !scan->is_spared &&
+		    (largest == NULL || scan->rows > largest->rows))
 			largest = scan;
 	}
 	return largest;
@@ -65,13 +67,40 @@ static uint64_t rows_worth_looking_up(const struct remote_scan *avoided)
 	return avoided->page_rows > 0 ? MIN(2 * break_even, avoided->rows / 2) : avoided->rows / 2;
 }
 
-/* Completes q->trial. False: the new plan reads so many local rows that the avoided scan is cheaper. */
+static bool is_sampled(const struct remote_scan *scan)
+{
+	for (size_t i = 0; i < scan->shape.condition_count; i++)
+		if (remote_rows_per_value(&scan->shape, &scan->shape.conditions[i]) > 0)
+			return true;
+	return false;
+}
+
+/* If each key is known to find many rows, a scan that a LIMIT ends will soon have enough. */
+static bool fetches_more_than(const struct remote_scan *scan, const struct remote_scan *first)
+{
+	return scan->chosen && scan->rows > first->rows && !(scan->page_rows > 0 && is_sampled(first));
+}
+
+static bool has_new_larger_scan(const struct remote_query *q, const struct remote_scan *avoided)
+{
+	for (size_t i = 0; i < q->scan_count; i++) {
+		const struct remote_scan *scan = q->scans[i];
+
+		if (!scan->is_in_first_plan && scan->may_be_large && fetches_more_than(scan, avoided))
+			return true;
+	}
+	return false;
+}
+
+/* Completes q->trial. False: the new plan reads so many remote or local rows that the avoided scan is cheaper. */
 static bool judge_trial(struct remote_query *q, struct query_conn *c, const struct remote_scan *avoided)
 {
 	/* A filter may leave far fewer rows than expected, so little is risked against it. */
 	const bool is_filtered = avoided->shape.condition_count > 0 || avoided->shape.schema->filter != NULL;
 	const uint64_t affordable = is_filtered ? LOCAL_ROWS_MAX : avoided->rows * LOCAL_PER_REMOTE;
 
+	if (has_new_larger_scan(q, avoided))
+		return false;
 	if (avoided->chosen)
 		return true;
 	q->trial.table = avoided->table;
@@ -88,19 +117,53 @@ static bool judge_trial(struct remote_query *q, struct query_conn *c, const stru
 	return true;
 }
 
+static bool is_replaced(const struct remote_query *q, const struct remote_scan *first)
+{
+	for (size_t i = 0; i < q->scan_count; i++) {
+		const struct remote_scan *scan = q->scans[i];
+
+		if (scan->table == first->table && fetches_more_than(scan, first))
+			return true;
+	}
+	return false;
+}
+
+/* A lookup pays its penalty for each key, but a full scan only once. So the new plan may read the whole table instead,
+ * and compare each row with each local one. Returns whether it has replaced such a lookup. */
+static bool spare_lost_lookups(const struct remote_query *q)
+{
+	bool has_lost = false;
+
+	for (size_t i = 0; i < q->scan_count; i++) {
+		struct remote_scan *scan = q->scans[i];
+
+		if (scan->is_in_first_plan && !scan->chosen && scan->has_penalty && is_replaced(q, scan))
+			has_lost = scan->is_spared = true;
+	}
+	return has_lost;
+}
+
 enum query_code remote_choose_join_order(struct remote_query *q, struct query_conn *c,
 					 const struct query_request *request, struct query_error *error)
 {
 	enum query_code code = remote_study(q, c, request, error);
-	const struct remote_scan *largest = largest_scan(q);
+	const struct remote_scan *largest;
 
-	if (code != QUERY_OK || q->group != NULL || !q->reads_local_rows || largest == NULL)
+	for (size_t i = 0; i < q->scan_count; i++)
+		q->scans[i]->is_in_first_plan = q->scans[i]->chosen;
+	if (code != QUERY_OK || q->group != NULL || !q->reads_local_rows || largest_scan(q) == NULL)
 		return code;
 	q->prefer_keys = true;
-	q->trial = (struct remote_trial){.rows = largest->rows};
-	code = remote_study(q, c, request, error);
-	if (code != QUERY_OK || judge_trial(q, c, largest))
-		return code;
+	for (int plans = 0; plans < TRIAL_PLANS_MAX && (largest = largest_scan(q)) != NULL; plans++) {
+		q->trial = (struct remote_trial){.rows = largest->rows};
+		if ((code = remote_study(q, c, request, error)) != QUERY_OK)
+			return code;
+		if (spare_lost_lookups(q))
+			continue;
+		if (judge_trial(q, c, largest))
+			return QUERY_OK;
+		break;
+	}
 	q->prefer_keys = false;
 	return remote_study(q, c, request, error);
 }

@@ -426,12 +426,23 @@ static bool may_be_large(const struct choice *c)
 	       rows_of(c->schema) * (c->searched > 0 ? c->searched : 1) >= LARGE_ROWS;
 }
 
+/* Whether it has conditions, and no other join order would give it more. */
+static bool has_all_conditions(const struct choice *c)
+{
+	for (int i = 0; i < c->info->nConstraint; i++)
+		if (!c->info->aConstraint[i].usable)
+			return false;
+	return c->shape.condition_count > 0;
+}
+
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
 static bool has_penalty(const struct choice *c, const struct remote_scan *scan)
 {
 	const uint64_t avoided = c->q->trial.rows; /* 0: no first plan was made */
 
-	if (!c->q->prefer_keys || !scan->may_be_large)
+	if (!c->q->prefer_keys || !scan->may_be_large || scan->is_spared)
+		return false;
+	if (avoided == UINT64_MAX && has_all_conditions(c)) /* No trial will check this plan. */
 		return false;
 	return c->by_equality ? avoided > 0 && scan->rows >= avoided : scan->rows >= MIN(avoided, PREFER_ROWS);
 }
@@ -603,7 +614,8 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 		scan->rows = (uint64_t)info->estimatedRows;
 		scan->may_be_large = is_large;
 	}
-	info->estimatedCost = scan->cost * (has_penalty(&c, scan) ? PREFER_FACTOR : 1);
+	scan->has_penalty = has_penalty(&c, scan);
+	info->estimatedCost = scan->cost * (scan->has_penalty ? PREFER_FACTOR : 1);
 	info->estimatedRows = (sqlite3_int64)scan->rows;
 	info->idxNum = (int)scan->id;
 	info->idxStr = scan->label;

@@ -26,6 +26,11 @@ struct remote_scan {
 	double cost;       /* without a penalty; 0: not estimated yet */
 	uint64_t rows;     /* that one set of values is expected to find */
 	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */
+	bool has_penalty;  /* when SQLite last asked for its cost */
+
+	/* join_order.c: */
+	bool is_in_first_plan;
+	bool is_spared; /* it gets no penalty, because SQLite would then fetch more of its table */
 
 	unsigned misses; /* in REMOTE_STRICT */
 

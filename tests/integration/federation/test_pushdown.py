@@ -1,12 +1,11 @@
 """Subqueries, filters and pages run at the remote cluster, and give SQLite's results. ~ marks a remote table."""
 import itertools
-import sqlite3
 
-from support.federation import address, exact, from_json, knows, two
+from support.federated_reference import NUMBERS, Compared
+from support.federation import address, knows
 from support.group import Group
 from support.harness import scenario
 
-NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
 MIXED = ("CREATE TABLE %s(id INTEGER PRIMARY KEY, n DATE, r REAL, t TEXT, c TEXT COLLATE NOCASE, b);"
          "INSERT INTO %s SELECT NULL, column1, column1, column1, column1, column1 FROM "
          "(VALUES (5), ('5'), ('05'), (5.5), ('a'), ('A'), ('2024-01-02'), (NULL), (x'35'));")
@@ -23,31 +22,10 @@ LOCAL = ("CREATE TABLE part(id INTEGER PRIMARY KEY, name TEXT, since TEXT);" + N
          MIXED % ("here", "here"))
 
 
-class Databases:
+class Databases(Compared):
     def __init__(self, ctx):
-        self.near, self.far = two(ctx)
-        self.near.ok(LOCAL)
-        self.far.ok(REMOTE)
-        self.reference = sqlite3.connect(":memory:")
-        self.reference.executescript(LOCAL + REMOTE)
-        self.prefix = address(self.far) + "@"
+        super().__init__(ctx, LOCAL, REMOTE)
         self.run("SELECT 1 FROM few, ~line, ~named, ~computed, ~there WHERE line.id = 0 LIMIT 0")  # fetches the schemas
-
-    def run(self, sql, params=None):
-        return self.near.ok(sql.replace("~", self.prefix), params)
-
-    def check(self, sql, params=None, rows=None, requests=None):
-        """rows and requests are upper bounds for the traffic."""
-        response = self.run(sql, params)
-        cursor = self.reference.execute(sql.replace("~", ""), params or ())
-        got = [[exact(from_json(value)) for value in row] for row in response.get("rows", [])]
-        expected = [list(map(exact, row)) for row in cursor]
-        assert got == expected if " ORDER BY " in sql.rpartition(")")[2] else sorted(got) == sorted(expected), sql
-        names = [name.replace(self.prefix, "") for name in response.get("columns", [])]
-        assert names == [column[0] for column in cursor.description or ()], sql
-        assert rows is None or response["remote"][0]["rows"] <= rows, (sql, response["remote"])
-        assert requests is None or response["remote"][0]["requests"] <= requests, (sql, response["remote"])
-        return response
 
 
 @scenario(start=False)
