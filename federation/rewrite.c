@@ -7,6 +7,7 @@
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
 #include "federation/pushdown/pushdown.h"
+#include "federation/pushdown/row_order.h"
 #include "federation/pushdown/subquery.h"
 
 /* Rewriting one text. */
@@ -143,21 +144,29 @@ static const struct remote_table *get_table(struct rewrite *w, const struct sql_
 	return table;
 }
 
-/* A view, some of whose columns are expressions, becomes a subquery that keeps them so. */
-static void put_with_tables(struct rewrite *w, const struct numbered_text *statement, struct sql_lexer text)
+/* A view that has expressions as columns, or sorted rows, becomes a subquery that keeps them so. */
+static void put_with_tables(struct rewrite *w, struct pushdown *p, struct sql_lexer text)
 {
+	const struct numbered_text *statement = p->statement;
+	const struct sql_lexer all = text;
 	struct table_walk walk = {.lexer = text};
 
 	for (struct sql_token name; w->code == QUERY_OK && table_walk_next(&walk, USE_READ | USE_WRITE, &name);) {
 		const struct remote_table *table = get_table(w, &name, walk.lexer);
 		struct sql_lexer after = walk.lexer;
+		bool needs_order;
 
-		if (table == NULL || table->schema->is_query || !has_expression(table))
+		if (table == NULL || table->schema->is_query)
+			continue;
+		needs_order = walk.use == USE_FROM && row_order_is_needed(p, table->schema, all, name.start);
+		if (!needs_order && !has_expression(table))
 			continue;
 		numbered_text_restore(&w->out, statement, (struct sql_lexer){text.p, name.start});
 		text.p = name.end;
 		buf_puts(&w->out, "(");
 		subquery_put_select(&w->out, table);
+		if (needs_order)
+			row_order_put_clause(&w->out, table->schema, 0);
 		buf_puts(&w->out, ")");
 		/* Directly after a parenthesis, the alias "over" would be a keyword. */
 		if (walk.use == USE_FROM && !sql_comes_next(after, "AS") && sql_take_alias(&after, &name))
@@ -181,12 +190,15 @@ static void push_down(struct rewrite *w, const struct federated_statement *s, co
 			     .error.statement = -1};
 	struct buf pushed = {0};
 
-	if ((w->code = pushdown_run(&p, &pushed)) != QUERY_OK)
+	if (pushdown_run(&p, &pushed) == QUERY_OK && !pushed.failed)
+		put_with_tables(w, &p, select_span_of(&pushed));
+	if (p.error.code != QUERY_OK) {
 		*w->error = p.error;
-	else if (pushed.failed)
+		w->code = p.error.code;
+	} else if (pushed.failed) {
 		w->code = query_error_set_memory(w->error);
-	else
-		put_with_tables(w, statement, select_span_of(&pushed));
+	}
+	pushdown_fini(&p);
 	buf_fini(&pushed);
 }
 

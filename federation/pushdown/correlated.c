@@ -8,6 +8,7 @@
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
 #include "federation/pushdown/effects.h"
+#include "federation/pushdown/row_order.h"
 #include "federation/schema/schema_local.h"
 
 #define OUTER_MAX        16 /* SQLite checks any further argument against its hidden column */
@@ -44,6 +45,7 @@ struct correlation {
 	} columns[OUTER_MAX];
 	size_t count;
 	enum search search;
+	struct row_traits_reader traits;
 	struct buf body; /* the subquery, which takes those columns from "outer row" */
 };
 
@@ -241,7 +243,9 @@ static uint64_t find_keys_max(const struct correlation *c)
 	most = MAX(KEYS_FEW, rows / 2);
 	if (c->search == SEARCH_RANGE)
 		return UINT64_MAX;
-	return c->search != SEARCH_INDEX ? MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows)) : most;
+	if (c->search == SEARCH_INDEX && !c->traits.searches_sorted_rows)
+		return most;
+	return MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows));
 }
 
 /* ---- the remote SELECT */
@@ -333,6 +337,8 @@ static struct remote_table *add_table(const struct correlation *c, const struct 
 	} else {
 		buf_printf(&select, "SELECT [key number], (%.*s) AS [the value]", (int)c->body.len, c->body.data);
 		put_outer_row(&select, c);
+		if (c->traits.searches_sorted_rows)
+			buf_puts(&select, " GROUP BY 1");
 	}
 	if (schema != NULL && part_has_local_encoding(c->p, schema) && add_arguments(schema, c->count) &&
 	    part_bind(c->p, schema, &schema->from, &select)) {
@@ -363,10 +369,12 @@ static void replace(const struct correlation *c, const struct subquery *s, const
 
 bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_scope *outer)
 {
-	struct correlation c = {.p = p, .outer = outer};
+	struct correlation c = {.p = p, .outer = outer, .traits = row_order_reader(p)};
 	const struct remote_table *table = NULL;
 
 	if ((effects_of(p->statement, s->text) & EFFECT_VOLATILE) || subquery_needs_subtype(p, s))
+		return false;
+	if (row_traits_read(&c.traits, s->text) & ROWS_RANDOM) /* Each batch of keys would see other rows of a view. */
 		return false;
 	if (select_form_read_tokens(&c.f, s->text) && read_inner_names(&c.inner, p, s->text) &&
 	    read_outer_columns(&c, s->text))

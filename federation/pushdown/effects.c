@@ -6,6 +6,7 @@
 #include "common/sql/call_walk.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
+#include "federation/schema/row_traits.h"
 
 #define TIME_FUNCTIONS "date time datetime julianday unixepoch strftime timediff"
 #define TIME_WORDS     "now subsec subsecond localtime utc"
@@ -69,6 +70,8 @@ static unsigned effects_of_call(const struct numbered_text *n, const struct sql_
 		effects |= EFFECT_VOLATILE;
 	if (!sql_token_is_any(&word, INFALLIBLE_FUNCTIONS))
 		effects |= EFFECT_ERROR;
+	if (!is_known || sql_token_is_any(&word, ORDERED_AGGREGATES))
+		effects |= EFFECT_ORDER;
 	if (sql_token_is_any(&word, "min max hex octet_length"))
 		effects |= EFFECT_ENCODING;
 	return effects;
@@ -87,7 +90,9 @@ unsigned effects_of(const struct numbered_text *n, struct sql_lexer text)
 			effects |= EFFECT_VOLATILE;
 		else if (sql_token_is_operator(&t, "-> ->>") || sql_token_is_word(&t, "REGEXP"))
 			effects |= EFFECT_CALL | EFFECT_ERROR;
-		else if (sql_token_is_operator(&t, "< <= > >=") || sql_token_is_any(&t, "ORDER BETWEEN OVER CAST"))
+		else if (sql_token_is_word(&t, "OVER"))
+			effects |= EFFECT_ENCODING | EFFECT_ORDER;
+		else if (sql_token_is_operator(&t, "< <= > >=") || sql_token_is_any(&t, "ORDER BETWEEN CAST"))
 			effects |= EFFECT_ENCODING;
 	}
 	return effects;

@@ -75,6 +75,8 @@ static bool is_sent_by_scan(const struct filter *x, struct token_range term)
 
 	if (!own_column_at(x, term.from, &ref) || ref.column->affinity == REMOTE_NONE)
 		return false;
+	if (x->outer->scope.tables[x->table]->row_traits & (ROWS_ALWAYS_SORTED | ROWS_UNSTABLE))
+		return false; /* Its scan may get no conditions; see row_order.h. */
 	op = ref.to;
 	if (select_is_word(f, op, "IN") && f->tokens[op + 1].next == term.to)
 		return ref.column->unique || term.to - op > LIST_TOKENS_MAX;

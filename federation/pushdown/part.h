@@ -32,6 +32,7 @@ struct pushdown {
 	size_t subtype_readers; /* see effects.h */
 	uint64_t hash;          /* of the statement and its values */
 	unsigned depth;
+	unsigned order_checks; /* order_use.c */
 	struct edit {
 		struct sql_lexer replaced;
 		struct buf text;

@@ -11,6 +11,7 @@
 #include "federation/pushdown/effects.h"
 #include "federation/pushdown/filter.h"
 #include "federation/pushdown/page.h"
+#include "federation/pushdown/row_order.h"
 
 #define DEPTH_MAX 20 /* each level reads its text again */
 
@@ -219,6 +220,7 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
 	read_ctes(p, text);
+	p->q->traits.aggregates_sorted_rows |= row_order_is_aggregated(p, text);
 	if (!has_open_quote(text))
 		visit_statement(p, text);
 	if (p->edit_count > 0)
@@ -233,8 +235,12 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 		text.p = e->replaced.end;
 	}
 	buf_put(out, text.p, (size_t)(text.end - text.p));
+	return p->error.code;
+}
+
+void pushdown_fini(struct pushdown *p)
+{
 	free(p->edits);
 	free(p->ctes);
 	remote_shadow_free(p->shadow);
-	return p->error.code;
 }

@@ -12,5 +12,6 @@
 
 /* Appends the statement with its parts replaced. The text may be invalid SQL. Returns the code of p->error. */
 enum query_code pushdown_run(struct pushdown *p, struct buf *out);
+void pushdown_fini(struct pushdown *p);
 
 #endif

@@ -8,6 +8,8 @@
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
 #include "federation/pushdown/effects.h"
+#include "federation/pushdown/row_order.h"
+#include "federation/select/select_page.h"
 
 /* A subquery while it is examined. */
 struct candidate {
@@ -363,6 +365,24 @@ static struct sql_cursor prepare_names(const struct candidate *c)
 	return names;
 }
 
+/* A subquery of its own has the clause, because an operand of a compound can have none. */
+static void put_from(struct buf *out, const struct candidate *c, const struct remote_table *table)
+{
+	const struct sql_lexer statement = select_span_of(&c->p->statement->text);
+	const struct select_form *f = &c->scope.f;
+	uint64_t limit = 0;
+
+	if (!row_order_is_needed(c->p, c->schema, statement, c->s->text.p)) {
+		sql_put_name(out, " FROM ", table->module);
+		return;
+	}
+	if (c->is_simple && !range_is_empty(f->clauses[CLAUSE_LIMIT]))
+		limit = page_read_limit(select_span(f, page_find_limit(f)), NULL);
+	sql_put_name(out, " FROM (SELECT * FROM ", table->module);
+	row_order_put_clause(out, c->schema, limit);
+	buf_put_u8(out, ')');
+}
+
 static void replace(const struct candidate *c, const struct remote_table *table)
 {
 	const struct select_form *f = &c->scope.f;
@@ -381,7 +401,7 @@ static void replace(const struct candidate *c, const struct remote_table *table)
 			put_column(&out, column);
 		sql_put_name(&out, " AS ", name != NULL ? name : column->name);
 	}
-	sql_put_name(&out, " FROM ", table->module);
+	put_from(&out, c, table);
 	if (!numbered_text_put_placeholder(&out, " WHERE", c->s->text) && c->s->place == PLACE_STATEMENT)
 		buf_puts(&out, " WHERE 1 "); /* An ON CONFLICT needs a WHERE before it. */
 	out.failed |= sql_close(&names) != SQLITE_OK;
@@ -390,6 +410,7 @@ static void replace(const struct candidate *c, const struct remote_table *table)
 
 static bool push(struct candidate *c)
 {
+	struct row_traits_reader traits = row_order_reader(c->p);
 	const struct subquery *s = c->s;
 	const struct remote_table *table;
 
@@ -404,6 +425,8 @@ static bool push(struct candidate *c)
 		return false;
 	if (!bind_for_place(c))
 		return false;
+	if (s->place == PLACE_TABLE)
+		c->schema->row_traits = row_traits_read(&traits, s->text);
 	inherit_indexes(c);
 	table = part_add_table(c->p, s->sources.first, c->schema,
 			       c->shadow != NULL ? REMOTE_PART_SUBQUERY : REMOTE_PART_NONE);

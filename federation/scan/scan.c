@@ -180,9 +180,11 @@ static bool needs_order(const struct choice *c, int i, const struct remote_colum
 }
 
 /* SQLite checks a single value of an IN without the affinity and collation of the list. */
-static bool may_split_list(const struct remote_query *q, const struct remote_schema *schema, int column)
+static bool may_split_list(const struct remote_query *q, const struct remote_shape *shape, int column)
 {
-	return !q->traits.collates && (column < 0 || schema->columns[column].affinity == REMOTE_NUMERIC);
+	if (shape->keeps_order) /* Positions from different requests cannot be compared. */
+		return false;
+	return !q->traits.collates && (column < 0 || shape->schema->columns[column].affinity == REMOTE_NUMERIC);
 }
 
 bool remote_scan_splits_lists(const struct remote_scan *scan)
@@ -190,8 +192,7 @@ bool remote_scan_splits_lists(const struct remote_scan *scan)
 	const struct remote_shape *shape = &scan->shape;
 
 	for (size_t i = 0; i < shape->condition_count; i++)
-		if (shape->conditions[i].is_in &&
-		    may_split_list(scan->query, shape->schema, shape->conditions[i].column))
+		if (shape->conditions[i].is_in && may_split_list(scan->query, shape, shape->conditions[i].column))
 			return remote_results_are_many(scan);
 	return false;
 }
@@ -200,7 +201,7 @@ static bool splits_list(const struct choice *c, int column)
 {
 	for (size_t i = 0; c->q->keeps_rows && i < c->q->scan_count; i++)
 		if (c->q->scans[i]->shape.schema == c->schema && remote_scan_splits_lists(c->q->scans[i]))
-			return may_split_list(c->q, c->schema, column);
+			return may_split_list(c->q, &c->shape, column);
 	return false;
 }
 
@@ -310,12 +311,22 @@ static void add_conditions(struct choice *c)
 	}
 }
 
+/* See pushdown/row_order.h. */
+static bool asks_for_remote_order(const struct choice *c)
+{
+	const sqlite3_index_info *info = c->info;
+
+	return (c->schema->row_traits & ROWS_SORTED) && c->schema->rowid_name == NULL && !c->numbered &&
+	       info->nOrderBy == 1 && info->aOrderBy[0].iColumn == REMOTE_ROWID && !info->aOrderBy[0].desc;
+}
+
 static void add_orders(struct choice *c)
 {
 	sqlite3_index_info *info = c->info;
 	int i;
 
-	if (c->numbered)
+	info->orderByConsumed = c->shape.keeps_order;
+	if (c->numbered || c->shape.keeps_order)
 		return;
 	for (i = 0; i < info->nOrderBy; i++) {
 		int column = info->aOrderBy[i].iColumn;
@@ -411,6 +422,8 @@ static void add_columns(struct choice *c)
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
 	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
+	if (shape->keeps_order)
+		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)
 		shape->columns[shape->column_count++] = -2;
 }
@@ -426,13 +439,13 @@ static bool may_be_large(const struct choice *c)
 	       rows_of(c->schema) * (c->searched > 0 ? c->searched : 1) >= LARGE_ROWS;
 }
 
-/* Whether it has conditions, and no other join order would give it more. */
+/* Whether no other join order would give it more. */
 static bool has_all_conditions(const struct choice *c)
 {
 	for (int i = 0; i < c->info->nConstraint; i++)
 		if (!c->info->aConstraint[i].usable)
 			return false;
-	return c->shape.condition_count > 0;
+	return true;
 }
 
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
@@ -442,8 +455,8 @@ static bool has_penalty(const struct choice *c, const struct remote_scan *scan)
 
 	if (!c->q->prefer_keys || !scan->may_be_large || scan->is_spared)
 		return false;
-	if (avoided == UINT64_MAX && has_all_conditions(c)) /* No trial will check this plan. */
-		return false;
+	if (avoided == UINT64_MAX && c->shape.condition_count > 0 && has_all_conditions(c))
+		return false; /* No trial will check this plan. */
 	return c->by_equality ? avoided > 0 && scan->rows >= avoided : scan->rows >= MIN(avoided, PREFER_ROWS);
 }
 
@@ -586,6 +599,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	c.shape.schema = table->schema;
 	c.shape.other_encoding = strcmp(table->schema->encoding, table->query->encoding) != 0;
 	c.shape.limit = c.shape.offset = -1;
+	c.shape.keeps_order = asks_for_remote_order(&c);
 	rc = make_room(&c) ? SQLITE_OK : SQLITE_NOMEM;
 	if (rc == SQLITE_OK && !(c.schema->outer_count > 0 ? add_outer_values(&c) : add_matches(&c)))
 		rc = SQLITE_CONSTRAINT;
@@ -616,6 +630,9 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	}
 	scan->has_penalty = has_penalty(&c, scan);
 	info->estimatedCost = scan->cost * (scan->has_penalty ? PREFER_FACTOR : 1);
+	/* A sorted subquery keeps its order only as the outer loop, so a small table must not take that place. */
+	if (c.q->traits.aggregates_sorted_rows && !c.by_key && !has_all_conditions(&c))
+		info->estimatedCost = scan->cost * PREFER_FACTOR;
 	info->estimatedRows = (sqlite3_int64)scan->rows;
 	info->idxNum = (int)scan->id;
 	info->idxStr = scan->label;

@@ -12,6 +12,8 @@
 #define KEYS_SINGLE_MAX 10000 /* of one value each, as a JSON array */
 #define RANGES_FEW      16    /* so many are searched in an index one by one, however wide they may be */
 #define JSON_INT_MAX    ((int64_t)1 << 62)
+#define ROW_NUMBER      "row_number() OVER ()"
+#define POSITION        "[position in order]"
 
 /* ---- values */
 
@@ -106,14 +108,18 @@ static void put_list(struct buf *sql, struct buf *params, const struct remote_ar
 	buf_put_u8(sql, ')');
 }
 
-static void put_columns(struct buf *sql, const struct remote_shape *shape)
+/* position stands for the rowid if the shape keeps an order. */
+static void put_columns(struct buf *sql, const struct remote_shape *shape, const char *position)
 {
 	size_t i;
 
 	for (i = 0; i < shape->column_count; i++) {
 		if (i > 0)
 			buf_put_u8(sql, ',');
-		put_column(sql, shape, shape->columns[i]);
+		if (shape->keeps_order && shape->columns[i] == REMOTE_ROWID)
+			buf_puts(sql, position);
+		else
+			put_column(sql, shape, shape->columns[i]);
 	}
 }
 
@@ -143,7 +149,7 @@ static void put_select(struct buf *sql, struct buf *params, const struct remote_
 	const char *before;
 
 	buf_puts(sql, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
-	put_columns(sql, shape);
+	put_columns(sql, shape, ROW_NUMBER);
 	buf_printf(sql, " FROM %s AS t", shape->schema->from);
 	before = put_filter(sql, shape->schema);
 	for (size_t i = 0; i < shape->condition_count; i++) {
@@ -276,7 +282,7 @@ static bool needs_key_index(const struct key_batch *b)
 
 		if (!varies(b, i))
 			continue;
-		if (is_on_index(b->shape, c) &&
+		if (is_on_index(b->shape, c) && !b->shape->keeps_order &&
 		    (is_equality || (remote_condition_is_range(c) && b->count <= RANGES_FEW)))
 			return false;
 		has_equality |= is_equality;
@@ -430,6 +436,32 @@ static void put_correlated(struct key_batch *b)
 	buf_puts(&b->sql, b->shape->schema->from);
 }
 
+/* SQLite drops the ORDER BY of a subquery in a join, so the rows are numbered before that. The equalities spare the
+ * remote from sorting all rows. */
+static void put_numbered_rows(struct key_batch *b)
+{
+	buf_printf(&b->sql, "(SELECT *," ROW_NUMBER " AS " POSITION " FROM %s AS t WHERE 1", b->shape->schema->from);
+	for (size_t i = 0, n = 0; i < b->shape->condition_count; n += varies(b, i++)) {
+		struct remote_condition c = b->shape->conditions[i];
+
+		if (c.is_in || c.op != SQLITE_INDEX_CONSTRAINT_EQ)
+			continue;
+		c.is_in = varies(b, i);
+		buf_puts(&b->sql, " AND ");
+		put_left(&b->sql, b->shape, &c);
+		if (c.is_in) {
+			buf_puts(&b->sql, "(SELECT ");
+			put_key_value(b, n);
+			buf_puts(&b->sql, " FROM ");
+			put_key_table(b);
+			buf_put_u8(&b->sql, ')');
+		} else {
+			put_parameter(&b->sql, &b->params, value_of(b, 0, i));
+		}
+	}
+	buf_put_u8(&b->sql, ')');
+}
+
 static void put_join(struct key_batch *b)
 {
 	const struct remote_schema *schema = b->shape->schema;
@@ -441,14 +473,20 @@ static void put_join(struct key_batch *b)
 	if (needs_key_index(b))
 		put_key_copy(b);
 	buf_puts(&b->sql, b->width > 0 ? "SELECT k.key," : "SELECT 0,");
-	put_columns(&b->sql, b->shape);
+	put_columns(&b->sql, b->shape, "t." POSITION);
 	buf_puts(&b->sql, " FROM ");
 	if (b->width > 0) {
 		put_key_table(b);
 		buf_puts(&b->sql, has_indexed(b) && !b->is_copied ? " CROSS JOIN " : " JOIN ");
 	}
-	buf_printf(&b->sql, "%s AS t", schema->from);
+	if (b->shape->keeps_order)
+		put_numbered_rows(b);
+	else
+		buf_puts(&b->sql, schema->from);
+	buf_puts(&b->sql, " AS t");
 	put_key_conditions(b);
+	if (b->shape->keeps_order)
+		buf_puts(&b->sql, " ORDER BY t." POSITION);
 	put_orders(&b->sql, b->shape);
 }
 

@@ -63,6 +63,7 @@ struct remote_schema *remote_schema_copy(const struct remote_schema *from)
 		return NULL;
 	memcpy(schema->encoding, from->encoding, sizeof(schema->encoding));
 	schema->is_query = from->is_query;
+	schema->row_traits = from->row_traits;
 	schema->version = from->version;
 	schema->version_form = from->version_form;
 	schema->rowid_name = from->rowid_name;
@@ -158,6 +159,17 @@ int remote_schema_find_column(const struct remote_schema *schema, const struct q
 int remote_schema_column(const struct remote_schema *schema, const char *name)
 {
 	return remote_schema_find_column(schema, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}});
+}
+
+const char *remote_schema_free_rowid_name(const struct remote_schema *schema)
+{
+	static const char *const names[] = {"rowid", "_rowid_", "oid"};
+	size_t i;
+
+	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (remote_schema_column(schema, names[i]) < 0)
+			return names[i];
+	return NULL;
 }
 
 /* ---- what SQLite is told */

@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
+#include "federation/schema/row_traits.h"
 #include "federation/schema/schema_types.h"
 #include "federation/schema/schema_version.h"
 
@@ -55,6 +56,7 @@ struct remote_schema {
 	bool is_virtual;        /* full text, an R*Tree: it may take time to find the largest rowid */
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
+	unsigned row_traits; /* of another cluster's view, or of a subquery in FROM */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */
@@ -87,6 +89,8 @@ struct remote_column *remote_schema_add_column(struct remote_schema *schema, con
 /* -1: it has none of that name. */
 int remote_schema_find_column(const struct remote_schema *schema, const struct query_value *name);
 int remote_schema_column(const struct remote_schema *schema, const char *name);
+/* A name of the rowid that no column has taken, or NULL. */
+const char *remote_schema_free_rowid_name(const struct remote_schema *schema);
 
 /* A type that is safe in SQL, and gives the column its affinity. */
 const char *remote_column_declared_type(const struct remote_column *c, bool strict);

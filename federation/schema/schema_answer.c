@@ -205,18 +205,6 @@ bool remote_draft_take(struct remote_draft *d, size_t result, const struct query
 
 /* ---- when all has come */
 
-/* A name that no column has taken. */
-static const char *find_rowid_name(const struct remote_schema *schema)
-{
-	static const char *const names[] = {"rowid", "_rowid_", "oid"};
-	size_t i;
-
-	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (remote_schema_column(schema, names[i]) < 0)
-			return names[i];
-	return NULL;
-}
-
 /* How the columns compare. False: no memory. */
 static bool settle_types(struct remote_draft *d)
 {
@@ -280,7 +268,7 @@ bool remote_draft_settle(struct remote_draft *d)
 	size_t i;
 
 	if (schema->rowid_name != NULL)
-		schema->rowid_name = find_rowid_name(schema);
+		schema->rowid_name = remote_schema_free_rowid_name(schema);
 
 	if (schema->column_count == 0 || (schema->without_rowid && schema->key_count == 0))
 		return false;

@@ -42,6 +42,7 @@ struct remote_shadow {
 	struct authorizer authorizer;
 	struct buf create; /* CREATE TABLE of the table whose columns are coming */
 	struct buf name;   /* its name */
+	struct buf views;  /* the name and the text of each, with a NUL after both */
 	const char *collations[COLUMNS_MAX];
 	size_t collation_count, column;
 	bool strict;
@@ -83,6 +84,7 @@ void remote_shadow_free(struct remote_shadow *s)
 	sqlite3_close(s->db);
 	buf_fini(&s->create);
 	buf_fini(&s->name);
+	buf_fini(&s->views);
 	free(s);
 }
 
@@ -188,6 +190,9 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 	if (s->name.len != name->data.len || memcmp(s->name.data, name->data.bytes, s->name.len) != 0) {
 		end_table(s);
 		buf_put(&s->name, name->data.bytes, name->data.len);
+		if (begins_with(sql, "CREATE VIEW "))
+			buf_printf(&s->views, "%.*s%c%.*s%c", (int)name->data.len, name->data.bytes, '\0',
+				   (int)sql->data.len, sql->data.bytes, '\0');
 		if (is_made_by_text(sql)) {
 			run(s, sql->data.bytes, sql->data.len);
 			note_collations(s, sql->data.bytes, sql->data.len);
@@ -198,6 +203,22 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 	if (s->create.len > 0 && v[3].type == QUERY_TEXT)
 		put_column(s, &v[3], &v[4]);
 	return true;
+}
+
+static unsigned traits_of_view(struct row_traits_reader *r, const struct sql_token *wanted)
+{
+	const struct buf *views = r->arg;
+
+	if (views->failed)
+		return ROWS_ANY_TRAIT;
+	for (size_t at = 0; at < views->len;) {
+		const char *name = (const char *)views->data + at, *sql = name + strlen(name) + 1;
+
+		if (sql_token_is_named(wanted, name))
+			return row_traits_read(r, (struct sql_lexer){sql, sql + strlen(sql)});
+		at += strlen(name) + strlen(sql) + 2;
+	}
+	return 0;
 }
 
 /* ---- how columns compare */
@@ -270,6 +291,11 @@ static void judge_collations(struct remote_shadow *s, struct remote_schema *sche
 
 void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 {
+	struct row_traits_reader reader = {.of_table = traits_of_view, .arg = &s->views};
+	const struct sql_lexer source = {schema->source, strchr(schema->source, '\0')};
+
+	if (*source.p != '(') /* The traits of a subquery matter only in some places. */
+		schema->row_traits = row_traits_read(&reader, source);
 	end_table(s);
 	note_collations(s, schema->source, strlen(schema->source));
 	if (!judge_types(s, schema))

@@ -16,6 +16,7 @@
 #include "partition/plan/planner.h"
 #include "partition/plan/temporaries.h"
 #include "partition/plan/write_form.h"
+#include "partition/read/sorted_search.h"
 #include "partition/read/subqueries.h"
 #include "partition/read/table_size.h"
 
@@ -348,12 +349,25 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	return code;
 }
 
+static enum query_code note_sorted_aggregate(struct general *g, struct sql_lexer text)
+{
+	bool *is_found = &g->q->traits.aggregates_sorted_rows;
+	int rc;
+
+	if (*is_found || !sql_has_token(text.p, text.end, "OVER " ORDERED_AGGREGATES))
+		return QUERY_OK;
+	rc = sorted_search_find(g->schema->db, (struct sql_lexer){text.p, text.p}, text, is_found);
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(g->schema, rc, g->error);
+}
+
 static enum query_code put_select(struct general *g, const struct query_statement *text, bool is_view, struct buf *out)
 {
 	struct table_walk w = {.lexer = {text->sql, text->sql + text->sql_len}};
 	struct buf pushed = {0};
-	enum query_code code;
+	enum query_code code = note_sorted_aggregate(g, w.lexer);
 
+	if (code != QUERY_OK)
+		return code;
 	while (table_walk_step(&w)) {
 		g->has_limit |= w.clause == CLAUSE_LIMIT;
 		g->has_join |= w.clause == CLAUSE_FROM &&

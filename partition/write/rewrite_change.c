@@ -9,6 +9,7 @@
 
 #include "common/sql/literal.h"
 #include "engine/query/typed_rows.h"
+#include "partition/read/sorted_search.h"
 
 struct change {
 	struct draft select;
@@ -151,7 +152,6 @@ static void select_from(const struct rewrite *r, struct change *c)
 	buf_puts(&select->sql, nests ? ")" : "");
 	buf_puts(&select->sql, clause_is_empty(f->where) ? "" : " WHERE");
 	draft_put(select, r, f->where);
-	draft_put(select, r, f->limit);
 }
 
 static void write_statements(struct rewrite *r, struct change *c)
@@ -179,6 +179,25 @@ static void write_statements(struct rewrite *r, struct change *c)
 	draft_put_tail(r);
 }
 
+/* SQLite computes the values of SET outside the loop over the rows, and so keeps the order of a subquery that they
+ * search. A group for each row makes the SELECT do the same. Its first columns identify a row.
+ * An UPDATE also keeps the order of a subquery in FROM, which a SELECT does only for a window or an aggregate. */
+static bool keep_sorted_rows(struct rewrite *r, struct draft *select, size_t columns)
+{
+	const struct sql_outline *f = &r->form;
+	const bool has_from = !clause_is_empty(f->from);
+	const struct sql_lexer text = has_from ? (struct sql_lexer){f->from.p, f->where.end} : f->source;
+	bool is_needed;
+
+	if (!rewrite_check(r, sorted_search_find(r->conn->db, f->with, text, &is_needed)))
+		return false;
+	if (is_needed && has_from && !sql_comes_next(f->limit, "ORDER"))
+		buf_puts(&select->sql, "\nORDER BY row_number() OVER ()");
+	for (size_t i = 1; is_needed && !has_from && i <= columns; i++)
+		buf_printf(&select->sql, "%s %zu COLLATE BINARY", i == 1 ? "\nGROUP BY" : ",", i);
+	return true;
+}
+
 bool rewrite_change(struct rewrite *r)
 {
 	struct change c = {.renames = write_form_repeats_alias(&r->form)};
@@ -189,8 +208,12 @@ bool rewrite_change(struct rewrite *r)
 		select_column(r, &c, r->table->key);
 	ok = find_identity(r, &c);
 	if (ok) {
+		const size_t identity_width = r->width;
+
 		write_statements(r, &c);
-		ok = selection_read(&r->selected, r, &c.select);
+		ok = keep_sorted_rows(r, &c.select, identity_width);
+		draft_put(&c.select, r, r->form.limit);
+		ok = ok && selection_read(&r->selected, r, &c.select);
 	}
 	for (size_t i = 0; ok && rewrite_is_partitioned(r) && i < r->selected.count; i++) {
 		struct query_value key = selection_value(&r->selected, r->selected.rows[i].values, 0);

@@ -85,6 +85,7 @@ static void check_statement(struct remote_query *q, const struct named_tables *n
 		if (original.stmt != NULL)
 			check_rewritten(q, original.stmt, &restored);
 	}
+	pushdown_fini(&p);
 	sql_close(&original);
 	numbered_text_fini(&statement);
 	buf_fini(&pushed);

@@ -1,0 +1,126 @@
+"""A sorted subquery, CTE or view keeps its order wherever its tables are. ~ marks a remote table."""
+import itertools
+import sqlite3
+
+from support.federated_reference import NUMBERS, Compared
+from support.federation import address, knows, two
+from support.group import Group
+from support.harness import scenario
+
+PRICE = "CREATE TABLE price(id INTEGER PRIMARY KEY, item INT, day INT, cents INT);"
+SOURCES = {
+    "recent": "SELECT item, cents FROM ~price ORDER BY day DESC",
+    "computed": "SELECT item, round(cents / 4.0, 2) AS cents FROM ~price ORDER BY day DESC",
+    "joined": "SELECT a.item, b.cents FROM ~price a JOIN ~price b USING (id) ORDER BY a.day DESC",
+    "nested": "SELECT item, abs(cents) AS cents FROM (SELECT * FROM ~price ORDER BY day DESC) WHERE id > 1",
+    "of_view": "SELECT item, abs(cents) AS cents FROM ~recent",
+    "compound": "SELECT item, cents FROM ~price UNION SELECT item, cents + 1 FROM ~price ORDER BY 2 DESC",
+    "distincts": "SELECT DISTINCT item, cents FROM ~price ORDER BY cents DESC",
+    "grouped": "SELECT item, sum(cents) AS cents FROM ~price GROUP BY item, day ORDER BY day DESC",
+    "limited": "SELECT item, cents FROM ~price ORDER BY day DESC LIMIT 15",
+}
+ITEM = ("CREATE TABLE item(id INTEGER PRIMARY KEY, name TEXT, latest);"
+        "INSERT INTO item(name) VALUES ('a'), ('b'), ('c');"
+        "CREATE TABLE copy(id INTEGER PRIMARY KEY, cents);")
+IS_KNOWN = "s.item IN (SELECT id FROM item)"
+# SQLite builds no automatic index for these, which would lose the order.
+READERS = (
+    "SELECT group_concat(cents) FROM {} s LEFT JOIN item ON item.id = s.item GROUP BY s.item",
+    "SELECT json_group_array(cents) FROM {} s JOIN item ON item.id = s.item",
+    "SELECT json_group_object(cents || '', s.item) FROM {} s WHERE " + IS_KNOWN + " GROUP BY s.item",
+    "SELECT cents, sum(cents) FROM {} s LEFT JOIN item ON item.id = s.item GROUP BY s.item",
+    "SELECT cents, count(*) FROM {} s WHERE " + IS_KNOWN + " GROUP BY s.item",
+    "SELECT cents, row_number() OVER (PARTITION BY s.item) FROM {} s WHERE " + IS_KNOWN + " ORDER BY 1",
+    "SELECT cents, lag(cents) OVER () FROM {} s LEFT JOIN item ON item.id = s.item ORDER BY 1",
+    "SELECT cents FROM {} s WHERE " + IS_KNOWN + " LIMIT 4 OFFSET 1",
+    "SELECT cents FROM {} s WHERE s.item = 2 OR s.item = (SELECT min(id) FROM item)",
+    "SELECT (SELECT cents FROM {} s WHERE s.item = item.id) FROM item WHERE id = 2",
+    "SELECT (SELECT cents FROM {} s WHERE s.item > item.id LIMIT 1) FROM item",
+    "UPDATE item SET latest = (SELECT group_concat(cents) FROM {} s WHERE s.item = item.id) RETURNING id, latest",
+    "SELECT group_concat(c) FROM (SELECT abs(cents) AS c FROM {} s UNION ALL SELECT id FROM item)",
+    "UPDATE item SET latest = (SELECT cents FROM {} s WHERE s.item = item.id LIMIT 1) RETURNING id, latest",
+    "UPDATE item SET latest = cents FROM {} s WHERE s.item = item.id RETURNING id, latest",
+    "SELECT group_concat(cents) FROM item JOIN {} s ON item.id = s.item GROUP BY name",
+    "INSERT INTO copy(cents) SELECT cents FROM {} s WHERE " + IS_KNOWN + " RETURNING id, cents",
+)
+
+
+def prices(count, items):
+    """The order of the days is that of no other column."""
+    return ("CREATE INDEX price_item ON price(item);" + NUMBERS % count +
+            "INSERT INTO price SELECT i, i %% %d + 1, i * 7 %% %d, 100 * i FROM n;" % (items, count) +
+            "".join("CREATE VIEW %s AS %s;" % (name, sql.replace("~", "")) for name, sql in SOURCES.items()))
+
+
+def start_clusters(ctx):
+    near, far = two(ctx)
+    far.ok(PRICE)
+    return near, far, address(far) + "@"
+
+
+def start_group(ctx):
+    g = Group(ctx, 2)
+    g.ok(PRICE + "ALTER TABLE price PARTITION BY (id)")
+    return g, g, ""
+
+
+def start_remote_group(ctx):
+    g = start_group(ctx)[0]
+    return ctx.cluster(replicas=0, settings=knows(g[1])).start(), g, address(g[1]) + "@"
+
+
+@scenario(start=False, cases={"cluster": (start_clusters,), "group": (start_group,),
+                              "remote_group": (start_remote_group,)})
+def the_order_is_that_of_sqlite(ctx, start):
+    near, far, prefix = start(ctx)
+    for sql in prices(20, 4).split(";")[:-1]:
+        far.ok(sql)
+    near.ok(ITEM)
+    reference = sqlite3.connect(":memory:")
+    reference.executescript(PRICE + prices(20, 4) + ITEM)
+    for number, ((view, source), reader) in enumerate(itertools.product(SOURCES.items(), READERS)):
+        spellings = (reader.format("~" + view), reader.format("(%s)" % source),
+                     "WITH sorted AS (%s) %s" % (source, reader.format("sorted")))
+        for sql in spellings if start is start_clusters else [spellings[number % 3]]:  # A group is slower.
+            expected = list(map(list, reference.execute(sql.replace("~", ""))))
+            assert near.ok(sql.replace("~", prefix))["rows"] == expected, sql
+
+
+@scenario(start=False)
+def a_sorted_source_keeps_its_keys(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(3000, 1000))
+    d.run("SELECT 1 FROM item, ~price, ~recent, ~joined, ~grouped LIMIT 0")  # fetches the schemas
+    for name, reader in itertools.product(("recent", "joined", "grouped"), (
+            "SELECT name, cents FROM item CROSS JOIN {} s ON s.item = item.id",
+            "SELECT name, cents FROM item CROSS JOIN {} s ON s.item = item.id ORDER BY cents LIMIT 5",
+            "SELECT count(*), max(cents) FROM item CROSS JOIN {} s ON s.item = item.id")):
+        d.check(reader.format("~" + name), None, 9, 1)
+        d.check("WITH sorted AS (%s) %s" % (SOURCES[name], reader.format("sorted")), None, 9, 1)
+    d.check("INSERT INTO copy SELECT cents, name FROM item LEFT JOIN ~recent s ON s.item = item.id", None, 9, 1)
+    d.check("SELECT name, cents FROM ~recent s JOIN item ON s.item = item.id", None, 9, 1)
+    d.check("SELECT name, sum(cents) AS n FROM item JOIN ~recent s ON s.item = item.id GROUP BY item.id "
+            "ORDER BY n DESC", None, 9, 1)
+    d.check("SELECT upper(name), avg(cents) FROM item LEFT JOIN ~recent s ON s.item = item.id GROUP BY 1", None, 9, 1)
+    for view in "recent", "grouped":
+        d.check("SELECT group_concat(cents) FROM ~%s s LEFT JOIN item ON id = s.item WHERE s.item = ?" % view,
+                [2], 3, 1)
+    for name, since in itertools.product(("computed", "joined", "of_view"), (0, 2)):
+        d.check("WITH p AS (%s) UPDATE item SET latest = (SELECT cents FROM p WHERE p.item = item.id LIMIT 1) "
+                "WHERE id > ? RETURNING id, latest" % SOURCES[name], [since], 9, 1)
+    d.check(NUMBERS % 3000 + "SELECT i, (SELECT cents FROM ~recent WHERE item = i) FROM n, item WHERE id = 1",
+            None, 3000, 1)
+
+
+@scenario(start=False)
+def a_sample_is_drawn_once(ctx):
+    samples = {"drawn": "SELECT id FROM ~price ORDER BY random() LIMIT 100",
+               "tied": "SELECT id FROM ~price ORDER BY item LIMIT 100",
+               "chosen": "SELECT id FROM ~price WHERE id IN (SELECT id FROM ~drawn)"}
+    views = "".join("CREATE VIEW %s AS %s;" % (name, sql.replace("~", "")) for name, sql in samples.items())
+    d = Compared(ctx, "CREATE TABLE shift(id INTEGER PRIMARY KEY);" + NUMBERS % 400 +
+                 "INSERT INTO shift SELECT i FROM n;", PRICE + prices(400, 2) + views)
+    d.run("SELECT 1 FROM shift, ~price, ~drawn, ~tied, ~chosen LIMIT 0")  # fetches the schemas
+    for name, sql in samples.items():
+        for source in "~" + name, "(%s)" % sql:
+            d.check("SELECT 1 FROM shift CROSS JOIN %s USING (id) LIMIT 150" % source, None, 100, 1)
+        d.check("WITH s AS (%s) SELECT count(*) FROM shift JOIN s a USING (id) JOIN s b USING (id)" % sql, None, 100, 1)
