@@ -67,7 +67,7 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	enum query_outcome outcome;
 
 	*again = false;
-	q->missed = q->abort = gate->dropped = false;
+	q->missed = q->abort = q->needs_study = gate->dropped = false;
 	r->error->code = QUERY_OK;
 	q->ops = &r->c->guard.ops;
 	outcome = run_request(r);
@@ -84,6 +84,8 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 			return fail_remote(q, r->error);
 		if (q->replan)
 			return outcome;
+		if (q->needs_study && remote_study(q, r->c, r->request, r->error) != QUERY_OK)
+			return QUERY_FAILED;
 		gate->may_miss = q->holds_output || may_miss_more(q, whole_pass);
 		*again = true;
 	} else if (outcome == QUERY_ANSWERED && remote_tables_check_guess(q, r->rows) != QUERY_OK) {

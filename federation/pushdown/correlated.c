@@ -7,6 +7,7 @@
 
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
+#include "federation/pushdown/column_origin.h"
 #include "federation/pushdown/effects.h"
 #include "federation/pushdown/row_order.h"
 #include "federation/schema/schema_local.h"
@@ -39,9 +40,7 @@ struct correlation {
 	struct inner_names inner;
 	struct outer_column {
 		struct token_range name;
-		const struct select_table *table;
-		enum remote_affinity affinity;
-		const char *type, *collation; /* static */
+		struct column_origin origin;
 	} columns[OUTER_MAX];
 	size_t count;
 	enum search search;
@@ -108,94 +107,27 @@ static bool may_be_outer(const struct correlation *c, struct token_range name)
 	       named_tables_find(c->p->named, t) == NULL && find_inner_column(c, name.from) == NULL;
 }
 
-static const struct select_table *find_alias(const struct select_form *f, const struct sql_token *alias)
-{
-	for (size_t i = 0; i < f->table_count; i++)
-		if (sql_token_same_name(&f->tables[i].alias, alias))
-			return &f->tables[i];
-	return NULL;
-}
-
 static bool is_table(const struct remote_schema *schema)
 {
 	return schema->rowid_name != NULL || schema->without_rowid;
 }
 
-/* Only the values of a stored table are sure to have their column's affinity already. */
-static bool take_stored(struct outer_column *found, const struct select_scope *scope, const struct column_ref *ref)
-{
-	const struct remote_schema *schema = scope->tables[ref->table];
-
-	found->affinity = ref->column->affinity;
-	found->type = ref->column->plain_type;
-	found->collation = remote_known_collation(ref->column->collation);
-	return !schema->is_virtual && is_table(schema) && found->collation != NULL;
-}
-
-/* Finds the column that a SELECT returns unchanged under that name. */
-static bool find_result(const struct select_scope *scope, const struct sql_token *name, struct column_ref *ref)
-{
-	const struct select_form *f = &scope->f;
-
-	for (struct token_range list = f->clauses[CLAUSE_SELECT], term; select_take_term(f, &list, &term);) {
-		const struct sql_token *last = select_token(f, term.to - 1);
-
-		if (sql_token_is_mark(last, '*'))
-			return scope_find_column(scope, term.to > term.from + 1 ? select_token(f, term.from) : NULL,
-						 name, ref);
-		if (sql_token_same_name(last, name))
-			return scope_is_column(scope, select_without_alias(f, term), ref);
-	}
-	return false;
-}
-
-/* ORMs put the outer table into a subquery to give it a LIMIT. */
-static bool take_from_subquery(struct outer_column *found, struct pushdown *p, const struct sql_token *name)
-{
-	struct outer_scope inner = {0};
-	bool ok = select_form_read_any(&inner.scope.f, found->table->subquery);
-	struct column_ref ref;
-
-	if (ok) {
-		part_read_remote_tables(p, &inner.scope);
-		part_read_local_tables(p, &inner);
-		ok = find_result(&inner.scope, name, &ref) && take_stored(found, &inner.scope, &ref);
-	}
-	scope_fini(&inner.scope);
-	return ok;
-}
-
 static bool find_outer_column(const struct correlation *c, struct token_range name, struct outer_column *found)
 {
-	const struct sql_token *alias = name.to > name.from + 1 ? select_token(&c->f, name.to - 3) : NULL;
-	const struct sql_token *column = select_token(&c->f, name.to - 1);
-	struct outer_scope *outer = c->outer;
-	struct column_ref ref;
-
-	*found = (struct outer_column){.name = name};
-	while (outer != NULL && alias != NULL && (found->table = find_alias(&outer->scope.f, alias)) == NULL)
-		outer = outer->parent;
-	if (outer == NULL)
-		return false;
-	if (found->table != NULL && found->table->subquery.p != NULL)
-		return take_from_subquery(found, c->p, column);
-	part_read_local_tables(c->p, outer);
-	if (!scope_find_column(&outer->scope, alias, column, &ref))
-		return false;
-	found->table = &outer->scope.f.tables[ref.table];
-	return take_stored(found, &outer->scope, &ref);
+	found->name = name;
+	return column_origin_find(&found->origin, c->p, c->outer, &c->f, name) && found->origin.is_stored;
 }
 
 static bool is_same_column(const struct select_form *f, const struct outer_column *a, const struct outer_column *b)
 {
-	return a->table == b->table &&
+	return a->origin.table == b->origin.table &&
 	       sql_token_same_name(select_token(f, a->name.to - 1), select_token(f, b->name.to - 1));
 }
 
 /* ---- the cost */
 
 static enum search search_by(const struct sql_token *op, const struct remote_column *inner,
-			     const struct outer_column *outer)
+			     const struct column_origin *outer)
 {
 	if (inner == NULL)
 		return SEARCH_ALL;
@@ -215,9 +147,10 @@ static void note_search(struct correlation *c, const struct outer_column *outer)
 
 	for (;;) {
 		const enum search left =
-		    search_by(select_token(f, r.from - 1), find_inner_column(c, r.from - 2), outer);
-		const enum search right = search_by(
-		    select_token(f, r.to), find_inner_column(c, r.to + select_name_length(f, r.to + 1)), outer);
+		    search_by(select_token(f, r.from - 1), find_inner_column(c, r.from - 2), &outer->origin);
+		const enum search right =
+		    search_by(select_token(f, r.to), find_inner_column(c, r.to + select_name_length(f, r.to + 1)),
+			      &outer->origin);
 
 		c->search = MAX(c->search, MAX(left, right));
 		if (!select_is_mark(f, r.from - 1, '('))
@@ -283,7 +216,7 @@ static void put_outer_row(struct buf *out, const struct correlation *c)
 	buf_puts(out, " FROM (SELECT key AS [key number]");
 	for (size_t k = 0; k < c->count; k++)
 		buf_printf(out, ", (SELECT a%zu UNION ALL SELECT CAST(NULL AS %s)) COLLATE %s AS [outer %zu]", k,
-			   c->columns[k].type, c->columns[k].collation, k);
+			   c->columns[k].origin.type, c->columns[k].origin.collation, k);
 	buf_puts(out, " FROM k) AS [outer row]");
 }
 

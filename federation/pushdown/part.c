@@ -60,6 +60,7 @@ struct part_sources part_find_sources(const struct pushdown *p, struct sql_lexer
 
 		if (t != NULL && sources.count++ == 0)
 			sources.first = t;
+		sources.has_cte |= may_be_cte(p, &name);
 		sources.is_mixed |= t == NULL || strcmp(t->ref->address, sources.first->ref->address) != 0;
 	}
 	sources.is_mixed |= w.outer.failed;
@@ -124,6 +125,24 @@ void part_read_local_tables(struct pushdown *p, struct outer_scope *outer)
 		if (scope->tables[i] == NULL)
 			scope->tables[i] = read_local(p, &scope->f.tables[i].name);
 	outer->has_local_tables = true;
+}
+
+char *part_read_local_view(struct pushdown *p, const struct sql_token *token)
+{
+	struct query_conn *c = p->q->local;
+	int rc = SQLITE_OK;
+	char *name, *sql;
+
+	if (c == NULL || !sql_token_is_name(token) || may_be_cte(p, token) || (name = sql_token_name(token)) == NULL)
+		return NULL;
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	sql = sql_query_text(c->db, &rc,
+			     "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE", name);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	sqlite3_free(name);
+	if (rc != SQLITE_OK)
+		conn_error(c, rc, &p->error);
+	return sql;
 }
 
 /* A part is checked against the version of one of its tables, so the others must have the same. */

@@ -32,7 +32,8 @@ struct pushdown {
 	size_t subtype_readers; /* see effects.h */
 	uint64_t hash;          /* of the statement and its values */
 	unsigned depth;
-	unsigned order_checks; /* order_use.c */
+	unsigned order_checks;       /* order_use.c */
+	unsigned definition_lookups; /* column_origin.c */
 	struct edit {
 		struct sql_lexer replaced;
 		struct buf text;
@@ -51,6 +52,7 @@ struct outer_scope {
 struct part_sources {
 	struct named_table *first; /* NULL: none is remote */
 	size_t count;              /* of the uses of remote tables */
+	bool has_cte;              /* an outer one, which may read remote tables */
 	bool is_mixed;             /* it also reads a local table, an outer CTE, or another cluster */
 };
 
@@ -66,6 +68,8 @@ bool part_has_local_encoding(const struct pushdown *p, const struct remote_schem
 void part_read_remote_tables(struct pushdown *p, struct select_scope *scope);
 /* This runs PRAGMAs, so it is called only when needed. Views and virtual tables stay unknown. */
 void part_read_local_tables(struct pushdown *p, struct outer_scope *outer);
+/* Its CREATE VIEW, for sqlite3_free(). NULL: the name may mean something else. */
+char *part_read_local_view(struct pushdown *p, const struct sql_token *token);
 /* A database that has the tables of the text, without rows. NULL: one of them is virtual or unknown. */
 sqlite3 *part_shadow(struct pushdown *p, struct sql_lexer text);
 /* Describes the result of a SELECT over the tables in p->shadow, for the cluster of `at`. */

@@ -12,6 +12,7 @@
 #include "federation/pushdown/filter.h"
 #include "federation/pushdown/page.h"
 #include "federation/pushdown/row_order.h"
+#include "federation/pushdown/text_bounds.h"
 
 #define DEPTH_MAX 20 /* each level reads its text again */
 
@@ -75,6 +76,7 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 		const struct sql_lexer where = select_span(f, f->clauses[CLAUSE_WHERE]);
 
 		part_read_remote_tables(p, &own->scope);
+		text_bounds_check(p, own);
 		is_page = page_push(p, own, may_guess);
 		for (size_t i = 0; i < f->table_count && !is_page; i++)
 			filter_push(p, own, i);
@@ -84,6 +86,7 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 		}
 		visit_text(p, text, own);
 	} else {
+		text_bounds_doubt(p, text);
 		visit_text(p, text, NULL);
 	}
 	scope_fini(&own->scope);
@@ -94,7 +97,7 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 static bool send_whole(struct pushdown *p, struct subquery *s, struct outer_scope *outer)
 {
 	s->sources = part_find_sources(p, s->text);
-	if (s->sources.count == 0 || p->error.code != QUERY_OK)
+	if ((s->sources.count == 0 && !s->sources.has_cte) || p->error.code != QUERY_OK)
 		return true;
 	if (s->sources.is_mixed)
 		return false;
@@ -124,6 +127,8 @@ static void visit_query(struct pushdown *p, struct subquery s, struct outer_scop
 {
 	struct sql_lexer with = s.text, rest;
 
+	if (p->depth > DEPTH_MAX)
+		text_bounds_doubt(p, s.text);
 	if (p->depth > DEPTH_MAX || send_whole(p, &s, outer))
 		return;
 	if (sql_comes_next(s.text, "WITH"))
@@ -160,6 +165,7 @@ static void visit_statement(struct pushdown *p, struct sql_lexer text)
 	} else if (o.verb == VERB_OTHER && sql_begins_select(text)) {
 		visit_query(p, (struct subquery){.text = text, .place = PLACE_STATEMENT}, NULL);
 	} else {
+		text_bounds_doubt(p, text);
 		visit_text(p, text, NULL);
 	}
 }

@@ -25,6 +25,9 @@ struct remote_traits {
 	bool left_joins;  /* LEFT JOIN */
 	bool outer_joins; /* RIGHT or FULL JOIN, which needs every row's rowid */
 	bool aggregates_sorted_rows; /* by a window or one of ORDERED_AGGREGATES */
+	/* The upper bounds of TEXT columns; see pushdown/text_bounds.h. A group has neither. */
+	bool text_bounds;    /* one is known to have no numeric affinity */
+	bool numeric_bounds; /* one may have it */
 };
 
 /* A table or index of the main database that a statement reads. */
@@ -92,6 +95,7 @@ struct remote_query {
 	bool repeats_pass; /* it was aborted because it has fetched a table after a miss */
 	bool replan; /* prefer_keys was wrong: there are too many keys */
 	/* virtual_table.c: */
+	bool needs_study; /* a scan has begun to split its lists, so the next pass of a read needs another plan */
 	bool number_rows; /* SQLite asked for a rowid: fetched with each row, and made here where there is none */
 	/* Anyone: */
 	bool stale; /* what was remembered of another node is old: begin anew, unless sent */

@@ -32,6 +32,8 @@
 #define PREFER_ROWS   2000
 #define PREFER_FACTOR 1048576.0 /* the penalty of query.prefer_keys: the rows that SQLite assumes in a local table */
 
+#define READ_LISTS_MAX 2 /* After more requests for the lists of an IN, a read collects their values as keys. */
+
 /* A candidate plan for scanning the remote table. */
 struct choice {
 	const struct remote_schema *schema;
@@ -142,11 +144,23 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 	c->by_index = c->by_index || indexed;
 }
 
+/* Whether constraint i ends a range of texts. Without a lower bound, each key would fetch the same rows again. */
+static bool ends_text_range(const struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *all = c->info->aConstraint;
+
+	for (int k = 0; k < c->info->nConstraint; k++)
+		if (all[k].usable && all[k].iColumn == all[i].iColumn &&
+		    (all[k].op == SQLITE_INDEX_CONSTRAINT_GT || all[k].op == SQLITE_INDEX_CONSTRAINT_GE))
+			return c->q->traits.text_bounds && !c->q->traits.numeric_bounds;
+	return false;
+}
+
 /*
  * Whether pushing constraint i to the remote node could lose rows. That holds for:
  * - LIKE, GLOB and IS NOT NULL in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
- * - An upper bound for texts that is not a constant. A bound from a numeric column converts the texts to numbers,
- *   which sort below any text.
+ * - An upper bound for texts that may come from a numeric column. That converts the texts to numbers, which
+ *   sort below any text.
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
  *   the affinity of the selected column.
  */
@@ -161,7 +175,8 @@ static bool is_misleading(const struct choice *c, int i, const struct remote_col
 		return column != NULL && column->affinity != REMOTE_NUMERIC;
 	if (op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE)
 		return false;
-	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column);
+	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column) &&
+	       !ends_text_range(c, i);
 }
 
 /* A range of texts that the other node may put in another order. Of a column of numbers it is known when its value
@@ -187,19 +202,30 @@ static bool may_split_list(const struct remote_query *q, const struct remote_sha
 	return !q->traits.collates && (column < 0 || shape->schema->columns[column].affinity == REMOTE_NUMERIC);
 }
 
+/* A read can change its plan until it has sent rows. */
+static bool has_many_lists(const struct remote_scan *scan)
+{
+	const struct remote_query *q = scan->query;
+
+	if (q->keeps_rows)
+		return remote_results_are_many(scan);
+	return scan->has_split_lists ||
+	       (q->group == NULL && !q->sent && scan->in_loop && remote_results_exceed(scan, READ_LISTS_MAX));
+}
+
 bool remote_scan_splits_lists(const struct remote_scan *scan)
 {
 	const struct remote_shape *shape = &scan->shape;
 
 	for (size_t i = 0; i < shape->condition_count; i++)
 		if (shape->conditions[i].is_in && may_split_list(scan->query, shape, shape->conditions[i].column))
-			return remote_results_are_many(scan);
+			return has_many_lists(scan);
 	return false;
 }
 
 static bool splits_list(const struct choice *c, int column)
 {
-	for (size_t i = 0; c->q->keeps_rows && i < c->q->scan_count; i++)
+	for (size_t i = 0; c->q->group == NULL && i < c->q->scan_count; i++)
 		if (c->q->scans[i]->shape.schema == c->schema && remote_scan_splits_lists(c->q->scans[i]))
 			return may_split_list(c->q, &c->shape, column);
 	return false;

@@ -33,6 +33,7 @@ struct remote_scan {
 	bool is_spared; /* it gets no penalty, because SQLite would then fetch more of its table */
 
 	unsigned misses; /* in REMOTE_STRICT */
+	bool has_split_lists; /* a pass has stopped for that */
 
 	/* scan_study.c: */
 	unsigned uses; /* the places in the statements that begin it */

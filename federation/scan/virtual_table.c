@@ -159,6 +159,7 @@ static enum query_code remote_cursor_filter(struct remote_cursor *c, struct remo
 	if (scan->keyed && (scan->in_loop || takes_keys_now(scan)))
 		return begin_keyed(c, arguments);
 	if (scan->query->mode == REMOTE_FETCHING && remote_scan_splits_lists(scan)) {
+		scan->has_split_lists = scan->query->needs_study = true;
 		remote_scan_stop_at_miss(scan); /* The next pass has another plan. */
 		return QUERY_OK;
 	}

@@ -33,3 +33,58 @@ def the_join_order_keeps_a_lookup(ctx):
         d.check("SELECT s.id, e.id FROM shift s JOIN " + join, None, rows, requests)
     script = d.run("CREATE TABLE s AS SELECT * FROM shift; INSERT INTO shift(at) SELECT e.id FROM s JOIN " + period)
     assert script["results"][1]["rows_affected"] == script["remote"][0]["rows"] == 500
+
+
+@scenario(start=False)
+def a_range_of_texts_sends_both_bounds(ctx):
+    d = start(ctx)
+    for condition in ("e.day BETWEEN s.day AND date(s.day, '+4 days')",
+                      """("e"."day" >= ("s"."day") AND date(s.day, '+5 days') > e.day) AND s.at < e.at + 9999"""):
+        for join in "JOIN ~event", "LEFT JOIN ~event", "LEFT JOIN ~events":
+            d.check("SELECT s.id, e.id FROM shift s %s e ON %s" % (join, condition), None, 500, 1)
+    for until in "until", "date(due)":
+        d.check("SELECT id FROM period LEFT JOIN ~event ON day BETWEEN since AND " + until, None, 5, 1)
+    d.check("WITH p AS (SELECT since, date(due) AS last FROM period), e AS (SELECT * FROM ~event) "
+            "INSERT INTO shift(at) SELECT e.id FROM p CROSS JOIN e ON e.day BETWEEN p.since AND p.last", None, 5, 1)
+
+
+@scenario(start=False)
+def a_numeric_bound_still_converts_remote_texts(ctx):
+    d = start(ctx)
+    join = "FROM period p CROSS JOIN ~code c WHERE c.t >= p.since AND "
+    for sql in ("SELECT t " + join + "t <= due",
+                "SELECT t " + join + "(due) >= (t)",
+                "SELECT t " + join + "due COLLATE BINARY >= t",
+                "SELECT t " + join + "t BETWEEN since AND due",
+                "SELECT t " + join + "t < (SELECT due)",
+                "SELECT t " + join + "(t, 1) < (due, 1)",
+                "SELECT t, t < due AS is_due " + join + "is_due",
+                "SELECT t FROM (SELECT t, due AS until " + join + "1) WHERE t < until",
+                "SELECT t FROM (SELECT t, due " + join + "1) j, (period, shift) WHERE t < j.due",
+                "WITH j(t, until) AS (SELECT t, due " + join + "1) SELECT (SELECT max(t) FROM j WHERE t < until)"):
+        assert "5" in [row[0] for row in d.check(sql)["rows"]], sql
+
+
+@scenario(start=False)
+def outer_columns_pass_through_ctes_and_views(ctx):
+    d = start(ctx)
+    latest = "SELECT (SELECT id FROM ~event e WHERE e.at <= %s ORDER BY e.at DESC LIMIT 1) FROM %s"
+    for sql in ("WITH s AS (SELECT * FROM shift LIMIT 200) " + latest % ("s.at", "s"),
+                "WITH a(x) AS MATERIALIZED (SELECT at FROM shift), b AS (SELECT x y FROM a) " + latest % ("y", "b"),
+                latest % ("s.began", "shifts s"),
+                latest % ("began", "period, (SELECT * FROM shifts)")):
+        d.check(sql, None, 100, 1)
+    count = "SELECT (SELECT count(*) FROM ~code WHERE t < s.until) FROM s"
+    for ctes in ("s(due, until) AS (SELECT until, due FROM period)",
+                 "s(since, due, until) AS (SELECT * FROM period)",
+                 "s AS (SELECT * FROM period), period AS (SELECT due AS until FROM main.period)"):
+        assert d.check("WITH %s %s" % (ctes, count))["rows"] == [[2]]
+
+
+@scenario(start=False)
+def the_lists_of_a_join_are_batched(ctx):
+    d = start(ctx)
+    for join in ("JOIN ~event e ON e.id IN (s.id, s.at)",
+                 "LEFT JOIN ~event e ON e.at IN (s.at, s.at || '', NULL, s.id)",
+                 "CROSS JOIN ~events e ON e.id IN (s.id, s.id + 1) ORDER BY e.id DESC, s.id"):
+        d.check("SELECT s.id, e.id FROM shift s " + join, None, 210, 4)
