@@ -49,7 +49,8 @@ static int open_query(const struct clause_search *s, struct own_query *q, struct
 	int rc;
 
 	*q = (struct own_query){0};
-	if (!sql->failed && sql->len <= CACHED_SQL_BYTES_MAX) {
+	/* The virtual tables of remote rows end with their statement. */
+	if (!sql->failed && sql->len <= CACHED_SQL_BYTES_MAX && c->remote == NULL) {
 		q->hash = XXH3_64bits_withSeed(sql->data, sql->len, s->run->statement->distinct_risks);
 		q->stmt = lru_take(claim_finder_statements(c), q->hash);
 	}

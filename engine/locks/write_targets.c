@@ -1,9 +1,11 @@
 /* write_targets.c - see write_targets.h. */
 #include "engine/locks/write_targets.h"
 
+#include "common/base/container.h"
 #include "common/sql/literal.h"
 #include "engine/locks/clause_search.h"
 #include "engine/probe/parameters.h"
+#include "engine/query/remote_reads.h"
 
 /* INDEXED BY may name a partial index, which only the original WHERE can use. */
 bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t)
@@ -90,8 +92,8 @@ static enum execution_end pick(struct clause_search *s, const char *select, stru
 }
 
 /* The key query is not replayed, so its random values stay off the tape. */
-enum execution_end write_targets_find(struct statement_run *r, struct claim_finder *finder, struct claimant *claimant,
-				      struct buf *picks)
+static enum execution_end find(struct statement_run *r, struct claim_finder *finder, struct claimant *claimant,
+			       struct buf *picks)
 {
 	struct lock_search search = {.finder = finder, .claimant = claimant};
 	struct clause_search s = {.run = r, .search = &search, .policy = LOCK_WAIT, .lists_keys = true};
@@ -113,5 +115,35 @@ enum execution_end write_targets_find(struct statement_run *r, struct claim_find
 		buf_clear(picks);
 	clause_search_fini(&s);
 	buf_fini(&select);
+	return end;
+}
+
+struct remote_search {
+	struct statement_run run; /* a copy, through which the callback finds the rest */
+	struct claim_finder *finder;
+	struct claimant *claimant;
+	struct buf *picks;
+};
+
+static enum execution_end find_in_remote_rows(struct statement_run *r)
+{
+	const struct remote_search *s = CONTAINER_OF(r, struct remote_search, run);
+
+	return find(r, s->finder, s->claimant, s->picks);
+}
+
+/* Like the statement itself, the key query may miss remote rows. They are then fetched, and all begins again. */
+enum execution_end write_targets_find(struct statement_run *r, struct claim_finder *finder, struct claimant *claimant,
+				      struct buf *picks)
+{
+	struct remote_reads *remote = r->on->conn->remote;
+	struct remote_search search;
+	enum execution_end end;
+
+	if (remote == NULL)
+		return find(r, finder, claimant, picks);
+	search = (struct remote_search){*r, finder, claimant, picks};
+	end = remote->ops->run(remote, &search.run, r->binder->taken, find_in_remote_rows);
+	*r = search.run;
 	return end;
 }

@@ -380,7 +380,8 @@ static enum execution_end prepare_and_use(struct statement_run *r, struct execut
 
 static enum execution_end with_statement(const struct executor *on, struct execution *x, statement_use *use)
 {
-	const struct query_statement *text = x->remote != NULL ? x->remote->request.statements : x->statement;
+	const struct query_statement *text =
+	    x->remote != NULL && !x->is_restricted ? x->remote->request.statements : x->statement;
 	struct binder binder;
 	struct attempt attempt = {.run = {.on = on, .text = text, .binder = &binder, .error = x->error}, .x = x};
 	enum execution_end end;

@@ -29,6 +29,7 @@ struct execution {
 	/* Given. */
 	const struct query_statement *statement;
 	struct remote_reads *remote; /* the rows of its remote tables; NULL: it has none */
+	bool is_restricted;          /* `statement` comes from write_targets.h, and so replaces the text of `remote` */
 	bool wants_rows;
 	struct step_answer *answer; /* gets the result; NULL: nobody does */
 	size_t step;                /* whose result it is */

@@ -139,7 +139,7 @@ static bool has_stable_targets(const struct execution *x)
 	const struct read_committed *level = x->read_committed;
 	const struct claim_table *t = level->facts.target;
 
-	return t != NULL && x->remote == NULL && !level->facts.uses_provisional &&
+	return t != NULL && !level->facts.uses_provisional &&
 	       (provisional_columns_of(level->provisional, t->id) & t->key) == 0;
 }
 
@@ -152,10 +152,10 @@ static bool can_pick(const struct statement_run *r, const struct execution *x)
 }
 
 /* NULL: out of memory. */
-static const struct query_statement *restrict_text(struct restricted_text *out, const struct execution *x,
-						   bool keeps_where)
+static const struct query_statement *restrict_text(struct restricted_text *out, const struct statement_run *r,
+						   const struct execution *x, bool keeps_where)
 {
-	write_targets_put_restricted(&out->sql, x->statement, &x->read_committed->picks, keeps_where);
+	write_targets_put_restricted(&out->sql, r->text, &x->read_committed->picks, keeps_where);
 	out->statement = *x->statement;
 	out->statement.sql = (const char *)out->sql.data;
 	out->statement.sql_len = out->sql.len;
@@ -173,12 +173,12 @@ static enum execution_end restrict_to_targets(struct statement_run *r, struct ex
 	if (end != EXECUTION_DONE || level->picks.len == 0)
 		return end;
 	/* The finder has cached the original text, and so gets that if its reads do not matter. */
-	level->probed = level->facts.reads_other_rows ? restrict_text(&level->by_keys, x, false) : x->statement;
-	restricted = restrict_text(&level->restricted, x, level->facts.has_local_condition);
+	level->probed = level->facts.reads_other_rows ? restrict_text(&level->by_keys, r, x, false) : r->text;
+	restricted = restrict_text(&level->restricted, r, x, level->facts.has_local_condition);
 	if (restricted == NULL || level->probed == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
 	x->statement = restricted;
-	level->must_restart = true;
+	x->is_restricted = level->must_restart = true;
 	return EXECUTION_WAITS;
 }
 

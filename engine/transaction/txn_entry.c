@@ -64,6 +64,7 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 					.wants_rows = x->wants_rows,
 					.hides_rowids = x->hides_rowids,
 					.hashes_rows = x->hashes_rows,
+					.is_restricted = x->is_restricted,
 					.is_empty = is_empty};
 		memcpy(e->packed, packed.data, packed.len);
 		e->statement.sql = shares_sql ? earlier->statement.sql : (const char *)e->packed + sql_at;
@@ -122,6 +123,7 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 	struct random_tape random = {.is_replayed = true};
 	struct execution x = {.statement = &statement,
 			      .remote = e->remote,
+			      .is_restricted = e->is_restricted,
 			      .wants_rows = e->wants_rows,
 			      .is_logged = true,
 			      .random = &random,

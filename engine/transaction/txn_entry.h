@@ -15,7 +15,7 @@ struct txn_entry {
 	struct remote_reads *remote;      /* held; may be NULL */
 	uint64_t shown;
 	uint32_t packed_len;
-	bool wants_rows, hides_rowids, hashes_rows;
+	bool wants_rows, hides_rowids, hashes_rows, is_restricted;
 	bool is_empty; /* see read_committed.h; it has only its struct counter_values packed */
 	uint8_t packed[];
 };
