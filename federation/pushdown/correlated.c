@@ -9,6 +9,7 @@
 #include "engine/probe/probe_text.h"
 #include "federation/pushdown/column_origin.h"
 #include "federation/pushdown/effects.h"
+#include "federation/pushdown/order_use.h"
 #include "federation/pushdown/row_order.h"
 #include "federation/schema/schema_local.h"
 
@@ -44,8 +45,8 @@ struct correlation {
 	} columns[OUTER_MAX];
 	size_t count;
 	enum search search;
-	struct row_traits_reader traits;
-	struct buf body; /* the subquery, which takes those columns from "outer row" */
+	bool needs_order; /* of sorted rows that it searches; see row_traits.h */
+	struct buf body;  /* the subquery, which takes those columns from "outer row" */
 };
 
 /* ---- names */
@@ -176,7 +177,7 @@ static uint64_t find_keys_max(const struct correlation *c)
 	most = MAX(KEYS_FEW, rows / 2);
 	if (c->search == SEARCH_RANGE)
 		return UINT64_MAX;
-	if (c->search == SEARCH_INDEX && !c->traits.searches_sorted_rows)
+	if (c->search == SEARCH_INDEX && !c->needs_order)
 		return most;
 	return MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows));
 }
@@ -270,7 +271,7 @@ static struct remote_table *add_table(const struct correlation *c, const struct 
 	} else {
 		buf_printf(&select, "SELECT [key number], (%.*s) AS [the value]", (int)c->body.len, c->body.data);
 		put_outer_row(&select, c);
-		if (c->traits.searches_sorted_rows)
+		if (c->needs_order)
 			buf_puts(&select, " GROUP BY 1");
 	}
 	if (schema != NULL && part_has_local_encoding(c->p, schema) && add_arguments(schema, c->count) &&
@@ -300,15 +301,30 @@ static void replace(const struct correlation *c, const struct subquery *s, const
 	part_replace(c->p, s->text, &out);
 }
 
+static bool may_use_order(struct pushdown *p, const struct subquery *s)
+{
+	struct sql_lexer from = s->text;
+
+	if (s->place == PLACE_EXISTS)
+		return false;
+	sql_take_until(&from, STOP_AT(CLAUSE_FROM));
+	if (!sql_take_keyword(&from, "FROM") || sql_has_token(from.p, from.end, "LIMIT") ||
+	    (effects_of(p->statement, s->text) & EFFECT_ORDER))
+		return true;
+	return !order_is_unused(p, ROWS_SORTED, s->text, sql_skip_space(from.p, from.end));
+}
+
 bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_scope *outer)
 {
-	struct correlation c = {.p = p, .outer = outer, .traits = row_order_reader(p)};
+	struct correlation c = {.p = p, .outer = outer};
+	struct row_traits_reader traits = row_order_reader(p);
 	const struct remote_table *table = NULL;
 
 	if ((effects_of(p->statement, s->text) & EFFECT_VOLATILE) || subquery_needs_subtype(p, s))
 		return false;
-	if (row_traits_read(&c.traits, s->text) & ROWS_RANDOM) /* Each batch of keys would see other rows of a view. */
+	if (row_traits_read(&traits, s->text) & ROWS_RANDOM) /* Each batch of keys would see other rows of a view. */
 		return false;
+	c.needs_order = traits.searches_sorted_rows && may_use_order(p, s);
 	if (select_form_read_tokens(&c.f, s->text) && read_inner_names(&c.inner, p, s->text) &&
 	    read_outer_columns(&c, s->text))
 		table = add_table(&c, s);

@@ -142,7 +142,7 @@ static bool ignores_order(struct pushdown *p, struct outer_scope *reader, bool i
 		       !may_have_bare_columns(&reader->scope);
 	}
 	if (!range_is_empty(f->clauses[CLAUSE_ORDER]))
-		return !f->is_distinct;
+		return !f->is_distinct || is_set;
 	return is_set;
 }
 
