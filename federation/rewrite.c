@@ -249,6 +249,21 @@ static bool has_row_list(const char *sql, size_t len)
 	return false;
 }
 
+static bool has_subquery_list(struct sql_lexer text)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);) {
+		bool is_enclosed = false;
+
+		if (!sql_token_is_word(&t, "IN"))
+			continue;
+		while (sql_take_mark(&text, '('))
+			is_enclosed = true;
+		if (!is_enclosed || sql_begins_select(text))
+			return true;
+	}
+	return false;
+}
+
 static bool may_use_rowids(const char *sql, size_t len)
 {
 	struct sql_lexer lexer = {sql, sql + len};
@@ -284,6 +299,7 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 	for (i = 0; i < text->ref_count; i++)
 		memset(plain + text->refs[i].hint, ' ', text->refs[i].hint_end - text->refs[i].hint);
 	remote_note_traits(&w->q->traits, w->from->sql, len);
+	w->q->traits.subquery_lists |= has_subquery_list((struct sql_lexer){plain, plain + len});
 	w->plain = plain;
 	for (i = 0; i < text->statement_count && w->code == QUERY_OK; i++) {
 		buf_put(&w->out, plain + at, text->statements[i].body - at);

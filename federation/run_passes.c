@@ -80,6 +80,8 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	if (q->missed) {
 		bool whole_pass = !q->abort && outcome == QUERY_ANSWERED;
 
+		if (q->needs_study)
+			remote_keys_drop_pending(q);
 		if (remote_keys_fetch(q) != QUERY_OK)
 			return fail_remote(q, r->error);
 		if (q->replan)

@@ -23,6 +23,11 @@ static bool is_call(const struct select_form *f, size_t i)
 	       !sqlite3_keyword_check(t->start, (int)(t->end - t->start));
 }
 
+static bool is_window(const struct select_form *f, size_t open)
+{
+	return select_is_mark(f, open - 2, ')') && select_is_word(f, open - 1, "OVER");
+}
+
 static bool is_row_value(const struct select_form *f, size_t open)
 {
 	struct token_range list = {open + 1, f->tokens[open].next - 1}, first;
@@ -105,7 +110,7 @@ void text_bounds_check(struct pushdown *p, struct outer_scope *scope)
 	size_t count = 0;
 
 	for (size_t i = 1; i < f->count && !traits->numeric_bounds;
-	     i = select_subquery_at(f, i) ? f->tokens[i].next : i + 1) {
+	     i = select_subquery_at(f, i) || is_window(f, i) ? f->tokens[i].next : i + 1) {
 		const struct sql_token *op = select_token(f, i);
 
 		if (!is_range(op) || select_is_word(f, i - 1, "NOT"))

@@ -32,7 +32,7 @@
 #define PREFER_ROWS   2000
 #define PREFER_FACTOR 1048576.0 /* the penalty of query.prefer_keys: the rows that SQLite assumes in a local table */
 
-#define READ_LISTS_MAX 2 /* After more requests for the lists of an IN, a read collects their values as keys. */
+#define READ_LISTS_MAX 3 /* After so many different lists of an IN, a read collects their values as keys. */
 
 /* A candidate plan for scanning the remote table. */
 struct choice {
@@ -199,18 +199,10 @@ static bool may_split_list(const struct remote_query *q, const struct remote_sha
 {
 	if (shape->keeps_order) /* Positions from different requests cannot be compared. */
 		return false;
-	return !q->traits.collates && (column < 0 || shape->schema->columns[column].affinity == REMOTE_NUMERIC);
-}
-
-/* A read can change its plan until it has sent rows. */
-static bool has_many_lists(const struct remote_scan *scan)
-{
-	const struct remote_query *q = scan->query;
-
-	if (q->keeps_rows)
-		return remote_results_are_many(scan);
-	return scan->has_split_lists ||
-	       (q->group == NULL && !q->sent && scan->in_loop && remote_results_exceed(scan, READ_LISTS_MAX));
+	if (column >= 0 && shape->schema->columns[column].affinity != REMOTE_NUMERIC &&
+	    (q->traits.subquery_lists || q->traits.row_lists))
+		return false;
+	return !q->traits.collates;
 }
 
 bool remote_scan_splits_lists(const struct remote_scan *scan)
@@ -219,7 +211,7 @@ bool remote_scan_splits_lists(const struct remote_scan *scan)
 
 	for (size_t i = 0; i < shape->condition_count; i++)
 		if (shape->conditions[i].is_in && may_split_list(scan->query, shape, shape->conditions[i].column))
-			return has_many_lists(scan);
+			return remote_results_are_many(scan) || scan->list_changes > READ_LISTS_MAX;
 	return false;
 }
 

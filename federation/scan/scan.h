@@ -33,7 +33,10 @@ struct remote_scan {
 	bool is_spared; /* it gets no penalty, because SQLite would then fetch more of its table */
 
 	unsigned misses; /* in REMOTE_STRICT */
-	bool has_split_lists; /* a pass has stopped for that */
+
+	/* virtual_table.c, in a read: */
+	uint64_t list_hash; /* of the last values of its INs */
+	uint64_t list_changes;
 
 	/* scan_study.c: */
 	unsigned uses; /* the places in the statements that begin it */

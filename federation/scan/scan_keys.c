@@ -192,14 +192,19 @@ static bool needs_whole(const struct remote_scan *scan)
 	return scan->keys != NULL && (scan->keys->want_whole || (key_store_has_pending(scan) && keys_are_too_many(scan)));
 }
 
-/* It may be better to begin with the other node's table. That plan may need none of the pending keys. */
-static void end_trial(struct remote_query *q)
+void remote_keys_drop_pending(struct remote_query *q)
 {
-	q->replan = true;
 	for (size_t i = 0; i < q->scan_count; i++)
 		if (q->scans[i]->whole.rows == NULL &&
 		    (key_store_has_pending(q->scans[i]) || needs_whole(q->scans[i])))
 			key_store_free(q->scans[i]);
+}
+
+/* It may be better to begin with the other node's table. */
+static void end_trial(struct remote_query *q)
+{
+	q->replan = true;
+	remote_keys_drop_pending(q);
 }
 
 enum query_code remote_keys_fetch(struct remote_query *q)

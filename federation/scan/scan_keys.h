@@ -25,6 +25,8 @@ const struct row_store *remote_keys_store(const struct remote_scan *scan);
 
 /* Between passes: fetches all that was recorded. query->replan: nothing was, SQLite had better scan in another way. */
 enum query_code remote_keys_fetch(struct remote_query *q);
+/* Before another plan, which may need none of those keys. */
+void remote_keys_drop_pending(struct remote_query *q);
 /* Whether the next pass may meet keys that are new. */
 bool remote_keys_may_be_missed(const struct remote_scan *scan);
 

@@ -254,19 +254,13 @@ struct remote_result *remote_result_get(struct remote_scan *scan, const struct r
 	return r;
 }
 
-bool remote_results_exceed(const struct remote_scan *scan, int count)
+bool remote_results_are_many(const struct remote_scan *scan)
 {
 	const struct remote_result *r = TAILQ_FIRST(&scan->results);
 
-	for (int i = 0; r != NULL && i < count; i++)
+	for (int i = 0; r != NULL && i < REMOTE_BATCH_MIN; i++)
 		r = TAILQ_NEXT(r, link);
-	return r != NULL;
-}
-
-bool remote_results_are_many(const struct remote_scan *scan)
-{
-	return scan->query->keeps_rows && scan->shape.limit < 0 &&
-	       (remote_results_exceed(scan, REMOTE_BATCH_MIN) || scan->misses >= REMOTE_MISSES_MAX);
+	return scan->query->keeps_rows && scan->shape.limit < 0 && (r != NULL || scan->misses >= REMOTE_MISSES_MAX);
 }
 
 /* ---- between the passes of statements that run elsewhere */

@@ -22,7 +22,6 @@ void remote_results_free(struct remote_scan *scan);
  * failed, or a replay has missed it. */
 struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
 					uint64_t limit);
-bool remote_results_exceed(const struct remote_scan *scan, int count);
 /* Whether a scan of a write or transaction has needed so many requests that its values are better collected as keys. */
 bool remote_results_are_many(const struct remote_scan *scan);
 /* Asks for what will be needed for certain, a few scans at once: those without values. */

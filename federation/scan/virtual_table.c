@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/api/typed_value.h"
 #include "common/base/array.h"
@@ -146,23 +147,50 @@ static bool takes_keys_now(const struct remote_scan *scan)
 	return remote_shape_key_width(&scan->shape) == scan->shape.condition_count && remote_results_are_many(scan);
 }
 
+/* Counts the lists while a read can still change its plan. False: memory is short. */
+static bool note_lists(struct remote_scan *scan, const struct remote_argument *arguments)
+{
+	const struct remote_query *q = scan->query;
+	struct buf bytes = {0};
+	bool ok;
+
+	if (q->keeps_rows || q->group != NULL || q->sent || !scan->in_loop)
+		return true;
+	for (size_t i = 0; i < scan->shape.condition_count; i++)
+		if (scan->shape.conditions[i].is_in)
+			remote_arguments_put(&bytes, &arguments[i], 1, 0);
+	if (bytes.len > 0) {
+		const uint64_t hash = XXH3_64bits(bytes.data, bytes.len);
+
+		scan->list_changes += hash != scan->list_hash;
+		scan->list_hash = hash;
+	}
+	ok = !bytes.failed;
+	buf_fini(&bytes);
+	return ok;
+}
+
 /* Begins a scan. arguments: one for each condition; borrowed. */
 static enum query_code remote_cursor_filter(struct remote_cursor *c, struct remote_scan *scan,
 					    struct remote_argument *arguments, uint64_t limit)
 {
+	const bool takes_keys = scan->keyed && (scan->in_loop || takes_keys_now(scan));
 	struct remote_result *result;
 
 	remote_cursor_clear(c);
 	c->scan = scan;
 	if (!ARRAY_RESERVE(c->room, c->room_len, scan->shape.column_count + scan->shape.condition_count))
 		return remote_query_no_memory(scan->query);
-	if (scan->keyed && (scan->in_loop || takes_keys_now(scan)))
-		return begin_keyed(c, arguments);
-	if (scan->query->mode == REMOTE_FETCHING && remote_scan_splits_lists(scan)) {
-		scan->has_split_lists = scan->query->needs_study = true;
+	if (!note_lists(scan, arguments))
+		return remote_query_no_memory(scan->query);
+	if (scan->query->mode == REMOTE_FETCHING && remote_scan_splits_lists(scan) &&
+	    !(takes_keys && scan->query->keeps_rows)) {
+		scan->query->needs_study = true;
 		remote_scan_stop_at_miss(scan); /* The next pass has another plan. */
 		return QUERY_OK;
 	}
+	if (takes_keys)
+		return begin_keyed(c, arguments);
 	result = remote_result_get(scan, arguments, limit);
 	return result != NULL ? begin_result(c, result) : scan->query->error.code;
 }

@@ -85,6 +85,10 @@ def outer_columns_pass_through_ctes_and_views(ctx):
 def the_lists_of_a_join_are_batched(ctx):
     d = start(ctx)
     for join in ("JOIN ~event e ON e.id IN (s.id, s.at)",
+                 "JOIN ~event e ON e.id IN (s.id, s.at) AND e.at > 5",
+                 "JOIN ~event e ON e.day IN (s.day, date(s.day, '+1 day'))",
                  "LEFT JOIN ~event e ON e.at IN (s.at, s.at || '', NULL, s.id)",
                  "CROSS JOIN ~events e ON e.id IN (s.id, s.id + 1) ORDER BY e.id DESC, s.id"):
         d.check("SELECT s.id, e.id FROM shift s " + join, None, 210, 4)
+    d.check("SELECT id FROM shift CROSS JOIN ~code WHERE t IN (id, at)", None, 3, 4)
+    d.check("SELECT id FROM shift s CROSS JOIN ~code WHERE t IN (SELECT CAST(s.id AS REAL))")
