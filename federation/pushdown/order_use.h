@@ -1,7 +1,7 @@
 /*
  * order_use.h - finds the SELECTs whose result does not depend on the order of a table's rows.
  *
- * SQLite keeps a subquery's ORDER BY under sum(), and that of a grouped subquery everywhere. It then reads all its rows.
+ * SQLite keeps a subquery's ORDER BY under sum(), and that of a grouped subquery everywhere. It then reads all rows.
  * Where the order can only change ties and rounding, the remote rows are looked up by keys instead.
  */
 #ifndef GRIZZLY_FEDERATION_PUSHDOWN_ORDER_USE_H

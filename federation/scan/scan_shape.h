@@ -34,7 +34,7 @@ struct remote_shape {
 	size_t condition_count; /* each has a value, in the order of SQLite's arguments */
 	struct remote_order *orders;
 	size_t order_count;
-	bool keeps_order; /* of a sorted view or subquery, in which REMOTE_ROWID is a row's position; it has no orders */
+	bool keeps_order; /* of a sorted view or subquery, in which REMOTE_ROWID is a row's position */
 	bool distinct;
 	int limit, offset;   /* which argument; -1: none */
 	bool other_encoding; /* the other node keeps texts in another one than this node's database */
