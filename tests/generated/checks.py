@@ -73,10 +73,24 @@ class Checker:
             self.install(case.schema)
         self.executed, self.refusals, self.stored = [], [], {}
         predictions = [reference.run(self.image, script) for script in case.scripts]
-        if case.scripts[0].locks:
-            self.check_locks(case, predictions)
-        else:
-            self.check_results(case, predictions)
+        with self.checking_rights(case, predictions):
+            if case.scripts[0].locks:
+                self.check_locks(case, predictions)
+            else:
+                self.check_results(case, predictions)
+
+    @contextlib.contextmanager
+    def checking_rights(self, case, predictions):
+        """SQLite must be able to check each valid statement on the role's copy of the schema."""
+        script = case.scripts[0]
+        is_valid = not any(outcome.error for outcomes, _ in predictions for outcome in outcomes)
+        if not (script.has_role and is_valid and script.kill_before is None):
+            yield
+            return
+        before = self.home.count_undecided_rights(script.partition)
+        yield
+        if count := self.home.count_undecided_rights(script.partition) - before:
+            raise Finding("SQLite has not checked the rights of valid statements", 0, count)
 
     def accept(self, case, script, outcomes, end_error=None):
         """Leaves out what was refused or aborted as the manual says, because that must have changed nothing."""

@@ -13,6 +13,7 @@ from support.feed_copy import Copy
 from support.group import Group, address
 from support.harness import build_preloaded
 from support.local_proxy import LocalProxy
+from support.metrics import metrics
 from support.protocols import json_rows
 
 PERMITTED = [first + "*" for first in string.ascii_lowercase + "_é?" if first != SECRET_PREFIX]
@@ -117,6 +118,9 @@ class Home(Site):
     def await_replica(self, client):
         client.query("SELECT 1", consistency="session", min_lsn=self.admin.query("SELECT 1").must()["lsn"]).must()
 
+    def count_undecided_rights(self, partition):
+        return sum(metrics(self.clusters[partition]).get("grizzly_rights_undecided_total", {}).values())
+
     def kill_master(self):
         self.first.kill(self.first.master())
 
@@ -169,8 +173,8 @@ class Sites(dict):
                 for table, rows in zip(part.tables, self[site].run(list(map(part.select_rows, part.tables))))}
 
     def check_integrity(self):
-        """In a group, the PRAGMA checks all partitions. Plain SQLite, too, objects to a new TEXT DEFAULT FALSE."""
+        """In a group, the PRAGMA checks all partitions."""
         for site in self.created:
-            rows, = self[site].run(["PRAGMA integrity_check(10000)"])
-            if faults := [text for text, in rows if text != "ok" and not text.startswith("NUMERIC value in ")]:
+            rows, = self[site].run(["PRAGMA integrity_check"])
+            if faults := [text for text, in rows if text != "ok"]:
                 raise Finding("integrity_check has failed", "ok", faults)

@@ -79,6 +79,8 @@ def listed_fault(db, schema, statement):
             r"USING|NATURAL|UNION ALL|IN \(VALUES|\) ([<>=]+|IN) \(", text)),
         "a view's subquery": version < (3, 46) and "LEFT-JOIN" in plan and re.search(r" c\d, \(SELECT", text),
         "COLLATE on the right side": re.search(r"IN \(SELECT [^()]* COLLATE", text),
+        "numbers as text": version < (3, 54) and re.search(r"(DISTINCT|GROUP BY) [^()]*\.[ux]\b", text) and re.search(
+            r"\.[ux] (=|IS) (\w+\.|CAST)|(\.\w+|\)) (=|IS) \w+\.[ux]\b", text),
         "different collations": version < (3, 54) and is_collated and re.search(
             r"\.[stx]( COLLATE \w+)? (=|IS) \w+\.|\.\w+ (=|IS) \w+\.[stx]|USING \([sx]|NATURAL", text),
     }
