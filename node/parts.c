@@ -98,7 +98,7 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 	enum db_err err = lost_writes_create(&env->lost_writes, env->options.id, em);
 
 	if (err == DB_OK)
-		err = schema_watch_create(&env->schema, env->own.store, em);
+		err = schema_watch_create(&env->schema, env->own.store, env->extensions, em);
 	return err == DB_OK ? roles_create(&env->roles, env, em) : err;
 }
 

@@ -114,6 +114,7 @@ static enum db_err start_replica(struct roles *r, struct errmsg *em)
 						.node_id = r->env->options.id,
 						.dir = r->env->options.id,
 						.promised_term = atomic_load(&r->promised_term),
+						.extensions = r->env->extensions,
 						.promise = keep_promise,
 						.on_snapshot = on_snapshot,
 						.on_master = on_master,

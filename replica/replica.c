@@ -222,6 +222,7 @@ static enum db_err salvage_tail(struct replica *r, uint64_t keep_lsn, bool certa
 				struct errmsg *em)
 {
 	const struct salvage salvage = {.store = r->options.store,
+					.extensions = r->options.extensions,
 					.dir = r->options.dir,
 					.node_id = r->options.node_id,
 					.cluster_id = r->options.cluster_id,

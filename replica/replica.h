@@ -26,6 +26,8 @@ struct replica_options {
 	const char *node_id;       /* likewise */
 	const char *dir;           /* the node's own; a snapshot is received beside it. Borrowed */
 	uint64_t promised_term;
+	/* For the salvage; borrowed. */
+	const struct extensions *extensions;
 	enum db_err (*promise)(void *arg, uint64_t term, struct errmsg *em); /* makes a term durable */
 	/* A snapshot has been received whole and is the callee's now: to put it in the store's place, which must be
 	 * closed for that. Until then the replica stands still. */

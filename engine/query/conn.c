@@ -15,11 +15,10 @@
 #include "engine/query/ddl/listings.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/full_text.h"
-#include "engine/query/functions/django/django_functions.h"
-#include "engine/query/functions/functions.h"
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/newer_sql.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/schema_conn.h"
 #include "engine/query/statistics/optimize.h"
 #include "engine/query/step.h"
 #include "engine/query/typed_rows.h"
@@ -114,14 +113,12 @@ static bool may_read(void *arg)
 	return false;
 }
 
-static int install_functions(struct query_conn *c)
+static enum db_err set_up_for_schema(struct query_conn *c, struct errmsg *em)
 {
-	const struct django_options options = {.guard = &c->guard,
-					       .tape = &c->random,
-					       .is_taken = extensions_define,
-					       .is_taken_arg = c->options.extensions};
+	const struct schema_conn_options options = {
+	    .extensions = c->options.extensions, .guard = &c->guard, .tape = &c->random, .vectors = &c->vectors};
 
-	return functions_install_with(c->db, &options, &c->vectors);
+	return schema_conn_set_up(c->db, &options, em);
 }
 
 enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct query_conn_options *options,
@@ -152,8 +149,6 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	receipts_init(&c->receipts, c->options.receipts.age_max_ms);
 	rc = configure(db);
 	if (rc == SQLITE_OK)
-		rc = install_functions(c);
-	if (rc == SQLITE_OK)
 		rc = listings_install(db);
 	if (rc == SQLITE_OK)
 		rc = optimize_install(db);
@@ -174,7 +169,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	if (rc == SQLITE_OK)
 		c->cache = statement_cache_create(db, &c->authorizer, c->options.statement_cache_max);
 	err = c->cache != NULL
-		  ? extensions_load(options->extensions, db, em)
+		  ? set_up_for_schema(c, em)
 		  : conn_db_error(c, rc == SQLITE_OK ? SQLITE_NOMEM : rc, em, "cannot set up a connection");
 	if (err != DB_OK) {
 		release(c);

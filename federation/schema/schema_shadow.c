@@ -9,7 +9,7 @@
 #include "common/sql/literal.h"
 #include "common/sql/table.h"
 #include "engine/query/authorizer.h"
-#include "engine/query/functions/functions.h"
+#include "engine/query/schema_conn.h"
 #include "federation/schema/schema_types.h"
 
 #define STEPS_BETWEEN_LOOKS 1000
@@ -67,7 +67,7 @@ struct remote_shadow *remote_shadow_create(void)
 		return NULL;
 	if (sqlite3_open_v2(":memory:", &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX,
 			    NULL) != SQLITE_OK ||
-	    sqlite3_drop_modules(s->db, modules) != SQLITE_OK || functions_install(s->db, NULL, NULL) != SQLITE_OK) {
+	    sqlite3_drop_modules(s->db, modules) != SQLITE_OK || schema_conn_set_up(s->db, NULL, NULL) != DB_OK) {
 		remote_shadow_free(s);
 		return NULL;
 	}

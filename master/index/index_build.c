@@ -9,6 +9,7 @@
 #include "common/base/thread.h"
 #include "common/sql/cursor.h"
 #include "common/store/integrity.h"
+#include "engine/query/schema_conn.h"
 #include "master/index/index_changes.h"
 #include "master/index/index_texts.h"
 #include "master/index/index_trial.h"
@@ -306,6 +307,8 @@ static enum db_err clear(struct index_build *b, uint64_t until_us, struct errmsg
 		q.rc = remove_entry(b, q.stmt, 0);
 		if (!sql_check(&q, sqlite3_reset(q.stmt)))
 			return failed(b->db, "an unfinished index cannot be emptied", em);
+		if (sqlite3_changes(b->db) == 0)
+			return errmsg_set(em, DB_CORRUPT, "a search does not find an entry of the unfinished index");
 		if (++n % ROWS_PER_LOOK == 0 && clock_mono_us() >= until_us)
 			return DB_OK;
 	}
@@ -347,7 +350,7 @@ static void find_unfinished(struct index_build *b)
 	b->phase = sql_query_int(b->db, NULL, "SELECT count(*) = 0 " OF_UNFINISHED) ? PHASE_GONE : PHASE_CLEARING;
 }
 
-/* If the entries cannot be opened, the index is dropped in one piece. */
+/* If the entries cannot be opened or found, the index is dropped in one piece. */
 static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct errmsg *em)
 {
 	enum db_err err = DB_INVALID;
@@ -418,7 +421,7 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 	switch (b->phase) {
 	case PHASE_BEGUN:
 		b->phase = PHASE_SORTING;
-		err = store_open_reader(b->options.store, &b->sort.reader, em);
+		err = schema_conn_open(&b->sort.reader, store_open_reader, b->options.store, b->options.extensions, em);
 		return err == DB_OK ? thread_start(&b->sort.thread, "index-sort", SORT_NICE, sort, b, em) : err;
 	case PHASE_SORTING:
 	case PHASE_FILLING:
@@ -494,7 +497,7 @@ static enum db_err create(struct index_build **out, const struct index_build_opt
 	b->is_described = true;
 	b->trial_state = options->trial_bytes_max > 0 ? TRIAL_WANTED : TRIAL_NONE;
 	b->schema_version = -1;
-	err = store_open_helper(options->store, &b->db, em);
+	err = schema_conn_open(&b->db, store_open_helper, options->store, options->extensions, em);
 	if (err == DB_OK)
 		*out = b;
 	else

@@ -31,6 +31,7 @@ struct index_build;
 
 struct index_build_options {
 	struct store *store;
+	const struct extensions *extensions;
 	struct query_conn *writer; /* whose changes are noted */
 	void (*wake)(void *arg);   /* called on another thread when the rows are sorted, or a trial is done */
 	uint64_t trial_bytes_max;  /* of an index that a trial may fill; 0: there are no trials */

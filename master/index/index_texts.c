@@ -152,7 +152,7 @@ bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql,
 
 /* The parts of the texts that grow column by column. */
 enum list {
-	DECLARED, /* k0 TEXT COLLATE "BINARY", */
+	DECLARED, /* k0 REAL COLLATE "BINARY", */
 	KEY,      /* k0 COLLATE "BINARY" DESC, */
 	NAMES,    /* "name", */
 	ORDER,    /* "name" COLLATE "BINARY" DESC, */
@@ -169,7 +169,9 @@ static void add_column(struct index_texts *t, sqlite3_str *const *l, const struc
 {
 	const char *name = table->all[key->cid].name, *collation = key->collation;
 	const char *direction = key->is_descending ? "DESC" : "ASC";
-	const char *type = sql_affinity_type(sql_column_affinity(table->all[key->cid].type, table->is_strict));
+	const enum sql_affinity affinity = sql_column_affinity(table->all[key->cid].type, table->is_strict);
+	/* A row from before ADD COLUMN may have a number in a TEXT column, and its entry must keep that number. */
+	const char *type = affinity == SQL_AFFINITY_TEXT ? "BLOB" : sql_affinity_type(affinity);
 	unsigned i = t->column_count++;
 
 	t->columns[i] = key->cid;

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "common/sql/cursor.h"
+#include "engine/query/schema_conn.h"
 
 #define TRIAL_NICE     10
 #define CACHE_KIB      4000 /* SQLite sorts this much at a time; more is slower */
@@ -120,7 +121,7 @@ static void run(void *arg)
 	struct index_trial *t = arg;
 	sqlite3 *db = NULL;
 
-	if (store_open_trial(t->options->store, &db, &t->reason) == DB_OK)
+	if (schema_conn_open(&db, store_open_trial, t->options->store, t->options->extensions, &t->reason) == DB_OK)
 		t->outcome = prepare_pages(t, db);
 	sqlite3_close(db);
 	atomic_store(&t->is_done, true);

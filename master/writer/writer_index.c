@@ -17,6 +17,7 @@
 #include "common/sql/statement_kind.h"
 #include "engine/query/ddl/newer_functions.h"
 #include "engine/query/partition_rules/group.h"
+#include "engine/query/schema_conn.h"
 #include "master/index/index_texts.h"
 
 #define STEP_US       10000  /* while others wait */
@@ -98,8 +99,12 @@ static void count_trial(void *arg, enum adoption_outcome outcome, const char *de
 
 static struct index_build_options options_of(struct writer *w)
 {
-	struct index_build_options options = {
-	    .store = w->options.store, .writer = w->conn, .wake = on_sorted, .count_trial = count_trial, .arg = w};
+	struct index_build_options options = {.store = w->options.store,
+					      .extensions = w->options.extensions,
+					      .writer = w->conn,
+					      .wake = on_sorted,
+					      .count_trial = count_trial,
+					      .arg = w};
 
 	if (w->options.parallel_long_writes)
 		options.trial_bytes_max = MIN(TRIAL_BYTES_MAX, store_transaction_bytes_max(w->options.store));
@@ -158,7 +163,8 @@ static bool drop_index(struct writer *w, struct write_job *job)
 	sqlite3 *db = NULL;
 	bool ok;
 
-	if (!looks_like(job->request, "DROP") || store_open_helper(w->options.store, &db, &em) != DB_OK)
+	if (!looks_like(job->request, "DROP") ||
+	    schema_conn_open(&db, store_open_helper, w->options.store, w->options.extensions, &em) != DB_OK)
 		return false;
 	ok = index_texts_parse_drop(&texts, db, s->sql, s->sql_len);
 	sqlite3_close(db);

@@ -76,9 +76,10 @@ static void run(void *arg)
 	look(w); /* an older program may be started next */
 }
 
-enum db_err schema_watch_create(struct schema_watch **out, struct store *store, struct errmsg *em)
+enum db_err schema_watch_create(struct schema_watch **out, struct store *store, const struct extensions *extensions,
+				struct errmsg *em)
 {
-	const struct query_conn_options options = {.node_id = "", .statement_cache_max = 1};
+	const struct query_conn_options options = {.node_id = "", .extensions = extensions, .statement_cache_max = 1};
 	struct schema_watch *w = calloc(1, sizeof(*w));
 	sqlite3 *db = NULL;
 	enum db_err err;

@@ -15,10 +15,12 @@
 #include "common/base/err.h"
 #include "common/store/store.h"
 
+struct extensions;
 struct schema_watch;
 
 /* DB_NOMEM, or what store_open_reader() returns. Free *out also then. store outlives the watch. */
-enum db_err schema_watch_create(struct schema_watch **out, struct store *store, struct errmsg *em);
+enum db_err schema_watch_create(struct schema_watch **out, struct store *store, const struct extensions *extensions,
+				struct errmsg *em);
 void schema_watch_free(struct schema_watch *w); /* NULL is fine */
 
 /* Any thread. Whether the schema could be read at the last look; if not, text says what is wrong. w NULL: true. */

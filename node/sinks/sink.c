@@ -12,6 +12,7 @@
 #include "common/sql/cursor.h"
 #include "common/store/store.h"
 #include "engine/query/extensions.h"
+#include "engine/query/schema_conn.h"
 
 #define BATCH_TIMEOUT_MS 30000u
 #define URL_GRACE_MS     1000u /* grizzly-sink times out by itself, and its error says more than ours */
@@ -114,8 +115,7 @@ static enum query_code begin_snapshot(struct sink_snapshot *s, const struct sink
 				    .deadline_ms = clock_mono_ms() + node->snapshot_limit_ms,
 				    .node = node,
 				    .start_log_bytes = store_visible_log_bytes(node->store)};
-	if (store_open_reader(node->store, &s->db, &em) != DB_OK ||
-	    extensions_load(node->extensions, s->db, &em) != DB_OK)
+	if (schema_conn_open(&s->db, store_open_reader, node->store, node->extensions, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	if (node->reader.is_group && node->pin_group(node->arg, s->db, &s->group, error) != QUERY_OK)
 		return error->code;

@@ -19,7 +19,7 @@
 #include "common/file/write_all.h"
 #include "common/json/json.h"
 #include "common/wal/wal.h"
-#include "engine/query/functions/functions.h"
+#include "engine/query/schema_conn.h"
 #include "replica/salvage/salvage_diff.h"
 
 #define PATH_SIZE       640
@@ -219,6 +219,7 @@ static enum db_err write_header(int fd, const struct salvage *s, const struct ta
 
 static enum db_err compare(const struct salvage *s, struct tail *t, struct salvage_diff *d, struct errmsg *em)
 {
+	const struct schema_conn_options options = {.extensions = s->extensions};
 	enum db_err err = mark_changed(s, t, em);
 
 	d->changed = t->changed;
@@ -227,10 +228,10 @@ static enum db_err compare(const struct salvage *s, struct tail *t, struct salva
 		err = store_open_reader_at(s->store, s->keep_lsn, &d->before, em);
 	if (err == DB_OK)
 		err = store_open_reader_at(s->store, t->last.lsn, &d->after, em);
-	/* for generated columns */
-	if (err == DB_OK && (functions_install(d->before, NULL, NULL) != SQLITE_OK ||
-			     functions_install(d->after, NULL, NULL) != SQLITE_OK))
-		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	if (err == DB_OK)
+		err = schema_conn_set_up(d->before, &options, em);
+	if (err == DB_OK)
+		err = schema_conn_set_up(d->after, &options, em);
 	if (err == DB_OK)
 		err = salvage_diff(d, em);
 	sqlite3_close(d->after);

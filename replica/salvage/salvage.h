@@ -41,6 +41,7 @@ struct salvage {
 	 * enough to tell, and its whole database takes the place of ours. */
 	bool certain;
 	const char *reason;
+	const struct extensions *extensions;
 };
 
 /* DB_FULL, DB_IO, DB_NOMEM, DB_CORRUPT: nothing was kept, and nothing may be cut. *kept: whether there was anything. */

@@ -9,7 +9,7 @@
 #include "common/file/dirs.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "engine/query/functions/functions.h"
+#include "engine/query/schema_conn.h"
 #include "shell/export/copy.h"
 #include "shell/export/export_rows.h"
 #include "shell/export/whole_file.h"
@@ -178,7 +178,7 @@ static enum db_err open_database(sqlite3 **db, const char *path, const struct wh
 		return errmsg_set(em, DB_INVALID, "a SQLite file cannot be written to a pipe or a device");
 	if (has_journal(path, "-wal") || has_journal(path, "-journal"))
 		return errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
-	if (sqlite3_open(file->temporary, db) != SQLITE_OK || functions_install(*db, NULL, NULL) != SQLITE_OK ||
+	if (sqlite3_open(file->temporary, db) != SQLITE_OK || schema_conn_set_up(*db, NULL, NULL) != DB_OK ||
 	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA ignore_check_constraints=ON",
 			 NULL, NULL, NULL) != SQLITE_OK)
 		return errmsg_set(em, DB_IO, "cannot write: %s", sqlite3_errmsg(*db));

@@ -9,7 +9,7 @@
 #include "common/sql/cursor.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/full_text.h"
-#include "engine/query/functions/functions.h"
+#include "engine/query/schema_conn.h"
 #include "engine/query/stale_indexes/computed_indexes.h"
 
 enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool writes,
@@ -19,9 +19,8 @@ enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool write
 
 	if (err != DB_OK)
 		return err;
-	if (sqlite3_open_v2(path, &f->db, writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK &&
-	    functions_install(f->db, NULL, NULL) == SQLITE_OK)
-		return extensions_load(f->extensions, f->db, em);
+	if (sqlite3_open_v2(path, &f->db, writes ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY, NULL) == SQLITE_OK)
+		return schema_conn_set_up(f->db, &(struct schema_conn_options){.extensions = f->extensions}, em);
 	return errmsg_set(em, DB_INVALID, "SQLite: %s", f->db == NULL ? "out of memory" : sqlite3_errmsg(f->db));
 }
 

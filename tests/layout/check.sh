@@ -255,6 +255,21 @@ only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_cli
 # These files prepare a client's statement. The store, with damaged_tables.c, does not depend on common/sql.
 for_clients='statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements'
 only_in 'sqlite3_prepare_v[23]' common/sql/cursor.c common/sql/cursor.h "$for_clients|rewrite_write|damaged_tables"
+only_in 'functions_install|extensions_load' engine/query/ engine/query/schema_conn.h
+
+# Whoever opens a connection sets it up for the user's schema, directly or as a query_conn. The exceptions evaluate no
+# expression or collation of that schema: they parse SQL, call SQLite's own functions, or read Grizzly's own tables.
+only_parse='partition/plan/probe|shell/import/(import_database|import_script|read/statements)'
+no_tables='common/sql/optimizations|engine/query/(extensions|extension_hooks|functions/builtins)|shell/(export/copy|output/output)'
+own_tables='common/store/.*|engine/query/adoption/side_effects|master/members_table|replica/salvage/lost_writes'
+own_tables="$own_tables|node/(disk_use|monitoring/facts|own_store|sinks/sinks|token_sync)|supervisor/backup/partition_file"
+# shellcheck disable=SC2086 # words: names of files, without spaces
+if grep -lE '\b(sqlite3_open(_v2)?|store_open_(reader[a-z_]*|writer|helper|trial))\([^)]' $sources |
+	xargs grep -LE '\b(schema_conn_set_up|query_conn_create|writer_connect)\(' |
+	grep -vE "^($only_parse|$no_tables|$own_tables)[.][ch]$"; then
+	echo "these files open a connection without engine/query/schema_conn.h"
+	exit 1
+fi
 
 # The Python package needs only the standard library, so only the subpackage for a framework may import it.
 only_imported_in() {

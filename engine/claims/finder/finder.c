@@ -9,11 +9,11 @@
 #include "engine/probe/stand_ins.h"
 #include "engine/query/ddl/stored_notes.h"
 #include "engine/query/feed/capture.h"
-#include "engine/query/functions/django/django_functions.h"
 #include "engine/query/functions/functions.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/remote_reads.h"
+#include "engine/query/schema_conn.h"
 
 #define QUERIES_MAX           200
 #define SOURCE_STATEMENTS_MAX 32
@@ -219,8 +219,8 @@ static void random_value(sqlite3_context *context, int argc, sqlite3_value **arg
 /* With the source's VFS, the connection sees the time that the statement sees. */
 int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard *guard)
 {
-	const struct django_options options = {
-	    .guard = guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
+	const struct schema_conn_options options = {
+	    .extensions = f->source->options.extensions, .has_stand_ins = true, .guard = guard};
 	sqlite3_vfs *vfs = NULL;
 	int rc = sqlite3_file_control(f->source->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
 
@@ -229,8 +229,8 @@ int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard 
 	if (rc != SQLITE_OK || (rc = sql_exec(*db, "PRAGMA temp_store=memory")) != SQLITE_OK)
 		return rc;
 	guard_install(guard, *db);
-	if ((rc = sql_functions_restrict(*db)) == SQLITE_OK)
-		rc = functions_install_with(*db, &options, NULL);
+	if ((rc = sql_functions_restrict(*db)) == SQLITE_OK && schema_conn_set_up(*db, &options, NULL) != DB_OK)
+		rc = SQLITE_NOMEM;
 	return rc == SQLITE_OK ? functions_install_patterns(*db, guard) : rc;
 }
 

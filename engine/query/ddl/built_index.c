@@ -48,7 +48,7 @@ enum query_code built_index_give_way(struct query_conn *c, const char *sql, stru
 	if (!sql_take(&l, "ALTER TABLE"))
 		return QUERY_OK;
 	name = sql_take_qualified(&l, &schema);
-	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER"))
+	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER") && !sql_take(&l, "RENAME TO"))
 		return QUERY_OK;
 	if ((table = sql_token_name(&name)) == NULL)
 		return query_error_set_memory(error);

@@ -32,7 +32,8 @@ void query_use_built_index(struct query_conn *c, const struct built_index *index
 enum query_code built_index_finish(struct query_conn *c, struct query_error *error);
 
 /* Call this before a client's statement. If that drops or alters a column in the table of the unfinished index, the
- * index is dropped first. Such a statement reads the whole table anyway, and ends a build in any case. */
+ * index is dropped first. Such a statement reads the whole table anyway, and ends a build in any case. The same goes
+ * for RENAME TO, because the build recognises the changes of its table by name. */
 enum query_code built_index_give_way(struct query_conn *c, const char *sql, struct query_error *error);
 
 #endif

@@ -106,12 +106,7 @@ struct library_versions functions_architecture(void)
 	return architecture;
 }
 
-int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)
-{
-	return functions_install_with(db, &(struct django_options){.guard = guard}, vectors);
-}
-
-int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors)
+int functions_install(sqlite3 *db, const struct django_options *options, struct vector_check *vectors)
 {
 	static const struct table_function series = {
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};

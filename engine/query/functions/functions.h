@@ -17,11 +17,9 @@ struct vector_check;
 
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
 
-/* Once for every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard
- * outlives db's use of it; NULL: nothing is interrupted. vectors: as for vector_index_install(). */
-int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors);
-/* The same for a connection that has a random tape or extensions. The options have the guard. */
-int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors);
+/* For schema_conn.h. An SQLite result code. The options' guard outlives db's use of it; NULL: nothing is interrupted.
+ * vectors: as for vector_index_install(). */
+int functions_install(sqlite3 *db, const struct django_options *options, struct vector_check *vectors);
 
 /* A list of these ends with a NULL name. Their user data is the guard. */
 struct sql_function {

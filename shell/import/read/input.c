@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "common/file/write_all.h"
-#include "engine/query/functions/functions.h"
 #include "common/json/framer.h"
 #include "common/sql/lexer.h"
+#include "engine/query/schema_conn.h"
 #include "shell/base/status.h"
 #include "shell/import/read/csv_split.h"
 #include "shell/import/read/foreign.h"
@@ -86,7 +86,7 @@ static enum db_err open_database(struct input *in, const char *path, bool is_cop
 	char *uri = is_copy ? sqlite3_mprintf("file:%s?immutable=1", path) : sqlite3_mprintf("%s", path);
 
 	if (uri == NULL || sqlite3_open_v2(uri, &in->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL) != SQLITE_OK ||
-	    functions_install(in->db, NULL, NULL) != SQLITE_OK)
+	    schema_conn_set_up(in->db, NULL, NULL) != DB_OK)
 		errmsg_set(em, DB_IO, "%s", sqlite3_errmsg(in->db));
 	sqlite3_free(uri);
 	return em->err;

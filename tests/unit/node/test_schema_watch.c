@@ -37,7 +37,7 @@ static void test_a_schema_that_cannot_be_parsed_is_told(void)
 
 	fixture_new(&f);
 	run(&f, "CREATE TABLE t(a); CREATE VIEW v AS SELECT a FROM t; PRAGMA writable_schema=1");
-	UNIT_OK(schema_watch_create(&w, f.s, &em), &em);
+	UNIT_OK(schema_watch_create(&w, f.s, NULL, &em), &em);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(w);
 	CU_ASSERT(schema_watch_is_readable(w, text, sizeof(text)));
 	run(&f, "UPDATE sqlite_schema SET sql='CREATE VIEW v AS SELECT a OF TOMORROW t' WHERE name='v'; PRAGMA "

@@ -521,6 +521,22 @@ static void test_rows_from_before_add_column_change_meanwhile(void)
 	}
 }
 
+UNIT_TEST(a_table_that_is_renamed_and_renamed_back_ends_the_build)
+{
+	struct errmsg em = {0};
+	struct index_build *b;
+	struct rig r;
+
+	rig_init(&r, 1);
+	write_ok(&r, "create table \"r\"(a); insert into r values (1), (2)");
+	b = begin_and_read(&r, "create index i on \"r\"(a)");
+	write_ok(&r, "alter table r rename to s; update s set a = -a; alter table s rename to r");
+	UNIT_EQ(index_build_step(b, 0, &em), DB_INVALID);
+	index_build_free(b);
+	CU_ASSERT(is_intact(&r));
+	rig_close(&r);
+}
+
 /* ---- trials */
 
 #define CHANGE_ROWS                                                                                                    \

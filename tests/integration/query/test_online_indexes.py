@@ -1,0 +1,52 @@
+"""An index that is built beside other writes has the entries that SQLite would give it."""
+import os
+
+from support.harness import build_preloaded, scenario
+from support.snapshots import log_of
+from support.statements import refused
+
+MODES = {"in_slices": (False,), "adopted": (True,)}
+# This condition is true, and so slow that a small table's index is built online.
+SLOW = "length(hex(zeroblob(200000 + id))) > 0"
+BALLAST = "CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)"
+
+
+def fill(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, at TEXT);"
+         "INSERT INTO t SELECT value, char(97 + value % 7) || value, '2026-05-01' FROM generate_series(1, 300)")
+
+
+def build_online(c, sql):
+    c.ok(sql, timeout_ms=60000)
+    c.wait(lambda: "is built beside other writes" in log_of(c, "node1"), 10, "the log line of an online build")
+    assert "cannot be built beside" not in log_of(c, "node1")
+
+
+def await_removal(c):
+    c.wait(lambda: not c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, 30, "the removal")
+
+
+@scenario(start=False, cases=MODES, tsan=True)
+def a_build_has_our_functions_and_the_collations_of_extensions(ctx, adopts):
+    library = os.path.join(ctx.directory, "other_nocase.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "other_nocase.c"), library)
+    settings = {"sql": {"extensions": [library]}, "query": {"parallel_long_writes": adopts}}
+    c = ctx.cluster(replicas=0, settings=settings).start()
+    fill(c)
+    build_online(c, "CREATE UNIQUE INDEX i ON t(name) WHERE unixepoch(at, 'subsec') > 0 AND " + SLOW)
+    assert c.query("PRAGMA integrity_check").rows == [["ok"]]
+    refused(c, "INSERT INTO t VALUES (NULL, 'z7', '2026-05-01')", "UNIQUE")
+    c.ok(BALLAST)
+    c.ok("DROP INDEX i")
+    await_removal(c)
+
+
+@scenario(replicas=0)
+def a_default_keeps_its_type_in_the_index(c):
+    fill(c)
+    c.ok("ALTER TABLE t ADD f TEXT DEFAULT FALSE")
+    build_online(c, "CREATE INDEX i ON t(f, name) WHERE " + SLOW)
+    c.ok("DELETE FROM t WHERE id = 9")
+    c.ok(BALLAST)
+    c.ok("DROP INDEX i")
+    await_removal(c)
