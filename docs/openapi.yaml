@@ -1517,6 +1517,15 @@ components:
           format: int64
           description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
         statistics_missing: {type: string, description: A large table with several indexes and no statistics.}
+        wrong_indexes:
+          type: array
+          description: Up to 16 indexes that this node has found not to match their tables.
+          items: {type: object, properties: {name: {type: string}}}
+        unchecked_indexes:
+          type: array
+          description: Up to 16 indexes whose check has failed on this node.
+          items: {type: object, properties: {name: {type: string}}}
+        index_scrub_error: {type: string, description: Why this node could not list the indexes to check them.}
         faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}

@@ -182,6 +182,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .feed = m->options.feed,
 					      .sinks = m->options.config->feed.sinks,
 					      .group = &group,
+					      .indexes = m->options.indexes,
 					      .first_lsn = m->term_start_lsn,
 					      .on_sealed = on_sealed,
 					      .on_durable = on_durable,

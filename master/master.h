@@ -30,6 +30,7 @@ struct master_options {
 	bool keeps_optimizations;            /* see optimizations_can_be_turned_off() */
 	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	const struct feed_settings *feed;    /* borrowed */
+	struct index_hooks indexes;
 	/* As in group_hooks. */
 	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
 					  struct query_error *error);

@@ -19,6 +19,7 @@
 #include "common/wire/mesh.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
+#include "node/index_scrub/index_scrubber.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
 #include "node/scrubber.h"
@@ -121,16 +122,35 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 		snprintf(status->reason, sizeof(status->reason), "%.*s", (int)sizeof(status->reason) - 1, em->text);
 }
 
-static void put_scrub_answer(struct control *c, bool begins, struct buf *out)
+static void put_index_scrub(struct control *c, struct buf *out)
+{
+	struct json *state = json_new_object();
+	struct roles_view view;
+
+	roles_get_view(c->env->roles, &view);
+	json_add_bool(state, "master", view.role == WIRE_ROLE_MASTER);
+	json_add_bool(state, "ready", view.ready);
+	json_add_bool(state, "running", !index_scrubber_is_done(c->env->index_scrubber)); /* The facts are not older. */
+	index_scrubber_add_facts(c->env->index_scrubber, state, true);
+	buf_puts(out, ",\"indexes\":");
+	json_write(out, state);
+	json_free(state);
+}
+
+static void put_scrub_answer(struct control *c, const struct json *request, bool begins, struct buf *out)
 {
 	struct scrubber_status s;
 
 	scrubber_get_status(c->env->scrubber, &s);
-	if (begins)
+	if (begins) {
 		scrubber_ask(c->env->scrubber);
+		index_scrubber_ask(c->env->index_scrubber, json_get_bool(request, "all_indexes"),
+				   json_get(request, "suspects"));
+	}
 	buf_printf(out, "{\"pid\":%d,\"asked\":%" PRIu64 ",\"done\":%" PRIu64 ",\"repaired\":%" PRIu64 ",\"damage\":",
 		   (int)getpid(), s.asked + begins, s.done, s.repaired_total);
 	json_put_string(out, s.damage, strlen(s.damage));
+	put_index_scrub(c, out);
 	buf_puts(out, "}");
 }
 
@@ -150,7 +170,7 @@ static void put_command_answer(struct control *c, const char *text, size_t len, 
 	uint64_t checksum = 0;
 
 	if (strcmp(command, "scrub") == 0 || strcmp(command, "scrub-status") == 0)
-		put_scrub_answer(c, strcmp(command, "scrub") == 0, out);
+		put_scrub_answer(c, json, strcmp(command, "scrub") == 0, out);
 	else if (strcmp(command, "reload-status") == 0)
 		buf_printf(out, "{\"status\":\"ok\",\"reloading\":%s}", is_reloading(c) ? "true" : "false");
 	else if (strcmp(command, "reload-tokens") != 0)

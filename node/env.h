@@ -33,6 +33,7 @@ struct node_env {
 	struct txn_gate gate;
 	atomic_bool is_reloading; /* the main thread sets it before it takes a SIGHUP, and clears it afterwards */
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
+	atomic_bool suspects_index; /* SQLite has missed an entry, and the index scrubber does not know yet */
 
 	/* Descriptors; -1: none. */
 	int wake_fd;     /* an eventfd: the main thread has news to look at */
@@ -65,6 +66,7 @@ struct node_env {
 	struct lost_writes *lost_writes;
 	struct schema_watch *schema;
 	struct roles *roles;
+	struct index_scrubber *index_scrubber;
 	struct sinks *sinks;
 	struct remote_access *access;
 	struct remote_pool *pool;

@@ -29,6 +29,8 @@
 #include "node/env.h"
 #include "node/health/disk_watch.h"
 #include "node/health/schema_watch.h"
+#include "node/index_checks.h"
+#include "node/index_scrub/index_scrubber.h"
 #include "node/monitoring/reports.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -64,6 +66,8 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	if (guard_watch_memory() != SQLITE_OK ||
 	    double_quotes_watch(&env->double_quotes, env->config.sql.double_quoted_strings) != SQLITE_OK)
 		return errmsg_set(em, DB_INVALID, "SQLite is in use already");
+	env->double_quotes.on_log = index_checks_on_sqlite_log;
+	env->double_quotes.arg = env;
 	err = store_init_sqlite(em);
 	if (err == DB_OK && optimizations_install() != SQLITE_OK)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
@@ -99,7 +103,9 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 
 	if (err == DB_OK)
 		err = schema_watch_create(&env->schema, env->own.store, env->extensions, em);
-	return err == DB_OK ? roles_create(&env->roles, env, em) : err;
+	if (err == DB_OK)
+		err = roles_create(&env->roles, env, em);
+	return err == DB_OK ? index_checks_start(env, em) : err;
 }
 
 static enum db_err check_fence(const struct node_env *env)
@@ -289,6 +295,7 @@ void parts_stop(struct node_env *env, bool failed, bool checkpoints, uint64_t gr
 		fence_leave(env->frontend, grace_ms / 3);
 	}
 	token_group_stop(env->token_group);
+	index_scrubber_stop(env->index_scrubber);
 	token_sync_stop(env->token_sync);
 	sinks_set_term(env->sinks, 0);
 	frontend_stop(env->frontend);
@@ -316,6 +323,7 @@ void parts_stop(struct node_env *env, bool failed, bool checkpoints, uint64_t gr
 	remote_pool_free(env->pool);
 	remote_access_free(env->access);
 	roles_free(env->roles);
+	index_scrubber_free(env->index_scrubber);
 	sinks_free(env->sinks);
 	lost_writes_free(env->lost_writes);
 	schema_watch_free(env->schema);

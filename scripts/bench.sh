@@ -29,7 +29,7 @@ print_help() {
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
-	                   scans, failover, idle and archived (writes with the feed and a bucket),
+	                   scans, index, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also cost, hops, partitions, workloads and group-rates,
 	                   if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, read-committed,

@@ -42,6 +42,9 @@
 	X(FACT_KEY_LOCK_WAITS, "key_lock_waits")                                                                       \
 	X(FACT_ROLES_HASH, "roles_hash")                                                                               \
 	X(FACT_ROLES_DIFFER, "roles_differ")                                                                           \
+	X(FACT_WRONG_INDEXES, "wrong_indexes")                                                                         \
+	X(FACT_UNCHECKED_INDEXES, "unchecked_indexes")                                                                 \
+	X(FACT_INDEX_SCRUB_ERROR, "index_scrub_error")                                                                 \
 	X(FACT_FACTS_MISSING, "facts_missing")
 
 enum node_fact {

@@ -50,6 +50,9 @@ static const struct kind kinds[] = {
     {"changes_salvaged", WARNING, "Review them with `grizzly-supervisor salvage`, then delete the files."},
     {"log_lost", CRITICAL,
      "Restore a backup, or accept the loss by deleting the file `log-lost` in the data directory."},
+    {"index_wrong", CRITICAL,
+     "Run `REINDEX` with the index's name, and then `grizzly-supervisor scrub`. If REINDEX fails, drop the index, "
+     "correct the rows or its definition, and create it again. See wrong-indexes.md."},
     {"disk_low", CRITICAL,
      "Free some space on its disk. Never delete files in `nodeN/wal/`, which hold the newest writes."},
     {"disk_filling", WARNING,
@@ -127,6 +130,7 @@ static const struct kind kinds[] = {
     {"statistics_missing", NOTICE,
      "Queries may use the wrong index, for example because an upgrade has removed the automatic statistics. Read "
      "statistics.md, and run `PRAGMA optimize`."},
+    {"index_unchecked", NOTICE, "Run `grizzly-supervisor scrub`, which prints the cause. See wrong-indexes.md."},
     {"faulty_optimizations", NOTICE,
      "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
     {"member_wildcard", NOTICE,
@@ -403,6 +407,33 @@ static void check_sink_location(struct pass *p, const struct json *node)
 		       text_of(node, "host"), text_of(node, fact_key(FACT_SINKS_MOVED_FROM)));
 }
 
+static bool is_first_with_index(const struct pass *p, const struct json *node, enum node_fact fact, const char *name)
+{
+	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
+		for (const struct json *v = json_first(json_get(other, fact_key(fact))); v != NULL; v = json_next(v))
+			if (is(v, "name", name))
+				return false;
+	return true;
+}
+
+static void report_indexes(struct pass *p, const struct json *node, enum node_fact fact, const char *code,
+			   const char *state)
+{
+	for (const struct json *v = json_first(json_get(node, fact_key(fact))); v != NULL; v = json_next(v))
+		if (is_first_with_index(p, node, fact, text_of(v, "name")))
+			report(p, code, "the index \"%s\" %s", text_of(v, "name"), state);
+}
+
+static void check_indexes(struct pass *p, const struct json *node)
+{
+	report_indexes(p, node, FACT_WRONG_INDEXES, "index_wrong",
+		       "does not match its table, so queries may return wrong rows");
+	report_indexes(p, node, FACT_UNCHECKED_INDEXES, "index_unchecked", "could not be compared with its table");
+	if (!is(node, fact_key(FACT_INDEX_SCRUB_ERROR), ""))
+		report(p, "index_unchecked", "%s could not check the indexes: %s", text_of(node, "id"),
+		       text_of(node, fact_key(FACT_INDEX_SCRUB_ERROR)));
+}
+
 static int64_t largest_of_nodes(const struct pass *p, const char *key)
 {
 	int64_t largest = 0;
@@ -524,6 +555,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "faulty_optimizations",
 			       "the SQLite of %s cannot turn off the optimizations that give wrong results",
 			       text_of(node, "id"));
+		check_indexes(p, node);
 		check_trust(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);

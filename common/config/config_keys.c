@@ -223,8 +223,8 @@ const struct config_key config_keys[] = {
      "The free disk space below which a node stops accepting writes and growing its write-ahead log. 0 disables the "
      "check."},
     {"store", "scrub_interval_ms", 0, NUMBER(store.scrub_interval_ms, 0, 31536000000, 86400000),
-     "The period within which each node verifies and repairs all its pages and its write-ahead log. 0 disables "
-     "background scrubbing."},
+     "The period within which each node verifies and repairs all its pages and its write-ahead log. The master "
+     "checks the indexes equally often. 0 disables background scrubbing."},
     {"log", "keep_bytes", 0, NUMBER(log.keep_bytes, 64 * KIB, 1024 * GIB, GIB),
      "The amount of write-ahead log that a node keeps for returning replicas, while its disk has room. The older "
      "name `store.keep_bytes` is also accepted."},

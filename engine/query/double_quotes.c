@@ -26,6 +26,10 @@ static _Thread_local struct {
 
 static void on_log(void *arg, int rc, const char *message)
 {
+	const struct double_quotes *q = arg;
+
+	if (q->on_log != NULL)
+		q->on_log(q->arg, rc);
 	if (rc != SQLITE_WARNING || strncmp(message, WARNING, strlen(WARNING)) != 0)
 		return;
 	warnings.node = arg;

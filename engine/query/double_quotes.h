@@ -17,6 +17,9 @@
 struct double_quotes {
 	bool are_allowed;           /* sql.double_quoted_strings */
 	_Atomic uint64_t logged_ms; /* when such a statement was last logged, by clock_mono_ms(); 0: never */
+	/* SQLite has one log for the process, so this gets the code of every message. It may be NULL. */
+	void (*on_log)(void *arg, int rc);
+	void *arg;
 };
 
 /* Call it before SQLite is initialised; q outlives all connections. An SQLite result code. */

@@ -8,11 +8,13 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/sql/cursor.h"
+#include "common/sql/imposter.h"
 #include "common/store/integrity.h"
 #include "engine/query/schema_conn.h"
 #include "master/index/index_changes.h"
 #include "master/index/index_texts.h"
 #include "master/index/index_trial.h"
+#include "master/index/index_verification.h"
 
 #define OF_UNFINISHED "FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'"
 #define TABLE_TEXT    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q"
@@ -22,6 +24,7 @@
 #define ROWS_PER_LOOK    64 /* at the clock */
 #define CATCH_UP_DOUBLES 16 /* so many slices of catching up, then they become twice as long */
 #define CATCH_UP_MAX     4  /* doublings */
+#define BACKLOG_MAX      256 /* noted changes that may wait for the end of the verification */
 
 enum phase {
 	PHASE_BEGUN, /* until readers see the unfinished index */
@@ -56,6 +59,7 @@ struct index_build {
 	unsigned catch_up; /* slices of it */
 	enum trial_state trial_state;
 	struct index_trial trial;
+	struct index_verification verification;
 	struct {
 		struct thread thread;
 		atomic_bool done; /* the first row is there; then the writer's thread may use what follows */
@@ -110,27 +114,17 @@ static void forget_statements(struct index_build *b)
 	b->schema_version = -1;
 }
 
-/* Without them CREATE TABLE would make a real table. */
-static bool has_imposters(void)
-{
-	return !sqlite3_compileoption_used("UNTESTABLE");
-}
-
 /* Makes db know the index's b-tree as a table. */
 static int make_imposter(struct index_build *b)
 {
 	int64_t root = sql_query_int(b->db, NULL, "SELECT rootpage " OF_UNFINISHED);
-	int rc;
 
 	if (root <= 0)
 		return SQLITE_CORRUPT;
 	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 0, 1); /* forgets an earlier one */
 	if (sql_exec(b->db, "SELECT count(*) FROM sqlite_schema") != SQLITE_OK) /* reads the schema again */
 		return SQLITE_CORRUPT;
-	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 1, (int)root);
-	rc = sql_exec(b->db, "%s", b->texts.entries);
-	sqlite3_test_control(SQLITE_TESTCTRL_IMPOSTER, b->db, "main", 0, 0);
-	return rc;
+	return sql_imposter_create(b->db, root, b->texts.entries);
 }
 
 /* Whether the unfinished index and its table are unchanged. A table that was dropped and created again has no
@@ -292,9 +286,12 @@ static enum db_err catch_up(struct index_build *b, uint64_t until_us, struct err
 	    run_on_row(b, &b->forget, "DELETE FROM temp.changes WHERE id <= ?1", done, NULL) != SQLITE_OK ||
 	    (has_time && check_suspects(b) != SQLITE_OK))
 		return failed(b->db, "changes that were made meanwhile cannot be added to the index", em);
-	if (has_time)
-		b->phase = PHASE_COMPLETE;
 	b->catch_up++;
+	if (has_time) {
+		b->phase = PHASE_COMPLETE;
+		b->catch_up = 0;
+		b->following.backlog = 0;
+	}
 	return DB_OK;
 }
 
@@ -358,7 +355,7 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 	find_unfinished(b);
 	if (b->phase == PHASE_GONE)
 		return DB_OK;
-	if (has_imposters() && b->is_described)
+	if (sql_has_imposters() && b->is_described)
 		err = run_slice(b, clear, slice_us, em);
 	if (err == DB_OK || err == DB_FULL || err == DB_TOO_LARGE)
 		return err;
@@ -409,9 +406,22 @@ static enum db_err step_trial(struct index_build *b, struct errmsg *em)
 
 /* ---- steps */
 
-enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em)
+static enum db_err step_catch_up(struct index_build *b, uint64_t slice_us, struct errmsg *em)
 {
 	unsigned doublings = b->catch_up / CATCH_UP_DOUBLES;
+	enum db_err err = index_verification_step(&b->verification, em);
+
+	if (err != DB_OK)
+		return err;
+	b->phase = PHASE_CATCHING_UP;
+	err = run_slice(b, catch_up, slice_us << (doublings < CATCH_UP_MAX ? doublings : CATCH_UP_MAX), em);
+	if (err == DB_OK && b->phase == PHASE_COMPLETE && b->verification.state == VERIFICATION_NONE)
+		err = index_verification_begin(&b->verification, &b->options, b->texts.filled, em);
+	return err;
+}
+
+enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em)
+{
 	enum db_err err;
 
 	if (b->following.failed && b->phase != PHASE_CLEARING)
@@ -429,8 +439,7 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 		return run_slice(b, fill, slice_us, em);
 	case PHASE_CATCHING_UP:
 	case PHASE_COMPLETE:
-		b->phase = PHASE_CATCHING_UP;
-		return run_slice(b, catch_up, slice_us << (doublings < CATCH_UP_MAX ? doublings : CATCH_UP_MAX), em);
+		return step_catch_up(b, slice_us, em);
 	case PHASE_CLEARING:
 		return remove_slice(b, slice_us, em);
 	case PHASE_GONE:
@@ -445,6 +454,8 @@ bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn)
 		return atomic_load(&b->trial.is_done);
 	if (b->phase == PHASE_BEGUN || b->trial_state == TRIAL_WANTED)
 		return committed_lsn >= b->begun_lsn;
+	if (b->phase == PHASE_COMPLETE && index_verification_is_pending(&b->verification))
+		return b->following.backlog >= BACKLOG_MAX || index_verification_is_due(&b->verification, committed_lsn);
 	return b->phase != PHASE_SORTING || atomic_load(&b->sort.done);
 }
 
@@ -453,8 +464,26 @@ bool index_build_is_catching_up(const struct index_build *b)
 	return b->phase == PHASE_CATCHING_UP;
 }
 
+bool index_build_is_verifying(const struct index_build *b)
+{
+	return index_verification_is_pending(&b->verification) && !atomic_load(&b->verification.thread.stopping);
+}
+
+void index_build_skip_verification(struct index_build *b)
+{
+	index_verification_skip(&b->verification);
+}
+
+/* Any record counts, because a change that was not noted is among the faults that the check must find. */
+bool index_build_is_verified(const struct index_build *b)
+{
+	return b->verification.state == VERIFICATION_PASSED && b->verification.lsn == store_tip_lsn(b->options.store);
+}
+
 const struct built_index *index_build_result(const struct index_build *b)
 {
+	if (index_verification_is_pending(&b->verification))
+		return NULL;
 	return b->phase == PHASE_COMPLETE && !b->following.failed ? &b->texts.result : NULL;
 }
 
@@ -477,6 +506,7 @@ void index_build_end(struct index_build *b)
 {
 	index_changes_stop(&b->following);
 	b->violated = false;
+	index_verification_end(&b->verification);
 	end_trial(b);
 	end_sort(b);
 	forget_statements(b); /* removing the index needs other ones */
@@ -510,6 +540,7 @@ void index_build_free(struct index_build *b)
 	if (b == NULL)
 		return;
 	index_changes_stop(&b->following);
+	index_verification_end(&b->verification);
 	end_trial(b);
 	end_sort(b);
 	forget_statements(b);
@@ -548,7 +579,7 @@ enum db_err index_build_begin(struct index_build **out, const struct index_build
 	enum db_err err;
 
 	*out = NULL;
-	if (!capture_is_possible() || !has_imposters())
+	if (!capture_is_possible() || !sql_has_imposters())
 		return errmsg_set(em, DB_NOTFOUND, "this SQLite was compiled without the preupdate hook");
 	err = create(&b, options, em);
 	if (err != DB_OK)

@@ -6,7 +6,8 @@
  *   2. A thread sorts the rows of a snapshot that has it.
  *   3. Slices append the sorted entries.
  *   4. Slices take out what was noted and put in what those rows are now, until nothing is left.
- *   5. At once, before any other write, the client's request runs and gives the index its name.
+ *   5. SQLite checks that snapshot (index_verification.h), while step 4 is repeated.
+ *   6. Right after a last step 4, before any other write, the client's request runs and gives the index its name.
  *
  * Every slice is an ordinary record, so replicas, archives and older versions need no change. An unfinished index, of a
  * build that was given up or of a master that died, is removed in slices as well.
@@ -14,8 +15,8 @@
  * With trial_bytes_max, a trial (index_trial.h) replaces steps 2 and 3, and the slices of index_build_clear(). If its
  * pages are refused, the slices do the work.
  *
- * Everything but the sorting and the trial runs on the writer's thread, between its transactions. index_texts.h says
- * which indexes can be built like this. SQLite must have been compiled with its "preupdate hook".
+ * Everything but the sorting, the trial and the check runs on the writer's thread, between its transactions.
+ * index_texts.h says which indexes can be built like this. SQLite must have been compiled with its "preupdate hook".
  */
 #ifndef GRIZZLY_MASTER_INDEX_INDEX_BUILD_H
 #define GRIZZLY_MASTER_INDEX_INDEX_BUILD_H
@@ -33,8 +34,9 @@ struct index_build_options {
 	struct store *store;
 	const struct extensions *extensions;
 	struct query_conn *writer; /* whose changes are noted */
-	void (*wake)(void *arg);   /* called on another thread when the rows are sorted, or a trial is done */
+	void (*wake)(void *arg);   /* called on another thread when the rows are sorted, or a trial or check is done */
 	uint64_t trial_bytes_max;  /* of an index that a trial may fill; 0: there are no trials */
+	uint64_t log_bytes_max;    /* the verification is skipped once the log has grown by more */
 	void (*count_trial)(void *arg, enum adoption_outcome outcome, const char *detail);
 	void *arg;
 };
@@ -50,6 +52,10 @@ void index_build_free(struct index_build *b); /* NULL is fine; what is unfinishe
 /* Whether index_build_step() has something to do; committed_lsn: readers see so much. */
 bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn);
 bool index_build_is_catching_up(const struct index_build *b); /* step 4 */
+bool index_build_is_verifying(const struct index_build *b);   /* step 5 */
+void index_build_skip_verification(struct index_build *b);
+/* Whether SQLite has checked the index as it is now. If not, it must be checked once it has its name. */
+bool index_build_is_verified(const struct index_build *b);
 /* One slice of about slice_us. After an error the build can only be given up. */
 enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em);
 

@@ -102,6 +102,7 @@ static void on_change(void *arg, sqlite3 *db, int op, const char *schema, const 
 
 	if (c->failed || strcmp(table, c->texts->table) != 0 || strcmp(schema, "main") != 0)
 		return;
+	c->backlog++;
 	if (op != SQLITE_INSERT && may_lack_default(c, db))
 		note_selected(c, db, old_rowid);
 	else if (op == SQLITE_UPDATE && old_rowid == new_rowid && keeps_entry(c, db))

@@ -33,6 +33,13 @@ struct group_hooks;
 struct writer;
 struct timings;
 
+/* The node's part in the verification of online index builds. Called on the writer's thread. */
+struct index_hooks {
+	uint64_t (*log_bytes_max)(void *arg); /* by which the log may grow while a check holds its snapshot */
+	void (*verify_built)(void *arg, const char *name); /* the log's tip has named an index that needs a check */
+	void *arg;
+};
+
 struct writer_options {
 	struct store *store;
 	const char *node_id;             /* borrowed */
@@ -49,6 +56,7 @@ struct writer_options {
 	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
 	const char *sinks;                /* borrowed; "feed.sinks" at the node's start, as JSON; "" or NULL: none */
 	const struct group_hooks *group; /* borrowed during writer_create(); NULL: none */
+	struct index_hooks indexes;      /* all zero: there is no limit, and no later check */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
 	uint64_t batch_us;               /* an older batch is sealed even if more jobs wait; 0: no limit */
 	uint64_t first_lsn;              /* sealed before the writer existed (the term's first record), to be synced */

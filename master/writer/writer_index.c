@@ -103,9 +103,12 @@ static struct index_build_options options_of(struct writer *w)
 					      .extensions = w->options.extensions,
 					      .writer = w->conn,
 					      .wake = on_sorted,
+					      .log_bytes_max = UINT64_MAX,
 					      .count_trial = count_trial,
 					      .arg = w};
 
+	if (w->options.indexes.log_bytes_max != NULL)
+		options.log_bytes_max = w->options.indexes.log_bytes_max(w->options.indexes.arg);
 	if (w->options.parallel_long_writes)
 		options.trial_bytes_max = MIN(TRIAL_BYTES_MAX, store_transaction_bytes_max(w->options.store));
 	return options;
@@ -218,9 +221,12 @@ static void begin_build(struct writer *w)
 static void finish_job(struct writer *w, const struct built_index *index)
 {
 	struct write_job *job = writer_take(w, JOB_INDEXING, JOB_EXECUTING);
+	const bool is_verified = index_build_is_verified(w->build);
 
 	if (job != NULL)
 		run_request(w, job, index);
+	if (job != NULL && !is_verified && w->options.indexes.verify_built != NULL)
+		w->options.indexes.verify_built(w->options.indexes.arg, index->name);
 	end_build(w);
 }
 
@@ -303,13 +309,31 @@ static void run_step(struct writer *w)
 		end_build(w);
 }
 
+static bool has_used_quarters(const struct write_job *job, unsigned quarters, uint64_t now_us)
+{
+	return now_us / 1000 >= job->submitted_us / 4000 * (4 - quarters) + job->deadline_ms / 4 * quarters;
+}
+
 /* The build pauses less when it must outrun the writes, another index waits, or half of its request's time is over. */
 static bool is_urgent(const struct writer *w, uint64_t now_us)
 {
 	const struct write_job *job = w->jobs.in[JOB_INDEXING].head;
 
 	return index_build_is_catching_up(w->build) || writer_has(w, JOB_AWAITS_INDEX) ||
-	       (job != NULL && now_us / 1000 >= job->submitted_us / 2000 + job->deadline_ms / 2);
+	       (job != NULL && has_used_quarters(job, 2, now_us));
+}
+
+/* The verification must not make its own request time out, or one that still has its whole build before it. */
+static bool lacks_time_to_verify(const struct writer *w, uint64_t now_us)
+{
+	const struct write_job *own = w->jobs.in[JOB_INDEXING].head;
+
+	if (!index_build_is_verifying(w->build))
+		return false;
+	for (const struct write_job *job = w->jobs.in[JOB_AWAITS_INDEX].head; job != NULL; job = job->next)
+		if (has_used_quarters(job, 1, now_us))
+			return true;
+	return own == NULL || has_used_quarters(own, 3, now_us);
 }
 
 uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us)
@@ -321,6 +345,8 @@ uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us)
 		return UINT64_MAX;
 	if (w->build == NULL)
 		return writer_has(w, JOB_AWAITS_INDEX) ? 0 : UINT64_MAX;
+	if (lacks_time_to_verify(w, now_us))
+		return 0;
 	if (!index_build_is_due(w->build, w->committed_lsn))
 		return UINT64_MAX;
 	if (w->index_waits_us != 0)
@@ -334,7 +360,7 @@ uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us)
 
 void writer_run_index(struct writer *w)
 {
-	bool is_wanted;
+	bool is_wanted, lacks_time;
 
 	writer_seal(w);
 	if (w->build == NULL) {
@@ -343,8 +369,11 @@ void writer_run_index(struct writer *w)
 	}
 	pthread_mutex_lock(&w->mutex);
 	is_wanted = writer_has(w, JOB_INDEXING);
+	lacks_time = lacks_time_to_verify(w, clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
-	if (is_wanted || index_build_is_ending(w->build))
+	if (lacks_time)
+		index_build_skip_verification(w->build);
+	else if (is_wanted || index_build_is_ending(w->build))
 		run_step(w);
 	else
 		end_build(w); /* the job has timed out */

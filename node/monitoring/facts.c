@@ -21,6 +21,7 @@
 #include "node/backup/backup.h"
 #include "node/disk_use.h"
 #include "node/env.h"
+#include "node/index_scrub/index_scrubber.h"
 #include "node/roles.h"
 #include "node/sinks/location.h"
 #include "node/sinks/sinks.h"
@@ -237,6 +238,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_roles_hash(facts, env->frontend);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
+	index_scrubber_add_facts(env->index_scrubber, facts, false);
 	add_exposure(facts, f, em);
 	add_sink_location(facts, env, em);
 	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, wait, sizeof(wait)))

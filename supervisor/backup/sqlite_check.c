@@ -9,6 +9,7 @@
 #include "common/sql/cursor.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/full_text.h"
+#include "engine/query/index_check/index_check.h"
 #include "engine/query/schema_conn.h"
 #include "engine/query/stale_indexes/computed_indexes.h"
 
@@ -59,21 +60,11 @@ static bool is_false_alarm(sqlite3 *db, sqlite3_stmt **cached, const char *verdi
 	return sql_close(&q) == SQLITE_OK && found;
 }
 
-static bool names_index(const char *verdict, const char *index)
-{
-	const char *name = strstr(verdict, "index ");
-
-	if (name == NULL || strncmp(name + strlen("index "), index, strlen(index)) != 0)
-		return false;
-	name += strlen("index ") + strlen(index);
-	return *name == '\0' || sqlite3_strglob(" stores an imprecise *", name) == 0;
-}
-
 /* An index that other libraries have computed is not damaged. The master of a restored cluster rebuilds it. */
 static bool names_stale_index(const struct computed_indexes *list, const char *verdict)
 {
 	for (size_t i = 0; i < list->count; i++)
-		if (list->items[i].state != COMPUTED_USABLE && names_index(verdict, list->items[i].name))
+		if (list->items[i].state != COMPUTED_USABLE && index_is_in_finding(verdict, list->items[i].name))
 			return true;
 	return false;
 }
@@ -93,7 +84,7 @@ enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 	while (err == DB_OK && sql_next(&q)) {
 		const char *verdict = sql_text(&q, 0);
 
-		if (strcmp(verdict, "ok") == 0 || names_index(verdict, BUILT_INDEX_UNFINISHED) ||
+		if (strcmp(verdict, "ok") == 0 || index_is_in_finding(verdict, BUILT_INDEX_UNFINISHED) ||
 		    (has_list && names_stale_index(&list, verdict)))
 			continue;
 		if (full_text_is_stale(verdict))

@@ -829,7 +829,7 @@ def main():
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--quick", action="store_true", help="short runs: a smoke test, not a measurement")
     parser.add_argument("--only", action="append",
-                        choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
+                        choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "index", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
                         help="of --beside, cost, partitions, hops, workloads, read-committed, group-*, django, "
@@ -854,7 +854,7 @@ def main():
     parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
-    if {"streams", "scans", "idle", "archived"} & set(args.only or ()) and not args.beside:
+    if {"streams", "scans", "index", "idle", "archived"} & set(args.only or ()) and not args.beside:
         parser.error("--only streams, scans, idle and archived need --beside")
     bench = Bench(args, guarded_work_dir(args.work_dir, args.keep))
     print("%s, %d CPUs, load average %.1f" % (os.uname().release, os.cpu_count(), os.getloadavg()[0]))

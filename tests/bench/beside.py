@@ -9,6 +9,7 @@ the number of rounds is even: otherwise the median would come from the order tha
 import contextlib
 import json
 import os
+import random
 import signal
 import statistics
 import time
@@ -16,6 +17,7 @@ import time
 from bench_cluster import BenchError, Cluster, cpu_seconds, memory_kib
 from bucket import S3Mock, wait_for, write_credentials
 from clients import CLIENTS, CLOSE
+from large_ddl import Writers
 from partitions import ACCOUNTS, PARTITIONING, SCHEMA, Partitions, node_pids
 from postgres import Postgres
 
@@ -31,11 +33,13 @@ STREAMS = {"SELECT": ("/", [[SELECT]]),  # the URL, and the statements of each r
            "transaction in one request": ("/", [sum(TRANSACTION, [])]),
            "BEGIN IMMEDIATE": ("/", [["BEGIN IMMEDIATE", SELECT], *TRANSACTION[1:]]),
            **{"transaction at " + url: (url, TRANSACTION) for url in ("/", "/concurrent/", "/parallel/")}}
+INDEXES = {"ascending numbers": "(n)", "random texts": "(name)",
+           "partial, NOCASE": "(name COLLATE NOCASE) WHERE n > 9"}
 OURS, OTHER = "this build", "other build"
 
 
 class Beside:
-    PARTS = ("memory", "reads", "writes", "streams", "scans", "failover", "idle", "archived")
+    PARTS = ("memory", "reads", "writes", "streams", "scans", "index", "failover", "idle", "archived")
 
     def __init__(self, bench, bodies):
         self.bench, self.bodies = bench, bodies
@@ -151,6 +155,34 @@ class Beside:
                 partitions.await_moves()
                 partitions.fill(first, SCHEMA + ";" + PARTITIONING, 0)
             self.compare_streams("group", {cluster: partitions.group for cluster, partitions in groups.items()})
+
+    def build_index(self, cluster: Cluster, keys: str, has_writers: bool) -> dict:
+        master = {"master": cluster.master()["pid"]}
+        writers = has_writers and Writers(cluster, lambda: "REPLACE INTO people VALUES (%d, 10, hex(randomblob(8)))"
+                                          % random.randrange(LARGE_ROWS))
+        with contextlib.closing(cluster.client(310)) as client:
+            began, before = time.monotonic(), cpu_seconds(master)["master"]
+            try:
+                client.query("CREATE INDEX first ON people" + keys, timeout_ms=300000)
+                result = {"s": time.monotonic() - began, "cpu_s": cpu_seconds(master)["master"] - before}
+            finally:
+                waits = writers.stop() if writers else {}
+            client.query("DROP INDEX first; SELECT 1", timeout_ms=300000)  # in one piece, which is faster
+        return result | waits
+
+    def index(self) -> None:
+        for cluster in self.clusters.values():
+            cluster.client().query("CREATE TABLE people(id INTEGER PRIMARY KEY, n INT, name TEXT); INSERT INTO people "
+                                   "SELECT value, value, hex(randomblob(8)) FROM generate_series(1, %d)" % LARGE_ROWS)
+        for name, keys in INDEXES.items():
+            runs = self.alternate(lambda c, keys=keys: self.build_index(c, keys, False))
+            self.show("CREATE INDEX: " + name, runs, "s", "%.2f s")
+            self.show("  the master's CPU: " + name, runs, "cpu_s", "%.2f s")
+        runs = self.alternate(lambda c: self.build_index(c, INDEXES["random texts"], True))
+        self.show("CREATE INDEX beside writers", runs, "s", "%.2f s")
+        self.show("  their writes", runs, "rate", "%.0f/s")
+        self.show("  their 99th percentile", runs, "p99_ms", "%.1f ms")
+        self.show("  their longest wait", runs, "longest_ms", "%.0f ms")
 
     def idle(self):
         def rest(cluster):

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import sqlite3
 import threading
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Callable
 
-from bench_cluster import BenchError
+from bench_cluster import BenchError, Cluster
 
 if TYPE_CHECKING:
     from large import Large
@@ -17,15 +18,16 @@ WRITERS = 4
 ALONE_S = 3.0
 REMOVAL_S = 3600
 CREATE = "CREATE INDEX big_name ON big(name)"
+INSERT = "INSERT INTO ddl(name) VALUES('a row')"
 DROP = "DROP INDEX big_name"
 UNFINISHED = "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
 class Writers:
-    """Clients that insert single rows, one after the other, and how long each insert took."""
+    """Clients that send one write after the other, and how long each write took."""
 
-    def __init__(self, large: Large) -> None:
-        self.large = large
+    def __init__(self, cluster: Cluster, next_sql: Callable[[], str] = lambda: INSERT) -> None:
+        self.cluster, self.next_sql = cluster, next_sql
         self.stopping = False
         self.took_ms: list[float] = []
         self.errors: list[str] = []
@@ -35,9 +37,9 @@ class Writers:
             t.start()
 
     def run(self) -> None:
-        client = self.large.cluster.client()
-        body = json.dumps({"sql": "INSERT INTO ddl(name) VALUES('a row')"}).encode()
+        client = self.cluster.client()
         while not self.stopping:
+            body = json.dumps({"sql": self.next_sql()}).encode()
             began = time.monotonic()
             status, answer = client.request("POST", "/query", body)
             self.took_ms.append((time.monotonic() - began) * 1000)
@@ -54,31 +56,35 @@ class Writers:
                 "p99_ms": took[len(took) * 99 // 100], "longest_ms": took[-1], "errors": self.errors}
 
 
+def await_removal(cluster: Cluster) -> None:
+    began = time.monotonic()
+    with contextlib.closing(cluster.client()) as client:
+        while client.query(UNFINISHED)["rows"]:
+            if time.monotonic() - began > REMOVAL_S:
+                raise BenchError("the index entries are not removed after %d s" % REMOVAL_S)
+            time.sleep(0.05)
+
+
 def beside_writers(large: Large, sql: str) -> dict[str, Any]:
     """Runs one statement while others write; the seconds that it took, and what their inserts took meanwhile.
 
     The inserts go on until the entries of a dropped index are removed, which happens after the answer.
     """
-    client = large.cluster.client()
-    writers = Writers(large)
+    writers = Writers(large.cluster)
     began = time.monotonic()
     try:
         large.long_query(sql)
         took_s = time.monotonic() - began
-        while client.query(UNFINISHED)["rows"]:
-            if time.monotonic() - began > REMOVAL_S:
-                raise BenchError("the index entries are not removed after %d s" % REMOVAL_S)
-            time.sleep(0.05)
+        await_removal(large.cluster)
     finally:
         inserts = writers.stop()
-        client.close()
     return {"took_s": took_s, "work_s": time.monotonic() - began, **inserts}
 
 
 def measure(large: Large) -> dict[str, Any]:
     """How long an index takes to be made and dropped, and how long that makes any other write wait."""
     large.cluster.client().query("CREATE TABLE IF NOT EXISTS ddl(id INTEGER PRIMARY KEY, name TEXT)")
-    writers = Writers(large)
+    writers = Writers(large.cluster)
     time.sleep(ALONE_S)
     alone = writers.stop()
     ours = {"CREATE INDEX": beside_writers(large, CREATE), "DROP INDEX": beside_writers(large, DROP)}

@@ -23,6 +23,7 @@
 #include "common/store/store.h"
 #include "engine/locks/locked_rows.h"
 #include "engine/query/feed/capture.h"
+#include "engine/query/index_check/definition.h"
 #include "tests/fuzz/fuzz.h"
 
 #define OPS_MAX     20000u
@@ -330,6 +331,23 @@ static void check_lock_clauses(const uint8_t *data, size_t size)
 	free(sql);
 }
 
+static void check_definition(const uint8_t *data, size_t size)
+{
+	char *sql = strndup((const char *)data, size);
+	struct buf table = {0};
+
+	FUZZ_CHECK(sql != NULL);
+	for (struct sql_lexer keys = definition_keys(sql); keys.p < keys.end;) {
+		const struct sql_lexer key = definition_take_key(&keys);
+
+		FUZZ_CHECK(key.p <= key.end && key.end <= keys.p && key.p < keys.p);
+	}
+	definition_put_without_indexes(&table, sql, size % 2 == 0);
+	FUZZ_CHECK(table.len <= strlen(sql) + 1);
+	buf_fini(&table);
+	free(sql);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct query_request *r = parse(data, size);
@@ -341,6 +359,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	FUZZ_CHECK(form.len < 64 && form.hash != 0);
 	check_trigger(data, size);
 	check_lock_clauses(data, size);
+	check_definition(data, size);
 	if (store == NULL)
 		open_all();
 	if (r == NULL)

@@ -36,6 +36,7 @@ engine/query                   common/partition
 engine/query/adoption          common/sql common/store common/store/adoption engine/query engine/query/functions
 engine/query/diagnostics       common/sql common/api engine/query
 engine/query/dump              common/sql common/api common/partition engine/query
+engine/query/index_check       common/sql common/store engine/query
 engine/rows                    common/sql common/api common/partition engine/query
 engine/hrana                   common/sql common/api engine/query
 engine/claims/rules            common/api
@@ -76,7 +77,7 @@ partition/participant          common/sql common/api common/partition engine/que
 partition/participant          engine/transaction engine/claims engine/claims/finder
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
-master/index                   common/sql common/store common/store/adoption engine/query
+master/index                   common/sql common/store common/store/adoption engine/query engine/query/index_check
 master/writer                  common/store/adoption
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
 master/writer                  common/feed engine/locks engine/transaction master/index
@@ -111,16 +112,17 @@ gateway/dialects               engine/query/functions
 gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
 gateway/live                   common/client engine/rights gateway/dialects federation/plan
 node/health                    common/store engine/query common/wire
+node/index_scrub               common/sql common/api common/store engine/query engine/query/index_check master/writer
 node/sinks                     common/sql common/api common/store common/feed engine/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           engine/query/functions engine/query/diagnostics common/wire master/replication replica
-node                           common/feed gateway master node/health node/sinks
+node                           common/feed gateway master node/health node/index_scrub node/sinks
 node                           common/sql engine/query partition partition/plan replica/salvage
 node/backup                    common/api common/store common/archive common/http engine/query/dump gateway/dialects
 node/backup                    common/partition gateway partition/router partition/snapshot engine/query engine/rows node
 node/monitoring                common/auth common/api common/client common/http engine/query engine/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
-node/monitoring                node/sinks partition common/sql
+node/monitoring                node/sinks partition common/sql node/index_scrub
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api
@@ -162,7 +164,7 @@ supervisor/commands            supervisor/cluster supervisor/process supervisor/
 supervisor/commands            common/api common/partition supervisor/daemon supervisor/join
 supervisor/backup              common/api common/auth common/store common/archive engine/query/functions engine/query
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
-supervisor/backup              common/sql common/bucket common/partition supervisor/join
+supervisor/backup              common/sql common/bucket common/partition supervisor/join engine/query/index_check
 common/base/planted.h          tests/sim
 gateway/destinations.h         partition
 gateway/hrana/streams.c        partition

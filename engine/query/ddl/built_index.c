@@ -42,20 +42,26 @@ enum query_code built_index_give_way(struct query_conn *c, const char *sql, stru
 	static const char find[] = "SELECT 1 FROM main.sqlite_schema WHERE name = %Q AND tbl_name = %Q COLLATE NOCASE";
 	struct sql_lexer l = {sql_skip_blank(sql, sql + strlen(sql)), sql + strlen(sql)};
 	struct sql_token schema, name;
-	bool is_temporary;
+	bool is_temporary, renames;
 	char *table;
 
 	if (!sql_take(&l, "ALTER TABLE"))
 		return QUERY_OK;
 	name = sql_take_qualified(&l, &schema);
-	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER") && !sql_take(&l, "RENAME TO"))
+	renames = sql_take(&l, "RENAME");
+	if (!renames && !sql_take(&l, "DROP") && !sql_take(&l, "ALTER"))
 		return QUERY_OK;
 	if ((table = sql_token_name(&name)) == NULL)
 		return query_error_set_memory(error);
 	error->code = QUERY_OK;
 	is_temporary = !sql_token_is_named(&schema, "main") && sql_table_exists(c->db, "temp", table);
-	if (!is_temporary && schema_has(c, error, find, BUILT_INDEX_UNFINISHED, table))
-		schema_run(c, error, "DROP INDEX main." BUILT_INDEX_UNFINISHED);
+	if (!is_temporary && schema_has(c, error, find, BUILT_INDEX_UNFINISHED, table)) {
+		if (renames)
+			schema_edit(c, error, "UPDATE sqlite_schema SET sql = sql || ' ' WHERE name = %Q",
+				    BUILT_INDEX_UNFINISHED);
+		else
+			schema_run(c, error, "DROP INDEX main." BUILT_INDEX_UNFINISHED);
+	}
 	sqlite3_free(table);
 	return error->code;
 }

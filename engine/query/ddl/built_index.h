@@ -32,8 +32,10 @@ void query_use_built_index(struct query_conn *c, const struct built_index *index
 enum query_code built_index_finish(struct query_conn *c, struct query_error *error);
 
 /* Call this before a client's statement. If that drops or alters a column in the table of the unfinished index, the
- * index is dropped first. Such a statement reads the whole table anyway, and ends a build in any case. The same goes
- * for RENAME TO, because the build recognises the changes of its table by name. */
+ * index is dropped first. Such a statement reads the whole table anyway, and ends a build in any case.
+ *
+ * A build finds its table and columns by name. So RENAME changes the index's text, which ends the build even if the
+ * old name returns. */
 enum query_code built_index_give_way(struct query_conn *c, const char *sql, struct query_error *error);
 
 #endif

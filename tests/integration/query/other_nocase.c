@@ -1,15 +1,21 @@
-/* other_nocase.c - an extension for test_online_indexes.py. Its NOCASE ignores the first byte of a text. */
+/* other_nocase.c - an extension for test_online_indexes.py. Its NOCASE also ignores the case of accented letters. */
 #include <sqlite3ext.h>
-#include <string.h>
+#include <stddef.h>
 
 SQLITE_EXTENSION_INIT1
 
+static int fold(unsigned char byte)
+{
+	return (byte >= 'A' && byte <= 'Z') || byte >= 0x80 ? byte | 0x20 : byte;
+}
+
 static int compare(void *arg, int a_len, const void *a, int b_len, const void *b)
 {
-	const int len = a_len < b_len ? a_len : b_len;
-	const int order = len > 1 ? memcmp((const char *)a + 1, (const char *)b + 1, (size_t)len - 1) : 0;
+	int order = 0;
 
 	(void)arg;
+	for (int i = 0; i < a_len && i < b_len && order == 0; i++)
+		order = fold(((const unsigned char *)a)[i]) - fold(((const unsigned char *)b)[i]);
 	return order != 0 ? order : a_len - b_len;
 }
 

@@ -1,4 +1,5 @@
 """An index that is built beside other writes has the entries that SQLite would give it."""
+import concurrent.futures
 import os
 
 from support.harness import build_preloaded, scenario
@@ -8,12 +9,15 @@ from support.statements import refused
 MODES = {"in_slices": (False,), "adopted": (True,)}
 # This condition is true, and so slow that a small table's index is built online.
 SLOW = "length(hex(zeroblob(200000 + id))) > 0"
+# A SELECT rounds this default, but SQLite's own entries do not, so the slices build a wrong index.
+ROUNDED = "ALTER TABLE t ADD r REAL DEFAULT 9007199254740993"
+SMALL_LOG = {"log": {"max_bytes": 4 << 20, "keep_bytes": 1 << 20}, "store": {"segment_size_bytes": 1 << 20}}
 BALLAST = "CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)"
 
 
 def fill(c):
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, at TEXT);"
-         "INSERT INTO t SELECT value, char(97 + value % 7) || value, '2026-05-01' FROM generate_series(1, 300)")
+         "INSERT INTO t SELECT value, iif(value % 2, 'É', 'é') || value, '2026-05-01' FROM generate_series(1, 300)")
 
 
 def build_online(c, sql):
@@ -35,7 +39,7 @@ def a_build_has_our_functions_and_the_collations_of_extensions(ctx, adopts):
     fill(c)
     build_online(c, "CREATE UNIQUE INDEX i ON t(name) WHERE unixepoch(at, 'subsec') > 0 AND " + SLOW)
     assert c.query("PRAGMA integrity_check").rows == [["ok"]]
-    refused(c, "INSERT INTO t VALUES (NULL, 'z7', '2026-05-01')", "UNIQUE")
+    refused(c, "INSERT INTO t VALUES (NULL, 'é7', '2026-05-01')", "UNIQUE")
     c.ok(BALLAST)
     c.ok("DROP INDEX i")
     await_removal(c)
@@ -50,3 +54,34 @@ def a_default_keeps_its_type_in_the_index(c):
     c.ok(BALLAST)
     c.ok("DROP INDEX i")
     await_removal(c)
+
+
+@scenario(replicas=0, tsan=True)
+def an_index_that_sqlite_does_not_confirm_is_built_in_one_piece(c):
+    fill(c)
+    c.ok(ROUNDED)
+    c.ok("CREATE INDEX i ON t(r) WHERE " + SLOW, timeout_ms=60000)
+    assert c.query("PRAGMA integrity_check").rows == [["ok"]]
+    await_removal(c)
+
+
+@scenario(replicas=0)
+def a_condition_cannot_read_the_clock_for_the_last_rows(c):
+    fill(c)
+    refused(c, "CREATE INDEX i ON t(name) WHERE %s AND id > 295 AND at < date('now')" % SLOW, "non-deterministic",
+            timeout_ms=60000)
+    await_removal(c)
+    c.ok("DELETE FROM t WHERE id = 300")
+
+
+@scenario(replicas=0, settings=SMALL_LOG, tsan=True)
+def a_wrong_index_whose_verification_was_skipped_is_rebuilt(c):
+    """The log grows faster than the verification allows."""
+    fill(c)
+    c.ok(ROUNDED + "; CREATE TABLE other(b)")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        created = pool.submit(c.ok, "CREATE INDEX i ON t(r) WHERE " + SLOW, timeout_ms=60000)
+        while concurrent.futures.wait([created], 0.01).not_done:
+            c.ok("REPLACE INTO other(rowid, b) VALUES (1, randomblob(150000))")
+        created.result()
+    c.wait(lambda: c.query("PRAGMA integrity_check(1)").rows == [["ok"]], 30, "a right index", interval_s=0.2)

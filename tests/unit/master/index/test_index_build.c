@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/imposter.h"
 #include "engine/query/exec.h"
 #include "master/index/index_build.h"
 #include "master/index/index_texts.h"
@@ -56,6 +57,7 @@ static void rig_open(struct rig *r)
 	UNIT_OK(query_conn_create(&r->conn, r->db, &conn_options, &em), &em);
 	r->options = (struct index_build_options){.store = r->store, .writer = r->conn, .wake = on_wake, .arg = r};
 	r->options.trial_bytes_max = suite_trial_bytes_max;
+	r->options.log_bytes_max = UINT64_MAX;
 	r->options.count_trial = count_trial;
 }
 
@@ -430,8 +432,10 @@ static void test_equal_keys_are_found_when_they_are_there_in_the_end(void)
 		while (!index_build_is_due(b, store_visible_lsn(r.store)))
 			sched_yield();
 		write_ok(&r, changes[i]);
-		while (index_build_result(b) == NULL && index_build_violation(b) == NULL)
+		while (index_build_result(b) == NULL && index_build_violation(b) == NULL) {
+			await_step(&r, b);
 			UNIT_OK(index_build_step(b, 0, &em), &em);
+		}
 		CU_ASSERT_EQUAL(index_build_violation(b) != NULL, i >= 2);
 		if (i >= 2)
 			CU_ASSERT_STRING_EQUAL(index_build_violation(b), "UNIQUE constraint failed: t.a, t.b");
@@ -532,9 +536,100 @@ UNIT_TEST(a_table_that_is_renamed_and_renamed_back_ends_the_build)
 	b = begin_and_read(&r, "create index i on \"r\"(a)");
 	write_ok(&r, "alter table r rename to s; update s set a = -a; alter table s rename to r");
 	UNIT_EQ(index_build_step(b, 0, &em), DB_INVALID);
+	index_build_end(b);
+	CU_ASSERT_PTR_NULL(build(&r, b, 0));
 	index_build_free(b);
 	CU_ASSERT(is_intact(&r));
 	rig_close(&r);
+}
+
+/* ---- the verification */
+
+/* Changes the entries, as a bug of the builder would. */
+static void plant(struct rig *r, const char *sql)
+{
+	struct errmsg em = {0};
+	int64_t root;
+	sqlite3 *db;
+
+	UNIT_OK(store_open_helper(r->store, &db, &em), &em);
+	root = VALUE(db, "select rootpage from sqlite_schema where name = '" BUILT_INDEX_UNFINISHED "'");
+	UNIT_EQ(sql_imposter_create(db, root, "create table e(k collate nocase, r, primary key(k, r)) without rowid"),
+		SQLITE_OK);
+	SQL(db, "%s", sql);
+	sqlite3_close(db);
+}
+
+static enum db_err step_until(struct rig *r, struct index_build *b, bool (*is_reached)(const struct index_build *))
+{
+	enum db_err err = DB_OK;
+
+	while (err == DB_OK && !is_reached(b)) {
+		await_step(r, b);
+		err = index_build_step(b, 0, &(struct errmsg){0});
+	}
+	return err;
+}
+
+static bool has_result(const struct index_build *b)
+{
+	return index_build_result(b) != NULL;
+}
+
+UNIT_TEST(a_planted_bug_leaves_no_wrong_index)
+{
+	static const char *const indexes[] = {"create unique index i on t(b)", "create unique index i on t(b) where id > 5"};
+	static const char *const bugs[] = {
+	    "delete from e where r = 800",
+	    "insert into e values ('surplus', 9999)",
+	    "insert into e values ('former', 3)",
+	    "update e set k = 'other' where r = 9",
+	    "update e set k = upper(k) where r = 9",
+	    "update e set r = 19 - r where r in (9, 10)",
+	    "update t set b = 'x8' where id = 9; update e set k = 'x8' where r = 9",
+	    "insert into t(b) values ('not noted')",
+	};
+	struct index_build *b;
+	struct rig r;
+
+	for (size_t i = 0; i < 2 * sizeof(bugs) / sizeof(bugs[0]); i++) {
+		rig_init(&r, 1);
+		r.options.trial_bytes_max = i % 3 == 0 ? TRIAL_BYTES_MAX : 0;
+		fill(&r);
+		write_ok(&r, "update t set b = 'x' || id");
+		b = begin_and_read(&r, indexes[i % 2]);
+		UNIT_EQ(step_until(&r, b, index_build_is_catching_up), DB_OK);
+		plant(&r, bugs[i / 2]);
+		UNIT_EQ(step_until(&r, b, has_result), DB_CORRUPT);
+		index_build_end(b);
+		CU_ASSERT_PTR_NULL(build(&r, b, 0));
+		index_build_free(b);
+		CU_ASSERT(is_intact(&r));
+		rig_close(&r);
+	}
+}
+
+UNIT_TEST(a_skip_or_a_later_write_leaves_an_index_unverified)
+{
+	enum { UNDISTURBED, SKIPPED, WRITTEN, CASES };
+	struct index_build *b;
+	struct rig r;
+
+	for (int i = 0; i < CASES; i++) {
+		rig_init(&r, 1);
+		fill(&r);
+		b = begin_and_read(&r, "create index i on t(a)");
+		UNIT_EQ(step_until(&r, b, index_build_is_verifying), DB_OK);
+		if (i == SKIPPED)
+			index_build_skip_verification(b);
+		if (i == WRITTEN)
+			write_ok(&r, "update t set a = -a where id = 7");
+		await_step(&r, b);
+		UNIT_EQ(step_until(&r, b, has_result), DB_OK);
+		UNIT_EQ(index_build_is_verified(b), i == UNDISTURBED);
+		finish_and_check(&r, b);
+		rig_close(&r);
+	}
 }
 
 /* ---- trials */

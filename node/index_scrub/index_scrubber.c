@@ -1,0 +1,400 @@
+/* index_scrubber.c - see index_scrubber.h. */
+#include "node/index_scrub/index_scrubber.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/api/node_facts.h"
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/log.h"
+#include "common/base/thread.h"
+#include "common/file/textfile.h"
+#include "common/sql/cursor.h"
+#include "engine/query/ddl/built_index.h"
+#include "engine/query/schema_conn.h"
+#include "master/writer/write_jobs.h"
+#include "node/index_scrub/index_list.h"
+
+#define SCRUB_NICE      10
+#define TICK_MS         500u
+#define SETTLE_MS       2000u /* A new master first serves the clients that have waited for it. */
+#define LIST_RETRY_MS   10000u
+#define WORK_MS         10u /* A check in the background alternates between these two. */
+#define PAUSE_MS        40u
+#define REBUILD_WAIT_MS 600000u
+#define FACTS_MAX       16 /* indexes of each kind; the status of all nodes must fit one message */
+
+struct index_scrubber {
+	struct index_scrubber_options options;
+	char path[PATH_MAX];
+	struct thread thread;
+
+	/* The thread's own. */
+	sqlite3 *db; /* open while there is work */
+	uint64_t term, pass_due_ms, pause_due_ms;
+	enum check_urgency urgency; /* of the running check */
+	uint64_t asked_seen;
+
+	atomic_bool is_rebuilding; /* the writer has job and job_sql */
+	struct write_job job;
+	char *job_sql;
+
+	_Atomic uint64_t asked, done;
+	atomic_bool wants_all, has_built;
+
+	pthread_mutex_t mutex; /* guards the rest */
+	struct index_list list;
+	struct errmsg list_failure;
+	uint64_t built_lsn; /* has given the last built index its name */
+};
+
+/* ---- the file of findings */
+
+static void save_findings(struct index_scrubber *s)
+{
+	struct json *file = json_new_object();
+	struct errmsg em = {0};
+	struct buf text = {0};
+
+	json_add_int(file, "lsn", (int64_t)store_visible_lsn(s->options.store));
+	pthread_mutex_lock(&s->mutex);
+	json_add(file, "indexes", index_list_describe(&s->list, INDEX_WRONG, SIZE_MAX, true));
+	pthread_mutex_unlock(&s->mutex);
+	json_write(&text, file);
+	if (textfile_write(s->path, &text, NULL, &em) != DB_OK)
+		log_warn("the list of wrong indexes is not saved: %s", em.text);
+	buf_fini(&text);
+	json_free(file);
+}
+
+static void load_findings(struct index_scrubber *s)
+{
+	struct errmsg em = {0};
+	struct json *file;
+
+	if (json_load(&file, s->path, &em) == DB_OK) {
+		if (!index_list_restore(&s->list, json_get(file, "indexes"), (uint64_t)json_get_int(file, "lsn")))
+			errmsg_set(&em, DB_NOMEM, "out of memory");
+		json_free(file);
+	}
+	if (em.err != DB_OK && em.err != DB_NOTFOUND) {
+		log_warn("the list of wrong indexes cannot be read, so all indexes are checked: %s", em.text);
+		s->wants_all = true;
+		s->asked++;
+	}
+}
+
+/* ---- what is to be checked */
+
+static enum db_err open_connection(struct index_scrubber *s, struct errmsg *em)
+{
+	return s->db != NULL ? DB_OK
+			     : schema_conn_open(&s->db, store_open_trial, s->options.store, s->options.extensions, em);
+}
+
+static void close_connection(struct index_scrubber *s)
+{
+	sqlite3_close(s->db);
+	s->db = NULL;
+}
+
+/* The newest index comes first, because it has had the fewest checks. */
+static void want_indexes(struct index_scrubber *s, enum check_urgency urgency, bool only_unlisted)
+{
+	struct sql_cursor q = {0};
+	struct errmsg em = {0};
+
+	if (open_connection(s, &em) == DB_OK)
+		q = sql_open(s->db,
+			     "SELECT name FROM sqlite_schema WHERE type = 'index' AND name <> %Q ORDER BY rowid DESC",
+			     BUILT_INDEX_UNFINISHED);
+	while (sql_next(&q)) {
+		const char *name = sql_text(&q, 0);
+
+		pthread_mutex_lock(&s->mutex);
+		if ((!only_unlisted || index_list_find(&s->list, name) == NULL) &&
+		    index_list_want(&s->list, name, urgency) == NULL)
+			sql_check(&q, SQLITE_NOMEM);
+		pthread_mutex_unlock(&s->mutex);
+	}
+	if (sql_close(&q) != SQLITE_OK)
+		errmsg_set(&em, DB_IO, "cannot read the schema: %s", sqlite3_errstr(q.rc));
+	s->pass_due_ms = clock_mono_ms() + (em.err == DB_OK ? s->options.interval_ms : LIST_RETRY_MS);
+	pthread_mutex_lock(&s->mutex);
+	s->list_failure = em;
+	pthread_mutex_unlock(&s->mutex);
+}
+
+static void take_requests(struct index_scrubber *s)
+{
+	const uint64_t asked = s->asked;
+
+	if (atomic_exchange(&s->wants_all, false))
+		want_indexes(s, URGENCY_AT_ONCE, false);
+	pthread_mutex_lock(&s->mutex);
+	if (asked != s->asked_seen)
+		index_list_want_findings(&s->list);
+	index_list_want_retries(&s->list, store_visible_lsn(s->options.store), clock_mono_ms());
+	pthread_mutex_unlock(&s->mutex);
+	s->asked_seen = asked;
+}
+
+/* A pass begins only after the last one has ended, or else the oldest indexes might never have their turn. */
+static void plan_pass(struct index_scrubber *s)
+{
+	const uint64_t term = s->options.master_term(s->options.arg);
+	const struct listed_index *next;
+	enum check_urgency pending, of_suspicion;
+	bool has_passes;
+
+	if (term != s->term)
+		s->pass_due_ms = clock_mono_ms() + SETTLE_MS;
+	s->term = term;
+	pthread_mutex_lock(&s->mutex);
+	next = index_list_next(&s->list);
+	pending = next != NULL ? next->urgency : URGENCY_NONE;
+	/* Writes keep failing on an index that is known to be wrong. */
+	of_suspicion = index_list_count(&s->list, INDEX_WRONG) > 0 ? URGENCY_BACKGROUND : URGENCY_AT_ONCE;
+	has_passes = (term != 0 && s->options.interval_ms > 0) || s->list_failure.err != DB_OK;
+	pthread_mutex_unlock(&s->mutex);
+	if (pending < URGENCY_AT_ONCE)
+		s->done = s->asked_seen;
+	if (pending < of_suspicion && s->options.take_suspicion(s->options.arg))
+		want_indexes(s, of_suspicion, false);
+	else if (pending == URGENCY_NONE && has_passes && clock_mono_ms() >= s->pass_due_ms)
+		want_indexes(s, URGENCY_BACKGROUND, false);
+}
+
+/* ---- checks */
+
+static bool may_go_on(void *arg)
+{
+	struct index_scrubber *s = arg;
+
+	if (s->urgency == URGENCY_BACKGROUND && clock_mono_ms() >= s->pause_due_ms) {
+		thread_wait(&s->thread, PAUSE_MS);
+		s->pause_due_ms = clock_mono_ms() + WORK_MS;
+	}
+	return !s->thread.stopping && (s->urgency >= URGENCY_AT_ONCE || (!s->has_built && s->asked == s->asked_seen));
+}
+
+static struct index_result check_index(struct index_scrubber *s, const char *name)
+{
+	struct index_result result = {.verdict = INDEX_UNCHECKED, .lsn = store_visible_lsn(s->options.store)};
+	const uint64_t began_us = thread_cpu_us();
+	struct errmsg why = {0};
+
+	if (open_connection(s, &why) == DB_OK) {
+		const struct index_check check = {.store = s->options.store,
+						  .db = s->db,
+						  .name = name,
+						  .log_bytes_max = s->options.log_bytes_max(s->options.arg),
+						  .may_go_on = may_go_on,
+						  .arg = s};
+
+		result.verdict = index_check_run(&check, &why);
+	}
+	if (result.verdict == INDEX_UNCHECKED)
+		close_connection(s); /* The error may have left a transaction open. */
+	snprintf(result.reason, sizeof(result.reason), "%.*s", (int)sizeof(result.reason) - 1, why.text);
+	result.cpu_ms = (thread_cpu_us() - began_us) / 1000;
+	result.ended_ms = clock_mono_ms();
+	return result;
+}
+
+static void on_rebuilt(struct write_job *job)
+{
+	struct index_scrubber *s = CONTAINER_OF(job, struct index_scrubber, job);
+
+	if (job->outcome == WRITE_ERROR)
+		log_error("%s has failed: %s", s->job_sql, job->error.message);
+	buf_fini(&job->answer);
+	s->is_rebuilding = false;
+	thread_wake(&s->thread);
+}
+
+static void rebuild(struct index_scrubber *s, const char *name)
+{
+	static const struct query_request no_request;
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+
+	sqlite3_free(s->job_sql);
+	s->job_sql = sqlite3_mprintf("REINDEX main.\"%w\"", name);
+	s->job = (struct write_job){.request = &no_request,
+				    .trusted_sql = s->job_sql,
+				    .is_patient = true,
+				    .deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS,
+				    .done = on_rebuilt};
+	s->is_rebuilding = true;
+	if (s->job_sql == NULL || s->options.submit(s->options.arg, &s->job, &em) != DB_OK) {
+		log_error("index \"%s\" cannot be rebuilt: %s", name, em.text);
+		s->is_rebuilding = false;
+	}
+	while (s->is_rebuilding && thread_wait(&s->thread, TICK_MS))
+		;
+	index_scrubber_ask(s, false, NULL);
+}
+
+static void publish(struct index_scrubber *s, const char *name, const struct index_result *result)
+{
+	if (result->verdict == INDEX_WRONG)
+		log_error("index \"%s\" does not match its table: %s", name, result->reason);
+	else if (result->verdict == INDEX_UNCHECKED)
+		log_warn("index \"%s\" could not be checked: %s", name, result->reason);
+	else
+		log_info("index \"%s\" is %s now", name, result->verdict == INDEX_GONE ? "gone" : "intact");
+	save_findings(s);
+}
+
+/* Returns whether the index is to be rebuilt. */
+static bool record(struct index_scrubber *s, const char *name, const struct index_result *result)
+{
+	struct listed_index *x;
+	bool is_news = false, was_built;
+
+	pthread_mutex_lock(&s->mutex);
+	x = index_list_find(&s->list, name);
+	was_built = x->is_unverified_build || s->urgency == URGENCY_BUILT;
+	x->is_unverified_build = was_built && (result->verdict == INDEX_STOPPED || result->verdict == INDEX_UNCHECKED);
+	if (result->verdict == INDEX_STOPPED)
+		x->urgency = MAX(x->urgency, s->urgency);
+	else
+		is_news = index_list_record(x, result);
+	pthread_mutex_unlock(&s->mutex);
+	if (is_news)
+		publish(s, name, result);
+	return was_built && result->verdict == INDEX_WRONG;
+}
+
+/* NULL: nothing is left to do. */
+static const char *take_next(struct index_scrubber *s, uint64_t *built_lsn)
+{
+	struct listed_index *x;
+	const char *name = NULL;
+
+	pthread_mutex_lock(&s->mutex);
+	s->has_built = false;
+	*built_lsn = s->built_lsn;
+	if ((x = index_list_next(&s->list)) != NULL) {
+		name = x->name;
+		s->urgency = x->urgency;
+		x->urgency = URGENCY_NONE;
+	} else {
+		index_list_prune(&s->list);
+	}
+	pthread_mutex_unlock(&s->mutex);
+	return name;
+}
+
+/* False: there was nothing to check. */
+static bool check_next(struct index_scrubber *s)
+{
+	struct index_result result;
+	uint64_t built_lsn;
+	const char *name = take_next(s, &built_lsn);
+
+	if (name == NULL) {
+		close_connection(s);
+		return false;
+	}
+	while (s->urgency == URGENCY_BUILT && store_visible_lsn(s->options.store) < built_lsn &&
+	       s->options.master_term(s->options.arg) != 0 && thread_wait(&s->thread, WORK_MS))
+		;
+	result = check_index(s, name);
+	if (record(s, name, &result))
+		rebuild(s, name);
+	/* The index of a constraint is renamed with its table. */
+	if (result.verdict == INDEX_GONE && sqlite3_strglob("sqlite_autoindex_*", name) == 0)
+		want_indexes(s, s->urgency, true);
+	return true;
+}
+
+static void run(void *arg)
+{
+	struct index_scrubber *s = arg;
+
+	do {
+		take_requests(s);
+		plan_pass(s);
+	} while (check_next(s) ? !s->thread.stopping : thread_tick(&s->thread, TICK_MS));
+	close_connection(s);
+}
+
+/* ---- on other threads */
+
+void index_scrubber_ask(struct index_scrubber *s, bool for_all, const struct json *suspects)
+{
+	pthread_mutex_lock(&s->mutex);
+	for (const struct json *v = json_first(suspects); v != NULL; v = json_next(v))
+		for_all |= index_list_want(&s->list, json_get_string_or(v, "name", ""), URGENCY_AT_ONCE) == NULL;
+	pthread_mutex_unlock(&s->mutex);
+	if (for_all)
+		s->wants_all = true;
+	s->asked++;
+	thread_wake(&s->thread);
+}
+
+bool index_scrubber_is_done(struct index_scrubber *s)
+{
+	return s->done >= s->asked;
+}
+
+void index_scrubber_verify_built(struct index_scrubber *s, const char *name)
+{
+	pthread_mutex_lock(&s->mutex);
+	if (index_list_want(&s->list, name, URGENCY_BUILT) == NULL)
+		errmsg_set(&s->list_failure, DB_NOMEM, "out of memory");
+	s->built_lsn = store_tip_lsn(s->options.store);
+	s->has_built = true;
+	pthread_mutex_unlock(&s->mutex);
+	thread_wake(&s->thread);
+}
+
+void index_scrubber_add_facts(struct index_scrubber *s, struct json *to, bool with_reasons)
+{
+	pthread_mutex_lock(&s->mutex);
+	if (index_list_count(&s->list, INDEX_WRONG) > 0)
+		json_add(to, fact_key(FACT_WRONG_INDEXES),
+			 index_list_describe(&s->list, INDEX_WRONG, FACTS_MAX, with_reasons));
+	if (index_list_count(&s->list, INDEX_UNCHECKED) > 0)
+		json_add(to, fact_key(FACT_UNCHECKED_INDEXES),
+			 index_list_describe(&s->list, INDEX_UNCHECKED, FACTS_MAX, with_reasons));
+	if (s->list_failure.err != DB_OK)
+		json_add_string(to, fact_key(FACT_INDEX_SCRUB_ERROR), s->list_failure.text);
+	pthread_mutex_unlock(&s->mutex);
+}
+
+enum db_err index_scrubber_create(struct index_scrubber **out, const struct index_scrubber_options *options,
+				  struct errmsg *em)
+{
+	struct index_scrubber *s = calloc(1, sizeof(*s));
+
+	*out = s;
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	s->options = *options;
+	snprintf(s->path, sizeof(s->path), "%s/wrong-indexes", options->dir);
+	pthread_mutex_init(&s->mutex, NULL);
+	load_findings(s);
+	return thread_start(&s->thread, "index-scrubber", SCRUB_NICE, run, s, em);
+}
+
+void index_scrubber_stop(struct index_scrubber *s)
+{
+	if (s != NULL)
+		thread_stop(&s->thread);
+}
+
+void index_scrubber_free(struct index_scrubber *s)
+{
+	if (s == NULL)
+		return;
+	thread_stop(&s->thread);
+	index_list_fini(&s->list);
+	sqlite3_free(s->job_sql);
+	pthread_mutex_destroy(&s->mutex);
+	free(s);
+}

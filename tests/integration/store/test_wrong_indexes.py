@@ -1,0 +1,86 @@
+"""`scrub` and `status` name an index that does not match its table, until its remedy is applied."""
+from support.backups import file_in, restored
+from support.harness import scenario
+from support.statements import refused
+
+ONLY_WHEN_ASKED = {"store": {"scrub_interval_ms": 0}}
+
+
+def restore_with(ctx, definition, *statements, **more):
+    """The index `names` has the entries for t(name), but this definition."""
+    maker = ctx.cluster(replicas=0)
+    path = file_in(maker, "wrong.db", "CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, code UNIQUE)",
+                   "INSERT INTO t VALUES (1, 'a', 1), (2, 'B', 2), (3, 'c', 3), (4, 'D', 4), (5, 'c', 5)",
+                   "CREATE INDEX names ON t(name)", *statements, "PRAGMA writable_schema = ON",
+                   "UPDATE sqlite_schema SET sql = '%s' WHERE name = 'names'" % definition)
+    return restored(maker, path, **more)[0]
+
+
+def reported(c, code="index_wrong"):
+    status = c.status()
+    return [p for p in status["problems"] + status["notices"] if p["code"] == code]
+
+
+def scrub(c, exit_code):
+    done = c.command("scrub")
+    assert done.returncode == exit_code, done
+    return done.stdout
+
+
+@scenario(start=False, tsan=True)
+def scrub_finds_a_wrong_index_that_stays_reported_until_reindex(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(code)", settings=ONLY_WHEN_ASKED)
+    output = scrub(c, 1)
+    assert 'index "names" does not match' in output and "intact" not in output and "autoindex" not in output
+    (problem,) = c.wait(lambda: reported(c), 10, "the problem")
+    assert '"names"' in problem["message"] and "REINDEX" in problem["remedy"]
+    assert not any(node.get("unfit") for node in c.status()["nodes"])
+    c.kill_all()
+    c.start()
+    c.wait(lambda: all(node.get("wrong_indexes") for node in c.status()["nodes"]), 10, "every node to remember")
+    c.ok("REINDEX names")
+    c.wait(lambda: not reported(c), 20, "the problem to end")
+    assert scrub(c, 0).count("intact") == 3
+
+
+@scenario(start=False)
+def a_new_master_finds_duplicates_by_itself(ctx):
+    c = restore_with(ctx, "CREATE UNIQUE INDEX names ON t(name)", replicas=0)
+    c.wait(lambda: reported(c), 20, "the problem")
+    refused(c, "REINDEX names", "UNIQUE")
+    c.ok("DROP INDEX names; DELETE FROM t WHERE id = 5; CREATE UNIQUE INDEX names ON t(name)")
+    assert "intact" in scrub(c, 0)
+    c.wait(lambda: not reported(c), 10, "the problem to end")
+
+
+@scenario(start=False)
+def a_write_that_misses_an_entry_starts_a_check_and_the_index_can_be_dropped(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(name DESC)", "CREATE TABLE ballast AS SELECT zeroblob(17e6)",
+                     replicas=0, settings=ONLY_WHEN_ASKED)
+    refused(c, "DELETE FROM t WHERE id > 0", "an index does not match its table")
+    c.wait(lambda: reported(c), 20, "the problem")
+    c.ok("DROP INDEX names")
+    c.wait(lambda: not c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, 20, "the removal")
+    c.wait(lambda: not reported(c), 20, "the problem to end")
+
+
+@scenario(start=False)
+def an_index_that_cannot_be_checked_is_not_called_intact(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(name COLLATE missing)", replicas=0)
+    output = scrub(c, 0)
+    assert 'index "names" was not checked' in output and "intact" not in output
+    c.wait(lambda: reported(c, "index_unchecked"), 10, "the notice")
+    assert not reported(c)
+
+
+@scenario(replicas=0)
+def right_indexes_of_every_kind_are_intact(c):
+    c.ok("START FEED")
+    c.ok("CREATE TABLE t(k TEXT PRIMARY KEY, at, v F32_BLOB(2), g AS (md5(k)) UNIQUE, n CHECK (n > 0));"
+         "CREATE INDEX dates ON t(unixepoch(at, 'subsec')) WHERE k REGEXP '1';"
+         "CREATE INDEX vectors ON t(libsql_vector_idx(v)); CREATE VIEW keys AS SELECT k FROM t INDEXED BY vectors;"
+         "CREATE VIRTUAL TABLE words USING fts4(w); INSERT INTO words VALUES ('a bear');"
+         "PRAGMA ignore_check_constraints = ON;"
+         "INSERT INTO t SELECT value, '2026-05-01', vector('[1,2]'), 0 FROM generate_series(1, 1100); ANALYZE",
+         request_id="with an idempotency record")
+    assert scrub(c, 0) == "node1: intact; 0 repaired\n"
