@@ -404,10 +404,11 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 					       "%.200s: a virtual table's index does not match its content; %s", text,
 					       FULL_TEXT_REMEDY);
 		if (rc == SQLITE_CORRUPT_INDEX)
-			return query_error_set(error, QUERY_INTERNAL,
-					       "the database is corrupt on this node (SQLite %d): %s; an index does not "
-					       "match its table, and grizzly-supervisor scrub names it",
-					       rc, text);
+			return query_error_set(
+			    error, QUERY_INTERNAL,
+			    "the database is corrupt on this node (SQLite %d): %s; an index does not "
+			    "match its table, and grizzly-supervisor scrub names it",
+			    rc, text);
 		if (strncmp(text, UNREADABLE_SCHEMA, sizeof(UNREADABLE_SCHEMA) - 1) == 0)
 			return query_error_set(error, QUERY_INTERNAL,
 					       "SQLite %s of this node cannot read the schema: %s",

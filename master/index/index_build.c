@@ -455,7 +455,8 @@ bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn)
 	if (b->phase == PHASE_BEGUN || b->trial_state == TRIAL_WANTED)
 		return committed_lsn >= b->begun_lsn;
 	if (b->phase == PHASE_COMPLETE && index_verification_is_pending(&b->verification))
-		return b->following.backlog >= BACKLOG_MAX || index_verification_is_due(&b->verification, committed_lsn);
+		return b->following.backlog >= BACKLOG_MAX ||
+		       index_verification_is_due(&b->verification, committed_lsn);
 	return b->phase != PHASE_SORTING || atomic_load(&b->sort.done);
 }
 

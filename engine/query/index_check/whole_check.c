@@ -1,8 +1,8 @@
 /*
  * whole_check.c - checks an index on one snapshot, with PRAGMA integrity_check (check_priv.h).
  *
- * That PRAGMA does not count the entries of a partial index. It also accepts an entry that only compares as equal to
- * its row, although queries return the entry's values. A digest of the rows and one of the entries close both gaps.
+ * Some versions of SQLite do not count the entries of a partial index. Some accept an entry that only compares as equal
+ * to its row, although queries return the entry's values. Digests of the rows and the entries close both gaps.
  */
 #include <xxhash.h>
 

@@ -578,7 +578,8 @@ static bool has_result(const struct index_build *b)
 
 UNIT_TEST(a_planted_bug_leaves_no_wrong_index)
 {
-	static const char *const indexes[] = {"create unique index i on t(b)", "create unique index i on t(b) where id > 5"};
+	static const char *const indexes[] = {"create unique index i on t(b)",
+					      "create unique index i on t(b) where id > 5"};
 	static const char *const bugs[] = {
 	    "delete from e where r = 800",
 	    "insert into e values ('surplus', 9999)",
