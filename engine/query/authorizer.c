@@ -223,6 +223,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 			a->needs_sqlite_rowids |= strcmp(detail, a->rowid_name) == 0 || strcmp(detail, "ROWID") == 0;
 		return check_table(a, name);
 	case SQLITE_DELETE:
+		a->trigger_deletes |= trigger != NULL;
+		return check_table(a, name);
 	case SQLITE_DROP_TABLE:
 		return check_table(a, name);
 	case SQLITE_READ:
@@ -275,6 +277,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->pragma_writes = false;
 	a->makes_temporary = false;
 	a->function_writes = false;
+	a->trigger_deletes = false;
 	a->patterns = false;
 	a->snippets = false;
 	a->reads = a->calls_extension = false;

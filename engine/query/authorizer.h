@@ -64,6 +64,7 @@ struct authorizer {
 	char argument[CONTROL_ARGUMENT_MAX];
 	bool makes_temporary;       /* seen while preparing: it creates a temporary table, view or trigger */
 	bool pragma_writes;         /* seen while preparing: the statement is a PRAGMA that changes the database */
+	bool trigger_deletes;       /* seen while preparing: one of its triggers has a DELETE */
 	bool function_writes;       /* seen while preparing: the statement calls a function that changes the database */
 	bool pragma_writes_allowed; /* in phase STEP: the running statement is such a PRAGMA itself */
 	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */

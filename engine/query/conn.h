@@ -78,6 +78,8 @@ struct query_conn {
 	void *row_hook_arg;
 	conn_row_hook *row_watch; /* likewise: capture_watch_rows(); see also step_report_changed_table() */
 	void *row_watch_arg;
+	unsigned exact_watches;          /* those that need each row of a DELETE: truncation.h */
+	bool has_hook_for_watch;         /* from capture_watch_rows() until capture_release_hook() */
 	const struct row_locker *locker; /* locked_text.h; NULL: none */
 	bool keeps_hook;                 /* capture_keep_hook() was called */
 	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */

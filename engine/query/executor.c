@@ -9,6 +9,7 @@
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/remote_reads.h"
 #include "engine/query/step.h"
+#include "engine/query/truncation.h"
 
 /* ---- errors */
 
@@ -149,6 +150,15 @@ static enum execution_end step_to_end(struct statement_run *r)
 	return rc == SQLITE_DONE ? EXECUTION_DONE : executor_fail(r, rc);
 }
 
+static enum execution_end step_with_truncation(struct statement_run *r)
+{
+	const int rc = truncation_begin(r->on->conn, r->statement);
+	const enum execution_end end = rc == SQLITE_OK ? step_to_end(r) : executor_fail(r, rc);
+
+	truncation_end(r->on->conn);
+	return end;
+}
+
 /* ---- statements */
 
 static enum execution_end run_plain(struct statement_run *r)
@@ -167,7 +177,7 @@ static enum execution_end run_plain(struct statement_run *r)
 	}
 	if (s->dml)
 		counters_begin_statement(&c->counters);
-	end = step_to_end(r);
+	end = s->may_truncate ? step_with_truncation(r) : step_to_end(r);
 	r->has_nested_sql = c->authorizer.started_statements > 1;
 	r->has_nested_write = c->authorizer.nested_role > AUTH_READ;
 	step_reset(c, s);

@@ -115,7 +115,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 		return sql == NULL ? SQLITE_OK : SQLITE_NOMEM;
 	*r = *s; /* It borrows the texts. */
 	r->shape = (struct result_shape){0};
-	r->rowid_checked = r->program_checked = 0;
+	r->rowid_checked = r->program_checked = r->truncation_checked = 0;
 	r->counted_steps = 0;
 	r->original_sql = sqlite3_sql(s->stmt);
 	s->rewritten = r;
@@ -358,6 +358,8 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 		s->resets_rowids = s->dml ? sql_token_is_named(&head.name, "sqlite_sequence")
 					  : head.verb == VERB_CREATE_TABLE || head.verb == VERB_RENAME_TABLE;
 		s->is_conditional_ddl = sql_is_conditional_ddl(sql, end);
+		s->deletes_all = head.verb == VERB_DELETE && !sql_has_token(head.name.end, end, "WHERE");
+		s->may_truncate = s->deletes_all || (s->dml && c->authorizer->trigger_deletes);
 	}
 	if (s->is_pragma && s->pragma_writes && (stand_in = optimize_stand_in(sql, end, &s->optimizes)) != NULL)
 		return replace(c, s, sqlite3_mprintf("%s", stand_in));

@@ -27,6 +27,8 @@
 struct statement_cache;
 struct script;
 
+enum truncation { TRUNCATES_NOTHING, TRUNCATES_TARGET, TRUNCATES_IN_TRIGGER };
+
 struct statement {
 	sqlite3_stmt *stmt;
 	enum auth_role needs; /* the least that who runs it must be allowed */
@@ -60,6 +62,12 @@ struct statement {
 	struct result_shape shape;
 	uint32_t counted_steps;  /* SQLITE_STMTSTATUS_VM_STEP at the last step_reset() */
 	uint32_t quoted_strings; /* see double_quotes_count_own() */
+
+	/* For truncation.h. */
+	bool deletes_all;       /* it is a DELETE without WHERE */
+	bool may_truncate;      /* it is that, or one of its triggers has a DELETE */
+	int truncation_checked; /* for which compilation of stmt, from 1, the next is known */
+	enum truncation truncation;
 
 	/* For reserved_rowids.h. */
 	bool resets_rowids;          /* it creates or renames a table, or changes sqlite_sequence */

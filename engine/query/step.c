@@ -152,6 +152,8 @@ static enum query_code prepare_ddl(struct query_conn *c, const struct statement 
 	const char *sql = s->alters != NULL ? s->alters : sqlite3_sql(s->stmt);
 	const enum query_code code = newer_functions_check(c, sql, strlen(sql), &c->refusal);
 
+	if (sql_has_word(sql, sql + strlen(sql), "TRIGGER")) /* It may change other statements' may_truncate. */
+		statement_cache_expire(c->cache);
 	return code == QUERY_OK ? built_index_give_way(c, sql, &c->refusal) : code;
 }
 

@@ -13,10 +13,10 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	struct table_watch *watch = arg;
 	struct schema_object *object;
 
-	(void)db, (void)op, (void)old_rowid, (void)new_rowid;
+	(void)db, (void)old_rowid, (void)new_rowid;
 	if (table == watch->last_written)
 		return;
-	watch->last_written = table;
+	watch->last_written = op != SQLITE_DROP_TABLE ? table : NULL; /* That name's memory may soon hold another. */
 	object = claim_schema_find(&watch->schema, table);
 	if (object == NULL || object->written_in != 0 || strcmp(schema, "main") != 0)
 		return;

@@ -141,9 +141,11 @@ int stored_rows_begin(struct stored_rows *s, struct query_conn *c, struct query_
 	    .conn = c, .provisional = provisional, .outer_watch = c->row_watch, .outer_watch_arg = c->row_watch_arg};
 	s->rc = finder != NULL ? claim_finder_get_schema(finder, c, &s->schema) : SQLITE_NOMEM;
 	schema_access_end(c, access);
-	if (s->rc == SQLITE_OK)
-		capture_watch_rows(c, on_row, s);
-	return s->rc;
+	if (s->rc != SQLITE_OK)
+		return s->rc;
+	c->exact_watches++;
+	capture_watch_rows(c, on_row, s);
+	return SQLITE_OK;
 }
 
 bool stored_rows_use_schema(const struct query_conn *c, const struct claim_schema *schema)
@@ -153,6 +155,7 @@ bool stored_rows_use_schema(const struct query_conn *c, const struct claim_schem
 
 int stored_rows_end(const struct stored_rows *s)
 {
+	s->conn->exact_watches--;
 	capture_watch_rows(s->conn, s->outer_watch, s->outer_watch_arg);
 	return s->rc;
 }

@@ -197,14 +197,11 @@ int capture_begin_batch(struct query_conn *c)
 	return rc;
 }
 
-/* A DELETE FROM t that was prepared without a hook never calls one. Setting the authorizer makes SQLite prepare
- * all statements again. */
 static void set_capture(struct query_conn *c, struct capture *cp)
 {
 	assert(!conn_in_transaction(c));
 	c->capture = cp;
 	capture_install_hook(c);
-	authorizer_install(&c->authorizer, c->db);
 	if (c->options.extensions != NULL)
 		step_watch_extensions(c);
 }

@@ -33,6 +33,12 @@ void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg);
 void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
 void capture_keep_hook(struct query_conn *c);    /* installs it until the connection closes */
 
+/* For truncation.h. The first tells whether only capture_watch_rows() keeps the hook installed, which the others need.
+ * The second removes the hook until that function's next call. Each change expires all prepared statements. */
+bool capture_can_release_hook(const struct query_conn *c);
+void capture_release_hook(struct query_conn *c);
+struct sql_cursor capture_explain_without_hook(struct query_conn *c, const char *sql);
+
 /* ---- called by the code that executes statements, only while c->capture is set */
 
 int capture_begin_batch(struct query_conn *c);                      /* after BEGIN; an SQLite result code */

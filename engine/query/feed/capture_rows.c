@@ -11,6 +11,7 @@
 #define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
 #include "engine/query/feed/capture_priv.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "engine/query/partition_rules/group_priv.h"
@@ -321,11 +322,19 @@ bool capture_is_possible(void)
 	return sqlite3_preupdate_hook != NULL && sqlite3_preupdate_blobwrite != NULL;
 }
 
+static bool needs_each_row(const struct query_conn *c)
+{
+	return c->capture != NULL || c->row_hook != NULL || c->keeps_hook || c->exact_watches > 0;
+}
+
+/* A DELETE FROM t that was compiled without a hook calls none, and one that was compiled with it never truncates. */
 void capture_install_hook(struct query_conn *c)
 {
-	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->keeps_hook;
+	const bool is_needed = needs_each_row(c) || c->has_hook_for_watch;
+	const void *old_arg = sqlite3_preupdate_hook(c->db, is_needed ? on_row : NULL, is_needed ? c : NULL);
 
-	sqlite3_preupdate_hook(c->db, is_needed ? on_row : NULL, c);
+	if (is_needed != (old_arg != NULL))
+		authorizer_expire_statements(&c->authorizer, c->db);
 }
 
 void capture_keep_hook(struct query_conn *c)
@@ -334,16 +343,38 @@ void capture_keep_hook(struct query_conn *c)
 		return;
 	c->keeps_hook = true;
 	capture_install_hook(c);
-	/* SQLite must prepare a DELETE FROM t again: if it was prepared without a hook, it calls none. */
-	authorizer_install(&c->authorizer, c->db);
 }
 
 void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg)
 {
 	c->row_watch = hook;
 	c->row_watch_arg = arg;
-	if (hook != NULL)
-		capture_keep_hook(c);
+	if (hook == NULL || c->has_hook_for_watch)
+		return;
+	c->has_hook_for_watch = true;
+	capture_install_hook(c);
+}
+
+bool capture_can_release_hook(const struct query_conn *c)
+{
+	return c->has_hook_for_watch && !needs_each_row(c);
+}
+
+void capture_release_hook(struct query_conn *c)
+{
+	c->has_hook_for_watch = false;
+	capture_install_hook(c);
+}
+
+struct sql_cursor capture_explain_without_hook(struct query_conn *c, const char *sql)
+{
+	struct sql_cursor q;
+
+	assert(c->has_hook_for_watch);
+	sqlite3_preupdate_hook(c->db, NULL, NULL);
+	q = sql_open(c->db, "EXPLAIN %s", sql);
+	sqlite3_preupdate_hook(c->db, on_row, c);
+	return q;
 }
 
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg)
