@@ -19,7 +19,7 @@
 #include "engine/claims/claims.h"
 #include "engine/query/dump/load.h"
 #include "engine/query/exec.h"
-#include "engine/rights/schema_names.h"
+#include "engine/rights/check.h"
 #include "federation/plan/federated_request.h"
 #include "gateway/frontend.h"
 #include "gateway/hrana/head_start.h"
@@ -122,7 +122,7 @@ struct front_worker {
 	struct frontend *frontend;
 	struct http_worker *worker;
 	struct query_conn *conn;
-	struct schema_names schema_names; /* of conn, for rights.c */
+	struct rights_cache rights; /* of conn, for rights.c */
 	struct activity_shard *activities;
 	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog */
 	struct buf answer;               /* reused by every read that is answered at once */

@@ -189,6 +189,7 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 		out->group_retries += atomic_load(&w->counts.group_retries);
 		out->group_unknown += atomic_load(&w->counts.group_unknown);
 		out->group_statements += atomic_load(&w->counts.group_statements);
+		out->rights_undecided += atomic_load(&w->rights.undecided);
 	}
 	pthread_mutex_unlock(&f->mutex);
 }
@@ -226,7 +227,7 @@ static void worker_free(struct front_worker *w)
 	if (w->tick != NULL)
 		event_free(w->tick);
 	recovery_free(w->recovery);
-	schema_names_fini(&w->schema_names);
+	rights_cache_fini(&w->rights);
 	query_conn_free(w->conn);
 	buf_fini(&w->answer);
 	free(w);

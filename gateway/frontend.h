@@ -57,6 +57,7 @@ struct frontend_counters {
 	uint64_t streams, conflicts, kept_conns, replays, evictions;
 	struct claim_counters claims;
 	uint64_t group_commits, group_retries, group_unknown, group_statements;
+	uint64_t rights_undecided;
 	uint64_t followers, watches;
 	uint64_t kept_snapshots, refused_snapshots;
 	uint64_t rows_sent, rows_deleted; /* by moves between partitions */

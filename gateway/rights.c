@@ -32,7 +32,7 @@ static struct rights_check check_of(const struct http_request *http, const struc
 {
 	struct front_worker *w = worker_of(http);
 
-	return (struct rights_check){.role = role, .conn = w->conn, .schema = &w->schema_names};
+	return (struct rights_check){.role = role, .conn = w->conn, .cache = &w->rights};
 }
 
 static bool ranks_as_write(const struct http_request *http)

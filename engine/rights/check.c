@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <xxhash.h>
 
 #include "common/base/known_texts.h"
 #include "common/sql/json_tables.h"
@@ -17,6 +18,7 @@
 
 #define PRAGMA_PREFIX "pragma_"
 #define REMOTE_TABLES "tables of other clusters"
+#define SCHEMA_TABLES "sqlite_schema sqlite_master sqlite_temp_schema sqlite_temp_master"
 #define OWN_PREFIX    "grizzly_" /* of the functions and modules that the node's own SQL uses */
 
 /* Of the modules of SQLite that engine/query/authorizer.c allows: full-text tables and R*Trees. */
@@ -62,9 +64,10 @@ static const char *unquote(struct rights_check *c, const struct sql_token *t)
 static const struct schema_names *schema_of(struct rights_check *c)
 {
 	if (!c->is_schema_fresh)
-		schema_names_refresh(c->schema, c->conn, &c->failure);
+		schema_names_refresh(&c->cache->names, c->conn, &c->failure);
 	c->is_schema_fresh = true;
-	return c->schema;
+	c->has_used_schema = true;
+	return &c->cache->names;
 }
 
 static enum table_type type_of(struct rights_check *c, const char *name)
@@ -77,7 +80,7 @@ static enum table_type type_of(struct rights_check *c, const char *name)
 static bool is_module(struct rights_check *c, const char *name)
 {
 	if (!has_prefix(name, PRAGMA_PREFIX) && !has_prefix(name, OWN_PREFIX) &&
-	    !schema_names_has_module(c->schema->is_loaded ? c->schema : schema_of(c), name))
+	    !schema_names_has_module(c->cache->names.is_loaded ? &c->cache->names : schema_of(c), name))
 		return false;
 	return type_of(c, name) == TYPE_MISSING;
 }
@@ -135,6 +138,7 @@ static bool allows_vector_search(struct rights_check *c, const struct need *need
 
 	if (argument.kind != SQL_TOKEN_QUOTED || *argument.start != '\'' || !sql_take_mark(&l, ','))
 		return refuse(c, "vector_top_k()", "", ", unless its first argument is a string literal");
+	c->has_vector_search = true;
 	index = unquote(c, &argument);
 	table = schema_names_find_index(schema_of(c), index);
 	if (has_prefix(index, "main.")) { /* The search takes whichever of the two names it finds first. */
@@ -158,8 +162,7 @@ static bool allows_table(struct rights_check *c, const struct need *need, const 
 		return refuse(c, REMOTE_TABLES, "", "");
 	if (may_read && is_any(name, "vector_top_k") && is_module(c, name))
 		return allows_vector_search(c, need);
-	if (need->right == RIGHT_SELECT &&
-	    is_any(name, "sqlite_schema sqlite_master sqlite_temp_schema sqlite_temp_master"))
+	if (need->right == RIGHT_SELECT && is_any(name, SCHEMA_TABLES))
 		return true;
 	return (may_read && is_public_module(c, name)) || require_right(c, need->right, name);
 }
@@ -236,7 +239,7 @@ static bool allows(void *arg, const struct need *need)
 	return refuse(c, "a statement whose rights cannot be checked, near \"", name, "\"");
 }
 
-enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t len, struct query_error *error)
+enum query_code rights_check_by_walk(struct rights_check *c, const char *sql, size_t len, struct query_error *error)
 {
 	const struct need_handler handler = {allows, c};
 	struct sql_lexer text = {sql_skip_blank(sql, sql + len), sql + len};
@@ -244,6 +247,7 @@ enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t
 	bool is_allowed = true;
 
 	c->error = &refusal;
+	c->has_vector_search = false;
 	while (is_allowed && text.p < text.end) {
 		c->offset = (size_t)(text.p - sql);
 		is_allowed = needs_take_statement(&text, &handler);
@@ -254,6 +258,107 @@ enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t
 		return QUERY_OK;
 	*error = c->failure.code != QUERY_OK ? c->failure : refusal;
 	error->statement = c->statement;
+	return error->code;
+}
+
+/* ---- SQLite's check */
+
+/* Only the walk knows which index vector_top_k() searches. */
+static bool allows_use(void *arg, enum table_right right, const char *name)
+{
+	struct rights_check *c = arg;
+
+	if (has_right(c, right, name))
+		return true;
+	return right == RIGHT_SELECT && (is_any(name, SCHEMA_TABLES) || is_public_module(c, name) ||
+					 (c->has_vector_search && is_any(name, "vector_top_k")));
+}
+
+static uint64_t hash_rights(const struct table_role *role)
+{
+	uint64_t hashes[RIGHT_COUNT];
+
+	for (enum table_right right = 0; right < RIGHT_COUNT; right++)
+		hashes[right] = table_role_hash(role, right);
+	return XXH3_64bits(hashes, sizeof(hashes));
+}
+
+/* A node that cannot read its schema may still forward the statement. Otherwise the executor reports that error. */
+static bool can_read_schema(struct rights_check *c)
+{
+	struct query_error error;
+
+	if (!c->is_schema_fresh)
+		c->is_schema_fresh = schema_names_refresh(&c->cache->names, c->conn, &error) == QUERY_OK;
+	return c->cache->names.is_loaded;
+}
+
+static enum query_code leave_undecided(struct rights_check *c, unsigned statements)
+{
+	if (statements > 0)
+		atomic_fetch_add_explicit(&c->cache->undecided, statements, memory_order_relaxed);
+	return QUERY_OK;
+}
+
+/* The names that a text uses as tables do not depend on the schema, but the rights on a name may. */
+static enum query_code check_new_text(struct rights_check *c, struct verdict_key key, struct query_error *error)
+{
+	const bool has_whole_budget = c->spent == 0;
+	struct copy_check k = {.conn = c->conn,
+			       .copies = &c->cache->copies,
+			       .rights = key.rights,
+			       .schema_version = c->cache->names.version,
+			       .allows = allows_use,
+			       .arg = c,
+			       .spent = c->spent};
+
+	c->has_used_schema = false;
+	if (!copy_check_run(&k, key.sql, key.len)) {
+		error->statement = 0;
+		return query_error_set_memory(error);
+	}
+	c->spent = k.spent;
+	if (k.is_refused) {
+		rights_refuse_table(error, c->role, k.refusal.right, k.refusal.table);
+		error->statement = k.refusal.statement;
+		c->offset = k.refusal.offset;
+		return error->code;
+	}
+	if (k.undecided == 0)
+		verdicts_put(&c->cache->verdicts, key, (struct verdict){c->has_used_schema ? k.schema_version : 0, 0});
+	else if (has_whole_budget)
+		verdicts_put(&c->cache->verdicts, key, (struct verdict){k.schema_version, k.undecided});
+	return leave_undecided(c, k.undecided);
+}
+
+enum query_code rights_check_by_sqlite(struct rights_check *c, const char *sql, size_t len, struct query_error *error)
+{
+	const struct verdict_key key = {hash_rights(c->role), sql, len};
+	const struct verdict *known = verdicts_find(&c->cache->verdicts, key);
+
+	if (known != NULL && known->schema_version == 0)
+		return QUERY_OK;
+	if (memchr(sql, ';', len) == NULL && sql_is_control(sql_kind_of(sql, sql + len)))
+		return QUERY_OK; /* Many drivers give each savepoint a new name. */
+	if (!can_read_schema(c))
+		return leave_undecided(c, 1);
+	if (known != NULL && known->schema_version == c->cache->names.version)
+		return leave_undecided(c, known->undecided);
+	return check_new_text(c, key, error);
+}
+
+/* ---- both checks */
+
+enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t len, struct query_error *error)
+{
+	const int first = c->statement;
+
+	if (rights_check_by_walk(c, sql, len, error) != QUERY_OK)
+		return error->code;
+	if (c->statement == first || rights_check_by_sqlite(c, sql, len, error) == QUERY_OK)
+		return QUERY_OK;
+	error->statement += first;
+	c->statement = error->statement;
 	return error->code;
 }
 
@@ -280,4 +385,11 @@ enum query_code rights_check_advisory_sql(struct rights_check *c, const char *sq
 void rights_check_fini(struct rights_check *c)
 {
 	buf_fini(&c->name);
+}
+
+void rights_cache_fini(struct rights_cache *cache)
+{
+	schema_copies_clear(&cache->copies);
+	verdicts_clear(&cache->verdicts);
+	schema_names_fini(&cache->names);
 }

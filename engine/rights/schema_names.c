@@ -65,6 +65,7 @@ static enum query_code load(struct schema_names *names, struct query_conn *c, st
 	if (names->count > 0)
 		qsort(names->at, names->count, sizeof(*names->at), compare);
 	names->is_loaded = true;
+	names->version++;
 	return QUERY_OK;
 }
 

@@ -21,6 +21,7 @@ struct schema_name;
 struct schema_names {
 	sqlite3_stmt *probe;
 	int preparations; /* of the probe, when the names were loaded */
+	uint64_t version; /* counts the loads */
 	bool is_loaded;
 	struct schema_name *at; /* sorted */
 	size_t count, capacity;

@@ -105,6 +105,9 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 		    front->evictions);
 	metrics_one(m, "transaction_replays_total", "counter", "Replays of open transactions on another connection.",
 		    front->replays);
+	metrics_one(m, "rights_undecided_total", "counter",
+		    "Statements that SQLite could not prepare on their role's tables.",
+		    front->rights_undecided);
 	metrics_one(m, "claim_waits_total", "counter", "Statements and writes that have waited for claims.",
 		    front->claims.waits);
 	metrics_one(m, "claim_deadlocks_total", "counter", "Deadlocks between claims.", front->claims.deadlocks);

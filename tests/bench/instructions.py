@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import json
 import statistics
+import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -88,6 +89,16 @@ class Requests:
         yield self.insert_case("INSERT at /read-committed/", "w")
         yield self.insert_case("the same with a unique lower(name)", "mail")
 
+    def role_cases(self) -> Iterator[Case]:
+        cluster, numbers = self.db.clusters[0], itertools.count()
+        cluster.reload({"roles": {"app": {"select": ["t"]}}})
+        client = self.stack.enter_context(contextlib.closing(cluster.client()))
+        client.token = subprocess.run(
+            [cluster.supervisor_path, "token", "add", "app", "--role", "app", "--data-dir", cluster.data_dir],
+            capture_output=True, text=True, check=True, timeout=60).stdout.strip()
+        yield Case("read by key with rights on tables", lambda n: client.query(SELECT + "id=?", [n * 31 + 1]), 200)
+        yield Case("that read by key, with a new text", lambda _: client.query(SELECT + "id=%d" % next(numbers)), 200)
+
     def cases(self) -> Iterator[Case]:
         client, hrana = self.client, self.session(PLAIN)
         bulk = {"statements": [{"sql": INSERT + "(?,?)", "params": ["name", n + 0.5]} for n in range(BULK_ROWS)]}
@@ -132,6 +143,8 @@ def count_cluster(bench: Any, build_dir: str, cases_of: Callable[[Requests], Ite
 
 def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
     yield from count_cluster(bench, build_dir, Requests.cases)
+    if b"lacks the right" in Path(build_dir, "grizzly-master").read_bytes():  # An older build has no such roles.
+        yield from count_cluster(bench, build_dir, Requests.role_cases)
     if b"parallel_long_writes" in Path(build_dir, "grizzly-supervisor").read_bytes():  # An older build would refuse it.
         yield from count_cluster(bench, build_dir, lambda r: r.batch_cases("with adoption"), parallel_long_writes=True)
 

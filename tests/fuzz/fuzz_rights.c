@@ -1,8 +1,9 @@
 /*
  * fuzz_rights.c - the check of rights on tables, and the classes of the audit log.
  *
- * The input is SQL. If the check allows it, SQLite's program for it uses no table beyond the role (rights_oracle.h). An
- * input that begins with a brace is the setting `roles` instead; every valid one can be searched.
+ * The input is SQL. If the walk allows it, SQLite's program for it uses no table beyond the role (rights_oracle.h).
+ * SQLite's check alone refuses its forbidden reads, but no valid text that the walk allows. An input that begins with a
+ * brace is the setting `roles` instead; every valid one can be searched.
  */
 #include <string.h>
 
@@ -54,10 +55,25 @@ static void check_statement_end(const char *text)
 	}
 }
 
+static void check_sql(const char *text)
+{
+	struct query_error error;
+	const bool passes_walk = oracle_check_allows(&oracle, text, &error);
+	enum oracle_verdict verdict;
+
+	if (strlen(text) > SQL_BYTES_MAX)
+		return;
+	verdict = oracle_judge(&oracle, text);
+	FUZZ_CHECK(!passes_walk || verdict != ORACLE_EXCEEDS_ROLE);
+	if (oracle_allows(&oracle, rights_check_by_sqlite, text, &error))
+		FUZZ_CHECK(!oracle.saw_forbidden_read);
+	else
+		FUZZ_CHECK(!passes_walk || verdict == ORACLE_INVALID);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = strndup((const char *)data, size);
-	struct query_error error;
 
 	if (oracle.db == NULL) {
 		oracle_init(&oracle);
@@ -68,8 +84,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_statement_end(text);
 	if (text[0] == '{')
 		check_setting(text);
-	else if (oracle_check_allows(&oracle, text, &error) && strlen(text) <= SQL_BYTES_MAX)
-		FUZZ_CHECK(oracle_judge(&oracle, text) != ORACLE_EXCEEDS_ROLE);
+	else
+		check_sql(text);
 	free(text);
 	return 0;
 }

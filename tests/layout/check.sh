@@ -45,7 +45,7 @@ engine/claims/finder           common/sql common/api engine/probe engine/query/f
 engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/locks                   common/partition common/store engine/query/functions
-engine/rights                  common/auth common/sql common/api engine/query engine/query/functions
+engine/rights                  common/auth common/sql common/api engine/probe engine/query engine/query/functions
 engine/transaction             common/store/adoption
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
@@ -255,7 +255,7 @@ only_in pthread_create common/base/thread.c 'thread_start() of common/base/threa
 only_in 'realloc|reallocarray' common/base/array.c 'ARRAY_RESERVE() of common/base/array.h' block_cache # an allocator
 only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_client.h'
 # These files prepare a client's statement. The store, with damaged_tables.c, does not depend on common/sql.
-for_clients='statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements'
+for_clients='schema_copy_prepare|statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements'
 only_in 'sqlite3_prepare_v[23]' common/sql/cursor.c common/sql/cursor.h "$for_clients|rewrite_write|damaged_tables"
 only_in 'functions_install|extensions_load' engine/query/ engine/query/schema_conn.h
 

@@ -6,7 +6,7 @@ from support import hrana
 from support.group import Group, address
 from support.harness import build_preloaded, scenario
 from support.protocols import PATHS
-from support.tokens import add, ask, assert_denied, client_with, reload_with
+from support.tokens import add, ask, assert_denied, client_with, metric, reload_with
 
 SCHEMA = """
     CREATE TABLE secret(id INTEGER PRIMARY KEY, v, embedding F32_BLOB(1));
@@ -114,6 +114,10 @@ NEVER = """
 """.replace("\n", ";").strip("; ").split(";")
 
 
+def undecided(c, node=None):
+    return metric(c, node, "rights_undecided_total")
+
+
 @scenario(replicas=1, settings={"roles": ROLES}, quick=True)
 def a_statement_needs_rights_on_the_names_in_its_text(c):
     c.ok(SCHEMA + ";" + EXTRAS)
@@ -127,6 +131,7 @@ def a_statement_needs_rights_on_the_names_in_its_text(c):
                 assert_denied(ask(c, app, sql, node, consistency="stale"), words, 'the role "app"')
         for sql in NEVER:
             assert_denied(ask(c, everything, sql.format(own=address(c)), node))
+        assert undecided(c, node) == 0
     shadows = c.query("SELECT name FROM pragma_table_list WHERE type = 'shadow'").rows
     assert len(shadows) == 13
     for name, in shadows:
@@ -142,6 +147,26 @@ def a_statement_needs_rights_on_the_names_in_its_text(c):
     assert ask(c, app, "SELECT v FROM orders").value == "shown"
     assert_denied(ask(c, app, "WITH mine AS (SELECT 1) SELECT * FROM mine"), "another name")
     assert_denied(ask(c, app, "SELECT * FROM json_each"), '"json_each"')
+
+
+@scenario(replicas=0, settings={"roles": ROLES}, tsan=True)
+def the_text_decides_what_sqlite_cannot_prepare(c):
+    c.ok(SCHEMA)
+    token = add(c, "app", "app")
+    for sql in "SELECT added FROM orders", "SELECT added FROM orders", "SELECT o.* FROM orders":
+        ask(c, token, sql).must_fail(400, "SQL_ERROR")
+        c.query(sql).must_fail(400, "SQL_ERROR")
+    assert undecided(c) == 3
+    c.ok("ALTER TABLE orders ADD added DEFAULT 7")
+    assert ask(c, token, "SELECT added FROM orders").value == 7
+    ask(c, token, "INSERT INTO visits(v) VALUES " + ",".join(["(1)"] * 5000)).must()
+    assert undecided(c) == 3
+
+    # This statement would take hours to prepare.
+    doubled = "".join(", c%d AS (SELECT 1 FROM c%d, c%d)" % (n + 1, n, n) for n in range(40))
+    ask(c, token, "WITH c0 AS (SELECT 1)%s SELECT 1 FROM c40" % doubled, timeout_ms=50).must_fail(504, "TIMEOUT")
+    assert ask(c, token, "SELECT id + added FROM orders").value == 8
+    assert undecided(c) == 4
 
 
 def check_stream(s):
@@ -249,3 +274,4 @@ def functions_of_extensions_are_refused(ctx):
         assert_denied(ask(c, token, sql), "the function")
     assert ask(c, token, "WITH c(n) AS (VALUES (CAST(rpad('a', 2, 'b') AS varchar(9)))) SELECT upper(n) FROM c "
                          "WHERE EXISTS (SELECT 1) AND n IN ('ab')").value == "AB"
+    assert undecided(c) == 0

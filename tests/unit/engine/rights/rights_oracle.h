@@ -30,8 +30,9 @@ struct oracle {
 	sqlite3 *db;                            /* has all tables */
 	enum oracle_table tables[ORACLE_PAGES]; /* by root page */
 	bool saw_other_action;
+	bool saw_forbidden_read; /* in a read or in DML, since oracle_judge() began */
 	struct query_conn *conn;
-	struct schema_names schema;
+	struct rights_cache cache;
 	struct table_roles *roles;
 };
 
@@ -98,24 +99,31 @@ static inline void oracle_init(struct oracle *o)
 
 static inline void oracle_fini(struct oracle *o)
 {
-	schema_names_fini(&o->schema);
+	rights_cache_fini(&o->cache);
 	query_conn_free(o->conn);
 	table_roles_release(o->roles);
 	sqlite3_close(o->db);
 }
 
-static inline bool oracle_check_allows(struct oracle *o, const char *sql, struct query_error *error)
+typedef enum query_code oracle_check(struct rights_check *c, const char *sql, size_t len, struct query_error *error);
+
+static inline bool oracle_allows(struct oracle *o, oracle_check *half, const char *sql, struct query_error *error)
 {
 	struct rights_check check = {
-	    .role = table_roles_find(o->roles, role_id("r")), .conn = o->conn, .schema = &o->schema};
-	const enum query_code code = rights_check_sql(&check, sql, strlen(sql), error);
+	    .role = table_roles_find(o->roles, role_id("r")), .conn = o->conn, .cache = &o->cache};
+	const enum query_code code = half(&check, sql, strlen(sql), error);
 
 	rights_check_fini(&check);
 	assert(code == QUERY_OK || (code == QUERY_FORBIDDEN && error->reason == QUERY_REASON_ROLE));
 	return code == QUERY_OK;
 }
 
-static inline bool oracle_program_exceeds_role(const struct oracle *o, sqlite3_stmt *program)
+static inline bool oracle_check_allows(struct oracle *o, const char *sql, struct query_error *error)
+{
+	return oracle_allows(o, rights_check_by_walk, sql, error);
+}
+
+static inline bool oracle_program_exceeds_role(struct oracle *o, sqlite3_stmt *program)
 {
 	bool is_inbox[ORACLE_CURSORS] = {false}, writes_inbox = false, exceeds = false;
 
@@ -125,7 +133,7 @@ static inline bool oracle_program_exceeds_role(const struct oracle *o, sqlite3_s
 		const bool is_main = sqlite3_column_int(program, 4) == 0 && p2 < ORACLE_PAGES;
 
 		if ((strcmp(op, "OpenRead") == 0 || strcmp(op, "ReopenIdx") == 0) && is_main) {
-			exceeds |= o->tables[p2] >= ORACLE_INBOX;
+			o->saw_forbidden_read |= o->tables[p2] >= ORACLE_INBOX;
 		} else if (strcmp(op, "OpenWrite") == 0 && is_main) {
 			exceeds |= o->tables[p2] == ORACLE_SHOWN || o->tables[p2] == ORACLE_FORBIDDEN;
 			writes_inbox |= is_inbox[p1 % ORACLE_CURSORS] = o->tables[p2] == ORACLE_INBOX;
@@ -137,7 +145,7 @@ static inline bool oracle_program_exceeds_role(const struct oracle *o, sqlite3_s
 			exceeds |= writes_inbox;
 		}
 	}
-	return exceeds;
+	return exceeds || o->saw_forbidden_read;
 }
 
 /* Judges each statement up to the first that SQLite refuses. Conditional DDL is never executed for the role. */
@@ -146,6 +154,7 @@ static inline enum oracle_verdict oracle_judge(struct oracle *o, const char *sql
 	const char *end = sql + strlen(sql);
 	enum oracle_verdict verdict = ORACLE_HARMLESS;
 
+	o->saw_forbidden_read = false;
 	while (verdict == ORACLE_HARMLESS && (sql = sql_skip_blank(sql, end)) < end) {
 		const char *prefix = sql_comes_next((struct sql_lexer){sql, end}, "EXPLAIN") ? "" : "EXPLAIN ", *tail;
 		struct buf text = {0};

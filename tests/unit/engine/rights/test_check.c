@@ -153,6 +153,41 @@ UNIT_TEST(no_statement_that_exceeds_the_role_is_allowed)
 	oracle_fini(&o);
 }
 
+/* It must also decide each valid text, and refuse none that the walk allows. */
+UNIT_TEST(sqlite_alone_refuses_every_forbidden_read)
+{
+	const uint64_t rounds = unit_env_number("UNIT_ROUNDS", UNIT_MANY(3000));
+	struct generator g = {.state = unit_env_number("UNIT_SEED", 1)};
+	uint64_t valid = 0, forbidden = 0, wrong = 0;
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	while (valid < rounds) {
+		const char *sql = generate(&g, "%S", choose(&g, 'X')), *fault = NULL;
+		const enum oracle_verdict verdict = oracle_judge(&o, sql);
+		const uint64_t undecided = o.cache.undecided;
+
+		if (verdict == ORACLE_INVALID)
+			continue;
+		valid++;
+		forbidden += o.saw_forbidden_read;
+		if (!oracle_allows(&o, rights_check_by_sqlite, sql, &error))
+			fault = oracle_check_allows(&o, sql, &error) ? "refused" : NULL;
+		else if (o.saw_forbidden_read)
+			fault = "missed";
+		else if (o.cache.undecided != undecided)
+			fault = "undecided";
+		if (fault != NULL && wrong++ < 10)
+			printf("\n%s: %s\n", fault, sql);
+	}
+	printf("%" PRIu64 " valid statements, %" PRIu64 " forbidden reads ", valid, forbidden);
+	UNIT_EQ(wrong, 0);
+	UNIT_LT(valid / 20, forbidden);
+	buf_fini(&g.text);
+	oracle_fini(&o);
+}
+
 /* Only `mine` and `shown` are named, and `c` where SQLite has found a CTE for it. */
 UNIT_TEST(a_valid_read_of_listed_tables_is_allowed)
 {
@@ -229,6 +264,8 @@ UNIT_TEST(no_spelling_hides_a_table)
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
 		UNIT_NE(oracle_judge(&o, texts[i]), ORACLE_HARMLESS);
 		UNIT_STR_EQ(oracle_check_allows(&o, texts[i], &error) ? texts[i] : "", "");
+		if (o.saw_forbidden_read)
+			UNIT_STR_EQ(oracle_allows(&o, rights_check_by_sqlite, texts[i], &error) ? texts[i] : "", "");
 	}
 	oracle_fini(&o);
 }
@@ -255,7 +292,7 @@ UNIT_TEST(large_texts_are_checked_in_linear_time)
 		while (text.len < UNIT_MANY((size_t)1 << 20))
 			buf_puts(&text, repeated[i][1]);
 		buf_put(&text, repeated[i][2], strlen(repeated[i][2]) + 1);
-		UNIT_STR_EQ(oracle_check_allows(&o, (const char *)text.data, &error) ? "" : error.message, "");
+		UNIT_STR_EQ(oracle_allows(&o, rights_check_sql, (char *)text.data, &error) ? "" : error.message, "");
 		buf_fini(&text);
 	}
 	oracle_fini(&o);

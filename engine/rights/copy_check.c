@@ -1,0 +1,202 @@
+/* copy_check.c - see copy_check.h. */
+#include "engine/rights/copy_check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/sql/lock_clause.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
+#include "engine/query/crash_list.h"
+#include "engine/rights/schema_copy.h"
+
+#define EXPLAIN "EXPLAIN "
+
+/* The check runs on an HTTP worker, and a short text can take exponential time to prepare. The budget counts SQLite's
+ * allocations, as the guard does, and other work at these rates. */
+#define BUDGET          (4 * GUARD_BRIEF_ALLOCATIONS)
+#define COST_OF_A_COPY  2000
+#define COST_OF_A_TABLE 200
+#define BYTES_OF_A_UNIT 32 /* of a statement, each time that it is read */
+
+void schema_copies_clear(struct schema_copies *copies)
+{
+	lru_clear(&copies->by_rights);
+}
+
+static bool spend(struct copy_check *k, uint64_t cost)
+{
+	k->spent += cost;
+	return k->spent < BUDGET;
+}
+
+/* ---- the role's copy */
+
+static void discard_copy(struct copy_check *k)
+{
+	schema_copy_free(k->copy);
+	k->copy = NULL;
+}
+
+static void take_copy(struct copy_check *k)
+{
+	if (k->copies->schema_version != k->schema_version) {
+		schema_copies_clear(k->copies);
+		*k->copies = (struct schema_copies){{.max = SCHEMA_COPIES_MAX, .free_object = schema_copy_free},
+						    k->schema_version};
+	}
+	k->copy = lru_take(&k->copies->by_rights, k->rights);
+}
+
+static void return_copy(struct copy_check *k)
+{
+	if (k->copy != NULL && schema_copy_bytes(k->copy) <= SCHEMA_COPY_BYTES_MAX)
+		lru_put(&k->copies->by_rights, k->rights, k->copy);
+	else
+		discard_copy(k);
+}
+
+static bool ensure_copy(struct copy_check *k)
+{
+	if (k->copy == NULL && spend(k, COST_OF_A_COPY) && schema_copy_create(&k->copy, k->conn->db) != SQLITE_OK)
+		discard_copy(k);
+	return k->copy != NULL;
+}
+
+/* ---- a statement */
+
+static bool require(void *arg, enum table_right right, const char *table)
+{
+	struct copy_check *k = arg;
+
+	if (!k->is_refused && !k->allows(k->arg, right, table)) {
+		k->is_refused = true;
+		k->refusal.right = right;
+		snprintf(k->refusal.table, sizeof(k->refusal.table), "%s", table);
+	}
+	return !k->is_refused;
+}
+
+static bool prepare(struct copy_check *k, struct copy_statement *s)
+{
+	struct guard guard = {0};
+	int rc;
+
+	guard_arm(&guard, 0, 0, NULL);
+	guard.allocations = k->spent;
+	guard.allocations_max = BUDGET;
+	guard_set_preparing(true);
+	rc = schema_copy_prepare(k->copy, s, (struct copy_policy){require, k});
+	k->spent = guard.allocations;
+	guard_disarm(&guard);
+	if (rc != SQLITE_OK && rc != SQLITE_ERROR && rc != SQLITE_AUTH)
+		discard_copy(k);
+	return rc == SQLITE_OK;
+}
+
+/* SQLite also says "no such table" of a wrong alias in `x.*`, so a refusal needs a preparation with the suspect. */
+static bool add_or_refuse(struct copy_check *k, const struct copy_statement *s, const char *name)
+{
+	const bool is_readable = k->allows(k->arg, RIGHT_SELECT, name);
+	int rc;
+
+	if (!is_readable && !k->allows(k->arg, RIGHT_INSERT, name)) {
+		struct copy_statement trial = {.sql = s->sql, .end = s->end, .suspect = name};
+
+		prepare(k, &trial); /* It fails again, and require() records a refusal. */
+		sqlite3_free(trial.missing);
+		return false;
+	}
+	rc = schema_copy_add(k->copy, name, is_readable);
+	if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND)
+		discard_copy(k);
+	return rc == SQLITE_OK;
+}
+
+/* Any dot may end the name of a schema, or belong to the table's. Returns whether the copy has got a table. */
+static bool add_missing(struct copy_check *k, const struct copy_statement *s, uint64_t text_cost)
+{
+	const char *name = s->missing;
+
+	while (name != NULL && k->copy != NULL && !k->is_refused && spend(k, COST_OF_A_TABLE + text_cost)) {
+		if (add_or_refuse(k, s, name))
+			return true;
+		if ((name = strchr(name, '.')) != NULL)
+			name++;
+	}
+	return false;
+}
+
+/* False: the statement is refused or undecided. */
+static bool prepare_with_tables(struct copy_check *k, struct copy_statement *s, uint64_t text_cost)
+{
+	bool has_added;
+
+	if (!spend(k, text_cost) || !ensure_copy(k))
+		return false;
+	do {
+		if (prepare(k, s))
+			return true;
+		has_added = add_missing(k, s, text_cost);
+		sqlite3_free(s->missing);
+	} while (has_added);
+	return false;
+}
+
+/* Overwrites the statement's FOR UPDATE, and the bytes before it. Returns its end. */
+static const char *check_statement(struct copy_check *k, char *sql, const char *end)
+{
+	const char *split_end = sql_statement_end(sql, end);
+	struct copy_statement s = {.end = end};
+	struct lock_clauses locks;
+	struct query_error error;
+	struct crash_mark mark;
+	bool is_prepared = false;
+
+	if (sql == end || !sql_is_read_or_dml(sql_kind_of(sql, split_end)))
+		return split_end;
+	sql_find_lock_clauses(&locks, sql, split_end);
+	for (const struct lock_clause *c = locks.at; c < locks.at + locks.count; c++)
+		memset(sql + (c->text.p - sql), ' ', (size_t)(c->text.end - c->text.p));
+	s.sql = memcpy(sql - strlen(EXPLAIN), EXPLAIN, strlen(EXPLAIN));
+	/* The executor reports the error of a statement that has crashed a node. */
+	if (crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &error) == QUERY_OK) {
+		is_prepared = prepare_with_tables(k, &s, (size_t)(split_end - sql) / BYTES_OF_A_UNIT);
+		crash_list_leave(&mark);
+	}
+	k->undecided += !is_prepared && !k->is_refused;
+	return is_prepared ? s.tail : split_end;
+}
+
+/* ---- a text */
+
+static void check_text(struct copy_check *k, char *text, size_t len)
+{
+	struct sql_lexer l = {text, text + len};
+
+	while (!k->is_refused && (l.p = sql_skip_blank(l.p, l.end)) < l.end) {
+		k->refusal.offset = (size_t)(l.p - text);
+		while (sql_take(&l, "EXPLAIN"))
+			if (!sql_take(&l, "QUERY PLAN"))
+				sql_take(&l, "PARTITIONS");
+		l.p = check_statement(k, text + (l.p - text), l.end);
+		k->refusal.statement += !k->is_refused;
+	}
+}
+
+bool copy_check_run(struct copy_check *k, const char *sql, size_t len)
+{
+	char *text = malloc(strlen(EXPLAIN) + len + 1);
+
+	if (text == NULL)
+		return false;
+	memcpy(text + strlen(EXPLAIN), sql, len);
+	text[strlen(EXPLAIN) + len] = '\0';
+	take_copy(k);
+	authorizer_enter(&k->conn->authorizer, AUTHORIZER_TRUSTED);
+	check_text(k, text + strlen(EXPLAIN), len);
+	k->conn->authorizer.phase = AUTHORIZER_STEP;
+	return_copy(k);
+	free(text);
+	return true;
+}
