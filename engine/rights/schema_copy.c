@@ -18,7 +18,7 @@ struct copied_module {
 /* ---- life */
 
 /* Whatever a node may accept must be valid here. A writable schema allows names such as sqlite_sequence. */
-static int configure(sqlite3 *db)
+static int configure(sqlite3 *db, sqlite3 *source)
 {
 	static const struct {
 		int option, value;
@@ -28,6 +28,8 @@ static int configure(sqlite3 *db)
 	};
 	int rc = SQLITE_OK;
 
+	/* SQLite needs quadratic time for named parameters, which a count of allocations does not bound. */
+	sqlite3_limit(db, SQLITE_LIMIT_VARIABLE_NUMBER, sqlite3_limit(source, SQLITE_LIMIT_VARIABLE_NUMBER, -1));
 	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && rc == SQLITE_OK; i++)
 		rc = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
 	return rc == SQLITE_OK ? sql_exec(db, "PRAGMA page_size = 512; PRAGMA temp_store = memory") : rc;
@@ -43,7 +45,7 @@ int schema_copy_create(struct schema_copy **out, sqlite3 *source)
 	copy->source = source;
 	rc = sqlite3_open_v2(":memory:", &copy->db, SQLITE_OPEN_READWRITE, NULL);
 	if (rc == SQLITE_OK)
-		rc = configure(copy->db);
+		rc = configure(copy->db, source);
 	if (rc == SQLITE_OK)
 		rc = stand_ins_add_functions(copy->db, source);
 	if (rc == SQLITE_OK)

@@ -142,6 +142,17 @@ UNIT_TEST(a_refusal_names_its_statement_even_after_an_undecided_one)
 	tear_down(&f);
 }
 
+UNIT_TEST(the_copy_accepts_as_many_parameters_as_its_source)
+{
+	struct fixture f;
+
+	set_up(&f);
+	sqlite3_limit(f.conn->db, SQLITE_LIMIT_VARIABLE_NUMBER, 2);
+	expect(&f, "r", "SELECT :a, :b FROM mine", "allowed");
+	expect(&f, "r", "SELECT :a, :b, :c FROM mine", "undecided");
+	tear_down(&f);
+}
+
 UNIT_TEST(verdicts_follow_the_role_and_the_schema)
 {
 	struct fixture f;
