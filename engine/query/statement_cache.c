@@ -311,6 +311,16 @@ static int examine_control(struct statement_cache *c, struct statement *s)
 	return s->control == CONTROL_PRAGMA ? examine_pragma(c, s, c->authorizer->has_argument) : SQLITE_OK;
 }
 
+/* The full-text commands 'delete-all' and 'rebuild' have the form INSERT INTO t(t). */
+static bool may_be_command(const struct sql_outline *head)
+{
+	struct sql_lexer columns = head->columns;
+	struct sql_token first;
+
+	return head->verb == VERB_INSERT && sql_token_next(&columns, &first) &&
+	       sql_token_same_name(&first, &head->name) && !sql_take_mark(&columns, ',');
+}
+
 /* What the prepared statement at sql does; SQLITE_AUTH for what only its text gives away. */
 static int examine(struct statement_cache *c, struct statement *s, const char *sql, const char *end)
 {
@@ -359,7 +369,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 					  : head.verb == VERB_CREATE_TABLE || head.verb == VERB_RENAME_TABLE;
 		s->is_conditional_ddl = sql_is_conditional_ddl(sql, end);
 		s->deletes_all = head.verb == VERB_DELETE && !sql_has_token(head.name.end, end, "WHERE");
-		s->may_truncate = s->deletes_all || (s->dml && c->authorizer->trigger_deletes);
+		s->may_truncate = s->deletes_all || (s->dml && c->authorizer->trigger_deletes) || may_be_command(&head);
 	}
 	if (s->is_pragma && s->pragma_writes && (stand_in = optimize_stand_in(sql, end, &s->optimizes)) != NULL)
 		return replace(c, s, sqlite3_mprintf("%s", stand_in));

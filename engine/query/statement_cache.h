@@ -27,7 +27,7 @@
 struct statement_cache;
 struct script;
 
-enum truncation { TRUNCATES_NOTHING, TRUNCATES_TARGET, TRUNCATES_IN_TRIGGER };
+enum truncation { TRUNCATES_NOTHING, TRUNCATES_TARGET, TRUNCATES_INDIRECTLY };
 
 struct statement {
 	sqlite3_stmt *stmt;
@@ -65,7 +65,7 @@ struct statement {
 
 	/* For truncation.h. */
 	bool deletes_all;       /* it is a DELETE without WHERE */
-	bool may_truncate;      /* it is that, or one of its triggers has a DELETE */
+	bool may_truncate;      /* it is that or a full-text command, or one of its triggers has a DELETE */
 	int truncation_checked; /* for which compilation of stmt, from 1, the next is known */
 	enum truncation truncation;
 

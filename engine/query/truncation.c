@@ -10,20 +10,25 @@
 enum { OPCODE = 1, P2 = 3 }; /* columns of EXPLAIN */
 
 /* SQLite does not truncate a table whose deletion fires a trigger or checks a foreign key. So a program that truncates
- * and has no subprogram is a DELETE that does nothing else. */
+ * and has no subprogram is a DELETE that does nothing else. The program does not show the DELETEs that a virtual
+ * table runs on its shadow tables. */
 static int explain(struct query_conn *c, const struct statement *s, enum truncation *out)
 {
 	const struct counter_values counters = counters_get(&c->counters);
 	struct sql_cursor q = capture_explain_without_hook(c, sqlite3_sql(s->stmt));
-	bool clears = false, has_subprogram = false;
+	bool clears = false, has_subprogram = false, writes_virtual = false;
 
 	while (sql_next(&q)) {
 		clears |= strcmp(sql_text(&q, OPCODE), "Clear") == 0 && sql_int(&q, P2) == 0; /* in `main` */
 		has_subprogram |= strcmp(sql_text(&q, OPCODE), "Program") == 0;
+		writes_virtual |= strcmp(sql_text(&q, OPCODE), "VUpdate") == 0;
 	}
 	sql_close(&q);
 	counters_set(&c->counters, &counters); /* Explaining a write sets changes() to 0. */
-	*out = !clears ? TRUNCATES_NOTHING : has_subprogram ? TRUNCATES_IN_TRIGGER : TRUNCATES_TARGET;
+	if (clears)
+		*out = has_subprogram ? TRUNCATES_INDIRECTLY : TRUNCATES_TARGET;
+	else
+		*out = writes_virtual && !has_subprogram ? TRUNCATES_INDIRECTLY : TRUNCATES_NOTHING;
 	return q.rc;
 }
 
@@ -57,7 +62,7 @@ static int begin(struct query_conn *c, struct statement *s)
 	}
 	if (s->deletes_all && s->truncation == TRUNCATES_TARGET)
 		return release_if_large(c, s);
-	if (c->row_watch == NULL && s->truncation == TRUNCATES_IN_TRIGGER)
+	if (c->row_watch == NULL && s->truncation == TRUNCATES_INDIRECTLY)
 		capture_release_hook(c);
 	return SQLITE_OK;
 }

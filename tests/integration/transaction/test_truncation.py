@@ -152,3 +152,25 @@ def a_prepared_delete_follows_the_schema_and_the_feed(c):
     start = feed.changes(c.client())[-1]["id"]
     c.ok("DELETE FROM t")
     assert sum(event.get("op") == "delete" for event in feed.changes(c.client(), after=start)) == ROWS
+
+
+@scenario(replicas=0, settings=SETTINGS, cases={"fts5": ("fts5", "delete-all"), "fts4": ("fts4", "rebuild")})
+def a_full_text_command_truncates_unless_its_rows_are_watched(c, module, command):
+    columns = ", ".join("c%d" % n for n in range(800))  # The index stores a byte for each column of each row.
+    c.ok(SCHEMA + "; CREATE TABLE texts({0}); CREATE VIRTUAL TABLE docs USING {1}({0}, content=texts)".format(
+        columns, module))
+    insert = "INSERT INTO docs(rowid, c0) SELECT %d + value, 'word' FROM generate_series(1, 300)"
+    empty = "INSERT INTO main.docs([DOCS]) VALUES ('%s')" % command
+    for first in range(0, ROWS, 300):
+        c.ok(insert % first)
+    watch_a_write(c).run("COMMIT")
+    assert count(c, "docs WHERE docs MATCH 'word'") == ROWS
+    under_write_lock(c, empty)
+    assert count(c, "docs WHERE docs MATCH 'word'") == 0
+
+    c.ok(insert % 0)
+    holder = parallel(c).run("BEGIN", "SELECT rowid FROM docs WHERE docs MATCH 'word'")
+    request = waiting(c, c.ok, empty)
+    holder.run("COMMIT")
+    request.result()
+    assert count(c, "docs WHERE docs MATCH 'word'") == 0
