@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/sql/cursor.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -17,6 +18,7 @@
 #define BUDGET          (4 * GUARD_BRIEF_ALLOCATIONS)
 #define COST_OF_A_COPY  2000
 #define COST_OF_A_TABLE 200
+#define COST_OF_A_NAME  10
 #define BYTES_OF_A_UNIT 32 /* of a statement, each time that it is read */
 
 void schema_copies_clear(struct schema_copies *copies)
@@ -63,7 +65,7 @@ static bool ensure_copy(struct copy_check *k)
 	return k->copy != NULL;
 }
 
-/* ---- a statement */
+/* ---- a preparation */
 
 static bool require(void *arg, enum table_right right, const char *table)
 {
@@ -94,38 +96,87 @@ static bool prepare(struct copy_check *k, struct copy_statement *s)
 	return rc == SQLITE_OK;
 }
 
-/* SQLite also says "no such table" of a wrong alias in `x.*`, so a refusal needs a preparation with the suspect. */
-static bool add_or_refuse(struct copy_check *k, const struct copy_statement *s, const char *name)
+/* ---- the table that a statement has missed */
+
+/* Returns whether the search is over. */
+typedef bool name_action(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost);
+
+static bool is_permitted(const struct copy_check *k, const char *name)
 {
-	const bool is_readable = k->allows(k->arg, RIGHT_SELECT, name);
-	int rc;
-
-	if (!is_readable && !k->allows(k->arg, RIGHT_INSERT, name)) {
-		struct copy_statement trial = {.sql = s->sql, .end = s->end, .suspect = name};
-
-		prepare(k, &trial); /* It fails again, and require() records a refusal. */
-		sqlite3_free(trial.missing);
-		return false;
-	}
-	rc = schema_copy_add(k->copy, name, is_readable);
-	if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND)
-		discard_copy(k);
-	return rc == SQLITE_OK;
+	return k->allows(k->arg, RIGHT_SELECT, name) || k->allows(k->arg, RIGHT_INSERT, name);
 }
 
-/* Any dot may end the name of a schema, or belong to the table's. Returns whether the copy has got a table. */
-static bool add_missing(struct copy_check *k, const struct copy_statement *s, uint64_t text_cost)
+static bool add_if_permitted(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
 {
-	const char *name = s->missing;
+	int rc;
 
-	while (name != NULL && k->copy != NULL && !k->is_refused && spend(k, COST_OF_A_TABLE + text_cost)) {
-		if (add_or_refuse(k, s, name))
-			return true;
+	(void)s;
+	if (!is_permitted(k, name) || !spend(k, COST_OF_A_TABLE))
+		return false;
+	rc = schema_copy_add(k->copy, name, k->allows(k->arg, RIGHT_SELECT, name));
+	if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND)
+		discard_copy(k);
+	return rc == SQLITE_OK && spend(k, text_cost);
+}
+
+/* SQLite also says "no such table" of a wrong alias in `x.*`, so a refusal needs a preparation with the suspect. */
+static bool refuse_if_used(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
+{
+	struct copy_statement trial = {.sql = s->sql, .end = s->end, .suspect = name};
+
+	if (is_permitted(k, name) || !spend(k, COST_OF_A_TABLE + text_cost))
+		return false;
+	prepare(k, &trial); /* It fails again, and require() records a refusal. */
+	sqlite3_free(trial.missing);
+	return k->is_refused;
+}
+
+static bool source_has_table(const struct copy_check *k, const char *name)
+{
+	struct sql_cursor q = sql_open(k->conn->db, "PRAGMA table_xinfo(%Q)", name);
+	const bool has_column = sql_next(&q);
+
+	return sql_close(&q) != SQLITE_OK || has_column;
+}
+
+/* Tries the name in SQLite's message first, where any dot may end the name of a schema. But after an error in a
+ * recursive CTE, the message may name a later CTE instead. So the tables in the statement's text follow. */
+static bool try_names(struct copy_check *k, const struct copy_statement *s, name_action *act, uint64_t text_cost)
+{
+	struct sql_lexer l = {s->sql, sql_statement_end(s->sql, s->end)};
+	bool is_over = false;
+
+	for (const char *name = s->missing; name != NULL && !is_over && k->copy != NULL && spend(k, COST_OF_A_NAME);) {
+		is_over = act(k, s, name, text_cost);
 		if ((name = strchr(name, '.')) != NULL)
 			name++;
 	}
+	for (struct sql_token t; !is_over && k->copy != NULL && sql_token_next(&l, &t);) {
+		char *name;
+
+		if (!sql_token_is_name(&t) || !spend(k, COST_OF_A_NAME))
+			continue;
+		if ((name = sql_token_name(&t)) == NULL)
+			discard_copy(k);
+		else
+			is_over = source_has_table(k, name) && act(k, s, name, text_cost);
+		sqlite3_free(name);
+	}
+	return is_over;
+}
+
+/* Returns whether the copy has got a table. No name is suspected while a permitted table may be the cause. */
+static bool add_missing(struct copy_check *k, const struct copy_statement *s, uint64_t text_cost)
+{
+	if (s->missing == NULL || k->is_refused)
+		return false;
+	if (try_names(k, s, add_if_permitted, text_cost))
+		return true;
+	try_names(k, s, refuse_if_used, text_cost);
 	return false;
 }
+
+/* ---- a statement */
 
 /* False: the statement is refused or undecided. */
 static bool prepare_with_tables(struct copy_check *k, struct copy_statement *s, uint64_t text_cost)

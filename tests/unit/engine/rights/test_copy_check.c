@@ -79,6 +79,30 @@ static void expect(struct fixture *f, const char *role, const char *sql, const c
 	UNIT_STR_EQ(strstr(outcome, expected) != NULL ? sql : outcome, sql);
 }
 
+/* After a missing table in a recursive CTE, SQLite goes on, and reports the next CTE as missing instead. */
+UNIT_TEST(a_later_error_does_not_hide_the_missing_table)
+{
+	static const char *const cases[][3] = {
+	    {"mine", "later", "allowed"},
+	    {"'my_view'", "my_later", "allowed"},
+	    {"json_each('1')", "secret", "allowed"},
+	    {"secret", "my_later", "select on \"secret\""},
+	    {"hidden", "later", "select on"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct fixture f;
+		char sql[200];
+
+		set_up(&f);
+		snprintf(sql, sizeof(sql),
+			 "WITH r(n) AS (SELECT 1 UNION SELECT n FROM %s, r), %s AS (SELECT 1) SELECT 1 FROM r, %s",
+			 cases[i][0], cases[i][1], cases[i][1]);
+		expect(&f, "r", sql, cases[i][2]);
+		tear_down(&f);
+	}
+}
+
 UNIT_TEST(each_kind_of_table_is_decided)
 {
 	static const char *const cases[][2] = {
