@@ -8,7 +8,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
@@ -22,7 +21,7 @@ struct slice {
 	struct buf select;     /* the tree's columns, and then the fault or NULL; it has no WHERE clause */
 	sqlite3_stmt *follows; /* whether an entry sorts after another one; NULL for rows */
 	unsigned count;
-	bool is_full;
+	bool is_full, is_utf16;
 };
 
 void slice_position_forget_last(struct slice_position *p)
@@ -100,23 +99,36 @@ static int prepare_follows(struct slice *s)
 
 /* ---- the walk */
 
-static void bind_last(struct sql_cursor *q, const struct slice_position *p)
+/* SQLite takes the first character of a bound text for a byte order mark if it can, so the text gets a real one. */
+static int bind_utf16(sqlite3_stmt *stmt, int parameter, sqlite3_value *value)
 {
-	for (; q->rc == SQLITE_OK && q->bound < MIN((int)p->last_count, sqlite3_bind_parameter_count(q->stmt));
-	     q->bound++)
-		q->rc = sqlite3_bind_value(q->stmt, q->bound + 1, p->last[q->bound]);
+	const uint16_t mark = 0xFEFF;
+	const void *text = sqlite3_value_text16(value);
+	struct buf marked = {0};
+	int rc = SQLITE_NOMEM;
+
+	if (text == NULL)
+		return rc;
+	buf_put(&marked, &mark, sizeof(mark));
+	buf_put(&marked, text, (size_t)sqlite3_value_bytes16(value));
+	if (!marked.failed)
+		rc = sqlite3_bind_text16(stmt, parameter, marked.data, (int)marked.len, SQLITE_TRANSIENT);
+	buf_fini(&marked);
+	return rc;
 }
 
-/* The lookups would accept a second copy of an entry. */
-static int check_order(struct slice *s, sqlite3_stmt *row)
+/* Binds the columns of the last key to the next parameters, as far as there are any. */
+static void bind_last(struct sql_cursor *q, const struct slice *s)
 {
-	struct sql_cursor q = {.stmt = s->follows};
+	const struct slice_position *p = &s->run->position;
+	const int parameters = sqlite3_bind_parameter_count(q->stmt);
 
-	bind_last(&q, &s->run->position);
-	sql_bind_columns(&q, row, 0, (int)s->tree->count);
-	if (sql_next(&q) && !sql_int(&q, 0))
-		check_decide(s->run, INDEX_WRONG, "its entries are out of order");
-	return sql_close(&q);
+	for (size_t i = 0; q->rc == SQLITE_OK && i < p->last_count && q->bound < parameters; i++) {
+		if (s->is_utf16 && sqlite3_value_type(p->last[i]) == SQLITE_TEXT)
+			q->rc = bind_utf16(q->stmt, ++q->bound, p->last[i]);
+		else
+			q->rc = sqlite3_bind_value(q->stmt, ++q->bound, p->last[i]);
+	}
 }
 
 static int remember(struct slice_position *p, sqlite3_stmt *row, size_t count)
@@ -130,6 +142,22 @@ static int remember(struct slice_position *p, sqlite3_stmt *row, size_t count)
 			return SQLITE_NOMEM;
 	}
 	return SQLITE_OK;
+}
+
+/* Makes the row the last key. It also checks the order of entries, because the lookups would accept a second copy. */
+static int advance(struct slice *s, sqlite3_stmt *row)
+{
+	struct slice_position *p = &s->run->position;
+	struct sql_cursor q = {.stmt = s->follows};
+
+	if (s->follows == NULL || p->last == NULL)
+		return remember(p, row, s->tree->count);
+	bind_last(&q, s);
+	sql_check(&q, remember(p, row, s->tree->count));
+	bind_last(&q, s);
+	if (sql_next(&q) && !sql_int(&q, 0))
+		check_decide(s->run, INDEX_WRONG, "its entries are out of order");
+	return sql_close(&q);
 }
 
 /* Selects the keys that share `level` columns with the last one, and whose next column passes the test, if any. */
@@ -150,7 +178,7 @@ static struct sql_cursor open_range(const struct slice *s, size_t level, const c
 		q = sql_open(s->run->db, "%.*s WHERE 1%.*s", (int)s->select.len, s->select.data, (int)sql.len,
 			     sql.data);
 	buf_fini(&sql);
-	bind_last(&q, &s->run->position);
+	bind_last(&q, s);
 	return q;
 }
 
@@ -165,9 +193,7 @@ static int walk_range(struct slice *s, size_t level, const char *test)
 	while (!s->is_full && !r->is_decided && sql_next(&q)) {
 		if (sqlite3_column_type(q.stmt, fault) != SQLITE_NULL)
 			check_decide(r, INDEX_WRONG, sql_text(&q, fault));
-		if (s->follows != NULL && r->position.last != NULL)
-			sql_check(&q, check_order(s, q.stmt));
-		sql_check(&q, remember(&r->position, q.stmt, s->tree->count));
+		sql_check(&q, advance(s, q.stmt));
 		s->is_full = ++s->count == SLICE_ROWS || check_snapshot_is_old(r);
 	}
 	return sql_close(&q);
@@ -204,6 +230,7 @@ static int run_slice(struct slice *s)
 	struct check_run *r = s->run;
 	int rc = index_shape_open_entries(&r->shape, r->db);
 
+	s->is_utf16 = sql_query_int(r->db, &rc, "SELECT length(CAST('a' AS BLOB)) = 2");
 	buf_puts(&s->select, "SELECT ");
 	for (size_t i = 0; i < s->tree->count; i++)
 		buf_printf(&s->select, "%s, ", s->tree->columns[i].value);

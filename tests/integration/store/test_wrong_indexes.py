@@ -73,6 +73,15 @@ def an_index_that_cannot_be_checked_is_not_called_intact(ctx):
     assert not reported(c)
 
 
+@scenario(start=False, cases={"le": ("UTF-16le",), "be": ("UTF-16be",)})
+def a_key_may_begin_like_a_byte_order_mark(ctx, encoding):
+    """A table that is named like a number is always checked in slices."""
+    maker = ctx.cluster(replicas=0)
+    path = file_in(maker, "marks.db", "PRAGMA encoding = '%s'" % encoding, "CREATE TABLE [1st](name UNIQUE)",
+                   "INSERT INTO [1st] VALUES (''), ('b'), (char(0xFEFF, 97)), (char(0xFEFF, 98)), (char(0xFEFF))")
+    assert scrub(restored(maker, path, replicas=0)[0], 0) == "node1: intact; 0 repaired\n"
+
+
 @scenario(replicas=0)
 def right_indexes_of_every_kind_are_intact(c):
     c.ok("START FEED")
