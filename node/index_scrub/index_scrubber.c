@@ -35,7 +35,8 @@ struct index_scrubber {
 	/* The thread's own. */
 	sqlite3 *db; /* open while there is work */
 	uint64_t term, pass_due_ms, pause_due_ms;
-	enum check_urgency urgency; /* of the running check */
+	enum check_urgency urgency;    /* of the running check */
+	enum check_urgency of_renamed; /* of the indexes that may have a new name, which the list lacks */
 	uint64_t asked_seen;
 
 	atomic_bool is_rebuilding; /* the writer has job and job_sql */
@@ -160,6 +161,11 @@ static void plan_pass(struct index_scrubber *s)
 	of_suspicion = index_list_count(&s->list, INDEX_WRONG) > 0 ? URGENCY_BACKGROUND : URGENCY_AT_ONCE;
 	has_passes = (term != 0 && s->options.interval_ms > 0) || s->list_failure.err != DB_OK;
 	pthread_mutex_unlock(&s->mutex);
+	if (pending < s->of_renamed) {
+		want_indexes(s, s->of_renamed, true);
+		s->of_renamed = URGENCY_NONE;
+		return;
+	}
 	if (pending < URGENCY_AT_ONCE)
 		s->done = s->asked_seen;
 	if (pending < of_suspicion && s->options.take_suspicion(s->options.arg))
@@ -308,7 +314,7 @@ static bool check_next(struct index_scrubber *s)
 		rebuild(s, name);
 	/* The index of a constraint is renamed with its table. */
 	if (result.verdict == INDEX_GONE && sqlite3_strglob("sqlite_autoindex_*", name) == 0)
-		want_indexes(s, s->urgency, true);
+		s->of_renamed = MAX(s->of_renamed, s->urgency);
 	return true;
 }
 

@@ -9,8 +9,8 @@
 #include "engine/query/index_check/check_priv.h"
 #include "engine/query/index_check/definition.h"
 
-#define FINDINGS_MAX   100  /* SQLite's limit, which cannot be raised for one table */
-#define SMALL_ROWS_MAX 1000 /* The other indexes of such a table cost less than parsing the schema again. */
+#define FINDINGS_MAX   100 /* SQLite's limit, which cannot be raised for one table */
+#define ROWS_PER_PARSE 20  /* Checking so many rows costs about as much as parsing one object of the schema. */
 #define FORBIDDEN_CALL "non-deterministic use of * in an index"
 
 bool index_is_in_finding(const char *finding, const char *index)
@@ -55,28 +55,35 @@ static int hide_automatic_indexes(struct check_run *r)
 	return rc;
 }
 
-/* SQLite would check all indexes of the table. */
+/* SQLite checks all indexes of the table. Hiding the others makes it parse the whole schema again. */
+static bool is_hiding_cheaper(const struct check_run *r, int *rc)
+{
+	const struct index_shape *s = &r->shape;
+
+	return sql_query_int(r->db, rc, "SELECT count(*) > 1 FROM pragma_index_list(%Q)", s->table.name) &&
+	       sql_query_int(r->db, rc, "SELECT 1 FROM %s LIMIT 1 OFFSET %d * (SELECT count(*) FROM sqlite_schema)",
+			     s->rows.from, ROWS_PER_PARSE);
+}
+
 static int hide_other_indexes(struct check_run *r)
 {
 	const struct index_shape *s = &r->shape;
-	int rc = SQLITE_OK;
-
-	if (!s->has_expression &&
-	    !sql_query_int(r->db, &rc, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", s->rows.from, SMALL_ROWS_MAX))
-		return rc;
-	rc = check_edit_schema(
+	const int rc = check_edit_schema(
 	    r, "DELETE FROM sqlite_schema WHERE type = 'index' AND sql NOT NULL AND tbl_name = %Q AND name <> %Q",
 	    s->table.name, r->check->name);
+
 	return rc == SQLITE_OK && s->table.has_rowid && !s->is_automatic ? hide_automatic_indexes(r) : rc;
 }
 
 /* *is_complete: SQLite has looked at every row. */
-static int read_findings(struct check_run *r, bool *is_complete)
+static int read_findings(struct check_run *r, bool hides_others, bool *is_complete)
 {
-	struct sql_cursor q = sql_open(r->db, "PRAGMA main.integrity_check(%Q)", r->shape.table.name);
+	struct sql_cursor q = {.rc = hides_others ? hide_other_indexes(r) : SQLITE_OK};
 	struct errmsg unknown = {0};
 	unsigned count = 0;
 
+	if (q.rc == SQLITE_OK)
+		q = sql_open(r->db, "PRAGMA main.integrity_check(%Q)", r->shape.table.name);
 	for (; !r->is_decided && sql_next(&q); count++) {
 		const char *finding = sql_text(&q, 0);
 
@@ -85,8 +92,8 @@ static int read_findings(struct check_run *r, bool *is_complete)
 		else if (strcmp(finding, "ok") != 0 && !is_unrelated(finding))
 			errmsg_set(&unknown, DB_CORRUPT, "%s", finding);
 	}
-	/* This error names no index, but the others are always hidden for one with an expression. */
-	if (q.rc == SQLITE_ERROR && r->shape.has_expression &&
+	/* This error names no index. */
+	if (q.rc == SQLITE_ERROR && hides_others && r->shape.has_expression &&
 	    sqlite3_strglob(FORBIDDEN_CALL, sqlite3_errmsg(r->db)) == 0)
 		check_decide(r, INDEX_WRONG, sqlite3_errmsg(r->db));
 	if (unknown.err != DB_OK)
@@ -154,17 +161,18 @@ static int compare_digests(struct check_run *r)
 
 int whole_check(struct check_run *r)
 {
-	bool is_complete = false;
+	bool is_complete = false, hides_others;
 	int rc;
 
 	/* SQLite 3.40 takes such a name for the limit of the findings. */
 	if (sqlite3_strglob("[-+0-9]*", r->shape.table.name) == 0)
 		return SQLITE_OK;
 	rc = sql_exec(r->db, "PRAGMA ignore_check_constraints = ON");
+	hides_others = is_hiding_cheaper(r, &rc);
 	if (rc == SQLITE_OK)
-		rc = hide_other_indexes(r);
-	if (rc == SQLITE_OK)
-		rc = read_findings(r, &is_complete);
+		rc = read_findings(r, hides_others, &is_complete);
+	if (rc == SQLITE_ERROR && !hides_others && !r->is_decided) /* Another index may be the cause. */
+		rc = read_findings(r, true, &is_complete);
 	if (rc != SQLITE_OK || r->is_decided || !is_complete)
 		return rc;
 	if (r->shape.is_partial || r->shape.has_equal_values)

@@ -175,12 +175,42 @@ UNIT_TEST(other_findings_neither_count_nor_hide_a_fault)
 	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
 		rig_init(&r, "create table t(k, a, b, c int); create index i on t(k); create index \"index i\" on t(a)",
 			 300);
+		for (int v = 0; v < 20; v++) /* In a smaller schema, the other index would be hidden. */
+			SQL(r.f.w, "create view v%d as select 1", v);
 		replace_in_schema(&r, changes[i][0], changes[i][1]);
 		expect(&r, "i", WHOLE, INDEX_INTACT);
 		replace_in_schema(&r, "i on t(k)", "i on t(min(k, 299))");
 		expect(&r, "i", WHOLE, INDEX_WRONG);
 		fixture_close(&r.f);
 	}
+}
+
+static int count_deletes(void *count, int action, const char *a, const char *b, const char *c, const char *d)
+{
+	(void)a, (void)b, (void)c, (void)d;
+	*(int *)count += action == SQLITE_DELETE;
+	return SQLITE_OK;
+}
+
+/* SQLite would parse the schema again for each index, so a pass would take quadratic time. */
+UNIT_TEST(the_schema_is_not_edited_for_a_table_that_is_smaller)
+{
+	struct rig r;
+	struct index_check check = {.name = "i", .log_bytes_max = WHOLE, .may_go_on = may_go_on, .arg = &r};
+	struct errmsg em = {0};
+	int deletes = 0;
+
+	rig_init(&r, schemas[2], 1100);
+	for (int i = 0; i < 100; i++)
+		SQL(r.f.w, "create view v%d as select 1", i);
+	fixture_commit(&r.f);
+	check.store = r.f.s;
+	UNIT_OK(schema_conn_open(&check.db, store_open_trial, r.f.s, NULL, &em), &em);
+	UNIT_EQ(sqlite3_set_authorizer(check.db, count_deletes, &deletes), SQLITE_OK);
+	UNIT_EQ(index_check_run(&check, &em), INDEX_INTACT);
+	UNIT_EQ(deletes, 0);
+	UNIT_EQ(sqlite3_close(check.db), SQLITE_OK);
+	fixture_close(&r.f);
 }
 
 UNIT_TEST(a_table_may_be_named_like_a_number)
