@@ -193,6 +193,8 @@ enum exit_code command_scrub(const struct arguments *a)
 			json_free(s.response);
 	}
 	print_indexes(&checker);
+	if (checker_node == 0 && count > 0 && intact)
+		puts("the indexes were not checked: the nodes run a release up to 0.7.0");
 	json_free(checker.response);
 	other_partitions_print("was not scrubbed; run scrub in its own data directory");
 	if (count == 0)
