@@ -219,6 +219,7 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 		q->budget = remote_job_budget(job);
 		q->beginnings = i;
 		q->local = fresh->c;
+		q->extensions = fresh->c->options.extensions;
 		q->may_guess = true;
 		q->number_rows |= number_rows;
 		outcome = begin(p, &r, job, &again);

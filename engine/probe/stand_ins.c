@@ -65,10 +65,17 @@ static void call_nothing(sqlite3_context *context, int argc, sqlite3_value **arg
 	finish_nothing(context);
 }
 
-static int compare_nothing(void *arg, int a_len, const void *a, int b_len, const void *b)
+static int compare_nothing(void *guesses, int a_len, const void *a, int b_len, const void *b)
 {
-	(void)arg, (void)a_len, (void)a, (void)b_len, (void)b;
+	(void)a_len, (void)a, (void)b_len, (void)b;
+	if (guesses != NULL)
+		++*(uint64_t *)guesses;
 	return 0;
+}
+
+int stand_ins_add_collation(sqlite3 *db, const char *name, uint64_t *guesses)
+{
+	return sqlite3_create_collation(db, name, SQLITE_UTF8, guesses, compare_nothing);
 }
 
 static int add_function(sqlite3 *db, struct sql_cursor *row)
@@ -83,7 +90,7 @@ static int add_function(sqlite3 *db, struct sql_cursor *row)
 					      finish_nothing, call_nothing, NULL);
 }
 
-int stand_ins_add_functions(sqlite3 *db, sqlite3 *source)
+int stand_ins_add_functions(sqlite3 *db, sqlite3 *source, uint64_t *guesses)
 {
 	int rc = SQLITE_OK;
 	char *present = sql_query_text(
@@ -102,6 +109,6 @@ int stand_ins_add_functions(sqlite3 *db, sqlite3 *source)
 		return q.rc;
 	q = sql_open(source, "SELECT name FROM pragma_collation_list WHERE name NOT IN ('BINARY', 'NOCASE', 'RTRIM')");
 	while (sql_next(&q))
-		sql_check(&q, sqlite3_create_collation(db, sql_text(&q, 0), SQLITE_UTF8, NULL, compare_nothing));
+		sql_check(&q, stand_ins_add_collation(db, sql_text(&q, 0), guesses));
 	return sql_close(&q);
 }

@@ -23,7 +23,9 @@ int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, st
 int stand_in_disconnect(sqlite3_vtab *table); /* for xDisconnect: the module owns the table */
 
 int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary);
-/* Adds the names of the source's functions and collations that db lacks. Calling such a function is an error. */
-int stand_ins_add_functions(sqlite3 *db, sqlite3 *source);
+/* Adds the names of the source's functions and collations that db lacks. Calling such a function is an error.
+ * A collation cannot fail, so it counts its calls in *guesses. That may be NULL if db executes nothing. */
+int stand_ins_add_functions(sqlite3 *db, sqlite3 *source, uint64_t *guesses);
+int stand_ins_add_collation(sqlite3 *db, const char *name, uint64_t *guesses);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/sql/cursor.h"
@@ -25,6 +26,7 @@ struct extensions {
 	char *modules;   /* those of the extensions */
 	char *volatiles; /* their scalar functions that are not declared deterministic */
 	bool are_hooked; /* all of those */
+	bool replace_nocase, replace_rtrim;
 };
 
 /* A name without a slash that is no file here is looked for where the system has its libraries. */
@@ -92,6 +94,31 @@ static bool are_hooked(const struct extensions *x, struct buf *hooked)
 		   x->volatiles, hooked->data);
 }
 
+/* An extension may run SQL as it is loaded, so this is a valid order. */
+static int compare_folded(void *arg, int a_len, const void *a, int b_len, const void *b)
+{
+	const int order = sqlite3_strnicmp(a, b, MIN(a_len, b_len));
+
+	(void)arg;
+	return order != 0 ? order : a_len - b_len;
+}
+
+static void note_replacement(void *is_replaced)
+{
+	*(bool *)is_replaced = true;
+}
+
+/* SQLite shows the replacement of a collation only by calling the old one's destructor. */
+static bool watch_collation(sqlite3 *db, const char *name, bool *is_replaced)
+{
+	static const int encodings[] = {SQLITE_UTF8, SQLITE_UTF16LE, SQLITE_UTF16BE};
+	int rc = SQLITE_OK;
+
+	for (size_t i = 0; i < sizeof(encodings) / sizeof(encodings[0]) && rc == SQLITE_OK; i++)
+		rc = sqlite3_create_collation_v2(db, name, encodings[i], is_replaced, compare_folded, note_replacement);
+	return rc == SQLITE_OK;
+}
+
 enum db_err extensions_open(struct extensions **out, const struct config_extensions *files, struct errmsg *em)
 {
 	static const char after[] = LIST(
@@ -104,6 +131,8 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	if (files->count == 0)
 		return DB_OK;
 	if (x != NULL && sqlite3_open(":memory:", &x->db) == SQLITE_OK &&
+	    watch_collation(x->db, "NOCASE", &x->replace_nocase) &&
+	    watch_collation(x->db, "RTRIM", &x->replace_rtrim) &&
 	    sql_exec(x->db, "CREATE TABLE before AS SELECT name FROM pragma_module_list") == SQLITE_OK &&
 	    (x->builtins = sql_query_text(x->db, NULL, LIST("pragma_function_list"))) != NULL) {
 		x->files = *files;
@@ -154,6 +183,12 @@ bool extensions_define(const void *extensions, const char *name)
 	const struct extensions *x = extensions;
 
 	return x != NULL && is_listed(x->functions, name);
+}
+
+bool extensions_replace_collation(const struct extensions *x, const char *name)
+{
+	return x != NULL && ((x->replace_nocase && sqlite3_stricmp(name, "NOCASE") == 0) ||
+			     (x->replace_rtrim && sqlite3_stricmp(name, "RTRIM") == 0));
 }
 
 bool extensions_have_module(const struct extensions *x, const char *name)

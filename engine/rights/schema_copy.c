@@ -47,7 +47,7 @@ int schema_copy_create(struct schema_copy **out, sqlite3 *source)
 	if (rc == SQLITE_OK)
 		rc = configure(copy->db, source);
 	if (rc == SQLITE_OK)
-		rc = stand_ins_add_functions(copy->db, source);
+		rc = stand_ins_add_functions(copy->db, source, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_overload_function(copy->db, VIEW_MARKER, 0);
 	if (rc == SQLITE_OK)

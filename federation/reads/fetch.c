@@ -106,6 +106,7 @@ static enum query_code rewrite(struct fetched_rows *f, struct query_conn *c, str
 	struct remote_query *q = &f->query;
 
 	q->local = f->options.has_own_schema ? NULL : c;
+	q->extensions = c->options.extensions;
 	q->schemas = f->job.federation->schemas;
 	q->budget = f->budget = budget_of(f);
 	q->keeps_rows = true;

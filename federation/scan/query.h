@@ -10,6 +10,7 @@
 #ifndef GRIZZLY_FEDERATION_SCAN_QUERY_H
 #define GRIZZLY_FEDERATION_SCAN_QUERY_H
 
+#include "engine/query/extensions.h"
 #include "engine/rows/row_store.h"
 #include "federation/remote/ask.h"
 #include "federation/schema/schema_cache.h"
@@ -57,6 +58,7 @@ struct remote_query {
 	enum remote_mode mode;
 	struct remote_asker *asker;     /* borrowed */
 	struct remote_schemas *schemas; /* borrowed */
+	const struct extensions *extensions;
 	struct row_budget budget;
 	struct query_error error; /* the first one; code OK: none */
 

@@ -102,6 +102,13 @@ static uint64_t hash_value(const struct query_value *v, const char *collation)
 	return 0;
 }
 
+/* No hash is known to unite the texts that an extension's collation treats as equal. */
+static bool is_hashed(const struct remote_scan *scan, const struct remote_condition *c)
+{
+	return remote_condition_is_equality(c) &&
+	       !extensions_replace_collation(scan->query->extensions, remote_condition_collation(&scan->shape, c));
+}
+
 /* Adds the value that a condition compares to the hash. */
 static uint32_t mix(uint32_t hash, const struct remote_scan *scan, const struct remote_condition *c,
 		    const struct query_value *v)
@@ -122,7 +129,7 @@ static bool hash_row(struct remote_scan *scan, const struct query_value *values,
 		size_t column = c->column >= 0 ? (size_t)c->column : scan->shape.schema->column_count;
 		const struct query_value *v;
 
-		if (!remote_condition_is_equality(c))
+		if (!is_hashed(scan, c))
 			continue;
 		v = &values[scan->position[column]];
 		if (v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) == TEXT_INEXACT_NUMBER) {
@@ -140,7 +147,7 @@ bool remote_scan_has_hashed(const struct remote_scan *scan)
 	size_t i;
 
 	for (i = 0; i < scan->shape.condition_count; i++)
-		if (remote_condition_is_equality(&scan->shape.conditions[i]))
+		if (is_hashed(scan, &scan->shape.conditions[i]))
 			return true;
 	return false;
 }
@@ -254,7 +261,7 @@ bool remote_whole_find(const struct remote_scan *scan, const struct remote_argum
 	if (scan->whole.index == NULL)
 		return false;
 	for (size_t i = 0; i < scan->shape.condition_count; i++) {
-		if (!remote_condition_is_equality(&scan->shape.conditions[i]))
+		if (!is_hashed(scan, &scan->shape.conditions[i]))
 			continue;
 		if (arguments[i].skip && (arguments[i].value.type != QUERY_INTEGER || scan->whole.has_inexact_numbers))
 			return false;

@@ -134,13 +134,15 @@ enum query_code remote_tables_confirm(struct remote_query *q)
 /* ---- rows */
 
 /* The owners of the keys that a condition allows. False: it may allow keys of any partition. */
-static bool find_owners(const struct remote_table *table, const struct remote_condition *c,
-			const struct remote_argument *a, struct partition_set *owners)
+static bool find_owners(const struct remote_table *table, const struct remote_shape *shape,
+			const struct remote_condition *c, const struct remote_argument *a, struct partition_set *owners)
 {
 	const struct query_value *values = c->is_in ? a->list : &a->value;
 
 	if (c->column != table->key_column || a->skip ||
 	    (c->op != SQLITE_INDEX_CONSTRAINT_EQ && c->op != SQLITE_INDEX_CONSTRAINT_IS))
+		return false;
+	if (extensions_replace_collation(table->query->extensions, remote_condition_collation(shape, c)))
 		return false;
 	for (size_t i = 0; i < (c->is_in ? a->list_len : 1); i++) {
 		/* The column's affinity may still turn a text into a number. Numbers for other columns are skipped. */
@@ -159,7 +161,7 @@ void remote_table_add_owners(const struct remote_table *table, const struct remo
 	for (size_t i = 0; i < shape->condition_count && partition_set_count(found) > 1; i++) {
 		struct partition_set of_condition = {0};
 
-		if (find_owners(table, &shape->conditions[i], &arguments[i], &of_condition))
+		if (find_owners(table, shape, &shape->conditions[i], &arguments[i], &of_condition))
 			found = (struct partition_set){
 			    {found.bits[0] & of_condition.bits[0], found.bits[1] & of_condition.bits[1]}};
 	}

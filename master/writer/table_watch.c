@@ -30,7 +30,7 @@ enum query_code table_watch_begin(struct table_watch *watch, struct query_conn *
 	    conn_open_cursor(trial, "SELECT tbl_name, rootpage FROM main.sqlite_schema WHERE rootpage");
 
 	watch->db = trial->db;
-	sql_check(&q, claim_schema_read(&watch->schema, trial->db));
+	sql_check(&q, claim_schema_read(&watch->schema, trial->db, trial->options.extensions));
 	while (sql_next(&q)) {
 		const struct schema_object *table = claim_schema_find(&watch->schema, sql_text(&q, 0));
 

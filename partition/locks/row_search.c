@@ -200,7 +200,7 @@ static enum query_code read_clause(struct row_search *s, struct query_conn *c, c
 	int rc;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = claim_schema_read(&s->schema, c->db);
+	rc = claim_schema_read(&s->schema, c->db, c->options.extensions);
 	if (rc == SQLITE_OK)
 		rc = read_text(s, &s->spelled, &plan->locks.spelled, c->db);
 	if (rc == SQLITE_OK)

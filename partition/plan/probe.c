@@ -194,7 +194,7 @@ static int add_scan(const struct catalog *catalog, const struct program *p, cons
 
 static int add_functions(struct probe *probe)
 {
-	const int rc = stand_ins_add_functions(probe->db, probe->source);
+	const int rc = stand_ins_add_functions(probe->db, probe->source, NULL);
 
 	probe->has_functions = rc == SQLITE_OK;
 	return rc;
@@ -334,7 +334,8 @@ void probe_put_root(struct buf *out, const struct catalog_table *table)
 
 /* ---- life */
 
-static int open_probe(struct probe **out, sqlite3 *source, const struct catalog *catalog, bool is_trusted)
+static int open_probe(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		      const struct catalog *catalog, bool is_trusted)
 {
 	struct probe *p = calloc(1, sizeof(*p));
 	int rc = p != NULL ? sqlite3_open(":memory:", &p->db) : SQLITE_NOMEM;
@@ -343,7 +344,7 @@ static int open_probe(struct probe **out, sqlite3 *source, const struct catalog 
 		p->source = source;
 		p->catalog = catalog;
 		p->is_trusted = is_trusted;
-		rc = probe_tables_install(p->db, source, catalog);
+		rc = probe_tables_install(p->db, source, extensions, catalog);
 	}
 	if (rc == SQLITE_OK)
 		rc = sqlite3_set_authorizer(p->db, authorize, p);
@@ -417,7 +418,7 @@ static int test_probe(bool *passes)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_exec(db, "CREATE TABLE a(k INT, x INT); CREATE TABLE t(k TEXT)", NULL, NULL, NULL);
 	if (rc == SQLITE_OK)
-		rc = open_probe(&p, db, &catalog, true);
+		rc = open_probe(&p, db, NULL, &catalog, true);
 	if (rc == SQLITE_OK)
 		rc = run_cases(p, passes);
 	probe_free(p);
@@ -425,7 +426,8 @@ static int test_probe(bool *passes)
 	return rc;
 }
 
-int probe_create_lazy(struct probe **out, sqlite3 *source, const struct catalog *catalog)
+int probe_create_lazy(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		      const struct catalog *catalog)
 {
 	static atomic_int verdict; /* about the process's SQLite: 1 if the test passed, -1 if it failed, 0 at first */
 	bool passes = false;
@@ -436,12 +438,13 @@ int probe_create_lazy(struct probe **out, sqlite3 *source, const struct catalog 
 		atomic_store(&verdict, passes ? 1 : -1);
 	else if (rc != SQLITE_DONE)
 		return rc;
-	return open_probe(out, source, catalog, atomic_load(&verdict) > 0);
+	return open_probe(out, source, extensions, catalog, atomic_load(&verdict) > 0);
 }
 
-int probe_create(struct probe **out, sqlite3 *source, const struct catalog *catalog)
+int probe_create(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		 const struct catalog *catalog)
 {
-	int rc = probe_create_lazy(out, source, catalog);
+	int rc = probe_create_lazy(out, source, extensions, catalog);
 
 	if (rc == SQLITE_OK)
 		rc = add_functions(*out);

@@ -32,15 +32,18 @@ struct probe_result {
 	size_t pin_count, pin_capacity;
 };
 
+struct extensions;
 struct probe;
 
 /* source must allow PRAGMAs that read. It and the catalog outlive the probe, which must be replaced when the schema
  * changes. The first call in a process probes statements with known results; if one is wrong, no probe proves
  * anything. Returns an SQLite result code. */
-int probe_create(struct probe **out, sqlite3 *source, const struct catalog *catalog);
+int probe_create(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		 const struct catalog *catalog);
 /* The same, but it learns the source's functions and collations only when a SELECT needs one. That is most of the cost
  * of a probe that soon is replaced. It must not be used under a small budget, which might never suffice for them. */
-int probe_create_lazy(struct probe **out, sqlite3 *source, const struct catalog *catalog);
+int probe_create_lazy(struct probe **out, sqlite3 *source, const struct extensions *extensions,
+		      const struct catalog *catalog);
 void probe_free(struct probe *p); /* NULL is fine */
 
 /* The result of each of these is valid until the next call. They return NULL if memory is short, or if the thread's

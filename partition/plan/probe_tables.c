@@ -9,6 +9,7 @@
 struct stand_in {
 	sqlite3_vtab base; /* a module has one table, so they share this struct */
 	sqlite3 *source;
+	const struct extensions *extensions;
 	char kind;                         /* enum probe_scan_kind, or 0 */
 	const struct catalog_table *table; /* NULL unless it is partitioned */
 	int index;
@@ -38,13 +39,15 @@ static int connect_table(sqlite3 *db, void *arg, int argc, const char *const *ar
 }
 
 /* The hash unites only the values that SQLite's own collations treat as equal. */
-static bool compares_key(const struct catalog_table *table, sqlite3_index_info *info, int i)
+static bool compares_key(const struct stand_in *s, sqlite3_index_info *info, int i)
 {
+	const struct catalog_table *table = s->table;
 	const struct sqlite3_index_constraint *c = &info->aConstraint[i];
 	const char *collation = sqlite3_vtab_collation(info, i);
 
 	return c->usable && c->op == SQLITE_INDEX_CONSTRAINT_EQ && !sqlite3_vtab_in(info, i, -1) &&
 	       (table == NULL ? c->iColumn == 0 : (c->iColumn < 0 ? table->id_cid : c->iColumn) == table->key_cid) &&
+	       !extensions_replace_collation(s->extensions, collation) &&
 	       (sqlite3_stricmp(collation, "BINARY") == 0 || sqlite3_stricmp(collation, "NOCASE") == 0 ||
 		sqlite3_stricmp(collation, "RTRIM") == 0);
 }
@@ -58,7 +61,7 @@ static int choose_index(sqlite3_vtab *table, sqlite3_index_info *info)
 
 	for (int i = 0; (s->kind == PROBE_SCAN_PARTITIONED || s->kind == PROBE_SCAN_VECTORS) && i < info->nConstraint;
 	     i++)
-		if (compares_key(s->table, info, i))
+		if (compares_key(s, info, i))
 			info->aConstraintUsage[i].argvIndex = ++count;
 	reads_all = s->kind == PROBE_SCAN_PARTITIONED && count == 0;
 	info->estimatedCost = reads_all ? 1e12 : count > 0 ? 1000.0 / count : 1;
@@ -74,6 +77,7 @@ static int choose_index(sqlite3_vtab *table, sqlite3_index_info *info)
 
 struct installer {
 	sqlite3 *db, *source;
+	const struct extensions *extensions;
 	const struct catalog *catalog;
 };
 
@@ -90,7 +94,8 @@ static int add_module(const struct installer *in, const char *prefix, const char
 	int rc = SQLITE_NOMEM;
 
 	if (s != NULL && full_name != NULL) {
-		*s = (struct stand_in){.source = in->source, .kind = kind, .schema = schema};
+		*s = (struct stand_in){
+		    .source = in->source, .extensions = in->extensions, .kind = kind, .schema = schema};
 		memcpy(s->name, name, strlen(name) + 1);
 		if (kind == PROBE_SCAN_PARTITIONED || kind == PROBE_SCAN_ROOT) {
 			s->table = catalog_find_table(in->catalog, name);
@@ -135,7 +140,8 @@ static int add_table(const struct installer *in, sqlite3_stmt *row, const char *
 	return rc == SQLITE_OK ? add_module(in, PROBE_ROOT, "main", name, PROBE_SCAN_ROOT) : rc;
 }
 
-int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct catalog *catalog)
+int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct extensions *extensions,
+			 const struct catalog *catalog)
 {
 	/* A table replaces a module of the same name. The temporary schema comes last, because it is often skipped. */
 	static const struct {
@@ -149,7 +155,7 @@ int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct catalog *cat
 	     "AND name <> 'sqlite_sequence'",
 	     add_table},
 	};
-	const struct installer in = {db, source, catalog};
+	const struct installer in = {db, source, extensions, catalog};
 	size_t count = sizeof(lists) / sizeof(lists[0]) - (sqlite3_txn_state(source, "temp") != SQLITE_TXN_WRITE);
 	int rc = SQLITE_OK;
 

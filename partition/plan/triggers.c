@@ -199,7 +199,8 @@ enum query_code planner_check_triggers(struct query_conn *c, const struct catalo
 	struct sql_cursor q = sql_open(c->db, "%s", triggers);
 
 	error->code = QUERY_OK;
-	sql_check(&q, probe_create(&p.f.probe, c->db, catalog));
+	/* A replaced collation is ignored here, because a trigger on such a key would otherwise block all DDL. */
+	sql_check(&q, probe_create(&p.f.probe, c->db, NULL, catalog));
 	while (error->code == QUERY_OK && sql_next(&q)) {
 		const char *sql = sql_text(&q, 2);
 

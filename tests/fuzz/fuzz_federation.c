@@ -71,7 +71,7 @@ static void check_footprint(sqlite3 *db, const struct catalog *catalog, const ch
 	struct footprint f = {.catalog = catalog};
 	struct query_error error;
 
-	FUZZ_CHECK(probe_create(&f.probe, db, catalog) == SQLITE_OK);
+	FUZZ_CHECK(probe_create(&f.probe, db, NULL, catalog) == SQLITE_OK);
 	if (footprint_read(&f, db, size % 2 ? PROBE_TEXT_KEYS : PROBE_TEXT_TRIGGER, sql, size, NULL, &error) ==
 	    QUERY_OK) {
 		for (size_t i = 0; i < f.scans->pin_count; i++)
@@ -97,7 +97,7 @@ static void check_push_down(sqlite3 *db, struct catalog *catalog, const struct b
 	struct buf out = {0};
 	sqlite3_stmt *pushed;
 
-	FUZZ_CHECK(params != NULL && probe_create(&planner.footprint.probe, db, catalog) == SQLITE_OK);
+	FUZZ_CHECK(params != NULL && probe_create(&planner.footprint.probe, db, NULL, catalog) == SQLITE_OK);
 	if (subqueries_split_whole(&split, &planner, &select, "x"))
 		check_final(db, &split, sqlite3_column_count(stmt));
 	subqueries_push_down(&out, &g, &select, false);

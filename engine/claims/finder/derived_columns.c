@@ -47,7 +47,7 @@ static void put_part(struct buf *out, const struct claim_table *t, int cid, stru
 static void add_part(struct claim_table *t, struct table_index *x, const struct sql_index_column *part,
 		     struct sql_lexer item, struct sql_lexer where)
 {
-	const int column = add_computed(t, x, collation_named(part->collation));
+	const int column = add_computed(t, x, collation_named(t, part->collation));
 
 	buf_puts(&t->computed_sql, ", CASE WHEN 1");
 	sql_put_span(&t->computed_sql, " AND (", where);
@@ -72,7 +72,7 @@ static bool has_room(const struct claim_table *t, const struct sql_index *index,
 	size_t count = t->sql.all_count + (size_t)__builtin_popcountll(t->computed) + is_partial;
 
 	for (const struct sql_index_column *c = index->columns; c < index->columns + index->count; c++) {
-		if (collation_named(c->collation) == COLLATION_UNKNOWN)
+		if (collation_named(t, c->collation) == COLLATION_UNKNOWN)
 			return false;
 		count += !index_column_is_plain(t, c);
 	}

@@ -167,7 +167,7 @@ static int update_schema(struct claim_finder *f, struct query_conn *c)
 	forget_schema(f);
 	f->version = version;
 	f->recompilations = recompilations;
-	rc = claim_schema_read(&f->schema, c->db);
+	rc = claim_schema_read(&f->schema, c->db, c->options.extensions);
 	f->internal_tables = count_internal_tables(c->db);
 	f->has_notes_table = sql_table_exists(c->db, "main", STORED_NOTES_TABLE);
 	f->is_partition = group_has_catalog(c);
@@ -234,6 +234,17 @@ int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard 
 	return rc == SQLITE_OK ? functions_install_patterns(*db, guard) : rc;
 }
 
+int finder_add_stand_ins(const struct claim_finder *f, sqlite3 *db, uint64_t *guesses)
+{
+	static const char *const replaceable[] = {"NOCASE", "RTRIM"};
+	int rc = stand_ins_add_functions(db, f->source->db, guesses);
+
+	for (size_t i = 0; i < sizeof(replaceable) / sizeof(replaceable[0]) && rc == SQLITE_OK; i++)
+		if (extensions_replace_collation(f->source->options.extensions, replaceable[i]))
+			rc = stand_ins_add_collation(db, replaceable[i], guesses);
+	return rc;
+}
+
 /* The functions of extensions are only stand-ins. */
 static int add_functions(struct claim_finder *f)
 {
@@ -250,7 +261,7 @@ static int add_functions(struct claim_finder *f)
 		if (m->kind == CALLS_RANDOM)
 			rc = sqlite3_create_function(f->probe, m->name, m->argc, SQLITE_UTF8, f, random_value, NULL,
 						     NULL);
-	return rc == SQLITE_OK ? stand_ins_add_functions(f->probe, f->source->db) : rc;
+	return rc == SQLITE_OK ? finder_add_stand_ins(f, f->probe, &f->guesses) : rc;
 }
 
 /* Some PRAGMAs compile views, which would add plans to a running query. They describe only the probe anyway. */

@@ -154,6 +154,7 @@ struct claim_finder {
 	bool has_nested_ignore;            /* in a trigger that has run */
 	struct proposed_rows own_proposed; /* by the client's statement */
 	struct guard guard;                /* of the probe, and of the source while it serves the probe */
+	uint64_t guesses;                  /* the probe's comparisons by an extension's collation */
 	size_t memory_before;
 	bool may_go_slow;
 	bool covers_ties; /* see claim_finder_find_locked_reads() */
@@ -187,6 +188,7 @@ struct probed_sql {
 bool finder_schema_is_current(const struct claim_finder *f); /* on the source */
 /* Opens a connection in memory with Grizzly's own functions. An SQLite result code; *db needs closing in any case. */
 int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard *guard);
+int finder_add_stand_ins(const struct claim_finder *f, sqlite3 *db, uint64_t *guesses); /* see stand_ins.h */
 
 static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
 {

@@ -90,7 +90,7 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 		if (!c->usable || operator_text(c->op) == NULL || is_misleading(q, c->op) ||
 		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
 			continue;
-		term.collation = collation_named(sqlite3_vtab_collation(info, i));
+		term.collation = collation_named(p->table, sqlite3_vtab_collation(info, i));
 		if (term.collation == COLLATION_UNKNOWN)
 			continue;
 		/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. */

@@ -73,16 +73,27 @@ static int mark_shadow_tables(const struct claim_schema *s, sqlite3 *db)
 	return sql_close(&q);
 }
 
-int claim_schema_read(struct claim_schema *s, sqlite3 *db)
+/* SQL cannot sort the objects for compare_name(), because an extension may replace NOCASE. */
+static int compare_objects(const void *left, const void *right)
 {
-	struct sql_cursor q = sql_open(db, "SELECT name, lower(tbl_name), sql, type, rootpage FROM main.sqlite_schema "
-					   "ORDER BY type = 'trigger', name COLLATE NOCASE");
+	const struct schema_object *a = left, *b = right;
+	const int order = (a->type == OBJECT_TRIGGER) - (b->type == OBJECT_TRIGGER);
 
+	return order != 0 ? order : sqlite3_stricmp(a->name, b->name);
+}
+
+int claim_schema_read(struct claim_schema *s, sqlite3 *db, const struct extensions *extensions)
+{
+	struct sql_cursor q = sql_open(db, "SELECT name, lower(tbl_name), sql, type, rootpage FROM main.sqlite_schema");
+
+	s->extensions = extensions;
 	while (sql_next(&q))
 		if (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q))
 			sql_check(&q, SQLITE_NOMEM);
 	if (sql_close(&q) != SQLITE_OK)
 		return q.rc;
+	if (s->count > 0)
+		qsort(s->objects, s->count, sizeof(s->objects[0]), compare_objects);
 	for (size_t i = 0; i < s->count; i++)
 		if (s->objects[i].type == OBJECT_VIRTUAL)
 			return mark_shadow_tables(s, db);

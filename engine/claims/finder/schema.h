@@ -10,6 +10,7 @@
 #include "common/sql/table.h"
 #include "common/sql/trigger.h"
 #include "engine/claims/rules/row_claim.h"
+#include "engine/query/extensions.h"
 
 #define KEY_COLUMNS_MAX 8 /* further columns of an index or a foreign key get no range */
 
@@ -37,6 +38,7 @@ struct table_reference {
 struct claim_table {
 	uint64_t id;
 	struct sql_table sql;
+	const struct extensions *extensions;
 	struct {
 		enum sql_affinity affinity;
 		enum collation collation;
@@ -93,13 +95,15 @@ struct schema_object {
 
 /* All zero: empty. */
 struct claim_schema {
+	const struct extensions *extensions;
 	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
 	size_t count, capacity, first_trigger;
 	bool has_or_fail;         /* or RAISE(FAIL), so a failed statement may keep some of its rows */
 	bool has_last_rowid_call; /* of last_insert_rowid(), probably in a trigger */
 };
 
-int claim_schema_read(struct claim_schema *s, sqlite3 *db); /* an SQLite result code; s needs fini in any case */
+/* Returns an SQLite result code; s needs fini in any case. */
+int claim_schema_read(struct claim_schema *s, sqlite3 *db, const struct extensions *extensions);
 void claim_schema_fini(struct claim_schema *s);
 
 /* These find no trigger. NULL: there is no such object. */
@@ -128,7 +132,7 @@ bool index_column_is_plain(const struct claim_table *t, const struct sql_index_c
 const char *claim_column_name(const struct claim_table *t, int column);
 /* The columns to which an UPDATE or an upsert may give new values. */
 uint64_t claim_table_assigned(const struct claim_table *t, const struct sql_outline *write);
-enum collation collation_named(const char *name);
+enum collation collation_named(const struct claim_table *t, const char *name);
 
 /* ---- derived_columns.c; both return an SQLite result code */
 

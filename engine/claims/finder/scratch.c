@@ -10,7 +10,6 @@
 #include <xxhash.h>
 
 #include "common/sql/literal.h"
-#include "engine/probe/stand_ins.h"
 #include "engine/query/bind.h"
 
 #define STATEMENTS_MAX 64
@@ -20,6 +19,7 @@
 struct scratch {
 	sqlite3 *db;
 	struct guard guard;
+	uint64_t guesses; /* comparisons by an extension's collation, for the last row */
 	struct lru statements;
 	sqlite3_value *values[2][COLUMN_OTHERS]; /* of the last old and new row */
 };
@@ -54,7 +54,7 @@ static struct scratch *scratch_create(struct claim_finder *f)
 	s->statements = (struct lru){.max = STATEMENTS_MAX, .free_object = finalize};
 	access = schema_access_begin(f->source);
 	if ((rc = finder_open_memory(f, &s->db, &s->guard)) == SQLITE_OK)
-		rc = stand_ins_add_functions(s->db, f->source->db);
+		rc = finder_add_stand_ins(f, s->db, &s->guesses);
 	schema_access_end(f->source, access);
 	if (rc != SQLITE_OK) {
 		scratch_free(s);
@@ -125,6 +125,7 @@ static bool store_row(struct scratch *s, const struct claim_table *t, const stru
 
 	for (int position = 1; columns != 0 && q.cursor.rc == SQLITE_OK; position++)
 		sql_check(&q.cursor, bind_value(q.cursor.stmt, position, &row->at[columns_take(&columns)]));
+	s->guesses = 0;
 	sql_next(&q.cursor);
 	return close_query(s, &q);
 }
@@ -133,7 +134,7 @@ static void read_derived(struct scratch *s, const struct claim_table *t, struct 
 			 sqlite3_value **values)
 {
 	struct scratch_query q = open_query(s, t, false, t->derived);
-	uint64_t left = sql_next(&q.cursor) ? t->derived : 0;
+	uint64_t left = sql_next(&q.cursor) && s->guesses == 0 ? t->derived : 0;
 
 	for (int position = 1; left != 0; position++) {
 		const int column = columns_take(&left);

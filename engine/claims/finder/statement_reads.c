@@ -44,10 +44,11 @@ static int claim_inserted_keys(struct claim_finder *f)
 	return claim_proposed_row(f, &row);
 }
 
-/* False: the probe has not come to the end, so claims are missing. */
+/* False: the probe has not come to the end, or has lacked a collation, so claims are missing. */
 static bool run(struct claim_finder *f, const struct fired_row *row, bool fetches_rows)
 {
 	const struct probe_query *q = f->query;
+	const uint64_t guesses = f->guesses;
 	struct sql_cursor rows = {.stmt = q->select};
 
 	f->fetches_rows = fetches_rows;
@@ -68,7 +69,7 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 	}
 	sql_close(&rows);
 	sqlite3_clear_bindings(q->select);
-	return rows.rc == SQLITE_OK;
+	return rows.rc == SQLITE_OK && f->guesses == guesses;
 }
 
 /* A single scan without its rows is short, so it gets a budget of its own. */

@@ -16,8 +16,10 @@ enum { REFERENCE_ID, REFERENCE_POSITION, REFERENCE_PARENT, REFERENCE_FROM, REFER
 
 /* ---- columns */
 
-enum collation collation_named(const char *name)
+enum collation collation_named(const struct claim_table *t, const char *name)
 {
+	if (extensions_replace_collation(t->extensions, name))
+		return COLLATION_UNKNOWN;
 	if (sqlite3_stricmp(name, "BINARY") == 0)
 		return COLLATION_BINARY;
 	if (sqlite3_stricmp(name, "NOCASE") == 0)
@@ -102,7 +104,7 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 		const bool is_any = sql->is_strict && sqlite3_stricmp(c->type, "ANY") == 0;
 
 		t->types[column].affinity = is_any ? SQL_AFFINITY_BLOB : sql_affinity(c->type);
-		t->types[column].collation = collation_named(sql_column_collation(db, "main", sql->name, c->name));
+		t->types[column].collation = collation_named(t, sql_column_collation(db, "main", sql->name, c->name));
 		t->all |= COLUMN_BIT(column);
 		if (next == c->position)
 			t->virtuals |= COLUMN_BIT(column);
@@ -122,7 +124,7 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 }
 
 /* Like claim_table_get(), but the result may not be complete. */
-static struct claim_table *get_columns(struct schema_object *object, sqlite3 *db)
+static struct claim_table *get_columns(const struct claim_schema *s, struct schema_object *object, sqlite3 *db)
 {
 	if (object == NULL || object->type != OBJECT_TABLE)
 		return NULL;
@@ -135,6 +137,7 @@ static struct claim_table *get_columns(struct schema_object *object, sqlite3 *db
 			return NULL;
 		}
 		t->id = object->id;
+		t->extensions = s->extensions;
 		t->sql.is_strict = sql_has_token(object->sql, object->sql + strlen(object->sql), "STRICT");
 		describe_columns(t, db);
 		object->table = t;
@@ -170,7 +173,7 @@ static void read_index_text(const char *sql, struct sql_lexer *items, struct sql
 
 bool index_column_is_plain(const struct claim_table *t, const struct sql_index_column *c)
 {
-	const enum collation collation = collation_named(c->collation);
+	const enum collation collation = collation_named(t, c->collation);
 
 	return c->cid >= 0 && c->cid < COLUMN_OTHERS && collation != COLLATION_UNKNOWN &&
 	       collation == t->types[c->cid].collation;
@@ -293,7 +296,7 @@ static int read_references(const struct claim_schema *s, struct claim_table *t, 
 
 		if (parent == NULL || (child != NULL && parent->table != t))
 			continue;
-		if ((other = get_columns(child != NULL ? child : parent, db)) != NULL)
+		if ((other = get_columns(s, child != NULL ? child : parent, db)) != NULL)
 			sql_check(&q, add_reference(t, other, child == NULL, child_sql, &q));
 	}
 	return sql_close(&q);
@@ -401,7 +404,7 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 
 const struct claim_table *claim_table_get(const struct claim_schema *s, struct schema_object *object, sqlite3 *db)
 {
-	struct claim_table *t = get_columns(object, db);
+	struct claim_table *t = get_columns(s, object, db);
 
 	if (t != NULL && !t->is_complete)
 		t->is_complete = complete(s, t, object->sql, db) == SQLITE_OK;

@@ -1,4 +1,4 @@
-/* other_nocase.c - an extension for test_online_indexes.py. Its NOCASE also ignores the case of accented letters. */
+/* other_nocase.c - an extension whose NOCASE and FOLDED also ignore the case of accented letters. */
 #include <sqlite3ext.h>
 #include <stddef.h>
 
@@ -23,5 +23,7 @@ int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines
 {
 	(void)error;
 	SQLITE_EXTENSION_INIT2(api);
+	if (sqlite3_create_collation(db, "FOLDED", SQLITE_UTF8, NULL, compare) != SQLITE_OK)
+		return SQLITE_ERROR;
 	return sqlite3_create_collation(db, "NOCASE", SQLITE_UTF8, NULL, compare);
 }

@@ -1,0 +1,74 @@
+"""An extension replaces NOCASE, so claims, hash joins and routing cannot assume SQLite's own."""
+import os
+
+from support.claims import PATIENT, begin, waiting
+from support.federation import at, two
+from support.group import Group
+from support.harness import build_preloaded, scenario
+
+
+def with_other_nocase(ctx):
+    library = os.path.join(ctx.directory, "other_nocase.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "other_nocase.c"), library)
+    return {"sql": {"extensions": [library]}}
+
+
+def names(table, letter, count):
+    return ("CREATE TABLE {0}(name TEXT COLLATE NOCASE);"
+            "INSERT INTO {0} SELECT '{1}' || value FROM generate_series(1, {2})").format(table, letter, count)
+
+
+@scenario(start=False, cases={
+    "of_a_row": ("users", "SELECT n FROM users WHERE name = 'é'"),
+    "of_a_joined_row": ("stock", "SELECT s.n FROM users u CROSS JOIN stock s WHERE +name = 'é' AND s.id = u.id"),
+    "by_an_added_collation": ("stock", "SELECT s.n FROM users u CROSS JOIN stock s "
+                                       "WHERE name <> 'x' COLLATE FOLDED AND s.id = u.id")})
+def read_committed_sees_a_change(ctx, table, select):
+    c = ctx.cluster(replicas=0, settings={**with_other_nocase(ctx), "query": PATIENT}).start()
+    c.ok("CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE UNIQUE, n);"
+         "CREATE TABLE stock(id INTEGER PRIMARY KEY, n);"
+         "CREATE TABLE own(n); INSERT INTO users VALUES (1, 'É', 0); INSERT INTO stock VALUES (1, 0)")
+    s = begin(c, "INSERT INTO own VALUES (1)")
+    for n in 1, 2:
+        c.ok("UPDATE %s SET n = %d" % (table, n))
+        assert s.value(select) == n
+
+
+@scenario(start=False)
+def tables_with_accented_names_have_row_locks(ctx):
+    c = ctx.cluster(replicas=0, settings={**with_other_nocase(ctx), "query": PATIENT}).start()
+    tables = "Éz", "éa", "éb", "éc"
+    c.ok("".join("CREATE TABLE {0}(n); INSERT INTO {0} VALUES (0);".format(table) for table in tables))
+    for table in tables:
+        s = begin(c, "SELECT n FROM %s FOR UPDATE" % table)
+        update = waiting(c, c.ok, "UPDATE %s SET n = 1" % table)
+        s.run("COMMIT")
+        update.result()
+
+
+@scenario(start=False)
+def a_federated_join_finds_all_pairs(ctx):
+    settings = with_other_nocase(ctx)
+    a, b = two(ctx, b_settings=settings, **settings)
+    a.ok(names("here", "é", 1500))
+    b.ok(names("there", "É", 300))
+    assert a.query("SELECT count(*) FROM here h CROSS JOIN %s t ON t.name = h.name" % at(b, "there")).rows == [[300]]
+
+
+@scenario(start=False)
+def a_group_searches_all_partitions(ctx):
+    g = Group(ctx, settings=with_other_nocase(ctx))
+    g.ok("CREATE TABLE t(k TEXT PRIMARY KEY); ALTER TABLE t PARTITION BY (k)")
+    g.ok("INSERT INTO t SELECT 'É' || value FROM generate_series(1, 10)")
+    for i in range(1, 11):
+        assert g.query("SELECT k FROM t WHERE k COLLATE NOCASE = ?", ["é%d" % i]).rows == [["É%d" % i]]
+
+
+@scenario(start=False, cases={"replaced": ("NOCASE",), "added": ("FOLDED",)})
+def a_join_in_a_group_finds_all_pairs(ctx, collation):
+    g = Group(ctx, settings=with_other_nocase(ctx))
+    for table, letter, count in ("a", "é", 1500), ("b", "É", 300):
+        g.ok("CREATE TABLE {0}(id INT PRIMARY KEY, name TEXT COLLATE {1}); ALTER TABLE {0} PARTITION BY (id)".format(
+            table, collation))
+        g.ok("INSERT INTO %s SELECT value, '%s' || value FROM generate_series(1, %d)" % (table, letter, count))
+    assert g.query("SELECT count(*) FROM a CROSS JOIN b ON b.name = a.name").rows == [[300]]
