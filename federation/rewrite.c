@@ -124,10 +124,10 @@ static bool has_expression(const struct remote_table *table)
 }
 
 /* `after` follows the name. NULL: it names a local table, or w->code is an error. */
-static const struct remote_table *get_table(struct rewrite *w, const struct sql_token *name, struct sql_lexer after)
+static struct remote_table *get_table(struct rewrite *w, const struct sql_token *name, struct sql_lexer after)
 {
 	struct named_table *named = named_tables_find(w->named, name);
-	const struct remote_table *table = NULL;
+	struct remote_table *table = NULL;
 
 	for (size_t i = 0; named == NULL && i < w->q->table_count; i++)
 		if (sql_token_is_named(name, w->q->tables[i]->module))
@@ -152,21 +152,23 @@ static void put_with_tables(struct rewrite *w, struct pushdown *p, struct sql_le
 	struct table_walk walk = {.lexer = text};
 
 	for (struct sql_token name; w->code == QUERY_OK && table_walk_next(&walk, USE_READ | USE_WRITE, &name);) {
-		const struct remote_table *table = get_table(w, &name, walk.lexer);
+		struct remote_table *table = get_table(w, &name, walk.lexer);
 		struct sql_lexer after = walk.lexer;
 		bool needs_order;
 
 		if (table == NULL || table->schema->is_query)
 			continue;
-		needs_order = walk.use == USE_FROM && row_order_is_needed(p, table->schema, all, name.start);
+		needs_order = walk.use == USE_FROM && row_order_keep(p, table, all, name.start);
 		if (!needs_order && !has_expression(table))
 			continue;
 		numbered_text_restore(&w->out, statement, (struct sql_lexer){text.p, name.start});
 		text.p = name.end;
 		buf_puts(&w->out, "(");
-		subquery_put_select(&w->out, table);
+		subquery_put_results(&w->out, table);
 		if (needs_order)
-			row_order_put_clause(&w->out, table->schema, 0);
+			row_order_put_from(&w->out, table, 0);
+		else
+			sql_put_name(&w->out, " FROM ", table->module);
 		buf_puts(&w->out, ")");
 		/* Directly after a parenthesis, the alias "over" would be a keyword. */
 		if (walk.use == USE_FROM && !sql_comes_next(after, "AS") && sql_take_alias(&after, &name))

@@ -311,7 +311,7 @@ static bool may_use_order(struct pushdown *p, const struct subquery *s)
 	if (!sql_take_keyword(&from, "FROM") || sql_has_token(from.p, from.end, "LIMIT") ||
 	    (effects_of(p->statement, s->text) & EFFECT_ORDER))
 		return true;
-	return !order_is_unused(p, ROWS_SORTED, s->text, sql_skip_space(from.p, from.end));
+	return order_use_find(p, ROWS_SORTED, s->text, sql_skip_space(from.p, from.end)) != ORDER_UNUSED;
 }
 
 bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_scope *outer)

@@ -101,8 +101,8 @@ struct remote_table *named_table_register(const struct named_table *t, struct re
 		if (!table->cached && remote_table_note_version(table, t->schema->version, error) != QUERY_OK)
 			return NULL;
 	}
-	/* RIGHT and FULL JOIN remember by their rowids which rows have found another. Unstable rows come once. */
-	if (q->traits.outer_joins || q->number_rows || (schema->row_traits & ROWS_UNSTABLE))
+	/* RIGHT and FULL JOIN remember by their rowids which rows have found another. */
+	if (q->traits.outer_joins || q->number_rows)
 		table->numbered = schema->rowid_name == NULL && !schema->without_rowid && schema->outer_count == 0;
 	return table;
 }

@@ -1,5 +1,5 @@
 /*
- * order_use.h - finds the SELECTs whose result does not depend on the order of a table's rows.
+ * order_use.h - finds out how a statement depends on the order of a table's rows.
  *
  * SQLite keeps a subquery's ORDER BY under sum(), and that of a grouped subquery everywhere. It then reads all rows.
  * Where the order can only change ties and rounding, the remote rows are looked up by keys instead.
@@ -9,7 +9,14 @@
 
 #include "federation/pushdown/part.h"
 
-/* `at` is where a table's name, or the SELECT of a subquery or a CTE, begins in the statement. In doubt false. */
-bool order_is_unused(struct pushdown *p, unsigned traits, struct sql_lexer statement, const char *at);
+/* Each value allows less pushdown than those before it. */
+enum order_use {
+	ORDER_UNUSED,
+	ORDER_IN_SCAN, /* among the rows that one search of the table finds */
+	ORDER_IN_PLAN, /* also in the order of a join; or it is unknown */
+};
+
+/* `at` is where a table's name, or the SELECT of a subquery or a CTE, begins in the statement. */
+enum order_use order_use_find(struct pushdown *p, unsigned traits, struct sql_lexer statement, const char *at);
 
 #endif

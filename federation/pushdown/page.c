@@ -1,6 +1,7 @@
 /* page.c - see page.h. */
 #include "federation/pushdown/page.h"
 
+#include "common/sql/literal.h"
 #include "federation/pushdown/effects.h"
 #include "federation/pushdown/subquery.h"
 #include "federation/select/select_page.h"
@@ -56,7 +57,8 @@ static void replace(struct pushdown *p, const struct select_form *f, const struc
 	struct buf text = {0};
 
 	buf_put_u8(&text, '(');
-	subquery_put_select(&text, table);
+	subquery_put_results(&text, table);
+	sql_put_name(&text, " FROM ", table->module);
 	buf_printf(&text, ") AS %.*s ", (int)(first->alias.end - first->alias.start), first->alias.start);
 	part_replace(p, (struct sql_lexer){first->start, first->end}, &text);
 	if (clause_is_empty(where))

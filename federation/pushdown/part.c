@@ -127,6 +127,18 @@ void part_read_local_tables(struct pushdown *p, struct outer_scope *outer)
 	outer->has_local_tables = true;
 }
 
+size_t part_count_cte_uses(const struct pushdown *p)
+{
+	struct table_walk w = {.lexer = select_span_of(&p->statement->text)};
+	size_t count = 0;
+
+	while (p->cte_count > 0 && table_walk_step(&w))
+		count += (w.use & USE_READ) && may_be_cte(p, &w.token);
+	count = w.outer.failed ? SIZE_MAX : count;
+	buf_fini(&w.outer);
+	return count;
+}
+
 char *part_read_local_view(struct pushdown *p, const struct sql_token *token)
 {
 	struct query_conn *c = p->q->local;

@@ -32,6 +32,7 @@ struct pushdown {
 	size_t subtype_readers; /* see effects.h */
 	uint64_t hash;          /* of the statement and its values */
 	unsigned depth;
+	size_t cte_uses;
 	unsigned order_checks;       /* order_use.c */
 	unsigned definition_lookups; /* column_origin.c */
 	struct edit {
@@ -68,6 +69,7 @@ bool part_has_local_encoding(const struct pushdown *p, const struct remote_schem
 void part_read_remote_tables(struct pushdown *p, struct select_scope *scope);
 /* This runs PRAGMAs, so it is called only when needed. Views and virtual tables stay unknown. */
 void part_read_local_tables(struct pushdown *p, struct outer_scope *outer);
+size_t part_count_cte_uses(const struct pushdown *p); /* in the statement; SIZE_MAX: memory is short */
 /* Its CREATE VIEW, for sqlite3_free(). NULL: the name may mean something else. */
 char *part_read_local_view(struct pushdown *p, const struct sql_token *token);
 /* A database that has the tables of the text, without rows. NULL: one of them is virtual or unknown. */

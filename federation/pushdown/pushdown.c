@@ -226,6 +226,7 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
 	read_ctes(p, text);
+	p->cte_uses = part_count_cte_uses(p);
 	p->q->traits.aggregates_sorted_rows |= row_order_is_aggregated(p, text);
 	if (!has_open_quote(text))
 		visit_statement(p, text);

@@ -324,14 +324,13 @@ static void put_column(struct buf *out, const struct remote_column *column)
 	sql_put_name(out, column->affinity == REMOTE_NONE ? "+" : "", column->name);
 }
 
-void subquery_put_select(struct buf *out, const struct remote_table *table)
+void subquery_put_results(struct buf *out, const struct remote_table *table)
 {
 	for (size_t i = 0; i < table->schema->column_count; i++) {
 		buf_puts(out, i > 0 ? ", " : "SELECT ");
 		put_column(out, &table->schema->columns[i]);
 		sql_put_name(out, " AS ", table->schema->columns[i].name);
 	}
-	sql_put_name(out, " FROM ", table->module);
 }
 
 /* A function takes away the column's collation, and a CAST its declared type. */
@@ -366,24 +365,24 @@ static struct sql_cursor prepare_names(const struct candidate *c)
 }
 
 /* A subquery of its own has the clause, because an operand of a compound can have none. */
-static void put_from(struct buf *out, const struct candidate *c, const struct remote_table *table)
+static void put_from(struct buf *out, const struct candidate *c, struct remote_table *table)
 {
 	const struct sql_lexer statement = select_span_of(&c->p->statement->text);
 	const struct select_form *f = &c->scope.f;
 	uint64_t limit = 0;
 
-	if (!row_order_is_needed(c->p, c->schema, statement, c->s->text.p)) {
+	if (!row_order_keep(c->p, table, statement, c->s->text.p)) {
 		sql_put_name(out, " FROM ", table->module);
 		return;
 	}
 	if (c->is_simple && !range_is_empty(f->clauses[CLAUSE_LIMIT]))
 		limit = page_read_limit(select_span(f, page_find_limit(f)), NULL);
-	sql_put_name(out, " FROM (SELECT * FROM ", table->module);
-	row_order_put_clause(out, c->schema, limit);
+	buf_puts(out, " FROM (SELECT *");
+	row_order_put_from(out, table, limit);
 	buf_put_u8(out, ')');
 }
 
-static void replace(const struct candidate *c, const struct remote_table *table)
+static void replace(const struct candidate *c, struct remote_table *table)
 {
 	const struct select_form *f = &c->scope.f;
 	struct token_range list = f->clauses[CLAUSE_SELECT], term;
@@ -412,7 +411,7 @@ static bool push(struct candidate *c)
 {
 	struct row_traits_reader traits = row_order_reader(c->p);
 	const struct subquery *s = c->s;
-	const struct remote_table *table;
+	struct remote_table *table;
 
 	if ((c->effects & EFFECT_SESSION) || (s->is_operand && (c->effects & EFFECT_VOLATILE)))
 		return false;

@@ -34,7 +34,7 @@ bool subquery_push(struct pushdown *p, const struct subquery *s);
 bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s);
 /* Makes the SELECT the source of the scans of the schema that describes it. */
 bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select);
-/* Appends a SELECT of all columns, in which those that are expressions have no affinity. */
-void subquery_put_select(struct buf *out, const struct remote_table *table);
+/* Appends SELECT and all columns, of which those that are expressions have no affinity. */
+void subquery_put_results(struct buf *out, const struct remote_table *table);
 
 #endif

@@ -27,6 +27,7 @@ struct remote_traits {
 	bool left_joins;  /* LEFT JOIN */
 	bool outer_joins; /* RIGHT or FULL JOIN, which needs every row's rowid */
 	bool aggregates_sorted_rows; /* by a window or one of ORDERED_AGGREGATES */
+	bool limited_sources;        /* a remote view or subquery with a LIMIT, which gets no join keys */
 	/* The upper bounds of TEXT columns; see pushdown/text_bounds.h. A group has neither. */
 	bool text_bounds;    /* one is known to have no numeric affinity */
 	bool numeric_bounds; /* one may have it */

@@ -32,6 +32,9 @@
 #define PREFER_ROWS   2000
 #define PREFER_FACTOR 1048576.0 /* the penalty of query.prefer_keys: the rows that SQLite assumes in a local table */
 
+/* It outweighs the keys of a LIMIT and an automatic index, but not the keys of a whole local table. */
+#define FOLLOW_FACTOR (PREFER_FACTOR / 4)
+
 #define READ_LISTS_MAX 3 /* After so many different lists of an IN, a read collects their values as keys. */
 
 /* A candidate plan for scanning the remote table. */
@@ -202,6 +205,8 @@ static bool may_split_list(const struct remote_query *q, const struct remote_sha
 	if (column >= 0 && shape->schema->columns[column].affinity != REMOTE_NUMERIC &&
 	    (q->traits.subquery_lists || q->traits.row_lists))
 		return false;
+	if (column >= 0 && q->traits.rowids && sqlite3_stricmp(shape->schema->columns[column].collation, "BINARY") != 0)
+		return false; /* SQLite makes a list of a = x OR b = x, which compares by the collations of a and b. */
 	return !q->traits.collates;
 }
 
@@ -334,8 +339,8 @@ static bool asks_for_remote_order(const struct choice *c)
 {
 	const sqlite3_index_info *info = c->info;
 
-	return (c->schema->row_traits & ROWS_SORTED) && c->schema->rowid_name == NULL && !c->numbered &&
-	       info->nOrderBy == 1 && info->aOrderBy[0].iColumn == REMOTE_ROWID && !info->aOrderBy[0].desc;
+	return c->schema->row_traits != 0 && c->schema->rowid_name == NULL && !c->numbered && info->nOrderBy == 1 &&
+	       info->aOrderBy[0].iColumn == REMOTE_ROWID && !info->aOrderBy[0].desc;
 }
 
 static void add_orders(struct choice *c)
@@ -343,7 +348,7 @@ static void add_orders(struct choice *c)
 	sqlite3_index_info *info = c->info;
 	int i;
 
-	info->orderByConsumed = c->shape.keeps_order;
+	info->orderByConsumed = asks_for_remote_order(c);
 	if (c->numbered || c->shape.keeps_order)
 		return;
 	for (i = 0; i < info->nOrderBy; i++) {
@@ -440,7 +445,7 @@ static void add_columns(struct choice *c)
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
 	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
-	if (shape->keeps_order)
+	if (asks_for_remote_order(c)) /* The scans of an OR get no positions, which could not identify their rows. */
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)
 		shape->columns[shape->column_count++] = -2;
@@ -464,6 +469,21 @@ static bool has_all_conditions(const struct choice *c)
 		if (!c->info->aConstraint[i].usable)
 			return false;
 	return true;
+}
+
+/* Whether this scan of a view or subquery forgoes join keys that a limited source could supply. */
+static bool should_follow_limit(const struct choice *c)
+{
+	if (!c->q->traits.limited_sources || c->numbered || c->shape.condition_count > 0 ||
+	    c->schema->rowid_name != NULL || c->schema->without_rowid)
+		return false;
+	for (int i = 0; i < c->info->nConstraint; i++) {
+		const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+
+		if (!from->usable && from->op == SQLITE_INDEX_CONSTRAINT_EQ)
+			return true;
+	}
+	return false;
 }
 
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
@@ -617,7 +637,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	c.shape.schema = table->schema;
 	c.shape.other_encoding = strcmp(table->schema->encoding, table->query->encoding) != 0;
 	c.shape.limit = c.shape.offset = -1;
-	c.shape.keeps_order = asks_for_remote_order(&c);
+	c.shape.keeps_order = table->keeps_order || asks_for_remote_order(&c);
 	rc = make_room(&c) ? SQLITE_OK : SQLITE_NOMEM;
 	if (rc == SQLITE_OK && !(c.schema->outer_count > 0 ? add_outer_values(&c) : add_matches(&c)))
 		rc = SQLITE_CONSTRAINT;
@@ -648,6 +668,8 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	}
 	scan->has_penalty = has_penalty(&c, scan);
 	info->estimatedCost = scan->cost * (scan->has_penalty ? PREFER_FACTOR : 1);
+	if (!scan->has_penalty && should_follow_limit(&c))
+		info->estimatedCost *= FOLLOW_FACTOR;
 	/* A sorted subquery keeps its order only as the outer loop, so a small table must not take that place. */
 	if (c.q->traits.aggregates_sorted_rows && !c.by_key && !has_all_conditions(&c))
 		info->estimatedCost = scan->cost * PREFER_FACTOR;

@@ -440,14 +440,18 @@ static void put_correlated(struct key_batch *b)
  * remote from sorting all rows. */
 static void put_numbered_rows(struct key_batch *b)
 {
-	buf_printf(&b->sql, "(SELECT *," ROW_NUMBER " AS " POSITION " FROM %s AS t WHERE 1", b->shape->schema->from);
+	const char *before;
+
+	buf_printf(&b->sql, "(SELECT *," ROW_NUMBER " AS " POSITION " FROM %s AS t", b->shape->schema->from);
+	before = put_filter(&b->sql, b->shape->schema); /* Its numbered parameters must precede any plain one. */
 	for (size_t i = 0, n = 0; i < b->shape->condition_count; n += varies(b, i++)) {
 		struct remote_condition c = b->shape->conditions[i];
 
 		if (c.is_in || c.op != SQLITE_INDEX_CONSTRAINT_EQ)
 			continue;
 		c.is_in = varies(b, i);
-		buf_puts(&b->sql, " AND ");
+		buf_puts(&b->sql, before);
+		before = " AND ";
 		put_left(&b->sql, b->shape, &c);
 		if (c.is_in) {
 			buf_puts(&b->sql, "(SELECT ");

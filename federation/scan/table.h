@@ -35,6 +35,7 @@ struct remote_table {
 	char name[FEDERATED_NAME_MAX]; /* for messages */
 	struct remote_schema *schema;
 	bool numbered;   /* fetched whole and numbered here: its rows have no rowid, and SQLite needs one */
+	bool keeps_order; /* in every scan; see pushdown/row_order.h */
 	bool cached;     /* its schema was not fetched for this query */
 	bool confirmed;  /* the other node has told in the course of this query that it is the present one */
 	enum remote_part part;

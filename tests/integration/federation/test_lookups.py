@@ -36,6 +36,13 @@ def the_join_order_keeps_a_lookup(ctx):
 
 
 @scenario(start=False)
+def a_limited_subquery_supplies_the_keys_of_another(ctx):
+    top = "(WITH w AS (SELECT id FROM ~event ORDER BY at LIMIT 20) SELECT * FROM w)"
+    start(ctx).check("SELECT s.id, n FROM " + top + " JOIN shift s USING (id) "
+                     "JOIN (SELECT id, count(*) AS n FROM ~event GROUP BY id) USING (id)", None, 40, 2)
+
+
+@scenario(start=False)
 def a_range_of_texts_sends_both_bounds(ctx):
     d = start(ctx)
     for condition in ("e.day BETWEEN s.day AND date(s.day, '+4 days')",
@@ -92,3 +99,17 @@ def the_lists_of_a_join_are_batched(ctx):
         d.check("SELECT s.id, e.id FROM shift s " + join, None, 210, 4)
     d.check("SELECT id FROM shift CROSS JOIN ~code WHERE t IN (id, at)", None, 3, 4)
     d.check("SELECT id FROM shift s CROSS JOIN ~code WHERE t IN (SELECT CAST(s.id AS REAL))")
+
+
+@scenario(start=False)
+def an_or_keeps_the_collations_of_its_terms(ctx):
+    d = Compared(ctx, LOCAL, "CREATE TABLE user(mail TEXT COLLATE NOCASE);" + NUMBERS % 300 +
+                 "INSERT INTO user SELECT iif(i = 5, 'M', 'm') || i FROM n;")
+    assert d.check("SELECT s.id FROM shift s CROSS JOIN ~user u ON s.mail = u.mail OR s.day = u.mail "
+                   "WHERE s.id < 9")["rows"] == [[5]]
+
+
+@scenario(start=False)
+def a_join_begins_with_a_filter_that_is_never_true(ctx):
+    start(ctx).check("SELECT s.id FROM shift s JOIN ~event e ON e.id = s.id JOIN ~event f ON f.id = e.at "
+                     "WHERE lower(f.mail) = ?", [None], 0, 1)

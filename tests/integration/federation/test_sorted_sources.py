@@ -32,6 +32,7 @@ READERS = (
     "SELECT cents, count(*) FROM {} s WHERE " + IS_KNOWN + " GROUP BY s.item",
     "SELECT cents, row_number() OVER (PARTITION BY s.item) FROM {} s WHERE " + IS_KNOWN + " ORDER BY 1",
     "SELECT cents, lag(cents) OVER () FROM {} s LEFT JOIN item ON item.id = s.item ORDER BY 1",
+    "SELECT cents, sum(cents) OVER w FROM {} s WHERE " + IS_KNOWN + " WINDOW w AS (ROWS 1 PRECEDING) ORDER BY 1",
     "SELECT cents FROM {} s WHERE " + IS_KNOWN + " LIMIT 4 OFFSET 1",
     "SELECT cents FROM {} s WHERE s.item = 2 OR s.item = (SELECT min(id) FROM item)",
     "SELECT (SELECT cents FROM {} s WHERE s.item = item.id) FROM item WHERE id = 2",
@@ -110,6 +111,41 @@ def a_sorted_source_keeps_its_keys(ctx):
                 "WHERE id > ? RETURNING id, latest" % SOURCES[name], [since], 9, 1)
     d.check(NUMBERS % 3000 + "SELECT i, (SELECT cents FROM ~recent WHERE item = i) FROM n, item WHERE id = 1",
             None, 3000, 1)
+
+
+@scenario(start=False)
+def a_search_of_a_sorted_source_fetches_its_matches(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(3000, 1000))
+    d.run("SELECT 1 FROM item, ~price, ~recent, ~computed, ~grouped LIMIT 0")  # fetches the schemas
+    join = " FROM item CROSS JOIN {} s ON s.item = item.id"
+    for name, reader in itertools.product(("recent", "computed", "grouped"), (
+            "SELECT abs(cents) FROM {} s WHERE " + IS_KNOWN + " LIMIT 5",
+            "SELECT group_concat(cents) FROM {} s WHERE " + IS_KNOWN,
+            "SELECT group_concat(cents) FROM {} s JOIN item ON id = s.item WHERE id = 2",
+            "SELECT item.*, sum(cents) FILTER (WHERE cents > 200)" + join + " GROUP BY item.id",
+            "SELECT rank() OVER (ORDER BY cents), count(*) OVER ()" + join)):
+        d.check(reader.format("~" + name), None, 9, 1)
+        if name != "recent":  # SQLite itself runs that CTE.
+            d.check("WITH sorted AS (%s) %s" % (SOURCES[name], reader.format("sorted")), None, 9, 1)
+    d.check("UPDATE item SET latest = cents FROM ~recent s WHERE s.item = item.id RETURNING id, latest", None, 9, 1)
+    d.check("WITH p AS (%s) UPDATE item SET latest = (SELECT group_concat(cents) FROM p WHERE p.item = item.id) "
+            "RETURNING id, latest" % SOURCES["computed"], None, 9, 1)
+    d.check("SELECT name, cents FROM (%s LIMIT -1 OFFSET 2) s JOIN item ON id = s.item WHERE id = 2"
+            % SOURCES["recent"], None, 3, 1)
+
+
+@scenario(start=False)
+def a_single_key_follows_the_parameters_of_a_filter(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4))
+    d.check("UPDATE item SET latest = (SELECT cents FROM ~recent s WHERE s.item = item.id AND abs(cents) > ? "
+            "AND +cents > (SELECT count(*) FROM copy)) WHERE name = 'b' RETURNING latest", [100])
+
+
+@scenario(start=False)
+def a_small_limit_gets_no_automatic_index(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4))
+    d.check("WITH top AS (SELECT item, cents FROM ~price ORDER BY item, cents DESC LIMIT 2) "
+            "SELECT (SELECT cents FROM top WHERE top.item = item.id) FROM item")
 
 
 @scenario(start=False)
