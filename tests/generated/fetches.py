@@ -44,6 +44,14 @@ def fetched_by(site, sql):
     return Fetched(*(sum(node[key] for node in response.json.get("remote", ())) for key in Fetched._fields))
 
 
+def fixed_scans(site, sql):
+    """The SQL of the statement's scans, without their columns. None if one depends on a local value."""
+    scans = [row[2] for row in site.admin.query("EXPLAIN FEDERATED " + sql).rows]
+    if any("?" in scan or "…" in scan for scan in scans):
+        return None
+    return sorted(scan.partition(" FROM ")[2] for scan in scans)
+
+
 def with_large_remote_tables(schema):
     """A child gets no filler rows, because they would lack a parent."""
     return dataclasses.replace(schema, tables=tuple(
@@ -87,10 +95,17 @@ class Fetches:
                 except reference.TooExpensive:
                     self.counts["skipped: too many rows or steps"] += 1
 
+    def requests_same_rows(self, sql):
+        scans = fixed_scans(self.new, sql)
+        return scans is not None and scans == fixed_scans(self.old, sql)
+
     def find_loss(self, sql):
         """It must repeat, because a scan that the statement does not need in the end may or may not arrive."""
         for _ in range(REPEATS):
             old, new = fetched_by(self.old, sql), fetched_by(self.new, sql)
             if not old or new and not new.is_loss_beside(old):
                 return None
+        if new and new.requests <= old.requests and self.requests_same_rows(sql):
+            self.counts["the other release requests the same rows, but leaves them unread"] += 1
+            return None
         return "the other release: %s; this one: %s" % (old, new or "an error")
