@@ -373,6 +373,9 @@ enum execution_end read_committed_await_duplicates(struct statement_run *r, stru
 		return EXECUTION_DONE;
 	if ((finder = claim_finder_for_locks(r->on->conn, x->claimant->all)) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
+	/* These locks serve only to wait. The first run may have taken none, so no receipt needs to cover them. */
+	if (x->locks == NULL)
+		claimant_end_replay(x->claimant);
 	claim_finder_begin_committed(finder, r->on->conn, r->text, r->statement, &facts);
 	ask_for_duplicates(claim_finder_end_unexecuted(finder), &x->claimant->locks);
 	return execution_check_after_finder(r);

@@ -193,6 +193,16 @@ def the_reads_after_a_script_are_compared(c, _, client):
         stream.run("COMMIT")
 
 
+@at_paths(PATH, clients=CLIENTS, replicas=2)
+def a_skipping_insert_after_ddl_is_replayed(c, _, client):
+    """Only a master that expects replays locks the duplicates, so the first run has no lock receipt."""
+    c.ok(TABLES)
+    migration = client.connect()
+    migration("BEGIN", "CREATE TABLE added(n)", "INSERT OR IGNORE INTO job(id, n) VALUES (1, 7), (1000, 7)")
+    fail_over_and_run(c, client, ADD % 9)
+    assert migration("COMMIT", "SELECT id FROM job WHERE n = 7") == [(1000,)]
+
+
 @scenario(start=False)
 def the_driver_begins_late_in_a_group(ctx):
     c = Group(ctx)[1]
