@@ -197,6 +197,16 @@ static bool needs_order(const struct choice *c, int i, const struct remote_colum
 	return column->affinity != REMOTE_NUMERIC;
 }
 
+/* SQLite shows (a, b) IN (SELECT …) as plain equalities, and then scans once for each row of the list. */
+static bool may_lose_order(const struct choice *c, int i)
+{
+	sqlite3_value *value;
+
+	return c->shape.keeps_order && c->q->traits.row_lists &&
+	       c->info->aConstraint[i].op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) == 0 &&
+	       sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK;
+}
+
 /* SQLite checks a single value of an IN without the affinity and collation of the list. */
 static bool may_split_list(const struct remote_query *q, const struct remote_shape *shape, int column)
 {
@@ -242,7 +252,7 @@ static bool add_condition(struct choice *c, int i)
 		return false;
 	condition->column = from->iColumn;
 	condition->op = from->op;
-	if (needs_order(c, i, column, condition))
+	if (needs_order(c, i, column, condition) || may_lose_order(c, i))
 		return false;
 	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0 &&
 			   !splits_list(c, from->iColumn);

@@ -135,6 +135,15 @@ def a_search_of_a_sorted_source_fetches_its_matches(ctx):
 
 
 @scenario(start=False)
+def a_list_of_row_values_keeps_the_order(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4))
+    for name, reader in itertools.product(("recent", "computed", "grouped", "limited"), (
+            "SELECT group_concat(cents) FROM {}", "SELECT cents FROM {} LIMIT 3",
+            "SELECT * FROM (SELECT cents FROM {} LIMIT 3)")):
+        d.check(reader.format("~%s s WHERE (s.item, 1) IN (SELECT id, 1 FROM item)" % name))
+
+
+@scenario(start=False)
 def a_single_key_follows_the_parameters_of_a_filter(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     d.check("UPDATE item SET latest = (SELECT cents FROM ~recent s WHERE s.item = item.id AND abs(cents) > ? "
