@@ -200,13 +200,14 @@ static int add_functions(struct probe *probe)
 	return rc;
 }
 
+/* It ignores the rowid by which rewrite_change.c identifies the rows of a table that is not partitioned. */
 static bool names_rowid(const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql, sql + len};
 	struct sql_token t;
 
 	while (sql_token_next(&l, &t))
-		if (token_names_rowid(&t))
+		if (token_names_rowid(&t) && !sql_comes_next(l, "AS GRIZZLY_C0"))
 			return true;
 	return false;
 }

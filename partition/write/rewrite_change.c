@@ -28,6 +28,7 @@ static void put_column(struct buf *out, const struct rewrite *r, const char *nam
 	sql_put_name(out, ".", name);
 }
 
+/* The probe knows the target's rowid by its alias. */
 static void select_column(struct rewrite *r, struct change *c, const char *name)
 {
 	buf_puts(&c->select.sql, r->width > 0 ? "," : " SELECT ");
@@ -35,6 +36,8 @@ static void select_column(struct rewrite *r, struct change *c, const char *name)
 	if (c->renames) {
 		buf_printf(&c->renamed, " AS grizzly_c%zu,", r->width);
 		buf_printf(&c->select.sql, "grizzly_c%zu", r->width);
+	} else {
+		buf_printf(&c->select.sql, " AS grizzly_c%zu", r->width);
 	}
 	buf_put_u16le(&r->packed, 0);
 	r->width++;

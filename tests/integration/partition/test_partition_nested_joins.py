@@ -18,6 +18,9 @@ def only_a_named_rowid_is_refused(ctx):
             CREATE VIEW tagged(post, tag) AS SELECT post.id, tag.id """ + JOIN)
     for sql in ("SELECT post.id, tag.id " + JOIN, "SELECT * FROM tagged"):
         assert g.query(sql + " ORDER BY 1").rows == [[1, 7], [2, None]]
+    g.ok("CREATE TABLE keyless(tag); INSERT INTO keyless VALUES (7), (8)")
+    for write in "UPDATE keyless SET tag = tag", "DELETE FROM keyless":
+        assert g.ok("%s WHERE tag IN (SELECT tag.id %s)" % (write, JOIN))["rows_affected"] == 1
     g.ok("CREATE VIEW numbered AS SELECT link.rowid AS n " + JOIN)
     for sql in ("SELECT link.[oid] " + JOIN, "SELECT n FROM numbered"):
         assert "rowid" in g.query(sql).must_fail(403, "FORBIDDEN")["message"]
