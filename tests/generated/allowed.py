@@ -3,10 +3,11 @@ import re
 
 from generated.application import SECRET_TABLE
 from generated.calls import LOG
-from generated.case import AUTOCOMMIT, REMOTE_PLACES, TRANSACTION
+from generated.case import AUTOCOMMIT, REMOTE_PLACES, REQUEST, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE
 
 GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
+INVALID_COLUMN = "generated column|no such column|has no column named"
 
 
 def first_match(error, rules):
@@ -71,6 +72,8 @@ def ends_transaction(statement, outcome):
 
 
 def is_listed_difference(difference, script, statement, expected, actual):
+    if difference == "error" and script.form == REQUEST and re.search(INVALID_COLUMN, actual.error or ""):
+        return expected.error and script.statements[1:]  # A group prepares all statements before it runs the first.
     if difference == "error":  # The check of rights comes first, and refuses what it cannot read.
         return expected.error and script.has_role and "rights cannot be checked" in (actual.error or "")
     return False
