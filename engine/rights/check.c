@@ -303,21 +303,20 @@ static enum query_code leave_undecided(struct rights_check *c, unsigned statemen
 /* The names that a text uses as tables do not depend on the schema, but the rights on a name may. */
 static enum query_code check_new_text(struct rights_check *c, struct verdict_key key, struct query_error *error)
 {
-	const bool has_whole_budget = c->spent == 0;
+	const bool has_whole_budget = c->budget.spent == 0;
 	struct copy_check k = {.conn = c->conn,
 			       .copies = &c->cache->copies,
 			       .rights = key.rights,
 			       .schema_version = c->cache->names.version,
 			       .allows = allows_use,
 			       .arg = c,
-			       .spent = c->spent};
+			       .budget = &c->budget};
 
 	c->has_used_schema = false;
 	if (!copy_check_run(&k, key.sql, key.len)) {
 		error->statement = 0;
 		return query_error_set_memory(error);
 	}
-	c->spent = k.spent;
 	if (k.is_refused) {
 		rights_refuse_table(error, c->role, k.refusal.right, k.refusal.table);
 		error->statement = k.refusal.statement;
@@ -326,7 +325,7 @@ static enum query_code check_new_text(struct rights_check *c, struct verdict_key
 	}
 	if (k.undecided == 0)
 		verdicts_put(&c->cache->verdicts, key, (struct verdict){c->has_used_schema ? k.schema_version : 0, 0});
-	else if (has_whole_budget)
+	else if (has_whole_budget && !c->budget.is_late)
 		verdicts_put(&c->cache->verdicts, key, (struct verdict){k.schema_version, k.undecided});
 	return leave_undecided(c, k.undecided);
 }

@@ -37,7 +37,7 @@ struct rights_check {
 	bool is_schema_fresh;
 	bool has_used_schema;   /* for the present verdict */
 	bool has_vector_search; /* the walk has checked one in the present text */
-	uint64_t spent;         /* as in struct copy_check */
+	struct copy_budget budget;
 	struct buf name;
 	struct query_error *error;
 	struct query_error failure; /* of the schema or of memory, after which all is refused */

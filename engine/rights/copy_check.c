@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/thread.h"
 #include "common/sql/cursor.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
@@ -21,15 +22,25 @@
 #define COST_OF_A_NAME  10
 #define BYTES_OF_A_UNIT 32 /* of a statement, each time that it is read */
 
+/* Some texts are slow with few allocations: SQLite copies long literals, and needs quadratic time for many names. */
+#define CPU_US_MAX 250000
+
 void schema_copies_clear(struct schema_copies *copies)
 {
 	lru_clear(&copies->by_rights);
 }
 
+static bool is_late(void *budget)
+{
+	struct copy_budget *b = budget;
+
+	return b->is_late = thread_cpu_estimate_us() > b->until_cpu_us;
+}
+
 static bool spend(struct copy_check *k, uint64_t cost)
 {
-	k->spent += cost;
-	return k->spent < BUDGET;
+	k->budget->spent += cost;
+	return k->budget->spent < BUDGET && !is_late(k->budget);
 }
 
 /* ---- the role's copy */
@@ -81,15 +92,15 @@ static bool require(void *arg, enum table_right right, const char *table)
 
 static bool prepare(struct copy_check *k, struct copy_statement *s)
 {
-	struct guard guard = {0};
+	struct guard guard = {.yields = is_late, .yields_arg = k->budget};
 	int rc;
 
 	guard_arm(&guard, 0, 0, NULL);
-	guard.allocations = k->spent;
+	guard.allocations = k->budget->spent;
 	guard.allocations_max = BUDGET;
 	guard_set_preparing(true);
 	rc = schema_copy_prepare(k->copy, s, (struct copy_policy){require, k});
-	k->spent = guard.allocations;
+	k->budget->spent = guard.allocations;
 	guard_disarm(&guard);
 	if (rc != SQLITE_OK && rc != SQLITE_ERROR && rc != SQLITE_AUTH)
 		discard_copy(k);
@@ -243,6 +254,8 @@ bool copy_check_run(struct copy_check *k, const char *sql, size_t len)
 		return false;
 	memcpy(text + strlen(EXPLAIN), sql, len);
 	text[strlen(EXPLAIN) + len] = '\0';
+	if (k->budget->until_cpu_us == 0)
+		k->budget->until_cpu_us = thread_cpu_estimate_us() + CPU_US_MAX;
 	take_copy(k);
 	authorizer_enter(&k->conn->authorizer, AUTHORIZER_TRUSTED);
 	check_text(k, text + strlen(EXPLAIN), len);

@@ -24,6 +24,13 @@ struct schema_copies {
 
 void schema_copies_clear(struct schema_copies *copies);
 
+/* What the texts of a request have used. Zero-initialise it. */
+struct copy_budget {
+	uint64_t spent;
+	uint64_t until_cpu_us;
+	bool is_late; /* which depends on the machine, so the next request may fare better */
+};
+
 /* For one text. Set the first fields, and zero the rest. */
 struct copy_check {
 	struct query_conn *conn;
@@ -32,7 +39,7 @@ struct copy_check {
 	uint64_t schema_version;                                              /* as in struct schema_names */
 	bool (*allows)(void *arg, enum table_right right, const char *table); /* must not use the connection */
 	void *arg;
-	uint64_t spent; /* of the request's budget, which the check adds to */
+	struct copy_budget *budget;
 
 	unsigned undecided; /* statements */
 	bool is_refused;

@@ -168,6 +168,11 @@ def the_text_decides_what_sqlite_cannot_prepare(c):
     assert ask(c, token, "SELECT id + added FROM orders").value == 8
     assert undecided(c) == 4
 
+    # This one needs few allocations, but seconds. The refusal of the next spares the node its real preparation.
+    slow = "SELECT 1 IN (%s)" % ",".join(":parameter%d" % n for n in range(32000))
+    assert_denied(client_with(c, token).query(statements=[{"sql": slow}, {"sql": "SELECT v FROM secret"}]), '"secret"')
+    assert undecided(c) == 5
+
 
 def check_stream(s):
     store = {"type": "store_sql", "sql_id": 1, "sql": "SELECT v FROM secret"}
