@@ -117,6 +117,48 @@ static bool is_permitted(const struct copy_check *k, const char *name)
 	return k->allows(k->arg, RIGHT_SELECT, name) || k->allows(k->arg, RIGHT_INSERT, name);
 }
 
+static bool source_has_table(const struct copy_check *k, const char *name)
+{
+	struct sql_cursor q = sql_open(k->conn->db, "PRAGMA table_xinfo(%Q)", name);
+	const bool has_column = sql_next(&q);
+
+	return sql_close(&q) != SQLITE_OK || has_column;
+}
+
+/* Tries the names in the statement's text that the source has as tables, or those that it lacks. */
+static bool try_text(struct copy_check *k, const struct copy_statement *s, bool in_source, name_action *act,
+		     uint64_t text_cost)
+{
+	struct sql_lexer l = {s->sql, sql_statement_end(s->sql, s->end)};
+	bool is_over = false;
+
+	for (struct sql_token t; !is_over && k->copy != NULL && sql_token_next(&l, &t);) {
+		char *name;
+
+		if (!sql_token_is_name(&t) || !spend(k, COST_OF_A_NAME))
+			continue;
+		if ((name = sql_token_name(&t)) == NULL)
+			discard_copy(k);
+		else
+			is_over = source_has_table(k, name) == in_source && act(k, s, name, text_cost);
+		sqlite3_free(name);
+	}
+	return is_over;
+}
+
+/* Tries the name in SQLite's message first, where any dot may end the name of a schema. But after an error in a
+ * recursive CTE, the message may name a later CTE instead. So the tables in the statement's text follow. */
+static bool try_names(struct copy_check *k, const struct copy_statement *s, name_action *act, uint64_t text_cost)
+{
+	for (const char *name = s->missing; name != NULL && k->copy != NULL && spend(k, COST_OF_A_NAME);) {
+		if (act(k, s, name, text_cost))
+			return true;
+		if ((name = strchr(name, '.')) != NULL)
+			name++;
+	}
+	return try_text(k, s, true, act, text_cost);
+}
+
 static bool add_if_permitted(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
 {
 	int rc;
@@ -130,50 +172,32 @@ static bool add_if_permitted(struct copy_check *k, const struct copy_statement *
 	return rc == SQLITE_OK && spend(k, text_cost);
 }
 
-/* SQLite also says "no such table" of a wrong alias in `x.*`, so a refusal needs a preparation with the suspect. */
-static bool refuse_if_used(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
+/* SQLite also says "no such table" of a wrong alias in `x.*`, so only a preparation with the suspect tells. */
+static bool is_used(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
 {
 	struct copy_statement trial = {.sql = s->sql, .end = s->end, .suspect = name};
 
-	if (is_permitted(k, name) || !spend(k, COST_OF_A_TABLE + text_cost))
+	if (k->copy == NULL || !spend(k, COST_OF_A_TABLE + text_cost))
 		return false;
-	prepare(k, &trial); /* It fails again, and require() records a refusal. */
+	prepare(k, &trial); /* It fails again. */
 	sqlite3_free(trial.missing);
+	return trial.uses_suspect;
+}
+
+static bool is_permitted_and_used(struct copy_check *k, const struct copy_statement *s, const char *name,
+				  uint64_t text_cost)
+{
+	return is_permitted(k, name) && is_used(k, s, name, text_cost);
+}
+
+/* A name that the source lacks may be a later CTE, if SQLite also misses a permitted table that is still to come. */
+static bool refuse_if_used(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
+{
+	if (is_permitted(k, name) || !is_used(k, s, name, text_cost))
+		return k->is_refused;
+	if (source_has_table(k, name) || !try_text(k, s, false, is_permitted_and_used, text_cost))
+		require(k, RIGHT_SELECT, name);
 	return k->is_refused;
-}
-
-static bool source_has_table(const struct copy_check *k, const char *name)
-{
-	struct sql_cursor q = sql_open(k->conn->db, "PRAGMA table_xinfo(%Q)", name);
-	const bool has_column = sql_next(&q);
-
-	return sql_close(&q) != SQLITE_OK || has_column;
-}
-
-/* Tries the name in SQLite's message first, where any dot may end the name of a schema. But after an error in a
- * recursive CTE, the message may name a later CTE instead. So the tables in the statement's text follow. */
-static bool try_names(struct copy_check *k, const struct copy_statement *s, name_action *act, uint64_t text_cost)
-{
-	struct sql_lexer l = {s->sql, sql_statement_end(s->sql, s->end)};
-	bool is_over = false;
-
-	for (const char *name = s->missing; name != NULL && !is_over && k->copy != NULL && spend(k, COST_OF_A_NAME);) {
-		is_over = act(k, s, name, text_cost);
-		if ((name = strchr(name, '.')) != NULL)
-			name++;
-	}
-	for (struct sql_token t; !is_over && k->copy != NULL && sql_token_next(&l, &t);) {
-		char *name;
-
-		if (!sql_token_is_name(&t) || !spend(k, COST_OF_A_NAME))
-			continue;
-		if ((name = sql_token_name(&t)) == NULL)
-			discard_copy(k);
-		else
-			is_over = source_has_table(k, name) && act(k, s, name, text_cost);
-		sqlite3_free(name);
-	}
-	return is_over;
 }
 
 /* Returns whether the copy has got a table. No name is suspected while a permitted table may be the cause. */

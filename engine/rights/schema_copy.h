@@ -33,10 +33,11 @@ int schema_copy_add(struct schema_copy *copy, const char *name, bool is_readable
 
 struct copy_statement {
 	const char *sql, *end; /* it begins with EXPLAIN, and a NUL is at `end` */
-	/* NULL, or a name that the copy lacks. The policy is asked for `select` if SQLite looks for such a table. */
+	/* NULL, or a name that the copy lacks. */
 	const char *suspect;
 
-	const char *tail; /* after SQLITE_OK: the end of the first statement */
+	bool uses_suspect; /* SQLite has looked for such a table */
+	const char *tail;  /* after SQLITE_OK: the end of the first statement */
 	char *missing; /* after an error: NULL, or a name that SQLite has not found, perhaps after a schema and a dot */
 };
 

@@ -82,11 +82,13 @@ static int set_missing(struct copy_statement *s, const char *name)
 	return s->missing != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
 
-/* argv[0] is the module's name. */
 static int connect_suspect(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
 {
-	(void)db, (void)argc, (void)out, (void)error;
-	return require(arg, RIGHT_SELECT, argv[0]) ? SQLITE_ERROR : SQLITE_AUTH;
+	struct copy_statement *s = arg;
+
+	(void)db, (void)argc, (void)argv, (void)out, (void)error;
+	s->uses_suspect = true;
+	return SQLITE_ERROR;
 }
 
 /* SQLite registers some modules itself when a statement names them, such as those of the PRAGMAs. They count as
@@ -124,7 +126,7 @@ int schema_copy_prepare(struct schema_copy *copy, struct copy_statement *s, stru
 
 	s->missing = NULL;
 	if (s->suspect != NULL && !schema_copy_has_module(copy, s->suspect) &&
-	    (rc = sqlite3_create_module(copy->db, s->suspect, &suspect, copy)) != SQLITE_OK)
+	    (rc = sqlite3_create_module(copy->db, s->suspect, &suspect, s)) != SQLITE_OK)
 		return rc;
 	copy->policy = policy;
 	rc = prepare(copy, s);

@@ -88,6 +88,7 @@ UNIT_TEST(a_later_error_does_not_hide_the_missing_table)
 	    {"json_each('1')", "secret", "allowed"},
 	    {"secret", "my_later", "select on \"secret\""},
 	    {"hidden", "later", "select on"},
+	    {"my_next_table", "later", "undecided"},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -124,6 +125,7 @@ UNIT_TEST(each_kind_of_table_is_decided)
 	    {"EXPLAIN QUERY PLAN SELECT 1 IN main.hidden", "select on \"hidden\""},
 	    {"SELECT 1 FROM mine, \"main.mine\"", "select on \"main.mine\""},
 	    {"SELECT 1 FROM not_yet_replicated", "select on \"not_yet_replicated\""},
+	    {"SELECT my_column FROM not_yet_replicated", "select on \"not_yet_replicated\""},
 	    {"SELECT 1 FROM mine NATURAL JOIN sqlite_sequence", "select on \"sqlite_sequence\""},
 	    {"SELECT 1 FROM my_docs, my_docs_content", "select on \"my_docs_content\""},
 	    {"SELECT 1 FROM temp.dbstat", "select on \"dbstat\""},
