@@ -274,6 +274,18 @@ static bool allows_use(void *arg, enum table_right right, const char *name)
 					 (c->has_vector_search && is_any(name, "vector_top_k")));
 }
 
+static bool always_allows_read(void *arg, const char *name)
+{
+	struct rights_check *c = arg;
+	const bool had_used_schema = c->has_used_schema;
+	bool is_allowed;
+
+	c->has_used_schema = false;
+	is_allowed = has_right(c, RIGHT_SELECT, name) && !c->has_used_schema;
+	c->has_used_schema |= had_used_schema;
+	return is_allowed;
+}
+
 static uint64_t hash_rights(const struct table_role *role)
 {
 	uint64_t hashes[RIGHT_COUNT];
@@ -309,6 +321,7 @@ static enum query_code check_new_text(struct rights_check *c, struct verdict_key
 			       .rights = key.rights,
 			       .schema_version = c->cache->names.version,
 			       .allows = allows_use,
+			       .always_allows_read = always_allows_read,
 			       .arg = c,
 			       .budget = &c->budget};
 

@@ -166,7 +166,7 @@ static bool add_if_permitted(struct copy_check *k, const struct copy_statement *
 	(void)s;
 	if (!is_permitted(k, name) || !spend(k, COST_OF_A_TABLE))
 		return false;
-	rc = schema_copy_add(k->copy, name, k->allows(k->arg, RIGHT_SELECT, name));
+	rc = schema_copy_add(k->copy, name, k->always_allows_read(k->arg, name));
 	if (rc != SQLITE_OK && rc != SQLITE_NOTFOUND)
 		discard_copy(k);
 	return rc == SQLITE_OK && spend(k, text_cost);

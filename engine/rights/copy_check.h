@@ -38,6 +38,7 @@ struct copy_check {
 	uint64_t rights;                                                      /* a hash of the role's */
 	uint64_t schema_version;                                              /* as in struct schema_names */
 	bool (*allows)(void *arg, enum table_right right, const char *table); /* must not use the connection */
+	bool (*always_allows_read)(void *arg, const char *table);             /* whatever the schema is */
 	void *arg;
 	struct copy_budget *budget;
 

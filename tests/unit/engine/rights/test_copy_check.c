@@ -197,6 +197,22 @@ UNIT_TEST(verdicts_follow_the_role_and_the_schema)
 	tear_down(&f);
 }
 
+/* The authorizer hears nothing of the second statement's read, because the copy has both tables by then. */
+UNIT_TEST(a_verdict_ends_when_its_table_becomes_a_shadow_table)
+{
+	static const char join[] = "SELECT 1 FROM mine JOIN my_notes_content USING (id)";
+	struct fixture f;
+
+	set_up(&f);
+	UNIT_EQ(conn_run(f.conn, "CREATE TABLE my_notes_content(id)"), SQLITE_OK);
+	expect(&f, "r", "SELECT 1 FROM mine, my_notes_content", "allowed");
+	expect(&f, "r", join, "allowed");
+	UNIT_EQ(conn_run(f.conn, "DROP TABLE my_notes_content; CREATE VIRTUAL TABLE my_notes USING fts5(a)"),
+		SQLITE_OK);
+	expect(&f, "r", join, "select on \"my_notes_content\"");
+	tear_down(&f);
+}
+
 UNIT_TEST(the_caches_are_bounded)
 {
 	static char text[(60 << 10) + 32];
