@@ -176,17 +176,24 @@ static int run_definition(struct schema_copy *copy, char *sql)
 	return sql_run(&q);
 }
 
+/* The row's second column is a table's name. An extension's NOCASE may have matched it with another name. */
+static bool is_of_table(struct sql_cursor *row, const char *name)
+{
+	return sqlite3_stricmp(sql_text(row, 1), name) == 0;
+}
+
 /* Upserts and INDEXED BY need the indexes, but not the node's unfinished ones. */
 static int add_table(struct schema_copy *copy, const char *name)
 {
 	struct sql_cursor q =
 	    sql_open(copy->source,
-		     "SELECT sql FROM main.sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE AND sql NOT NULL AND "
-		     "(type = 'table' OR type = 'index' AND name NOT GLOB '_grizzly_*') ORDER BY type DESC",
+		     "SELECT sql, tbl_name FROM main.sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE AND sql NOT NULL "
+		     "AND (type = 'table' OR type = 'index' AND name NOT GLOB '_grizzly_*') ORDER BY type DESC",
 		     name);
 
 	for (char *sql; (sql = sql_next_text(&q)) != NULL; sqlite3_free(sql))
-		sql_check(&q, run_definition(copy, sql));
+		if (is_of_table(&q, name))
+			sql_check(&q, run_definition(copy, sql));
 	return sql_close(&q);
 }
 
@@ -202,10 +209,19 @@ enum stored_kind { STORED_NOTHING, STORED_TABLE, STORED_VIEW }; /* A virtual tab
 
 static enum stored_kind find_stored(sqlite3 *db, int *rc, const char *name)
 {
-	return (enum stored_kind)sql_query_int(db, rc,
-					       "SELECT iif(type = 'view', %d, %d) FROM main.sqlite_schema WHERE name = "
-					       "%Q COLLATE NOCASE AND (type = 'view' OR type = 'table' AND rootpage)",
-					       STORED_VIEW, STORED_TABLE, name);
+	struct sql_cursor q =
+	    sql_open(db,
+		     "SELECT type = 'view', name FROM main.sqlite_schema WHERE name = %Q COLLATE NOCASE "
+		     "AND (type = 'view' OR type = 'table' AND rootpage)",
+		     name);
+	enum stored_kind kind = STORED_NOTHING;
+
+	sql_check(&q, *rc);
+	while (kind == STORED_NOTHING && sql_next(&q))
+		if (is_of_table(&q, name))
+			kind = sql_int(&q, 0) ? STORED_VIEW : STORED_TABLE;
+	*rc = sql_close(&q);
+	return kind;
 }
 
 int schema_copy_add(struct schema_copy *copy, const char *name, bool is_readable)

@@ -213,6 +213,19 @@ UNIT_TEST(a_verdict_ends_when_its_table_becomes_a_shadow_table)
 	tear_down(&f);
 }
 
+UNIT_TEST(a_replaced_nocase_does_not_confuse_tables)
+{
+	struct fixture f;
+
+	set_up(&f);
+	UNIT_EQ(conn_run(f.conn, "CREATE VIEW ours AS SELECT 1 a; CREATE TABLE your(a)"), SQLITE_OK);
+	UNIT_EQ(sqlite3_create_collation(f.conn->db, "NOCASE", SQLITE_UTF8, NULL, compare_lengths), SQLITE_OK);
+	expect(&f, "r", "SELECT 1 FROM mine JOIN your USING (a)", "select on \"your\"");
+	set_roles(&f, "{\"r\":{\"select\":[\"ours\"]}}");
+	expect(&f, "r", "SELECT a FROM OURS", "allowed");
+	tear_down(&f);
+}
+
 UNIT_TEST(the_caches_are_bounded)
 {
 	static char text[(60 << 10) + 32];
