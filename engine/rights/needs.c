@@ -13,6 +13,7 @@ struct scan {
 	struct sql_lexer text; /* of the statement */
 	struct sql_outline head;
 	struct lock_clauses locks;
+	bool is_pragma; /* its argument is no expression, even in parentheses */
 	bool locks_all; /* FOR UPDATE locks more than tables that its FROM names directly */
 	/* Refused names inside a WITH clause, which may still define them. */
 	struct sql_token unresolved[UNRESOLVED_MAX];
@@ -191,7 +192,7 @@ static bool scan_token(struct scan *s, struct previous previous)
 	if (w->use != USE_NONE)
 		return scan_table(s);
 	if (sql_token_is_mark(t, '('))
-		return !follows_function(w, previous) || need(s, NEED_FUNCTION, &w->before);
+		return s->is_pragma || !follows_function(w, previous) || need(s, NEED_FUNCTION, &w->before);
 	if (w->clause != previous.clause && (w->clause == CLAUSE_UPSERT || w->clause == CLAUSE_RETURNING))
 		return need_on_target(s, RIGHT_SELECT);
 	return !sql_token_is_word(t, "UPDATE") || need_on_target(s, RIGHT_UPDATE);
@@ -217,6 +218,7 @@ static bool scan_statement(struct scan *s)
 	struct sql_lexer start = s->text;
 	const struct sql_token first = sql_token_take(&start);
 
+	s->is_pragma = kind == SQL_PRAGMA;
 	if (kind == SQL_PRAGMA && !need(s, NEED_PRAGMA, &first))
 		return false;
 	if (kind != SQL_PRAGMA && kind != SQL_READ && kind != SQL_DML && !sql_is_control(kind))

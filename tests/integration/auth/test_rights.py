@@ -279,4 +279,6 @@ def functions_of_extensions_are_refused(ctx):
         assert_denied(ask(c, token, sql), "the function")
     assert ask(c, token, "WITH c(n) AS (VALUES (CAST(rpad('a', 2, 'b') AS varchar(9)))) SELECT upper(n) FROM c "
                          "WHERE EXISTS (SELECT 1) AND n IN ('ab')").value == "AB"
+    for sql in "PRAGMA table_info(sqlite_schema)", "PRAGMA main.index_list('t')", "PRAGMA foreign_keys(1)":
+        ask(c, token, sql).must()
     assert undecided(c) == 0
