@@ -24,7 +24,7 @@
 	"i.name, ifnull(i.cid, -1) FROM _grizzly_tables t "                                                            \
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') k ON k.name = t.key COLLATE NOCASE "                             \
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') i ON t.kind = 'partitioned' AND i.pk = 1 AND NOT EXISTS "        \
-	"(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk') ORDER BY t.name"
+	"(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk')"
 
 /* False: memory is short. */
 static bool copy_text(char **out, sqlite3_stmt *row, int column)
@@ -118,6 +118,14 @@ static bool is_consistent(const struct catalog *c)
 	       c->self <= PARTITIONS_MAX;
 }
 
+/* SQL cannot sort the tables for catalog_find_table(), because an extension may replace NOCASE. */
+static int compare_tables(const void *left, const void *right)
+{
+	const struct catalog_table *a = left, *b = right;
+
+	return sqlite3_stricmp(a->name, b->name);
+}
+
 int catalog_read(sqlite3 *db, struct catalog **out)
 {
 	struct catalog *c;
@@ -134,6 +142,8 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 	read_rows(c, db, &rc, GROUP_SQL, take_group);
 	read_rows(c, db, &rc, PARTITIONS_SQL, take_partition);
 	read_rows(c, db, &rc, TABLES_SQL, take_table);
+	if (c->table_count > 0)
+		qsort(c->tables, c->table_count, sizeof(*c->tables), compare_tables);
 	if (sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_starts'"))
 		read_rows(c, db, &rc, STARTS_SQL, take_starts);
 	if (rc == SQLITE_OK && !is_consistent(c))

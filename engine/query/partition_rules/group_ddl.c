@@ -80,11 +80,28 @@ static void check_rows(struct query_conn *c, const char *table, bool has_key, st
 	sqlite3_free(nulls);
 }
 
+/* The catalog compares names by NOCASE, which an extension may replace. */
+static void check_name(struct query_conn *c, const char *table, struct query_error *error)
+{
+	char *stored = schema_ask(c, error, "SELECT name FROM _grizzly_tables WHERE name = %Q", table);
+
+	if (stored != NULL && sqlite3_stricmp(stored, table) != 0)
+		query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "\"%.100s\" cannot be partitioned or copied, because an extension's NOCASE takes it for "
+		    "\"%.100s\"; give it another name",
+		    table, stored);
+	sqlite3_free(stored);
+}
+
 void group_store_table(struct query_conn *c, const char *table, const char *key, struct query_error *error)
 {
 	if (key != NULL)
 		check_key(c, table, key, error);
-	if (error->code != QUERY_OK || (!group_has_catalog(c) && group_create(c, error) != QUERY_OK) ||
+	if (error->code != QUERY_OK || (!group_has_catalog(c) && group_create(c, error) != QUERY_OK))
+		return;
+	check_name(c, table, error);
+	if (error->code != QUERY_OK ||
 	    schema_has(c, error, "SELECT 1 FROM _grizzly_tables WHERE name = %Q AND key IS %Q COLLATE NOCASE", table,
 		       key))
 		return;

@@ -72,3 +72,16 @@ def a_join_in_a_group_finds_all_pairs(ctx, collation):
             table, collation))
         g.ok("INSERT INTO %s SELECT value, '%s' || value FROM generate_series(1, %d)" % (table, letter, count))
     assert g.query("SELECT count(*) FROM a CROSS JOIN b ON b.name = a.name").rows == [[300]]
+
+
+@scenario(start=False)
+def a_group_tells_accented_names_apart(ctx):
+    g = Group(ctx, settings=with_other_nocase(ctx))
+    tables = "Éz", "éa", "éb", "éc"
+    g.ok("".join("CREATE TABLE {0}(k INT PRIMARY KEY); ALTER TABLE {0} PARTITION BY (k); INSERT INTO {0} VALUES (1);"
+                 "CREATE VIEW {0}v AS SELECT k FROM {0};".format(table) for table in tables))
+    for table in tables:
+        assert g.explain("SELECT * FROM " + table)[0] == ("split", "1,2"), table
+        assert g.query("SELECT count(*) FROM %sv a JOIN éa b ON a.k < b.k + 1" % table).rows == [[1]]
+    twin = g.query("CREATE TABLE Éa(k INT PRIMARY KEY); ALTER TABLE Éa COPY TO ALL PARTITIONS")
+    assert '"éa"' in twin.must_fail(403, "FORBIDDEN")["message"]
