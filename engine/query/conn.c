@@ -214,12 +214,16 @@ void query_conn_free(struct query_conn *c)
 
 int conn_control(struct query_conn *c, enum conn_control which)
 {
+	const bool uses_savepoint = which >= CONN_SAVEPOINT;
+	const struct counter_values before = uses_savepoint ? counters_get(&c->counters) : (struct counter_values){0};
 	int rc;
 
 	/* Trusted also while it runs: SQLite may prepare it anew, and asks again then. */
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	rc = sql_run(&(struct sql_cursor){.stmt = c->control[which]});
 	c->authorizer.phase = AUTHORIZER_STEP;
+	if (uses_savepoint)
+		counters_restore(&c->counters, &before);
 	return rc;
 }
 

@@ -33,7 +33,7 @@ enum conn_control {
 	CONN_BEGIN_IMMEDIATE,
 	CONN_COMMIT,
 	CONN_ROLLBACK,
-	CONN_SAVEPOINT,
+	CONN_SAVEPOINT, /* This and the following ones open or close a savepoint. */
 	CONN_RELEASE,
 	CONN_ROLLBACK_TO,
 	CONN_CLIENT_BEGIN, /* the outermost savepoint of script_scope.h */

@@ -157,6 +157,12 @@ void counters_set(struct counters *c, const struct counter_values *values)
 	c->total_before = c->set_at_total - values->total_changes;
 }
 
+void counters_restore(struct counters *c, const struct counter_values *before)
+{
+	if (counters_total(c) != before->total_changes)
+		counters_set(c, before);
+}
+
 static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
@@ -214,8 +220,10 @@ static int change_nothing(struct counters *c, int64_t rows)
 static int set_sqlite_changes(struct counters *c, int64_t count)
 {
 	const int64_t rows = MIN(count, VIRTUAL_ROWS_MAX), total = sqlite3_total_changes64(c->db);
+	const int64_t rowid = sqlite3_last_insert_rowid(c->db);
 	int rc = sqlite3_changes64(c->db) != rows ? change_nothing(c, rows) : SQLITE_OK;
 
+	sqlite3_set_last_insert_rowid(c->db, rowid); /* A statement journal is a savepoint too. */
 	c->total_before += sqlite3_total_changes64(c->db) - total;
 	c->set_at_total = -1;
 	c->is_capped = count > rows;

@@ -59,6 +59,8 @@ void counter_values_add(struct counter_values *values, const struct result_count
 
 struct counter_values counters_get(const struct counters *c);
 void counters_set(struct counters *c, const struct counter_values *values);
+/* Call it after opening or closing a savepoint. Full-text tables then write pending terms, which SQLite counts. */
+void counters_restore(struct counters *c, const struct counter_values *before);
 /* Passes the changes() of counters_set() on to SQLite, which saves and restores it around each trigger. Call it before
  * an INSERT, UPDATE or DELETE, like counters_begin_request(). An SQLite result code. */
 int counters_apply(struct counters *c);

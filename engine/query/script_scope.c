@@ -23,6 +23,7 @@ struct scope_level {
 /* verb and the savepoint of the level that has depth levels below it. */
 static enum query_code run_savepoint(struct query_conn *c, const char *verb, size_t depth, struct query_error *error)
 {
+	const struct counter_values before = counters_get(&c->counters);
 	char sql[64];
 	int rc;
 
@@ -33,6 +34,7 @@ static enum query_code run_savepoint(struct query_conn *c, const char *verb, siz
 	else
 		rc = conn_run(
 		    c, sqlite3_snprintf(sizeof(sql), sql, "%s grizzly_level_%llu", verb, (unsigned long long)depth));
+	counters_restore(&c->counters, &before);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 

@@ -7,6 +7,8 @@ import threading
 from support import schema_changes
 from support.backups import file_in, restored
 from support.harness import scenario
+from support.hrana import open_stream
+from support.other_sqlite import other_sqlite, restart
 from support.sqlite_reference import Reference, difference, of_cluster
 
 SHARED = {"replicas": 2}
@@ -122,6 +124,22 @@ def counters_belong_to_one_request_among_many(c):
         t.join()
     assert c.query("SELECT count(*) FROM bill JOIN item ON bill = id AND bill.who = item.who "
                    "WHERE changed = 1 AND total = 1").value == 240
+
+
+@scenario(start=False, cases={"default": (False,), "recent_sqlite": (True,)})
+def counters_survive_the_savepoints_after_a_full_text_write(ctx, is_recent):
+    """A savepoint makes the table write its pending terms, which SQLite counts as an INSERT."""
+    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx) if is_recent else {})
+    c.ok("CREATE TABLE link(id, changed); CREATE VIRTUAL TABLE fts4 USING fts4(t);"
+         "CREATE VIRTUAL TABLE fts5 USING fts5(t)")
+    for path in "", "/parallel", "/read-committed":
+        for table in "fts4", "fts5":
+            for between in (), ("SAVEPOINT s",):
+                open_stream(c, None, path + "/v3").run(
+                    "BEGIN", "INSERT INTO %s(rowid, t) VALUES (5, 'a'), (6, 'b'), (7, 'c')" % table, *between,
+                    "INSERT INTO link VALUES (last_insert_rowid(), changes())", "COMMIT")
+                assert c.query("SELECT * FROM link").rows == [[7, 3]], (path, table, between)
+                c.ok("DELETE FROM link; DELETE FROM " + table)
 
 
 @scenario(shared=True)
