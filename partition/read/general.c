@@ -21,9 +21,7 @@
 #include "partition/read/table_size.h"
 
 #define VIEW_BEGIN "CREATE VIEW "
-#define VIEWS_SQL                                                                                                      \
-	"SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE '" VIEW_BEGIN "%' "                      \
-	"ORDER BY name COLLATE NOCASE"
+#define VIEWS_SQL  "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE '" VIEW_BEGIN "%'"
 #define MODULE_SQL "SELECT 1 FROM pragma_module_list WHERE name = %Q COLLATE NOCASE"
 
 struct general_view {
@@ -125,6 +123,14 @@ static bool is_table(const struct general *g, const char *name)
 
 /* ---- views */
 
+/* SQL cannot sort the views, because an extension may replace NOCASE. */
+static int compare_views(const void *left, const void *right)
+{
+	const struct general_view *a = left, *b = right;
+
+	return sqlite3_stricmp(a->name, b->name);
+}
+
 static enum query_code read_views(struct general *g)
 {
 	const struct buf *texts = &g->view_texts;
@@ -141,12 +147,9 @@ static enum query_code read_views(struct general *g)
 		g->views[g->view_count++] = (struct general_view){name, sql, VIEW_UNUSED};
 		at += strlen(name) + strlen(sql) + 2;
 	}
+	if (g->view_count > 0)
+		qsort(g->views, g->view_count, sizeof(*g->views), compare_views);
 	return QUERY_OK;
-}
-
-static int compare_view(const void *name, const void *view)
-{
-	return sqlite3_stricmp(name, ((const struct general_view *)view)->name);
 }
 
 void general_fini(struct general *g)
@@ -229,13 +232,14 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 				 struct remote_table **table)
 {
 	char *name = sql_token_name(t), listing[32];
+	const struct general_view key = {.name = name};
 	enum query_code code = QUERY_OK;
 	struct general_view *view;
 	const char *module = name;
 
 	if (name == NULL)
 		return query_error_set_memory(g->error);
-	view = g->view_count > 0 ? bsearch(name, g->views, g->view_count, sizeof(*view), compare_view) : NULL;
+	view = g->view_count > 0 ? bsearch(&key, g->views, g->view_count, sizeof(*view), compare_views) : NULL;
 	/* Under its own name, a listing such as sqlite_schema would be that of g->here. */
 	if (view == NULL && listings_named(name, false) != 0 &&
 	    (x->expects_table || (*t->start != '\'' && (g->reads_listing || strncasecmp(name, "sqlite_", 7) == 0)))) {

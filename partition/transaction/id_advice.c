@@ -146,7 +146,7 @@ static void warn(struct query_conn *c, const struct query_statement *text, struc
 {
 	struct query_error error = {0};
 
-	if (group_warn_of_ids(c, text, warning, &error) != QUERY_OK)
+	if (group_warn_of_keys(c, text, warning, &error) != QUERY_OK)
 		log_warn("cannot tell whether a request has partitioned a table: %s", error.message);
 }
 

@@ -75,9 +75,9 @@ bool group_find_former(struct query_conn *c, const char *table, const char *copy
 bool group_has_come_back(struct query_conn *c, const char *table, struct query_error *error);
 
 /* Extends a warning, which is empty at first, by each table that the text has partitioned by another column than
- * its id. c must see the text's effect. */
-enum query_code group_warn_of_ids(struct query_conn *c, const struct query_statement *text, struct buf *warning,
-				  struct query_error *error);
+ * its id, or by one whose collation an extension replaces. c must see the text's effect. */
+enum query_code group_warn_of_keys(struct query_conn *c, const struct query_statement *text, struct buf *warning,
+				   struct query_error *error);
 
 /* Whether sqlite_sequence may have a counter for this table. It does nothing while *error is set. */
 bool group_may_autoincrement(struct query_conn *c, const char *table, struct query_error *error);

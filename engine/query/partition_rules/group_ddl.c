@@ -175,12 +175,36 @@ enum query_code group_alter(struct query_conn *c, const char *sql, struct query_
 }
 
 /* A program that supplies its own ids would otherwise learn of the rule only at its first INSERT. */
-enum query_code group_warn_of_ids(struct query_conn *c, const struct query_statement *text, struct buf *warning,
-				  struct query_error *error)
+static void warn_of_id(const struct catalog_table *t, struct buf *warning)
 {
 	static const char advice[] =
 	    "an INSERT that supplies an id which is not the partition key will be refused; omit "
 	    "these columns, or partition by them: ";
+
+	if (t->id == NULL || t->id_cid == t->key_cid)
+		return;
+	if (warning->len > 0 && warning->data[warning->len - 1] != '.')
+		buf_puts(warning, ", ");
+	else
+		buf_printf(warning, "%s%s", warning->len > 0 ? " " : "", advice);
+	buf_printf(warning, "%s.%s", t->name, t->id);
+}
+
+/* The hash of a key unites only the values that SQLite's own collations treat as equal. */
+static void warn_of_collation(struct query_conn *c, const struct catalog_table *t, struct buf *warning)
+{
+	if (t->key != NULL &&
+	    extensions_replace_collation(c->options.extensions, sql_column_collation(c->db, "main", t->name, t->key)))
+		buf_printf(
+		    warning,
+		    "%san extension replaces the collation of %s.%s, so equal keys can be in different partitions, "
+		    "where UNIQUE does not see them; use BINARY.",
+		    warning->len > 0 ? "; " : "", t->name, t->key);
+}
+
+enum query_code group_warn_of_keys(struct query_conn *c, const struct query_statement *text, struct buf *warning,
+				   struct query_error *error)
+{
 	const char *end = text->sql + text->sql_len;
 
 	if (strcasestr(text->sql, "PARTITION") == NULL) /* This is much faster than finding the statements. */
@@ -198,8 +222,10 @@ enum query_code group_warn_of_ids(struct query_conn *c, const struct query_state
 		if ((name = sql_token_name(&a.table)) == NULL)
 			return query_error_set_memory(error);
 		t = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
-		if (t != NULL && t->id != NULL && t->id_cid != t->key_cid)
-			buf_printf(warning, "%s%s.%s", warning->len > 0 ? ", " : advice, t->name, t->id);
+		if (t != NULL) {
+			warn_of_collation(c, t, warning);
+			warn_of_id(t, warning);
+		}
 		sqlite3_free(name);
 	}
 	return QUERY_OK;

@@ -85,3 +85,5 @@ def a_group_tells_accented_names_apart(ctx):
         assert g.query("SELECT count(*) FROM %sv a JOIN éa b ON a.k < b.k + 1" % table).rows == [[1]]
     twin = g.query("CREATE TABLE Éa(k INT PRIMARY KEY); ALTER TABLE Éa COPY TO ALL PARTITIONS")
     assert '"éa"' in twin.must_fail(403, "FORBIDDEN")["message"]
+    warning = g.ok("CREATE TABLE u(id INTEGER PRIMARY KEY, k TEXT COLLATE NOCASE); ALTER TABLE u PARTITION BY (k)")
+    assert "the collation of u.k," in warning["warning"] and warning["warning"].endswith("partition by them: u.id")
