@@ -65,6 +65,7 @@ struct index_build {
 		atomic_bool done; /* the first row is there; then the writer's thread may use what follows */
 		sqlite3 *reader;
 		sqlite3_stmt *rows;
+		bool has_read_clock;
 		int rc; /* of the last sqlite3_step(rows), or what failed before */
 	} sort;
 };
@@ -174,8 +175,10 @@ static void sort(void *arg)
 	b->sort.rc = sqlite3_exec(b->sort.reader, SORT_CACHE, NULL, NULL, NULL);
 	if (b->sort.rc == SQLITE_OK)
 		b->sort.rc = sql_open_cached(b->sort.reader, &b->sort.rows, b->texts.sorted).rc;
+	store_stop_clock(clock_wall_us());
 	if (b->sort.rc == SQLITE_OK)
 		b->sort.rc = sqlite3_step(b->sort.rows);
+	b->sort.has_read_clock = store_stopped_clock_was_read();
 	atomic_store(&b->sort.done, true);
 	b->options.wake(b->options.arg);
 }
@@ -327,7 +330,12 @@ static enum db_err run_slice(struct index_build *b,
 		return err;
 	if (sql_exec(b->db, "BEGIN IMMEDIATE") != SQLITE_OK)
 		return failed(b->db, "an index cannot be written", em);
+	store_stop_clock(clock_wall_us());
 	err = work(b, clock_mono_us() + slice_us, em);
+	/* SQLite allows that in our SELECTs, but not in an index. */
+	if (err == DB_OK && before != PHASE_CLEARING && (b->sort.has_read_clock || store_stopped_clock_was_read()))
+		err = errmsg_set(em, DB_INVALID, "its condition depends on the current time");
+	store_stop_clock(0);
 	if (err == DB_OK && sql_exec(b->db, "COMMIT") != SQLITE_OK) {
 		err = store_last_error(b->options.store, em);
 		if (err == DB_OK)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/sql/affinity.h"
+#include "common/sql/call_walk.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/table.h"
@@ -68,6 +69,34 @@ static bool take_verb(struct sql_lexer *l, bool *unique)
 	return strcmp(head.schema, "main") == 0;
 }
 
+static bool is_date_function(const struct sql_token *name)
+{
+	static const char *const names[] = {"date", "datetime", "julianday", "strftime", "time", "unixepoch"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (sql_token_is_named(name, names[i]))
+			return true;
+	return false;
+}
+
+/* SQLite refuses such a call in an index as soon as a row reaches it, but allows it in the build's SELECTs. */
+static bool may_use_time_zone(struct sql_lexer condition)
+{
+	struct call_walk calls = call_walk_of(condition);
+
+	for (struct sql_token name, t; call_walk_next(&calls, &name);) {
+		struct sql_lexer rest = calls.rest, arguments;
+
+		if (!is_date_function(&name) || !sql_take_inside(&rest, &arguments))
+			continue;
+		while (sql_token_next(&arguments, &t))
+			if (sql_token_is_literal(&t) &&
+			    (sql_token_is_named(&t, "localtime") || sql_token_is_named(&t, "utc")))
+				return true;
+	}
+	return false;
+}
+
 /* Takes the condition of a partial index, which follows the columns. */
 static void take_condition(struct index_texts *t, struct sql_lexer l)
 {
@@ -110,7 +139,7 @@ bool index_texts_parse(struct index_texts *t, sqlite3 *db, const char *sql, size
 		return false;
 	name = l.p;
 	l.end = end = sql_statement_end(sql_skip_blank(sql, end), end);
-	if (!take_columns(t, &l, t->result.name))
+	if (!take_columns(t, &l, t->result.name) || may_use_time_zone(l))
 		return false;
 	verb = t->unique ? "CREATE UNIQUE INDEX" : "CREATE INDEX";
 	take_condition(t, l);

@@ -44,7 +44,7 @@ struct index_texts {
 	char *violation; /* what SQLite says when two rows have the same key */
 };
 
-/* Takes the client's statement apart. False: it makes no index, SQLite would refuse it, or no memory. */
+/* Takes the client's statement apart. False: it makes no index, SQLite may refuse it, or no memory. */
 bool index_texts_parse(struct index_texts *t, sqlite3 *db, const char *sql, size_t len);
 /* The same for DROP INDEX; result makes an unfinished index of it. False also if its entries could not be removed one
  * by one. */

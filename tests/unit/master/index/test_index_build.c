@@ -633,6 +633,41 @@ UNIT_TEST(a_skip_or_a_later_write_leaves_an_index_unverified)
 	}
 }
 
+/* The verification would find these too, but a busy master skips it. */
+UNIT_TEST(a_condition_that_sqlite_forbids_ends_the_build_before_its_verification)
+{
+	static const char *const by_clock[] = {"create index i on t(a) where c = 'open' and b > datetime('now')",
+					       "create index i on t(id) where id < 5 or c = 'open' and unixepoch()",
+					       "create index i on t(a) where c = 'open' and date(b)"};
+	static const char *const by_zone[] = {"create index i on t(a) where c = 'open' and date(d, 'LocalTime')",
+					      "create index i on t(a) where abs(strftime('%s', max(d, 0), ('utc')))"};
+	static const char opens[] = "update t set b = 'now', c = 'open' where id = 790";
+	struct index_build *b;
+	struct rig r;
+
+	for (size_t i = 0; i < 2 * sizeof(by_clock) / sizeof(by_clock[0]); i++) {
+		rig_init(&r, 1);
+		fill(&r);
+		if (i % 2 == 0)
+			write_ok(&r, opens);
+		b = begin_and_read(&r, by_clock[i / 2]);
+		if (i % 2 == 1)
+			write_ok(&r, opens);
+		UNIT_EQ(step_until(&r, b, index_build_is_verifying), DB_INVALID);
+		index_build_free(b);
+		rig_close(&r);
+	}
+	rig_init(&r, 1);
+	fill(&r);
+	for (size_t i = 0; i < sizeof(by_zone) / sizeof(by_zone[0]); i++) {
+		UNIT_EQ(index_build_begin(&b, &r.options, by_zone[i], strlen(by_zone[i]), &(struct errmsg){0}),
+			DB_NOTFOUND);
+		index_build_free(b);
+	}
+	finish_and_check(&r, begin_and_read(&r, "create index i on t(a) where date(d) or coalesce(b, 'utc') = 'now'"));
+	rig_close(&r);
+}
+
 /* ---- trials */
 
 #define CHANGE_ROWS                                                                                                    \
