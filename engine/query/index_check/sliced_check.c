@@ -4,6 +4,9 @@
  * The slices first walk the table, and look up each row's entry. Then they walk the index, and look up each entry's
  * row. Writes between the slices hide no fault, because SQLite moves neither a row that lacks its entry nor an entry
  * that lacks its row.
+ *
+ * New keys are often the largest, and may be added faster than they are checked. So a walk goes towards smaller values:
+ * backwards, unless the b-tree has a descending column.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -19,9 +22,9 @@ struct slice {
 	struct check_run *run;
 	const struct tree *tree;
 	struct buf select;     /* the tree's columns, and then the fault or NULL; it has no WHERE clause */
-	sqlite3_stmt *follows; /* whether an entry sorts after another one; NULL for rows */
+	sqlite3_stmt *follows; /* whether the walk must meet an entry after another one; NULL for rows */
 	unsigned count;
-	bool is_full, is_utf16;
+	bool is_backwards, is_full, is_utf16;
 };
 
 void slice_position_forget_last(struct slice_position *p)
@@ -31,6 +34,20 @@ void slice_position_forget_last(struct slice_position *p)
 	free(p->last);
 	p->last = NULL;
 	p->last_count = 0;
+}
+
+static bool has_descending_column(const struct tree *t)
+{
+	for (size_t i = 0; i < t->count; i++)
+		if (t->columns[i].is_descending)
+			return true;
+	return false;
+}
+
+/* Whether the walk meets the larger values of a column first. */
+static bool descends(const struct slice *s, size_t column)
+{
+	return s->tree->columns[column].is_descending != s->is_backwards;
 }
 
 /* ---- the SQL */
@@ -85,10 +102,8 @@ static int prepare_follows(struct slice *s)
 
 	sqlite3_str_appendall(sql, "SELECT CASE");
 	for (int i = 0; i < count; i++) {
-		const struct tree_column *c = &s->tree->columns[i];
-		const char *collate = strchr(c->value, ' ');
-		const int lower = i + 1 + (c->is_descending ? count : 0),
-			  higher = i + 1 + (c->is_descending ? 0 : count);
+		const char *collate = strchr(s->tree->columns[i].value, ' ');
+		const int lower = i + 1 + (descends(s, i) ? count : 0), higher = i + 1 + (descends(s, i) ? 0 : count);
 
 		sqlite3_str_appendf(sql, " WHEN ?%d IS NOT ?%d%s THEN ?%d IS NULL OR ?%d < ?%d%s", lower, higher,
 				    collate, lower, lower, higher, collate);
@@ -172,8 +187,7 @@ static struct sql_cursor open_range(const struct slice *s, size_t level, const c
 	if (test != NULL)
 		buf_printf(&sql, " AND %s %s", c[level].value, test);
 	for (size_t i = level; i < s->tree->count; i++)
-		buf_printf(&sql, "%s%s%s", i == level ? " ORDER BY " : ", ", c[i].value,
-			   c[i].is_descending ? " DESC" : "");
+		buf_printf(&sql, "%s%s%s", i == level ? " ORDER BY " : ", ", c[i].value, descends(s, i) ? " DESC" : "");
 	if (!sql.failed && !s->select.failed)
 		q = sql_open(s->run->db, "%.*s WHERE 1%.*s", (int)s->select.len, s->select.data, (int)sql.len,
 			     sql.data);
@@ -205,7 +219,7 @@ static int walk_level(struct slice *s, size_t level)
 	const bool is_null = sqlite3_value_type(s->run->position.last[level]) == SQLITE_NULL;
 	int rc;
 
-	if (!s->tree->columns[level].is_descending)
+	if (!descends(s, level))
 		return walk_range(s, level, is_null ? ">= -9e999" : "> ?");
 	if (is_null)
 		return SQLITE_OK;
@@ -269,6 +283,7 @@ int sliced_check_step(struct check_run *r)
 					     .row_columns = shape->rows.count};
 	}
 	s.tree = p->is_in_entries ? &shape->entries : &shape->rows;
+	s.is_backwards = !has_descending_column(s.tree);
 	if ((rc = run_slice(&s)) != SQLITE_OK || s.is_full)
 		return rc;
 	if (p->is_in_entries)

@@ -239,6 +239,23 @@ UNIT_TEST(a_check_ends_beside_writes_and_changes_of_the_schema)
 	fixture_close(&r.f);
 }
 
+UNIT_TEST(a_check_ends_although_rows_are_appended_faster)
+{
+	static const char *const growing[] = {
+	    "create table t(k integer primary key, a, b); create index i on t(a, k)",
+	    "create table t(k integer primary key, a, b); create index i on t(a, k desc)",
+	    "create table t(k primary key, a, b) without rowid; create index i on t(a)"};
+	struct rig r;
+
+	for (size_t i = 0; i < sizeof(growing) / sizeof(growing[0]); i++) {
+		rig_init(&r, growing[i], 40);
+		r.meanwhile = "insert into t(k) select k + 40 from t order by k desc limit 40";
+		r.polls_max = 5000;
+		expect(&r, "i", SLICED, INDEX_INTACT);
+		fixture_close(&r.f);
+	}
+}
+
 UNIT_TEST(a_check_that_has_not_finished_says_so)
 {
 	struct rig r;
