@@ -18,6 +18,7 @@ static enum instruction_kind kind_of(const char *opcode)
 	    {"Gosub", INSTRUCTION_CALL},         {"Return", INSTRUCTION_RETURN},   {"OpenRead", INSTRUCTION_OPEN},
 	    {"Rewind", INSTRUCTION_REWIND},      {"Last", INSTRUCTION_REWIND},     {"DecrJumpZero", INSTRUCTION_LIMIT},
 	    {"OffsetLimit", INSTRUCTION_OFFSET}, {"Integer", INSTRUCTION_INTEGER}, {"Variable", INSTRUCTION_VARIABLE},
+	    {"Rowid", INSTRUCTION_ROWID},
 	};
 
 	for (size_t i = 0; opcode != NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++)
@@ -131,5 +132,13 @@ bool bytecode_scans_all(const struct bytecode *b, size_t at)
 	for (size_t i = at; i < b->count; i++)
 		if (b->all[i].kind == INSTRUCTION_REWIND && b->all[i].p1 == b->all[at].p1)
 			return bytecode_page_rows(b, i + 1) == 0;
+	return false;
+}
+
+bool bytecode_reads_rowid(const struct bytecode *b, size_t at)
+{
+	for (size_t i = at; i < b->count; i++)
+		if (b->all[i].kind == INSTRUCTION_ROWID && b->all[i].p1 == b->all[at].p1)
+			return true;
 	return false;
 }

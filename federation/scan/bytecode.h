@@ -22,6 +22,7 @@ enum instruction_kind {
 	INSTRUCTION_OFFSET,   /* adds the OFFSET in register p3 to the LIMIT in register p1 */
 	INSTRUCTION_INTEGER,  /* sets register p2 to p1 */
 	INSTRUCTION_VARIABLE, /* sets register p2 to parameter p1 */
+	INSTRUCTION_ROWID,    /* reads the rowid of cursor p1 */
 };
 
 struct instruction {
@@ -45,5 +46,7 @@ bool bytecode_repeats(const struct bytecode *b, size_t at);
 uint64_t bytecode_page_rows(const struct bytecode *b, size_t at);
 /* Whether the cursor that this INSTRUCTION_OPEN opens reads its whole b-tree. */
 bool bytecode_scans_all(const struct bytecode *b, size_t at);
+/* Whether the program reads the rowids of this INSTRUCTION_SCAN. */
+bool bytecode_reads_rowid(const struct bytecode *b, size_t at);
 
 #endif

@@ -63,6 +63,14 @@ static inline void remote_scan_stop_at_miss(struct remote_scan *scan)
 	scan->query->missed = scan->query->abort = true;
 }
 
+/* Whether its rowids are positions that count from the start of each request, and SQLite may compare those of several
+ * requests. It does if it merges a sorted source into a join. Other traits prevent that; see pushdown/row_order.h. */
+static inline bool remote_scan_may_mix_positions(const struct remote_scan *scan)
+{
+	return scan->shape.keeps_order && !scan->shape.counts_all_rows && scan->in_loop &&
+	       scan->shape.schema->row_traits == ROWS_SORTED;
+}
+
 /* Whether it has needed a request for each of many lists, so that new plans look up each value of an IN as a key. */
 bool remote_scan_splits_lists(const struct remote_scan *scan);
 

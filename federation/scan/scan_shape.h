@@ -34,7 +34,8 @@ struct remote_shape {
 	size_t condition_count; /* each has a value, in the order of SQLite's arguments */
 	struct remote_order *orders;
 	size_t order_count;
-	bool keeps_order; /* of a sorted view or subquery, in which REMOTE_ROWID is a row's position */
+	bool keeps_order;     /* of a sorted view or subquery, in which REMOTE_ROWID is a row's position */
+	bool counts_all_rows; /* for those positions, so that they can be compared across requests; see scan_study.c */
 	bool distinct;
 	int limit, offset;   /* which argument; -1: none */
 	bool other_encoding; /* the other node keeps texts in another one than this node's database */

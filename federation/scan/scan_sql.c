@@ -132,6 +132,12 @@ static const char *put_filter(struct buf *sql, const struct remote_schema *schem
 	return " AND ";
 }
 
+/* Opens a subquery that adds the position of each row. */
+static void begin_numbered_rows(struct buf *sql, const struct remote_schema *schema)
+{
+	buf_printf(sql, "(SELECT *," ROW_NUMBER " AS " POSITION " FROM %s AS t", schema->from);
+}
+
 static void put_orders(struct buf *sql, const struct remote_shape *shape)
 {
 	for (size_t i = 0; i < shape->order_count; i++) {
@@ -149,8 +155,16 @@ static void put_select(struct buf *sql, struct buf *params, const struct remote_
 	const char *before;
 
 	buf_puts(sql, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
-	put_columns(sql, shape, ROW_NUMBER);
-	buf_printf(sql, " FROM %s AS t", shape->schema->from);
+	put_columns(sql, shape, shape->counts_all_rows ? "t." POSITION : ROW_NUMBER);
+	buf_puts(sql, " FROM ");
+	if (shape->counts_all_rows) {
+		begin_numbered_rows(sql, shape->schema);
+		put_filter(sql, shape->schema);
+		buf_put_u8(sql, ')');
+	} else {
+		buf_puts(sql, shape->schema->from);
+	}
+	buf_puts(sql, " AS t");
 	before = put_filter(sql, shape->schema);
 	for (size_t i = 0; i < shape->condition_count; i++) {
 		const struct remote_condition *c = &shape->conditions[i];
@@ -442,12 +456,12 @@ static void put_numbered_rows(struct key_batch *b)
 {
 	const char *before;
 
-	buf_printf(&b->sql, "(SELECT *," ROW_NUMBER " AS " POSITION " FROM %s AS t", b->shape->schema->from);
+	begin_numbered_rows(&b->sql, b->shape->schema);
 	before = put_filter(&b->sql, b->shape->schema); /* Its numbered parameters must precede any plain one. */
 	for (size_t i = 0, n = 0; i < b->shape->condition_count; n += varies(b, i++)) {
 		struct remote_condition c = b->shape->conditions[i];
 
-		if (c.is_in || c.op != SQLITE_INDEX_CONSTRAINT_EQ)
+		if (c.is_in || c.op != SQLITE_INDEX_CONSTRAINT_EQ || b->shape->counts_all_rows)
 			continue;
 		c.is_in = varies(b, i);
 		buf_puts(&b->sql, before);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "federation/scan/bytecode.h"
+#include "federation/scan/key_store.h"
 #include "federation/scan/scan.h"
 
 static void note_root(struct remote_query *q, const struct bytecode *p, size_t at)
@@ -18,6 +19,15 @@ static bool is_used_often(const struct remote_scan *scan)
 {
 	return scan->query->keeps_rows && scan->uses > REMOTE_BATCH_MIN &&
 	       remote_shape_key_width(&scan->shape) == scan->shape.condition_count;
+}
+
+/* The remote must then sort the whole source for each request, so that is done only if SQLite needs it. */
+static void note_positions(struct remote_scan *scan, const struct bytecode *p, size_t at)
+{
+	const bool has_rows = !TAILQ_EMPTY(&scan->results) || (scan->keys != NULL && scan->keys->fetched > 0);
+
+	if (remote_scan_may_mix_positions(scan) && !has_rows && bytecode_reads_rowid(p, at))
+		scan->shape.counts_all_rows = true;
 }
 
 static void note_use(struct remote_scan *scan, const struct bytecode *p, size_t at)
@@ -46,6 +56,7 @@ static void judge(struct remote_query *q, const struct bytecode *p, bool is_repe
 		q->scan_uses++;
 		if (!is_repeated || !scan->chosen || (!scan->in_loop && bytecode_repeats(p, i)))
 			note_use(scan, p, i);
+		note_positions(scan, p, i);
 	}
 }
 

@@ -424,7 +424,8 @@ static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 		*rowid = c->row->hash;
 		return SQLITE_OK;
 	}
-	if (values != NULL && at >= 0 && values[at].type == QUERY_INTEGER) {
+	if (values != NULL && at >= 0 && values[at].type == QUERY_INTEGER &&
+	    (!remote_scan_may_mix_positions(c->scan) || q->mode == REMOTE_REPLAYING)) {
 		*rowid = values[at].integer;
 		return SQLITE_OK;
 	}

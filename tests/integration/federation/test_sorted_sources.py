@@ -135,6 +135,14 @@ def a_search_of_a_sorted_source_fetches_its_matches(ctx):
 
 
 @scenario(start=False)
+def a_window_sees_one_order_across_requests(ctx):
+    d = Compared(ctx, ITEM + NUMBERS % 600 + "INSERT INTO item(name) SELECT 'd' FROM n;", PRICE + prices(1500, 750))
+    for join, rows in (("s.item = item.id", 1206), ("s.item IN (item.id, item.id + 3) AND item.id < 4", 12)):
+        d.check("SELECT cents, row_number() OVER () FROM item CROSS JOIN (%s) s ON %s" % (SOURCES["computed"], join),
+                None, rows)
+
+
+@scenario(start=False)
 def a_list_of_row_values_keeps_the_order(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     for name, reader in itertools.product(("recent", "computed", "grouped", "limited"), (
