@@ -286,6 +286,16 @@ static enum order_use use_as_cte(struct pushdown *p, unsigned traits, const stru
 	return most;
 }
 
+/* The parenthesis around a subquery, or around the compound of which it is an operand. */
+static size_t find_parenthesis(const struct select_form *all, size_t i)
+{
+	for (ptrdiff_t depth = 0; i > 0 && depth >= 0;) {
+		i--;
+		depth += select_is_mark(all, i, ')') - select_is_mark(all, i, '(');
+	}
+	return i;
+}
+
 enum order_use order_use_find(struct pushdown *p, unsigned traits, struct sql_lexer statement, const char *at)
 {
 	enum order_use use = ORDER_IN_PLAN;
@@ -294,7 +304,8 @@ enum order_use order_use_find(struct pushdown *p, unsigned traits, struct sql_le
 	if (++p->order_checks <= CHECKS_MAX && select_form_read_tokens(&all, statement)) {
 		size_t i = select_token_at(&all, at);
 
-		i -= select_subquery_at(&all, i - 1);
+		if (sql_begins_select((struct sql_lexer){at, statement.end}))
+			i = find_parenthesis(&all, i);
 		if (sql_token_is_any(select_token(&all, i - 1), "AS MATERIALIZED"))
 			use = use_as_cte(p, traits, &all, i);
 		else

@@ -16,7 +16,7 @@ enum order_use {
 	ORDER_IN_PLAN, /* also in the order of a join; or it is unknown */
 };
 
-/* `at` is where a table's name, or the SELECT of a subquery or a CTE, begins in the statement. */
+/* `at` is where a table's name, a subquery, a CTE's SELECT or an operand of those begins in the statement. */
 enum order_use order_use_find(struct pushdown *p, unsigned traits, struct sql_lexer statement, const char *at);
 
 #endif

@@ -152,6 +152,16 @@ def a_list_of_row_values_keeps_the_order(ctx):
 
 
 @scenario(start=False)
+def any_operand_of_a_compound_keeps_its_order(ctx):
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4))
+    for first, reader in itertools.product(("SELECT id AS item, 0 AS cents FROM item WHERE id > 2 ",
+                                            "WITH z AS (SELECT 0) SELECT count(*) AS item, 0 AS cents FROM item "), (
+            "SELECT (SELECT cents FROM ({}) s WHERE s.item = item.id) FROM item",
+            "WITH s AS ({}) UPDATE item SET latest = (SELECT cents FROM s WHERE s.item = item.id) RETURNING latest")):
+        d.check(reader.format(first + "UNION ALL SELECT item, abs(cents) FROM ~recent"))
+
+
+@scenario(start=False)
 def a_single_key_follows_the_parameters_of_a_filter(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     d.check("UPDATE item SET latest = (SELECT cents FROM ~recent s WHERE s.item = item.id AND abs(cents) > ? "
