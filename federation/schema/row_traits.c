@@ -13,6 +13,7 @@ struct level {
 	unsigned clauses; /* STOP_AT() of all so far */
 	unsigned sources; /* the traits of its tables */
 	bool has_join, is_materialized;
+	bool has_distinct_or_window;
 };
 
 static unsigned traits_of(const struct level *at)
@@ -24,6 +25,9 @@ static unsigned traits_of(const struct level *at)
 		traits &= ROWS_RANDOM;
 	if (at->has_join) /* SQLite then plans a subquery with a LIMIT by itself, whatever the scan. */
 		traits &= ~(unsigned)ROWS_LIMITED;
+	/* SQLite may not merge such a SELECT into a join, so its tables keep their ORDER BY there. */
+	if ((traits & ROWS_SORTED) && (at->has_distinct_or_window || (at->clauses & STOP_AT(CLAUSE_COMPOUND))))
+		traits |= ROWS_ALWAYS_SORTED;
 	if (at->clauses & STOP_AT(CLAUSE_ORDER))
 		traits |= ROWS_SORTED;
 	if (at->clauses & STOP_AT(CLAUSE_LIMIT))
@@ -61,6 +65,7 @@ static unsigned read_level(struct row_traits_reader *r, struct sql_lexer *text, 
 			at.sources |= r->of_table(r, &t) & kept;
 		}
 		at.is_materialized |= at.clause == CLAUSE_WITH && sql_token_is_any(&t, "MATERIALIZED RECURSIVE");
+		at.has_distinct_or_window |= at.clause == CLAUSE_SELECT && sql_token_is_any(&t, "DISTINCT OVER");
 		at.has_join |= is_join(&at, &t);
 		expects_table = next == CLAUSE_FROM || is_join(&at, &t);
 	}

@@ -162,6 +162,16 @@ def any_operand_of_a_compound_keeps_its_order(ctx):
 
 
 @scenario(start=False)
+def an_unmerged_view_keeps_the_order_of_its_table(ctx):
+    views = {"once": "SELECT DISTINCT item, cents FROM recent",
+             "more": "SELECT item, abs(cents) AS cents FROM recent UNION ALL SELECT 9, 9",
+             "ranked": "SELECT item, cents, row_number() OVER () FROM recent"}
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4) + "".join("CREATE VIEW %s AS %s;" % view for view in views.items()))
+    for name in views:
+        d.check("INSERT INTO copy(cents) SELECT cents FROM ~%s s JOIN item ON id = s.item RETURNING id, cents" % name)
+
+
+@scenario(start=False)
 def a_single_key_follows_the_parameters_of_a_filter(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     d.check("UPDATE item SET latest = (SELECT cents FROM ~recent s WHERE s.item = item.id AND abs(cents) > ? "
