@@ -87,6 +87,8 @@ static double rows_of(const struct remote_schema *schema)
 {
 	const uint64_t known = atomic_load(&schema->rows);
 
+	if (schema->row_limit > 0 && schema->row_limit < ROWS_UNKNOWN)
+		return (double)schema->row_limit;
 	return known == UINT64_MAX ? ROWS_UNKNOWN : (double)MIN(MAX(known, 1), ROWS_MAX);
 }
 

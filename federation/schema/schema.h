@@ -57,6 +57,7 @@ struct remote_schema {
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
 	unsigned row_traits; /* of another cluster's view, or of a subquery in FROM */
+	uint64_t row_limit;  /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */

@@ -7,6 +7,7 @@
 #include "common/sql/json_tables.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "common/sql/outline.h"
 #include "common/sql/table.h"
 #include "engine/query/authorizer.h"
 #include "engine/query/schema_conn.h"
@@ -205,20 +206,41 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 	return true;
 }
 
-static unsigned traits_of_view(struct row_traits_reader *r, const struct sql_token *wanted)
+static bool find_view(const struct buf *views, const struct sql_token *wanted, struct sql_lexer *text)
+{
+	for (size_t at = 0; !views->failed && at < views->len;) {
+		const char *name = (const char *)views->data + at, *sql = name + strlen(name) + 1;
+
+		*text = (struct sql_lexer){sql, sql + strlen(sql)};
+		if (sql_token_is_named(wanted, name))
+			return true;
+		at += strlen(name) + strlen(sql) + 2;
+	}
+	return false;
+}
+
+static unsigned traits_of_view(struct row_traits_reader *r, const struct sql_token *name)
 {
 	const struct buf *views = r->arg;
+	struct sql_lexer text;
 
 	if (views->failed)
 		return ROWS_ANY_TRAIT;
-	for (size_t at = 0; at < views->len;) {
-		const char *name = (const char *)views->data + at, *sql = name + strlen(name) + 1;
+	return find_view(views, name, &text) ? row_traits_read(r, text) : 0;
+}
 
-		if (sql_token_is_named(wanted, name))
-			return row_traits_read(r, (struct sql_lexer){sql, sql + strlen(sql)});
-		at += strlen(name) + strlen(sql) + 2;
-	}
-	return 0;
+/* 0: the source is no view, or has no plain number as its LIMIT. */
+static uint64_t limit_of_view(const struct buf *views, struct sql_lexer source)
+{
+	struct sql_token t = sql_take_qualified(&source, &(struct sql_token){0});
+	struct sql_lexer text;
+
+	if (!find_view(views, &t, &text))
+		return 0;
+	sql_take_until(&text, STOP_AT(CLAUSE_LIMIT));
+	if (!sql_take_keyword(&text, "LIMIT") || (t = sql_token_take(&text)).kind != SQL_TOKEN_NUMBER)
+		return 0;
+	return clause_is_empty(text) || sql_comes_next(text, "OFFSET") ? strtoull(t.start, NULL, 10) : 0;
 }
 
 /* ---- how columns compare */
@@ -294,8 +316,10 @@ void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 	struct row_traits_reader reader = {.of_table = traits_of_view, .arg = &s->views};
 	const struct sql_lexer source = {schema->source, strchr(schema->source, '\0')};
 
-	if (*source.p != '(') /* The traits of a subquery matter only in some places. */
+	if (*source.p != '(') { /* The traits of a subquery matter only in some places. */
 		schema->row_traits = row_traits_read(&reader, source);
+		schema->row_limit = limit_of_view(&s->views, source);
+	}
 	end_table(s);
 	note_collations(s, schema->source, strlen(schema->source));
 	if (!judge_types(s, schema))

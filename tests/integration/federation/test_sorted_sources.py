@@ -183,6 +183,7 @@ def a_small_limit_gets_no_automatic_index(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     d.check("WITH top AS (SELECT item, cents FROM ~price ORDER BY item, cents DESC LIMIT 2) "
             "SELECT (SELECT cents FROM top WHERE top.item = item.id) FROM item")
+    d.check("SELECT group_concat(cents) FROM ~limited s JOIN item ON s.item = length(name)")
 
 
 @scenario(start=False)
