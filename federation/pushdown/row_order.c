@@ -10,8 +10,15 @@
 static unsigned traits_of_table(struct row_traits_reader *r, const struct sql_token *name)
 {
 	const struct named_table *table = part_find_table(r->arg, name);
+	unsigned traits = 0;
+	char *view;
 
-	return table != NULL ? table->schema->row_traits : 0;
+	if (table != NULL)
+		return table->schema->row_traits;
+	if ((view = part_read_local_view(r->arg, name)) != NULL)
+		traits = row_traits_read(r, (struct sql_lexer){view, view + strlen(view)});
+	sqlite3_free(view);
+	return traits;
 }
 
 struct row_traits_reader row_order_reader(struct pushdown *p)

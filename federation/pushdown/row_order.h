@@ -10,7 +10,7 @@
 
 #include "federation/pushdown/part.h"
 
-struct row_traits_reader row_order_reader(struct pushdown *p);                /* which knows the remote views */
+struct row_traits_reader row_order_reader(struct pushdown *p);                /* which knows the views */
 bool row_order_is_aggregated(struct pushdown *p, struct sql_lexer statement); /* see struct remote_traits */
 /* Sets up the table for one use, and returns whether that needs row_order_put_from(). See order_use_find() for `at`. */
 bool row_order_keep(struct pushdown *p, struct remote_table *table, struct sql_lexer statement, const char *at);

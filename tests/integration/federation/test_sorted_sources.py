@@ -143,6 +143,13 @@ def a_window_sees_one_order_across_requests(ctx):
 
 
 @scenario(start=False)
+def a_local_view_stays_before_a_small_remote_table(ctx):
+    d = Compared(ctx, PRICE + prices(20, 4), ITEM)
+    for view in "recent", "of_view", "grouped":
+        d.check("SELECT group_concat(cents) FROM %s s JOIN ~item ON id = s.item GROUP BY id" % view)
+
+
+@scenario(start=False)
 def a_list_of_row_values_keeps_the_order(ctx):
     d = Compared(ctx, ITEM, PRICE + prices(20, 4))
     for name, reader in itertools.product(("recent", "computed", "grouped", "limited"), (
