@@ -102,6 +102,16 @@ static bool is_grouped(const struct select_scope *s, struct token_range expressi
 	return false;
 }
 
+/* In an expression, a column takes precedence over an alias. The aliased expression is examined as a result column. */
+static bool is_alias(const struct select_scope *s, struct token_range name)
+{
+	struct column_ref ref;
+
+	return name.from >= s->f.clauses[CLAUSE_SELECT].to && name.to == name.from + 1 &&
+	       !scope_find_column(s, NULL, select_token(&s->f, name.from), &ref) && ref.table == s->f.table_count &&
+	       resolve(s, name).from != name.from;
+}
+
 static bool may_have_bare_column(const struct select_scope *s, struct token_range r)
 {
 	const struct select_form *f = &s->f;
@@ -116,7 +126,7 @@ static bool may_have_bare_column(const struct select_scope *s, struct token_rang
 			name.to = skip_call(f, name.from);
 		else if ((select_may_be_column(t) || name.to > name.from + 1) && !sql_token_is_any(t, KEYWORDS) &&
 			 !select_is_word(f, name.from - 1, "AS") && !select_is_mark(f, name.to, '(') &&
-			 !is_grouped(s, name))
+			 !is_grouped(s, name) && !is_alias(s, name))
 			return true;
 	}
 	return select_is_mark(f, r.to - 1, '*');

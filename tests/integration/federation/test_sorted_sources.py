@@ -102,6 +102,8 @@ def a_sorted_source_keeps_its_keys(ctx):
     d.check("SELECT name, sum(cents) AS n FROM item JOIN ~recent s ON s.item = item.id GROUP BY item.id "
             "ORDER BY n DESC", None, 9, 1)
     d.check("SELECT upper(name), avg(cents) FROM item LEFT JOIN ~recent s ON s.item = item.id GROUP BY 1", None, 9, 1)
+    d.check("SELECT name, sum(cents) AS n FROM item JOIN ~recent s ON s.item = item.id GROUP BY item.id "
+            "HAVING n > 1 ORDER BY -n", None, 9, 1)
     d.check("SELECT DISTINCT name FROM item LEFT JOIN ~recent s ON s.item = item.id ORDER BY 1", None, 9, 1)
     for view in "recent", "grouped":
         d.check("SELECT group_concat(cents) FROM ~%s s LEFT JOIN item ON id = s.item WHERE s.item = ?" % view,
