@@ -2,6 +2,7 @@
 #include "federation/scan/scan_study.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "federation/scan/bytecode.h"
 #include "federation/scan/key_store.h"
@@ -75,7 +76,9 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 	if (sql == NULL || sqlite3_stmt_isexplain(s->stmt) != 0)
 		return QUERY_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
+	distinct_switch_begin(&c->authorizer.distinct, sql, sql + strlen(sql)); /* as for the statement itself */
 	explain = sql_open(c->db, "EXPLAIN %s", sql);
+	distinct_switch_end(&c->authorizer.distinct);
 	while (ok && sql_next(&explain))
 		ok = bytecode_add(&program, explain.stmt);
 	c->authorizer.phase = AUTHORIZER_STEP;

@@ -36,6 +36,11 @@ def the_join_order_keeps_a_lookup(ctx):
 
 
 @scenario(start=False)
+def the_plan_of_a_distinct_join_is_the_studied_one(ctx):
+    start(ctx).check("SELECT DISTINCT s.mail FROM shift s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 40", None, 500)
+
+
+@scenario(start=False)
 def a_limited_subquery_supplies_the_keys_of_another(ctx):
     top = "(WITH w AS (SELECT id FROM ~event ORDER BY at LIMIT 20) SELECT * FROM w)"
     start(ctx).check("SELECT s.id, n FROM " + top + " JOIN shift s USING (id) "
