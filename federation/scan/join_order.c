@@ -143,6 +143,70 @@ static bool spare_lost_lookups(const struct remote_query *q)
 	return has_lost;
 }
 
+static bool has_condition(const struct remote_shape *shape, int column, unsigned char op, unsigned char or_op)
+{
+	for (const struct remote_condition *c = shape->conditions; c < shape->conditions + shape->condition_count; c++)
+		if (c->column == column && (c->op == op || c->op == or_op) && !c->is_in)
+			return true;
+	return false;
+}
+
+/* Whether the remote probably finds few rows by that column, although the scan's estimate is large. */
+static bool is_narrowed(const struct remote_shape *shape, int column)
+{
+	const bool is_view = shape->schema->rowid_name == NULL && !shape->schema->without_rowid;
+
+	if (is_view && has_condition(shape, column, SQLITE_INDEX_CONSTRAINT_EQ, SQLITE_INDEX_CONSTRAINT_IS))
+		return true;
+	return has_condition(shape, column, SQLITE_INDEX_CONSTRAINT_GT, SQLITE_INDEX_CONSTRAINT_GE) &&
+	       has_condition(shape, column, SQLITE_INDEX_CONSTRAINT_LT, SQLITE_INDEX_CONSTRAINT_LE);
+}
+
+static bool is_narrower(const struct remote_shape *shape, const struct remote_shape *other)
+{
+	for (const struct remote_condition *c = shape->conditions; c < shape->conditions + shape->condition_count; c++)
+		if (is_narrowed(shape, c->column) && !is_narrowed(other, c->column))
+			return true;
+	return false;
+}
+
+static bool scans_local_table(const struct remote_query *q)
+{
+	for (size_t i = 0; i < q->root_count; i++)
+		if (q->roots[i].is_scanned)
+			return true;
+	return false;
+}
+
+/* SQLite expects many rows for each key of a range or a view. Rather than sort or group them, it may keep the avoided
+ * scan in spite of its penalty, and compare each row with each local one. Returns whether there are such lookups. */
+static bool favor_lookups(const struct remote_query *q, const struct remote_scan *avoided)
+{
+	bool has_any = false;
+
+	if (!avoided->chosen || avoided->in_loop || avoided->page_rows > 0 || !scans_local_table(q))
+		return false;
+	for (size_t i = 0; i < q->scan_count; i++) {
+		struct remote_scan *scan = q->scans[i];
+
+		if (scan->table == avoided->table && is_narrower(&scan->shape, &avoided->shape))
+			has_any = scan->is_favored = true;
+	}
+	return has_any;
+}
+
+/* A scan outside any loop has constant bounds. SQLite must not plan the other tables for a single row of it. */
+static bool withdraw_favor(const struct remote_query *q)
+{
+	bool is_misled = false;
+
+	for (size_t i = 0; i < q->scan_count; i++)
+		is_misled |= q->scans[i]->is_favored && q->scans[i]->chosen && !q->scans[i]->in_loop;
+	for (size_t i = 0; is_misled && i < q->scan_count; i++)
+		q->scans[i]->is_favored = false;
+	return is_misled;
+}
+
 enum query_code remote_choose_join_order(struct remote_query *q, struct query_conn *c,
 					 const struct query_request *request, struct query_error *error)
 {
@@ -160,6 +224,10 @@ enum query_code remote_choose_join_order(struct remote_query *q, struct query_co
 			return code;
 		if (spare_lost_lookups(q))
 			continue;
+		if (favor_lookups(q, largest) && (code = remote_study(q, c, request, error)) != QUERY_OK)
+			return code;
+		if (withdraw_favor(q) && (code = remote_study(q, c, request, error)) != QUERY_OK)
+			return code;
 		if (judge_trial(q, c, largest))
 			return QUERY_OK;
 		break;

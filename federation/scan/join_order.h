@@ -13,7 +13,7 @@
 #include "engine/query/run.h"
 #include "federation/scan/query.h"
 
-/* Calls remote_study() up to five times, and sets q->prefer_keys and q->trial. It fails as remote_study() does. */
+/* Calls remote_study() up to seven times, and sets q->prefer_keys and q->trial. It fails as remote_study() does. */
 enum query_code remote_choose_join_order(struct remote_query *q, struct query_conn *c,
 					 const struct query_request *request, struct query_error *error);
 

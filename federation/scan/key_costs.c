@@ -88,6 +88,8 @@ bool keys_fail_trial(const struct remote_scan *scan)
 {
 	const struct remote_query *q = scan->query;
 
+	if (scan->is_favored && !remote_scan_has_hashed(scan)) /* The other plan compares each key with each row. */
+		return false;
 	return q->prefer_keys && scan->table == q->trial.table &&
 	       (expected_rows(scan, REMOTE_SAMPLE_ROWS) > q->trial.rows_max || scan->keys->count > q->trial.keys_max);
 }

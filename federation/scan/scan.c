@@ -686,6 +686,10 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	if (c.q->traits.aggregates_sorted_rows && !c.by_key && !has_all_conditions(&c))
 		info->estimatedCost = scan->cost * PREFER_FACTOR;
 	info->estimatedRows = (sqlite3_int64)scan->rows;
+	if (c.q->prefer_keys && scan->is_favored) {
+		info->estimatedCost = COST_KEY;
+		info->estimatedRows = 1;
+	}
 	info->idxNum = (int)scan->id;
 	info->idxStr = scan->label;
 	return SQLITE_OK;

@@ -30,7 +30,8 @@ struct remote_scan {
 
 	/* join_order.c: */
 	bool is_in_first_plan;
-	bool is_spared; /* it gets no penalty, because SQLite would then fetch more of its table */
+	bool is_spared;  /* it gets no penalty, because SQLite would then fetch more of its table */
+	bool is_favored; /* it counts as a lookup of one row, to replace a scan that the penalty has not ended */
 
 	unsigned misses; /* in REMOTE_STRICT */
 

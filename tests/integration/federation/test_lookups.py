@@ -1,4 +1,6 @@
 """Joins by ranges, lists and computed keys fetch only the rows that they need. ~ marks a remote table."""
+import itertools
+
 from support.federated_reference import NUMBERS, Compared
 from support.harness import scenario
 
@@ -7,6 +9,7 @@ REMOTE = ("CREATE TABLE event" + COLUMNS + NUMBERS % 10000 +
           "INSERT INTO event SELECT i, 10 * i, date('2000-01-01', i || ' days'), 'm' || i FROM n;"
           "CREATE INDEX event_at ON event(at); CREATE INDEX event_day ON event(day);"
           "CREATE VIEW events AS SELECT * FROM event;"
+          "CREATE TABLE sparse" + COLUMNS + "INSERT INTO sparse(id, at) VALUES (1, 10), (5000000, 80);"
           "CREATE TABLE code(t TEXT); INSERT INTO code VALUES ('5'), ('2000-02-01'), ('x');")
 LOCAL = ("CREATE TABLE shift" + COLUMNS + NUMBERS % 100 +
          "INSERT INTO shift SELECT i, 70 * i, date('2000-01-01', (9 * i) || ' days'), 'M' || i FROM n;"
@@ -17,7 +20,7 @@ LOCAL = ("CREATE TABLE shift" + COLUMNS + NUMBERS % 100 +
 
 def start(ctx):
     d = Compared(ctx, LOCAL, REMOTE)
-    d.run("SELECT 1 FROM shift, ~event, ~events, ~code LIMIT 0")  # fetches the schemas
+    d.run("SELECT 1 FROM shift, ~event, ~events, ~sparse, ~code LIMIT 0")  # fetches the schemas
     return d
 
 
@@ -33,6 +36,20 @@ def the_join_order_keeps_a_lookup(ctx):
         d.check("SELECT s.id, e.id FROM shift s JOIN " + join, None, rows, requests)
     script = d.run("CREATE TABLE s AS SELECT * FROM shift; INSERT INTO shift(at) SELECT e.id FROM s JOIN " + period)
     assert script["results"][1]["rows_affected"] == script["remote"][0]["rows"] == 500
+
+
+@scenario(start=False)
+def a_sorted_or_grouped_join_keeps_its_lookup(ctx):
+    d = start(ctx)
+    period = "e ON e.at BETWEEN s.at AND s.at + 40"
+    for join, query in itertools.product(("~event " + period, "~events " + period, "~events e ON e.id = s.id + 1"), (
+            "SELECT s.id, e.id FROM {} ORDER BY e.at, s.id",
+            "SELECT s.mail, count(*) FROM {} GROUP BY s.mail",
+            "SELECT e.id FROM {} WHERE s.mail = 'M1'",
+            "INSERT INTO period(since) SELECT e.day FROM {} GROUP BY e.day")):
+        d.check(query.format("shift s JOIN " + join), None, 500)
+    d.check("SELECT s.id FROM ~sparse e JOIN shift s ON s.at = e.at + 60 "
+            "WHERE e.at BETWEEN 5 AND 15 OR e.at BETWEEN 75 AND 85", None, 2, 1)
 
 
 @scenario(start=False)
