@@ -1,14 +1,16 @@
 /*
  * key_costs.h - decides when a lookup by keys costs more than fetching the table, or than another join order.
  *
- * All functions are pure, and need scan->keys. No decision changes a result.
+ * All functions need scan->keys, and all but the first are pure. No decision changes a result.
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_KEY_COSTS_H
 #define GRIZZLY_FEDERATION_SCAN_KEY_COSTS_H
 
 #include "federation/scan/scan.h"
 
-/* Whether the scan looks for overlapping ranges, and has already fetched more rows than its table has. */
+/* Call this for each fetched row. It may set scan->keys->have_common_rows. False: memory is short. */
+bool keys_check_overlap(struct remote_scan *scan, const struct query_value *row);
+/* Whether the scan looks for overlapping ranges, so that it fetches more rows than its table has. */
 bool keys_repeat_rows(const struct remote_scan *scan);
 /* Whether the table had better be fetched once. */
 bool keys_are_too_many(const struct remote_scan *scan);

@@ -50,6 +50,11 @@ static bool is_bound(const struct remote_condition *c)
 	return remote_condition_is_range(c) && c->column >= 0 && c->collation == NULL;
 }
 
+static bool is_lower_bound(const struct remote_condition *c)
+{
+	return c->op == SQLITE_INDEX_CONSTRAINT_GT || c->op == SQLITE_INDEX_CONSTRAINT_GE;
+}
+
 /* Only a stored table is sure to have no text that compares as a number. -1: there is no such column. */
 static int choose_column(const struct remote_scan *scan)
 {
@@ -120,8 +125,7 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 
 	for (size_t i = 0; i < scan->shape.condition_count; i++) {
 		const struct remote_condition *c = &scan->shape.conditions[i];
-		const bool is_lower = c->op == SQLITE_INDEX_CONSTRAINT_GT || c->op == SQLITE_INDEX_CONSTRAINT_GE;
-		const bool is_end = is_lower == s->is_descending;
+		const bool is_end = is_lower_bound(c) == s->is_descending;
 		size_t at;
 
 		if (!is_bound(c) || c->column != s->column || arguments[i].skip)
@@ -134,4 +138,19 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 	}
 	*first = from < to ? s->rows[from].row : NULL;
 	*end = to < s->count ? s->rows[to].row : NULL;
+}
+
+bool remote_range_may_have(const struct remote_scan *scan, const struct query_value *key, const struct query_value *row)
+{
+	for (size_t i = 0; i < scan->shape.condition_count; i++) {
+		const struct remote_condition *c = &scan->shape.conditions[i];
+		int order;
+
+		if (!is_bound(c) || scan->position[c->column] < 0)
+			continue;
+		order = compare_values(&row[scan->position[c->column]], &key[i]);
+		if (is_lower_bound(c) ? order < 0 : order > 0)
+			return false;
+	}
+	return true;
 }

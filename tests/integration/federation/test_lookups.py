@@ -58,6 +58,18 @@ def the_plan_of_a_distinct_join_is_the_studied_one(ctx):
 
 
 @scenario(start=False)
+def overlapping_ranges_fetch_a_view_once(ctx):
+    d = start(ctx)
+    d.check("DELETE FROM shift WHERE id > 10")
+    join = " FROM shift s JOIN ~events e ON e.at "
+    for sql in ("SELECT count(*)" + join + "> s.at",
+                "SELECT s.mail, count(*)" + join + "BETWEEN s.at AND s.at + 50000 GROUP BY s.mail",
+                "INSERT INTO period(since) SELECT count(*)" + join + "> s.at RETURNING since"):
+        d.check(sql, None, 20000)
+    d.check("SELECT count(*)" + join + "BETWEEN 5000 * s.id AND 5000 * s.id + 4990", None, 5000, 1)
+
+
+@scenario(start=False)
 def a_limited_subquery_supplies_the_keys_of_another(ctx):
     top = "(WITH w AS (SELECT id FROM ~event ORDER BY at LIMIT 20) SELECT * FROM w)"
     start(ctx).check("SELECT s.id, n FROM " + top + " JOIN shift s USING (id) "
