@@ -20,7 +20,7 @@ static bool is_call(const struct select_form *f, size_t i)
 	const struct sql_token *t = select_token(f, i);
 
 	return sql_token_is_name(t) && select_is_mark(f, i + 1, '(') &&
-	       !sqlite3_keyword_check(t->start, (int)(t->end - t->start));
+	       (sql_token_is_word(t, "REPLACE") || !sqlite3_keyword_check(t->start, (int)(t->end - t->start)));
 }
 
 static bool is_window(const struct select_form *f, size_t open)
@@ -36,6 +36,13 @@ static bool is_row_value(const struct select_form *f, size_t open)
 	return !range_is_empty(list);
 }
 
+static bool is_cast_to_text(const struct select_form *f, size_t i)
+{
+	return select_is_word(f, i, "CAST") && select_is_mark(f, i + 1, '(') &&
+	       select_is_word(f, f->tokens[i + 1].next - 3, "AS") &&
+	       select_is_word(f, f->tokens[i + 1].next - 2, "TEXT");
+}
+
 static enum operand operand_at(struct pushdown *p, struct outer_scope *scope, size_t i)
 {
 	const struct select_form *f = &scope->scope.f;
@@ -48,7 +55,9 @@ static enum operand operand_at(struct pushdown *p, struct outer_scope *scope, si
 	name = (struct token_range){i, i + select_name_length(f, i)};
 	if (name.to == i + 1 && select_is_value(f, i))
 		return OPERAND_COMPUTED;
-	if (select_is_mark(f, i, '+') || select_is_mark(f, i, '-') ||
+	if (is_cast_to_text(f, i))
+		return OPERAND_TEXT;
+	if (select_is_mark(f, i, '+') || select_is_mark(f, i, '-') || select_is_word(f, i, "CASE") ||
 	    (is_call(f, i) && select_is_computed(f, (struct token_range){i, f->tokens[i + 1].next})))
 		return OPERAND_COMPUTED;
 	if (!select_may_be_column(select_token(f, i)) || select_is_mark(f, name.to, '(') ||
@@ -92,6 +101,8 @@ static void check_range(struct pushdown *p, struct outer_scope *scope, size_t le
 	enum operand column, bound;
 
 	if (select_is_value(f, greater) && select_name_length(f, greater) == 1) /* filter.c sends that. */
+		return;
+	if (select_subquery_at(f, lesser)) /* It is no column of a scan. */
 		return;
 	column = operand_at(p, scope, lesser);
 	if (column != OPERAND_TEXT && column != OPERAND_UNKNOWN)

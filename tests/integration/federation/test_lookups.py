@@ -83,7 +83,8 @@ def a_range_of_texts_sends_both_bounds(ctx):
                       """("e"."day" >= ("s"."day") AND date(s.day, '+5 days') > e.day) AND s.at < e.at + 9999"""):
         for join in "JOIN ~event", "LEFT JOIN ~event", "LEFT JOIN ~events":
             d.check("SELECT s.id, e.id FROM shift s %s e ON %s" % (join, condition), None, 500, 1)
-    for until in "until", "date(due)":
+    for until in ("until", "date(due)", "CAST(due AS TEXT)", "replace(due, '/', '-')", "CASE WHEN 1 THEN due END",
+                  "until AND at > (SELECT min(at) FROM shift)"):
         d.check("SELECT id FROM period LEFT JOIN ~event ON day BETWEEN since AND " + until, None, 5, 1)
     d.check("WITH p AS (SELECT since, date(due) AS last FROM period), e AS (SELECT * FROM ~event) "
             "INSERT INTO shift(at) SELECT e.id FROM p CROSS JOIN e ON e.day BETWEEN p.since AND p.last", None, 5, 1)
