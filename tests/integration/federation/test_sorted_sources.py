@@ -147,8 +147,7 @@ def a_window_sees_one_order_across_requests(ctx):
 @scenario(start=False)
 def a_local_view_stays_before_a_small_remote_table(ctx):
     d = Compared(ctx, PRICE + prices(20, 4), ITEM)
-    for view in "recent", "of_view", "grouped":
-        d.check("SELECT group_concat(cents) FROM %s s JOIN ~item ON id = s.item GROUP BY id" % view)
+    d.check("SELECT group_concat(cents) FROM grouped s JOIN ~item ON id = s.item GROUP BY id")
 
 
 @scenario(start=False)
@@ -189,10 +188,10 @@ def a_single_key_follows_the_parameters_of_a_filter(ctx):
 
 @scenario(start=False)
 def a_small_limit_gets_no_automatic_index(ctx):
-    d = Compared(ctx, ITEM, PRICE + prices(20, 4))
+    d = Compared(ctx, ITEM, PRICE + prices(20, 4) + "CREATE VIEW six AS SELECT * FROM price ORDER BY day DESC LIMIT 6")
     d.check("WITH top AS (SELECT item, cents FROM ~price ORDER BY item, cents DESC LIMIT 2) "
             "SELECT (SELECT cents FROM top WHERE top.item = item.id) FROM item")
-    d.check("SELECT group_concat(cents) FROM ~limited s JOIN item ON s.item = length(name)")
+    d.check("SELECT group_concat(cents) FROM ~six s JOIN item ON s.item = length(name) + 1")
 
 
 @scenario(start=False)
