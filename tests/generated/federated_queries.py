@@ -18,6 +18,10 @@ LOOKUPS = {"int": ("{0} BETWEEN {1} AND {1} + «2»", "{0} > {1} - «2» AND {0}
                    "{0} IN ({1}, {2})", "({0} = {1} OR {0} = {2})"),
            "text": ("{0} BETWEEN {1} AND {1} || 'b'", "{0} >= {1} AND {0} < lower({2})", "{0} = lower({1})",
                     "{0} IN ({1}, {2})")}
+# {0} is a join, {1} is the id of its remote table, and {2} is a number of the other table.
+REPORTS = ("SELECT count(*), sum({1}) FROM {0}", "SELECT count(*), sum({1}) FROM {0}", "SELECT max({1}) FROM {0}",
+           "SELECT {2}, count({1}) AS o0 FROM {0} GROUP BY 1 HAVING o0 > «1»", "SELECT DISTINCT {2} FROM {0}",
+           "SELECT {1}, {2} FROM {0} ORDER BY 1, 2")
 
 
 class FederatedQueries(Queries):
@@ -167,9 +171,10 @@ class FederatedQueries(Queries):
         outer, remote = self.source(0), self.aliased(self.remote_table())
         key = self.term_of([remote], self.rng.choice(("int", "int", "text")))
         terms = [self.term_of([outer], key.kind if self.chance(0.8) else None).sql for _ in range(2)]
-        return Statement(self.with_ctes("SELECT count(*), sum(%s.id) FROM %s %s %s ON %s" % (
-            remote.alias, outer.sql, self.rng.choice(("JOIN", "JOIN", "LEFT JOIN")), remote.sql,
-            self.rng.choice(LOOKUPS[key.kind]).format(key.sql, *terms))))
+        join = "%s %s %s ON %s" % (outer.sql, self.rng.choice(("JOIN", "JOIN", "LEFT JOIN")), remote.sql,
+                                   self.rng.choice(LOOKUPS[key.kind]).format(key.sql, *terms))
+        number = "CAST(%s AS INTEGER)" % self.term_of([outer], "int").sql
+        return Statement(self.with_ctes(self.rng.choice(REPORTS).format(join, remote.alias + ".id", number)))
 
     def totals(self):
         return Statement(self.compound()[0])

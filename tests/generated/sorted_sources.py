@@ -38,6 +38,9 @@ def sorted_source(queries):
     if views and queries.chance(0.3):
         return queries.aliased(queries.rng.choice(views))
     name = "(%s)" % select(queries, queries.preferred_table())
+    if queries.chance(0.15):
+        name = "(SELECT 0 AS c0, 0 AS c1, count(*) AS c2 FROM %s UNION ALL SELECT c0, c1, abs(c2) FROM %s)" % (
+            queries.rng.choice(queries.tables).name, name)
     if queries.chance(0.4):
         queries.ctes.append("w1 AS %s%s" % ("MATERIALIZED " * queries.chance(0.2), name))
         name = "w1"
@@ -64,12 +67,15 @@ def read(queries):
         sql = "SELECT %s.id, %s AS o0 FROM %s" % (other.alias, correlated(queries, other), other.sql)
     else:
         source = sorted_source(queries)
-        sql = "SELECT %s AS o0, count(%s.n) AS o1 FROM %s %s JOIN %s ON %s" % (
-            aggregate(queries, source), other.alias, source.sql, queries.rng.choice(("LEFT", "LEFT", "CROSS")),
-            other.sql, " AND ".join("%s = %s.c0" % (key.sql, source.alias) for key in other.primary_key))
+        is_numbered = queries.chance(0.15)
+        columns = ("row_number() OVER () AS o0, %s.c1" % source.alias if is_numbered else
+                   "%s AS o0, count(%s.n) AS o1" % (aggregate(queries, source), other.alias))
+        sql = "SELECT %s FROM %s %s JOIN %s ON %s" % (
+            columns, source.sql, queries.rng.choice(("LEFT", "LEFT", "CROSS")), other.sql,
+            " AND ".join("%s = %s.c0" % (key.sql, source.alias) for key in other.primary_key))
         if queries.chance(0.3):
             sql += " WHERE " + queries.comparison(source.columns[0])
-        if queries.chance(0.6):
+        if not is_numbered and queries.chance(0.6):
             sql += " GROUP BY %s.c0" % source.alias
     return Statement(queries.with_ctes(sql), relies_on_inner_order=True)
 
