@@ -16,7 +16,7 @@ bool remote_range_sort(struct remote_scan *scan, const struct row_store *store, 
 void remote_range_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **first, const struct stored_row **end);
 
-/* Whether a fetched row is probably within the bounds of a key. It ignores collations and other conditions. */
+/* Whether a fetched row probably fits a key's bounds and patterns. It ignores collations and other conditions. */
 bool remote_range_may_have(const struct remote_scan *scan, const struct query_value *key,
 			   const struct query_value *row);
 

@@ -67,6 +67,9 @@ def overlapping_ranges_fetch_a_view_once(ctx):
                 "INSERT INTO period(since) SELECT count(*)" + join + "> s.at RETURNING since"):
         d.check(sql, None, 20000)
     d.check("SELECT count(*)" + join + "BETWEEN 5000 * s.id AND 5000 * s.id + 4990", None, 5000, 1)
+    for match in "LIKE 'M' || s.id || '%'", "GLOB 'm' || s.id || '*'":
+        d.check("SELECT count(*) FROM shift s JOIN ~events e ON s.id < 6 AND e.mail " + match, None, 5556)
+    d.check("SELECT count(*) FROM shift s JOIN ~events e ON e.mail LIKE printf('%.*c', s.id, '%')", None, 20000)
 
 
 @scenario(start=False)
