@@ -304,6 +304,15 @@ static bool needs_key_index(const struct key_batch *b)
 	return has_equality && remote_shape_may_index_keys(b->shape);
 }
 
+/* Whether the remote might parse a key's array again for every row. Equalities are left to needs_key_index(). */
+static bool needs_parsed_keys(const struct key_batch *b)
+{
+	for (size_t i = 0; i < b->shape->condition_count; i++)
+		if (varies(b, i) && remote_condition_is_equality(&b->shape->conditions[i]))
+			return false;
+	return b->is_json && b->width > 1 && !has_indexed(b);
+}
+
 static void put_keys_as_json(struct key_batch *b)
 {
 	struct buf array = {0};
@@ -488,7 +497,7 @@ static void put_join(struct key_batch *b)
 		put_correlated(b);
 		return;
 	}
-	if (needs_key_index(b))
+	if (needs_key_index(b) || needs_parsed_keys(b))
 		put_key_copy(b);
 	buf_puts(&b->sql, b->width > 0 ? "SELECT k.key," : "SELECT 0,");
 	put_columns(&b->sql, b->shape, "t." POSITION);

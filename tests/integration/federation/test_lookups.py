@@ -50,6 +50,9 @@ def a_sorted_or_grouped_join_keeps_its_lookup(ctx):
         d.check(query.format("shift s JOIN " + join), None, 500)
     d.check("SELECT s.id FROM ~sparse e JOIN shift s ON s.at = e.at + 60 "
             "WHERE e.at BETWEEN 5 AND 15 OR e.at BETWEEN 75 AND 85", None, 2, 1)
+    for source, may_lack_index in ("event", False), ("events", True), ("sparse", True):
+        plan = d.run("EXPLAIN FEDERATED SELECT e.id FROM shift s CROSS JOIN ~%s %s" % (source, period))
+        assert ("MATERIALIZED" in str(plan["rows"])) == may_lack_index, plan  # so that each key is parsed once
 
 
 @scenario(start=False)
