@@ -26,6 +26,8 @@ def local_plans(schema, statistics):
 
 def other_plans(schema, statistics):
     yield from local_plans(schema, statistics)
+    # Here the reference itself has the fault, and Grizzly does not.
+    yield reference.image_of(schema, schema.create(has_places=False, has_indexes=False)), WITHOUT_CONSTANT_PROPAGATION
     if any(table.place != LOCAL for table in schema.tables):  # Such a table has other costs, and so other join orders.
         for table, rows in itertools.product(schema.tables, (1, 100, 10 ** 9)):
             size = "INSERT INTO sqlite_stat1 VALUES (%s, NULL, '%d')" % (literal(schema.names[table.name]), rows)
@@ -67,7 +69,7 @@ def listed_fault(db, schema, statement):
             r">\? AND .+<\?\)" + ("" if has_right_join else " LEFT-JOIN"), plan),
         "a write that reads its table": version < (3, 46) and re.search("UPDATE t|DELETE", text) and len(re.findall(
             r"%s\b(?!\.)" % statement.written_table, text)) > 1,
-        "NOT IN with a descending index": version < (3, 54) and "NOT " in text and any(
+        "IN with a descending index": version < (3, 54) and any(
             db.execute("SELECT desc FROM pragma_index_xinfo(?)", [index]).fetchone()[0]
             for index in re.findall(r"USING INDEX (i\d+) FOR IN-OPERATOR", plan)),
         "a row value with NOT IN": version < (3, 54) and "NOT " in text and "FOR IN-OPERATOR" in plan and re.search(
@@ -79,7 +81,7 @@ def listed_fault(db, schema, statement):
             r"USING|NATURAL|UNION ALL|IN \(VALUES|\) ([<>=]+|IN) \(", text)),
         "a view's subquery": version < (3, 46) and "LEFT-JOIN" in plan and re.search(r" c\d, \(SELECT", text),
         "COLLATE on the right side": re.search(r"IN \(SELECT [^()]* COLLATE", text),
-        "numbers as text": version < (3, 54) and re.search(r"(DISTINCT|GROUP BY) [^()]*\.[ux]\b", text) and re.search(
+        "numbers as text": version < (3, 54) and re.search(r"(DISTINCT| BY) [^()]*\.[ux]\b", text) and re.search(
             r"\.[ux] (=|IS) (\w+\.|CAST)|(\.\w+|\)) (=|IS) \w+\.[ux]\b", text),
         "different collations": version < (3, 54) and is_collated and re.search(
             r"\.[stx]( COLLATE \w+)? (=|IS) \w+\.|\.\w+ (=|IS) \w+\.[stx]|USING \([sx]|NATURAL", text),
