@@ -61,6 +61,7 @@ def listed_fault(db, schema, statement):
         return "OR with a partial index" if " OR " in text and str(error) == "internal query planner error" else None
     version = sqlite3.sqlite_version_info
     has_right_join = re.search("(RIGHT|FULL) JOIN", text)
+    has_row_in = re.search(r"\) (NOT )?IN \(SELECT", text)
     is_collated = "COLLATE" in text + str([table.columns for table in schema.tables_behind(statement.tables)])
     uses_partial_index = any(re.search(r"INDEX %s\b" % d.name, plan) and " WHERE " in d.statement.template
                              for d in schema.definitions)
@@ -69,11 +70,10 @@ def listed_fault(db, schema, statement):
             r">\? AND .+<\?\)" + ("" if has_right_join else " LEFT-JOIN"), plan),
         "a write that reads its table": version < (3, 46) and re.search("UPDATE t|DELETE", text) and len(re.findall(
             r"%s\b(?!\.)" % statement.written_table, text)) > 1,
-        "IN with a descending index": version < (3, 54) and any(
+        "IN with a descending index": (version < (3, 54) or has_row_in) and any(
             db.execute("SELECT desc FROM pragma_index_xinfo(?)", [index]).fetchone()[0]
             for index in re.findall(r"USING INDEX (i\d+) FOR IN-OPERATOR", plan)),
-        "a row value with NOT IN": version < (3, 54) and "NOT " in text and "FOR IN-OPERATOR" in plan and re.search(
-            r"\) (NOT )?IN \(SELECT", text),
+        "a row value with NOT IN": version < (3, 54) and "NOT " in text and "FOR IN-OPERATOR" in plan and has_row_in,
         "IN in a LEFT JOIN": (3, 41) <= version < (3, 54) and " IN (" in text and re.search(
             r"=\? AND .+=\?.*" + ("" if has_right_join else "LEFT-JOIN"), plan),
         "a row value with IN": (3, 41) <= version < (3, 54) and ") IN (" in text and "=? AND rowid=?" in plan,
