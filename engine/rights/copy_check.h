@@ -24,11 +24,11 @@ struct schema_copies {
 
 void schema_copies_clear(struct schema_copies *copies);
 
-/* What the texts of a request have used. Zero-initialise it. */
+/* The allocations and CPU time that the check has spent on one request. The caller zeroes the struct. */
 struct copy_budget {
 	uint64_t spent;
 	uint64_t until_cpu_us;
-	bool is_late; /* which depends on the machine, so the next request may fare better */
+	bool is_late; /* The CPU time has run out. That depends on the machine, so the verdict is not cached. */
 };
 
 /* For one text. Set the first fields, and zero the rest. */
