@@ -71,6 +71,7 @@ static bool decide(struct checkpointer *c, struct retention_plan *plan)
 					.keep_lsn = wal_lsn_within(wal, policy.keep_bytes),
 					.cut_lsn = wal_lsn_within(wal, retention_after_cut(&policy))};
 
+	facts.needed_lsn = wal_segment_first_lsn(wal, store_visible_lsn(c->env->own.store));
 	archiver_get_status(c->env->archiver, &archive);
 	facts.archiving = archive.on;
 	facts.archived_lsn = archive.archived_lsn;
@@ -196,7 +197,7 @@ static void cut_holders(struct checkpointer *c, uint64_t keep_lsn)
 	struct wal *wal = store_wal(c->env->own.store);
 	const uint64_t visible_lsn = store_visible_lsn(c->env->own.store);
 	const uint64_t needed_lsn = spare_archive(c, MIN(keep_lsn, visible_lsn));
-	const uint64_t lsn = wal_lsn_within(wal, wal_bytes_from(wal, needed_lsn)); /* the start of its segment */
+	const uint64_t lsn = wal_segment_first_lsn(wal, needed_lsn);
 
 	if (lsn <= wal_first_lsn(wal) || lsn > needed_lsn)
 		return;
@@ -326,6 +327,8 @@ static void do_what_is_due(struct checkpointer *c)
 	tidy(c, plan.keep_lsn);
 	if (!over && !store_checkpoint_due(c->env->own.store))
 		return;
+	if (over && spare_archive(c, plan.keep_lsn) < plan.keep_lsn) /* Its cursor keeps a record that it has begun. */
+		archiver_hurry(c->env->archiver, plan.keep_lsn - 1);
 	if (over) {
 		roles_cut_slow(c->env->roles, plan.keep_lsn, "the log has reached log.max_bytes");
 		backups_cut(c->env->backups, plan.keep_lsn, "it needs old log, and the log has reached log.max_bytes");

@@ -29,7 +29,7 @@ uint64_t retention_after_cut(const struct retention_policy *p)
 void retention_decide(const struct retention_policy *p, const struct retention_facts *f, struct retention_plan *out)
 {
 	out->over = f->log_bytes > retention_limit(p);
-	out->keep_lsn = out->over ? f->cut_lsn : f->keep_lsn;
+	out->keep_lsn = out->over ? MIN(f->cut_lsn, f->needed_lsn) : f->keep_lsn;
 	if (!out->over && f->archiving && f->archived_lsn + 1 < out->keep_lsn)
 		out->keep_lsn = f->archived_lsn + 1;
 }

@@ -10,6 +10,8 @@
  * A node also keeps some headroom free above store.low_space_bytes. As that is used up, it gives up its oldest log, then
  * all log that nobody needs, and last what slow replicas and readers hold. The archive keeps its log: a gap is for ever.
  *
+ * Nobody is cut off from the records that a commit waits for. They cannot be trimmed, and each transfer would start again.
+ *
  * What a reader's snapshot or a checkpoint under way still needs cannot be given up: the former ends with its query's
  * time. Pure. Used by node/checkpointer.c and master/replication/sender.c.
  */
@@ -35,6 +37,7 @@ struct retention_facts {
 	uint64_t log_bytes;    /* of all files */
 	uint64_t keep_lsn;     /* oldest LSN within keep_bytes */
 	uint64_t cut_lsn;      /* oldest LSN within retention_after_cut() */
+	uint64_t needed_lsn;   /* first LSN of the segment with the last committed record */
 	bool archiving;        /* the log is archived */
 	uint64_t archived_lsn; /* up to here */
 };

@@ -178,6 +178,21 @@ uint64_t wal_bytes_from(struct wal *w, uint64_t lsn)
 	return bytes;
 }
 
+uint64_t wal_segment_first_lsn(struct wal *w, uint64_t lsn)
+{
+	uint64_t first_lsn;
+
+	pthread_mutex_lock(&w->lock);
+	first_lsn = w->last.lsn + 1;
+	for (size_t i = w->segment_count; i > 0; i--) {
+		first_lsn = w->segments[i - 1]->first_lsn;
+		if (first_lsn <= lsn)
+			break;
+	}
+	pthread_mutex_unlock(&w->lock);
+	return first_lsn;
+}
+
 bool wal_can_end_large_segment(struct wal *w)
 {
 	return wal_bytes_from(w, UINT64_MAX) > w->segment_size_bytes &&

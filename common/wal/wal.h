@@ -151,6 +151,8 @@ void wal_drop_spares(struct wal *w, size_t keep);
 size_t wal_spare_count(struct wal *w);
 /* The bytes of the segments that hold lsn and all later records. The last segment always counts. */
 uint64_t wal_bytes_from(struct wal *w, uint64_t lsn);
+/* The first LSN of the oldest of those segments. */
+uint64_t wal_segment_first_lsn(struct wal *w, uint64_t lsn);
 /* Whether the last segment is larger than usual, and a record without payload would begin a new one. */
 bool wal_can_end_large_segment(struct wal *w);
 

@@ -203,7 +203,7 @@ static void test_descriptions_that_make_no_sense_are_refused(void)
 static void test_log_is_kept_for_who_needs_it_up_to_the_cap(void)
 {
 	const struct retention_policy p = {.keep_bytes = 8 * MIB, .max_bytes = 64 * MIB, .segment_size_bytes = MIB};
-	struct retention_facts f = {.log_bytes = 20 * MIB, .keep_lsn = 500, .cut_lsn = 400};
+	struct retention_facts f = {.log_bytes = 20 * MIB, .keep_lsn = 500, .cut_lsn = 400, .needed_lsn = 800};
 	struct retention_plan plan;
 
 	retention_decide(&p, &f, &plan);
@@ -222,6 +222,9 @@ static void test_log_is_kept_for_who_needs_it_up_to_the_cap(void)
 	f.log_bytes++;
 	retention_decide(&p, &f, &plan);
 	CU_ASSERT(plan.over && plan.keep_lsn == 400); /* the archive is not waited for any more */
+	f.needed_lsn = 390;
+	retention_decide(&p, &f, &plan);
+	CU_ASSERT(plan.over && plan.keep_lsn == 390); /* uncommitted records are */
 }
 
 static void test_limits_leave_room_to_work(void)
