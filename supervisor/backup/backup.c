@@ -95,12 +95,13 @@ static enum db_err fetch_from(struct copy *o, const struct online *nodes, const 
 	enum db_err err = backup_writer_restart(o->writer, em);
 
 	memcpy(o->host, s->host, sizeof(o->host));
+	online_await_writes(nodes, *s);
 	if (err == DB_OK)
 		err = online_fetch(nodes, s, &o->info, take_piece, o, em);
 	if (err == DB_OK)
 		progress_show(o->progress, o->info.size_bytes, o->info.size_bytes, true);
 	progress_end(o->progress);
-	if (err == DB_OK && !s->whole && s->host[0] != '\0')
+	if (err == DB_OK && (nodes->acknowledged_lsn == 0 || o->info.pos.lsn < nodes->acknowledged_lsn))
 		fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n",
 			s->id);
 	return err;

@@ -2,12 +2,14 @@
 #include "supervisor/backup/online.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/api/known_messages.h"
 #include "common/auth/token.h"
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/config/address_book.h"
 #include "supervisor/commands/fetch.h"
@@ -15,6 +17,8 @@
 
 #define STATUS_TIMEOUT_MS 2000L
 #define STATUS_BYTES_MAX  ((size_t)1 << 20)
+#define CATCH_UP_MS       1000u
+#define CATCH_UP_POLL_MS  5
 #define CURRENT_TRIES_MAX 5 /* behind a load balancer, each try may reach another node */
 
 #define COPY_CONNECT_TIMEOUT_MS 15000u /* the source may be far away, or this machine busy */
@@ -37,7 +41,9 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->partition = (unsigned)json_get_int(json, "partition");
 		s->needs_cuts = json_get_bool(json, "needs_cuts");
 		s->replica = strcmp(role, "replica") == 0;
-		s->whole = strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0;
+		s->whole =
+		    strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0 &&
+		    (s->replica || json_get(json, "lease_left_ms") == NULL || json_get_int(json, "lease_left_ms") > 0);
 		s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
 		s->first_lsn = (uint64_t)json_get_int(json, "first_lsn");
 		s->term_start_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "term_start_lsn");
@@ -79,6 +85,25 @@ static void doubt_cut_off(struct online_source *sources, unsigned count)
 			sources[i].whole &= sources[i].term >= sources[k].term;
 }
 
+static bool is_wanted(const struct online_source *s, const char *only)
+{
+	return only == NULL || strcmp(only, s->id) == 0;
+}
+
+/* Even if the master is not wanted as a source, only it knows which writes were acknowledged. */
+static void keep_wanted(struct online *o, const char *only)
+{
+	unsigned kept = 0;
+
+	for (unsigned i = 0; i < o->count; i++) {
+		if (o->sources[i].whole && !o->sources[i].replica)
+			o->acknowledged_lsn = o->sources[i].committed_lsn;
+		if (is_wanted(&o->sources[i], only))
+			o->sources[kept++] = o->sources[i];
+	}
+	o->count = kept;
+}
+
 enum db_err online_find(struct online *o, const struct cluster_config *config, const char *only, struct errmsg *em)
 {
 	struct coordinator_state stored;
@@ -101,21 +126,33 @@ enum db_err online_find(struct online *o, const struct cluster_config *config, c
 		address_book_dial(e, config, e->http_port, s.address);
 		memcpy(s.host, e->host, sizeof(s.host));
 		s.near = datadir_has_node(members_number(&stored.members, n - 1));
-		if (!members_present(e->state) || (only != NULL && strcmp(only, s.id) != 0))
+		if (!members_present(e->state))
 			continue;
-		known = true;
-		if (online_look(o, &s, em) == DB_OK)
+		known |= is_wanted(&s, only);
+		if (online_look(o, &s, is_wanted(&s, only) ? em : &(struct errmsg){0}) == DB_OK)
 			o->sources[o->count++] = s;
 	}
 	if (!known)
 		return errmsg_set(em, DB_INVALID, "there is no %s; grizzly-supervisor replicas lists the nodes", only);
 	doubt_cut_off(o->sources, o->count);
+	keep_wanted(o, only);
 	qsort(o->sources, o->count, sizeof(s), by_merit);
 	if (o->count > 0)
 		return DB_OK;
 	errmsg_context(em, "no node can be asked");
 	em->err = DB_UNAVAILABLE;
 	return DB_UNAVAILABLE;
+}
+
+void online_await_writes(const struct online *o, struct online_source s)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + CATCH_UP_MS;
+
+	while (s.committed_lsn < o->acknowledged_lsn && clock_mono_ms() < deadline_ms) {
+		poll(NULL, 0, CATCH_UP_POLL_MS);
+		if (online_look(o, &s, &(struct errmsg){0}) != DB_OK)
+			return;
+	}
 }
 
 void online_fini(struct online *o)
