@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/resource.h>
@@ -12,6 +13,7 @@
 #include "common/base/memory.h"
 #include "common/client/remote_access.h"
 #include "common/config/config_digest.h"
+#include "common/config/config_hosts.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/file/host_memory.h"
@@ -106,12 +108,15 @@ static enum db_err load_secrets(struct node_env *env, struct errmsg *em)
 
 enum db_err settings_load(struct node_env *env, struct errmsg *em)
 {
+	const char *agreed = getenv(CONFIG_AGREED_VARIABLE);
 	struct cluster_config *config = &env->config;
 	enum db_err err;
 
 	if (chdir(env->options.data_dir) != 0)
 		return errmsg_errno(em, errno, "data directory \"%s\"", env->options.data_dir);
 	err = config_load(config, env->options.config_path, em);
+	if (err == DB_OK && agreed != NULL)
+		err = config_read_agreed(config, agreed, em);
 	if (err != DB_OK)
 		return err;
 	log_set(config->logging.level, config->logging.format);

@@ -86,6 +86,22 @@ struct json *config_agreed(const struct cluster_config *c)
 	return root;
 }
 
+struct json *config_take_quorum_settings(struct json *agreed)
+{
+	static const char *const keys[] = {"durability", "lease_ms"};
+	struct json *settings = json_new_object();
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		json_add(settings, keys[i], json_copy(json_get(agreed, keys[i])));
+	json_free(agreed);
+	return settings;
+}
+
+enum db_err config_read_agreed(struct cluster_config *c, const char *text, struct errmsg *em)
+{
+	return config_read_document(c, text, strlen(text), CONFIG_AGREED_VARIABLE, CONFIG_FROM_VARIABLE, em);
+}
+
 static void put_difference(struct buf *out, const struct cluster_config *c, const struct config_key *k,
 			   const struct json *value)
 {

@@ -21,6 +21,12 @@ enum db_err config_take_over(struct cluster_config *own, const struct json *sett
 
 /* The settings that must agree, in the form of cluster.json. */
 struct json *config_agreed(const struct cluster_config *c);
+/* Frees a config_agreed(), and returns its part on which commits and elections rely: durability and lease_ms. */
+struct json *config_take_quorum_settings(struct json *agreed);
+/* Has those settings of a supervisor. Its nodes use them, whatever the files say by now. Older nodes ignore it. */
+#define CONFIG_AGREED_VARIABLE "GRIZZLY_AGREED_SETTINGS"
+/* Reads the text of that variable. DB_INVALID. */
+enum db_err config_read_agreed(struct cluster_config *c, const char *text, struct errmsg *em);
 /* Says where theirs, a config_agreed(), differs: "lease_ms is 900 there and 500 here". "": nowhere. A key that only one
  * of two versions knows is not compared. */
 void config_compare_agreed(const struct cluster_config *c, const struct json *theirs, char *out, size_t size);

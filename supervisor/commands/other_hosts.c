@@ -10,6 +10,7 @@
 #include "common/file/audit.h"
 #include "common/config/address_book.h"
 #include "common/config/bind.h"
+#include "common/config/config_hosts.h"
 #include "common/base/clock.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/host_link.h"
@@ -40,12 +41,12 @@ static enum db_err load(struct known *k, struct errmsg *em)
 
 /* ---- one request */
 
-static enum db_err ask(const struct known *k, const char *host, const char *text, struct command_result *out,
-		       struct errmsg *em)
+static enum db_err call(const struct known *k, const char *host, const char *text, struct json **answer,
+			struct errmsg *em)
 {
 	struct members_entry to = {.endpoint_port = addresses_endpoint_port(&k->stored.members, host)};
 	char key[HOST_KEY_MAX], user[AUDIT_BY_MAX], by[AUDIT_BY_MAX + MEMBERS_HOST_MAX + 8];
-	struct json *request, *answer = NULL;
+	struct json *request;
 	enum db_err err;
 
 	if (to.endpoint_port == 0)
@@ -58,7 +59,15 @@ static enum db_err ask(const struct known *k, const char *host, const char *text
 	snprintf(by, sizeof(by), "%s on %s", user, k->host);
 	request = json_parse(text, strlen(text), NULL);
 	json_add_string(request, "by", by);
-	err = host_link_call(&answer, &k->config, &to, false, key, request, CALL_TIMEOUT_MS, em);
+	return host_link_call(answer, &k->config, &to, false, key, request, CALL_TIMEOUT_MS, em);
+}
+
+static enum db_err ask(const struct known *k, const char *host, const char *text, struct command_result *out,
+		       struct errmsg *em)
+{
+	struct json *answer = NULL;
+	enum db_err err = call(k, host, text, &answer, em);
+
 	if (err == DB_OK && json_get(answer, "error") != NULL)
 		*out = (struct command_result){.status = "error",
 					       .code = OTHER_HOST_UNSUPPORTED,
@@ -75,6 +84,48 @@ enum db_err other_hosts_ask(const char *host, const char *request, struct comman
 	enum db_err err = load(&k, em);
 
 	return err == DB_OK ? ask(&k, host, request, out, em) : err;
+}
+
+/* ---- the settings that must agree */
+
+/* Returns false if the host does not tell its settings. */
+static bool compare_settings(const struct known *k, const char *host, char differences[CLUSTER_TEXT_MAX])
+{
+	struct json *report = NULL, *settings = NULL;
+
+	if (call(k, host, "{\"command\":\"report\"}", &report, &(struct errmsg){0}) == DB_OK &&
+	    json_get(report, "settings") != NULL)
+		settings = config_take_quorum_settings(json_copy(json_get(report, "settings")));
+	json_free(report);
+	if (settings == NULL)
+		return false;
+	config_compare_agreed(&k->config, settings, differences, CLUSTER_TEXT_MAX);
+	json_free(settings);
+	return true;
+}
+
+/* Hosts that disagree among themselves are corrected one at a time, so one that agrees is enough. */
+enum db_err other_hosts_check_settings(struct errmsg *em)
+{
+	char differences[CLUSTER_TEXT_MAX];
+	struct known k;
+	enum db_err err = load(&k, em);
+	const struct members *m = &k.stored.members;
+
+	if (err != DB_OK || !members_name_hosts(m))
+		return err;
+	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
+		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0 || members_is_on(&m->entries[n], k.host) ||
+		    !compare_settings(&k, m->entries[n].host, differences))
+			continue;
+		if (differences[0] == '\0')
+			return DB_OK;
+		err = errmsg_set(em, DB_INVALID,
+				 "host %s runs with other settings: %s. They must be the same on all hosts: to change "
+				 "them, run `stop --all`, edit every host's settings and start the hosts",
+				 m->entries[n].host, differences);
+	}
+	return err;
 }
 
 /* ---- whether anything runs there */

@@ -17,6 +17,9 @@ bool other_hosts_exist(void);
 /* As command_ask_for_result(), of that host's supervisor. */
 enum db_err other_hosts_ask(const char *host, const char *request, struct command_result *out, struct errmsg *em);
 
+/* DB_INVALID: this host's files have a durability or lease_ms that is in force on none of the hosts that respond. */
+enum db_err other_hosts_check_settings(struct errmsg *em);
+
 /* Stops the other hosts without a switchover, and waits for them. Prints a line for each; EXIT_FAILED: one may still run. */
 enum exit_code other_hosts_stop(void);
 

@@ -337,6 +337,9 @@ enum exit_code command_restart(const struct arguments *a)
 		return fail("nothing is restarted", DATADIR_ID_CHANGED);
 	if (err == DB_OK && command_check_extensions(&config, &em) != DB_OK)
 		return fail("nothing is restarted", em.text);
+	if (err == DB_OK && c.has_hosts && (find(&c, a->address) == NULL || is_here(&c, find(&c, a->address))) &&
+	    other_hosts_check_settings(&em) != DB_OK)
+		return fail("nothing is restarted", em.text);
 	if (restart_lock_take(&lock_fd, &em) != DB_OK)
 		return fail("nothing is restarted", em.text);
 	if (strcmp(a->address, "all") == 0)

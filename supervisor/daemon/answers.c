@@ -1,7 +1,6 @@
 /* answers.c - see answers.h. */
 #include "supervisor/daemon/answers.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
+#include "supervisor/daemon/nodes.h"
 #include "supervisor/daemon/status_json.h"
 #include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/peers.h"
@@ -224,7 +224,7 @@ static struct json *answer_restart(struct answers *a, const char *address)
 		return answers_result("NOT_NOW", em.text);
 	}
 	log_info("node%u is restarted on demand", cluster_number(a->env->cluster, node));
-	if (process_signal(&a->env->processes[node], SIGTERM, &em) != DB_OK)
+	if (nodes_restart(a->env->nodes, node, &em) != DB_OK)
 		return answers_result("FAILED", em.text);
 	return answers_result("", "it is being restarted");
 }

@@ -14,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/config/address_book.h"
+#include "common/config/config_hosts.h"
 #include "common/config/seats.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/adopt.h"
@@ -34,6 +35,7 @@ struct managed {
 	struct loop_event exit_event;
 	uint64_t started_us;
 	bool answered;
+	bool restart_was_asked;
 	struct progress_sample sample; /* of the last nodes_probe() */
 	char said[256];                /* the reason that it left, for the event of its end */
 	struct errmsg why;             /* why it could not be started, for the queued event */
@@ -188,6 +190,26 @@ static void remove_link_files(unsigned node)
 	globfree(&found);
 }
 
+/* An edit of durability or lease_ms must not reach single nodes by a crash. With several hosts, no restart changes them. */
+static enum db_err launch_with_settings(struct managed *m, struct launch launch, struct errmsg *em)
+{
+	const struct supervisor_env *env = m->owner->env;
+	const bool uses_file = m->restart_was_asked && !members_name_hosts(cluster_members(env->cluster));
+	struct json *agreed = config_take_quorum_settings(config_agreed(&env->config));
+	struct buf variable = {0};
+	enum db_err err;
+
+	m->restart_was_asked = false;
+	buf_puts(&variable, CONFIG_AGREED_VARIABLE "=");
+	json_write(&variable, agreed);
+	buf_put_u8(&variable, '\0');
+	launch.variable = uses_file ? NULL : (char *)variable.data;
+	err = variable.failed ? errmsg_set(em, DB_NOMEM, "out of memory") : launcher_spawn(&launch, m->process, em);
+	buf_fini(&variable);
+	json_free(agreed);
+	return err;
+}
+
 static enum db_err spawn(struct managed *m, const struct cluster_action *a, struct errmsg *em)
 {
 	const struct supervisor_env *env = m->owner->env;
@@ -213,7 +235,15 @@ static enum db_err spawn(struct managed *m, const struct cluster_action *a, stru
 	snprintf(ports, sizeof(ports), "%u,%u,%u", entry->http_port, entry->replication_port, entry->ack_port);
 	snprintf(count, sizeof(count), "%u", members_count(members));
 	remove_link_files(m->number);
-	return launcher_spawn(&launch, m->process, em);
+	return launch_with_settings(m, launch, em);
+}
+
+enum db_err nodes_restart(struct nodes *ns, unsigned n, struct errmsg *em)
+{
+	const enum db_err err = process_signal(ns->items[n].process, SIGTERM, em);
+
+	ns->items[n].restart_was_asked = err == DB_OK;
+	return err;
 }
 
 const char *nodes_start(struct nodes *ns, const struct cluster_action *a)

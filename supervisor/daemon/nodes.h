@@ -20,6 +20,8 @@ void nodes_free(struct nodes *ns); /* nodes that run go on running; NULL is fine
 
 /* Starts the node of a CLUSTER_SPAWN. Returns NULL, or why it cannot be started, valid until its next start. */
 const char *nodes_start(struct nodes *ns, const struct cluster_action *a);
+/* Tells node n to end, for the command `restart`. The core then starts it again. */
+enum db_err nodes_restart(struct nodes *ns, unsigned n, struct errmsg *em);
 /* Sends the request of a CLUSTER_SEND. False: it cannot be sent, and will not be answered. */
 bool nodes_ask(struct nodes *ns, const struct cluster_action *a);
 /* Takes a sample of node n's process. Did it work since the one before? */

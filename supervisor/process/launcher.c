@@ -66,9 +66,11 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 
 	while (environ[count] != NULL)
 		count++;
-	plan->envp = calloc(count + 5, sizeof(char *));
+	plan->envp = calloc(count + 6, sizeof(char *));
 	if (plan->envp == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for an environment");
+	if (plan->launch->variable != NULL) /* first, so that it hides an inherited one */
+		plan->envp[used++] = plan->launch->variable;
 	for (i = 0; i < count; i++)
 		if (!is_replaced_variable(environ[i]))
 			plan->envp[used++] = environ[i];

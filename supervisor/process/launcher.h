@@ -30,6 +30,7 @@ struct launch {
 	const char *program;                 /* path */
 	const char *args[LAUNCHER_ARGS_MAX]; /* args[0] is its name; NULL ends the list */
 	const char *log_path;                /* stdout and stderr are appended to it; NULL: to our stderr */
+	char *variable;                      /* "NAME=value" for its environment; NULL: none */
 	int listen_fd;                       /* becomes descriptor 3 (LISTEN_FDS=1); -1: none */
 	/* The kernel kills the process when the calling thread ends. The same then holds for the processes that it starts
 	 * with launcher_spawn(). */
