@@ -1276,7 +1276,7 @@ components:
         committed_lsn: {$ref: "#/components/schemas/Lsn", description: The last record known to be committed.}
         checkpoint_lsn: {$ref: "#/components/schemas/Lsn", description: The last record in the database file.}
         first_lsn: {$ref: "#/components/schemas/Lsn", description: The oldest record that it keeps.}
-        lag_ms: {type: integer, format: int64, description: The time since it last had all of the master's log.}
+        lag_ms: {type: integer, format: int64, description: "At least the age of its data, or 0 below 250 ms."}
         catch_up: {$ref: "#/components/schemas/CatchUp"}
         disk_age_ms: {type: integer, format: int64, description: The time since its disk last completed a write.}
         disk_busy_ms: {type: integer, format: int64, description: How long a disk write has been waiting.}
@@ -1389,6 +1389,7 @@ components:
         switchover: {type: boolean, description: A switchover is in progress.}
         stopping: {type: boolean}
         change: {type: [string, "null"], description: The membership change that is in progress.}
+        write_stalled: {type: string, description: The record that has made no progress towards its quorum for 10 s.}
         log:
           type: object
           properties:
@@ -1510,6 +1511,7 @@ components:
         stuck_ms: *number
         disk_free_bytes: *number
         low_space: {type: boolean}
+        lacks_space: {type: boolean, description: "The next record or log file does not fit on the node's disk."}
         unfit: *text
         hole_before_lsn: {type: integer, format: int64}
         backup_lsn:

@@ -197,6 +197,8 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 							.term = m->options.term,
 							.term_start_lsn = m->term_start_lsn,
 							.archived_lsn = m->options.archived_lsn,
+							.snapshot_lsn = m->options.snapshot_lsn,
+							.lease_until_us = m->options.lease_until_us,
 							.on_committed = on_committed,
 							.on_deposed = on_deposed,
 							.arg = m};

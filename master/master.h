@@ -47,6 +47,8 @@ struct master_options {
 	void *arg;
 	struct timings *timings; /* as writer_options.timings */
 	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
+	atomic_uint_fast64_t *snapshot_lsn;       /* as in struct sender_options */
+	const atomic_uint_fast64_t *lease_until_us; /* likewise */
 };
 
 /* Members that nobody told, as for the first master of all and for one that is recovered, are those that the log knows,

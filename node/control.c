@@ -57,7 +57,8 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 		roles_note_members_version(roles, request->body.ask.members_version);
 		note_ask(c, &request->body.ask);
 		if (request->body.ask.blocked_lsn != 0)
-			roles_note_blocked(roles, (struct wal_pos){request->head.term, request->body.ask.blocked_lsn});
+			roles_note_blocked(roles, (struct wal_pos){request->head.term, request->body.ask.blocked_lsn},
+					   request->body.ask.blocked_by_space);
 		return DB_OK;
 	case WIRE_SET_TERM:
 		note_ask(c, &request->body.ask);
@@ -77,15 +78,17 @@ static enum db_err carry_out(struct control *c, const struct wire_msg *request, 
 	}
 }
 
-/* Bytes count, not messages: on a slow link one message may take long. */
-static void put_starved(struct control *c, struct wire_node_status *status)
+/* Bytes count, not messages: on a slow link one message may take long. Those of a record that does not fit
+ * are dropped, however often it is sent. */
+static void put_transfer(struct control *c, struct wire_node_status *status)
 {
 	uint64_t idle_ms = link_pull_idle_ms(c->env->replication);
 	bool follows = status->ready || status->catch_up.by == WIRE_CATCH_UP_SNAPSHOT;
 
 	if (status->role != WIRE_ROLE_REPLICA)
 		return;
-	status->starved = follows ? idle_ms >= STARVED_MS : idle_ms > 0;
+	status->received_bytes = roles_received_bytes(c->env->roles, link_pull_partial_bytes(c->env->replication));
+	status->starved = status->lacks_space || (follows ? idle_ms >= STARVED_MS : idle_ms > 0);
 	if (status->ready && idle_ms >= STARVED_TOLD_MS && status->lease_left_ms > 0 && status->reason[0] == '\0')
 		snprintf(status->reason, sizeof(status->reason),
 			 "the master's records do not arrive, though its clocks do" MTU_HINT);
@@ -107,7 +110,7 @@ static void fill_reply(struct control *c, enum db_err err, const struct errmsg *
 	struct wire_node_status *status = &c->reply.body.status;
 
 	roles_get_status(c->env->roles, status);
-	put_starved(c, status);
+	put_transfer(c, status);
 	put_archive(c, &status->archive);
 	c->reply.head = node_message_head(c->env, WIRE_NODE_STATUS, status->promised_term);
 	status->accepted = err == DB_OK;

@@ -49,6 +49,7 @@ struct node_env {
 	struct slow_log slow_log;
 	struct statement_audit audit;
 	atomic_uint_fast64_t archived_lsn; /* the end of the archive, from the archiver or from COMMIT; 0: unknown */
+	atomic_uint_fast64_t snapshot_lsn; /* of the last snapshot that this node has sent to a replica */
 
 	/* Parts, in the order in which they are started; NULL: not yet. One that fails to start may be set too. */
 	struct tokens *tokens;

@@ -56,7 +56,9 @@ struct lease_links {
 	struct node_env *env;
 	unsigned self;
 	struct thread thread;
-	atomic_uint_fast64_t until_us;
+	atomic_uint_fast64_t until_us, trusted_until_us;
+	atomic_uint_fast64_t
+	    lost_lease_us;             /* replica: its master's last nonzero clock, if zeros have followed; else 0 */
 	atomic_uint_fast64_t heard_us; /* the last clock of the promised term; 0: none */
 	atomic_uint returned;
 	atomic_bool missed, master_is_near, former_master_lost, awaits_hosts;
@@ -70,6 +72,7 @@ struct lease_links {
 	uint64_t next_clock_us;
 	bool awaited;     /* by a request */
 	uint64_t echo_us; /* replica: the clock to echo */
+	uint64_t bound_us; /* replica: when the last nonzero clock came, or the process started */
 	struct peer peers[MEMBERS_MAX];
 };
 
@@ -117,6 +120,7 @@ static nng_msg *next_message(void *arg)
 		msg.head = node_message_head(l->env, leads(l) ? WIRE_CLOCK : WIRE_ECHO, l->promise.term);
 		msg.body.clock.node = (uint8_t)l->self;
 		msg.body.clock.clock_us = leads(l) ? lease_clock(&l->lease, clock_boot_us()) : l->echo_us;
+		msg.body.clock.patience_ms = l->promise.patience_us / 1000;
 		msg.body.clock.redials = p->redials;
 		msg.body.clock.members = l->members;
 	}
@@ -252,6 +256,9 @@ static void on_clock(struct lease_links *l, uint64_t term, const struct wire_clo
 	l->echo_us = promise_on_clock(&l->promise, term, clock->clock_us, now_us);
 	if (term == l->promise.term)
 		atomic_store(&l->heard_us, now_us);
+	if (clock->clock_us != 0)
+		l->bound_us = now_us;
+	atomic_store(&l->lost_lease_us, clock->clock_us != 0 ? 0 : l->bound_us);
 	if (p->redials != clock->redials) {
 		p->redial = true;
 		atomic_store(&l->missed, true);
@@ -281,7 +288,8 @@ static bool on_echo(struct lease_links *l, uint64_t term, const struct wire_cloc
 		wake_up(l->env->wake_fd);
 	}
 	if (term == l->promise.term)
-		lease_on_echo(&l->lease, echo->node, echo->clock_us, now_us);
+		lease_on_echo(&l->lease, echo->node, echo->clock_us, echo->patience_ms, now_us);
+	atomic_store(&l->trusted_until_us, lease_trusted_until_us(&l->lease));
 	until_us = lease_until_us(&l->lease);
 	if (atomic_exchange(&l->until_us, until_us) == until_us || !l->awaited)
 		return false;
@@ -316,6 +324,8 @@ static void forget_master(struct lease_links *l)
 	l->master = MEMBERS_NOBODY;
 	l->echo_us = 0;
 	atomic_store(&l->until_us, 0);
+	atomic_store(&l->trusted_until_us, 0);
+	atomic_store(&l->lost_lease_us, 0);
 	atomic_store(&l->heard_us, 0);
 	if (members_name_hosts(&l->members))
 		thread_wake(&l->thread);
@@ -390,6 +400,7 @@ void lease_links_lead(struct lease_links *l, const struct members *members)
 	atomic_store(&l->awaits_hosts, members->awaited > 0);
 	lease_set_members(&l->lease, members, clock_boot_us());
 	atomic_store(&l->until_us, lease_until_us(&l->lease));
+	atomic_store(&l->trusted_until_us, lease_trusted_until_us(&l->lease));
 	send_clocks_now(l);
 	pthread_mutex_unlock(&l->mutex);
 }
@@ -420,6 +431,18 @@ void lease_links_fill_view(struct lease_links *l, struct roles_view *view)
 		view->contact = contact(l);
 	view->former_master_lost = atomic_load(&l->former_master_lost);
 	view->awaits_hosts = atomic_load(&l->awaits_hosts);
+}
+
+const atomic_uint_fast64_t *lease_links_trusted_until_us(struct lease_links *l)
+{
+	return &l->trusted_until_us;
+}
+
+uint64_t lease_links_master_cut_off_ms(struct lease_links *l)
+{
+	const uint64_t since_us = atomic_load(&l->lost_lease_us);
+
+	return since_us == 0 ? 0 : (clock_boot_us() - since_us) / 1000;
 }
 
 uint64_t lease_links_left_ms(struct lease_links *l)
@@ -468,6 +491,7 @@ enum db_err lease_links_create(struct lease_links **out, struct node_env *env, u
 	l->env = env;
 	l->self = members_seat(env->options.node);
 	l->master = MEMBERS_NOBODY;
+	l->bound_us = clock_boot_us();
 	for (n = 0; n < MEMBERS_MAX; n++)
 		l->peers[n].links = l;
 	promise_init(&l->promise, promised_term, config_patience_ms(&env->config), clock_boot_us());

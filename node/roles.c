@@ -135,7 +135,8 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 {
 	const struct master_options options = {.store = r->env->own.store,
 					       .check_triggers = planner_check_triggers,
-					       .lock_waiters_max = http_crowded_count(r->env->config.http.connections_max),
+					       .lock_waiters_max =
+						   http_crowded_count(r->env->config.http.connections_max),
 					       .config = &r->env->config,
 					       .extensions = r->env->extensions,
 					       .rowids = r->env->rowids,
@@ -154,6 +155,8 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .on_members = roles_lead,
 					       .timings = &r->env->timings,
 					       .archived_lsn = &r->env->archived_lsn,
+					       .snapshot_lsn = &r->env->snapshot_lsn,
+					       .lease_until_us = lease_links_trusted_until_us(r->lease),
 					       .arg = r};
 	struct members in_force;
 	enum db_err err;
@@ -506,6 +509,16 @@ bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg)
 	}
 	pthread_rwlock_unlock(&r->lock);
 	return welcome;
+}
+
+void roles_on_replication_drained(struct roles *r)
+{
+	pthread_rwlock_rdlock(&r->lock);
+	if (r->replica != NULL) {
+		replica_on_drained(r->replica);
+		look_for_news(r);
+	}
+	pthread_rwlock_unlock(&r->lock);
 }
 
 void roles_on_ack_message(struct roles *r, const struct wire_msg *msg)

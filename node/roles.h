@@ -46,6 +46,9 @@ bool roles_is_cut_off(struct roles *r);
 /* Messages of the replication socket and of the ack socket, decoded. False: the connection should be closed, see
  * walreceiver_on_message(). */
 bool roles_on_replication_message(struct roles *r, const struct wire_msg *msg);
+void roles_on_replication_drained(struct roles *r); /* no further message has arrived */
+/* For wire_node_status.received_bytes. partial_bytes: of the message that is arriving. */
+uint64_t roles_received_bytes(struct roles *r, uint64_t partial_bytes);
 void roles_on_ack_message(struct roles *r, const struct wire_msg *msg);
 
 /* The supervisor's commands; each is idempotent. DB_STALE_TERM: a newer term is promised. DB_INVALID: not possible in
@@ -88,7 +91,7 @@ void roles_set_rebuilt(struct roles *r);
 void roles_cut_slow(struct roles *r, uint64_t keep_lsn, const char *why);
 
 /* A supervisor has seen that this record of the master does not get through. Any thread. */
-void roles_note_blocked(struct roles *r, struct wal_pos record);
+void roles_note_blocked(struct roles *r, struct wal_pos record, bool by_space);
 /* Why this master cannot commit, or is giving way to a fit node; false: neither. Any thread. */
 bool roles_is_stuck(struct roles *r, char why[WIRE_REASON_MAX]);
 

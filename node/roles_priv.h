@@ -23,6 +23,7 @@ struct roles {
 	atomic_uint_fast64_t promised_term; /* durable; written under the lock or by the replica's message thread */
 
 	atomic_bool rebuilding;
+	atomic_bool blocked_by_space;        /* the cause of the last blockage */
 	atomic_bool hosts;                   /* the cluster is known to have several */
 	atomic_uint_fast64_t members_version; /* committed, as our supervisor says */
 	atomic_uint_fast64_t drain_until_ms; /* 0: no drain ends by itself */

@@ -2,6 +2,7 @@
  * thread. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/auth/tls.h"
 #include "common/base/clock.h"
@@ -14,6 +15,19 @@
 
 /* A replica that lags less is about to have what it lacks: nobody needs to be told when. */
 #define LAG_TOLD_MS 1000u
+
+/* A master before WIRE_MINOR_LAG streams on without its lease, and only its clocks show that. */
+static uint64_t cut_off_ms(struct roles *r, const struct walreceiver_status *status)
+{
+	return status->master_tells_time ? 0 : lease_links_master_cut_off_ms(r->lease);
+}
+
+static uint64_t lag_ms_of(struct roles *r, const struct walreceiver_status *status)
+{
+	const uint64_t lag_ms = walreceiver_lag_ms(status, replica_now_ms()), least_ms = cut_off_ms(r, status);
+
+	return MAX(lag_ms, least_ms);
+}
 
 void roles_get_view(struct roles *r, struct roles_view *out)
 {
@@ -32,7 +46,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		replica_get_status(r->replica, &status);
 		out->ready = status.state == WALRECEIVER_STREAMING;
 		out->lag_known = status.caught_up;
-		out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
+		out->lag_ms = lag_ms_of(r, &status);
 		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store) ||
 		    store_lacks_commits(r->env->own.store))
 			out->lag_ms = UINT64_MAX;
@@ -93,22 +107,39 @@ enum db_err roles_read_committed_members(struct roles *r, struct members *out)
 	return err;
 }
 
+/* Bytes that a replica drops, or gets for a second time, are no progress. */
+uint64_t roles_received_bytes(struct roles *r, uint64_t partial_bytes)
+{
+	struct walreceiver_status status = {0};
+
+	pthread_rwlock_rdlock(&r->lock);
+	if (r->replica != NULL)
+		replica_get_status(r->replica, &status);
+	pthread_rwlock_unlock(&r->lock);
+	if ((status.state != WALRECEIVER_STREAMING && status.state != WALRECEIVER_SNAPSHOT) || status.lacks_space)
+		return status.piece_offset_max;
+	return MAX(status.piece_offset + partial_bytes, status.piece_offset_max);
+}
+
 static void put_replica_status(struct roles *r, struct wire_node_status *out)
 {
 	struct walreceiver_status status;
+	bool is_up;
 
 	replica_get_status(r->replica, &status);
+	is_up = walreceiver_is_up(&status, replica_now_ms()) && cut_off_ms(r, &status) == 0;
+	out->lacks_space = status.lacks_space;
 	out->role = WIRE_ROLE_REPLICA;
 	out->members = r->log_members;
 	out->ready = status.state == WALRECEIVER_STREAMING;
-	out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
+	out->lag_ms = lag_ms_of(r, &status);
 	memcpy(out->reason, status.reason, sizeof(out->reason));
 	if (status.state == WALRECEIVER_FAILED)
 		out->state = WIRE_STATE_FAILED;
 	else if (status.diverged || atomic_load(&r->rebuilding))
 		out->state = WIRE_STATE_DIVERGED;
 	else
-		out->state = out->ready && out->lag_ms == 0 ? WIRE_STATE_UP : WIRE_STATE_CATCHING_UP;
+		out->state = is_up ? WIRE_STATE_UP : WIRE_STATE_CATCHING_UP;
 	if (out->lag_ms >= LAG_TOLD_MS)
 		replica_get_catch_up(r->replica, &out->catch_up);
 	if (out->reason[0] == '\0' && atomic_load(&r->rebuilding))
@@ -117,8 +148,9 @@ static void put_replica_status(struct roles *r, struct wire_node_status *out)
 		snprintf(out->reason, sizeof(out->reason), "it receives a snapshot of the database");
 }
 
-void roles_note_blocked(struct roles *r, struct wal_pos record)
+void roles_note_blocked(struct roles *r, struct wal_pos record, bool by_space)
 {
+	atomic_store(&r->blocked_by_space, by_space);
 	pthread_mutex_lock(&r->news_mutex);
 	blockage_note(&r->blockage, record, clock_mono_ms());
 	pthread_mutex_unlock(&r->news_mutex);
@@ -141,6 +173,17 @@ static bool disk_hangs(const struct roles *r, const struct wire_node_status *s)
 	return s->disk_busy_ms >= stall_ms && s->disk_age_ms >= stall_ms;
 }
 
+static const char *why_blocked(struct roles *r, const struct wire_node_status *s)
+{
+	const bool is_master = s->role == WIRE_ROLE_MASTER;
+
+	if (atomic_load(&r->blocked_by_space))
+		return is_master ? "it has logged a write for which the replicas' disks have no space"
+				 : "as master it logged a write for which the replicas' disks had no space";
+	return is_master ? "its records do not arrive at the replicas, though clocks and heartbeats do" MTU_HINT
+			 : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
+}
+
 /* Gathers the reasons why another node should be the master (supervisor/cluster/handover.c). */
 static const char *why_unfit(struct roles *r, const struct disk_report *disk, const struct scrubber_status *files,
 			     const struct wire_node_status *s)
@@ -148,9 +191,7 @@ static const char *why_unfit(struct roles *r, const struct disk_report *disk, co
 	if (disk_hangs(r, s))
 		return "its disk hangs";
 	if (is_blocked(r, s))
-		return s->role == WIRE_ROLE_MASTER
-			   ? "its records do not arrive at the replicas, though clocks and heartbeats do" MTU_HINT
-			   : "as master its records did not arrive, though clocks and heartbeats did" MTU_HINT;
+		return why_blocked(r, s);
 	if (disk->low_space || disk->full)
 		return "its disk has no room for the log";
 	if (atomic_load(&r->env->host_drains) && roles_has_hosts(r))
@@ -171,6 +212,7 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	out->disk_busy_ms = disk.busy_ms;
 	out->disk_free_bytes = disk.free_bytes;
 	out->low_space = disk.low_space;
+	out->lacks_space |= r->master != NULL && disk.full;
 	out->stuck_ms = r->master != NULL    ? writer_stuck_ms(master_writer(r->master))
 			: r->replica != NULL ? replica_stuck_ms(r->replica)
 					     : 0;
@@ -222,6 +264,7 @@ void roles_get_status(struct roles *r, struct wire_node_status *out)
 	store_get_status(r->env->own.store, &store);
 	out->promised_term = atomic_load(&r->promised_term);
 	out->last = store.tip;
+	out->first_lsn = store.first_lsn;
 	out->durable_lsn = store.durable_lsn;
 	out->applied_lsn = store.applied_lsn;
 	out->committed_lsn = store.visible_lsn;

@@ -91,6 +91,11 @@ static bool on_replication_bytes(void *arg, const void *bytes, size_t len)
 	return roles_on_replication_message(env->roles, &msg);
 }
 
+static void on_replication_drained(void *arg)
+{
+	roles_on_replication_drained(((struct node_env *)arg)->roles);
+}
+
 static bool on_ack_bytes(void *arg, const void *bytes, size_t len)
 {
 	struct node_env *env = arg;
@@ -126,5 +131,9 @@ enum db_err sockets_start_receivers(struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = listen_on(&env->acks, env, CONFIG_ACKS, on_ack_bytes, em);
 
-	return err == DB_OK ? listen_on(&env->replication, env, CONFIG_REPLICATION, on_replication_bytes, em) : err;
+	if (err == DB_OK)
+		err = listen_on(&env->replication, env, CONFIG_REPLICATION, on_replication_bytes, em);
+	if (err == DB_OK)
+		link_pull_on_drained(env->replication, on_replication_drained);
+	return err;
 }

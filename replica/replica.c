@@ -142,6 +142,7 @@ static void io_send(void *arg, const struct wire_msg *msg)
 			o->wants[o->want_count++] = *msg;
 	} else {
 		o->ack = *msg;
+		o->ack.body.ack.clock_ms = replica_now_ms(); /* the walreceiver's time is from before the sync */
 		o->ack_due = o->ack_known = true;
 	}
 	pthread_mutex_unlock(&o->mutex);
@@ -349,6 +350,11 @@ static enum db_err io_promise(void *arg, uint64_t term, struct errmsg *em)
 
 /* ---- life */
 
+uint64_t replica_now_ms(void)
+{
+	return clock_boot_us() / 1000;
+}
+
 enum db_err replica_create(struct replica **out, const struct replica_options *options, struct errmsg *em)
 {
 	struct replica *r = calloc(1, sizeof(*r));
@@ -388,7 +394,7 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 	err = store_apply(options->store, store_tip_lsn(options->store), em);
 	if (err == DB_OK)
 		err = walreceiver_create(&r->walreceiver, &io, options->cluster_id, r->options.node_id,
-					 options->promised_term, clock_mono_ms(), em);
+					 options->promised_term, replica_now_ms(), em);
 	if (err != DB_OK) {
 		replica_free(r);
 		return err;
@@ -450,13 +456,23 @@ bool replica_on_message(struct replica *r, const struct wire_msg *msg)
 
 	pthread_mutex_lock(&r->mutex);
 	work_pulse_begin(&r->pulse);
-	welcome = walreceiver_on_message(r->walreceiver, msg, clock_mono_ms());
+	welcome = walreceiver_on_message(r->walreceiver, msg, replica_now_ms());
 	work_pulse_end(&r->pulse);
 	publish_status(r);
 	if (r->status.state == WALRECEIVER_STREAMING || r->status.state == WALRECEIVER_SNAPSHOT)
 		ack_watch_init(&r->ack_watch); /* the master got our position */
 	pthread_mutex_unlock(&r->mutex);
 	return welcome;
+}
+
+void replica_on_drained(struct replica *r)
+{
+	pthread_mutex_lock(&r->mutex);
+	work_pulse_begin(&r->pulse);
+	walreceiver_on_drained(r->walreceiver);
+	work_pulse_end(&r->pulse);
+	publish_status(r);
+	pthread_mutex_unlock(&r->mutex);
 }
 
 enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em)

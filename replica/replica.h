@@ -43,6 +43,7 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 void replica_free(struct replica *r); /* no message may be under way; NULL is fine */
 
 bool replica_on_message(struct replica *r, const struct wire_msg *msg);
+void replica_on_drained(struct replica *r);
 enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em);
 void replica_diverge(struct replica *r, const char *why); /* as walreceiver_diverge() */
 /* The next HELLO opens a new connection for acknowledgements: the present one may be stalled. */
@@ -51,6 +52,8 @@ void replica_drop_ack_link(struct replica *r);
 void replica_try_while_idle(struct replica *r, void (*fn)(void *arg), void *arg);
 /* How long a message has been processed without getting on; 0: none is. Any thread; asked again and again. */
 uint64_t replica_stuck_ms(struct replica *r);
+/* The clock of walreceiver_status. It runs on while the machine is suspended, as the data then gets older too. */
+uint64_t replica_now_ms(void);
 /* As of the last message; never waits for one being applied. Any thread. */
 void replica_get_status(struct replica *r, struct walreceiver_status *out);
 void replica_get_catch_up(struct replica *r, struct wire_catch_up *out); /* likewise */

@@ -6,32 +6,41 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/base/planted.h"
 
-/* A master speaks at least this often (its keep-alive is faster); silence for longer counts as lag. */
-#define WALRECEIVER_SILENCE_MS 250u
+/* Data that is younger may count as current. The master's keep-alive is faster. */
+#define WALRECEIVER_CURRENT_MS 250u
+/* A replica that seems to have everything is up, unless that news is older. A long round trip is no fault. */
+#define WALRECEIVER_UP_MS 1000u
+/* The master's estimate of our clock falls behind with time. At this error, it gets our clock again. */
+#define WALRECEIVER_CLOCK_ERROR_MS 30u
 /* The same for a stream that is to be given up for another one: far beyond what a keep-alive may be late. */
 #define WALRECEIVER_STREAM_DEAD_MS 1000u
 /* How often to ask the master again: after a full disk, or when what it was told of our position got lost. */
 #define WALRECEIVER_RETRY_MS 1000u
 /* After a snapshot that came to nothing: how long its successor is not asked for. It moves the whole database. */
 #define WALRECEIVER_SNAPSHOT_RETRY_MS 5000u
-/* libnng's messages are small. While a replica is behind, several that are well filled share one sync. */
-#define UNSYNCED_BYTES_MIN ((size_t)16 << 10)
-#define UNSYNCED_BYTES_MAX ((size_t)256 << 10)
+/* All messages that have arrived share one sync, up to this size. */
+#define UNSYNCED_BYTES_MAX ((size_t)4 << 20)
+/* libnng's messages are small, and come one by one. While a replica is behind, well filled ones wait for the next. */
+#define AWAITING_BYTES_MIN ((size_t)16 << 10)
+#define AWAITING_BYTES_MAX ((size_t)256 << 10)
 
 struct walreceiver {
 	struct walreceiver_io io;
 	struct wire_head head; /* cluster and sender of our messages */
 	struct walreceiver_status status;
 	uint64_t stream_id;           /* of the last HELLO accepted */
-	uint64_t piece_offset;        /* bytes received of a record that comes in pieces; 0: none under way */
-	uint64_t piece_lsn;           /* its LSN */
+	uint64_t piece_lsn;           /* of the record that comes in pieces */
 	uint64_t piece_len;           /* its whole length */
 	uint64_t unsynced_lsn;        /* the first record that is appended, but neither synced nor applied; 0: none */
 	size_t unsynced_bytes;        /* received since the last sync */
+	bool awaits_records;          /* the sync waits for the next message */
+	struct wire_commit heard;     /* the master's LSNs in its last message */
+	struct wire_commit unreached; /* a COMMIT with a time, whose LSN is not visible yet; current_ms 0: none */
 	uint64_t stream_ms;           /* when something of stream_id last came */
 	uint64_t now_ms;              /* of the message being handled */
 	uint64_t retry_ms;            /* the next time to say our position again, when nothing has come of it */
@@ -54,7 +63,7 @@ enum db_err walreceiver_create(struct walreceiver **out, const struct walreceive
 	memcpy(w->head.cluster_id, cluster_id, sizeof(w->head.cluster_id));
 	snprintf(w->head.sender, sizeof(w->head.sender), "%s", node_id);
 	w->status.promised_term = promised_term;
-	w->status.caught_up_ms = now_ms;
+	w->status.caught_up_ms = w->status.current_ms = now_ms;
 	w->status.behind = true;
 	return DB_OK;
 }
@@ -78,11 +87,11 @@ static void set_state(struct walreceiver *w, enum walreceiver_state state, const
 	if (w->status.state == WALRECEIVER_SNAPSHOT && state != WALRECEIVER_REPLACED)
 		w->io.snapshot_drop(w->io.arg);
 	w->status.state = state;
-	w->piece_offset = 0;
+	w->status.piece_offset = 0;
 	if (state == WALRECEIVER_FAILED || (state == WALRECEIVER_DIVERGED && !w->status.diverged))
 		snprintf(w->status.reason, sizeof(w->status.reason), "%s", why);
 	w->status.diverged = w->status.diverged || state == WALRECEIVER_DIVERGED;
-	if (state == WALRECEIVER_STREAMING && !w->status.diverged && !w->refuses)
+	if (state == WALRECEIVER_STREAMING && !w->status.diverged && !w->refuses && !w->status.lacks_space)
 		w->status.reason[0] = '\0';
 }
 
@@ -124,6 +133,7 @@ static void send_ack(struct walreceiver *w)
 	assert(w->unsynced_lsn == 0); /* (2) */
 	init_reply(w, &msg, WIRE_ACK);
 	ack->stream_id = w->stream_id;
+	ack->clock_ms = w->now_ms;
 	ack->durable_lsn = w->io.tip(w->io.arg, NULL).lsn; /* (2): only called after a sync */
 	ack->applied_lsn = w->io.applied_lsn(w->io.arg, &ack->db_checksum);
 	w->io.send(w->io.arg, &msg);
@@ -155,6 +165,7 @@ static void wait_and_ask_again(struct walreceiver *w, const char *why)
 static void fail(struct walreceiver *w, enum db_err err, const struct errmsg *em)
 {
 	w->refuses = err == DB_DIVERGED;
+	w->status.lacks_space = err == DB_FULL;
 	if (err == DB_DIVERGED || err == DB_FULL)
 		wait_and_ask_again(w, em->text);
 	else if (err == DB_GAP || err == DB_CORRUPT || err == DB_INVALID)
@@ -173,6 +184,7 @@ static bool sync_records(struct walreceiver *w)
 	if (first == 0)
 		return true;
 	w->unsynced_lsn = w->unsynced_bytes = 0;
+	w->awaits_records = false;
 	tip = w->io.tip(w->io.arg, NULL).lsn;
 	if (!PLANTED(BUG_ACK_BEFORE_SYNC) && w->io.sync(w->io.arg, &em) != DB_OK) {
 		set_state(w, WALRECEIVER_FAILED, em.text);
@@ -185,9 +197,10 @@ static bool sync_records(struct walreceiver *w)
 		return false;
 	}
 	send_ack(w); /* (2) */
-	if (w->refuses)
+	if (w->refuses || w->status.lacks_space)
 		w->status.reason[0] = '\0';
-	w->refuses = false;
+	w->refuses = w->status.lacks_space = false;
+	w->status.piece_offset_max = w->status.piece_offset;
 	log_debug("walreceiver: applied first_lsn=%" PRIu64 " last_lsn=%" PRIu64, first, tip);
 	return true;
 }
@@ -246,7 +259,8 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 		return DB_OK;
 	w->stream_id = 0;
 	w->quiet_ms = 0;
-	w->refuses = false;
+	w->refuses = w->status.lacks_space = false;
+	w->status.piece_offset_max = 0;
 	if (w->status.state != WALRECEIVER_REPLACED && w->status.state != WALRECEIVER_FAILED)
 		set_waiting(w, "newer term");
 	return DB_OK;
@@ -270,6 +284,7 @@ static void on_hello(struct walreceiver *w, const struct wire_msg *msg, uint64_t
 	}
 	w->stream_id = msg->body.hello.stream_id;
 	w->stream_ms = now_ms;
+	w->status.master_tells_time = msg->head.minor >= WIRE_MINOR_LAG && !PLANTED(BUG_LAG_FROM_RECEIPT);
 	w->status.hello_lsn = w->status.master_lsn = msg->body.hello.last_lsn;
 	w->io.set_master(w->io.arg, msg->head.sender, &msg->body.hello);
 	if (w->status.state != WALRECEIVER_FAILED && now_ms >= w->quiet_ms)
@@ -336,6 +351,7 @@ static void on_snapshot_message(struct walreceiver *w, const struct wire_msg *ms
 	if (em.err == DB_CORRUPT)
 		snprintf(w->status.reason, sizeof(w->status.reason), "it refuses the master's snapshot: %.200s",
 			 em.text);
+	w->status.lacks_space = em.err == DB_FULL;
 	w->io.snapshot_discard(w->io.arg); /* it may be wrong, or fill the disk */
 	w->quiet_ms = w->now_ms + WALRECEIVER_SNAPSHOT_RETRY_MS;
 }
@@ -419,16 +435,19 @@ static enum db_err append_piece(struct walreceiver *w, const struct wire_records
 			return err;
 		w->piece_lsn = header.lsn;
 		w->piece_len = WAL_RECORD_HEADER_SIZE + header.payload_len;
-		w->piece_offset = 0;
+		w->status.piece_offset = 0;
 	}
-	if (records->first_lsn != w->piece_lsn || records->offset != w->piece_offset ||
-	    records->len > w->piece_len - w->piece_offset)
+	if (records->first_lsn != w->piece_lsn || records->offset != w->status.piece_offset ||
+	    records->len > w->piece_len - w->status.piece_offset)
 		return errmsg_set(em, DB_GAP, "a piece of record %" PRIu64 " is missing", records->first_lsn);
 	err = w->io.append_piece(w->io.arg, records->offset, records->bytes, records->len, w->piece_len, em);
-	w->piece_offset += records->len;
-	if (w->piece_offset == w->piece_len)
-		w->piece_offset = 0;
-	return err;
+	if (err != DB_OK)
+		return err;
+	w->status.piece_offset += records->len;
+	w->status.piece_offset_max = MAX(w->status.piece_offset_max, w->status.piece_offset);
+	if (w->status.piece_offset == w->piece_len)
+		w->status.piece_offset = 0;
+	return DB_OK;
 }
 
 /* True when the message is one piece of a record larger than a message. */
@@ -443,26 +462,34 @@ static bool is_piece(const struct wire_records *records)
 	       WAL_RECORD_HEADER_SIZE + header.payload_len > records->len;
 }
 
-static void note_progress(struct walreceiver *w, uint64_t committed_lsn, uint64_t master_last_lsn, uint64_t now_ms)
+/* A message may have waited for long, so its LSNs alone do not show that our data is current. Only the time in a COMMIT
+ * does. With an older master, the last message that has arrived must do. */
+static void note_progress(struct walreceiver *w)
 {
-	uint64_t applied = w->io.applied_lsn(w->io.arg, NULL);
+	struct walreceiver_status *s = &w->status;
+	const uint64_t applied = w->io.applied_lsn(w->io.arg, NULL), committed = MIN(w->heard.committed_lsn, applied);
 
-	w->io.set_committed(w->io.arg, committed_lsn < applied ? committed_lsn : applied); /* (3) */
-	w->status.behind = applied < master_last_lsn;
-	w->status.master_lsn = master_last_lsn;
-	w->status.heard_ms = now_ms;
-	if (w->status.behind)
-		return;
-	w->status.caught_up = true;
-	w->status.caught_up_ms = now_ms;
+	w->io.set_committed(w->io.arg, committed); /* (3) */
+	s->behind = applied < w->heard.last_lsn || w->heard.committed_lsn == 0;
+	s->master_lsn = w->heard.last_lsn;
+	s->heard_ms = w->now_ms;
+	if (!s->behind)
+		s->caught_up_ms = w->now_ms;
+	if (!s->master_tells_time && !s->behind) {
+		s->caught_up = true;
+		s->current_ms = w->now_ms;
+	} else if (w->unreached.current_ms != 0 && w->unreached.committed_lsn <= committed) {
+		s->current_ms = MAX(s->caught_up ? s->current_ms : 0, MIN(w->unreached.current_ms, w->now_ms));
+		s->caught_up = true;
+		w->unreached.current_ms = 0;
+	}
 }
 
-static void on_records(struct walreceiver *w, const struct wire_records *records, uint64_t now_ms)
+static void on_records(struct walreceiver *w, const struct wire_records *records)
 {
 	struct errmsg em = {0};
 	uint64_t tip = w->io.tip(w->io.arg, NULL).lsn;
 	uint64_t before = tip;
-	bool waits;
 	enum db_err err;
 
 	assert(!w->status.diverged); /* (6) */
@@ -477,23 +504,46 @@ static void on_records(struct walreceiver *w, const struct wire_records *records
 	if (tip > before && w->unsynced_lsn == 0)
 		w->unsynced_lsn = before + 1;
 	w->unsynced_bytes += records->len;
-	waits = err == DB_OK && tip < records->last_lsn && w->unsynced_bytes >= UNSYNCED_BYTES_MIN &&
-		w->unsynced_bytes < UNSYNCED_BYTES_MAX;
-	if (!waits && !sync_records(w))
+	w->awaits_records = tip < records->last_lsn && w->unsynced_bytes >= AWAITING_BYTES_MIN &&
+			    w->unsynced_bytes < AWAITING_BYTES_MAX;
+	w->heard = (struct wire_commit){.committed_lsn = records->committed_lsn, .last_lsn = records->last_lsn};
+	if ((err != DB_OK || w->unsynced_bytes >= UNSYNCED_BYTES_MAX) && !sync_records(w))
 		return;
-	if (err != DB_OK) {
+	if (err != DB_OK)
 		fail(w, err, &em);
-		return;
-	}
-	note_progress(w, records->committed_lsn, records->last_lsn, now_ms);
+	else if (w->unsynced_lsn == 0)
+		note_progress(w);
 }
 
-static void on_commit(struct walreceiver *w, const struct wire_commit *commit, uint64_t now_ms)
+static void on_commit(struct walreceiver *w, const struct wire_commit *commit)
 {
-	note_progress(w, commit->committed_lsn, commit->last_lsn, now_ms);
+	const uint64_t tip = w->io.tip(w->io.arg, NULL).lsn;
+	const bool needs_clock =
+	    w->status.master_tells_time && commit->current_ms + WALRECEIVER_CLOCK_ERROR_MS < w->now_ms;
+
+	w->heard = *commit;
+	w->awaits_records = false;
+	/* A replica that stays behind would never reach the newest one. */
+	if (commit->current_ms != 0 && (w->unreached.current_ms == 0 || commit->committed_lsn <= tip))
+		w->unreached = *commit;
+	if (commit->last_lsn == tip && w->status.lacks_space) { /* the master no longer has that record */
+		w->status.lacks_space = false;
+		w->status.reason[0] = '\0';
+	}
+	if (w->unsynced_lsn != 0)
+		return;
+	note_progress(w);
 	/* The master does not count what we have: our last acknowledgement got lost with its connection. */
-	if (commit->committed_lsn < w->io.tip(w->io.arg, NULL).lsn)
+	if (commit->committed_lsn < tip || needs_clock)
 		send_ack(w);
+}
+
+void walreceiver_on_drained(struct walreceiver *w)
+{
+	if (w->unsynced_lsn == 0 || w->status.state != WALRECEIVER_STREAMING)
+		return;
+	if (w->awaits_records || sync_records(w))
+		note_progress(w);
 }
 
 bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, uint64_t now_ms)
@@ -502,7 +552,8 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 	    msg->head.type >= WIRE_START && msg->head.type <= WIRE_SNAPSHOT_HASHES ? msg->body.stream_id : 0;
 
 	w->now_ms = now_ms;
-	if (msg->head.type != WIRE_RECORDS || w->status.state != WALRECEIVER_STREAMING)
+	if ((msg->head.type != WIRE_RECORDS && msg->head.type != WIRE_COMMIT) ||
+	    w->status.state != WALRECEIVER_STREAMING)
 		sync_records(w);
 	if (w->status.state == WALRECEIVER_REPLACED || !accept_term(w, &msg->head))
 		return true;
@@ -522,9 +573,9 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 		on_snapshot_message(w, msg);
 	} else if (w->status.state == WALRECEIVER_STREAMING) {
 		if (msg->head.type == WIRE_RECORDS)
-			on_records(w, &msg->body.records, now_ms);
+			on_records(w, &msg->body.records);
 		else if (msg->head.type == WIRE_COMMIT)
-			on_commit(w, &msg->body.commit, now_ms);
+			on_commit(w, &msg->body.commit);
 	} else if (w->status.state != WALRECEIVER_FAILED && now_ms >= w->retry_ms && now_ms >= w->quiet_ms) {
 		send_position(w, "trying again"); /* the stream goes on as if nothing had been said */
 	}
@@ -536,10 +587,22 @@ void walreceiver_get_status(const struct walreceiver *w, struct walreceiver_stat
 	*out = w->status;
 }
 
+static uint64_t age_ms(const struct walreceiver_status *status, uint64_t now_ms)
+{
+	return now_ms > status->current_ms ? now_ms - status->current_ms : 0;
+}
+
+bool walreceiver_is_up(const struct walreceiver_status *status, uint64_t now_ms)
+{
+	const bool has_all = !status->behind && now_ms <= status->heard_ms + WALRECEIVER_CURRENT_MS;
+
+	return status->state == WALRECEIVER_STREAMING && status->caught_up &&
+	       (has_all || now_ms <= status->caught_up_ms) && age_ms(status, now_ms) < WALRECEIVER_UP_MS;
+}
+
 uint64_t walreceiver_lag_ms(const struct walreceiver_status *status, uint64_t now_ms)
 {
-	bool current = status->state == WALRECEIVER_STREAMING && !status->behind &&
-		       now_ms <= status->heard_ms + WALRECEIVER_SILENCE_MS;
+	const uint64_t ms = age_ms(status, now_ms);
 
-	return current || now_ms < status->caught_up_ms ? 0 : now_ms - status->caught_up_ms;
+	return ms < WALRECEIVER_CURRENT_MS && walreceiver_is_up(status, now_ms) ? 0 : ms;
 }

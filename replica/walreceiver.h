@@ -90,6 +90,9 @@ void walreceiver_free(struct walreceiver *w); /* NULL is fine */
  * its connection should be closed, so that it begins anew. */
 bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, uint64_t now_ms);
 
+/* No further message has arrived. The records of those that have are synced together, applied and acknowledged. */
+void walreceiver_on_drained(struct walreceiver *w);
+
 /* Promises term durably (smaller than before: DB_STALE_TERM, equal: DB_OK, beyond WIRE_TERM_MAX: DB_INVALID) and leaves
  * the stream of an older master. The log is synced, so that the position answered afterwards is durable. */
 enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct errmsg *em);
@@ -100,18 +103,25 @@ void walreceiver_diverge(struct walreceiver *w, const char *why);
 struct walreceiver_status {
 	enum walreceiver_state state;
 	uint64_t promised_term;
-	bool caught_up;        /* it has had everything its master had at least once */
-	uint64_t caught_up_ms; /* when it last had; before: when it was created */
+	uint64_t current_ms;   /* readers see all writes acknowledged before; until caught_up: when it was created */
+	bool caught_up;        /* such a time is known */
+	uint64_t caught_up_ms; /* when it last had everything that its master had named */
 	uint64_t heard_ms;     /* when its master last spoke */
 	bool behind;           /* the master has said that there is more */
 	uint64_t hello_lsn;    /* the end of the master's log when it last said HELLO; 0: it did not */
 	uint64_t master_lsn;   /* the same when it last spoke */
 	bool diverged;         /* our database or log is wrong, whatever state says: a snapshot may be on its way */
+	bool master_tells_time;       /* it sends wire_commit.current_ms */
+	bool lacks_space;             /* for the master's next record or snapshot; holds across the attempts */
+	uint64_t piece_offset;        /* bytes received of a record that comes in pieces; 0: none under way */
+	uint64_t piece_offset_max;    /* the most of any attempt at that record */
 	char reason[WIRE_REASON_MAX]; /* why diverged or FAILED, or what else is to be said */
 };
 void walreceiver_get_status(const struct walreceiver *w, struct walreceiver_status *out);
-/* How long ago, at now_ms, the replica last had everything its master had; 0: it has. Before it ever had: a lower
- * bound. */
+/* Whether it streams and keeps up, as far as the round trip allows. */
+bool walreceiver_is_up(const struct walreceiver_status *status, uint64_t now_ms);
+/* At least the age of the data that readers see. It may be 0 while that is under 250 ms. Until caught_up, it is only a
+ * lower bound. */
 uint64_t walreceiver_lag_ms(const struct walreceiver_status *status, uint64_t now_ms);
 
 #endif

@@ -28,6 +28,8 @@ static const struct kind kinds[] = {
     {"no_master", CRITICAL,
      "Make sure that a majority of the voters run and reach each other. See \"No master\" in troubleshooting.md."},
     {"no_quorum", CRITICAL, "Bring the missing nodes back."},
+    {"write_stalled", CRITICAL,
+     "Check the disks and links of the voters that lack the record. See \"Writes stall\" in troubleshooting.md."},
     {"standby", WARNING, "Wait until this host has joined a cluster, or add it to one."},
     {"stopping", WARNING, "Wait until it has stopped, and start it again if it is needed."},
     {"switchover", WARNING, "Wait for the new master."},
@@ -235,6 +237,8 @@ static void check_master(struct pass *p)
 		       text_of(p->status, "reason"));
 	else if (able <= voters / 2)
 		report(p, "no_quorum", "writes cannot be confirmed with %u of %u voters", able, voters);
+	if (!is(p->status, "write_stalled", ""))
+		report(p, "write_stalled", "%s", text_of(p->status, "write_stalled"));
 }
 
 static void check_versions(struct pass *p)
@@ -347,6 +351,9 @@ static void check_node(struct pass *p, const struct json *node)
 		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
 	else if (code != NULL)
 		report(p, code, "%s is %s", id, text_of(node, "state"));
+	if (is(p->status, "master", id) && json_get_bool(node, "lacks_space") && !json_get_bool(node, "low_space"))
+		report(p, "disk_low",
+		       "%s: its disk has no room for more log, so writes fail once the last segment is full", id);
 	if (!is(node, fact_key(FACT_DISK_USE), ""))
 		report(p, "disk_filling", "%s: its disk is nearly full: %s", id,
 		       text_of(node, fact_key(FACT_DISK_USE)));

@@ -141,6 +141,12 @@ enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *
  * Connections of libnng do not move. */
 typedef bool (*link_urgent_fn)(const void *bytes, size_t len);
 void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent);
+/* Calls on_drained, like on_message and with its arg, after the last message that has arrived whole. So the receiver can
+ * finish several messages together. libnng does not tell whether more wait, so it follows each of its messages. */
+typedef void (*link_drained_fn)(void *arg);
+void link_pull_on_drained(struct link_pull *p, link_drained_fn on_drained);
+/* The bytes of the message that is arriving, urgent ones and libnng's aside. Any thread. */
+size_t link_pull_partial_bytes(struct link_pull *p);
 /* How long ago bytes last came or a message was handled, urgent ones aside; 0 only while one is handled. Any thread. */
 uint64_t link_pull_idle_ms(struct link_pull *p);
 enum link_kind link_pull_kind(struct link_pull *p); /* that brought the last valid message that was not urgent */

@@ -66,6 +66,9 @@ struct link_pull {
 	struct pull_door doors[DOORS_MAX];
 	struct pull_peer peers[LINK_PIPES_MAX]; /* the thread's */
 	_Atomic(link_urgent_fn) is_urgent;      /* NULL: no message is */
+	_Atomic(link_drained_fn) on_drained;    /* NULL: none */
+	bool undrained;                         /* the thread's: on_drained is due */
+	atomic_size_t partial_bytes;
 	struct link_pull *lane;                 /* the thread's; NULL: none yet */
 	pthread_mutex_t mutex;                  /* guards the arrivals */
 	size_t arrival_count;
@@ -84,6 +87,17 @@ static bool watch(struct link_pull *p, int op, int fd, uint32_t seat, uint32_t e
 }
 
 /* ---- messages */
+
+static void tell_drained(struct link_pull *p)
+{
+	link_drained_fn on_drained = atomic_load(&p->on_drained);
+
+	if (on_drained == NULL)
+		return;
+	pthread_mutex_lock(&p->delivering);
+	on_drained(p->arg);
+	pthread_mutex_unlock(&p->delivering);
+}
 
 static void dismiss(struct pull_peer *peer)
 {
@@ -121,8 +135,10 @@ static void on_nng_message(void *arg)
 		atomic_store_explicit(&p->nng_active_ms, UINT64_MAX, memory_order_relaxed);
 	if (!deliver(p, LINK_LIBNNG, urgent, nng_msg_body(msg), nng_msg_len(msg)))
 		libnng_listener_dismiss_peers(p->nng);
-	if (!urgent)
+	if (!urgent) {
+		tell_drained(p);
 		atomic_store_explicit(&p->nng_active_ms, clock_mono_ms(), memory_order_relaxed);
+	}
 	nng_msg_free(msg);
 	nng_recv_aio(libnng_listener_socket(p->nng), aio);
 }
@@ -139,6 +155,7 @@ static bool take_messages(struct link_pull *p, struct pull_peer *peer)
 	       (next = pipeline_in_next(&peer->in, &body, &len)) == PIPELINE_MESSAGE) {
 		if (!peer->urgent)
 			peer->urgent = is_urgent != NULL && is_urgent(body, len);
+		p->undrained |= !peer->urgent;
 		if ((peer->urgent && !is_urgent(body, len)) || !deliver(p, LINK_OWN, peer->urgent, body, len))
 			return false;
 		peer->spoke = true;
@@ -166,24 +183,41 @@ static void move_to_lane(struct link_pull *p, struct pull_peer *peer)
 	wake_up(p->lane->wake_fd);
 }
 
+static bool has_bytes(int fd)
+{
+	uint8_t byte;
+
+	return recv(fd, &byte, 1, MSG_PEEK) > 0;
+}
+
 /* Reads once, so that everybody gets a turn. */
 static void hear(struct link_pull *p, struct pull_peer *peer)
 {
 	size_t size;
 	uint8_t *to = pipeline_in_room(&peer->in, &size);
 	ssize_t got = to == NULL ? 0 : recv(peer->fd, to, size, 0);
+	bool has_more = false;
 
+	if (got < 0 && (errno == EAGAIN || errno == EINTR))
+		return;
 	if (got > 0) {
 		pipeline_in_came(&peer->in, (size_t)got);
 		atomic_store_explicit(&p->active_ms, UINT64_MAX, memory_order_relaxed);
-		if (!take_messages(p, peer))
-			dismiss(peer);
-		else if (peer->urgent && p->door_count > 0)
-			move_to_lane(p, peer);
-		atomic_store_explicit(&p->active_ms, clock_mono_ms(), memory_order_relaxed);
-	} else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
-		dismiss(peer);
 	}
+	if (got <= 0 || !take_messages(p, peer)) {
+		dismiss(peer);
+	} else if (!peer->urgent) {
+		atomic_store_explicit(&p->partial_bytes, peer->in.in.len - peer->in.taken, memory_order_relaxed);
+		has_more = (size_t)got == size && p->undrained && has_bytes(peer->fd);
+	} else if (p->door_count > 0) {
+		move_to_lane(p, peer);
+	}
+	if (p->undrained && !has_more) {
+		p->undrained = false;
+		tell_drained(p);
+	}
+	if (got > 0)
+		atomic_store_explicit(&p->active_ms, clock_mono_ms(), memory_order_relaxed);
 }
 
 /* ---- who may come */
@@ -423,6 +457,16 @@ enum db_err link_pull_create(struct link_pull **out, const char *url, link_messa
 void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent)
 {
 	atomic_store(&p->is_urgent, is_urgent);
+}
+
+void link_pull_on_drained(struct link_pull *p, link_drained_fn on_drained)
+{
+	atomic_store(&p->on_drained, on_drained);
+}
+
+size_t link_pull_partial_bytes(struct link_pull *p)
+{
+	return atomic_load(&p->partial_bytes);
 }
 
 uint64_t link_pull_idle_ms(struct link_pull *p)

@@ -205,6 +205,8 @@ static void code_commit(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->last_lsn);
 	since(c, WIRE_MINOR_BUCKET);
 	code_u64(c, &m->archived_lsn);
+	since(c, WIRE_MINOR_LAG);
+	code_u64(c, &m->current_ms);
 }
 
 static void code_snapshot_begin(struct codec *c, struct wire_msg *msg)
@@ -291,24 +293,31 @@ static void code_ack(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->durable_lsn);
 	code_u64(c, &m->applied_lsn);
 	code_u64(c, &m->db_checksum);
+	since(c, WIRE_MINOR_LAG);
+	code_u64(c, &m->clock_ms);
 }
 
 /* ---- the lease */
 
-static void code_echo(struct codec *c, struct wire_msg *msg)
+static void code_node_and_clock(struct codec *c, struct wire_clock *m)
 {
-	struct wire_clock *m = &msg->body.clock;
-
 	code_u8(c, &m->node);
 	code_u64(c, &m->clock_us);
 	require(c, m->node < MEMBERS_MAX);
+}
+
+static void code_echo(struct codec *c, struct wire_msg *msg)
+{
+	code_node_and_clock(c, &msg->body.clock);
+	since(c, WIRE_MINOR_LAG);
+	code_u64(c, &msg->body.clock.patience_ms);
 }
 
 static void code_clock(struct codec *c, struct wire_msg *msg)
 {
 	struct wire_clock *m = &msg->body.clock;
 
-	code_echo(c, msg);
+	code_node_and_clock(c, m);
 	code_u32(c, &m->redials);
 	code_members(c, &m->members);
 	require(c, !c->in.bad && members_name_hosts(&m->members) && members_present(m->members.entries[m->node].state));
@@ -339,6 +348,8 @@ static void code_ask(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->blocked_lsn);
 	code_u64(c, &m->round_trip_ms);
 	code_u64(c, &m->members_version);
+	since(c, WIRE_MINOR_LAG);
+	code_bool(c, &m->blocked_by_space);
 }
 
 static void code_new_members(struct codec *c, struct wire_msg *msg)
@@ -396,6 +407,10 @@ static void code_status(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->archive.hole_lsn);
 	code_u64(c, &m->archive.bytes);
 	code_str(c, m->archive.error, sizeof(m->archive.error));
+	since(c, WIRE_MINOR_LAG);
+	code_u64(c, &m->first_lsn);
+	code_u64(c, &m->received_bytes);
+	code_bool(c, &m->lacks_space);
 }
 
 static void code_text(struct codec *c, struct wire_msg *msg)
@@ -480,8 +495,8 @@ static void code_body(struct codec *c, struct wire_msg *msg)
 	assert(is_known(msg->head.type));
 	if (types[msg->head.type].code != NULL)
 		types[msg->head.type].code(c, msg);
-#if WIRE_MINOR > 10 /* A test builds this successor, which adds a field to each body that may get one. */
-	if (c->minor > 9 && (c->out != NULL ? c->tail == NULL : c->in.left > 0)) {
+#if WIRE_MINOR > 11 /* A test builds this successor, which adds a field to each body that may get one. */
+	if (c->minor > 11 && (c->out != NULL ? c->tail == NULL : c->in.left > 0)) {
 		uint64_t added = WIRE_MINOR;
 
 		code_u64(c, &added);

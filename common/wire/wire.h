@@ -28,7 +28,7 @@
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
 #ifndef WIRE_MINOR               /* a test builds a successor */
-#define WIRE_MINOR 10u           /* bump when fields are added as said above */
+#define WIRE_MINOR 11u           /* bump when fields are added as said above */
 #endif
 /* Minor version 1 added wire_node_status.version; 2 added wire_node_status.catch_up, wire_snapshot_begin.stale_pages,
  * and: */
@@ -50,6 +50,7 @@
 #define WIRE_MINOR_FUNCTIONS 9u  /* no new field: the node has the SQL functions of django_functions.h */
 #endif
 #define WIRE_MINOR_PLANNER 10u /* no new field: the node turns off the faulty optimizations of SQLite */
+#define WIRE_MINOR_LAG     11u /* COMMIT says when it was current; a replica reports its progress and its patience */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
@@ -140,6 +141,9 @@ struct wire_commit {
 	uint64_t committed_lsn;
 	uint64_t last_lsn;
 	uint64_t archived_lsn; /* the last record in the archive; 0: unknown */
+	/* No write after committed_lsn was acknowledged before this time on the replica's clock. 0: the master cannot
+	 * tell, as when it has no lease. */
+	uint64_t current_ms;
 };
 
 struct wire_snapshot_begin {
@@ -184,6 +188,7 @@ struct wire_ack {
 	uint64_t durable_lsn;
 	uint64_t applied_lsn;
 	uint64_t db_checksum; /* at applied_lsn */
+	uint64_t clock_ms;    /* the replica's, for wire_commit.current_ms */
 };
 
 struct wire_snapshot_want {
@@ -197,6 +202,8 @@ struct wire_snapshot_want {
 struct wire_clock {
 	uint8_t node;      /* the sender's index among the members */
 	uint64_t clock_us; /* the master's; 0: it binds nobody */
+	/* ECHO only: */
+	uint64_t patience_ms; /* for how long a clock binds the replica; 0: it does not say */
 	/* CLOCK only: */
 	uint32_t redials;       /* changes when the master has missed this replica's echoes */
 	struct members members; /* in force */
@@ -219,7 +226,7 @@ struct wire_catch_up {
 	uint64_t left_ms;         /* until done is total; UINT64_MAX: not known */
 };
 
-/* Body of HEARTBEAT and SET_TERM. All zero but blocked_lsn while the members name no hosts. */
+/* Body of HEARTBEAT and SET_TERM. All zero but the blocked record while the members name no hosts. */
 struct wire_ask {
 	bool hosts;             /* the members name hosts: open the control port, and keep to the lease */
 	uint64_t released_term; /* the master of this term has certainly ended, so its lease binds nobody; 0: none */
@@ -227,6 +234,7 @@ struct wire_ask {
 	uint64_t blocked_lsn;   /* to the master of head.term: this record does not get through to a quorum; 0: none */
 	uint64_t round_trip_ms; /* from the sender's host to the farthest other one */
 	uint64_t members_version; /* HEARTBEAT of its own supervisor: is committed. SET_TERM: the elector's. Else 0 */
+	bool blocked_by_space;    /* a voter has no space for blocked_lsn */
 };
 
 /* The state of a node's archiver: see struct archiver_status. All zero if nothing is archived. */
@@ -273,10 +281,13 @@ struct wire_node_status {
 	 * committed or not; exact from its promise of a term until it follows a master. */
 	struct members log_members;
 	char unfit[WIRE_REASON_MAX]; /* why another node should be the master; "": it is fit */
-	bool starved;                /* replica: it is idle, and gets neither records nor a snapshot */
+	bool starved;                /* replica: it gets neither records nor a snapshot, or lacks the space */
 	bool records_by_libnng;      /* replica: a PULL socket of libnng brought its master's last message */
 	bool control_by_libnng;      /* a REP socket of libnng answers its own supervisor */
 	struct wire_archive archive;
+	uint64_t first_lsn;      /* of its log; 0: it does not say */
+	uint64_t received_bytes; /* replica: the most that it has had of the next record, or of a snapshot's message */
+	bool lacks_space;        /* replica: for the next record; master: for its next log segment */
 };
 
 struct wire_copy {

@@ -59,18 +59,35 @@ uint64_t lease_clock(const struct lease *l, uint64_t now_us)
 	return now_us < quorum_time(l, l->answered_us, l->patience_us) || PLANTED(BUG_DEAF_MASTER) ? now_us : 0;
 }
 
-void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t now_us)
-{
-	if (node == l->self || clock_us > now_us)
-		return; /* this master has sent no such clock */
-	l->answered_us[node] = now_us;
-	if (clock_us > l->echoed_us[node])
-		l->echoed_us[node] = PLANTED(BUG_FROM_RECEIPT) ? now_us : clock_us;
-}
-
 static uint64_t trusted_span_us(const struct lease *l)
 {
 	return l->patience_us / 10 * 9;
+}
+
+/* By how much the lease of a node with this patience ends earlier. */
+static uint64_t shortfall_us(const struct lease *l, uint64_t patience_ms)
+{
+	if (!l->trusts_clocks || patience_ms == 0 || patience_ms >= l->patience_us / 1000)
+		return 0;
+	return trusted_span_us(l) - patience_ms * 900;
+}
+
+void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t patience_ms, uint64_t now_us)
+{
+	const uint64_t short_us = shortfall_us(l, patience_ms);
+
+	if (node == l->self || clock_us > now_us)
+		return; /* this master has sent no such clock */
+	l->answered_us[node] = now_us;
+	if (short_us > 0) /* it may have restarted since a longer promise */
+		l->echoed_us[node] = clock_us > short_us ? clock_us - short_us : 0;
+	else if (clock_us > l->echoed_us[node])
+		l->echoed_us[node] = PLANTED(BUG_FROM_RECEIPT) ? now_us : clock_us;
+}
+
+uint64_t lease_trusted_until_us(const struct lease *l)
+{
+	return quorum_time(l, l->echoed_us, trusted_span_us(l));
 }
 
 uint64_t lease_until_us(const struct lease *l)
@@ -80,7 +97,7 @@ uint64_t lease_until_us(const struct lease *l)
 
 uint64_t lease_left_ms(const struct lease *l, uint64_t now_us)
 {
-	uint64_t until_us = quorum_time(l, l->echoed_us, trusted_span_us(l));
+	uint64_t until_us = lease_trusted_until_us(l);
 
 	if (until_us == LEASE_FOREVER)
 		return l->patience_us / 1000;

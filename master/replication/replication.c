@@ -333,6 +333,8 @@ static enum db_err add_sender(struct replication *r, unsigned index, const struc
 					       .members_version = &r->hosts_version,
 					       .sendable_lsn = &r->sendable_lsn,
 					       .archived_lsn = r->options.archived_lsn,
+					       .snapshot_lsn = r->options.snapshot_lsn,
+					       .lease_until_us = r->options.lease_until_us,
 					       .transfer_order = &r->transfer_order,
 					       .look = look,
 					       .arg = r};

@@ -35,6 +35,8 @@ struct replication_options {
 	uint64_t term;
 	uint64_t term_start_lsn;
 	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
+	atomic_uint_fast64_t *snapshot_lsn;       /* as in struct sender_options */
+	const atomic_uint_fast64_t *lease_until_us; /* likewise */
 	/* The committed LSN moved. Called in order of LSN, never by two threads at once. */
 	void (*on_committed)(void *arg, uint64_t committed_lsn);
 	/* A replica has promised a newer term: we are deposed. Called from the acks' receiver. Not once the members

@@ -17,6 +17,7 @@
 #include "common/store/snapshot_copy.h"
 #include "common/wal/retention.h"
 #include "common/wire/pump.h"
+#include "master/replication/lease.h"
 #include "master/snapshot/snapshot_pace.h"
 
 /* How long a replica that went away, or cannot be helped, keeps the log it needs next from being trimmed. */
@@ -141,6 +142,7 @@ static enum db_err describe_snapshot(struct sender *s, struct wire_snapshot_begi
 	out->db_checksum = header->db_checksum;
 	out->db_size_pages = header->db_size_pages;
 	s->snapshot_log_bytes = store_visible_log_bytes(s->options.store);
+	atomic_store(s->options.snapshot_lsn, header->pos.lsn);
 	return log_seek(s, header->pos.lsn + 1, em);
 }
 
@@ -300,17 +302,27 @@ static nng_msg *build_message(struct sender *s, uint64_t committed_lsn, uint64_t
 	return message;
 }
 
+/* The time, if no other master can exist yet; else 0. */
+static uint64_t time_under_lease_ms(const struct sender *s)
+{
+	const uint64_t now_ms = clock_mono_ms(), until_us = atomic_load(s->options.lease_until_us);
+
+	return until_us == LEASE_FOREVER || clock_boot_us() < until_us ? now_ms : 0;
+}
+
 /* The pump's next message. */
 static nng_msg *next_message(void *arg)
 {
 	struct sender *s = arg;
 	struct write_load load;
+	const uint64_t current_ms = time_under_lease_ms(s); /* before the LSN is read */
 	uint64_t committed_lsn = s->options.look(s->options.arg, &load);
 	nng_msg *message = NULL;
 	uint64_t now_us;
 
 	pthread_mutex_lock(&s->mutex);
 	now_us = clock_mono_us();
+	walsender_set_current(s->walsender, committed_lsn > 0 ? current_ms : 0);
 	s->resting = atomic_load(&s->in_snapshot) && pace_snapshot(s, &load, now_us);
 	if (!s->resting && may_send_piece(s, committed_lsn, now_us)) {
 		message = build_message(s, committed_lsn, now_us);
@@ -354,6 +366,7 @@ static void on_connected(void *arg, bool connected)
 	s->by_libnng = by_libnng;
 	s->answer_due_ms = by_libnng ? clock_mono_ms() + s->answer_ms : 0;
 	walsender_set_chunk_max(s->walsender, by_libnng ? LINK_NNG_CHUNK_MAX : WIRE_CHUNK_MAX);
+	walsender_set_window(s->walsender, by_libnng);
 	s->young_until_ms = connected ? clock_mono_ms() + YOUNG_MS : 0;
 	walsender_on_connected(s->walsender, connected, clock_mono_ms());
 	note_state(s);
@@ -412,7 +425,7 @@ bool sender_knows_minor(const struct sender *s)
 
 bool sender_on_message(struct sender *s, const struct wire_msg *msg)
 {
-	bool counts = false;
+	bool counts = false, was_held;
 
 	pthread_mutex_lock(&s->mutex);
 	if (msg->head.type == WIRE_POSITION)
@@ -420,9 +433,12 @@ bool sender_on_message(struct sender *s, const struct wire_msg *msg)
 	else if (msg->head.type == WIRE_SNAPSHOT_WANT)
 		walsender_on_want(s->walsender, &msg->body.snapshot_want);
 	else if (msg->head.type == WIRE_ACK)
-		counts = walsender_on_ack(s->walsender, &msg->body.ack);
+		counts = walsender_on_ack(s->walsender, &msg->body.ack, clock_mono_ms());
 	note_state(s);
+	was_held = walsender_is_held(s->walsender);
 	pthread_mutex_unlock(&s->mutex);
+	if (counts && was_held)
+		pump_kick(s->pump);
 	return counts;
 }
 

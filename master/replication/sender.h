@@ -34,6 +34,8 @@ struct sender_options {
 	const atomic_uint_fast64_t *members_version; /* for HELLO; borrowed */
 	const atomic_uint_fast64_t *sendable_lsn;    /* later records wait for their group commit; borrowed */
 	const atomic_uint_fast64_t *archived_lsn;    /* for COMMIT; borrowed */
+	atomic_uint_fast64_t *snapshot_lsn;          /* gets the LSN of each snapshot that is sent; borrowed */
+	const atomic_uint_fast64_t *lease_until_us;  /* see lease_trusted_until_us(); borrowed */
 	struct transfer_order *transfer_order;       /* borrowed */
 	/* Returns the committed LSN; *load: how busy writes keep us. Any thread, holding no lock. */
 	uint64_t (*look)(void *arg, struct write_load *load);

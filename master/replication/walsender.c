@@ -15,6 +15,11 @@
 /* Records that wait are coalesced into one message up to this size; the largest single ones travel in pieces. */
 #define WALSENDER_COALESCE_MAX ((size_t)256 << 10)
 
+/* While records leave the link no pause, a COMMIT is put between them after so long, for its time. */
+#define WALSENDER_TELL_TIME_MS 20u
+/* So many bursts of records may be unacknowledged on a link with a window. A burst ends when no record waits. */
+#define WINDOW_BURSTS 4u
+
 struct walsender {
 	struct walsender_identity identity;
 	struct walsender_io io;
@@ -27,6 +32,14 @@ struct walsender {
 	uint64_t committed_sent; /* the committed LSN that the replica was told last */
 	uint64_t archived_sent;  /* likewise */
 	uint64_t archived_lsn;
+	uint64_t current_ms;       /* see walsender_set_current() */
+	uint64_t records_since_ms; /* of the first RECORDS after the last COMMIT; 0: there is none */
+	uint64_t peer_clock_ms;    /* in the replica's last ACK; 0: none of this stream */
+	uint64_t peer_clock_at_ms; /* our time when that ACK had arrived */
+	bool has_window;
+	bool is_held;                       /* the window is full */
+	uint64_t sent_lsn;                  /* the last record of the open burst; 0: none is open */
+	uint64_t burst_lsns[WINDOW_BURSTS]; /* the last records of the last bursts, oldest first */
 	bool hello_due;
 	bool start_due;
 	struct wire_start start;  /* the START to send */
@@ -132,6 +145,11 @@ void walsender_set_chunk_max(struct walsender *w, size_t chunk_max)
 	w->chunk_max = chunk_max;
 }
 
+void walsender_set_window(struct walsender *w, bool has_window)
+{
+	w->has_window = has_window;
+}
+
 /* A damaged record gets a second try, after the next HELLO: the scrubber has usually repaired it by then. */
 static void note_log_error(struct walsender *w, enum db_err err)
 {
@@ -156,6 +174,9 @@ static void begin_streaming(struct walsender *w, const struct wire_position *pos
 	}
 	w->start.prev.lsn = join_lsn;
 	w->start_due = true;
+	w->peer_clock_ms = w->sent_lsn = 0;
+	w->is_held = false;
+	memset(w->burst_lsns, 0, sizeof(w->burst_lsns));
 	set_state(w, WALSENDER_STREAMING, position->last.lsn > join_lsn ? "its tail is cut" : "position known");
 }
 
@@ -260,7 +281,7 @@ void walsender_on_want(struct walsender *w, const struct wire_snapshot_want *wan
 		log_debug("walsender %s wants pages it was not offered", w->peer);
 }
 
-bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack)
+bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack, uint64_t now_ms)
 {
 	if (w->state != WALSENDER_STREAMING || ack->stream_id != w->stream_id)
 		return false;
@@ -273,6 +294,8 @@ bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack)
 		w->acked_lsn = ack->durable_lsn;
 	w->applied_lsn = ack->applied_lsn;
 	w->db_checksum = ack->db_checksum;
+	w->peer_clock_ms = ack->clock_ms;
+	w->peer_clock_at_ms = now_ms;
 	return true;
 }
 
@@ -317,8 +340,10 @@ static void fill_piece(struct walsender *w, const uint8_t *bytes, size_t size, s
 	records->bytes = bytes + w->record_offset;
 	records->len = MIN(size - w->record_offset, w->chunk_max);
 	w->record_offset += records->len;
-	if (w->record_offset == size)
-		forget_record(w);
+	if (w->record_offset < size)
+		return;
+	w->sent_lsn = w->record.lsn;
+	forget_record(w);
 }
 
 /* Puts this record and those that wait behind it together. */
@@ -326,12 +351,14 @@ static void fill_whole(struct walsender *w, const uint8_t *bytes, size_t size, s
 {
 	buf_clear(&w->coalesced);
 	buf_put(&w->coalesced, bytes, size);
+	w->sent_lsn = w->record.lsn;
 	forget_record(w);
 	while (take_record(w)) {
 		size = WAL_RECORD_HEADER_SIZE + (size_t)w->record.payload_len;
 		if (w->coalesced.len + size > WALSENDER_COALESCE_MAX || w->coalesced.len + size > w->chunk_max)
 			break; /* stays in w->record for the next message */
 		buf_put(&w->coalesced, w->record.payload - WAL_RECORD_HEADER_SIZE, size);
+		w->sent_lsn = w->record.lsn;
 		forget_record(w);
 	}
 	records->bytes = w->coalesced.data;
@@ -382,9 +409,25 @@ static bool fill_records(struct walsender *w, uint64_t committed_lsn, struct wir
 	return true;
 }
 
+/* The earliest time that the replica's clock can have shown at current_ms. Its ACK was sent before it arrived, and the
+ * rates of the clocks differ by less than a tenth. 0: unknown. */
+static uint64_t current_on_peer_clock(const struct walsender *w)
+{
+	uint64_t earlier_ms;
+
+	if (w->current_ms == 0 || w->peer_clock_ms == 0)
+		return 0;
+	if (w->current_ms >= w->peer_clock_at_ms)
+		return w->peer_clock_ms + (w->current_ms - w->peer_clock_at_ms) * 9 / 10;
+	earlier_ms = 2 * (w->peer_clock_at_ms - w->current_ms);
+	return w->peer_clock_ms > earlier_ms ? w->peer_clock_ms - earlier_ms : 0;
+}
+
 static void fill_commit(struct walsender *w, uint64_t committed_lsn, struct wire_msg *msg)
 {
+	w->records_since_ms = 0;
 	msg->head.type = WIRE_COMMIT;
+	msg->body.commit.current_ms = current_on_peer_clock(w);
 	msg->body.commit.committed_lsn = committed_lsn;
 	msg->body.commit.last_lsn = w->io.last_lsn(w->io.arg);
 	msg->body.commit.archived_lsn = w->archived_sent = w->archived_lsn;
@@ -396,14 +439,44 @@ void walsender_set_archived(struct walsender *w, uint64_t archived_lsn)
 	w->archived_lsn = archived_lsn;
 }
 
+void walsender_set_current(struct walsender *w, uint64_t current_ms)
+{
+	w->current_ms = current_ms;
+}
+
 void walsender_on_quiet(struct walsender *w)
 {
 	w->is_quiet = true;
 }
 
+bool walsender_is_held(const struct walsender *w)
+{
+	return w->is_held;
+}
+
+static void end_burst(struct walsender *w)
+{
+	if (w->sent_lsn == 0)
+		return;
+	memmove(w->burst_lsns, w->burst_lsns + 1, (WINDOW_BURSTS - 1) * sizeof(w->burst_lsns[0]));
+	w->burst_lsns[WINDOW_BURSTS - 1] = w->sent_lsn;
+	w->sent_lsn = 0;
+}
+
+/* Records cannot carry this news, and a COMMIT must not part the pieces of one. */
+static bool is_commit_overdue(const struct walsender *w, uint64_t now_ms)
+{
+	const bool time_is_due = w->peer_minor >= WIRE_MINOR_LAG && w->records_since_ms != 0 &&
+				 now_ms >= w->records_since_ms + WALSENDER_TELL_TIME_MS;
+
+	return w->record_offset == 0 && (w->archived_lsn != w->archived_sent || time_is_due);
+}
+
 static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bool flush_commit, uint64_t now_ms,
 				 struct wire_msg *msg)
 {
+	const bool was_held = w->is_held;
+
 	if (w->start_due) {
 		msg->head.type = WIRE_START;
 		msg->body.start = w->start;
@@ -411,14 +484,20 @@ static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bo
 		w->committed_sent = w->archived_sent = 0;
 		return true;
 	}
-	if (w->archived_lsn != w->archived_sent && w->record_offset == 0) {
+	w->is_held = w->has_window && w->acked_lsn < w->burst_lsns[0];
+	/* The replica may put off its sync until more records come. A COMMIT ends that wait. */
+	if (is_commit_overdue(w, now_ms) || (w->is_held && !was_held)) {
 		fill_commit(w, committed_lsn, msg);
 		return true;
 	}
-	if (fill_records(w, committed_lsn, msg))
+	if (!w->is_held && fill_records(w, committed_lsn, msg)) {
+		if (w->records_since_ms == 0)
+			w->records_since_ms = now_ms;
 		return true;
+	}
 	if (w->state != WALSENDER_STREAMING)
 		return false;
+	end_burst(w);
 	if ((flush_commit && committed_lsn > w->committed_sent &&
 	     (w->is_quiet || now_ms - w->spoken_ms > WALSENDER_NOTICE_MS)) ||
 	    now_ms - w->spoken_ms >= WALSENDER_KEEPALIVE_MS) {

@@ -91,6 +91,12 @@ void walsender_on_connected(struct walsender *w, bool connected, uint64_t now_ms
 /* Most bytes of records or pages in one message: WAL_PAGE_SIZE to WIRE_CHUNK_MAX, which is the default. Only between two
  * streams. Hashes of a snapshot take up to 32 KiB regardless. */
 void walsender_set_chunk_max(struct walsender *w, size_t chunk_max);
+/* With a window, records wait while several earlier bursts are unacknowledged, and then travel together. That is for a
+ * replica on this host that cannot see whether more messages have arrived, and so would sync for each. */
+void walsender_set_window(struct walsender *w, bool has_window);
+bool walsender_is_held(const struct walsender *w); /* by the window, so walsender_next() is due after an ACK */
+/* No master had acknowledged a write after the committed LSN of the next walsender_next() at this time. 0: unknown. */
+void walsender_set_current(struct walsender *w, uint64_t current_ms);
 /* Every COMMIT carries this LSN. A new value gets a COMMIT even if records never leave the link silent. */
 void walsender_set_archived(struct walsender *w, uint64_t archived_lsn);
 /* A POSITION of the current stream decides from where to send; of another stream: ignored. minor: of its head.
@@ -101,7 +107,7 @@ void walsender_on_want(struct walsender *w, const struct wire_snapshot_want *wan
 /* For the owner's timer: gives up a snapshot whose replica does not say what it wants. */
 void walsender_on_tick(struct walsender *w, uint64_t now_ms);
 /* True when the ack belongs to the current stream and to our log: only then it counts. */
-bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack);
+bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack, uint64_t now_ms);
 
 /* The log, or the snapshot, that it reads from is taken away: it begins again with a HELLO, and will find out by the
  * replica's POSITION what can be done. Nothing of the log is referred to any more when this returns. */

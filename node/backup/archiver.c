@@ -218,9 +218,12 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 	return DB_OK;
 }
 
+/* A node that gets a snapshot has no log before it, so as master it could not archive those records. */
 static bool is_due(struct archiver *a, const struct store_status *store)
 {
-	return atomic_load(&a->urgent_lsn) > atomic_load(&a->env->archived_lsn) ||
+	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn);
+
+	return atomic_load(&a->urgent_lsn) > archived_lsn || atomic_load(&a->env->snapshot_lsn) > archived_lsn ||
 	       clock_mono_ms() - atomic_load(&a->waiting_since_ms) >= a->env->config.archive.interval_ms ||
 	       store->visible_log_bytes - a->bytes_archived >= archive_target_batch_bytes(&a->target);
 }

@@ -21,6 +21,14 @@ groups:
         annotations:
           summary: "no node accepts writes"
           description: "No node is a master with a quorum. grizzly-supervisor status says which nodes are missing (no master: ...)."
+      - alert: GrizzlyWriteStalled
+        expr: |
+          max by (cluster) (grizzly_write_stalled
+            and on (cluster, instance) time() - grizzly_supervisor_seen_timestamp_seconds <= 30) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "no write commits: a record has made no progress towards its quorum for 10 s"
+          description: "grizzly-supervisor status names the voters that lack it."
       - alert: GrizzlySupervisorGone
         expr: |
           max by (cluster, instance) (grizzly_is_master or grizzly_supervisor_seen_timestamp_seconds)

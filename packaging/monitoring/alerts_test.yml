@@ -12,12 +12,21 @@ tests:
       - {series: 'grizzly_supervisor_failovers_total{instance="b"}', values: "0x8 1x20"}
       - {series: 'grizzly_supervisor_seen_timestamp_seconds{instance="b"}', values: "0+15x28"}
       - {series: 'grizzly_supervisor_node_up{instance="b",member="node1"}', values: "1x8 0x28"}
+      - {series: 'grizzly_write_stalled{instance="b"}', values: "0x8 1x20"}
       - {series: 'grizzly_low_space{node="node2"}', values: "0x8 1x20"}
       - {series: 'grizzly_replication_lag_seconds{node="node2",role="replica"}', values: "0x8 20x20"}
     alert_rule_test:
       - {eval_time: 1m45s, alertname: GrizzlyNoMaster, exp_alerts: []}
       - {eval_time: 1m45s, alertname: GrizzlyFailover, exp_alerts: []}
       - {eval_time: 1m45s, alertname: GrizzlyLowSpace, exp_alerts: []}
+      - {eval_time: 1m45s, alertname: GrizzlyWriteStalled, exp_alerts: []}
+      - eval_time: 2m15s
+        alertname: GrizzlyWriteStalled
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "no write commits: a record has made no progress towards its quorum for 10 s"
+              description: "grizzly-supervisor status names the voters that lack it."
       - {eval_time: 5m, alertname: GrizzlySupervisorGone, exp_alerts: []}
       - eval_time: 5m
         alertname: GrizzlyNoMaster

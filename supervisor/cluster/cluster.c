@@ -323,6 +323,7 @@ static void settle(struct cluster *c, uint64_t now_ms)
 	} else {
 		gathering_progress(c, now_ms);
 	}
+	stall_progress(c, now_ms);
 	handover_progress(c, now_ms);
 	election_progress(c, now_ms);
 	switchover_progress(c, now_ms);

@@ -63,6 +63,7 @@
 #define CLUSTER_PATIENCE           10u    /* times interval * misses: the longest silence of a process that works */
 #define CLUSTER_COMMAND_GRACE_MS   1000u  /* silence allowed while a command with an fsync in it is carried out */
 #define CLUSTER_CHOOSE_MS          2000u  /* how long a switchover waits for a target that is up */
+#define CLUSTER_ARCHIVE_MS         15000u /* for the archive to reach the log of the target */
 #define CLUSTER_SWITCHOVER_MS      5000u  /* for drain and catching up */
 #define CLUSTER_CHANGE_MS                                                                                              \
 	10000u                          /* a version with old and new voters that is not committed, or keeps an        \
@@ -286,6 +287,8 @@ struct cluster_view cluster_view(const struct cluster *c);
 /* Why there is no master, and what each node lacks for it at now_ms; empty when there is one. At most size - 1
  * bytes. */
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size);
+/* Whether a logged record has made no progress towards its quorum for 10 s. If so, out describes it. */
+bool cluster_stall(const struct cluster *c, uint64_t now_ms, char *out, size_t size);
 bool cluster_node_is_present(const struct cluster *c, unsigned node); /* `present` of its view, which costs more */
 struct cluster_node_view cluster_node_view(const struct cluster *c, unsigned node, uint64_t now_ms);
 

@@ -4,7 +4,7 @@
  * cluster.c: a step. member.c: starts and ends of processes. request.c: what they are asked, and their answers.
  * quorum.c: counting votes. health.c: which are alive. election.c: terms, promises, promotion. switchover.c: the
  * planned handover. change.c: adding and removing members. stop.c: the end. cluster_view.c: what others may see.
- * handover.c: replacing an unfit master. distance.c: round trips to other hosts.
+ * handover.c: replacing an unfit master. stall.c: records that reach no quorum. distance.c: round trips to other hosts.
  * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect;
  * removed.c notices that this host was removed; placement.c moves the master to a preferred host.
  */
@@ -116,6 +116,21 @@ struct handover {
 	uint64_t content_ms;  /* when there was last no reason or no way to replace the master */
 };
 
+#define STALL_POSITION_PARTS 4
+
+/* How far a node has come with a record. The first part that differs decides. */
+struct stall_position {
+	uint64_t parts[STALL_POSITION_PARTS];
+};
+
+struct stall {
+	struct wal_pos record; /* the master's first uncommitted one; LSN 0: none */
+	uint64_t since_ms;     /* when it was first seen */
+	struct stall_position farthest[CLUSTER_NODES_MAX];
+	uint64_t progress_ms[CLUSTER_NODES_MAX]; /* when each node got there */
+	bool is_stalled;
+};
+
 struct placement {
 	struct placement_record record;
 	struct placement_survey survey; /* the last one */
@@ -174,6 +189,7 @@ struct cluster {
 		uint64_t deadline_ms;
 	} switchover;
 	struct handover handover;
+	struct stall stall;
 	struct placement placement;
 	struct {
 		bool asked;                /* an operator waits for CLUSTER_CHANGE_DONE */
@@ -317,7 +333,11 @@ void placement_progress(struct cluster *c, uint64_t now_ms);
 /* handover.c */
 bool member_fit(const struct cluster *c, const struct member *m); /* usable, and nothing speaks against it as master */
 void handover_progress(struct cluster *c, uint64_t now_ms);
-uint64_t handover_blocked_lsn(const struct cluster *c, unsigned n); /* wire_ask.blocked_lsn for n */
+bool handover_has_master(const struct cluster *c, uint64_t now_ms); /* one that answers, even without a lease */
+void handover_fill_ask(const struct cluster *c, unsigned n, struct wire_ask *ask); /* tells n of a blocked record */
+
+/* stall.c */
+void stall_progress(struct cluster *c, uint64_t now_ms);
 
 /* election.c */
 void election_start(struct cluster *c, enum election_cause cause, uint64_t now_ms, const char *why);

@@ -27,7 +27,7 @@ bool member_fit(const struct cluster *c, const struct member *m)
 	return member_usable(m) && m->status.unfit[0] == '\0' && !m->status.low_space && !member_stalled(c, m, why);
 }
 
-static bool has_master(const struct cluster *c, uint64_t now_ms)
+bool handover_has_master(const struct cluster *c, uint64_t now_ms)
 {
 	const struct member *m = c->master == CLUSTER_NOBODY ? NULL : &c->members[c->master];
 
@@ -77,9 +77,13 @@ static void watch_commits(struct cluster *c, uint64_t now_ms)
 	c->handover.blocked = now_ms - c->handover.progress_ms >= BLOCKED_MS + distance_of(c, DISTANCE_FIRST_COMMIT);
 }
 
-uint64_t handover_blocked_lsn(const struct cluster *c, unsigned n)
+void handover_fill_ask(const struct cluster *c, unsigned n, struct wire_ask *ask)
 {
-	return n == c->master && c->handover.term == c->term && c->handover.blocked ? c->handover.next_lsn : 0;
+	if (n != c->master || c->handover.term != c->term || !c->handover.blocked)
+		return;
+	ask->blocked_lsn = c->handover.next_lsn;
+	for (unsigned voter = 0; voter < c->count; voter++)
+		ask->blocked_by_space |= voter != n && member_votes(c, voter) && c->members[voter].status.lacks_space;
 }
 
 /* ---- handing over */
@@ -142,9 +146,9 @@ void handover_progress(struct cluster *c, uint64_t now_ms)
 	char why[CLUSTER_TEXT_MAX];
 	bool stuck;
 
-	if (!has_master(c, now_ms) || c->handover.term != c->term)
+	if (!handover_has_master(c, now_ms) || c->handover.term != c->term)
 		c->handover = (struct handover){.term = c->term, .progress_ms = now_ms, .content_ms = now_ms};
-	if (!has_master(c, now_ms))
+	if (!handover_has_master(c, now_ms))
 		return;
 	m = &c->members[c->master];
 	watch_commits(c, now_ms);

@@ -260,7 +260,7 @@ static void send_request(struct cluster *c, unsigned n, uint64_t now_ms)
 						  .failovers = c->failovers,
 						  .round_trip_ms = distance_of(c, 1),
 						  .members_version = version_to_tell(c, m)};
-	a->u.send.ask.blocked_lsn = handover_blocked_lsn(c, n);
+	handover_fill_ask(c, n, &a->u.send.ask);
 	if (m->asked == WIRE_DRAIN)
 		c->switchover.drained_term = c->term;
 	if (m->asked == WIRE_PROMOTE || m->asked == WIRE_MEMBERS)

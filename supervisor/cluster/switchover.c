@@ -3,7 +3,8 @@
  * election, which the target wins by its position.
  *
  * The target is chosen first, while the master serves on. That may take CLUSTER_CHOOSE_MS: just after an election the
- * replicas' last answers say that they have no master yet.
+ * replicas' last answers say that they have no master yet. A target whose log begins after the end of the archive, as after
+ * a snapshot, waits longer: nobody could archive the records between.
  *
  * No acknowledged record can be lost on the way: until the new term begins the old master can go on (RESUME), and
  * afterwards the rules of every election hold. RESUME is not tracked: a serving master that says it is draining while
@@ -98,11 +99,22 @@ static bool is_nearer_to_master(const struct cluster *c, unsigned a, unsigned b)
 								       distance_between(c, c->master, b), NEARER_MS);
 }
 
+/* Whether the master has unarchived records that are older than the log of n. */
+static bool would_leave_gap(const struct cluster *c, unsigned n)
+{
+	const struct wire_node_status *s = c->master == CLUSTER_NOBODY ? NULL : &c->members[c->master].status;
+
+	return s != NULL && s->archive.archived_lsn != 0 && s->first_lsn <= s->archive.archived_lsn + 1 &&
+	       c->members[n].status.first_lsn > s->archive.archived_lsn + 1;
+}
+
 /* Unless the operator has listed hosts, the application is probably near the old master. */
 static bool is_better_target(const struct cluster *c, unsigned a, unsigned b)
 {
 	if (member_fit(c, &c->members[a]) != member_fit(c, &c->members[b]))
 		return member_fit(c, &c->members[a]);
+	if (would_leave_gap(c, a) != would_leave_gap(c, b))
+		return would_leave_gap(c, b);
 	if (placement_is_listed(c, a) != placement_is_listed(c, b))
 		return placement_is_listed(c, a);
 	if (is_nearer_to_master(c, a, b) || is_nearer_to_master(c, b, a))
@@ -172,6 +184,28 @@ static void begin_drain(struct cluster *c, unsigned target, uint64_t now_ms)
 	member_ask_now(&c->members[target], now_ms);
 }
 
+/* A master that is unfit, or stops, cannot wait for long. `status` then reports the gap. */
+static void await_archive(struct cluster *c, unsigned target, uint64_t now_ms)
+{
+	const bool must_go = c->switchover.cause == SWITCHOVER_FOR_UNFIT || c->switchover.cause == SWITCHOVER_FOR_STOP;
+	char why[CLUSTER_TEXT_MAX];
+
+	if (!must_go)
+		c->switchover.deadline_ms = c->switchover.begun_ms + CLUSTER_ARCHIVE_MS;
+	if (now_ms < c->switchover.deadline_ms)
+		return;
+	if (must_go) {
+		begin_drain(c, target, now_ms);
+		return;
+	}
+	snprintf(why, sizeof(why),
+		 "the archive ends at LSN %" PRIu64 ", before the log of " NODE_NAME_FMT
+		 " begins, and would get a gap: repair the archive, or choose an older node",
+		 c->members[c->master].status.archive.archived_lsn, NODE_NAME(target));
+	c->switchover.stage = SWITCHOVER_NONE;
+	tell(c, false, why);
+}
+
 static void choose_progress(struct cluster *c, uint64_t now_ms)
 {
 	unsigned target = best_target(c, now_ms);
@@ -179,6 +213,8 @@ static void choose_progress(struct cluster *c, uint64_t now_ms)
 
 	if (known && c->switchover.target == c->master)
 		finish(c, true, NODE_NAME_FMT " is already the master", NODE_NAME(c->master));
+	else if (known && target != CLUSTER_NOBODY && would_leave_gap(c, target))
+		await_archive(c, target, now_ms);
 	else if (known && target != CLUSTER_NOBODY)
 		begin_drain(c, target, now_ms);
 	else if (now_ms >= c->switchover.deadline_ms || (known && !has_running_candidate(c)))

@@ -31,6 +31,7 @@ struct metrics {
 	bool changed; /* since the file was written */
 	bool failing; /* it could not be written, which was logged */
 	bool switching;
+	bool write_stalled;
 	uint64_t written_ms, counted_ms;
 	size_t problems, notices;
 	struct buf findings; /* the text of the metric setup_finding */
@@ -110,6 +111,8 @@ static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 		    "When the supervisor last wrote these figures, in seconds since 1970.", clock_wall_us() / 1000000);
 	metrics_one(&t, "problems", "gauge", "Problems that grizzly-supervisor status lists.", m->problems);
 	metrics_one(&t, "notices", "gauge", "Notices that grizzly-supervisor status lists.", m->notices);
+	metrics_one(&t, "write_stalled", "gauge",
+		    "1 while a logged record has made no progress towards its quorum for 10 s.", m->write_stalled);
 	buf_put(out, m->findings.data, m->findings.len);
 	metrics_one(&t, "supervisor_has_master", "gauge", "1 while a master serves.", view.master != CLUSTER_NOBODY);
 	metrics_one(&t, "supervisor_term", "gauge", "The newest term that the supervisor has stored.", view.term);
@@ -161,8 +164,10 @@ static void count_problems(struct metrics *m, uint64_t now_ms)
 	struct json *status = status_json_create(m->env, now_ms);
 	const size_t problems = json_count(json_get(status, "problems"));
 	const size_t notices = json_count(json_get(status, "notices"));
+	const bool write_stalled = json_get(status, "write_stalled") != NULL;
 
-	m->changed |= problems != m->problems || notices != m->notices;
+	m->changed |= problems != m->problems || notices != m->notices || write_stalled != m->write_stalled;
+	m->write_stalled = write_stalled;
 	m->problems = problems;
 	m->notices = notices;
 	buf_clear(&m->findings);

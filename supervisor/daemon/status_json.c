@@ -92,6 +92,8 @@ static void add_disk(struct json *to, const struct cluster_node_view *v)
 	add_known(to, "stuck_ms", v->answered, s->stuck_ms);
 	add_known(to, "disk_free_bytes", v->answered && s->disk_free_bytes != UINT64_MAX, s->disk_free_bytes);
 	json_add_bool(to, "low_space", s->low_space);
+	if (v->running && s->lacks_space)
+		json_add_bool(to, "lacks_space", true);
 	add_text(to, "unfit", v->running ? s->unfit : "");
 	add_text(to, "archive_error", v->running ? s->archive.error : "");
 	if (v->running && s->archive.hole_lsn > 0)
@@ -346,6 +348,8 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 	json_add_bool(to, "stopping", v.stopping || drain_mark_exists());
 	add_text(to, "reason", reason);
 	add_text(to, "change", v.change);
+	if (cluster_stall(c, now_ms, reason, sizeof(reason)))
+		json_add_string(to, "write_stalled", reason);
 	add_log(to, config);
 }
 

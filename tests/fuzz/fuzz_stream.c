@@ -472,11 +472,13 @@ static void send_message(struct receiving *r, enum wire_type type, struct fuzz_i
 		fill_records(r, in, &b);
 	else if (type == WIRE_COMMIT)
 		sent.body.commit = (struct wire_commit){in_number(in, r->stream_id), in_number(in, r->log.last_lsn),
-							in_number(in, r->log.last_lsn), 0};
+							in_number(in, r->log.last_lsn), 0, r->now_ms};
 	else
 		fill_snapshot(r, in, &b);
 	if (travel())
 		walreceiver_on_message(r->walreceiver, &received, r->now_ms);
+	if (r->now_ms % 3 != 0) /* else the next message has arrived already */
+		walreceiver_on_drained(r->walreceiver);
 	buf_fini(&b);
 }
 
@@ -761,7 +763,7 @@ static void hear_ack(struct sending *s, struct fuzz_in *in)
 	sent.body.ack = (struct wire_ack){in_number(in, s->stream_id), in_number(in, s->log.last_lsn),
 					  in_number(in, s->log.last_lsn), in_u8(in)};
 	FUZZ_CHECK(travel());
-	if (walsender_on_ack(s->walsender, &received.body.ack)) {
+	if (walsender_on_ack(s->walsender, &received.body.ack, s->now_ms)) {
 		FUZZ_CHECK(received.body.ack.stream_id == s->stream_id);
 		FUZZ_CHECK(received.body.ack.durable_lsn <= s->log.last_lsn);
 	}

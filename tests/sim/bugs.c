@@ -28,6 +28,7 @@ static const struct {
     [BUG_STREAM_OUTLIVES_TERM] = {"stream-outlives-term", "an open transaction goes on with the next master"},
     [BUG_UNCHECKED_PAGE] = {"unchecked-page", "pages of the base file are used without their checksums"},
     [BUG_ANY_COPY] = {"any-copy", "a repair takes another node's newest version of the page"},
+    [BUG_LAG_FROM_RECEIPT] = {"lag-from-receipt", "a replica counts its lag from when it reads a message"},
     [BUG_NO_LEASE] = {"no-lease", "a replica promises a new term while it hears its master"},
     [BUG_RESTART_FORGETS] = {"restart-forgets", "a replica promises right after its start"},
     [BUG_LOOKS_DEAD] = {"looks-dead", "replicas are released from a master that is only silent"},

@@ -28,6 +28,7 @@ enum bug {
 	BUG_STREAM_OUTLIVES_TERM,
 	BUG_UNCHECKED_PAGE,
 	BUG_ANY_COPY,
+	BUG_LAG_FROM_RECEIPT,
 	/* from here on: in clusters over several hosts */
 	BUG_NO_LEASE,
 	BUG_RESTART_FORGETS,

@@ -10,7 +10,7 @@
  *  (4) a term has one promotion and one master;
  *  (5) readers, base files and snapshots everywhere show only what is in it, with the database it says;
  *  (6) a linearizable read shows all that any client had been told before it was asked, and no master has
- *      a lease once a later master has committed;
+ *      a lease once a later master has committed; (6a) a replica's lag is at least the age of its data, from 250 ms on;
  *  (7) when the faults are over, there is a master that commits, no change of the members is left undone, and every
  *      member comes to have all of the history, also of the members (recovery.c);
  *  (8) only voters become masters, and a version of the members says one thing, once and for ever; where
@@ -33,7 +33,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TERMS_MAX 4096u
+#define TERMS_MAX   4096u
+#define ROUNDING_MS 2u /* two clocks are read in whole milliseconds */
 
 bool check_init(struct world *w)
 {
@@ -359,6 +360,7 @@ static void extend(struct node *n, uint64_t lsn)
 	for (i = c->committed_lsn + 1; i <= lsn; i++) {
 		struct truth *t = &c->committed[i];
 
+		t->committed_us = n->world->now_us;
 		t->checksum = n->disk.log[i].r.checksum;
 		t->term = n->disk.log[i].r.term;
 		t->state = c->committed[i - 1].state;
@@ -479,6 +481,26 @@ static bool shows(struct node *n, const char *what, uint64_t lsn, uint64_t check
 	return false;
 }
 
+/* (6a), on the replica's clock. With lease_ms 0, the schedules stop clocks. */
+static void check_lag(struct node *n)
+{
+	const struct checker *c = n->checker;
+	struct walreceiver_status status;
+	uint64_t age_ms, lag_ms;
+
+	if (!n->replica.running || n->disk.visible_lsn >= c->committed_lsn || n->world->lease_ms == 0)
+		return;
+	age_ms = (n->world->now_us - c->committed[n->disk.visible_lsn + 1].committed_us) / 1000 *
+		 n->host->clock_per_mille / 1000;
+	if (age_ms <= 250 + ROUNDING_MS)
+		return;
+	walreceiver_get_status(n->replica.walreceiver, &status);
+	lag_ms = walreceiver_lag_ms(&status, host_now_ms(n->host));
+	if (status.caught_up && lag_ms + ROUNDING_MS < age_ms)
+		violated(n->world, "node%u reports a lag of %" PRIu64 " ms, but its data is %" PRIu64 " ms old",
+			 n->number, lag_ms, age_ms);
+}
+
 void check_node(struct node *n)
 {
 	const struct disk *d = &n->disk;
@@ -489,6 +511,7 @@ void check_node(struct node *n)
 	if (n->up && n->forgot) /* (9) */
 		violated(n->world, "node%u serves again, though it has forgotten promises or records", n->number);
 	check_lease(n);
+	check_lag(n);
 	if (d->visible_lsn != n->seen_visible_lsn && record_of(n, d->visible_lsn, &checksum))
 		shows(n, "the snapshot for readers", d->visible_lsn, checksum,
 		      d->applied.lsn == d->visible_lsn ? &d->applied : NULL);

@@ -158,8 +158,11 @@ static bool next_message(struct sender *s)
 {
 	struct node *n = s->node;
 	struct world *w = n->world;
+	const bool is_current =
+	    n->master.commit.committed_lsn > 0 && host_now_us(n->host) < lease_trusted_until_us(&n->master.lease);
 
 	move_snapshot(s);
+	walsender_set_current(s->walsender, is_current ? host_now_ms(n->host) : 0);
 	if (!walsender_next(s->walsender, n->master.commit.committed_lsn, s->flush_commit, host_now_ms(n->host),
 			    w->outgoing))
 		return false;
@@ -287,7 +290,7 @@ void master_on_message(struct node *n, const struct wire_msg *msg)
 		walsender_on_position(s->walsender, &msg->body.position, msg->head.minor);
 	} else if (msg->head.type == WIRE_SNAPSHOT_WANT) {
 		walsender_on_want(s->walsender, &msg->body.snapshot_want);
-	} else if (msg->head.type == WIRE_ACK && walsender_on_ack(s->walsender, &msg->body.ack)) {
+	} else if (msg->head.type == WIRE_ACK && walsender_on_ack(s->walsender, &msg->body.ack, host_now_ms(n->host))) {
 		note_durable(n, s->peer, msg->body.ack.durable_lsn);
 		return;
 	}

@@ -228,7 +228,7 @@ static void put_replica_status(struct node *n, struct wire_node_status *out)
 	else if (status.diverged || !counts(n))
 		out->state = WIRE_STATE_DIVERGED;
 	else
-		out->state = out->ready && out->lag_ms == 0 ? WIRE_STATE_UP : WIRE_STATE_CATCHING_UP;
+		out->state = walreceiver_is_up(&status, host_now_ms(n->host)) ? WIRE_STATE_UP : WIRE_STATE_CATCHING_UP;
 }
 
 static void fill_status(struct node *n, struct wire_node_status *out)

@@ -311,6 +311,7 @@ void replica_on_connected(struct node *n, bool connected)
 void replica_on_message(struct node *n, const struct wire_msg *msg)
 {
 	walreceiver_on_message(n->replica.walreceiver, msg, host_now_ms(n->host));
+	walreceiver_on_drained(n->replica.walreceiver);
 }
 
 enum db_err replica_start(struct node *n, struct errmsg *em)

@@ -398,6 +398,7 @@ struct client {
 /* ---- what has been promised */
 
 struct truth {
+	uint64_t committed_us;
 	uint64_t checksum; /* of the record committed at this LSN */
 	uint64_t term;
 	struct disk_state state;

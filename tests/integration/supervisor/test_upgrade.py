@@ -23,7 +23,7 @@ from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, stand
 SOURCES = ("common", "engine", "master", "node", "replica", "supervisor")
 BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
 OTHERS_VERSION = "99.0"
-SUCCESSOR_MINORS = ["WIRE_MINOR=11u", "WIRE_MINOR_FEED=11u", "WIRE_MINOR_PARTITIONS=11u", "WIRE_MINOR_FUNCTIONS=11u"]
+SUCCESSOR_MINORS = ["WIRE_MINOR=12u", "WIRE_MINOR_FEED=12u", "WIRE_MINOR_PARTITIONS=12u", "WIRE_MINOR_FUNCTIONS=12u"]
 
 
 def copy_build(ctx, build):

@@ -59,6 +59,9 @@ static void fill_status(struct wire_node_status *s)
 	s->catch_up = (struct wire_catch_up){WIRE_CATCH_UP_SNAPSHOT, 10, 20, 3000};
 	strcpy(s->unfit, "full");
 	s->starved = s->records_by_libnng = s->control_by_libnng = true;
+	s->first_lsn = 5;
+	s->received_bytes = 4096;
+	s->lacks_space = true;
 }
 
 /* A legal message of each type with every field set. msg is static: it is large. */
@@ -87,7 +90,7 @@ static struct wire_msg *sample(enum wire_type type)
 		msg.body.records = (struct wire_records){11, 20, 22, 21, 4096, pages, 100};
 		break;
 	case WIRE_COMMIT:
-		msg.body.commit = (struct wire_commit){11, 20, 22, 17};
+		msg.body.commit = (struct wire_commit){11, 20, 22, 17, 23};
 		break;
 	case WIRE_SNAPSHOT_BEGIN:
 		msg.body.snapshot_begin = (struct wire_snapshot_begin){11, {3, 4}, 5, 6, 7, 8};
@@ -125,7 +128,7 @@ static struct wire_msg *sample(enum wire_type type)
 							   .terms = {{1, 1}, {2, 10}, {3, 39}}};
 		break;
 	case WIRE_ACK:
-		msg.body.ack = (struct wire_ack){11, 12, 13, 14};
+		msg.body.ack = (struct wire_ack){11, 12, 13, 14, 15};
 		break;
 	case WIRE_NODE_STATUS:
 		fill_status(&msg.body.status);
@@ -228,7 +231,7 @@ static void golden_bytes_of_an_ack(void)
 {
 	static const uint8_t golden[] = {
 	    'G', 'z', 'M', '1', WIRE_VERSION,
-	    10,  17,  0, /* magic, version, minor version, type */
+	    11,  17,  0, /* magic, version, minor version, type */
 	    0,   1,   2,   3,   4,
 	    5,   6,   7,   8,   9,
 	    10,  11,  12,  13,  14,
@@ -245,6 +248,8 @@ static void golden_bytes_of_an_ack(void)
 	    0,   0,   0,   14,  0,
 	    0,   0,   0,   0,   0,
 	    0, /* applied_lsn, db_checksum */
+	    15,  0,   0,   0,   0,
+	    0,   0,   0, /* clock_ms */
 	};
 	struct buf b = {0};
 
@@ -418,12 +423,20 @@ static void other_minor_versions_are_understood(void)
 	encode(&b, WIRE_COMMIT);
 	CU_ASSERT(decode_exact(&got, b.data, b.len, &copy) == DB_OK && got.body.commit.archived_lsn == 17);
 	free(copy);
+	b.data[5] = 10;
+	CU_ASSERT(decode_exact(&got, b.data, b.len - 8, &copy) == DB_OK && got.body.commit.current_ms == 0);
+	free(copy);
 	b.data[5] = 4;
-	CU_ASSERT(decode_exact(&got, b.data, b.len - 8, &copy) == DB_OK && got.body.commit.archived_lsn == 0);
+	CU_ASSERT(decode_exact(&got, b.data, b.len - 16, &copy) == DB_OK && got.body.commit.archived_lsn == 0);
 	free(copy);
 	encode(&b, WIRE_NODE_STATUS);
 	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
 	CU_ASSERT_EQUAL(got.head.minor, WIRE_MINOR);
+	CU_ASSERT(got.body.status.received_bytes == 4096 && got.body.status.lacks_space);
+	free(copy);
+	b.data[5] = 10;
+	b.len -= 8 + 8 + 1;
+	CU_ASSERT(decode_exact(&got, b.data, b.len, &copy) == DB_OK && got.body.status.first_lsn == 0);
 	free(copy);
 	b.data[5] = 4;
 	b.len -= 3 * 8 + 4; /* the archive's state, without an error */

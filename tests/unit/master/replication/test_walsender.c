@@ -545,6 +545,9 @@ struct fixture {
 	struct sending s;
 	struct receiving r;
 	uint8_t minor; /* version of the replica */
+	uint8_t master_minor;
+	bool lacks_lease;
+	uint64_t clock_offset_ms; /* by which the replica's clock is ahead */
 	uint64_t now_ms;
 	struct wire_msg msg;
 };
@@ -558,7 +561,7 @@ static void deliver_replies(struct fixture *f)
 			walsender_on_position(f->s.walsender, &f->r.replies[i].body.position, f->minor);
 		else if (f->r.replies[i].head.type == WIRE_SNAPSHOT_WANT)
 			walsender_on_want(f->s.walsender, &f->r.replies[i].body.snapshot_want);
-		else if (walsender_on_ack(f->s.walsender, &f->r.replies[i].body.ack) &&
+		else if (walsender_on_ack(f->s.walsender, &f->r.replies[i].body.ack, f->now_ms) &&
 			 f->r.replies[i].body.ack.durable_lsn > f->s.committed_lsn)
 			f->s.committed_lsn = f->r.replies[i].body.ack.durable_lsn;
 	}
@@ -582,14 +585,30 @@ static void install_snapshot(struct fixture *f)
 	walsender_on_connected(f->s.walsender, true, f->now_ms);
 }
 
-/* Moves one message over; false: the sender had nothing to say. */
-static bool step(struct fixture *f)
+/* Lets a millisecond pass. False: the sender has nothing to say. */
+static bool send_next(struct fixture *f, struct wire_msg *msg)
 {
 	f->now_ms++;
 	walsender_on_tick(f->s.walsender, f->now_ms);
-	if (!walsender_next(f->s.walsender, f->s.committed_lsn, true, f->now_ms, &f->msg))
+	walsender_set_current(f->s.walsender, f->lacks_lease ? 0 : f->now_ms);
+	if (!walsender_next(f->s.walsender, f->s.committed_lsn, true, f->now_ms, msg))
 		return false;
-	walreceiver_on_message(f->r.walreceiver, &f->msg, f->now_ms);
+	msg->head.minor = f->master_minor;
+	return true;
+}
+
+static void receive(struct fixture *f, const struct wire_msg *msg)
+{
+	walreceiver_on_message(f->r.walreceiver, msg, f->now_ms + f->clock_offset_ms);
+}
+
+/* Moves one message over; false: the sender had nothing to say. */
+static bool step(struct fixture *f)
+{
+	if (!send_next(f, &f->msg))
+		return false;
+	receive(f, &f->msg);
+	walreceiver_on_drained(f->r.walreceiver);
 	deliver_replies(f);
 	if (f->r.replaced)
 		install_snapshot(f);
@@ -628,7 +647,7 @@ static struct fixture *fixture_create(uint64_t term)
 	struct fixture *f = calloc(1, sizeof(*f));
 
 	CU_ASSERT_PTR_NOT_NULL_FATAL(f);
-	f->minor = WIRE_MINOR;
+	f->minor = f->master_minor = WIRE_MINOR;
 	sending_start(&f->s, term);
 	receiving_start(&f->r);
 	return f;
@@ -737,6 +756,7 @@ static void test_repeated_records_are_skipped(void)
 	CU_ASSERT(walsender_next(f->s.walsender, 0, false, ++f->now_ms, &f->msg));
 	walreceiver_on_message(f->r.walreceiver, &f->msg, f->now_ms);
 	walreceiver_on_message(f->r.walreceiver, &f->msg, f->now_ms);
+	walreceiver_on_drained(f->r.walreceiver);
 	deliver_replies(f);
 	run(f);
 	check_equal(f);
@@ -1180,6 +1200,163 @@ static void test_a_replica_knows_its_lag_only_once_it_has_caught_up(void)
 	fixture_free(f);
 }
 
+static struct walreceiver_status receiver_status(const struct fixture *f)
+{
+	struct walreceiver_status status;
+
+	walreceiver_get_status(f->r.walreceiver, &status);
+	return status;
+}
+
+static uint64_t lag_ms(const struct fixture *f)
+{
+	const struct walreceiver_status status = receiver_status(f);
+
+	return walreceiver_lag_ms(&status, f->now_ms + f->clock_offset_ms);
+}
+
+static void run_for(struct fixture *f, uint64_t ms)
+{
+	for (const uint64_t end_ms = f->now_ms + ms; f->now_ms < end_ms;)
+		step(f);
+}
+
+static struct fixture *in_step(uint8_t master_minor)
+{
+	struct fixture *f = fixture_create(1);
+
+	f->master_minor = master_minor;
+	f->clock_offset_ms = 777777;
+	log_seal(&f->s.log, 1, 0, 0);
+	connect_line(f);
+	run_for(f, 1000);
+	CU_ASSERT_EQUAL(lag_ms(f), 0);
+	return f;
+}
+
+UNIT_TEST(a_message_that_has_waited_does_not_make_a_replica_current)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+	struct wire_msg late;
+
+	while (!send_next(f, &late))
+		;
+	f->now_ms += 6000;
+	receive(f, &late);
+	walreceiver_on_drained(f->r.walreceiver);
+	CU_ASSERT(lag_ms(f) >= 6000 && lag_ms(f) < 6100);
+	deliver_replies(f);
+	run_for(f, 100);
+	CU_ASSERT_EQUAL(lag_ms(f), 0);
+	fixture_free(f);
+}
+
+UNIT_TEST(the_lag_grows_while_the_master_has_no_lease)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+
+	f->lacks_lease = true;
+	run_for(f, 3000);
+	CU_ASSERT(lag_ms(f) >= 3000);
+	f->lacks_lease = false;
+	run_for(f, 100);
+	CU_ASSERT_EQUAL(lag_ms(f), 0);
+	fixture_free(f);
+}
+
+UNIT_TEST(the_lag_stays_small_in_an_idle_cluster_and_under_constant_writes)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+
+	for (int i = 0; i < 600; i++) {
+		run_for(f, 100);
+		CU_ASSERT_EQUAL_FATAL(lag_ms(f), 0);
+	}
+	for (int i = 0; i < 400; i++) {
+		log_seal(&f->s.log, 1, 1, i);
+		step(f);
+		CU_ASSERT_FATAL(lag_ms(f) < 100);
+	}
+	fixture_free(f);
+}
+
+UNIT_TEST(a_master_that_has_committed_nothing_makes_no_replica_current)
+{
+	for (uint8_t minor = WIRE_MINOR_LAG - 1; minor <= WIRE_MINOR_LAG; minor++) {
+		struct fixture *f = fixture_create(1);
+
+		f->master_minor = minor;
+		log_seal(&f->s.log, 1, 0, 0);
+		connect_line(f);
+		while (f->now_ms < 2000) {
+			f->s.committed_lsn = 0;
+			f->lacks_lease = true; /* the sender gives no time before its first commit */
+			step(f);
+		}
+		CU_ASSERT_EQUAL(f->r.log.durable_lsn, 1);
+		CU_ASSERT(!receiver_status(f).caught_up && lag_ms(f) >= 2000);
+		fixture_free(f);
+	}
+}
+
+UNIT_TEST(messages_that_have_arrived_share_one_sync)
+{
+	struct fixture *f = in_step(WIRE_MINOR_LAG - 1);
+
+	for (int i = 0; i < 50; i++) {
+		log_seal(&f->s.log, 1, 1, i);
+		f->s.committed_lsn = f->s.log.last_lsn - 1;
+		f->now_ms += WALSENDER_KEEPALIVE_MS; /* which puts a COMMIT between them */
+		while (send_next(f, &f->msg))
+			receive(f, &f->msg);
+	}
+	CU_ASSERT(f->r.log.last_lsn == 51 && f->r.log.durable_lsn == 1 && f->r.reply_count == 0);
+	walreceiver_on_drained(f->r.walreceiver);
+	CU_ASSERT(f->r.log.durable_lsn == 51 && f->r.visible_lsn == 50 && f->r.reply_count == 1);
+	fixture_free(f);
+}
+
+UNIT_TEST(a_window_gathers_records_until_the_replica_acknowledges)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+	unsigned messages = 0;
+
+	walsender_set_window(f->s.walsender, true);
+	for (int i = 0; i < 10; i++) {
+		log_seal(&f->s.log, 1, 1, i);
+		while (send_next(f, &f->msg)) {
+			messages += f->msg.head.type == WIRE_RECORDS;
+			receive(f, &f->msg);
+			walreceiver_on_drained(f->r.walreceiver);
+		}
+	}
+	CU_ASSERT(messages == 4 && walsender_is_held(f->s.walsender));
+	deliver_replies(f);
+	while (f->r.log.last_lsn == 5)
+		step(f);
+	CU_ASSERT_EQUAL(f->r.log.durable_lsn, 11);
+	fixture_free(f);
+}
+
+UNIT_TEST(a_replica_lacks_space_across_its_attempts_until_the_record_fits)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+
+	f->r.append_fails = DB_FULL;
+	log_seal(&f->s.log, 1, 1, 1);
+	while (state_of(&f->r) == WALRECEIVER_STREAMING)
+		step(f);
+	for (int i = 0; i < 3000; i++) {
+		step(f);
+		CU_ASSERT_FATAL(receiver_status(f).lacks_space && receiver_status(f).reason[0] != '\0');
+	}
+	f->r.append_fails = DB_OK;
+	run_for(f, 2000);
+	CU_ASSERT(!receiver_status(f).lacks_space && receiver_status(f).reason[0] == '\0');
+	check_equal(f);
+	fixture_free(f);
+}
+
 static void test_a_record_that_does_not_fit_is_refused_and_costs_no_data(void)
 {
 	struct fixture *f = fixture_create(1);
@@ -1525,9 +1702,9 @@ static void test_a_sender_believes_only_what_can_be(void)
 	walsender_on_position(f->s.walsender, &position, WIRE_MINOR);
 	CU_ASSERT_EQUAL(sender_state(f), WALSENDER_STREAMING);
 	ack.durable_lsn = f->s.log.last_lsn + 1;
-	CU_ASSERT_FALSE(walsender_on_ack(f->s.walsender, &ack)); /* never written */
+	CU_ASSERT_FALSE(walsender_on_ack(f->s.walsender, &ack, 3)); /* never written */
 	ack.durable_lsn = f->s.log.last_lsn;
-	CU_ASSERT(walsender_on_ack(f->s.walsender, &ack));
+	CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 3));
 	fixture_free(f);
 }
 

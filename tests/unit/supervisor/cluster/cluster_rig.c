@@ -357,6 +357,7 @@ bool rig_answer(struct rig *r, unsigned index)
 	s.disk_busy_ms = n->disk_busy_ms;
 	s.stuck_ms = n->stuck_ms;
 	s.low_space = n->low_space;
+	s.received_bytes = n->received_bytes;
 	s.members = n->committed;
 	rig_step(r, &ev);
 	return true;

@@ -30,6 +30,7 @@ struct rig_node {
 	uint64_t disk_busy_ms;
 	uint64_t stuck_ms;
 	bool low_space;
+	uint64_t received_bytes;
 	/* the request under way */
 	enum wire_type asked;
 	uint64_t asked_term;

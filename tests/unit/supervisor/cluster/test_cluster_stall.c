@@ -50,6 +50,68 @@ static void a_master_whose_disk_hangs_is_killed_and_succeeded(void)
 	rig_fini(&r);
 }
 
+static bool is_stalled(const struct rig *r)
+{
+	char text[CLUSTER_TEXT_MAX];
+
+	return cluster_stall(r->c, r->now_ms, text, sizeof(text));
+}
+
+/* Each second, node n has received one more megabyte, beginning with the first. */
+static void transfer(struct rig *r, unsigned n, unsigned seconds)
+{
+	for (unsigned i = 1; i <= seconds; i++) {
+		r->nodes[n].received_bytes = (uint64_t)i << 20;
+		rig_run(r, 1000);
+	}
+}
+
+UNIT_TEST(a_transfer_that_begins_again_is_no_progress)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	rig_run(&r, 20000);
+	CU_ASSERT_FALSE(is_stalled(&r));
+	r.nodes[0].last.lsn++;
+	transfer(&r, 1, 30);
+	transfer(&r, 1, 8);
+	CU_ASSERT_FALSE(is_stalled(&r));
+	transfer(&r, 1, 2);
+	CU_ASSERT(is_stalled(&r));
+	transfer(&r, 2, 1);
+	CU_ASSERT_FALSE(is_stalled(&r));
+	rig_fini(&r);
+}
+
+UNIT_TEST(the_progress_of_too_few_voters_hides_no_stall)
+{
+	struct rig r;
+
+	rig_serve(&r, 5);
+	r.nodes[0].last.lsn++;
+	transfer(&r, 1, 11);
+	CU_ASSERT(is_stalled(&r));
+	rig_fini(&r);
+}
+
+UNIT_TEST(lost_acknowledgements_are_a_stall_although_later_records_arrive)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	for (int second = 0; second < 11; second++) {
+		for (unsigned n = 0; n < 3; n++)
+			r.nodes[n].last.lsn++;
+		rig_run(&r, 1000);
+	}
+	CU_ASSERT(is_stalled(&r));
+	r.nodes[0].committed_lsn = r.nodes[0].last.lsn;
+	rig_run(&r, 200);
+	CU_ASSERT_FALSE(is_stalled(&r));
+	rig_fini(&r);
+}
+
 static void an_old_operation_beside_fresh_syncs_is_no_hang(void)
 {
 	struct rig r;

@@ -1,0 +1,75 @@
+"""durability and lease_ms reach no single node by a restart or a crash, and a mismatch allows no stale read."""
+import os
+import pathlib
+import re
+import signal
+
+from support.harness import scenario
+from support.host_checks import fails, succeeds
+from support.hosts import Hosts
+
+
+def set_lease(host, ms):
+    path = pathlib.Path(host.data_dir, "cluster.json")
+    path.write_text(re.sub(r'"lease_ms": *\d+', '"lease_ms": %d' % ms, path.read_text()))
+
+
+def crash(c, node):
+    pid = c.pid(node)
+    os.kill(pid, signal.SIGKILL)
+    c.wait(lambda: c.node(node)["pid"] not in (None, pid) and c.node(node)["state"] == "up", 20, "its restart")
+
+
+@scenario(start=False)
+def a_changed_lease_is_refused_by_restart_and_ignored_after_a_crash(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 3000}).start()
+    hosts.move_master(hosts[1])
+    set_lease(hosts[2], 500)
+    pid = hosts[2].pid("node2")
+    for what in "all", "node2", "supervisor":
+        fails(hosts[2].command("restart", what), 1, "nothing is restarted", "lease_ms is 3000 there and 500 here")
+    assert hosts[2].pid("node2") == pid
+    crash(hosts[2], "node2")
+    hosts.wait(lambda: hosts[2].node_status("node2")["lease_left_ms"] > 500, 20, "node2 to keep the long lease")
+    set_lease(hosts[2], 3000)
+    succeeds(hosts[2].command("restart", "node2"))
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_master_relies_on_no_longer_lease_than_its_replicas_keep(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 6000}).start()
+    hosts.move_master(hosts[1])
+    hosts[1].ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
+    for host in hosts[2], hosts[3]:  # the supervisors take over their nodes, and restart them with the new value
+        set_lease(host, 500)
+        host.supervisor.kill()
+        host.supervisor.wait()
+        host.start_supervisor()
+    for host in hosts[2], hosts[3]:
+        hosts.wait(lambda: host.node(host.own_node())["state"] == "up", 20, "the supervisor")
+        crash(host, host.own_node())
+    assert hosts.master() is hosts[1]
+    hosts.isolate(hosts[1])
+    hosts.master(among=[hosts[2], hosts[3]]).ok("UPDATE t SET v = 2")
+    hosts[1].query("SELECT v FROM t", timeout_ms=100).must_fail(503, "NO_QUORUM")
+
+
+@scenario(start=False)
+def on_one_host_restart_changes_durability_and_a_crash_does_not(ctx):
+    def commits_alone():
+        pid = c.freeze("node2" if c.master() == "node1" else "node1")
+        answer = c.query("INSERT INTO t VALUES (1)", timeout_ms=200 * ctx.slow)
+        c.thaw(pid)
+        c.wait_all_up()
+        return answer.ok
+    c = ctx.cluster(replicas=1, settings={"commit_timeout_ms": 1000 * ctx.slow})
+    c.start()
+    c.ok("CREATE TABLE t(v)")
+    c.config["durability"] = "async"
+    c.write_config()
+    for node in "node1", "node2":
+        crash(c, node)
+    c.wait_writable()
+    assert not commits_alone()
+    succeeds(c.command("restart", "all"))
+    assert commits_alone()
