@@ -2,7 +2,7 @@
 
 Invariants: (1) what is frozen is thawed, what is killed is started again, whatever happens between. (2) A fault that
 finds no target (no master just then) is postponed to the end. One that cannot be done for another reason (no
-permission) is counted as skipped, with the reason.
+permission) is counted as skipped, with the reason. So is a slow fault without a target, which would prolong the run.
 """
 import collections
 import contextlib
@@ -18,10 +18,12 @@ import threading
 import time
 
 from findings import CRASH
+from schedule import SLOW_NAMES
 from support.cluster import NOT_YET, MissedDeadline, alive, process_state, tagged_pids
 from support.damage import PAGE, flip_bit, records, zero_page
 
 SYS_PIDFD_GETFD = 438  # no wrapper in python's library
+STEP_S = 0.02
 
 
 class Skipped(Exception):
@@ -118,6 +120,9 @@ class Breaker(threading.Thread):
         self.findings = findings
         self.postpones = postpones            # otherwise a fault without a target is skipped
         self.stopping = threading.Event()     # gives up the remaining faults
+        self.wanted = None                    # the number of faults after which it does so
+        self.slow_faults = None               # a SlowFaults, if the schedule has such
+        self.read_only = None                 # the name of a node that does not vote
         self.log = []
         self.disk_full = 0
         self.wiped_pid = None
@@ -149,6 +154,8 @@ class Breaker(threading.Thread):
                 return []
             if not self.carry_out(fault, time.monotonic() - started):
                 postponed.append(fault)
+            if sum(self.done.values()) == self.wanted:
+                return []
         return postponed
 
     def catch_up(self, fault, started):
@@ -177,6 +184,12 @@ class Breaker(threading.Thread):
         self.number += 1
         heapq.heappush(self.undo, (time.monotonic() + seconds, self.number, function))
 
+    def step(self, steps):
+        """Runs a generator beside the other faults. It yields whenever it has to wait."""
+        with self.findings.during("a fault's later steps"), contextlib.suppress(StopIteration):
+            next(steps)
+            self.later(STEP_S, lambda: self.step(steps))
+
     def heal(self):
         while self.undo:
             heapq.heappop(self.undo)[2]()
@@ -186,11 +199,12 @@ class Breaker(threading.Thread):
     def carry_out(self, fault, now):
         """Returns False if the fault is to be tried again."""
         name = "%s %s" % (fault.kind, fault.target)
+        is_slow = fault.kind in SLOW_NAMES
         try:
-            detail = getattr(self, fault.kind)(fault)
+            detail = getattr(self.slow_faults if is_slow else self, fault.kind)(fault)
             self.done[name] += 1
         except Skipped as e:
-            if isinstance(e, NoTarget) and self.postpones:
+            if isinstance(e, NoTarget) and self.postpones and not is_slow:
                 return False
             detail = "skipped: %s" % e
             self.skipped[name] += 1
@@ -218,7 +232,7 @@ class Breaker(threading.Thread):
         return processes(self.c.ctx.directory, self.c.data_dir)
 
     def find(self, target):
-        """[(name, pid)] for "master", "replica" (one, drawn), "replicas", "nodes", "supervisor"."""
+        """[(name, pid)] for "master", "replica" (one that may vote, drawn), "replicas", "nodes", "supervisor"."""
         if target == "supervisor":  # not by its name: a node that it is just starting still has that
             if self.c.supervisor is None:
                 raise NoTarget("no supervisor at the moment")
@@ -232,8 +246,9 @@ class Breaker(threading.Thread):
         else:
             names = [n for n in nodes if not here[n][1]]
             draw = self.dice.random()
-            if target == "replica" and names:
-                names = [names[int(draw * len(names))]]
+            if target == "replica":
+                names = [n for n in names if n != self.read_only]
+                names = names[int(draw * len(names)):][:1]
         if not names:
             raise NoTarget("no %s at the moment" % target)
         return [(n, here[n][0]) for n in names]
@@ -354,6 +369,8 @@ class Breaker(threading.Thread):
             status = self.c.status()
         except NOT_YET:
             raise Skipped("no status")
+        if self.slow_faults and self.slow_faults.guest.is_visiting:
+            raise Skipped("the members are changing")
         if any(n["state"] != "up" for n in status["nodes"]):
             raise Skipped("not all nodes are up")
         if self.wiped_pid in [n["pid"] for n in status["nodes"]]:

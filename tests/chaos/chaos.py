@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Real processes under attack: clients that remember, faults that a seed decides, and a judgement of what was told.
 
-    chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
+    chaos.py --build-dir B [--seed N] [--seconds S | --faults N] [--workload NAME|all] [--runs R] [--keep DIR]
+             [--beside RELEASE]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
              [--parallel] [--drop-claims PERCENT] [--driver] [--proxy] [--path PATH] [--long-writes PERCENT]
     chaos.py --check HISTORY       judges a register's history once more
@@ -12,11 +13,14 @@ must come up and take writes again, and the history is judged: registers must be
 and single rows must hold what was acknowledged once and in order (checks.py), LSNs must never go back, and all nodes
 must end with the same checksum and pass SQLite's integrity check and a scrub. A plain SQLite that has applied the
 change feed must end with the same rows. Random transactions must be serializable (serial.py).
+Stale reads must be as young as promised (staleness.py), status must report that writes fail (stalls.py), and the
+archive and a consumer that stores rows by key must end with the cluster's rows (copies.py).
 The seed decides faults and requests, but not the processes' own timing.
 SIGKILL of everything stands for a power cut as far as processes go: the kernel keeps what was written and not synced,
 so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
+With --beside some nodes run the programs of another release (other_release.py).
 With --parallel some clients lock rows, and a lock must have one holder (locks.py).
 With --driver the clients use the Python driver (driver_clients.py).
 With --proxy they use grizzly-proxy, which is killed too (proxy_clients.py).
@@ -46,28 +50,36 @@ sys.path.insert(0, HERE)
 from support import certs, long_writes  # noqa: E402
 import checks  # noqa: E402
 import claims  # noqa: E402
+import copies  # noqa: E402
 import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
 import locks  # noqa: E402
+import newcomers  # noqa: E402
+import other_release  # noqa: E402
 import paths  # noqa: E402
 import proxy_clients  # noqa: E402
 import schedule  # noqa: E402
+import staleness  # noqa: E402
+import stalls  # noqa: E402
 import transactions  # noqa: E402
 import workloads  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from breaker import Breaker  # noqa: E402
 from findings import (EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, VIOLATION, Findings,  # noqa: E402
                       command_line, worst_exit_code)
-from support.feed_copy import Follower  # noqa: E402
+from support.faults import DiskFaults  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from host_breaker import HostBreaker  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
+from slow_faults import SlowFaults  # noqa: E402
 
 SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": transactions.TURN_MS},
             "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 256 << 10, "keep_bytes": 8 << 20}}
-DISK_BYTES = 256 << 20
+DISK_BYTES, DISK_BYTES_PER_S = 256 << 20, 1 << 20
+SHORT_RUN_S = 20  # A longer run has a larger disk and a read-only replica.
+VOTERS, READ_ONLY = ["node1", "node2", "node3"], "node4"
 LINKS = ("ipc", "tcp", "tls")  # what the nodes' records cross
 
 
@@ -88,6 +100,8 @@ class Run:
         self.findings = Findings()
         self.failovers = self.proxies = None
         self.summary = {}
+        self.large, self.large_writers = workloads.Large(seed), []
+        self.old_nodes = other_release.choose_nodes(seed, VOTERS) if options.beside else []
         self.history_path = os.path.join(directory, evidence.HISTORY)
 
     def new_process(self):
@@ -108,6 +122,13 @@ class Run:
         """Whose own port a request goes to; None: the endpoint."""
         return dice.choice(self.nodes) if mode != "linearizable" or dice.random() < 0.25 else None
 
+    def node_address(self, node):
+        return self.cluster.address, self.cluster.node_port(node)
+
+    def write_large(self):
+        self.large_writers.append(workloads.LargeWriter(self, len(self.large_writers), self.large))
+        self.large_writers[-1].start()
+
     def draw_addresses(self, dice):
         """For the driver: the endpoint, or the nodes' own ports."""
         c = self.cluster
@@ -121,18 +142,33 @@ class Run:
 
     # -- one after the other
 
-    def execute(self):
-        faults = schedule.make(self.seed, self.options.seconds, self.slow, self.options.hosts)
+    def plan(self):
+        """Returns the schedule, and sets the length of the run."""
+        count, self.seconds = self.options.faults, self.options.seconds
+        if count:
+            faults = schedule.make_enough(self.seed, count, self.slow, self.options.hosts)
+            self.seconds = faults[count - 1].at
+        else:
+            faults = schedule.make_all(self.seed, self.seconds, self.slow, self.options.hosts)
         if self.options.parallel:  # Even a short run must lose its claims once.
-            faults = sorted(faults + [schedule.Fault(self.options.seconds / 2, "kill", "master", 0.0)])
+            faults = sorted(faults + [schedule.Fault(self.seconds / 2, "kill", "master", 0.0)])
+        return faults
+
+    def execute(self):
+        faults = self.plan()
         links = self.options.links or LINKS[self.seed % len(LINKS)]
-        print("seed %s: %d faults in %g s, links over %s" % (self.seed, len(faults), self.options.seconds, links))
+        print("seed %s: %d faults in %g s, links over %s" % (
+            self.seed, self.options.faults or len(faults), self.seconds, links))
+        if self.old_nodes:
+            print("\t%s: %s" % (self.options.beside, ", ".join(self.old_nodes)))
         if self.options.verbose:
             print("\n".join(schedule.describe(faults)))
         sys.stdout.flush()
         settings = dict(SETTINGS, durability=self.options.durability,
                         query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
+        if self.options.durability != "async":  # Otherwise a backup may have writes that a failover discards.
+            settings["archive"] = copies.archive_settings(self.ctx)
         if self.options.long_writes:
             settings["query"]["parallel_long_writes"] = True
             os.environ[long_writes.VARIABLE] = str(self.options.long_writes)
@@ -145,6 +181,7 @@ class Run:
             settings |= driver_clients.prepare(self.seed, 256 << 10)
         try:
             with self.findings.during("the run"):
+                self.disks = DiskFaults(self.ctx)
                 self.attack(self.set_up(settings, links, faults))
         finally:
             self.stopping.set()
@@ -161,8 +198,24 @@ class Run:
         if links == "tls":
             certs.make_certs(self.ctx, certs.certs_of(self.cluster))
             self.cluster.tls = certs.trusting(certs.certs_of(self.cluster))
-        self.cluster.start()
+        if self.old_nodes:
+            other_release.install_for_nodes(self.cluster, self.options.beside, self.old_nodes)
+        self.disks.prepare(self.cluster).start()
+        self.guest, self.new_hosts = newcomers.GuestNode(self.cluster), [self.cluster]
         return Breaker(self.cluster, faults, self.seed, self.disk_is_ours, self.findings)
+
+    def equip(self, breaker):
+        """Adds the read-only replica, and gives the breaker what the slow faults need."""
+        self.nodes = list(VOTERS)
+        if self.seconds > SHORT_RUN_S:
+            self.cluster.ok("ADD REPLICA '%s:%d' READONLY" % self.node_address(READ_ONLY))
+            self.cluster.replica_count += 1
+            self.nodes.append(READ_ONLY)
+            self.cluster.wait_all_up()
+            breaker.read_only = READ_ONLY
+        self.guest.residents = self.nodes
+        breaker.wanted = self.options.faults
+        breaker.slow_faults = SlowFaults(breaker, self.disks, self.guest, self.write_large)
 
     def close(self):
         for cluster in self.ctx.clusters:
@@ -177,14 +230,15 @@ class Run:
         """A small file system for the data, so that a full disk hurts nobody else."""
         place = os.path.join(self.directory, "disk")
         os.makedirs(place)
+        size = DISK_BYTES + (int(self.seconds) * DISK_BYTES_PER_S if self.seconds > SHORT_RUN_S else 0)
         self.disk_is_ours = os.geteuid() == 0 and subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", "size=%d,mode=0700" % DISK_BYTES, "grizzly-chaos", place],
+            ["mount", "-t", "tmpfs", "-o", "size=%d,mode=0700" % size, "grizzly-chaos", place],
             capture_output=True, check=False).returncode == 0
         return place
 
     def attack(self, breaker):
         c = self.cluster
-        self.nodes = ["node%d" % (i + 1) for i in range(c.node_count())]
+        self.equip(breaker)
         chosen = [workloads.BY_NAME[n](self.seed) for n in self.options.workloads]
         if self.options.driver:
             chosen.append(driver_clients.ProgramWorkload(self.seed))
@@ -192,24 +246,30 @@ class Run:
             chosen.append(locks.Locks(self.seed))
         if self.options.path:
             chosen.insert(0, paths.BY_PATH[self.options.path](self.seed))
-        for w in chosen:
+        ticks = staleness.Ticks(self.seed, self.old_nodes)
+        for w in [*chosen, ticks, self.large]:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()
+        self.watchers = [stalls.Watcher(self, host, breaker.slow_faults) for host in self.ctx.clusters]
+        self.archive = copies.Archive(self) if "archive" in c.config else None
+        observers = self.watchers + ([self.archive] if self.archive else [])
         self.history = history.History(self.history_path)
         if self.options.proxy:
             self.proxies = proxy_clients.Proxies(self, c, self.seed, self.prefix)
             self.proxies.start()
         worker_class = driver_clients.Worker if self.options.driver else workloads.Worker
         workers = [worker_class(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
+        workers += ticks.make_workers(self, len(workers))
+        chosen += [ticks, self.large]
         is_settled = False
         with self.findings.during("the recovery from the faults"):
-            for thread in [*workers, breaker]:
+            for thread in [*workers, *observers, breaker]:
                 thread.start()
             self.await_faults(breaker)
             self.recover(workers)
             is_settled = True
         self.stopping.set()
-        if not end_state.join([*workers, breaker], 40 * self.slow, self.findings):
+        if not end_state.join([*workers, *self.large_writers, *observers, breaker], 40 * self.slow, self.findings):
             is_settled = False
         with self.findings.during("the last reads"):
             c.wait_writable(end_state.recovery_s(self.findings))  # Otherwise each read waits for a master.
@@ -219,14 +279,16 @@ class Run:
         if is_settled:
             self.check_nodes()
         else:
-            self.findings.not_run.append("the checksums, the integrity check, the feed's copy and the scrub")
+            self.findings.not_run.append("the checksums, the integrity check, the copies and the scrub")
         for follower in self.followers:
             end_state.check_follower(follower, c if is_settled else None, 60 * self.slow, self.findings)
         self.judge(chosen)
+        if is_settled:
+            self.check_copies()
         self.report(breaker)
 
     def await_faults(self, breaker):
-        if not end_state.join([breaker], self.options.seconds * 4 + 120 * self.slow, self.findings):
+        if not end_state.join([breaker], self.seconds * 4 + 120 * self.slow, self.findings):
             breaker.stopping.set()
             breaker.join(60 * self.slow)
 
@@ -236,8 +298,8 @@ class Run:
         if self.seed % 5 == 0 or self.options.durability == "async" or self.options.long_writes:
             return []
         self.cluster.ok("START FEED")
-        return [Follower(self.seed, lambda dice: self.client(dice.randrange(3), self.choose_node(dice, "stale")),
-                         snapshot=1)]
+        return [copies.KeyedFollower(
+            self.seed, lambda dice: self.client(dice.randrange(3), self.choose_node(dice, "stale")), snapshot=1)]
 
     def recover(self, workers):
         """With all faults undone the cluster serves again, and every client with it."""
@@ -245,6 +307,7 @@ class Run:
         if self.proxies:
             self.proxies.end_faults()
         c.wait_writable(end_state.recovery_s(self.findings))
+        self.guest.remove_leftovers()
         before = [w.oks for w in workers]
         try:
             c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
@@ -290,13 +353,30 @@ class Run:
         with self.findings.during("counting the failovers"):
             self.failovers = self.cluster.status()["failovers"]
 
+    def check_copies(self):
+        """The workloads' checks look for each acknowledged write in the cluster, so an equal copy has it too."""
+        with self.findings.checking("the copies"):
+            lsn, tables = copies.read_cluster(self.cluster)
+            for follower in self.followers:
+                if follower.has_finished:
+                    self.findings.add(VIOLATION, *copies.differences("the consumer", follower.copy.tables(), tables))
+            if self.archive:
+                self.findings.add(VIOLATION, *self.archive.check(lsn, tables))
+
     def judge(self, chosen):
         ops = history.load(self.history_path)
         if self.options.driver:
-            print(driver_clients.describe(ops, self.prefix))
+            own = [op for op in ops if op.f not in ("tick", "last tick", "large")]  # These go past the driver.
+            print(driver_clients.describe(own, self.prefix))
         for check in checks.check_errors, checks.check_conflicts, checks.check_lsns:
             with self.findings.during(check.__name__):
                 self.findings.add(VIOLATION, *check(ops))
+        with self.findings.during("judging the stalls"):
+            outages = stalls.outages(ops)
+            print("\tlongest time without a write: %.1f s" % max((last - first for first, last in outages), default=0))
+            for watcher in self.watchers:
+                if watcher.host in self.new_hosts:
+                    self.findings.add(VIOLATION, *stalls.check(outages, watcher.samples, stalls.LIMIT_S * self.slow))
         for w in chosen:
             tables = end_state.final_rows(self.cluster, w.name, w.final_queries, self.findings)
             with self.findings.during("judging " + w.name):
@@ -325,7 +405,9 @@ class Run:
             by_outcome[outcome] += n
         print("\toperations: %s (%s)" % (sum(by_outcome.values()), ", ".join("%s %d" % i for i in sorted(
             by_outcome.items()))))
-        print("\tfaults: %s" % ", ".join("%s %d" % i for i in sorted(breaker.done.items())))
+        print("\tfaults: %d (%s)" % (sum(breaker.done.values()), ", ".join("%s %d" % i for i in sorted(
+            breaker.done.items()))))
+        print("\tthe slow faults met: %s" % ", ".join("%s %d" % i for i in sorted(breaker.slow_faults.met.items())))
         if breaker.skipped:
             print("\tskipped: %s" % ", ".join("%s %d" % i for i in sorted(breaker.skipped.items())))
         print("\terrors clients saw: %s" % ", ".join("%s %d" % i for i in sorted(self.errors.items())))
@@ -342,8 +424,15 @@ class HostsRun(Run):
         if lease_ms is None:
             lease_ms = 0 if self.seed % 4 == 0 and self.slow == 1 else 500 * self.slow
         print("\tthree hosts, lease_ms %d" % lease_ms)
-        self.hosts = Hosts(self.ctx, settings=dict(settings, lease_ms=lease_ms), tls=links == "tls")
-        self.cluster = self.hosts.start()[1]
+        self.hosts = Hosts(self.ctx, 4, dict(settings, lease_ms=lease_ms), tls=links == "tls")
+        for host in self.hosts:
+            self.disks.prepare(host)
+        self.guest = newcomers.GuestHost(self.hosts[4], self.hosts[1])
+        self.new_hosts = [host for host, node in zip(self.hosts, VOTERS) if node not in self.old_nodes]
+        for host in self.ctx.clusters:
+            if host not in self.new_hosts:
+                other_release.install_for_host(host, self.options.beside)
+        self.cluster = self.hosts.start(len(VOTERS))[1]
         return HostBreaker(self.hosts, faults, self.seed, self.findings)
 
     def close(self):
@@ -356,8 +445,13 @@ class HostsRun(Run):
     def choose_node(self, dice, mode):
         return None
 
+    def node_address(self, node):
+        """The read-only replica shares a voter's host, so it is sometimes cut off together with the master."""
+        host = self.new_hosts[0] if node == READ_ONLY else self.hosts[VOTERS.index(node) + 1]
+        return host.address, host.node_port(node)
+
     def draw_addresses(self, dice):
-        return [(host.address, host.port) for host in dice.sample(self.hosts.all, len(self.hosts.all))]
+        return [(host.address, host.port) for host in dice.sample(self.ctx.clusters, len(VOTERS))]
 
     def workloads_of_workers(self, chosen):
         readers = [workloads.RegisterReader(self.seed)] * 3 if "register" in self.options.workloads else []
@@ -368,6 +462,7 @@ def run_seed(options, seed, totals):
     """Returns the run's exit code."""
     clients = claims.describe(options) + (" at " + options.path if options.path else "")
     clients += ", long writes" if options.long_writes else ""
+    clients += ", beside another release" if options.beside else ""
     name = "chaos, %s%s, seed %d" % ("three hosts" if options.hosts else "one host", clients, seed)
     command = command_line(os.path.abspath(__file__), dict(vars(options), seed=seed, runs=None, workloads=None))
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
@@ -403,6 +498,9 @@ def main():
     parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--seed", type=int, help="the first seed (drawn and printed when left out)")
     parser.add_argument("--seconds", type=float, default=20.0, help="of attack in each run (20)")
+    parser.add_argument("--faults", type=int, metavar="N", help="end each run after N faults, instead of --seconds")
+    parser.add_argument("--beside", metavar="RELEASE",
+                        help="one or two nodes run these programs: a directory, a commit, or 'last'")
     parser.add_argument("--workload", choices=[*workloads.BY_NAME, "all"], default="all")
     parser.add_argument("--durability", choices=("quorum", "all", "async"), default="quorum",
                         help="async promises less: a few runs must find lost writes, which shows that losses are found")
@@ -422,6 +520,10 @@ def main():
     parser.add_argument("--long-writes", type=int, choices=range(1, 101), metavar="PERCENT",
                         help="set query.parallel_long_writes, and treat this share of the writes as long")
     options = parser.parse_args()
+    if options.faults is not None and options.faults < 1:
+        parser.error("--faults must be at least 1")
+    if options.beside and os.path.isdir(options.beside):
+        options.beside = os.path.abspath(options.beside)
     if options.path:
         if options.workload not in ("all", "register"):
             parser.error("--path has its own workloads")
@@ -442,9 +544,9 @@ def main():
     codes = [run_seed(options, first + i, totals) for i in range(options.runs)]
     good = codes.count(EXIT_PASSED)
     if options.runs > 1:
-        print("in all: %.0f s, operations %s, faults %s, skipped %s, failovers %d" % (
-            totals["seconds"], dict(totals["operations"]), dict(sorted(totals["faults"].items())),
-            dict(totals["skipped"]), totals["failovers"]))
+        print("in all: %.0f s, operations %s, %d faults %s, skipped %s, failovers %d" % (
+            totals["seconds"], dict(totals["operations"]), sum(totals["faults"].values()),
+            dict(sorted(totals["faults"].items())), dict(totals["skipped"]), totals["failovers"]))
     print("%d passed, %d failed" % (good, options.runs - good))
     return worst_exit_code(codes)
 

@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.dirname(HERE))
 from findings import EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, fail_line, settle  # noqa: E402
 
 UNIT_TESTS = ("test_linear", "test_checks", "test_locks", "test_findings", "test_breaker", "test_end_state",
-              "test_soak_levels", "test_paths", "test_idioms")
+              "test_soak_levels", "test_paths", "test_idioms", "test_staleness", "test_stalls", "test_copies")
 LIMIT = 1 << 31
 
 

@@ -7,7 +7,7 @@ import collections
 
 from linear import FOREVER, Operation, check_keys
 
-READS = ("read", "snapshot", "list", "count")
+READS = ("read", "snapshot", "list", "count", "last tick")
 
 
 class Undecided(str):

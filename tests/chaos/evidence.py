@@ -9,6 +9,7 @@ from support.harness import new_evidence_directory
 
 HISTORY, FAULTS, FINAL_ROWS, REASON = "history.jsonl", "faults.txt", "final-rows.jsonl", "reason.txt"
 WRITES = "writes.jsonl"  # the outcomes of a group's transfers and inserts
+STATUS = "status.jsonl"  # what the supervisors have said during the run
 
 
 def append(ctx, name, line):
@@ -29,7 +30,7 @@ def conclude(ctx, findings, name, command, parent=None):
     if not findings.found:
         return
     place = new_evidence_directory(parent or os.path.join(ctx.build_dir, "chaos-failures"), name)
-    records = [os.path.join(ctx.directory, record) for record in (HISTORY, WRITES, FAULTS, FINAL_ROWS)]
+    records = [os.path.join(ctx.directory, record) for record in (HISTORY, WRITES, STATUS, FAULTS, FINAL_ROWS)]
     for path in filter(os.path.exists, records + ctx.logs()):
         with findings.during("keeping the evidence"):
             shutil.copy(path, os.path.join(place, ctx.log_name(path)))

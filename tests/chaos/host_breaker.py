@@ -14,10 +14,16 @@ class HostBreaker(Breaker):
         super().__init__(hosts[1], faults, seed, False, findings)
         self.hosts = hosts
         self.cuts = []  # in force: arguments of Network.cut()
+        self.held = set()  # the hosts whose supervisor an undo action will start
 
     def watch_supervisor(self):
         for host in self.hosts.running():
-            if host.supervisor.poll() is not None:
+            if host.supervisor.poll() is None:
+                continue
+            if self.slow_faults.guest.may_give_up(host) and host.supervisor.returncode > 0:
+                self.log.append("         host %d has given up joining" % host.number)
+                host.supervisor = None
+            else:
                 self.findings.add(CRASH, "the supervisor of host %d ended by itself with %s" % (
                     host.number, host.supervisor.returncode))
                 host.start_supervisor()
@@ -44,6 +50,13 @@ class HostBreaker(Breaker):
         self.later(seconds, heal)
         return arguments
 
+    def hold(self, host, seconds, start):
+        def release():
+            self.held.remove(host)
+            start()
+        self.held.add(host)
+        self.later(seconds, release)
+
     def sides(self, fault):
         host, name = self.find_host(fault.target)
         return [host.number], [other.number for other in self.hosts if other is not host], name
@@ -56,7 +69,8 @@ class HostBreaker(Breaker):
 
     def split(self, fault):
         one, rest, _ = self.sides(fault)
-        return self.cut_for(fault.seconds, one, [self.dice.choice(rest)])
+        members = [host.number for host in self.c.ctx.clusters if host.number in rest]
+        return self.cut_for(fault.seconds, one, [self.dice.choice(members)])
 
     def mute(self, fault):
         one, rest, _ = self.sides(fault)
@@ -74,7 +88,7 @@ class HostBreaker(Breaker):
         victims = self.hosts.running() if fault.target == "all" else [self.find_host(fault.target)[0]]
         for host in victims:
             host.power_off()
-            self.later(fault.seconds * self.dice.uniform(0.5, 1), host.power_on)
+            self.hold(host, fault.seconds * self.dice.uniform(0.5, 1), host.power_on)
         return [host.number for host in victims]
 
     def pause(self, fault):
@@ -85,11 +99,11 @@ class HostBreaker(Breaker):
     def orphan(self, fault):
         host, _ = self.find_host(fault.target)
         host.kill("supervisor")
-        self.later(fault.seconds, host.start_supervisor)
+        self.hold(host, fault.seconds, host.start_supervisor)
         return host.number
 
     def switchover(self, fault):
         (name, _), = self.find("replica")
-        host = self.dice.choice(self.hosts.all)
+        host = self.dice.choice(self.c.ctx.clusters)
         threading.Thread(target=self.command_switchover, args=(host, name), daemon=True).start()
         return "to %s, asked of host %d" % (name, host.number)

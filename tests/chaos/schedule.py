@@ -57,6 +57,30 @@ HOST_KINDS = [
 ]
 PAUSES = (0.0, 0.05, 0.2, 0.4, 0.8, 1.5)       # between two faults
 
+# Parts that are slow and not dead (slow_faults.py). They last while the faults above go on.
+LONG_S = 20.0                                  # outlasts the time in which status must report that writes fail
+SLOW_KINDS = [
+    ("slow_disk", "replica", 5, (2.0, 8.0)),   # its syncs take longer
+    ("slow_disk", "replicas", 1, (2.0, 8.0)),
+    ("slow_disk", "master", 2, (2.0, 5.0)),
+    ("stalled_disk", "replicas", 1, (LONG_S, LONG_S)),  # no sync ends
+    ("little_space", "replica", 2, (2.0, 8.0)),  # and a write arrives that does not fit there
+    ("little_space", "replicas", 1, (2.0, 8.0)),
+    ("little_space", "replicas", 1, (LONG_S, LONG_S)),
+    ("join", "node", 3, (4.0, 7.0)),           # a new node or host becomes the master at once, and then leaves
+]
+SLOW_ONE_HOST_KINDS = SLOW_KINDS + [
+    ("rebuild", "replica", 2, (2.0, 4.0)),     # as wipe, and it becomes the master at once
+]
+SLOW_HOST_KINDS = SLOW_KINDS + [
+    ("narrow_link", "replica", 4, (2.0, 8.0)),
+    ("narrow_link", "master", 2, (2.0, 5.0)),
+]
+SLOW_NAMES = {kind[0] for kind in SLOW_ONE_HOST_KINDS + SLOW_HOST_KINDS}
+SLOW_PAUSES = (1.0, 2.0, 4.0, 8.0)             # between the starts of two of them
+CALM_S = 2.5                                   # before a long one
+END_S = 1.0                                    # for the cluster to catch up before the run ends
+
 
 def make(seed, seconds, slow=1, hosts=False):
     """[Fault] in order of time within seconds. slow: how many times slower than normal the processes are."""
@@ -77,6 +101,42 @@ def make(seed, seconds, slow=1, hosts=False):
         faults.append(Fault(round(now, 3), kind, target, length))
 
 
+def make_slow(seed, seconds, slow=1, hosts=False):
+    """The slow faults that end within seconds."""
+    dice = random.Random("slow faults %s" % seed)
+    kinds = SLOW_HOST_KINDS if hosts else SLOW_ONE_HOST_KINDS
+    faults, now = [], dice.choice(SLOW_PAUSES) / 4
+    while now < seconds:
+        kind, target, _, span = dice.choices(kinds, [k[2] for k in kinds])[0]
+        length = round(dice.uniform(*span), 3)
+        if kind in ("join", "rebuild") or length == LONG_S:  # These wait for the processes.
+            length *= slow
+        calm = CALM_S * slow if span[0] == LONG_S else 0
+        if now + calm + length + END_S > seconds:
+            now += 0.25
+            continue
+        faults.append(Fault(round(now + calm, 3), kind, target, length))
+        now += dice.choice(SLOW_PAUSES) + (calm + length if calm else 0)
+    return faults
+
+
+def is_long(fault, slow):
+    return fault.seconds == LONG_S * slow
+
+
+def make_all(seed, seconds, slow=1, hosts=False):
+    """Both sorts. A long fault has its time to itself, because a kill or a switchover would end the stall."""
+    slow_ones = make_slow(seed, seconds, slow, hosts)
+    reserved = [(f.at - CALM_S * slow, f.at + f.seconds) for f in slow_ones if is_long(f, slow)]
+    others = [f for f in make(seed, seconds, slow, hosts) if not any(first <= f.at < last for first, last in reserved)]
+    return sorted(slow_ones + others, key=lambda f: f.at)
+
+
+def make_enough(seed, count, slow=1, hosts=False):
+    """More than count faults, because some will be skipped."""
+    return make_all(seed, (count + 20) * 10 * slow, slow, hosts)[:2 * count + 10]
+
+
 def describe(faults):
-    return ["%8.3f %-10s %-10s %s" % (f.at, f.kind, f.target, "%.3f s" % f.seconds if f.seconds else "")
+    return ["%8.3f %-12s %-10s %s" % (f.at, f.kind, f.target, "%.3f s" % f.seconds if f.seconds else "")
             for f in faults]

@@ -250,6 +250,29 @@ class Schedule(unittest.TestCase):
         one = schedule.make(3, 30)
         self.assertEqual(sorted(one, key=lambda f: f.at), one)
 
+    def test_slow_faults_follow_from_the_seed_and_leave_the_others_alone(self):
+        faults = schedule.make_all(7, 20)
+        self.assertEqual(faults, schedule.make_all(7, 20))
+        self.assertEqual(schedule.make(7, 20), [f for f in faults if f.kind not in schedule.SLOW_NAMES])
+
+    def test_slow_faults_end_within_the_run(self):
+        for seconds, slow in (6, 3), (12, 3), (12, 6), (20, 1), (60, 1):
+            faults = [f for seed in range(20) for f in schedule.make_slow(seed, seconds, slow, hosts=seed % 2)]
+            self.assertGreater(len(faults), 10)
+            self.assertLess(max(f.at + f.seconds for f in faults), seconds)
+
+    def test_enough_faults_have_every_slow_kind_and_come_often(self):
+        for hosts, kinds in (False, schedule.SLOW_ONE_HOST_KINDS), (True, schedule.SLOW_HOST_KINDS):
+            faults = schedule.make_enough(1, 500, hosts=hosts)
+            self.assertGreater(len(faults), 500)
+            self.assertLess(faults[499].at, 1000)
+            self.assertLessEqual({kind[:2] for kind in kinds}, {(f.kind, f.target) for f in faults[:500]})
+
+    def test_no_fault_begins_during_a_long_one(self):
+        faults = schedule.make_all(1, 600)
+        pairs = [(f, after) for f, after in zip(faults, faults[1:]) if schedule.is_long(f, 1)]
+        self.assertTrue(pairs and all(after.at >= f.at + f.seconds for f, after in pairs))
+
 
 if __name__ == "__main__":
     unittest.main()

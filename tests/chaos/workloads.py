@@ -4,6 +4,7 @@ Each Worker is a thread with a connection of its own to the endpoint or to some 
 a generator seeded with the run's seed and its number, records them in the history and never repeats a write, unless it
 was refused for certain. What comes out is judged by checks.py, not here.
 """
+import collections
 import contextlib
 import http.client
 import random
@@ -15,7 +16,7 @@ import history
 import transactions
 from support.hrana import CLOSE, HranaError, Stream
 
-WRITES = ("write", "cas", "append", "transfer", "insert", "bump")
+WRITES = ("write", "cas", "append", "transfer", "insert", "bump", "tick", "large")
 FAULTS = {"NO_MASTER", "OVERLOADED", "TOO_LARGE", "NO_QUORUM", "TIMEOUT", "INTERNAL", "REMOTE_ERROR"}
 # The codes with which a fault or another client may end a transaction.
 EXCUSED = FAULTS | {"STREAM_EXPIRED", "SQLITE_BUSY", "CANCELLED"}
@@ -74,6 +75,9 @@ class Worker(threading.Thread):
             self.clients[node] = self.run_state.client(self.number, node)
         return self.clients[node]
 
+    def choose_node(self, mode):
+        return self.run_state.choose_node(self.dice, mode)
+
     def drop(self, node):
         if node in self.clients:
             self.clients.pop(node).close()
@@ -98,7 +102,7 @@ class Worker(threading.Thread):
     def attempt(self, request):
         """One try. True when the same write may and should be tried again."""
         run = self.run_state
-        node = run.choose_node(self.dice, request.mode)
+        node = self.choose_node(request.mode)
         writes = request.f in WRITES
         body = dict(request.body, timeout_ms=4000 * run.slow)
         recorded = {"f": request.f, "k": request.key, "v": request.value, "via": node}
@@ -369,6 +373,37 @@ class Insert(Workload):
 
     def check_without_rows(self, ops):
         return checks.check_counts(ops)
+
+
+class Large(Workload):
+    """Rows that are larger than a log segment. It has no clients of its own, because a fault asks for each row."""
+    name, retries, row_bytes = "large", True, 3 << 19
+    final_queries = ["SELECT k, count(*) FROM large GROUP BY k"]
+
+    def tables(self):
+        return ["CREATE TABLE large(k INTEGER NOT NULL, v BLOB)"]
+
+    def make(self, worker):
+        key = worker.process
+        return Request("large", None, key, {"sql": "INSERT INTO large VALUES (?, randomblob(?))",
+                                            "params": [key, self.row_bytes]}, lambda w, json: None)
+
+    def final(self, worker):
+        pass
+
+    def check(self, ops, rows):
+        return checks.once("large row", *checks.sort_out(ops, "large"), collections.Counter(dict(rows)))
+
+
+class LargeWriter(Worker):
+    """Inserts one row, and tries again for a moment if it is refused."""
+
+    def work(self):
+        request, give_up = self.workload.make(self), time.monotonic() + 2 * self.run_state.slow
+        while self.attempt(request) and time.monotonic() < give_up and not self.run_state.stopping.is_set():
+            time.sleep(0.1)
+        for node in list(self.clients):
+            self.drop(node)
 
 
 class Serial(Workload):

@@ -2,9 +2,10 @@
  * faults.c - a disk and a clock that fail when told to: a library to be preloaded into a node.
  *
  * Built by tests/support/faults.py. $GRIZZLY_FAULTS names a directory. A file in it switches one fault on for as
- * long as it is there; its first line is what the fault does, its second the path below which it does it:
+ * long as it is there; its first line is what the fault does, its second the path below which it does it.
+ * Further pairs of lines are for other paths:
  *
- *   sync    fdatasync(), fsync()             hang | errno NUMBER
+ *   sync    fdatasync(), fsync()             hang | errno NUMBER | delay MILLISECONDS
  *   write   pwrite(), pwritev(), write()     hang | errno NUMBER
  *   read    pread()                          hang | errno NUMBER
  *   open    open(), openat() for writing     errno NUMBER
@@ -44,6 +45,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define DELAY_STEP_MS 10
+
 struct fault {
 	char verb[16];
 	char word[64];
@@ -63,10 +66,10 @@ static bool fault_path(char out[PATH_MAX], const char *name, const char *suffix)
 	return dir != NULL && snprintf(out, PATH_MAX, "%s/%s%s", dir, name, suffix) < PATH_MAX;
 }
 
-/* False: the fault is off. */
-static bool load(struct fault *f, const char *name)
+/* Reads the pair of lines with that index. False: there is none. */
+static bool load_pair(struct fault *f, const char *name, unsigned index)
 {
-	char path[PATH_MAX], text[PATH_MAX + 128], *line;
+	char path[PATH_MAX], text[PATH_MAX + 128], *rest = text, *what = NULL, *line = NULL;
 	long fd, n;
 
 	if (!fault_path(path, name, ""))
@@ -79,16 +82,21 @@ static bool load(struct fault *f, const char *name)
 	if (n <= 0)
 		return false;
 	text[n] = '\0';
-	line = strchr(text, '\n');
-	if (line == NULL)
-		return false;
-	*line++ = '\0';
-	line[strcspn(line, "\n")] = '\0';
+	for (unsigned i = 0; i <= index; i++) {
+		what = strsep(&rest, "\n");
+		line = strsep(&rest, "\n");
+	}
 	f->word[0] = '\0';
-	if (sscanf(text, "%15s %63s", f->verb, f->word) < 1)
+	if (line == NULL || sscanf(what, "%15s %63s", f->verb, f->word) < 1)
 		return false;
 	snprintf(f->place, sizeof(f->place), "%s", line);
 	return true;
+}
+
+/* False: the fault is off. */
+static bool load(struct fault *f, const char *name)
+{
+	return load_pair(f, name, 0);
 }
 
 static void hit(const char *name)
@@ -110,6 +118,15 @@ static bool below(const char *path, const char *place)
 	size_t len = strlen(place);
 
 	return len > 0 && strncmp(path, place, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+/* False: the fault is off for this path. */
+static bool load_for(struct fault *f, const char *name, const char *path)
+{
+	for (unsigned i = 0; load_pair(f, name, i); i++)
+		if (below(path, f->place))
+			return true;
+	return false;
 }
 
 static bool path_of(int fd, char out[PATH_MAX])
@@ -142,13 +159,30 @@ static void hang(const char *name)
 	syscall(SYS_close, fd);
 }
 
+/* Ends early if the fault is switched off. */
+static void delay(const char *name, const char *path)
+{
+	struct fault f;
+
+	hit(name);
+	for (int waited_ms = 0; load_for(&f, name, path) && waited_ms < atoi(f.word); waited_ms += DELAY_STEP_MS) {
+		int left_ms = atoi(f.word) - waited_ms;
+
+		usleep(1000 * (left_ms < DELAY_STEP_MS ? left_ms : DELAY_STEP_MS));
+	}
+}
+
 /* The errno that the call shall fail with, or 0; waits while the fault hangs. */
 static int suffer_path(const char *name, const char *path)
 {
 	struct fault f;
 
-	if (!load(&f, name) || !below(path, f.place))
+	if (!load_for(&f, name, path))
 		return 0;
+	if (strcmp(f.verb, "delay") == 0) {
+		delay(name, path);
+		return 0;
+	}
 	if (strcmp(f.verb, "hang") == 0) {
 		hang(name);
 		return 0;
@@ -347,11 +381,14 @@ int posix_fallocate(int fd, off_t at, off_t len)
 static void shrink(struct statvfs *fs, const char *path)
 {
 	struct fault f;
+	fsblkcnt_t blocks;
 
-	if (!load(&f, "space") || !below(path, f.place))
+	if (!load_for(&f, "space", path))
 		return;
 	hit("space");
-	fs->f_bavail = (fsblkcnt_t)(strtoull(f.word, NULL, 10) / fs->f_frsize);
+	blocks = (fsblkcnt_t)(strtoull(f.word, NULL, 10) / fs->f_frsize);
+	if (blocks < fs->f_bavail)
+		fs->f_bavail = blocks;
 }
 
 int statvfs(const char *path, struct statvfs *fs)

@@ -15,14 +15,18 @@ class Faults:
 
     def __init__(self, ctx):
         self.ctx = ctx
-        if ctx.sanitizer:
-            ctx.skip("a preloaded library and a sanitizer's runtime both want to be first in a process")
         self.directory = os.path.join(ctx.directory, "faults")
-        self.library = os.path.join(os.path.dirname(ctx.directory), "faults.so")  # one for all scenarios of a run
         self.locks = {}
         os.makedirs(self.directory)
-        if not os.path.exists(self.library):
-            build_preloaded(SOURCE, self.library)
+        self.library = self.build()
+
+    def build(self):
+        if self.ctx.sanitizer:
+            self.ctx.skip("a preloaded library and a sanitizer's runtime both want to be first in a process")
+        library = os.path.join(os.path.dirname(self.ctx.directory), "faults.so")  # one for all scenarios of a run
+        if not os.path.exists(library):
+            build_preloaded(SOURCE, library)
+        return library
 
     def prepare(self, cluster):
         """Has the cluster's processes, the supervisor's too, run with the library."""
@@ -32,16 +36,20 @@ class Faults:
             e = plain()
             e["LD_PRELOAD"] = ":".join(filter(None, (self.library, e.get("LD_PRELOAD"))))
             e["GRIZZLY_FAULTS"] = self.directory
+            e["ASAN_OPTIONS"] += ":verify_asan_link_order=0"
             return e
         cluster.environment = environment
         return cluster
 
     def switch(self, name, what, place):
+        self.switch_places(name, {place: what})
+
+    def switch_places(self, name, what_by_place):
         path = os.path.join(self.directory, name)
         with open(path + ".hits", "w"):
             pass
         f = open(path + ".new", "w")
-        f.write("%s\n%s\n" % (what, place))
+        f.writelines("%s\n%s\n" % (what, place) for place, what in what_by_place.items())
         f.flush()
         fcntl.flock(f, fcntl.LOCK_EX)
         os.rename(path + ".new", path)
@@ -86,6 +94,17 @@ class Faults:
 
     def wait_hit(self, name, count=1):
         return wait_until(lambda: self.hits(name) >= count, 20, "the fault \"%s\" to be met" % name)
+
+
+class DiskFaults(Faults):
+    """Only "sync" and "space". No other call is replaced, so the nodes keep their speed, and a sanitizer its checks."""
+
+    def build(self):
+        library, exports = os.path.join(self.directory, "disk.so"), os.path.join(self.directory, "exports")
+        with open(exports, "w") as f:
+            f.write("{ global: fsync; fdatasync; statvfs; fstatvfs; local: *; };")
+        build_preloaded(SOURCE, library, "-O0", "-Wl,--version-script=" + exports)
+        return library
 
 
 def start(ctx, replicas=2, settings=None):

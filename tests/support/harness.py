@@ -50,11 +50,11 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
     return register
 
 
-def build_preloaded(source, library):
+def build_preloaded(source, library, *flags):
     """Compiles what is to be preloaded into processes; beside it first, for other runs may be about to use it."""
     fresh = "%s.%d" % (library, os.getpid())
     done = subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-Wall", "-D_GNU_SOURCE", "-o", fresh,
-                           source, "-ldl"], capture_output=True, text=True, check=False)
+                           source, "-ldl", *flags], capture_output=True, text=True, check=False)
     assert done.returncode == 0, "cannot build %s: %s" % (source, done.stderr)
     os.rename(fresh, library)
 

@@ -27,6 +27,7 @@ class Host(Cluster):
         self.hosts, self.number, self.name = hosts, number, name
         self.place = number  # the number in its address
         self.variables = {}  # for the environment of its processes
+        self.options = []  # for each start of its supervisor
         super().__init__(hosts.ctx, 0, settings, os.path.join(hosts.ctx.directory, "host%d" % number),
                          network.address(number, hosts.net.ipv6), PORT)
         if name:
@@ -52,7 +53,7 @@ class Host(Cluster):
         """A host with a name gets --name, unless --peers is to find that out."""
         with self.inside():
             return super().start_supervisor(*(["--name", self.name] if self.name and "--peers" not in words else []),
-                                            *words)
+                                            *self.options, *words)
 
     def command(self, *words, **more):
         with self.inside():

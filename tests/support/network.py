@@ -10,6 +10,7 @@ import os
 import shutil
 import socket
 import subprocess
+import threading
 import time
 
 CLONE_NEWNET = 0x40000000
@@ -52,6 +53,15 @@ def nft(*lines):
     feed(["nft", "-f", "-"], lines)
 
 
+def limit_rate(device, kbit):
+    """Of what the device sends. None ends the limit."""
+    words = ["delete", "dev", device, "root"] if kbit is None else [
+        "replace", "dev", device, "root", "tbf", "rate", "%dkbit" % kbit, "burst", "8kb", "latency", "50ms"]
+    done = subprocess.run(["tc", "qdisc", *words], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise Unavailable("this kernel cannot slow a link down: " + done.stderr.strip())
+
+
 @contextlib.contextmanager
 def host_name(name):
     """Processes that this thread starts meanwhile see this host name."""
@@ -81,6 +91,8 @@ class Network:
             raise Unavailable("test hosts need root: %s" % e)
         self.ipv6 = ipv6
         self.namespaces = {}
+        self.lock = threading.Lock()  # One thread may enter a host while another boots it.
+        self.rates = {}  # host: the kilobits a second of its narrow link
         self.bridges = {}  # host: where its cable ends, if not at the hub
         self.delays = []  # processes
         ip("link set lo up", "link add hub address 02:00:00:00:01:00 type bridge",
@@ -101,11 +113,12 @@ class Network:
         """Sockets and processes that this thread makes meanwhile are on that host."""
         before = own_namespace()
         try:
-            if host in self.namespaces:
-                call(LIBC.setns, self.namespaces[host], CLONE_NEWNET)
-            else:
-                call(LIBC.unshare, CLONE_NEWNET)
-                self.namespaces[host] = own_namespace()
+            with self.lock:
+                if host in self.namespaces:
+                    call(LIBC.setns, self.namespaces[host], CLONE_NEWNET)
+                else:
+                    call(LIBC.unshare, CLONE_NEWNET)
+                    self.namespaces[host] = own_namespace()
             yield
         finally:
             call(LIBC.setns, before, CLONE_NEWNET)
@@ -117,7 +130,8 @@ class Network:
         place = place or host
         if host in self.namespaces:
             ip("link delete port%d" % host)
-            os.close(self.namespaces.pop(host))
+            with self.lock:
+                os.close(self.namespaces.pop(host))
         hub = own_namespace()
         with self.inside(host):
             ip("link add eth0 address 02:00:00:00:00:%02x type veth peer name port%d netns /proc/%d/fd/%d" % (
@@ -125,6 +139,8 @@ class Network:
                "address add %s dev eth0" % interface_address(place, self.ipv6), "link set eth0 up", "link set lo up")
         os.close(hub)
         ip("link set port%d master %s up" % (host, self.bridges.get(host, "hub")))
+        if host in self.rates:
+            self.narrow(host, self.rates[host])
 
     def delay(self, host, ms, directory):
         """From now on the host's link takes ms each way. Needs no netem: the packets pass through wirefilter. Its
@@ -149,10 +165,16 @@ class Network:
     def throttle(self, host, kbit):
         """The host sends no more than so many kilobits a second."""
         with self.inside(host):
-            done = subprocess.run(["tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "%dkbit" % kbit,
-                                   "burst", "8kb", "latency", "50ms"], capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise Unavailable("this kernel cannot slow a link down: " + done.stderr.strip())
+            limit_rate("eth0", kbit)
+
+    def narrow(self, host, kbit):
+        """As throttle(), but both ways, and also after the host's next boot. None ends that."""
+        limit_rate("port%d" % host, kbit)
+        self.throttle(host, kbit)
+        if kbit is None:
+            del self.rates[host]
+        else:
+            self.rates[host] = kbit
 
     @staticmethod
     def unplug(host):

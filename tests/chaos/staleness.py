@@ -1,0 +1,111 @@
+"""Judges the age of stale reads by their rows. Writers raise a counter, and one reader at each node reads it."""
+import bisect
+import itertools
+import time
+
+import workloads
+from support.client import Client
+
+GRACE_MS = 250  # A replica's lag may be 0 while its data is younger.
+MAX_LAGS_MS = (0, 100, 100, 300, 1000)
+WRITER_PAUSE_S, READER_PAUSE_S = 0.03, 0.06
+
+
+def served_reads(ops, old_nodes):
+    return [op for op in ops if op.f == "last tick" and op.outcome == "ok" and op.result["node"] not in old_nodes]
+
+
+def check(ops, old_nodes=()):
+    """A read must have each tick that was acknowledged more than its limit before it began. Names each node's worst.
+
+    A node of an older release is not judged, nor is a replica that may still follow one: such a master does not tell
+    how far it is. That covers a read if an old node has acknowledged the tick that it has, or one that it lacks."""
+    ticks = sorted((op for op in ops if op.f == "tick" and op.outcome == "ok"), key=lambda op: op.seen)
+    values = [op.seen for op in ticks]
+    # For each place, the tick from there on that was acknowledged first.
+    earliest = list(itertools.accumulate(reversed(ticks), lambda a, b: min(a, b, key=lambda op: op.end)))[::-1]
+    late = {}
+    for read in served_reads(ops, old_nodes):
+        place = bisect.bisect_right(values, read.seen)
+        if place == len(ticks):
+            continue
+        missing = earliest[place]
+        age_ms = (read.start - missing.end) * 1000
+        around = ticks[max(place - 1, 0):bisect.bisect_right(values, missing.seen)]
+        if age_ms > max(read.value, GRACE_MS) and not any(op.result["node"] in old_nodes for op in around):
+            late.setdefault(read.result["node"], []).append((age_ms, read, missing))
+    return [describe(node, len(found), *max(found, key=lambda one: one[0])) for node, found in sorted(late.items())]
+
+
+def describe(node, count, age_ms, read, missing):
+    return "%s has served %d stale reads that were too old; one was %.0f ms old, with max_lag_ms %d: %r lacks %r" % (
+        node, count, age_ms, read.value, read, missing)
+
+
+class Reader(workloads.Worker):
+    """Keeps to one node, so that a request that another node holds up does not delay it. address() names that node."""
+
+    def __init__(self, run, number, workload, address):
+        super().__init__(run, number, workload)
+        self.address = address
+
+    def choose_node(self, mode):
+        return self.address()
+
+    def client(self, node):
+        if node not in self.clients:
+            for earlier in list(self.clients):
+                self.drop(earlier)
+            c = self.run_state.cluster
+            self.clients[node] = Client(*node, c.token, 5 * self.run_state.slow, True, c.tls)
+        return self.clients[node]
+
+
+class Ticks(workloads.Workload):
+    """The writers also show stalls.py when writes fail, whichever other workloads run."""
+    name = "ticks"
+    final_queries = ["SELECT n FROM tick"]
+
+    def __init__(self, seed, old_nodes):
+        super().__init__(seed)
+        self.old_nodes = old_nodes
+
+    def tables(self):
+        return ["CREATE TABLE tick(id INTEGER PRIMARY KEY, n INTEGER NOT NULL)", "INSERT INTO tick VALUES (1, 0)"]
+
+    def make_workers(self, run, first_number):
+        """Each host has a writer. The last reader goes to the guest while there is one."""
+        numbers, writer_count = itertools.count(first_number), len(run.ctx.clusters)
+        self.writer_pause_s = WRITER_PAUSE_S * writer_count
+        addresses = [lambda node=node: run.node_address(node) for node in run.nodes]
+        addresses.append(lambda: run.guest.address if run.guest.is_visiting else run.node_address(run.nodes[-1]))
+        return [workloads.Worker(run, next(numbers), self) for _ in range(writer_count)] + [
+            Reader(run, next(numbers), self, address) for address in addresses]
+
+    def make(self, worker):
+        def counter(_, json):
+            return json["rows"][0][0]
+
+        if not isinstance(worker, Reader):
+            time.sleep(self.writer_pause_s * worker.run_state.slow)
+            return workloads.Request("tick", None, None, {"sql": "UPDATE tick SET n = n + 1 RETURNING n"}, counter)
+        time.sleep(READER_PAUSE_S * worker.run_state.slow)
+        max_lag_ms = worker.dice.choice(MAX_LAGS_MS)
+        return workloads.Request("last tick", None, max_lag_ms, {"sql": "SELECT n FROM tick", "max_lag_ms": max_lag_ms},
+                                 counter, "stale")
+
+    def final(self, worker):
+        """The final queries read all that the check needs."""
+
+    def check(self, ops, rows):
+        (last,), = rows
+        acknowledged = [op.seen for op in ops if op.f == "tick" and op.outcome == "ok"]
+        found = self.check_without_rows(ops)
+        if max(acknowledged, default=0) > last or len(set(acknowledged)) < len(acknowledged):
+            found.append("an acknowledged tick was lost: %d were acknowledged with %d values, and the counter is %d" % (
+                len(acknowledged), len(set(acknowledged)), last))
+        return found
+
+    def check_without_rows(self, ops):
+        print("\tstale reads with max_lag_ms: %d" % len(served_reads(ops, self.old_nodes)))
+        return check(ops, self.old_nodes)
