@@ -78,7 +78,7 @@ from slow_faults import SlowFaults  # noqa: E402
 SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": transactions.TURN_MS},
             "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 256 << 10, "keep_bytes": 8 << 20}}
 DISK_BYTES, DISK_BYTES_PER_S = 256 << 20, 1 << 20
-SHORT_RUN_S = 20  # A longer run has a larger disk and a read-only replica.
+SHORT_RUN_S = 20  # A longer run has a larger disk and a read-only replica, and archives less often.
 VOTERS, READ_ONLY = ["node1", "node2", "node3"], "node4"
 LINKS = ("ipc", "tcp", "tls")  # what the nodes' records cross
 
@@ -168,7 +168,7 @@ class Run:
                         query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
         if self.options.durability != "async":  # Otherwise a backup may have writes that a failover discards.
-            settings["archive"] = copies.archive_settings(self.ctx)
+            settings["archive"] = copies.archive_settings(self.ctx, self.seconds <= SHORT_RUN_S)
         if self.options.long_writes:
             settings["query"]["parallel_long_writes"] = True
             os.environ[long_writes.VARIABLE] = str(self.options.long_writes)
@@ -407,7 +407,8 @@ class Run:
             by_outcome.items()))))
         print("\tfaults: %d (%s)" % (sum(breaker.done.values()), ", ".join("%s %d" % i for i in sorted(
             breaker.done.items()))))
-        print("\tthe slow faults met: %s" % ", ".join("%s %d" % i for i in sorted(breaker.slow_faults.met.items())))
+        if breaker.slow_faults.met:
+            print("\tthe slow faults met: %s" % ", ".join("%s %d" % i for i in sorted(breaker.slow_faults.met.items())))
         if breaker.skipped:
             print("\tskipped: %s" % ", ".join("%s %d" % i for i in sorted(breaker.skipped.items())))
         print("\terrors clients saw: %s" % ", ".join("%s %d" % i for i in sorted(self.errors.items())))

@@ -14,7 +14,8 @@ from support import backups
 from support.feed_copy import SCHEMA, Copy, Follower, quote
 from support.sqlite_reference import as_json
 
-ARCHIVE_INTERVAL_MS = 2000  # A master that has just joined may lack the log that is not archived yet.
+# A master that has just joined may lack the log that is not archived yet. But the end of a run waits for the archive.
+INTERVAL_MS, SHORT_RUN_INTERVAL_MS = 3000, 200
 LOGGED_GAP = re.compile(r"archive: the records \d+ to (\d+) are missing for good")
 
 
@@ -104,9 +105,10 @@ class KeyedFollower(Follower):
         self.has_finished = True
 
 
-def archive_settings(ctx):
+def archive_settings(ctx, is_short_run):
     """All hosts share the directory, which no fault touches."""
-    return {"dir": os.path.join(ctx.directory, "archive"), "interval_ms": ARCHIVE_INTERVAL_MS}
+    return {"dir": os.path.join(ctx.directory, "archive"),
+            "interval_ms": SHORT_RUN_INTERVAL_MS if is_short_run else INTERVAL_MS}
 
 
 class Archive(threading.Thread):

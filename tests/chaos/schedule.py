@@ -70,7 +70,7 @@ SLOW_KINDS = [
     ("join", "node", 3, (4.0, 7.0)),           # a new node or host becomes the master at once, and then leaves
 ]
 SLOW_ONE_HOST_KINDS = SLOW_KINDS + [
-    ("rebuild", "replica", 2, (2.0, 4.0)),     # as wipe, and it becomes the master at once
+    ("rebuild", "replica", 3, (2.0, 4.0)),     # as wipe, and it becomes the master at once
 ]
 SLOW_HOST_KINDS = SLOW_KINDS + [
     ("narrow_link", "replica", 4, (2.0, 8.0)),
@@ -82,10 +82,15 @@ CALM_S = 2.5                                   # before a long one
 END_S = 1.0                                    # for the cluster to catch up before the run ends
 
 
+def pace_of(slow):
+    """Recovering takes longer for slow processes, but not that much."""
+    return 1 + (slow - 1) * 0.3
+
+
 def make(seed, seconds, slow=1, hosts=False):
     """[Fault] in order of time within seconds. slow: how many times slower than normal the processes are."""
     dice = random.Random(seed)
-    pace = 1 + (slow - 1) * 0.3                # recovering takes longer, but not that much
+    pace = pace_of(slow)
     kinds = HOST_KINDS if hosts else KINDS
     if hosts:
         pace = 2 * slow                        # a failover takes a lease
@@ -108,10 +113,9 @@ def make_slow(seed, seconds, slow=1, hosts=False):
     faults, now = [], dice.choice(SLOW_PAUSES) / 4
     while now < seconds:
         kind, target, _, span = dice.choices(kinds, [k[2] for k in kinds])[0]
-        length = round(dice.uniform(*span), 3)
-        if kind in ("join", "rebuild") or length == LONG_S:  # These wait for the processes.
-            length *= slow
-        calm = CALM_S * slow if span[0] == LONG_S else 0
+        length, calm = round(dice.uniform(*span) * (pace_of(slow) if kind in ("join", "rebuild") else 1), 3), 0
+        if span[0] == LONG_S:
+            length, calm = LONG_S * slow, CALM_S * slow
         if now + calm + length + END_S > seconds:
             now += 0.25
             continue
