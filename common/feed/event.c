@@ -97,11 +97,14 @@ void feed_put_commit(struct buf *out, const char *request_id)
 	feed_entry_end(out, offset);
 }
 
-void feed_description_set_flags(struct buf *out, unsigned old, unsigned flags)
+void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement)
 {
-	out->len -= old != 0 && !out->failed;
-	if (flags != 0)
+	assert(len <= out->len);
+	out->len = len;
+	if (flags != 0 || statement != 0)
 		buf_put_u8(out, (uint8_t)flags);
+	if (statement != 0)
+		buf_put_u32le(out, statement);
 	feed_entry_end(out, 0);
 }
 
@@ -134,6 +137,7 @@ static void read_description(struct feed_decoder *d)
 		t->columns[i].key_position = read_integer(&d->body, INT16_MAX);
 	}
 	t->flags = d->body.left > 0 ? rd_u8(&d->body) : 0;
+	t->statement = d->body.left >= sizeof(t->statement) ? rd_u32le(&d->body) : 0;
 }
 
 /* old is the source of unchanged values, or NULL. */

@@ -3,7 +3,7 @@
  *
  *	data    = version entry*
  *	entry   = op, four bytes little-endian with the length of body, body
- *	'T'     = name has_rowid count (name key_position)*count [flags]
+ *	'T'     = name has_rowid count (name key_position)*count [flags [statement]]
  *	'I' 'D' = row
  *	'U'     = row row                  old and new; a new value that equals the old one is FEED_SAME_VALUE
  *	'S'     = change type name sql
@@ -13,7 +13,8 @@
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
  * follow it in the same `data`. Directly before an 'S', it describes a table that this statement drops or renames
- * without events for its rows. Pure; out->failed reports a lack of memory.
+ * without events for its rows. `statement` is a raw u32, which releases up to 0.7.0 ignore: in a transaction with a
+ * barrier, the number from 1 of the client's statement that has changed the rows. Pure; out->failed reports a lack of memory.
  */
 #ifndef GRIZZLY_COMMON_FEED_EVENT_H
 #define GRIZZLY_COMMON_FEED_EVENT_H
@@ -58,14 +59,15 @@ void feed_put_text(struct buf *out, const char *text); /* appends NULL for a nul
 void feed_put_schema(struct buf *out, enum feed_change change, enum feed_object type, const char *name,
 		     const char *sql);
 void feed_put_commit(struct buf *out, const char *request_id);
-/* Replaces the flags of the 'T' entry that is all of out. */
-void feed_description_set_flags(struct buf *out, unsigned old, unsigned flags);
+/* Replaces the optional fields of the 'T' entry that is all of out. len is its length without them. */
+void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement);
 
 /* A decoded 'T' entry. Its texts are not NUL-terminated. */
 struct feed_description {
 	struct query_value name;
 	bool has_rowid;
 	unsigned flags;
+	uint32_t statement; /* 0: unknown */
 	size_t count;
 	struct feed_described_column {
 		struct query_value name;

@@ -218,25 +218,74 @@ static bool begin_transaction(struct run *r)
 	return m->open != 0;
 }
 
+static bool is_row(enum feed_op op)
+{
+	return op == FEED_INSERT || op == FEED_UPDATE || op == FEED_DELETE;
+}
+
+/* Of the source's next row. The lowest passes first (5). */
+static uint32_t rank(const struct merge_source *s)
+{
+	const struct feed_decoder *d = &s->decoder;
+
+	return d->op == FEED_DELETE && (d->table.flags & FEED_PARTITIONED) ? 0 : d->table.statement;
+}
+
+/* Sets *next to the part whose row passes next, or to 0 if all are at a schema event or their commit. Returns false if
+ * a part needs input. The rows of releases up to 0.7.0 have no numbers, and pass in the order of the partitions. */
+static bool choose_part(struct run *r, unsigned *next)
+{
+	const struct merge_source *sources = r->m->sources;
+	unsigned first = 0, lowest = 0;
+	bool has_numbers = true;
+
+	for (unsigned p = 0; (p = next_part(r, p)) != 0;) {
+		const enum feed_op op = peek(r, p);
+
+		if (op == FEED_SCHEMA || op == FEED_COMMIT)
+			continue;
+		if (!is_row(op))
+			return false;
+		has_numbers &= sources[p].decoder.table.statement != 0;
+		first = first != 0 ? first : p;
+		if (lowest == 0 || rank(&sources[p]) < rank(&sources[lowest]))
+			lowest = p;
+	}
+	*next = has_numbers ? lowest : first;
+	return true;
+}
+
+/* Passes the rows of all parts up to their next schema event or their commit. Returns false if it must pause. */
+static bool pass_rows(struct run *r)
+{
+	for (unsigned p; choose_part(r, &p);) {
+		struct merge_source *s = &r->m->sources[p];
+
+		if (p == 0)
+			return true;
+		for (const uint32_t chosen = rank(s); is_row(peek(r, p)) && rank(s) <= chosen; consume(r, s))
+			if (r->out->len > r->len_max)
+				return false;
+			else if (p == 1 || (s->decoder.table.flags & FEED_PARTITIONED))
+				emit(r, p, &s->description);
+	}
+	return false;
+}
+
 /* Passes the rows of all parts, and then their next schema event or their commit. Returns false if it must pause. */
 static bool continue_transaction(struct run *r)
 {
 	struct merge *m = r->m;
 	struct feed_decoder *first = &m->sources[m->open].decoder;
 	const struct rd *omitted = NULL;
-	enum feed_op end = FEED_COMMIT, op;
+	enum feed_op end = FEED_COMMIT;
 
+	if (!pass_rows(r))
+		return false;
 	for (unsigned p = 0; (p = next_part(r, p)) != 0;) {
-		struct merge_source *s = &m->sources[p];
+		const struct merge_source *s = &m->sources[p];
 
-		for (; (op = peek(r, p)) == FEED_INSERT || op == FEED_UPDATE || op == FEED_DELETE; consume(r, s))
-			if (r->out->len > r->len_max)
-				return false;
-			else if (p == 1 || (s->decoder.table.flags & FEED_PARTITIONED))
-				emit(r, p, &s->description);
-		if (op != FEED_SCHEMA && op != FEED_COMMIT)
-			return false;
-		end = op == FEED_SCHEMA ? op : end;
+		end = s->decoder.op == FEED_SCHEMA ? FEED_SCHEMA : end;
 		omitted = s->decoder.omits_rows ? &s->description : omitted;
 	}
 	if (end == FEED_COMMIT ? m->has_events || (feed_decoder_load(first) && first->parts > 0)

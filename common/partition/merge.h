@@ -5,6 +5,8 @@
  * that locks the whole group begins with a barrier in each feed, and passes once all have reached it. So a
  * key's events stay in order when it moves. (3) Its parts become one transaction, in which a schema event follows the
  * earlier rows of all members. (4) Only partition 1 supplies the schema and the tables that are not partitioned.
+ * (5) Its rows follow the order of its statements, but a partitioned table's delete passes as early as it can. So a
+ * primary key that changes its partition is deleted before it is inserted, even within one statement.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_MERGE_H
 #define GRIZZLY_COMMON_PARTITION_MERGE_H

@@ -256,6 +256,8 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 		struct step_result result = {.index = s->index, .piece = s->piece, .is_everywhere = s->is_everywhere};
 
 		buf_clear(&rows);
+		if (c->capture != NULL)
+			capture_begin_statement(c, s);
 		if (s->is_trusted)
 			end = run_trusted(c, &s->statement, &rows, error);
 		else if (results != NULL || !only_reads(c, &s->statement))

@@ -8,6 +8,7 @@
 #include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
 #include "engine/query/conn.h"
+#include "engine/query/ddl/schema_edit.h"
 #include "engine/query/typed_rows.h"
 #include "federation/remote/ask.h"
 
@@ -22,6 +23,10 @@
 	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
 	"FROM pragma_table_xinfo(?1, 'main') WHERE cid = ?2"
 
+#define MAY_DELETE_SQL                                                                                                 \
+	"SELECT 1 FROM main.sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE "                                         \
+	"AND (type = 'trigger' OR instr(upper(sql), 'REPLACE'))"
+
 /* Takes a number of rows; the result column and " FROM n" follow. */
 #define REPEAT_SQL "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %lld) SELECT "
 #define ID_SQL     GENERATED_ID_FUNCTION "(%Q, %lld)"
@@ -32,7 +37,8 @@
 struct insert {
 	struct buf key_default; /* an expression; empty: the key has none */
 	bool key_is_not_null, has_own_parents;
-	bool needs_rows; /* each chosen id must be that of an existing row with the same key */
+	bool needs_rows;  /* each chosen id must be that of an existing row with the same key */
+	bool chooses_ids; /* that are not keys, and may have been in another partition */
 	size_t id_counts[PARTITIONS_MAX + 1];
 	unsigned generator; /* of ids that are keys */
 	int64_t largest_id; /* that the client has chosen, below GENERATED_IDS_JUMP_MAX */
@@ -134,11 +140,13 @@ static bool note_chosen_id(struct rewrite *r, struct insert *in, const struct qu
 		in->largest_id = MAX(in->largest_id, (int64_t)number);
 		generator = (unsigned)((int64_t)number % (PARTITIONS_MAX + 1));
 	}
+	in->chooses_ids = !id_is_key(r);
 	if (id_is_key(r) || r->conn->scope.switched[SWITCH_IGNORE_CHECKS]) /* a dump sets it */
 		return true;
 	r->imports_ids = sql_token_is_named(&r->form.alias, IMPORT_ALIAS) ||
 			 (r->role == AUTH_ADMIN && r->has_asked && r->form.selects && !may_conflict);
 	in->needs_rows = !r->imports_ids;
+	in->chooses_ids = r->imports_ids;
 	if (in->needs_rows)
 		in->largest_id = 0;
 	else if (generator != partition && partition_set_has(r->catalog->members, generator))
@@ -310,7 +318,8 @@ static unsigned choose_generator(const struct rewrite *r)
 }
 
 /* Makes every partition count beyond the chosen ids that are not keys. This needs no request of its own, so that the
- * many INSERTs of a dump take linear time. */
+ * many INSERTs of a dump take linear time. The locks give the transaction a barrier in the change feed (merge.h), so
+ * that an id's insert follows its delete in another partition. */
 static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
 {
 	bool ok = true;
@@ -320,7 +329,7 @@ static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
 
 		draft_put_param(&pass, "SELECT " GENERATED_ID_FUNCTION "(NULL, ?)",
 				(struct query_value){.type = QUERY_INTEGER, .integer = in->largest_id});
-		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){.all = r->imports_ids});
+		ok = rewrite_emit_silent(r, p, &pass, &(struct partition_claim){.all = true});
 	}
 	return ok;
 }
@@ -407,6 +416,18 @@ bool rewrite_check_ids(struct rewrite *r)
 	return guard_ids(r, GUARD_IMPORTED);
 }
 
+/* A trigger or REPLACE may delete the row that has an id in one partition, while another partition inserts that id. The
+ * check after the INSERT would not see that, and a group's feed could not tell which came first. */
+static bool check_ids_before(struct rewrite *r)
+{
+	r->error->code = QUERY_OK;
+	if (!sql_table_exists(r->conn->db, "main", "_grizzly_merge"))
+		return true;
+	if (r->form.conflict == WRITE_OR_REPLACE || schema_has(r->conn, r->error, MAY_DELETE_SQL, r->name))
+		return rewrite_check_ids(r);
+	return r->error->code == QUERY_OK;
+}
+
 /* ---- the statement */
 
 /* Rows can be ordered only by sending them in several statements. A foreign key into the table itself rules that out,
@@ -431,8 +452,8 @@ static bool complete_rows(struct rewrite *r)
 	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
 	     (r->table->id == NULL || generate_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
-	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) &&
-	     (id_is_key(r) || in.largest_id == 0 || skip_chosen_ids(r, &in));
+	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) && (!in.chooses_ids || skip_chosen_ids(r, &in)) &&
+	     (!r->imports_ids || check_ids_before(r));
 	r->keys_are_fixed &= r->defaults.count == 0;
 	choose_order(r, &in);
 	buf_fini(&in.key_default);

@@ -135,7 +135,7 @@ static int on_savepoint(sqlite3_vtab *table, int level)
 	if (!ARRAY_RESERVE(cp->marks, cp->mark_capacity, (size_t)level + 1))
 		return SQLITE_NOMEM;
 	cp->marks[level] = (struct capture_mark){capture_buffer_end(&cp->buffer), cp->committed_bytes,
-						 cp->repeated_bytes, cp->error.code != QUERY_OK};
+						 cp->repeated_bytes, cp->error.code != QUERY_OK, cp->has_barrier};
 	return SQLITE_OK;
 }
 
@@ -152,6 +152,7 @@ static int on_rollback_to(sqlite3_vtab *table, int level)
 	capture_buffer_truncate(&cp->buffer, mark.end);
 	cp->committed_bytes = mark.committed_bytes;
 	cp->repeated_bytes = mark.repeated_bytes;
+	cp->has_barrier = mark.has_barrier;
 	cp->pending = NULL;
 	cp->tables_are_stale |= cp->has_ddl;
 	if (!mark.has_failed)
@@ -255,6 +256,7 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 {
 	struct capture *cp = c->capture;
 
+	cp->has_barrier = false;
 	if (capture_buffer_end(&cp->buffer).bytes > cp->committed_bytes && capture_begin_event(cp, NULL)) {
 		feed_put_commit(&cp->buffer.tail, request_id);
 		cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
@@ -286,6 +288,12 @@ void capture_begin_part(struct query_conn *c, const struct step *step)
 	buf_put_u64le(out, step->id.time_us);
 	buf_put_u64le(out, step->id.random);
 	feed_entry_end(out, offset);
+	c->capture->has_barrier = true;
+}
+
+void capture_begin_statement(struct query_conn *c, const struct step_statement *s)
+{
+	c->capture->statement = s->index + 1;
 }
 
 /* A part without events has a commit too, so that a consumer can count the parts. */

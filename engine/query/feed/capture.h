@@ -58,6 +58,7 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 /* Call these around the statements of a step. The second takes the place of capture_end_transaction(). */
 void capture_begin_part(struct query_conn *c, const struct step *step);
 enum query_code capture_end_part(struct query_conn *c, const struct step *step, struct query_error *error);
+void capture_begin_statement(struct query_conn *c, const struct step_statement *s); /* before each of them */
 void capture_set_moving(struct query_conn *c, bool is_moving); /* the rows change because of a move */
 
 #endif

@@ -18,7 +18,7 @@
 struct capture_mark {
 	struct capture_offset end;
 	uint64_t committed_bytes, repeated_bytes;
-	bool has_failed;
+	bool has_failed, has_barrier;
 };
 
 /* A CREATE, ALTER or DROP that is running. */
@@ -53,6 +53,8 @@ struct capture {
 	/* The open batch. */
 	bool has_joined; /* the virtual table takes part in the transaction */
 	bool has_ddl, has_dumped_tables;
+	bool has_barrier;   /* the open transaction began with one */
+	uint32_t statement; /* then the number of the client's statement, from 1 */
 	struct capture_buffer buffer;
 	uint64_t committed_bytes;   /* the end of the last commit event */
 	uint64_t repeated_bytes;    /* of the events for renamed and dropped rows */

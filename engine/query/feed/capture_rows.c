@@ -27,8 +27,10 @@ struct captured_table {
 	struct captured_table *next;
 	struct sql_table t;
 	struct buf description; /* its 'T' entry */
-	unsigned flags;         /* in that entry */
-	sqlite3_stmt *by_key;   /* NULL until it is needed */
+	size_t plain_len;       /* of that entry without the next two */
+	unsigned flags;
+	uint32_t statement;
+	sqlite3_stmt *by_key; /* NULL until it is needed */
 	char name[];
 };
 
@@ -66,6 +68,7 @@ static struct captured_table *describe(struct capture *cp, const char *name)
 	saved = capture_enter(cp);
 	if (capture_check(cp, sql_table_read(&table->t, cp->c->db, name)) && table->t.is_user_table)
 		capture_check(cp, feed_table_describe(&table->t, &table->description));
+	table->plain_len = table->description.len;
 	capture_leave(cp, saved);
 	if (cp->error.code == QUERY_OK)
 		return table;
@@ -99,16 +102,18 @@ static void update_flags(struct capture *cp, struct captured_table *table, bool 
 	const struct catalog *catalog = cp->is_group ? group_last_catalog(cp->c) : NULL;
 	const char *name = cp->leaving.new_name != NULL ? cp->leaving.table.name : table->name;
 	const struct catalog_table *entry = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
+	const uint32_t statement = cp->has_barrier ? cp->statement : 0;
 	unsigned flags = is_moved ? FEED_MOVED : 0;
 
 	if (cp->leaving.new_name != NULL)
 		flags |= FEED_RENAMED;
 	if (entry != NULL && entry->kind == TABLE_PARTITIONED)
 		flags |= FEED_PARTITIONED | (entry->id == NULL ? FEED_LOCAL_ROWID : 0);
-	if (flags == table->flags)
+	if (flags == table->flags && statement == table->statement)
 		return;
-	feed_description_set_flags(&table->description, table->flags, flags);
+	feed_description_set_flags(&table->description, table->plain_len, flags, statement);
 	table->flags = flags;
+	table->statement = statement;
 	cp->buffer.description = NULL;
 	cp->tables_are_stale |= !capture_check(cp, table->description.failed ? SQLITE_NOMEM : SQLITE_OK);
 }

@@ -14,6 +14,7 @@ struct world {
 	struct buf feeds[PARTS + 1], data[PARTS + 1];
 	struct feed_row rows[PARTS + 1];
 	int64_t changes[KEYS + 1], schema, transaction;
+	uint32_t statement; /* 0 outside a barrier, and for an older release */
 	unsigned owners[KEYS];
 };
 
@@ -43,7 +44,7 @@ static struct buf *event(struct world *w, unsigned p)
 	return &w->data[p];
 }
 
-static void put_change(struct world *w, unsigned p, unsigned key)
+static void put_change(struct world *w, unsigned p, unsigned key, enum feed_op op)
 {
 	const int64_t values[] = {key, w->changes[key], w->schema, w->transaction};
 	struct buf *out = event(w, p);
@@ -57,8 +58,10 @@ static void put_change(struct world *w, unsigned p, unsigned key)
 		feed_put_integer(out, 0);
 	}
 	buf_put_u8(out, key == COPIED ? 0 : FEED_PARTITIONED);
+	if (w->statement != 0)
+		buf_put_u32le(out, w->statement);
 	feed_entry_end(out, offset);
-	offset = feed_entry_begin(out, FEED_INSERT);
+	offset = feed_entry_begin(out, op);
 	for (int i = 0; i < 4; i++)
 		feed_put_integer(out, values[i]);
 	feed_entry_end(out, offset);
@@ -69,8 +72,21 @@ static unsigned change_key(struct world *w)
 	const unsigned key = roll(w, KEYS);
 
 	w->changes[key]++;
-	put_change(w, w->owners[key] + 1, key);
+	put_change(w, w->owners[key] + 1, key, FEED_INSERT);
 	return w->owners[key] + 1;
+}
+
+/* The insert is in the statement of the delete, or in the next one. */
+static void move_key(struct world *w)
+{
+	const unsigned key = roll(w, KEYS);
+
+	w->changes[key]++;
+	put_change(w, w->owners[key] + 1, key, FEED_DELETE);
+	w->statement += roll(w, 2);
+	w->changes[key]++;
+	w->owners[key] = roll(w, w->members);
+	put_change(w, w->owners[key] + 1, key, FEED_INSERT);
 }
 
 /* It may add a partition, and ends with a handover. */
@@ -85,19 +101,25 @@ static void lock_all(struct world *w)
 			buf_put_u64le(out, i == 0 ? (2u << w->members) - 2 : i == 5 ? (uint64_t)w->transaction : 0);
 		feed_entry_end(out, offset);
 	}
-	for (unsigned kind; (kind = roll(w, 5)) != 0;) {
+	w->statement = roll(w, 4) != 0;
+	for (unsigned kind; (kind = roll(w, 8)) != 0; w->statement += w->statement != 0) {
+		if (kind > 4 && w->statement != 0) {
+			move_key(w);
+			continue;
+		}
 		w->schema += kind == 1;
 		w->changes[COPIED] += kind == 2;
 		for (unsigned p = 1; p <= w->members; p++)
 			if (kind == 1)
 				feed_put_schema(event(w, p), FEED_ALTER, FEED_OF_TABLE, "t", "ALTER");
 			else if (kind == 2)
-				put_change(w, p, COPIED);
+				put_change(w, p, COPIED, FEED_INSERT);
 			else
 				change_key(w);
 	}
 	for (unsigned p = 1; p <= w->members; p++)
 		feed_put_commit(event(w, p), NULL);
+	w->statement = 0;
 	w->owners[w->transaction % KEYS] = roll(w, w->members);
 }
 
@@ -130,6 +152,7 @@ static void check_output(const struct world *w, struct rd in)
 			seen.schema += d.op == FEED_SCHEMA;
 			if (!(is_open = d.op != FEED_COMMIT))
 				seen.transaction = 0;
+			d.new = d.new != NULL ? d.new : d.old;
 			if (d.new == NULL)
 				continue;
 			CU_ASSERT(d.new[1].integer == ++seen.changes[d.new[0].integer]);
