@@ -15,7 +15,8 @@
  *	_grizzly_merge(state, floor, lsn, error, sinks)     one row; the state of merge.h, and the LSN of the growth
  *	_grizzly_merged(seq, count, lsn, time_us, tag, total, partition, origin_lsn, continues, data)
  *
- * The other partitions use only `sinks`, a JSON array with the names of partition 1's sinks.
+ * The other partitions use only `sinks`, a JSON array with the names of partition 1's sinks. It also has
+ * FEED_KAFKA_MARK if one of them is Kafka.
  *
  * The caller holds one read transaction around calls that belong together. The functions return INTERNAL if SQLite
  * fails.
@@ -27,7 +28,8 @@
 
 #include "common/api/answer.h"
 
-#define FEED_ID_MAX 32
+#define FEED_ID_MAX     32
+#define FEED_KAFKA_MARK "kafka://" /* No sink can have this name. */
 
 /* The place after the event seq. Its text form, the id, is "seq-tag". */
 struct feed_position {

@@ -95,7 +95,7 @@ enum feed_step_op {
 	FEED_STEP_CHECK,    /* fails with CONFLICT if a node runs an older release */
 	FEED_STEP_START,    /* the local feed becomes part of the group's */
 	FEED_STEP_STOP,
-	FEED_STEP_SINKS, /* notifies too, and returns the names of the sinks as a JSON array */
+	FEED_STEP_SINKS, /* notifies too, and returns the sinks as common/feed/reader.h stores them */
 };
 
 #endif

@@ -250,6 +250,7 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 	struct group_io *io = c->io;
 	struct feed_state feed;
 	enum query_code code;
+	bool is_member;
 
 	if (group_io_connect(io) != QUERY_OK || feed_state_read(io->conn, &feed, &io->error) != QUERY_OK ||
 	    (feed.is_group && group_feed_refresh(io, &c->catalog) != QUERY_OK))
@@ -260,14 +261,15 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 	c->events = feed_row_end(&feed.newest).seq - c->newest[c->catalog->self];
 	c->has_backlog = false;
 	c->newest[c->catalog->self] = feed_row_end(&feed.newest).seq;
+	is_member = partition_set_has(c->catalog->members, c->catalog->self);
 	if (c->catalog->self != 1)
-		code = (c->events > 0 || checks_all) && partition_set_has(c->catalog->members, c->catalog->self)
+		code = (c->events > 0 || checks_all) && is_member
 			   ? notify(c, checks_all ? FEED_STEP_SINKS : FEED_STEP_NOTIFY)
 			   : QUERY_OK;
 	else if ((code = collect(c, (struct step){0}, checks_all)) == QUERY_GONE)
 		code = load(c) == QUERY_OK ? restart(c) : io->error.code;
-	if (checks_all || code != QUERY_OK)
-		c->checked_ms = code == QUERY_OK ? clock_mono_ms() : 0;
+	if (checks_all || code != QUERY_OK) /* A new member asks for the sinks at once, before it gets rows. */
+		c->checked_ms = code == QUERY_OK && is_member ? clock_mono_ms() : 0;
 	if (c->has_advanced || c->events > 0)
 		*wait_ms = 0;
 	return code;

@@ -148,6 +148,8 @@ static enum query_code put_sinks(const struct frontend_options *o, struct query_
 
 	for (const struct json *row = json_first(rows); row != NULL; row = json_next(row))
 		json_add_string(names, NULL, json_get_string(row, "name"));
+	if (atomic_load(&o->feed->has_kafka_sink))
+		json_add_string(names, NULL, FEED_KAFKA_MARK);
 	json_write(out, names);
 	json_free(names);
 	json_free(rows);

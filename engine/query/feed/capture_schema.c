@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/feed/reader.h"
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 #include "engine/query/step.h"
@@ -35,14 +36,24 @@ static void remove_deletes(struct capture *cp)
 	}
 }
 
+/* The sinks of a group's feed are listed in partition 1. */
+static bool has_kafka_sink(struct capture *cp)
+{
+	if (cp->settings != NULL && atomic_load(&cp->settings->has_kafka_sink))
+		return true;
+	return cp->is_group &&
+	       first_number(cp, sql_open(cp->c->db, "SELECT instr(sinks, json_quote(%Q)) FROM main._grizzly_merge",
+					 FEED_KAFKA_MARK)) != 0;
+}
+
 /* The deletes and the inserts may fill half of a transaction. The other half is for the migration's own pages.
  * The migration's copy of the table may still follow. */
-static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
+static uint64_t room_for_deletes(struct capture *cp, bool is_rename)
 {
 	uint64_t used = capture_buffer_end(&cp->buffer).bytes - cp->committed_bytes;
 	uint64_t half = (cp->transaction_bytes_max != 0 ? cp->transaction_bytes_max : UINT64_MAX) / 2;
 
-	if (used >= half || (!is_rename && (cp->settings == NULL || !atomic_load(&cp->settings->has_kafka_sink))))
+	if (used >= half || (!is_rename && !has_kafka_sink(cp)))
 		return 0;
 	return MIN((half - used) / (is_rename ? 2 : 1), half / REBUILD_COPIES);
 }
