@@ -6,6 +6,9 @@
 
 #include "common/base/array.h"
 
+/* How the body of `keys` begins: the name, no rowid, one column without a name or a key, and a NUL for the flags. */
+static const char keys_head[] = "\x4D_grizzly_keys\x80\x81\x40\x80";
+
 size_t feed_entry_begin(struct buf *out, enum feed_op op)
 {
 	const uint8_t head[FEED_ENTRY_HEAD] = {(uint8_t)op};
@@ -97,6 +100,30 @@ void feed_put_commit(struct buf *out, const char *request_id)
 	feed_entry_end(out, offset);
 }
 
+void feed_put_keys(struct buf *out, const struct buf *entries)
+{
+	size_t offset = feed_entry_begin(out, FEED_TABLE);
+
+	buf_put(out, keys_head, sizeof(keys_head));
+	buf_put_u8(out, FEED_VERSION);
+	buf_put(out, entries->data, entries->len);
+	feed_entry_end(out, offset);
+}
+
+bool feed_take_keys(struct rd *keys, struct rd *data)
+{
+	struct rd in = *keys;
+	const uint8_t *body;
+	size_t len;
+
+	if (rd_u8(&in) != FEED_TABLE || (body = rd_blob(&in, SIZE_MAX, &len)) == NULL || len < sizeof(keys_head) ||
+	    memcmp(body, keys_head, sizeof(keys_head)) != 0)
+		return false;
+	rd_init(data, body + sizeof(keys_head), len - sizeof(keys_head));
+	*keys = in;
+	return true;
+}
+
 void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement)
 {
 	assert(len <= out->len);
@@ -175,7 +202,11 @@ bool feed_decoder_next(struct feed_decoder *d)
 	if (d->in.bad)
 		return false;
 	rd_init(&d->body, body, len);
-	d->entry = (struct rd){.p = body - FEED_ENTRY_HEAD, .left = len + FEED_ENTRY_HEAD};
+	d->keys = d->in;
+	while (d->op == FEED_SCHEMA && feed_take_keys(&d->in, &(struct rd){0}))
+		continue;
+	d->keys.left -= d->in.left;
+	d->entry = (struct rd){.p = body - FEED_ENTRY_HEAD, .left = FEED_ENTRY_HEAD + len + d->keys.left};
 	if (d->op == FEED_TABLE)
 		read_description(d);
 	else if (d->op == FEED_INSERT || d->op == FEED_UPDATE || d->op == FEED_DELETE)

@@ -9,12 +9,19 @@
  *	'S'     = change type name sql
  *	'C'     = request_id [id parts]    NULL if there is none; the rest is for one part of a group's transaction
  *	'B'     = partitions empty id      a barrier (common/partition/merge.h), as six raw u64; never sent to clients
+ *	keys    = 'T' of _grizzly_keys, whose body goes on with: version ('T' 'D'* 'T' 'I'* | 'T')
  *	row     = rowid value*count        the rowid is NULL in a table WITHOUT ROWID
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
  * follow it in the same `data`. Directly before an 'S', it describes a table that this statement drops or renames
  * without events for its rows. `statement` is a raw u32, which releases up to 0.7.0 ignore: in a transaction with a
- * barrier, the number from 1 of the client's statement that has changed the rows. Pure; out->failed reports a lack of memory.
+ * barrier, the number from 1 of the client's statement that has changed the rows.
+ *
+ * `keys` follow the 'S' of an ALTER that changes a key's name or type, one for each partition. They have the rows with
+ * their old and their new key, or a lone 'T' if those did not fit. They are only for Kafka, so they take no seq, and
+ * releases up to 0.7.0 see a description without rows. They end the `data`, or those would apply it to a later 'S'.
+ *
+ * Pure; out->failed reports a lack of memory.
  */
 #ifndef GRIZZLY_COMMON_FEED_EVENT_H
 #define GRIZZLY_COMMON_FEED_EVENT_H
@@ -59,6 +66,7 @@ void feed_put_text(struct buf *out, const char *text); /* appends NULL for a nul
 void feed_put_schema(struct buf *out, enum feed_change change, enum feed_object type, const char *name,
 		     const char *sql);
 void feed_put_commit(struct buf *out, const char *request_id);
+void feed_put_keys(struct buf *out, const struct buf *entries); /* those after the version */
 /* Replaces the optional fields of the 'T' entry that is all of out. len is its length without them. */
 void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement);
 
@@ -84,6 +92,7 @@ struct feed_decoder {
 	enum feed_object type;
 	struct query_value name, sql; /* of FEED_SCHEMA */
 	bool omits_rows;              /* of FEED_SCHEMA: it drops or renames `table`, whose rows made no events */
+	struct rd keys;               /* of FEED_SCHEMA: its `keys`, which are also the end of `entry` */
 	struct query_value request_id, transaction;
 	int64_t parts; /* of FEED_COMMIT; 0: it is a whole transaction */
 	struct rd entry, body;
@@ -102,6 +111,9 @@ bool feed_decoder_load(struct feed_decoder *d);
 /* Returns QUERY_OK, or INTERNAL if the data is malformed or of a later version, or if memory ran out. */
 enum query_code feed_decoder_error(const struct feed_decoder *d, struct query_error *error);
 void feed_decoder_fini(struct feed_decoder *d);
+
+/* Takes the next of feed_decoder.keys, and sets *data to its content, which another decoder reads. False: none is left. */
+bool feed_take_keys(struct rd *keys, struct rd *data);
 
 /* Compares a decoded name with a C string as SQLite does, ignoring the case of ASCII letters. */
 bool feed_name_is(const struct query_value *name, const char *other);

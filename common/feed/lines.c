@@ -17,6 +17,7 @@ struct output {
 	struct buf shared; /* ,"table":…,"key":[…] and then "name": for each column; empty until the first row */
 	size_t *ends, end_capacity; /* where each of those pieces ends */
 	char gap_id[FEED_ID_MAX];   /* of a RENAME that the consumer cannot pass; else "" */
+	bool is_gap_of_keys;        /* that ALTER changes a key instead */
 	uint64_t time_us;
 	char time[TIME_TEXT_MAX]; /* of time_us, which all commits of a record share */
 };
@@ -36,6 +37,7 @@ static enum query_code output_end(struct output *o, enum query_code code, struct
 void feed_lines_start(struct feed_lines *l, const struct feed_position *position)
 {
 	l->position = *position;
+	l->keys_done = 0;
 	l->is_new = true;
 	l->owes_commit = l->is_at_end = false;
 }
@@ -292,6 +294,47 @@ enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out,
 	return output_end(&o, QUERY_OK, error);
 }
 
+/* Writes the deletes and inserts in one of a schema event's `keys`, with that event's position. *count numbers them.
+ * Returns false if it stopped before their end. */
+static bool put_key_rows(struct output *o, struct feed_lines *l, const struct feed_position *p, struct rd data,
+			 uint64_t *count, size_t len_max)
+{
+	struct output rows = {.lines = l, .out = o->out};
+	const uint64_t first = *count;
+	bool is_full = false;
+
+	for (feed_decoder_start(&rows.event, data.p, data.left); !is_full && next_event(&rows);) {
+		const size_t len = o->out->len;
+
+		if (++*count <= l->keys_done)
+			continue;
+		if (rows.is_selected)
+			put_event(&rows, p, 0);
+		if ((is_full = o->out->failed || (len > 0 && o->out->len > len_max)))
+			o->out->len = len;
+		else
+			l->keys_done = *count;
+	}
+	if (*count == first && rows.is_selected) {
+		feed_id_format(p, o->gap_id);
+		o->is_gap_of_keys = true;
+	}
+	o->event.in.bad |= rows.event.in.bad;
+	output_end(&rows, QUERY_OK, &(struct query_error){0}); /* o has its errors */
+	return !is_full && !o->event.in.bad && o->gap_id[0] == '\0';
+}
+
+/* These lines precede the event's own, so that the position passes it only after all of them. */
+static bool put_keys(struct output *o, struct feed_lines *l, const struct feed_position *p, size_t len_max)
+{
+	uint64_t count = 0;
+
+	for (struct rd keys = o->event.keys, data; l->has_topics && feed_take_keys(&keys, &data);)
+		if (!put_key_rows(o, l, p, data, &count, len_max))
+			return false;
+	return true;
+}
+
 /* Writes the row's events that follow the position. Returns false if it stopped before the end of the row. */
 static bool put_stored_row(struct output *o, struct feed_lines *l, const struct feed_row *row, size_t len_max)
 {
@@ -301,8 +344,8 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 
 	for (feed_decoder_start(&o->event, row->data, row->len); next_event(o); p.seq++) {
 		enum feed_op op = o->event.op;
-		size_t len = o->out->len;
 		bool is_wanted;
+		size_t len;
 
 		/* A stream that begins inside a transaction gets its commit. A log record ends with a commit. */
 		if (l->is_new)
@@ -311,6 +354,9 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 								  : l->owes_commit;
 		if (p.seq <= l->position.seq)
 			continue;
+		if (!put_keys(o, l, &p, len_max))
+			return false;
+		len = o->out->len;
 		is_wanted = op == FEED_COMMIT ? l->owes_commit || !has_filter : op == FEED_SCHEMA || o->is_selected;
 		if (is_wanted)
 			put_event(o, &p, row->time_us);
@@ -320,6 +366,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 		}
 		l->owes_commit = op != FEED_COMMIT && (l->owes_commit || is_wanted);
 		l->is_new = false;
+		l->keys_done = 0;
 		l->position = p;
 	}
 	o->event.in.bad |= p.seq != row->seq + row->count;
@@ -362,8 +409,9 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 	}
 	if (code == QUERY_OK && o.gap_id[0] != '\0' && out->len == 0)
 		code = query_error_set(error, QUERY_GONE,
-				       "event %s renames a table whose rows the change feed could not repeat under the "
-				       "new name; snapshot=1 starts from the current rows",
-				       o.gap_id);
+				       "event %s %s a table whose rows the change feed could not repeat under the "
+				       "new %s; snapshot=1 starts from the current rows",
+				       o.gap_id, o.is_gap_of_keys ? "changes the key of" : "renames",
+				       o.is_gap_of_keys ? "key" : "name");
 	return code;
 }

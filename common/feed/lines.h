@@ -24,6 +24,7 @@ struct feed_lines {
 	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 
 	struct feed_position position; /* after the last event that was written or skipped */
+	uint64_t keys_done;            /* the rows in the next event's `keys` (event.h) that were written or skipped */
 	bool owes_commit;              /* the current transaction's commit must be written, whatever the filter */
 	bool is_new;                   /* no event has been seen since feed_lines_start() */
 	bool is_at_end;                /* the last read reached the newest event */
@@ -41,7 +42,7 @@ enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db,
 /*
  * Appends the events after the position, and advances it. out grows to at most len_max bytes, unless it was empty and
  * one event is larger. A call also stops after it has scanned about len_max stored bytes, so it may append nothing
- * without being at the end. Errors are those of feed_reader_find(), and GONE at a RENAME that omits rows which this
+ * without being at the end. Errors are those of feed_reader_find(), and GONE at an ALTER that omits rows which this
  * consumer needs, and REMOTE_ERROR at the end of a group's feed that lacks a partition.
  * The lines before an error stay in out. The reader is released.
  */

@@ -272,6 +272,22 @@ static bool pass_rows(struct run *r)
 	return false;
 }
 
+/* Follows the schema event of partition 1, which has brought its own `keys` (event.h). */
+static void emit_keys(struct run *r)
+{
+	bool has_keys = false;
+
+	for (unsigned p = 0; (p = next_part(r, p)) != 0;) {
+		const struct rd *keys = &r->m->sources[p].decoder.keys;
+
+		if (p != 1)
+			buf_put(&r->data, keys->p, keys->left);
+		has_keys |= keys->left > 0;
+	}
+	if (has_keys)
+		r->origin = NULL; /* ends the row before the next event */
+}
+
 /* Passes the rows of all parts, and then their next schema event or their commit. Returns false if it must pause. */
 static bool continue_transaction(struct run *r)
 {
@@ -280,7 +296,7 @@ static bool continue_transaction(struct run *r)
 	const struct rd *omitted = NULL;
 	enum feed_op end = FEED_COMMIT;
 
-	if (!pass_rows(r))
+	if (!pass_rows(r) || r->out->len > r->len_max)
 		return false;
 	for (unsigned p = 0; (p = next_part(r, p)) != 0;) {
 		const struct merge_source *s = &m->sources[p];
@@ -289,8 +305,10 @@ static bool continue_transaction(struct run *r)
 		omitted = s->decoder.omits_rows ? &s->description : omitted;
 	}
 	if (end == FEED_COMMIT ? m->has_events || (feed_decoder_load(first) && first->parts > 0)
-			       : m->open == 1 && first->op == FEED_SCHEMA)
+			       : m->open == 1 && first->op == FEED_SCHEMA) {
 		emit(r, m->open, omitted);
+		emit_keys(r);
+	}
 	for (unsigned p = 0; (p = next_part(r, p)) != 0;)
 		if (m->sources[p].decoder.op == end)
 			consume(r, &m->sources[p]);

@@ -66,7 +66,8 @@ int capture_buffer_begin_event(struct capture_buffer *b, const struct buf *descr
 	int rc;
 
 	memory_meter_allow_bulk(); /* the event of an update adds several copies of its row */
-	if (b->row_count == 0 || end.bytes - b->rows[b->row_count - 1].bytes >= FEED_CHUNK_BYTES) {
+	if (b->row_count == 0 || end.bytes == b->row_end ||
+	    end.bytes - b->rows[b->row_count - 1].bytes >= FEED_CHUNK_BYTES) {
 		if (b->tail.len >= MEMORY_BYTES && (rc = spill(b)) != SQLITE_OK)
 			return rc;
 		if (!ARRAY_RESERVE(b->rows, b->row_capacity, b->row_count + 1))
@@ -83,6 +84,11 @@ int capture_buffer_begin_event(struct capture_buffer *b, const struct buf *descr
 	return SQLITE_OK;
 }
 
+void capture_buffer_end_row(struct capture_buffer *b)
+{
+	b->row_end = capture_buffer_end(b).bytes;
+}
+
 void capture_buffer_truncate(struct capture_buffer *b, struct capture_offset end)
 {
 	assert(end.bytes <= capture_buffer_end(b).bytes);
@@ -90,6 +96,8 @@ void capture_buffer_truncate(struct capture_buffer *b, struct capture_offset end
 		capture_buffer_fini(b); /* releases the space of a large transaction */
 	if (end.bytes < b->file_bytes)
 		b->file_bytes = end.bytes;
+	if (end.bytes < b->row_end) /* An earlier row may have been ended there. */
+		b->row_end = end.bytes;
 	b->tail.len = (size_t)(end.bytes - b->file_bytes);
 	b->tail.failed = false;
 	b->events = end.events;

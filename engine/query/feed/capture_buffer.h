@@ -21,6 +21,7 @@ struct capture_buffer {
 	uint64_t file_bytes, events;
 	struct capture_offset *rows; /* where each row begins */
 	size_t row_count, row_capacity;
+	uint64_t row_end;              /* an event at this offset begins a new row */
 	const struct buf *description; /* the last one in the current row; NULL: unknown */
 };
 
@@ -34,6 +35,7 @@ static inline struct capture_offset capture_buffer_end(const struct capture_buff
 /* Counts an event, which the caller then appends to b->tail. For an event of a row, description is the table's entry;
  * it is appended first if necessary. Otherwise it is NULL. */
 int capture_buffer_begin_event(struct capture_buffer *b, const struct buf *description);
+void capture_buffer_end_row(struct capture_buffer *b); /* the next event begins a new one */
 /* Discards everything after an earlier capture_buffer_end(). */
 void capture_buffer_truncate(struct capture_buffer *b, struct capture_offset end);
 

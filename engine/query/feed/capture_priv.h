@@ -3,6 +3,7 @@
  *
  * capture.c follows transactions and stores their events. capture_rows.c makes the events of rows, and capture_schema.c
  * those of the schema and of renamed or dropped rows. capture_shadow.c removes those of a dump's shadow tables.
+ * capture_keys.c stores for Kafka the rows whose key an ALTER changes.
  *
  * A hook cannot fail its statement. So the first error is kept, and fails the statement when its step returns. It
  * remains until a rollback to an earlier savepoint, and until then the batch cannot commit.
@@ -11,6 +12,7 @@
 #define GRIZZLY_ENGINE_QUERY_FEED_CAPTURE_PRIV_H
 
 #include "common/feed/table.h"
+#include "common/sql/outline.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/feed/capture_buffer.h"
 
@@ -40,6 +42,14 @@ struct capture_leaving {
 	struct capture_offset start; /* of those events */
 };
 
+/* The table of a running ALTER that names a column of its key; otherwise all zero. */
+struct capture_keys {
+	struct sql_table table;
+	struct buf old_rows; /* `data` with a delete for each row */
+	uint64_t room;       /* for those bytes, and again for the new rows */
+	bool has_rows;       /* old_rows is complete */
+};
+
 struct capture {
 	struct query_conn *c;
 	capture_prune_fn *prune;
@@ -62,6 +72,7 @@ struct capture {
 	size_t mark_capacity;
 	struct capture_ddl ddl;
 	struct capture_leaving leaving;
+	struct capture_keys keys;
 
 	struct captured_table *tables; /* the most recently used one is first */
 	bool tables_are_stale;
@@ -97,6 +108,12 @@ void capture_forget_tables(struct capture *cp);
 
 /* Returns how many of the batch's bytes do not count towards feed.keep_bytes. */
 uint64_t capture_uncounted_bytes(struct capture *cp);
+
+/* capture_keys.c. Call these between capture_enter() and capture_leave(). */
+
+/* Before a client's ALTER TABLE. room is the most bytes of old rows. */
+void capture_keys_begin(struct capture *cp, const struct sql_outline *head, uint64_t room);
+void capture_keys_end(struct capture *cp, bool has_event); /* directly after its schema event, if it has one */
 
 /* capture_shadow.c */
 

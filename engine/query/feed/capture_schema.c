@@ -66,6 +66,11 @@ static void begin_leaving(struct capture *cp, const char *sql)
 	struct capture_saved saved;
 	char *name;
 
+	if (head.verb == VERB_ALTER_OTHER) {
+		saved = capture_enter(cp);
+		capture_keys_begin(cp, &head, room_for_deletes(cp, true));
+		capture_leave(cp, saved);
+	}
 	if (!is_rename && head.verb != VERB_DROP_TABLE)
 		return;
 	saved = capture_enter(cp);
@@ -90,6 +95,7 @@ static void end_leaving(struct capture *cp, bool has_left)
 {
 	struct capture_leaving *l = &cp->leaving;
 
+	capture_keys_end(cp, has_left);
 	if (l->is_emptied && !has_left)
 		remove_deletes(cp);
 	else if (l->is_emptied && l->new_name != NULL)

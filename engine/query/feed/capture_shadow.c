@@ -73,6 +73,8 @@ static int keep(struct filter *f, const struct buf *description)
 	int rc = capture_buffer_begin_event(&f->kept, description);
 
 	buf_put(&f->kept.tail, f->decoder.entry.p, f->decoder.entry.left);
+	if (f->decoder.keys.left > 0)
+		capture_buffer_end_row(&f->kept);
 	f->needs_commit = f->decoder.op != FEED_COMMIT;
 	return rc;
 }

@@ -13,7 +13,7 @@ struct world {
 	unsigned seed, members;
 	struct buf feeds[PARTS + 1], data[PARTS + 1];
 	struct feed_row rows[PARTS + 1];
-	int64_t changes[KEYS + 1], schema, transaction;
+	int64_t changes[KEYS + 1], schema, keys, transaction;
 	uint32_t statement; /* 0 outside a barrier, and for an older release */
 	unsigned owners[KEYS];
 };
@@ -89,6 +89,16 @@ static void move_key(struct world *w)
 	put_change(w, w->owners[key] + 1, key, FEED_INSERT);
 }
 
+static void put_schema(struct world *w, unsigned p)
+{
+	feed_put_schema(event(w, p), FEED_ALTER, FEED_OF_TABLE, "t", "ALTER");
+	if (roll(w, 3) != 0)
+		return;
+	w->keys++;
+	feed_put_keys(&w->data[p], &(struct buf){0});
+	end_row(w, p);
+}
+
 /* It may add a partition, and ends with a handover. */
 static void lock_all(struct world *w)
 {
@@ -111,7 +121,7 @@ static void lock_all(struct world *w)
 		w->changes[COPIED] += kind == 2;
 		for (unsigned p = 1; p <= w->members; p++)
 			if (kind == 1)
-				feed_put_schema(event(w, p), FEED_ALTER, FEED_OF_TABLE, "t", "ALTER");
+				put_schema(w, p);
 			else if (kind == 2)
 				put_change(w, p, COPIED, FEED_INSERT);
 			else
@@ -150,6 +160,8 @@ static void check_output(const struct world *w, struct rd in)
 			CU_ASSERT_FATAL(feed_decoder_load(&d) && !d.omits_rows && (is_open || d.op != FEED_COMMIT));
 			row.count--;
 			seen.schema += d.op == FEED_SCHEMA;
+			for (; feed_take_keys(&d.keys, &(struct rd){0}); seen.keys++)
+				CU_ASSERT(d.in.left == 0);
 			if (!(is_open = d.op != FEED_COMMIT))
 				seen.transaction = 0;
 			d.new = d.new != NULL ? d.new : d.old;
@@ -162,6 +174,7 @@ static void check_output(const struct world *w, struct rd in)
 		}
 		CU_ASSERT(row.count == 0);
 	}
+	CU_ASSERT(seen.keys == w->keys);
 	CU_ASSERT(!is_open && seen.schema == w->schema && memcmp(seen.changes, w->changes, sizeof(w->changes)) == 0);
 	feed_decoder_fini(&d);
 }

@@ -126,6 +126,10 @@ static void apply_event(struct rig *r, const struct feed_decoder *d)
 	struct sql_table t = {0};
 
 	buf_printf(&r->events, "%s%c(%s)", r->events.len > 0 ? " " : "", d->op, copied);
+	if (d->keys.left > 0) {
+		buf_puts(&r->events, "+keys");
+		UNIT_EQ(d->in.left, 0); /* for older releases */
+	}
 	if (d->op == FEED_SCHEMA)
 		finish(prepare(r->copy, "%s", copied));
 	if (d->old != NULL || d->new != NULL) {
@@ -373,6 +377,21 @@ UNIT_TEST(the_shadow_tables_of_a_dump_make_no_events)
 		UNIT_STR_EQ(events_of(&r, "DROP TABLE fts"), "S(DROP TABLE fts) C()");
 		rig_fini(&r);
 	}
+}
+
+UNIT_TEST(the_rows_of_a_changed_key_end_a_stored_row)
+{
+	struct rig r;
+
+	rig_init(&r);
+	events_of(&r, "CREATE TABLE t(a PRIMARY KEY, v); INSERT INTO t VALUES (1, 2); CREATE TABLE e(a PRIMARY KEY)");
+	UNIT_STR_EQ(
+	    events_of(&r, "ALTER TABLE t RENAME a TO b; SAVEPOINT s; ALTER TABLE t RENAME b TO c; ROLLBACK TO s;"
+			  "ALTER TABLE t RENAME v TO w; RELEASE s; ALTER TABLE e RENAME a TO b"),
+	    "S(ALTER TABLE t RENAME a TO b)+keys S(ALTER TABLE t RENAME v TO w) S(ALTER TABLE e RENAME a TO b) C()");
+	UNIT_STR_EQ(events_of(&r, "ALTER TABLE t RENAME b TO c; PRAGMA writable_schema=ON;" SHADOWS VIRTUAL),
+		    "S(ALTER TABLE t RENAME b TO c)+keys S(CREATE VIRTUAL TABLE fts USING fts3(a)) C()");
+	rig_fini(&r);
 }
 
 UNIT_TEST(the_shadow_tables_of_an_earlier_batch_get_drop_events)
