@@ -14,6 +14,7 @@ from support.faults import Faults
 from support.feed_copy import Copy, Follower
 from support.group import Group
 from support.harness import scenario
+from support.keyed_copies import ORDERS, assert_rows_by_key, assert_topic, reassign, rebuild
 from support.receivers import MockKafka, Webhook, events_of
 
 SCHEMA = """CREATE TABLE kinds(id INTEGER PRIMARY KEY, n); ALTER TABLE kinds COPY TO ALL PARTITIONS;
@@ -31,6 +32,15 @@ def start(ctx, partitions, statement="START FEED ON ALL PARTITIONS", **more):
     for sql in (statement, SCHEMA, FILL):
         g.ok(sql, at=partitions)
     return g
+
+
+def migrate(g):
+    """Ids change their partition, also by PARTITION BY NONE."""
+    g.ok("CREATE TABLE orders%s; ALTER TABLE orders PARTITION BY (c)" % ORDERS)
+    g.ok("INSERT INTO orders(c) SELECT id FROM a WHERE id <= 40")
+    g.ok(";".join(reassign("orders")))
+    for sql in rebuild("orders", key=None, where="c % 2") + ["ALTER TABLE orders PARTITION BY NONE"]:
+        g.ok(sql)
 
 
 def assert_copy(g, lines):
@@ -107,6 +117,8 @@ def consumers_lose_nothing_while_a_cluster_grows_fails_over_and_shrinks(ctx):
         g.ok("REMOVE PARTITION 2")
         g[1].wait(lambda: len(g.show()) == 2, 60, "partition 2 to leave")
         g[2].stop()
+    g[1].wait(lambda: g.ok("CREATE TABLE settled(n)"), 60, "the move to end")
+    migrate(g)
     for lines in [early] + snapshots:
         assert_copy(g, lines + feed.events(g[3].client(), after=lines[-1]["id"]))
     assert feed.events(g[3].client(), after=early[-1]["lsn"]) == feed.events(g[1].client(), after=early[-1]["id"])
@@ -137,6 +149,8 @@ def every_endpoint_serves_the_same_feed(ctx):
     g.ok("CREATE INDEX by_n ON a(n)")
     g.ok("""CREATE TABLE new_a(id INTEGER PRIMARY KEY, n, pad);
         INSERT INTO new_a SELECT *, hex(zeroblob(1500)) FROM a; DROP TABLE a; ALTER TABLE new_a RENAME TO a""")
+    migrate(g)
+    assert_rows_by_key(g, feed.events(two, after="oldest"), ["orders"])
     assert feed.events(one, after="oldest") == feed.events(two, after="oldest")
     assert_copy(g, feed.changes(two, after="oldest"))
     assert_copy(g, feed.changes(two, snapshot=1))
@@ -267,12 +281,16 @@ def kafka_and_a_program_have_all_changes_once_their_lag_is_0(ctx):
         {"name": "program", "command": [sys.executable, "-S", "-c", program, path]}]}}).start())
     wait_sinks(g)
     g.ok("UPDATE a SET n = id")
+    migrate(g)
+    g.ok("ALTER TABLE b RENAME k TO name; DELETE FROM b WHERE name > 'k3'")
     g[1].wait(lambda: [row[3] for row in g.query("SHOW SINKS").rows] == [0, 0], 60, "the lag to end")
     with open(path) as f:
         assert_copy(g, [json.loads(line) for line in f])
     values = {key["id"]: value for _, key, value in kafka.read("db.a")}
     assert sorted(value["after"]["n"] for value in values.values()) == list(range(1, 301))
     assert [values[key]["source"]["partition"] for key in (1, 2)] == [2, 1]
+    for table in "orders", "b":
+        assert_topic(g, kafka, table)
 
 
 class WritingRelay(Relay):

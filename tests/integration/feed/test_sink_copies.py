@@ -9,6 +9,7 @@ import socket
 from support import backups, feed, hrana
 from support.feed_copy import Copy
 from support.harness import scenario
+from support.keyed_copies import assert_rows_by_key, assert_topic
 from support.metrics import metrics
 from support.receivers import MockKafka, Webhook, events_of
 
@@ -117,6 +118,56 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
     assert copy_of(events_of(hook.batches)) == rows(c)
     assert [topic_of(kafka, name) for name in ("t", "u", "new_t")] == [(rows(c), False), (rows(c, "u"), False),
                                                                        ([], False)]
+    c.ok("ALTER TABLE t RENAME COLUMN id TO t_id; DELETE FROM t WHERE t_id = (SELECT min(t_id) FROM t)")
+    wait_caught_up(c)
+    assert_topic(c, kafka, "t")
+    assert_rows_by_key(c, events_of(hook.batches), ["t"])
+
+
+@scenario(start=False, timeout_s=120)
+def only_kafka_gets_the_rows_of_a_changed_key(ctx):
+    hook, kafka = Webhook(), MockKafka(ctx)
+    c = start(ctx, [])
+    tables = {"a": "(k INT PRIMARY KEY, v)", "b": "(v, k, PRIMARY KEY (k, v)) WITHOUT ROWID",
+              "mixed": "(k PRIMARY KEY, v)", "keyless": "(k, v)"}
+    for name, columns in tables.items():
+        c.ok("CREATE TABLE %s%s; INSERT INTO %s(k, v) VALUES (1, 5), ('2', 6), (3, 7)" % (name, columns, name))
+    c.ok(FILL % ("t", 300, 2000))  # for several batches
+    before = feed.newest(c.client())
+    sqls = ["ALTER TABLE a RENAME COLUMN k TO a_id", "ALTER TABLE a ALTER COLUMN a_id TO a_id TEXT PRIMARY KEY",
+            "ALTER TABLE main.\"B\" RENAME [K] TO K", "ALTER TABLE mixed ALTER COLUMN k TO k TEXT PRIMARY KEY",
+            "ALTER TABLE keyless RENAME k TO n", "ALTER TABLE t RENAME id TO t_id"]
+    c.ok(";".join(sqls))
+    stream = hrana.open_stream(c).run("BEGIN", "SAVEPOINT s", "ALTER TABLE u RENAME id TO undone", "ROLLBACK TO s")
+    with hrana.fails("SQLITE_ERROR", "duplicate"):
+        stream.run("ALTER TABLE u RENAME id TO v")
+    stream.run("CREATE TEMP TABLE u(id PRIMARY KEY)", "ALTER TABLE u RENAME id TO temporary", "COMMIT")
+    lines = feed.events(c.client(), after=before)
+    assert [line.get("sql") for line in lines] == sqls + [None]
+    assert lines[-1]["seq"] - lines[0]["seq"] == len(sqls)
+    c.ok("DELETE FROM a WHERE a_id = 1; UPDATE a SET v = 8; DELETE FROM b WHERE k = 1; DELETE FROM t WHERE t_id > 5")
+
+    reload(c, sink(hook), {"name": "kafka", "url": "kafka://%s/db" % kafka.address})  # They lag behind all of that.
+    c.wait(lambda: [s["lag_events"] for s in show(c)] == [0, 0], 60, "the sinks to catch up")
+    assert events_of(hook.batches) == feed.events(c.client(), after="oldest")
+    for name in *tables, "t", "u":
+        assert_topic(c, kafka, name)
+    assert sum(value is None for _, _, value in kafka.read("db.t")) == 309 + 304
+
+
+@scenario(start=False, timeout_s=120)
+def kafka_is_gone_if_the_rows_of_a_changed_key_do_not_fit(ctx):
+    hook, kafka = Webhook(), MockKafka(ctx)
+    sinks = [{"name": "kafka", "url": "kafka://%s/db" % kafka.address},
+             {"name": "other", "url": "kafka://%s/other" % kafka.address, "tables": ["u"]}, sink(hook, "web")]
+    c = start(ctx, sinks, store={"transaction_bytes_max": 256 << 10})
+    c.ok("CREATE TABLE big(id INT PRIMARY KEY, v); INSERT INTO big SELECT id, hex(zeroblob(4000)) FROM t")
+    c.ok("ALTER TABLE big ALTER COLUMN id TO id BIGINT NOT NULL PRIMARY KEY; ALTER TABLE big RENAME v TO w")
+    wait_caught_up(c)
+    c.ok("ALTER TABLE big RENAME id TO n")
+    expected = [("gone", False), ("ok", True), ("ok", True)]
+    c.wait(lambda: [(s["state"], s["lag_events"] == 0) for s in show(c)] == expected, 60, "only one sink to stop")
+    assert "changes the key of a table" in show(c)[0]["error"]
 
 
 @scenario(start=False, timeout_s=120)
