@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/archive/marks.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/remote_access.h"
@@ -101,6 +102,7 @@ static enum db_err start_role(struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = lost_writes_create(&env->lost_writes, env->options.id, em);
 
+	env->feed.recovered_term = archive_mark_read(ARCHIVE_MARK_RECOVERED).term;
 	if (err == DB_OK)
 		err = schema_watch_create(&env->schema, env->own.store, env->extensions, em);
 	if (err == DB_OK)
@@ -135,6 +137,7 @@ static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
 	const struct sink_node node = {.store = env->own.store,
 				       .extensions = env->extensions,
+				       .feed = &env->feed,
 				       .snapshot_limit_ms = env->config.query.timeout_max_ms,
 				       .snapshot_log_bytes = env->config.log.max_bytes / 4,
 				       .roles = env->roles,

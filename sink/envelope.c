@@ -113,6 +113,7 @@ static struct envelope_part put_source(struct translation *t, size_t at, const c
 	put_member(t->b, ',', "table", line_find(&t->line.members, table_member));
 	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
+	put_member(t->b, ',', "id", line_find(&t->line.members, "id"));
 	put_if_present(t, "partition");
 	put_if_present(t, "renamed");
 	buf_puts(t->b, "}}");

@@ -1,5 +1,5 @@
 /*
- * marks.h - two files in the data directory, with which a master tells a failover from an old or copied disk.
+ * marks.h - files in the data directory, with which a master tells a failover from an old or copied disk.
  *
  * Each holds a position as JSON. They are copied and rolled back together with the nodes' files.
  */
@@ -12,6 +12,8 @@
 #define ARCHIVE_MARK_DISCARDABLE "archive.discardable"
 /* The archive has another history here. The log shows that only until it is trimmed. */
 #define ARCHIVE_MARK_CONFLICT "archive.conflict"
+/* `recover` has given up records of this term and earlier ones, whose events the sinks may have delivered. */
+#define ARCHIVE_MARK_RECOVERED "sinks.recovered"
 
 struct wal_pos archive_mark_read(const char *path); /* zero if the file is missing or unreadable */
 /* Durable. A zero position removes the file. */

@@ -14,10 +14,18 @@
 
 /* The settings, which a reload changes while the writer reads them. */
 struct feed_settings {
+	uint64_t recovered_term; /* not a setting: that of ARCHIVE_MARK_RECOVERED when the node started */
 	atomic_uint_fast64_t keep_bytes, keep_s;
 	atomic_bool has_kafka_sink;
 	atomic_uint_fast64_t merged_seq; /* not a setting: the group's feed has the local events up to this one */
 };
+
+/* The last term of which `recover` may have given up events, or 0. A mark that is not before the master's term was left
+ * by another cluster. */
+static inline uint64_t feed_lost_term(const struct feed_settings *s, uint64_t term)
+{
+	return s->recovered_term < term ? s->recovered_term : 0;
+}
 
 struct feed_retention {
 	uint64_t keep_bytes, keep_s;

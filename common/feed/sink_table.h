@@ -3,7 +3,7 @@
  *
  * The master's sink thread writes it (node/sinks/sinks.h). `position` is the id up to which the receiver has confirmed
  * the feed, or NULL before the sink has begun. If it ends with SINK_STOPPED_TAG, only REMOVE SINK starts
- * the sink again.
+ * the sink again. With SINK_RECOVERED_TAG it is GONE, also for a master of an older version.
  *
  * _grizzly_sink_filters(name, tables) has the "tables" that belong to a sink's position, as JSON.
  * _grizzly_sink_topics(name) lists the tables that may have rows in Kafka. Each table is created when it is needed.
@@ -19,7 +19,9 @@
 #define SINK_STOPPED_ADVICE                                                                                            \
 	", so the position is GONE and events may be lost; if the receiver belongs to this cluster, set \"from\": "    \
 	"\"snapshot\" and run REMOVE SINK"
-#define SINK_RESTORED_ERROR "the cluster was restored" SINK_STOPPED_ADVICE
+#define SINK_RESTORED_ERROR  "the cluster was restored" SINK_STOPPED_ADVICE
+#define SINK_RECOVERED_TAG   "-ffffffff"
+#define SINK_RECOVERED_ERROR "recover may have given up delivered events, and reuses their seq numbers"
 #define SINK_TABLE_CREATE                                                                                              \
 	"CREATE TABLE IF NOT EXISTS _grizzly_sinks(name TEXT PRIMARY KEY, state TEXT, position TEXT, error TEXT) "     \
 	"WITHOUT ROWID;"

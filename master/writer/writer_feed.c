@@ -131,43 +131,61 @@ static enum query_code check_for_gap(struct writer *w, struct query_error *error
 	return feed_state_reset(w->conn, true, error);
 }
 
-/* ---- the sinks of a restored cluster */
+/* ---- the sinks of a restored or recovered cluster */
 
 static bool lists_sinks(const struct writer *w)
 {
 	return w->options.sinks != NULL && w->options.sinks[0] != '\0';
 }
 
+/* Gives the tag to the position of each sink that is stored or listed. A stopped sink stays as it is. */
+#define RETAG_SINKS(state, tag, error)                                                                                 \
+	"REPLACE INTO _grizzly_sinks SELECT name, '" state "', ifnull(max(CAST(position AS INTEGER)), 0) || '" tag     \
+	"', '" error "' FROM (SELECT name, position FROM _grizzly_sinks UNION "                                        \
+	"SELECT value->>'name', NULL FROM json_each(?1)) GROUP BY name "                                               \
+	"HAVING NOT total(position GLOB '*" SINK_STOPPED_TAG "')"
+
+static enum query_code retag_sinks(struct writer *w, const char *sql, struct query_error *error)
+{
+	int64_t has_rows;
+	int rc;
+
+	if (conn_ask(w->conn, "SELECT 1 FROM sqlite_schema WHERE name = ?1", "_grizzly_sinks", &has_rows, error) !=
+	    QUERY_OK)
+		return error->code;
+	if (!has_rows && !lists_sinks(w))
+		return QUERY_OK;
+	w->feed.ready_lsn = w->open_lsn;
+	if ((rc = conn_run(w->conn, SINK_TABLE_CREATE)) != SQLITE_OK)
+		return conn_error(w->conn, rc, error);
+	return conn_ask(w->conn, sql, lists_sinks(w) ? w->options.sinks : "[]", &(int64_t){0}, error);
+}
+
 /* The cluster may be a copy that runs beside the original, and it reuses seq numbers that the receivers have seen. */
 static enum query_code stop_sinks(struct writer *w, struct query_error *error)
 {
-	int rc = conn_run(w->conn, SINK_TABLE_CREATE);
-
-	w->feed.ready_lsn = w->open_lsn;
-	if (rc != SQLITE_OK)
-		return conn_error(w->conn, rc, error);
-	return conn_ask(w->conn,
-			"REPLACE INTO _grizzly_sinks SELECT name, 'gone', "
-			"ifnull(max(CAST(position AS INTEGER)), 0) || '" SINK_STOPPED_TAG "', '" SINK_RESTORED_ERROR
-			"' "
-			"FROM (SELECT name, position FROM _grizzly_sinks UNION "
-			"SELECT value->>'name', NULL FROM json_each(?1)) GROUP BY name",
-			lists_sinks(w) ? w->options.sinks : "[]", &(int64_t){0}, error);
+	return retag_sinks(w, RETAG_SINKS("gone", SINK_STOPPED_TAG, SINK_RESTORED_ERROR), error);
 }
 
-static enum query_code stop_restored_sinks(struct writer *w, struct query_error *error)
+/* The positions have gone back with the data, but the receivers have not. Even a sink without a position may have begun
+ * in the lost records. */
+static enum query_code outdate_sinks(struct writer *w, struct query_error *error)
 {
-	int64_t is_restored, has_rows;
+	return retag_sinks(w, RETAG_SINKS("waiting", SINK_RECOVERED_TAG, SINK_RECOVERED_ERROR), error);
+}
 
-	if (ask_with_cluster(w, "SELECT cluster <> ?1 FROM _grizzly_feed", &is_restored, error) != QUERY_OK)
+/* Does nothing unless the signature is from before a restore or a recovery. */
+static enum query_code check_sinks(struct writer *w, struct query_error *error)
+{
+	const uint64_t lost_term = feed_lost_term(w->options.feed, wal_last(store_wal(w->options.store)).term);
+	int64_t is_restored, term;
+
+	if (ask_with_cluster(w, "SELECT cluster <> ?1 FROM _grizzly_feed", &is_restored, error) != QUERY_OK ||
+	    conn_ask(w->conn, "SELECT term FROM _grizzly_feed", NULL, &term, error) != QUERY_OK)
 		return error->code;
-	if (!is_restored)
+	if (!is_restored && (lost_term == 0 || (uint64_t)term > lost_term))
 		return QUERY_OK;
-	if (conn_ask(w->conn, "SELECT 1 FROM sqlite_schema WHERE name = ?1", "_grizzly_sinks", &has_rows, error) !=
-		QUERY_OK ||
-	    ((has_rows || lists_sinks(w)) && stop_sinks(w, error) != QUERY_OK))
-		return error->code;
-	return sign(w, error);
+	return (is_restored ? stop_sinks : outdate_sinks)(w, error) == QUERY_OK ? sign(w, error) : error->code;
 }
 
 /* A backup from before START FEED has no signature. But a restore starts the log's chain of checksums with the new
@@ -182,6 +200,20 @@ static bool is_unwritten_restore(struct writer *w)
 	store_get_status(w->options.store, &status);
 	return lsn > 1 && wal_read(wal, lsn + 1, &next, NULL) == DB_OK &&
 	       next.prev_checksum == load_u64le(status.cluster_id);
+}
+
+/* As check_sinks(), for a database that has never had a feed. The lost records may have started one. */
+static enum query_code check_unsigned_sinks(struct writer *w, struct query_error *error)
+{
+	const uint64_t lost_term = feed_lost_term(w->options.feed, wal_last(store_wal(w->options.store)).term);
+
+	if (!lists_sinks(w))
+		return QUERY_OK;
+	if (is_unwritten_restore(w))
+		return writer_run_batch(w, stop_sinks, error);
+	if (lost_term != 0 && writer_last_write(store_wal(w->options.store)).term <= lost_term)
+		return writer_run_batch(w, outdate_sinks, error);
+	return QUERY_OK;
 }
 
 /* ---- pruning */
@@ -295,7 +327,7 @@ static enum query_code stop_feed(struct writer *w, struct query_error *error)
 
 static enum query_code take_over(struct writer *w, struct query_error *error)
 {
-	if (check_for_gap(w, error) != QUERY_OK || stop_restored_sinks(w, error) != QUERY_OK)
+	if (check_for_gap(w, error) != QUERY_OK || check_sinks(w, error) != QUERY_OK)
 		return error->code;
 	return sign(w, error);
 }
@@ -309,9 +341,9 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	w->feed.has_backlog = state.has_tables;
 	w->feed.is_group = state.is_group;
 	if (!state.has_tables)
-		return lists_sinks(w) && is_unwritten_restore(w) ? writer_run_batch(w, stop_sinks, error) : QUERY_OK;
+		return check_unsigned_sinks(w, error);
 	if (!state.is_on)
-		return writer_run_batch(w, stop_restored_sinks, error);
+		return writer_run_batch(w, check_sinks, error);
 	if (!capture_is_possible()) {
 		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
 		return writer_run_batch(w, stop_feed, error);

@@ -311,6 +311,8 @@ static enum query_code find_position(struct sink *s, struct feed_reader *reader,
 	if (id[0] != '\0' && !feed_after_parse(&after, id))
 		return query_error_set(error, QUERY_GONE, "the stored position is invalid");
 	code = feed_reader_find(reader, &after, &position, error);
+	if (code == QUERY_GONE && strstr(s->id, SINK_RECOVERED_TAG) != NULL)
+		return query_error_set(error, QUERY_GONE, SINK_RECOVERED_ERROR);
 	if (code == QUERY_GONE && id[0] == '\0') /* the feed was started after the sink */
 		code = feed_reader_find(reader, &(struct feed_after){.kind = FEED_AFTER_OLDEST}, &position, error);
 	if (code == QUERY_OK) {

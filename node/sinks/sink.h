@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_NODE_SINKS_SINK_H
 #define GRIZZLY_NODE_SINKS_SINK_H
 
+#include "common/feed/retention.h"
 #include "common/feed/snapshot.h"
 #include "node/sinks/sink_process.h"
 
@@ -19,6 +20,7 @@ struct write_job;
 struct sink_node {
 	struct store *store;
 	const struct extensions *extensions;
+	const struct feed_settings *feed;
 	uint64_t snapshot_limit_ms;
 	uint64_t snapshot_log_bytes; /* a snapshot gets more time until the log has grown by this much */
 	struct roles *roles;

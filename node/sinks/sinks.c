@@ -25,6 +25,7 @@ struct sinks {
 	pthread_mutex_t mutex; /* for changing config, and for reading it on other threads than the main thread */
 	struct json *config;   /* "feed.sinks" */
 	uint64_t term;
+	bool is_async;
 	struct thread thread;
 	int wake_fd;
 	atomic_bool awaits_commit;
@@ -33,7 +34,7 @@ struct sinks {
 	struct sink_node node;
 	struct sink *sinks[CONFIG_SINKS_MAX];
 	size_t count;
-	bool owns_rows;                       /* they are not those of the cluster whose backup was restored */
+	bool owns_rows;                       /* they are not from before a restore or a recovery */
 	uint64_t read_rows_ms, store_rows_ms; /* not before these times */
 	struct errmsg failure;                /* as last logged */
 
@@ -90,9 +91,11 @@ static void store_rows(struct sinks *s, const struct json *rows)
 	}
 }
 
-/* The writer stops a restored cluster's sinks, and signs the feed. That write may be late, as on a full disk. */
+/* After a restore or a recovery, the writer gives up the sinks' positions, and signs the feed. That write may be late,
+ * as on a full disk. */
 static bool owns_rows(struct sinks *s, struct errmsg *em)
 {
+	const uint64_t lost_term = feed_lost_term(s->node.feed, s->term);
 	struct store_status status;
 	char cluster[2 * sizeof(status.cluster_id) + 1];
 	int rc = SQLITE_OK;
@@ -102,10 +105,11 @@ static bool owns_rows(struct sinks *s, struct errmsg *em)
 	store_get_status(s->node.store, &status);
 	hex_format(cluster, status.cluster_id, sizeof(status.cluster_id));
 	s->owns_rows =
-	    !sql_query_int(s->node.reader.db, &rc, "SELECT 1 FROM _grizzly_feed WHERE cluster <> %Q", cluster) &&
-	    (rc == SQLITE_OK || rc == SQLITE_ERROR); /* the latter: the feed was never started */
+	    !sql_query_int(s->node.reader.db, &rc, "SELECT 1 FROM _grizzly_feed WHERE cluster <> %Q OR term <= %llu",
+			   cluster, (unsigned long long)lost_term) &&
+	    (rc == SQLITE_OK || (rc == SQLITE_ERROR && lost_term == 0)); /* SQLITE_ERROR: the feed was never started */
 	if (!s->owns_rows)
-		errmsg_set(em, DB_BUSY, "no sink runs until the master has resumed the change feed");
+		errmsg_set(em, DB_BUSY, "no sink runs until the master has started or resumed the change feed");
 	return s->owns_rows;
 }
 
@@ -262,6 +266,9 @@ void sinks_set_term(struct sinks *s, uint64_t term)
 	stop_thread(s);
 	keep_only(s, NULL);
 	s->term = term;
+	if (term != 0 && s->is_async && json_first(s->config) != NULL)
+		log_warn("sinks: with durability \"async\", a failover may lose delivered events, and reuse their seq "
+			 "numbers; receivers must drop repeated events by id");
 	start_thread(s);
 }
 
@@ -291,6 +298,7 @@ enum db_err sinks_create(struct sinks **out, const struct sink_node *node, const
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->node = *node;
+	s->is_async = config->durability == DURABILITY_ASYNC;
 	pthread_mutex_init(&s->mutex, NULL);
 	s->config = config_sinks(config);
 	s->wake_fd = wake_create();

@@ -185,6 +185,8 @@ static void check_safety(const struct cluster_config *c)
 {
 	if (c->durability == DURABILITY_ASYNC)
 		warn_of("durability \"async\": a failover may lose writes that were answered with ok");
+	if (c->durability == DURABILITY_ASYNC && c->feed.sinks[0] != '\0')
+		warn_of("durability \"async\": the receivers of sinks must drop repeated events by id, not by seq");
 	if (c->replicas == 1)
 		warn_of("replicas 1: with either node gone there is no majority, and no write is taken");
 	if (c->http.request_timeout_ms > c->http.idle_timeout_ms)

@@ -226,6 +226,17 @@ static bool has_quorum(const struct survey *s, const struct cluster_config *conf
 	return whole > voters / 2 && whole >= o.ack_nodes;
 }
 
+/* The database may have the positions of sinks that only the lost hosts list. */
+static void print_sinks(const struct survey *s, const struct cluster_config *config)
+{
+	if (config->feed.sinks[0] == '\0' && !members_name_hosts(&s->members))
+		return;
+	puts(
+	    "\nThe receivers of any sinks may have events that a recovery loses. So a sink with \"from\": \"snapshot\" "
+	    "then sends a new copy, and any other is gone until you repair its receiver and run REMOVE SINK.");
+	fflush(stdout);
+}
+
 static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, struct errmsg *em)
 {
 	char by[AUDIT_BY_MAX];
@@ -237,6 +248,7 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 		return errmsg_set(
 		    em, DB_INVALID,
 		    "enough nodes survive for an election: start the cluster with grizzly-supervisor run");
+	print_sinks(s, config);
 	if (!accept && s->rescue.is_needed)
 		return errmsg_set(em, DB_INVALID,
 				  "to continue from that LSN: grizzly-supervisor recover --accept-loss");

@@ -20,6 +20,8 @@ enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 
 	if (err == DB_OK)
 		err = archive_mark_write(ARCHIVE_MARK_DISCARDABLE, (struct wal_pos){state.term, WAL_LSN_MAX}, em);
+	if (err == DB_OK)
+		err = archive_mark_write(ARCHIVE_MARK_RECOVERED, (struct wal_pos){state.term, WAL_LSN_MAX}, em);
 	if (err != DB_OK)
 		return err;
 	buf_printf(&text, "{\"node\": \"node%u\"}\n", number);

@@ -16,7 +16,8 @@
 
 #define RECOVERY_MARK_PATH "supervisor.recover"
 
-/* Durable when DB_OK. It also lets the next master override archived records, up to the term in the term file. */
+/* Durable when DB_OK. It also lets the next master override archived records, up to the term in the term file, and
+ * makes it give up the sinks' positions. */
 enum db_err recovery_mark_write(unsigned number, struct errmsg *em);
 /* DB_NOTFOUND: there is no such order. DB_CORRUPT: one that is not understood. DB_IO. */
 enum db_err recovery_mark_read(unsigned *seat, const struct members *members, struct errmsg *em);

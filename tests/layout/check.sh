@@ -172,7 +172,7 @@ master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup
 node/disk_use.c                node/backup
-node/parts.c                   node/backup node/monitoring node/routes gateway/live
+node/parts.c                   node/backup node/monitoring node/routes gateway/live common/archive
 node/token_group.c             engine/query
 replica/main.c                 node
 shell/main.c                   common/sql shell/export shell/import shell/prompt shell/session

@@ -182,7 +182,7 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
 
     def source(table, seq):
         return {"ts_ms": 1798185600123, "source": {"connector": "grizzly", "ts_ms": 1798185600123, "db": "db",
-                                                   "table": table, "lsn": 7, "seq": seq}}
+                                                   "table": table, "lsn": 7, "seq": seq, "id": "%d-5be0c11d" % seq}}
 
     assert kafka.read("db") == [(0, {"databaseName": "db"}, {"ddl": "CREATE TABLE u(a)", **source(None, 1)})]
     messages = kafka.read("db.t")
