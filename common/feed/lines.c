@@ -6,6 +6,7 @@
 #include "common/base/array.h"
 #include "common/base/time_text.h"
 #include "common/feed/table.h"
+#include "common/sql/cursor.h"
 #include "common/sql/outline.h"
 
 /* The state of one call. The JSON that all rows of a table share is made once for each description. */
@@ -16,6 +17,7 @@ struct output {
 	bool is_selected;  /* the filter passes the described table */
 	struct buf shared; /* ,"table":…,"key":[…] and then "name": for each column; empty until the first row */
 	size_t *ends, end_capacity; /* where each of those pieces ends */
+	struct buf hidden;          /* see find_hidden_names(); each name ends with a NUL */
 	char gap_id[FEED_ID_MAX];   /* of a RENAME that the consumer cannot pass; else "" */
 	bool is_gap_of_keys;        /* that ALTER changes a key instead */
 	uint64_t time_us;
@@ -30,6 +32,7 @@ static enum query_code output_end(struct output *o, enum query_code code, struct
 				      : feed_decoder_error(&o->event, error);
 	feed_decoder_fini(&o->event);
 	buf_fini(&o->shared);
+	buf_fini(&o->hidden);
 	free(o->ends);
 	return code;
 }
@@ -52,6 +55,38 @@ bool feed_lines_selects(const struct feed_lines *l, const struct query_value *ta
 		if (feed_name_is(table, l->tables[i]))
 			return true;
 	return l->table_count == 0;
+}
+
+/* The events of a name that is now a view or a virtual table come from a former table. They would show a role the rows
+ * and columns that the view hides, unless that role may read all tables anyway. */
+static enum query_code find_hidden_names(struct output *o, sqlite3 *db, struct query_error *error)
+{
+	const struct table_role *role = o->lines->role;
+	struct sql_cursor q;
+
+	if (role == NULL || table_role_match(role, RIGHT_SELECT, "", 0) == TABLE_BY_WILDCARD)
+		return QUERY_OK;
+	q = sql_open(db, "SELECT name FROM main.sqlite_schema WHERE type IN ('view', 'table') AND rootpage = 0");
+	while (sql_next(&q)) {
+		const char *name = sql_text(&q, 0);
+
+		if (table_role_match(role, RIGHT_SELECT, name, strlen(name)) != TABLE_UNLISTED)
+			buf_put(&o->hidden, name, strlen(name) + 1);
+	}
+	sql_check(&q, o->hidden.failed ? SQLITE_NOMEM : SQLITE_OK);
+	if (sql_close(&q) != SQLITE_OK)
+		return query_error_set(error, QUERY_INTERNAL, "cannot read the schema: %s", sqlite3_errstr(q.rc));
+	return QUERY_OK;
+}
+
+static bool selects(const struct output *o, const struct query_value *table)
+{
+	const char *names = (const char *)o->hidden.data;
+
+	for (size_t at = 0; at < o->hidden.len; at += strlen(names + at) + 1)
+		if (feed_name_is(table, names + at))
+			return false;
+	return feed_lines_selects(o->lines, table);
 }
 
 enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct errmsg *note,
@@ -236,7 +271,7 @@ static void handle_omitted_rows(struct output *o, const struct feed_position *p)
 		o->out->failed = true;
 		return;
 	}
-	selects_new = feed_lines_selects(l, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}});
+	selects_new = selects(o, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}});
 	sqlite3_free(name);
 	if (l->has_topics ? selects_new : selects_new != o->is_selected)
 		feed_id_format(p, o->gap_id);
@@ -277,7 +312,7 @@ static bool next_event(struct output *o)
 		o->event.in.bad |= o->event.op == FEED_BARRIER;
 		if (o->event.op != FEED_TABLE)
 			return !o->event.in.bad;
-		o->is_selected = feed_lines_selects(o->lines, &o->event.table.name);
+		o->is_selected = selects(o, &o->event.table.name);
 		buf_clear(&o->shared);
 	}
 	return false;
@@ -381,6 +416,8 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 	struct feed_position verified;
 	enum query_code code = feed_reader_find(r, &after, &verified, error);
 
+	if (code == QUERY_OK)
+		code = find_hidden_names(&o, r->db, error);
 	l->is_at_end = false;
 	l->stopped_at_len = 0;
 	for (size_t scanned = 0; code == QUERY_OK && scanned < len_max && out->len < len_max;) {

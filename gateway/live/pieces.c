@@ -43,7 +43,7 @@ static size_t large_bytes(const struct piece *p)
 	return p->text.len > PIECE_BYTES ? p->text.len : 0;
 }
 
-/* Whether a read from l could have given this piece. */
+/* Whether a read from l could have given this piece. What a role gets also depends on the current views. */
 static bool fits(const struct piece *p, const struct feed_lines *l)
 {
 	const struct feed_lines *from = &p->from;
@@ -51,7 +51,8 @@ static bool fits(const struct piece *p, const struct feed_lines *l)
 	return from->position.seq == l->position.seq && from->position.tag == l->position.tag &&
 	       from->owes_commit == l->owes_commit && from->is_new == l->is_new && from->role_hash == l->role_hash &&
 	       from->integer_texts == l->integer_texts && from->is_event_stream == l->is_event_stream &&
-	       p->to.position.lsn <= l->last_lsn && (!p->to.is_at_end || from->last_lsn >= l->last_lsn);
+	       p->to.position.lsn <= l->last_lsn &&
+	       (from->last_lsn >= l->last_lsn || (!p->to.is_at_end && l->role == NULL));
 }
 
 struct piece *piece_find(struct piece_cache *c, const struct feed_lines *from, const char *filter)

@@ -63,6 +63,31 @@ def the_feed_has_only_the_tables_with_select(c, partitions):
         assert [line["code"] for line in everything if line.get("op") != "position"] == ["FORBIDDEN"]
 
 
+@scenario(replicas=0, settings={"roles": ROLES | {"all": {"select": ["*"]}}}, cases={"cluster": (1,), "group": (2,)})
+def a_view_hides_the_events_of_the_table_that_had_its_name(c, partitions):
+    tokens = {role: add(c, role, role) for role in ("viewer", "all")}
+    g = Group(c.ctx, partitions, settings={"roles": c.config["roles"]}, first=c)
+    names = "Orders", "report_dropped", "report_words", "report_kept"
+    c.ok("START FEED" + " ON ALL PARTITIONS" * (partitions > 1))
+    for name in names:
+        c.ok("CREATE TABLE {0}(id INTEGER PRIMARY KEY, hash); INSERT INTO {0} VALUES (1, 'of {0}')".format(name))
+    c.ok("INSERT INTO orders VALUES (2, hex(zeroblob(200000)))")  # The cache gets pieces that are not the last.
+    viewer = client_with(g[partitions], tokens["viewer"])
+    assert set(tables_in(events(viewer, after="oldest"))) == set(names)
+
+    c.ok("ALTER TABLE orders RENAME TO private; CREATE VIEW ORDERS AS SELECT id FROM private")
+    c.ok("DROP TABLE report_dropped; CREATE VIEW report_dropped AS SELECT 1 AS id")
+    c.ok("DROP TABLE report_words; CREATE VIRTUAL TABLE report_words USING fts5(v)")
+    for options in {"after": "oldest"}, {"after": "oldest", "tables": "orders,report_kept"}, {"snapshot": 1}:
+        lines = events(viewer, **options)
+        assert [line["new"] for line in lines if "table" in line] == [{"id": 1, "hash": "of report_kept"}], options
+    with Stream(viewer, after="oldest") as stream:
+        c.ok("INSERT INTO report_kept VALUES (2, 'last')")
+        assert tables_in(stream.until("insert") + stream.until("insert")) == ["report_kept"] * 2
+    refusal(client_with(c, tokens["viewer"]), "/watch", sql="SELECT hash FROM orders").must_fail(400, "SQL_ERROR")
+    assert events(client_with(c, tokens["all"]), after="oldest") == events(c.client(), after="oldest")
+
+
 @scenario(replicas=0, settings={"roles": ROLES}, tsan=True)
 def live_queries_and_the_past_need_select(c):
     c.ok(";".join("CREATE TABLE %s(id INTEGER PRIMARY KEY)" % table for table in TABLES))
