@@ -111,6 +111,9 @@ bool frontend_get_feed_bytes(struct http_request *http, uint64_t *bytes);
 /* Likewise. NULL: this is a plain cluster, or its database cannot be read. Valid until the worker's next request. */
 const struct catalog *frontend_get_catalog(struct http_request *http);
 struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); /* likewise; see sink_table_read() */
+/* Whether this cluster was removed from its group. One that is joining does not count, because ADD PARTITION may have
+ * to reach it through a load balancer. */
+bool frontend_is_removed(struct http_request *http, char *reason, size_t size);
 
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);

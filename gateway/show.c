@@ -144,3 +144,14 @@ const struct catalog *frontend_get_catalog(struct http_request *http)
 
 	return group_catalog(w->conn, &catalog, &error) == QUERY_OK ? catalog : NULL;
 }
+
+bool frontend_is_removed(struct http_request *http, char *reason, size_t size)
+{
+	const struct catalog *catalog = frontend_get_catalog(http);
+	struct query_error error;
+
+	if (catalog == NULL || catalog_is_joining(catalog) || catalog_check_member(catalog, &error) == QUERY_OK)
+		return false;
+	snprintf(reason, size, "%s", error.message);
+	return true;
+}

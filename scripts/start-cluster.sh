@@ -320,6 +320,11 @@ wait_until_ready() {
 				[ "$answer" != 200 ] || return 0
 				leave_if_status 1 'this host has no node'
 				if curl -s -m 5 "${curl_options[@]}" "$scheme://$endpoint/ready" |
+					grep -q 'has been removed from its group'; then
+					printf 'warning: %s was removed from its group; stop it, and delete it\n' "$data_dir" >&2
+					return 0
+				fi
+				if curl -s -m 5 "${curl_options[@]}" "$scheme://$endpoint/ready" |
 					grep -o 'partition [0-9]* has outdated data[^"]*' >&2; then
 					start_partitions # the remedies need them
 					exit 1

@@ -1,6 +1,7 @@
 /* admission.c - see admission.h. */
 #include "gateway/live/admission.h"
 
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 #define NOT_READY_MS 5000
@@ -37,10 +38,14 @@ enum query_code admission_check_count(struct frontend *f, struct query_error *er
 			       max);
 }
 
-void admission_update_readiness(struct admission_readiness *r, const struct frontend *f, uint64_t now_ms)
+void admission_update_readiness(struct admission_readiness *r, struct front_worker *w, uint64_t now_ms)
 {
-	const struct frontend_options *o = frontend_get_options(f);
+	const struct frontend_options *o = frontend_get_options(w->frontend);
+	const struct catalog *catalog;
 
+	/* If the catalog cannot be read, the last result stays. The next poll reports that error. */
+	if (group_catalog(w->conn, &catalog, &(struct query_error){0}) == QUERY_OK)
+		r->membership.code = catalog != NULL ? catalog_check_member(catalog, &r->membership) : QUERY_OK;
 	if (o->is_ready(o->arg, r->reason, sizeof(r->reason)))
 		r->not_ready_ms = 0;
 	else if (r->not_ready_ms == 0)
@@ -88,6 +93,8 @@ enum query_code admission_check(const struct live *l, const struct admission_rea
 		return refuse_token(l->http, error);
 	if (fence_check(l->worker->frontend, error) == QUERY_REMOTE_ERROR)
 		return error->code;
+	if (r->membership.code != QUERY_OK && !l->checks_member)
+		return (*error = r->membership).code;
 	if (l->has_begun && r->not_ready_ms != 0 && now_ms - r->not_ready_ms >= NOT_READY_MS)
 		return query_error_set(error, QUERY_NO_MASTER, "this node has not been ready for %d s: %s",
 				       NOT_READY_MS / 1000, r->reason);

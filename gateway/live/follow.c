@@ -184,6 +184,9 @@ static void send_piece(struct follower *f, struct piece *piece)
 	} else if (!f->options.follows) {
 		send_position(&f->live);
 		live_end(&f->live, NULL);
+	} else if (f->lines.last_lsn >= front_visible_lsn(f->live.worker)) {
+		/* A removed partition's own feed stays readable, but its consumer must learn that nothing follows. */
+		live_check_member(&f->live, &f->error);
 	}
 }
 
@@ -388,6 +391,7 @@ static bool prepare_group(struct follower *f)
 			query_error_set(&f->error, QUERY_NO_MASTER, "this node is not the master");
 		f->relay = (struct relay){.live = &f->live, .catalog = catalog_ref(catalog)};
 		f->phase = RELAYING;
+		f->live.checks_member = false;
 		live_again(&f->live);
 	} else if (!f->has_caught_up) {
 		f->error.code = QUERY_OK;
@@ -402,6 +406,8 @@ static bool prepare_group(struct follower *f)
 
 static void find_start(struct follower *f)
 {
+	if (f->options.wants_snapshot && live_check_member(&f->live, &f->error) != QUERY_OK)
+		return;
 	f->lines.is_event_stream = f->live.is_sse;
 	find_position(f);
 	if (f->reader.is_group && !prepare_group(f))
@@ -505,6 +511,7 @@ void follow_start(struct piece_cache *cache, struct http_request *http)
 		return;
 	}
 	f->cache = cache;
+	f->live.checks_member = true;
 	f->is_forwarded = http_request_header(http, FORWARDED_HEADER) != NULL;
 	if (follow_options_parse(&f->options, http_request_options(http), http_request_header(http, "Last-Event-ID"),
 				 &f->error) != QUERY_OK) {

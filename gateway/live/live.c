@@ -302,6 +302,13 @@ static void on_wakeup(void *arg)
 
 /* ---- periodic checks */
 
+enum query_code live_check_member(const struct live *l, struct query_error *error)
+{
+	const struct query_error *refusal = &l->group->readiness.membership;
+
+	return refusal->code == QUERY_OK ? QUERY_OK : (*error = *refusal).code;
+}
+
 static void keep_alive(struct live *l)
 {
 	struct buf line = {0};
@@ -323,7 +330,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	admission_update_readiness(&g->readiness, g->worker->frontend, now_ms);
+	admission_update_readiness(&g->readiness, g->worker, now_ms);
 	TAILQ_FOREACH(l, &g->all, listed) {
 		if (l->stream == NULL)
 			continue;
@@ -331,7 +338,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 			live_end(l, &error);
 		else if (l->has_begun && !l->is_blocked && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
 			keep_alive(l);
-		l->wants_poll |= admission_roles_have_changed(l);
+		l->wants_poll |= admission_roles_have_changed(l) || g->readiness.membership.code != QUERY_OK;
 		submit(l);
 		enqueue_if_due(l);
 	}
@@ -407,7 +414,7 @@ static void join_group(struct live *l)
 		return;
 	}
 	http_stream_set_wakeup(l->stream, on_wakeup, l);
-	admission_update_readiness(&g->readiness, g->worker->frontend, clock_mono_ms());
+	admission_update_readiness(&g->readiness, g->worker, clock_mono_ms());
 	if (atomic_load(&f->stopping))
 		live_end(l, &stopping);
 	start_round(g);

@@ -51,6 +51,7 @@ struct live {
 	uint64_t deadline_ms; /* the response then fails with `overdue`; the first output resets it to 0, for none */
 	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
 	struct slow_pool *pool;            /* for live_run_slowly(); at first the pool of all long reads */
+	bool checks_member;                /* the owner calls live_check_member(), and decides when the response ends */
 
 	/* Private. */
 	const struct live_kind *kind;
@@ -74,6 +75,10 @@ struct live {
  * responses, and calls kind->free() if it refuses the request. */
 void live_start(struct live *l, const struct live_kind *kind, struct http_request *http,
 		const struct live_options *options);
+
+/* Returns FORBIDDEN if this cluster was removed from its group or is joining one, so that its rows are not current. The
+ * catalog is read at each start and each tick. While the check fails, each tick causes a poll. */
+enum query_code live_check_member(const struct live *l, struct query_error *error);
 
 /* The following functions are for poll() and keep_alive(). They do nothing once the response has ended. */
 

@@ -125,6 +125,8 @@ void readiness_on_ready(void *arg, struct http_request *req)
 
 	roles_get_view(env->roles, &view);
 	code = check_ready(env, &view, rqlite_has_option(http_request_options(req), "settled"), reason, sizeof(reason));
+	if (code == QUERY_OK && frontend_is_removed(req, reason, sizeof(reason)))
+		code = QUERY_NO_MASTER;
 	buf_printf(&body, "{\"status\":\"%s\"", code == QUERY_OK ? "ok" : "error");
 	if (code != QUERY_OK) {
 		buf_printf(&body, ",\"code\":\"%s\",\"message\":", query_code_name(code));
@@ -154,7 +156,7 @@ void readiness_on_master(void *arg, struct http_request *req)
 		http_reply_errorf(req, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS);
 	} else if (roles_is_stuck(env->roles, why)) {
 		http_reply_errorf(req, QUERY_NO_QUORUM, "this master cannot commit: %s", why);
-	} else if (is_unverified(env, &view, false, why, sizeof(why))) {
+	} else if (is_unverified(env, &view, false, why, sizeof(why)) || frontend_is_removed(req, why, sizeof(why))) {
 		http_reply_errorf(req, QUERY_NO_MASTER, "%s", why);
 	} else {
 		buf_printf(&body, "{\"status\":\"ok\",\"role\":\"master\",\"term\":%" PRIu64 "}\n", view.term);

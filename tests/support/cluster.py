@@ -265,7 +265,7 @@ class Cluster:
             self.check_supervisor()
             try:
                 answer = self.client(timeout_s=2).request("GET", "/ready", token=None)
-                if answer.http == 200:
+                if answer.http == 200 or "has been removed from its group" in answer.text:
                     return
                 last = answer.text
             except (OSError, http.client.HTTPException) as e:

@@ -94,7 +94,8 @@ enum query_code group_check_local(struct query_conn *c, const struct query_reque
 {
 	const struct catalog *catalog;
 
-	if (group_catalog(c, &catalog, error) != QUERY_OK)
+	if (group_catalog(c, &catalog, error) != QUERY_OK ||
+	    (catalog != NULL && catalog_check_member(catalog, error) != QUERY_OK))
 		return error->code;
 	error->code = QUERY_OK;
 	for (size_t i = 0; catalog != NULL && i < request->statement_count && error->code == QUERY_OK; i++) {

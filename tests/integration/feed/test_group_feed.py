@@ -194,13 +194,38 @@ def each_partition_may_keep_its_own_feed(ctx):
     g[1].wait(lambda: has_problem(g[1], "feed_partial"), 30, "the problem")
     g.ok("START FEED")
     after = feed.newest(g[1].client())
-    g.ok("REMOVE PARTITION 2")
+    with feed.Stream(g[2].client()) as stream:
+        g.ok("REMOVE PARTITION 2")
+        *last, end = [line for line in stream if line.get("op") != "position"]
+    assert end["code"] == "FORBIDDEN" and last[-1]["id"] == feed.newest(g[2].client())
+    g[2].client().request("GET", "/changes?follow=0&snapshot=1").must_fail(403, "FORBIDDEN")
     g[1].wait(lambda: len(g.show()) == 1, 60, "partition 2 to leave")
     g.ok("UPDATE a SET n = 1 WHERE id = 1")
     lines = [line for line in feed.events(g[1].client(), after=after) if "table" in line]
     assert {(line["op"], line.get("moved")) for line in lines} == {("insert", True), ("update", None)}
     assert {line["partition"] for line in feed.changes(g[2].client(), after="oldest")} == {2}
     g[1].wait(lambda: not has_problem(g[1], "feed_partial"), 30, "the problem to end")
+
+
+@scenario(start=False, timeout_s=120)
+def a_removed_partition_serves_no_stale_rows(ctx):
+    g = start(ctx, 2, replicas=1)
+    clients, select = [g[2].client(node) for node in ("node1", "node2")], "SELECT n FROM kinds"
+    g[2].wait_converged()
+    with contextlib.ExitStack() as stack:
+        streams = [stack.enter_context(feed.Stream(client, *path, **options)) for client in clients
+                   for path, options in ((["/watch"], {"sql": select}), ([], {}))]
+        g.ok("REMOVE PARTITION 2")
+        for stream in streams:
+            *_, end = stream
+            assert "removed" in end["message"], end
+    for client in clients:
+        g[2].wait(lambda: client.query(select, consistency="stale").code == "FORBIDDEN", 30, "the node to know")
+        for path in "/watch?sql=SELECT+n+FROM+kinds", "/changes?follow=0", "/changes?follow=0&snapshot=1", "/dump":
+            client.request("GET", path).must_fail(403, "FORBIDDEN")
+        client.query(select, as_of="1ms").must_fail(403, "FORBIDDEN")
+        assert "has been removed" in client.request("GET", "/ready").must_fail(503, "NO_MASTER")["message"]
+        client.request("GET", "/master").must_fail(503, "NO_MASTER")
 
 
 @scenario(start=False, timeout_s=120)

@@ -1,11 +1,13 @@
 """The rules of a group as clients meet them, its dumps, and what its status shows."""
 import json
 import os
+import pathlib
 import re
 import sqlite3
 import subprocess
 
 from support import browser
+from support.client import Client
 from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
@@ -144,4 +146,10 @@ def the_scripts_start_and_stop_every_partition(ctx):
     assert second in script("start-cluster.sh", "--partitions", "2", "--config", config)
     assert script("stop-cluster.sh").count("is stopped") == 2
     assert second in script("start-cluster.sh")
+    token = pathlib.Path(c.data_dir + "-group", "token").read_text().strip()
+    first, removed = (Client(c.address, c.port + offset, token, 30 * ctx.slow) for offset in (0, 10))
+    first.query("REMOVE PARTITION 2").must()
+    c.wait(lambda: "removed" in removed.request("GET", "/ready", token=None).text, 30, "partition 2 to leave")
+    assert script("stop-cluster.sh").count("is stopped") == 2
+    assert second not in script("start-cluster.sh")
     assert script("stop-cluster.sh").count("is stopped") == 2
