@@ -54,6 +54,9 @@ enum feed_flag {
 
 enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };
 enum feed_object { FEED_OF_TABLE, FEED_OF_VIEW, FEED_OF_INDEX, FEED_OF_TRIGGER };
+/* The stored type of an ALTER TABLE under PRAGMA legacy_alter_table. There is no ALTER VIEW. Releases up to 0.7.0 treat
+ * views and tables alike, but refuse any new value or field. */
+#define FEED_OF_LEGACY_TABLE FEED_OF_VIEW
 
 /* Begins an entry, and returns its offset for feed_entry_end(). The caller appends the body in between. */
 size_t feed_entry_begin(struct buf *out, enum feed_op op);

@@ -284,6 +284,8 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 	if (o->event.op == FEED_SCHEMA) {
 		begin_line(o->lines, o->out, "schema", p);
 		put_member(o, ",\"sql\":", &o->event.sql);
+		if (o->event.change == FEED_ALTER && o->event.type == FEED_OF_LEGACY_TABLE)
+			buf_puts(o->out, ",\"legacy_alter_table\":true");
 		if (o->event.omits_rows)
 			handle_omitted_rows(o, p);
 	} else if (o->event.op == FEED_COMMIT) {

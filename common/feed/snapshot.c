@@ -13,6 +13,7 @@
 static const char steps_sql[] =
     "WITH objects AS MATERIALIZED (SELECT rowid AS position, type, name, sql FROM main.sqlite_schema"
     "  WHERE sql NOT NULL AND tbl_name NOT LIKE 'sqlite!_%' ESCAPE '!' AND tbl_name NOT LIKE '!_grizzly!_%' ESCAPE '!'"
+    "    AND name NOT LIKE '!_grizzly!_%' ESCAPE '!'"
     "    AND tbl_name COLLATE NOCASE NOT IN (" SQL_SHADOW_TABLES "))"
     "SELECT sql, name, CASE type WHEN 'table' THEN 1 WHEN 'trigger' THEN 4 ELSE 2 END AS stage, position FROM objects "
     "UNION ALL SELECT NULL, name, 3, position FROM objects WHERE type = 'table' ORDER BY stage, position";

@@ -53,10 +53,14 @@ class Copy:
             assert line["request_id"] not in self.request_ids, line
             self.request_ids.add(line["request_id"])
         if line["op"] == "schema" and line["sql"].upper().split()[1] != "TRIGGER":
-            self.db.execute(line["sql"])
+            self.execute(line)
         elif "table" in line:
             self.change(line)
         self.seq, self.id = line.get("seq", self.seq), line.get("id", self.id)
+
+    def execute(self, event):
+        self.db.execute("PRAGMA legacy_alter_table = %d" % event.get("legacy_alter_table", False))
+        self.db.execute(event["sql"])
 
     def change(self, event):
         table = quote(event["table"])

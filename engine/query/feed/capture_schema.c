@@ -186,6 +186,8 @@ static void add_event(struct capture *cp, const char *sql)
 		text = d.change == FEED_CREATE ? strdup(sql) : copy_statement(sql);
 		name = sql_token_name(&d.name);
 	}
+	if (d.change == FEED_ALTER && cp->c->scope.switched[SWITCH_LEGACY_ALTER_TABLE])
+		d.type = FEED_OF_LEGACY_TABLE;
 	if (name == NULL || text == NULL)
 		capture_check(cp, SQLITE_NOMEM);
 	else if (!sql_name_is_internal(name) && capture_begin_event(cp, omitted))

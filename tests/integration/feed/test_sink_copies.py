@@ -1,4 +1,5 @@
 """A consumer's copy stays right through migrations, refusals and restores, or the consumer is told that it does not."""
+import concurrent.futures
 import itertools
 import os
 import pathlib
@@ -7,11 +8,13 @@ import shutil
 import socket
 
 from support import backups, feed, hrana
+from support.feed_by_key import RowsByKey
 from support.feed_copy import Copy
 from support.harness import scenario
 from support.keyed_copies import assert_rows_by_key, assert_topic
 from support.metrics import metrics
 from support.receivers import MockKafka, Webhook, events_of
+from support.recovery import lost_writes, recover
 
 SNAPSHOT = {"from": "snapshot"}
 CREATE = "CREATE TABLE %s(id INTEGER PRIMARY KEY, v)"
@@ -19,6 +22,7 @@ FILL = ("INSERT INTO %s(v) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i +
         "SELECT hex(randomblob(%d)) FROM n")
 COPY = "INSERT INTO %s SELECT id, v || '+' FROM %s ORDER BY id LIMIT -1 OFFSET 1"  # loses a row
 RENAME = "ALTER TABLE %s RENAME TO %s"
+BUILDING = "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'"
 MIGRATIONS = (
     [CREATE % "new_t", COPY % ("new_t", "t"), "DROP TABLE T", RENAME % ('main."NEW_T"', "`t`")],
     [RENAME % ("t", "old"), CREATE % "t", COPY % ("t", "old"), "DROP TABLE old"],
@@ -27,6 +31,10 @@ MIGRATIONS = (
     [RENAME % ("t", "x"), RENAME % ("u", "t"), RENAME % ("x", "u")],
     [RENAME % ("t", "x"), "UPDATE x SET v = v || '!'", RENAME % ("x", "t")],
     ["CREATE TEMP TABLE t(v); " + RENAME % ("t", "u") + "; DROP TABLE u"],
+    ["CREATE VIEW w AS SELECT v FROM t", CREATE % "new_t", COPY % ("new_t", "t"), "DROP TABLE t",
+     "PRAGMA legacy_alter_table = ON; " + RENAME % ("new_t", "t"), "DROP VIEW w"],
+    [RENAME % ("t", "private"), "CREATE VIEW t AS SELECT id FROM private", "UPDATE private SET v = v || '?'",
+     "DROP VIEW t", RENAME % ("private", "t")],
 )
 
 
@@ -103,11 +111,11 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
     stream = hrana.open_stream(c).run("BEGIN")
     with hrana.fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
         stream.run("DROP TABLE t")
-    stream.run("DELETE FROM child", "DROP TABLE t", "DROP TABLE child", CREATE % "t", FILL % ("t", 8, 2), "COMMIT")
+    stream.run("DELETE FROM child", "DROP TABLE t", "DROP TABLE child", CREATE % "t", FILL % ("t", 12, 2), "COMMIT")
     for sqls in [[";".join(sqls)] for sqls in MIGRATIONS] + list(MIGRATIONS):
         lsn = max(c.ok(sql)["lsn"] for sql in sqls)
         lines = feed.events(c.client(c.replicas()[0]), after="oldest", tables="t", min_lsn=lsn)
-        assert copy_of(lines) == rows(c) != [] and copy_of(lines, "u") == [], sqls
+        assert copy_of(lines) == RowsByKey(lines).rows("t") == rows(c) != [] and copy_of(lines, "u") == [], sqls
     for i in range(0, len(lines), 17):
         assert feed.events(c.client(), after=lines[i]["id"], tables="t") == lines[i + 1:]
     unfiltered = Copy()
@@ -115,7 +123,7 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
         unfiltered.apply(line)
     unfiltered.compare(c.client())
     wait_caught_up(c)
-    assert copy_of(events_of(hook.batches)) == rows(c)
+    assert copy_of(events_of(hook.batches)) == RowsByKey(events_of(hook.batches)).rows("t") == rows(c)
     assert [topic_of(kafka, name) for name in ("t", "u", "new_t")] == [(rows(c), False), (rows(c, "u"), False),
                                                                        ([], False)]
     c.ok("ALTER TABLE t RENAME COLUMN id TO t_id; DELETE FROM t WHERE t_id = (SELECT min(t_id) FROM t)")
@@ -168,6 +176,45 @@ def kafka_is_gone_if_the_rows_of_a_changed_key_do_not_fit(ctx):
     expected = [("gone", False), ("ok", True), ("ok", True)]
     c.wait(lambda: [(s["state"], s["lag_events"] == 0) for s in show(c)] == expected, 60, "only one sink to stop")
     assert "changes the key of a table" in show(c)[0]["error"]
+
+
+@scenario(start=False, timeout_s=120)
+def schema_lines_can_be_executed_on_a_copy(ctx):
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 300, 2))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        index = pool.submit(c.ok, "CREATE INDEX i ON t(v) WHERE length(hex(zeroblob(400000 + id))) > 0")
+
+        def snapshot_with_unfinished_index():
+            was_building = c.query(BUILDING).rows
+            lines = feed.changes(c.client(), snapshot=1)
+            assert not index.done(), "the index was not built online"
+            return was_building and c.query(BUILDING).rows and lines
+        lines = c.wait(snapshot_with_unfinished_index, 30, "a snapshot during the build", interval_s=0.01)
+        index.result()
+    c.ok("DROP INDEX i")
+    c.ok(";".join(MIGRATIONS[6]))
+    c.wait(lambda: c.ok("ALTER TABLE t DROP COLUMN v"), 30, "the index to be removed")
+    lines += feed.events(c.client(), after=lines[-1]["id"])
+    assert [line["sql"] for line in lines if "legacy_alter_table" in line] == [RENAME % ("new_t", "t")]
+    copy = Copy()
+    for line in lines:
+        copy.apply(line)
+    copy.compare(c.client())
+
+
+@scenario(start=False, timeout_s=120)
+def kafka_gets_a_new_copy_after_a_recovery(ctx):
+    kafka = MockKafka(ctx)
+    c = start(ctx, [dict(SNAPSHOT, name="kafka", url="kafka://%s/db" % kafka.address)], replicas=2)
+    wait_caught_up(c)
+    with lost_writes(c):
+        c.ok(";".join([*MIGRATIONS[0], FILL % ("t", 5, 2)]))
+        wait_caught_up(c)
+    recover(c)
+    c.wait(lambda: c.ok(FILL % ("t", 2, 2), request_id="new"), 30, "a write")
+    wait_caught_up(c)
+    assert topic_of(kafka) == (rows(c), True)
 
 
 @scenario(start=False, timeout_s=120)
