@@ -9,6 +9,7 @@ The seed determines the actions and the writes, but not the timing.
 Exit codes: 0 passed, 1 failed, 3 only deadlines were missed.
 """
 import argparse
+import concurrent.futures
 import contextlib
 import itertools
 import os
@@ -28,9 +29,10 @@ import lifecycle_group  # noqa: E402
 import transactions  # noqa: E402
 from breaker import Breaker  # noqa: E402
 from findings import Findings, command_line  # noqa: E402
+from lifecycle_consumers import Consumer  # noqa: E402
 from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
 from schedule import Fault  # noqa: E402
-from support import tokens  # noqa: E402
+from support import feed, recovery, tokens  # noqa: E402
 from support.buckets import await_backup  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -79,6 +81,62 @@ def migration(life):
     life.check()
     past = life.query(life.client("read"), [other], as_of=before.lsn)
     life.expect_now("as_of", past, {other: before.contents[other]})
+
+
+def rebuild_under_a_view(life):
+    table = life.dice.choice(TABLES)
+    life.write("CREATE VIEW w AS SELECT v FROM " + table, role="admin")
+    life.write("PRAGMA legacy_alter_table = ON", "CREATE TABLE new_%s(%s)" % (table, COLUMNS[table]),
+               "INSERT INTO new_{0} SELECT * FROM {0}".format(table), "DROP TABLE " + table,
+               "ALTER TABLE new_{0} RENAME TO {0}".format(table), "PRAGMA legacy_alter_table = OFF", role="admin")
+    life.work()
+    life.write("DROP VIEW w", role="admin")
+
+
+def hidden_column(life):
+    """A table is renamed, and a view without one of its columns takes the name."""
+    life.write("CREATE TABLE users(id INTEGER PRIMARY KEY, hash)", "INSERT INTO users VALUES (1, 'secret')",
+               role="admin")
+    life.work()
+    life.write("ALTER TABLE users RENAME TO users_private", "CREATE VIEW users AS SELECT id FROM users_private",
+               role="admin")
+    life.work()
+    lines = life.wait(lambda: feed.changes(life.client("page"), after="oldest", min_lsn=life.moments[-1].lsn), "events")
+    assert {line["table"] for line in lines if "table" in line} == {"item"}, "a role gets the rows behind a view"
+    life.write("DROP VIEW users", "DROP TABLE users_private", role="admin")
+
+
+def online_index(life):
+    """A consumer begins with a snapshot while an index is built. Its copy must allow the column to be dropped."""
+    life.write("CREATE TABLE wide(id INTEGER PRIMARY KEY, v)", "INSERT INTO wide WITH RECURSIVE n(i) AS (SELECT 1 "
+               "UNION ALL SELECT i + 1 FROM n WHERE i < 300) SELECT i, i FROM n", role="admin")
+    consumer = Consumer(TABLES)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        index = pool.submit(life.admin, "CREATE INDEX IF NOT EXISTS slow ON wide(v) "
+                                        "WHERE length(hex(zeroblob(400000 + id))) > 0")
+        life.wait(lambda: index.done() or life.c.query(
+            "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, "the build to begin")
+        life.expect("a snapshot", lambda: consumer.follow(life.client("read")))
+        index.result()
+    life.admin("DROP INDEX IF EXISTS slow")
+    life.write("ALTER TABLE wide DROP COLUMN v", "DROP TABLE wide", role="admin")
+    life.work()
+    life.expect("that consumer's copy", lambda: consumer.follow(life.client("read"), min_lsn=life.moments[-1].lsn))
+
+
+def lost_majority(life):
+    """Only a replica survives that lacks the last writes, as does the bucket. The consumers have them."""
+    number, c = life.dice.choice(list(life.clusters.items()))
+    life.expect("a restore", life.restore)
+    life.store.fail(403, kind="PUT", key=c.config["cluster"])
+    life.doubt = "writes are lost"
+    with life.forgotten_writes(), recovery.lost_writes(c):
+        life.write_only_to(number)
+        life.check_consumers()
+    life.store.heal()
+    recovery.recover(c)
+    life.rejoin(number)
+    life.work()
 
 
 def load(life):
@@ -289,11 +347,12 @@ def receiver_limits(life):
     life.receiver.refuses = None
 
 
+MIGRATIONS = migration, rebuild_under_a_view, hidden_column, online_index
 ACTIONS = {action.__name__: action for action in (
-    migration, load, failover, new_tokens, disaster, restore_drill, rolled_back_disk, copied_directory,
+    *MIGRATIONS, load, failover, lost_majority, new_tokens, disaster, restore_drill, rolled_back_disk, copied_directory,
     copy_starts_first, deleted_objects, rotated_key, replaced_key, store_outage, receiver_outage, receiver_limits)}
 GROUP_ACTIONS = {action.__name__: action for action in (
-    migration, failover, new_tokens, rotated_key, store_outage, receiver_outage, receiver_limits,
+    *MIGRATIONS, failover, lost_majority, new_tokens, rotated_key, store_outage, receiver_outage, receiver_limits,
     *lifecycle_group.ACTIONS)}
 
 

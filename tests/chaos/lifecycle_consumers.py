@@ -6,6 +6,7 @@ import time
 
 from support.client import QueryFailed
 from support.feed import Stream, changes
+from support.feed_by_key import RowsByKey
 from support.feed_copy import Copy
 from support.receivers import Webhook, events_of
 
@@ -16,27 +17,31 @@ def contents(db, tables):
 
 
 class Consumer:
-    """Keeps a copy of some tables. It drops each seq that it has seen, and starts over at a snapshot."""
+    """Keeps two copies of some tables: one in SQLite, and one that stores rows by key. It drops each seq that it has
+    seen, and starts over at a snapshot."""
 
     def __init__(self, tables):
-        self.tables, self.copy = tables, Copy()
+        self.tables, self.copy, self.by_key = tables, Copy(), RowsByKey()
 
     def apply(self, line):
+        self.by_key.apply(line)
         if line["op"] == "snapshot":
             self.copy = Copy()
         elif "seq" in line and self.copy.seq is not None and line["seq"] <= self.copy.seq:
             return
         elif line["op"] == "schema":
-            self.copy.db.execute(line["sql"])
+            self.copy.execute(line)
         elif "table" in line:
             self.copy.change(line)
         self.copy.seq, self.copy.id = line.get("seq", self.copy.seq), line.get("id", self.copy.id)
 
     def contents(self):
         try:
-            return contents(self.copy.db, self.tables)
+            rows = contents(self.copy.db, self.tables)
         except sqlite3.OperationalError as e:  # in the middle of a snapshot or a migration
             return str(e)
+        by_key = {table: self.by_key.rows(table) for table in self.tables}
+        return rows if rows == by_key else "the copy in SQLite has %r, and the one by key %r" % (rows, by_key)
 
     def follow(self, client, **options):
         """Reads /changes to its end, with a new snapshot if the position is gone."""

@@ -1,5 +1,6 @@
 """The lifecycle test of a group: partitions are added, removed, lost, rolled back and copied."""
 import contextlib
+import itertools
 import pathlib
 import re
 import shutil
@@ -7,6 +8,7 @@ import shutil
 from lifecycle_model import Life
 from support.buckets import await_backup
 from support.cluster import Ports
+from support.feed import Stream
 from support.group import address
 
 PARTITIONING = {"item": "PARTITION BY (id)", "note": "PARTITION BY (item)", "tag": "COPY TO ALL PARTITIONS"}
@@ -74,6 +76,25 @@ class GroupLife(Life):
         self.admin(sql)
         self.wait(has_ended, "the move to end")
 
+    def write_only_to(self, number):
+        ids = (n for n, in self.model.execute("SELECT id FROM item").fetchall())
+        explain = "EXPLAIN PARTITIONS SELECT * FROM item WHERE id = %d"
+        for n in itertools.islice((n for n in ids if str(number) in self.admin(explain % n)["rows"][0]), 3):
+            self.write("UPDATE item SET v = 'lost' WHERE id = %d" % n)
+
+    def rejoin(self, number):
+        c = self.clusters[number]
+        other = self.dice.choice([other for other in self.clusters.values() if other is not c])
+        sql = "ALTER PARTITION %d ADDRESS %s" % (number, address(c))
+
+        def has_rejoined():
+            answer = other.query(sql)
+            return other.ok(sql + " CONFIRM") if answer.code == "CONFLICT" else answer.must()
+        self.wait(has_rejoined, sql)
+        c.wait_all_up()
+        await_backup(c, 1)
+        restart_sink(self)
+
     def discard(self, c):
         c.stop()
         self.erase(c)
@@ -127,15 +148,7 @@ def replace(life, number):
     life.c = life.entry = life.clusters[1]
     restore_partition(life.archive, number, c, life.path("token"))
     c.start_supervisor()
-    other = life.dice.choice([other for other in life.clusters.values() if other is not c])
-    sql = "ALTER PARTITION %d ADDRESS %s" % (number, address(c))
-
-    def rejoin():
-        answer = other.query(sql)
-        return other.ok(sql + " CONFIRM") if answer.code == "CONFLICT" else answer.must()
-    life.wait(rejoin, sql)
-    await_backup(c, 1)
-    restart_sink(life)
+    life.rejoin(number)
 
 
 # -- the actions
@@ -143,7 +156,11 @@ def replace(life, number):
 def shrink_and_grow(life):
     number = life.dice.choice(list(life.clusters)[1:])
     removed = life.clusters.pop(number)
-    life.move("REMOVE PARTITION %d" % number)
+    with Stream(removed.client(), "/watch", sql="SELECT * FROM tag") as watch:
+        life.move("REMOVE PARTITION %d" % number)
+        life.wait(lambda: removed.client().request("GET", "/ready").http == 503, "the partition not to be ready")
+        *_, end = watch
+    assert end["status"] == "error", end
     life.discard(removed)
     life.check()
     life.add()

@@ -1,5 +1,6 @@
 """The cluster of the lifecycle test, its model in a plain SQLite database, and the checks that compare them."""
 import collections
+import contextlib
 import datetime
 import os
 import re
@@ -81,7 +82,7 @@ class Life:
                 "tables": ["item"], "from": "snapshot"}
         c = self.ctx.cluster(settings={"tls": {key: self.path(name) for key, name in certs.FILES.items()},
                                        "archive": self.archive.settings, "feed": {"sinks": [sink]},
-                                       "query": self.query_settings})
+                                       "query": self.query_settings, "roles": {"page": {"select": ["item", "users"]}}})
         c.tls = certs.trusting(self.certs)
         return c
 
@@ -100,7 +101,7 @@ class Life:
         os.replace(self.path("key.new"), self.path("key"))
 
     def add_tokens(self):
-        self.tokens = {role: tokens.add(self.any_cluster(), role, role) for role in ("read", "write")}
+        self.tokens = {role: tokens.add(self.any_cluster(), role, role) for role in ("read", "write", "page")}
 
     def any_cluster(self):
         return self.dice.choice(list(self.clusters.values()))
@@ -175,6 +176,21 @@ class Life:
         self.doubt = None
         self.log(committed_items=list(inserted.values()))
         self.counts["interactive transactions"] += len(inserted)
+
+    @contextlib.contextmanager
+    def forgotten_writes(self):
+        """The model loses the writes of the block."""
+        image, moments = self.model.serialize(), list(self.moments)
+        yield
+        self.model.deserialize(image)
+        self.moments = moments
+
+    def write_only_to(self, _number):
+        """Writes that change only that partition."""
+        self.work()
+
+    def rejoin(self, _number):
+        self.c.wait_all_up()
 
     # -- checks
 
@@ -251,6 +267,14 @@ class Life:
     def check_sink(self, unless=()):
         self.expect("the receiver's copy", self.receiver.contents, ["item"], unless)
 
+    def check_consumers(self, node=None):
+        reader, lsn = self.client("read", node), self.moments[-1].lsn
+        self.expect("a follower's copy", lambda: self.followers[0].follow(reader, min_lsn=lsn))
+        self.expect("a filtered follower's copy", lambda: self.followers[1].follow(reader, min_lsn=lsn, tables="item"),
+                    ["item"])
+        self.expect("the live query", lambda: {self.watched: self.live.last["rows"]}, [self.watched])
+        self.check_sink()
+
     def check(self):
         """Everything equals the model, and the cluster reports no problem."""
         def is_healthy():
@@ -260,15 +284,10 @@ class Life:
 
         node = "node%d" % self.dice.randint(1, 3)
         self.entry = self.any_cluster()
-        reader, lsn = self.client("read", node), self.moments[-1].lsn
-        self.expect_now("a query", self.query(reader))
+        self.expect_now("a query", self.query(self.client("read", node)))
         self.expect_now("a dump", self.wait(lambda: self.dump(node), "a dump"))
         self.expect_now("a backup", self.wait(self.backup, "a backup"))
-        self.expect("a follower's copy", lambda: self.followers[0].follow(reader, min_lsn=lsn))
-        self.expect("a filtered follower's copy", lambda: self.followers[1].follow(reader, min_lsn=lsn, tables="item"),
-                    ["item"])
-        self.expect("the live query", lambda: {self.watched: self.live.last["rows"]}, [self.watched])
-        self.check_sink()
+        self.check_consumers(node)
         self.wait(is_healthy, "the problems to end")
         self.expect("a restore", self.restore)
         self.check_past()
