@@ -178,11 +178,13 @@ def a_master_of_the_last_release_sends_the_new_copy_too(ctx):
     set_sinks(c, [])
     recover(c)
     insert(c, 11)
+    c.ok("CREATE TABLE a(v); PRAGMA legacy_alter_table = ON; ALTER TABLE a RENAME TO b")
     c.wait_all_up()
     c.stop()
     set_sinks(c, [sink("copy", hook)])
     c.supervisor_bin = os.path.join(old, "grizzly-supervisor")
     await_rows(c.start(), hook, [1, 11])
+    assert "ALTER TABLE a RENAME TO b" in [line.get("sql") for line in feed.events(c.client(), after="oldest")]
 
 
 @scenario(start=False, timeout_s=120, cases={"first": (1,), "second": (2,)}, long=True)

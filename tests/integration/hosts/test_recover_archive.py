@@ -1,17 +1,36 @@
 """`recover` on the last host first replays the records that the lost hosts have archived."""
+import json
 import pathlib
 import secrets
+import sys
 
 from support import network
 from support.buckets import Archive, await_backup
+from support.feed_by_key import RowsByKey
 from support.harness import scenario
 from support.host_checks import fails, succeeds
 from support.hosts import Hosts
 from support.s3_mock import S3Mock
 
+APPEND = ("import sys\nf = open(sys.argv[1], 'a', buffering=1)\n"
+          "for line in sys.stdin: f.write(line) if line.strip() else print('ok', flush=True)")
+
+
+def lines_path(ctx):
+    return ctx.directory + "/lines"
+
+
+def await_copy(c, rows):
+    def received():
+        with open(lines_path(c.ctx), "a+") as f:
+            f.seek(0)
+            return RowsByKey(json.loads(line) for line in f if line.endswith("\n")).rows("t")
+    c.wait(lambda: [n for n, in received()] == rows, 30, "the sink's copy to have %s" % rows)
+
 
 def start(ctx):
-    hosts = Hosts(ctx, settings={"lease_ms": 2000 * ctx.slow})
+    sink = {"name": "copy", "from": "snapshot", "command": [sys.executable, "-S", "-c", APPEND, lines_path(ctx)]}
+    hosts = Hosts(ctx, settings={"lease_ms": 2000 * ctx.slow, "feed": {"sinks": [sink]}})
     store = S3Mock(ctx, network.address(network.CLIENTS))
     key = pathlib.Path(ctx.directory, "archive.key")
     key.touch(0o600)
@@ -21,6 +40,7 @@ def start(ctx):
         host.variables.update(archive.variables())
     master = hosts.start().master()
     await_backup(master, 1)
+    master.ok("START FEED")
     master.ok("CREATE TABLE t(n)")
     insert(master, 1)
     master.wait_converged()
@@ -44,6 +64,7 @@ def check_recovered(last, archive, rows):
     last.wait_writable()
     insert(last, 9)
     assert [n for n, in last.query("SELECT n FROM t ORDER BY n").rows] == archive.rows() == rows + [9]
+    await_copy(last, rows + [9])
 
 
 def files_of(directory):
@@ -63,6 +84,7 @@ def a_replica_catches_up_from_a_bucket_that_is(ctx, failing):
     last = hosts.others(master)[0]
     hosts.isolate(last)
     lsns = {n: insert(master, n) for n in (2, 3, 4)}
+    await_copy(master, [1, 2, 3, 4])
     lose_all_but(hosts, last)
     middle, = store.names("/log/%020d-" % lsns[3])
 
