@@ -8,9 +8,10 @@
 /* In these texts an apostrophe stands for a quotation mark. */
 #define BEAR(op, seq) "{'op':'" op "','seq':" #seq ",'id':'" #seq "-5be0c11d','lsn':78,'table':'bear',"
 #define COMMIT(time)  "{'op':'commit','seq':9,'id':'9-5be0c11d','lsn':78,'time':'1970-01-01T00:00:" time "Z'}\n"
-#define SOURCE(ts_ms, table, seq)                                                                                      \
+#define SOURCE_WITH_ID(ts_ms, table, seq, id)                                                                          \
 	",'ts_ms':" #ts_ms ",'source':{'connector':'grizzly','ts_ms':" #ts_ms ",'db':'db','table':" table              \
-	",'lsn':78,'seq':" #seq "}}\n"
+	",'lsn':78,'seq':" #seq ",'id':" id "}}\n"
+#define SOURCE(ts_ms, table, seq) SOURCE_WITH_ID(ts_ms, table, seq, "'" #seq "-5be0c11d'")
 
 static struct buf quoted(const char *text)
 {
@@ -76,7 +77,7 @@ UNIT_TEST(the_rows_of_a_renamed_table_are_marked)
 {
 	expect(BEAR("insert", 1) "'renamed':true,'key':['id'],'new':{'id':1}}\n",
 	       "db.bear {'id':1} {'before':null,'after':{'id':1},'op':'c','ts_ms':7,'source':{'connector':'grizzly',"
-	       "'ts_ms':7,'db':'db','table':'bear','lsn':78,'seq':1,'renamed':true}}\n");
+	       "'ts_ms':7,'db':'db','table':'bear','lsn':78,'seq':1,'id':'1-5be0c11d','renamed':true}}\n");
 }
 
 UNIT_TEST(values_stay_exact)
@@ -92,10 +93,10 @@ UNIT_TEST(each_event_has_the_time_of_its_own_commit)
 	expect("{'op':'snapshot','lsn':78}\n"
 	       "{'op':'insert','lsn':78,'table':'t','key':[],'rowid':1,'new':{'a':1}}\n"
 	       "{'op':'position','seq':0,'id':'0-5be0c11d','lsn':78}\n"
-	       "{'op':'schema','seq':1,'lsn':78,'sql':'A'}\n" COMMIT("01")
-	       "{'op':'schema','seq':3,'lsn':78,'sql':'B'}\n" COMMIT("02")
-	       "{'op':'schema','seq':5,'lsn':78,'sql':'C'}\n",
-	       "db.t {'rowid':1} {'before':null,'after':{'a':1},'op':'r'" SOURCE(7, "'t'", null)
+	       "{'op':'schema','seq':1,'id':'1-5be0c11d','lsn':78,'sql':'A'}\n" COMMIT("01")
+	       "{'op':'schema','seq':3,'id':'3-5be0c11d','lsn':78,'sql':'B'}\n" COMMIT("02")
+	       "{'op':'schema','seq':5,'id':'5-5be0c11d','lsn':78,'sql':'C'}\n",
+	       "db.t {'rowid':1} {'before':null,'after':{'a':1},'op':'r'" SOURCE_WITH_ID(7, "'t'", null, "null")
 	       "db {'databaseName':'db'} {'ddl':'A'" SOURCE(1000, "null", 1)
 	       "db {'databaseName':'db'} {'ddl':'B'" SOURCE(2000, "null", 3)
 	       "db {'databaseName':'db'} {'ddl':'C'" SOURCE(7, "null", 5));
