@@ -132,10 +132,10 @@ enum db_err online_find(struct online *o, const struct cluster_config *config, c
 		if (online_look(o, &s, is_wanted(&s, only) ? em : &(struct errmsg){0}) == DB_OK)
 			o->sources[o->count++] = s;
 	}
-	if (!known)
-		return errmsg_set(em, DB_INVALID, "there is no %s; grizzly-supervisor replicas lists the nodes", only);
 	doubt_cut_off(o->sources, o->count);
 	keep_wanted(o, only);
+	if (!known)
+		return errmsg_set(em, DB_INVALID, "there is no %s; grizzly-supervisor replicas lists the nodes", only);
 	qsort(o->sources, o->count, sizeof(s), by_merit);
 	if (o->count > 0)
 		return DB_OK;
