@@ -93,6 +93,7 @@ class Run:
         self.slow = self.ctx.slow
         self.prefix = (options.path or transactions.PARALLEL).rstrip("/")  # of the driver and the proxy
         self.stopping = threading.Event()
+        self.is_writable_again = False
         self.lock = threading.Lock()
         self.processes = 0
         self.tallies = collections.Counter()
@@ -307,13 +308,14 @@ class Run:
         if self.proxies:
             self.proxies.end_faults()
         c.wait_writable(end_state.recovery_s(self.findings))
+        self.is_writable_again = True
         self.guest.remove_leftovers()
         before = [w.oks for w in workers]
         try:
             c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
                    "every client to be served again")
         finally:
-            if unserved := [w.name for w, n in zip(workers, before) if w.oks == n]:
+            if unserved := [w.name for w, n in zip(workers, before) if w.oks == n and w.is_alive()]:
                 print("\tnot served: %s; all errors: %s" % (", ".join(unserved), dict(self.errors)))
         c.wait_all_up(60)
         if self.proxies:

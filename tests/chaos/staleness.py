@@ -42,7 +42,19 @@ def describe(node, count, age_ms, read, missing):
         node, count, age_ms, read.value, read, missing)
 
 
-class Reader(workloads.Worker):
+class Probe(workloads.Worker):
+    """Ends once the cluster takes writes after the last fault, so that it does not slow down the rest of the run."""
+
+    def work(self):
+        run = self.run_state
+        while not (run.stopping.is_set() or run.is_writable_again):
+            time.sleep(self.workload.pause_s(self) * run.slow)
+            self.attempt(self.workload.make(self))
+        for node in list(self.clients):
+            self.drop(node)
+
+
+class Reader(Probe):
     """Keeps to one node, so that a request that another node holds up does not delay it. address() names that node."""
 
     def __init__(self, run, number, workload, address):
@@ -76,20 +88,21 @@ class Ticks(workloads.Workload):
     def make_workers(self, run, first_number):
         """Each host has a writer. The last reader goes to the guest while there is one."""
         numbers, writer_count = itertools.count(first_number), len(run.ctx.clusters)
-        self.writer_pause_s = WRITER_PAUSE_S * writer_count
         addresses = [lambda node=node: run.node_address(node) for node in run.nodes]
         addresses.append(lambda: run.guest.address if run.guest.is_visiting else run.node_address(run.nodes[-1]))
-        return [workloads.Worker(run, next(numbers), self) for _ in range(writer_count)] + [
+        return [Probe(run, next(numbers), self) for _ in range(writer_count)] + [
             Reader(run, next(numbers), self, address) for address in addresses]
+
+    @staticmethod
+    def pause_s(worker):
+        return READER_PAUSE_S if isinstance(worker, Reader) else WRITER_PAUSE_S * len(worker.run_state.ctx.clusters)
 
     def make(self, worker):
         def counter(_, json):
             return json["rows"][0][0]
 
         if not isinstance(worker, Reader):
-            time.sleep(self.writer_pause_s * worker.run_state.slow)
             return workloads.Request("tick", None, None, {"sql": "UPDATE tick SET n = n + 1 RETURNING n"}, counter)
-        time.sleep(READER_PAUSE_S * worker.run_state.slow)
         max_lag_ms = worker.dice.choice(MAX_LAGS_MS)
         return workloads.Request("last tick", None, max_lag_ms, {"sql": "SELECT n FROM tick", "max_lag_ms": max_lag_ms},
                                  counter, "stale")
