@@ -10,8 +10,8 @@ import time
 
 import evidence
 from support.cluster import NOT_YET
-from workloads import WRITES
 
+WRITES = ("tick", "write", "append", "insert", "large")  # Others may change nothing, and then need no quorum.
 LIMIT_S = 15
 INTERVAL_S = 0.25
 SILENCE_S = 3  # A supervisor that was not heard for so long may have reported a problem meanwhile.

@@ -23,8 +23,8 @@ class Outages(unittest.TestCase):
         made.add(10, "tick", "fail")
         self.assertEqual([(2, 7), (10, 11)], stalls.outages(made.ops))
 
-    def test_a_read_does_not(self):
-        made = Made().add(0, "tick", "fail").add(2, "last tick").add(4, "tick", "fail")
+    def test_a_read_or_a_write_that_may_change_nothing_does_not(self):
+        made = Made().add(0, "tick", "fail").add(2, "last tick").add(2, "transfer", v=0).add(4, "tick", "fail")
         self.assertEqual([(0, 5)], stalls.outages(made.ops))
 
     def test_one_client_that_waits_is_none(self):
