@@ -1,9 +1,8 @@
 /*
  * capture_keys.c - stores the rows whose key an ALTER TABLE changes, behind its schema event (see capture_priv.h).
  *
- * Kafka knows a row by the names and the values of its key, and executes no DDL. The rows are stored whether or not a
- * sink is listed, because one may read them later. They must not make a migration fail: if they do not fit, the entry
- * says that it omits them (event.h).
+ * Kafka knows a row by the names and the values of its key, and executes no DDL. The rows must not make a migration
+ * fail: if they do not fit, the entry says that it omits them (event.h).
  */
 #include "engine/query/feed/capture_priv.h"
 

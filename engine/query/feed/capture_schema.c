@@ -26,7 +26,8 @@ static int64_t first_number(struct capture *cp, struct sql_cursor q)
  * They must not make a migration fail. If they would not fit, the schema event says that it omits rows (event.h).
  */
 
-#define REBUILD_COPIES 3 /* a rebuild repeats a table up to three times */
+#define REBUILD_COPIES    3         /* a rebuild repeats a table up to three times */
+#define UNREAD_KEYS_BYTES (1 << 20) /* of the rows of a changed key, while no Kafka sink is listed */
 
 static void remove_deletes(struct capture *cp)
 {
@@ -58,6 +59,14 @@ static uint64_t room_for_deletes(struct capture *cp, bool is_rename)
 	return MIN((half - used) / (is_rename ? 2 : 1), half / REBUILD_COPIES);
 }
 
+/* A sink that is listed later may read them, but that is no reason to delay the ALTER of a large table. */
+static uint64_t room_for_keys(struct capture *cp)
+{
+	const uint64_t room = room_for_deletes(cp, true);
+
+	return has_kafka_sink(cp) ? room : MIN(room, UNREAD_KEYS_BYTES);
+}
+
 static void begin_leaving(struct capture *cp, const char *sql)
 {
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
@@ -68,7 +77,7 @@ static void begin_leaving(struct capture *cp, const char *sql)
 
 	if (head.verb == VERB_ALTER_OTHER) {
 		saved = capture_enter(cp);
-		capture_keys_begin(cp, &head, room_for_deletes(cp, true));
+		capture_keys_begin(cp, &head, room_for_keys(cp));
 		capture_leave(cp, saved);
 	}
 	if (!is_rename && head.verb != VERB_DROP_TABLE)

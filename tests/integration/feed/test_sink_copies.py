@@ -140,7 +140,7 @@ def only_kafka_gets_the_rows_of_a_changed_key(ctx):
               "mixed": "(k PRIMARY KEY, v)", "keyless": "(k, v)"}
     for name, columns in tables.items():
         c.ok("CREATE TABLE %s%s; INSERT INTO %s(k, v) VALUES (1, 5), ('2', 6), (3, 7)" % (name, columns, name))
-    c.ok(FILL % ("t", 300, 2000))  # for several batches
+    c.ok(FILL % ("t", 200, 2000))  # for several batches
     before = feed.newest(c.client())
     sqls = ["ALTER TABLE a RENAME COLUMN k TO a_id", "ALTER TABLE a ALTER COLUMN a_id TO a_id TEXT PRIMARY KEY",
             "ALTER TABLE main.\"B\" RENAME [K] TO K", "ALTER TABLE mixed ALTER COLUMN k TO k TEXT PRIMARY KEY",
@@ -160,7 +160,7 @@ def only_kafka_gets_the_rows_of_a_changed_key(ctx):
     assert events_of(hook.batches) == feed.events(c.client(), after="oldest")
     for name in *tables, "t", "u":
         assert_topic(c, kafka, name)
-    assert sum(value is None for _, _, value in kafka.read("db.t")) == 309 + 304
+    assert sum(value is None for _, _, value in kafka.read("db.t")) == 209 + 204
 
 
 @scenario(start=False, timeout_s=120)
@@ -176,6 +176,25 @@ def kafka_is_gone_if_the_rows_of_a_changed_key_do_not_fit(ctx):
     expected = [("gone", False), ("ok", True), ("ok", True)]
     c.wait(lambda: [(s["state"], s["lag_events"] == 0) for s in show(c)] == expected, 60, "only one sink to stop")
     assert "changes the key of a table" in show(c)[0]["error"]
+
+
+@scenario(start=False, timeout_s=120)
+def a_large_tables_changed_key_is_stored_only_while_kafka_is_listed(ctx):
+    kafka = MockKafka(ctx)
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 300, 2000))
+    c.ok("ALTER TABLE t RENAME id TO t_id")
+    assert c.query("SELECT length(data) FROM _grizzly_changes ORDER BY seq DESC LIMIT 1 OFFSET 1").rows[0][0] < 1000
+    url = "kafka://%s/" % kafka.address
+    reload(c, dict(SNAPSHOT, name="copy", url=url + "db"), {"name": "events", "url": url + "events"})
+
+    def await_sinks():
+        c.wait(lambda: [(s["state"], s["lag_events"] == 0) for s in show(c)] == [("ok", True), ("gone", False)], 60,
+               "only the sink that began before the ALTER to stop")
+    await_sinks()
+    c.ok("ALTER TABLE t RENAME t_id TO id")
+    await_sinks()
+    assert sum(value is None for _, _, value in kafka.read("db.t")) == 309
 
 
 @scenario(start=False, timeout_s=120)
