@@ -423,7 +423,8 @@ static bool check_ids_before(struct rewrite *r)
 	r->error->code = QUERY_OK;
 	if (!sql_table_exists(r->conn->db, "main", "_grizzly_merge"))
 		return true;
-	if (r->form.conflict == WRITE_OR_REPLACE || schema_has(r->conn, r->error, MAY_DELETE_SQL, r->name))
+	if ((r->form.conflict == WRITE_OR_REPLACE || schema_has(r->conn, r->error, MAY_DELETE_SQL, r->name)) &&
+	    schema_has(r->conn, r->error, "SELECT 1 FROM main._grizzly_feed WHERE state = 'group'"))
 		return rewrite_check_ids(r);
 	return r->error->code == QUERY_OK;
 }

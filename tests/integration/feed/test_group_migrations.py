@@ -71,6 +71,20 @@ def an_id_is_deleted_before_another_partition_inserts_it(ctx):
     compare(g)
 
 
+@scenario(start=False, timeout_s=120)
+def replace_may_swap_ids_between_partitions_unless_the_feed_is_on(ctx):
+    g = Group(ctx, 2)
+    g.ok("START FEED ON ALL PARTITIONS")
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, c INT UNIQUE ON CONFLICT REPLACE); ALTER TABLE t PARTITION BY (c)")
+    a, b = (g.keys_of(p, "t", "c")[0] for p in (1, 2))
+    g.ok("CREATE TABLE s(id, c); INSERT INTO s VALUES (7, %d), (8, %d); INSERT INTO t SELECT * FROM s" % (a, b))
+    swap = "INSERT INTO t SELECT 15 - id, c FROM s"
+    assert "two rows would have the id" in g.query(swap).message
+    g.ok("STOP FEED")
+    g.ok(swap)
+    assert g.query("SELECT * FROM t ORDER BY id").rows == [[7, b], [8, a]]
+
+
 @scenario(start=False, timeout_s=120, long=True)
 def the_order_holds_over_many_passes_of_the_merge(ctx):
     g = prepare(Group(ctx, 2), 3000, 500)
