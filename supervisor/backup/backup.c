@@ -101,7 +101,8 @@ static enum db_err fetch_from(struct copy *o, const struct online *nodes, const 
 	if (err == DB_OK)
 		progress_show(o->progress, o->info.size_bytes, o->info.size_bytes, true);
 	progress_end(o->progress);
-	if (err == DB_OK && (nodes->acknowledged_lsn == 0 || o->info.pos.lsn < nodes->acknowledged_lsn))
+	/* With "async", a deposed master can have higher LSNs than its successor, so the terms count first. */
+	if (err == DB_OK && (nodes->acknowledged.lsn == 0 || wal_pos_cmp(o->info.pos, nodes->acknowledged) < 0))
 		fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n",
 			s->id);
 	return err;

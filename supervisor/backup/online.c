@@ -41,9 +41,8 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->partition = (unsigned)json_get_int(json, "partition");
 		s->needs_cuts = json_get_bool(json, "needs_cuts");
 		s->replica = strcmp(role, "replica") == 0;
-		s->whole =
-		    strcmp(state, "up") == 0 && json_get_int(json, "lag_ms") == 0 &&
-		    (s->replica || json_get(json, "lease_left_ms") == NULL || json_get_int(json, "lease_left_ms") > 0);
+		s->whole = strcmp(state, "up") == 0 && (s->replica || json_get(json, "lease_left_ms") == NULL ||
+							json_get_int(json, "lease_left_ms") > 0);
 		s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
 		s->first_lsn = (uint64_t)json_get_int(json, "first_lsn");
 		s->term_start_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "term_start_lsn");
@@ -61,8 +60,8 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 	return err == DB_OK ? DB_OK : DB_UNAVAILABLE;
 }
 
-/* Replicas with every record come first, then the master, then lagging replicas; among equals one on this host, if it
- * has every record, else the more advanced one. */
+/* Replicas that are up come first, then the master, then lagging replicas; among equals one on this host, if it is up,
+ * else the more advanced one. */
 static int by_merit(const void *a, const void *b)
 {
 	const struct online_source *x = a, *y = b;
@@ -97,7 +96,7 @@ static void keep_wanted(struct online *o, const char *only)
 
 	for (unsigned i = 0; i < o->count; i++) {
 		if (o->sources[i].whole && !o->sources[i].replica)
-			o->acknowledged_lsn = o->sources[i].committed_lsn;
+			o->acknowledged = (struct wal_pos){o->sources[i].term, o->sources[i].committed_lsn};
 		if (is_wanted(&o->sources[i], only))
 			o->sources[kept++] = o->sources[i];
 	}
@@ -148,7 +147,7 @@ void online_await_writes(const struct online *o, struct online_source s)
 {
 	const uint64_t deadline_ms = clock_mono_ms() + CATCH_UP_MS;
 
-	while (s.committed_lsn < o->acknowledged_lsn && clock_mono_ms() < deadline_ms) {
+	while (s.committed_lsn < o->acknowledged.lsn && clock_mono_ms() < deadline_ms) {
 		poll(NULL, 0, CATCH_UP_POLL_MS);
 		if (online_look(o, &s, &(struct errmsg){0}) != DB_OK)
 			return;

@@ -26,7 +26,7 @@ struct online_source {
 	bool replica;
 	bool needs_cuts;    /* another partition runs release 0.3.0 */
 	unsigned partition; /* 0: the cluster has no catalog of partitions */
-	bool whole;         /* the master with its lease, or a replica without lag */
+	bool whole;         /* the master with its lease, or a replica that is up */
 	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
 	bool has_archive;
 	char archive_error[ERRMSG_TEXT_MAX];
@@ -39,7 +39,7 @@ struct online {
 	struct client_tls tls; /* borrows from the settings */
 	struct online_source sources[CONFIG_NODES_MAX];
 	unsigned count;
-	uint64_t acknowledged_lsn; /* the master's committed LSN in online_find(); 0: no master is known */
+	struct wal_pos acknowledged; /* the master's last commit in online_find(); LSN 0: no master is known */
 };
 
 /* Collects the nodes that respond, or only the one with that id, with the best source of a backup first. DB_INVALID:
@@ -47,7 +47,7 @@ struct online {
 enum db_err online_find(struct online *o, const struct cluster_config *config, const char *only, struct errmsg *em);
 /* Updates s from the node's /status. DB_UNAVAILABLE. */
 enum db_err online_look(const struct online *o, struct online_source *s, struct errmsg *em);
-/* Gives a replica that is a moment behind the time to reach o->acknowledged_lsn. */
+/* Gives a replica that is a moment behind the time to reach o->acknowledged. */
 void online_await_writes(const struct online *o, struct online_source s);
 void online_fini(struct online *o);
 

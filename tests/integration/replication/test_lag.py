@@ -106,6 +106,35 @@ def a_replica_of_a_deposed_master_serves_no_old_rows_and_their_backups_warn(ctx)
     assert hosts[4].query("SELECT v FROM t", max_lag_ms=100, **options).rows == [[2]]
 
 
+@scenario(start=False, timeout_s=120, long=True)
+def the_backup_of_a_deposed_async_master_warns_despite_its_higher_lsn(ctx):
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000}).start()
+    hosts.move_master(hosts[1])
+    hosts[1].ok("CREATE TABLE t(v)")
+    hosts.wait_all_up()
+    for port in [PORT + offset + n for offset in (300, 200, 100) for n in range(4)]:  # all but the HTTP ports
+        hosts.net.cut([1], [2, 3], port=port)
+    for _ in range(10):
+        hosts[1].ok("INSERT INTO t VALUES (1)")
+    master = hosts.master(among=[hosts[2], hosts[3]])
+    master.ok("INSERT INTO t VALUES (2)")
+    assert MAY_LACK in back_up(master, os.path.join(ctx.directory, "old.db"), "--node", "node1").stderr
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_distant_standby_is_up_and_the_source_of_its_own_backups(ctx):
+    hosts = Hosts(ctx, 2).start(1)
+    standby = add_readonly(hosts, hosts[2])
+    hosts.set_distance(hosts[2], 300)
+    hosts[1].ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
+    hosts.wait(lambda: hosts[2].node_status(standby)["lag_ms"] >= 300, 20, "the round trip to show")
+    hosts.wait_all_up()
+    path = os.path.join(ctx.directory, "backup.db")
+    done = back_up(hosts[2], path)
+    assert "from host " + hosts[2].address in done.stdout and done.stderr == "", done
+    assert look_into(path, "SELECT v FROM t") == [(1,)]
+
+
 @scenario(start=False)
 def without_a_quorum_after_a_crash_a_checkpoint_is_not_current(ctx):
     c = ctx.cluster(settings={"durability": "all"})
