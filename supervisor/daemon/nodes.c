@@ -21,6 +21,7 @@
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/far_link.h"
 #include "supervisor/net/mailbox.h"
+#include "supervisor/net/peers.h"
 #include "supervisor/process/hang_probe.h"
 #include "supervisor/process/loop_event.h"
 
@@ -190,11 +191,37 @@ static void remove_link_files(unsigned node)
 	globfree(&found);
 }
 
-/* An edit of durability or lease_ms must not reach single nodes by a crash. With several hosts, no restart changes them. */
+/* Whether the durability and lease_ms of this host's files are in force on another host. */
+static bool files_agree_with_a_host(const struct supervisor_env *env)
+{
+	const struct members *members = cluster_members(env->cluster);
+	char differences[CLUSTER_TEXT_MAX];
+	struct cluster_config files;
+	bool agree = false;
+
+	if (config_load(&files, DATADIR_CONFIG, NULL) != DB_OK)
+		return false; /* the node will say why */
+	for (unsigned n = 0; n < MEMBERS_MAX && !agree; n++) {
+		const struct json *agreed = peers_view(env->peers, members->entries[n].host).agreed;
+		struct json *theirs;
+
+		if (!members_present(members->entries[n].state) || agreed == NULL)
+			continue;
+		theirs = config_take_quorum_settings(json_copy(agreed));
+		config_compare_agreed(&files, theirs, differences, sizeof(differences));
+		agree = theirs != NULL && differences[0] == '\0';
+		json_free(theirs);
+	}
+	return agree;
+}
+
+/* An edit of durability or lease_ms must not reach single nodes by a crash. With several hosts, a restart only corrects
+ * them: this supervisor may have started with wrong ones, and `restart all` replaces it last. */
 static enum db_err launch_with_settings(struct managed *m, struct launch launch, struct errmsg *em)
 {
 	const struct supervisor_env *env = m->owner->env;
-	const bool uses_file = m->restart_was_asked && !members_name_hosts(cluster_members(env->cluster));
+	const bool uses_file = m->restart_was_asked &&
+			       (!members_name_hosts(cluster_members(env->cluster)) || files_agree_with_a_host(env));
 	struct json *agreed = config_take_quorum_settings(config_agreed(&env->config));
 	struct buf variable = {0};
 	enum db_err err;

@@ -5,7 +5,7 @@ import re
 import signal
 
 from support.harness import scenario
-from support.host_checks import fails, succeeds
+from support.host_checks import await_warning, fails, succeeds
 from support.hosts import Hosts
 
 
@@ -33,6 +33,21 @@ def a_changed_lease_is_refused_by_restart_and_ignored_after_a_crash(ctx):
     hosts.wait(lambda: hosts[2].node_status("node2")["lease_left_ms"] > 500, 20, "node2 to keep the long lease")
     set_lease(hosts[2], 3000)
     succeeds(hosts[2].command("restart", "node2"))
+
+
+@scenario(start=False)
+def restart_corrects_the_nodes_of_a_supervisor_that_started_with_a_wrong_lease(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 3000}).start()
+    hosts.move_master(hosts[1])
+    set_lease(hosts[2], 500)
+    hosts[2].supervisor.kill()
+    hosts[2].supervisor.wait()
+    hosts[2].start_supervisor()
+    await_warning(hosts[2], "has other settings")
+    hosts.wait_all_up()
+    set_lease(hosts[2], 3000)
+    succeeds(hosts[2].command("restart", "all"))
+    hosts.wait(lambda: hosts[2].node_status("node2")["lease_left_ms"] > 500, 20, "node2 to keep the long lease")
 
 
 @scenario(start=False, timeout_s=120, long=True)
