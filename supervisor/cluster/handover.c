@@ -88,6 +88,15 @@ void handover_fill_ask(const struct cluster *c, unsigned n, struct wire_ask *ask
 
 /* ---- handing over */
 
+/* Whether the successor has the blocked record, for which n would still have no space. */
+static bool would_stay_blocked(const struct cluster *c, unsigned successor, unsigned n)
+{
+	const struct wal_pos record = {c->term, c->handover.next_lsn};
+
+	return c->handover.blocked && n != c->master && c->members[n].status.lacks_space &&
+	       wal_pos_cmp(c->members[successor].status.last, record) >= 0;
+}
+
 /* stuck: the master's last records will not reach the successor, so it needs the promises of the other nodes. */
 static bool could_succeed(const struct cluster *c, unsigned successor, bool stuck, uint64_t now_ms)
 {
@@ -101,7 +110,7 @@ static bool could_succeed(const struct cluster *c, unsigned successor, bool stuc
 	for (n = 0; n < c->count; n++) {
 		if (!can_acknowledge(c, n, now_ms))
 			continue;
-		able |= 1u << n;
+		able |= (uint32_t)!would_stay_blocked(c, successor, n) << n;
 		promises |= (uint32_t)(!stuck || wal_pos_cmp(c->members[n].status.last, m->status.last) <= 0) << n;
 	}
 	return quorum_acknowledges(c, able) && quorum_elects(c, promises);

@@ -44,7 +44,8 @@ static bool is_beyond(const struct stall_position *a, const struct stall_positio
 	return false;
 }
 
-/* Returns the master's first uncommitted record; LSN 0: there is none. */
+/* Returns the master's first uncommitted record; LSN 0: there is none. A new master commits nothing before the record
+ * that begins its term, which is its last one. */
 static struct wal_pos find_record(const struct cluster *c, uint64_t now_ms)
 {
 	const struct wire_node_status *s;
@@ -52,6 +53,8 @@ static struct wal_pos find_record(const struct cluster *c, uint64_t now_ms)
 	if (!handover_has_master(c, now_ms))
 		return (struct wal_pos){0};
 	s = &c->members[c->master].status;
+	if (s->committed_lsn == 0)
+		return (struct wal_pos){c->term, s->last.lsn};
 	return s->last.lsn > s->committed_lsn ? (struct wal_pos){c->term, s->committed_lsn + 1} : (struct wal_pos){0};
 }
 

@@ -184,14 +184,15 @@ static void begin_drain(struct cluster *c, unsigned target, uint64_t now_ms)
 	member_ask_now(&c->members[target], now_ms);
 }
 
-/* A master that is unfit, or stops, cannot wait for long. `status` then reports the gap. */
+/* A master that is unfit, or stops, cannot wait for long. `status` then reports the gap. A switchover for another cause
+ * gives way, because handover.c replaces no master while one runs. */
 static void await_archive(struct cluster *c, unsigned target, uint64_t now_ms)
 {
 	const bool must_go = c->switchover.cause == SWITCHOVER_FOR_UNFIT || c->switchover.cause == SWITCHOVER_FOR_STOP;
+	const bool can_wait = !must_go && member_fit(c, &c->members[c->master]);
 	char why[CLUSTER_TEXT_MAX];
 
-	if (!must_go)
-		c->switchover.deadline_ms = c->switchover.begun_ms + CLUSTER_ARCHIVE_MS;
+	c->switchover.deadline_ms = c->switchover.begun_ms + (can_wait ? CLUSTER_ARCHIVE_MS : CLUSTER_CHOOSE_MS);
 	if (now_ms < c->switchover.deadline_ms)
 		return;
 	if (must_go) {

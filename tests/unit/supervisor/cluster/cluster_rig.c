@@ -358,6 +358,10 @@ bool rig_answer(struct rig *r, unsigned index)
 	s.stuck_ms = n->stuck_ms;
 	s.low_space = n->low_space;
 	s.received_bytes = n->received_bytes;
+	s.starved = s.lacks_space = n->lacks_space;
+	snprintf(s.unfit, sizeof(s.unfit), "%s", n->unfit != NULL ? n->unfit : "");
+	s.first_lsn = n->first_lsn;
+	s.archive.archived_lsn = n->archived_lsn;
 	s.members = n->committed;
 	rig_step(r, &ev);
 	return true;

@@ -31,6 +31,9 @@ struct rig_node {
 	uint64_t stuck_ms;
 	bool low_space;
 	uint64_t received_bytes;
+	bool lacks_space;
+	const char *unfit; /* NULL: it is fit */
+	uint64_t first_lsn, archived_lsn;
 	/* the request under way */
 	enum wire_type asked;
 	uint64_t asked_term;

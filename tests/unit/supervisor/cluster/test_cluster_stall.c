@@ -112,6 +112,66 @@ UNIT_TEST(lost_acknowledgements_are_a_stall_although_later_records_arrive)
 	rig_fini(&r);
 }
 
+UNIT_TEST(a_voter_that_catches_up_with_a_new_master_is_progress)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	r.nodes[1].last.term = r.nodes[2].last.term = r.nodes[0].last.term - 1;
+	rig_run(&r, 200);
+	r.nodes[0].last.lsn += 1000;
+	r.nodes[0].committed_lsn = 0;
+	for (int second = 0; second < 12; second++) {
+		r.nodes[1].last.lsn++;
+		rig_run(&r, 1000);
+	}
+	CU_ASSERT_FALSE(is_stalled(&r));
+	rig_run(&r, 10000);
+	CU_ASSERT(is_stalled(&r));
+	rig_fini(&r);
+}
+
+/* With durability "all", node 1 would be elected with the record, and could then not even serve reads. */
+UNIT_TEST(a_master_stays_if_its_successor_would_wait_for_the_same_space)
+{
+	struct rig r;
+
+	rig_init(&r, 3);
+	r.opt.all = true;
+	r.opt.ack_nodes = 3;
+	rig_new_core(&r);
+	rig_begin(&r, true);
+	rig_run(&r, 1000);
+	r.nodes[0].last.lsn++;
+	r.nodes[1].last = r.nodes[0].last;
+	r.nodes[2].lacks_space = true;
+	rig_run(&r, 3500);
+	r.nodes[0].unfit = "no space";
+	rig_run(&r, 10000);
+	CU_ASSERT_EQUAL(r.failovers, 0);
+	CU_ASSERT_EQUAL(rig_master(&r), 0);
+	CU_ASSERT(is_stalled(&r));
+	rig_fini(&r);
+}
+
+UNIT_TEST(a_switchover_that_waits_for_the_archive_keeps_no_unfit_master)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	rig_write(&r, 0, 10);
+	r.nodes[0].first_lsn = r.nodes[0].archived_lsn = r.nodes[1].first_lsn = 1;
+	r.nodes[2].first_lsn = 5;
+	rig_run(&r, 500);
+	rig_switchover(&r, 2);
+	rig_run(&r, 3000);
+	CU_ASSERT(cluster_view(r.c).switching);
+	r.nodes[0].unfit = "its disk has no room for the log";
+	rig_run(&r, 3000);
+	CU_ASSERT_EQUAL(rig_master(&r), 1);
+	rig_fini(&r);
+}
+
 static void an_old_operation_beside_fresh_syncs_is_no_hang(void)
 {
 	struct rig r;
