@@ -31,12 +31,14 @@
 #define TIDY_MS        2000 /* how often to look for files that are larger than necessary */
 
 #define TRIM_MEMORY_MS 10000
+#define ARCHIVE_MS     10000 /* for how long a working archive keeps log beyond log.max_bytes */
 
 #define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
 
 struct checkpointer {
 	struct node_env *env;
 	uint64_t over_ms; /* not before this the log is looked at that could not be brought back to its bounds */
+	uint64_t archive_until_ms;   /* the end of await_archive(); 0: it does not wait */
 	uint64_t checkpoint_ms;      /* after a failed checkpoint: the time of the next attempt */
 	uint64_t reclaim_ms;         /* likewise for reclaiming its space */
 	uint64_t prepare_ms;         /* likewise for a spare segment; 0: the last attempt has succeeded */
@@ -61,6 +63,24 @@ static uint64_t spare_archive(struct checkpointer *c, uint64_t keep_lsn)
 	return archive.on ? MIN(keep_lsn, archive.archived_lsn + 1) : keep_lsn;
 }
 
+/* One large write takes the log over its limit before the archiver is due. So a master's archiver gets time for the
+ * records that are to go, unless it fails. Its cursor then keeps those that it has begun. */
+static void await_archive(struct checkpointer *c, const struct archiver_status *archive, struct retention_plan *plan)
+{
+	struct roles_view view;
+
+	if (!plan->over || !archive->on || archive->archived_lsn + 1 >= plan->keep_lsn) {
+		c->archive_until_ms = 0;
+		return;
+	}
+	archiver_hurry(c->env->archiver, plan->keep_lsn - 1);
+	if (c->archive_until_ms == 0)
+		c->archive_until_ms = clock_mono_ms() + ARCHIVE_MS;
+	roles_get_view(c->env->roles, &view);
+	if (view.role == WIRE_ROLE_MASTER && archive->error[0] == '\0' && clock_mono_ms() < c->archive_until_ms)
+		plan->keep_lsn = archive->archived_lsn + 1;
+}
+
 /* False: the log is within its bounds, or was not brought back to them a moment ago. */
 static bool decide(struct checkpointer *c, struct retention_plan *plan)
 {
@@ -76,6 +96,7 @@ static bool decide(struct checkpointer *c, struct retention_plan *plan)
 	facts.archiving = archive.on;
 	facts.archived_lsn = archive.archived_lsn;
 	retention_decide(&policy, &facts, plan);
+	await_archive(c, &archive, plan);
 	return plan->over && clock_mono_ms() >= c->over_ms;
 }
 
@@ -327,8 +348,6 @@ static void do_what_is_due(struct checkpointer *c)
 	tidy(c, plan.keep_lsn);
 	if (!over && !store_checkpoint_due(c->env->own.store))
 		return;
-	if (over && spare_archive(c, plan.keep_lsn) < plan.keep_lsn) /* Its cursor keeps a record that it has begun. */
-		archiver_hurry(c->env->archiver, plan.keep_lsn - 1);
 	if (over) {
 		roles_cut_slow(c->env->roles, plan.keep_lsn, "the log has reached log.max_bytes");
 		backups_cut(c->env->backups, plan.keep_lsn, "it needs old log, and the log has reached log.max_bytes");

@@ -1,4 +1,4 @@
-"""A master that has just got its data by a snapshot leaves no gap in the archive."""
+"""A working archive gets no gap from a master that has just received a snapshot, or from a very large write."""
 import os
 import threading
 
@@ -48,3 +48,22 @@ def a_switchover_waits_for_an_archive_that_is_behind(ctx):
     disk.off("open")
     waiting.join()
     check_archive(c, archive)
+
+
+@scenario(start=False)
+def writes_above_the_limit_of_the_log_leave_the_archive_whole(ctx):
+    archive = os.path.join(os.path.realpath(ctx.directory), "archive")
+    c = ctx.cluster(replicas=0, settings={"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 2 << 20},
+                                          "log": {"keep_bytes": 1 << 20, "max_bytes": 8 << 20},
+                                          "archive": {"dir": archive, "interval_ms": 3600000}})
+    c.start()
+    back_up(c, os.path.join(ctx.directory, "base.db"))
+    c.ok("CREATE TABLE t(v)")
+    for _ in range(3):
+        oldest_lsn = c.node_status("node1")["committed_lsn"] + 1
+        for size in [300000] * 8 + [9 << 20, 1]:
+            c.ok("INSERT INTO t VALUES (randomblob(%d))" % size)
+        c.wait(lambda: c.node_status("node1")["first_lsn"] > oldest_lsn, 20, "the log to be trimmed")
+    c.stop()
+    copy, _ = restored(c, os.path.join(ctx.directory, "base.db"), "--archive", archive, "--to-end", replicas=0)
+    assert copy.query("SELECT count(*) FROM t").rows == [[30]]
