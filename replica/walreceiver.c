@@ -13,8 +13,10 @@
 
 /* Data that is younger may count as current. The master's keep-alive is faster. */
 #define WALRECEIVER_CURRENT_MS 250u
-/* A replica that seems to have everything is up, unless that news is older. A long round trip is no fault. */
+/* A replica that seems to have everything is up, unless that news is older by so much than its round trip explains. */
 #define WALRECEIVER_UP_MS 1000u
+/* A longer wait for START is not taken for distance. */
+#define WALRECEIVER_ROUND_TRIP_MS_MAX 2000u
 /* The master's estimate of our clock falls behind with time. At this error, it gets our clock again. */
 #define WALRECEIVER_CLOCK_ERROR_MS 30u
 /* The same for a stream that is to be given up for another one: far beyond what a keep-alive may be late. */
@@ -43,6 +45,7 @@ struct walreceiver {
 	struct wire_commit unreached; /* a COMMIT with a time, whose LSN is not visible yet; current_ms 0: none */
 	uint64_t stream_ms;           /* when something of stream_id last came */
 	uint64_t now_ms;              /* of the message being handled */
+	uint64_t position_ms;         /* when POSITION was last sent */
 	uint64_t retry_ms;            /* the next time to say our position again, when nothing has come of it */
 	bool refuses;                 /* the master's next record does not fit our pages */
 	uint64_t quiet_ms;            /* no HELLO is answered before: the last snapshot came to nothing */
@@ -65,6 +68,7 @@ enum db_err walreceiver_create(struct walreceiver **out, const struct walreceive
 	w->status.promised_term = promised_term;
 	w->status.caught_up_ms = w->status.current_ms = now_ms;
 	w->status.behind = true;
+	w->status.round_trip_ms = WALRECEIVER_ROUND_TRIP_MS_MAX;
 	return DB_OK;
 }
 
@@ -121,6 +125,7 @@ static void send_position(struct walreceiver *w, const char *why)
 	position->needs_snapshot = w->status.diverged;
 	position->term_count = w->io.terms(w->io.arg, position->terms, WIRE_TERMS_MAX);
 	set_state(w, w->status.diverged ? WALRECEIVER_DIVERGED : WALRECEIVER_POSITIONED, why);
+	w->position_ms = w->now_ms;
 	w->retry_ms = w->now_ms + WALRECEIVER_RETRY_MS;
 	w->io.send(w->io.arg, &msg);
 }
@@ -261,6 +266,7 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 	w->quiet_ms = 0;
 	w->refuses = w->status.lacks_space = false;
 	w->status.piece_offset_max = 0;
+	w->status.round_trip_ms = WALRECEIVER_ROUND_TRIP_MS_MAX;
 	if (w->status.state != WALRECEIVER_REPLACED && w->status.state != WALRECEIVER_FAILED)
 		set_waiting(w, "newer term");
 	return DB_OK;
@@ -389,6 +395,7 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 		}
 	}
 	w->io.snapshot_discard(w->io.arg);
+	w->status.round_trip_ms = MIN(w->status.round_trip_ms, w->now_ms - w->position_ms);
 	set_state(w, WALRECEIVER_STREAMING, "start");
 	send_ack(w);
 }
@@ -597,7 +604,8 @@ bool walreceiver_is_up(const struct walreceiver_status *status, uint64_t now_ms)
 	const bool has_all = !status->behind && now_ms <= status->heard_ms + WALRECEIVER_CURRENT_MS;
 
 	return status->state == WALRECEIVER_STREAMING && status->caught_up &&
-	       (has_all || now_ms <= status->caught_up_ms) && age_ms(status, now_ms) < WALRECEIVER_UP_MS;
+	       (has_all || now_ms <= status->caught_up_ms) &&
+	       age_ms(status, now_ms) < WALRECEIVER_UP_MS + status->round_trip_ms;
 }
 
 uint64_t walreceiver_lag_ms(const struct walreceiver_status *status, uint64_t now_ms)

@@ -106,6 +106,7 @@ struct walreceiver_status {
 	uint64_t current_ms;   /* readers see all writes acknowledged before; until caught_up: when it was created */
 	bool caught_up;        /* such a time is known */
 	uint64_t caught_up_ms; /* when it last had everything that its master had named */
+	uint64_t round_trip_ms; /* the shortest wait for START in this term */
 	uint64_t heard_ms;     /* when its master last spoke */
 	bool behind;           /* the master has said that there is more */
 	uint64_t hello_lsn;    /* the end of the master's log when it last said HELLO; 0: it did not */

@@ -417,8 +417,10 @@ void change_on_exit(struct cluster *c, unsigned n, const struct cluster_event *e
 static bool caught_up(struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct member *m = &c->members[n];
+	const bool is_far_behind =
+	    m->status.lag_ms >= LEARNER_LAG_MS + distance_of(c, 1); /* the lag includes that trip */
 
-	if (!member_usable(m) || !m->status.ready || m->status.lag_ms >= LEARNER_LAG_MS || member_silent(c, m, now_ms))
+	if (!member_usable(m) || !m->status.ready || is_far_behind || member_silent(c, m, now_ms))
 		return false;
 	if (c->change.goal_lsn == 0)
 		c->change.goal_lsn = c->members[c->master].status.last.lsn;

@@ -547,6 +547,7 @@ struct fixture {
 	uint8_t minor; /* version of the replica */
 	uint8_t master_minor;
 	bool lacks_lease;
+	uint64_t delay_ms;        /* of each message of the master */
 	uint64_t clock_offset_ms; /* by which the replica's clock is ahead */
 	uint64_t now_ms;
 	struct wire_msg msg;
@@ -607,6 +608,7 @@ static bool step(struct fixture *f)
 {
 	if (!send_next(f, &f->msg))
 		return false;
+	f->clock_offset_ms += f->delay_ms;
 	receive(f, &f->msg);
 	walreceiver_on_drained(f->r.walreceiver);
 	deliver_replies(f);
@@ -1248,6 +1250,22 @@ UNIT_TEST(a_message_that_has_waited_does_not_make_a_replica_current)
 	deliver_replies(f);
 	run_for(f, 100);
 	CU_ASSERT_EQUAL(lag_ms(f), 0);
+	fixture_free(f);
+}
+
+UNIT_TEST(a_long_round_trip_is_part_of_the_lag_but_keeps_a_replica_up)
+{
+	struct fixture *f = fixture_create(1);
+	struct walreceiver_status status;
+
+	log_seal(&f->s.log, 1, 0, 0);
+	f->s.committed_lsn = 1;
+	f->delay_ms = 1500;
+	connect_line(f);
+	for (int i = 0; i < 3000 && !receiver_status(f).caught_up; i++)
+		step(f);
+	status = receiver_status(f);
+	CU_ASSERT(lag_ms(f) >= 1500 && walreceiver_is_up(&status, f->now_ms + f->clock_offset_ms));
 	fixture_free(f);
 }
 
