@@ -107,9 +107,9 @@ class DiskFaults(Faults):
         return library
 
 
-def start(ctx, replicas=2, settings=None):
+def start(ctx, replicas=2, settings=None, kind=Faults):
     """A cluster whose master is node1, and its faults."""
-    faults = Faults(ctx)
+    faults = kind(ctx)
     c = faults.prepare(ctx.cluster(replicas=replicas, settings=settings or PROBING))
     c.start()
     if c.master() != "node1":

@@ -9,10 +9,10 @@ from support.members import address
 from support.snapshots import SMALL_LOG, trim
 
 
-def start(ctx):
+def start(ctx, kind):
     """Returns a cluster with a trimmed log, whose archiver waits for an hour unless it is told otherwise."""
     archive = os.path.join(os.path.realpath(ctx.directory), "archive")
-    c, disk = faults.start(ctx, settings={**SMALL_LOG, "archive": {"dir": archive, "interval_ms": 3600000}})
+    c, disk = faults.start(ctx, 2, {**SMALL_LOG, "archive": {"dir": archive, "interval_ms": 3600000}}, kind)
     back_up(c, os.path.join(ctx.directory, "base.db"))
     trim(c)
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
@@ -29,7 +29,7 @@ def check_archive(c, archive):
 
 @scenario(start=False)
 def a_switchover_to_a_new_node_leaves_the_archive_whole(ctx):
-    c, _, archive = start(ctx)
+    c, _, archive = start(ctx, faults.DiskFaults)
     c.command("add-replica", address(c, 4)).check_returncode()
     c.command("switchover", "--to", "node4").check_returncode()
     check_archive(c, archive)
@@ -37,7 +37,7 @@ def a_switchover_to_a_new_node_leaves_the_archive_whole(ctx):
 
 @scenario(start=False, long=True, timeout_s=120)
 def a_switchover_waits_for_an_archive_that_is_behind(ctx):
-    c, disk, archive = start(ctx)
+    c, disk, archive = start(ctx, faults.Faults)
     disk.fail("open", archive)
     c.command("add-replica", address(c, 4)).check_returncode()
     refusal = c.command("switchover", "--to", "node4")

@@ -38,7 +38,7 @@ def add_readonly(hosts, host):
 
 @scenario(start=False, cases={"libnng": ({},), "tcp": ({"replication": {"local": "tcp"}},)})
 def a_replica_with_a_slow_disk_shares_its_syncs(ctx, settings):
-    c, disk = faults.start(ctx, settings=settings)
+    c, disk = faults.start(ctx, settings=settings, kind=faults.DiskFaults)
     disk.switch("sync", "delay 40", faults.place(c, "node3"))
     load = Load(c, writers=1, read_every=0)
     reader = c.client("node3", keep_alive=True)
@@ -49,7 +49,7 @@ def a_replica_with_a_slow_disk_shares_its_syncs(ctx, settings):
     assert disk.hits("sync") - syncs <= 12, "a backlog of %d syncs" % (disk.hits("sync") - syncs)
 
 
-@scenario()
+@scenario(tsan=True)
 def a_replica_that_was_paused_takes_no_old_message_for_news(c):
     """The reads compete with the messages that have waited in its sockets."""
     c.ok("CREATE TABLE t(v)")
