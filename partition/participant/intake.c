@@ -1,8 +1,11 @@
 /*
  * intake.c - see intake.h.
  *
- * _grizzly_intake's only row has the id of the last step, and in `filled` the catalog's version when rows last came.
- * A client's write negates it if the copies may no longer converge (engine/query/partition_rules/group_rows.c).
+ * Row 0 of _grizzly_intake has the id of the last step, and in `filled` the catalog's version when rows last came or a
+ * sweep began. A client's write negates it if the copies may no longer converge, or may have passed the sweep
+ * (engine/query/partition_rules/group_rows.c).
+ *
+ * Row 1 has the epoch of the last complete sweep. Releases up to 0.7.0 do not write it, and may have skipped theirs.
  */
 #include "partition/participant/intake.h"
 
@@ -175,9 +178,15 @@ static enum query_code apply_rows(struct intake *in)
 	struct feed_decoder d = {0};
 	struct moved_table *table = NULL;
 	enum query_code code;
-	int64_t filled = 0;
+	int64_t filled = 0, is_swept = in->tables.kind == TABLE_COPIED;
 	int rc = SQLITE_OK;
 
+	if (!is_swept && run(in, &is_swept, "SELECT 1 FROM _grizzly_intake WHERE rowid = 1 AND epoch = %lld",
+			     (long long)intake_epoch(in->catalog, in->step->router)) != QUERY_OK)
+		return in->error->code;
+	if (!is_swept)
+		return query_error_set(in->error, QUERY_GONE,
+				       "the target has yet to delete the rows of earlier attempts");
 	if (adopt_receipts(in) != QUERY_OK ||
 	    run(in, &filled, "UPDATE _grizzly_intake SET filled = iif(filled = -%lld, filled, %lld) RETURNING filled",
 		(long long)in->catalog->version, (long long)in->catalog->version) != QUERY_OK)
@@ -211,25 +220,43 @@ static int sweep_row(void *arg, struct moved_table *table, const struct query_va
 	return rc == SQLITE_OK && clock_mono_us() - in->began_us > SWEEP_US && cost_us(in) > SWEEP_US ? SQLITE_ROW : rc;
 }
 
+static enum query_code begin_pass(struct intake *in)
+{
+	return run(in, NULL, "UPDATE _grizzly_intake SET filled = %lld", (long long)in->catalog->version);
+}
+
+/* If a client's write may have put copies behind the position, this answers with that of the first table. */
+static enum query_code end_pass(struct intake *in)
+{
+	int64_t is_complete = 0;
+
+	if (run(in, &is_complete, "SELECT filled > 0 FROM _grizzly_intake WHERE rowid = 0") != QUERY_OK)
+		return in->error->code;
+	if (is_complete)
+		return run(in, NULL,
+			   "UPDATE _grizzly_intake SET filled = NULL;"
+			   "REPLACE INTO _grizzly_intake(rowid, epoch) VALUES (1, %lld)",
+			   (long long)intake_epoch(in->catalog, in->step->router));
+	buf_put_u32le(in->answer, 0);
+	return begin_pass(in);
+}
+
 static enum query_code sweep(struct intake *in)
 {
-	int64_t may_have_rows = in->step->router == in->catalog->self;
 	struct buf position = {0};
-	int rc = SQLITE_DONE;
+	int rc;
 
 	assert(in->tables.kind == TABLE_PARTITIONED); /* owns() is false for every row of a reference table. */
-	if (!may_have_rows && run(in, &may_have_rows, "SELECT 1 FROM _grizzly_intake WHERE abs(filled) = %lld",
-				  (long long)in->catalog->version) != QUERY_OK)
+	if (in->payload.left == 0 && begin_pass(in) != QUERY_OK)
 		return in->error->code;
 	buf_put(&position, in->payload.p, in->payload.left);
 	authorizer_enter(&in->c->authorizer, AUTHORIZER_TRUSTED);
-	if (may_have_rows)
-		rc = moved_tables_scan(&in->tables, &position, true, sweep_row, in);
+	rc = moved_tables_scan(&in->tables, &position, true, sweep_row, in);
 	buf_put_u32le(in->answer, in->deleted);
 	buf_put(in->answer, position.data, rc == SQLITE_ROW ? position.len : 0);
 	buf_fini(&position);
 	if (rc == SQLITE_DONE)
-		return run(in, NULL, "UPDATE _grizzly_intake SET filled = NULL");
+		return end_pass(in);
 	return rc == SQLITE_ROW ? QUERY_OK : check(in, rc);
 }
 

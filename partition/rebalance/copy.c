@@ -296,7 +296,7 @@ static enum query_code store_progress(struct mover *m, struct copy *copy)
 	    &sql,
 	    "DELETE FROM _grizzly_progress; INSERT INTO _grizzly_progress(epoch, event, receipt, scanned, position) "
 	    "VALUES (%" PRId64 ", %" PRIu64 ", %" PRId64 ", %" PRIu64 ", x'",
-	    intake_epoch(copy->catalog, copy->catalog->self), copy->event, copy->receipt, copy->scanned);
+	    copy_progress_key(copy), copy->event, copy->receipt, copy->scanned);
 	hex_put(&sql, copy->position.data, copy->position.len);
 	buf_put(&sql, "')", sizeof("')"));
 	code =
@@ -470,7 +470,7 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
 		code = group_feed_drain(m->io);
 	next->version = catalog->version + 1;
-	/* A copy under way restarts with the new version, and its targets must first delete its rows. */
+	/* A copy under way restarts with the new version. Up to release 0.7.0, only this makes its targets sweep. */
 	if (copy == NULL)
 		buf_printf(&sql, "UPDATE _grizzly_intake SET filled = %" PRIu64 " WHERE abs(filled) = %" PRIu64 ";",
 			   next->version, catalog->version);

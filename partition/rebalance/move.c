@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/feed/event.h"
 
 /* Whether buckets have yet to come to the partition. */
 static bool awaits_buckets(const struct catalog *catalog, unsigned partition)
@@ -55,12 +56,26 @@ static enum query_code sweep(struct mover *m, const struct catalog *catalog, uns
 	return code;
 }
 
+/* A target of a release up to 0.7.0 skips its sweep unless rows have come at this version, so it gets an empty slice.
+ * GONE means that it will sweep anyway. */
+static enum query_code sweep_target(struct mover *m, const struct catalog *catalog, unsigned target)
+{
+	struct buf slices[PARTITIONS_MAX + 1] = {0};
+	enum query_code code;
+
+	buf_put_blob(&slices[target], NULL, 0);
+	buf_put_u8(&slices[target], FEED_VERSION);
+	code = mover_send(m, catalog, partition_set_of(target), INTAKE_ROWS, slices);
+	buf_fini(&slices[target]);
+	return code == QUERY_OK || code == QUERY_GONE ? sweep(m, catalog, target) : code;
+}
+
 static enum query_code read_progress(struct mover *m, struct copy *copy)
 {
 	struct sql_cursor q = sql_open(
 	    m->io->conn->db, "SELECT event, receipt, scanned, position FROM _grizzly_progress WHERE epoch = ?");
 
-	sql_bind_int(&q, intake_epoch(copy->catalog, copy->catalog->self));
+	sql_bind_int(&q, copy_progress_key(copy));
 	if (sql_next(&q)) {
 		const void *position = sqlite3_column_blob(q.stmt, 3);
 
@@ -81,7 +96,7 @@ static enum query_code send_buckets(struct mover *m, struct copy *copy, struct c
 		return m->io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(copy->targets, p)) != 0;) {
 		next->partitions[p].is_moving = awaits_buckets(next, p);
-		if (copy->event == 0 && sweep(m, copy->catalog, p) != QUERY_OK)
+		if (copy->event == 0 && sweep_target(m, copy->catalog, p) != QUERY_OK)
 			return m->io->error.code;
 	}
 	log_info("partitions: sending rows to %u other partitions; %" PRIu64 " rows are scanned so far",

@@ -65,6 +65,13 @@ struct copy {
 	struct buf slices[PARTITIONS_MAX + 1];
 };
 
+/* Identifies the stored progress. That of releases up to 0.7.0 has the epoch itself, and is not continued, because the
+ * targets may have kept the rows of an earlier attempt. */
+static inline int64_t copy_progress_key(const struct copy *copy)
+{
+	return ~intake_epoch(copy->catalog, copy->catalog->self);
+}
+
 /* Starts the change feed, which the copy needs. */
 enum query_code copy_begin(struct mover *m, struct copy *copy);
 void copy_fini(struct copy *copy);

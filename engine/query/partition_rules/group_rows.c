@@ -116,6 +116,7 @@ static void refuse_change(const struct row *r, const char *column)
 			r->table->name, column, column == r->table->key ? "key" : "generated id");
 }
 
+/* Also true if the hook may have a wrong value. */
 static bool changes_primary_key(const struct row *r)
 {
 	struct row old = *r;
@@ -123,8 +124,8 @@ static bool changes_primary_key(const struct row *r)
 
 	old.is_old = true;
 	for (const struct sql_column *c = r->columns->columns; c < r->columns->columns + r->columns->count; c++)
-		if (c->key_position > 0 && get(r, c, &a) && get(&old, c, &b) &&
-		    (key_hash(&a) != key_hash(&b) ||
+		if (c->key_position > 0 &&
+		    (!get(r, c, &a) || !get(&old, c, &b) || key_hash(&a) != key_hash(&b) ||
 		     (a.type == QUERY_TEXT && b.type == QUERY_TEXT &&
 		      (a.data.len != b.data.len || memcmp(a.data.bytes, b.data.bytes, a.data.len) != 0))))
 			return true;
