@@ -6,8 +6,10 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/partition/exact_hash.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group_rows.h"
 #include "engine/rows/results.h"
 #include "engine/transaction/txn_log.h"
 #include "partition/participant/intake.h"
@@ -25,6 +27,7 @@ struct work {
 	struct step_reply reply;
 	struct buf results, answer;
 	struct partition_set participants;
+	uint64_t exact_hash;
 };
 
 /* Takes the result of a function of locks.h, which has run with a trusting authorizer. */
@@ -163,10 +166,13 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 	if (end_request(c, step, error) != QUERY_OK)
 		return error->code;
 	w->reply.copied_hash = group_end(c);
+	w->exact_hash = group_exact_hash(c);
 	if (step->kind != STEP_KIND_DECIDE)
 		return QUERY_OK;
 	if (step->has_copied_hash && step->copied_hash != w->reply.copied_hash)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", STEP_COPIES_DIFFER);
+	if (exact_hashes_differ(exact_hash_of_step(step), w->exact_hash))
+		return query_error_set(error, QUERY_FORBIDDEN, "%s", EXACT_HASH_DIFFERS);
 	guard_disarm(&c->guard);
 	return step->request_id != NULL ? keep_receipt(w, error) : QUERY_OK;
 }
@@ -315,6 +321,7 @@ static enum query_code put_reply(struct work *w, struct query_error *error)
 		reply->generation = 0;
 	reply->stamp = w->verdict.stamp;
 	reply->horizon_us = w->facts.txn.horizon_us;
+	exact_hash_put_in_reply(reply, w->exact_hash);
 	if (w->step->kind == STEP_KIND_OPEN && reply->status == STEP_STATUS_OK && w->run->changes != NULL)
 		reply->lsn = claim_last_change(w->run->changes, &w->step->claim);
 	reply->answer = w->answer.data;

@@ -13,9 +13,12 @@
 #include "common/base/log.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
+#include "engine/query/statistics/script.h"
 #include "partition/router/describe.h"
 
 #define ATTEMPTS_MAX 4 /* when the schema or the partitions change meanwhile */
+
+#define COPIED_TABLES "SELECT name FROM _grizzly_tables WHERE kind = 'copied'"
 
 /* A statement that is being executed. */
 struct change {
@@ -154,7 +157,8 @@ static enum query_code identify(struct change *c)
 	return QUERY_OK;
 }
 
-/* Gives the new cluster the schema, and the catalog in which it is not a member yet. */
+/* Gives the new cluster the schema, and the catalog in which it is not a member yet. It also gets the statistics of the
+ * reference tables, because a write to those must visit their rows in the same order everywhere. */
 static enum query_code send_schema(struct change *c, struct copy *copy)
 {
 	static const char schema[] =
@@ -174,6 +178,8 @@ static enum query_code send_schema(struct change *c, struct copy *copy)
 		code = copy_put_script(c->m, script, schema);
 	if (code == QUERY_OK && !c->is_plain)
 		code = copy_put_script(c->m, script, tables);
+	if (code == QUERY_OK && !c->is_plain)
+		code = mover_check(c->m, statistics_put_script(c->m->io->conn->db, COPIED_TABLES, script));
 	conn_rollback(c->m->io->conn);
 	if (code != QUERY_OK)
 		return code;

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/base/planted.h"
+#include "common/partition/exact_hash.h"
 
 static bool is_empty(struct partition_set s)
 {
@@ -191,6 +192,7 @@ static void note_refusal(struct txn_commit *c, unsigned partition, enum step_sta
 
 static void on_prepared(struct txn_commit *c, unsigned partition, const struct step_reply *reply)
 {
+	const uint64_t exact_hash = exact_hash_of_reply(reply);
 	struct query_error error;
 
 	if (reply->stamp > c->stamp && !PLANTED(BUG_TXN_IGNORES_STAMPS))
@@ -198,7 +200,12 @@ static void on_prepared(struct txn_commit *c, unsigned partition, const struct s
 	if (c->has_copied_hash && c->copied_hash != reply->copied_hash) {
 		query_error_set(&error, QUERY_FORBIDDEN, "%s", STEP_COPIES_DIFFER);
 		note_refusal(c, partition, STEP_STATUS_FAILED, &error);
+	} else if (exact_hashes_differ(c->exact_hash, exact_hash)) {
+		query_error_set(&error, QUERY_FORBIDDEN, "%s", EXACT_HASH_DIFFERS);
+		note_refusal(c, partition, STEP_STATUS_FAILED, &error);
 	}
+	if (exact_hash != 0)
+		c->exact_hash = exact_hash;
 	c->has_copied_hash = true;
 	c->copied_hash = reply->copied_hash;
 }

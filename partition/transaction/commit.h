@@ -43,6 +43,7 @@ struct txn_commit {
 	bool in_doubt;      /* a copy of `decide` may have run unseen */
 	bool has_copied_hash;
 	uint64_t copied_hash, stamp, horizon_us;
+	uint64_t exact_hash; /* the caller sends it with `decide` (exact_hash.h) */
 };
 
 /* Begins an attempt, whose id is above every horizon that the earlier ones have met. */

@@ -1,9 +1,11 @@
 /* transaction_steps.c - sends the steps of a group_txn, as commit.h orders them, and takes their replies. */
 #include <assert.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/partition/exact_hash.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "engine/rows/results.h"
 #include "partition/router/send.h"
@@ -193,6 +195,28 @@ static void prepare_for_deadlock(struct group_txn *t, struct step *step)
 		txn_watch_for_deadlock(t);
 }
 
+/* As send_step(), but `decide` also gets the exact hash of the prepared partitions. */
+static enum query_code send_with_hash(struct group_txn *t, struct step_sending *sending, struct step *step,
+				      struct query_error *error)
+{
+	const size_t count = step->statement_count;
+	struct step_statement *statements;
+	struct query_param hash;
+	enum query_code code;
+
+	if (step->kind != STEP_KIND_DECIDE || t->commit.exact_hash == 0 || count == 0)
+		return send_step(t, sending, step, error);
+	if ((statements = malloc((count + 1) * sizeof(*statements))) == NULL)
+		return query_error_set_memory(error);
+	step->statements = memcpy(statements, step->statements, count * sizeof(*statements));
+	statements[count] = exact_hash_statement(t->commit.exact_hash, &hash);
+	statements[count].index = statements[count - 1].index;
+	step->statement_count++;
+	code = send_step(t, sending, step, error);
+	free(statements);
+	return code;
+}
+
 static void send_next(struct group_txn *t, unsigned partition, struct step *step)
 {
 	struct step_sending sending = {.worker = t->op.call->worker, .partition = partition, .done = on_reply};
@@ -203,7 +227,7 @@ static void send_next(struct group_txn *t, unsigned partition, struct step *step
 		prepare_for_deadlock(t, step);
 		if (step->may_wait && txn_may_pass_lockers(t))
 			txn_watch_for_deadlock(t); /* Its timer also passes lockers. */
-		if (send_step(t, &sending, step, &unsent.error) == QUERY_OK)
+		if (send_with_hash(t, &sending, step, &unsent.error) == QUERY_OK)
 			return;
 	} else {
 		query_error_set(&unsent.error, QUERY_INTERNAL, "out of memory");

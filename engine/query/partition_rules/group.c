@@ -181,7 +181,7 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 
 	g->has_begun = true;
 	g->claim = claim;
-	g->copied_hash = 0;
+	g->copied_hash = g->exact_hash = 0;
 	g->has_spoiled_copies = false;
 	if (!is_checked(g))
 		return QUERY_OK;
@@ -295,6 +295,7 @@ void group_free(struct query_conn *c)
 	if (g == NULL)
 		return;
 	locks_fini(&g->locks);
+	free(g->new_rows);
 	sqlite3_finalize(g->version);
 	sqlite3_finalize(g->schema_version);
 	group_forget_tables(g);

@@ -438,6 +438,7 @@ int group_after_step(struct query_conn *c, const struct statement *s, int rc)
 	struct conn_group *g = c->group;
 
 	g->is_stepping = false;
+	group_end_rows(g);
 	if (g->error.code != QUERY_OK) {
 		c->refusal = g->error;
 		return refused(c);

@@ -35,13 +35,16 @@ struct conn_group {
 	bool is_trusted;
 	bool is_checking; /* there is a catalog, and the statements are a client's */
 	const struct partition_claim *claim;
-	uint64_t copied_hash;
+	uint64_t copied_hash, exact_hash;
 	bool has_spoiled_copies; /* a cascade has changed rows that are moving here, so the move must restart */
 
 	/* During a step. */
 	bool is_stepping; /* rows are checked */
 	bool is_ddl;
-	bool is_copy; /* another partition owns the last row */
+	bool is_copy;              /* another partition owns the last row */
+	struct new_rows *new_rows; /* for each copied table that has got some */
+	size_t new_rows_count, new_rows_capacity;
+	sqlite3_stmt *old_value;
 	bool is_temporary_ddl;
 	int64_t schema_before;    /* the schema's version, if the DDL may be that of a temporary object; else -1 */
 	struct query_error error; /* the first one of the row check, which cannot fail a statement itself */
@@ -64,6 +67,7 @@ bool group_has_catalog(struct query_conn *c); /* by the schema that c has loaded
 /* group_rows.c */
 
 void group_check_row(struct query_conn *c, int op, const char *table, int64_t old_rowid, int64_t new_rowid);
+void group_end_rows(struct conn_group *g); /* after each step */
 void group_forget_tables(struct conn_group *g);
 
 /* group_ddl.c */

@@ -3,10 +3,14 @@
  * misplaced row (see group_priv.h). capture_rows.c lists the faults of the hook's values.
  */
 #define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
-#include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/partition_rules/group_rows.h"
 
 #include <stdlib.h>
 #include <xxhash.h>
+
+#include "common/base/array.h"
+#include "common/partition/exact_hash.h"
+#include "engine/query/partition_rules/group_priv.h"
 
 #pragma weak sqlite3_preupdate_old
 #pragma weak sqlite3_preupdate_new
@@ -80,22 +84,152 @@ static bool get(const struct row *r, const struct sql_column *column, struct que
 
 /* ---- copied tables */
 
-/* A removed row counts with its primary key alone, because other old values depend on the age of its record. */
-static void add_to_hash(struct row *r)
+/* The rows that a statement has inserted into a table whose rowid is no column. */
+struct new_rows {
+	const struct catalog_table *table;
+	int64_t lowest;         /* rowid */
+	uint64_t sum, weighted; /* of their hashes, and of each times its rowid */
+};
+
+static uint64_t hash_number(uint64_t number, uint64_t seed)
 {
-	uint64_t hash = XXH3_64bits_withSeed(r->table->name, strlen(r->table->name), (uint64_t)r->op);
+	return XXH3_64bits_withSeed(&number, sizeof(number), seed);
+}
+
+static uint64_t hash_value(const struct query_value *v, uint64_t seed)
+{
+	if (v->type == QUERY_TEXT || v->type == QUERY_BLOB)
+		return XXH3_64bits_withSeed(v->data.bytes, v->data.len, seed);
+	return hash_number(key_hash(v), seed);
+}
+
+static uint64_t hash_table(const struct row *r)
+{
+	return XXH3_64bits_withSeed(r->table->name, strlen(r->table->name), (uint64_t)r->op);
+}
+
+/* The hash of releases up to 0.7.0. A removed row counts with its primary key alone. */
+static void add_to_hash(const struct row *r)
+{
+	uint64_t hash = hash_table(r);
 	struct query_value v;
 
 	for (const struct sql_column *column = r->columns->columns; column < r->columns->columns + r->columns->count;
-	     column++) {
-		if ((r->is_old && column->key_position == 0) || !get(r, column, &v))
-			continue;
-		if (v.type == QUERY_TEXT || v.type == QUERY_BLOB)
-			hash = XXH3_64bits_withSeed(v.data.bytes, v.data.len, hash);
-		else
-			hash = XXH3_64bits_withSeed(&(uint64_t){key_hash(&v)}, sizeof(uint64_t), hash);
-	}
+	     column++)
+		if ((!r->is_old || column->key_position > 0) && get(r, column, &v))
+			hash = hash_value(&v, hash);
 	r->c->group->copied_hash += hash;
+}
+
+/* For an old value that the hook may have wrong, as that depends on the age of its record. */
+static uint64_t hash_selected(const struct row *r, const struct sql_column *column, uint64_t seed)
+{
+	const enum authorizer_phase phase = r->c->authorizer.phase;
+	struct conn_group *g = r->c->group;
+	struct sql_cursor q = {0};
+	struct query_value v;
+
+	r->c->authorizer.phase = AUTHORIZER_TRUSTED;
+	q.rc = sql_prepare(r->c->db, &g->old_value,
+			   sqlite3_mprintf("SELECT \"%w\" FROM main.\"%w\" WHERE %s = ?", column->name, r->table->name,
+					   r->columns->rowid_name));
+	q.stmt = g->old_value;
+	sql_bind_int(&q, r->rowid);
+	if (sql_next(&q) &&
+	    sql_check(&q, query_value_from_sqlite(&v, sqlite3_column_value(q.stmt, 0)) ? SQLITE_OK : SQLITE_NOMEM))
+		seed = hash_value(&v, seed);
+	check(r->c, sql_close(&q));
+	r->c->authorizer.phase = phase;
+	return seed;
+}
+
+/* A row counts with its primary key, and with all its values if that is missing or has a NULL. Its rowid does not count,
+ * because earlier releases may have given the copies of a row different ones. */
+static uint64_t hash_old_row(const struct row *r, uint64_t hash)
+{
+	const struct sql_table *t = r->columns;
+	bool is_identified = t->key.count > 0;
+	struct query_value v;
+
+	if (t->rowid_cid >= 0)
+		return hash_number((uint64_t)r->rowid, hash);
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++) {
+		if (column->key_position == 0)
+			continue;
+		if (get(r, column, &v) && v.type != QUERY_NULL)
+			hash = hash_value(&v, hash);
+		else
+			is_identified = false;
+	}
+	if (is_identified || !t->has_rowid)
+		return hash;
+	if (t->rowid_name == NULL) /* no row can be selected, and no move or repair can give it another rowid */
+		return hash_number((uint64_t)r->rowid, hash);
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++)
+		hash = get(r, column, &v) ? hash_value(&v, hash) : hash_selected(r, column, hash);
+	return hash;
+}
+
+static uint64_t hash_new_row(const struct row *r, uint64_t hash)
+{
+	struct query_value v;
+
+	for (const struct sql_column *column = r->columns->columns; column < r->columns->columns + r->columns->count;
+	     column++)
+		if (get(r, column, &v))
+			hash = hash_value(&v, hash + (uint64_t)column->cid);
+	return hash;
+}
+
+static void add_new_row(const struct row *r, uint64_t hash)
+{
+	struct conn_group *g = r->c->group;
+	size_t i = 0;
+
+	while (i < g->new_rows_count && g->new_rows[i].table != r->table)
+		i++;
+	if (!check(r->c, ARRAY_RESERVE(g->new_rows, g->new_rows_capacity, i + 1) ? SQLITE_OK : SQLITE_NOMEM))
+		return;
+	if (i == g->new_rows_count)
+		g->new_rows[g->new_rows_count++] = (struct new_rows){.table = r->table, .lowest = r->rowid};
+	if (r->rowid < g->new_rows[i].lowest)
+		g->new_rows[i].lowest = r->rowid;
+	g->new_rows[i].sum += hash;
+	g->new_rows[i].weighted += hash * (uint64_t)r->rowid;
+}
+
+/* New rowids count from the statement's lowest, because the largest of the old ones may differ among the copies. */
+void group_end_rows(struct conn_group *g)
+{
+	for (size_t i = 0; i < g->new_rows_count; i++)
+		g->exact_hash += g->new_rows[i].weighted - g->new_rows[i].sum * (uint64_t)g->new_rows[i].lowest;
+	g->new_rows_count = 0;
+	sqlite3_finalize(g->old_value);
+	g->old_value = NULL;
+}
+
+static void add_to_exact_hash(const struct row *r, int64_t old_rowid)
+{
+	const struct sql_table *t = r->columns;
+	uint64_t hash = hash_table(r);
+	struct row old = *r;
+
+	old.is_old = true;
+	old.rowid = old_rowid;
+	if (r->op != SQLITE_INSERT)
+		hash = hash_old_row(&old, hash);
+	if (r->op != SQLITE_DELETE)
+		hash = hash_new_row(r, hash);
+	if (t->rowid_cid >= 0 || (t->has_rowid && r->op == SQLITE_UPDATE && r->rowid != old_rowid))
+		hash = hash_number((uint64_t)r->rowid, hash);
+	else if (t->has_rowid && r->op == SQLITE_INSERT)
+		add_new_row(r, hash);
+	r->c->group->exact_hash += hash;
+}
+
+uint64_t group_exact_hash(const struct query_conn *c)
+{
+	return c->group->exact_hash != 0 ? c->group->exact_hash | EXACT_HASH_BIT : 0;
 }
 
 /* ---- partitioned tables */
@@ -204,9 +338,11 @@ void group_check_row(struct query_conn *c, int op, const char *table, int64_t ol
 	} else if (r.table->kind == TABLE_COPIED && !has_all) {
 		fail_misplaced(g, table);
 	} else if ((r.columns = describe(c, r.table)) != NULL) {
-		if (r.table->kind == TABLE_COPIED)
+		if (r.table->kind == TABLE_COPIED) {
 			add_to_hash(&r);
-		else
+			add_to_exact_hash(&r, old_rowid);
+		} else {
 			check_partitioned(&r, old_rowid);
+		}
 	}
 }
