@@ -25,7 +25,7 @@ static const struct {
     [ADMIN_ADD_PARTITION] = {"ADD PARTITION", " host:port[, host:port]..."},
     [ADMIN_ALTER_PARTITION] = {"ALTER PARTITION", " number ADDRESS host:port[, host:port]... [CONFIRM]"},
     [ADMIN_REMOVE_PARTITION] = {"REMOVE PARTITION", " number"},
-    [ADMIN_REBALANCE_PARTITIONS] = {"REBALANCE PARTITIONS", ""},
+    [ADMIN_REBALANCE_PARTITIONS] = {"REBALANCE PARTITIONS", " [CHECK | REPAIR]"},
     [ADMIN_STOP_REBALANCE] = {"STOP REBALANCE", ""},
     [ADMIN_SHOW_PARTITIONS] = {"SHOW PARTITIONS", ""},
     [ADMIN_ABANDON_PARTITION] = {"ABANDON PARTITION", " number [CONFIRM]"},
@@ -111,6 +111,10 @@ static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
 		out->is_confirmed = out->kind == ADMIN_ABANDON_PARTITION && sql_take(l, "CONFIRM");
 		if (out->kind != ADMIN_ALTER_PARTITION || !sql_take(l, "ADDRESS"))
 			return out->kind != ADMIN_ALTER_PARTITION;
+	} else if (out->kind == ADMIN_REBALANCE_PARTITIONS) {
+		out->readonly = sql_take(l, "CHECK");
+		out->is_confirmed = !out->readonly && sql_take(l, "REPAIR");
+		return true;
 	} else if (out->kind == ADMIN_REMOVE_SINK) {
 		return take_argument(l, out->sink);
 	} else if (out->kind == ADMIN_CANCEL_QUERY) {

@@ -371,10 +371,12 @@ static enum query_code rebalance(struct change *c)
 	return change_commit(m, c->catalog, &next, NULL);
 }
 
-enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
-				   bool is_confirmed, char message[ERRMSG_TEXT_MAX])
+enum query_code membership_execute(struct mover *m, const struct admin_statement *s, const char *addresses,
+				   char message[ERRMSG_TEXT_MAX])
 {
-	struct change c = {m, kind, number, addresses, .is_confirmed = is_confirmed, .message = message};
+	const enum admin_kind kind = s->kind;
+	const unsigned number = s->partition;
+	struct change c = {m, kind, number, addresses, .is_confirmed = s->is_confirmed, .message = message};
 	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->io->error.code;
 
 	assert(m->has_statement && !m->io->repairs);
@@ -384,6 +386,9 @@ enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsign
 		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->io->f->fence.is_at_address)
 			code = check_number(&c) == QUERY_OK ? relocate(m, c.catalog, number, addresses, message)
 							    : m->io->error.code;
+		else if (code == QUERY_OK && kind == ADMIN_REBALANCE_PARTITIONS && (s->readonly || s->is_confirmed))
+			code = check_no_move(&c) == QUERY_OK ? verify_group(m, c.catalog, !s->readonly, message)
+							     : m->io->error.code;
 		else if (code == QUERY_OK)
 			code = kind == ADMIN_ADD_PARTITION     ? add(&c)
 			       : kind == ADMIN_ALTER_PARTITION ? alter(&c)

@@ -83,7 +83,7 @@ static enum query_code execute(struct mover *m, const struct admin_statement *s,
 
 	m->io->stranger.addresses = m->job->has_first_token ? NULL : addresses;
 	m->io->stranger.is_joining = s->kind == ADMIN_ADD_PARTITION;
-	code = membership_execute(m, s->kind, s->partition, addresses, s->is_confirmed, message);
+	code = membership_execute(m, s, addresses, message);
 	if (code != QUERY_OK && m->io->stranger.was_reached &&
 	    remote_access_note_exposure(m->io->f->options.access, addresses, &em) != DB_OK)
 		log_error("partitions: cannot record that the first token was sent to %s: %s", addresses, em.text);
@@ -119,6 +119,8 @@ static void run_job(struct mover *m)
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->io->error.message);
 	if (s.kind == ADMIN_ALTER_PARTITION || s.kind == ADMIN_REMOVE_PARTITION)
 		snprintf(number, sizeof(number), "%u%s", s.partition, s.list != NULL ? " " : "");
+	if (s.kind == ADMIN_REBALANCE_PARTITIONS && (s.readonly || s.is_confirmed))
+		snprintf(number, sizeof(number), "%s", s.readonly ? "check" : "repair");
 	snprintf(detail, sizeof(detail), "%s%s", number, addresses.failed ? "" : (const char *)addresses.data);
 	audit_write(m->io->f->options.node_id, actions[s.kind], detail, by,
 		    code == QUERY_OK ? "ok" : m->io->error.message);

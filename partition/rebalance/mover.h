@@ -94,9 +94,9 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 
 /* ---- membership.c */
 
-/* number and addresses are the statement's arguments. message tells the client what was done. */
-enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsigned number, const char *addresses,
-				   bool is_confirmed, char message[ERRMSG_TEXT_MAX]);
+/* addresses is the statement's list. message tells the client what was done. */
+enum query_code membership_execute(struct mover *m, const struct admin_statement *s, const char *addresses,
+				   char message[ERRMSG_TEXT_MAX]);
 /* Enters in the catalog the id of the cluster that answers at a partition's address. */
 enum query_code membership_ask_id(struct mover *m, struct catalog *catalog, unsigned number);
 /* Stores the catalog's addresses and cluster id of one partition in others. */
@@ -112,6 +112,13 @@ enum query_code found_group(struct mover *m, const struct catalog *catalog);
 
 /* Checks the cluster at a partition's new address. A restored or outdated one is repaired, and entered in the catalog. */
 enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsigned number, bool is_confirmed);
+
+/* ---- verify.c */
+
+/* Compares the copies of the reference tables with those of partition 1, and counts the rows in wrong partitions. It
+ * repairs both, or else fails with CONSTRAINT if it finds any. */
+enum query_code verify_group(struct mover *m, const struct catalog *catalog, bool repairs,
+			     char message[ERRMSG_TEXT_MAX]);
 
 /* ---- relocate.c */
 

@@ -1,0 +1,371 @@
+/*
+ * verify.c - see mover.h: REBALANCE PARTITIONS CHECK and REPAIR.
+ *
+ * It reads each table in pages, which are ranges of its rowid or primary key. It sends only SQL, so it also covers the
+ * partitions of older releases. All partitions are locked while a page of a reference table is compared and replaced.
+ * A replaced page may displace rows by their UNIQUE values, but only wrong ones, which a later page restores.
+ */
+#include "partition/rebalance/mover.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/api/sql_value.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/sql/literal.h"
+#include "common/sql/table.h"
+
+#define PAGE_ROWS  4096
+#define PAGE_BYTES ((size_t)512 << 10) /* a larger page of a reference table is halved */
+#define LOCK_MS    5000
+
+struct verification {
+	struct mover *m;
+	const struct catalog *catalog;
+	bool repairs;
+	sqlite3_stmt *read_real;
+	struct buf findings;
+	struct partition_set with_misplaced;
+
+	/* The current table. */
+	struct sql_table t;
+	const struct sql_index_column *identity;
+	size_t identity_count;
+	struct query_value *row;
+	size_t page_rows;
+	struct buf after, up_to, next; /* the conditions of the page, and `after` of the next one; empty: no bound */
+};
+
+/* ---- pages */
+
+/* Frees the SQL. The rows stay in m->io->round. */
+static enum query_code send_sql(struct verification *v, struct partition_set to, struct buf *sql, bool writes)
+{
+	struct buf scripts[PARTITIONS_MAX + 1] = {0};
+	struct step_statement s = {.is_trusted = true, .wants_result = true};
+	enum query_code code;
+
+	buf_put_u8(sql, '\0');
+	sql->failed |= v->after.failed || v->up_to.failed;
+	s.statement = (struct query_statement){.sql = (const char *)sql->data, .sql_len = sql->len - 1};
+	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;)
+		scripts[p] = *sql;
+	v->m->io->repairs = true;
+	if (sql->failed)
+		code = mover_check(v->m, SQLITE_NOMEM);
+	else if (writes) /* without triggers and foreign keys */
+		code = mover_send(v->m, v->catalog, to, INTAKE_SCRIPT, scripts);
+	else
+		code = group_io_ask(v->m->io, v->catalog, to,
+				    &(struct step){STEP_KIND_RUN, .statements = &s, .statement_count = 1});
+	v->m->io->repairs = false;
+	buf_fini(sql);
+	return code;
+}
+
+/* Appends the first `count` columns of the identity, each after a prefix. */
+static void put_identity(struct buf *sql, const struct verification *v, size_t count, const char *prefix)
+{
+	for (size_t i = 0; i < count; i++) {
+		const int cid = v->identity[i].cid;
+
+		buf_puts(sql, i > 0 ? ", " : "");
+		sql_put_name(sql, prefix, cid >= 0 ? v->t.all[cid].name : sql_table_rowid(&v->t));
+		sql_put_name(sql, " COLLATE ", v->identity[i].collation);
+	}
+}
+
+static void put_values(struct buf *sql, const struct verification *v, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		buf_puts(sql, i > 0 ? ", " : "(");
+		sql_put_value(sql, &v->row[i], 'x', v->read_real);
+	}
+	buf_puts(sql, ")");
+}
+
+/* Compares the identity with v->row. Only the first column may use the index, whose directions may be mixed. */
+static void put_bound(struct buf *sql, const struct verification *v, const char *of_first, const char *of_all)
+{
+	buf_puts(sql, " AND ");
+	put_identity(sql, v, 1, "");
+	buf_printf(sql, " %s ", of_first);
+	put_values(sql, v, 1);
+	buf_puts(sql, " AND (");
+	put_identity(sql, v, v->identity_count, "+");
+	buf_printf(sql, ") %s ", of_all);
+	put_values(sql, v, v->identity_count);
+}
+
+static void put_page(struct buf *sql, const struct verification *v)
+{
+	sql_put_name(sql, " FROM main.", v->t.name);
+	buf_puts(sql, " WHERE 1");
+	buf_put(sql, v->after.data, v->after.len);
+	buf_put(sql, v->up_to.data, v->up_to.len);
+}
+
+static void put_sorted_page(struct buf *sql, const struct verification *v)
+{
+	put_page(sql, v);
+	buf_puts(sql, " ORDER BY ");
+	put_identity(sql, v, v->identity_count, "");
+}
+
+/* Lets the page have page_rows rows of that partition. The last page has no end. */
+static enum query_code find_end(struct verification *v, unsigned partition)
+{
+	struct buf sql = {0};
+	struct rd rows;
+
+	buf_clear(&v->up_to);
+	buf_clear(&v->next);
+	buf_puts(&sql, "SELECT ");
+	put_identity(&sql, v, v->identity_count, "");
+	put_sorted_page(&sql, v);
+	buf_printf(&sql, " LIMIT 1 OFFSET %zu", v->page_rows - 1);
+	if (send_sql(v, partition_set_of(partition), &sql, false) != QUERY_OK)
+		return v->m->io->error.code;
+	rows = round_rows(&v->m->io->round, partition);
+	if (step_read_row(&rows, v->row, v->identity_count)) {
+		put_bound(&v->up_to, v, "<=", "<=");
+		put_bound(&v->next, v, ">=", ">");
+	}
+	return mover_check(v->m, v->next.failed ? SQLITE_NOMEM : SQLITE_OK);
+}
+
+/* False: that was the last page, and the next one is the first again. */
+static bool turn_page(struct verification *v)
+{
+	buf_clear(&v->after);
+	buf_put(&v->after, v->next.data, v->next.len);
+	return v->next.len > 0;
+}
+
+static void note_finding(struct verification *v, unsigned partition, const char *finding)
+{
+	log_warn("partitions: table \"%s\" %s partition %u", v->t.name, finding, partition);
+	buf_printf(&v->findings, "%s\"%s\" %s partition %u", v->findings.len > 0 ? ", " : "", v->t.name, finding,
+		   partition);
+}
+
+/* ---- partitioned tables */
+
+static enum query_code count_misplaced(struct verification *v, const char *key, unsigned partition)
+{
+	char finding[64];
+	int64_t count = 0;
+
+	do {
+		const uint64_t began_ms = clock_mono_ms();
+		struct buf sql = {0};
+		struct rd rows;
+
+		if (find_end(v, partition) != QUERY_OK)
+			return v->m->io->error.code;
+		buf_puts(&sql, "SELECT count(*)");
+		put_page(&sql, v);
+		sql_put_name(&sql, " AND NOT grizzly_owns(", key);
+		buf_puts(&sql, ")");
+		if (send_sql(v, partition_set_of(partition), &sql, false) != QUERY_OK)
+			return v->m->io->error.code;
+		rows = round_rows(&v->m->io->round, partition);
+		if (!step_read_row(&rows, v->row, 1))
+			return query_error_set(&v->m->io->error, QUERY_INTERNAL, "partition %u has sent no count",
+					       partition);
+		count += v->row->integer;
+		if (mover_pace(v->m, began_ms) != QUERY_OK)
+			return v->m->io->error.code;
+	} while (turn_page(v));
+	if (count > 0) {
+		snprintf(finding, sizeof(finding), "has %" PRId64 " misplaced row%s in", count, count > 1 ? "s" : "");
+		note_finding(v, partition, finding);
+		partition_set_add(&v->with_misplaced, partition);
+	}
+	return QUERY_OK;
+}
+
+/* ---- reference tables */
+
+/* Returns their number. */
+static size_t put_columns(struct buf *sql, const struct sql_table *t)
+{
+	const bool adds_rowid = t->has_rowid && t->rowid_cid < 0;
+
+	for (size_t i = 0; i < t->count + adds_rowid; i++)
+		sql_put_name(sql, i > 0 ? ", " : "", i < t->count ? t->columns[i].name : t->rowid_name);
+	return t->count + adds_rowid;
+}
+
+static enum query_code read_copies(struct verification *v)
+{
+	struct buf sql = {0};
+
+	if (find_end(v, 1) != QUERY_OK)
+		return v->m->io->error.code;
+	buf_puts(&sql, "SELECT ");
+	put_columns(&sql, &v->t);
+	put_sorted_page(&sql, v);
+	buf_printf(&sql, " LIMIT %zu", v->page_rows + 1);
+	return send_sql(v, v->catalog->members, &sql, false);
+}
+
+/* Sends the rows that partition 1 has just returned. The last statement completes the last event of a feed. */
+static enum query_code replace_page(struct verification *v, struct partition_set in)
+{
+	struct rd rows = round_rows(&v->m->io->round, 1);
+	struct buf sql = {0}, names = {0};
+	const size_t count = put_columns(&names, &v->t);
+
+	buf_puts(&sql, "DELETE");
+	put_page(&sql, v);
+	for (bool is_first = true; step_read_row(&rows, v->row, count); is_first = false) {
+		if (is_first) {
+			sql_put_name(&sql, "; REPLACE INTO main.", v->t.name);
+			buf_puts(&sql, "(");
+			buf_put(&sql, names.data, names.len);
+		}
+		buf_puts(&sql, is_first ? ") VALUES " : ", ");
+		put_values(&sql, v, count);
+	}
+	buf_puts(&sql, "; UPDATE _grizzly_group SET revision = revision + 1");
+	sql.failed |= names.failed;
+	buf_fini(&names);
+	return send_sql(v, in, &sql, true);
+}
+
+/* Adds the partitions whose page is not that of partition 1 to *different. */
+static enum query_code compare_page(struct verification *v, struct partition_set *different)
+{
+	const struct round *round = &v->m->io->round;
+	const struct buf *first = &round->parts[1].answer;
+	struct partition_set wrong = {0};
+	enum query_code code;
+
+	assert(v->m->io->txn != NULL);
+	while (((code = read_copies(v)) == QUERY_TOO_LARGE || (code == QUERY_OK && first->len > PAGE_BYTES)) &&
+	       v->page_rows > 1)
+		v->page_rows /= 2;
+	if (code != QUERY_OK)
+		return code;
+	if (first->len < PAGE_BYTES / 4 && v->page_rows < PAGE_ROWS)
+		v->page_rows *= 2;
+	for (unsigned p = 1; (p = partition_set_next(v->catalog->members, p)) != 0;)
+		if (round->parts[p].answer.len != first->len ||
+		    (first->len > 0 && memcmp(round->parts[p].answer.data, first->data, first->len) != 0))
+			partition_set_add(&wrong, p);
+	*different = partition_set_union(*different, wrong);
+	return v->repairs && partition_set_count(wrong) > 0 ? replace_page(v, wrong) : QUERY_OK;
+}
+
+static enum query_code compare_copies(struct verification *v)
+{
+	struct partition_set different = {0};
+	enum query_code code;
+	uint64_t began_ms;
+
+	do {
+		began_ms = clock_mono_ms();
+		if ((code = group_io_lock(v->m->io, v->catalog, LOCK_MS)) != QUERY_OK)
+			break;
+		code = compare_page(v, &different);
+		group_io_unlock(v->m->io, v->catalog, NULL); /* an abort cannot fail */
+	} while (code == QUERY_OK && (code = mover_pace(v->m, began_ms)) == QUERY_OK && turn_page(v));
+	for (unsigned p = 0; (p = partition_set_next(different, p)) != 0;)
+		note_finding(v, p, "differs from partition 1 in");
+	return code;
+}
+
+/* ---- the statement */
+
+static enum query_code verify_table(struct verification *v, const struct catalog_table *table)
+{
+	static const struct sql_index_column rowid = {.cid = -1, .collation = (char *)"BINARY"};
+	struct query_conn *c = v->m->io->conn;
+	enum query_code code;
+	int rc;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	rc = sql_table_read(&v->t, c->db, table->name);
+	if (rc == SQLITE_OK && (!v->t.is_user_table || (v->t.has_rowid && sql_table_rowid(&v->t) == NULL)))
+		rc = SQLITE_MISMATCH;
+	if (rc == SQLITE_OK && (v->row = calloc(v->t.count + v->t.key.count + 1, sizeof(*v->row))) == NULL)
+		rc = SQLITE_NOMEM;
+	v->identity = v->t.has_rowid ? &rowid : v->t.key.columns;
+	v->identity_count = v->t.has_rowid ? 1 : v->t.key.count;
+	v->page_rows = PAGE_ROWS;
+	if ((code = mover_check(v->m, rc)) == QUERY_OK && table->kind == TABLE_COPIED)
+		code = compare_copies(v);
+	for (unsigned p = 0; code == QUERY_OK && table->kind == TABLE_PARTITIONED &&
+			     (p = partition_set_next(v->catalog->members, p)) != 0;)
+		code = count_misplaced(v, table->key, p);
+	free(v->row);
+	v->row = NULL;
+	sql_table_fini(&v->t);
+	return code;
+}
+
+/* Either way this fails if the catalog has changed, because a move would have falsified the counts. */
+static enum query_code conclude(struct verification *v)
+{
+	struct catalog next = *v->catalog;
+
+	for (unsigned p = 0; (p = partition_set_next(v->with_misplaced, p)) != 0;)
+		next.partitions[p].is_moving = true; /* so it has a turn, in which it deletes them */
+	if (v->repairs && catalog_is_moving(&next))
+		return change_commit(v->m, v->catalog, &next, NULL);
+	if (group_io_lock(v->m->io, v->catalog, LOCK_MS) != QUERY_OK)
+		return v->m->io->error.code;
+	return group_io_unlock(v->m->io, v->catalog, NULL);
+}
+
+static enum query_code report(struct verification *v, char message[ERRMSG_TEXT_MAX])
+{
+	const int shown = ERRMSG_TEXT_MAX - 160;
+	const char *more = v->findings.len > (size_t)shown ? "... (the master's log has all)" : "";
+
+	if (v->findings.len == 0 && !v->findings.failed) {
+		snprintf(message, ERRMSG_TEXT_MAX,
+			 "the copies of the reference tables are equal, and no row is misplaced");
+		return QUERY_OK;
+	}
+	buf_put_u8(&v->findings, '\0');
+	if (v->findings.failed)
+		return mover_check(v->m, SQLITE_NOMEM);
+	if (!v->repairs)
+		return query_error_set(&v->m->io->error, QUERY_CONSTRAINT,
+				       "%.*s%s; save the rows that you need, and run REBALANCE PARTITIONS REPAIR",
+				       shown, v->findings.data, more);
+	snprintf(message, ERRMSG_TEXT_MAX, "repaired: %.*s%s%s", shown, v->findings.data, more,
+		 partition_set_count(v->with_misplaced) > 0
+		     ? "; misplaced rows are gone when SHOW PARTITIONS shows every partition as up"
+		     : "");
+	return QUERY_OK;
+}
+
+enum query_code verify_group(struct mover *m, const struct catalog *catalog, bool repairs,
+			     char message[ERRMSG_TEXT_MAX])
+{
+	struct verification v = {.m = m, .catalog = catalog, .repairs = repairs};
+	const bool has_others = catalog_has_others(catalog);
+	enum query_code code = has_others ? mover_greet(m, catalog, catalog->members) : QUERY_OK;
+
+	assert(!catalog_is_moving(catalog));
+	if (code == QUERY_OK)
+		code = mover_check(m, sqlite3_prepare_v2(m->io->conn->db, SQL_READ_REAL, -1, &v.read_real, NULL));
+	for (size_t i = 0; code == QUERY_OK && has_others && i < catalog->table_count; i++)
+		code = verify_table(&v, &catalog->tables[i]);
+	if (code == QUERY_OK && has_others)
+		code = conclude(&v);
+	if (code == QUERY_OK)
+		code = report(&v, message);
+	sqlite3_finalize(v.read_real);
+	buf_fini(&v.findings);
+	buf_fini(&v.after);
+	buf_fini(&v.up_to);
+	buf_fini(&v.next);
+	return code;
+}

@@ -1,0 +1,202 @@
+"""A move leaves no old copy of a row behind, and REBALANCE PARTITIONS CHECK and REPAIR handle what 0.7.0 has left."""
+import os
+import uuid
+
+from support.fakes import typed_number
+from support.group import Group
+from support.harness import scenario
+from support.held_moves import HeldGroup, own_file
+from support.hrana import CLOSE, open_stream
+from support.releases import release, start_build, take
+
+RELEASE_0_7_0 = "f2fd0efb"
+STEP_KIND_RUN, ROLE_ADMIN, IS_TRUSTED = 6, 3, 2
+
+ORDERS = """
+CREATE TABLE orders(id INTEGER PRIMARY KEY, customer INT); CREATE TABLE archive(id INTEGER PRIMARY KEY, customer INT);
+INSERT INTO orders SELECT value, value FROM generate_series(1, 200);
+ALTER TABLE orders PARTITION BY (customer); ALTER TABLE archive PARTITION BY (customer)"""
+ARCHIVING = "INSERT INTO archive SELECT * FROM orders WHERE id <= 100; DELETE FROM orders WHERE id <= 100"
+
+STOCK = """
+CREATE TABLE kinds(sku TEXT PRIMARY KEY);
+CREATE TABLE stock(sku TEXT REFERENCES kinds ON UPDATE CASCADE, shop INT, PRIMARY KEY (sku, shop)) WITHOUT ROWID;
+INSERT INTO kinds VALUES ('m'), ('z');
+INSERT INTO stock SELECT 'm', value FROM generate_series(1, 30000);
+INSERT INTO stock SELECT 'z', value FROM generate_series(1, 100);
+ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE stock PARTITION BY (shop)"""
+
+LINKS = """
+CREATE TABLE link(a, b DEFAULT 0); CREATE INDEX link_a ON link(a DESC); CREATE INDEX link_b ON link(b);
+CREATE TABLE other(a); CREATE TABLE named(name TEXT PRIMARY KEY, a);
+INSERT INTO link SELECT value, 1 FROM generate_series(1, 200);
+ALTER TABLE link ADD c DEFAULT 7;
+ALTER TABLE link COPY TO ALL PARTITIONS; ALTER TABLE other COPY TO ALL PARTITIONS;
+ALTER TABLE named COPY TO ALL PARTITIONS; INSERT INTO named VALUES (NULL, 1), (NULL, 2), ('x', 1), ('y', 2)"""
+FIRST_LINK = "SELECT rowid FROM link WHERE b = 1 AND a BETWEEN 1 AND 5 LIMIT 1"
+OWN_NUMBER = "(SELECT self FROM _grizzly_group)"
+CHECK, REPAIR = "REBALANCE PARTITIONS CHECK", "REBALANCE PARTITIONS REPAIR"
+
+
+def start(ctx, schema, builds):
+    first = start_build(ctx, builds[0], replicas=0)
+    first.ok(schema)
+    return HeldGroup(ctx, first, start_build(ctx, builds[1], first, replicas=0))
+
+
+def builds_of(ctx, *names):
+    return [release(ctx, RELEASE_0_7_0) if name == "old" else ctx.build_dir for name in names]
+
+
+def upgrade(ctx, c):
+    c.stop()
+    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
+    c.start()
+
+
+def stored(g, sql):
+    """The rows in each partition's own file."""
+    rows = []
+    for number in g.clusters:
+        with own_file(g[number]) as db:
+            rows.append(db.execute(sql).fetchall())
+    return rows
+
+
+def upgrade_when_rows_are_sent(ctx, g, number):
+    """An open transaction delays the handover, until the restarted move has stored its progress."""
+    progress, stream = "SELECT epoch FROM _grizzly_progress", open_stream(g[1])
+    before = stored(g, progress)[0]
+    stream.run("BEGIN IMMEDIATE", "UPDATE orders SET customer = customer WHERE customer = 200")
+    g.stop_holding()
+    g[1].wait(lambda: stream.rows("SELECT 1") and stored(g, progress)[0] not in (before, []), 60, "new progress")
+    upgrade(ctx, g[number])
+    if number != 1:
+        stream.pipeline(CLOSE)
+
+
+def check_import_during_move(ctx, builds, upgraded=None):
+    g, has_imported = start(ctx, ORDERS, builds_of(ctx, *builds)), False
+    for hold in g.holds("REBALANCE PARTITIONS"):
+        if hold.stage == "rows" and not has_imported and stored(g, "SELECT * FROM orders")[1]:
+            has_imported = g.ok(ARCHIVING)
+            if upgraded:
+                upgrade_when_rows_are_sent(ctx, g, upgraded)
+    assert has_imported
+    assert sorted(sum(stored(g, "SELECT id FROM orders"), [])) == [(i,) for i in range(101, 201)]
+
+
+@scenario(start=False)
+def an_import_during_a_move_brings_no_rows_back(ctx):
+    check_import_during_move(ctx, ("new", "new"))
+
+
+@scenario(start=False, timeout_s=900, long=True, cases={
+    "to_it": (("new", "old"), None), "from_it": (("old", "new"), None),
+    "whose_source_is_upgraded": (("old", "old"), 1), "whose_target_is_upgraded": (("old", "old"), 2)})
+def a_move_of_0_7_0_brings_no_rows_back(ctx, builds, upgraded):
+    check_import_during_move(ctx, builds, upgraded)
+
+
+@scenario(start=False, long=True)
+def a_cascade_puts_no_copy_behind_a_sweep(ctx):
+    """The target's sweep is that of a source, but its steps can be held."""
+    g, done = start(ctx, STOCK, builds_of(ctx, "new", "new")), []
+    for hold in g.holds("REBALANCE PARTITIONS"):
+        if hold.stage == "rows" and not done and stored(g, "SELECT 1 FROM stock WHERE sku = 'z'")[1]:
+            done.append(g.ok("UPDATE kinds SET sku = 'y' WHERE sku = 'z'"))  # restarts the move
+        elif hold.stage == "further sweep" and len(done) == 1:
+            done.append(g.ok("UPDATE kinds SET sku = 'a' WHERE sku = 'y'; DELETE FROM stock WHERE sku = 'a'"))
+    assert len(done) == 2
+    assert stored(g, "SELECT DISTINCT sku FROM stock") == [[("m",)]] * 2
+
+
+def refuses(g, sql, at=1):
+    answer = g.query(sql, at=at)
+    assert answer.code == "FORBIDDEN" and "different rows in different partitions" in answer.message, (sql, answer)
+
+
+@scenario(start=False)
+def the_copies_of_a_reference_table_stay_equal(ctx):
+    g = Group(ctx, 1)
+    g.ok(LINKS)
+    g.ok("ANALYZE")
+    for c in g.start_empty(2):
+        g.add(c)
+    assert len({g.query(FIRST_LINK, at=at).value for at in g.clusters}) == 1
+    g.ok("DELETE FROM link WHERE rowid IN (%s)" % FIRST_LINK)
+    # The router compares two prepared partitions, and the decider compares itself with them.
+    for odd in g.clusters:
+        pick = "(1 + (%s = %d))" % (OWN_NUMBER, odd)
+        for sql in ("DELETE FROM link WHERE a = 10 + {}", "UPDATE link SET a = 0 WHERE a = 10 + {}",
+                    "DELETE FROM named WHERE name IS NULL AND a = {}",
+                    "UPDATE named SET name = 'z', a = 0 WHERE name NOT NULL AND a = {}",
+                    "UPDATE link SET rowid = 1000 + {} WHERE a = 10",
+                    "INSERT INTO other SELECT a FROM link ORDER BY a * (3 - 2 * {})"):
+            refuses(g, sql.format(pick))
+    g.ok("UPDATE link SET b = NULL WHERE a < 50; DELETE FROM link WHERE a % 2; INSERT INTO other SELECT a FROM link")
+    assert "are equal" in g.ok(CHECK, at=2)["message"]
+
+
+def damage(c, sql):
+    """Runs SQL in one partition and without its checks, as the step `run` of step.c."""
+    text = sql.encode() + b"\0"
+    head = b"GzStep\0\1" + bytes([1, 0, 0, STEP_KIND_RUN]) + bytes.fromhex(c.config["cluster"]) + bytes(13)
+    head += bytes([ROLE_ADMIN, 0, 0, 0]) + typed_number(30000) + bytes(5)
+    body = head + typed_number(len(text)) + text + bytes([0, 0, IS_TRUSTED]) + bytes(21)
+    answer = c.client().request("POST", "/partition", body, {"Content-Type": "application/vnd.grizzly.step+v1"})
+    assert answer.http == 200 and answer.body[24] == 0, answer
+
+
+@scenario(start=False)
+def misplaced_rows_and_different_copies_are_found_and_repaired(ctx):
+    g = Group(ctx, 1)
+    assert "are equal" in g.ok(CHECK)["message"]
+    g.ok("""CREATE TABLE kinds(sku TEXT PRIMARY KEY, code UNIQUE, price, half AS (price / 2));
+        CREATE TABLE pairs(a TEXT COLLATE NOCASE, b, data, PRIMARY KEY (a DESC, b)) WITHOUT ROWID;
+        CREATE TABLE stock(sku REFERENCES kinds ON DELETE CASCADE, shop INT, PRIMARY KEY (sku, shop)) WITHOUT ROWID;
+        INSERT INTO kinds SELECT 'k' || value, value, value / 7.0 FROM generate_series(1, 5000);
+        INSERT INTO pairs SELECT char(97 + value % 3 - value % 2 * 32), value, randomblob(300)
+          FROM generate_series(1, 5000);
+        INSERT INTO stock SELECT 'k' || (1 + value % 2), value FROM generate_series(1, 14000);
+        ALTER TABLE kinds COPY TO ALL PARTITIONS; ALTER TABLE pairs COPY TO ALL PARTITIONS;
+        ALTER TABLE stock PARTITION BY (shop)""")
+    for c in g.start_empty(2):
+        g.add(c)
+    g.rebalance()
+    g.ok("START FEED", at=3)
+    assert "are equal" in g.ok(CHECK, at=2)["message"]
+    contents = ["SELECT rowid, * FROM kinds", "SELECT * FROM pairs", "SELECT * FROM stock"]
+    before, keys = [stored(g, sql) for sql in contents], g.keys_of(2, "stock", "shop", 2)
+    damage(g[1], "INSERT INTO stock VALUES ('k1', %d), ('k9', %d)" % tuple(keys))
+    damage(g[2], "UPDATE pairs SET a = upper(a) WHERE b = 4998")
+    damage(g[3], "UPDATE kinds SET code = 0 WHERE code = 1; UPDATE kinds SET code = 1, rowid = 9999 WHERE code = 4500")
+    assert g.query(CHECK, at=3).must_fail(409, "CONSTRAINT")["message"].startswith(
+        '"kinds" differs from partition 1 in partition 3, "pairs" differs from partition 1 in partition 2, '
+        '"stock" has 2 misplaced rows in partition 1;')
+    assert g.query("SELECT * FROM stock WHERE NOT grizzly_owns(shop) ORDER BY 1", at=2).rows == [
+        ["k1", keys[0]], ["k9", keys[1]]]
+    assert "repaired" in g.ok(REPAIR, at=3)["message"]
+    g.wait_balanced()
+    assert [stored(g, sql) for sql in contents] == before
+    assert "are equal" in g.ok(CHECK)["message"]
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def copies_that_0_7_0_has_let_diverge_stay_writable_and_are_repaired(ctx):
+    g = start(ctx, LINKS, builds_of(ctx, "old", "old"))
+    g.rebalance()
+    g.ok("INSERT INTO other SELECT a FROM link ORDER BY a * (3 - 2 * %s)" % OWN_NUMBER)
+    g.ok("DELETE FROM other WHERE a = 1; DELETE FROM link WHERE a = 10 + " + OWN_NUMBER)
+    for number in 2, 1:
+        upgrade(ctx, g[number])
+        g[1].wait(lambda: all(p["state"] == "up" for p in g.show()), 30, "both partitions")
+        for at in g.clusters:
+            for sql in ("UPDATE other SET a = -a WHERE a = {0}", "DELETE FROM other WHERE a = 100 + {0}",
+                        "INSERT INTO other VALUES (0), (-1)", "UPDATE link SET b = b + 1 WHERE a = 3"):
+                assert g.ok(sql.format(at + 2 * number), at=at, request_id=uuid.uuid4().hex)["rows_affected"] > 0
+        message = g.query(CHECK, at=2).must_fail(409, "CONSTRAINT")["message"]
+        assert message.startswith('"link" differs from partition 1 in partition 2, "other" differs'), message
+    first = [stored(g, "SELECT rowid, * FROM " + table)[0] for table in ("link", "other")]
+    g.ok(REPAIR)
+    assert [stored(g, "SELECT rowid, * FROM " + table) for table in ("link", "other")] == [[rows] * 2 for rows in first]
