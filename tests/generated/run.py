@@ -4,6 +4,7 @@
 LD_LIBRARY_PATH chooses another SQLite for both. The exit code is 1 after a finding.
 """
 import argparse
+import collections
 import itertools
 import os
 import sys
@@ -15,6 +16,7 @@ sys.dont_write_bytecode = True
 from generated.application import FEDERATED_LAYOUTS, LAYOUTS, MIGRATION_LAYOUTS  # noqa: E402
 from generated.drawing import Drawing, FederatedDrawing  # noqa: E402
 from generated.fetches import Fetches  # noqa: E402
+from generated.moves import MOVES_IN_ROUND, MoveRound  # noqa: E402
 from generated.rounds import FEDERATED, Rounds, draw_application  # noqa: E402
 from generated.sites import Sites  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
@@ -30,6 +32,16 @@ def compare_fetches(ctx, options):
             losses += 1
     print("\n".join("%8d %s" % (count, name) for name, count in [*fetches.counts.items(), ("losses", losses)]))
     return 1 if losses else 0
+
+
+def write_during_moves(ctx, options):
+    counts, findings = collections.Counter(), 0
+    for seed, done in enumerate(range(0, options.moves, MOVES_IN_ROUND), options.seed):
+        for report in MoveRound(ctx, seed, counts).run(min(MOVES_IN_ROUND, options.moves - done)):
+            print(report + "\n", flush=True)
+            findings += 1
+    print("\n".join("%8d %s" % (count, name) for name, count in [*sorted(counts.items()), ("findings", findings)]))
+    return 1 if findings else 0
 
 
 def run(ctx, options):
@@ -63,6 +75,8 @@ def main():
     mode.add_argument("--federated", type=int, metavar="COUNT",
                       help="draw statements with remote tables, and run rounds until so many have been compared")
     mode.add_argument("--migrations", action="store_true", help="run only the rounds in which the schema changes")
+    mode.add_argument("--moves", type=int, metavar="COUNT",
+                      help="write to a group during so many moves instead; with at least 250 writes for each")
     mode.add_argument("--beside", metavar="REVISION",
                       help="compare the rows and requests of federated reads with those of that commit instead")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
@@ -72,7 +86,7 @@ def main():
     ctx = Context(build_dir, os.path.dirname(TESTS_DIR), tempfile.mkdtemp(prefix="grizzly-generated-"),
                   build_sanitizer(build_dir))
     try:
-        return compare_fetches(ctx, options) if options.beside else run(ctx, options)
+        return (compare_fetches if options.beside else write_during_moves if options.moves else run)(ctx, options)
     finally:
         crash = ctx.find_crash()
         remove_directory(ctx.directory)

@@ -1,7 +1,10 @@
 """The generated test of tests/generated, with fixed seeds. Its run.py takes other seeds, and repeats a finding."""
+import collections
+
 from generated.application import LAYOUTS
 from generated.coverage import PAIRS, REFUSED
 from generated.fetches import COMPARED, Fetches
+from generated.moves import HELD, WRITTEN, MoveRound
 from generated.rounds import ADOPTED, Rounds, draw_application
 from generated.sites import Sites
 from support.harness import scenario
@@ -20,6 +23,15 @@ def all_features_agree_with_sqlite(ctx):
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
     assert rounds.counts[ADOPTED] > 0 and rounds.count_online_builds() > 0
     assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
+
+
+@scenario(start=False, timeout_s=300, long=True)
+def writes_during_moves_agree_with_sqlite(ctx):
+    counts = collections.Counter()
+    reports = MoveRound(ctx, 2, counts, writes_in_move=100).run(moves=3)
+    ctx.note("%d writes" % counts[WRITTEN])
+    assert not reports, "\n\n".join(["see tests/generated/run.py --moves", *reports])
+    assert counts[HELD] > 100 and counts["writes: import of ids"] > 0
 
 
 @scenario(start=False, timeout_s=1200, long=True, full_only="it only adds rounds with large tables")
