@@ -286,16 +286,19 @@ static enum query_code verify_table(struct verification *v, const struct catalog
 	static const struct sql_index_column rowid = {.cid = -1, .collation = (char *)"BINARY"};
 	struct query_conn *c = v->m->io->conn;
 	enum query_code code;
+	bool by_rowid;
 	int rc;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	rc = sql_table_read(&v->t, c->db, table->name);
-	if (rc == SQLITE_OK && (!v->t.is_user_table || (v->t.has_rowid && sql_table_rowid(&v->t) == NULL)))
+	by_rowid = rc == SQLITE_OK && v->t.has_rowid && (table->kind == TABLE_COPIED || sql_table_rowid(&v->t) != NULL);
+	if (rc == SQLITE_OK &&
+	    (!v->t.is_user_table || (by_rowid ? sql_table_rowid(&v->t) == NULL : v->t.key.count == 0)))
 		rc = SQLITE_MISMATCH;
 	if (rc == SQLITE_OK && (v->row = calloc(v->t.count + v->t.key.count + 1, sizeof(*v->row))) == NULL)
 		rc = SQLITE_NOMEM;
-	v->identity = v->t.has_rowid ? &rowid : v->t.key.columns;
-	v->identity_count = v->t.has_rowid ? 1 : v->t.key.count;
+	v->identity = by_rowid ? &rowid : v->t.key.columns;
+	v->identity_count = by_rowid ? 1 : v->t.key.count;
 	v->page_rows = PAGE_ROWS;
 	if ((code = mover_check(v->m, rc)) == QUERY_OK && table->kind == TABLE_COPIED)
 		code = compare_copies(v);
@@ -355,7 +358,7 @@ enum query_code verify_group(struct mover *m, const struct catalog *catalog, boo
 
 	assert(!catalog_is_moving(catalog));
 	if (code == QUERY_OK)
-		code = mover_check(m, sqlite3_prepare_v2(m->io->conn->db, SQL_READ_REAL, -1, &v.read_real, NULL));
+		code = mover_check(m, sql_prepare(m->io->conn->db, &v.read_real, sqlite3_mprintf(SQL_READ_REAL)));
 	for (size_t i = 0; code == QUERY_OK && has_others && i < catalog->table_count; i++)
 		code = verify_table(&v, &catalog->tables[i]);
 	if (code == QUERY_OK && has_others)

@@ -93,6 +93,7 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 		json_add_string(*out, "state", state);
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
 	json_add_bool(*out, "group_moving", c != NULL && catalog_is_moving(c));
+	json_add_bool(*out, "always_sweeps", true); /* since release 0.8.0; see partition/rebalance/move.c */
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
 	return QUERY_OK;

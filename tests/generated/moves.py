@@ -104,20 +104,23 @@ class MoveRound:
     def change(self, sql, may_restart=True, stops=False):
         """Writes at each step of the statement and of its move. With `stops`, it is cancelled once rows have come."""
         restarts, at = 0, self.pick.choice([number for number in self.g.clusters if number != self.g.leaving])
+        # One kind for each move, because the restart after a cascade could hide a fault of that after an import.
+        kind = self.pick.choice(RESTARTING_WRITES).kind
+        restarting = [write for write in RESTARTING_WRITES if write.kind == kind]
         self.history.append(sql + ";")
         for hold in self.g.holds(sql, at):
             is_late = hold.stage == "old copies"
             if self.history[-1] == STOP and not self.g.statement.done():
                 continue  # It takes locks, so an interactive transaction may need a retry.
             if hold.stage == "handover":
-                self.write(hold.stage, WRITES + RESTARTING_WRITES)
+                self.write(hold.stage, WRITES + restarting)
                 continue
-            for _ in range(self.pick.randint(1, self.writes_in_move // 18)):
+            for _ in range(self.pick.randint(1, self.writes_in_move // 13)):
                 self.write(hold.stage)
             chance = 0.5 if is_late else 0.6 if hold.stage == "rows" and hold.is_reply else 0.03
             if (is_late or may_restart and restarts < RESTARTS_MAX) and self.pick.random() < chance:
                 restarts += not is_late
-                self.write(hold.stage, RESTARTING_WRITES)
+                self.write(hold.stage, RESTARTING_WRITES if is_late else restarting)
             elif stops and hold.stage == "rows" and hold.is_reply:
                 stops = False
                 self.g.statement.result().must()
@@ -144,6 +147,7 @@ class MoveRound:
 
     def check_rows(self):
         stored = collections.defaultdict(dict)
+        self.g.wait_unlocked()
         for number in self.g.clusters:
             with own_file(self.g[number]) as db:
                 for table in KEYS:

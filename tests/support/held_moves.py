@@ -11,11 +11,10 @@ from .group import Group
 
 OPEN, INTAKE, DESCRIBE = 0, 5, 11  # enum step_kind
 SCRIPT, ROWS, SWEEP = 3, 4, 5      # enum intake_op
-EMPTY_SLICE_BYTES = 5
 
 Step = collections.namedtuple("Step", "kind op payload_bytes")
-# stage: greeting, sweep, further sweep, rows, empty slice, handover (all partitions are locked), old copies (their source
-# has yet to delete them), or schema. is_reply: the receiver has executed the step.
+# stage: greeting, sweep, further sweep, rows, handover (all partitions are locked), old copies (their
+# source has yet to delete them), or schema. is_reply: the receiver has executed the step.
 Hold = collections.namedtuple("Hold", "stage is_reply release")
 
 
@@ -140,8 +139,6 @@ class HeldGroup(Group):
             self.has_handed_over = self.is_locked
             if self.is_locked:
                 return "handover"
-            if step.op == ROWS and step.payload_bytes <= EMPTY_SLICE_BYTES:
-                return "empty slice"
             return {SCRIPT: "schema", ROWS: "rows", SWEEP: "further sweep" if step.payload_bytes else "sweep"}[step.op]
         return None
 

@@ -138,6 +138,18 @@ def the_copies_of_a_reference_table_stay_equal(ctx):
     assert "are equal" in g.ok(CHECK, at=2)["message"]
 
 
+@scenario(start=False, timeout_s=900, long=True)
+def a_partition_of_0_7_0_gets_the_statistics_and_decides_writes(ctx):
+    g = start(ctx, LINKS + "; ANALYZE", builds_of(ctx, "new", "old"))
+    g.rebalance()
+    assert g.query(FIRST_LINK, at=1).value == g.query(FIRST_LINK, at=2).value
+    g.ok("START FEED ON ALL PARTITIONS")
+    for i in range(20):  # The request_id chooses the decider.
+        g.ok("DELETE FROM link WHERE a = ?", [i + 1], at=1 + i % 2, request_id=str(i))
+    g.wait_unlocked()
+    assert stored(g, "SELECT count(*) FROM link") == [[(180,)]] * 2
+
+
 def damage(c, sql):
     """Runs SQL in one partition and without its checks, as the step `run` of step.c."""
     text = sql.encode() + b"\0"
@@ -155,6 +167,7 @@ def misplaced_rows_and_different_copies_are_found_and_repaired(ctx):
     g.ok("""CREATE TABLE kinds(sku TEXT PRIMARY KEY, code UNIQUE, price, half AS (price / 2));
         CREATE TABLE pairs(a TEXT COLLATE NOCASE, b, data, PRIMARY KEY (a DESC, b)) WITHOUT ROWID;
         CREATE TABLE stock(sku REFERENCES kinds ON DELETE CASCADE, shop INT, PRIMARY KEY (sku, shop)) WITHOUT ROWID;
+        CREATE TABLE odd(rowid, _rowid_, oid INT PRIMARY KEY); ALTER TABLE odd PARTITION BY (oid);
         INSERT INTO kinds SELECT 'k' || value, value, value / 7.0 FROM generate_series(1, 5000);
         INSERT INTO pairs SELECT char(97 + value % 3 - value % 2 * 32), value, randomblob(300)
           FROM generate_series(1, 5000);
