@@ -340,6 +340,7 @@ enum guard_kind {
 	GUARD_GENERATED, /* a client has chosen a generated key before it was locked, so the router begins again */
 	GUARD_EXISTING,  /* an upsert would make a new row with a chosen id */
 	GUARD_IMPORTED,  /* the partition has an id that the INSERT gives to another one */
+	GUARD_MOVED,     /* no old copy of a moving row has the id, which OR IGNORE would take for a duplicate */
 };
 
 /* The rows of its parameter have the id, and for GUARD_EXISTING the key. The result is for sqlite3_free(). */
@@ -354,7 +355,11 @@ static char *guard_sql(const struct catalog_table *t, enum guard_kind kind)
 		"SELECT " GENERATED_ID_FUNCTION "('', 0, format(%Q, %Q, %Q)) FROM bad",
 	    [GUARD_IMPORTED] = "WITH bad AS (SELECT r.c0 FROM grizzly_rows(?) r CROSS JOIN main.\"%w\" t "
 			       "ON t.\"%w\" = r.c0 WHERE grizzly_owns(t.\"%w\")) SELECT " GENERATED_ID_FUNCTION
-			       "('', 0, 'two rows would have the id ' || c0 || '; ' || format(%Q, %Q, %Q)) FROM bad"};
+			       "('', 0, 'two rows would have the id ' || c0 || '; ' || format(%Q, %Q, %Q)) FROM bad",
+	    [GUARD_MOVED] = "WITH bad AS (SELECT r.c0 FROM grizzly_rows(?) r CROSS JOIN main.\"%w\" t "
+			    "ON t.\"%w\" = r.c0 WHERE NOT grizzly_owns(t.\"%w\")) SELECT " GENERATED_ID_FUNCTION
+			    "('', 0, 'the copy of a moving row with another key still has the id ' || c0 || "
+			    "'; try again after the move') FROM bad"};
 
 	return sqlite3_mprintf(texts[kind], t->name, t->id, t->key, ID_IS_CHOSEN, t->name, t->id);
 }
@@ -454,6 +459,7 @@ static bool complete_rows(struct rewrite *r)
 	     (r->table->id == NULL || generate_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
 	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) && (!in.chooses_ids || skip_chosen_ids(r, &in)) &&
+	     (!in.chooses_ids || !catalog_is_moving(r->catalog) || guard_ids(r, GUARD_MOVED)) &&
 	     (!r->imports_ids || check_ids_before(r));
 	r->keys_are_fixed &= r->defaults.count == 0;
 	choose_order(r, &in);

@@ -11,6 +11,7 @@ from support.held_moves import HeldGroup, own_file
 MOVES_IN_ROUND = 10
 WRITES_IN_MOVE = 250
 RESTARTS_MAX = 4    # in one move
+OLD_COPY = "the copy of a moving row with another key still has the id"  # a refusal that the manual states
 STOP = "STOP REBALANCE;"
 SETTINGS = {"query": {"group_claims": True}}
 PATHS = {"/query": 12, "/v2": 1, "/parallel/v2": 3}  # with their weights
@@ -92,7 +93,9 @@ class MoveRound:
         self.db.execute("BEGIN")
         expected, has_failed = self.run_in_sqlite(write), isinstance(got, tuple)
         self.db.execute("ROLLBACK" if has_failed else "COMMIT")
-        if has_failed and not ("CONSTRAINT" in got[0] and isinstance(expected, str) and expected in got[1]):
+        if has_failed and write.kind == "import of ids" and stage != "no move" and OLD_COPY in got[1]:
+            self.counts["imports that an old copy has refused"] += 1
+        elif has_failed and not ("CONSTRAINT" in got[0] and isinstance(expected, str) and expected in got[1]):
             self.note("%s fails with %s" % (write.kind, got[0]), "%s\n-- %s" % (got[1], shown))
         elif not has_failed and got != expected:
             raise Diverged("%s changes %s rows, but in SQLite %s" % (shown, got, expected))

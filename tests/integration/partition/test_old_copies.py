@@ -91,6 +91,20 @@ def an_import_during_a_move_brings_no_rows_back(ctx):
     check_import_during_move(ctx, ("new", "new"))
 
 
+@scenario(start=False)
+def an_import_takes_no_old_copy_for_a_duplicate(ctx):
+    g, answers = start(ctx, ORDERS, builds_of(ctx, "new", "new")), []
+    for hold in g.holds("REBALANCE PARTITIONS"):
+        if hold.stage == "old copies" and not answers:
+            (moved,), (kept,) = g.keys_of(2, "orders", "customer"), g.keys_of(1, "orders", "customer")
+            g.ok("DELETE FROM orders WHERE customer = ?", [moved])
+            imports = ["PRAGMA ignore_check_constraints = ON; INSERT OR IGNORE INTO orders VALUES (%d, %d)",
+                       "INSERT INTO orders SELECT %d, customer FROM orders WHERE id = %d"]
+            answers = [g.query(sql % (moved, kept)) for sql in imports]
+    assert len(answers) == 2 and all("try again after the move" in str(answer) for answer in answers), answers
+    assert g.ok(imports[1] % (moved, kept))["rows_affected"] == 1
+
+
 @scenario(start=False, timeout_s=900, long=True, cases={
     "to_it": (("new", "old"), None), "from_it": (("old", "new"), None),
     "whose_source_is_upgraded": (("old", "old"), 1), "whose_target_is_upgraded": (("old", "old"), 2)})
