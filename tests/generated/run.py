@@ -5,6 +5,7 @@ LD_LIBRARY_PATH chooses another SQLite for both. The exit code is 1 after a find
 """
 import argparse
 import collections
+import contextlib
 import itertools
 import os
 import sys
@@ -16,12 +17,26 @@ sys.dont_write_bytecode = True
 from generated.application import FEDERATED_LAYOUTS, LAYOUTS, MIGRATION_LAYOUTS  # noqa: E402
 from generated.drawing import Drawing, FederatedDrawing  # noqa: E402
 from generated.fetches import Fetches  # noqa: E402
-from generated.moves import MOVES_IN_ROUND, MoveRound  # noqa: E402
+from generated.moves import MOVES, MOVES_IN_ROUND, WRITTEN, MoveRound  # noqa: E402
 from generated.rounds import FEDERATED, Rounds, draw_application  # noqa: E402
 from generated.sites import Sites  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from support.releases import release  # noqa: E402
+
+
+@contextlib.contextmanager
+def new_context(build_dir):
+    ctx = Context(build_dir, os.path.dirname(TESTS_DIR), tempfile.mkdtemp(prefix="grizzly-generated-"),
+                  build_sanitizer(build_dir))
+    try:
+        yield ctx
+    finally:
+        crash = ctx.find_crash()
+        remove_directory(ctx.directory)
+        for c in ctx.clusters:
+            c.close()
+        assert not crash, crash
 
 
 def compare_fetches(ctx, options):
@@ -34,12 +49,15 @@ def compare_fetches(ctx, options):
     return 1 if losses else 0
 
 
-def write_during_moves(ctx, options):
+def write_during_moves(build_dir, options):
+    """Each round has its own context, which frees the ports and files of its clusters."""
     counts, findings = collections.Counter(), 0
     for seed, done in enumerate(range(0, options.moves, MOVES_IN_ROUND), options.seed):
-        for report in MoveRound(ctx, seed, counts).run(min(MOVES_IN_ROUND, options.moves - done)):
-            print(report + "\n", flush=True)
-            findings += 1
+        with new_context(build_dir) as ctx:
+            for report in MoveRound(ctx, seed, counts).run(min(MOVES_IN_ROUND, options.moves - done)):
+                print(report + "\n", flush=True)
+                findings += 1
+        print("seed %d: %d moves and %d writes so far" % (seed, counts[MOVES], counts[WRITTEN]), file=sys.stderr)
     print("\n".join("%8d %s" % (count, name) for name, count in [*sorted(counts.items()), ("findings", findings)]))
     return 1 if findings else 0
 
@@ -83,14 +101,10 @@ def main():
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()
     build_dir = os.path.abspath(options.build_dir)
-    ctx = Context(build_dir, os.path.dirname(TESTS_DIR), tempfile.mkdtemp(prefix="grizzly-generated-"),
-                  build_sanitizer(build_dir))
-    try:
-        return (compare_fetches if options.beside else write_during_moves if options.moves else run)(ctx, options)
-    finally:
-        crash = ctx.find_crash()
-        remove_directory(ctx.directory)
-        assert not crash, crash
+    if options.moves:
+        return write_during_moves(build_dir, options)
+    with new_context(build_dir) as ctx:
+        return compare_fetches(ctx, options) if options.beside else run(ctx, options)
 
 
 if __name__ == "__main__":
