@@ -66,14 +66,15 @@ WRITES = [
     Write("key from a default", ["REPLACE INTO note VALUES (NULL, {serial})"]),
 ]
 
-# These restart a move, so it would never end if they came at every step.
+# These restart a move, so it would never end if they came at every step. An import does so only if an id modulo 128 is
+# the number of another partition, so the divisors are odd.
 RESTARTING_WRITES = [
-    Write("import of ids", ["INSERT INTO orders_old SELECT * FROM orders WHERE id % 16 = {small}",
-                            "DELETE FROM orders WHERE id % 16 = {small}"]),
-    Write("import of ids", ["INSERT INTO orders SELECT * FROM orders_old WHERE id % 2 = {tiny} % 2",
-                            "DELETE FROM orders_old WHERE id % 2 = {tiny} % 2"]),
-    Write("import of ids", ["INSERT INTO orders_old SELECT id, (shop + 1) % 60, n FROM orders WHERE id % 8 = {tiny}",
-                            "DELETE FROM orders WHERE id % 8 = {tiny}"]),
+    Write("import of ids", ["INSERT INTO orders_old SELECT * FROM orders WHERE id % 3 = {tiny} % 3",
+                            "DELETE FROM orders WHERE id % 3 = {tiny} % 3"]),
+    Write("import of ids", ["INSERT INTO orders SELECT * FROM orders_old WHERE id % 3 <> {tiny} % 3",
+                            "DELETE FROM orders_old WHERE id % 3 <> {tiny} % 3"]),
+    Write("import of ids", ["INSERT INTO orders_old SELECT id, (shop + 1) % 60, n FROM orders "
+                            "WHERE id % 5 = {tiny} % 5", "DELETE FROM orders WHERE id % 5 = {tiny} % 5"]),
     Write("cascade from a reference table", ["UPDATE kinds SET sku = '{new_sku}' WHERE sku = '{sku}'"]),
     Write("cascade from a reference table", ["DELETE FROM kinds WHERE sku = '{sku}'",
                                              "INSERT INTO kinds VALUES ('{new_sku}', 0)"]),

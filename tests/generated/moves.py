@@ -10,7 +10,7 @@ from support.held_moves import HeldGroup, own_file
 
 MOVES_IN_ROUND = 10
 WRITES_IN_MOVE = 250
-RESTARTS_MAX = 4    # in one move
+RESTARTS_MAX = 2    # in one move, after the first
 OLD_COPY = "the copy of a moving row with another key still has the id"  # a refusal that the manual states
 STOP = "STOP REBALANCE;"
 SETTINGS = {"query": {"group_claims": True}}
@@ -32,6 +32,7 @@ def describe_difference(rows, expected):
 class MoveRound:
     def __init__(self, ctx, seed, counts, writes_in_move=WRITES_IN_MOVE):
         self.seed, self.pick, self.counts, self.writes_in_move = seed, random.Random(seed), counts, writes_in_move
+        self.plan = random.Random(seed)  # draws the moves, which so do not depend on the timing of messages
         self.findings, self.history, self.serial = {}, [], 10 ** 6
         self.db = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         self.db.executescript("PRAGMA foreign_keys = ON;" + SCHEMA)
@@ -106,10 +107,10 @@ class MoveRound:
 
     def change(self, sql, may_restart=True, stops=False):
         """Writes at each step of the statement and of its move. With `stops`, it is cancelled once rows have come."""
-        restarts, at = 0, self.pick.choice([number for number in self.g.clusters if number != self.g.leaving])
+        restarts, at = 0, self.plan.choice([number for number in self.g.clusters if number != self.g.leaving])
         # One kind for each move, because the restart after a cascade could hide a fault of that after an import.
-        kind = self.pick.choice(RESTARTING_WRITES).kind
-        restarting = [write for write in RESTARTING_WRITES if write.kind == kind]
+        first = self.plan.choice(RESTARTING_WRITES)
+        restarting = [write for write in RESTARTING_WRITES if write.kind == first.kind]
         self.history.append(sql + ";")
         for hold in self.g.holds(sql, at):
             is_late = hold.stage == "old copies"
@@ -120,11 +121,16 @@ class MoveRound:
                 continue
             for _ in range(self.pick.randint(1, self.writes_in_move // 13)):
                 self.write(hold.stage)
-            chance = 0.5 if is_late else 0.6 if hold.stage == "rows" and hold.is_reply else 0.03
-            if (is_late or may_restart and restarts < RESTARTS_MAX) and self.pick.random() < chance:
+            # The scan reaches that table after `orders`, so the target has rows of both.
+            has_rows = hold.stage == "rows" and hold.is_reply and b"orders_old" in hold.message
+            chance = 0.5 if is_late or has_rows else 0.03
+            if may_restart and has_rows and first:
+                self.write(hold.stage, [first])
+                first = None
+            elif (is_late or may_restart and restarts < RESTARTS_MAX) and self.pick.random() < chance:
                 restarts += not is_late
                 self.write(hold.stage, RESTARTING_WRITES if is_late else restarting)
-            elif stops and hold.stage == "rows" and hold.is_reply:
+            elif stops and has_rows:
                 stops = False
                 self.g.statement.result().must()
                 self.g.begin(STOP, at)
@@ -136,13 +142,13 @@ class MoveRound:
         g, self.history = self.g, []
         self.owed += self.writes_in_move
         has_empty = any(p["buckets"] == 0 for p in g.show())
-        if has_empty or len(g.clusters) == 2 or (len(g.clusters) == 3 and self.pick.random() < 0.3):
+        if has_empty or len(g.clusters) == 2 or (len(g.clusters) == 3 and self.plan.random() < 0.3):
             for c in g.start_empty(0 if has_empty else 1):
                 self.change("ADD PARTITION " + g.relay_to(c), may_restart=False)  # It gives up after a few restarts.
                 g.enter(c)
-            self.change("REBALANCE PARTITIONS", stops=self.pick.random() < 0.2)
+            self.change("REBALANCE PARTITIONS", stops=self.plan.random() < 0.2)
         else:
-            g.leaving = self.pick.choice(list(g.clusters)[1:])
+            g.leaving = self.plan.choice(list(g.clusters)[1:])
             self.change("REMOVE PARTITION %d" % g.leaving)
             g.drop(g.leaving)
         self.counts[MOVES] += 1

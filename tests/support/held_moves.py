@@ -15,7 +15,7 @@ SCRIPT, ROWS, SWEEP = 3, 4, 5      # enum intake_op
 Step = collections.namedtuple("Step", "kind op payload_bytes")
 # stage: greeting, sweep, further sweep, rows, handover (all partitions are locked), old copies (their
 # source has yet to delete them), or schema. is_reply: the receiver has executed the step.
-Hold = collections.namedtuple("Hold", "stage is_reply release")
+Hold = collections.namedtuple("Hold", "stage is_reply message release")
 
 
 def decode_step(body):
@@ -76,11 +76,11 @@ class StepRelay(Listener):
             with near.makefile("rb") as requests, far.makefile("rb") as responses:
                 while request := read_message(requests):
                     stage = self.group.stage_of(decode_step(request[1])) if request[1][:6] == b"GzStep" else None
-                    self.group.hold(stage, False)
+                    self.group.hold(stage, False, request[1])
                     far.sendall(b"".join(request))
                     if not (response := read_message(responses)):
                         return
-                    self.group.hold(stage if stage not in ("greeting", "old copies") else None, True)
+                    self.group.hold(stage if stage not in ("greeting", "old copies") else None, True, request[1])
                     near.sendall(b"".join(response))
 
 
@@ -142,8 +142,8 @@ class HeldGroup(Group):
             return {SCRIPT: "schema", ROWS: "rows", SWEEP: "further sweep" if step.payload_bytes else "sweep"}[step.op]
         return None
 
-    def hold(self, stage, is_reply):
-        hold = Hold(stage, is_reply, threading.Event())
+    def hold(self, stage, is_reply, message):
+        hold = Hold(stage, is_reply, message, threading.Event())
         with self.changed:
             if stage is None or not self.is_holding:
                 return
