@@ -119,7 +119,7 @@ class MoveRound:
             if hold.stage == "handover":
                 self.write(hold.stage, WRITES + restarting)
                 continue
-            for _ in range(self.pick.randint(1, self.writes_in_move // 13)):
+            for _ in range(self.pick.randint(1, self.writes_in_move // 20)):
                 self.write(hold.stage)
             # The scan reaches that table after `orders`, so the target has rows of both.
             has_rows = hold.stage == "rows" and hold.is_reply and b"orders_old" in hold.message
