@@ -4,9 +4,7 @@
 #include <ctype.h>
 #include <getopt.h>
 #include <inttypes.h>
-#include <unistd.h>
 
-#include "common/file/dirs.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/schema_conn.h"
@@ -166,18 +164,10 @@ static enum db_err find_query(struct export_job *e, struct errmsg *em)
 	return e->query != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
 }
 
-/* SQLite would apply the journal of the file that is replaced to the new file. */
-static bool has_journal(const char *path, const char *suffix)
-{
-	return access(dirs_path("%s%s", path, suffix).text, F_OK) == 0;
-}
-
-static enum db_err open_database(sqlite3 **db, const char *path, const struct whole_file *file, struct errmsg *em)
+static enum db_err open_database(sqlite3 **db, const struct whole_file *file, struct errmsg *em)
 {
 	if (file->temporary[0] == '\0')
 		return errmsg_set(em, DB_INVALID, "a SQLite file cannot be written to a pipe or a device");
-	if (has_journal(path, "-wal") || has_journal(path, "-journal"))
-		return errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
 	if (sqlite3_open(file->temporary, db) != SQLITE_OK || schema_conn_set_up(*db, NULL, NULL) != DB_OK ||
 	    sqlite3_exec(*db, "PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA ignore_check_constraints=ON",
 			 NULL, NULL, NULL) != SQLITE_OK)
@@ -189,7 +179,7 @@ static void write_copy(struct export_job *e, struct whole_file *file, struct err
 {
 	struct copy copy = {.client = e->client, .text = file, .em = em};
 
-	if (e->style.format == FILE_SQL || open_database(&copy.db, e->path, file, em) == DB_OK) {
+	if (e->style.format == FILE_SQL || open_database(&copy.db, file, em) == DB_OK) {
 		if (e->query != NULL)
 			copy_query(&copy, e->query, e->table != NULL ? e->table : "result");
 		else
@@ -209,7 +199,11 @@ static void write_file(struct export_job *e, struct errmsg *em)
 	do {
 		*em = (struct errmsg){0};
 		e->rows = (struct rows_written){0};
-		if (whole_file_open(&file, e->path, em) == DB_OK && file_format_has_schema(e->style.format))
+		if (e->style.format == FILE_SQLITE)
+			whole_file_open_database(&file, e->path, em);
+		else
+			whole_file_open(&file, e->path, em);
+		if (em->err == DB_OK && file_format_has_schema(e->style.format))
 			write_copy(e, &file, em);
 		else if (em->err == DB_OK)
 			export_rows(e->client, e->query, &file, &e->style, &e->rows, em);

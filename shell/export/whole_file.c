@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "common/file/dirs.h"
 #include "shell/base/screen_text.h"
 
 static const char *_Atomic unfinished; /* the temporary name, for the signal handler */
@@ -86,6 +87,19 @@ enum db_err whole_file_open(struct whole_file *f, const char *path, struct errms
 	f->is_terminal = f->fd >= 0 && isatty(f->fd);
 	f->stream = f->fd >= 0 ? open_stream(f->fd, whole_file_is_gzip(path)) : NULL;
 	return f->stream != NULL ? DB_OK : errmsg_errno(em, errno, "cannot create %s", path);
+}
+
+/* A journal lies beside the file itself, not beside a link to it. */
+static bool has_journal(const struct whole_file *f, const char *suffix)
+{
+	return f->temporary[0] != '\0' && access(dirs_path("%s%s", f->path, suffix).text, F_OK) == 0;
+}
+
+enum db_err whole_file_open_database(struct whole_file *f, const char *path, struct errmsg *em)
+{
+	if (whole_file_open(f, path, em) == DB_OK && (has_journal(f, "-wal") || has_journal(f, "-journal")))
+		errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
+	return em->err;
 }
 
 enum db_err whole_file_fail(const struct whole_file *f, int saved_errno, struct errmsg *em)

@@ -24,6 +24,8 @@ struct whole_file {
 bool whole_file_is_gzip(const char *path);
 /* path NULL: stdout. whole_file_close() must follow in any case. */
 enum db_err whole_file_open(struct whole_file *f, const char *path, struct errmsg *em);
+/* The same for a SQLite file. Fails if the old file has a journal, which SQLite would apply to the new one. */
+enum db_err whole_file_open_database(struct whole_file *f, const char *path, struct errmsg *em);
 /* Writes the text; to a terminal with its control characters escaped. */
 enum db_err whole_file_write(struct whole_file *f, const struct buf *text, struct errmsg *em);
 /* The error for a write that failed. DB_CLOSED: the reader of standard output has left. */

@@ -127,7 +127,7 @@ enum shell_status inspect_backup(struct session *s, const struct command_line *l
 		fputs("note: .backup saves only this partition; .dump and `grizzly-supervisor backup --all-partitions` "
 		      "save all of them\n",
 		      stderr);
-	if (whole_file_open(&copy, line->words[1], &em) == DB_OK)
+	if (whole_file_open_database(&copy, line->words[1], &em) == DB_OK)
 		status = client_download(s->client, "/backup", copy.stream, &error);
 	if (status != SHELL_OK)
 		errmsg_set(&em, DB_IO, "%s", error.message);
