@@ -231,3 +231,25 @@ void completion_find(struct completion *c, struct client *client, const char *te
 		complete_sql(c, client, text);
 	client->deadline_ms = 0;
 }
+
+bool completion_is_needed(const struct completion *c, const char *text, size_t cursor)
+{
+	struct sql_lexer l = {text, text + cursor};
+	struct sql_token before = {0}, last = {0};
+	bool follows_value;
+
+	if (c->count != 1 || c->common_len <= c->word_len ||
+	    sql_has_token(l.p, l.end, "AS CREATE ALTER WITH SAVEPOINT"))
+		return false;
+	for (struct sql_token t; sql_token_next(&l, &t); last = t)
+		before = last;
+	if (last.kind != SQL_TOKEN_WORD || last.end != text + cursor ||
+	    sqlite3_keyword_check(last.start, (int)(last.end - last.start)))
+		return false;
+	/* There the word may be an alias without AS. */
+	follows_value =
+	    sql_token_is_mark(&before, ')') || sql_token_is_literal(&before) ||
+	    (sql_token_is_name(&before) && !sqlite3_keyword_check(before.start, (int)(before.end - before.start)));
+	return text[0] == '.' || !follows_value ||
+	       sqlite3_keyword_check((const char *)c->candidates.data, (int)c->common_len);
+}

@@ -18,5 +18,8 @@ struct completion {
 
 /* text is the whole statement or command, with a NUL at its end. */
 void completion_find(struct completion *c, struct client *client, const char *text, size_t cursor);
+/* For what completion_find() has given for this text: whether the word makes no sense unless it is completed. So it is
+ * outside quotes and comments, the beginning of just one candidate, and no keyword or new name. */
+bool completion_is_needed(const struct completion *c, const char *text, size_t cursor);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/param.h>
 #include <unistd.h>
 #include <wchar.h>
@@ -159,6 +160,12 @@ static unsigned char apply_completion(struct prompt *p, struct completion *c)
 	return CC_REFRESH;
 }
 
+/* Then the last key was typed ahead, or pasted at a terminal that has not marked it. */
+static bool is_input_waiting(void)
+{
+	return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
+}
+
 static unsigned char on_tab(EditLine *editor, int key)
 {
 	struct prompt *p = prompt_of(editor);
@@ -177,7 +184,11 @@ static unsigned char on_tab(EditLine *editor, int key)
 	buf_put_u8(&text, 0);
 	if (!text.failed)
 		completion_find(&c, p->input.session->client, (const char *)text.data, before->len + cursor);
-	result = apply_completion(p, &c);
+	if (!text.failed && is_input_waiting() &&
+	    !completion_is_needed(&c, (const char *)text.data, before->len + cursor))
+		result = el_insertstr(editor, "\t") == 0 ? CC_REFRESH : CC_ERROR;
+	else
+		result = apply_completion(p, &c);
 	buf_fini(&c.candidates);
 	buf_fini(&text);
 	return result;

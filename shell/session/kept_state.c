@@ -37,6 +37,14 @@ bool kept_pragmas_set(struct kept_pragmas *p, const struct statement_facts *fact
 	return false;
 }
 
+/* SQLite ignores foreign_keys inside a transaction, and resets defer_foreign_keys at its end. */
+bool kept_pragmas_outlive_transaction(const struct statement_facts *facts)
+{
+	int i = find(facts);
+
+	return i >= 0 && i != KEPT_FOREIGN_KEYS && i != KEPT_DEFER_FOREIGN_KEYS;
+}
+
 bool kept_pragmas_put_query(const struct kept_pragmas *p, const struct statement_facts *facts, struct buf *out)
 {
 	int i = find(facts);

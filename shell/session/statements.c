@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/sql/outline.h"
 #include "shell/base/screen_text.h"
 
 #define BATCH_BYTES_MAX ((size_t)7 << 20) /* with JSON's usual escapes it fits the default http.body_bytes_max */
@@ -276,10 +277,13 @@ enum shell_status statements_run(struct session *s, const char *sql, size_t len)
 	}
 	if (s->at_prompt && facts.danger != NULL && !user_confirms(facts.danger))
 		return shell_report(SHELL_FAILED, "not executed");
-	if (facts.kind == SQL_READ || facts.kind == SQL_DML)
+	if (facts.kind == SQL_READ || facts.kind == SQL_DML ||
+	    (facts.kind == SQL_DDL && sql_outline_head(sql, sql + len).selects))
 		status = route_with_counters(s, &facts, sql, len);
 	else
 		status = route(s, &facts, sql, len);
+	if (status == SHELL_OK && kept_pragmas_outlive_transaction(&facts))
+		kept_pragmas_set(&s->pragmas, &facts);
 	if (facts.kind == SQL_COMMIT || facts.kind == SQL_ROLLBACK)
 		s->pragmas.changed[KEPT_DEFER_FOREIGN_KEYS] = false;
 	if (status == SHELL_OK && s->at_prompt)

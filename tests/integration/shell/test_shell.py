@@ -230,6 +230,29 @@ def session_keeps_counters_and_pragmas_between_requests(c):
         PRAGMA foreign_keys = off; BEGIN; SELECT * FROM counted WHERE id = last_insert_rowid(); COMMIT"""
     assert run(c, "--csv", script) == "last_insert_rowid(),changes(),text\n7,2,changes()\nchanges()\n1\nid,of\n8,7\n"
     assert "between BEGIN and COMMIT" in fail(c, 1, "BEGIN; DELETE FROM counted; COMMIT; SELECT changes()")
+    assert run(c, "INSERT INTO counted(id) VALUES (5); BEGIN; CREATE TEMP TABLE v AS SELECT last_insert_rowid();"
+                  "SELECT * FROM v; COMMIT; CREATE TABLE last AS SELECT last_insert_rowid() AS id; SELECT id FROM last;"
+                  "CREATE VIEW latest AS SELECT last_insert_rowid(); DROP TABLE last") == "5\n5\n"
+    assert "coalesce" not in run(c, ".schema latest", "DROP VIEW latest")
+    assert "CHECK" in fail(c, 1, "CREATE TABLE checked(n CHECK (n > 0)); PRAGMA ignore_check_constraints=ON; BEGIN;"
+                                 "INSERT INTO checked VALUES (-1); PRAGMA ignore_check_constraints=OFF; COMMIT;"
+                                 "INSERT INTO checked VALUES (-2)")
+    assert c.ok("SELECT n FROM checked")["rows"] == [[-1]]
+    c.ok("DROP TABLE checked")
+
+
+@scenario(shared=True)
+def no_database_replaces_a_file_with_a_journal(c):
+    files = scratch(c)
+    (files / "link.db").symlink_to("copy.db")
+    (files / "copy.db").write_text("old")
+    for journal in (files / "copy.db-wal", files / "copy.db-journal"):
+        journal.write_text("pages")
+        for path in (files / "copy.db", files / "link.db"):
+            for words in ([".backup %s" % path], ["dump", "-o", str(path)]):
+                assert "has a journal" in fail(c, 1, *words)
+        journal.unlink()
+    assert (files / "copy.db").read_text() == "old" and len(list(files.iterdir())) == 2
 
 
 @scenario(shared=True)
@@ -337,6 +360,9 @@ def tab_completes_names_keywords_commands_and_files(c):
         assert t.enter(".rea\tscr\t") == "8\ngrizzly> "
         assert t.enter("\x1b[200~SELECT 9\tsel\t;\x1b[201~") == "9\ngrizzly> "
         assert t.enter("SELECT strf\t'%Y', '2020-01-01');") == "2020\ngrizzly> "
+        # A terminal may not mark what is pasted.
+        assert t.enter("SELECT hex('wei\tb'), weight\tFROM \"honey pot\";") == "7765690962|5\ngrizzly> "
+        assert t.enter("SELECT wei + was FROM (SELECT 1 was\t, 2 AS wei\tFROM \"honey pot\");") == "3\ngrizzly> "
         t.send(".e\t")
         t.expect(r"\.export  \.edit  \.events\n.*> \.e")
         t.enter("\x15")
