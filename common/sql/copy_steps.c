@@ -59,7 +59,7 @@ static const char steps[] =
     "  UNION ALL SELECT 11, 0, '', 'PRAGMA user_version=' || user_version, '' FROM pragma_user_version, settings"
     "    WHERE user_version AND is_whole"
     "  UNION ALL SELECT 12, 0, '', 'PRAGMA application_id=' || application_id, '' FROM pragma_application_id, settings"
-    "    WHERE application_id AND at_once AND is_whole"
+    "    WHERE application_id AND is_whole"
     /* The first ANALYZE creates the table, the second one reads it. */
     "  UNION ALL SELECT column1, 0, '', 'ANALYZE sqlite_schema', '' FROM statistics, (VALUES (13), (15))"
     "  UNION ALL SELECT 14, 0, 'sqlite_stat1', 'SELECT tbl, idx, stat FROM sqlite_stat1"

@@ -38,7 +38,7 @@ enum copy_step_column {
 enum copy_option {
 	COPY_ROWIDS = 1, /* without it, rowids are copied only if a virtual table may refer to them */
 	/* The copy is one transaction of a node. Indexes come after the rows, which is faster; the whole database has
-	 * its statistics and its application_id; names are no patterns. */
+	 * its statistics; names are no patterns. */
 	COPY_AT_ONCE = 2,
 	COPY_FROM_GROUP = 4,   /* the original has a catalog of partitions */
 	COPY_PARTITIONING = 8, /* with that: the copy gets the same, so it must be a cluster */

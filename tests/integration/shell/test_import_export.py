@@ -30,11 +30,13 @@ LIBRARY = """
     INSERT INTO words(words) VALUES ('rebuild');
     INSERT INTO boxes VALUES (7, 1, 2);
     CREATE TRIGGER renames AFTER INSERT ON book BEGIN UPDATE author SET name = 'fired'; END;
+    PRAGMA application_id = 77;
     PRAGMA user_version = 5"""
 LIBRARY_QUESTIONS = (
     "SELECT name, sql FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1", "SELECT rowid, * FROM book",
     "SELECT * FROM names", "SELECT * FROM sqlite_sequence", "SELECT title FROM words('2599')",
-    "SELECT id FROM boxes WHERE x0 < 2", 'SELECT k, typeof(v), hex(v) FROM "odd ""name"', "PRAGMA user_version")
+    "SELECT id FROM boxes WHERE x0 < 2", 'SELECT k, typeof(v), hex(v) FROM "odd ""name"', "PRAGMA user_version",
+    "PRAGMA application_id")
 
 
 def numbered(count, first=0):
