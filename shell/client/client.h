@@ -38,6 +38,7 @@ struct client {
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
 	bool may_lack_record;                      /* then no lookup of its request_id can tell its outcome */
+	bool foreign_keys_off;                     /* by the session's PRAGMA, for an import to follow */
 	char notice[2 * ERRMSG_TEXT_MAX];          /* the "message" or "warning" of the last response */
 };
 

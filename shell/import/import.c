@@ -66,6 +66,18 @@ static enum db_err attempt(struct job *job, struct errmsg *em)
 	return o->dry_run ? em->err : loader_finish(&job->loader, em);
 }
 
+/* The session keeps its PRAGMA without asking the server, so the role may lack the right to it. */
+static void follow_session(struct job *job, struct errmsg *em)
+{
+	if (!job->client->foreign_keys_off || job->options.no_foreign_keys)
+		return;
+	job->options.no_foreign_keys =
+	    remote_is_allowed(job->client, "PRAGMA foreign_keys=OFF; DROP TABLE IF EXISTS grizzly_no_such_table", em);
+	if (!job->options.no_foreign_keys && em->err == DB_OK)
+		notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
+			  "foreign keys stay on, because PRAGMA foreign_keys=OFF needs the role migrate (advice only)");
+}
+
 static enum shell_status run(struct job *job)
 {
 	struct import_options *o = &job->options;
@@ -81,6 +93,9 @@ static enum shell_status run(struct job *job)
 		return SHELL_USAGE;
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
 		file_format_split_name(o->table = job->default_table, o->path);
+	follow_session(job, &em);
+	if (em.err != DB_OK)
+		return remote_report(shown, &em);
 	for (int tried = 1; attempt(job, &em) == DB_BUSY; tried++)
 		if (tried == ATTEMPTS_MAX || o->restart)
 			break;

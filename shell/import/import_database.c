@@ -67,7 +67,7 @@ static void copy_rows(struct database_job *d, const char *table, const char *sel
 {
 	struct loader *loader = &d->job->loader;
 	struct sql_cursor rows = sql_open(d->file, "%s", select);
-	struct row_target target = {table, columns, sqlite3_column_count(rows.stmt), CONFLICT_STOP};
+	struct row_target target = {table, columns, sqlite3_column_count(rows.stmt), CONFLICT_STOP, NULL};
 	int indexes = (int)sql_query_int(d->file, &rows.rc, "SELECT count(*) FROM pragma_index_list(%Q)", table);
 
 	for (uint64_t number = 1; em->err == DB_OK && sql_next(&rows); number++) {
@@ -113,6 +113,11 @@ static void check_statement(struct database_job *d, const char *name, const char
 		job_fail_exists(job, name, em);
 	if (strstr(sql, "PRAGMA user_version") == sql && remote_integer(job->client, em, "PRAGMA user_version") != 0)
 		notes_add(&job->notes, NULL, NULL, "the file's user_version replaces the database's");
+	if (strstr(sql, "PRAGMA application_id") == sql &&
+	    remote_integer(job->client, em, "SELECT application_id NOT IN (0, %s) FROM pragma_application_id",
+			   strchr(sql, '=') + 1) != 0)
+		notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
+			  "the file's application_id replaces the database's (advice only)");
 }
 
 static enum db_err walk(struct database_job *d, struct errmsg *em)
@@ -151,11 +156,23 @@ static enum db_err restart_if_dropped(struct database_job *d, struct errmsg *em)
 	while (is_dropped && sqlite3_step(d->steps) == SQLITE_ROW) {
 		const char *name = (const char *)sqlite3_column_text(d->steps, STEP_NAME);
 
-		is_dropped = name != NULL && loader_finds_nothing(loader, name, false, em);
+		is_dropped = name != NULL && loader_finds_no_table(loader, name, em);
 	}
 	sqlite3_reset(d->steps); /* the walk meets an error again */
 	if (is_dropped)
 		loader->start = (struct place){0};
+	return em->err;
+}
+
+static enum db_err claim_tables(struct database_job *d, struct errmsg *em)
+{
+	while (em->err == DB_OK && sqlite3_step(d->steps) == SQLITE_ROW) {
+		const char *name = (const char *)sqlite3_column_text(d->steps, STEP_NAME);
+
+		if (name != NULL && sqlite3_column_bytes(d->steps, STEP_COLUMNS) > 0)
+			loader_claim_table(&d->job->loader, name, em);
+	}
+	sqlite3_reset(d->steps); /* the walk meets an error again */
 	return em->err;
 }
 
@@ -172,7 +189,8 @@ enum db_err import_database(struct job *job, struct errmsg *em)
 	else if (restart_if_dropped(&d, em) == DB_OK && walk(&d, em) == DB_OK && d.step_count == 0)
 		errmsg_set(em, DB_NOTFOUND, "the file has no table %s", table != NULL ? table : "at all");
 	d.is_checking = false;
-	if (job_may_write(job, em) && loader_ignore_foreign_keys(&job->loader, em) == DB_OK)
+	if (job_may_write(job, em) && claim_tables(&d, em) == DB_OK &&
+	    loader_ignore_foreign_keys(&job->loader, em) == DB_OK)
 		walk(&d, em);
 	sqlite3_finalize(d.steps);
 	sqlite3_close(d.trial);

@@ -3,6 +3,7 @@
 
 #include "common/sql/literal.h"
 #include "shell/import/job.h"
+#include "shell/import/load/dependents.h"
 
 struct rows_job {
 	struct job *job;
@@ -10,7 +11,7 @@ struct rows_job {
 	struct table table;
 	struct survey survey;
 	struct plan plan;
-	struct buf row, sql;
+	struct buf row, sql, update;
 };
 
 static bool take_column(void *arg, const struct query_value *values, size_t count)
@@ -114,6 +115,110 @@ static void prepare_table(struct rows_job *r)
 	}
 }
 
+/* ---- --on-conflict replace */
+
+/* Whether the column is a rowid for which the file has no values. */
+static bool is_unnamed_rowid(const struct rows_job *r, const struct table_column *c)
+{
+	for (size_t i = 0; c->is_rowid && i < r->plan.column_count; i++)
+		if (r->plan.columns[i].target == c)
+			return r->survey.columns[i].values == 0;
+	return c->is_rowid;
+}
+
+static void put_assignment(struct buf *out, const char *name)
+{
+	sql_put_name(out, out->len > 0 ? ", " : "", name);
+	sql_put_name(out, " = excluded.", name);
+}
+
+/* Sets each stored column as REPLACE would, but an old row keeps its rowid if the file has none. */
+static void put_update(const struct rows_job *r, struct buf *out, bool with_new_columns)
+{
+	for (const struct table_column *c = r->table.columns; c < r->table.columns + r->table.column_count; c++)
+		if (!c->is_generated && !is_unnamed_rowid(r, c))
+			put_assignment(out, c->name);
+	for (size_t i = 0; with_new_columns && i < r->plan.column_count; i++)
+		if (r->plan.columns[i].target == NULL && !r->plan.columns[i].is_left_out)
+			put_assignment(out, r->plan.columns[i].name);
+	if (out->len == 0)
+		put_assignment(out, r->table.columns[0].name);
+	buf_put_u8(out, '\0');
+}
+
+/* Why no row can be updated, or NULL. */
+static const char *find_obstacle(struct rows_job *r, const struct dependents *d, struct errmsg *em)
+{
+	struct buf probe = {0}, update = {0};
+	bool is_allowed;
+
+	if (d->is_view)
+		return "a view takes no upsert";
+	if (d->update_differs)
+		return "the table's triggers could give other rows after an update";
+	put_update(r, &update, false);
+	sql_put_name(&probe, "EXPLAIN REPLACE INTO ", r->job->options.table);
+	for (size_t i = 0, count = 0; count == 0 && i < r->table.column_count; i++)
+		if (!r->table.columns[i].is_generated)
+			sql_put_name(&probe, count++ == 0 ? "(" : ", ", r->table.columns[i].name);
+	buf_puts(&probe, ") VALUES (1) ON CONFLICT DO UPDATE SET ");
+	buf_put(&probe, update.data, update.len);
+	is_allowed =
+	    remote_is_allowed(r->job->client, probe.failed || update.failed ? NULL : (const char *)probe.data, em);
+	buf_fini(&probe);
+	buf_fini(&update);
+	return is_allowed ? NULL
+			  : "an update is refused (it needs the rights select and update, and working UPDATE triggers)";
+}
+
+/* Where REPLACE would harm other tables, gives the target an update, or else warns. */
+static void choose_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
+{
+	struct job *job = r->job;
+	struct notes uncounted = {.to = job->notes.to};
+	struct buf *harm = &job->loader.replace_harm;
+	const char *obstacle;
+	bool is_harmless;
+
+	if (d->children.len == 0 && !d->has_delete_trigger)
+		return;
+	obstacle = find_obstacle(r, d, em);
+	dependents_put_harm(harm, d);
+	if (obstacle == NULL)
+		put_update(r, &r->update, true);
+	if (harm->failed || r->update.failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	if (em->err != DB_OK)
+		return;
+	if (obstacle != NULL) {
+		is_harmless = (job->options.no_foreign_keys && !d->has_delete_trigger) ||
+			      (!d->is_view && remote_is_empty(job->client, target->table, em));
+		notes_add(is_harmless ? &uncounted : &job->notes, NULL, NULL, "%s, so %.*s%s", obstacle, (int)harm->len,
+			  (const char *)harm->data, is_harmless ? " (advice only)" : "");
+		return;
+	}
+	target->update = (const char *)r->update.data;
+	job->loader.is_strict = job->options.strict;
+	job_preview(job, "-- on a conflict, set ", target->update, strlen(target->update), "");
+	if (job->options.dry_run)
+		fprintf(stderr, "if a row cannot be updated, %.*s\n", (int)harm->len, (const char *)harm->data);
+	if (d->unupdated.len > 0)
+		notes_add(&uncounted, NULL, NULL,
+			  "old rows are updated, but only INSERT triggers write %.*s (advice only)",
+			  (int)d->unupdated.len, (const char *)d->unupdated.data);
+}
+
+static void plan_replace(struct rows_job *r, struct row_target *target, struct errmsg *em)
+{
+	struct dependents d;
+
+	if (dependents_read(&d, r->job->client, target->table, em) == DB_OK)
+		choose_update(r, target, &d, em);
+	dependents_fini(&d);
+}
+
+/* ---- the rows */
+
 static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
 {
 	struct job *job = r->job;
@@ -137,6 +242,9 @@ static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
 	if (r->sql.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	target.columns = (const char *)r->sql.data;
+	if (target.on_conflict == CONFLICT_REPLACE && r->table.column_count > 0 &&
+	    job->loader.start.count < r->survey.rows)
+		plan_replace(r, &target, em);
 	job->loader.total = r->survey.rows;
 	return em->err != DB_OK ? em->err : loader_begin_rows(&job->loader, &target, index_count, em);
 }
@@ -159,17 +267,64 @@ static void check_rows(struct rows_job *r, struct errmsg *em)
 			job_preview(r->job, "-- ", r->row.data, r->row.len, "");
 		if (!batch_has_room_for_row(&r->row))
 			stop_at_line(em, r->records->line, "the row is larger than %d MiB", ROW_MIB_MAX);
+		plan_count_kept_numbers(&r->plan);
 		job_checked(r->job, count, em);
 	}
+	if (em->err == DB_OK)
+		plan_note_kept_numbers(&r->plan);
+}
+
+/* The checksum of the rows that an earlier run has written. */
+static uint64_t sum_earlier_rows(struct rows_job *r, struct errmsg *em)
+{
+	uint64_t sum = 0;
+
+	r->records->rewind(r->records, em);
+	for (uint64_t count = 0; count < r->job->loader.start.count && next_row(r, em); count++)
+		sum = loader_add_to_checksum(sum, r->row.data, r->row.len);
+	return sum;
+}
+
+/* Up to release 0.7.0, --decimal did not apply to columns that take every type. Such an import must continue. */
+static void accept_former_reading(struct rows_job *r, struct errmsg *em)
+{
+	struct place *start = &r->job->loader.start;
+	uint64_t former, present;
+
+	if (em->err != DB_OK || start->count == 0 || !plan_apply_mark_to_any_type(&r->plan, false))
+		return;
+	former = sum_earlier_rows(r, em);
+	plan_apply_mark_to_any_type(&r->plan, true);
+	if (former != start->checksum || (present = sum_earlier_rows(r, em)) == former)
+		return;
+	start->checksum = present;
+	notes_add(
+	    &(struct notes){.to = r->job->notes.to}, NULL, NULL,
+	    "an earlier release has imported the first rows, and ignored --decimal in columns without a number type; "
+	    "check their values (advice only)");
+}
+
+/* Begins anew if the rows of an earlier run have gone, and notes if some may have. */
+static void check_earlier_run(struct rows_job *r, struct errmsg *em)
+{
+	struct loader *loader = &r->job->loader;
+	const char *table = r->job->options.table;
+	const bool kept_all = r->job->options.on_conflict == CONFLICT_STOP && !r->table.may_ignore_rows;
+	enum table_fate fate = loader_find_fate(loader, table, em);
+
+	if (loader_may_refill(loader, table, fate, em))
+		loader->start = (struct place){0};
+	else if (fate == TABLE_KEPT)
+		job_note_missing_rows(r->job, table, loader->start.count,
+				      kept_all && loader->start.count == r->survey.rows, em);
 }
 
 static void run(struct rows_job *r, struct errmsg *em)
 {
 	if (read_table(r, em) != DB_OK || survey_file(r, em) != DB_OK)
 		return;
-	if (loader_is_replaying(&r->job->loader) &&
-	    loader_finds_nothing(&r->job->loader, r->job->options.table, true, em))
-		r->job->loader.start = (struct place){0};
+	if (loader_is_replaying(&r->job->loader))
+		check_earlier_run(r, em);
 	r->plan.records = r->records;
 	r->plan.survey = &r->survey;
 	r->plan.table = &r->table;
@@ -182,11 +337,12 @@ static void run(struct rows_job *r, struct errmsg *em)
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)
 		check_rows(r, em);
+	accept_former_reading(r, em);
 	if (r->job->options.no_foreign_keys)
 		loader_ignore_foreign_keys(&r->job->loader, em);
 	if (em->err == DB_OK && r->job->options.dry_run && r->table.column_count > 0)
 		fputs("a dry run does not check keys, CHECK constraints or triggers\n", stderr);
-	if (!job_may_write(r->job, em))
+	if (!job_may_write(r->job, em) || loader_claim_table(&r->job->loader, r->job->options.table, em) != DB_OK)
 		return;
 	r->records->rewind(r->records, em);
 	for (uint64_t count = 0; count < r->survey.rows && next_row(r, em); count++)
@@ -209,6 +365,7 @@ enum db_err import_rows(struct job *job, struct errmsg *em)
 	}
 	buf_fini(&r->row);
 	buf_fini(&r->sql);
+	buf_fini(&r->update);
 	free(r);
 	return em->err;
 }

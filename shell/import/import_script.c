@@ -8,7 +8,7 @@
 #include "common/sql/lexer.h"
 #include "shell/import/job.h"
 #include "shell/import/read/foreign.h"
-#include "shell/import/read/statements.h"
+#include "shell/import/read/script_tables.h"
 
 #define ONE_REQUEST_STATEMENTS_MAX 5000
 #define ONE_REQUEST_BYTES_MAX      ((size_t)4 << 20)
@@ -24,6 +24,8 @@ struct script {
 	struct errmsg fault;           /* the first one; in a single request the server reports it */
 	struct tally vacuums, unended, mysql_values, auto_increments;
 	struct batch virtual_tables; /* not yet registered */
+	struct script_tables tables;
+	bool has_listed_tables; /* before the check, which otherwise lists them */
 	char last_table[STATEMENT_TABLE_SIZE];
 };
 
@@ -77,6 +79,8 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 	if (request_bytes > BATCH_ITEM_BYTES_MAX)
 		stop_at_line(em, st->line, "the statement is too long for a request; import the SQLite file instead");
 	check_dialect(s, st);
+	if (!s->has_listed_tables)
+		script_tables_add(&s->tables, st, false);
 	if (s->count++ < DRY_RUN_ROWS || st->effect == EFFECT_CREATE_TABLE)
 		job_preview(s->job, "", st->sql, st->len, "");
 	s->bytes += st->len;
@@ -98,31 +102,84 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 		check_for_batches(s, st);
 }
 
-/* Begins anew if all that an earlier import of the file created has been dropped, and all that it changed is empty. */
-static enum db_err restart_if_dropped(struct job *job, struct errmsg *em)
+/* Lists the tables for a file that was imported before. False: it also changes what has no known name. */
+static bool list_tables(struct script *s, struct errmsg *em)
 {
-	bool is_dropped = loader_is_replaying(&job->loader) && text_stream_rewind(&job->input.text, em) == DB_OK;
-	struct buf asked = {0}; /* the names, each between NULs */
+	struct job *job = s->job;
 	struct file_statement st = {0};
+	bool knows_all = true;
+	uint64_t count = 0;
 
-	buf_put_u8(&asked, '\0');
-	while (is_dropped && !asked.failed && statements_next(&job->input.text, &st, em)) {
-		bool changes_rows = st.effect == EFFECT_INSERT || st.effect == EFFECT_CHANGE;
-		size_t before = asked.len;
-
+	text_stream_rewind(&job->input.text, em);
+	while (statements_next(&job->input.text, &st, em)) {
 		if (st.table[0] == '\0')
-			is_dropped = !changes_rows && st.effect != EFFECT_REMOVAL && st.effect != EFFECT_STATEFUL;
-		if (st.table[0] == '\0' || is_left_out(&st) || st.effect == EFFECT_NONE)
-			continue;
-		buf_put(&asked, st.table, strlen(st.table) + 1);
-		if (memmem(asked.data, before, asked.data + before - 1, asked.len - before + 1) != NULL)
-			asked.len = before;
-		else
-			is_dropped = loader_finds_nothing(&job->loader, st.table, changes_rows, em);
+			knows_all &= st.effect != EFFECT_INSERT && st.effect != EFFECT_CHANGE &&
+				     st.effect != EFFECT_REMOVAL && st.effect != EFFECT_STATEFUL;
+		if (!is_left_out(&st))
+			script_tables_add(&s->tables, &st, count++ < job->loader.start.count);
 	}
-	if (is_dropped && asked.len > 1 && !asked.failed)
-		job->loader.start = (struct place){0};
-	buf_fini(&asked);
+	s->has_listed_tables = true;
+	return knows_all && !s->tables.list.failed;
+}
+
+/* Whether nothing is left of what the file has done to the table. */
+static bool is_undone(struct loader *loader, const struct script_table *t, struct errmsg *em)
+{
+	if (loader_finds_no_table(loader, t->name, em))
+		return true;
+	/* Tombstones say that inserted rows have gone, but not that an UPDATE should be repeated on the new ones. */
+	if (t->is_created ||
+	    (t->is_filled ? !t->begins_with_rows && t->gets_other_rows
+			  : !t->begins_with_rows || !remote_is_empty(loader->sender.client, t->name, em)))
+		return false;
+	return loader_may_refill(loader, t->name, loader_find_fate(loader, t->name, em), em);
+}
+
+/* Begins anew if all that an earlier import of the file created has been dropped, and all that it changed was emptied. */
+static enum db_err restart_if_dropped(struct script *s, struct errmsg *em)
+{
+	struct loader *loader = &s->job->loader;
+	bool is_dropped = loader_is_replaying(loader) && list_tables(s, em) && s->tables.count > 0;
+
+	for (size_t i = 0; is_dropped && i < s->tables.count; i++)
+		is_dropped = is_undone(loader, script_tables_get(&s->tables, i), em);
+	if (is_dropped)
+		loader->start = (struct place){0};
+	return em->err;
+}
+
+static enum db_err note_missing_rows(struct script *s, struct errmsg *em)
+{
+	struct job *job = s->job;
+	const bool has_no_more = job->loader.bookmark.finished && job->loader.start.count >= job->loader.total;
+
+	for (size_t i = 0; loader_is_replaying(&job->loader) && i < s->tables.count; i++) {
+		const struct script_table *t = script_tables_get(&s->tables, i);
+
+		if (!t->is_filled || t->gets_other_rows || loader_finds_no_table(&job->loader, t->name, em))
+			continue;
+		if (has_no_more && bookmark_read_fate(&job->loader.bookmark, job->client, t->name, em) != TABLE_KEPT &&
+		    (s->removes_own_rows || t->rows == 0)) /* else the load fails */
+			notes_add(&job->notes, NULL, NULL,
+				  "\"%.100s\" was found empty after this file was imported; --restart imports it again",
+				  t->name);
+		else if (t->rows > 0 && !s->removes_own_rows)
+			job_note_missing_rows(job, t->name, t->rows, has_no_more, em);
+	}
+	return em->err;
+}
+
+/* A table that gets the rows of another one may get back those of other files. */
+static enum db_err claim_tables(struct script *s, struct errmsg *em)
+{
+	if (s->tables.list.failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	for (size_t i = 0; i < s->tables.count && em->err == DB_OK; i++) {
+		const struct script_table *t = script_tables_get(&s->tables, i);
+
+		if ((t->is_created || t->is_filled) && !t->gets_other_rows)
+			loader_claim_table(&s->job->loader, t->name, em);
+	}
 	return em->err;
 }
 
@@ -214,7 +271,7 @@ static void load_script(struct script *s, struct errmsg *em)
 	if (needs_begin)
 		loader_prepare(&job->loader, "BEGIN", strlen("BEGIN"));
 	/* Python's dumps count on SQLite's default, and may fill a table many batches before its parent. */
-	if (!job->loader.is_one_request && s->creates_tables && !s->removes_own_rows)
+	if (job->options.no_foreign_keys || (!job->loader.is_one_request && s->creates_tables && !s->removes_own_rows))
 		loader_ignore_foreign_keys(&job->loader, em);
 	while (statements_next(&job->input.text, &st, em))
 		load_statement(s, &st, em);
@@ -230,9 +287,11 @@ enum db_err import_script(struct job *job, struct errmsg *em)
 	job->loader.counts_statements = true;
 	if (sqlite3_open(":memory:", &s.parser) != SQLITE_OK)
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	else if (restart_if_dropped(job, em) == DB_OK && check_script(&s, em) == DB_OK && job_may_write(job, em))
+	else if (restart_if_dropped(&s, em) == DB_OK && check_script(&s, em) == DB_OK &&
+		 note_missing_rows(&s, em) == DB_OK && job_may_write(job, em) && claim_tables(&s, em) == DB_OK)
 		load_script(&s, em);
 	sqlite3_close(s.parser);
 	batch_fini(&s.virtual_tables);
+	buf_fini(&s.tables.list);
 	return em->err;
 }

@@ -278,6 +278,7 @@ static enum shell_status run_subcommand(struct session *s, struct command_line *
 		return session_report(s, SHELL_FAILED, "--as-of is for SQL, and cannot be used with .%s", name);
 	while (strcmp(sub->name, name) != 0)
 		sub++;
+	s->client->foreign_keys_off = s->pragmas.changed[KEPT_FOREIGN_KEYS];
 	status = sub->run(s->client, line->count, line->words);
 	return status == SHELL_USAGE ? SHELL_FAILED : status;
 }

@@ -19,6 +19,10 @@ enum db_err remote_query(struct client *c, const struct result_sink *sink, struc
 int64_t remote_integer(struct client *c, struct errmsg *em, const char *fmt, ...);
 /* Whether a table, view or index has this name. */
 bool remote_exists(struct client *c, const char *name, struct errmsg *em);
+/* Whether the table is known to have no rows. False also if the server refuses to tell. */
+bool remote_is_empty(struct client *c, const char *table, struct errmsg *em);
+/* Whether the server runs the SQL. FORBIDDEN and SQL_ERROR are answers, not errors. */
+bool remote_is_allowed(struct client *c, const char *sql, struct errmsg *em);
 
 /* The bytes of the texts and blobs among the values. */
 size_t remote_bytes(const struct query_value *values, size_t count);

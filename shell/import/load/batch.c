@@ -20,6 +20,7 @@ void batch_clear(struct batch *b)
 	buf_clear(&b->items);
 	buf_clear(&b->insert);
 	buf_clear(&b->marks);
+	buf_clear(&b->update);
 	b->count = b->row_count = 0;
 }
 
@@ -29,11 +30,12 @@ void batch_fini(struct batch *b)
 	buf_fini(&b->items);
 	buf_fini(&b->insert);
 	buf_fini(&b->marks);
+	buf_fini(&b->update);
 }
 
 static void add(struct batch *b, const void *text, size_t len, uint64_t line, bool is_row)
 {
-	struct batch_item item = {b->text.len, len, line, is_row};
+	struct batch_item item = {b->text.len, len, line, is_row, false};
 
 	buf_put(&b->text, text, len);
 	buf_put(&b->items, &item, sizeof(item));
@@ -135,6 +137,8 @@ void batch_add_row(struct batch *b, const struct row_target *target, const struc
 		buf_printf(&b->insert, " AS " IMPORT_ALIAS "(%s) VALUES ", target->columns);
 		for (size_t column = 0; column < target->column_count && !is_shrunk; column++)
 			buf_puts(&b->marks, column == 0 ? "?" : ",?");
+		if (target->update != NULL)
+			buf_puts(&b->update, target->update);
 		b->column_count = target->column_count;
 		b->on_conflict = target->on_conflict;
 	}
@@ -152,7 +156,13 @@ const struct batch_item *batch_item(const struct batch *b, size_t index)
 	return (const struct batch_item *)b->items.data + index;
 }
 
-static void make_insert(const struct batch *b, struct buf *sql, size_t rows)
+void batch_set_replaced(struct batch *b, size_t index)
+{
+	assert(index < b->count);
+	((struct batch_item *)b->items.data)[index].is_replaced = true;
+}
+
+static void make_insert(const struct batch *b, struct buf *sql, size_t rows, bool is_replaced)
 {
 	sql->len = 0;
 	buf_put(sql, b->insert.data, b->insert.len);
@@ -163,6 +173,10 @@ static void make_insert(const struct batch *b, struct buf *sql, size_t rows)
 	}
 	if (b->on_conflict == CONFLICT_SKIP) /* OR IGNORE would also drop rows that fail a CHECK */
 		buf_puts(sql, " ON CONFLICT DO NOTHING");
+	if (b->update.len > 0 && !is_replaced) { /* the verb REPLACE still applies to the statements of triggers */
+		buf_puts(sql, " ON CONFLICT DO UPDATE SET ");
+		buf_put(sql, b->update.data, b->update.len);
+	}
 }
 
 static void put_rows(const struct batch *b, struct buf *out, const struct buf *sql, size_t first, size_t rows)
@@ -179,16 +193,19 @@ static void put_rows(const struct batch *b, struct buf *out, const struct buf *s
 void batch_put_statements(const struct batch *b, struct buf *out, bool one_by_one)
 {
 	size_t values_max = one_by_one ? 1 : STATEMENT_VALUES, sql_rows = 0;
+	bool sql_replaces = false;
 	struct buf sql = {0};
 
-	out->failed |= b->text.failed || b->items.failed || b->insert.failed || b->marks.failed;
+	out->failed |= b->text.failed || b->items.failed || b->insert.failed || b->marks.failed || b->update.failed;
 	for (size_t i = 0; i < b->count && !out->failed;) {
+		const bool is_replaced = batch_item(b, i)->is_replaced;
 		size_t rows = 0;
 
-		while (i + rows < b->count && batch_item(b, i + rows)->is_row && rows * b->column_count < values_max)
+		while (i + rows < b->count && batch_item(b, i + rows)->is_row &&
+		       batch_item(b, i + rows)->is_replaced == is_replaced && rows * b->column_count < values_max)
 			rows++;
-		if (rows > 0 && rows != sql_rows)
-			make_insert(b, &sql, sql_rows = rows);
+		if (rows > 0 && (rows != sql_rows || is_replaced != sql_replaces))
+			make_insert(b, &sql, sql_rows = rows, sql_replaces = is_replaced);
 		buf_puts(out, "{\"sql\":");
 		if (rows > 0)
 			put_rows(b, out, &sql, i, rows);

@@ -17,12 +17,15 @@ struct row_target {
 	const char *columns; /* as a list for INSERT */
 	size_t column_count;
 	enum on_conflict on_conflict;
+	const char
+	    *update; /* for CONFLICT_REPLACE: what an upsert sets, so that no row is deleted; NULL: plain REPLACE */
 };
 
 struct batch_item {
 	size_t from, len; /* in the batch's text */
 	uint64_t line;    /* in the file; 0: none */
 	bool is_row;
+	bool is_replaced; /* the row goes without the target's update */
 };
 
 /* All zero at first. */
@@ -31,6 +34,7 @@ struct batch {
 	size_t count, row_count; /* of items; of the rows among them */
 	struct buf insert;       /* the INSERT for its rows, up to VALUES */
 	struct buf marks;        /* the parameters of one row: ?,? */
+	struct buf update;       /* the target's */
 	size_t column_count;
 	enum on_conflict on_conflict;
 };
@@ -42,6 +46,7 @@ void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t 
  * BATCH_ITEM_BYTES_MAX must be the only one. */
 void batch_add_row(struct batch *b, const struct row_target *target, const struct buf *values, uint64_t line);
 const struct batch_item *batch_item(const struct batch *b, size_t index);
+void batch_set_replaced(struct batch *b, size_t index);
 
 /* The bytes that a statement takes in a request. */
 size_t batch_statement_bytes(const char *sql, size_t len);

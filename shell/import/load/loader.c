@@ -1,6 +1,7 @@
 /* loader.c - see loader.h. */
 #include "shell/import/load/loader.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <xxhash.h>
 
@@ -14,40 +15,101 @@
 #define INDEX_COST      3
 #define STATEMENT_COST  10
 
+#define REJECTED_ROWS_MAX 100 /* that are searched for in one batch; each costs a request */
+
 #define OFFER_RESTART "--restart imports the file from its beginning, and deletes nothing"
 
 /* ---- the batch that is under way */
 
 static bool add_rows_affected(void *arg, int64_t rows_affected)
 {
-	((struct sender *)arg)->rows_affected += rows_affected;
+	struct sender *s = arg;
+
+	if (s->uncounted > 0)
+		s->uncounted--;
+	else
+		s->rows_affected += rows_affected;
 	return true;
 }
 
-static void send_request(struct sender *s, bool one_by_one)
+/* A trial ends with a statement that fails, so it writes nothing. */
+static void send_request(struct sender *s, bool one_by_one, bool is_trial)
 {
 	buf_clear(&s->request);
 	buf_puts(&s->request, "\"statements\":[");
 	batch_put_statements(&s->opening, &s->request, true);
 	batch_put_statements(&s->batch, &s->request, one_by_one);
+	if (is_trial)
+		buf_puts(&s->request, "{\"sql\":\"SELECT abs(-9223372036854775807 - 1)\"},");
 	if (!s->request.failed)
 		s->request.data[s->request.len - 1] = ']';
-	if (one_by_one)
+	if (one_by_one && s->batch.update.len == 0)
 		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
-	s->rows_affected = -1;            /* the bookmark is a row, too */
+	s->rows_affected = 0;
+	s->uncounted = s->opening.count;
 	s->status = client_query(s->client, &s->request, REPEAT_BY_ID,
 				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
+}
+
+static bool has_failed_in_batch(const struct sender *s)
+{
+	return s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count;
+}
+
+/* Whether the database rejects what the batch does, so that other statements may pass. */
+static bool is_rejected(const struct sender *s)
+{
+	const enum query_code code = s->error.code;
+
+	return s->status == SHELL_FAILED && (has_failed_in_batch(s) || s->error.statement < 0) &&
+	       (code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN || code == QUERY_SQL_ERROR);
+}
+
+static bool passes_trial(struct sender *s, bool one_by_one)
+{
+	send_request(s, one_by_one, true);
+	return is_rejected(s) && s->error.code == QUERY_SQL_ERROR &&
+	       strstr(s->error.message, "integer overflow") != NULL &&
+	       (!one_by_one || s->error.statement == (int)(s->opening.count + s->batch.count));
+}
+
+/* Marks the rows whose update is rejected, or all rows if the errors do not lead to them. True: the batch passes so. */
+static bool find_rows_to_replace(struct sender *s)
+{
+	for (size_t found = 0; found < REJECTED_ROWS_MAX && is_rejected(s) && has_failed_in_batch(s); found++) {
+		size_t index = s->error.statement - s->opening.count;
+
+		if (index >= s->batch.count || batch_item(&s->batch, index)->is_replaced)
+			break;
+		batch_set_replaced(&s->batch, index);
+		if (passes_trial(s, true))
+			return true;
+	}
+	if (!is_rejected(s))
+		return false;
+	for (size_t i = 0; i < s->batch.count; i++)
+		batch_set_replaced(&s->batch, i);
+	if (passes_trial(s, false))
+		return true;
+	if (has_failed_in_batch(s))
+		send_request(s, true, true);
+	return false;
 }
 
 static void send_batch(void *arg)
 {
 	struct sender *s = arg;
-	bool has_many_rows = s->batch.row_count > 1;
+	bool has_many_rows = s->batch.row_count > 1, was_warned = s->needs_warning;
 
-	send_request(s, !has_many_rows);
+	s->needs_warning = false;
+	send_request(s, !has_many_rows, false);
 	/* The server names the statement that failed: with one for each row, it names the row. */
-	if (s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count && has_many_rows)
-		send_request(s, true);
+	if (has_failed_in_batch(s) && has_many_rows)
+		send_request(s, true, false);
+	if (s->batch.update.len > 0 && !was_warned && is_rejected(s)) {
+		s->refusal = s->error;
+		s->needs_warning = find_rows_to_replace(s);
+	}
 }
 
 static enum db_err explain_refusal(const struct sender *s, struct errmsg *em)
@@ -96,6 +158,7 @@ void loader_close(struct loader *l)
 {
 	batch_fini(&l->batch);
 	sender_fini(&l->sender);
+	buf_fini(&l->replace_harm);
 	for (size_t i = 0; i < LOADER_SWITCHES; i++)
 		buf_fini(&l->switches[i]);
 }
@@ -112,32 +175,57 @@ bool loader_is_replaying(const struct loader *l)
 	return l->place.count < l->start.count;
 }
 
-bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, struct errmsg *em)
+uint64_t loader_add_to_checksum(uint64_t sum, const void *item, size_t len)
+{
+	return XXH3_64bits_withSeed(item, len, sum);
+}
+
+bool loader_finds_no_table(struct loader *l, const char *table, struct errmsg *em)
+{
+	return (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0 || !remote_exists(l->sender.client, table, em)) &&
+	       em->err == DB_OK;
+}
+
+enum table_fate loader_find_fate(struct loader *l, const char *table, struct errmsg *em)
 {
 	struct client *c = l->sender.client;
+	enum table_fate fate =
+	    remote_exists(c, table, em) ? bookmark_read_fate(&l->bookmark, c, table, em) : TABLE_DROPPED;
 
-	if (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0 || !remote_exists(c, table, em))
-		return em->err == DB_OK;
-	return or_empty &&
-	       remote_integer(c, em,
-			      "SELECT NOT EXISTS (SELECT 1 FROM \"%w\") AND NOT EXISTS (SELECT 1 FROM sqlite_schema "
-			      "WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE)",
-			      table, table) != 0;
+	if (fate == TABLE_KEPT && remote_integer(c, em, "SELECT 1 FROM \"%w\" LIMIT 1", table) == 0)
+		fate = TABLE_EMPTIED;
+	return em->err == DB_OK ? fate : TABLE_KEPT;
+}
+
+bool loader_may_refill(struct loader *l, const char *table, enum table_fate fate, struct errmsg *em)
+{
+	return fate == TABLE_DROPPED ||
+	       (fate == TABLE_EMPTIED && remote_integer(l->sender.client, em,
+							"SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = "
+							"'trigger' AND tbl_name = %Q COLLATE NOCASE)",
+							table) != 0);
 }
 
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)
 {
-	struct client *c = l->sender.client;
-	bool exists;
+	enum table_fate fate;
 
 	if (!loader_is_replaying(l))
 		return DB_OK;
-	exists = remote_exists(c, table, em);
-	if ((exists && (!has_rows || remote_integer(c, em, "SELECT 1 FROM \"%w\" LIMIT 1", table) != 0)) ||
-	    em->err != DB_OK)
+	if (has_rows)
+		fate = loader_find_fate(l, table, em);
+	else
+		fate = remote_exists(l->sender.client, table, em) ? TABLE_KEPT : TABLE_DROPPED;
+	if (fate == TABLE_KEPT || em->err != DB_OK)
 		return em->err;
 	return errmsg_set(em, DB_INVALID, "\"%s\" was %s after this file was imported; " OFFER_RESTART, table,
-			  exists ? "emptied" : "dropped");
+			  fate == TABLE_EMPTIED ? "emptied" : "dropped");
+}
+
+enum db_err loader_claim_table(struct loader *l, const char *table, struct errmsg *em)
+{
+	assert(l->place.count == 0);
+	return bookmark_bury_others(&l->bookmark, l->sender.client, table, em);
 }
 
 static enum db_err fail_changed(struct errmsg *em)
@@ -149,6 +237,20 @@ static enum db_err fail_changed(struct errmsg *em)
 
 /* ---- batches */
 
+static enum db_err warn_of_replace(struct loader *l, struct errmsg *em)
+{
+	const struct sender *s = &l->sender;
+	struct tally replaced = {0};
+
+	for (size_t i = 0; i < s->batch.count; i++)
+		if (batch_item(&s->batch, i)->is_row && batch_item(&s->batch, i)->is_replaced)
+			tally_add(&replaced, batch_item(&s->batch, i)->line, "", 0);
+	progress_clear(&l->progress);
+	notes_add(&(struct notes){.to = stderr}, NULL, &replaced, "an update is refused (%.100s), so %.*s",
+		  s->refusal.message, (int)l->replace_harm.len, (const char *)l->replace_harm.data);
+	return l->is_strict ? errmsg_set(em, DB_INVALID, "--strict stops at the note above") : DB_OK;
+}
+
 static enum db_err await_batch(struct loader *l, struct errmsg *em)
 {
 	struct sender *s = &l->sender;
@@ -156,6 +258,10 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	if (!s->thread.started)
 		return em->err;
 	thread_join(&s->thread);
+	if (s->needs_warning && warn_of_replace(l, em) != DB_OK)
+		return em->err;
+	if (s->needs_warning)
+		send_batch(s);
 	if ((s->status == SHELL_FAILED ? explain_refusal(s, em) : remote_error(s->status, &s->error, em)) != DB_OK)
 		return em->err;
 	if (l->counts_skipped)
@@ -205,7 +311,7 @@ static bool admit(struct loader *l, const void *text, size_t len, bool is_row, s
 		errmsg_set(em, DB_CLOSED, "interrupted");
 	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, false, em) != DB_OK))
 		return false;
-	l->place = (struct place){l->place.count + 1, XXH3_64bits_withSeed(text, len, l->place.checksum)};
+	l->place = (struct place){l->place.count + 1, loader_add_to_checksum(l->place.checksum, text, len)};
 	l->taken += is_row ? strcmp(l->target.table, "sqlite_sequence") != 0 : l->counts_statements;
 	if (!is_new) {
 		l->earlier = l->sent = l->committed = l->taken;

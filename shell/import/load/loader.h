@@ -10,6 +10,7 @@
 #include "common/base/thread.h"
 #include "shell/import/load/bookmark.h"
 #include "shell/import/load/progress.h"
+#include "shell/import/read/notes.h"
 
 #define LOADER_SWITCHES 6 /* PRAGMAs that last until their request ends */
 
@@ -18,11 +19,14 @@ struct sender {
 	struct client *client;
 	const char *line_word;       /* for messages: "line" or "row" */
 	int64_t rows_affected;       /* by the last batch */
+	size_t uncounted;            /* results of the opening that are still to come */
 	struct thread thread;        /* started: a batch is under way */
 	struct batch opening, batch; /* the bookmark's statements, and what follows them */
 	struct buf request;
 	enum shell_status status;
 	struct query_error error;
+	bool needs_warning; /* the batch is not written: it passes only if some rows are replaced, not updated */
+	struct query_error refusal; /* then, of the first update */
 };
 
 struct loader {
@@ -31,7 +35,9 @@ struct loader {
 	bool counts_statements; /* the file is SQL */
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
-	struct place start; /* where this run begins to write; zero it to ignore an earlier run */
+	struct buf replace_harm; /* for a target with an update: the end of the warning if a row needs REPLACE */
+	bool is_strict;          /* that warning stops the import */
+	struct place start;      /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */
 	struct bookmark bookmark;
 	struct place place; /* behind the last item taken */
@@ -53,11 +59,20 @@ void loader_close(struct loader *l);
 
 /* Whether the next item was written by an earlier run. */
 bool loader_is_replaying(const struct loader *l);
-/* Whether the table is missing, or, with or_empty, has neither rows nor triggers: then no row of it can be doubled.
- * SQLite's own tables do not count. */
-bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, struct errmsg *em);
+/* The checksum of the place behind an item; that of the file's beginning is 0. */
+uint64_t loader_add_to_checksum(uint64_t sum, const void *item, size_t len);
+/* Whether the table is missing. SQLite's own tables do not count. */
+bool loader_finds_no_table(struct loader *l, const char *table, struct errmsg *em);
+/* The table's state now, or else what another import has found since the earlier run. */
+enum table_fate loader_find_fate(struct loader *l, const char *table, struct errmsg *em);
+/* Whether no row can be doubled after this fate: the table was dropped, or emptied and has no triggers. */
+bool loader_may_refill(struct loader *l, const char *table, enum table_fate fate, struct errmsg *em);
 /* While replaying, fails if the table has been dropped, or, with has_rows, emptied. */
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em);
+
+/* Before the first item, for each table that the file creates or fills: if it is empty or absent, the other files
+ * learn that their rows have gone. */
+enum db_err loader_claim_table(struct loader *l, const char *table, struct errmsg *em);
 
 /* Before the first item: rows may come before the rows that they refer to. */
 enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em);

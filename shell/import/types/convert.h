@@ -43,6 +43,8 @@ static inline bool column_kind_is_number(enum column_kind kind)
 
 /* Whether a binary column takes the cell as a blob. */
 bool cell_is_blob(const struct cell *cell, bool all_quoted);
+/* Whether a column of KIND_MIXED or KIND_ANY gets the text of a number such as 1,234.50. */
+bool cell_stays_formatted_number(const struct cell *cell, const struct conversion *how);
 /* Appends the value as JSON and returns NULL; or returns the reason and remedy, to follow the value in a sentence. */
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how);
 

@@ -48,6 +48,7 @@ struct planned_column {
 	const struct reading *reading;     /* by its decimal mark */
 	bool is_left_out;
 	struct conversion conversion;
+	struct tally kept_numbers; /* formatted ones that stay text */
 };
 
 /* A note that recommends --type, if all values of the column survive that. */
@@ -81,6 +82,13 @@ enum db_err plan_make(struct plan *p, struct errmsg *em);
 void plan_fini(struct plan *p);
 /* Appends the values of the records' current row as JSON, with commas between them. */
 enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *em);
+
+/* For the columns that take every type, such as MONEY: counts the formatted numbers of the current row that stay text,
+ * and, after the last row, notes them. */
+void plan_count_kept_numbers(struct plan *p);
+void plan_note_kept_numbers(const struct plan *p);
+/* Sets whether --decimal applies to these columns, as it does at first. False: that makes no difference. */
+bool plan_apply_mark_to_any_type(struct plan *p, bool applies);
 
 /* After plan_make(): notes the columns in which different values become one number, as 1.1 and 1.10 do. */
 enum db_err plan_note_spellings(const struct plan *p, struct records *r, struct errmsg *em);

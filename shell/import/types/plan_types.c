@@ -326,6 +326,63 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	return DB_OK;
 }
 
+static bool takes_every_type(const struct planned_column *c)
+{
+	const struct conversion *how = &c->conversion;
+
+	return !c->is_left_out && (how->kind == KIND_MIXED || how->kind == KIND_ANY) && how->date.form == DATE_NONE &&
+	       how->vector_shape == 0;
+}
+
+static bool may_note_numbers(const struct planned_column *c)
+{
+	return takes_every_type(c) && c->target != NULL && !c->conversion.exact && !c->conversion.is_forced &&
+	       !c->conversion.is_binary;
+}
+
+void plan_count_kept_numbers(struct plan *p)
+{
+	for (size_t i = 0; i < p->column_count; i++) {
+		struct planned_column *c = &p->columns[i];
+		const struct cell *cell = &p->records->cells[i];
+
+		if (may_note_numbers(c) && cell_stays_formatted_number(cell, &c->conversion))
+			tally_add(&c->kept_numbers, p->records->line, cell->text, cell->len);
+	}
+}
+
+void plan_note_kept_numbers(const struct plan *p)
+{
+	for (size_t i = 0; i < p->column_count; i++) {
+		const struct planned_column *c = &p->columns[i];
+		const struct column_survey *seen = &p->survey->columns[i];
+
+		/* Without a type, mostly words make it a column of texts. */
+		if (!may_note_numbers(c) ||
+		    (c->conversion.kind == KIND_ANY && seen->plain_words > c->kept_numbers.count))
+			continue;
+		plan_note_type(p, c, &c->kept_numbers,
+			       "a formatted number stays text, which SQL sums wrongly; to convert it, use", "NUMERIC");
+		if (has_one_unit(seen) && seen->units.count > 0 && strcasestr(c->type, "DATE") == NULL &&
+		    strcasestr(c->type, "TIME") == NULL)
+			plan_note_type(p, c, &seen->units,
+				       "a number with a unit stays text; to store the number alone, use", "NUMERIC");
+	}
+}
+
+bool plan_apply_mark_to_any_type(struct plan *p, bool applies)
+{
+	bool matters = false;
+
+	for (size_t i = 0; p->options->decimal != 0 && i < p->column_count; i++) {
+		if (takes_every_type(&p->columns[i])) {
+			p->columns[i].conversion.is_mark_named = applies;
+			matters = true;
+		}
+	}
+	return matters;
+}
+
 enum db_err plan_types(struct plan *p, struct errmsg *em)
 {
 	struct marks file = {0};

@@ -1,0 +1,186 @@
+/* dependents.c - see dependents.h. */
+#include "shell/import/load/dependents.h"
+
+#include <sqlite3.h>
+#include <strings.h>
+
+#include "shell/import/read/trigger_facts.h"
+
+#define CHILD_CASCADES 16 /* beside the values of enum trigger_event */
+#define CHILD_CHANGES  32
+#define CHILD_ANY      (CHILD_CASCADES | CHILD_CHANGES)
+
+/* A change of one table leads to a change of another, by a trigger or a foreign key. */
+struct link {
+	char *from, *to; /* owned; to is "" for the trigger itself */
+	unsigned kind;
+	bool may_ignore;
+};
+
+/* ---- sets of names, each with its NUL */
+
+static bool has_name(const struct buf *names, const char *name)
+{
+	for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
+		if (strcasecmp((const char *)names->data + at, name) == 0)
+			return true;
+	return false;
+}
+
+static void add_name(struct buf *names, const char *name)
+{
+	if (name[0] != '\0' && !has_name(names, name))
+		buf_put(names, name, strlen(name) + 1);
+}
+
+static void put_list(struct buf *out, const struct buf *names, const struct buf *except)
+{
+	for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
+		if (!has_name(except, (const char *)names->data + at))
+			buf_printf(out, "%s\"%s\"", out->len > 0 ? ", " : "", (const char *)names->data + at);
+	out->failed |= names->failed || except->failed;
+}
+
+/* ---- the schema's links */
+
+/* Takes over `to`. */
+static void add_link(struct buf *links, const struct query_value *from, char *to, unsigned kind, bool may_ignore)
+{
+	struct link link = {sqlite3_mprintf("%.*s", (int)from->data.len, from->data.bytes), to, kind, may_ignore};
+
+	if (link.from != NULL && to != NULL)
+		buf_put(links, &link, sizeof(link));
+	if (link.from == NULL || to == NULL || links->failed) {
+		sqlite3_free(link.from);
+		sqlite3_free(to);
+		links->failed = true;
+	}
+}
+
+/* A table; a child or a trigger's text; the kind of the child, or 0. */
+static bool take_link(void *arg, const struct query_value *values, size_t count)
+{
+	struct buf *links = arg;
+	struct trigger_facts facts;
+
+	if (count != 3 || values[0].type != QUERY_TEXT || values[1].type != QUERY_TEXT)
+		return false;
+	if (values[2].integer != 0) {
+		add_link(links, &values[0], sqlite3_mprintf("%.*s", (int)values[1].data.len, values[1].data.bytes),
+			 (unsigned)values[2].integer, false);
+		return true;
+	}
+	facts = trigger_examine(values[1].data.bytes, values[1].data.len);
+	add_link(links, &values[0], sqlite3_mprintf("%s", ""), facts.event, facts.may_ignore);
+	for (struct sql_token table; trigger_next_written(&facts.body, &table);)
+		add_link(links, &values[0], sql_token_name(&table), facts.event, false);
+	return true;
+}
+
+/* Adds the tables that links of these kinds lead to; `to` may be `from`. True: there is such a link. */
+static bool follow(const struct buf *links, const struct buf *from, unsigned kinds, struct buf *to)
+{
+	const struct link *all = (const struct link *)links->data;
+	bool found = false;
+
+	for (size_t i = 0; i < links->len / sizeof(*all); i++) {
+		if ((all[i].kind & kinds) != 0 && has_name(from, all[i].from)) {
+			add_name(to, all[i].to);
+			found = true;
+		}
+	}
+	return found;
+}
+
+static void follow_all(const struct buf *links, struct buf *names, unsigned kinds)
+{
+	for (size_t before = 0; before < names->len;) {
+		before = names->len;
+		follow(links, names, kinds, names);
+	}
+}
+
+static bool may_ignore_update(const struct buf *links, const char *table)
+{
+	const struct link *all = (const struct link *)links->data;
+
+	for (size_t i = 0; i < links->len / sizeof(*all); i++)
+		if (all[i].kind == ON_UPDATE && all[i].may_ignore && strcasecmp(all[i].from, table) == 0)
+			return true;
+	return false;
+}
+
+static void examine(struct dependents *d, const struct buf *links, const char *table)
+{
+	enum { REPLACED, DELETED, CHILDREN, UNSYNCED, INSERTED, UPDATED, REACHED, NONE, SET_COUNT };
+	struct buf sets[SET_COUNT] = {0};
+
+	add_name(&sets[REPLACED], table);
+	if (d->is_view)
+		follow_all(links, &sets[REPLACED], BEFORE_INSERT);
+	buf_put(&sets[DELETED], sets[REPLACED].data, sets[REPLACED].len);
+	follow_all(links, &sets[DELETED], CHILD_CASCADES);
+	follow(links, &sets[DELETED], CHILD_ANY, &sets[CHILDREN]);
+	put_list(&d->children, &sets[CHILDREN], &sets[NONE]);
+	if (d->is_view) { /* its own DELETE triggers have nothing to do with REPLACE */
+		buf_clear(&sets[DELETED]);
+		follow(links, &sets[REPLACED], BEFORE_INSERT, &sets[DELETED]);
+	}
+	d->has_delete_trigger = follow(links, &sets[d->is_view ? DELETED : REPLACED], ON_DELETE, &sets[UNSYNCED]);
+	put_list(&d->unsynced, &sets[UNSYNCED], &sets[NONE]);
+
+	follow(links, &sets[REPLACED], AFTER_INSERT, &sets[INSERTED]);
+	follow(links, &sets[REPLACED], ON_UPDATE, &sets[UPDATED]);
+	put_list(&d->unupdated, &sets[INSERTED], &sets[UPDATED]);
+	follow(links, &sets[REPLACED], AFTER_INSERT | ON_UPDATE, &sets[REACHED]);
+	follow_all(links, &sets[REACHED], ON_ANY_EVENT);
+	d->update_differs = has_name(&sets[REACHED], table) || may_ignore_update(links, table);
+	for (size_t i = 0; i < SET_COUNT; i++) {
+		d->children.failed |= sets[i].failed;
+		buf_fini(&sets[i]);
+	}
+}
+
+enum db_err dependents_read(struct dependents *d, struct client *c, const char *table, struct errmsg *em)
+{
+	struct buf links = {0};
+
+	*d = (struct dependents){0};
+	d->is_view =
+	    remote_integer(c, em, "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE",
+			   table) != 0;
+	if (remote_query(c, &(struct result_sink){.row = take_link, .arg = &links}, em,
+			 "SELECT tbl_name, sql, 0 FROM sqlite_schema WHERE type = 'trigger' UNION ALL "
+			 "SELECT k.\"table\", s.name, iif(k.on_delete = 'CASCADE', %d, %d) "
+			 "FROM sqlite_schema s, pragma_foreign_key_list(s.name) k "
+			 "WHERE s.type = 'table' AND s.rootpage > 0 AND k.on_delete <> 'NO ACTION'",
+			 CHILD_CASCADES, CHILD_CHANGES) == DB_OK)
+		examine(d, &links, table);
+	if (links.failed || d->children.failed || d->unsynced.failed || d->unupdated.failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	for (size_t i = 0; i < links.len / sizeof(struct link); i++) {
+		sqlite3_free(((struct link *)links.data)[i].from);
+		sqlite3_free(((struct link *)links.data)[i].to);
+	}
+	buf_fini(&links);
+	return em->err;
+}
+
+void dependents_fini(struct dependents *d)
+{
+	buf_fini(&d->children);
+	buf_fini(&d->unsynced);
+	buf_fini(&d->unupdated);
+}
+
+void dependents_put_harm(struct buf *out, const struct dependents *d)
+{
+	buf_puts(out, "REPLACE deletes the old rows, which ");
+	if (d->children.len > 0)
+		buf_printf(out, "deletes or changes their child rows in %.*s%s", (int)d->children.len,
+			   (const char *)d->children.data, d->has_delete_trigger ? ", and " : "");
+	if (d->has_delete_trigger)
+		buf_puts(out, "fires no DELETE trigger");
+	if (d->unsynced.len > 0)
+		buf_printf(out, " for %.*s", (int)d->unsynced.len, (const char *)d->unsynced.data);
+}

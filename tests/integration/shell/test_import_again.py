@@ -1,0 +1,199 @@
+"""`grizzly import` into tables with a past: --on-conflict replace beside children and triggers, and reloads."""
+import contextlib
+import os
+import sqlite3
+import subprocess
+
+from support.group import Group
+from support.harness import scenario
+from support.transfer import fresh_name, grizzly, rows_of, save
+
+SHARED = {"replicas": 0, "settings": {"roles": {
+    "replacer": {"select": ["grizzly_import"], "insert": ["*", "grizzly_import"], "update": ["grizzly_import"],
+                 "delete": ["t*"]}}}}
+FAMILY = """CREATE TABLE {0}(id INTEGER PRIMARY KEY, mail UNIQUE, name, level NOT NULL DEFAULT 1);
+    CREATE TABLE {0}_sale(id REFERENCES {0} ON DELETE CASCADE);
+    INSERT INTO {0} VALUES (1, 'a', 'Al', 5), (2, 'b', 'Bo', 5), (3, 'c', 'Cy', 5);
+    INSERT INTO {0}_sale VALUES (1), (2), (3);"""
+REPLACE = ("--on-conflict", "replace")
+
+
+def family(c, more=""):
+    table = fresh_name()
+    c.ok((FAMILY + more).format(table))
+    return table
+
+
+def sales(c, table):
+    return [sale for sale, in rows_of(c, table + "_sale")]
+
+
+def token_of(c, role):
+    added = subprocess.check_output([c.supervisor_bin, "token", "add", fresh_name(), "--role", role,
+                                     "--data-dir", c.data_dir], text=True, stderr=subprocess.DEVNULL)
+    os.chmod(path := save(c, added.strip()), 0o600)
+    return ("--token-file", path)
+
+
+@scenario(shared=True)
+def replace_keeps_children_and_full_text(c):
+    t = family(c, """CREATE VIRTUAL TABLE {0}_words USING fts5(name, content={0}, content_rowid=id);
+        INSERT INTO {0}_words({0}_words) VALUES ('rebuild');
+        CREATE TRIGGER {0}_d AFTER DELETE ON {0} BEGIN
+            INSERT INTO {0}_words({0}_words, rowid, name) VALUES ('delete', old.id, old.name); END;
+        CREATE TRIGGER {0}_u AFTER UPDATE ON {0} BEGIN
+            INSERT INTO {0}_words({0}_words, rowid, name) VALUES ('delete', old.id, old.name);
+            INSERT INTO {0}_words(rowid, name) VALUES (new.id, new.name); END""")
+    grizzly(c, "import", save(c, "id,mail,name,level\n1,a,Ann,2\n"), t, *REPLACE, "--strict")
+    grizzly(c, "import", save(c, "mail,name,town\nb,Bea,Oslo\n"), t, *REPLACE, "--alter")
+    grizzly(c, "import", save(c, "id,mail,name\n,c,Cleo\n"), t, *REPLACE)
+    assert rows_of(c, t) == [[1, "a", "Ann", 2, None], [2, "b", "Bea", 1, "Oslo"], [3, "c", "Cleo", 1, None]]
+    assert sales(c, t) == [1, 2, 3]
+    assert c.ok("SELECT rowid FROM %s_words('Al OR Bo OR Cleo')" % t)["rows"] == [[3]]
+
+
+@scenario(shared=True, cases={
+    "a_collision_with_two_rows": ("", "1,b,Ann,2\n3,c,Cleo,2\n", [3]),
+    "a_rejecting_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} WHEN old.id = 1 "
+                            "BEGIN SELECT RAISE(ABORT, 'fixed'); END", "1,a,Ann,2\n3,c,Cleo,2\n", [2, 3]),
+    "an_ignoring_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(IGNORE); END",
+                            "1,a,Ann,2\n", [2, 3]),
+    "a_trigger_on_its_own_rows": ("CREATE TRIGGER {0}_u AFTER UPDATE OF name ON {0} "
+                                  "BEGIN UPDATE {0} SET level = 9 WHERE id = new.id; END", "1,a,Ann,2\n", [2, 3]),
+    "a_deferred_key": ("CREATE TABLE {0}_memo(id REFERENCES {0} ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED);"
+                       "INSERT INTO {0}_memo VALUES (1); DELETE FROM {0}_sale WHERE id = 1", "7,a,Ann,2\n", [2, 3]),
+    "a_view": ("CREATE VIEW {0}_view AS SELECT * FROM {0}; CREATE TRIGGER {0}_i INSTEAD OF INSERT ON {0}_view "
+               "BEGIN INSERT INTO {0} VALUES (new.id, new.mail, new.name, new.level); END", "1,a,Ann,2\n", [2, 3]),
+    "a_role_without_update": (None, "1,a,Ann,2\n", [2, 3])})
+def replace_warns_before_it_deletes_children_for(c, more, rows, kept):
+    t = family(c, more or "")
+    grizzly(c, "import", save(c, "a\n1\n"), fresh_name())  # creates the table of bookmarks
+    before, token = rows_of(c, t), token_of(c, "replacer") if more is None else ()
+    words = (*token, "import", save(c, "id,mail,name,level\n" + rows), t + "_view" * ("VIEW" in str(more)), *REPLACE)
+    warning = ["REPLACE deletes", '"%s_sale"' % t]
+    grizzly(c, *words, "--dry-run", says=warning)
+    grizzly(c, *words, "--strict", code=1, says=warning + ["nothing was written"])
+    assert rows_of(c, t) == before
+    grizzly(c, *words, says=warning)
+    with contextlib.closing(sqlite3.connect(":memory:")) as db:
+        db.executescript(FAMILY.format("t"))
+        db.executemany("REPLACE INTO t VALUES (?, ?, ?, ? + 0)", [row.split(",") for row in rows.split()])
+        assert rows_of(c, t) == [list(row) for row in db.execute("SELECT * FROM t")]
+    assert sales(c, t) == kept
+
+
+@scenario(shared=True)
+def replace_succeeds_with_many_refused_updates_and_later_parents(c):
+    t = fresh_name()
+    c.ok("""CREATE TABLE {0}(id INTEGER PRIMARY KEY, boss REFERENCES {0} ON DELETE SET NULL, name);
+        CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(ABORT, 'fixed'); END""".format(t))
+    for rows in ([[i, None, "a"] for i in range(1, 151)], [[i, None, "b"] for i in range(1, 151)],
+                 [[1, 151, "c"], [151, None, "c"]]):
+        text = "".join("%d,%s,%s\n" % (i, boss or "", name) for i, boss, name in rows)
+        grizzly(c, "import", save(c, "id,boss,name\n" + text), t, *REPLACE)
+        assert [row for row in rows_of(c, t) if row[2] == rows[0][2]] == rows
+
+
+@scenario(shared=True)
+def an_import_follows_the_sessions_foreign_keys(c):
+    t = family(c)
+    grizzly(c, "PRAGMA foreign_keys=OFF", ".import %s %s_sale" % (save(c, "id\n8\n"), t),
+            ".import " + save(c, "DELETE FROM %s WHERE id = 1;\n" % t))
+    grizzly(c, *token_of(c, "write"), "PRAGMA foreign_keys=OFF", ".import %s %s_sale" % (save(c, "id\n2\n"), t),
+            says=["foreign keys stay on"])
+    grizzly(c, "import", save(c, "id\n9\n"), t + "_sale", code=1, says=["FOREIGN KEY"])
+    assert sales(c, t) == [1, 2, 3, 8, 2]
+
+
+@scenario(shared=True)
+def a_reload_imports_every_file(c):
+    t = fresh_name()
+    months = [save(c, "n\n%d\n%d\n" % (n, n + 1)) for n in (1, 3)]
+    schema, seed = (save(c, sql.format(t)) for sql in ("CREATE TABLE {0}(n); INSERT INTO {0} VALUES (0);",
+                                                       "INSERT INTO {0} VALUES (5), (6);"))
+    for clear, files in (("DROP TABLE IF EXISTS ", months), ("DROP TABLE ", months), ("DELETE FROM ", months[::-1]),
+                         ("DROP TABLE ", [schema, seed] + months), ("DROP TABLE ", [schema, seed] + months)):
+        c.ok(clear + t)
+        for path in files * 2:
+            grizzly(c, "import", path, *[t] * (path in months), "--strict")
+        assert sorted(rows_of(c, t)) == [[n] for n in (range(7) if seed in files else range(1, 5))], (clear, files)
+    c.ok("DELETE FROM {0}; INSERT INTO {0} VALUES (9)".format(t))
+    for words in ([seed], [months[0], t]):
+        grizzly(c, "import", *words, says=["fewer than the 2", "--restart"])
+        grizzly(c, "import", *words, "--strict", code=1)
+    with open(months[0], "a") as log:
+        log.write("10\n")
+    assert "skipped" not in grizzly(c, "import", months[0], t, "--strict", says=["advice only"]).stderr
+    assert rows_of(c, t) == [[9], [10]]
+
+
+@scenario(shared=True)
+def a_rebuild_or_an_update_is_no_reload(c):
+    t, rows = fresh_name(), save(c, "n\n1\n")
+    double = save(c, "UPDATE %s SET n = 2 * n;" % t)
+    c.ok("CREATE TABLE %s(n)" % t)
+    for words in ([double], [rows, t], [double], [save(c, "ALTER TABLE {0} RENAME TO {0}_old;".format(t))],
+                  [save(c, "CREATE TABLE {0}(n); INSERT INTO {0} SELECT n FROM {0}_old;".format(t))], [rows, t]):
+        grizzly(c, "import", *words)
+    assert rows_of(c, t) == [[1]]
+
+
+@scenario(shared=True)
+def decimal_applies_to_columns_of_any_type(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE %s(price MONEY, bare, host)" % t)
+    grizzly(c, "import", save(c, "price;bare;host\n12,50;1.234;192.168.100.200\n1.007,25;7,25;10.0.0.1\n"), t,
+            "--decimal", ",")
+    assert rows_of(c, t) == [[12.5, 1234, "192.168.100.200"], [1007.25, 7.25, "10.0.0.1"]]
+    for price, bare in (('"1,234.50"', "1"), ("1", '"1,234.50"'), ('"12,5"', "1"), ("$5.00", "1")):
+        grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict", code=1,
+                says=["stays text", "=NUMERIC"])
+    # Release 0.7.0 has read the file as this one does without --decimal.
+    c.ok("DELETE FROM " + t)
+    grizzly(c, "import", path := save(c, "price;bare;host\n1,5;1;x\n"), t)
+    with open(path, "a") as f:
+        f.write("2,5;2;x\n")
+    grizzly(c, "import", path, t, "--decimal", ",", says=["an earlier release"])
+    grizzly(c, "import", path, t, "--decimal", ",", says=["2 already imported"])
+    assert rows_of(c, t) == [["1,5", 1, "x"], [2.5, 2, "x"]]
+
+
+@scenario(start=False)
+def partitioned_tables_are_replaced_and_reloaded(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE land(code TEXT PRIMARY KEY, name);
+        CREATE TABLE user(name, id INTEGER PRIMARY KEY, land REFERENCES land ON DELETE SET NULL);
+        CREATE TABLE post(id INTEGER PRIMARY KEY, user INTEGER REFERENCES user ON DELETE CASCADE, title,
+                          UNIQUE (id, user), UNIQUE (user, title));
+        CREATE TABLE tag(post, user INTEGER, PRIMARY KEY (user, post),
+                         FOREIGN KEY (post, user) REFERENCES post(id, user) ON DELETE CASCADE);
+        ALTER TABLE land COPY TO ALL PARTITIONS; ALTER TABLE user PARTITION BY (id);
+        ALTER TABLE post PARTITION BY (user); ALTER TABLE tag PARTITION BY (user)""")
+    ids = sorted(g.keys_of(p, "user", "id")[0] for p in (1, 2))
+
+    def load(table, header, rows, *options, **expected):
+        grizzly(g[2], "import", save(g[2], "\n".join([header, *rows, ""])), table, *options, **expected)
+
+    def read(sql):
+        return g.ok(sql + " ORDER BY 1")["rows"]
+
+    for name, options in (("old", ()), ("new", REPLACE + ("--strict",))):
+        load("land", "code,name", ["fi," + name], *options)
+        load("user", "id,name,land", ["%d,%s,fi" % (i, name) for i in ids], *options)
+        load("post", "id,user,title", ["%d,%d,%s" % (i + 50, i, name) for i in ids], *options)
+        if not options:
+            g.ok("INSERT INTO tag SELECT id, user FROM post")
+    everything = ("SELECT u.id, u.name, l.name, title FROM user u JOIN land l ON l.code = u.land "
+                  "JOIN post p ON p.user = u.id JOIN tag t ON t.user = u.id")
+    assert read(everything) == [[i, "new", "new", "new"] for i in ids]
+    load("post", "user,title", ["%d,new" % i for i in ids], *REPLACE)
+    assert read("SELECT post FROM tag") == [[i + 50] for i in ids]
+    load("post", "id,user,title", ["%d,%d,new" % (ids[0] + 50, ids[0]), "999,%d,new" % ids[1]], *REPLACE,
+         says=["REPLACE deletes", '"tag"'])
+    assert read("SELECT id FROM post") == [[ids[0] + 50], [999]] and read("SELECT post FROM tag") == [[ids[0] + 50]]
+    files = [save(g[2], "id\n%d\n" % i) for i in ids]
+    for _ in range(2):
+        g.ok("DELETE FROM user")
+        for path in files * 2:
+            grizzly(g[2], "import", path, "user")
+        assert read("SELECT id FROM user") == [[i] for i in ids]
