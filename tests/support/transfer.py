@@ -24,11 +24,12 @@ def command(c, *words):
 
 
 def grizzly(c, *words, code=0, says=(), stdin=b""):
-    """Checks the exit code, and that stderr has each text of says."""
+    """Checks the exit code unless code is None, and that stderr has each text of says."""
     done = subprocess.run(command(c, *words), input=stdin, capture_output=True, env=c.environment(), check=False)
     done.stderr = done.stderr.decode(errors="replace")
     assert not any(mark in done.stderr for mark in SANITIZER_MARKS), done.stderr
-    assert done.returncode == code and all(text in done.stderr for text in says), (words, done.returncode, done.stderr)
+    assert code in (None, done.returncode) and all(text in done.stderr for text in says), \
+        (words, done.returncode, done.stderr)
     return done
 
 
