@@ -1530,6 +1530,7 @@ components:
         index_scrub_error: {type: string, description: Why this node could not list the indexes to check them.}
         faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
+        backup_sent_us: {type: integer, format: int64, description: When the node last sent a backup file.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
         partial_backup_us: {type: integer, format: int64, description: Likewise for one of its partition alone.}
         backup_age_s: {type: [integer, "null"]}
@@ -1639,4 +1640,5 @@ components:
         elapsed_us: {type: integer, format: int64}
         sql: {type: string, description: The statement without its literal values.}
         plan: {type: [string, "null"], description: The query plan.}
+        plan_depths: {type: array, items: {type: integer}, description: How deep each step of the plan is nested.}
         hint: {type: string, description: "Advice, if its tables have several indexes and no statistics."}

@@ -20,6 +20,7 @@
 	X(FACT_SINKS_MOVED_FROM, "sinks_moved_from")                                                                   \
 	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \
 	X(FACT_BACKUP_LSN, "backup_lsn")                                                                               \
+	X(FACT_BACKUP_SENT_US, "backup_sent_us")                                                                       \
 	X(FACT_BACKUP_AGE_S, "backup_age_s")                                                                           \
 	X(FACT_BACKUP_ERROR, "backup_error")                                                                           \
 	X(FACT_SINKS, "sinks")                                                                                         \

@@ -1,6 +1,6 @@
 // activity.js - the page with SHOW QUERIES and SHOW STATEMENTS, and buttons to cancel a query and to see a plan.
 import {runSql, valueText} from './answer.js';
-import {ClampedList} from './clamp.js';
+import {ClampedList, statementSearch} from './clamp.js';
 import {banner, duration, grouped, html, note, numberCell, report, showDialog, update, visible} from './dom.js';
 import {explain, planSection} from './plan.js';
 import {DML, literal, statementsOf} from './sql.js';
@@ -9,6 +9,7 @@ import {cancelButton, waitSection} from './waits.js';
 const ROWS_MAX = 200;
 const STATEMENTS_MS = 3000;
 const AS_ADMIN = {allowWrites: true, timeoutMs: 10e3};
+const QUERIES_TITLE = 'Running queries and open transactions';
 const FIGURES = {calls: 'Calls', total_ms: 'Total', mean_ms: 'Mean', max_ms: 'Longest', rows: 'Rows',
   full_scan_rows: 'Rows scanned', errors: 'Errors', conflicts: 'Conflicts', vm_steps: 'VM steps'};
 
@@ -31,15 +32,15 @@ async function showPlan(text) {
   }
 }
 
-function listing(label, {warning, cut}, heads, rows, cells) {
-  return [html('h2', {}, label), html('div', {}, warning && banner('warn', `Incomplete: ${warning}.`)),
-    rows.length > 0 ? report(label, [...heads, 'Actions'], rows.slice(0, ROWS_MAX).map(cells)) : note('None.'),
+function listing(label, {warning, cut}, heads, rows, cells, none = 'None.') {
+  return [html('div', {}, warning && banner('warn', `Incomplete: ${warning}.`)),
+    rows.length > 0 ? report(label, [...heads, 'Actions'], rows.slice(0, ROWS_MAX).map(cells)) : note(none),
     rows.length > ROWS_MAX && note(`The first ${ROWS_MAX} of ${grouped(rows.length)}${cut ? ' or more' : ''}.`)];
 }
 
 function queryList(answer, list) {
   const blockers = new Set(answer.rows.map(row => row.blocked_by));
-  return listing('Running queries and open transactions', answer, ['Statement', 'State', 'Elapsed', 'Node', 'Token'],
+  return listing(QUERIES_TITLE, answer, ['Statement', 'State', 'Elapsed', 'Node', 'Token'],
     answer.rows.filter(row => row.id), row => [
       [list.statement(row.sql, row.id), note(row.id)],
       [row.state, row.waiting_for && note(`waiting for its ${row.waiting_for}`),
@@ -50,22 +51,25 @@ function queryList(answer, list) {
     ]);
 }
 
-function statementList(answer, order, list) {
+function statementList(answer, order, search, list) {
   const heads = Object.entries(FIGURES).map(([key, name]) => html('button', {'data-sort': key}, name, key === order && ' ▼'));
-  const rows = answer.rows.filter(row => row.calls > 0).map(row => ({...row, mean_ms: row.total_ms / row.calls}));
+  const rows = answer.rows.filter(row => row.calls > 0 && search.matches(row)).map(row => ({...row, mean_ms: row.total_ms / row.calls}));
   return listing('Statements', answer, ['Statement', ...heads], rows.sort((a, b) => b[order] - a[order]), row => [
     list.statement(row.sql), ...Object.keys(FIGURES).map(key => numberCell((key.endsWith('_ms') ? duration : grouped)(row[key]))),
     html('td', {class: 'actions'}, planButton(row.sql)),
-  ]);
+  ], search.element.value ? `No statement matches${answer.cut ? ' among those that were read' : ''}.` : undefined);
 }
 
 export function create() {
   const outcome = html('div', {role: 'status'});
   const [waits, queries, statements] = ['waits', 'queries', 'statements'].map(id => new ClampedList({id}));
+  const search = statementSearch(showStatements);
+  const title = html('div', {class: 'title', hidden: true}, html('h2', {}, 'Statements'), search.element);
   let order = 'total_ms', totals, totalsDue = 0;
 
   function showStatements() {
-    statements.show(() => [statementList(totals, order, statements),
+    title.hidden = false;
+    statements.show(() => [statementList(totals, order, search, statements),
       note('Sums of all nodes since each one started, or since RESET STATEMENTS. “Rows scanned” counts full scans, which an index may avoid. ' +
         '“VM steps” also shows the work in indexes.')]);
   }
@@ -87,7 +91,7 @@ export function create() {
     try {
       const answer = await show('QUERIES');
       waits.show(() => waitSection(answer.rows, waits));
-      queries.show(() => queryList(answer, queries));
+      queries.show(() => [html('h2', {}, QUERIES_TITLE), queryList(answer, queries)]);
     } catch (error) {
       if (error.code !== 'FORBIDDEN') throw error;
       update(queries.element, banner('warn', 'This page needs a token with the role admin.'));
@@ -100,7 +104,7 @@ export function create() {
     totalsDue = performance.now() + STATEMENTS_MS;
   }
 
-  const element = html('div', {onclick}, html('h1', {}, 'Activity'), outcome, waits.element, queries.element, statements.element);
+  const element = html('div', {onclick}, html('h1', {}, 'Activity'), outcome, waits.element, queries.element, title, statements.element);
   const page = {element, refresh, intervalMs: 1000};
   return page;
 }

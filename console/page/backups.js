@@ -65,15 +65,29 @@ function warningsOf({cluster, backups, archivedLsn}) {
     ...backups.flatMap(({error}) => error ?? []), ...end < archivedLsn ? [`The archive lacks the log after LSN ${grouped(end)}. Take a new backup.`] : []];
 }
 
+// When a node last sent the backup. Only an archive knows the time of its last write.
+const sentUs = ({cluster}, {lsn}) => Math.max(0, ...cluster.nodes.filter(node => node.backup_lsn === lsn).map(node => node.backup_sent_us ?? 0));
+
+function columnsOf(part) {
+  const hasArchive = part.cluster.archive;
+  return [
+    !isBucket(part) && ['Taken', backup => time(sentUs(part, backup))],
+    hasArchive && ['Last write', backup => time(backup.time_us)],
+    ['LSN', backup => numberCell(grouped(backup.lsn))],
+    hasArchive && ['Log continues to', backup => time(backup.to_time_us)],
+    isBucket(part) && ['Size', backup => numberCell(size(backup.size_bytes))],
+    isBucket(part) && ['Verified', backup => backup.proved ? 'yes' : 'no'],
+  ].filter(Boolean);
+}
+
 function section(part) {
   const {partition, cluster, backups, log, error} = part;
   const title = partition ? `Backups of partition ${partition}` : 'Known backups';
-  const cells = backup => [time(backup.time_us), numberCell(grouped(backup.lsn)), time(backup.to_time_us),
-    ...isBucket(part) ? [numberCell(size(backup.size_bytes)), backup.proved ? 'yes' : 'no'] : []];
+  const cells = backup => columnsOf(part).map(([, cell]) => cell(backup));
   return [html('h2', {}, title), error ? banner('bad', error.message) : [
     warningsOf(part).map(text => banner('warn', text)),
     backups.length === 0 ? note('None.') :
-      report(title, ['Last write', 'LSN', 'Log continues to', ...isBucket(part) ? ['Size', 'Verified'] : []], backups.map(cells).reverse()),
+      report(title, columnsOf(part).map(([name]) => name), backups.map(cells).reverse()),
     note(isBucket(part) ? cluster.archive : ['Only the last backup from each node is known, and you must still have its file.',
       log && [' The archive also continues any backup ', span([log.time_us, log.to_time_us]), '.']]),
   ]];

@@ -1,6 +1,14 @@
 // clamp.js - lists that show three lines of each statement, and the rest on request, also while they are refreshed.
 import {html, update} from './dom.js';
 
+// A field that narrows a list of statements to those with all its words, in any case. Keep it outside the list, which
+// is refreshed.
+export function statementSearch(oninput) {
+  const element = html('input', {type: 'search', class: 'search', placeholder: 'Search statements', 'aria-label': 'Search statements', oninput});
+  const matches = ({sql}) => element.value.toLowerCase().split(/\s+/).every(word => (sql ?? '').toLowerCase().includes(word));
+  return {element, matches};
+}
+
 export class ClampedList {
   expanded = new Set();  // the keys of the statements and other parts that the user has opened
   overflowing = new Set();  // the keys of the statements that have more lines

@@ -81,6 +81,7 @@ function figures(cluster, node, events, partition) {
   const spare = spareVoters(cluster);
   const master = cluster.nodes.find(n => n.id === cluster.master);
   const backupAgeS = master?.backup_age_s ?? null;
+  const sentUs = Math.max(0, ...cluster.nodes.map(n => n.backup_sent_us ?? 0));
   return html('dl', {class: 'figures'},
     figure('Majority', spare < 0 ? `lacks ${counted(-spare, 'node')}` : `${spare ? counted(spare, 'node') : 'no node'} may fail`,
       `term ${cluster.term}, ${counted(cluster.failovers, 'failover')}`),
@@ -92,6 +93,7 @@ function figures(cluster, node, events, partition) {
     fullest && figure('Disk', `${size(fullest.disk_free_bytes)} free`, `on the fullest disk, ${fullest.id}’s`),
     cluster.archive?.startsWith('s3://') && figure('Last backup',
       backupAgeS === null ? 'none known' : `${backupAgeS < 10 ? `${backupAgeS} s` : duration(backupAgeS * 1000)} ago`, cluster.archive),
+    sentUs > 0 && figure('Last backup', moment(new Date(sentUs / 1000).toISOString()), 'to a file'),
     master?.sinks?.map(sink => figure(`Sink ${sink.name}`,
       sink.lag_events === undefined ? 'no position' : `${counted(sink.lag_events, 'event')} behind`, sink.state, sink.error && `: ${sink.error}`)));
 }

@@ -23,11 +23,13 @@ export async function explain(sql, options) {
   return {...answer, results: [{...answer.results[0], routing, params}]};
 }
 
+export const indented = (step, depth) => '   '.repeat(depth) + step;
+
 export function planSection({rows, routing, params}) {
   const depths = new Map();
   const lines = rows.map(row => row.map(valueText)).map(([id, parent, , detail]) => {
     depths.set(id, (depths.get(parent) ?? -1) + 1);
-    return '   '.repeat(depths.get(id)) + detail;
+    return indented(detail, depths.get(id));
   });
   return html('div', {}, html('pre', {class: 'card'}, lines.join('\n') || 'This statement has no plan.'),
     routing.rows && report('Partitions', ['Strategy', 'Partitions', 'Statement'],

@@ -53,12 +53,13 @@ function userConfirms(sql, statements) {
 }
 
 // The columns are asked for when the table is opened.
-function schemaEntry([name]) {
+function schemaEntry([name, , kind]) {
   const list = html('ul');
   const load = () => runSql({sql: 'SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden <> 1', params: [name]}).then(
     ({rows}) => list.replaceChildren(...rows.map(([column, type]) => html('li', {}, column, ' ', html('span', {class: 'count'}, type)))),
     error => list.replaceChildren(html('li', {}, error.message)));
-  return html('details', {ontoggle: event => event.target.open && load()}, html('summary', {}, name), list);
+  return html('details', {ontoggle: event => event.target.open && load()},
+    html('summary', {}, name, kind === 'view' && [' ', html('span', {class: 'count'}, 'view')]), list);
 }
 
 class QueryPage {

@@ -4,7 +4,7 @@ import {exportCsv} from './csv.js';
 import {button, choice, counted, grouped, html, note, setText} from './dom.js';
 import {editRow, isIdentifiable} from './edit.js';
 import {containsSql, literal, quoted} from './sql.js';
-import {usualKind} from './values.js';
+import {NUMBERS, usualKind} from './values.js';
 
 const PAGE_ROWS = 50;
 const COUNT_TIMEOUT_MS = 10e3;
@@ -18,10 +18,18 @@ function operand(text, type) {
   return NUMBER_OR_BLOB.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : literal(text);
 }
 
+// A text that spells a number, such as strftime('%d') gives, compares as that number: '9' is less than 10.
+const textOrder = (column, operator, number) => `iif(CAST(${column} AS NUMERIC) = ${column},
+  CAST(${column} AS NUMERIC) ${operator} ${number}, CAST(${column} AS TEXT) ${operator} ${literal(number)})`;
+
 function condition({name, type}, operator, text) {
   const column = `t.${quoted(name)}`;
   const value = operand(text, type);
   const equals = `${column} IN (${literal(text)}, ${value})`;
+  // SQLite sorts every text after every number, so a date or a view's text is compared with the text as typed.
+  if (/^[<>]/.test(operator) && value === text && !/^x/i.test(text) && !NUMBERS.includes(usualKind({type}))) {
+    return `iif(typeof(${column}) = 'text', ${textOrder(column, operator, text)}, ${column} ${operator} ${value})`;
+  }
   return {contains: containsSql(column, text), equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
     `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
 }

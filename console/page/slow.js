@@ -1,8 +1,13 @@
 // slow.js - the page with slow statements and their plans, from GET /slow.
 import {get} from './api.js';
-import {ClampedList} from './clamp.js';
+import {ClampedList, statementSearch} from './clamp.js';
 import {duration, html, moment, note, numberCell, report, withCode} from './dom.js';
 import {prefixOf} from './group.js';
+import {indented} from './plan.js';
+
+// Nodes of earlier releases tell no depths.
+const planOf = ({plan, plan_depths: depths}) =>
+  plan && html('pre', {class: 'note plan'}, plan.split('; ').map((step, i) => indented(step, depths?.[i] ?? 0)).join('\n'));
 
 // One row for each SQL text, the one with the most time first.
 function rowsOf(statements, list) {
@@ -12,7 +17,7 @@ function rowsOf(statements, list) {
     bySql.set(last.sql, {last, count: count + 1, totalUs: totalUs + last.elapsed_us, worstUs: Math.max(worstUs, last.elapsed_us)});
   }
   return [...bySql.values()].sort((a, b) => b.totalUs - a.totalUs).map(({last, count, totalUs, worstUs}) => [
-    [list.statement(last.sql), note(last.plan.replaceAll('; ', '\n')), last.hint && note(withCode(last.hint))],
+    [list.statement(last.sql), planOf(last), last.hint && note(withCode(last.hint))],
     ...[count, duration(totalUs / 1000), duration(worstUs / 1000)].map(numberCell),
     [moment(last.time), note(last.node)],
   ]);
@@ -30,12 +35,18 @@ function explanation(thresholdMs, count) {
 
 export function create(partition) {
   const list = new ClampedList();
+  const search = statementSearch(() => list.render && list.show(list.render));
 
   async function refresh() {
     const {statements, slow_query_ms: thresholdMs} = await get(`${prefixOf(partition)}/slow`);
-    list.show(() => [html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
-      report('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements, list))]);
+    list.show(() => {
+      const rows = rowsOf(statements.filter(search.matches), list);
+      return [html('p', {}, withCode(explanation(thresholdMs, statements.length))), rows.length > 0 ?
+        report('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rows) :
+        statements.length > 0 && note('No statement matches.')];
+    });
   }
 
-  return {element: html('div', {}, html('h1', {}, 'Slow statements'), list.element), refresh, intervalMs: 2000, isPerPartition: true};
+  const title = html('div', {class: 'title'}, html('h1', {}, 'Slow statements'), search.element);
+  return {element: html('div', {}, title, list.element), refresh, intervalMs: 2000, isPerPartition: true};
 }

@@ -18,7 +18,7 @@ export const SHADOW_TABLES_SQL = `
   SELECT s.name, v.name FROM sqlite_schema s JOIN sqlite_schema v ON v.name = substr(s.name, 1, length(s.name) - 16)
     WHERE s.name GLOB '*_vector_chunks[0-9][0-9]' AND v.type = 'table' AND v.rootpage = 0`;
 
-export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0 FROM sqlite_schema WHERE type IN ('table', 'view')
+export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0, type FROM sqlite_schema WHERE type IN ('table', 'view')
   AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' AND name <> 'grizzly_import'
   AND name NOT IN (SELECT name FROM (${SHADOW_TABLES_SQL})) ORDER BY name`;
 

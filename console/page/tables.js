@@ -38,9 +38,10 @@ async function sizeText({name, shadowTables}, status) {
 }
 
 function placementText({placement, columns, isView}, status) {
+  if (isView) return 'View';
   if (placement === 'partitioned') return `Partitioned by ${columns.find(column => column.isPartitionKey).name}`;
   if (placement === 'copied') return 'Reference table, in every partition';
-  return !isView && membersOf(status).length > 0 && 'In partition 1';
+  return membersOf(status).length > 0 && 'In partition 1';
 }
 
 async function describe(name, wanted, onWrite) {
@@ -75,9 +76,10 @@ export function create(wanted, ...filter) {
     const {rows} = await runSql({sql: TABLES_SQL});
     const names = rows.map(([name]) => name);
     const stored = rows.filter(([, isStored]) => valueText(isStored) === '1').map(([name]) => name);
+    const views = new Set(rows.filter(([, , type]) => type === 'view').map(([name]) => name));
     const chosen = names.includes(wanted) ? wanted : names[0];
     const showList = counts => update(list, names.map(name => html('a', {href: tableLink(name), 'aria-current': name === chosen && 'page'},
-      html('span', {}, name), html('span', {class: 'count'}, counts.get(name)))));
+      html('span', {}, name), html('span', {class: 'count'}, views.has(name) ? 'view' : counts.get(name)))));
     const showCounts = async () => showList(await countRows(stored.slice(0, TABLES_COUNTED_MAX)));
     showList(new Map());
     if (wanted && document.activeElement === document.body) list.querySelector('[aria-current]')?.focus();

@@ -25,7 +25,7 @@ const KINDS = [
   [/TIME/i, 'time'],
   [/JSON/i, 'JSON'],
 ];
-const NUMBERS = ['integer', 'real', 'number', 'boolean'];
+export const NUMBERS = ['integer', 'real', 'number', 'boolean'];
 
 export const EXPECTED = {
   integer: 'a 64-bit integer',

@@ -33,7 +33,7 @@ struct transfer {
 
 struct backups {
 	struct node_env *env;
-	atomic_uint_fast64_t sent_lsn, sent_us[2];
+	atomic_uint_fast64_t sent_lsn, sent_lsn_us, sent_us[2];
 	pthread_mutex_t mutex; /* guards what follows */
 	pthread_cond_t ended;
 	unsigned running;
@@ -86,8 +86,10 @@ static void run_transfer(void *arg)
 		log_info("backup at lsn=%" PRIu64 " sent in %" PRIu64 " ms", lsn, clock_mono_ms() - started_ms);
 	else
 		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
-	if (error.code == QUERY_OK && t->form.kind == BACKUP_PAGES)
+	if (error.code == QUERY_OK && t->form.kind == BACKUP_PAGES) {
+		atomic_store(&b->sent_lsn_us, clock_wall_us());
 		atomic_store(&b->sent_lsn, lsn);
+	}
 	if (error.code == QUERY_OK && t->is_partition && t->form.table_count == 0)
 		atomic_store(&b->sent_us[t->is_partial], clock_wall_us());
 	delist(t);
@@ -102,6 +104,11 @@ static void run_transfer(void *arg)
 uint64_t backups_sent_lsn(struct backups *b)
 {
 	return atomic_load(&b->sent_lsn);
+}
+
+uint64_t backups_sent_lsn_us(struct backups *b)
+{
+	return atomic_load(&b->sent_lsn_us);
 }
 
 uint64_t backups_sent_us(struct backups *b, bool is_partial)

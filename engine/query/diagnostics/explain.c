@@ -8,6 +8,7 @@
 #include "engine/query/crash_list.h"
 
 #define EXPLAINED_MAX 8 /* statements of one request: enough to see which is the slow one */
+#define DEPTH_MAX     64
 #define PREFIX        "EXPLAIN QUERY PLAN "
 
 /* ---- the text */
@@ -50,7 +51,21 @@ void query_put_shape(struct buf *out, const struct query_request *request, size_
 
 /* ---- the plan */
 
-static void put_step(struct buf *out, sqlite3_stmt *stmt, bool *first)
+/* The ids of the steps from the top down to the last one. */
+struct nesting {
+	int ids[DEPTH_MAX];
+	uint8_t count;
+};
+
+static uint8_t nest(struct nesting *n, int id, int parent)
+{
+	while (n->count > 0 && (n->ids[n->count - 1] != parent || n->count == DEPTH_MAX))
+		n->count--;
+	n->ids[n->count] = id;
+	return n->count++;
+}
+
+static void put_step(struct buf *out, struct buf *depths, struct nesting *nesting, sqlite3_stmt *stmt, bool *first)
 {
 	const unsigned char *detail = sqlite3_column_text(stmt, 3);
 
@@ -58,6 +73,8 @@ static void put_step(struct buf *out, sqlite3_stmt *stmt, bool *first)
 		return;
 	buf_printf(out, "%s%s", *first ? "" : "; ", (const char *)detail);
 	*first = false;
+	if (depths != NULL)
+		buf_put_u8(depths, nest(nesting, sqlite3_column_int(stmt, 0), sqlite3_column_int(stmt, 1)));
 }
 
 static struct sql_cursor open_explained(struct query_conn *c, const char *prefix, const char *sql)
@@ -100,15 +117,16 @@ static int put_root_pages(struct buf *out, struct query_conn *c, const char *sql
 }
 
 /* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
-static bool put_plan_of(struct buf *out, struct buf *root_pages, struct query_conn *c, const char *sql,
-			const char **tail, bool *first)
+static bool put_plan_of(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
+			const char *sql, const char **tail, bool *first)
 {
 	struct sql_cursor q = open_explained(c, PREFIX, sql);
 	const size_t len_before = out->len;
+	struct nesting nesting = {0};
 
 	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
 	while (sql_next(&q))
-		put_step(out, q.stmt, first);
+		put_step(out, depths, &nesting, q.stmt, first);
 	if (sql_close(&q) == SQLITE_OK && root_pages != NULL && out->len > len_before)
 		q.rc = put_root_pages(root_pages, c, sql);
 	if (q.rc != SQLITE_OK)
@@ -119,6 +137,12 @@ static bool put_plan_of(struct buf *out, struct buf *root_pages, struct query_co
 
 void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *c, const struct query_request *request)
 {
+	query_put_nested_plan(out, NULL, root_pages, c, request);
+}
+
+void query_put_nested_plan(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
+			   const struct query_request *request)
+{
 	const char *sql;
 	unsigned count = 0;
 	bool first = true, good = true;
@@ -128,6 +152,6 @@ void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *
 	for (i = 0; i < request->statement_count; i++) {
 		sql = request->statements[i].sql;
 		while (good && *(sql = sql_skip_blank(sql, sql + strlen(sql))) != '\0' && count++ < EXPLAINED_MAX)
-			good = put_plan_of(out, root_pages, c, sql, &sql, &first);
+			good = put_plan_of(out, depths, root_pages, c, sql, &sql, &first);
 	}
 }

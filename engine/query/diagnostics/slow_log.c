@@ -49,15 +49,18 @@ static char *find_hint(struct query_conn *c, struct buf *root_pages)
 }
 
 static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, const char *sql, const char *plan,
-		 const char *hint)
+		 const struct buf *depths, const char *hint)
 {
-	struct json *entry = json_log_entry(clock_wall_us(), node_id);
+	struct json *entry = json_log_entry(clock_wall_us(), node_id), *list = json_new_array();
 	struct errmsg em = {0};
 
 	json_add_string(entry, "kind", kind);
 	json_add_int(entry, "elapsed_us", (int64_t)elapsed_us);
 	json_add_string(entry, "sql", sql);
 	json_add_string(entry, "plan", plan);
+	for (size_t i = 0; i < depths->len; i++)
+		json_add_int(list, NULL, depths->data[i]);
+	json_add(entry, "plan_depths", list);
 	if (hint != NULL)
 		json_add_string(entry, "hint", hint);
 	if (json_log_append(SLOW_LOG_PATH, NULL, entry, &em) != DB_OK)
@@ -68,14 +71,14 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 		    uint64_t elapsed_us)
 {
 	struct buf sql = {0};
-	struct buf plan = {0};
+	struct buf plan = {0}, depths = {0};
 	struct buf root_pages = {0};
 	char ms[32], *hint;
 
 	atomic_fetch_add_explicit(&l->slow_total, 1, memory_order_relaxed);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
 	query_put_shape(&sql, request, SQL_BYTES_MAX);
-	query_put_plan(&plan, &root_pages, c, request);
+	query_put_nested_plan(&plan, &depths, &root_pages, c, request);
 	hint = find_hint(c, &root_pages);
 	log_event(
 	    LOG_LEVEL_WARN, "slow query",
@@ -83,9 +86,10 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 		{"kind", kind}, {"ms", ms}, {"sql", text_of(&sql)}, {"plan", text_of(&plan)}, {"hint", hint}},
 	    hint != NULL ? 5 : 4);
 	if (l->node_id != NULL)
-		keep(l->node_id, kind, elapsed_us, text_of(&sql), text_of(&plan), hint);
+		keep(l->node_id, kind, elapsed_us, text_of(&sql), text_of(&plan), &depths, hint);
 	sqlite3_free(hint);
 	buf_fini(&root_pages);
 	buf_fini(&sql);
 	buf_fini(&plan);
+	buf_fini(&depths);
 }

@@ -13,7 +13,7 @@ import urllib.parse
 from support.backups import back_up, look_into
 from support.browser import CONTROL, ENTER, ESCAPE
 from support.buckets import Archive, await_backup, insert
-from support.console import MARKUP, check_page, open_table, start_browser, token_command
+from support.console import MARKUP, check_page, fill, open_table, start_browser, token_command
 from support.group import Group
 from support.harness import scenario
 from support.s3_mock import S3Mock
@@ -229,7 +229,11 @@ def cancel_a_write(c, b):
     b.run("document.querySelector('[data-plan*=onerror]').click()")
     b.wait_for("SCAN busy", "dialog")
     b.press("Close")
+    b.type(".search", "BUSY " + MARKUP)
+    assert "CREATE TABLE" not in b.wait_for(MARKUP, "#statements")
     check_page(c, b)
+    b.type(".search", " absent")
+    b.wait_for("No statement matches.", "#statements")
     c.ok("DROP TABLE busy")
 
 
@@ -252,6 +256,10 @@ def watch_a_failover(c, b):
         b.press(page)
         b.wait_for(text % ready)
         check_page(c, b)
+    b.wait_for("\n      RECURSIVE STEP\n         SCAN n")
+    for words, shown in (("absent", "No statement matches."), ("GUESSED max", "SCAN")):
+        fill(b, {"Search statements": words})
+        b.wait_for(shown)
 
 
 def keep_a_result_live(c, b):
@@ -342,6 +350,22 @@ def run_restore_command(c, b, **placeholders):
     return placeholders["NEW"]
 
 
+def show_a_backup_without_an_archive(c, b):
+    c = c.ctx.cluster(replicas=0).start()
+    c.ok("CREATE TABLE t(n, v)")
+    began_us = time.time() * 1e6
+    back_up(c, os.path.join(c.ctx.directory, "plain.db"))
+    c.wait(lambda: get(c, "/archive").json["backups"], 20, "the backup to be known")
+    sent_us = get(c, "/cluster").json["nodes"][0]["backup_sent_us"]
+    assert began_us < sent_us < time.time() * 1e6
+    b.sign_in("127.0.0.1:%d" % c.port, c.token)
+    b.wait_for(time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(sent_us // 1000000)), ".figures")
+    b.press("Backups")
+    assert "unknown" not in b.wait_for(time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(sent_us // 1000000)))
+    check_page(c, b)
+    c.stop()
+
+
 def restore_from_a_directory(c, b):
     c = c.ctx.cluster(replicas=0, settings={"archive": {"dir": "bear's log", "interval_ms": 20}}).start()
     backup = os.path.join(c.ctx.directory, "backup.db")
@@ -403,5 +427,5 @@ def every_page_works_in_chromium(c):
     with start_browser(c) as b:
         for step in (sign_in, cancel_a_write, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover,
                      keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master,
-                     restore_from_a_directory, show_a_group):
+                     show_a_backup_without_an_archive, restore_from_a_directory, show_a_group):
             step(c, b)

@@ -275,6 +275,22 @@ def filter_in_any_case(c, b):
                10, "the row with " + text)
 
 
+def filter_dates_by_year(c, b):
+    c.ok("""CREATE TABLE dated(at DATETIME); INSERT INTO dated VALUES ('2024-05-09'), ('2025-01-10'), ('2026-12-31');
+            CREATE VIEW years AS SELECT strftime('%Y', at) AS year, ltrim(strftime('%d', at), '0') AS day,
+                                        strftime('%Y-%m', at) AS month FROM dated""")
+    for table, column, operator, text, count in (
+            ("dated", "at", ">=", "2026", 1), ("dated", "at", "<", "2026", 2), ("years", "year", "<", "2025", 1),
+            ("years", "day", ">", "9", 2), ("years", "month", "<", "2025", 1)):
+        open_table(c, b, table)
+        fill(b, {"Column": column, "Comparison": operator, "Value": text})
+        b.press("Filter")
+        b.wait_for(" of %d" % count)
+    assert "years\nview" in b.wait_for("view", ".browser nav") and b.wait_for("View", ".browser .toolbar")
+    b.press("Query")
+    b.wait_for("years view", "#schema")
+
+
 def save_table(c, b, name):
     b.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=c.ctx.directory)
     b.press("Save as CSV")
@@ -383,7 +399,7 @@ def rows_are_edited_in_chromium(c):
         b.sign_in("127.0.0.1:%d" % c.port, c.token)
         for step in (edit_rows, edit_by_declared_type, read_each_declared_type, edit_a_strict_table, edit_by_rowid,
                      offer_no_edit_of_rows_without_identity, hide_shadow_tables, warn_of_child_rows, edit_on_a_phone,
-                     ask_before_a_time_changes_its_form, filter_in_any_case, export_filtered_rows,
+                     ask_before_a_time_changes_its_form, filter_in_any_case, filter_dates_by_year, export_filtered_rows,
                      offer_edits_by_role, edit_before_the_second_partition):
             step(c, b)
         g = Group(c.ctx, settings=SETTINGS, first=c)
