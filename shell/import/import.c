@@ -66,13 +66,13 @@ static enum db_err attempt(struct job *job, struct errmsg *em)
 	return o->dry_run ? em->err : loader_finish(&job->loader, em);
 }
 
-/* The session keeps its PRAGMA without asking the server, so the role may lack the right to it. */
+/* The session keeps its PRAGMA without asking the server, so the role may lack the right to it. The server
+ * judges it only beside a write. */
 static void follow_session(struct job *job, struct errmsg *em)
 {
-	if (!job->client->foreign_keys_off || job->options.no_foreign_keys)
+	if (!job->client->foreign_keys_off || job->options.no_foreign_keys || job->options.dry_run)
 		return;
-	job->options.no_foreign_keys =
-	    remote_is_allowed(job->client, "PRAGMA foreign_keys=OFF; DROP TABLE IF EXISTS grizzly_no_such_table", em);
+	job->options.no_foreign_keys = remote_is_allowed(job->client, "PRAGMA foreign_keys=OFF; " BOOKMARK_CREATE, em);
 	if (!job->options.no_foreign_keys && em->err == DB_OK)
 		notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
 			  "foreign keys stay on, because PRAGMA foreign_keys=OFF needs the role migrate (advice only)");

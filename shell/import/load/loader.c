@@ -89,11 +89,7 @@ static bool find_rows_to_replace(struct sender *s)
 		return false;
 	for (size_t i = 0; i < s->batch.count; i++)
 		batch_set_replaced(&s->batch, i);
-	if (passes_trial(s, false))
-		return true;
-	if (has_failed_in_batch(s))
-		send_request(s, true, true);
-	return false;
+	return passes_trial(s, false) || (has_failed_in_batch(s) && passes_trial(s, true));
 }
 
 static void send_batch(void *arg)

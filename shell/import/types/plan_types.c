@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "engine/query/functions/vector.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/types/plan.h"
 
 #define WORDS_PER_NUMBER_MAX     9  /* with more words it is a column of texts, and a number among them needs no note */
@@ -253,6 +254,20 @@ static void note_target(const struct evidence *e)
 	}
 }
 
+/* A spreadsheet stores a date as a day number; those from 20000 to 59999 are the years 1954 to 2064. */
+static void note_day_numbers(const struct evidence *e)
+{
+	const char *name = e->column->name, *first = e->reading->numbers.example;
+
+	if (e->column->target == NULL && !e->column->conversion.is_forced &&
+	    foreign_matches("\\`[2-5][0-9]{4}([.,]|\\')", first, strchr(first, 0)) &&
+	    foreign_matches("(\\`|[ _])(date|born|birthday|birthdate|dob|due|created|updated)([ _]|\\')|_(at|on)\\'",
+			    name, strchr(name, 0)))
+		notes_add(&(struct notes){.to = e->plan->notes->to}, name, &e->reading->numbers,
+			  "if these are a spreadsheet's day numbers, use --date %s%.100s=serial%s (advice only)",
+			  quote_for(name), name, quote_for(name));
+}
+
 static void note_changes(const struct evidence *e, struct marks file)
 {
 	const struct conversion *how = &e->column->conversion;
@@ -276,6 +291,7 @@ static void note_changes(const struct evidence *e, struct marks file)
 		note(e, &e->reading->rounded, "REAL rounds this number; a TEXT column would keep its digits");
 	if (!is_number || is_parsed)
 		return;
+	note_day_numbers(e);
 	if (!how->is_forced || seen->quoted_numbers.count + seen->units.count < seen->strings.count)
 		note(e, &seen->strings, "a string is read as a number, or as NULL if it is a word like n/a");
 	if (e->plan->options->decimal != 0 || how->mark_in_doubt)
@@ -351,23 +367,33 @@ void plan_count_kept_numbers(struct plan *p)
 	}
 }
 
-void plan_note_kept_numbers(const struct plan *p)
+static void note_kept_numbers(const struct plan *p, const struct planned_column *c, const struct column_survey *seen)
 {
-	for (size_t i = 0; i < p->column_count; i++) {
-		const struct planned_column *c = &p->columns[i];
-		const struct column_survey *seen = &p->survey->columns[i];
+	const bool is_time = strcasestr(c->type, "DATE") != NULL || strcasestr(c->type, "TIME") != NULL;
+	const struct tally *words = c->reading->words.count > 0 ? &c->reading->words : &seen->missing;
+	struct notes uncounted = {.to = p->notes->to};
+	const unsigned notes_before = p->notes->count;
 
-		/* Without a type, mostly words make it a column of texts. */
-		if (!may_note_numbers(c) ||
-		    (c->conversion.kind == KIND_ANY && seen->plain_words > c->kept_numbers.count))
-			continue;
+	/* Without a type, mostly words make it a column of texts. */
+	if (c->conversion.kind == KIND_MIXED || seen->plain_words <= c->kept_numbers.count)
 		plan_note_type(p, c, &c->kept_numbers,
 			       "a formatted number stays text, which SQL sums wrongly; to convert it, use", "NUMERIC");
-		if (has_one_unit(seen) && seen->units.count > 0 && strcasestr(c->type, "DATE") == NULL &&
-		    strcasestr(c->type, "TIME") == NULL)
-			plan_note_type(p, c, &seen->units,
-				       "a number with a unit stays text; to store the number alone, use", "NUMERIC");
-	}
+	if (has_one_unit(seen) && !is_time)
+		plan_note_type(p, c, &seen->units, "a number with a unit stays text; to store the number alone, use",
+			       "NUMERIC");
+	if (is_time && strcasecmp(c->type, "TIME") != 0)
+		notes_add(&uncounted, c->name, &c->reading->numbers,
+			  "a date stays a number; --date with serial or epoch converts it (advice only)");
+	else if (p->notes->count == notes_before && p->records->separator != 0 &&
+		 words->count <= c->reading->numbers.count)
+		notes_add(&uncounted, c->name, words, "a word among numbers stays text (advice only)");
+}
+
+void plan_note_kept_numbers(const struct plan *p)
+{
+	for (size_t i = 0; i < p->column_count; i++)
+		if (may_note_numbers(&p->columns[i]))
+			note_kept_numbers(p, &p->columns[i], &p->survey->columns[i]);
 }
 
 bool plan_apply_mark_to_any_type(struct plan *p, bool applies)

@@ -148,6 +148,13 @@ def decimal_applies_to_columns_of_any_type(c):
     for price, bare in (('"1,234.50"', "1"), ("1", '"1,234.50"'), ('"12,5"', "1"), ("$5.00", "1")):
         grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict", code=1,
                 says=["stays text", "=NUMERIC"])
+    for kind, values, says in (("MONEY", "$ 1 2", "a word among"), ("MONEY", "１２．５ 1", "a word among"),
+                               ("", "n/a 1", "a word among"), ("DATE", "45322", "a date stays a number")):
+        c.ok("CREATE TABLE %s(v %s)" % (other := fresh_name(), kind))
+        grizzly(c, "import", save(c, "\n".join(["v", *values.split()])), other, "--strict", says=[says])
+    notes = grizzly(c, "import", save(c, "Order Date,zip\n45322,45322\n"), "--strict",
+                    says=["'Order Date=serial'"]).stderr
+    assert "zip" not in notes, notes
     # Release 0.7.0 has read the file as this one does without --decimal.
     c.ok("DELETE FROM " + t)
     grizzly(c, "import", path := save(c, "price;bare;host\n1,5;1;x\n"), t)
