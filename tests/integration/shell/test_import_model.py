@@ -87,7 +87,8 @@ class Round:
                 for i, n in zip(ids, range(first, self.made))]
 
     def schema(self):
-        refers = "REFERENCES %s ON DELETE " % self.table
+        # Without RESTRICT, a later row of the same statement could bring a changed id back.
+        refers = "REFERENCES %s ON UPDATE RESTRICT ON DELETE " % self.table
         return (TABLE + INDEXES + OTHERS + TRIGGERS * self.shape["triggers"]).format(
             t=self.table, key="PRIMARY KEY" * self.shape["key"], unique="UNIQUE" * self.shape["unique"],
             cascade=(refers + "CASCADE") * self.shape["children"],
