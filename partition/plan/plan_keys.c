@@ -25,6 +25,12 @@ static void check_memory(struct keying *k, bool ok)
 		query_error_set(k->error, QUERY_INTERNAL, "out of memory");
 }
 
+static void check_sqlite(struct keying *k, int rc)
+{
+	if (rc != SQLITE_OK)
+		conn_error(k->p->conn, rc, k->error);
+}
+
 /* ---- values */
 
 /* Reads the literals that need no conversion. */
@@ -156,7 +162,7 @@ struct new_rows {
 	struct partition_claim keys;
 	size_t count;
 	bool are_known; /* each row's key is a constant or is generated, and no row has an id that it must not choose */
-	bool need_ids;
+	bool need_ids, have_null_key;
 };
 
 static void add_row(struct keying *k, struct new_rows *rows, struct sql_lexer row)
@@ -181,12 +187,14 @@ static void add_row(struct keying *k, struct new_rows *rows, struct sql_lexer ro
 		rows->need_ids = true;
 	else
 		add_key(k, &rows->keys, &v, literal, f->table->affinity);
+	rows->have_null_key |= rows->are_known && !id_is_key && v.type == QUERY_NULL;
 }
 
 static void read_rows(struct keying *k, struct new_rows *rows)
 {
 	const struct footprint *f = k->f;
 	struct sql_lexer source = f->form.source, row;
+	bool takes_default = false;
 
 	rows->are_known = f->key_position >= 0 || f->table->id_cid == f->table->key_cid;
 	rows->need_ids = f->table->id != NULL && f->id_position < 0;
@@ -197,6 +205,9 @@ static void read_rows(struct keying *k, struct new_rows *rows)
 		rows->count = SIZE_MAX;
 		rows->are_known = false;
 	}
+	if (rows->are_known && rows->have_null_key)
+		check_sqlite(k, write_form_replaces_null(&f->form, k->p->conn->db, f->table, &takes_default));
+	rows->are_known &= !takes_default;
 }
 
 static void offer_with_id(struct keying *k, const struct new_rows *rows)

@@ -48,6 +48,34 @@ int write_form_find_columns(const struct sql_outline *f, sqlite3 *db, const stru
 	return sql_close(&q);
 }
 
+static bool declares_replace(const char *create, const char *column)
+{
+	struct sql_lexer list = sql_table_definitions(create, create + strlen(create)), item;
+
+	while (sql_take_item(&list, &item))
+		if (sql_take_name(&item, column))
+			return sql_has_phrase(item.p, item.end, "NOT NULL ON CONFLICT REPLACE");
+	return false;
+}
+
+int write_form_replaces_null(const struct sql_outline *f, sqlite3 *db, const struct catalog_table *table,
+			     bool *replaces)
+{
+	struct sql_cursor q;
+
+	*replaces = false;
+	if (f->conflict != WRITE_OR_REPLACE && sql_comes_next(f->head, "INSERT OR"))
+		return SQLITE_OK;
+	q = sql_open(
+	    db,
+	    "SELECT s.sql FROM pragma_table_xinfo(%Q, 'main') c CROSS JOIN main.sqlite_schema s WHERE cid = %d "
+	    "AND \"notnull\" AND dflt_value NOT NULL AND s.type = 'table' AND s.name = %Q COLLATE NOCASE",
+	    table->name, table->key_cid, table->name);
+	if (sql_next(&q))
+		*replaces = f->conflict == WRITE_OR_REPLACE || declares_replace(sql_text(&q, 0), table->key);
+	return sql_close(&q);
+}
+
 bool write_form_repeats_alias(const struct sql_outline *f)
 {
 	for (struct sql_lexer l = f->from; !clause_is_empty(l); sql_take_join(&l)) {

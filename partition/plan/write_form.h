@@ -15,6 +15,10 @@
 int write_form_find_columns(const struct sql_outline *f, sqlite3 *db, const struct catalog_table *table, int *key,
 			    int *id);
 
+/* Finds whether REPLACE turns a NULL key of this INSERT into the column's default. Returns an SQLite result code. */
+int write_form_replaces_null(const struct sql_outline *f, sqlite3 *db, const struct catalog_table *table,
+			     bool *replaces);
+
 /* Whether a table in the FROM clause of an UPDATE has the target's alias, which then cannot qualify a column. */
 bool write_form_repeats_alias(const struct sql_outline *f);
 

@@ -19,7 +19,7 @@
 #define BULK_IDS 16
 
 #define KEY_SQL                                                                                                        \
-	"SELECT dflt_value, \"notnull\", "                                                                             \
+	"SELECT dflt_value, "                                                                                          \
 	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
 	"FROM pragma_table_xinfo(?1, 'main') WHERE cid = ?2"
 
@@ -36,7 +36,8 @@
 
 struct insert {
 	struct buf key_default; /* an expression; empty: the key has none */
-	bool key_is_not_null, has_own_parents;
+	bool replaces_null;     /* by that default */
+	bool has_own_parents;
 	bool needs_rows;  /* each chosen id must be that of an existing row with the same key */
 	bool chooses_ids; /* that are not keys, and may have been in another partition */
 	size_t id_counts[PARTITIONS_MAX + 1];
@@ -74,11 +75,28 @@ static bool may_skip(const struct sql_outline *f)
 	return f->conflict == WRITE_OR_IGNORE || !clause_is_empty(f->upsert);
 }
 
+static bool has_null_key(const struct rewrite *r, const struct selected_row *row)
+{
+	return selection_value(&r->selected, row->values, r->key).type == QUERY_NULL;
+}
+
+static bool find_replaced_nulls(struct rewrite *r, struct insert *in)
+{
+	for (size_t i = 0; !id_is_key(r) && r->key >= 0 && i < r->selected.count; i++) {
+		if (has_null_key(r, &r->selected.rows[i])) {
+			authorizer_enter(&r->conn->authorizer, AUTHORIZER_STEP);
+			return rewrite_check(
+			    r, write_form_replaces_null(&r->form, r->conn->db, r->table, &in->replaces_null));
+		}
+	}
+	return true;
+}
+
 /* Runs KEY_SQL only if the INSERT needs its facts, because it takes as long as the rest of a short INSERT. */
 static bool describe_key(struct rewrite *r, struct insert *in)
 {
 	const struct sql_outline *f = &r->form;
-	bool may_default = !id_is_key(r) && (r->key < 0 || f->conflict == WRITE_OR_REPLACE);
+	bool may_default = !id_is_key(r) && (r->key < 0 || in->replaces_null);
 	struct sql_cursor q;
 
 	if (!may_default && (r->selected.count < 2 || (clause_is_empty(f->returning) && !may_skip(f))))
@@ -89,8 +107,7 @@ static bool describe_key(struct rewrite *r, struct insert *in)
 	sql_bind_int(&q, r->table->key_cid);
 	if (sql_next(&q) && may_default && sql_text(&q, 0)[0] != '\0')
 		put_default(&in->key_default, sql_text(&q, 0));
-	in->key_is_not_null = q.rc == SQLITE_OK && sql_int(&q, 1);
-	in->has_own_parents = q.rc == SQLITE_OK && sql_int(&q, 2);
+	in->has_own_parents = q.rc == SQLITE_OK && sql_int(&q, 1);
 	sql_check(&q, in->key_default.failed ? SQLITE_NOMEM : SQLITE_OK);
 	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK;
 }
@@ -99,9 +116,7 @@ static bool describe_key(struct rewrite *r, struct insert *in)
 
 static bool takes_default(const struct rewrite *r, const struct insert *in, const struct selected_row *row)
 {
-	return in->key_default.len > 0 &&
-	       (r->key < 0 || (r->form.conflict == WRITE_OR_REPLACE && in->key_is_not_null &&
-			       selection_value(&r->selected, row->values, r->key).type == QUERY_NULL));
+	return in->key_default.len > 0 && (r->key < 0 || has_null_key(r, row));
 }
 
 static bool evaluate_defaults(struct rewrite *r, const struct insert *in)
@@ -453,14 +468,16 @@ static void choose_order(struct rewrite *r, const struct insert *in)
 static bool complete_rows(struct rewrite *r)
 {
 	struct insert in = {.generator = choose_generator(r)};
+	const bool has_asked = r->has_asked;
 	bool ok;
 
-	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
+	ok = find_replaced_nulls(r, &in) && describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
 	     (r->table->id == NULL || generate_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
 	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) && (!in.chooses_ids || skip_chosen_ids(r, &in)) &&
 	     (!in.chooses_ids || !catalog_is_moving(r->catalog) || guard_ids(r, GUARD_MOVED)) &&
 	     (!r->imports_ids || check_ids_before(r));
+	r->has_asked = has_asked; /* The defaults read no rows, and a replay does not evaluate them. */
 	r->keys_are_fixed &= r->defaults.count == 0;
 	choose_order(r, &in);
 	buf_fini(&in.key_default);
