@@ -1554,6 +1554,7 @@ components:
         unverified: {type: string, description: Why this node of a partition has held all queries for over 5 s.}
         unpartitioned: {type: string, description: The tables that a migration has made ordinary.}
         in_doubt: {type: integer, description: The number of transactions in doubt on the master.}
+        unfinished: {type: integer, description: The number of decided transactions that the master cannot finish.}
         move: {type: string}
         archive_error: {type: [string, "null"], description: Why the node cannot write the archive.}
         salvage:

@@ -85,6 +85,7 @@ struct frontend {
 	atomic_bool group_claims; /* the setting, as last reloaded */
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
+	atomic_uint unfinished;   /* and of those whose `finish` fails */
 
 	atomic_uint_fast64_t deadlock_search_ms[2]; /* partition/transaction/deadlocks.c: for keys, and for claims */
 	struct partition_set partitions_away, partitions_outdated; /* at the last heartbeats; guarded by mutex */

@@ -38,6 +38,7 @@
 	X(FACT_BULK_INSERT_TABLE, "bulk_insert_table")                                                                 \
 	X(FACT_PARTITIONS_AWAY, "partitions_away")                                                                     \
 	X(FACT_IN_DOUBT, "in_doubt")                                                                                   \
+	X(FACT_UNFINISHED, "unfinished")                                                                               \
 	X(FACT_MOVE, "move")                                                                                           \
 	X(FACT_CA_EXPIRES_S, "ca_expires_s")                                                                           \
 	X(FACT_KEY_LOCK_WAITS, "key_lock_waits")                                                                       \

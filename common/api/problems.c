@@ -101,6 +101,8 @@ static const struct kind kinds[] = {
     {"partition_displaced", CRITICAL,
      "Copy a group with `restore`, or run `ALTER PARTITION n ADDRESS` here for every other partition."},
     {"transactions_in_doubt", WARNING, "Bring back the partition that decides them."},
+    {"transactions_unfinished", CRITICAL,
+     "Search the master's log for \"cannot be finished yet\", and remove the cause of that error."},
     {"table_unpartitioned", WARNING,
      "Rebuild it with `PARTITION BY` or `COPY TO ALL PARTITIONS`, or accept it with `ALTER TABLE t PARTITION BY "
      "NONE`."},
@@ -523,6 +525,10 @@ static void check_group(struct pass *p, const struct json *master)
 	if (json_get_int(master, fact_key(FACT_IN_DOUBT)) > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
 		       json_get_int(master, fact_key(FACT_IN_DOUBT)));
+	if (json_get_int(master, fact_key(FACT_UNFINISHED)) > 0)
+		report(p, "transactions_unfinished",
+		       "decided transactions cannot be finished here, and keep their keys locked: %" PRId64,
+		       json_get_int(master, fact_key(FACT_UNFINISHED)));
 	if (message_is(text_of(master, fact_key(FACT_MOVE)), MESSAGE_MOVE_WAITING))
 		report(p, "move_paused", "the move of rows between partitions is %s",
 		       text_of(master, fact_key(FACT_MOVE)));

@@ -65,8 +65,9 @@ void lock_wait_time_out(struct query_error *error, unsigned decider)
 				"the request waited too long for keys that an open transaction has locked, and was not "
 				"executed");
 	else
-		query_error_set(error, QUERY_TIMEOUT,
-				"the request waited too long for locked keys, and was not executed: their transaction "
-				"waits for its outcome from partition %u",
-				decider);
+		query_error_set(
+		    error, QUERY_TIMEOUT,
+		    "the request waited too long for locked keys, and was not executed: their transaction "
+		    "waits for its outcome from partition %u, unless status reports transactions_unfinished",
+		    decider);
 }

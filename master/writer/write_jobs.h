@@ -144,6 +144,7 @@ struct write_job {
 	unsigned decider;       /* of that holder; 0: it is not prepared */
 	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */
 	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
+	bool locks_partition;   /* as in struct step_run, when it last ran */
 	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or RUN_WAITS */
 	struct writer *claims_writer; /* set once it has waited for claims */
 	bool has_claims;              /* that wait is over */

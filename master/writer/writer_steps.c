@@ -30,6 +30,8 @@ static const struct partition_claim *claim_of(const struct write_job *job)
 {
 	static const struct partition_claim all = {.all = true};
 
+	if (job->locks_partition)
+		return &all;
 	return job->step != NULL ? &job->step->claim : job->request->claim != NULL ? job->request->claim : &all;
 }
 
@@ -125,6 +127,7 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	if (job->request->activity != NULL)
 		job->request->activity->step_work = sql_work_since(w->conn->work, before);
 	job->clock = run.clock;
+	job->locks_partition = run.locks_partition;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
 	if (run.has_released)
 		w->key_holders_total++;
@@ -168,13 +171,33 @@ static bool is_nowait(const struct write_job *job)
 	return job->step != NULL ? job->step->is_nowait : locked_text_has_nowait(job->request);
 }
 
+static bool take_prepared(void *found, const struct lock_holder *holder)
+{
+	if (holder->prepared != 0)
+		*(struct lock_holder *)found = *holder;
+	return holder->prepared == 0;
+}
+
+/* A `prepare` that locks the partition need not wait for the open transactions of other keys. */
+static int find_blocker(struct writer *w, const struct write_job *job, struct lock_holder *holder, bool *is_held)
+{
+	struct locks *locks = group_locks(w->conn);
+	int rc;
+
+	if (!job->locks_partition)
+		return locks_find_conflict(locks, claim_of(job), job->step != NULL ? &job->step->id : NULL, holder,
+					   is_held);
+	rc = locks_each_conflict(locks, claim_of(job), take_prepared, holder);
+	*is_held = holder->prepared != 0;
+	return rc;
+}
+
 bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	struct lock_holder holder = {0};
 	uint64_t now_ms = clock_mono_ms(), held_ms = 0, left_ms = 0, turn_ms = w->options.lock_wait_ms;
 	bool is_held;
-	int rc = locks_find_conflict(group_locks(w->conn), claim_of(job), job->step != NULL ? &job->step->id : NULL,
-				     &holder, &is_held);
+	int rc = find_blocker(w, job, &holder, &is_held);
 
 	if (rc != SQLITE_OK) {
 		conn_error(w->conn, rc, &job->error);

@@ -112,7 +112,7 @@ static void add_bulk_insert(struct json *to, struct frontend *frontend)
 
 static void add_group(struct json *to, struct frontend *frontend)
 {
-	unsigned in_doubt = atomic_load(&frontend->in_doubt);
+	unsigned in_doubt = atomic_load(&frontend->in_doubt), unfinished = atomic_load(&frontend->unfinished);
 	struct mover_status mover;
 	struct partition_set away, outdated;
 
@@ -131,6 +131,8 @@ static void add_group(struct json *to, struct frontend *frontend)
 	add_partitions(to, fact_key(FACT_PARTITIONS_OUTDATED), outdated);
 	if (in_doubt > 0)
 		json_add_int(to, fact_key(FACT_IN_DOUBT), in_doubt);
+	if (unfinished > 0)
+		json_add_int(to, fact_key(FACT_UNFINISHED), unfinished);
 	mover_get_status(frontend->mover, &mover);
 	if (mover.progress[0] != '\0')
 		json_add_string(to, fact_key(FACT_MOVE), mover.progress);

@@ -14,8 +14,11 @@
 #include "engine/transaction/txn_log.h"
 #include "partition/participant/intake.h"
 #include "partition/participant/step_statements.h"
+#include "partition/plan/wide_scans.h"
 
 #define STORED_RESULTS_MAX ((size_t)64 << 10) /* bytes that an outcome keeps for a `decide` whose reply is lost */
+
+static const struct partition_claim whole_partition = {.all = true};
 
 struct work {
 	struct step_run *run;
@@ -216,6 +219,25 @@ static enum query_code run_statements(struct work *w, struct query_error *error)
 
 /* ---- facts and rows */
 
+static bool until_other_prepared(void *arg, const struct lock_holder *holder)
+{
+	struct work *w = arg;
+
+	w->facts.is_locked = holder->prepared != 0 && holder->id.random != w->step->id.random;
+	return !w->facts.is_locked;
+}
+
+/* No row that `finish` will look at may change before it. An open transaction need not end for that, because the lock
+ * of the partition keeps it from committing. */
+static int widen_locks(struct work *w)
+{
+	w->run->locks_partition = wide_scans_affect(w->c, w->step);
+	authorizer_enter(&w->c->authorizer, AUTHORIZER_TRUSTED);
+	if (!w->run->locks_partition)
+		return SQLITE_OK;
+	return locks_each_conflict(w->run->locks, &whole_partition, until_other_prepared, w);
+}
+
 static enum query_code gather_facts(struct work *w, struct query_error *error)
 {
 	const struct step *step = w->step;
@@ -236,6 +258,8 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 	rc = locks_read_facts(w->run->locks, step->id, &facts->txn);
 	if (rc == SQLITE_OK && has_claim)
 		rc = locks_find_conflict(w->run->locks, &step->claim, &step->id, &holder, &facts->is_locked);
+	if (rc == SQLITE_OK && step->kind == STEP_KIND_PREPARE && !facts->is_stale && !facts->is_locked)
+		rc = widen_locks(w);
 	if (check(w->c, rc, error) != QUERY_OK)
 		return error->code;
 	facts->is_wanted = w->run->is_wanted;
@@ -261,7 +285,8 @@ static int store_verdict(struct work *w)
 
 		assert(!w->facts.is_locked && !w->facts.is_stale);
 		assert(w->facts.txn.stored == STORED_NOTHING || w->facts.txn.stored == STORED_OPEN);
-		return locks_take(locks, &holder, &step->claim, step->message, step->message_len);
+		return locks_take(locks, &holder, w->run->locks_partition ? &whole_partition : &step->claim,
+				  step->message, step->message_len);
 	}
 	w->run->has_released = w->facts.txn.stored != STORED_NOTHING;
 	if (w->run->has_released)

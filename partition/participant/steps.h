@@ -25,6 +25,7 @@ struct step_run {
 	struct step_clock clock;
 	bool has_released; /* the transaction's locks */
 	bool has_stored;   /* a lock or an outcome that is new */
+	bool locks_partition; /* a `prepare` needs more than its claim (partition/plan/wide_scans.h) */
 };
 
 /* A step that is refused, or whose statement fails, has a reply and gives QUERY_OK. After an error nothing has changed;

@@ -6,10 +6,12 @@
 
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
+#include "common/sql/trigger.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/repeatable.h"
 #include "engine/query/step.h"
 #include "partition/plan/schema_graph.h"
+#include "partition/plan/wide_scans.h"
 
 /* A cached statement may name a table that is gone, and would fail only when it runs. Its `calls` may be
  * those of a view or trigger that has changed. */
@@ -118,14 +120,30 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 
 /* ---- calls */
 
-#define DEFINITIONS_OF(schema) "SELECT sql, type = 'table' FROM " schema ".sqlite_schema"
+#define DEFINITIONS_OF(schema) "SELECT sql, type = 'table', type FROM " schema ".sqlite_schema"
+
+static bool has_condition(const struct extensions *extensions, const char *type, const char *sql)
+{
+	struct sql_trigger trigger;
+	struct sql_lexer statement;
+	bool found;
+
+	if (strcmp(type, "trigger") != 0)
+		return strcmp(type, "view") == 0 &&
+		       wide_scans_may_call(extensions, (struct sql_lexer){sql, sql + strlen(sql)});
+	trigger = sql_trigger_read(sql);
+	found = wide_scans_may_call(extensions, trigger.when);
+	while (!found && sql_trigger_take_statement(&trigger.body, &statement))
+		found = wide_scans_may_call(extensions, statement);
+	return found;
+}
 
 /* This search of the schema's text only spares most schemas an exact test. The client's budget does not pay for it. */
-static struct counter_callers find_counter_callers(struct query_conn *c)
+static struct schema_callers find_callers(struct query_conn *c)
 {
 	const enum authorizer_phase phase = c->authorizer.phase;
 	const bool is_armed = c->guard.armed;
-	struct counter_callers found = {.are_known = true};
+	struct schema_callers found = {.are_known = true};
 	struct sql_cursor q;
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
@@ -139,17 +157,25 @@ static struct counter_callers find_counter_callers(struct query_conn *c)
 			found.has_any = true;
 			found.has_table |= sql_int(&q, 1) != 0;
 		}
+		found.has_condition |= has_condition(c->options.extensions, sql_text(&q, 2), sql);
 	}
 	c->guard.armed = is_armed;
 	c->authorizer.phase = phase;
-	return sql_close(&q) == SQLITE_OK ? found : (struct counter_callers){.has_any = true, .has_table = true};
+	if (sql_close(&q) != SQLITE_OK)
+		return (struct schema_callers){.has_any = true, .has_table = true, .has_condition = true};
+	return found;
+}
+
+const struct schema_callers *planner_get_callers(struct planner *p)
+{
+	if (!p->callers.are_known)
+		p->callers = find_callers(p->conn);
+	return &p->callers;
 }
 
 bool planner_schema_calls_counter(struct planner *p)
 {
-	if (!p->callers.are_known)
-		p->callers = find_counter_callers(p->conn);
-	return p->callers.has_any;
+	return planner_get_callers(p)->has_any;
 }
 
 unsigned planner_find_calls(struct planner *p, struct statement *s)

@@ -20,10 +20,11 @@ struct known_plan {
 	bool is_ordinary;
 };
 
-/* The objects of a schema that call a counter. */
-struct counter_callers {
+/* What the objects of a schema call. */
+struct schema_callers {
 	bool are_known;
-	bool has_any, has_table;
+	bool has_any, has_table; /* that calls a counter */
+	bool has_condition;      /* a view or trigger for which wide_scans_may_call() holds */
 };
 
 struct planner {
@@ -39,9 +40,12 @@ struct planner {
 	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
-	struct counter_callers callers;       /* for this catalog */
+	struct schema_callers callers;        /* for this catalog */
 	struct schema_graph *graph;           /* likewise; NULL until it is needed */
 };
+
+/* All of them are true if the lookup fails. */
+const struct schema_callers *planner_get_callers(struct planner *p);
 
 /* Returns `calls` for the plan of a statement of the planner's connection. */
 unsigned planner_find_calls(struct planner *p, struct statement *s);

@@ -52,7 +52,7 @@ struct inquiry {
 	struct lock_holder holder;
 	enum step_kind asked; /* the step that is under way */
 	bool is_busy;
-	bool is_in_doubt, has_warned;
+	bool is_in_doubt, is_unfinished, has_warned;
 	uint64_t due_ms;
 };
 
@@ -119,6 +119,10 @@ static void resolve(struct inquiry *q)
 static void on_failure(struct inquiry *q, const struct query_error *error)
 {
 	q->is_in_doubt = q->asked == STEP_KIND_RESOLVE && q->holder.prepared != 0;
+	if (q->asked == STEP_KIND_FINISH && !q->is_unfinished) {
+		q->is_unfinished = true;
+		q->has_warned = false; /* An earlier warning had another cause. */
+	}
 	if (!q->has_warned && !q->recovery->worker->stopping)
 		log_warn("partition: transaction %016" PRIx64 " %s, and keeps its keys locked: %s", q->holder.id.random,
 			 q->is_in_doubt ? "is in doubt" : "cannot be finished yet", error->message);
@@ -167,7 +171,7 @@ static void pass_inquiries(struct recovery *r, const struct lock_holder *holder)
 	for (struct inquiry *q = *r->cursor; q != NULL; q = *r->cursor) {
 		if (holder != NULL && (int64_t)q->holder.id.random >= (int64_t)holder->id.random)
 			return;
-		q->is_in_doubt = false;
+		q->is_in_doubt = q->is_unfinished = false;
 		if (q->is_busy) {
 			r->cursor = &q->next;
 		} else {
@@ -204,7 +208,7 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 {
 	const uint64_t lsn = front_visible_lsn(r->worker);
-	unsigned in_doubt = 0;
+	unsigned in_doubt = 0, unfinished = 0;
 
 	if ((r->is_idle && lsn == r->seen_lsn) || now_ms < r->scanned_ms + r->holder_count / SCANNED_PER_MS)
 		return;
@@ -223,8 +227,10 @@ static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 		if (!q->is_busy && now_ms >= q->due_ms)
 			inquire(q);
 		in_doubt += q->is_in_doubt;
+		unfinished += q->is_unfinished;
 	}
 	atomic_store(&r->worker->frontend->in_doubt, in_doubt);
+	atomic_store(&r->worker->frontend->unfinished, unfinished);
 }
 
 /* ---- old outcomes */

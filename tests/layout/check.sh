@@ -74,7 +74,7 @@ partition/write                partition/plan partition/read engine/probe
 partition/locks                common/sql common/api common/partition engine/query engine/rows engine/locks
 partition/locks                engine/probe partition/plan
 partition/participant          common/sql common/api common/partition engine/query engine/query/dump engine/rows
-partition/participant          engine/transaction engine/claims engine/claims/finder
+partition/participant          engine/transaction engine/claims engine/claims/finder partition/plan
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store common/store/adoption engine/query engine/query/index_check

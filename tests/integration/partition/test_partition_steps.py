@@ -9,8 +9,9 @@ import time
 
 from support.group import Group
 from support.harness import scenario
+from support.hrana import open_stream
 
-OPEN, PREPARE, DECIDE, FINISH, RESOLVE = range(5)
+OPEN, PREPARE, DECIDE, FINISH, RESOLVE, INTAKE, RUN = range(7)
 OK, FAILED, LOCKED, STALE, CHANGED, COMMITTED, ABORTED, FORGOTTEN = range(8)
 BANK = "CREATE TABLE a(id INTEGER PRIMARY KEY, n INTEGER CHECK (n >= 0)); ALTER TABLE a PARTITION BY (id)"
 TRANSFER = "UPDATE a SET n = n - 1 WHERE id = %d; UPDATE a SET n = n + 1 WHERE id = %d"
@@ -193,3 +194,79 @@ def an_admin_frees_the_keys_of_a_lost_decider(ctx):
     assert balance(g, keys, 2) == 100 and metric(g[2], "partition_locks") == 0
     with open(os.path.join(g[2].data_dir, "log", "audit.jsonl")) as f:
         assert f.read().count("abandon partition") == 1
+
+
+def while_prepared(g, sql, act):
+    """Sends a transaction that partition 1 decides, and calls act() while it is prepared in partition 2."""
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        frozen = g[1].freeze(g[1].master())
+        try:
+            sent = pool.submit(g.ok, sql, at=2)
+            g[2].wait(lambda: metric(g[2], "partition_prepared") or sent.done(), 20, "partition 2 to prepare")
+            acted = act()
+        finally:
+            g[1].thaw(frozen)
+        sent.result()
+    return acted
+
+
+@scenario(start=False)
+def rows_of_other_keys_cannot_stop_a_finish(ctx):
+    g, keys = open_bank(ctx, 2)
+    own, other = g.keys_of(2, "a", "id", 2)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, c INT, n, doc); ALTER TABLE t PARTITION BY (c);"
+         "INSERT INTO t(c, n, doc) VALUES (%d, 0, '{\"on\": 1}'), (%d, 0, '{}')" % (own, other))
+    update = "UPDATE t SET n = n + 1 WHERE %%s AND c = %d" % own
+    cases = [(None, update % "doc->>'on'", True),
+             (None, update % "random() NOT NULL", True),
+             (None, update % "length(doc)", False),
+             (None, "UPDATE t SET n = abs(n) + 1 WHERE c = %d" % own, False),
+             ("CREATE VIEW v AS SELECT c, doc->>'on' AS flag FROM t",
+              update % ("EXISTS (SELECT 1 FROM v WHERE flag AND c = %d)" % own), True),
+             ("CREATE TRIGGER tr AFTER DELETE ON a BEGIN UPDATE t SET n = n + 1 WHERE doc->>'on' AND c = OLD.id; END",
+              "DELETE FROM a WHERE id = %d" % own, True),
+             ("CREATE INDEX by_key ON t(c)", update % "doc->>'on'", False)]
+    for done, (ddl, sql, locks_partition) in enumerate(cases, 1):
+        if ddl is not None:
+            g.ok(ddl)
+        spoil = while_prepared(g, "UPDATE a SET n = n - 1 WHERE id = %d; %s" % (keys[1], sql), lambda: g.query(
+            "UPDATE t SET doc = '' WHERE c = ?", [other], at=2, timeout_ms=100 if locks_partition else 20000))
+        assert spoil.code == "TIMEOUT" if locks_partition else spoil.ok, (sql, spoil)
+        assert g.query("SELECT sum(n) FROM t").value == done
+        g.ok("UPDATE t SET doc = '{}' WHERE c = ?", [other])
+
+
+@scenario(start=False)
+def the_lock_of_a_partition_waits_only_for_prepared_transactions(ctx):
+    g, keys = open_bank(ctx, 2, settings={"query": {"turn_ms": 60000}})
+    _, idle, scanned = g.keys_of(2, "a", "id", 3)
+    elsewhere = g.keys_of(1, "a", "id", 2)[1]
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, c INT, n); ALTER TABLE t PARTITION BY (c);"
+         "INSERT INTO t(c, n) VALUES (%d, 0)" % scanned)
+    s = open_stream(g[2]).run("BEGIN", "INSERT INTO a VALUES (%d, 1)" % idle)
+    wide = "INSERT INTO a VALUES (%d, 1); UPDATE t SET n = n + 1 WHERE random() NOT NULL AND c = %d" % (
+        elsewhere, scanned)
+    late = while_prepared(g, TRANSFER % (keys[1], keys[2]), lambda: g.query(wide, at=2, timeout_ms=200))
+    assert not late.ok and late.json.get("outcome") != "unknown", late
+    g.ok(wide, at=2)
+    s.run("COMMIT")
+    assert g.query("SELECT (SELECT n FROM t), count(*) FROM a").rows == [[1, 4]]
+
+
+@scenario(start=False)
+def a_finish_that_fails_is_a_problem(ctx):
+    g, keys = open_bank(ctx, 2)
+    unlocked = Attempt(g)
+    unlocked.version = 0
+
+    def set_balance(n):
+        assert unlocked.send(2, RUN, "UPDATE a SET n = %d" % n)[0] == OK
+
+    def is_reported():
+        return "transactions_unfinished" in g[2].command("status", "--json").stdout
+    while_prepared(g, "UPDATE a SET n = n + 1 WHERE id = %d; UPDATE a SET n = n - 1 WHERE id = %d" % (keys[1], keys[2]),
+                   lambda: set_balance(0))
+    g[2].wait(is_reported, 20, "the problem")
+    set_balance(100)
+    assert balance(g, keys, 2) == 99
+    g[2].wait(lambda: not is_reported(), 20, "the problem to end")

@@ -67,6 +67,7 @@ UNIT_TEST(the_cluster_and_its_group_have_problems_too)
 	check(UP, UP ",'version':'2'", "'switchover':true,'stopping':true,'change':'a','version':'1'", "code",
 	      "switchover stopping members_changing versions_differ");
 	check(UP, UP, "'standby':true,'warnings':['a',1]", "code", "standby host_warning");
+	check(UP ",'unfinished':1", UP, NULL, "code", "transactions_unfinished");
 	check(UP ",'partitions_away':[2,3],'in_doubt':1,'move':'waiting: a','sinks':[{'state':'ok','error':'a'}]", UP,
 	      NULL, "code", "partition_away partition_away sink_misconfigured transactions_in_doubt move_paused");
 }
