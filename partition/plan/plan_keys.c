@@ -5,6 +5,7 @@
 
 #include "engine/query/functions/vector_index.h"
 #include "engine/query/partition_rules/generated_ids.h"
+#include "partition/plan/random_calls.h"
 
 #define PLAIN_DIGITS_MAX 18 /* an integer of so many digits cannot overflow */
 
@@ -257,6 +258,57 @@ static enum plan_action plan_insert(struct keying *k)
 
 /* ---- other statements */
 
+static bool is_aggregate(struct keying *k, const struct sql_token *function, struct sql_lexer arguments)
+{
+	static const char sql[] = "SELECT 1 FROM pragma_function_list WHERE name = lower(?1) AND type <> 's'";
+	struct sql_lexer first;
+	int64_t found = 0;
+	char *name;
+
+	if (sql_token_is_named(function, "min") || sql_token_is_named(function, "max"))
+		return sql_take_item(&arguments, &first) && !sql_take_item(&arguments, &first);
+	check_memory(k, (name = sql_token_name(function)) != NULL);
+	if (k->error->code == QUERY_OK)
+		conn_ask(k->p->conn, sql, name, &found, k->error);
+	sqlite3_free(name);
+	return found;
+}
+
+/* Whether SET has a window function or an aggregate outside its subqueries. SQLite allows these only with FROM. */
+static bool combines_rows(struct keying *k)
+{
+	struct sql_lexer l = k->f->form.source, rest, inside;
+	struct sql_token before = {0};
+
+	while (!clause_is_empty(k->f->form.from) && !clause_is_empty(l)) {
+		rest = l;
+		if (sql_take_inside(&rest, &inside) && sql_begins_select(inside))
+			l = rest;
+		else if (rest.p != l.p && sql_token_is_name(&before) && is_aggregate(k, &before, inside))
+			return true;
+		if (!sql_token_next(&l, &before))
+			break;
+	}
+	return false;
+}
+
+static struct random_calls find_random_calls(struct keying *k)
+{
+	struct random_calls calls;
+
+	random_calls_find(k->p->conn, k->p->catalog, &k->plan->statement, &calls, k->error);
+	return calls;
+}
+
+/* Whether each partition would compute its own result where one cluster computes one for all rows. */
+static bool needs_common_value(struct keying *k)
+{
+	const bool may_be_random =
+	    (k->plan->calls & CALLS_RANDOM) || extensions_have_volatile(k->p->conn->options.extensions, NULL);
+
+	return combines_rows(k) || (may_be_random && k->error->code == QUERY_OK && find_random_calls(k).for_all_rows);
+}
+
 static enum plan_action plan_change(struct keying *k)
 {
 	struct statement_plan *plan = k->plan;
@@ -271,7 +323,7 @@ static enum plan_action plan_change(struct keying *k)
 	plan->claim.ordinary = plan->claim.ordinary || count_partitions(k) == 0;
 	if (count_partitions(k) == 1)
 		return PLAN_ONE;
-	if (write_form_repeats_alias(form))
+	if (write_form_repeats_alias(form) || needs_common_value(k))
 		return PLAN_REWRITE;
 	return footprint_follows_root(&k->p->footprint, plan->statement.sql, plan->statement.sql_len) ? PLAN_EACH
 												      : PLAN_REWRITE;

@@ -9,10 +9,12 @@
 
 #include "common/sql/literal.h"
 #include "engine/query/typed_rows.h"
+#include "partition/plan/random_calls.h"
 #include "partition/read/sorted_search.h"
 
 struct change {
 	struct draft select;
+	const char *join;           /* between the target and FROM */
 	struct buf identity, given; /* the two sides of the condition that finds a row again */
 	/* If FROM repeats the target's alias, the SELECT reads the target in a subquery with these further columns. */
 	bool renames;
@@ -135,6 +137,17 @@ static void split_assignment(struct rewrite *r, struct draft *select, struct sql
 	buf_put_u16le(&r->packed, 0);
 }
 
+/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it for each row, unless it follows CROSS JOIN. */
+static bool find_join(struct rewrite *r, const char **join)
+{
+	struct random_calls calls = {0};
+	const bool ok = clause_is_empty(r->form.from) || (!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) ||
+			random_calls_find(r->conn, r->catalog, &r->plan->statement, &calls, r->error) == QUERY_OK;
+
+	*join = calls.for_all_rows ? " CROSS JOIN" : ",";
+	return ok;
+}
+
 /* SQLite joins the tables of UPDATE's FROM before it adds the target, which matters for some joins. */
 static void select_from(const struct rewrite *r, struct change *c)
 {
@@ -150,7 +163,8 @@ static void select_from(const struct rewrite *r, struct change *c)
 		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
 	for (struct sql_lexer l = f->from; !nests && !clause_is_empty(l);)
 		nests = (sql_take_join(&l) & (JOIN_RIGHT | JOIN_BY_NAME)) != 0;
-	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : nests ? ", (" : ",");
+	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : c->join);
+	buf_puts(&select->sql, nests ? " (" : "");
 	draft_put(select, r, f->from);
 	buf_puts(&select->sql, nests ? ")" : "");
 	buf_puts(&select->sql, clause_is_empty(f->where) ? "" : " WHERE");
@@ -209,7 +223,7 @@ bool rewrite_change(struct rewrite *r)
 	draft_put(&c.select, r, r->form.with);
 	if (rewrite_is_partitioned(r))
 		select_column(r, &c, r->table->key);
-	ok = find_identity(r, &c);
+	ok = find_identity(r, &c) && find_join(r, &c.join);
 	if (ok) {
 		const size_t identity_width = r->width;
 

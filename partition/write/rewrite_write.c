@@ -8,11 +8,13 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/sql/literal.h"
 #include "engine/query/ddl/child_tables.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
+#include "partition/plan/random_calls.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)
@@ -510,6 +512,45 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 	return send_share(r, write, shares, any); /* for the columns of RETURNING */
 }
 
+static bool has_several_partitions(const struct selection *s)
+{
+	for (size_t i = 1; i < s->count; i++)
+		if (s->rows[i].partition != s->rows[0].partition)
+			return true;
+	return false;
+}
+
+/* The router has computed all values but those of ON CONFLICT and RETURNING. */
+static bool check_common_values(struct rewrite *r)
+{
+	struct random_calls calls = {0};
+	struct query_statement insert; /* It stands for r->write, because r->conn lacks grizzly_rows(). */
+	struct draft d = {0};
+	bool ok;
+
+	if ((!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) ||
+	    (clause_is_empty(r->form.upsert) && clause_is_empty(r->form.returning)) ||
+	    !has_several_partitions(&r->selected))
+		return true;
+	draft_put(&d, r, r->form.with);
+	if (r->form.verb == VERB_INSERT)
+		draft_put(&d, r, r->form.head);
+	else
+		sql_put_name(&d.sql, " INSERT INTO main.", r->name);
+	sql_put_name(&d.sql, " (", r->table->key);
+	buf_puts(&d.sql, ") VALUES (NULL)");
+	draft_put(&d, r, r->form.upsert);
+	draft_put(&d, r, r->form.returning);
+	ok = draft_end(r, &d, &insert) && random_calls_find(r->conn, r->catalog, &insert, &calls, r->error) == QUERY_OK;
+	draft_fini(&d);
+	if (ok && calls.for_all_rows)
+		query_error_set(
+		    r->error, QUERY_FORBIDDEN,
+		    "a subquery of ON CONFLICT or RETURNING cannot compute one random value for the rows of "
+		    "several partitions; select the value first, and pass it as a parameter");
+	return ok && !calls.for_all_rows;
+}
+
 bool rewrite_send_rows(struct rewrite *r)
 {
 	struct share shares[PARTITIONS_MAX + 1] = {0};
@@ -524,7 +565,7 @@ bool rewrite_send_rows(struct rewrite *r)
 				GRIZZLY_WIDE_ROWS_COLUMNS_MAX, r->width);
 		return false;
 	}
-	ok = draft_end(r, &r->write, &write) && send_rows(r, &write, shares);
+	ok = draft_end(r, &r->write, &write) && check_common_values(r) && send_rows(r, &write, shares);
 	for (unsigned p = 0; p <= PARTITIONS_MAX; p++) {
 		sent += shares[p].sent;
 		buf_fini(&shares[p].rows);

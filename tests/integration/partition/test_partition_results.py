@@ -37,3 +37,46 @@ def keys_come_from_defaults(ctx):
                 g.ok("INSERT OR IGNORE INTO r(k, v) VALUES (NULL, 5)")
                 assert g.query("INSERT OR ABORT INTO r(k, v) VALUES (NULL, 6)").code == "CONSTRAINT"
                 assert g.query("SELECT sum(v) FROM r WHERE k = ?", [default]).value == 10
+
+
+def series(count):
+    return "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) " % count
+
+
+def refused(answer, words):
+    assert words in answer.must_fail(403, "FORBIDDEN")["message"], answer
+
+
+@scenario(start=False)
+def a_value_for_all_rows_is_computed_once(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE job(id INTEGER PRIMARY KEY, v); ALTER TABLE job PARTITION BY (id);
+            CREATE TABLE ref(x INTEGER PRIMARY KEY); ALTER TABLE ref COPY TO ALL PARTITIONS;
+            CREATE VIEW pick AS SELECT random() AS r;"""
+         + series(20) + "INSERT INTO job(id) SELECT i FROM n;" + series(2000) + "INSERT INTO ref SELECT i FROM n")
+    for sql, way, rows, values in [
+            ("UPDATE job SET v = (SELECT hex(randomblob(8)))", "general", 20, 1),
+            ("UPDATE job SET v = (SELECT x FROM ref ORDER BY random() LIMIT 1)", "general", 20, 1),
+            ("UPDATE job SET v = (SELECT r FROM pick)", "general", 20, 1),
+            ("UPDATE job SET v = r FROM pick", "general", 20, 1),
+            ("UPDATE job SET (v) = (SELECT random()) WHERE id IN (1, 2, 3, 4, 5, 6, 7, 8)", "general", 8, 1),
+            ("WITH c AS MATERIALIZED (SELECT random() AS r) UPDATE job SET v = (SELECT r FROM c WHERE id)",
+             "general", 20, 1),
+            ("UPDATE job SET v = id WHERE id IN (SELECT x FROM ref WHERE x <= 20 ORDER BY random() LIMIT 7)",
+             "general", 7, 7),
+            ("UPDATE job SET v = 1 + (row_number() OVER ()) FROM ref WHERE x = id", "general", 20, 20),
+            ("UPDATE job SET v = max(x, 0) + (SELECT count(*) OVER ()) FROM ref WHERE x = id", "split", 20, 20),
+            ("UPDATE job SET v = (SELECT random() FROM ref WHERE x = id)", "split", 20, 20),
+            ("UPDATE job SET v = random() WHERE id IN (SELECT x FROM ref)", "split", 20, 20)]:
+        assert g.explain(sql) == [(way, "1,2")], sql
+        g.ok("UPDATE job SET v = NULL;" + sql, at=2)
+        assert g.query("SELECT count(v), count(DISTINCT v) FROM job").rows == [[rows, values]], sql
+    summed = g.query("UPDATE job SET v = sum(x) FROM ref WHERE x = id RETURNING v")
+    assert summed.code == "SQL_ERROR" or summed.rows == [[210]], summed  # A newer SQLite does not allow it.
+
+    upsert = "INSERT INTO job(id) SELECT x FROM ref WHERE x <= %d ON CONFLICT DO UPDATE SET v = %s"
+    refused(g.query(upsert % (20, "(SELECT random())")), "one random value")
+    refused(g.query("DELETE FROM job RETURNING (SELECT r FROM pick)"), "one random value")
+    g.ok(upsert % (1, "(SELECT random())"))
+    g.ok(upsert % (20, "random()"))
+    assert g.query("SELECT count(DISTINCT v) FROM job").value == 20
