@@ -245,14 +245,23 @@ static void restart_with_new_catalog(struct group_txn *t)
 
 /* ---- errors */
 
+/* The same errors as on one cluster (foreign_keys_failed in conn.h). RESTRICT has the message, but a trigger's code. */
+static bool lacks_parent(const struct query_error *error)
+{
+	const char *advice = message_rest(error->message, MESSAGE_FOREIGN_KEY_FAILED);
+
+	return (advice != NULL && advice[0] == '\0' && error->constraint != SQLITE_CONSTRAINT_TRIGGER >> 8) ||
+	       message_is(error->message, MESSAGE_NO_SUCH_MAIN_TABLE) ||
+	       message_is(error->message, MESSAGE_FOREIGN_KEY_MISMATCH);
+}
+
 /* A dump from Python may fill a table before it creates the table's parent. One cluster runs such a script again. */
 static void fail_request(struct group_txn *t)
 {
-	const char *advice = message_rest(t->op.error.message, MESSAGE_FOREIGN_KEY_FAILED);
-	bool lacks_parent =
-	    (advice != NULL && advice[0] == '\0') || message_is(t->op.error.message, MESSAGE_NO_SUCH_MAIN_TABLE);
+	const bool may_be_dump =
+	    t->op.dump_from > 0 && (t->op.error.statement < 0 || t->op.error.statement >= (int)t->op.dump_from);
 
-	if (t->op.call->dump_error.code == QUERY_OK && t->has_ddl && t->op.has_begin && lacks_parent) {
+	if (t->op.call->dump_error.code == QUERY_OK && may_be_dump && lacks_parent(&t->op.error)) {
 		t->op.call->dump_error = t->op.error;
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;

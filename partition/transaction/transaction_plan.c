@@ -206,7 +206,6 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		t->schema_end = t->count;
 	if (plan->changes_schema)
 		note_ddl(t, planner, plan);
-	t->op.has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->action != PLAN_CONTROL)
 		t->op.temporary_last = plan->makes_temporary;
 	if (plan->calls & CALLS_COUNTER) {
@@ -429,12 +428,56 @@ enum txn_need txn_plan_next(struct group_txn *t, struct planner *planner, struct
 	return TXN_NEEDS_NOTHING;
 }
 
+static struct sql_token savepoint_of(const struct query_statement *s)
+{
+	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+	struct sql_token name = {0}, token;
+
+	while (sql_token_next(&l, &token) && !sql_token_is_mark(&token, ';'))
+		name = token;
+	return name;
+}
+
+/* Whether the log of a request ends inside a BEGIN or SAVEPOINT of the client's. */
+static bool is_in_transaction(const struct group_txn *t)
+{
+	struct sql_token outer = {0}; /* the savepoint that has begun it */
+	unsigned depth = 0;           /* 1 after BEGIN; else the open savepoints with that name */
+
+	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++) {
+		const struct query_statement *s = &e->s.statement;
+		const enum sql_kind kind = e->is_control ? sql_kind_of(s->sql, s->sql + s->sql_len) : SQL_OTHER;
+		const struct sql_token name =
+		    kind == SQL_SAVEPOINT || kind == SQL_RELEASE ? savepoint_of(s) : (struct sql_token){0};
+
+		if (kind == SQL_COMMIT || kind == SQL_ROLLBACK) {
+			depth = 0;
+		} else if (depth == 0) {
+			depth = kind == SQL_BEGIN || kind == SQL_SAVEPOINT;
+			outer = name;
+		} else if (sql_token_is_name(&name) && sql_token_is_name(&outer) &&
+			   sql_token_same_name(&name, &outer)) {
+			depth = kind == SQL_SAVEPOINT ? depth + 1 : depth - 1;
+		}
+	}
+	return depth > 0;
+}
+
+/* The same test as on one cluster (made_tables in run.h). */
+static void note_dump(struct group_txn *t, const struct statement_plan *plan)
+{
+	if (t->op.kind == TXN_OP_WRITE && t->op.dump_from == 0 && plan->kind == SQL_DDL &&
+	    sqlite3_strlike("CREATE TABLE %", plan->statement.sql, 0) == 0 && is_in_transaction(t))
+		t->op.dump_from = t->op.index + 1;
+}
+
 /* Claims the keys of t->op.plan, and chooses the mode for it. */
 static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
 {
 	bool may_defer;
 
 	txn_note_tables(t, t->op.plan);
+	note_dump(t, t->op.plan);
 	if (t->op.plan->has_no_effect && !t->claims.has_own_schema) {
 		statement_plan_skip(t->op.plan);
 		t->op.skips_ddl = true;

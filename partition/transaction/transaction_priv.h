@@ -143,7 +143,7 @@ struct txn_operation {
 	struct txn_locks locks;
 	unsigned tries;
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
-	bool has_begin;        /* the request has a BEGIN, as a dump does */
+	unsigned dump_from;    /* the statement after its first CREATE TABLE in a transaction; 0: it has none */
 	bool temporary_last;   /* the statement that was planned last creates a temporary object */
 	bool skips_ddl;        /* see statement_plan_skip() */
 	bool on_writers;       /* it runs as in GROUP_ON_WRITERS, whatever the mode */

@@ -80,3 +80,28 @@ def a_value_for_all_rows_is_computed_once(ctx):
     g.ok(upsert % (1, "(SELECT random())"))
     g.ok(upsert % (20, "random()"))
     assert g.query("SELECT count(DISTINCT v) FROM job").value == 20
+
+
+@scenario(start=False)
+def only_a_dump_runs_again_without_foreign_keys(ctx):
+    g, one = Group(ctx), ctx.cluster(replicas=0).start()
+    schema = "CREATE TABLE p(k INT PRIMARY KEY); CREATE TABLE c(k INT PRIMARY KEY REFERENCES p ON DELETE RESTRICT);"
+    g.ok(schema + "ALTER TABLE p PARTITION BY (k); ALTER TABLE c PARTITION BY (k)")
+    one.ok(schema)
+    for c in g, one:
+        c.ok(series(9) + "INSERT INTO p SELECT i FROM n; INSERT INTO c SELECT * FROM p")
+    swap = "INSERT INTO c VALUES (10); INSERT INTO p(k) VALUES (10); DELETE FROM c WHERE k = 10; " \
+           "DELETE FROM p WHERE k = 10"
+    restricted = "DELETE FROM p WHERE k = 1; INSERT INTO p(k) VALUES (1)"
+    for script, is_dump in [("BEGIN; ALTER TABLE p ADD v; %s; COMMIT" % restricted, False),
+                            ("BEGIN; CREATE TABLE x(a); %s; COMMIT" % restricted, False),
+                            ("BEGIN; CREATE INDEX i ON c(k); %s; COMMIT" % swap, False),
+                            ("BEGIN; %s; CREATE TABLE x(a); COMMIT" % swap, False),
+                            ("CREATE TABLE x(a); BEGIN; %s; COMMIT" % swap, False),
+                            ("BEGIN; COMMIT; CREATE TABLE x(a); " + swap, False),
+                            ("SAVEPOINT s; RELEASE s; CREATE TABLE x(a); " + swap, False),
+                            ("BEGIN; CREATE TABLE x(a); %s; COMMIT" % swap, True),
+                            ("SAVEPOINT s; SAVEPOINT t; RELEASE t; CREATE TABLE y(a); %s; RELEASE s" % swap, True)]:
+        for c in one, g:
+            answer = c.query(script)
+            assert answer.ok if is_dump else answer.code == "CONSTRAINT", (script, answer)
