@@ -45,6 +45,7 @@ struct statement_plan {
 	bool writes;
 	unsigned calls;       /* CALLS_…, also in views and triggers; of the calls in defaults, only the counters */
 	bool is_volatile;     /* it calls an extension's function that is not deterministic */
+	bool has_own_seeds;   /* it writes a reference table, but each partition draws its own random numbers */
 	bool has_strings;     /* SQLite has taken a name in double quotes for a string */
 	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */

@@ -329,6 +329,17 @@ static enum plan_action plan_change(struct keying *k)
 												      : PLAN_REWRITE;
 }
 
+/* The cascades of a reference table reach other rows in each partition, and these must get other random values. So
+ * the router computes those of the statement itself. Any that are left in reference tables make the commit fail. */
+static enum plan_action plan_reference_write(struct keying *k)
+{
+	const struct random_calls calls =
+	    planner_get_callers(k->p)->has_random ? find_random_calls(k) : (struct random_calls){0};
+
+	k->plan->has_own_seeds = calls.in_partitioned;
+	return calls.in_partitioned && calls.in_statement ? PLAN_REWRITE : PLAN_EVERY;
+}
+
 /* Every partition has its own sqlite_sequence and statistics, which a dump fills. */
 static enum plan_action plan_write(struct keying *k)
 {
@@ -346,6 +357,8 @@ static enum plan_action plan_write(struct keying *k)
 		plan->claim.ordinary = true;
 	if (count_partitions(k) == 1)
 		return PLAN_ONE;
+	if (f->table != NULL && plan_reference_write(k) == PLAN_REWRITE)
+		return PLAN_REWRITE;
 	return (f->table != NULL || is_sqlites) && !reads_others ? PLAN_EVERY : PLAN_REWRITE;
 }
 

@@ -341,6 +341,8 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 			return false;
 		s = &t->scratch[step->statement_count++];
 		*s = e->s;
+		if (e->has_own_seeds) /* The lower bits tell entries and pieces apart. */
+			s->seed ^= (uint64_t)partition << 56;
 		if (e->reporter != partition || e->relies_on_locks) {
 			s->wants_result = false;
 			s->shown = 0;

@@ -193,6 +193,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->is_control = plan->action == PLAN_CONTROL || plan->limits_analysis;
 	e->is_source = is_source(plan);
 	e->is_volatile = plan->is_volatile;
+	e->has_own_seeds = plan->has_own_seeds;
 	e->is_random = plan->calls & CALLS_RANDOM;
 	e->needs_fork = plan->changes_schema || (plan->action == PLAN_CONTROL && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;

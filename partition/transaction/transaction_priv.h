@@ -45,6 +45,7 @@ struct log_entry {
 	bool needs_fork;   /* later statements are planned on a private schema */
 	bool is_postponed; /* DDL that only the reporter runs at once; the others get it with their next step */
 	bool is_dml, has_inserted, has_only_read, is_volatile, is_random;
+	bool has_own_seeds;    /* as in struct statement_plan */
 	bool relies_on_locks;  /* a read whose rows are not compared while the attempt keeps its locks */
 	uint64_t rows_hash;    /* of a read before the first write, for group_txn_holds_at() */
 	uint64_t key;          /* the hash of the only key that it touches; 0: it may touch other rows */

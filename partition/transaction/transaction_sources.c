@@ -105,6 +105,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 		t->schema_end = t->count;
 		source->alters++;
 	}
+	e->has_own_seeds = origin->has_own_seeds;
 	e->key = txn_only_key(claim);
 	txn_assign(e, partition);
 	return true;

@@ -105,3 +105,21 @@ def only_a_dump_runs_again_without_foreign_keys(ctx):
         for c in one, g:
             answer = c.query(script)
             assert answer.ok if is_dump else answer.code == "CONSTRAINT", (script, answer)
+
+
+@scenario(start=False)
+def cascades_draw_other_random_values_in_each_partition(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE ref(code PRIMARY KEY, v); ALTER TABLE ref COPY TO ALL PARTITIONS; CREATE TABLE plain(x);
+            CREATE TABLE item(k INT PRIMARY KEY, code REFERENCES ref ON UPDATE CASCADE);
+            CREATE TABLE log(k INT, id DEFAULT (randomblob(16)), PRIMARY KEY (k, id));
+            ALTER TABLE item PARTITION BY (k); ALTER TABLE log PARTITION BY (k);
+            INSERT INTO ref VALUES (1, 0), (2, 0); INSERT INTO plain VALUES (7);"""
+         + series(12) + "INSERT INTO item SELECT i, 1 + i % 2 FROM n")
+    for insert in "log VALUES (NEW.k, randomblob(16))", "log(k) VALUES (NEW.k)":
+        g.ok("DROP TRIGGER IF EXISTS tr; CREATE TRIGGER tr AFTER UPDATE ON item BEGIN INSERT INTO %s; END" % insert)
+        for value in "0", "random()", "(SELECT x FROM plain)":
+            g.ok("DELETE FROM log; UPDATE ref SET code = code + 10, v = " + value)
+            assert g.query("SELECT count(*), count(DISTINCT id) FROM log").rows == [[12, 12]], (insert, value)
+            g.wait_unlocked()
+            assert g.query("SELECT * FROM ref").rows == g.query("SELECT * FROM ref", at=2).rows
