@@ -32,7 +32,7 @@ struct master_options {
 	const struct feed_settings *feed;    /* borrowed */
 	struct index_hooks indexes;
 	/* As in group_hooks. */
-	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
+	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog, const char *name,
 					  struct query_error *error);
 	unsigned node;                       /* our number, from 1 */
 	const struct members

@@ -126,6 +126,7 @@ void statement_plan_skip(struct statement_plan *plan);
 void statement_plan_free(struct statement_plan *plan); /* NULL is fine */
 
 /* For group_hooks: proves that each trigger of a partitioned table stays on its row's key. */
-enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error);
+enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, const char *name,
+				       struct query_error *error);
 
 #endif

@@ -191,7 +191,8 @@ static void check_trigger(struct proof *p, const char *sql)
 		check_statement(p, "", statement.p, statement.end);
 }
 
-enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)
+enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, const char *name,
+				       struct query_error *error)
 {
 	static const char triggers[] = "SELECT s.name, t.name, sql FROM main.sqlite_schema s JOIN _grizzly_tables t "
 				       "ON t.name = tbl_name WHERE type = 'trigger' AND kind = 'partitioned'";
@@ -205,7 +206,8 @@ enum query_code planner_check_triggers(struct query_conn *c, const struct catalo
 		const char *sql = sql_text(&q, 2);
 
 		p.name = sql_text(&q, 0);
-		if ((p.table = catalog_find_table(catalog, sql_text(&q, 1))) != NULL && q.rc == SQLITE_OK)
+		if ((p.table = catalog_find_table(catalog, sql_text(&q, 1))) != NULL && q.rc == SQLITE_OK &&
+		    (name == NULL || strcmp(name, p.name) == 0))
 			check_trigger(&p, sql);
 	}
 	if (sql_close(&q) != SQLITE_OK)

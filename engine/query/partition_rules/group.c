@@ -183,6 +183,8 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 	g->claim = claim;
 	g->copied_hash = g->exact_hash = 0;
 	g->has_spoiled_copies = false;
+	buf_fini(&g->written);
+	buf_fini(&g->misuses);
 	if (!is_checked(g))
 		return QUERY_OK;
 	if (group_resume(c, error) != QUERY_OK)
@@ -296,6 +298,8 @@ void group_free(struct query_conn *c)
 		return;
 	locks_fini(&g->locks);
 	free(g->new_rows);
+	buf_fini(&g->written);
+	buf_fini(&g->misuses);
 	sqlite3_finalize(g->version);
 	sqlite3_finalize(g->schema_version);
 	group_forget_tables(g);

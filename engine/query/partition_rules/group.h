@@ -22,8 +22,8 @@ extern const struct partition_claim group_unchecked;
 
 /* Only connections that write have these. Each function may be NULL. */
 struct group_hooks {
-	/* Proves that each trigger of a partitioned table stays on its row's key. */
-	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog,
+	/* Proves that each trigger of a partitioned table stays on its row's key; or only the one with that name. */
+	enum query_code (*check_triggers)(struct query_conn *c, const struct catalog *catalog, const char *name,
 					  struct query_error *error);
 	/* Whether this cluster may become a partition. */
 	enum query_code (*check_cluster)(void *arg, struct query_error *error);

@@ -361,6 +361,18 @@ static bool raises_version(struct query_conn *c, struct query_error *error)
 	return true;
 }
 
+/* A trigger may act although no row of its table or view changes. */
+static void note_target(struct query_conn *c, const char *sql, const char *end)
+{
+	const struct sql_outline head = sql_outline_head(sql, end);
+	char *name = sql_token_is_name(&head.name) ? sql_token_name(&head.name) : sqlite3_mprintf("");
+
+	if (name != NULL)
+		group_note_write(c, name);
+	c->group->written.failed |= name == NULL;
+	sqlite3_free(name);
+}
+
 static enum query_code prepare_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	struct conn_group *g = c->group;
@@ -378,6 +390,10 @@ static enum query_code prepare_step(struct query_conn *c, const struct statement
 		return QUERY_OK;
 	if (g->hooks.is_async && partition_set_count(g->catalog->members) > 1)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", GROUP_NOT_ASYNC);
+	if (kind >= SQL_DDL && kind <= SQL_ALTER)
+		group_note_ddl(c, sql, error);
+	else if (s->dml && g->has_ddl)
+		note_target(c, sql, end);
 	g->is_ddl = kind >= SQL_DDL && kind <= SQL_ALTER;
 	g->is_stepping = g->is_known;
 	g->is_temporary_ddl = g->is_ddl && group_is_temporary_ddl(c, s, error);

@@ -38,6 +38,9 @@ struct conn_group {
 	uint64_t copied_hash, exact_hash;
 	bool has_spoiled_copies; /* a cascade has changed rows that are moving here, so the move must restart */
 
+	struct buf written; /* the tables that were written since the last DDL, each with its NUL */
+	struct buf misuses; /* the indexes and triggers that broke a rule while their tables were written */
+
 	/* During a step. */
 	bool is_stepping; /* rows are checked */
 	bool is_ddl;
@@ -69,6 +72,13 @@ bool group_has_catalog(struct query_conn *c); /* by the schema that c has loaded
 void group_check_row(struct query_conn *c, int op, const char *table, int64_t old_rowid, int64_t new_rowid);
 void group_end_rows(struct conn_group *g); /* after each step */
 void group_forget_tables(struct conn_group *g);
+
+/* group_rules.c */
+
+/* The rules apply at the end of a transaction, but must not miss what it has used and dropped by then. So these two
+ * follow its writes and its DDL, before that runs. */
+void group_note_write(struct query_conn *c, const char *table);
+void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *error);
 
 /* group_ddl.c */
 

@@ -331,6 +331,8 @@ void group_check_row(struct query_conn *c, int op, const char *table, int64_t ol
 	r.rowid = r.is_old ? old_rowid : new_rowid;
 	if (g->error.code != QUERY_OK)
 		return;
+	if (!g->is_ddl)
+		group_note_write(c, table);
 	if (r.table == NULL) { /* DDL fills the tables of a new virtual table in every partition */
 		if (!g->is_ddl && (g->catalog->self != 1 || !(has_all || g->claim->ordinary)) &&
 		    !sql_name_is_internal(table))

@@ -5,6 +5,8 @@
  */
 #include "engine/query/partition_rules/group_priv.h"
 
+#include <xxhash.h>
+
 #include "common/sql/table_walk.h"
 #include "engine/query/ddl/schema_edit.h"
 
@@ -148,7 +150,7 @@ bool group_refusal_involves(const struct query_conn *c, const char *table)
 	       sqlite3_strnicmp(c->group->refused.other, table, TABLE_KINDS_NAME_MAX - 1) == 0;
 }
 
-/* Each row of these two SELECTs has a table and the message that refuses it. */
+/* Each row of these two SELECTs has a table and the message that refuses it. The second also has the index. */
 static const char without_primary_key[] =
     "SELECT name, format('\"%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
     "one; declare one that contains \"%s\", or an INTEGER PRIMARY KEY', name, key), '' "
@@ -158,7 +160,7 @@ static const char unique_without_key[] =
     "SELECT t.name, format('%s of the partitioned table \"%s\" must contain its key \"%s\", because a partition "
     "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
     "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
-    "ELSE format('the UNIQUE index \"%s\"', l.name) END, t.name, t.key), '' "
+    "ELSE format('the UNIQUE index \"%s\"', l.name) END, t.name, t.key), l.name "
     "FROM _grizzly_tables t CROSS JOIN pragma_index_list(t.name, 'main') l WHERE kind = 'partitioned' "
     "AND \"unique\" AND l.name NOT GLOB '" RECEIPTS_PREFIX "*' AND NOT EXISTS ("
     "SELECT 1 FROM pragma_index_xinfo(l.name, 'main') x "
@@ -193,6 +195,8 @@ static void check_foreign_key(struct query_conn *c, const char *const *row, stru
 			"partition both tables in one request by columns of that foreign key with one type",
 			kind_names[kind_of(c, row[0])], row[0], kind_names[kind_of(c, row[1])], row[1]);
 }
+
+static const char triggers[] = "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'";
 
 /* The row has the trigger's name, its table or view, and its text. */
 static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
@@ -250,18 +254,125 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 		check_rows(c, without_primary_key, refuse_table, error);
 		check_rows(c, unique_without_key, refuse_table, error);
 		check_rows(c, foreign_keys, check_foreign_key, error);
-		check_rows(c, "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'",
-			   check_trigger, error);
+		check_rows(c, triggers, check_trigger, error);
 		check_rows(c, "SELECT name, sql, '' FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0",
 			   check_content, error);
 	}
 	if (catalog != NULL && g->hooks.check_triggers != NULL &&
 	    schema_has(c, error, "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger'"))
-		g->hooks.check_triggers(c, catalog, error);
+		g->hooks.check_triggers(c, catalog, NULL, error);
 	if (error->code == QUERY_OK && catalog != NULL && (rc = generated_ids_pass_old(c, catalog)) != SQLITE_OK)
 		conn_error(c, rc, error);
 	return error->code;
 }
+
+/* ---- objects that are gone before the rules apply */
+
+struct misuse {
+	uint64_t name_hash; /* of an index or a trigger */
+	bool is_dropped;
+	struct query_error refusal;
+};
+
+static uint64_t hash_name(const char *name)
+{
+	return XXH3_64bits(name, strlen(name));
+}
+
+void group_note_write(struct query_conn *c, const char *table)
+{
+	struct conn_group *g = c->group;
+
+	if (!g->has_ddl || c->commits_prepared || !catalog_has_others(g->catalog))
+		return;
+	for (size_t at = 0; at < g->written.len; at += strlen((const char *)g->written.data + at) + 1)
+		if (strcmp((const char *)g->written.data + at, table) == 0)
+			return;
+	buf_put(&g->written, table, strlen(table) + 1);
+}
+
+static bool was_written(const struct conn_group *g, const char *table)
+{
+	for (size_t at = 0; at < g->written.len; at += strlen((const char *)g->written.data + at) + 1)
+		if (sqlite3_stricmp((const char *)g->written.data + at, table) == 0)
+			return true;
+	return false;
+}
+
+/* Takes a refusal out of *error. */
+static void note_misuse(struct query_conn *c, const char *name, struct query_error *error)
+{
+	struct misuse m = {.name_hash = hash_name(name), .refusal = *error};
+
+	if (error->code != QUERY_FORBIDDEN)
+		return;
+	buf_put(&c->group->misuses, &m, sizeof(m));
+	error->code = QUERY_OK;
+}
+
+static void check_used_index(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	if (!was_written(c->group, row[0]))
+		return;
+	refuse_table(c, row, error);
+	note_misuse(c, row[2], error);
+}
+
+static void check_used_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	const struct conn_group *g = c->group;
+
+	if (!was_written(g, row[1]))
+		return;
+	check_trigger(c, row, error);
+	if (error->code == QUERY_OK && g->hooks.check_triggers != NULL && kind_of(c, row[1]) == TABLE_PARTITIONED)
+		g->hooks.check_triggers(c, g->catalog, row[0], error);
+	note_misuse(c, row[0], error);
+}
+
+/* A table or a view takes its indexes and triggers along. */
+static void note_drop(struct query_conn *c, const struct sql_token *object, struct query_error *error)
+{
+	const struct buf *list = &c->group->misuses;
+	struct sql_cursor q =
+	    conn_open_cursor(c, "SELECT name, tbl_name FROM main.sqlite_schema WHERE type IN ('index', 'trigger')");
+
+	while (sql_next(&q))
+		if (sql_token_is_named(object, sql_text(&q, 0)) || sql_token_is_named(object, sql_text(&q, 1)))
+			for (struct misuse *m = (struct misuse *)list->data; (uint8_t *)m < list->data + list->len; m++)
+				m->is_dropped |= m->name_hash == hash_name(sql_text(&q, 0));
+	conn_close_cursor(c, &q, error);
+}
+
+void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	struct conn_group *g = c->group;
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+
+	if (g->written.len > 0 && g->catalog->table_count > 0) {
+		check_rows(c, unique_without_key, check_used_index, error);
+		check_rows(c, triggers, check_used_trigger, error);
+	}
+	if (g->written.failed || g->misuses.failed)
+		query_error_set_memory(error);
+	if (error->code != QUERY_OK)
+		return;
+	buf_clear(&g->written);
+	if (g->misuses.len > 0 && (head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER))
+		note_drop(c, &head.name, error);
+}
+
+static enum query_code check_dropped(const struct conn_group *g, struct query_error *error)
+{
+	const struct misuse *list = (const struct misuse *)g->misuses.data;
+
+	for (size_t i = 0; i < g->misuses.len / sizeof(*list); i++)
+		if (list[i].is_dropped)
+			return query_error_set(error, QUERY_FORBIDDEN, "%s", list[i].refusal.message);
+	return QUERY_OK;
+}
+
+/* ---- the end of a transaction */
 
 /* Sequelize commits the CREATE of a table that it has dropped before it copies the rows back. A foreign key or a
  * trigger may not allow that table to be ordinary meanwhile. If its former kind does not help, *error stays as it
@@ -311,7 +422,8 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 		return conn_error(c, rc, error);
 	if (!g->has_ddl)
 		return QUERY_OK;
-	error->code = QUERY_OK;
+	if ((error->code = check_dropped(g, error)) != QUERY_OK)
+		return error->code;
 	if (group_has_catalog(c))
 		group_adopt_copies(c, error);
 	if (check_rules(c, error) == QUERY_FORBIDDEN)

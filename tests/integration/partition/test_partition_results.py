@@ -1,7 +1,7 @@
 """Writes whose result could depend on how their rows are spread: a group does what SQLite does, or refuses."""
 from support.group import Group
 from support.harness import scenario
-from support.hrana import open_stream
+from support.hrana import CLOSE, fails, open_stream
 
 
 def check_placed(g, table, key):
@@ -123,3 +123,27 @@ def cascades_draw_other_random_values_in_each_partition(ctx):
             assert g.query("SELECT count(*), count(DISTINCT id) FROM log").rows == [[12, 12]], (insert, value)
             g.wait_unlocked()
             assert g.query("SELECT * FROM ref").rows == g.query("SELECT * FROM ref", at=2).rows
+
+
+@scenario(start=False)
+def the_rules_hold_for_objects_that_are_dropped_again(ctx):
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(k INT PRIMARY KEY, v); ALTER TABLE t PARTITION BY (k); CREATE TABLE plain(x)")
+    fill = series(9) + "INSERT OR IGNORE INTO %s SELECT i, 1 FROM n"
+    index, trigger = "CREATE UNIQUE INDEX o ON t(v)", "CREATE TRIGGER o BEFORE INSERT ON %s BEGIN %s; END"
+    for create, use, drop, words in [
+            (index, fill % "t", "DROP INDEX o", "must contain its key"),
+            (trigger % ("t", "DELETE FROM t"), fill % "t", "DROP TRIGGER IF EXISTS main.O", "stay on its row"),
+            (trigger % ("t", "SELECT RAISE(IGNORE) FROM plain"), fill % "t", "DROP TRIGGER o", "ordinary table"),
+            (trigger % ("plain", "SELECT RAISE(IGNORE) FROM t"), "INSERT INTO plain VALUES (1)", "DROP TRIGGER o",
+             "partitioned table"),
+            ("CREATE TABLE o(k INT PRIMARY KEY, v UNIQUE); ALTER TABLE o PARTITION BY (k)", fill % "o", "DROP TABLE o",
+             "must contain its key")]:
+        refused(g.query(";".join([create, use, "CREATE TABLE other(a)", drop])), words)
+        s = open_stream(g[2]).run("BEGIN", *create.replace("); ALTER", ")|ALTER").split("|"), use, drop)
+        with fails("SQLITE_AUTH", words):
+            s.run("COMMIT")
+        s.pipeline(CLOSE)
+        g.ok(";".join([create, drop, use if "INTO o" not in use else "SELECT 1", "DELETE FROM t; DELETE FROM plain"]))
+    g.ok(";".join([index, "INSERT INTO plain VALUES (1)", "DROP INDEX o"]))
+    g.ok(";".join(["CREATE UNIQUE INDEX o ON t(v, k)", fill % "t", "DROP INDEX o"]))

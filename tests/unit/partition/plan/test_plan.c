@@ -355,7 +355,7 @@ UNIT_TEST(a_trigger_must_stay_on_its_rows_key)
 
 		UNIT_EQ(conn_run(c, sql), SQLITE_OK);
 		UNIT_EQ(group_catalog(c, &catalog, &error), QUERY_OK);
-		if (planner_check_triggers(c, catalog, &error) != (cases[i].stays ? QUERY_OK : QUERY_FORBIDDEN)) {
+		if (planner_check_triggers(c, catalog, NULL, &error) != (cases[i].stays ? QUERY_OK : QUERY_FORBIDDEN)) {
 			fprintf(stderr, "%s: %s\n", cases[i].text, error.message);
 			CU_FAIL("wrong verdict");
 		}
