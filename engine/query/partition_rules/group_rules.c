@@ -2,12 +2,14 @@
  * group_rules.c - the rules that keep rows with different keys from constraining each other (see group_priv.h).
  *
  * The tables that a trigger or a statement uses are found in its text and in that of its views (table_walk.h).
+ * A write to a view also uses those of the view's triggers.
  */
 #include "engine/query/partition_rules/group_priv.h"
 
 #include <xxhash.h>
 
 #include "common/sql/table_walk.h"
+#include "common/sql/trigger.h"
 #include "engine/query/ddl/schema_edit.h"
 
 static const char *const kind_names[TABLE_KINDS] = {
@@ -20,7 +22,7 @@ struct uses {
 	struct query_conn *c;
 	struct query_error *error;
 	struct table_kinds *out;
-	struct buf views; /* the definitions of the views found so far, each with its NUL */
+	struct buf views; /* the definitions of the views and triggers found so far, each with its NUL */
 };
 
 static enum table_kind kind_of(const struct query_conn *c, const char *table)
@@ -30,19 +32,41 @@ static enum table_kind kind_of(const struct query_conn *c, const char *table)
 	return t != NULL ? t->kind : TABLE_ORDINARY;
 }
 
+static void add_definition(struct uses *u, const char *sql)
+{
+	if (u->views.len == 0 || memmem(u->views.data, u->views.len, sql, strlen(sql) + 1) == NULL)
+		buf_put(&u->views, sql, strlen(sql) + 1);
+}
+
 static void add_view(struct uses *u, const char *name)
 {
 	char *sql =
 	    schema_ask(u->c, u->error,
 		       "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE", name);
 
-	if (sql != NULL && (u->views.len == 0 || memmem(u->views.data, u->views.len, sql, strlen(sql) + 1) == NULL))
-		buf_put(&u->views, sql, strlen(sql) + 1);
+	if (sql != NULL)
+		add_definition(u, sql);
 	sqlite3_free(sql);
 }
 
-static void add_name(struct uses *u, const struct sql_token *token, bool writes)
+/* `before` precedes the view's name in the write. */
+static void add_view_triggers(struct uses *u, const char *view, const struct sql_token *before)
 {
+	const enum sql_verb event = sql_token_is_word(before, "INTO")   ? VERB_INSERT
+				    : sql_token_is_word(before, "FROM") ? VERB_DELETE
+									: VERB_UPDATE;
+	struct sql_cursor q = conn_open_cursor(
+	    u->c, "SELECT sql FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE", view);
+
+	while (sql_next(&q))
+		if (sql_trigger_read(sql_text(&q, 0)).event == event)
+			add_definition(u, sql_text(&q, 0));
+	conn_close_cursor(u->c, &q, u->error);
+}
+
+static void add_name(struct uses *u, const struct sql_token *token, const struct table_walk *walk)
+{
+	const bool writes = walk->use == USE_WRITE;
 	char *name = sql_token_name(token);
 
 	u->views.failed |= name == NULL;
@@ -50,6 +74,8 @@ static void add_name(struct uses *u, const struct sql_token *token, bool writes)
 		/* Every partition has it. */
 	} else if (!sql_table_exists(u->c->db, "main", name)) {
 		add_view(u, name);
+		if (writes && !u->c->commits_prepared) /* An older release may have prepared it. */
+			add_view_triggers(u, name, &walk->before);
 	} else {
 		const enum table_kind kind = kind_of(u->c, name);
 
@@ -66,7 +92,7 @@ static void add_tables(struct uses *u, const char *sql, unsigned uses)
 	struct sql_token name;
 
 	while (u->error->code == QUERY_OK && table_walk_next(&names, uses, &name))
-		add_name(u, &name, names.use == USE_WRITE);
+		add_name(u, &name, &names);
 	u->views.failed |= names.outer.failed;
 	buf_fini(&names.outer);
 }
@@ -82,7 +108,7 @@ struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struc
 		char *view = sqlite3_mprintf("%s", u.views.data + at); /* the buffer may move */
 
 		u.views.failed = view == NULL;
-		add_tables(&u, view != NULL ? view : "", USE_READ);
+		add_tables(&u, view != NULL ? view : "", USE_READ | USE_WRITE);
 		sqlite3_free(view);
 	}
 	if (u.views.failed)

@@ -147,3 +147,20 @@ def the_rules_hold_for_objects_that_are_dropped_again(ctx):
         g.ok(";".join([create, drop, use if "INTO o" not in use else "SELECT 1", "DELETE FROM t; DELETE FROM plain"]))
     g.ok(";".join([index, "INSERT INTO plain VALUES (1)", "DROP INDEX o"]))
     g.ok(";".join(["CREATE UNIQUE INDEX o ON t(v, k)", fill % "t", "DROP INDEX o"]))
+
+
+@scenario(start=False)
+def a_trigger_uses_the_tables_of_its_views_triggers(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE banned(k);
+            CREATE TABLE ref(k); ALTER TABLE ref COPY TO ALL PARTITIONS;
+            CREATE VIEW guard AS SELECT 0 AS k; CREATE VIEW front AS SELECT 0 AS k;
+            CREATE TRIGGER g1 INSTEAD OF INSERT ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM banned; END;
+            CREATE TRIGGER g2 INSTEAD OF UPDATE ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM ref; END;
+            CREATE TRIGGER f INSTEAD OF DELETE ON front BEGIN INSERT INTO guard VALUES (1); END""")
+    trigger = "CREATE TRIGGER tr BEFORE INSERT ON %s BEGIN %s; END"
+    for table in "t", "ref":
+        for body in "INSERT INTO guard VALUES (NEW.k)", "DELETE FROM front":
+            refused(g.query(trigger % (table, body)), 'ordinary table "banned"')
+    g.ok(trigger % ("t", "UPDATE guard SET k = 1"))
+    refused(g.query("CREATE TRIGGER g3 INSTEAD OF UPDATE ON guard BEGIN DELETE FROM banned; END"), "banned")
