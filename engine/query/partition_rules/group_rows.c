@@ -287,8 +287,11 @@ static void check_key(const struct row *r, const struct sql_column *column, int6
 	struct query_value v;
 	uint64_t hash;
 
-	if (!get(r, column, &v))
+	if (!get(r, column, &v)) { /* The planner has checked what the statement itself assigns. */
+		if (r->op == SQLITE_UPDATE && r->table->id != NULL && sqlite3_preupdate_depth(r->c->db) > 0)
+			group_watch_key(r->c, r->table, old_rowid);
 		return;
+	}
 	hash = key_hash(&v);
 	old.is_old = true;
 	old.rowid = old_rowid;

@@ -164,3 +164,18 @@ def a_trigger_uses_the_tables_of_its_views_triggers(ctx):
             refused(g.query(trigger % (table, body)), 'ordinary table "banned"')
     g.ok(trigger % ("t", "UPDATE guard SET k = 1"))
     refused(g.query("CREATE TRIGGER g3 INSTEAD OF UPDATE ON guard BEGIN DELETE FROM banned; END"), "banned")
+
+
+@scenario(start=False)
+def a_cascade_cannot_change_a_key_behind_a_virtual_column(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE ref(code INT PRIMARY KEY); ALTER TABLE ref COPY TO ALL PARTITIONS;
+            CREATE TABLE t(v AS (1), id INTEGER PRIMARY KEY, k INT REFERENCES ref ON UPDATE CASCADE ON DELETE SET NULL,
+                           other REFERENCES ref ON UPDATE CASCADE);
+            ALTER TABLE t PARTITION BY (k);"""
+         + series(9) + "INSERT INTO ref SELECT i FROM n; INSERT INTO t(k, other) SELECT code, 9 FROM ref LIMIT 8")
+    for sql in "UPDATE ref SET code = code + 100", "DELETE FROM ref WHERE code = 1 RETURNING code":
+        refused(g.query(sql), "t.k cannot be changed")
+    g.ok("UPDATE ref SET code = 10 WHERE code = 9")
+    assert g.query("SELECT sum(k), sum(other) FROM t").rows == [[36, 80]]
+    check_placed(g, "t", "k")
