@@ -7,6 +7,8 @@
  */
 #include "partition/write/rewrite_priv.h"
 
+#include <stdlib.h>
+
 #include "common/sql/literal.h"
 #include "engine/query/typed_rows.h"
 #include "partition/plan/random_calls.h"
@@ -19,6 +21,7 @@ struct change {
 	/* If FROM repeats the target's alias, the SELECT reads the target in a subquery with these further columns. */
 	bool renames;
 	struct buf renamed;
+	bool keeps_set; /* the partitions compute the values, because triggers may change what these depend on */
 };
 
 static void put_column(struct buf *out, const struct rewrite *r, const char *name)
@@ -175,22 +178,27 @@ static void write_statements(struct rewrite *r, struct change *c)
 {
 	struct sql_lexer assignments = r->form.source, assignment;
 	struct buf *write = &r->write.sql;
+	const bool has_values = r->form.verb == VERB_UPDATE && !c->keeps_set;
 
 	draft_put_head(r);
-	for (const char *before = " SET"; sql_take_item(&assignments, &assignment); before = ",") {
+	if (c->keeps_set) {
+		buf_puts(write, " SET");
+		draft_put(&r->write, r, assignments);
+	}
+	for (const char *before = " SET"; has_values && sql_take_item(&assignments, &assignment); before = ",") {
 		buf_puts(write, before);
 		split_assignment(r, &c->select, assignment);
 	}
 	select_from(r, c);
 	c->select.sql.failed |= r->packed.failed;
 
-	if (r->form.verb == VERB_UPDATE)
+	if (has_values)
 		draft_put_rows(r);
 	buf_puts(write, " WHERE (");
 	buf_put(write, c->identity.data, c->identity.len);
-	buf_puts(write, r->form.verb == VERB_UPDATE ? ") = (" : ") IN (SELECT ");
+	buf_puts(write, has_values ? ") = (" : ") IN (SELECT ");
 	buf_put(write, c->given.data, c->given.len);
-	if (r->form.verb == VERB_DELETE)
+	if (!has_values)
 		draft_put_rows(r);
 	buf_puts(write, ")");
 	draft_put_tail(r);
@@ -215,11 +223,57 @@ static bool keep_sorted_rows(struct rewrite *r, struct draft *select, size_t col
 	return true;
 }
 
+static bool has_subquery(struct sql_lexer text)
+{
+	struct sql_token t;
+
+	while (sql_token_next(&text, &t))
+		if (sql_token_is_any(&t, "SELECT VALUES") ||
+		    (sql_token_is_word(&t, "IN") && !sql_take_mark(&text, '(')))
+			return true;
+	return false;
+}
+
+static int compare_hashes(const void *left, const void *right)
+{
+	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+
+	return (a > b) - (a < b);
+}
+
+/* A trigger reaches only rows with its own key. All rows of a table that is not partitioned have the hash 0. */
+static bool check_one_row_per_key(struct rewrite *r)
+{
+	const size_t count = r->selected.count;
+	uint64_t *hashes = calloc(count + 1, sizeof(*hashes));
+	bool repeats = false;
+
+	if (hashes == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	for (size_t i = 0; i < count; i++)
+		hashes[i] = r->selected.rows[i].hash;
+	qsort(hashes, count, sizeof(*hashes), compare_hashes);
+	for (size_t i = 1; i < count; i++)
+		repeats |= hashes[i] == hashes[i - 1];
+	free(hashes);
+	if (repeats)
+		query_error_set(
+		    r->error, QUERY_FORBIDDEN,
+		    "a trigger or cascade of %s may change what SET reads in a later row, so SET cannot have a "
+		    "subquery while the UPDATE reads other partitions; select that value first, or update one row at a "
+		    "time",
+		    r->name);
+	return !repeats;
+}
+
 bool rewrite_change(struct rewrite *r)
 {
 	struct change c = {.renames = write_form_repeats_alias(&r->form)};
-	bool ok;
+	bool ok, has_feedback;
 
+	if (!rewrite_find_feedback(r, &has_feedback))
+		return false;
+	c.keeps_set = has_feedback && !has_subquery(r->form.source);
 	draft_put(&c.select, r, r->form.with);
 	if (rewrite_is_partitioned(r))
 		select_column(r, &c, r->table->key);
@@ -237,6 +291,7 @@ bool rewrite_change(struct rewrite *r)
 
 		ok = rewrite_place(r, &r->selected.rows[i], &key);
 	}
+	ok = ok && (!has_feedback || c.keeps_set || check_one_row_per_key(r));
 	draft_fini(&c.select);
 	buf_fini(&c.identity);
 	buf_fini(&c.given);

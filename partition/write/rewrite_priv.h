@@ -133,6 +133,11 @@ bool rewrite_alter(struct rewrite *r);
 bool rewrite_read_counter(struct rewrite *r, struct selection *counter);
 bool rewrite_emit_counter(struct rewrite *r, const struct selection *counter);
 
+/* ---- rewrite_triggers.c */
+
+/* Finds whether the triggers or cascades of an UPDATE may change a column that SET reads, in another row. */
+bool rewrite_find_feedback(struct rewrite *r, bool *found);
+
 /* ---- rewrite_insert.c and rewrite_change.c */
 
 /* Call it after the rows of an INSERT were sent, if r->imports_ids. */

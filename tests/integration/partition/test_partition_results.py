@@ -1,4 +1,6 @@
 """Writes whose result could depend on how their rows are spread: a group does what SQLite does, or refuses."""
+import sqlite3
+
 from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, fails, open_stream
@@ -179,3 +181,31 @@ def a_cascade_cannot_change_a_key_behind_a_virtual_column(ctx):
     g.ok("UPDATE ref SET code = 10 WHERE code = 9")
     assert g.query("SELECT sum(k), sum(other) FROM t").rows == [[36, 80]]
     check_placed(g, "t", "k")
+
+
+@scenario(start=False)
+def a_general_update_keeps_what_its_triggers_change(ctx):
+    g, model = Group(ctx), sqlite3.connect(":memory:")
+    schema = "CREATE TABLE t(k INT, i INT, n, m, twice AS (2 * m), PRIMARY KEY (k, i)); CREATE TABLE plain(x);"
+    g.ok(schema + "ALTER TABLE t PARTITION BY (k)")
+    model.executescript(schema)
+
+    def run(sql):
+        g.ok(sql)
+        model.executescript(sql)
+        assert [tuple(row) for row in g.query("SELECT * FROM t ORDER BY k, i").rows] == \
+            model.execute("SELECT * FROM t ORDER BY k, i").fetchall(), sql
+    run(series(12) + "INSERT INTO t SELECT i % 4, i / 4, 0, 0 FROM n; INSERT INTO plain VALUES (0), (1), (2), (3)")
+    trigger = "DROP TRIGGER IF EXISTS tr; CREATE TRIGGER tr AFTER UPDATE OF n ON t BEGIN %s; END"
+    later = "UPDATE t SET %s + 100 WHERE k = NEW.k AND i = NEW.i + 1"
+    upsert = "INSERT INTO t VALUES (NEW.k, 2, 0, 0) ON CONFLICT DO UPDATE SET m = m + 1"
+    for body, column in (later % "n = n", "n"), (later % "m = m", "m"), (later % "m = m", "twice"), (upsert, "m"):
+        run(trigger % body)
+        run("UPDATE t SET n = %s + 1 WHERE k IN (SELECT x FROM plain)" % column)
+        subquery = "UPDATE t SET n = %s + (SELECT max(x) FROM plain)" % column
+        refused(g.query(subquery), "later row")
+        run(subquery + " WHERE i = 1")
+        run("UPDATE t SET n = i + (SELECT max(x) FROM plain)")
+        run("UPDATE t SET n = %s + x FROM plain WHERE x = k" % column)
+    run(trigger % "UPDATE t SET m = m + 1 WHERE k = NEW.k AND NEW.i = i")
+    run("UPDATE t SET n = m + (SELECT max(x) FROM plain)")

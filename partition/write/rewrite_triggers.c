@@ -1,0 +1,140 @@
+/*
+ * rewrite_triggers.c - see rewrite_priv.h: what the triggers of an UPDATE do to the rows that it has yet to change.
+ *
+ * Without FROM, SQLite computes a row's values when it reaches that row. The router computes them all beforehand.
+ */
+#include "partition/write/rewrite_priv.h"
+
+#include "common/sql/trigger.h"
+#include "partition/plan/bytecode.h"
+
+struct feedback {
+	struct rewrite *r;
+	bool has_cascade, reaches_others; /* the second: a statement may change rows other than its trigger's */
+	bool changes_input;               /* one may change a column that SET reads */
+};
+
+static bool set_reads(const struct rewrite *r, const char *column)
+{
+	struct sql_lexer list = r->form.source, value;
+	struct sql_token t;
+
+	while (sql_take_item(&list, &value))
+		for (sql_take_assigned(&value); sql_token_next(&value, &t);)
+			if (sql_token_is_name(&t) && sql_token_is_named(&t, column))
+				return true;
+	return false;
+}
+
+static bool assigns(struct sql_lexer text, const char *column)
+{
+	struct sql_lexer list, value, columns, name;
+
+	for (sql_take_until(&text, STOP_AT(CLAUSE_SET)); sql_take(&text, "SET");
+	     sql_take_until(&text, STOP_AT(CLAUSE_SET)))
+		for (list = sql_take_until(&text, STOP_AT_ANY_CLAUSE); sql_take_item(&list, &value);)
+			for (columns = sql_take_assigned(&value); sql_take_item(&columns, &name);)
+				if (sql_take_name(&name, column))
+					return true;
+	return false;
+}
+
+static bool take_column(struct sql_lexer *l, const char *column, bool *is_of_row)
+{
+	struct sql_token table, name = sql_take_qualified(l, &table);
+
+	*is_of_row = sql_token_is_named(&table, "NEW") || sql_token_is_named(&table, "OLD");
+	return sql_token_is_named(&name, column);
+}
+
+/* Whether the condition requires `column = NEW.column`, or the same with OLD. */
+static bool pins(struct sql_lexer where, const char *column)
+{
+	bool begins_term = true, found = false, left, right;
+	struct sql_token t;
+
+	for (struct sql_lexer term = where; sql_token_next_outer(&where, &t); term = where) {
+		if (sql_token_is_any(&t, "OR BETWEEN CASE"))
+			return false;
+		found |= begins_term && take_column(&term, column, &left) && sql_take_mark(&term, '=') &&
+			 take_column(&term, column, &right) && left != right &&
+			 (clause_is_empty(term) || sql_comes_next(term, "AND"));
+		begins_term = sql_token_is_word(&t, "AND");
+	}
+	return found;
+}
+
+/* The statement of a trigger writes the UPDATE's table. */
+static int note_write(struct feedback *f, const struct sql_outline *write, bool is_own_trigger)
+{
+	const struct sql_lexer text = {write->head.p, write->limit.end};
+	struct sql_cursor q;
+	bool has_key = false, pins_key = true;
+
+	if (write->verb == VERB_DELETE ||
+	    (write->verb == VERB_INSERT && write->conflict != WRITE_OR_REPLACE && clause_is_empty(write->upsert)))
+		return SQLITE_OK;
+	q = sql_open(f->r->conn->db, "SELECT name, pk, hidden FROM pragma_table_xinfo(%Q, 'main')", f->r->name);
+	while (sql_next(&q)) {
+		const char *column = sql_text(&q, 0);
+		const bool is_key = sql_int(&q, 1) > 0, is_generated = sql_int(&q, 2) != 0;
+
+		has_key |= is_key;
+		pins_key &= !is_key || pins(write->where, column);
+		f->changes_input |= set_reads(f->r, column) &&
+				    (is_generated || assigns(text, column) ||
+				     (write->verb == VERB_INSERT && write->conflict == WRITE_OR_REPLACE && !is_key));
+	}
+	f->reaches_others |=
+	    !is_own_trigger || !((has_key && pins_key) || pins(write->where, "rowid") || pins(write->where, "_rowid_"));
+	return sql_close(&q);
+}
+
+static int visit(void *arg, const struct bytecode *b)
+{
+	struct feedback *f = arg;
+	struct sql_lexer body, statement;
+	struct sql_outline write;
+	struct sql_cursor q;
+
+	if (b->address != 0 || b->trigger == NULL)
+		return SQLITE_OK;
+	f->has_cascade |= b->trigger[0] == '\0';
+	q = sql_open(
+	    f->r->conn->db,
+	    "SELECT sql, tbl_name = %Q COLLATE NOCASE FROM main.sqlite_schema WHERE type = 'trigger' AND name = %Q",
+	    f->r->name, b->trigger);
+	if (sql_next(&q))
+		for (body = sql_trigger_read(sql_text(&q, 0)).body; sql_trigger_take_statement(&body, &statement);)
+			if (sql_outline_write(&write, statement.p, (size_t)(statement.end - statement.p)) &&
+			    sql_token_is_named(&write.name, f->r->name))
+				sql_check(&q, note_write(f, &write, sql_int(&q, 1)));
+	return sql_close(&q);
+}
+
+static bool note_cascades(struct feedback *f)
+{
+	struct query_conn *c = f->r->conn;
+	struct sql_cursor q = conn_open_cursor(
+	    c,
+	    "SELECT \"from\" FROM pragma_foreign_key_list(%Q, 'main') WHERE \"table\" = %Q COLLATE NOCASE "
+	    "AND on_update NOT IN ('NO ACTION', 'RESTRICT')",
+	    f->r->name, f->r->name);
+
+	while (sql_next(&q)) {
+		f->reaches_others = true;
+		f->changes_input |= set_reads(f->r, sql_text(&q, 0));
+	}
+	return conn_close_cursor(c, &q, f->r->error) == QUERY_OK;
+}
+
+bool rewrite_find_feedback(struct rewrite *r, bool *found)
+{
+	struct feedback f = {.r = r};
+	const bool ok = r->form.verb != VERB_UPDATE || !clause_is_empty(r->form.from) ||
+			(bytecode_walk(r->conn, &r->plan->statement, visit, &f, r->error) == QUERY_OK &&
+			 (!f.has_cascade || note_cascades(&f)));
+
+	*found = f.reaches_others && f.changes_input;
+	return ok;
+}
