@@ -86,6 +86,37 @@ uint64_t results_count_rows(const struct step_result *r)
 	return count;
 }
 
+void results_add_by_row(struct buf *list, const struct step_result *r, const unsigned *pieces, size_t count)
+{
+	struct buf rows = {0};
+	struct rd in;
+	uint64_t columns;
+	size_t head_len;
+
+	if (count == 0 || results_count_rows(r) != count) {
+		result_list_add(list, r);
+		return;
+	}
+	columns = skip_columns(&in, r);
+	head_len = r->rows_len - in.left;
+	for (size_t i = 0; i < count; i++) {
+		struct step_result piece = i + 1 == count ? *r : (struct step_result){.index = r->index}; /* counters */
+		const uint8_t *row = in.p;
+
+		skip_row(&in, columns);
+		buf_clear(&rows);
+		buf_put(&rows, r->rows, head_len);
+		buf_put(&rows, row, (size_t)(in.p - row));
+		typed_rows_put_result_end(&rows, 1);
+		list->failed |= rows.failed;
+		piece.piece = pieces[i];
+		piece.rows = rows.data;
+		piece.rows_len = rows.len;
+		result_list_add(list, &piece);
+	}
+	buf_fini(&rows);
+}
+
 uint64_t results_hash_row(uint64_t hash, const void *row, size_t len, bool is_ordered)
 {
 	return hash + 2 * XXH3_64bits_withSeed(row, len, is_ordered ? hash : 0); /* stays odd */

@@ -29,6 +29,10 @@ enum query_code results_each(const void *list, size_t len, bool (*take)(void *ar
 /* A reader that stands before the first row of a result with columns. NULL: it is malformed, or memory is short. */
 struct rows_reader *results_open(const struct step_result *result, struct query_error *error);
 
+/* Adds each row of a result to the list as a piece of its own, with these numbers. If it has another number of rows,
+ * the result stays one piece. */
+void results_add_by_row(struct buf *list, const struct step_result *result, const unsigned *pieces, size_t count);
+
 uint64_t results_count_rows(const struct step_result *result);
 
 /* A hash of a result's rows, which is never 0. Their order counts only if is_ordered. */

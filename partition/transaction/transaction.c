@@ -484,6 +484,13 @@ static void commit(struct group_txn *t)
 	}
 }
 
+/* The decider would store its own rows in the receipt without their numbers. So the router must get them first. */
+static bool awaits_numbered_rows(struct group_txn *t)
+{
+	return t->op.numbers_rows && t->op.kind == TXN_OP_WRITE && t->op.request->request_id != NULL &&
+	       partition_set_count(txn_pending(t, txn_any_partition(t))) > 0;
+}
+
 /* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left. */
 static void run_log(struct group_txn *t)
 {
@@ -493,7 +500,7 @@ static void run_log(struct group_txn *t)
 	t->op.call->commits &= t->commit.is_lockless && t->has_written && !t->has_savepoints;
 	t->op.call->commits = t->op.call->commits && !txn_has_unverified_sources(t);
 	t->op.is_planned = true;
-	if (!txn_commits(t) || txn_awaits_rowids(t))
+	if (!txn_commits(t) || txn_awaits_rowids(t) || awaits_numbered_rows(t))
 		unopened = txn_unopened(t);
 	if (partition_set_count(unopened) > 0)
 		txn_open(t, ROUTER_OPENING, unopened);

@@ -152,6 +152,7 @@ void txn_truncate(struct group_txn *t, size_t mark)
 		t->log_bytes -= e->bytes;
 		t->frontend->transaction_bytes -= e->bytes;
 		free(e->memory);
+		buf_fini(&e->row_pieces);
 	}
 	forget_effects(t, mark);
 }
@@ -383,7 +384,8 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	if (!t->has_written)
 		e->rows_hash = txn_hash_rows(&e->s.statement, &r);
 	r.index -= t->next_index;
-	result_list_add(&t->op.results, &r);
+	results_add_by_row(&t->op.results, &r, (const unsigned *)e->row_pieces.data,
+			   e->row_pieces.len / sizeof(unsigned));
 }
 
 uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r)

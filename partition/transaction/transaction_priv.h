@@ -52,6 +52,7 @@ struct log_entry {
 	uint64_t read_hash;    /* of what a source has made of the rows that it read; 0: it has read none */
 	uint64_t failure_hash; /* group_txn_hash_error() of its statement; 0: that has not failed */
 	unsigned failed_in;    /* if not 0, the entry runs only in ROUTER_REPEATING_FAILURE, in this partition */
+	struct buf row_pieces; /* as in rewritten_fn; may be empty */
 	struct counter_values result;
 	struct row_search *search; /* gets the result instead of the client; NULL: none */
 	size_t bytes;              /* with its memory */
@@ -146,6 +147,7 @@ struct txn_operation {
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
 	unsigned dump_from;    /* the statement after its first CREATE TABLE in a transaction; 0: it has none */
 	bool temporary_last;   /* the statement that was planned last creates a temporary object */
+	bool numbers_rows;     /* an entry has row_pieces */
 	bool skips_ddl;        /* see statement_plan_skip() */
 	bool on_writers;       /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 

@@ -69,7 +69,7 @@ static void put_id_step(void *arg, unsigned partition, struct buf *out)
 }
 
 static bool emit(void *arg, unsigned partition, const struct step_statement *s, const struct partition_claim *claim,
-		 bool keys_are_fixed)
+		 bool keys_are_fixed, const struct buf *row_pieces)
 {
 	struct source *source = arg;
 	struct group_txn *t = source->t;
@@ -108,7 +108,10 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	e->has_own_seeds = origin->has_own_seeds;
 	e->key = txn_only_key(claim);
 	txn_assign(e, partition);
-	return true;
+	if (row_pieces != NULL)
+		buf_put(&e->row_pieces, row_pieces->data, row_pieces->len);
+	t->op.numbers_rows |= row_pieces != NULL;
+	return !e->row_pieces.failed;
 }
 
 struct query_read_limits txn_read_limits(const struct group_txn *t)

@@ -451,15 +451,15 @@ static bool check_ids_before(struct rewrite *r)
 
 /* ---- the statement */
 
-/* Rows can be ordered only by sending them in several statements. A foreign key into the table itself rules that out,
- * because a row may precede its parent. */
+/* Rows are ordered by sending them in several statements. A foreign key into the table itself rules that out, because a
+ * row may precede its parent. The router then numbers the returned rows, which is exact unless conflicts skip some. */
 static void choose_order(struct rewrite *r, const struct insert *in)
 {
 	size_t count = r->selected.count;
 
 	if (in->has_own_parents)
-		return;
-	if (!clause_is_empty(r->form.returning))
+		r->numbers_rows = !clause_is_empty(r->form.returning);
+	else if (!clause_is_empty(r->form.returning))
 		r->ordered_from = 0;
 	else if (r->table->id != NULL && may_skip(&r->form))
 		r->ordered_from = count > ORDERED_ROWS ? count - ORDERED_ROWS : 0;

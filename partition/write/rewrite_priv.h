@@ -66,6 +66,7 @@ struct rewrite {
 	size_t width;        /* of these rows; an INSERT may append the key and the id to the selected values */
 	int key, id;         /* their positions; -1: none */
 	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
+	bool numbers_rows;   /* that holds for all rows, although each partition gets one statement */
 	bool keys_are_fixed;
 	bool imports_ids; /* the rows have chosen ids that other partitions must not have */
 	bool is_silent;   /* the client does not get the result of r->write */

@@ -371,8 +371,8 @@ void rewrite_end_rows(struct buf *out, size_t count)
 	typed_rows_put_end(out, 1, 0);
 }
 
-static bool emit_to(struct rewrite *r, unsigned partition, struct step_statement *s,
-		    const struct partition_claim *claim)
+static bool emit_rows_to(struct rewrite *r, unsigned partition, struct step_statement *s,
+			 const struct partition_claim *claim, const struct buf *row_pieces)
 {
 	const struct partition_claim all = {.all = true};
 	bool ok = true;
@@ -380,10 +380,16 @@ static bool emit_to(struct rewrite *r, unsigned partition, struct step_statement
 	assert(r->emit != NULL); /* (4) */
 	s->is_everywhere = partition == 0;
 	if (partition != 0)
-		ok = r->emit(r->arg, partition, s, claim, r->keys_are_fixed);
+		ok = r->emit(r->arg, partition, s, claim, r->keys_are_fixed, row_pieces);
 	for (unsigned p = 0; ok && partition == 0 && (p = partition_set_next(r->catalog->members, p)) != 0;)
-		ok = r->emit(r->arg, p, s, &all, true);
+		ok = r->emit(r->arg, p, s, &all, true, NULL);
 	return ok || rewrite_check(r, SQLITE_NOMEM);
+}
+
+static bool emit_to(struct rewrite *r, unsigned partition, struct step_statement *s,
+		    const struct partition_claim *claim)
+{
+	return emit_rows_to(r, partition, s, claim, NULL);
 }
 
 bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d, const struct partition_claim *claim)
@@ -398,6 +404,7 @@ bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d,
 /* One partition's rows that have not been sent yet. */
 struct share {
 	struct buf rows;
+	struct buf pieces;  /* with r->numbers_rows: the position of each, plus 1 */
 	size_t count, last; /* last: the position of the last one in the selection, plus 1 */
 	size_t sent;        /* the number of rows before these */
 	struct partition_claim claim;
@@ -454,12 +461,13 @@ static bool send_share(struct rewrite *r, const struct query_statement *write, s
 	if (share->count == 0)
 		rewrite_begin_rows(&share->rows, r->width);
 	rewrite_end_rows(&share->rows, share->count);
-	if (share->rows.failed)
+	if (share->rows.failed || share->pieces.failed)
 		return rewrite_check(r, SQLITE_NOMEM);
 	bind_rows(r, &share->rows);
 	share->claim.ordinary = is_ordinary(r);
-	ok = emit_to(r, partition, &s, &share->claim);
+	ok = emit_rows_to(r, partition, &s, &share->claim, share->pieces.len > 0 ? &share->pieces : NULL);
 	buf_clear(&share->rows);
+	buf_clear(&share->pieces);
 	claim_fini(&share->claim);
 	share->sent += share->count;
 	share->count = 0;
@@ -500,6 +508,8 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 			rewrite_begin_rows(&share->rows, r->width);
 		put_row(&share->rows, r, &rows[i]);
 		share->last = i + 1;
+		if (r->numbers_rows)
+			buf_put(&share->pieces, &(unsigned){(unsigned)share->last}, sizeof(unsigned));
 		if (rewrite_is_partitioned(r) && !claim_add_key(&share->claim, rows[i].hash))
 			return rewrite_check(r, SQLITE_NOMEM);
 		if (share->rows.len > SHARE_BYTES_MAX && !send_share(r, write, share, rows[i].partition))
@@ -569,6 +579,7 @@ bool rewrite_send_rows(struct rewrite *r)
 	for (unsigned p = 0; p <= PARTITIONS_MAX; p++) {
 		sent += shares[p].sent;
 		buf_fini(&shares[p].rows);
+		buf_fini(&shares[p].pieces);
 		claim_fini(&shares[p].claim);
 	}
 	assert(!ok || sent == r->selected.count); /* (3) */

@@ -17,9 +17,10 @@
 
 /* Takes one statement, of which only `statement`, `piece`, `is_everywhere` and `wants_result` are set, and copies what
  * it keeps. claim has the keys that the statement touches in that partition. keys_are_fixed: the text and parameters of
- * the client's statement determine them. False: memory is short. */
+ * the client's statement determine them. Unless row_pieces is NULL, it has an unsigned for each row, which takes the
+ * place of `piece` for that row of the result. False: memory is short. */
 typedef bool rewritten_fn(void *arg, unsigned partition, const struct step_statement *statement,
-			  const struct partition_claim *claim, bool keys_are_fixed);
+			  const struct partition_claim *claim, bool keys_are_fixed, const struct buf *row_pieces);
 
 /* Reads what the statement needs through reader, and passes each resulting statement to emit, at least one. To generate
  * ids it may also ask a partition that is not in reader->partitions. Except in a rebuild, all reads precede the first

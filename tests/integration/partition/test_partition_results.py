@@ -209,3 +209,23 @@ def a_general_update_keeps_what_its_triggers_change(ctx):
         run("UPDATE t SET n = %s + x FROM plain WHERE x = k" % column)
     run(trigger % "UPDATE t SET m = m + 1 WHERE k = NEW.k AND NEW.i = i")
     run("UPDATE t SET n = m + (SELECT max(x) FROM plain)")
+
+
+@scenario(start=False)
+def a_table_that_refers_to_itself_returns_rows_in_order(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, k INT, v, parent, UNIQUE (k, v),
+                           FOREIGN KEY (k, parent) REFERENCES t(k, v)); ALTER TABLE t PARTITION BY (k)""")
+    # Each row precedes its parent.
+    sql = series(40) + "INSERT INTO t(k, v, parent) SELECT i % 8, i, iif(i <= 32, i + 8, NULL) FROM n RETURNING v, id"
+    for at in 1, 2:
+        for more in {}, {"request_id": "once %d" % at}:
+            answer = g.ok(sql, at=at, **more)
+            assert answer["rows"] == g.query("SELECT v, id FROM t ORDER BY v").rows
+            assert (answer["rows_affected"], answer["last_insert_id"]) == (40, answer["rows"][-1][1])
+            assert not more or g.ok(sql, at=3 - at, **more)["rows"] == answer["rows"]
+            g.ok("DELETE FROM t")
+    s = open_stream(g[1]).run("BEGIN")
+    assert [v for v, _ in s.rows(sql)] == list(range(1, 41))
+    s.run("COMMIT", "DELETE FROM t WHERE v <= 3")
+    assert sorted(v for v, _ in s.rows(sql.replace("INSERT", "INSERT OR IGNORE"))) == [1, 2, 3]
