@@ -84,8 +84,7 @@ int generated_ids_pass_old(struct query_conn *c, const struct catalog *catalog)
 		const struct catalog_table *t = &catalog->tables[i];
 		struct sql_cursor q = {.owns_stmt = true};
 
-		/* An id that is the key can only collide in its own partition, where generate() sees it. */
-		if (t->id == NULL || (t->id_cid == t->key_cid && !has_autoincrement(c, t)))
+		if (t->id == NULL)
 			continue;
 		if (sql_check(&q, begin_counting(c, catalog)) &&
 		    sql_check(&q, sql_prepare(c->db, &q.stmt, largest_sql(c, t, false))) && sql_next(&q))

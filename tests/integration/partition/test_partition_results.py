@@ -229,3 +229,15 @@ def a_table_that_refers_to_itself_returns_rows_in_order(ctx):
     assert [v for v, _ in s.rows(sql)] == list(range(1, 41))
     s.run("COMMIT", "DELETE FROM t WHERE v <= 3")
     assert sorted(v for v, _ in s.rows(sql.replace("INSERT", "INSERT OR IGNORE"))) == [1, 2, 3]
+
+
+@scenario(start=False)
+def ids_that_were_deleted_before_the_partitioning_do_not_return(ctx):
+    g = Group(ctx, 1)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY);" + series(5000) + "INSERT INTO t SELECT i FROM n;"
+         "DELETE FROM t WHERE id <= 4000; ALTER TABLE t PARTITION BY (id)")
+    assert g.ok("INSERT INTO t DEFAULT VALUES")["last_insert_id"] > 5000
+    g.add(*g.start_empty())
+    g.rebalance()
+    for at in 1, 2:
+        assert min(g.ok("INSERT INTO t VALUES (NULL), (NULL) RETURNING id", at=at)["rows"])[0] > 5000
