@@ -112,8 +112,8 @@ static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
 		if (out->kind != ADMIN_ALTER_PARTITION || !sql_take(l, "ADDRESS"))
 			return out->kind != ADMIN_ALTER_PARTITION;
 	} else if (out->kind == ADMIN_REBALANCE_PARTITIONS) {
-		out->readonly = sql_take(l, "CHECK");
-		out->is_confirmed = !out->readonly && sql_take(l, "REPAIR");
+		out->checks = sql_take(l, "CHECK");
+		out->repairs = !out->checks && sql_take(l, "REPAIR");
 		return true;
 	} else if (out->kind == ADMIN_REMOVE_SINK) {
 		return take_argument(l, out->sink);

@@ -4,7 +4,8 @@
  *   ADD REPLICA host:port [READONLY | NONVOTING]      REMOVE REPLICA host:port | nodeN      SHOW REPLICAS
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
- *   REMOVE PARTITION n      REBALANCE PARTITIONS      STOP REBALANCE      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
+ *   REMOVE PARTITION n      REBALANCE PARTITIONS [CHECK | REPAIR]      STOP REBALANCE      SHOW PARTITIONS
+ *   ABANDON PARTITION n [CONFIRM]
  *   SHOW QUERIES      SHOW STATEMENTS      RESET STATEMENTS      CANCEL QUERY 'id'
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
@@ -51,6 +52,7 @@ struct admin_statement {
 	char query_id[ADMIN_ARGUMENT_MAX]; /* of CANCEL QUERY */
 	unsigned partition;                /* of ALTER, REMOVE and ABANDON PARTITION */
 	bool is_confirmed;                 /* of ABANDON PARTITION */
+	bool checks, repairs;              /* of REBALANCE PARTITIONS; at most one is set */
 	bool is_everywhere;                /* START FEED ON ALL PARTITIONS */
 	const char *list, *list_end;       /* of ADD and ALTER PARTITION: the addresses, in the request's text */
 };

@@ -386,8 +386,8 @@ enum query_code membership_execute(struct mover *m, const struct admin_statement
 		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->io->f->fence.is_at_address)
 			code = check_number(&c) == QUERY_OK ? relocate(m, c.catalog, number, addresses, message)
 							    : m->io->error.code;
-		else if (code == QUERY_OK && kind == ADMIN_REBALANCE_PARTITIONS && (s->readonly || s->is_confirmed))
-			code = check_no_move(&c) == QUERY_OK ? verify_group(m, c.catalog, !s->readonly, message)
+		else if (code == QUERY_OK && (s->checks || s->repairs))
+			code = check_no_move(&c) == QUERY_OK ? verify_group(m, c.catalog, s->repairs, message)
 							     : m->io->error.code;
 		else if (code == QUERY_OK)
 			code = kind == ADMIN_ADD_PARTITION     ? add(&c)

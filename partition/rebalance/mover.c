@@ -119,8 +119,8 @@ static void run_job(struct mover *m)
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->io->error.message);
 	if (s.kind == ADMIN_ALTER_PARTITION || s.kind == ADMIN_REMOVE_PARTITION)
 		snprintf(number, sizeof(number), "%u%s", s.partition, s.list != NULL ? " " : "");
-	if (s.kind == ADMIN_REBALANCE_PARTITIONS && (s.readonly || s.is_confirmed))
-		snprintf(number, sizeof(number), "%s", s.readonly ? "check" : "repair");
+	if (s.checks || s.repairs)
+		snprintf(number, sizeof(number), "%s", s.checks ? "check" : "repair");
 	snprintf(detail, sizeof(detail), "%s%s", number, addresses.failed ? "" : (const char *)addresses.data);
 	audit_write(m->io->f->options.node_id, actions[s.kind], detail, by,
 		    code == QUERY_OK ? "ok" : m->io->error.message);

@@ -1,9 +1,9 @@
 /*
  * describe.h - a partition's description of itself, for SHOW PARTITIONS and for the movers.
  *
- * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving, sender_is_removed, and the
- * `state` of fence_state(). An outdated partition also reports an error, unless the op is DESCRIBE_REPAIR. A plain
- * cluster answers too. partition/entry_points.h declares the entry points.
+ * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving, always_sweeps, sender_is_removed,
+ * and the `state` of fence_state(). An outdated partition also reports an error, unless the op is DESCRIBE_REPAIR. A
+ * plain cluster answers too. partition/entry_points.h declares the entry points.
  */
 #ifndef GRIZZLY_PARTITION_ROUTER_DESCRIBE_H
 #define GRIZZLY_PARTITION_ROUTER_DESCRIBE_H

@@ -247,7 +247,7 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("REMOVE PARTITION 12", ADMIN_REMOVE_PARTITION, "", false);
 	check_sql("abandon partition 3 confirm;", ADMIN_ABANDON_PARTITION, "", false);
 	check_sql("REBALANCE PARTITIONS", ADMIN_REBALANCE_PARTITIONS, "", false);
-	check_sql("rebalance partitions check;", ADMIN_REBALANCE_PARTITIONS, "", true);
+	check_sql("rebalance partitions check;", ADMIN_REBALANCE_PARTITIONS, "", false);
 	check_sql("ALTER TABLE partition PARTITION BY (a)", ADMIN_NONE, "", false);
 	check_sql("START TRANSACTION", ADMIN_NONE, "", false);
 	check_sql("SELECT 1", ADMIN_NONE, "", false);
