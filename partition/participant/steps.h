@@ -23,8 +23,8 @@ struct step_run {
 
 	/* Found. */
 	struct step_clock clock;
-	bool has_released; /* the transaction's locks */
-	bool has_stored;   /* a lock or an outcome that is new */
+	bool has_released;    /* the transaction's locks */
+	bool has_stored;      /* a lock or an outcome that is new */
 	bool locks_partition; /* a `prepare` needs more than its claim (partition/plan/wide_scans.h) */
 };
 

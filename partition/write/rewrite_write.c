@@ -500,6 +500,7 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct share *share = &shares[rows[i].partition];
+		const unsigned number = (unsigned)i + 1;
 
 		assert(is_placed(r, &rows[i])); /* (1), (2) */
 		if (i > r->ordered_from && rows[i].partition != rows[i - 1].partition && !send_shares(r, write, shares))
@@ -509,7 +510,7 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 		put_row(&share->rows, r, &rows[i]);
 		share->last = i + 1;
 		if (r->numbers_rows)
-			buf_put(&share->pieces, &(unsigned){(unsigned)share->last}, sizeof(unsigned));
+			buf_put(&share->pieces, &number, sizeof(number));
 		if (rewrite_is_partitioned(r) && !claim_add_key(&share->claim, rows[i].hash))
 			return rewrite_check(r, SQLITE_NOMEM);
 		if (share->rows.len > SHARE_BYTES_MAX && !send_share(r, write, share, rows[i].partition))
