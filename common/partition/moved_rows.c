@@ -80,6 +80,7 @@ void moved_tables_fini(struct moved_tables *m)
 		sqlite3_finalize(table->insert);
 		sqlite3_finalize(table->delete);
 		sqlite3_finalize(table->find);
+		sqlite3_finalize(table->exists);
 		sql_table_fini(&table->t);
 	}
 	free(m->tables);
@@ -191,6 +192,21 @@ int moved_row_insert(struct moved_tables *m, struct moved_table *table, const st
 	if (rc == SQLITE_OK && table->find != NULL && (rc = run(table->find, row)) == SQLITE_ROW)
 		return SQLITE_CONSTRAINT_PRIMARYKEY;
 	return rc == SQLITE_OK ? run(table->insert, row) : rc;
+}
+
+int moved_row_has_lost_id(struct moved_tables *m, struct moved_table *table, const struct query_value *row,
+			  bool *is_gone)
+{
+	int rc = SQLITE_OK;
+
+	*is_gone = false;
+	if (!has_separate_id(table))
+		return SQLITE_OK;
+	if (table->exists == NULL)
+		rc = prepare_match(m, table, "SELECT 1", "IS", &table->exists);
+	if (rc == SQLITE_OK)
+		*is_gone = (rc = run(table->exists, row)) == SQLITE_OK;
+	return rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
 /* ---- scans */

@@ -23,7 +23,7 @@ struct moved_table {
 	size_t identity_count;
 	struct sql_index_column rowid;
 	struct query_value *row;
-	sqlite3_stmt *insert, *delete, *find;
+	sqlite3_stmt *insert, *delete, *find, *exists;
 };
 
 /* The tables of one kind. Set the first three members, and zero the rest. */
@@ -59,5 +59,9 @@ static inline unsigned moved_row_bucket(const struct moved_table *table, const s
  * another key has its generated id, and is left alone. */
 int moved_row_insert(struct moved_tables *m, struct moved_table *table, const struct query_value *row);
 int moved_row_delete(struct moved_tables *m, struct moved_table *table, const struct query_value *row);
+
+/* Sets *is_gone if the row is deleted, and its generated id may so belong to another key by now. */
+int moved_row_has_lost_id(struct moved_tables *m, struct moved_table *table, const struct query_value *row,
+			  bool *is_gone);
 
 #endif

@@ -118,6 +118,18 @@ static enum query_code add_receipts(struct slice *s)
 	return mover_check(s->m, rc);
 }
 
+/* A row that has been deleted since is left out if a client may have given its id to another key. The target would
+ * refuse it, also in every retry. */
+static int add_new_row(struct slice *s, struct moved_table *table, const struct query_value *row)
+{
+	bool is_gone;
+	const int rc = moved_row_has_lost_id(&s->tables, table, row, &is_gone);
+
+	if (rc == SQLITE_OK && !is_gone)
+		add_row(s, FEED_INSERT, table, row);
+	return rc;
+}
+
 static enum query_code add_events(struct slice *s, const struct feed_row *row)
 {
 	struct feed_decoder d = {0};
@@ -132,7 +144,7 @@ static enum query_code add_events(struct slice *s, const struct feed_row *row)
 			if (d.old != NULL)
 				add_row(s, FEED_DELETE, table, d.old);
 			if (d.new != NULL)
-				add_row(s, FEED_INSERT, table, d.new);
+				rc = add_new_row(s, table, d.new);
 		}
 	}
 	code = rc != SQLITE_OK ? mover_check(s->m, rc) : feed_decoder_error(&d, &s->m->io->error);

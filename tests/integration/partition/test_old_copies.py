@@ -105,6 +105,23 @@ def an_import_takes_no_old_copy_for_a_duplicate(ctx):
     assert g.ok(imports[1] % (moved, kept))["rows_affected"] == 1
 
 
+@scenario(start=False)
+def a_deleted_row_whose_id_has_another_key_does_not_stop_a_move(ctx):
+    """The import does not restart the move, because no partition generates that id."""
+    g, stages = start(ctx, ORDERS, builds_of(ctx, "new", "new")), []
+    g.rebalance()
+    moved, (kept,) = g.keys_of(2, "orders", "customer", 3)[-1], g.keys_of(1, "orders", "customer")
+    g.leaving = 2
+    for hold in g.holds("REMOVE PARTITION 2"):
+        if hold.stage == "greeting" and stages[-1:] == ["sweep"]:
+            g.ok("UPDATE orders SET customer = customer WHERE customer = ?", [moved])
+            g.ok("DELETE FROM orders WHERE customer = ?", [moved])
+            g.ok("INSERT INTO orders SELECT ?, customer FROM orders WHERE id = ?", [moved, kept])
+        stages += [hold.stage] * (not hold.is_reply)
+        assert stages.count("sweep") <= 1 and stages.count("rows") <= 5, stages
+    assert g.query("SELECT * FROM orders ORDER BY id").rows == [[i, kept if i == moved else i] for i in range(1, 201)]
+
+
 @scenario(start=False, timeout_s=900, long=True, cases={
     "to_it": (("new", "old"), None), "from_it": (("old", "new"), None),
     "whose_source_is_upgraded": (("old", "old"), 1), "whose_target_is_upgraded": (("old", "old"), 2)})
