@@ -19,7 +19,8 @@
 #include "common/sql/table.h"
 
 #define PAGE_ROWS  4096
-#define PAGE_BYTES ((size_t)512 << 10) /* a larger page of a reference table is halved */
+#define PAGE_BYTES (512 << 10) /* a page of a reference table ends with the row that exceeds this */
+#define SUM_TERMS  32          /* in one pair of parentheses, because SQLite limits the depth of an expression */
 #define LOCK_MS    5000
 
 struct verification {
@@ -35,8 +36,12 @@ struct verification {
 	const struct sql_index_column *identity;
 	size_t identity_count;
 	struct query_value *row;
-	size_t page_rows;
-	struct buf after, up_to, next; /* the conditions of the page, and `after` of the next one; empty: no bound */
+
+	/* The current page, as in scan_depth() of moved_rows.c: its rows equal the position in the columns before
+	 * `depth`, and follow it in that one. So it is one range of the index, whatever the directions. */
+	size_t depth;            /* 0: it is the first page */
+	struct buf position;     /* the answer that has the last end of a page */
+	struct buf after, up_to; /* its conditions; empty: no bound */
 };
 
 /* ---- pages */
@@ -49,7 +54,7 @@ static enum query_code send_sql(struct verification *v, struct partition_set to,
 	enum query_code code;
 
 	buf_put_u8(sql, '\0');
-	sql->failed |= v->after.failed || v->up_to.failed;
+	sql->failed |= v->position.failed || v->after.failed || v->up_to.failed;
 	s.statement = (struct query_statement){.sql = (const char *)sql->data, .sql_len = sql->len - 1};
 	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;)
 		scripts[p] = *sql;
@@ -66,38 +71,51 @@ static enum query_code send_sql(struct verification *v, struct partition_set to,
 	return code;
 }
 
-/* Appends the first `count` columns of the identity, each after a prefix. */
-static void put_identity(struct buf *sql, const struct verification *v, size_t count, const char *prefix)
+static void put_identity(struct buf *sql, const struct verification *v, size_t i, const char *prefix)
 {
-	for (size_t i = 0; i < count; i++) {
-		const int cid = v->identity[i].cid;
+	const int cid = v->identity[i].cid;
 
-		buf_puts(sql, i > 0 ? ", " : "");
-		sql_put_name(sql, prefix, cid >= 0 ? v->t.all[cid].name : sql_table_rowid(&v->t));
-		sql_put_name(sql, " COLLATE ", v->identity[i].collation);
-	}
+	sql_put_name(sql, prefix, cid >= 0 ? v->t.all[cid].name : sql_table_rowid(&v->t));
+	sql_put_name(sql, " COLLATE ", v->identity[i].collation);
 }
 
-static void put_values(struct buf *sql, const struct verification *v, size_t count)
+/* The plus keeps a CAST from giving its affinity to a comparison. */
+static void put_value(struct buf *sql, const struct verification *v, size_t i)
 {
-	for (size_t i = 0; i < count; i++) {
-		buf_puts(sql, i > 0 ? ", " : "(");
-		sql_put_value(sql, &v->row[i], 'x', v->read_real);
-	}
-	buf_puts(sql, ")");
+	buf_puts(sql, "+");
+	sql_put_value(sql, &v->row[i], 'x', v->read_real);
 }
 
-/* Compares the identity with v->row. Only the first column may use the index, whose directions may be mixed. */
-static void put_bound(struct buf *sql, const struct verification *v, const char *of_first, const char *of_all)
+/* Compares one column of the identity with v->row. The operator depends on the column's direction. */
+static void put_condition(struct buf *sql, const struct verification *v, size_t i, const char *ascending,
+			  const char *descending)
 {
-	buf_puts(sql, " AND ");
-	put_identity(sql, v, 1, "");
-	buf_printf(sql, " %s ", of_first);
-	put_values(sql, v, 1);
-	buf_puts(sql, " AND (");
-	put_identity(sql, v, v->identity_count, "+");
-	buf_printf(sql, ") %s ", of_all);
-	put_values(sql, v, v->identity_count);
+	put_identity(sql, v, i, " AND ");
+	buf_printf(sql, " %s ", v->identity[i].is_descending ? descending : ascending);
+	put_value(sql, v, i);
+}
+
+/* The first column of the identity in which the page's rows differ. */
+static size_t first_column(const struct verification *v)
+{
+	return v->depth > 0 ? v->depth - 1 : 0;
+}
+
+/* Ends the page with v->row. In the row values, a descending column and its value change sides. */
+static void set_end(struct verification *v)
+{
+	put_condition(&v->up_to, v, first_column(v), "<=", ">=");
+	for (int is_right = 0; is_right <= 1; is_right++) {
+		buf_puts(&v->up_to, is_right ? ") <= (" : " AND (");
+		for (size_t i = 0; i < v->identity_count; i++) {
+			buf_puts(&v->up_to, i > 0 ? ", " : "");
+			if (v->identity[i].is_descending == is_right)
+				put_identity(&v->up_to, v, i, "+");
+			else
+				put_value(&v->up_to, v, i);
+		}
+	}
+	buf_puts(&v->up_to, ")");
 }
 
 static void put_page(struct buf *sql, const struct verification *v)
@@ -108,41 +126,54 @@ static void put_page(struct buf *sql, const struct verification *v)
 	buf_put(sql, v->up_to.data, v->up_to.len);
 }
 
-static void put_sorted_page(struct buf *sql, const struct verification *v)
+static void put_order(struct buf *sql, const struct verification *v)
 {
-	put_page(sql, v);
-	buf_puts(sql, " ORDER BY ");
-	put_identity(sql, v, v->identity_count, "");
+	for (size_t i = first_column(v); i < v->identity_count; i++) {
+		put_identity(sql, v, i, i == first_column(v) ? " ORDER BY " : ", ");
+		buf_puts(sql, v->identity[i].is_descending ? " DESC" : "");
+	}
 }
 
-/* Lets the page have page_rows rows of that partition. The last page has no end. */
-static enum query_code find_end(struct verification *v, unsigned partition)
+static void put_select_identity(struct buf *sql, const struct verification *v)
 {
-	struct buf sql = {0};
-	struct rd rows;
+	for (size_t i = 0; i < v->identity_count; i++)
+		put_identity(sql, v, i, i > 0 ? ", " : "SELECT ");
+}
 
-	buf_clear(&v->up_to);
-	buf_clear(&v->next);
-	buf_puts(&sql, "SELECT ");
-	put_identity(&sql, v, v->identity_count, "");
-	put_sorted_page(&sql, v);
-	buf_printf(&sql, " LIMIT 1 OFFSET %zu", v->page_rows - 1);
-	if (send_sql(v, partition_set_of(partition), &sql, false) != QUERY_OK)
+/* Sends and frees a SELECT for the identity of the page's last row. Without a result, the page has all the rest of its
+ * range. */
+static enum query_code find_end(struct verification *v, unsigned partition, struct buf *sql)
+{
+	struct rd rows, end;
+
+	if (send_sql(v, partition_set_of(partition), sql, false) != QUERY_OK)
 		return v->m->io->error.code;
-	rows = round_rows(&v->m->io->round, partition);
+	rows = end = round_rows(&v->m->io->round, partition);
 	if (step_read_row(&rows, v->row, v->identity_count)) {
-		put_bound(&v->up_to, v, "<=", "<=");
-		put_bound(&v->next, v, ">=", ">");
+		set_end(v);
+		buf_clear(&v->position);
+		buf_put(&v->position, end.p, end.left);
 	}
-	return mover_check(v->m, v->next.failed ? SQLITE_NOMEM : SQLITE_OK);
+	return mover_check(v->m, v->position.failed || v->up_to.failed ? SQLITE_NOMEM : SQLITE_OK);
 }
 
 /* False: that was the last page, and the next one is the first again. */
 static bool turn_page(struct verification *v)
 {
+	struct rd position;
+
+	v->depth = v->up_to.len > 0 ? v->identity_count : first_column(v);
+	buf_clear(&v->up_to);
 	buf_clear(&v->after);
-	buf_put(&v->after, v->next.data, v->next.len);
-	return v->next.len > 0;
+	if (v->depth == 0)
+		return false;
+	rd_init(&position, v->position.data, v->position.len);
+	step_read_row(&position, v->row, v->identity_count);
+	assert(!position.bad); /* find_end() has read it. */
+	for (size_t i = 0; i < first_column(v); i++)
+		put_condition(&v->after, v, i, "=", "=");
+	put_condition(&v->after, v, first_column(v), ">", "<");
+	return true;
 }
 
 static void note_finding(struct verification *v, unsigned partition, const char *finding)
@@ -164,7 +195,11 @@ static enum query_code count_misplaced(struct verification *v, const char *key, 
 		struct buf sql = {0};
 		struct rd rows;
 
-		if (find_end(v, partition) != QUERY_OK)
+		put_select_identity(&sql, v);
+		put_page(&sql, v);
+		put_order(&sql, v);
+		buf_printf(&sql, " LIMIT 1 OFFSET %d", PAGE_ROWS - 1);
+		if (find_end(v, partition, &sql) != QUERY_OK)
 			return v->m->io->error.code;
 		buf_puts(&sql, "SELECT count(*)");
 		put_page(&sql, v);
@@ -200,16 +235,39 @@ static size_t put_columns(struct buf *sql, const struct sql_table *t)
 	return t->count + adds_rowid;
 }
 
+/* Selects the row with which the page reaches PAGE_BYTES. Each row counts for so much more that at most PAGE_ROWS fit. */
+static void put_select_end(struct buf *sql, const struct verification *v)
+{
+	buf_puts(sql, "WITH page(");
+	for (size_t i = 0; i < v->identity_count; i++)
+		buf_printf(sql, "c%zu, ", i);
+	buf_puts(sql, "bytes) AS (");
+	put_select_identity(sql, v);
+	buf_printf(sql, ", sum((%d", PAGE_BYTES / PAGE_ROWS);
+	for (size_t i = 0; i < v->t.count; i++) {
+		buf_puts(sql, i % SUM_TERMS == 0 ? ") + (" : " + ");
+		sql_put_name(sql, "ifnull(length(CAST(", v->t.columns[i].name);
+		buf_puts(sql, " AS BLOB)), 0)");
+	}
+	buf_puts(sql, ")) OVER (");
+	put_order(sql, v);
+	buf_puts(sql, " ROWS UNBOUNDED PRECEDING)");
+	put_page(sql, v);
+	buf_printf(sql, ") SELECT * FROM page WHERE bytes >= %d LIMIT 1", PAGE_BYTES);
+}
+
 static enum query_code read_copies(struct verification *v)
 {
 	struct buf sql = {0};
 
-	if (find_end(v, 1) != QUERY_OK)
+	put_select_end(&sql, v);
+	if (find_end(v, 1, &sql) != QUERY_OK)
 		return v->m->io->error.code;
 	buf_puts(&sql, "SELECT ");
 	put_columns(&sql, &v->t);
-	put_sorted_page(&sql, v);
-	buf_printf(&sql, " LIMIT %zu", v->page_rows + 1);
+	put_page(&sql, v);
+	put_order(&sql, v);
+	buf_printf(&sql, " LIMIT %d", PAGE_ROWS + 1);
 	return send_sql(v, v->catalog->members, &sql, false);
 }
 
@@ -229,7 +287,11 @@ static enum query_code replace_page(struct verification *v, struct partition_set
 			buf_put(&sql, names.data, names.len);
 		}
 		buf_puts(&sql, is_first ? ") VALUES " : ", ");
-		put_values(&sql, v, count);
+		for (size_t i = 0; i < count; i++) {
+			buf_puts(&sql, i > 0 ? ", " : "(");
+			put_value(&sql, v, i);
+		}
+		buf_puts(&sql, ")");
 	}
 	buf_puts(&sql, "; UPDATE _grizzly_group SET revision = revision + 1");
 	sql.failed |= names.failed;
@@ -243,16 +305,10 @@ static enum query_code compare_page(struct verification *v, struct partition_set
 	const struct round *round = &v->m->io->round;
 	const struct buf *first = &round->parts[1].answer;
 	struct partition_set wrong = {0};
-	enum query_code code;
 
 	assert(v->m->io->txn != NULL);
-	while (((code = read_copies(v)) == QUERY_TOO_LARGE || (code == QUERY_OK && first->len > PAGE_BYTES)) &&
-	       v->page_rows > 1)
-		v->page_rows /= 2;
-	if (code != QUERY_OK)
-		return code;
-	if (first->len < PAGE_BYTES / 4 && v->page_rows < PAGE_ROWS)
-		v->page_rows *= 2;
+	if (read_copies(v) != QUERY_OK)
+		return v->m->io->error.code;
 	for (unsigned p = 1; (p = partition_set_next(v->catalog->members, p)) != 0;)
 		if (round->parts[p].answer.len != first->len ||
 		    (first->len > 0 && memcmp(round->parts[p].answer.data, first->data, first->len) != 0))
@@ -299,7 +355,6 @@ static enum query_code verify_table(struct verification *v, const struct catalog
 		rc = SQLITE_NOMEM;
 	v->identity = by_rowid ? &rowid : v->t.key.columns;
 	v->identity_count = by_rowid ? 1 : v->t.key.count;
-	v->page_rows = PAGE_ROWS;
 	if ((code = mover_check(v->m, rc)) == QUERY_OK && table->kind == TABLE_COPIED)
 		code = compare_copies(v);
 	for (unsigned p = 0; code == QUERY_OK && table->kind == TABLE_PARTITIONED &&
@@ -369,6 +424,6 @@ enum query_code verify_group(struct mover *m, const struct catalog *catalog, boo
 	buf_fini(&v.findings);
 	buf_fini(&v.after);
 	buf_fini(&v.up_to);
-	buf_fini(&v.next);
+	buf_fini(&v.position);
 	return code;
 }

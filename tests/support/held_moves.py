@@ -66,7 +66,7 @@ def own_file(c):
 
 class StepRelay(Listener):
     def __init__(self, group, cluster):
-        self.group, self.cluster = group, cluster
+        self.group, self.cluster, self.response_sizes = group, cluster, []
         super().__init__()
 
     def serve(self, near):
@@ -80,6 +80,7 @@ class StepRelay(Listener):
                     far.sendall(b"".join(request))
                     if not (response := read_message(responses)):
                         return
+                    self.response_sizes.append(len(response[1]))
                     self.group.hold(stage if stage not in ("greeting", "old copies") else None, True, request[1])
                     near.sendall(b"".join(response))
 

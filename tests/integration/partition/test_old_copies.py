@@ -244,3 +244,25 @@ def copies_that_0_7_0_has_let_diverge_stay_writable_and_are_repaired(ctx):
     first = [stored(g, "SELECT rowid, * FROM " + table)[0] for table in ("link", "other")]
     g.ok(REPAIR)
     assert [stored(g, "SELECT rowid, * FROM " + table) for table in ("link", "other")] == [[rows] * 2 for rows in first]
+
+
+@scenario(start=False, long=True)
+def a_check_reads_each_row_once_and_in_small_pages(ctx):
+    """The pages must also cover every range of a key with mixed directions, types and collations."""
+    g = start(ctx, """CREATE TABLE doc(b); INSERT INTO doc SELECT zeroblob(100000) FROM generate_series(1, 40);
+        CREATE TABLE m(a, b TEXT COLLATE NOCASE, c, v, PRIMARY KEY (a, b DESC, c)) WITHOUT ROWID;
+        INSERT INTO m SELECT iif(value % 2, 5, '1' || char(13, 10)), char(97 + value % 3 - value % 5 % 2 * 32), value,
+          zeroblob(2000) FROM generate_series(1, 2000);
+        CREATE TABLE p(k INT, at, PRIMARY KEY (k, at DESC)) WITHOUT ROWID; ALTER TABLE p PARTITION BY (k);
+        ALTER TABLE doc COPY TO ALL PARTITIONS; ALTER TABLE m COPY TO ALL PARTITIONS""", builds_of(ctx, "new", "new"))
+    g.rebalance()
+    before, sizes = stored(g, "SELECT * FROM m"), g.relays[g[2]].response_sizes
+    sizes.clear()
+    assert "are equal" in g.ok(CHECK)["message"]
+    assert max(sizes) < 700000 and 8000000 < sum(sizes) < 8200000, sizes
+    damage(g[2], "DELETE FROM m WHERE c % 7 = 0; UPDATE m SET b = b || 'x', c = -c WHERE c % 11 = 0;"
+                 "INSERT INTO m VALUES (0, 'a', 1, 1), (6, 'a', 1, 1), (x'00', 'a', 1, 1)")
+    damage(g[2], "INSERT INTO p SELECT iif(value %% 3, %d, %d), value FROM generate_series(1, 15000)" % tuple(
+        g.keys_of(1, "p", "k", 2)))
+    assert '"p" has 15000 misplaced rows' in g.ok(REPAIR)["message"]
+    assert stored(g, "SELECT * FROM m") == before
