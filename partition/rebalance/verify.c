@@ -299,22 +299,62 @@ static enum query_code replace_page(struct verification *v, struct partition_set
 	return send_sql(v, in, &sql, true);
 }
 
-/* Adds the partitions whose page is not that of partition 1 to *different. */
-static enum query_code compare_page(struct verification *v, struct partition_set *different)
+/* The partitions whose last answer is not that of partition 1. */
+static struct partition_set find_different(const struct verification *v)
 {
 	const struct round *round = &v->m->io->round;
 	const struct buf *first = &round->parts[1].answer;
 	struct partition_set wrong = {0};
 
-	assert(v->m->io->txn != NULL);
-	if (read_copies(v) != QUERY_OK)
-		return v->m->io->error.code;
 	for (unsigned p = 1; (p = partition_set_next(v->catalog->members, p)) != 0;)
 		if (round->parts[p].answer.len != first->len ||
 		    (first->len > 0 && memcmp(round->parts[p].answer.data, first->data, first->len) != 0))
 			partition_set_add(&wrong, p);
+	return wrong;
+}
+
+/* Adds the partitions whose page is not that of partition 1 to *different. */
+static enum query_code compare_page(struct verification *v, struct partition_set *different)
+{
+	struct partition_set wrong;
+
+	assert(v->m->io->txn != NULL);
+	if (read_copies(v) != QUERY_OK)
+		return v->m->io->error.code;
+	wrong = find_different(v);
 	*different = partition_set_union(*different, wrong);
 	return v->repairs && partition_set_count(wrong) > 0 ? replace_page(v, wrong) : QUERY_OK;
+}
+
+/* Does the same for the counter of AUTOINCREMENT, with which the copies would otherwise generate different ids. */
+static enum query_code compare_counter(struct verification *v, struct partition_set *different)
+{
+	struct partition_set wrong;
+	struct buf sql = {0};
+	struct rd rows;
+
+	assert(v->m->io->txn != NULL);
+	if (!sql_table_exists(v->m->io->conn->db, "main", "sqlite_sequence"))
+		return QUERY_OK;
+	buf_puts(&sql, "SELECT ifnull(max(seq), 0) FROM main.sqlite_sequence WHERE name = ");
+	sql_put_quoted(&sql, v->t.name, strlen(v->t.name), '\'');
+	if (send_sql(v, v->catalog->members, &sql, false) != QUERY_OK)
+		return v->m->io->error.code;
+	wrong = find_different(v);
+	*different = partition_set_union(*different, wrong);
+	if (!v->repairs || partition_set_count(wrong) == 0)
+		return QUERY_OK;
+	rows = round_rows(&v->m->io->round, 1);
+	if (!step_read_row(&rows, v->row, 1))
+		return query_error_set(&v->m->io->error, QUERY_INTERNAL, "partition 1 has sent no counter");
+	buf_puts(&sql, "DELETE FROM main.sqlite_sequence WHERE name = ");
+	sql_put_quoted(&sql, v->t.name, strlen(v->t.name), '\'');
+	buf_puts(&sql, "; INSERT INTO main.sqlite_sequence VALUES (");
+	sql_put_quoted(&sql, v->t.name, strlen(v->t.name), '\'');
+	buf_puts(&sql, ", ");
+	put_value(&sql, v, 0);
+	buf_puts(&sql, ")");
+	return send_sql(v, wrong, &sql, true);
 }
 
 static enum query_code compare_copies(struct verification *v)
@@ -328,6 +368,8 @@ static enum query_code compare_copies(struct verification *v)
 		if ((code = group_io_lock(v->m->io, v->catalog, LOCK_MS)) != QUERY_OK)
 			break;
 		code = compare_page(v, &different);
+		if (code == QUERY_OK && v->t.rowid_cid >= 0 && v->up_to.len == 0) /* the last page */
+			code = compare_counter(v, &different);
 		group_io_unlock(v->m->io, v->catalog, NULL); /* an abort cannot fail */
 	} while (code == QUERY_OK && (code = mover_pace(v->m, began_ms)) == QUERY_OK && turn_page(v));
 	for (unsigned p = 0; (p = partition_set_next(different, p)) != 0;)

@@ -246,6 +246,17 @@ def copies_that_0_7_0_has_let_diverge_stay_writable_and_are_repaired(ctx):
     assert [stored(g, "SELECT rowid, * FROM " + table) for table in ("link", "other")] == [[rows] * 2 for rows in first]
 
 
+@scenario(start=False)
+def a_repair_gives_the_copies_one_counter(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT); ALTER TABLE t COPY TO ALL PARTITIONS")
+    for new_id, sql in (1, "INSERT INTO t VALUES (50)"), (2, "INSERT INTO t VALUES (60); DELETE FROM t WHERE id = 60"):
+        damage(g[2], sql)
+        g.query(CHECK).must_fail(409, "CONSTRAINT")
+        g.ok(REPAIR)
+        assert g.query("INSERT INTO t VALUES (NULL) RETURNING id").rows == [[new_id]]
+
+
 @scenario(start=False, long=True)
 def a_check_reads_each_row_once_and_in_small_pages(ctx):
     """The pages must also cover every range of a key with mixed directions, types and collations."""
