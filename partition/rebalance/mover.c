@@ -149,8 +149,10 @@ static void expire_jobs(struct mover *m)
 	struct admin_job *job = m->job;
 
 	if (job != NULL && clock_mono_ms() >= job->deadline_ms) {
-		query_error_set(&job->error, QUERY_TIMEOUT,
-				"the request timed out, but the change continues; see SHOW PARTITIONS");
+		query_error_set(&job->error, QUERY_TIMEOUT, "the request timed out, but %s",
+				job->statement->checks || job->statement->repairs
+				    ? "the statement continues; the master's log will have its result"
+				    : "the change continues; see SHOW PARTITIONS");
 		job->error.outcome_unknown = true;
 		m->job = NULL;
 		job->done(job);

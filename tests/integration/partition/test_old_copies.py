@@ -271,6 +271,8 @@ def a_check_reads_each_row_once_and_in_small_pages(ctx):
     sizes.clear()
     assert "are equal" in g.ok(CHECK)["message"]
     assert max(sizes) < 700000 and 8000000 < sum(sizes) < 8200000, sizes
+    g[1].wait(lambda: "the master's log" in str(g.query(CHECK, timeout_ms=2)), 30, "a check that outlasts its request")
+    assert "are equal" in g.ok(CHECK)["message"]
     damage(g[2], "DELETE FROM m WHERE c % 7 = 0; UPDATE m SET b = b || 'x', c = -c WHERE c % 11 = 0;"
                  "INSERT INTO m VALUES (0, 'a', 1, 1), (6, 'a', 1, 1), (x'00', 'a', 1, 1)")
     damage(g[2], "INSERT INTO p SELECT iif(value %% 3, %d, %d), value FROM generate_series(1, 15000)" % tuple(
