@@ -235,7 +235,7 @@ static size_t put_columns(struct buf *sql, const struct sql_table *t)
 	return t->count + adds_rowid;
 }
 
-/* Selects the row with which the page reaches PAGE_BYTES. Each row counts for so much more that at most PAGE_ROWS fit. */
+/* Selects the row with which the page reaches PAGE_BYTES. Each row has an extra size, so at most PAGE_ROWS fit. */
 static void put_select_end(struct buf *sql, const struct verification *v)
 {
 	buf_puts(sql, "WITH page(");
