@@ -178,7 +178,6 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	struct notes uncounted = {.to = job->notes.to};
 	struct buf *harm = &job->loader.replace_harm;
 	const char *obstacle;
-	bool is_harmless;
 
 	if (d->children.len == 0 && !d->has_delete_trigger)
 		return;
@@ -191,14 +190,11 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	if (em->err != DB_OK)
 		return;
 	if (obstacle != NULL) {
-		is_harmless = (job->options.no_foreign_keys && !d->has_delete_trigger) ||
-			      (!d->is_view && remote_is_empty(job->client, target->table, em));
-		notes_add(is_harmless ? &uncounted : &job->notes, NULL, NULL, "%s, so %.*s%s", obstacle, (int)harm->len,
-			  (const char *)harm->data, is_harmless ? " (advice only)" : "");
+		notes_add(&uncounted, NULL, NULL, "%s, so %.*s (advice only)", obstacle, (int)harm->len,
+			  (const char *)harm->data);
 		return;
 	}
 	target->update = (const char *)r->update.data;
-	job->loader.is_strict = job->options.strict;
 	job_preview(job, "-- on a conflict, set ", target->update, strlen(target->update), "");
 	if (job->options.dry_run)
 		fprintf(stderr, "if a row cannot be updated, %.*s\n", (int)harm->len, (const char *)harm->data);
@@ -309,14 +305,12 @@ static void check_earlier_run(struct rows_job *r, struct errmsg *em)
 {
 	struct loader *loader = &r->job->loader;
 	const char *table = r->job->options.table;
-	const bool kept_all = r->job->options.on_conflict == CONFLICT_STOP && !r->table.may_ignore_rows;
 	enum table_fate fate = loader_find_fate(loader, table, em);
 
 	if (loader_may_refill(loader, table, fate, em))
 		loader->start = (struct place){0};
 	else if (fate == TABLE_KEPT)
-		job_note_missing_rows(r->job, table, loader->start.count,
-				      kept_all && loader->start.count == r->survey.rows, em);
+		job_note_missing_rows(r->job, table, loader->start.count, em);
 }
 
 static void run(struct rows_job *r, struct errmsg *em)

@@ -23,7 +23,7 @@ bool job_may_write(struct job *job, struct errmsg *em)
 	return em->err == DB_OK && input_check_unchanged(&job->input, em) == DB_OK && !job->options.dry_run;
 }
 
-void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows, bool stops_strict, struct errmsg *em)
+void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows, struct errmsg *em)
 {
 	const uint64_t all_rows = own_rows + bookmark_count_other_rows(&job->loader.bookmark, job->client, table, em);
 	struct notes uncounted = {.to = job->notes.to};
@@ -34,16 +34,14 @@ void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows
 		return;
 	rows = remote_integer(job->client, &why, "SELECT count(*) FROM (SELECT 1 FROM \"%w\" LIMIT %lld)", table,
 			      (long long)all_rows);
-	stops_strict = stops_strict && rows < own_rows;
 	if (why.err != DB_OK) /* a huge table may take too long */
 		notes_add(&uncounted, NULL, NULL, "cannot count the rows of \"%.100s\": %s (advice only)", table,
 			  why.text);
 	else if (rows < all_rows)
-		notes_add(stops_strict ? &job->notes : &uncounted, NULL, NULL,
+		notes_add(&uncounted, NULL, NULL,
 			  "\"%.100s\" has %" PRIu64 " row%s, fewer than the %" PRIu64 " that were imported; if this "
-			  "file's rows are missing, --restart imports them again%s",
-			  table, rows, rows == 1 ? "" : "s", rows < own_rows ? own_rows : all_rows,
-			  stops_strict ? "" : " (advice only)");
+			  "file's rows are missing, --restart imports them again (advice only)",
+			  table, rows, rows == 1 ? "" : "s", rows < own_rows ? own_rows : all_rows);
 }
 
 void job_preview(struct job *job, const char *before, const void *text, size_t len, const char *after)

@@ -233,7 +233,7 @@ static enum db_err fail_changed(struct errmsg *em)
 
 /* ---- batches */
 
-static enum db_err warn_of_replace(struct loader *l, struct errmsg *em)
+static void warn_of_replace(struct loader *l)
 {
 	const struct sender *s = &l->sender;
 	struct tally replaced = {0};
@@ -242,9 +242,9 @@ static enum db_err warn_of_replace(struct loader *l, struct errmsg *em)
 		if (batch_item(&s->batch, i)->is_row && batch_item(&s->batch, i)->is_replaced)
 			tally_add(&replaced, batch_item(&s->batch, i)->line, "", 0);
 	progress_clear(&l->progress);
-	notes_add(&(struct notes){.to = stderr}, NULL, &replaced, "an update is refused (%.100s), so %.*s",
-		  s->refusal.message, (int)l->replace_harm.len, (const char *)l->replace_harm.data);
-	return l->is_strict ? errmsg_set(em, DB_INVALID, "--strict stops at the note above") : DB_OK;
+	notes_add(&(struct notes){.to = stderr}, NULL, &replaced,
+		  "an update is refused (%.100s), so %.*s (advice only)", s->refusal.message, (int)l->replace_harm.len,
+		  (const char *)l->replace_harm.data);
 }
 
 static enum db_err await_batch(struct loader *l, struct errmsg *em)
@@ -254,10 +254,10 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	if (!s->thread.started)
 		return em->err;
 	thread_join(&s->thread);
-	if (s->needs_warning && warn_of_replace(l, em) != DB_OK)
-		return em->err;
-	if (s->needs_warning)
+	if (s->needs_warning) {
+		warn_of_replace(l);
 		send_batch(s);
+	}
 	if ((s->status == SHELL_FAILED ? explain_refusal(s, em) : remote_error(s->status, &s->error, em)) != DB_OK)
 		return em->err;
 	if (l->counts_skipped)

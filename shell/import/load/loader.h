@@ -36,7 +36,6 @@ struct loader {
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
 	struct buf replace_harm; /* for a target with an update: the end of the warning if a row needs REPLACE */
-	bool is_strict;          /* that warning stops the import */
 	struct place start;      /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */
 	struct bookmark bookmark;

@@ -372,20 +372,23 @@ static void note_kept_numbers(const struct plan *p, const struct planned_column 
 	const bool is_time = strcasestr(c->type, "DATE") != NULL || strcasestr(c->type, "TIME") != NULL;
 	const struct tally *words = c->reading->words.count > 0 ? &c->reading->words : &seen->missing;
 	struct notes uncounted = {.to = p->notes->to};
-	const unsigned notes_before = p->notes->count;
+	const char *quote = quote_for(c->name);
 
 	/* Without a type, mostly words make it a column of texts. */
 	if (c->conversion.kind == KIND_MIXED || seen->plain_words <= c->kept_numbers.count)
-		plan_note_type(p, c, &c->kept_numbers,
-			       "a formatted number stays text, which SQL sums wrongly; to convert it, use", "NUMERIC");
+		notes_add(&uncounted, c->name, &c->kept_numbers,
+			  "a formatted number stays text, which SQL sums wrongly; to convert it, use "
+			  "--type %s%.100s=NUMERIC%s (advice only)",
+			  quote, c->name, quote);
 	if (has_one_unit(seen) && !is_time)
-		plan_note_type(p, c, &seen->units, "a number with a unit stays text; to store the number alone, use",
-			       "NUMERIC");
+		notes_add(&uncounted, c->name, &seen->units,
+			  "a number with a unit stays text; to store the number alone, use "
+			  "--type %s%.100s=NUMERIC%s (advice only)",
+			  quote, c->name, quote);
 	if (is_time && strcasecmp(c->type, "TIME") != 0)
 		notes_add(&uncounted, c->name, &c->reading->numbers,
 			  "a date stays a number; --date with serial or epoch converts it (advice only)");
-	else if (p->notes->count == notes_before && p->records->separator != 0 &&
-		 words->count <= c->reading->numbers.count)
+	else if (uncounted.count == 0 && p->records->separator != 0 && words->count <= c->reading->numbers.count)
 		notes_add(&uncounted, c->name, words, "a word among numbers stays text (advice only)");
 }
 

@@ -72,9 +72,8 @@ def replace_warns_before_it_deletes_children_for(c, more, rows, kept):
     words = (*token, "import", save(c, "id,mail,name,level\n" + rows), t + "_view" * ("VIEW" in str(more)), *REPLACE)
     warning = ["REPLACE deletes", '"%s_sale"' % t]
     grizzly(c, *words, "--dry-run", says=warning)
-    grizzly(c, *words, "--strict", code=1, says=warning + ["nothing was written"])
     assert rows_of(c, t) == before
-    grizzly(c, *words, says=warning)
+    grizzly(c, *words, "--strict", says=warning)
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         db.executescript(FAMILY.format("t"))
         db.executemany("REPLACE INTO t VALUES (?, ?, ?, ? + 0)", [row.split(",") for row in rows.split()])
@@ -119,12 +118,23 @@ def a_reload_imports_every_file(c):
         assert sorted(rows_of(c, t)) == [[n] for n in (range(7) if seed in files else range(1, 5))], (clear, files)
     c.ok("DELETE FROM {0}; INSERT INTO {0} VALUES (9)".format(t))
     for words in ([seed], [months[0], t]):
-        grizzly(c, "import", *words, says=["fewer than the 2", "--restart"])
-        grizzly(c, "import", *words, "--strict", code=1)
+        grizzly(c, "import", *words, "--strict", says=["fewer than the 2", "--restart"])
     with open(months[0], "a") as log:
         log.write("10\n")
     assert "skipped" not in grizzly(c, "import", months[0], t, "--strict", says=["advice only"]).stderr
     assert rows_of(c, t) == [[9], [10]]
+
+
+@scenario(shared=True)
+def strict_accepts_a_script_whose_work_table_was_used_since(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE {0}(n); CREATE TABLE {0}_work(n)".format(t))
+    script = save(c, "INSERT INTO {0}_work VALUES (1); INSERT INTO {0} SELECT n FROM {0}_work; "
+                     "DELETE FROM {0}_work;".format(t))
+    grizzly(c, "import", script)
+    grizzly(c, "import", save(c, "n\n2\n"), t + "_work")
+    grizzly(c, "import", script, "--strict", says=["already imported"])
+    assert rows_of(c, t) == [[1]]
 
 
 @scenario(shared=True)
@@ -146,7 +156,7 @@ def decimal_applies_to_columns_of_any_type(c):
             "--decimal", ",")
     assert rows_of(c, t) == [[12.5, 1234, "192.168.100.200"], [1007.25, 7.25, "10.0.0.1"]]
     for price, bare in (('"1,234.50"', "1"), ("1", '"1,234.50"'), ('"12,5"', "1"), ("$5.00", "1")):
-        grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict", code=1,
+        grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict",
                 says=["stays text", "=NUMERIC"])
     for kind, values, says in (("MONEY", "$ 1 2", "a word among"), ("MONEY", "１２．５ 1", "a word among"),
                                ("", "n/a 1", "a word among"), ("DATE", "45322", "a date stays a number")):
