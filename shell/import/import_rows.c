@@ -117,13 +117,12 @@ static void prepare_table(struct rows_job *r)
 
 /* ---- --on-conflict replace */
 
-/* Whether the column is a rowid for which the file has no values. */
-static bool is_unnamed_rowid(const struct rows_job *r, const struct table_column *c)
+static bool file_has_values(const struct rows_job *r, const struct table_column *c)
 {
-	for (size_t i = 0; c->is_rowid && i < r->plan.column_count; i++)
+	for (size_t i = 0; i < r->plan.column_count; i++)
 		if (r->plan.columns[i].target == c)
-			return r->survey.columns[i].values == 0;
-	return c->is_rowid;
+			return r->survey.columns[i].values > 0;
+	return false;
 }
 
 static void put_assignment(struct buf *out, const char *name)
@@ -132,11 +131,11 @@ static void put_assignment(struct buf *out, const char *name)
 	sql_put_name(out, " = excluded.", name);
 }
 
-/* Sets each stored column as REPLACE would, but an old row keeps its rowid if the file has none. */
-static void put_update(const struct rows_job *r, struct buf *out, bool with_new_columns)
+/* Sets each stored column as REPLACE would, except a rowid or a trigger's timestamp for which the file has no values. */
+static void put_update(const struct rows_job *r, const struct dependents *d, struct buf *out, bool with_new_columns)
 {
 	for (const struct table_column *c = r->table.columns; c < r->table.columns + r->table.column_count; c++)
-		if (!c->is_generated && !is_unnamed_rowid(r, c))
+		if (!c->is_generated && (!(c->is_rowid || dependents_is_stamped(d, c->name)) || file_has_values(r, c)))
 			put_assignment(out, c->name);
 	for (size_t i = 0; with_new_columns && i < r->plan.column_count; i++)
 		if (r->plan.columns[i].target == NULL && !r->plan.columns[i].is_left_out)
@@ -156,7 +155,10 @@ static const char *find_obstacle(struct rows_job *r, const struct dependents *d,
 		return "a view takes no upsert";
 	if (d->update_differs)
 		return "the table's triggers could give other rows after an update";
-	put_update(r, &update, false);
+	for (const struct table_column *c = r->table.columns; c < r->table.columns + r->table.column_count; c++)
+		if (dependents_is_stamped(d, c->name) && file_has_values(r, c))
+			return "the file has a column that a trigger sets to the current time";
+	put_update(r, d, &update, false);
 	sql_put_name(&probe, "EXPLAIN REPLACE INTO ", r->job->options.table);
 	for (size_t i = 0, count = 0; count == 0 && i < r->table.column_count; i++)
 		if (!r->table.columns[i].is_generated)
@@ -184,7 +186,7 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	obstacle = find_obstacle(r, d, em);
 	dependents_put_harm(harm, d);
 	if (obstacle == NULL)
-		put_update(r, &r->update, true);
+		put_update(r, d, &r->update, true);
 	if (harm->failed || r->update.failed)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	if (em->err != DB_OK)

@@ -8,6 +8,7 @@
 
 #define CHILD_CASCADES 16 /* beside the values of enum trigger_event */
 #define CHILD_CHANGES  32
+#define STAMP          64 /* a trigger sets a column of its own table to the current time; `to` is the column */
 #define CHILD_ANY      (CHILD_CASCADES | CHILD_CHANGES)
 
 /* A change of one table leads to a change of another, by a trigger or a foreign key. */
@@ -57,6 +58,23 @@ static void add_link(struct buf *links, const struct query_value *from, char *to
 	}
 }
 
+/* For a statement of a trigger on `from`; facts->body stands behind the table that it writes. */
+static void add_write(struct buf *links, const struct query_value *from, const struct sql_token *table,
+		      const struct trigger_facts *facts)
+{
+	char *name = sql_token_name(table);
+	struct sql_token column;
+
+	if (name != NULL && strlen(name) == from->data.len &&
+	    strncasecmp(name, from->data.bytes, from->data.len) == 0 &&
+	    (facts->event & (AFTER_INSERT | ON_UPDATE)) != 0 && trigger_sets_time(facts->body, &column)) {
+		sqlite3_free(name);
+		add_link(links, from, sql_token_name(&column), STAMP, false);
+	} else {
+		add_link(links, from, name, facts->event, false);
+	}
+}
+
 /* A table; a child or a trigger's text; the kind of the child, or 0. */
 static bool take_link(void *arg, const struct query_value *values, size_t count)
 {
@@ -73,7 +91,7 @@ static bool take_link(void *arg, const struct query_value *values, size_t count)
 	facts = trigger_examine(values[1].data.bytes, values[1].data.len);
 	add_link(links, &values[0], sqlite3_mprintf("%s", ""), facts.event, facts.may_ignore);
 	for (struct sql_token table; trigger_next_written(&facts.body, &table);)
-		add_link(links, &values[0], sql_token_name(&table), facts.event, false);
+		add_write(links, &values[0], &table, &facts);
 	return true;
 }
 
@@ -134,6 +152,7 @@ static void examine(struct dependents *d, const struct buf *links, const char *t
 	put_list(&d->unupdated, &sets[INSERTED], &sets[UPDATED]);
 	follow(links, &sets[REPLACED], AFTER_INSERT | ON_UPDATE, &sets[REACHED]);
 	follow_all(links, &sets[REACHED], ON_ANY_EVENT);
+	follow(links, &sets[REPLACED], STAMP, &d->stamped);
 	d->update_differs = has_name(&sets[REACHED], table) || may_ignore_update(links, table);
 	for (size_t i = 0; i < SET_COUNT; i++) {
 		d->children.failed |= sets[i].failed;
@@ -156,7 +175,7 @@ enum db_err dependents_read(struct dependents *d, struct client *c, const char *
 			 "WHERE s.type = 'table' AND s.rootpage > 0 AND k.on_delete <> 'NO ACTION'",
 			 CHILD_CASCADES, CHILD_CHANGES) == DB_OK)
 		examine(d, &links, table);
-	if (links.failed || d->children.failed || d->unsynced.failed || d->unupdated.failed)
+	if (links.failed || d->children.failed || d->unsynced.failed || d->unupdated.failed || d->stamped.failed)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < links.len / sizeof(struct link); i++) {
 		sqlite3_free(((struct link *)links.data)[i].from);
@@ -171,6 +190,12 @@ void dependents_fini(struct dependents *d)
 	buf_fini(&d->children);
 	buf_fini(&d->unsynced);
 	buf_fini(&d->unupdated);
+	buf_fini(&d->stamped);
+}
+
+bool dependents_is_stamped(const struct dependents *d, const char *column)
+{
+	return has_name(&d->stamped, column);
 }
 
 void dependents_put_harm(struct buf *out, const struct dependents *d)

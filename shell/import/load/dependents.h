@@ -16,12 +16,14 @@ struct dependents {
 	bool has_delete_trigger;
 	struct buf unsynced;  /* the tables that the DELETE triggers write */
 	struct buf unupdated; /* those that triggers write AFTER INSERT, and none at an UPDATE */
-	bool update_differs;  /* triggers may make the table's own rows differ between upsert and REPLACE */
+	struct buf stamped;   /* no list: the table's columns that its triggers set to the current time */
+	bool update_differs;  /* triggers may make its other columns differ between upsert and REPLACE */
 };
 
 /* dependents_fini() must follow in any case. */
 enum db_err dependents_read(struct dependents *d, struct client *c, const char *table, struct errmsg *em);
 void dependents_fini(struct dependents *d);
+bool dependents_is_stamped(const struct dependents *d, const char *column);
 /* Appends what REPLACE does to them, as a clause for a note. */
 void dependents_put_harm(struct buf *out, const struct dependents *d);
 

@@ -32,3 +32,28 @@ bool trigger_next_written(struct sql_lexer *body, struct sql_token *table)
 	}
 	return false;
 }
+
+/* t has just been read from l. Without arguments, a date function gives the current time. */
+static bool is_current_time(const struct sql_token *t, struct sql_lexer l)
+{
+	return sql_token_is_any(t, "CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME") || sql_token_is_named(t, "now") ||
+	       (sql_token_is_any(t, "date datetime julianday unixepoch") && sql_take_mark(&l, '(') &&
+		(sql_take_mark(&l, ')') || sql_take(&l, "subsec")));
+}
+
+bool trigger_sets_time(struct sql_lexer body, struct sql_token *column)
+{
+	bool has_time = false;
+	int depth = 0;
+
+	if (!sql_take_keyword(&body, "SET") || !sql_token_next(&body, column) || !sql_take_mark(&body, '='))
+		return false;
+	for (struct sql_token t;
+	     sql_token_next(&body, &t) && !sql_token_is_word(&t, "WHERE") && !sql_token_is_mark(&t, ';');) {
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		if ((depth == 0 && sql_token_is_mark(&t, ',')) || sql_token_is_any(&t, "CASE FROM NEW OLD"))
+			return false;
+		has_time |= is_current_time(&t, body);
+	}
+	return has_time;
+}

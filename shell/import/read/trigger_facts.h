@@ -21,5 +21,7 @@ struct trigger_facts {
 struct trigger_facts trigger_examine(const char *sql, size_t len);
 /* Moves through a body to the name of the next table that it writes. False: there is no more. */
 bool trigger_next_written(struct sql_lexer *body, struct sql_token *table);
+/* Behind such a name: whether the statement is an UPDATE that sets just one column, to the current time. */
+bool trigger_sets_time(struct sql_lexer body, struct sql_token *column);
 
 #endif

@@ -52,6 +52,19 @@ def replace_keeps_children_and_full_text(c):
     assert c.ok("SELECT rowid FROM %s_words('Al OR Bo OR Cleo')" % t)["rows"] == [[3]]
 
 
+@scenario(shared=True)
+def replace_keeps_children_beside_a_timestamp_trigger(c):
+    for event, now in (("AFTER UPDATE ON {0}", "CURRENT_TIMESTAMP"), ("BEFORE UPDATE OF name ON {0}", "unixepoch()"),
+                       ("AFTER UPDATE ON {0} WHEN new.at IS old.at", "strftime('%Y-%m-%d', 'NOW') || 'Z'")):
+        t = family(c, 'ALTER TABLE {0} ADD at; UPDATE {0} SET at = 0; CREATE TRIGGER {0}_u %s '
+                      'BEGIN UPDATE "{0}" SET "AT" = %s WHERE id = old.id; END' % (event, now))
+        assert "note" not in grizzly(c, "import", save(c, "id,mail,name\n1,a,Ann\n"), t, *REPLACE).stderr
+        assert c.ok("SELECT id, name, level FROM %s WHERE at > 0" % t)["rows"] == [[1, "Ann", 1]]
+        assert sales(c, t) == [1, 2, 3]
+        grizzly(c, "import", save(c, "id,mail,at\n2,b,7\n"), t, *REPLACE, says=["current time", '"%s_sale"' % t])
+        assert rows_of(c, t)[1] == [2, "b", None, 1, 7]
+
+
 @scenario(shared=True, cases={
     "a_collision_with_two_rows": ("", "1,b,Ann,2\n3,c,Cleo,2\n", [3]),
     "a_rejecting_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} WHEN old.id = 1 "
@@ -60,6 +73,8 @@ def replace_keeps_children_and_full_text(c):
                             "1,a,Ann,2\n", [2, 3]),
     "a_trigger_on_its_own_rows": ("CREATE TRIGGER {0}_u AFTER UPDATE OF name ON {0} "
                                   "BEGIN UPDATE {0} SET level = 9 WHERE id = new.id; END", "1,a,Ann,2\n", [2, 3]),
+    "a_counter_beside_a_time": ("CREATE TRIGGER {0}_u AFTER UPDATE OF id ON {0} BEGIN UPDATE {0} "
+                                "SET name = date('now'), level = level + 1; END", "1,a,Ann,2\n", [2, 3]),
     "a_deferred_key": ("CREATE TABLE {0}_memo(id REFERENCES {0} ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED);"
                        "INSERT INTO {0}_memo VALUES (1); DELETE FROM {0}_sale WHERE id = 1", "7,a,Ann,2\n", [2, 3]),
     "a_view": ("CREATE VIEW {0}_view AS SELECT * FROM {0}; CREATE TRIGGER {0}_i INSTEAD OF INSERT ON {0}_view "
