@@ -220,8 +220,10 @@ static bool is_marked_as_text(const struct cell *cell, const struct conversion *
  * thousands alone may be those of an address or a telephone number. */
 static bool reads_by_named_mark(struct numeral *n, const struct cell *cell, const struct conversion *how)
 {
+	const bool needs_quotes = cell->kind == CELL_QUOTED && memchr(cell->text, how->separator, cell->len) != NULL;
+
 	return how->is_mark_named && cell->kind != CELL_LITERAL &&
-	       (!is_marked_as_text(cell, how) || (how->kind == KIND_MIXED && !how->exact)) &&
+	       (!is_marked_as_text(cell, how) || ((how->kind == KIND_MIXED || needs_quotes) && !how->exact)) &&
 	       numeral_parse(n, cell->text, cell->len, how->mark) && !numeral_is_code(n, false) &&
 	       (n->has_mark || n->group == ',' || has_affinity(cell->text, cell->len));
 }

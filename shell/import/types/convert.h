@@ -22,6 +22,7 @@ struct conversion {
 	enum column_kind kind;
 	struct date_format date;
 	char mark;          /* the decimal one */
+	char separator;     /* of the file's cells */
 	bool mark_in_doubt; /* so 1,234 is not a number */
 	bool is_forced;     /* by --type: 007 may become 7 */
 	bool cuts_unit;     /* $9.00 becomes 9.0 */

@@ -314,6 +314,7 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	how->is_forced = c->type != NULL;
 	how->cuts_unit = how->is_forced && has_one_unit(e->seen);
 	how->is_mark_named = e->plan->options->decimal != 0;
+	how->separator = e->plan->records->separator;
 	how->all_quoted = e->plan->records->all_quoted;
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
 	if (c->type == NULL && c->target != NULL)

@@ -170,6 +170,8 @@ def decimal_applies_to_columns_of_any_type(c):
     grizzly(c, "import", save(c, "price;bare;host\n12,50;1.234;192.168.100.200\n1.007,25;7,25;10.0.0.1\n"), t,
             "--decimal", ",")
     assert rows_of(c, t) == [[12.5, 1234, "192.168.100.200"], [1007.25, 7.25, "10.0.0.1"]]
+    grizzly(c, "import", save(c, 'price,bare,host\n1,"12,50","7"\n'), t, "--decimal", ",")
+    assert rows_of(c, t)[-1] == [1, 12.5, "7"]
     for price, bare in (('"1,234.50"', "1"), ("1", '"1,234.50"'), ('"12,5"', "1"), ("$5.00", "1")):
         grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict",
                 says=["stays text", "=NUMERIC"])
