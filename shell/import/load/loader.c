@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
+#include "shell/import/read/trigger_facts.h"
 
 /* A batch should take the writer less than its first turn (master/writer/time_slice.h). A row without indexes costs 1. */
 #define BATCH_COST_MAX  4000
@@ -193,13 +194,26 @@ enum table_fate loader_find_fate(struct loader *l, const char *table, struct err
 	return em->err == DB_OK ? fate : TABLE_KEPT;
 }
 
+/* Adds the event of a trigger to a set. */
+static bool take_event(void *arg, const struct query_value *values, size_t count)
+{
+	unsigned *events = arg;
+
+	if (count != 1 || values[0].type != QUERY_TEXT)
+		return false;
+	*events |= trigger_examine(values[0].data.bytes, values[0].data.len).event;
+	return true;
+}
+
 bool loader_may_refill(struct loader *l, const char *table, enum table_fate fate, struct errmsg *em)
 {
-	return fate == TABLE_DROPPED ||
-	       (fate == TABLE_EMPTIED && remote_integer(l->sender.client, em,
-							"SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = "
-							"'trigger' AND tbl_name = %Q COLLATE NOCASE)",
-							table) != 0);
+	unsigned events = 0;
+
+	if (fate != TABLE_EMPTIED)
+		return fate == TABLE_DROPPED;
+	remote_query(l->sender.client, &(struct result_sink){.row = take_event, .arg = &events}, em,
+		     "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE", table);
+	return em->err == DB_OK && (events & ~ON_UPDATE) == 0;
 }
 
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)

@@ -64,7 +64,7 @@ uint64_t loader_add_to_checksum(uint64_t sum, const void *item, size_t len);
 bool loader_finds_no_table(struct loader *l, const char *table, struct errmsg *em);
 /* The table's state now, or else what another import has found since the earlier run. */
 enum table_fate loader_find_fate(struct loader *l, const char *table, struct errmsg *em);
-/* Whether no row can be doubled after this fate: the table was dropped, or emptied and has no triggers. */
+/* Whether no row can be doubled after this fate: the table was dropped, or emptied and has only UPDATE triggers. */
 bool loader_may_refill(struct loader *l, const char *table, enum table_fate fate, struct errmsg *em);
 /* While replaying, fails if the table has been dropped, or, with has_rows, emptied. */
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em);

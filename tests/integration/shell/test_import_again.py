@@ -141,6 +141,18 @@ def a_reload_imports_every_file(c):
 
 
 @scenario(shared=True)
+def an_update_trigger_does_not_stop_a_reload(c):
+    t, files = fresh_name(), [save(c, "n\n%d\n" % n) for n in (1, 2)]
+    c.ok("CREATE TABLE {0}(n, at); CREATE TRIGGER {0}_u AFTER UPDATE ON {0} "
+         "BEGIN UPDATE {0} SET at = unixepoch() WHERE rowid = new.rowid; END".format(t))
+    for _ in range(2):
+        c.ok("DELETE FROM " + t)
+        for path in files * 2:
+            grizzly(c, "import", path, t)
+        assert rows_of(c, t) == [[1, None], [2, None]]
+
+
+@scenario(shared=True)
 def strict_accepts_a_script_whose_work_table_was_used_since(c):
     t = fresh_name()
     c.ok("CREATE TABLE {0}(n); CREATE TABLE {0}_work(n)".format(t))
