@@ -58,7 +58,7 @@ def replace_keeps_children_beside_a_timestamp_trigger(c):
                        ("AFTER UPDATE ON {0} WHEN new.at IS old.at", "strftime('%Y-%m-%d', 'NOW') || 'Z'")):
         t = family(c, 'ALTER TABLE {0} ADD at; UPDATE {0} SET at = 0; CREATE TRIGGER {0}_u %s '
                       'BEGIN UPDATE "{0}" SET "AT" = %s WHERE id = old.id; END' % (event, now))
-        assert "note" not in grizzly(c, "import", save(c, "id,mail,name\n1,a,Ann\n"), t, *REPLACE).stderr
+        assert "REPLACE" not in grizzly(c, "import", save(c, "id,mail,name\n1,a,Ann\n"), t, *REPLACE).stderr
         assert c.ok("SELECT id, name, level FROM %s WHERE at > 0" % t)["rows"] == [[1, "Ann", 1]]
         assert sales(c, t) == [1, 2, 3]
         grizzly(c, "import", save(c, "id,mail,at\n2,b,7\n"), t, *REPLACE, says=["current time", '"%s_sale"' % t])
