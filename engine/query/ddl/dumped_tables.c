@@ -225,8 +225,11 @@ enum query_code dumped_tables_open(struct query_conn *c, struct query_error *err
 	if (c->scope.dumped == NULL)
 		return QUERY_OK;
 	code = schema_renew(c, error);
-	if (code == QUERY_OK && c->group->is_checking && group_has_catalog(c))
-		code = group_follow_ddl(c, "", error);
+	if (code == QUERY_OK && c->group->is_checking && group_has_catalog(c)) {
+		error->code = QUERY_OK;
+		group_note_old_triggers(c, error);
+		code = error->code == QUERY_OK ? group_follow_ddl(c, "", error) : error->code;
+	}
 	while (code == QUERY_OK && c->scope.dumped != NULL) {
 		if (group_has_catalog(c))
 			code = recreate_if_empty(c, c->scope.dumped->name, error);

@@ -298,6 +298,7 @@ void group_free(struct query_conn *c)
 		return;
 	locks_fini(&g->locks);
 	free(g->new_rows);
+	buf_fini(&g->old_refusals);
 	buf_fini(&g->written);
 	buf_fini(&g->misuses);
 	sqlite3_finalize(g->version);

@@ -24,7 +24,8 @@ struct conn_group {
 	sqlite3_stmt *version, *schema_version;
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
-	bool has_ddl; /* the schema's rules must be checked at the end */
+	bool has_ddl;            /* the schema's rules must be checked at the end */
+	struct buf old_refusals; /* hashes of what the rules refused in triggers before that DDL */
 	struct refused_tables {
 		char table[TABLE_KINDS_NAME_MAX], other[TABLE_KINDS_NAME_MAX]; /* truncated */
 	} refused;                                                             /* see group_note_refusal() */
@@ -81,6 +82,9 @@ void group_watch_key(struct query_conn *c, const struct catalog_table *table, in
 void group_check_watched_keys(struct query_conn *c);
 
 /* group_rules.c */
+
+/* Call it before DDL. The rules then accept the triggers that have broken them before the transaction. */
+void group_note_old_triggers(struct query_conn *c, struct query_error *error);
 
 /* The rules apply at the end of a transaction, but must not miss what it has used and dropped by then. So these two
  * follow its writes and its DDL, before that runs. */

@@ -225,7 +225,7 @@ static void check_foreign_key(struct query_conn *c, const char *const *row, stru
 static const char triggers[] = "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'";
 
 /* The row has the trigger's name, its table or view, and its text. */
-static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+static void check_trigger_tables(struct query_conn *c, const char *const *row, struct query_error *error)
 {
 	const enum table_kind own = kind_of(c, row[1]);
 	const struct table_kinds u = group_find_kinds(c, row[2], error);
@@ -242,6 +242,57 @@ static void check_trigger(struct query_conn *c, const char *const *row, struct q
 		    "in one partition and may use only %s tables, and read reference tables; do its work in "
 		    "a statement of the same request",
 		    row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other, kind_names[own]);
+	}
+}
+
+static uint64_t hash_name(const char *name)
+{
+	return XXH3_64bits(name, strlen(name));
+}
+
+/* Identifies a trigger together with the table that it must not use. */
+static uint64_t hash_refusal(const char *sql, const struct query_error *refusal)
+{
+	return XXH3_64bits_withSeed(sql, strlen(sql), hash_name(refusal->message));
+}
+
+static void note_old_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	check_trigger_tables(c, row, error);
+	if (error->code != QUERY_FORBIDDEN)
+		return;
+	buf_put_u64le(&c->group->old_refusals, hash_refusal(row[2], error));
+	error->code = QUERY_OK;
+}
+
+/* Releases before 0.8.0 did not follow the triggers of views. What they have stored must not block other DDL. */
+void group_note_old_triggers(struct query_conn *c, struct query_error *error)
+{
+	static const char suspects[] =
+	    "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger' AND EXISTS ("
+	    "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name COLLATE NOCASE IN ("
+	    "SELECT name FROM main.sqlite_schema WHERE type = 'view'))";
+	struct conn_group *g = c->group;
+
+	if (g->has_ddl || error->code != QUERY_OK)
+		return;
+	buf_fini(&g->old_refusals);
+	if (g->catalog != NULL && g->catalog->table_count > 0)
+		check_rows(c, suspects, note_old_trigger, error);
+	if (g->old_refusals.failed)
+		query_error_set_memory(error);
+}
+
+static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	const struct buf *old = &c->group->old_refusals;
+
+	check_trigger_tables(c, row, error);
+	for (size_t at = 0; error->code == QUERY_FORBIDDEN && at < old->len; at += sizeof(uint64_t)) {
+		if (load_u64le(old->data + at) == hash_refusal(row[2], error)) {
+			group_note_refusal(c, "", NULL);
+			error->code = QUERY_OK;
+		}
 	}
 }
 
@@ -299,11 +350,6 @@ struct misuse {
 	bool is_dropped;
 	struct query_error refusal;
 };
-
-static uint64_t hash_name(const char *name)
-{
-	return XXH3_64bits(name, strlen(name));
-}
 
 void group_note_write(struct query_conn *c, const char *table)
 {
@@ -375,6 +421,7 @@ void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *e
 	struct conn_group *g = c->group;
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
 
+	group_note_old_triggers(c, error);
 	if (g->written.len > 0 && g->catalog->table_count > 0) {
 		check_rows(c, unique_without_key, check_used_index, error);
 		check_rows(c, triggers, check_used_trigger, error);

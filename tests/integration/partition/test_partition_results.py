@@ -1,9 +1,11 @@
 """Writes whose result could depend on how their rows are spread: a group does what SQLite does, or refuses."""
+import os
 import sqlite3
 
 from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, fails, open_stream
+from support.releases import release, start_build, take
 
 
 def check_placed(g, table, key):
@@ -181,6 +183,31 @@ def a_cascade_cannot_change_a_key_behind_a_virtual_column(ctx):
     g.ok("UPDATE ref SET code = 10 WHERE code = 9")
     assert g.query("SELECT sum(k), sum(other) FROM t").rows == [[36, 80]]
     check_placed(g, "t", "k")
+
+
+@scenario(start=False)
+def a_trigger_that_0_7_0_has_accepted_blocks_nothing_else(ctx):
+    c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0)
+    trigger = "CREATE TRIGGER %s BEFORE INSERT ON t BEGIN INSERT INTO guard VALUES (NEW.k); END;"
+    c.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE banned(k);
+            CREATE VIEW guard AS SELECT 0 AS k;
+            CREATE TRIGGER g INSTEAD OF INSERT ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM banned; END;"""
+         + trigger % "old")
+    c.stop()
+    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
+    c.start()
+    c.ok("ALTER TABLE t ADD v")
+    open_stream(c).run("BEGIN", "CREATE TABLE plain(x)", "INSERT INTO plain VALUES (1)", "COMMIT", "DROP TABLE plain")
+    g = Group(ctx, first=c)
+    for at in 1, 2:
+        refused(g.query(trigger % "new", at=at), '"new"')
+        g.ok("INSERT INTO t(k) VALUES (?)", g.keys_of(at, "t", "k"))
+        g.ok("CREATE TABLE u(k INT PRIMARY KEY)", at=at)
+        g.ok("ALTER TABLE u PARTITION BY (k)", at=at)
+        g.ok("CREATE INDEX by_k ON u(k)", at=at)
+        open_stream(g[at]).run("BEGIN", "DROP TABLE u", "UPDATE t SET v = 1", "COMMIT")
+    g.ok("DROP TRIGGER old")
+    refused(g.query(trigger % "old"), '"old"')
 
 
 @scenario(start=False)
