@@ -158,13 +158,14 @@ static struct schema_callers find_callers(struct query_conn *c)
 			found.has_table |= sql_int(&q, 1) != 0;
 		}
 		found.has_random |= sql_text_calls((struct sql_lexer){sql, sql + strlen(sql)}, CALLS_RANDOM);
+		found.has_trigger |= strcmp(sql_text(&q, 2), "trigger") == 0;
 		found.has_condition |= has_condition(c->options.extensions, sql_text(&q, 2), sql);
 	}
 	c->guard.armed = is_armed;
 	c->authorizer.phase = phase;
 	if (sql_close(&q) != SQLITE_OK)
 		return (struct schema_callers){
-		    .has_any = true, .has_table = true, .has_random = true, .has_condition = true};
+		    .has_any = true, .has_table = true, .has_random = true, .has_trigger = true, .has_condition = true};
 	return found;
 }
 

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 
 #include "common/sql/call_walk.h"
+#include "common/sql/table.h"
+#include "common/sql/table_walk.h"
+#include "common/sql/trigger.h"
 #include "partition/plan/bytecode.h"
 #include "partition/plan/planner.h"
 
@@ -58,6 +61,32 @@ bool wide_scans_may_call(const struct extensions *extensions, struct sql_lexer t
 	return false;
 }
 
+/* Whether the text reads anything but tables. */
+static bool may_read_view(sqlite3 *db, struct sql_lexer text)
+{
+	struct table_walk names = {.lexer = text};
+	struct sql_token token;
+	bool found = false;
+
+	while (!found && table_walk_next(&names, USE_READ | USE_WRITE, &token)) {
+		char *name = sql_token_name(&token);
+
+		found =
+		    name == NULL || !(sql_table_exists(db, NULL, name) || sql_token_is_named(&token, "grizzly_rows"));
+		sqlite3_free(name);
+	}
+	found |= names.outer.failed;
+	buf_fini(&names.outer);
+	return found;
+}
+
+/* The bytecode does not tell a call in a condition from one in SET, in a default or in a CHECK. */
+static bool may_search_with_call(struct planner *p, struct sql_lexer text)
+{
+	return wide_scans_may_call(p->conn->options.extensions, text) ||
+	       (planner_get_callers(p)->has_condition && may_read_view(p->conn->db, text));
+}
+
 /* ---- the bytecode */
 
 struct scan {
@@ -68,7 +97,9 @@ struct scan {
 /* The state of one program. */
 struct search {
 	struct query_conn *c;
+	struct planner *planner;
 	struct buf scans;
+	bool is_suspect; /* by its text */
 	bool has_call, found;
 };
 
@@ -95,29 +126,54 @@ static int searched_columns(const struct bytecode *b)
 	return strncmp(b->opcode, "SeekG", 5) == 0 || strncmp(b->opcode, "SeekL", 5) == 0 ? atoi(b->p4) : -1;
 }
 
+/* A cascade has no text, and its condition calls nothing. */
+static int begin_trigger(struct search *s, const char *name)
+{
+	int rc = SQLITE_OK;
+	char *sql = sql_query_text(s->c->db, &rc,
+				   "SELECT sql FROM main.sqlite_schema WHERE type = 'trigger' AND name = %Q", name);
+	struct sql_trigger trigger = sql_trigger_read(sql != NULL ? sql : "");
+	struct sql_lexer statement;
+
+	s->is_suspect = sql != NULL ? may_search_with_call(s->planner, trigger.when) : name[0] != '\0';
+	while (sql != NULL && !s->is_suspect && sql_trigger_take_statement(&trigger.body, &statement))
+		s->is_suspect = may_search_with_call(s->planner, statement);
+	sqlite3_free(sql);
+	return rc;
+}
+
 static int visit(void *arg, const struct bytecode *b)
 {
 	struct search *s = arg;
 	struct scan *scans = (struct scan *)s->scans.data;
 	const int columns = searched_columns(b);
 
-	if (b->address == 0)
-		return end_program(s);
+	if (b->address == 0) {
+		const int rc = end_program(s);
+
+		return rc == SQLITE_OK && b->trigger != NULL ? begin_trigger(s, b->trigger) : rc;
+	}
 	for (size_t i = 0; columns >= 0 && i < s->scans.len / sizeof(*scans); i++)
 		if (scans[i].cursor == b->p1 && (scans[i].columns < 0 || columns < scans[i].columns))
 			scans[i].columns = columns;
 	if ((bytecode_is(b, "OpenRead") || bytecode_is(b, "OpenWrite") || bytecode_is(b, "ReopenIdx")) && b->p3 == 0)
 		buf_put(&s->scans, &(struct scan){b->p1, b->p2, -1}, sizeof(struct scan));
-	s->has_call |= b->function != NULL && is_harmful(s->c->options.extensions, b->function);
+	s->has_call |= s->is_suspect && b->function != NULL && is_harmful(s->c->options.extensions, b->function);
 	return SQLITE_OK;
 }
 
-static bool calls_in_wide_scan(struct query_conn *c, const struct query_statement *statement)
+static bool calls_in_wide_scan(struct planner *p, const struct query_statement *statement)
 {
-	struct search s = {.c = c};
+	const struct sql_lexer text = {statement->sql, statement->sql + statement->sql_len};
+	const struct schema_callers *callers = planner_get_callers(p);
+	struct query_conn *c = p->conn;
+	struct search s = {c, p, .is_suspect = may_search_with_call(p, text)};
 	struct query_error error = {0};
-	bool ok = bytecode_walk(c, statement, visit, &s, &error) == QUERY_OK;
+	bool ok;
 
+	if (!s.is_suspect && !(callers->has_condition && callers->has_trigger))
+		return false;
+	ok = bytecode_walk(c, statement, visit, &s, &error) == QUERY_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED); /* for the last program */
 	ok = ok && end_program(&s) == SQLITE_OK;
 	c->authorizer.phase = AUTHORIZER_STEP;
@@ -143,9 +199,7 @@ bool wide_scans_affect(struct query_conn *c, const struct step *step)
 		const bool is_replayed = kind == SQL_DML || (kind == SQL_READ && !sql_is_explain(text.p, text.end) &&
 							     (extensions != NULL || sql_comes_next(text, "WITH")));
 
-		if (is_replayed && !step->statements[i].is_trusted &&
-		    (planner_get_callers(p)->has_condition || wide_scans_may_call(extensions, text)) &&
-		    calls_in_wide_scan(c, s))
+		if (is_replayed && !step->statements[i].is_trusted && calls_in_wide_scan(p, s))
 			return true;
 	}
 	return false;

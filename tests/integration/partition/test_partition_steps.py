@@ -9,6 +9,7 @@ import time
 
 from support.group import Group
 from support.harness import scenario
+from support.held_moves import own_file
 from support.hrana import open_stream
 
 OPEN, PREPARE, DECIDE, FINISH, RESOLVE, INTAKE, RUN = range(7)
@@ -217,20 +218,29 @@ def rows_of_other_keys_cannot_stop_a_finish(ctx):
     g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, c INT, n, doc); ALTER TABLE t PARTITION BY (c);"
          "INSERT INTO t(c, n, doc) VALUES (%d, 0, '{\"on\": 1}'), (%d, 0, '{}')" % (own, other))
     update = "UPDATE t SET n = n + 1 WHERE %%s AND c = %d" % own
+    own_id = g.query("SELECT id FROM t WHERE c = ?", [own]).value
+    by_id = "UPDATE t SET n = abs(n) + 1 WHERE id = %d AND c = %d" % (own_id, own)
     cases = [(None, update % "doc->>'on'", True),
              (None, update % "random() NOT NULL", True),
              (None, update % "length(doc)", False),
              (None, "UPDATE t SET n = abs(n) + 1 WHERE c = %d" % own, False),
              ("CREATE VIEW v AS SELECT c, doc->>'on' AS flag FROM t",
               update % ("EXISTS (SELECT 1 FROM v WHERE flag AND c = %d)" % own), True),
+             (None, by_id, False),
+             ("CREATE TRIGGER stamp AFTER UPDATE OF n ON t BEGIN "
+              "UPDATE t SET doc = json_set(doc, '$.n', n) WHERE id = NEW.id AND c = NEW.c; END", by_id, False),
              ("CREATE TRIGGER tr AFTER DELETE ON a BEGIN UPDATE t SET n = n + 1 WHERE doc->>'on' AND c = OLD.id; END",
               "DELETE FROM a WHERE id = %d" % own, True),
              ("CREATE INDEX by_key ON t(c)", update % "doc->>'on'", False)]
+
+    def spoil_other_key():
+        with own_file(g[2]) as db:  # A write that waits would also succeed, once partition 1 is back.
+            assert locks_partition or not db.execute("SELECT 1 FROM _grizzly_locks WHERE key = 1 << 63").fetchall(), sql
+        return g.query("UPDATE t SET doc = '' WHERE c = ?", [other], at=2, timeout_ms=100 if locks_partition else 20000)
     for done, (ddl, sql, locks_partition) in enumerate(cases, 1):
         if ddl is not None:
             g.ok(ddl)
-        spoil = while_prepared(g, "UPDATE a SET n = n - 1 WHERE id = %d; %s" % (keys[1], sql), lambda: g.query(
-            "UPDATE t SET doc = '' WHERE c = ?", [other], at=2, timeout_ms=100 if locks_partition else 20000))
+        spoil = while_prepared(g, "UPDATE a SET n = n - 1 WHERE id = %d; %s" % (keys[1], sql), spoil_other_key)
         assert spoil.code == "TIMEOUT" if locks_partition else spoil.ok, (sql, spoil)
         assert g.query("SELECT sum(n) FROM t").value == done
         g.ok("UPDATE t SET doc = '{}' WHERE c = ?", [other])
