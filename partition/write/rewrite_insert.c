@@ -490,16 +490,61 @@ static int append_column(struct rewrite *r, const char *name)
 	return (int)r->width++;
 }
 
-bool rewrite_insert(struct rewrite *r)
+static bool has_column(struct sql_lexer columns, const char *name)
 {
-	const bool has_source = !clause_is_empty(r->form.source);
+	struct sql_lexer column;
+
+	while (sql_take_item(&columns, &column))
+		if (sql_take_name(&column, name))
+			return true;
+	return false;
+}
+
+/* If each partition has its own seed, the copies of a reference table must get their random defaults from the router.
+ * This adds them to the source, and their columns to r->added. */
+static bool read_with_defaults(struct rewrite *r)
+{
+	struct sql_cursor q = conn_open_cursor(
+	    r->conn, "SELECT name, dflt_value FROM pragma_table_info(%Q, 'main') WHERE dflt_value NOT NULL", r->name);
+	struct draft select = {0};
+
+	draft_put(&select, r, r->form.with);
+	buf_puts(&select.sql, " SELECT *");
+	while (sql_next(&q)) {
+		const char *name = sql_text(&q, 0), *value = sql_text(&q, 1);
+
+		if (has_column(r->form.columns, name) ||
+		    !sql_text_calls((struct sql_lexer){value, value + strlen(value)}, CALLS_RANDOM))
+			continue;
+		sql_put_name(&r->added, ",", name);
+		buf_printf(&select.sql, ", (%s\n)", value);
+	}
+	sql_check(&q, r->added.failed ? SQLITE_NOMEM : SQLITE_OK);
+	if (conn_close_cursor(r->conn, &q, r->error) != QUERY_OK || r->added.len == 0) {
+		draft_fini(&select);
+		return q.rc == SQLITE_OK && selection_read_source(r);
+	}
+	buf_puts(&select.sql, " FROM (");
+	draft_put(&select, r, r->form.source);
+	buf_puts(&select.sql, ")");
+	return selection_read(&r->selected, r, &select);
+}
+
+static bool read_source(struct rewrite *r)
+{
 	struct draft one_row = {0};
 
-	if (!has_source)
-		buf_puts(&one_row.sql, "SELECT NULL");
-	if (!(has_source ? selection_read_source(r) : selection_read(&r->selected, r, &one_row)))
-		return false;
-	return r->emit == NULL || rewrite_insert_selected(r);
+	if (r->plan->has_own_seeds && !clause_is_empty(r->form.columns) && !clause_is_empty(r->form.source))
+		return read_with_defaults(r);
+	if (!clause_is_empty(r->form.source))
+		return selection_read_source(r);
+	buf_puts(&one_row.sql, "SELECT NULL");
+	return selection_read(&r->selected, r, &one_row);
+}
+
+bool rewrite_insert(struct rewrite *r)
+{
+	return read_source(r) && (r->emit == NULL || rewrite_insert_selected(r));
 }
 
 bool rewrite_insert_selected(struct rewrite *r)
@@ -514,6 +559,7 @@ bool rewrite_insert_selected(struct rewrite *r)
 	if (!has_source || !clause_is_empty(f->columns)) {
 		buf_puts(&r->write.sql, " (");
 		draft_put(&r->write, r, f->columns);
+		buf_put(&r->write.sql, r->added.data, r->added.len);
 		if (rewrite_is_partitioned(r) && r->table->id != NULL && r->id < 0)
 			r->id = append_column(r, r->table->id);
 		if (rewrite_is_partitioned(r) && !id_is_key(r) && r->key < 0)

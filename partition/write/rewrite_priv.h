@@ -60,6 +60,7 @@ struct rewrite {
 	struct selection present;            /* in a rebuild: a row that the target has already */
 	struct selection counter;            /* the target's row of sqlite_sequence */
 	struct buf packed;   /* for each selected column a uint16_t: how many values it packs (typed_rows.h), or 0 */
+	struct buf added;    /* the columns of an INSERT that the selection adds, each after a comma */
 	struct draft write;  /* for the partitions */
 	size_t rows_param;   /* which of its parameters takes the rows */
 	bool has_values;     /* there is one row, and its values are the parameters from rows_param on */

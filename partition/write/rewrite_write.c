@@ -694,6 +694,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	draft_fini(&r.write);
 	buf_fini(&r.variables);
 	buf_fini(&r.packed);
+	buf_fini(&r.added);
 	sqlite3_free(r.name);
 	catalog_unref(catalog);
 	return ok ? QUERY_OK : error->code;

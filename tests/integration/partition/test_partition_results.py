@@ -128,6 +128,18 @@ def cascades_draw_other_random_values_in_each_partition(ctx):
             g.wait_unlocked()
             assert g.query("SELECT * FROM ref").rows == g.query("SELECT * FROM ref", at=2).rows
 
+    g.ok("""CREATE TABLE tag(name PRIMARY KEY, token DEFAULT (randomblob(16)), other DEFAULT (random()));
+            ALTER TABLE tag COPY TO ALL PARTITIONS; INSERT INTO tag(name) VALUES ('a');
+            ALTER TABLE item ADD tag REFERENCES tag ON DELETE SET NULL ON UPDATE CASCADE; UPDATE item SET tag = 'a';
+            DELETE FROM log""")
+    g.ok("REPLACE INTO tag(name) VALUES (?), ('b')", ["a"])
+    assert g.query("SELECT count(*), count(DISTINCT id) FROM log").rows == [[12, 12]]
+    open_stream(g[2]).run("BEGIN", "WITH w(n) AS (SELECT x FROM plain) INSERT INTO tag(Other, name) SELECT n, n FROM w "
+                          "WHERE 1 ON CONFLICT DO UPDATE SET name = excluded.name", "COMMIT")
+    g.wait_unlocked()
+    assert g.query("SELECT count(DISTINCT token), count(DISTINCT other), sum(other = 7) FROM tag").rows == [[3, 3, 1]]
+    assert g.query("SELECT * FROM tag").rows == g.query("SELECT * FROM tag", at=2).rows
+
 
 @scenario(start=False)
 def the_rules_hold_for_objects_that_are_dropped_again(ctx):
@@ -171,21 +183,6 @@ def a_trigger_uses_the_tables_of_its_views_triggers(ctx):
 
 
 @scenario(start=False)
-def a_cascade_cannot_change_a_key_behind_a_virtual_column(ctx):
-    g = Group(ctx)
-    g.ok("""CREATE TABLE ref(code INT PRIMARY KEY); ALTER TABLE ref COPY TO ALL PARTITIONS;
-            CREATE TABLE t(v AS (1), id INTEGER PRIMARY KEY, k INT REFERENCES ref ON UPDATE CASCADE ON DELETE SET NULL,
-                           other REFERENCES ref ON UPDATE CASCADE);
-            ALTER TABLE t PARTITION BY (k);"""
-         + series(9) + "INSERT INTO ref SELECT i FROM n; INSERT INTO t(k, other) SELECT code, 9 FROM ref LIMIT 8")
-    for sql in "UPDATE ref SET code = code + 100", "DELETE FROM ref WHERE code = 1 RETURNING code":
-        refused(g.query(sql), "t.k cannot be changed")
-    g.ok("UPDATE ref SET code = 10 WHERE code = 9")
-    assert g.query("SELECT sum(k), sum(other) FROM t").rows == [[36, 80]]
-    check_placed(g, "t", "k")
-
-
-@scenario(start=False)
 def a_trigger_that_0_7_0_has_accepted_blocks_nothing_else(ctx):
     c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0)
     trigger = "CREATE TRIGGER %s BEFORE INSERT ON t BEGIN INSERT INTO guard VALUES (NEW.k); END;"
@@ -208,6 +205,21 @@ def a_trigger_that_0_7_0_has_accepted_blocks_nothing_else(ctx):
         open_stream(g[at]).run("BEGIN", "DROP TABLE u", "UPDATE t SET v = 1", "COMMIT")
     g.ok("DROP TRIGGER old")
     refused(g.query(trigger % "old"), '"old"')
+
+
+@scenario(start=False)
+def a_cascade_cannot_change_a_key_behind_a_virtual_column(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE ref(code INT PRIMARY KEY); ALTER TABLE ref COPY TO ALL PARTITIONS;
+            CREATE TABLE t(v AS (1), id INTEGER PRIMARY KEY, k INT REFERENCES ref ON UPDATE CASCADE ON DELETE SET NULL,
+                           other REFERENCES ref ON UPDATE CASCADE);
+            ALTER TABLE t PARTITION BY (k);"""
+         + series(9) + "INSERT INTO ref SELECT i FROM n; INSERT INTO t(k, other) SELECT code, 9 FROM ref LIMIT 8")
+    for sql in "UPDATE ref SET code = code + 100", "DELETE FROM ref WHERE code = 1 RETURNING code":
+        refused(g.query(sql), "t.k cannot be changed")
+    g.ok("UPDATE ref SET code = 10 WHERE code = 9")
+    assert g.query("SELECT sum(k), sum(other) FROM t").rows == [[36, 80]]
+    check_placed(g, "t", "k")
 
 
 @scenario(start=False)
