@@ -201,7 +201,6 @@ static void write_statements(struct rewrite *r, struct change *c)
 	if (!has_values)
 		draft_put_rows(r);
 	buf_puts(write, ")");
-	draft_put_tail(r);
 }
 
 /* SQLite computes the values of SET outside the loop over the rows, and so keeps the order of a subquery that they
@@ -291,7 +290,7 @@ bool rewrite_change(struct rewrite *r)
 
 		ok = rewrite_place(r, &r->selected.rows[i], &key);
 	}
-	ok = ok && (!has_feedback || c.keeps_set || check_one_row_per_key(r));
+	ok = ok && (!has_feedback || c.keeps_set || check_one_row_per_key(r)) && draft_put_tail(r);
 	draft_fini(&c.select);
 	buf_fini(&c.identity);
 	buf_fini(&c.given);

@@ -570,6 +570,5 @@ bool rewrite_insert_selected(struct rewrite *r)
 		draft_put_values(r);
 	else
 		draft_put_select(r);
-	draft_put_tail(r);
-	return true;
+	return draft_put_tail(r);
 }

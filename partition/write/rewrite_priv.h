@@ -91,7 +91,7 @@ void draft_put_select(struct rewrite *r);
 void draft_put_values(struct rewrite *r);
 /* Begins r->write with the statement's head, and ends it with its upsert and RETURNING. */
 void draft_put_head(struct rewrite *r);
-void draft_put_tail(struct rewrite *r);
+bool draft_put_tail(struct rewrite *r); /* The rows must have their partitions. */
 void draft_fini(struct draft *d);
 
 /* Runs the SELECT over the group, and frees the draft. */

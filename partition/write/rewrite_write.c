@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
 #include "engine/query/ddl/child_tables.h"
+#include "engine/query/partition_rules/generated_ids.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
@@ -173,12 +174,6 @@ void draft_put_head(struct rewrite *r)
 	draft_put(&r->write, r, r->form.head);
 }
 
-void draft_put_tail(struct rewrite *r)
-{
-	draft_put(&r->write, r, r->form.upsert);
-	draft_put(&r->write, r, r->form.returning);
-}
-
 void draft_fini(struct draft *d)
 {
 	buf_fini(&d->sql);
@@ -191,6 +186,79 @@ static bool draft_end(struct rewrite *r, struct draft *d, struct query_statement
 	*s = (struct query_statement){(const char *)d->sql.data, d->sql.len - 1,
 				      (const struct query_param *)d->params.data, d->params.len / sizeof(*s->params)};
 	return (!d->sql.failed && !d->params.failed) || rewrite_check(r, SQLITE_NOMEM);
+}
+
+/* ---- ON CONFLICT and RETURNING, whose values the router cannot compute */
+
+#define NO_COMMON_VALUE                                                                                                \
+	"a subquery of ON CONFLICT or RETURNING cannot compute one random value for the rows of several partitions; "  \
+	"select the value first, and pass it as a parameter"
+
+static bool has_several_partitions(const struct selection *s)
+{
+	for (size_t i = 1; i < s->count; i++)
+		if (s->rows[i].partition != s->rows[0].partition)
+			return true;
+	return false;
+}
+
+/* Finds whether several partitions would each compute a random value that the clause computes only once. */
+static bool find_common_value(struct rewrite *r, struct sql_lexer clause, bool *found)
+{
+	struct random_calls calls = {0};
+	struct query_statement insert; /* It stands for r->write, because r->conn lacks grizzly_rows(). */
+	struct draft d = {0};
+	bool ok;
+
+	*found = false;
+	if ((!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) || clause_is_empty(clause) ||
+	    !has_several_partitions(&r->selected))
+		return true;
+	draft_put(&d, r, r->form.with);
+	if (r->form.verb == VERB_INSERT)
+		draft_put(&d, r, r->form.head);
+	else
+		sql_put_name(&d.sql, " INSERT INTO main.", r->name);
+	sql_put_name(&d.sql, " (", r->table->key);
+	buf_puts(&d.sql, ") VALUES (NULL)");
+	draft_put(&d, r, clause);
+	ok = draft_end(r, &d, &insert) && random_calls_find(r->conn, r->catalog, &insert, &calls, r->error) == QUERY_OK;
+	draft_fini(&d);
+	*found = calls.for_all_rows;
+	return ok;
+}
+
+/* Gives each DO UPDATE a condition that refuses the statement, so that it still works if no row conflicts. */
+static void put_refusing_upsert(struct rewrite *r)
+{
+	struct sql_lexer rest = r->form.upsert;
+	const char *from = rest.p;
+
+	for (sql_take_until(&rest, STOP_AT(CLAUSE_SET)); sql_take(&rest, "SET");
+	     sql_take_until(&rest, STOP_AT(CLAUSE_SET))) {
+		draft_put(&r->write, r, (struct sql_lexer){from, sql_take_until(&rest, STOP_AT_ANY_CLAUSE).end});
+		buf_puts(&r->write.sql, " WHERE " GENERATED_ID_FUNCTION "('', 0, '" NO_COMMON_VALUE "')");
+		sql_take_clause(&rest, "WHERE", STOP_AT(CLAUSE_UPSERT));
+		from = rest.p;
+	}
+	draft_put(&r->write, r, (struct sql_lexer){from, rest.end});
+}
+
+bool draft_put_tail(struct rewrite *r)
+{
+	bool in_upsert, in_returning;
+
+	if (!find_common_value(r, r->form.upsert, &in_upsert) ||
+	    !find_common_value(r, r->form.returning, &in_returning))
+		return false;
+	if (in_upsert)
+		put_refusing_upsert(r);
+	else
+		draft_put(&r->write, r, r->form.upsert);
+	draft_put(&r->write, r, r->form.returning);
+	if (in_returning)
+		query_error_set(r->error, QUERY_FORBIDDEN, NO_COMMON_VALUE);
+	return !in_returning;
 }
 
 /* ---- reading the rows */
@@ -523,45 +591,6 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 	return send_share(r, write, shares, any); /* for the columns of RETURNING */
 }
 
-static bool has_several_partitions(const struct selection *s)
-{
-	for (size_t i = 1; i < s->count; i++)
-		if (s->rows[i].partition != s->rows[0].partition)
-			return true;
-	return false;
-}
-
-/* The router has computed all values but those of ON CONFLICT and RETURNING. */
-static bool check_common_values(struct rewrite *r)
-{
-	struct random_calls calls = {0};
-	struct query_statement insert; /* It stands for r->write, because r->conn lacks grizzly_rows(). */
-	struct draft d = {0};
-	bool ok;
-
-	if ((!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) ||
-	    (clause_is_empty(r->form.upsert) && clause_is_empty(r->form.returning)) ||
-	    !has_several_partitions(&r->selected))
-		return true;
-	draft_put(&d, r, r->form.with);
-	if (r->form.verb == VERB_INSERT)
-		draft_put(&d, r, r->form.head);
-	else
-		sql_put_name(&d.sql, " INSERT INTO main.", r->name);
-	sql_put_name(&d.sql, " (", r->table->key);
-	buf_puts(&d.sql, ") VALUES (NULL)");
-	draft_put(&d, r, r->form.upsert);
-	draft_put(&d, r, r->form.returning);
-	ok = draft_end(r, &d, &insert) && random_calls_find(r->conn, r->catalog, &insert, &calls, r->error) == QUERY_OK;
-	draft_fini(&d);
-	if (ok && calls.for_all_rows)
-		query_error_set(
-		    r->error, QUERY_FORBIDDEN,
-		    "a subquery of ON CONFLICT or RETURNING cannot compute one random value for the rows of "
-		    "several partitions; select the value first, and pass it as a parameter");
-	return ok && !calls.for_all_rows;
-}
-
 bool rewrite_send_rows(struct rewrite *r)
 {
 	struct share shares[PARTITIONS_MAX + 1] = {0};
@@ -576,7 +605,7 @@ bool rewrite_send_rows(struct rewrite *r)
 				GRIZZLY_WIDE_ROWS_COLUMNS_MAX, r->width);
 		return false;
 	}
-	ok = draft_end(r, &r->write, &write) && check_common_values(r) && send_rows(r, &write, shares);
+	ok = draft_end(r, &r->write, &write) && send_rows(r, &write, shares);
 	for (unsigned p = 0; p <= PARTITIONS_MAX; p++) {
 		sent += shares[p].sent;
 		buf_fini(&shares[p].rows);

@@ -84,6 +84,12 @@ def a_value_for_all_rows_is_computed_once(ctx):
     g.ok(upsert % (1, "(SELECT random())"))
     g.ok(upsert % (20, "random()"))
     assert g.query("SELECT count(DISTINCT v) FROM job").value == 20
+    for clauses in ("DO UPDATE SET v = (SELECT random()) + ?1", "DO UPDATE SET v = ?1 WHERE (SELECT random()) > 0",
+                    "(id) DO UPDATE SET v = (SELECT r FROM pick) WHERE id > ?1 ON CONFLICT DO NOTHING RETURNING ?1"):
+        sql = "INSERT INTO job(id) SELECT x FROM ref WHERE x <= 20 ON CONFLICT " + clauses
+        refused(g.query(sql, [0]), "one random value")
+        g.ok("DELETE FROM job")
+        assert g.ok(sql, [0])["rows_affected"] == 20  # No row conflicts.
 
 
 @scenario(start=False)
