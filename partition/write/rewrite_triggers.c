@@ -5,6 +5,8 @@
  */
 #include "partition/write/rewrite_priv.h"
 
+#include "common/sql/literal.h"
+#include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
 #include "partition/plan/bytecode.h"
 
@@ -14,7 +16,7 @@ struct feedback {
 	bool changes_input;               /* one may change a column that SET reads */
 };
 
-static bool set_reads(const struct rewrite *r, const char *column)
+static bool set_names(const struct rewrite *r, const char *column)
 {
 	struct sql_lexer list = r->form.source, value;
 	struct sql_token t;
@@ -24,6 +26,56 @@ static bool set_reads(const struct rewrite *r, const char *column)
 			if (sql_token_is_name(&t) && sql_token_is_named(&t, column))
 				return true;
 	return false;
+}
+
+/* Whether WITH and SET read only tables, and not the target. */
+static bool reads_only_others(const struct rewrite *r)
+{
+	const struct sql_outline *f = &r->form;
+	struct table_walk names = {.lexer = {clause_is_empty(f->with) ? f->head.p : f->with.p, f->source.end}};
+	struct sql_token token;
+	bool holds = true;
+
+	while (holds && table_walk_next(&names, USE_READ, &token)) {
+		char *name = sql_token_name(&token);
+
+		holds =
+		    name != NULL && sqlite3_stricmp(name, r->name) != 0 && sql_table_exists(r->conn->db, "main", name);
+		sqlite3_free(name);
+	}
+	holds &= !names.outer.failed;
+	buf_fini(&names.outer);
+	return holds;
+}
+
+/* Whether the name always belongs to the table of a subquery. Otherwise a second table with the target's alias and that
+ * column makes it ambiguous, unless it has a schema. */
+static bool is_of_subqueries(const struct rewrite *r, const char *column)
+{
+	const struct sql_outline *f = &r->form;
+	struct sql_lexer list = f->source, value;
+	struct sql_cursor q;
+	struct buf sql = {0};
+	bool compiles;
+
+	buf_put(&sql, f->with.p, (size_t)(f->with.end - f->with.p));
+	sql_put_name(&sql, " SELECT 1 FROM (SELECT 1 AS ", column);
+	buf_printf(&sql, ") AS %.*s, main.%.*s WHERE 1", (int)(f->alias.end - f->alias.start), f->alias.start,
+		   (int)(f->head.end - f->name.start), f->name.start);
+	while (sql_take_item(&list, &value)) {
+		sql_take_assigned(&value);
+		buf_printf(&sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p,
+			   (int)(value.end - value.p), value.p);
+	}
+	q = sql_open(r->conn->db, "%.*s", sql.failed ? 0 : (int)sql.len, sql.data);
+	compiles = sql_close(&q) == SQLITE_OK && !sql.failed;
+	buf_fini(&sql);
+	return compiles && !set_names(r, "main");
+}
+
+static bool set_reads(const struct rewrite *r, const char *column)
+{
+	return set_names(r, column) && !(reads_only_others(r) && is_of_subqueries(r, column));
 }
 
 static bool assigns(struct sql_lexer text, const char *column)

@@ -252,6 +252,12 @@ def a_general_update_keeps_what_its_triggers_change(ctx):
         run(subquery + " WHERE i = 1")
         run("UPDATE t SET n = i + (SELECT max(x) FROM plain)")
         run("UPDATE t SET n = %s + x FROM plain WHERE x = k" % column)
+    run("CREATE TABLE other(i, m); INSERT INTO other VALUES (1, 5), (2, 6);" + trigger % (later % "m = m"))
+    for value in "(SELECT m FROM other WHERE i = t.i)", "(SELECT sum(o.m) FROM other o)":
+        run("UPDATE t SET n = " + value)
+    run('UPDATE t AS a SET (n, m) = (SELECT "m", m + 1 FROM other WHERE i = a.i)')
+    for value in "t.m FROM other", '"m" FROM plain', "main.t.m FROM other", "max(u.m) FROM t u, plain":
+        refused(g.query("UPDATE t SET n = (SELECT %s)" % value), "later row")
     run(trigger % "UPDATE t SET m = m + 1 WHERE k = NEW.k AND NEW.i = i")
     run("UPDATE t SET n = m + (SELECT max(x) FROM plain)")
 
