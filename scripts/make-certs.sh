@@ -9,6 +9,8 @@ set -euo pipefail
 
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/cert-names.sh
+. "$top_dir/scripts/cert-names.sh"
 
 usage() {
 	cat <<-END
@@ -88,23 +90,14 @@ names() {
 	for host in "$@"; do
 		case $host in
 		*[!0-9a-zA-Z.:*-]* | '') die "--host \"$host\" is neither a name nor an address" ;;
-		*:* | *[0-9].[0-9]*.[0-9]*.[0-9]*) list+=,IP:$host ;;
-		*) list+=,DNS:$host ;;
 		esac
+		if is_address "$host"; then
+			list+=,IP:$host
+		else
+			list+=,DNS:$host
+		fi
 	done
 	printf '%s' "${list#,}"
-}
-
-# names_in FILE: the names and addresses of a certificate, one per line.
-names_in() {
-	quietly openssl x509 -in "$1" -noout -ext subjectAltName | tr , '\n' | sed -nE 's/^ *(DNS|IP Address)://p'
-}
-
-# is_valid_for FILE NAME
-is_valid_for() {
-	local check=-checkhost
-	[[ $(names "$2") != IP:* ]] || check=-checkip
-	[[ $(openssl x509 -in "$1" -noout "$check" "$2") == *"does match"* ]]
 }
 
 # sign NAME COMMON-NAME EXTENSION…

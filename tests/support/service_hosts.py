@@ -1,18 +1,38 @@
 """Follows the manual's commands for the packaged service on test hosts (peers.py).
 
-The hosts share a file system and have no systemd. So a page's paths lead into the scenario's directory, the built
-programs stand for the package, and the scenario runs the service file's command itself, as root.
+The hosts share a file system and have no systemd. So the paths of a page and of install.sh lead into the scenario's
+directory, the built programs stand for the package, and the scenario serves `systemctl` itself.
+debian_hosts.py has hosts with the real package and systemd.
 """
+import concurrent.futures
 import os
 import pathlib
 import re
 import shutil
+import socket
 import subprocess
 
 from support import certs, s3_mock
-from support.documents import read_document
+from support.documents import blocks, read_document
 
-WITHOUT_SYSTEM = 'sudo() { case $1 in systemctl | apt-get) ;; *) "$@" ;; esac; }\n'
+# install.sh inherits these functions.
+WITHOUT_SYSTEM = """
+sudo() { "$@"; }
+apt-get() { :; }
+systemd-tmpfiles() { :; }
+journalctl() { cat "$SERVICE_LOGS"*; }
+systemctl() {
+    [ -n "${SYSTEMCTL_FD:-}" ] || return 0
+    local status
+    echo "$*" >&"$SYSTEMCTL_FD"
+    read -r status <&"$SYSTEMCTL_FD"
+    return "$status"
+}
+export -f journalctl systemctl systemd-tmpfiles
+"""
+PRODUCTION_STEPS = ("credentials", "make_setup", "copy", "install", "add_tokens", "connect", "proxy", "write_again",
+                    "verify")
+WITHOUT_SELFTEST = {"host/install.sh": "host/install.sh --selftest-seconds 0"}
 
 
 def home(host):
@@ -27,36 +47,129 @@ def replaced(text, replacements):
 
 def localized(host, text):
     return replaced(text, {"/var/lib/grizzly": host.data_dir, "/etc/default/grizzly": home(host) / "default",
-                           "/etc/grizzly": home(host) / "etc", "-o grizzly": "-o root"})
+                           "/etc/grizzly": home(host) / "etc", "/var/log/grizzly": home(host) / "log",
+                           "-o grizzly": "-o " + host.service_user})
 
 
-def type_in(commands, directory, environment):
-    done = subprocess.run(["bash", "-ec", WITHOUT_SYSTEM + commands], cwd=directory, env=environment, text=True,
-                          stdin=subprocess.DEVNULL, capture_output=True, check=False)
-    assert done.returncode == 0, (commands, done.stdout, done.stderr)
+def run_commands(commands, directory, environment, **options):
+    return subprocess.run(["bash", "-ec", WITHOUT_SYSTEM + commands], cwd=directory, env=environment, text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, check=False, **options)
+
+
+def output_of(done):
+    assert done.returncode == 0, "%s\n%s%s" % (done.args[-1].removeprefix(WITHOUT_SYSTEM), done.stdout, done.stderr)
     return done.stdout
 
 
+def type_in(commands, directory, environment):
+    return output_of(run_commands(commands, directory, environment))
+
+
+def try_on(host, commands):
+    """Returns the finished process."""
+    ours, theirs = socket.socketpair()
+    environment = dict(host.environment(), SYSTEMCTL_FD=str(theirs.fileno()),
+                       SERVICE_LOGS="%s/supervisor-%s-" % (host.ctx.directory, host.address))
+    with ours, theirs, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        manager = pool.submit(serve_systemctl, host, ours)
+        try:
+            with host.inside():
+                return run_commands(localized(host, commands), home(host), environment, pass_fds=[theirs.fileno()])
+        finally:
+            theirs.shutdown(socket.SHUT_WR)
+            manager.result()
+
+
 def type_on(host, commands):
-    with host.inside():
-        return type_in(localized(host, commands), home(host), host.environment())
+    return output_of(try_on(host, commands))
 
 
-def production_page(host, store):
-    """docs/start/production.md, with store (s3_mock.py) as its bucket."""
-    return replaced(read_document(host, "docs/start/production.md"), {
+# -- systemd
+
+def serve_systemctl(host, channel):
+    try:
+        for line in channel.makefile():
+            verb = line.removeprefix("--quiet ").removesuffix(" grizzly\n")
+            assert verb in ("mask", "unmask", "start", "stop", "restart", "enable --now", "disable --now"), line
+            if verb in ("stop", "restart", "disable --now"):
+                stop_service(host)
+            is_done = verb not in ("start", "restart", "enable --now") or try_start_service(host)
+            channel.sendall(b"0\n" if is_done else b"1\n")
+    finally:
+        channel.shutdown(socket.SHUT_WR)
+
+
+def try_start_service(host):
+    """Like Type=notify, it returns when the supervisor responds or has failed."""
+    def has_ended():
+        return host.supervisor is None or host.supervisor.poll() is not None
+
+    if has_ended():
+        words = re.search(r"(?m)^ExecStart=\S+ run --data-dir \S+ (.*)",
+                          read_document(host, "packaging/grizzly.service.in"))[1]
+        prepare = "chown -RHh --from=root %s: /var/lib/grizzly log" % host.service_user  # as ExecStartPre does
+        host.start_supervisor(*type_on(host, "%s; . /etc/default/grizzly; echo %s" % (prepare, words)).split())
+        host.wait(lambda: has_ended() or host.command("status").returncode == 0, 30, "the service to start")
+    if has_ended():
+        host.supervisor = None
+    return host.supervisor is not None
+
+
+def start_service(host):
+    assert try_start_service(host)
+
+
+def stop_service(host):
+    if host.supervisor is not None:
+        host.supervisor.terminate()
+        assert host.supervisor.wait(60 * host.ctx.patience) == 0
+        host.supervisor = None
+
+
+# -- the operator
+
+def page_with_bucket(host, name, store):
+    """A page below docs/, with store (s3_mock.py) as its bucket."""
+    return replaced(read_document(host, "docs/" + name), {
         "https://s3.example.org": store.endpoint, "acme-backups": store.bucket, "YOUR_KEY_ID": s3_mock.KEY_ID,
-        "YOUR_SECRET": s3_mock.SECRET, "--seconds 60": "--seconds 6"})
+        "YOUR_SECRET": s3_mock.SECRET})
 
 
-def copy_setup(host):
-    shutil.copytree(os.path.join(host.ctx.directory, "setup"), home(host) / "setup")
-    settings = home(host) / "setup" / "settings.json"
-    settings.write_text(localized(host, settings.read_text()))
-    host.tls = certs.trusting(str(home(host) / "setup"))
+def production_steps(host, store):
+    """The blocks of docs/start/production.md, by the names of PRODUCTION_STEPS."""
+    bodies = [body for _, _, body in blocks(page_with_bucket(host, "start/production.md", store))]
+    return dict(zip(PRODUCTION_STEPS, bodies, strict=True))
+
+
+def type_here(ctx, commands):
+    """The scenario's directory is the operator's own machine. It has the scripts of a checkout, and builds no package."""
+    if not os.path.exists(os.path.join(ctx.directory, "scripts")):
+        os.symlink(os.path.join(ctx.source_dir, "scripts"), os.path.join(ctx.directory, "scripts"))
+    return type_in(commands.replace("make-setup.sh", "make-setup.sh --no-package"), ctx.directory, ctx.environment())
+
+
+def make_setup(ctx, steps):
+    pathlib.Path(ctx.directory, "s3-credentials").write_text(steps["credentials"])
+    return type_here(ctx, steps["make_setup"])
+
+
+def copy_setup(host, source="shop/host"):
+    """As the page's `scp -r` does."""
+    copy = home(host) / os.path.basename(source)
+    shutil.copytree(os.path.join(host.ctx.directory, source), copy, dirs_exist_ok=True)
+    for path in copy.glob("*"):
+        if path.name in ("settings.json", "install.sh"):
+            path.write_text(localized(host, path.read_text()))
+    return copy
+
+
+def prepare_host(host, source="shop/host"):
+    """Gives a new host its files and its disk."""
+    host.tls = certs.trusting(str(copy_setup(host, source)))
     host.tls.check_hostname = False  # The harness connects to addresses; the page's commands check the names.
     host.variables = {"GRIZZLY_SET_HEARTBEAT_MISSES": "50", "GRIZZLY_SET_HEARTBEAT_STALL_MS": "30000",
                       "GRIZZLY_SET_LEASE_MS": "2000"}  # for a busy machine
+    mount_empty_disk(host)
 
 
 def mount_empty_disk(host):
@@ -67,10 +180,10 @@ def mount_empty_disk(host):
     os.symlink(home(host) / "log", os.path.join(host.data_dir, "log"))
 
 
-def start_service(host):
-    service = read_document(host, "packaging/grizzly.service.in")
-    command = re.search(r"(?m)^ExecStart=\S+ run --data-dir \S+ (.*)", service)
-    host.start_supervisor(*type_on(host, ". /etc/default/grizzly; echo " + command[1]).split())
+def install_on_all(hosts, commands):
+    """At once, so that no host waits for the next. Returns the outputs."""
+    with concurrent.futures.ThreadPoolExecutor(len(hosts)) as pool:
+        return list(pool.map(lambda host: type_on(host, replaced(commands, WITHOUT_SELFTEST)), hosts))
 
 
 def await_health(hosts):

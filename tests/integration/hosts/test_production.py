@@ -17,8 +17,9 @@ from support.hosts import Hosts
 from support.hrana import open_stream
 from support.npm import client_environment, provide_clients
 from support.peers import Peers
-from support.service_hosts import (await_bucket, await_health, copy_setup, home, mount_empty_disk, production_page,
-                                   replaced, start_service, type_in, type_on)
+from support.service_hosts import (WITHOUT_SELFTEST, await_bucket, await_health, copy_setup, home, make_setup,
+                                   mount_empty_disk, page_with_bucket, prepare_host, production_steps, replaced,
+                                   start_service, try_on, type_here, type_in, type_on)
 from support.visitor import Visitor
 
 PROXY_PORT, APPLICATION_PORT = 8079, 3000
@@ -39,37 +40,35 @@ def undo_a_delete(hosts, host, store):
 def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
     hosts = Peers(ctx)
     store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
-    page = production_page(hosts[1], store)
-    prepare, install, add_tokens, connect, _, write_again, verify = (body for _, _, body in blocks(page))
-    assert store.endpoint in prepare
-    exports = "".join(re.findall(r"(?m)^export .*\n", connect))
+    steps = production_steps(hosts[1], store)
+    assert store.endpoint in steps["make_setup"]
+    exports = "".join(re.findall(r"(?m)^export .*\n", steps["connect"]))
 
-    os.symlink(os.path.join(ctx.source_dir, "scripts"), os.path.join(ctx.directory, "scripts"))
-    type_in(prepare, ctx.directory, ctx.environment())
+    make_setup(ctx, steps)
     for host in hosts:
-        copy_setup(host)
-        mount_empty_disk(host)
-        if host is hosts[1]:
-            assert re.search(r"verdict +good", type_on(host, install))
-        else:  # The hosts are one machine, so one self-test is enough.
-            type_on(host, re.sub(r".* selftest .*\n", "", install))
-        start_service(host)
+        prepare_host(host)
+    # The hosts are one machine, so one self-test is enough.
+    output = type_on(hosts[1], steps["install"].rstrip() + " --selftest-seconds 6")
+    assert re.search(r"verdict +good", output) and "db-2.example.org" in output.splitlines()[-1]
+    for host in hosts.all[1:]:
+        output = type_on(host, replaced(steps["install"], WITHOUT_SELFTEST))
+    assert len(re.findall(r"(?m)^node\d +\w+ +up ", output)) == 3
     await_health(hosts)
 
     lost = hosts.master()
     survivor = hosts.others(lost)[0]
-    type_on(survivor, add_tokens + connect)
+    type_on(survivor, steps["add_tokens"] + steps["connect"])
     token = (home(survivor) / "prometheus.token").read_text().strip()
     for host in hosts:
         assert 'node="%s"' % host.own_node() in host.client().request("GET", "/metrics", token=token).text
 
     lost.power_off()
-    assert type_on(survivor, exports + write_again) == "before\nafter\n"
+    assert type_on(survivor, exports + steps["write_again"]) == "before\nafter\n"
     hosts.net.plug(lost.number)
     start_service(lost)
     await_health(hosts)
     hosts.wait(lambda: any(name.endswith(".json") for name in store.names("/backups/")), 30, "the first backup")
-    type_on(survivor, verify)
+    type_on(survivor, steps["verify"])
 
     undo_a_delete(hosts, survivor, store)
     assert type_on(survivor, exports + "grizzly --token-file shop.token 'SELECT note FROM drill'") == "before\nafter\n"
@@ -83,6 +82,28 @@ def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
         await_health(hosts)
         assert lost.query("SELECT note FROM drill").rows == [["before"], ["after"]]
     assert lost.client().request("GET", "/metrics", token=token).http == 401, "the page says that tokens are lost"
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def the_manual_steps_give_a_cluster_that_the_scripts_take_over(ctx):
+    hosts = Peers(ctx)
+    store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
+    steps = production_steps(hosts[1], store)
+    prepare, install = (body for _, _, body in blocks(page_with_bucket(hosts[1], "reference/setup.md", store)))
+    s3_mock.write_credentials(os.path.join(ctx.directory, "s3-credentials"))
+    type_here(ctx, prepare)
+    for host in hosts:
+        prepare_host(host, "setup")
+        type_on(host, install.replace("sudo grizzly-supervisor selftest", "true"))
+    await_health(hosts)
+    type_on(hosts[1], steps["add_tokens"] + steps["connect"])
+
+    type_here(ctx, "mkdir shop; mv certs shop; mv setup shop/host")
+    make_setup(ctx, steps)
+    for host in hosts:
+        copy_setup(host)
+        done = try_on(host, steps["install"])
+        assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("cluster ")
 
 
 @contextlib.contextmanager

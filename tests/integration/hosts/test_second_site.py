@@ -12,8 +12,8 @@ from support.harness import Context, scenario
 from support.host_checks import succeeds
 from support.hosts import PORT, Host, Hosts
 from support.peers import Peers
-from support.service_hosts import (await_bucket, copy_setup, home, mount_empty_disk, production_page, start_service,
-                                   type_in, type_on)
+from support.service_hosts import (WITHOUT_SELFTEST, await_bucket, home, install_on_all, make_setup, prepare_host,
+                                   production_steps, replaced, start_service, type_here, type_on)
 
 NAMES = ["%s-%d.example.org" % (site, n) for site in ("db", "dr") for n in (1, 2, 3)]
 
@@ -26,27 +26,18 @@ def await_note(standby: Host, note: str) -> None:
     standby.wait(lambda: note in notes(standby, node=standby.own_node(), consistency="stale"), 30, "the standby's copy")
 
 
-def stop_service(host: Host) -> None:
-    succeeds(host.command("stop"))
-    host.kill_all()
-
-
-def start_first_site(hosts: Peers, first_site: list[Host]) -> str:
+def start_first_site(hosts: Peers, first_site: list[Host], add_names: str) -> str:
     """Gives all hosts the files of docs/start/production.md. Returns an application's token."""
     ctx = hosts.ctx
     store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
-    prepare, install, add_tokens, *_ = (body for _, _, body in blocks(production_page(hosts[1], store)))
-    os.symlink(os.path.join(ctx.source_dir, "scripts"), os.path.join(ctx.directory, "scripts"))
-    type_in(prepare.replace(" certs\n", " --host %s certs\n" % " --host ".join(NAMES[3:]), 1), ctx.directory,
-            ctx.environment())
+    steps = production_steps(hosts[1], store)
+    make_setup(ctx, steps)
+    type_here(ctx, add_names)
     for host in hosts:
-        copy_setup(host)
-        mount_empty_disk(host)
-        type_on(host, install.replace("sudo grizzly-supervisor selftest", "true"))
-    for host in first_site:
-        start_service(host)
+        prepare_host(host)
+    install_on_all(first_site, steps["install"])
     hosts.wait_voters(*first_site)
-    type_on(hosts[1], add_tokens)
+    type_on(hosts[1], steps["add_tokens"])
     return (home(hosts[1]) / "shop.token").read_text().strip()
 
 
@@ -55,7 +46,6 @@ def start_first_site(hosts: Peers, first_site: list[Host]) -> str:
 def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     def add_standby() -> None:
         type_on(standby, wait_on_standby)
-        start_service(standby)
         standby.wait(lambda: standby.status()["standby"], 20, "the standby")
         type_on(first, add_replica)
         hosts.wait(lambda: standby.node(standby.own_node())["member"] == "readonly", 20, "the READONLY replica")
@@ -67,9 +57,10 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     hosts = Peers(ctx, 6, names=NAMES)
     first_site, second_site = hosts.all[:3], hosts.all[3:]
     first, standby = first_site[0], second_site[0]
-    (wait_on_standby, add_replica, look, recover, grow, _, save_and_empty, rejoin, remove_second_site,
-     *_) = (body for _, _, body in blocks(read_document(first, "docs/operate/second-site.md")))
-    token = start_first_site(hosts, first_site)
+    page = replaced(read_document(first, "docs/operate/second-site.md"), WITHOUT_SELFTEST)
+    (add_names, wait_on_standby, add_replica, look, recover, grow, disable, save_and_empty, rejoin, remove_second_site,
+     *_) = (body for _, _, body in blocks(page))
+    token = start_first_site(hosts, first_site, add_names)
     add_standby()
     first.ok("CREATE TABLE drill(note TEXT)")
     write(first, "replicated")
@@ -83,16 +74,13 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     for host in first_site:
         host.power_off()
     hosts.net.heal()
-    stop_service(standby)
     assert "The best that survives is" in type_on(standby, look.rstrip() + " || test $? = 1")
     type_on(standby, recover)
-    start_service(standby)
     write(standby, "recovered")
     assert notes(standby) == ["replicated", "archived", "recovered"]
 
     for host in second_site[1:]:
         type_on(host, grow)
-        start_service(host)
     hosts.wait_voters(*second_site)
     await_bucket(hosts, second_site)
     term = standby.status()["term"]
@@ -111,19 +99,17 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     hosts.net.heal()
     hosts.wait(lambda: any(name.endswith(".removed") for name in os.listdir(first.data_dir)), 30, "the old node's end")
     for host in first_site:
-        stop_service(host)
-        type_on(host, save_and_empty)
+        type_on(host, disable + save_and_empty)
     with contextlib.closing(sqlite3.connect(home(first) / "before-recovery.db")) as saved:
         assert ("split",) in saved.execute("SELECT note FROM drill").fetchall()
 
     for host in first_site:
         type_on(host, rejoin)
-        start_service(host)
     hosts.wait_voters(*hosts)
     type_on(first, remove_second_site)
     hosts.wait_voters(*first_site)
     for host in second_site:
-        stop_service(host)
+        type_on(host, disable)
     type_on(standby, save_and_empty.splitlines()[-1])
     add_standby()
     write(first, "back")

@@ -1,0 +1,392 @@
+#!/bin/bash
+# Makes this machine a host of the cluster whose files lie beside this script. make-setup.sh copies it there as install.sh.
+#
+# Each step compares what is with what should be, so a later run completes an interrupted one. The script also works with
+# the package of 0.7.0.
+# Exit codes: 0 the service runs with these files, 1 failed or refused, 2 bad options.
+set -euo pipefail
+shopt -s nullglob
+export LC_ALL=C
+
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+etc=/etc/grizzly
+data=/var/lib/grizzly
+defaults=/etc/default/grizzly
+stage=$etc/.new
+written_options=$etc/.options # what this script last wrote to $defaults
+name=
+selftest_seconds=60
+
+print_help() {
+	cat <<-END
+		Usage: install.sh [--name NAME] [--selftest-seconds N]
+
+		Installs the package and the files of this directory, starts the service, and prints its status.
+		Run it again to install changed settings, a renewed certificate or a newer package, on one host at a time.
+
+		  --name NAME           this host's entry of the peers, if the machine has another host name; later runs keep it
+		  --selftest-seconds N  how long the first run tests the machine (60); 0 skips the test
+	END
+}
+
+say() {
+	printf '%s\n' "$*"
+}
+
+warn() {
+	say "install.sh: warning: $*" >&2
+}
+
+# die LINE…
+die() {
+	printf 'install.sh: ' >&2
+	printf '%s\n' "$@" >&2
+	exit 1
+}
+
+usage_error() {
+	printf 'install.sh: %s\nTry --help.\n' "$*" >&2
+	exit 2
+}
+
+supervisor() {
+	grizzly-supervisor "$@" --data-dir "$data"
+}
+
+# ---- what this host has
+
+# certificates_in FILE: one per line.
+certificates_in() {
+	[ ! -e "$1" ] || tr -d '\r\n' <"$1" | sed 's/-----END CERTIFICATE-----/\n/g' | sed -n 's/.*-----BEGIN CERTIFICATE-----//p'
+}
+
+# secrets_in FILE: its tokens or keys, one per line.
+secrets_in() {
+	[ ! -e "$1" ] || tr -d ' \t\r' <"$1" | sed '/^$/d'
+}
+
+# has_same_token FILE FILE
+has_same_token() {
+	[[ -s $1 && $(secrets_in "$1") == "$(secrets_in "$2")" ]]
+}
+
+has_cluster() {
+	local nodes=("$data"/node[0-9]*)
+	[[ ${#nodes[@]} -gt 0 || -e $data/token ]]
+}
+
+# Sets report to the output of `status`, and state to "member", "stopped", or "waiting" for its peers or the bucket.
+# A supervisor does not answer while it turns into a member.
+read_state() {
+	local give_up=$((SECONDS + 30))
+	until report=$(supervisor status 2>&1); do
+		if [[ $report != *"does not answer"* ]]; then
+			state=stopped
+			return
+		fi
+		[ "$SECONDS" -lt "$give_up" ] || die "$report"
+		sleep 0.25
+	done
+	state=waiting
+	[[ $report != "cluster "* ]] || state=member
+}
+
+# Prints the value of GRIZZLY_OPTIONS, with one space between its words.
+current_options() {
+	[ ! -e "$defaults" ] || sed -e ':more' -e '/\\$/{N;s/\\\n/ /;b more' -e '}' "$defaults" |
+		sed -n 's/^[[:space:]]*GRIZZLY_OPTIONS=//p' | tail -n 1 | xargs | xargs
+}
+
+# ---- refusals, which come before any change
+
+check_directory() {
+	local file
+	for file in peers settings.json token ca.pem node.pem node.key; do
+		[ -s "$here/$file" ] || die "$here/$file is missing: copy the whole directory that make-setup.sh has written"
+	done
+	[ ! -e "$here/ca.key" ] || die "$here has ca.key, whose holder can join the cluster: delete it on this host"
+	peers=$(secrets_in "$here/peers")
+	[[ $peers =~ ^[][a-z0-9.:,-]+$ ]] || die "$here/peers is no list of hosts: run make-setup.sh --peers again"
+	for file in token node.key archive.key s3-credentials; do
+		[ -z "$(find "$here" -maxdepth 1 -name "$file" -type f -perm /077)" ] || chmod go= "$here/$file"
+	done
+}
+
+check_cluster() {
+	has_cluster || return 0
+	if has_same_token "$data/token" "$here/token" || has_same_token "$data/token" "$etc/token"; then
+		! grep -qsF "\"$etc/ca.pem\"" "$data/cluster.json" || return 0
+	fi
+	die "$data has another cluster, such as the one that the package starts by itself. Nothing was changed." \
+		"If it is this cluster, and you have rotated its first token, put that token into $here/token." \
+		"Otherwise stop it, set its files aside, and repeat:" \
+		"  sudo systemctl stop grizzly" \
+		"  sudo find $data/ -mindepth 1 -maxdepth 1 ! -name log ! -name lost+found \\" \
+		"    -exec mv -t \"\$(sudo mktemp -d $data-old.XXXX)\" {} +"
+}
+
+check_keys() {
+	if [ -n "$(certificates_in "$etc/ca.pem")" ] &&
+		! grep -qxFf <(certificates_in "$here/ca.pem") <(certificates_in "$etc/ca.pem"); then
+		die "$etc/ca.pem is another cluster's CA. Nothing was changed." \
+			"Use the directory from which this host was installed. If that cluster is gone, move $etc elsewhere."
+	fi
+	if [ -e "$here/archive.key" ] && grep -qvixFf <(secrets_in "$here/archive.key") <(secrets_in "$etc/archive.key"); then
+		die "$etc/archive.key has a key that $here/archive.key lacks. Nothing was changed." \
+			"Backups may need that key, so add it. To retire it, delete its line on this host first."
+	fi
+}
+
+# Options that the operator has written stay, but only if they use the installed files.
+check_options() {
+	local options
+	options=$(current_options)
+	[[ -z $options || " $options " == *" --settings $etc/settings.json "* ]] ||
+		die "GRIZZLY_OPTIONS in $defaults are those of another setup. Nothing was changed. Empty them, and repeat."
+}
+
+check_name() {
+	local bare=${peers//[][]/}
+	if [ -z "$name" ]; then
+		[[ ! $(current_options) =~ --(name|bind)\ ([^ ]+) ]] || name=${BASH_REMATCH[2]}
+	elif [[ ,$bare, != *",$name"[,:]* ]]; then
+		die "--name: the peers are $peers, and $name is none of them"
+	elif has_cluster && ! grep -qF "\"$name\"" "$data/cluster.json"; then
+		die "--name: this host has joined the cluster under another name, which it must keep"
+	fi
+}
+
+# ---- the steps
+
+# A package that is as new as the one beside this script stays.
+install_package() {
+	local files=("$here"/grizzly_*.deb) file installed
+	if [ "${#files[@]}" -eq 0 ]; then
+		command -v grizzly-supervisor >/dev/null ||
+			die "Grizzly is not installed, and $here has no package: run make-setup.sh with --package FILE"
+		return
+	fi
+	file=$(printf '%s\n' "${files[@]}" | sort -V | tail -n 1)
+	# shellcheck disable=SC2016 # dpkg-query expands them
+	installed=$(dpkg-query -W -f '${db:Status-Status} ${Version}' grizzly 2>/dev/null) || installed=
+	if [[ $installed == "installed "* ]] && dpkg --compare-versions "${installed#* }" ge "$(dpkg-deb -f "$file" Version)"; then
+		return
+	fi
+	say "installing ${file##*/}"
+	if [ -z "$(current_options)" ] || [ ! -e "$etc/settings.json" ]; then
+		systemctl --quiet mask grizzly # The package would start a cluster of its own.
+	fi
+	export DEBIAN_FRONTEND=noninteractive
+	dpkg --force-confold --configure --pending || warn "dpkg could not finish an earlier installation"
+	apt-get update -qq || warn "apt's package lists may be outdated"
+	apt-get install -qq --reinstall -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
+		-o APT::Sandbox::User=root -o Dpkg::Use-Pty=0 "$file" >/dev/null || die "the package could not be installed"
+}
+
+# $stage gets what $etc will have. Further files beside this script, such as a sink's token, are installed too.
+stage_files() {
+	local file
+	rm -rf "$stage"
+	install -d -m 755 "$etc" "$stage"
+	trap 'rm -rf "$stage"' EXIT
+	files=()
+	for file in "$here"/*; do
+		case ${file##*/} in
+		install.sh | peers | *.deb | *~) continue ;;
+		token) takes_token || continue ;;
+		esac
+		[ -f "$file" ] || die "$file is not a file, so it cannot be installed"
+		files+=("${file##*/}")
+		install -o grizzly -m 600 "$file" "$stage"
+	done
+	chmod 644 "$stage/ca.pem" # Clients on this host need it.
+	for file in "$etc"/*; do
+		[ -e "$stage/${file##*/}" ] || ln -s "$file" "$stage"
+	done
+	sed "s|\"$etc/|\"$stage/|g" "$here/settings.json" | install -o grizzly -m 600 /dev/stdin "$stage/.settings.json"
+}
+
+# An installed token is replaced only by the one that the cluster has already taken.
+takes_token() {
+	if [ ! -s "$etc/token" ] || has_same_token "$here/token" "$etc/token" || has_same_token "$here/token" "$data/token"; then
+		return 0
+	fi
+	warn "$etc/token stays, although $here/token differs. Rotate the cluster's first token before you install" \
+		"the new one. If this host has lost its data since, delete $etc/token, and repeat."
+	return 1
+}
+
+is_unchanged() {
+	local file
+	for file in "$@"; do
+		[ ! -e "$stage/$file" ] || cmp -s "$stage/$file" "$etc/$file" || return 1
+	done
+}
+
+# on_stage COMMAND…: a command of the supervisor with the new files. Its messages name the originals.
+on_stage() {
+	local status=0 line
+	GRIZZLY_SET_TLS_CA_FILE=$stage/ca.pem GRIZZLY_SET_TLS_CERT_FILE=$stage/node.pem GRIZZLY_SET_TLS_KEY_FILE=$stage/node.key \
+		grizzly-supervisor "$@" --settings "$stage/.settings.json" 2>"$stage/.errors" || status=$?
+	while IFS= read -r line; do
+		line=${line//"$stage/.settings.json"/"$stage/settings.json"}
+		[[ $line == *" is set by "* ]] || say "${line//"$stage"/"$here"}" >&2
+	done <"$stage/.errors"
+	return "$status"
+}
+
+# A waiting service reloads no options, and holds the port that check-config tests. A restore goes on if nothing changes.
+stop_waiting_service() {
+	read_state
+	if [ "$state" = waiting ] && { [ ! -e "$data/cluster.json" ] || ! is_unchanged "${files[@]}"; }; then
+		systemctl stop grizzly
+	fi
+}
+
+# Sets bucket to archive.url, as the supervisor reads it.
+check_files() {
+	local place=() effective status=0
+	if [ -e "$data/cluster.json" ]; then
+		place=(--data-dir "$data")
+	elif [[ $peers =~ (^|,)([^:,]+|\[[^,]*\]):([0-9]+)(,|$) ]]; then
+		local -x GRIZZLY_SET_HTTP_PORT=${BASH_REMATCH[3]} # Another program may have the default port.
+	fi
+	effective=$(on_stage check-config "${place[@]}") || die "the files have an error, and were not installed"
+	bucket=$(sed -n '/^  "archive": {/,/^  }/ s/^    "url": "\(.*\)",$/\1/p' <<<"$effective")
+	if [ -n "$bucket" ] && ! is_unchanged settings.json s3-credentials; then
+		on_stage archive list >/dev/null || status=$?
+		[ "$status" -ne 2 ] || die "the bucket cannot be used, so the files were not installed"
+		[ "$status" -eq 0 ] || warn "the bucket could not be checked; a new cluster waits until it responds"
+	fi
+}
+
+test_machine() {
+	if [ "$selftest_seconds" -gt 0 ] && [ ! -e "$etc/settings.json" ] && ! has_cluster; then
+		say "testing this machine for $selftest_seconds s"
+		supervisor selftest --seconds "$selftest_seconds" || die "this machine has not passed the self-test"
+	fi
+}
+
+# Also corrects the owner and mode of a file whose contents are right.
+install_files() {
+	local file
+	sync --file-system "$stage"
+	for file in "${files[@]}"; do
+		if ! is_unchanged "$file"; then
+			[[ $file != settings.json || ! -e $etc/$file ]] || cp -p "$etc/$file" "$etc/$file.old"
+			say "installing $etc/$file"
+		fi
+		mv -T "$stage/$file" "$etc/$file"
+	done
+	sync --file-system "$etc"
+}
+
+# The archive is the only source of --restore-from, so that a disaster never restores one that the cluster has left.
+install_options() {
+	local options="--peers $peers" current
+	if [[ $name == *:* || $name =~ ^[0-9.]+$ ]]; then
+		options+=" --bind $name"
+	elif [ -n "$name" ]; then
+		options+=" --name $name"
+	fi
+	options+=" --token-file $etc/token --ca-file $etc/ca.pem --settings $etc/settings.json${bucket:+ --restore-from $bucket}"
+	current=$(current_options)
+	if [[ -n $current && $current != "$options" ]] && ! grep -qsxF -e "$current" "$written_options"; then
+		warn "you have changed GRIZZLY_OPTIONS in $defaults, so they stay. Empty them to get these: $options"
+		return
+	fi
+	[ "$current" = "$options" ] || write_options "$options"
+	say "$options" >"$written_options"
+}
+
+write_options() {
+	say "installing GRIZZLY_OPTIONS in $defaults"
+	say "$1" >>"$written_options"
+	[ -e "$defaults" ] || : >"$defaults"
+	cp -p "$defaults" "$defaults.new"
+	{
+		sed -e ':more' -e '/\\$/{N;b more' -e '}' -e '/^[[:space:]]*GRIZZLY_OPTIONS=/d' "$defaults"
+		say "GRIZZLY_OPTIONS=\"$1\""
+	} >"$defaults.new"
+	sync "$defaults.new" "$written_options"
+	mv "$defaults.new" "$defaults"
+	sync --file-system "$defaults"
+}
+
+die_with_log() {
+	journalctl --unit grizzly --lines 8 --no-pager --output cat >&2 || true # The message below is the error.
+	die "$1; \"journalctl -u grizzly\" has its log"
+}
+
+# `restart all` refuses while the cluster could not do without this host's node.
+apply_settings() {
+	local said
+	said=$(supervisor reload) || die "the files are installed, but the service has not taken them"
+	[[ $said == *"takes effect when"* ]] || return 0
+	say "restarting this host's processes for ${said##*: }"
+	supervisor restart all || die "the files are installed, but wait for a restart: mend the cause, and repeat"
+}
+
+start_service() {
+	systemctl --quiet unmask grizzly
+	read_state
+	[ "$state" != member ] || apply_settings
+	systemctl --quiet enable --now grizzly || die_with_log "the service has not started"
+}
+
+# Waits for the cluster to form or to settle, but hardly for a host that has yet to be installed.
+print_status() {
+	local started=$SECONDS limit passing='(no_master|no_quorum|members_changing|node_(starting|down|lagging))\]'
+	while read_state; do
+		[ "$state" != stopped ] || die_with_log "the service has stopped"
+		limit=30
+		[[ $state != waiting || ! $report =~ \(no\ (answer|address)\) ]] || limit=3
+		[[ $state == waiting || $report =~ $passing ]] || break
+		[ "$((SECONDS - started))" -lt "$limit" ] || break
+		sleep 0.25
+	done
+	say "$report"
+}
+
+while [ $# -gt 0 ]; do
+	case $1 in
+	--name | --selftest-seconds)
+		[ $# -ge 2 ] || usage_error "$1 needs a value"
+		if [ "$1" = --name ]; then
+			[[ ${2,,} =~ ^[a-z0-9:][a-z0-9.:-]*$ ]] || usage_error "--name \"$2\" is neither a host name nor an address"
+			name=${2,,}
+		else
+			[[ $2 =~ ^(0|[1-9][0-9]{0,4})$ ]] || usage_error "$1: \"$2\" is not a number"
+			selftest_seconds=$2
+		fi
+		shift 2
+		;;
+	--help | -h)
+		print_help
+		exit 0
+		;;
+	*) usage_error "unknown option $1" ;;
+	esac
+done
+[ "$(id -u)" -eq 0 ] || die "run this as root, with sudo"
+command -v systemctl >/dev/null || die "this machine has no systemd"
+exec 9<"${defaults%/*}"
+flock --nonblock 9 || die "another install.sh is running"
+umask 022
+cd / # The supervisor's commands would find a cluster in the current directory.
+
+check_directory
+check_cluster
+check_keys
+check_options
+check_name
+install_package 9<&-
+systemd-tmpfiles --create grizzly.conf # A new disk lacks the mode and the link to the logs.
+stage_files
+stop_waiting_service
+check_files
+test_machine
+install_files
+install_options
+start_service 9<&-
+print_status

@@ -1,0 +1,308 @@
+#!/bin/bash
+# make-setup.sh - writes everything that the hosts of a cluster need into DIR/host, with an install.sh that installs it.
+#
+# DIR/certs is a directory of make-certs.sh, and has the CA's key. A repeated run changes only what its options name.
+# Exit codes: 0 written, 1 failed, 2 bad options.
+set -euo pipefail
+
+# shellcheck source=scripts/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/cert-names.sh
+. "$top_dir/scripts/cert-names.sh"
+
+export LC_ALL=C # Ranges in patterns have only ASCII.
+
+print_help() {
+	cat <<-END
+		Usage: make-setup.sh --peers LIST [--bucket URL --credentials FILE] [OPTION]... DIR
+
+		Writes the package, certificates, keys and settings of a cluster to DIR/host. Copy that directory to each
+		host, and run its install.sh there as root. DIR/certs has the CA's key: copy it to no host.
+		A later run needs only the options that change. It keeps the keys, and your edits of settings.json.
+
+		  --peers LIST        the hosts' names or addresses, with commas; each may end in :PORT
+		  --bucket URL        s3://BUCKET/PREFIX for the backups; without it, nothing is backed up
+		  --credentials FILE  the bucket's key, in the section [default] of a file in AWS's format
+		  --endpoint URL      the address of a store other than AWS
+		  --region NAME       the bucket's region (us-east-1)
+		  --host NAME         a further name for the certificate, such as a load balancer's; may be repeated
+		  --renew             issue a new certificate, with the same CA, that also has every earlier name
+		  --days N            how long a new certificate is valid (365)
+		  --package FILE      the Debian package; by default one that is built or downloaded already, or else a new one
+		  --no-package        for hosts that get the package in another way
+	END
+}
+
+peers='' bucket='' credentials='' endpoint='' region='' package='' days=365 dir=''
+names=()
+renew=no
+wants_package=yes
+while [ $# -gt 0 ]; do
+	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
+	case $1 in
+	--peers | --bucket | --credentials | --endpoint | --region | --package | --days | --host)
+		take_value "$1" $#
+		[ -n "$2" ] || usage_error "$1 needs a value"
+		if [ "$1" = --host ]; then
+			names+=("${2,,}")
+		else
+			printf -v "${1#--}" %s "$2"
+		fi
+		shift
+		;;
+	--renew) renew=yes ;;
+	--no-package) wants_package=no ;;
+	--help | -h)
+		print_help
+		exit 0
+		;;
+	-*) usage_error "unknown option $1" ;;
+	*)
+		[ -z "$dir" ] || usage_error "only one directory can be given"
+		dir=$1
+		;;
+	esac
+	shift
+done
+[ -n "$dir" ] || usage_error "the directory for the files is missing"
+out=$dir/host certs=$dir/certs
+
+warn() {
+	say "make-setup.sh: warning: $*" >&2
+}
+
+# ---- the options
+# The patterns admit no character that has a meaning in JSON, to sed, to a shell or to systemd.
+
+label='[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?'
+octet='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])'
+ipv6='[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*'
+
+is_host() {
+	if is_address "$1"; then
+		[[ $1 =~ ^(($octet\.){3}$octet|$ipv6)$ ]]
+	else
+		[[ $1 =~ ^($label\.)*$label$ && ${#1} -le 253 ]]
+	fi
+}
+
+# Adds the hosts of --peers to the names of the certificate.
+take_peers() {
+	local entries=() entry host seen=,
+	[[ $peers != *[[:space:]]* && $peers != *, ]] || usage_error "--peers takes hosts with commas between them, and no spaces"
+	peers=${peers,,}
+	IFS=, read -r -a entries <<<"$peers"
+	for entry in "${entries[@]}"; do
+		host=$entry
+		if [[ $entry =~ ^\[($ipv6)\](:([0-9]+))?$ || $entry =~ ^([^:]+)(:([0-9]+))$ ]]; then
+			host=${BASH_REMATCH[1]}
+			[ -z "${BASH_REMATCH[3]}" ] || whole_number "--peers: the port of $host" "${BASH_REMATCH[3]}" 1 65204
+		fi
+		is_host "$host" || usage_error "--peers: \"$entry\" is neither a host name nor an address"
+		[[ $seen != *",$host,"* ]] || usage_error "--peers lists $host twice"
+		seen+=$host,
+		names+=("$host")
+	done
+	[ "${#entries[@]}" -le 31 ] || usage_error "--peers lists more than 31 hosts"
+	[ "${#entries[@]}" -ge 3 ] || warn "with fewer than three hosts, the loss of one stops the cluster"
+}
+
+has_bucket() {
+	[ -n "$bucket" ] || grep -qsE '^[[:space:]]*"(archive\.)?url": *"s3://' "$out/settings.json"
+}
+
+# The value is not shown, because a mistyped URL may have a secret in it.
+check_pattern() {
+	local option=$1 value=$2 pattern=$3 form=$4
+	[[ -z $value || $value =~ ^($pattern)$ ]] || usage_error "$option must be $form"
+}
+
+check_bucket() {
+	check_pattern --bucket "$bucket" 's3://[a-z0-9][a-z0-9._-]*(/[A-Za-z0-9._-]+)*/?' \
+		"s3://BUCKET/PREFIX, with BUCKET in lower case, and PREFIX of letters, digits and -_./"
+	[[ $bucket/ != */./* && $bucket/ != */../* ]] || usage_error "--bucket must not have . or .. in its prefix"
+	check_pattern --endpoint "$endpoint" 'https?://(\{bucket\}\.)?([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?/?' \
+		"https://HOST[:PORT] or http://HOST[:PORT]"
+	check_pattern --region "$region" '[A-Za-z0-9_-]+' "a name of letters, digits and -_"
+	has_bucket || [ -z "$credentials$endpoint$region" ] || usage_error "--credentials, --endpoint and --region need --bucket"
+	if [ -n "$bucket" ] && [ -z "$credentials" ] && [ ! -e "$out/settings.json" ]; then
+		warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly"
+	fi
+}
+
+# Takes only the section [default], because the file may have the keys of other accounts. It may be a pipe.
+read_credentials() {
+	local key
+	[[ -r $credentials && ! -d $credentials ]] || usage_error "--credentials must name a file that you can read"
+	profile=$(sed -e '1s/^\xef\xbb\xbf//' -e 's/\r$//' <"$credentials" |
+		awk '/^[ \t]*\[/ { inside = /^[ \t]*\[[ \t]*default[ \t]*\]/ } inside')
+	for key in aws_access_key_id aws_secret_access_key; do
+		printf '%s\n' "$profile" | grep -E "^[[:space:]]*${key}[[:space:]]*=[[:space:]]*[^[:space:]]" >/dev/null ||
+			usage_error "--credentials: the file has no $key in a section [default]"
+	done
+}
+
+# ---- the files
+
+# put NAME [MODE]: replaces that file of DIR/host with the input, atomically.
+put() {
+	cat >"$work/file"
+	chmod "${2:-600}" "$work/file"
+	cmp -s "$work/file" "$out/$1" || {
+		mv "$work/file" "$out/$1"
+		say "wrote $out/$1"
+	}
+}
+
+# put_key NAME BYTES
+put_key() {
+	[ ! -s "$out/$1" ] || return 0
+	openssl rand -hex "$2" >"$work/key"
+	put "$1" <"$work/key"
+}
+
+# set_archive KEY VALUE: changes one line of the draft, and leaves the rest as the user has written it.
+set_archive() {
+	local file=$work/settings.json start='^[[:space:]]*"archive": *{[[:space:]]*$' member="\"$1\": \"$2\"" section
+	[ -n "$2" ] || return 0
+	if ! grep -q '"archive[."]' "$file" && [ "$(head -n 1 "$file")" = '{' ]; then
+		sed -i "1a\\\\t\"archive\": {\\n\\t\\t$member\\n\\t}," "$file"
+		return
+	fi
+	section="/$start/,/^[[:space:]]*}/"
+	if [ "$(grep -c "$start" "$file")" -ne 1 ] || grep -q "/\\*\\|\"archive\\.$1\"" "$file"; then
+		grep -qF "\"$2\"" "$file" || die "$out/settings.json has a layout of its own: set archive.$1 there yourself"
+	elif [ -n "$(sed -n "$section{/^[[:space:]]*\"$1\":/p}" "$file")" ]; then
+		sed -i "$section s|^\\([[:space:]]*\\)\"$1\": *\"[^\"]*\"|\\1$member|" "$file"
+	else
+		sed -i "/$start/a\\\\t\\t$member," "$file"
+	fi
+}
+
+draft_settings() {
+	local had_archive=no
+	if [ -e "$out/settings.json" ]; then
+		cp "$out/settings.json" "$work/settings.json"
+	else
+		printf '{\n\t"drain_ms": 5000\n}\n' >"$work/settings.json"
+	fi
+	! grep -q '"\(archive\.\)\?key_file": *"[^"]*archive' "$work/settings.json" || had_archive=yes
+	if [ -n "$bucket" ] && [ "$had_archive" = no ]; then
+		set_archive key_file /etc/grizzly/archive.key
+	fi
+	set_archive credentials_file "${credentials:+/etc/grizzly/s3-credentials}"
+	set_archive region "$region"
+	set_archive endpoint "$endpoint"
+	set_archive url "$bucket"
+}
+
+issue_certificate() {
+	local options=(--days "$days") previous=() name
+	if [ -e "$certs/node.pem" ]; then
+		mapfile -t previous < <(names_in "$certs/node.pem")
+		[ "${#previous[@]}" -gt 0 ] || die "cannot read the names of $certs/node.pem"
+		options+=(--renew)
+	fi
+	while read -r name; do
+		[[ $name =~ ^(localhost|127\.0\.0\.1|0:0:0:0:0:0:0:1)$ ]] || options+=(--host "$name") # make-certs.sh adds these
+	done < <(printf '%s\n' "${previous[@]}" "${names[@]}" | sort -u)
+	"$top_dir/scripts/make-certs.sh" "${options[@]}" "$certs" >/dev/null
+}
+
+# DIR/certs may have the certificates of another CA, without its key.
+provide_certificates() {
+	local name
+	if [ -e "$out/ca.pem" ] && [ ! -e "$certs/ca.pem" ]; then
+		die "$certs/ca.pem is missing, and the hosts would trust no new CA: restore $certs"
+	fi
+	if [ "$renew" = yes ] || [ ! -e "$certs/node.pem" ]; then
+		[[ -e $certs/ca.key || ! -e $certs/ca.pem ]] ||
+			die "$certs has no ca.key: put a node.pem and node.key from your CA there, and leave out --renew"
+		issue_certificate
+	fi
+	for name in "${names[@]}"; do
+		is_valid_for "$certs/node.pem" "${name/#\*/any}" || die "the certificate is not valid for $name: add --renew"
+	done
+	openssl x509 -in "$certs/node.pem" -noout -checkend $((14 * 86400)) >/dev/null ||
+		warn "the certificate has expired, or will within 14 days: add --renew"
+	for name in ca.pem node.key node.pem; do
+		put "$name" <"$certs/$name"
+	done
+}
+
+# Prints the newest package that is at hand, if any. In a checkout, only one of the checkout's version counts.
+find_package() {
+	local pattern='grizzly_*.deb' places=(. /var/cache/apt/archives) place
+	if [ -f "$top_dir/configure.ac" ]; then
+		pattern="grizzly_$(sed -nE 's/^AC_INIT\([^,]*, *\[?([0-9.]+).*/\1/p' "$top_dir/configure.ac")-*.deb"
+		places=("${GRIZZLY_BUILD_DIR:-$top_dir/build}" "$top_dir" .)
+	fi
+	for place in "${places[@]}"; do
+		[ ! -d "$place" ] || find "$place/" -maxdepth 1 -name "$pattern" -printf '%f/%p\n'
+	done | sort -V | tail -n 1 | cut -d/ -f2-
+}
+
+provide_package() {
+	local name old
+	if [ -z "$package" ]; then
+		! compgen -G "$(printf %q "$out")/grizzly_*.deb" >/dev/null || return 0 # An upgrade needs --package.
+		package=$(find_package)
+	fi
+	if [ -z "$package" ] && [ -x "$top_dir/scripts/build-deb.sh" ]; then
+		say "building the package, which takes some minutes"
+		(umask 022 && "$top_dir/scripts/build-deb.sh" --out "${GRIZZLY_BUILD_DIR:-$top_dir/build}")
+		package=$(find_package)
+	fi
+	if [ -z "$package" ]; then
+		warn "there is no package here: repeat with --package FILE, unless the hosts have it installed"
+		return
+	fi
+	# shellcheck disable=SC2016 # dpkg-deb expands them
+	name=$(dpkg-deb --show --showformat '${Package}_${Version}_${Architecture}.deb' -- "$package")
+	[[ $name == grizzly_* ]] || die "$package is not the package grizzly"
+	put "$name" <"$package"
+	for old in "$out"/grizzly_*.deb; do
+		[ "$old" = "$out/$name" ] || rm "$old"
+	done
+}
+
+if [ -z "$peers" ]; then
+	[ -s "$out/peers" ] || usage_error "--peers is missing, and $dir has no list from an earlier run"
+	peers=$(<"$out/peers")
+fi
+for name in "${names[@]}"; do
+	is_host "${name#\*.}" || usage_error "--host \"$name\" is neither a host name nor an address"
+done
+take_peers
+check_bucket
+whole_number --days "$days" 1 36500
+[ -z "$credentials" ] || read_credentials
+[[ -z $package || -f $package ]] || usage_error "--package: there is no file \"$package\""
+[[ -z $package || $wants_package == yes ]] || usage_error "--package and --no-package contradict each other"
+command -v openssl >/dev/null || die "openssl is missing; Debian package: openssl"
+
+umask 077
+mkdir -p "$out"
+chmod 700 "$out"
+exec 9<"$dir"
+flock 9 # Two first runs would each make keys.
+work=$(mktemp -d "$dir/.new.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+
+draft_settings
+provide_certificates
+put_key token 24
+! grep -qF /etc/grizzly/archive.key "$work/settings.json" || put_key archive.key 32
+[ -z "$credentials" ] || printf '%s\n' "$profile" | put s3-credentials
+put settings.json <"$work/settings.json"
+say "$peers" | put peers
+[ "$wants_package" = no ] || provide_package
+put install.sh 700 <"$top_dir/scripts/install-host.sh"
+sync --file-system "$out"
+
+say "Copy $out to each host, and run \"sudo host/install.sh\" there, on one host at a time."
+if has_bucket; then
+	say "Keep $dir in your secret store: no backup can be restored without host/archive.key."
+else
+	say "Keep $dir in your secret store. This cluster has no backups; --bucket adds them."
+fi

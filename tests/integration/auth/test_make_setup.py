@@ -1,0 +1,158 @@
+"""scripts/make-setup.sh keeps keys and secrets, and lets no name or URL become more than text."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+from support.certs import openssl
+from support.harness import scenario
+
+NO_PROGRAM = "runs none of our programs"
+PEERS = ("--peers", "db-1.example.org,db-2.example.org,db-3.example.org")
+SECRET, OTHER_SECRET = "made/up+secret", "secret-of-another-account"
+BUCKET = ("--bucket", "s3://backups/shop", "--credentials", "aws")
+KEYS = ("certs/ca.key", "host/ca.pem", "host/token", "host/archive.key")
+
+
+def run_script(ctx, *options, code=0, directory="shop", script=None):
+    pathlib.Path(ctx.directory, "aws").write_bytes(
+        b"\xef\xbb\xbf[other]\r\naws_secret_access_key = %s\r\n[default]\r\naws_access_key_id=ID\r\n"
+        b"aws_secret_access_key = %s" % (OTHER_SECRET.encode(), SECRET.encode()))
+    words = [script] if script else [os.path.join(ctx.source_dir, "scripts", "make-setup.sh"), "--no-package"]
+    done = subprocess.run([*words, *options, directory], cwd=ctx.directory, env=ctx.environment(), umask=0,
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def files(ctx, directory="shop"):
+    top = pathlib.Path(ctx.directory, directory)
+    return {str(path.relative_to(top)): path.read_bytes() for path in top.rglob("*") if path.is_file()}
+
+
+def names(ctx):
+    text = openssl("x509", "-in", os.path.join(ctx.directory, "shop/host/node.pem"), "-noout", "-ext", "subjectAltName")
+    return {name.strip() for name in text.splitlines()[1].split(",")}
+
+
+def archive_settings(ctx):
+    done = subprocess.run(["grizzly-supervisor", "check-config", "--settings", "shop/host/settings.json"], text=True,
+                          cwd=ctx.directory, env=dict(ctx.environment(), GRIZZLY_SET_ARCHIVE_KEY_FILE="",
+                                                      GRIZZLY_SET_HTTP_PORT=str(ctx.cluster().port)),
+                          capture_output=True, check=True)
+    return json.loads(done.stdout)["archive"]
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def secrets_are_private_and_stay_the_same(ctx):
+    directory = "a shop's $(files) [*]"
+    output = run_script(ctx, *PEERS, *BUCKET, directory=directory)
+    first = files(ctx, directory)
+    assert {name for name in first if name.startswith("host/")} == {"host/" + name for name in (
+        "archive.key", "ca.pem", "install.sh", "node.key", "node.pem", "peers", "s3-credentials", "settings.json", "token")}
+    top = pathlib.Path(ctx.directory, directory)
+    assert not [path for path in (top, *top.rglob("*")) if path.stat().st_mode & 0o077]
+    assert first["host/s3-credentials"] == b"[default]\naws_access_key_id=ID\naws_secret_access_key = %s\n" % SECRET.encode()
+    assert not [secret for secret in (SECRET, first["host/token"].decode().strip(),
+                                      first["host/archive.key"].decode().strip()) if secret in output]
+
+    for options in (*PEERS, *BUCKET), ():
+        assert "wrote" not in run_script(ctx, *options, directory=directory)
+        assert files(ctx, directory) == first
+    run_script(ctx, "--renew", directory=directory)
+    renewed = files(ctx, directory)
+    assert renewed["host/node.pem"] != first["host/node.pem"] and all(renewed[key] == first[key] for key in KEYS)
+
+    shutil.rmtree(top / "certs")
+    assert "would trust no new CA" in run_script(ctx, "--renew", code=1, directory=directory)
+    assert files(ctx, directory)["host/ca.pem"] == first["host/ca.pem"]
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def the_certificate_has_every_host_and_loses_none(ctx):
+    run_script(ctx, "--peers=DB.10.0.0.5.example.org:9000,10.0.0.2,[fd00::3]:9000", "--host", "*.shop.example.org")
+    first = names(ctx)
+    assert first >= {"DNS:db.10.0.0.5.example.org", "IP Address:10.0.0.2", "IP Address:FD00:0:0:0:0:0:0:3",
+                     "DNS:*.shop.example.org"}
+    before = files(ctx)
+    assert "not valid for db-1.example.org: add --renew" in run_script(ctx, *PEERS, code=1)
+    assert files(ctx) == before
+    run_script(ctx, *PEERS, "--renew")
+    assert names(ctx) == first | {"DNS:db-%d.example.org" % n for n in (1, 2, 3)}
+    assert "within 14 days" in run_script(ctx, "--renew", "--days", "3")
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def bad_values_write_nothing(ctx):
+    tails = ("$(id)", "`id`", '"', "'", "\\", " --insecure", "\nx", ";x", "%h", "|", "&", "\u00e9")
+    bad = [("--peers", "a,b,c" + tail) for tail in tails] + [("--bucket", "s3://b/p" + tail) for tail in tails]
+    bad += [("--endpoint", "https://s3" + tail) for tail in tails] + [("--region", "eu" + tail) for tail in tails]
+    bad += [("--host", "lb" + tail) for tail in tails]
+    bad += [("--peers", peers) for peers in ("", ",", "a,,b", "a,b,", "a,b,A:9000", "a,b,-c", "a,b,10.0.0.256", "a,b,c:0",
+                                             "a,b,c:65535", "a,b,*.c", "a,b,https://c", ",".join(map("h{}".format, range(32))))]
+    bad += [("--bucket", "https://b/p"), ("--bucket", "s3://B/p"), ("--bucket", "s3://b/../p"), ("--credentials", SECRET),
+            ("--credentials", "/dev/null"), ("--endpoint", "https://id:%s@s3" % SECRET), ("--days", "0")]
+    for option in bad:
+        output = run_script(ctx, *PEERS, *BUCKET, *option, code=2)
+        assert option[0] in output and SECRET not in output
+    assert "need --bucket" in run_script(ctx, *PEERS, "--credentials", "aws", code=2)
+    assert "--peers is missing" in run_script(ctx, code=2)
+    assert not os.path.exists(os.path.join(ctx.directory, "shop"))
+
+
+@scenario(start=False)
+def a_bucket_is_added_and_moved_in_edited_settings(ctx):
+    path = pathlib.Path(ctx.directory, "shop/host/settings.json")
+    assert "no backups" in run_script(ctx, *PEERS)
+    assert "host/archive.key" not in files(ctx) and archive_settings(ctx)["url"] == ""
+    path.write_text(path.read_text().replace("5000", '4000, // mine\n\t"feed": {"sinks": [\n\t\t{"name": "a",\n'
+                                                     '\t\t"url": "https://a.example.org/"}]}'))
+    run_script(ctx, *BUCKET)
+    run_script(ctx, "--bucket", "s3://backups/moved", "--endpoint", "https://{bucket}.s3.example.org")
+    run_script(ctx, "--region", "eu-1")
+    archive = archive_settings(ctx)
+    assert [archive[key] for key in ("url", "endpoint", "region", "credentials_file")] == [
+        "s3://backups/moved", "https://{bucket}.s3.example.org", "eu-1", "/etc/grizzly/s3-credentials"]
+    assert "// mine" in path.read_text() and "https://a.example.org/" in path.read_text()
+    assert len(files(ctx)["host/archive.key"]) == 65
+
+    for text in ('{"archive": {"url": "s3://backups/shop"}}', '{\n"archive.url": "s3://backups/shop"\n}',
+                 '{\n// "url": "s3://backups/other"\n"archive": { "url": "s3://backups/shop" }\n}'):
+        path.write_text(text)
+        assert "there yourself" in run_script(ctx, "--bucket", "s3://backups/other", code=1)
+        assert path.read_text() == text
+
+
+def build_package(ctx, name, version):
+    control = pathlib.Path(ctx.directory, name + version, "DEBIAN/control")
+    control.parent.mkdir(parents=True)
+    control.parent.chmod(0o755)
+    control.write_text("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n" % (name, version))
+    subprocess.run(["dpkg-deb", "--build", control.parent.parent, ctx.directory], capture_output=True, check=True)
+    return "%s_%s_all.deb" % (name, version)
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def the_installed_script_takes_the_newest_package_once(ctx):
+    def packages():
+        return [name.removeprefix("host/") for name in files(ctx) if name.endswith(".deb")]
+
+    if not shutil.which("dpkg-deb"):
+        ctx.skip("needs dpkg-deb")
+    scripts = pathlib.Path(ctx.directory, "share/scripts")
+    scripts.mkdir(parents=True)
+    for name in ("cert-names.sh", "install-host.sh", "lib.sh", "make-certs.sh", "make-setup.sh"):
+        shutil.copy(os.path.join(ctx.source_dir, "scripts", name), scripts)
+    script = scripts / "make-setup.sh"
+    build_package(ctx, "grizzly", "90.9.0-1")
+    newest = build_package(ctx, "grizzly", "90.10.0-1")
+    run_script(ctx, *PEERS, script=script)
+    assert packages() == [newest]
+
+    upgrade = build_package(ctx, "grizzly", "91.0.0-1")
+    run_script(ctx, "--renew", script=script)
+    assert packages() == [newest]
+    run_script(ctx, "--package", upgrade, script=script)
+    assert "not the package grizzly" in run_script(ctx, "--package", build_package(ctx, "bear", "1"), code=1, script=script)
+    assert packages() == [upgrade]

@@ -1,0 +1,197 @@
+"""The install.sh of scripts/make-setup.sh can be repeated at any point, and harms neither data nor keys."""
+import json
+import os
+import pathlib
+import re
+import shutil
+
+from support import network, s3_mock
+from support.harness import scenario
+from support.peers import Peers
+from support.service_hosts import (await_bucket, await_health, copy_setup, home, install_on_all, mount_empty_disk,
+                                   prepare_host, start_service, stop_service, try_on, type_here, type_on)
+
+INSTALL = "host/install.sh --selftest-seconds 0"
+# Ends the script before its Nth command that changes a file or the service.
+INTERRUPTED = """
+cat >interrupt <<'END'
+set -o functrace
+left=%d
+trap '[[ $BASHPID != $$ || ! $BASH_COMMAND =~ ^(mv|cp|sync|systemctl|"supervisor restart") ]] || ((--left)) || kill -9 $$' DEBUG
+END
+BASH_ENV=interrupt """ + INSTALL
+
+
+def set_up(ctx, count=1, bucket=True, peers=None):
+    hosts = Peers(ctx, count)
+    store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
+    options = "--peers " + (peers or ",".join(host.name for host in hosts))
+    if bucket:
+        options += " --bucket %s --endpoint %s --credentials %s" % (store.url("shop"), store.endpoint,
+                                                                   store.credentials_file)
+    type_here(ctx, "scripts/make-setup.sh %s shop" % options)
+    edit_settings(ctx, drain_ms=0, store=ctx.store_settings)
+    for host in hosts:
+        prepare_host(host)
+    return hosts, store
+
+
+def edit_settings(ctx, **changes):
+    path = pathlib.Path(ctx.directory, "shop/host/settings.json")
+    path.write_text(json.dumps({**json.loads(path.read_text()), **changes}, indent="\t"))
+
+
+def installed(host):
+    paths = [*(home(host) / "etc").glob("*"), home(host) / "default"]
+    return {path.name: (path.read_bytes(), path.stat().st_mode & 0o777) for path in paths if path.is_file()}
+
+
+def refuses(host, words, commands=INSTALL):
+    before = installed(host)
+    done = try_on(host, commands)
+    assert done.returncode == 1 and words in done.stderr, done.stdout + done.stderr
+    assert installed(host) == before
+    return done.stderr
+
+
+def install_with_interruptions(host):
+    """Each run gets one command further. Returns their number."""
+    for count in range(1, 100):
+        done = try_on(host, INTERRUPTED % count)
+        assert done.returncode in (0, 137), done.stdout + done.stderr
+        if done.returncode == 0:
+            return count
+    raise AssertionError("the script never ends")
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def interrupted_runs_are_completed(ctx):
+    (host,), store = set_up(ctx)
+    (home(host) / "default").write_text('# mine\nGRIZZLY_OPTIONS=""\nGRIZZLY_SET_LOGGING_LEVEL=info\n')
+    assert install_with_interruptions(host) > 10
+    host.ok("CREATE TABLE t(n); INSERT INTO t VALUES (1)")
+
+    type_here(ctx, "scripts/make-setup.sh --renew --bucket %s shop" % store.url("moved"))
+    copy_setup(host)
+    assert install_with_interruptions(host) > 10
+    files = installed(host)
+    assert [name for name, (_, mode) in files.items() if mode != 0o600] == ["ca.pem", "default"]
+    assert files["node.pem"][0] == (home(host) / "host/node.pem").read_bytes()
+    assert re.fullmatch(r'# mine\nGRIZZLY_SET_LOGGING_LEVEL=info\nGRIZZLY_OPTIONS=".* --restore-from \S+/moved"\n',
+                        files["default"][0].decode())
+    host.wait(lambda: not host.status()["problems"] and not host.status()["notices"], 30, "no complaint")
+
+    pids = host.pids()
+    assert type_on(host, INSTALL).startswith("cluster ")
+    assert (installed(host), host.pids()) == (files, pids)
+
+    host.ok("INSERT INTO t VALUES (2)")
+    stop_service(host)
+    shutil.rmtree(host.data_dir)
+    mount_empty_disk(host)
+    type_on(host, INSTALL)
+    assert host.query("SELECT n FROM t").rows == [[1], [2]]
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def bad_files_and_other_keys_change_nothing(ctx):
+    (host,), store = set_up(ctx)
+    copy = home(host) / "host"
+    s3_mock.write_credentials(str(copy / "s3-credentials"), secret="mistyped")
+    assert "mistyped" not in refuses(host, "the secret key does not match")
+    copy_setup(host)
+    type_on(host, INSTALL)
+    host.ok("CREATE TABLE t(n)")
+
+    type_here(ctx, "scripts/make-setup.sh --peers %s --bucket %s other" % (host.name, store.url("shop")))
+    other = pathlib.Path(ctx.directory, "other/host")
+    for name, text, words in (("settings.json", '{"drain_ms": "soon"}', "host/settings.json"),
+                              ("node.key", (other / "node.key").read_text(), "host/node.key"),
+                              ("ca.pem", (other / "ca.pem").read_text(), "another cluster's CA"),
+                              ("archive.key", (other / "archive.key").read_text(), "has a key that"),
+                              ("s3-credentials", "[default]\n", "the bucket cannot be used"),
+                              ("peers", "a$(id)", "no list of hosts"), ("token", "", "is missing"),
+                              ("ca.key", "key", "can join the cluster")):
+        (copy / name).write_text(text)
+        refuses(host, words)
+        (copy / name).unlink()
+        copy_setup(host)
+    refuses(host, "none of them", INSTALL + " --name db-9.example.org")
+
+    token = (copy / "token").read_bytes()
+    shutil.copy(other / "token", copy)
+    assert "token stays" in try_on(host, INSTALL).stderr
+    assert installed(host)["token"][0] == token
+
+    # With an empty disk, the installed keys may be the last ones that open the backups.
+    stop_service(host)
+    shutil.rmtree(host.data_dir)
+    mount_empty_disk(host)
+    copy_setup(host, "other/host")
+    refuses(host, "another cluster's CA")
+    copy_setup(host)
+    type_on(host, INSTALL)
+    host.ok("SELECT n FROM t")
+
+
+@scenario(start=False, timeout_s=60)
+def the_packages_own_cluster_is_refused_until_it_is_set_aside(ctx):
+    (host,), _ = set_up(ctx, bucket=False)
+    (home(host) / "default").write_text('GRIZZLY_OPTIONS="--replicas 0"\n')
+    refuses(host, "those of another setup")
+    start_service(host)
+    host.wait(lambda: host.status()["master"], 20, "the single-host cluster")
+    (home(host) / "default").write_text('GRIZZLY_OPTIONS=""\n')
+    advice = refuses(host, "has another cluster").split("repeat:\n")[1]
+    shutil.copy(os.path.join(host.data_dir, "token"), home(host) / "host")
+    refuses(host, "has another cluster")
+
+    copy_setup(host)
+    type_on(host, advice + INSTALL)
+    host.ok("SELECT 1")
+    assert list(pathlib.Path(ctx.directory).glob("host1-old.*/node1/main.db"))
+
+
+@scenario(start=False, timeout_s=60)
+def a_name_is_asked_for_and_kept(ctx):
+    (host,), _ = set_up(ctx, bucket=False, peers="alias.example.org")
+    host.hosts.set_dns({"alias.example.org": host.address})
+    done = try_on(host, INSTALL)
+    assert done.returncode == 1 and "choose this host's entry with --name" in done.stderr
+    type_on(host, INSTALL + " --name alias.example.org")
+    files = installed(host)
+    assert "alias.example.org" in type_on(host, INSTALL) and installed(host) == files
+
+    own = files["default"][0].decode().replace("--peers", "--http-port 8080 --peers")
+    (home(host) / "default").write_text(own)
+    assert "you have changed GRIZZLY_OPTIONS" in try_on(host, INSTALL).stderr
+    assert (home(host) / "default").read_text() == own
+
+
+@scenario(start=False, timeout_s=180, long=True)
+def a_mistyped_list_is_corrected_and_a_restart_waits_for_a_host_that_is_off(ctx):
+    hosts, _ = set_up(ctx, 3, peers="db-1.example.org,db-2.example.org,db-4.example.org")
+    assert "db-4.example.org (no address)" in type_on(hosts[1], INSTALL)
+    type_here(ctx, "scripts/make-setup.sh --renew --peers %s shop" % ",".join(host.name for host in hosts))
+    for host in hosts:
+        copy_setup(host)
+    install_on_all(hosts.all, INSTALL)
+    await_health(hosts)
+    await_bucket(hosts)
+
+    master = hosts.master()
+    off, replica = hosts.others(master)
+    off.power_off()
+    replica.wait(lambda: replica.status()["problems"], 30, "the loss to be noticed")
+    edit_settings(ctx, query={"statements_max": 20})
+    copy_setup(replica)
+    pids = replica.node(replica.own_node())["pid"]
+    done = try_on(replica, INSTALL)
+    assert done.returncode == 1 and "wait for a restart" in done.stderr
+    assert replica.node(replica.own_node())["pid"] == pids
+    master.ok("CREATE TABLE t(n)")
+
+    hosts.net.plug(off.number)
+    start_service(off)
+    hosts.wait_voters(*hosts)
+    assert "restarting this host's processes for query.statements_max" in type_on(replica, INSTALL).replace('"', "")
