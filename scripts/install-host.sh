@@ -72,7 +72,7 @@ has_same_token() {
 
 has_cluster() {
 	local nodes=("$data"/node[0-9]*)
-	[[ ${#nodes[@]} -gt 0 || -e $data/token ]]
+	[[ ${#nodes[@]} -gt 0 || (-e $data/cluster.json && -e $data/token) ]]
 }
 
 # Sets report to the output of `status`, and state to "member", "stopped", or "waiting" for its peers or the bucket.
@@ -318,13 +318,28 @@ die_with_log() {
 	die "$1; \"journalctl -u grizzly\" has its log"
 }
 
-# `restart all` refuses while the cluster could not do without this host's node.
+# The running supervisor keeps its options through `restart all`, and would report a former archive among them.
+has_former_archive() {
+	local pid url
+	pid=$(supervisor status --json | sed -n 's/^  "supervisor_pid": \([0-9]*\).*/\1/p')
+	url=$(tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n '/^--restore-from$/{n;p}')
+	[[ -n $url && "$(current_options) " != *"--restore-from $url "* ]]
+}
+
+# `restart all` refuses while the cluster could not do without this host's node, so it also guards the service's restart.
 apply_settings() {
 	local said
 	said=$(supervisor reload) || die "the files are installed, but the service has not taken them"
-	[[ $said == *"takes effect when"* ]] || return 0
-	say "restarting this host's processes for ${said##*: }"
+	if [[ $said == *"takes effect when"* ]]; then
+		say "restarting this host's processes for ${said##*: }"
+	elif ! has_former_archive; then
+		return 0
+	fi
 	supervisor restart all || die "the files are installed, but wait for a restart: mend the cause, and repeat"
+	if has_former_archive; then
+		say "restarting the service for --restore-from"
+		systemctl restart grizzly || die_with_log "the service has not started"
+	fi
 }
 
 start_service() {

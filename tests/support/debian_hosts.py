@@ -1,8 +1,10 @@
 """Test hosts (network.py) that boot a minimal Debian with its own systemd, in systemd-nspawn.
 
-Each host has a copy-on-write root, an ordinary user with sudo, and no Grizzly. Since no route leads out, apt's cache has
+Each host has a copy-on-write root, an ordinary user with sudo, and no Grizzly. No route leads out, so apt's cache has
 the package's dependencies already. Needs root, the network for debootstrap, overlayfs and cgroup2.
 """
+import contextlib
+import fcntl
 import os
 import pathlib
 import re
@@ -28,7 +30,7 @@ in_release "$root" sh -ec '
     id {user} || useradd --create-home --shell /bin/bash {user}
     echo "{user} ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/{user}'
 """.format(user=USER)
-# In new namespaces, whose first process is systemd-nspawn: so the host sees only its own cgroup, and dies with `unshare`.
+# systemd-nspawn is the first process of new namespaces, so the host sees only its own cgroup, and dies with `unshare`.
 BOOT = """
 umount --recursive /sys/fs/cgroup
 mount -t cgroup2 none /sys/fs/cgroup
@@ -39,14 +41,18 @@ exec systemd-nspawn --quiet --boot --register=no --keep-unit --console=pipe --re
 """
 
 
-def make_system(ctx, release, package):
-    """Returns the root that all hosts share. It stays for the next run."""
+@contextlib.contextmanager
+def system_for(ctx, release, package):
+    """Yields the root that all hosts share, which nobody else changes meanwhile. It stays for the next run."""
     root = os.path.join(ctx.source_dir, "build-release", "hosts-" + release)
     os.makedirs(os.path.dirname(root), exist_ok=True)
-    done = subprocess.run(["bash", "-euo", "pipefail", "-c", MAKE_SYSTEM, "make_system", root, release, package],
-                          cwd=ctx.source_dir, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return root
+    with open(root + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        done = subprocess.run(["bash", "-euo", "pipefail", "-c", MAKE_SYSTEM, "make_system", root, release, package],
+                              cwd=ctx.source_dir, env=dict(os.environ, LD_PRELOAD=""), capture_output=True, text=True,
+                              check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        yield root
 
 
 def own_cgroup():
@@ -88,7 +94,7 @@ class DebianHost:
                    self.directory, self.name.split(".")[0]]
         with self.net.inside(self.number), open(os.path.join(self.ctx.directory, self.name + ".out"), "ab") as log:
             self.machine = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=self.ctx.environment())
+                                            env=dict(self.ctx.environment(), LD_PRELOAD=""))
         wait_until(has_booted, 120, self.name + " to boot", 0.2)
 
     def power_off(self):
@@ -108,9 +114,8 @@ class DebianHost:
 
     def run(self, commands):
         """As USER, in the home directory. Returns the finished process."""
-        return subprocess.run(["nsenter", "--target", str(self.init), "--all", "--root", "env", "-i",
-                               "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "runuser", "-u", USER, "--", "bash", "-ec",
-                               "cd\n" + commands],
+        return subprocess.run(["nsenter", "--target", str(self.init), "--all", "--root", "runuser", "-u", USER, "--",
+                               "bash", "-ec", "cd\n" + commands], env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=600)
 
     def type(self, commands):

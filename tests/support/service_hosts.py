@@ -5,6 +5,7 @@ directory, the built programs stand for the package, and the scenario serves `sy
 debian_hosts.py has hosts with the real package and systemd.
 """
 import concurrent.futures
+import fcntl
 import os
 import pathlib
 import re
@@ -67,7 +68,9 @@ def type_in(commands, directory, environment):
 
 def try_on(host, commands):
     """Returns the finished process."""
-    ours, theirs = socket.socketpair()
+    ours, end = socket.socketpair()
+    with end:  # Scripts use the low descriptors themselves.
+        theirs = socket.socket(fileno=fcntl.fcntl(end, fcntl.F_DUPFD_CLOEXEC, 100))
     environment = dict(host.environment(), SYSTEMCTL_FD=str(theirs.fileno()),
                        SERVICE_LOGS="%s/supervisor-%s-" % (host.ctx.directory, host.address))
     with ours, theirs, concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -142,7 +145,7 @@ def production_steps(host, store):
 
 
 def type_here(ctx, commands):
-    """The scenario's directory is the operator's own machine. It has the scripts of a checkout, and builds no package."""
+    """The scenario's directory is the operator's machine. It has a checkout's scripts, and builds no package."""
     if not os.path.exists(os.path.join(ctx.directory, "scripts")):
         os.symlink(os.path.join(ctx.source_dir, "scripts"), os.path.join(ctx.directory, "scripts"))
     return type_in(commands.replace("make-setup.sh", "make-setup.sh --no-package"), ctx.directory, ctx.environment())

@@ -3,17 +3,19 @@ import shutil
 
 from support.backups import look_into
 from support.cluster import MissedDeadline
+from support.service_hosts import type_on
 from support.year_site import edited
 
 REHEARSAL = ("start/production.md", "Rehearse a failure and a restore")
-SETTINGS_NOTICES = {"settings_differ", "restart_pending", "reload_pending", "token_file_outdated"}
+SETUP_NOTICES = {"settings_differ", "restart_pending", "reload_pending", "token_file_outdated", "token_expiring",
+                 "restore_from_outdated", "archive_forked", "certificate_name_dropped", "certificate_lacks_host"}
 STABLE_CHARS = 40  # The rest of a message may have a duration, which changes.
 
 
 def complaints(host):
     host.check_supervisor()
     status = host.status()
-    return status["problems"] + [notice for notice in status["notices"] if notice["code"] in SETTINGS_NOTICES]
+    return status["problems"] + [notice for notice in status["notices"] if notice["code"] in SETUP_NOTICES]
 
 
 def await_status(site, host, is_right, what):
@@ -25,30 +27,28 @@ def await_status(site, host, is_right, what):
 
 
 def await_cause(site, code, culprit, subject="", among=None):
-    """On each host, `status` must print a message with this code and subject, and each such message must name the
-    culprit. Only SETTINGS_NOTICES may be notices, because a notice fires no alert."""
-    command = site.command("start/production.md", "Start the hosts", " status ")
+    """On each host, `status` must print a message with this code and subject that names the culprit. It may name
+    another host only if that one has a mistake too. Only SETUP_NOTICES may be notices, because they are no outage."""
+    command = site.command(*REHEARSAL, " status ")
+    culprits = {culprit, *(mistake.culprit for mistake in site.mistakes)}
+
+    def is_printed(entries):
+        messages = [entry["message"] for entry in entries if entry["code"] == code and subject in entry["message"]]
+        return (all(any(name in message for name in culprits) for message in messages) and
+                any(culprit in message and message[:STABLE_CHARS] in type_on(host, command) for message in messages))
     for host in among or site.hosts.running():
-        def is_printed(entries):
-            messages = [entry["message"] for entry in entries if entry["code"] == code and subject in entry["message"]]
-            return messages and all(culprit in message and message[:STABLE_CHARS] in site.type_on(host, command)
-                                    for message in messages)
         await_status(site, host, is_printed, "%s with %r and %r" % (code, culprit, subject))
 
 
-def await_no_problem(site):
-    for host in site.hosts:
-        await_status(site, host, lambda entries: not entries, "no problem")
-
-
-def await_settled(site, host):
-    site.wait(lambda: host.client().request("GET", "/ready?settled").http == 200, host.name + " to settle")
+def await_causes(site, mistake):
+    for code, subject in mistake.causes:
+        await_cause(site, code, mistake.culprit, subject)
 
 
 def make_master(site, host):
-    await_settled(site, host)
+    site.await_settled(host)
     if site.hosts.master() is not host:
-        site.type_on(host, site.command("operate/hosts.md", "Switchover", " switchover ") + " --to " + host.own_node())
+        type_on(host, site.command("operate/hosts.md", "Switchover", " switchover ") + " --to " + host.own_node())
     assert site.hosts.master() is host
 
 
@@ -83,7 +83,7 @@ def check_new_client(site, host):
 
 
 def check_restore(site):
-    """The restore uses only the operator's `setup`, as after the loss of all hosts."""
+    """The restore uses only the operator's `shop`, as after the loss of all hosts."""
     settings = (site.setup / "settings.json").read_text()
     (site.directory / "bucket.json").write_text(edited(settings, "/etc/grizzly", str(site.setup)))
     command = site.command("operate/restore.md", "Restoring from a bucket", " restore ")
@@ -99,19 +99,36 @@ def check_restore(site):
 def check_backup(site, host):
     """The backup's own verification replays the log that the previous masters have written."""
     before = site.store.names("/backups/")
-    site.type_on(host, site.command("reference/backup-rules.md", "Schedule, verification and retention", " backup "))
+    type_on(host, site.command("reference/backup-rules.md", "Schedule, verification and retention", " backup "))
     assert set(site.store.names("/backups/")) - set(before), "%s has written no backup" % host.name
     site.application.await_write()
     check_restore(site)
     next_host = site.hosts[host.number % len(site.hosts.all) + 1]
-    assert "verified" in site.type_on(next_host, site.command(*REHEARSAL, " verify "))
+    assert "verified" in type_on(next_host, site.command(*REHEARSAL, " verify "))
 
 
 def check_every_host(site, rng):
-    await_no_problem(site)
     for host in rng.sample(site.hosts.all, len(site.hosts.all)):
         make_master(site, host)
         check_tokens(site, host)
         check_new_client(site, host)
         check_backup(site, host)
-    await_no_problem(site)
+
+
+def check_status(site):
+    """No mistake may hide another. Unless one is harmful today, `status` must also report nothing else."""
+    for mistake in site.mistakes:
+        await_causes(site, mistake)
+    if not any(mistake.is_harmful for mistake in site.mistakes):
+        codes = {code for mistake in site.mistakes for code, _ in mistake.causes}
+        for host in site.hosts:
+            await_status(site, host, lambda entries: {entry["code"] for entry in entries} == codes,
+                         "only %s" % codes if codes else "no problem")
+
+
+def check_step(site, rng):
+    check_status(site)
+    site.application.await_write()
+    if not any(mistake.is_harmful or mistake.kind == "ports" for mistake in site.mistakes):
+        check_every_host(site, rng)
+        check_status(site)

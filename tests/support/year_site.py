@@ -1,7 +1,7 @@
 """The hosts of docs/start/production.md, on which an operator types the manual's commands for a year.
 
-Unlike in service_hosts.py, each host has its own programs, `systemctl` starts and stops the service, and the service
-runs as another user than the operator, because a file's owner is one of the things that operators forget.
+Beyond service_hosts.py, each host has its own programs, and the service runs as another user than the operator,
+because a file's owner is one of the things that operators forget.
 """
 import contextlib
 import json
@@ -14,12 +14,11 @@ import shutil
 from support import network, releases, s3_mock
 from support.documents import blocks, commands_in_prose, read_document
 from support.peers import Peers
-from support.service_hosts import (copy_setup, home, localized, mount_empty_disk, production_page, replaced,
-                                   start_service, type_in, type_on)
+from support.service_hosts import (copy_setup, home, install_on_all, make_setup, prepare_host, production_steps,
+                                   replaced, type_here, type_on)
 
 SERVICE_USER = "nobody"
 POLL_S = 0.2
-SYSTEMCTL = re.compile(r"(?m)^sudo systemctl (start|stop|enable --now) grizzly\n")
 
 
 def edited(text, old, new):
@@ -29,13 +28,16 @@ def edited(text, old, new):
 
 
 class Site:
-    """The scenario's directory is the operator's own machine, which has `setup` and `certs`."""
+    """The scenario's directory is the operator's own machine, which has `shop`."""
 
     def __init__(self, ctx):
         self.ctx, self.hosts = ctx, Peers(ctx)
         self.store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
         self.directory = pathlib.Path(ctx.directory)
-        self.setup = self.directory / "setup"
+        self.setup = self.directory / "shop/host"
+        self.steps = production_steps(self.hosts[1], self.store)
+        self.archive_url = self.store.url("shop")
+        self.mistakes = []  # those of year_mistakes.py that are not mended yet
         self.user = pwd.getpwnam(SERVICE_USER)
         self.tokens = {}  # name: a token that every host must accept
         self.former_tokens = []
@@ -49,7 +51,7 @@ class Site:
 
     def section(self, page, heading):
         text = read_document(self.hosts[1], "docs/" + page).split("# %s\n" % heading)[1].split("\n##")[0]
-        return replaced(text, {"acme-backups": self.store.bucket})
+        return replaced(text, {"s3://acme-backups/shop": self.archive_url})
 
     def blocks(self, page, heading):
         return [body for language, _, body in blocks(self.section(page, heading)) if language == "sh"]
@@ -64,51 +66,54 @@ class Site:
     # -- the operator
 
     def type_here(self, commands):
-        return type_in(commands, self.directory, self.ctx.environment())
+        return type_here(self.ctx, commands)
 
-    def type_on(self, host, commands):
-        output = ""
-        for part in SYSTEMCTL.split(commands):
-            if part == "stop":
-                self.stop_service(host)
-            elif part in ("start", "enable --now"):
-                self.start_service(host)
-            elif part:
-                output += type_on(host, replaced(part, {"-o grizzly": "-o " + SERVICE_USER,
-                                                        "/var/log/grizzly": home(host) / "log"}))
-        return output
+    def install(self, *hosts, commands=None):
+        """Copies the operator's files to one host after the other, and installs them. That mends the host's files."""
+        for host in hosts:
+            self.await_settled(host)
+            copy_setup(host)
+            type_on(host, commands or self.steps["install"])
+            self.await_settled(host)
+            self.mistakes = [m for m in self.mistakes if m.host is not host or m.mend]
 
-    def copy_to(self, host, *names):
-        for name in names:
-            (home(host) / "setup" / name).write_text(localized(host, (self.setup / name).read_text()))
+    def install_by_hand(self, host, name, with_owner=True):
+        """As the reference describes for those with their own tools."""
+        copy_setup(host)
+        command = self.command("reference/setup.md", "Without the scripts", "sudo install ")
+        command = edited(command, "setup/*", "host/" + name)
+        type_on(host, command if with_owner else edited(command, "-o grizzly ", ""))
+
+    def await_settled(self, host):
+        self.wait(lambda: host.client().request("GET", "/ready?settled").http == 200, host.name + " to settle")
 
     @staticmethod
     @contextlib.contextmanager
     def editing_settings(directory):
-        path = directory / "setup" / "settings.json"
+        path = directory / "settings.json"
         settings = json.loads(path.read_text())
         yield settings
         path.write_text(json.dumps(settings, indent="\t"))
+
+    def add_tokens(self):
+        type_on(self.hosts[1], self.steps["add_tokens"])
+        self.tokens = {name: (home(self.hosts[1]) / (name + ".token")).read_text().strip()
+                       for name in ("shop", "migrations")}
+        self.tokens["first"] = (self.setup / "token").read_text().strip()
+
+    def await_backup(self):
+        folder = "%s/%s/backups/" % (self.archive_url.split("/", 3)[3], self.hosts[1].status()["cluster"])
+        self.wait(lambda: any(name.endswith(".json") for name in self.store.names(folder)), "a backup in " + folder)
 
     def replace_token(self, name, token):
         self.former_tokens.append(self.tokens[name])
         self.tokens[name] = token
 
-    # -- the package and systemd
+    # -- the package
 
     @staticmethod
     def install_programs(host, build):
         releases.take(build, home(host) / "bin")
-
-    def start_service(self, host):
-        type_on(host, "chown -RHh --from=root %s: /var/lib/grizzly log" % SERVICE_USER)  # as ExecStartPre does
-        host.variables["GRIZZLY_OPTIONS"] = type_on(host, '. /etc/default/grizzly; printf %s "$GRIZZLY_OPTIONS"')
-        start_service(host)
-
-    def stop_service(self, host):
-        host.supervisor.terminate()
-        assert host.supervisor.wait(60 * self.ctx.patience) == 0
-        host.supervisor = None
 
     def readable_variables(self):
         """The service's user may be unable to read the checkout, so it gets copies of the harness's files."""
@@ -119,8 +124,8 @@ class Site:
                 for name in ("LD_PRELOAD", "LSAN_OPTIONS", "TSAN_OPTIONS")}
 
     def prepare_host(self, host, build, variables):
-        copy_setup(host)
-        mount_empty_disk(host)
+        host.service_user = SERVICE_USER
+        prepare_host(host)
         self.install_programs(host, build)
         host.variables.update(variables, PATH="%s/bin:%s" % (home(host), self.ctx.environment()["PATH"]))
         launcher = home(host) / "as-service"
@@ -131,25 +136,21 @@ class Site:
 
     def go_to_production(self, build):
         """Follows the page with the programs in build. test_production.py runs the self-test and the rehearsals."""
-        page = production_page(self.hosts[1], self.store)
-        prepare, install, add_tokens, connect = [body for _, _, body in blocks(page)][:4]
         os.umask(0o022)
         for directory in (self.directory.parent, self.directory):
             directory.chmod(0o711)
-        (self.directory / "scripts").symlink_to(pathlib.Path(self.ctx.source_dir, "scripts"))
-        self.type_here(prepare)
-        with self.editing_settings(self.directory) as settings:  # These only save time.
+        make_setup(self.ctx, self.steps)
+        with self.editing_settings(self.setup) as settings:  # These only save time.
             settings.update(store=self.ctx.store_settings, drain_ms=500, heartbeat={"interval_ms": 250})
             settings["archive"]["interval_ms"] = 1000
 
         variables = self.readable_variables()
         for host in self.hosts:
             self.prepare_host(host, build, variables)
-            self.type_on(host, re.sub(r".* selftest .*\n", "", install))
+        install_on_all(self.hosts.all, self.steps["install"])
         self.hosts.wait_voters(*self.hosts)
-        self.type_on(self.hosts[1], add_tokens + connect)
-        self.exports = "".join(re.findall(r"(?m)^export .*\n", connect))
-        self.tokens = {name: (home(self.hosts[1]) / (name + ".token")).read_text().strip()
-                       for name in ("shop", "migrations")}
-        self.tokens["first"] = (self.setup / "token").read_text().strip()
-        self.wait(lambda: any(name.endswith(".json") for name in self.store.names("/backups/")), "the first backup")
+        self.add_tokens()
+        type_on(self.hosts[1], self.steps["connect"])
+        self.exports = "".join(re.findall(r"(?m)^export .*\n", self.steps["connect"]))
+        self.exports = edited(self.exports, "/etc/grizzly", str(self.setup))
+        self.await_backup()

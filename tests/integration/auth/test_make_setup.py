@@ -50,10 +50,12 @@ def secrets_are_private_and_stay_the_same(ctx):
     output = run_script(ctx, *PEERS, *BUCKET, directory=directory)
     first = files(ctx, directory)
     assert {name for name in first if name.startswith("host/")} == {"host/" + name for name in (
-        "archive.key", "ca.pem", "install.sh", "node.key", "node.pem", "peers", "s3-credentials", "settings.json", "token")}
+        "archive.key", "ca.pem", "install.sh", "node.key", "node.pem", "peers", "s3-credentials", "settings.json",
+        "token")}
     top = pathlib.Path(ctx.directory, directory)
     assert not [path for path in (top, *top.rglob("*")) if path.stat().st_mode & 0o077]
-    assert first["host/s3-credentials"] == b"[default]\naws_access_key_id=ID\naws_secret_access_key = %s\n" % SECRET.encode()
+    assert first["host/s3-credentials"].decode() == (
+        "[default]\naws_access_key_id=ID\naws_secret_access_key = %s\n" % SECRET)
     assert not [secret for secret in (SECRET, first["host/token"].decode().strip(),
                                       first["host/archive.key"].decode().strip()) if secret in output]
 
@@ -89,10 +91,11 @@ def bad_values_write_nothing(ctx):
     bad = [("--peers", "a,b,c" + tail) for tail in tails] + [("--bucket", "s3://b/p" + tail) for tail in tails]
     bad += [("--endpoint", "https://s3" + tail) for tail in tails] + [("--region", "eu" + tail) for tail in tails]
     bad += [("--host", "lb" + tail) for tail in tails]
-    bad += [("--peers", peers) for peers in ("", ",", "a,,b", "a,b,", "a,b,A:9000", "a,b,-c", "a,b,10.0.0.256", "a,b,c:0",
-                                             "a,b,c:65535", "a,b,*.c", "a,b,https://c", ",".join(map("h{}".format, range(32))))]
-    bad += [("--bucket", "https://b/p"), ("--bucket", "s3://B/p"), ("--bucket", "s3://b/../p"), ("--credentials", SECRET),
-            ("--credentials", "/dev/null"), ("--endpoint", "https://id:%s@s3" % SECRET), ("--days", "0")]
+    bad += [("--peers", peers) for peers in (
+        "", ",", "a,,b", "a,b,", "a,b,A:9000", "a,b,-c", "a,b,10.0.0.256", "a,b,c:0", "a,b,c:65535", "a,b,*.c",
+        "a,b,https://c", ",".join(map("h{}".format, range(32))))]
+    bad += [("--bucket", "https://b/p"), ("--bucket", "s3://B/p"), ("--bucket", "s3://b/../p"), ("--days", "0"),
+            ("--credentials", SECRET), ("--credentials", "/dev/null"), ("--endpoint", "https://id:%s@s3" % SECRET)]
     for option in bad:
         output = run_script(ctx, *PEERS, *BUCKET, *option, code=2)
         assert option[0] in output and SECRET not in output
@@ -128,7 +131,8 @@ def build_package(ctx, name, version):
     control = pathlib.Path(ctx.directory, name + version, "DEBIAN/control")
     control.parent.mkdir(parents=True)
     control.parent.chmod(0o755)
-    control.write_text("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n" % (name, version))
+    control.write_text("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n" % (
+        name, version))
     subprocess.run(["dpkg-deb", "--build", control.parent.parent, ctx.directory], capture_output=True, check=True)
     return "%s_%s_all.deb" % (name, version)
 
@@ -154,5 +158,6 @@ def the_installed_script_takes_the_newest_package_once(ctx):
     run_script(ctx, "--renew", script=script)
     assert packages() == [newest]
     run_script(ctx, "--package", upgrade, script=script)
-    assert "not the package grizzly" in run_script(ctx, "--package", build_package(ctx, "bear", "1"), code=1, script=script)
+    other = build_package(ctx, "bear", "1")
+    assert "not the package grizzly" in run_script(ctx, "--package", other, code=1, script=script)
     assert packages() == [upgrade]

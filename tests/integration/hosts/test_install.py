@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 
 from support import network, s3_mock
 from support.harness import scenario
@@ -17,7 +18,8 @@ INTERRUPTED = """
 cat >interrupt <<'END'
 set -o functrace
 left=%d
-trap '[[ $BASHPID != $$ || ! $BASH_COMMAND =~ ^(mv|cp|sync|systemctl|"supervisor restart") ]] || ((--left)) || kill -9 $$' DEBUG
+changes='^(mv|cp|sync|systemctl|supervisor restart) '
+trap '[[ $BASHPID != $$ || ! $BASH_COMMAND =~ $changes ]] || ((--left)) || kill -9 $$' DEBUG
 END
 BASH_ENV=interrupt """ + INSTALL
 
@@ -27,8 +29,8 @@ def set_up(ctx, count=1, bucket=True, peers=None):
     store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
     options = "--peers " + (peers or ",".join(host.name for host in hosts))
     if bucket:
-        options += " --bucket %s --endpoint %s --credentials %s" % (store.url("shop"), store.endpoint,
-                                                                   store.credentials_file)
+        options += " --bucket %s --endpoint %s --credentials %s" % (
+            store.url("shop"), store.endpoint, store.credentials_file)
     type_here(ctx, "scripts/make-setup.sh %s shop" % options)
     edit_settings(ctx, drain_ms=0, store=ctx.store_settings)
     for host in hosts:
@@ -58,7 +60,7 @@ def install_with_interruptions(host):
     """Each run gets one command further. Returns their number."""
     for count in range(1, 100):
         done = try_on(host, INTERRUPTED % count)
-        assert done.returncode in (0, 137), done.stdout + done.stderr
+        assert done.returncode in (0, -signal.SIGKILL), done.stdout + done.stderr
         if done.returncode == 0:
             return count
     raise AssertionError("the script never ends")
@@ -75,7 +77,7 @@ def interrupted_runs_are_completed(ctx):
     copy_setup(host)
     assert install_with_interruptions(host) > 10
     files = installed(host)
-    assert [name for name, (_, mode) in files.items() if mode != 0o600] == ["ca.pem", "default"]
+    assert {name for name, (_, mode) in files.items() if mode != 0o600} == {".options", "ca.pem", "default"}
     assert files["node.pem"][0] == (home(host) / "host/node.pem").read_bytes()
     assert re.fullmatch(r'# mine\nGRIZZLY_SET_LOGGING_LEVEL=info\nGRIZZLY_OPTIONS=".* --restore-from \S+/moved"\n',
                         files["default"][0].decode())
@@ -137,7 +139,7 @@ def bad_files_and_other_keys_change_nothing(ctx):
 @scenario(start=False, timeout_s=60)
 def the_packages_own_cluster_is_refused_until_it_is_set_aside(ctx):
     (host,), _ = set_up(ctx, bucket=False)
-    (home(host) / "default").write_text('GRIZZLY_OPTIONS="--replicas 0"\n')
+    (home(host) / "default").write_text('GRIZZLY_OPTIONS="--replicas 0 --bind 127.0.0.1"\n')
     refuses(host, "those of another setup")
     start_service(host)
     host.wait(lambda: host.status()["master"], 20, "the single-host cluster")
@@ -181,14 +183,15 @@ def a_mistyped_list_is_corrected_and_a_restart_waits_for_a_host_that_is_off(ctx)
 
     master = hosts.master()
     off, replica = hosts.others(master)
+    lost_node = off.own_node()
     off.power_off()
-    replica.wait(lambda: replica.status()["problems"], 30, "the loss to be noticed")
+    replica.wait(lambda: replica.node(lost_node)["state"] != "up", 30, "the loss to be noticed")
     edit_settings(ctx, query={"statements_max": 20})
     copy_setup(replica)
-    pids = replica.node(replica.own_node())["pid"]
+    pid = replica.node(replica.own_node())["pid"]
     done = try_on(replica, INSTALL)
     assert done.returncode == 1 and "wait for a restart" in done.stderr
-    assert replica.node(replica.own_node())["pid"] == pids
+    assert replica.node(replica.own_node())["pid"] == pid
     master.ok("CREATE TABLE t(n)")
 
     hosts.net.plug(off.number)

@@ -10,7 +10,7 @@ import ssl
 
 from support import network, s3_mock
 from support.cluster import Skip, wait_until
-from support.debian_hosts import DebianHost, make_system
+from support.debian_hosts import DebianHost, system_for
 from support.documents import blocks
 from support.harness import scenario
 from support.service_hosts import page_with_bucket, production_steps, type_in
@@ -25,7 +25,7 @@ class Production:
     def __init__(self, ctx, stack):
         if not PACKAGE:
             raise Skip("GRIZZLY_TESTS_PACKAGE names no package")
-        system = make_system(ctx, RELEASE, os.path.abspath(PACKAGE))
+        system = stack.enter_context(system_for(ctx, RELEASE, os.path.abspath(PACKAGE)))
         try:
             net = network.Network()
         except network.Unavailable as e:

@@ -5,12 +5,14 @@ import random
 from support import releases
 from support.harness import scenario
 from support.year_application import Application
-from support.year_checks import await_no_problem, check_every_host
+from support.year_checks import check_status, check_step
+from support.year_mistakes import KINDS, mend
 from support.year_site import Site
 from support.year_steps import MISTAKES, rotate_first_token, upgrade
 
 SEEDS = os.environ.get("GRIZZLY_YEAR_SEEDS", os.environ.get("GRIZZLY_TESTS_SEED", "1")).split()
-MISTAKE_SHARE = 0.6
+MISTAKE_SHARE = 0.8
+MENDED_SHARE = 0.1  # of the kinds of mistake, after each step
 FULL_ONLY = "it combines steps that other scenarios test one by one"
 
 
@@ -28,22 +30,29 @@ def draw_year(rng):
 def follow(ctx, plan, rng):
     site, history = Site(ctx), []
     site.go_to_production(releases.last_release(ctx) if upgrade in dict(plan) else ctx.build_dir)
-    await_no_problem(site)
+    check_status(site)
+    most_mistakes = 0
     try:
         with Application(site) as site.application:
             for step, mistake in plan:
                 host = rng.choice(site.hosts.all)
                 history.append("%s on %s: %s" % (step.__name__, host.name, mistake or "no mistake"))
                 step(site, host, mistake)
-                check_every_host(site, rng)
+                history[-1] += "; not mended: %s" % [(m.kind, m.host.name) for m in site.mistakes]
+                most_mistakes = max(most_mistakes, len(site.mistakes))
+                check_step(site, rng)
+                mend(site, *(kind for kind in KINDS if rng.random() < MENDED_SHARE))
+            history.append("the end of the year")
+            mend(site, *KINDS)
+            check_step(site, rng)
     except Exception as error:
         error.add_note("The steps so far:\n    " + "\n    ".join(history))
         raise
-    ctx.note("%d steps, %d mistakes, %d writes" % (
-        len(plan), sum(bool(mistake) for _, mistake in plan), site.application.write_count))
+    ctx.note("%d steps, %d mistakes, at most %d at once, %d writes" % (
+        len(plan), sum(bool(mistake) for _, mistake in plan), most_mistakes, site.application.write_count))
 
 
-@scenario(start=False, timeout_s=300, long=True, full_only=FULL_ONLY, cases={seed: (int(seed),) for seed in SEEDS})
+@scenario(start=False, timeout_s=400, long=True, full_only=FULL_ONLY, cases={seed: (int(seed),) for seed in SEEDS})
 def passes_with_seed(ctx, seed):
     rng = random.Random(seed)
     follow(ctx, draw_year(rng), rng)
