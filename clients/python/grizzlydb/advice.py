@@ -1,4 +1,4 @@
-"""Warns a program that asks for SQLite's protection of its reads where it does not get it.
+"""Warns a program that asks for a protection where it does not get it.
 
 The warnings go to the logger "grizzlydb". With the module warnings, `-W error` would end programs that work today.
 """
@@ -13,6 +13,11 @@ _given: set[str] = set()
 def lost_updates(request: str, remedy: str) -> str:
     return (f"{request} has no effect at READ COMMITTED, so a read followed by a write can lose an update. If the "
             f"program relies on it, {remedy}.")
+
+
+def foreign_keys_stay_off(until: str, remedy: str) -> str:
+    return (f"PRAGMA foreign_keys=ON has no effect {until}, so foreign keys are not checked and ON DELETE actions do "
+            f"not run. {remedy}.")
 
 
 def log_once(warning: str) -> None:

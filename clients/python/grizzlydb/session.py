@@ -214,10 +214,16 @@ class Session:
         elif not transaction.is_open_in_sqlite and not transaction.savepoints:
             if is_on and not self._stream.foreign_keys and transaction.may_restart:
                 self._stream.restart_with_foreign_keys()
+            elif is_on and not self._stream.foreign_keys and transaction.has_started:
+                advice.log_once(advice.foreign_keys_stay_off("until this transaction ends", "Commit before it"))
             self._stream.set_foreign_keys(is_on)
             self.foreign_keys = is_on
         elif self.foreign_keys and (transaction.has_started or not is_on):
             self._send([parse(f"PRAGMA foreign_keys={int(is_on)}").bind()], Kind.REPEATABLE)
+        elif is_on and not self.foreign_keys:
+            advice.log_once(advice.foreign_keys_stay_off(
+                "after a write, a BEGIN or a SAVEPOINT, even when the transaction has ended",
+                "As on a SQLite file, send it after the commit or rollback"))
 
     def _sync_foreign_keys(self) -> None:
         transaction = self._stream.transaction

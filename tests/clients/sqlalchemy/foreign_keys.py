@@ -1,6 +1,7 @@
 """PRAGMA foreign_keys has the same effect as on a SQLite file, until the connection returns to the pool."""
 import os
 import random
+import unittest
 
 import sqlalchemy as sa
 from alembic.migration import MigrationContext
@@ -142,8 +143,31 @@ def turning_it_on_changes_no_earlier_statement(engine):
         db.commit()
 
 
+def an_on_without_effect_is_logged(engine):
+    """This check must come first, because a process logs each warning once."""
+    case = unittest.TestCase()
+    with engine.connect() as db, case.assertNoLogs("grizzlydb"):
+        run(db, "DELETE FROM child", ON[0], OFF[0], ON[0])
+        db.commit()
+        run(db, OFF[0], "DELETE FROM child", OFF[0])
+        db.commit()
+        run(db, "SELECT * FROM child", ON[0])
+    with engine.connect() as db, case.assertLogs("grizzlydb") as logs:
+        run(db, OFF[0], "DELETE FROM child", ON[0], ON[1])
+        db.commit()
+        assert not cascades(db)
+    with engine.connect() as db, case.assertLogs("grizzlydb") as later_logs:
+        run(db, OFF[0], "SELECT * FROM parent FOR UPDATE", ON[0])
+        assert not cascades(db)
+        db.commit()
+        assert cascades(db)
+    (ignored,), (delayed,) = logs.output, later_logs.output
+    assert "send it after the commit" in ignored and "until this transaction ends" in delayed
+
+
 create_tables(sa.create_engine(URL))
-main(programs_have_the_results_of_a_file, so_have_those_for_asyncio, in_a_transaction_of_sqlite_off_ends_with_it,
+main(an_on_without_effect_is_logged,
+     programs_have_the_results_of_a_file, so_have_those_for_asyncio, in_a_transaction_of_sqlite_off_ends_with_it,
      a_session_keeps_the_setting_to_itself, the_pool_restores_the_setting_of_a_connect_handler,
      a_static_pool_keeps_the_setting, the_setting_outlasts_the_transactions_of_alembic,
      turning_it_on_changes_no_earlier_statement)
