@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/base/clock.h"
+#include "common/sql/result_names.h"
 #include "common/store/store.h"
 #include "engine/locks/clause_search.h"
 #include "engine/locks/row_proof.h"
@@ -185,6 +186,7 @@ static void put_rewritten(struct buf *out, const struct statement_search *all)
 
 static enum execution_end search_statement(struct statement_run *r, struct lock_search *search)
 {
+	const struct query_statement *given = search->statement;
 	struct statement_search all = {.run = r, .search = search, .lists_keys = search->wants_keys};
 	enum execution_end end = EXECUTION_DONE;
 	bool lacks_memory;
@@ -192,7 +194,7 @@ static enum execution_end search_statement(struct statement_run *r, struct lock_
 	all.has_proof =
 	    search->wants_keys && !r->statement->writes && !search->is_replay && row_proof_is_useful(search->statement);
 	buf_clear(&search->proof.queries);
-	buf_put(&all.text, search->statement->sql, search->statement->sql_len);
+	sql_put_with_result_names(&all.text, (struct sql_lexer){given->sql, given->sql + given->sql_len});
 	if (!all.text.failed && (!search->is_advisory || sql_spell_advisory_locks(&all.text, r->statement->dml)))
 		end = search_clauses(&all);
 	if (end == EXECUTION_DONE && all.has_proof)

@@ -2,6 +2,7 @@
 #include "partition/plan/planner.h"
 
 #include "common/sql/lock_clause.h"
+#include "common/sql/result_names.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/partition_rules/group.h"
 
@@ -57,7 +58,7 @@ enum query_code plan_locks_place(struct planner *p, struct statement_plan *plan,
 	locks->are_local = is_local(p, plan, error);
 	if (locks->are_local || error->code != QUERY_OK)
 		return error->code;
-	buf_puts(&locks->spelled, locks->sql);
+	sql_put_with_result_names(&locks->spelled, (struct sql_lexer){locks->sql, locks->sql + strlen(locks->sql)});
 	if (locks->are_advisory && !locks->spelled.failed)
 		locks->are_wanted = sql_spell_advisory_locks(&locks->spelled, plan->target != NULL);
 	if (locks->spelled.failed)

@@ -19,6 +19,7 @@
 #include "common/json/json.h"
 #include "common/sql/form.h"
 #include "common/sql/lock_clause.h"
+#include "common/sql/result_names.h"
 #include "common/sql/trigger.h"
 #include "common/store/store.h"
 #include "engine/locks/locked_rows.h"
@@ -327,6 +328,9 @@ static void check_lock_clauses(const uint8_t *data, size_t size)
 		FUZZ_CHECK(c == clauses.at || c[-1].text.end <= c->text.p);
 		FUZZ_CHECK(plain.data[c->text.p - sql] == ' ');
 	}
+	buf_clear(&plain);
+	sql_put_with_result_names(&plain, (struct sql_lexer){sql, end});
+	FUZZ_CHECK(plain.len >= strlen(sql));
 	buf_fini(&plain);
 	free(sql);
 }

@@ -7,6 +7,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import encode, execute, fails, open_stream, transaction
 from support.releases import release, start_build
+from support.result_names import check_result_names
 
 # Partition 2 owns the tenant 1, and partition 1 the tenant 2. Each row is known by its column n.
 SCHEMA = """
@@ -310,3 +311,10 @@ def a_poll_for_due_jobs_blocks_only_its_rows(ctx):
     for s, job in zip(workers, jobs):
         s.run(FINISH % job[1:], "COMMIT")
     assert g.query("SELECT sum(state) FROM job").value == 3
+
+
+@scenario(start=False, timeout_s=120)
+def a_rewritten_subquery_keeps_the_name_of_its_column(ctx):
+    g = start(ctx)
+    for table in "job", "owner":
+        check_result_names(g[2], table, "note")

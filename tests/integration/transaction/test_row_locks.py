@@ -5,6 +5,7 @@ from support import tokens
 from support.claims import PATIENT, at_once, claim_metric, parallel, teach, waiting
 from support.harness import scenario
 from support.hrana import encode, execute, fails, open_stream, rows_of, transaction
+from support.result_names import check_result_names
 
 SHARED = {"replicas": 1, "settings": {"query": PATIENT}}
 HASTY = {"replicas": 0, "settings": {"query": dict(PATIENT, turn_ms=500)}}
@@ -382,3 +383,9 @@ def a_write_after_the_lock_of_a_view_in_one_request_waits(c):
     write = waiting(c, parallel(c).ask, transaction("SELECT * FROM shown WHERE id = 2 FOR UPDATE", NOTE))
     holder.run("COMMIT")
     write.result()
+
+
+@scenario(**SHARED)
+def a_rewritten_subquery_keeps_the_name_of_its_column(c):
+    c.ok(SCHEMA)
+    check_result_names(c, "job", "state")

@@ -1,0 +1,88 @@
+/* result_names.c - see result_names.h. */
+#include "common/sql/result_names.h"
+
+#include <ctype.h>
+
+#include "common/sql/literal.h"
+#include "common/sql/lock_clause.h"
+#include "common/sql/outline.h"
+
+struct naming {
+	struct buf *out;
+	const char *given;      /* the statement */
+	struct sql_lexer plain; /* the same with spaces in place of its clauses */
+	size_t copied;          /* bytes of the statement */
+};
+
+/* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
+static bool has_alias(struct sql_lexer column)
+{
+	bool wants_operand = true;
+	size_t open_cases = 0;
+
+	for (struct sql_token t; sql_token_next_outer(&column, &t);) {
+		if (t.kind == SQL_TOKEN_MARK) {
+			wants_operand = !sql_token_is_mark(&t, '(');
+		} else if (wants_operand) {
+			open_cases += sql_token_is_word(&t, "CASE");
+			wants_operand = sql_token_is_any(&t, "NOT CASE WHEN DISTINCT FROM");
+		} else if (open_cases > 0 && sql_token_is_word(&t, "END")) {
+			open_cases--;
+		} else if (!sql_token_is_any(&t, "NOT NULL ISNULL NOTNULL")) {
+			if (sql_token_is_word(&t, "AS") || clause_is_empty(column))
+				return true;
+			wants_operand = true;
+		}
+	}
+	return false;
+}
+
+/* SQLite's name includes the comments before the next token. */
+static void name_column(struct naming *n, struct sql_lexer column)
+{
+	const size_t start = (size_t)(column.p - n->plain.p), end = (size_t)(column.end - n->plain.p);
+	const char *name_end = sql_skip_space(column.end, n->plain.end);
+
+	if (!sql_has_token(n->given + start, n->given + end, "LIMIT FOR") || has_alias(column))
+		return;
+	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
+		name_end--;
+	buf_put(n->out, n->given + n->copied, end - n->copied);
+	buf_puts(n->out, " AS ");
+	sql_put_identifier(n->out, column.p, (size_t)(name_end - column.p));
+	n->copied = end;
+}
+
+/* The names inside a column are not visible, but those of a CTE and of a subquery in FROM are. */
+static void name_columns(struct naming *n)
+{
+	struct sql_lexer l = n->plain;
+
+	for (struct sql_token t; sql_token_next(&l, &t);) {
+		struct sql_lexer list, column;
+
+		if (!sql_token_is_any(&t, "SELECT RETURNING"))
+			continue;
+		if (!sql_take_keyword(&l, "DISTINCT"))
+			sql_take_keyword(&l, "ALL");
+		list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
+		while (sql_take_item(&list, &column))
+			name_column(n, column);
+	}
+}
+
+void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)
+{
+	struct naming n = {.out = out, .given = statement.p};
+	struct buf plain = {0};
+
+	if (memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL) /* else it has no subquery */
+		sql_put_without_locks(&plain, statement.p, statement.end);
+	if (plain.len > 0 && !plain.failed) {
+		n.plain = (struct sql_lexer){(const char *)plain.data, (const char *)plain.data + plain.len};
+		name_columns(&n);
+	}
+	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);
+	out->failed |= plain.failed;
+	buf_fini(&plain);
+}

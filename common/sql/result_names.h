@@ -1,0 +1,17 @@
+/*
+ * result_names.h - keeps the names of result columns while a statement with FOR UPDATE is rewritten.
+ *
+ * SQLite names a column without an alias after its text. A subquery in that text may get tie breakers, or the keys that
+ * SKIP LOCKED has picked. Pure; any text is safe, and time is linear.
+ */
+#ifndef GRIZZLY_COMMON_SQL_RESULT_NAMES_H
+#define GRIZZLY_COMMON_SQL_RESULT_NAMES_H
+
+#include "common/base/buf.h"
+#include "common/sql/lexer.h"
+
+/* Appends a valid statement. Each column with a LIMIT or a lock clause, and no alias, gets one: the name that it has
+ * after sql_put_without_locks(). */
+void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);
+
+#endif
