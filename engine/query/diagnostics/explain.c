@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "common/sql/lock_clause.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
 #include "engine/query/conn.h"
 #include "engine/query/crash_list.h"
 
@@ -116,23 +118,37 @@ static int put_root_pages(struct buf *out, struct query_conn *c, const char *sql
 	return sql_close(&q);
 }
 
+/* SQLite cannot explain Grizzly's own statements, an EXPLAIN, or DDL that has just been executed. That is no fault. */
+static bool should_have_plan(const char *sql, const char *end)
+{
+	return sql_is_read_or_dml(sql_kind_of(sql, end)) && !sql_is_explain(sql, end);
+}
+
+static const char *why_no_plan(int rc, const char *sql, const char *end)
+{
+	if (rc == SQLITE_NOMEM)
+		return "the statement is too complex";
+	return sql_has_ref(sql, end) ? "it uses another cluster, so try EXPLAIN FEDERATED" : sqlite3_errstr(rc);
+}
+
 /* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
 static bool put_plan_of(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
 			const char *sql, const char **tail, bool *first)
 {
 	struct sql_cursor q = open_explained(c, PREFIX, sql);
+	const char *end = sql_statement_end(sql, sql + strlen(sql));
 	const size_t len_before = out->len;
 	struct nesting nesting = {0};
 
-	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
+	*tail = q.stmt == NULL ? end : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
 	while (sql_next(&q))
 		put_step(out, depths, &nesting, q.stmt, first);
 	if (sql_close(&q) == SQLITE_OK && root_pages != NULL && out->len > len_before)
 		q.rc = put_root_pages(root_pages, c, sql);
-	if (q.rc != SQLITE_OK)
-		buf_printf(out, "%sno plan: %s", *first ? "" : "; ",
-			   q.rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(q.rc));
-	return q.rc == SQLITE_OK;
+	if (q.rc == SQLITE_OK || (q.rc == SQLITE_ERROR && !should_have_plan(sql, end)))
+		return true;
+	buf_printf(out, "%sno plan: %s", *first ? "" : "; ", why_no_plan(q.rc, sql, end));
+	return false;
 }
 
 void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *c, const struct query_request *request)

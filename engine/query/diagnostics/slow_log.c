@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/file/json_log.h"
 #include "common/base/log.h"
+#include "common/sql/statement_kind.h"
 #include "engine/query/conn.h"
 #include "engine/query/diagnostics/explain.h"
 #include "engine/query/statistics/missing.h"
@@ -67,6 +68,14 @@ static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, con
 		log_warn("%s", em.text);
 }
 
+/* ADD REPLICA and its like respond when the cluster has changed, and a host sends them by itself when it joins. */
+static bool changes_members(const struct query_request *request)
+{
+	const struct query_statement *s = request->statements;
+
+	return request->statement_count == 1 && sql_kind_of(s->sql, s->sql + s->sql_len) == SQL_MEMBERSHIP;
+}
+
 void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query_request *request, const char *kind,
 		    uint64_t elapsed_us)
 {
@@ -75,6 +84,8 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 	struct buf root_pages = {0};
 	char ms[32], *hint;
 
+	if (changes_members(request))
+		return;
 	atomic_fetch_add_explicit(&l->slow_total, 1, memory_order_relaxed);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
 	query_put_shape(&sql, request, SQL_BYTES_MAX);

@@ -163,3 +163,15 @@ def slow_queries_are_logged_without_values(c):
     before = sum(metrics(c)["grizzly_slow_queries_total"].values())
     c.ok("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c WHERE x < 100000) SELECT count(*) FROM c")
     assert sum(metrics(c)["grizzly_slow_queries_total"].values()) == before
+
+
+@scenario(replicas=0, settings={"logging": {"slow_query_ms": 1}})
+def a_change_of_the_members_is_no_slow_query(c):
+    def slow():
+        return c.client().request("GET", "/slow").json["statements"]
+
+    c.ok("ADD REPLICA 127.0.0.1:%d" % (c.port + 2))
+    c.ok("CREATE TABLE big AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50000) "
+         "SELECT i FROM n")
+    c.wait(lambda: any("CREATE" in s["sql"] for s in slow()), 10, "the DDL to be recorded")
+    assert not [s for s in slow() if "REPLICA" in s["sql"] or "no plan" in s["plan"]]

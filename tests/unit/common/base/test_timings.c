@@ -174,6 +174,12 @@ static void test_a_plan_is_sqlites_and_nothing_is_executed(void)
 	expect_plan(&b, "{\"sql\":\"SELECT * FROM t; SELECT b FROM t ORDER BY b\"}",
 		    "SCAN t; SCAN t USING COVERING INDEX i");
 	expect_plan(&b, "{\"sql\":\"SELECT * FROM nothing\"}", "no plan: SQL logic error");
+	expect_plan(&b, "{\"sql\":\"ADD REPLICA 'db-2:8080'\"}", "");
+	expect_plan(&b, "{\"sql\":\"SHOW REPLICAS\"}", "");
+	expect_plan(&b, "{\"sql\":\"EXPLAIN SELECT * FROM t\"}", "");
+	expect_plan(&b, "{\"sql\":\"CREATE INDEX i ON t(b); SELECT * FROM t\"}", "SCAN t");
+	expect_plan(&b, "{\"sql\":\"SELECT * FROM crm:8080@t\"}",
+		    "no plan: it uses another cluster, so try EXPLAIN FEDERATED");
 	expect_plan(&b, "{\"sql\":\"INSERT INTO t(b) VALUES(1)\"}", "");
 	CU_ASSERT_EQUAL(sqlite3_total_changes(b.reader_db), 0);
 	CU_ASSERT(sqlite3_next_stmt(b.reader_db, NULL) == NULL ||
