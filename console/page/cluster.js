@@ -85,9 +85,9 @@ function figures(cluster, node, events, partition) {
   return html('dl', {class: 'figures'},
     figure('Majority', spare < 0 ? `lacks ${counted(-spare, 'node')}` : `${spare ? counted(spare, 'node') : 'no node'} may fail`,
       `term ${cluster.term}, ${counted(cluster.failovers, 'failover')}`),
-    last ? figure('Last failover or switchover', html('a', {href: partition ? `#timeline/${partition}` : '#timeline'}, `${last.outage_ms} ms outage`),
+    last ? figure('Last failover or switchover', html('a', {href: partition ? `#timeline/${partition}` : '#timeline'}, `${last.outage_heard_ms ?? last.outage_ms} ms outage`),
       `to ${last.node}, `, moment(last.time),
-      last.outage_heard_ms > 0 && `\n${last.outage_heard_ms} ms from the last heartbeat`) :
+      last.outage_heard_ms > last.outage_ms && `\n${last.outage_ms} ms after it was noticed`) :
       figure('Last failover', events ? 'none' : 'unknown', 'in this host’s recent events'),
     node && figure('Database', size(node.db_size_bytes), `and ${size(node.wal_size_bytes)} of log`),
     fullest && figure('Disk', `${size(fullest.disk_free_bytes)} free`, `on the fullest disk, ${fullest.id}’s`),

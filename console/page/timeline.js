@@ -30,7 +30,7 @@ function runsOf(events) {
 function changeSection({change, events}) {
   const last = events.at(-1);
   const kind = change.event === 'master-lost' ? 'Failover' : 'Switchover';
-  const outage = last.outage_ms === undefined ? '' : `: ${last.outage_ms} ms outage`;
+  const outage = last.outage_ms === undefined ? '' : `: ${last.outage_heard_ms ?? last.outage_ms} ms outage`;
   const title = last.event === 'master-ready' ? `${kind} to ${last.node}${outage}` : `${kind}, not completed on this host`;
   const x = event => 118 * (event.mono_ms - events[0].mono_ms) / (last.mono_ms - events[0].mono_ms || 1);
   const bar = (from, to) => svg('svg', {class: 'step', width: 120, height: 10, 'aria-hidden': true},

@@ -248,10 +248,10 @@ def watch_a_failover(c, b):
     ready = c.wait(lambda: [e for e in get(c, "/events").json["events"] if "outage_ms" in e and e["term"] > term],
                    20, "a new master")[0]
     b.wait_for("%(node)s is the master" % ready)
-    b.wait_for("%(outage_ms)d ms outage" % ready)
+    b.wait_for("%(outage_heard_ms)d ms outage" % ready)
     c.ctx.note("failover shown after %.1f s" % (time.monotonic() - began))
     check_page(c, b)
-    for page, text in (("Timeline", "Failover to %(node)s: %(outage_ms)d ms"), ("Load", "%(node)s took over"),
+    for page, text in (("Timeline", "Failover to %(node)s: %(outage_heard_ms)d ms"), ("Load", "%(node)s took over"),
                        ("Slow", "SCAN"), ("Slow", "statistics.md")):
         b.press(page)
         b.wait_for(text % ready)
