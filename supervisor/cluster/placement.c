@@ -103,11 +103,11 @@ static enum placement_state state_of(const struct cluster *c)
 {
 	const struct placement_survey *survey = &c->placement.survey;
 
-	if (!survey->is_used || !cluster_serves(c))
+	if (!survey->is_used || !cluster_serves(c) || placement_is_listed(c, c->master))
 		return PLACEMENT_SETTLED;
 	if (c->placement.record.suspension.master != 0)
 		return PLACEMENT_SUSPENDED;
-	if (placement_is_listed(c, c->master) || (survey->listed & members_new_set(&c->membership)) == 0)
+	if ((survey->listed & members_new_set(&c->membership)) == 0)
 		return PLACEMENT_SETTLED;
 	if (survey->is_restarting)
 		return PLACEMENT_RESTARTING;

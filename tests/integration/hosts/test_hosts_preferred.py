@@ -73,6 +73,11 @@ def a_switchover_suspends_the_moves_until_the_master_changes(ctx):
     hosts[2].start_supervisor()
     hosts.wait_all_up()
     await_state(hosts, "settled")
+    hosts.move_master(hosts[1])
+    await_state(hosts, "suspended")
+    hosts.move_master(hosts[3])  # This is the notice's remedy.
+    await_state(hosts, "settled")
+    assert "preferred_hosts_suspended" not in notices(hosts[1])
 
 
 @scenario(start=False, timeout_s=90, long=True)
