@@ -3,6 +3,7 @@ import concurrent.futures
 import configparser
 import json
 import os
+import shlex
 import shutil
 import socket
 import subprocess
@@ -132,6 +133,19 @@ def the_socket_unit_has_the_default_address_and_the_service_does_not_pull_it_in(
     unit.read(os.path.join(ctx.source_dir, "packaging/grizzly-proxy.socket"))
     usage = spawn(ctx, ["--help"], None, stdout=subprocess.PIPE, text=True).communicate()[0]
     assert "(%s)" % unit["Socket"]["ListenStream"] in usage
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def the_units_outlast_a_wrong_option_without_spinning(ctx):
+    service, unit = (configparser.ConfigParser(interpolation=None, strict=False) for _ in range(2))
+    service.read(os.path.join(ctx.source_dir, "packaging/grizzly-proxy.service.in"))
+    unit.read(os.path.join(ctx.source_dir, "packaging/grizzly-proxy.socket"))
+    assert unit["Socket"]["TriggerLimitIntervalSec"] == "0"
+    shell, option, script = shlex.split(service["Service"]["ExecStopPost"].replace("$$", "$"))
+    for status in "0", "1", "2", "KILL":
+        said = subprocess.check_output([shell, option, "sleep() { echo pause; }; " + script],
+                                       env={"EXIT_STATUS": status}, text=True)
+        assert ("pause" in said) == (status == service["Service"]["RestartPreventExitStatus"])
 
 
 @scenario(start=False, no_asan="runs none of our programs")
