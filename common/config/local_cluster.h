@@ -8,4 +8,7 @@
  * so that the user learns why it cannot be used. */
 const char *local_cluster_find(void);
 
+/* The first of those directories in which a supervisor runs, or NULL. A host has no cluster.json until it has joined. */
+const char *local_cluster_find_waiting(void);
+
 #endif

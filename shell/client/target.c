@@ -106,6 +106,19 @@ static enum shell_status find_token(struct target *t, const char *file, const ch
 	return token_load(&t->token, file, &em) == DB_OK ? SHELL_OK : shell_report(SHELL_USAGE, "%s", em.text);
 }
 
+static enum shell_status report_no_cluster(void)
+{
+	const char *waiting = local_cluster_find_waiting();
+
+	if (waiting != NULL)
+		return shell_report(SHELL_UNREACHABLE,
+				    "the host in \"%s\" has not joined a cluster yet; grizzly-supervisor status says "
+				    "what it waits for",
+				    waiting);
+	return shell_report(SHELL_UNREACHABLE, "found no cluster in " LOCAL_CLUSTER_PLACES "; name one with "
+					       "--data-dir DIR, or with --url URL and --token-file FILE");
+}
+
 enum shell_status target_find(struct target *t, const struct target_options *options)
 {
 	const char *dir = options->data_dir, *ca_file = option_or_variable(options->ca_file, "GRIZZLY_CA_FILE");
@@ -116,8 +129,7 @@ enum shell_status target_find(struct target *t, const struct target_options *opt
 	if (urls != NULL) /* no directory is searched then: its token must not go to another server */
 		status = add_urls(t, urls);
 	else if (dir == NULL && (dir = local_cluster_find()) == NULL)
-		return shell_report(SHELL_UNREACHABLE, "found no cluster in " LOCAL_CLUSTER_PLACES "; name one with "
-						       "--data-dir DIR, or with --url URL and --token-file FILE");
+		return report_no_cluster();
 	if (status == SHELL_OK && dir != NULL)
 		status = use_data_dir(t, dir);
 	if (ca_file != NULL)

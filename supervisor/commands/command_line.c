@@ -414,11 +414,16 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 	if (a.data_dir == NULL && c->run == restore_command)
 		return options_error("--data-dir is missing: name the new cluster's directory", NULL);
 	if (a.data_dir == NULL && !has_own_subject(c, &a)) {
+		/* If that host were just ending, `run` would make a new cluster in its directory. */
+		const char *waiting = c->run != run_command ? local_cluster_find_waiting() : NULL;
+
 		a.data_dir = local_cluster_find();
+		if (a.data_dir == NULL)
+			a.data_dir = waiting;
 		if (a.data_dir == NULL)
 			return options_error("--data-dir is missing, and no cluster is in " LOCAL_CLUSTER_PLACES, NULL);
 		/* A cluster.json alone may be a file for --config. */
-		if (!only_shows && strcmp(a.data_dir, ".") == 0 && !datadir_has_nodes())
+		if (!only_shows && strcmp(a.data_dir, ".") == 0 && a.data_dir != waiting && !datadir_has_nodes())
 			return options_error("--data-dir is missing, and the current directory has no nodes; "
 					     "to start a new cluster, use run --data-dir DIR --config cluster.json",
 					     NULL);

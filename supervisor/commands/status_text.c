@@ -130,6 +130,8 @@ enum db_err replicas_text_put(struct buf *b, const struct json *json, struct err
 						{"LAG", "lag_ms", MILLISECONDS}};
 	const struct json *list = json_get(json, "replicas");
 
+	if (list == NULL && json_get_string(json, "message") != NULL) /* A host that has not joined says why. */
+		return errmsg_set(em, DB_UNAVAILABLE, "%s", json_get_string(json, "message"));
 	if (json_type_of(list) != JSON_ARRAY || json_count(list) > CONFIG_NODES_MAX)
 		return errmsg_set(em, DB_INVALID, "the supervisor's answer is not understood");
 	put_table(b, list, columns, sizeof(columns) / sizeof(columns[0]));

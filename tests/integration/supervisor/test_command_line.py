@@ -53,6 +53,24 @@ def commands_find_the_cluster_and_need_no_current_directory(ctx):
         shell(c, "rmdir " + closed)
 
 
+@scenario(start=False, cases={"peers": ("--peers 127.0.0.2,127.0.0.3", "this host waits"),
+                              "standby": ("--standby", "this host is on standby")})
+def commands_find_a_host_that_has_not_joined(ctx, option, reason):
+    if any(os.path.exists(place) for place in ("/var/lib/grizzly", "/usr/local/var/lib/grizzly")):
+        ctx.skip("the commands would find this machine's own cluster")
+    c = single_node(ctx)
+    os.unlink(os.path.join(c.data_dir, "cluster.json"))
+    shell(c, "GRIZZLY_TOKEN=%s grizzly-supervisor run --data-dir data --daemon --bind 127.0.0.2 --http-port %d %s" % (
+        "made-up-" * 4, c.port, option))
+    for place in ".", "data":
+        assert reason in shell(c, "cd %s && grizzly-supervisor status" % place).stdout
+    assert reason in shell(c, "grizzly-supervisor replicas", 1).stderr
+    assert "has not joined a cluster yet" in shell(c, "grizzly 'SELECT 1'", 3).stderr
+    assert "--data-dir is missing" in shell(c, "grizzly-supervisor run", 2).stderr
+    shell(c, "cd data && grizzly-supervisor stop")
+    assert "--data-dir is missing" in shell(c, "grizzly-supervisor status", 2).stderr
+
+
 @scenario(start=False, timeout_s=120)
 def a_running_cluster_reports_ignored_options_and_a_changed_id(ctx):
     c = single_node(ctx).start()
