@@ -36,6 +36,8 @@ _grizzly_supervisor()
 		;;
 	switchover:--to | backup:--node)
 		[ -z "$dir" ] || ids=$(cd -- "$dir" 2>/dev/null && printf '%s\n' node[0-9]* | grep -x 'node[0-9]*')
+		[ "$command" != switchover ] || ids+=" $("${COMP_WORDS[0]}" status ${dir:+--data-dir "$dir"} 2>/dev/null |
+			awk '$1 ~ /^node[0-9]+$/ && ($2 == "master" || $2 == "replica") && $NF ~ /^[[:alnum:].:_-]+$/ { print $1, $NF }')"
 		mapfile -t COMPREPLY < <(compgen -W "$ids" -- "$cur")
 		return
 		;;

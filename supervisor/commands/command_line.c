@@ -243,7 +243,7 @@ static const struct command {
      "      --json          as JSON\n"},
     {"switchover", command_switchover, NULL,
      "  switchover  make another node the master; requests wait meanwhile, and none fails\n"
-     "      --to ID         to this node, e.g. node2 (a preferred or the nearest fit replica)\n"},
+     "      --to ID         to this node or host, as status names it (a preferred or the nearest fit replica)\n"},
     {"add-replica", command_add_replica, NO_ADDRESS,
      "  add-replica ADDRESS     start a node at host:port and make it a member (port: http-port + number)\n"
      "                          on a host that is on standby, port is its http-port\n"

@@ -7,6 +7,7 @@
 
 #include "common/file/audit.h"
 #include "common/base/clock.h"
+#include "common/config/bind.h"
 #include "common/json/json.h"
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
@@ -14,6 +15,7 @@
 #include "supervisor/daemon/status_json.h"
 #include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/peers.h"
+#include "supervisor/net/placement_report.h"
 
 #define CHANGE_UNDER_WAY "another change of the members is under way"
 
@@ -76,14 +78,49 @@ static struct addresses addresses_of(const struct answers *a, const char *resolv
 	return (struct addresses){cluster_members(a->env->cluster), &a->env->config, a->env->host, resolved};
 }
 
-static struct json *answer_switchover(struct answers *a, const char *to, bool for_restart)
+/* The core refuses a target that cannot take over, and says why. So even the worst node of a host is a choice. */
+static unsigned rank_as_target(const struct cluster *c, unsigned n, uint64_t now_ms)
+{
+	const struct cluster_node_view v = cluster_node_view(c, n, now_ms);
+
+	if (n == cluster_view(c).master)
+		return 5;
+	if (v.membership != MEMBERS_VOTER)
+		return 1;
+	return !v.keeps_up ? 2 : v.status.unfit[0] != '\0' ? 3 : 4;
+}
+
+/* A node comes before a host of the same name. CLUSTER_NOBODY: `to` is neither. */
+static unsigned find_target(const struct answers *a, const char *to)
 {
 	const struct addresses addresses = addresses_of(a, NULL);
+	unsigned node, best = CLUSTER_NOBODY, best_rank = 0;
+	char host[MEMBERS_HOST_MAX];
+	uint32_t there;
+
+	if (strncmp(to, "node", 4) == 0 && addresses_find(&node, to, &addresses, &(struct errmsg){0}) == DB_OK)
+		return node;
+	there = placement_nodes_on(a->env, bind_take_name(host, sizeof(host), to) ? host : to);
+	for (node = 0; node < CLUSTER_NODES_MAX; node++) {
+		const unsigned rank =
+		    (there >> node & 1) != 0 ? rank_as_target(a->env->cluster, node, clock_mono_ms()) : 0;
+
+		if (rank > best_rank) {
+			best = node;
+			best_rank = rank;
+		}
+	}
+	return best;
+}
+
+static struct json *answer_switchover(struct answers *a, const char *to, bool for_restart)
+{
 	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY, .u.for_restart = for_restart};
 	struct errmsg em = {0};
 
-	if (to != NULL && (strncmp(to, "node", 4) != 0 || addresses_find(&ev.node, to, &addresses, &em) != DB_OK)) {
-		errmsg_set(&em, DB_NOTFOUND, "there is no node \"%.60s\" in this cluster", to);
+	if (to != NULL && (ev.node = find_target(a, to)) == CLUSTER_NOBODY) {
+		errmsg_set(&em, DB_NOTFOUND,
+			   "there is no node \"%.60s\" in this cluster, and no such host; `status` lists both", to);
 		return answers_result("UNKNOWN_NODE", em.text);
 	}
 	if (a->switchover.id != 0 && !a->switchover.done)

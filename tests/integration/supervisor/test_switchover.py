@@ -1,5 +1,7 @@
 """A planned move of the master: no request fails, and the old master stays as a replica."""
 from support.harness import scenario
+from support.host_checks import settled, succeeds
+from support.hosts import PORT, Hosts
 from support.load import Load
 
 
@@ -68,6 +70,20 @@ def switchover_to_nobody_is_refused_and_changes_nothing(c):
     assert done.returncode in (0, 1, 2), done
     assert c.status()["master"] == master
     c.wait_writable()
+
+
+@scenario(start=False, timeout_s=90, long=True)
+def switchover_to_a_host_takes_its_best_node(ctx):
+    hosts = Hosts(ctx, 2).start()
+    first, second = hosts
+    settled(first, "ADD REPLICA %s:%d READONLY" % (second.address, PORT + 3)).must()
+    for number in 4, 5:
+        settled(first, "ADD REPLICA %s:%d" % (second.address if number == 4 else first.address, PORT + number)).must()
+    settled(first, "REMOVE REPLICA node2").must()
+    hosts.wait_all_up()
+    succeeds(first.command("switchover", "--to", second.address), "node4 is the master")
+    succeeds(first.command("switchover", "--to", "node5"), "node5 is the master")
+    succeeds(first.command("switchover", "--to", first.address), "node5 is already the master")
 
 
 @scenario(timeout_s=60)
