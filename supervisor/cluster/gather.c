@@ -21,6 +21,14 @@ static bool has_other_node(const struct gather_state *member, const struct gathe
 	return member->old_node != 0 && !(member->is_learner && own->invited);
 }
 
+/* The time of another host's addition does not count, because it grows with the database. A founding needs every host,
+ * so waiting for one that is missing delays nothing. */
+static bool yields(const struct gather_state *member, const struct gather_state *own, unsigned self)
+{
+	return member->awaited && !member->changing && member->old_node == 0 && member->hosts > 0 &&
+	       member->hosts < self && own->yielded_ms < (uint64_t)GATHER_YIELD_MS * (self - 1);
+}
+
 struct gather_decision gather_decide(const struct gather_state *states, unsigned count, unsigned self, uint64_t now_ms)
 {
 	bool all_empty = states[self].kind == GATHER_EMPTY;
@@ -43,6 +51,8 @@ struct gather_decision gather_decide(const struct gather_state *states, unsigned
 		return (struct gather_decision){all_empty && self == 0 ? GATHER_FOUND : GATHER_WAIT, 0};
 	if (!states[best].serves)
 		return (struct gather_decision){GATHER_NO_MASTER, best};
+	if (yields(&states[best], &states[self], self))
+		return (struct gather_decision){GATHER_YIELD, best};
 	return (struct gather_decision){has_other_node(&states[best], &states[self]) ? GATHER_REMOVE : GATHER_JOIN,
 					best};
 }
@@ -74,7 +84,8 @@ struct gather_state gather_answer(const struct cluster *c, const char *asker, ui
 				     cluster_serves(c) && own != CLUSTER_NOBODY && member_usable(&c->members[own]),
 				 .changing = members_pending(&c->membership) != MEMBERS_NOBODY,
 				 .awaited = m->awaited > 0,
-				 .version = m->version};
+				 .version = m->version,
+				 .hosts = (unsigned)__builtin_popcount(members_first_on_hosts(m, UINT32_MAX))};
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((there >> n & 1) == 0)

@@ -8,6 +8,9 @@
  * An answer can be outdated, and two hosts can have one name, so a second cluster may be founded all the same. It never
  * serves beside the first: the founder's members have `awaited`, which lasts until every listed host has a voter.
  *
+ * Nodes are numbered as they join. So while a cluster is being founded, a host lets those before it in the list go
+ * first, for a limited time. Nothing but the numbers depends on that.
+ *
  * Pure: supervisor/join/roll_call.c or the simulator asks the hosts and carries out the decision.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_GATHER_H
@@ -18,6 +21,7 @@
 #define GATHER_WELCOME_MS 3000u /* a host that was added but not welcomed for so long removes that node again */
 #define GATHER_FRESH_MS   3000u /* the answer to an older request is ignored */
 #define GATHER_SILENT_MS  1000u /* a node that has not answered for so long may be replaced by a host of its name */
+#define GATHER_YIELD_MS   3000u /* in all, for each host that is listed between the founder and this one */
 
 enum gather_kind {
 	GATHER_NO_ANSWER,
@@ -35,6 +39,7 @@ struct gather_state {
 	uint64_t asked_ms; /* when the request was sent, by the asker's clock */
 	/* Of this host itself: it has answered an invitation. */
 	bool invited;
+	uint64_t yielded_ms; /* Likewise: for how long GATHER_YIELD has been its decision, in all. */
 	/* GATHER_MEMBER: */
 	char cluster[33];  /* its cluster's id in hexadecimal, set by the caller of gather_answer(); may be "" */
 	bool serves;       /* it sees a master that has its lease, and has a node that can forward to it */
@@ -44,6 +49,7 @@ struct gather_state {
 	unsigned old_node; /* the number of a node under the asker's name; 0: none */
 	bool is_learner;   /* that node is the only one, and has just been added */
 	bool name_answers; /* a node under the asker's name answers */
+	unsigned hosts;    /* that have a node in its cluster; 0: it runs a release that does not tell */
 };
 
 enum gather_action {
@@ -53,6 +59,7 @@ enum gather_action {
 	GATHER_FOUND,     /* start a cluster with gather_found() */
 	GATHER_REMOVE,    /* send REMOVE REPLICA for the old_node of host `via` to that host, for its cluster only */
 	GATHER_JOIN,      /* send ADD REPLICA to host `via` */
+	GATHER_YIELD,     /* wait, and add the time to `yielded_ms`: an earlier host of the list is to join first */
 };
 
 struct gather_decision {

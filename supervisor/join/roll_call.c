@@ -26,6 +26,7 @@ struct roll_call {
 	struct join_request *request;
 	enum gather_action action; /* as last decided */
 	uint64_t action_ms;        /* since when */
+	uint64_t decided_ms;       /* when it was last decided */
 	struct errmsg refusal;     /* why the cluster has refused that action */
 	int64_t ticket;            /* the microsecond of its start tells this process from others with its name */
 	struct gather_state states[MEMBERS_MAX];
@@ -83,6 +84,9 @@ static void describe(struct buf *text, const struct roll_call *r, struct gather_
 		buf_printf(text, "this host waits because node%u still answers under its name%s",
 			   r->states[d.via].old_node, needs_advice ? ": two hosts have one name" : "");
 		return;
+	case GATHER_YIELD:
+		buf_puts(text, "this host waits a moment for the hosts that come before it in --peers to join");
+		return;
 	case GATHER_REMOVE:
 		buf_printf(text, "this host asks %s to remove its former node%u", via, r->states[d.via].old_node);
 		break;
@@ -120,9 +124,13 @@ static void on_refused(void *arg, const struct errmsg *em)
 static void decide(struct roll_call *r)
 {
 	const struct peer_list *l = r->options.list;
-	struct gather_decision d = gather_decide(r->states, l->count, l->self, clock_mono_ms());
+	const uint64_t now_ms = clock_mono_ms();
+	struct gather_decision d = gather_decide(r->states, l->count, l->self, now_ms);
 	const struct gather_state *via = &r->states[d.via];
 
+	if (r->action == GATHER_YIELD)
+		r->states[l->self].yielded_ms += now_ms - r->decided_ms;
+	r->decided_ms = now_ms;
 	if (d.action == GATHER_FOUND) {
 		r->options.found(r->options.arg);
 		return;

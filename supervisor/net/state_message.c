@@ -33,6 +33,7 @@ struct json *state_answer(const struct gather_state *s, const char *peers)
 	json_add_int(answer, "node", s->old_node);
 	json_add_bool(answer, "learner", s->is_learner);
 	json_add_bool(answer, "answers", s->name_answers);
+	json_add_int(answer, "hosts", s->hosts);
 	return answer;
 }
 
@@ -54,7 +55,8 @@ struct gather_state state_read(const struct json *answer, const char *own_peers)
 				 .version = (uint64_t)json_get_int(answer, "version"),
 				 .old_node = (unsigned)json_get_int(answer, "node"),
 				 .is_learner = json_get_bool(answer, "learner"),
-				 .name_answers = json_get_bool(answer, "answers")};
+				 .name_answers = json_get_bool(answer, "answers"),
+				 .hosts = (unsigned)json_get_int(answer, "hosts")};
 
 	snprintf(s.cluster, sizeof(s.cluster), "%s", json_get_string_or(answer, "cluster", ""));
 	return s;

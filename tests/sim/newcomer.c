@@ -127,6 +127,8 @@ static void call_roll(struct sim_supervisor *s)
 		return;
 	}
 	s->removals += d.action == GATHER_REMOVE;
+	if (d.action == GATHER_YIELD)
+		s->states[s->host->name].yielded_ms += ROLL_CALL_US / MS(1);
 	if (d.action == GATHER_REMOVE)
 		request_change(s, d.via, CHANGE_REMOVE_NUMBER,
 			       (uint64_t)s->states[d.via].cluster[0] << 32 | s->states[d.via].old_node);
