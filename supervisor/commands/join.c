@@ -11,6 +11,7 @@
 #include "common/config/bind.h"
 #include "common/file/owner.h"
 #include "common/json/json.h"
+#include "supervisor/datadir/single_host.h"
 #include "supervisor/datadir/term_file.h"
 #include "supervisor/etcd/etcd_keys.h"
 #include "supervisor/join/join_probe.h"
@@ -56,7 +57,7 @@ static enum db_err is_needed(bool *needed, const struct cluster_config *config, 
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "the data directory holds a cluster of its own, whose data cannot be merged into another: "
-			  "join with an empty directory, or leave out --join and --standby");
+			  "join with an empty directory, or leave out --join and --standby. " SINGLE_HOST_ADVICE);
 }
 
 static enum db_err take_token(const struct datadir_options *o, bool has_peers, struct errmsg *em)

@@ -29,9 +29,11 @@
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/membership.h"
+#include "supervisor/datadir/single_host.h"
 #include "supervisor/datadir/timeline.h"
 #include "supervisor/join/join_probe.h"
 #include "supervisor/join/standby.h"
+#include "supervisor/net/peer_list.h"
 
 #define REPORT_MAX 2048
 
@@ -103,9 +105,11 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 	return datadir_token(config, &o->config, em);
 }
 
-static void report_started(int report_fd, const struct cluster_config *config, const char *data_dir, const char *by)
+static void report_started(int report_fd, const struct cluster_config *config, const struct peer_list *peers,
+			   const char *data_dir, const char *by)
 {
-	char text[CONFIG_ADDRESS_MAX + BIND_TEXT_MAX + PATH_MAX + 64];
+	static const char warning[] = "\nwarning: " SINGLE_HOST_IGNORES_PEERS;
+	char text[CONFIG_ADDRESS_MAX + BIND_TEXT_MAX + PATH_MAX + 64 + sizeof(warning)];
 	char endpoint[CONFIG_ADDRESS_MAX], address[BIND_TEXT_MAX];
 
 	config_host_address(config_shown_host(config), config->http_port, endpoint);
@@ -114,6 +118,8 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 		 endpoint, address, data_dir);
 	log_info("%s", text);
 	audit_write("supervisor", "run", data_dir, by, "ok");
+	if (peers != NULL && peer_list_is_out_of_reach(peers, config->name, config->bind) && single_host_is_here())
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s", warning);
 	report(report_fd, EXIT_OK, text);
 }
 
@@ -181,7 +187,7 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 			datadir_remove_new_files(&before);
 		return report_error(report_fd, err, &em);
 	}
-	report_started(report_fd, &config, data_dir, by);
+	report_started(report_fd, &config, o->peers, data_dir, by);
 	err = supervisor_run(s, &em);
 	*rejoins = err == DB_NOTFOUND;
 	if (err != DB_OK && !*rejoins)

@@ -31,6 +31,7 @@
 #include "common/base/text.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
+#include "supervisor/datadir/single_host.h"
 
 #define IGNORED "\nwarning: --%s is ignored: "
 
@@ -66,6 +67,12 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		if (!rows[i].differs)
 			continue;
+		if (ignored == NULL && o->joins && single_host_is_here())
+			return errmsg_set(
+			    em, DB_INVALID,
+			    "the data directory holds a single-host cluster, such as the package starts by "
+			    "itself, and --%s contradicts \"%s\" in its \"%s\". " SINGLE_HOST_ADVICE,
+			    rows[i].option, rows[i].key, DATADIR_CONFIG);
 		errmsg_set(em, DB_INVALID, "the option for \"%s\" contradicts \"%s\" in the data directory: %s",
 			   rows[i].key, DATADIR_CONFIG, rows[i].remedy);
 		if (ignored == NULL)
@@ -474,7 +481,8 @@ void datadir_put_ignored(struct buf *out, const struct datadir_options *o)
 	    (token_load(&token, o->token_file, NULL) != DB_OK || strcmp(token, own) != 0))
 		buf_printf(out, IGNORED "the cluster has another token", "token-file");
 	if (o->joins && access(DATADIR_HOSTS_KEY, F_OK) != 0)
-		buf_printf(out, IGNORED "this host has a cluster of its own", "join, --peers or --standby");
+		buf_printf(out, IGNORED "this host has a cluster of its own%s", "join, --peers or --standby",
+			   single_host_is_here() ? ". " SINGLE_HOST_ADVICE : "");
 	if (o->new_cluster && access(DATADIR_ORIGIN, F_OK) != 0)
 		buf_printf(out, IGNORED "it applies only to an empty data directory", "restore-from");
 	free(token);

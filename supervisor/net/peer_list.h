@@ -19,6 +19,9 @@ enum db_err peer_list_parse(struct peer_list *l, const char *text, struct errmsg
  * DB_INVALID: no entry fits, or several do. */
 enum db_err peer_list_place(struct peer_list *l, const char *name, const char *bind, unsigned port, struct errmsg *em);
 
+/* Whether a host with this name, which may be "", and this bind address is out of reach for another entry. */
+bool peer_list_is_out_of_reach(const struct peer_list *l, const char *name, const char *bind);
+
 /* Appends the list and a NUL. Hosts with the same list get the same text, whatever its order was. */
 void peer_list_put(struct buf *out, const struct peer_list *l);
 

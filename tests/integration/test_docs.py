@@ -26,9 +26,9 @@ VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 # Released programs print these paths, page names and headings, so the manual must keep them.
 PRINTED_PATHS = {"docs/group-backup.md", "docs/groups.md", "docs/hosts.md", "docs/migrating.md", "docs/partitioning.md"}
 PRINTED_NAMES = ("databases", "host-addresses", "hosts", "partitioning-transactions", "recovery-data", "roles",
-                 "running", "security", "sinks", "sqlite-faults", "statistics", "troubleshooting")
+                 "running", "security", "sinks", "sqlite-faults", "statistics", "troubleshooting", "members")
 PRINTED_HEADINGS = {"host-addresses": "Changing addresses", "recovery-data": "A replica is refused",
-                    "security": "Tokens", "troubleshooting": "No master"}
+                    "security": "Tokens", "troubleshooting": "No master", "members": "From one host to three"}
 
 
 def differs(printed, got, path="answer"):

@@ -3,6 +3,7 @@ import glob
 import os
 import shutil
 
+from support import certs
 from support.harness import scenario
 from support.host_checks import Rows, await_warning, fails, get, succeeds
 from support.hosts import PORT
@@ -231,6 +232,67 @@ def one_machine_grows_from_one_loopback_address_to_three(ctx):
     succeeds(start(1, entries[:1]), "the cluster is ready")
     succeeds(start(2, entries))
     machine.wait(lambda: voters() == ["yes"] * 3, 20, "three voters")
+
+
+@scenario(start=False, timeout_s=120)
+def the_first_hosts_get_their_nodes_in_order_and_can_be_named(ctx):
+    hosts = Peers(ctx)
+    first, second, third = hosts
+    hosts.listed = [third, second, first]
+    hosts.launch(third, first)
+    await_status(first, "waits for %s (no answer)" % second.name)
+    hosts.launch(second)
+    hosts.wait_voters(*hosts)
+    assert [host.own_node() for host in hosts] == ["node1", "node2", "node3"]
+
+    succeeds(second.command("switchover", "--to", third.name.upper()), "node3 is the master")
+    assert hosts.master() is third
+    headline = succeeds(first.command("status")).splitlines()[0].split()
+    assert headline[0::2] == ["cluster", "term", "master", "endpoint", "failovers", "master_host"]
+    assert (headline[5], headline[11]) == ("node3", third.name)
+    succeeds(first.command("switchover", "--to", third.name), "node3 is already the master")
+    fails(first.command("switchover", "--to", "db-9.example.org"), 2, "there is no node", "no such host")
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_host_that_cannot_join_does_not_hold_up_the_next(ctx):
+    hosts = Peers(ctx)
+    first, second, third = hosts
+    hosts.net.cut([2], [1, 3], one_way=True, port=PORT)  # it answers, but cannot ask to be added
+    hosts.launch(*hosts)
+    await_status(third, "come before it")
+    third.wait(lambda: [n["member"] for n in third.status()["nodes"]] == ["voter"] * 2, 20, "two hosts to vote")
+    hosts.net.heal()
+    hosts.wait_voters(*hosts)
+    assert [host.own_node() for host in hosts] == ["node1", "node3", "node2"]
+
+
+@scenario(start=False, timeout_s=120)
+def the_cluster_that_the_package_starts_is_explained_and_set_aside(ctx):
+    hosts = Peers(ctx, 2)
+    first, second = hosts
+    certificates = certs.make_certs(ctx, os.path.join(ctx.directory, "certs"), "--host", first.name)
+    peers = hosts.options()[:2]
+    advice = ('move all but "log" out of the data directory', '"From one host to three" in members.md')
+    succeeds(first.command("run", "--daemon", "--replicas", "0"))
+    first.wait(lambda: first.status()["master"], 20, "the single host to serve")
+    succeeds(first.command("run", *peers, "--insecure"), "already running", *advice)
+    succeeds(first.command("stop"))
+    for option in (["--ca-file", os.path.join(certificates, "ca.pem")], ["--insecure"], ["--bind", first.address]):
+        fails(first.command("run", *peers, *option), 2, "holds a single-host cluster", option[0], *advice)
+    join = ["--join", "%s:%d" % (second.name, PORT)]
+    fails(first.command("run", *join, "--bootstrap", "--insecure"), 2, "holds a single-host cluster", *advice)
+    for options in join, ["--standby"]:
+        fails(first.command("run", *options, "--insecure"), 2, "a cluster of its own", *advice)
+    fails(first.command("run", "--insecure"), 2, 'the option for "insecure" contradicts')
+
+    succeeds(first.command("run", "--daemon", *hosts.options()), "warning: --peers has no effect", *advice)
+    await_status(first, "--peers has no effect", "host_misconfigured")
+    succeeds(first.command("stop"))
+    for name in set(os.listdir(first.data_dir)) - {"log"}:
+        os.renames(os.path.join(first.data_dir, name), os.path.join(ctx.directory, "aside", name))
+    hosts.start()
+    assert "--peers" not in succeeds(first.command("status"))
 
 
 @scenario(start=False)

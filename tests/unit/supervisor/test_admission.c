@@ -267,6 +267,59 @@ static void an_empty_host_follows_the_best_member(void)
 	UNIT_EQ(decision(invited, member, empty).action, GATHER_JOIN);
 }
 
+static enum gather_action action_of(unsigned self, uint64_t yielded_ms, struct gather_state founder)
+{
+	struct json *answer = state_answer(&founder, NULL);
+	struct gather_state states[5] = {state_read(answer, "list")};
+
+	json_free(answer);
+	states[self] = (struct gather_state){.kind = GATHER_EMPTY, .yielded_ms = yielded_ms};
+	return gather_decide(states, 5, self, 0).action;
+}
+
+UNIT_TEST(the_first_hosts_join_in_order_but_wait_for_a_limited_time)
+{
+	struct gather_state founder = {.kind = GATHER_MEMBER, .serves = true, .awaited = true};
+
+	for (founder.hosts = 1; founder.hosts < 5; founder.hosts++)
+		for (unsigned self = 1; self < 5; self++)
+			UNIT_EQ(action_of(self, 0, founder), self > founder.hosts ? GATHER_YIELD : GATHER_JOIN);
+	founder.hosts = 1;
+	UNIT_EQ(action_of(2, GATHER_YIELD_MS, founder), GATHER_JOIN);
+	UNIT_EQ(action_of(3, GATHER_YIELD_MS, founder), GATHER_YIELD);
+	UNIT_EQ(action_of(3, 2 * GATHER_YIELD_MS, founder), GATHER_JOIN);
+}
+
+UNIT_TEST(no_host_yields_outside_a_founding_or_to_an_older_founder)
+{
+	const struct gather_state founder = {.kind = GATHER_MEMBER, .serves = true, .awaited = true, .hosts = 1};
+	struct gather_state older = founder, founded = founder, with_our_node = founder;
+
+	older.hosts = 0;
+	founded.awaited = false;
+	with_our_node.old_node = 2;
+	UNIT_EQ(action_of(4, 0, older), GATHER_JOIN);
+	UNIT_EQ(action_of(4, 0, founded), GATHER_JOIN);
+	UNIT_EQ(action_of(4, 0, with_our_node), GATHER_REMOVE);
+}
+
+static bool is_out_of_reach(const char *peers, const char *name, const char *bind)
+{
+	struct peer_list l;
+
+	UNIT_EQ(peer_list_parse(&l, peers, NULL), DB_OK);
+	return peer_list_is_out_of_reach(&l, name, bind);
+}
+
+UNIT_TEST(only_peers_on_other_machines_cannot_reach_a_loopback_address)
+{
+	CU_ASSERT(is_out_of_reach("a,b", "", "127.0.0.1") && is_out_of_reach("a,b", "a", "::1"));
+	CU_ASSERT(is_out_of_reach("10.0.0.1", "", "localhost"));
+	CU_ASSERT_FALSE(is_out_of_reach("a", "a", "127.0.0.1"));
+	CU_ASSERT_FALSE(is_out_of_reach("localhost,127.0.0.2", "", "127.0.0.1"));
+	CU_ASSERT_FALSE(is_out_of_reach("a,b", "a", "0.0.0.0") || is_out_of_reach("a,b", "", "10.0.0.1"));
+}
+
 UNIT_TEST(a_members_state_names_its_cluster)
 {
 	const struct gather_state member = {.kind = GATHER_MEMBER, .cluster = "0123456789abcdef0123456789abcdef"};
