@@ -14,11 +14,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -112,6 +114,18 @@ static enum db_err measure_syncs(struct selftest *t, struct errmsg *em)
 	unlink(name);
 	free(block);
 	return err;
+}
+
+/* Killed processes lose nothing on a file system in memory, so the verdict cannot show this. */
+static void warn_of_memory(const struct selftest *t)
+{
+	struct statfs fs;
+
+	if (statfs(t->scratch, &fs) != 0)
+		fprintf(stderr, "warning: cannot tell whether \"%s\" is on a disk: %s\n", t->scratch, strerror(errno));
+	else if ((uint32_t)fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == RAMFS_MAGIC)
+		fprintf(stderr, "warning: \"%s\" is in memory (%s), so a reboot or a power cut loses all data there\n",
+			t->options->data_dir, (uint32_t)fs.f_type == TMPFS_MAGIC ? "tmpfs" : "ramfs");
 }
 
 /* ---- the cluster */
@@ -422,8 +436,11 @@ enum exit_code command_selftest(const struct arguments *options)
 		print_text(t, verdict);
 	else if (!print_json(t, verdict))
 		verdict = VERDICT_BAD;
-	if (t->scratch[0] != '\0')
+	if (t->scratch[0] != '\0') {
+		fflush(stdout);
+		warn_of_memory(t);
 		remove_scratch(t, verdict);
+	}
 	scratch_cluster_fini(&t->cluster);
 	free(t);
 	return verdict == VERDICT_GOOD ? EXIT_OK : EXIT_FAILED;

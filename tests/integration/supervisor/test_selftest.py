@@ -7,6 +7,7 @@ import subprocess
 
 from support.client import Client
 from support.cluster import tagged_pids, wait_until
+from support.disk_space import mount_volume
 from support.harness import scenario
 
 
@@ -43,7 +44,18 @@ def selftest_of_a_good_disk_is_good(ctx):
     assert sum(told["blows"].values()) >= 2 and told["failovers_ms"], told
     assert os.listdir(directory) == [], "the scratch directory is left behind"
     assert not tagged_pids(ctx.directory), "processes are left behind"
+    kind = subprocess.check_output(["stat", "--file-system", "--format=%T", directory], text=True).strip()
+    assert ("is in memory" in err) == (kind in ("tmpfs", "ramfs")), err
     ctx.note("%d writes, failovers %s ms" % (told["appends"] + told["transfers"], told["failovers_ms"]))
+
+
+@scenario(start=False, timeout_s=90)
+def selftest_warns_of_a_file_system_in_memory(ctx):
+    mount_volume(ctx, os.path.join(ctx.directory, "disk"), 2048)
+    directory, process = start(ctx, "--seconds", "1", "--replicas", "0")
+    out, err = process.communicate(timeout=80 * ctx.slow)
+    assert process.returncode == 0 and out.split()[-2:] == ["verdict", "good"], out + err
+    assert 'warning: "%s" is in memory (tmpfs)' % directory in err
 
 
 @scenario(start=False, timeout_s=90)
