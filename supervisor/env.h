@@ -19,6 +19,7 @@ struct supervisor_env {
 	char data_dir[PATH_MAX];      /* see datadir_follow() */
 	const char *peer_list;        /* the value of --peers, or NULL */
 	const char *token_file;       /* the value of --token-file, or "" */
+	const char *restore_from;     /* the value of --restore-from, or NULL */
 	uint64_t started_ms;          /* of this program: clock_mono_ms() */
 	int endpoint_fd;              /* the nodes inherit it */
 	struct timeline timeline;

@@ -81,7 +81,13 @@ static const struct kind kinds[] = {
      "Give all hosts the same `archive` settings and keys. Keep every key that has encrypted objects, then run "
      "`grizzly-supervisor archive verify`."},
     {"bucket_unusable", WARNING,
-     "Correct that host's credentials or its access to the store. Until then, it may archive nothing as master."},
+     "Correct that host's credentials or its access to the store. Until then, it may archive nothing as master. The "
+     "check only lists, so also make sure that the key may get, put and delete objects."},
+    {"archive_has_later_writes", CRITICAL,
+     "Correct `--restore-from`. To get the writes back, run `grizzly-supervisor restore` from that folder into a new "
+     "directory. Afterwards, or to give them up, move the folder out of the archive. See \"Later writes in the "
+     "archive\" in recovery-copies.md."},
+    {"archive_unchecked", WARNING, "Fix the cause of the error. The check is repeated until it succeeds."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
@@ -145,6 +151,12 @@ static const struct kind kinds[] = {
     {"restart_pending", NOTICE, "Run `grizzly-supervisor restart all` on that host, or undo the change."},
     {"token_file_outdated", NOTICE,
      "Put the cluster's first token there. Otherwise this host cannot rejoin after it loses its disk."},
+    {"restore_from_outdated", NOTICE,
+     "Give `--restore-from` the value of `archive.url`, or remove the option. Then stop and start that host's "
+     "supervisor, because `restart all` keeps the old options."},
+    {"archive_forked", NOTICE,
+     "The restore had an earlier target, so this may be intended. Move that folder out of the archive, or the next "
+     "restore asks which cluster to use. See \"Later writes in the archive\" in recovery-copies.md."},
     {"path_unusable", NOTICE, "Create it, or correct its permissions, before that host becomes master."},
 };
 

@@ -121,6 +121,8 @@ struct json *catalog_origin_to_json(const struct catalog_origin *origin)
 	if (origin->restored_lsn != 0) {
 		json_add_int(to, "restored_lsn", (int64_t)origin->restored_lsn);
 		json_add_int(to, "restored_us", (int64_t)origin->restored_us);
+		json_add_int(to, "data_us", (int64_t)origin->data_us);
+		json_add_bool(to, "has_target", origin->has_target);
 	}
 	return to;
 }
@@ -133,6 +135,8 @@ bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json
 	origin->lsn = valid ? (uint64_t)json_get_int(json, "lsn") : 0;
 	origin->restored_lsn = valid ? (uint64_t)json_get_int(json, "restored_lsn") : 0;
 	origin->restored_us = valid ? (uint64_t)json_get_int(json, "restored_us") : 0;
+	origin->data_us = valid ? (uint64_t)json_get_int(json, "data_us") : 0;
+	origin->has_target = valid && json_get_bool(json, "has_target");
 	return valid;
 }
 

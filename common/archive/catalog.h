@@ -24,6 +24,8 @@ struct catalog_origin {
 	uint64_t lsn;          /* its last LSN in the bucket at the time of the restore; 0: there is no origin */
 	uint64_t restored_lsn; /* the two clusters have the same history up to here; 0: unknown */
 	uint64_t restored_us;  /* when the restore ran; 0: unknown */
+	uint64_t data_us;      /* the time of the last restored record; 0: unknown */
+	bool has_target;       /* --to-lsn or --to-time has left out later writes on purpose */
 };
 
 struct catalog_backup {

@@ -27,6 +27,14 @@ struct bucket_options archive_bucket_options(const struct cluster_config *config
 				       .credentials_file = config->archive.credentials_file};
 }
 
+bool archive_is_same_url(const char *a, const char *b)
+{
+	struct config_bucket_url x, y;
+
+	return config_parse_bucket_url(&x, a) && config_parse_bucket_url(&y, b) && strcmp(x.bucket, y.bucket) == 0 &&
+	       strcmp(x.prefix, y.prefix) == 0;
+}
+
 enum db_err archive_target_check(const struct cluster_config *config, struct errmsg *em)
 {
 	struct archive_target t = {.config = config};

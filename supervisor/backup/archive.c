@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/archive/later_writes.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
@@ -192,6 +193,17 @@ static enum db_err check_current(const struct replayed *r, const struct online_s
 			  master->host, cause, master->archive_error);
 }
 
+/* s has only the cluster of --data-dir. Its own archive is complete, so later writes of its origin are no error. */
+static void warn_of_later_writes(const struct bucket_source *s)
+{
+	const struct catalog_origin *origin = s->count > 0 ? catalog_origin_of(s->clusters) : NULL;
+	struct errmsg em = {0};
+
+	if (origin != NULL && origin->lsn > 0 && later_writes_check_bucket(origin, s->bucket, &em) != DB_OK)
+		fprintf(stderr, "warning: %s%s\n",
+			em.err == DB_DIVERGED ? "" : "cannot look for later writes: ", em.text);
+}
+
 /* The archives of a running or crashed group end at slightly different moments, which is not an error. */
 static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
 {
@@ -219,6 +231,8 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 		if (err == DB_OK || !is_own)
 			err = verify_part(part, em);
 	}
+	if (err == DB_OK && is_own)
+		warn_of_later_writes(s);
 	wants_group = err == DB_OK && o->from == NULL && g.parts[1]->file.self > 1 && cut_folder_of(s->url) != 0;
 	if (err == DB_OK && cut.count == 1 && !wants_group)
 		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");

@@ -146,7 +146,20 @@ enum db_err bucket_check_own(const struct bucket_check *k, struct catalog_backup
 
 /* ---- other clusters */
 
-static enum db_err check_rival(const struct cluster_config *config, const struct catalog_origin *own,
+/* A staging cluster copies another archive at each start. Its earlier copies hide nothing from it if the original has
+ * written after their last backup. */
+static bool is_earlier_copy(const struct bucket_source *s, const struct catalog_origin *own,
+			    const struct catalog *other)
+{
+	const struct catalog_backup *newest = catalog_newest(other);
+
+	for (size_t i = 0; i < s->count; i++)
+		if (memcmp(s->clusters[i].cluster_id, own->cluster_id, sizeof(own->cluster_id)) == 0)
+			return false;
+	return newest->loaded && newest->info.time_us < own->data_us;
+}
+
+static enum db_err check_rival(const struct bucket_source *s, const struct catalog_origin *own,
 			       const struct catalog *other, struct errmsg *em)
 {
 	const struct catalog_origin *origin = catalog_origin_of(other);
@@ -155,8 +168,9 @@ static enum db_err check_rival(const struct cluster_config *config, const struct
 
 	if (origin == NULL || origin->lsn == 0)
 		return DB_OK;
-	is_successor = memcmp(origin->cluster_id, config->cluster_id, sizeof(origin->cluster_id)) == 0;
-	if (!is_successor && memcmp(origin->cluster_id, own->cluster_id, sizeof(origin->cluster_id)) != 0)
+	is_successor = memcmp(origin->cluster_id, s->config->cluster_id, sizeof(origin->cluster_id)) == 0;
+	if (!is_successor && (memcmp(origin->cluster_id, own->cluster_id, sizeof(origin->cluster_id)) != 0 ||
+			      is_earlier_copy(s, own, other)))
 		return DB_OK;
 	hex_format(id, other->cluster_id, sizeof(other->cluster_id));
 	return errmsg_set(
@@ -183,7 +197,7 @@ enum db_err bucket_check_rivals(const struct cluster_config *config, const struc
 		if (memcmp(c->cluster_id, config->cluster_id, sizeof(c->cluster_id)) == 0)
 			continue;
 		if ((err = catalog_list(c, em)) == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_OK)
-			err = check_rival(config, origin, c, em);
+			err = check_rival(&s, origin, c, em);
 		is_final &= catalog_origin_of(c) != NULL;
 	}
 	if (err == DB_OK && is_final)

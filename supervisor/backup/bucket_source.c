@@ -340,6 +340,7 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 		err = restore_cluster(c, &log, *goal, s->strict, state, em);
 		origin->restored_us = clock_wall_us();
 		origin->restored_lsn = state->pos.lsn;
+		origin->data_us = state->time_us;
 		origin->lsn = MAX(c->last_lsn, state->pos.lsn); /* the replay lists the log later than the catalog */
 		if ((err != DB_NOTFOUND && err != DB_GAP) || attempt == ATTEMPTS || !was_pruned(c))
 			return err;

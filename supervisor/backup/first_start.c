@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/archive/target.h"
 #include "common/base/log.h"
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
@@ -59,14 +60,6 @@ static enum db_err restore(const struct cluster_config *config, struct bucket_so
 	return err;
 }
 
-static bool is_same_url(const char *a, const char *b)
-{
-	struct config_bucket_url x, y;
-
-	return config_parse_bucket_url(&x, a) && config_parse_bucket_url(&y, b) && strcmp(x.bucket, y.bucket) == 0 &&
-	       strcmp(x.prefix, y.prefix) == 0;
-}
-
 /* from is open. Returns DB_OK if the host may restore it, or start empty because it holds nothing. */
 static enum db_err judge(const struct first_start *f, const struct bucket_source *from, struct errmsg *em)
 {
@@ -83,7 +76,7 @@ static enum db_err judge(const struct first_start *f, const struct bucket_source
 		    "%s holds a cluster, which a new, empty one would hide: restore it with --restore-from "
 		    "%s, or choose another archive.url",
 		    from->url, from->url);
-	if (from->count == 0 && (f->unfinished || !is_same_url(from->url, f->config->archive.url)))
+	if (from->count == 0 && (f->unfinished || !archive_is_same_url(from->url, f->config->archive.url)))
 		return errmsg_set(em, DB_INVALID, "--restore-from: there is no cluster in %s", from->url);
 	return DB_OK;
 }

@@ -56,6 +56,8 @@ static enum db_err download(struct group_replay *g, unsigned p, struct bucket_so
 
 	if (err == DB_OK)
 		err = bucket_source_restore(from, goal, g->scratch_dir, &r->state, &r->origin, em);
+	if (err == DB_OK)
+		r->origin.has_target = g->goal.until != REPLAY_TO_END;
 	if (err == DB_OK && goal == &g->goal)
 		r->goal = r->state;
 	return err == DB_OK ? partition_file_read(&r->file, r->state.fd, em) : err;

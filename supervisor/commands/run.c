@@ -178,7 +178,8 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 	if (prepared)
 		err = first_start_prepare(&config, o->restore_from, &em);
 	if (err == DB_OK)
-		err = supervisor_create(&s, &config, data_dir, o->peers_text, o->config.token_file, &em);
+		err =
+		    supervisor_create(&s, &config, data_dir, o->peers_text, o->config.token_file, o->restore_from, &em);
 	else if (err != DB_CLOSED)
 		note_refusal(em.text);
 	if (err != DB_OK) {

@@ -252,7 +252,8 @@ static void on_replace_due(void *arg)
 	nodes_record(o->env->nodes);
 	log_info("is replaced by \"%s\"", o->successor);
 	if (datadir_follow(o->env->data_dir, &em) == DB_OK)
-		replace_run(o->successor, o->env->data_dir, &o->env->config, o->env->peer_list, o->env->token_file, &em);
+		replace_run(o->successor, o->env->data_dir, &o->env->config, o->env->peer_list, o->env->token_file,
+			    o->env->restore_from, &em);
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 

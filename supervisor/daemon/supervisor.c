@@ -413,7 +413,7 @@ static void note_supervisor(struct supervisor *s, enum timeline_kind kind, const
 }
 
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
-			      const char *peers, const char *token_file, struct errmsg *em)
+			      const char *peers, const char *token_file, const char *restore_from, struct errmsg *em)
 {
 	struct cluster_event begin = {.type = CLUSTER_BEGIN, .node = CLUSTER_NOBODY};
 	struct supervisor *s = calloc(1, sizeof(*s));
@@ -425,6 +425,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	s->env.config = *config;
 	s->env.peer_list = peers;
 	s->env.token_file = token_file;
+	s->env.restore_from = restore_from;
 	s->env.tell = feed;
 	s->env.endpoint_fd = s->env.timeline.fd = s->coordinator.file.fd = -1;
 	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)

@@ -15,10 +15,10 @@ struct supervisor; /* body in supervisor.c */
 
 /* Adopts the nodes that an earlier supervisor left running, binds or takes over the endpoint, listens for commands, and
  * takes the first decisions: on DB_OK nodes have been started. data_dir is absolute, and passed to the nodes. config is
- * copied. peers is the borrowed value of --peers, or NULL, and token_file that of --token-file, or "". DB_BUSY: an
+ * copied. peers, token_file and restore_from are the borrowed values of those options, as in env.h. DB_BUSY: an
  * address is in use; DB_NOTFOUND: the nodes' programs; others as the message says. */
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
-			      const char *peers, const char *token_file, struct errmsg *em);
+			      const char *peers, const char *token_file, const char *restore_from, struct errmsg *em);
 /* Runs until the cluster was stopped by a command, SIGTERM or SIGINT. DB_NOTFOUND, only with peers: it has learned
  * at its start that this host was removed, and the caller joins anew. */
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em);

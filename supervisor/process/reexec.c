@@ -24,9 +24,9 @@ enum db_err replace_check(const char *program, struct errmsg *em)
 }
 
 enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
-			const char *peers, const char *token_file, struct errmsg *em)
+			const char *peers, const char *token_file, const char *restore_from, struct errmsg *em)
 {
-	const char *args[13] = {"grizzly-supervisor", "run", "--data-dir", data_dir}, **next = args + 4;
+	const char *args[15] = {"grizzly-supervisor", "run", "--data-dir", data_dir}, **next = args + 4;
 	sigset_t none, before;
 
 	if (config->settings_path[0] != '\0') {
@@ -36,6 +36,10 @@ enum db_err replace_run(const char *program, const char *data_dir, const struct 
 	if (token_file[0] != '\0') {
 		*next++ = "--token-file";
 		*next++ = token_file;
+	}
+	if (restore_from != NULL) {
+		*next++ = "--restore-from";
+		*next++ = restore_from;
 	}
 	if (peers != NULL) {
 		*next++ = "--peers";

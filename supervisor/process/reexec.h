@@ -12,9 +12,9 @@
 
 /* Could the program be run? DB_INVALID: no absolute path; DB_NOTFOUND: no executable file. */
 enum db_err replace_check(const char *program, struct errmsg *em);
-/* Runs `program run --data-dir data_dir` in this process, with the --settings of config, and with --peers unless
- * peers is NULL. Returns only if that failed; then nothing has changed. */
+/* Runs `program run --data-dir data_dir` in this process, with the --settings of config, and with those of the
+ * other options that are set. Returns only if that failed; then nothing has changed. */
 enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
-			const char *peers, const char *token_file, struct errmsg *em);
+			const char *peers, const char *token_file, const char *restore_from, struct errmsg *em);
 
 #endif

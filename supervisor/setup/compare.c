@@ -36,6 +36,22 @@ static struct json *list_hosts(const struct json *host, const struct json *other
 	return hosts;
 }
 
+static void report_fault(struct comparison *c, const struct json *host, const struct json *fault)
+{
+	const char *code = json_get_string_or(fault, "code", ""), *subject = json_get_string_or(fault, "subject", "");
+	const bool is_of_cluster = json_get_bool(fault, SETUP_OF_CLUSTER);
+	struct json *finding = is_of_cluster ? setup_find(c->findings, code, subject) : NULL;
+
+	if (finding != NULL) {
+		json_add_string(json_get(finding, "hosts"), NULL, json_key(host));
+		return;
+	}
+	if (!is_of_cluster)
+		buf_printf(&c->message, "host %s: ", json_key(host));
+	buf_puts(&c->message, json_get_string_or(fault, "text", ""));
+	add_finding(c, code, subject, list_hosts(host, NULL));
+}
+
 /* ---- settings */
 
 static const char *value_of(const struct json *host, const char *name)
@@ -190,11 +206,8 @@ struct json *setup_compare(const struct json *reports, const char *own_host)
 	    .first = json_first(reports), .own = json_get(reports, own_host), .findings = json_new_array()};
 
 	for (const struct json *host = c.first; host != NULL; host = json_next(host)) {
-		for (const struct json *v = json_first(json_get(host, SETUP_FAULTS)); v != NULL; v = json_next(v)) {
-			buf_printf(&c.message, "host %s: %s", json_key(host), json_get_string_or(v, "text", ""));
-			add_finding(&c, json_get_string_or(v, "code", ""), json_get_string_or(v, "subject", ""),
-				    list_hosts(host, NULL));
-		}
+		for (const struct json *v = json_first(json_get(host, SETUP_FAULTS)); v != NULL; v = json_next(v))
+			report_fault(&c, host, v);
 		for (size_t i = 0; i < sizeof(requirements) / sizeof(requirements[0]); i++)
 			check_requirement(&c, &requirements[i], host);
 		if (json_next(host) == NULL)

@@ -33,6 +33,19 @@ int64_t setup_file_stamp(const char *path)
 	return (int64_t)(XXH3_64bits(parts, sizeof(parts)) >> 1);
 }
 
+const char *setup_service_option(const char *name, char text[PATH_MAX])
+{
+	const char *options = getenv("GRIZZLY_OPTIONS");
+	const char *value = options != NULL ? strstr(options, name) : NULL;
+
+	if (value == NULL)
+		return "";
+	value += strlen(name);
+	value += strspn(value, "= \t\n");
+	snprintf(text, PATH_MAX, "%.*s", (int)strcspn(value, " \t\n"), value);
+	return strpbrk(text, "\"'\\") == NULL ? text : "";
+}
+
 bool setup_files_have_changed(const struct setup_files *f)
 {
 	for (const struct json *stamp = json_first(f->stamps); stamp != NULL; stamp = json_next(stamp))
@@ -99,21 +112,11 @@ static bool is_stream(const char *path)
 	       (stat(path, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode));
 }
 
-/*
- * A supervisor of release 0.6.0 or older drops --token-file when it runs its successor, but the packaged service's
- * options are still in the environment. Returns "" unless they have an absolute path without quotes.
- */
 static const char *service_token_file(char path[PATH_MAX])
 {
-	const char *options = getenv("GRIZZLY_OPTIONS");
-	const char *value = options != NULL ? strstr(options, "--token-file") : NULL;
+	const char *value = setup_service_option("--token-file", path);
 
-	if (value == NULL)
-		return "";
-	value += strlen("--token-file");
-	value += strspn(value, "= \t\n");
-	snprintf(path, PATH_MAX, "%.*s", (int)strcspn(value, " \t\n"), value);
-	return path[0] == '/' && strpbrk(path, "\"'\\") == NULL ? path : "";
+	return value[0] == '/' ? value : "";
 }
 
 /* The host uses this token only when its data directory is empty. */

@@ -12,6 +12,7 @@
 #include "common/config/config_digest.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/setup/bucket_probe.h"
+#include "supervisor/setup/restore_watch.h"
 
 #define TICK_MS 1000
 /* Unchanged files are loaded again too, because a certificate expires, and a directory or PATH changes. */
@@ -20,6 +21,7 @@
 
 struct inspector {
 	struct thread thread;
+	struct restore_watch *restore_watch;
 
 	/* Only the thread uses these. */
 	struct setup_running running;
@@ -89,6 +91,7 @@ static void publish(struct inspector *in)
 {
 	struct json *report = json_copy(in->files.report), *faults = json_get(report, SETUP_FAULTS);
 
+	restore_watch_add_faults(in->restore_watch, faults);
 	if (in->files.has_stored)
 		check_pending(faults, in);
 	if (in->probe.failures > 0)
@@ -171,6 +174,8 @@ enum db_err inspector_create(struct inspector **out, const struct supervisor_env
 	in->has_next = true;
 	in->probe.stopping = &in->thread.stopping;
 	set_report(in, setup_new_report(&env->config));
+	if (restore_watch_create(&in->restore_watch, env, em) != DB_OK)
+		return em->err;
 	return thread_start(&in->thread, "inspector", 0, run, in, em);
 }
 
@@ -179,6 +184,7 @@ void inspector_free(struct inspector *in)
 	if (in == NULL)
 		return;
 	thread_stop(&in->thread);
+	restore_watch_free(in->restore_watch);
 	setup_files_fini(&in->files);
 	json_free(in->report);
 	pthread_mutex_destroy(&in->mutex);

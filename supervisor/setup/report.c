@@ -5,23 +5,52 @@
 #include <stdio.h>
 #include <string.h>
 
-void setup_add_fault(struct json *faults, const char *code, const char *subject, const char *format, ...)
+struct json *setup_find(const struct json *list, const char *code, const char *subject)
+{
+	for (struct json *v = json_first(list); v != NULL; v = json_next(v))
+		if (json_string_is(v, "code", code) && json_string_is(v, "subject", subject))
+			return v;
+	return NULL;
+}
+
+static struct json *PRINTF_LIKE(4, 0)
+    add_fault(struct json *faults, const char *code, const char *subject, const char *format, va_list arguments)
 {
 	char text[ERRMSG_TEXT_MAX];
 	struct json *fault;
-	va_list arguments;
 
-	for (fault = json_first(faults); fault != NULL; fault = json_next(fault))
-		if (json_string_is(fault, "code", code) && json_string_is(fault, "subject", subject))
-			return;
-	va_start(arguments, format);
+	if (setup_find(faults, code, subject) != NULL)
+		return NULL;
 	vsnprintf(text, sizeof(text), format, arguments);
-	va_end(arguments);
 	fault = json_new_object();
 	json_add_string(fault, "code", code);
 	json_add_string(fault, "subject", subject);
 	json_add_string(fault, "text", text);
 	json_add(faults, NULL, fault);
+	return setup_find(faults, code, subject);
+}
+
+void setup_add_fault(struct json *faults, const char *code, const char *subject, const char *format, ...)
+{
+	va_list arguments;
+
+	va_start(arguments, format);
+	add_fault(faults, code, subject, format, arguments);
+	va_end(arguments);
+}
+
+struct json *setup_add_cluster_fault(struct json *faults, const char *code, const char *subject, const char *format,
+				     ...)
+{
+	struct json *fault;
+	va_list arguments;
+
+	va_start(arguments, format);
+	fault = add_fault(faults, code, subject, format, arguments);
+	va_end(arguments);
+	if (fault != NULL)
+		json_add_bool(fault, SETUP_OF_CLUSTER, true);
+	return fault;
 }
 
 bool setup_list_has(const struct json *strings, const char *text)

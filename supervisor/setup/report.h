@@ -15,10 +15,18 @@
 #define SETUP_ISSUERS      "issuers"      /* ids of the host's certificate and of the CAs above it */
 #define SETUP_TRUSTED      "trusted"      /* the host accepts a member that has one of these among its issuers */
 
+/* Optional members of a fault. */
+#define SETUP_OF_CLUSTER "of_cluster" /* true: it is no host's own, so one finding stands for all hosts that have it */
+
 /* Adds a fault to that array, unless it has one with the same code and subject. The code is one of
  * common/api/problems.c, and the subject is the name of a setting or file. */
 void setup_add_fault(struct json *faults, const char *code, const char *subject, const char *format, ...)
     PRINTF_LIKE(4, 5);
+/* The same with SETUP_OF_CLUSTER. Returns the new fault, or NULL. */
+struct json *setup_add_cluster_fault(struct json *faults, const char *code, const char *subject, const char *format,
+				     ...) PRINTF_LIKE(4, 5);
+/* Returns the entry of an array of faults or findings that has this code and subject, or NULL. */
+struct json *setup_find(const struct json *list, const char *code, const char *subject);
 bool setup_list_has(const struct json *strings, const char *text); /* false if either is NULL */
 bool setup_lists_overlap(const struct json *ids, const struct json *others);
 
