@@ -1450,9 +1450,10 @@ components:
             required: [code, subject, hosts, message]
             properties:
               code: {type: string}
-              subject: {type: string, description: The name of the setting or file.}
+              subject: {type: string, description: "The name of the setting, file or token."}
               hosts: {type: array, items: {type: string}}
               message: {type: string}
+              expires_s: {type: integer, format: int64, description: "When that token expires, in seconds since 1970."}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
         preferred_hosts:
           type: object

@@ -151,6 +151,9 @@ static const struct kind kinds[] = {
     {"restart_pending", NOTICE, "Run `grizzly-supervisor restart all` on that host, or undo the change."},
     {"token_file_outdated", NOTICE,
      "Put the cluster's first token there. Otherwise this host cannot rejoin after it loses its disk."},
+    {"token_expiring", NOTICE,
+     "If a client still needs it, give it a new one from `grizzly-supervisor token add`. Then run "
+     "`grizzly-supervisor token revoke` with the old name."},
     {"restore_from_outdated", NOTICE,
      "Give `--restore-from` the value of `archive.url`, or remove the option. Then stop and start that host's "
      "supervisor, because `restart all` keeps the old options."},

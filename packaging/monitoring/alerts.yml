@@ -148,6 +148,13 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.node }} ends within two weeks"
           description: "Renew tls.cert_file. After it expires, nodes and clients refuse to connect."
+      - alert: GrizzlyTokenEnds
+        # The metric appears with the notice token_expiring. The alert ends at revocation, or a day after expiry.
+        expr: max by (cluster, token) (grizzly_token_expiry_timestamp_seconds) > time() - 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the token {{ $labels.token }} ends at {{ $value | humanizeTimestamp }}"
+          description: "Give its clients a new token, and revoke this one."
       - alert: GrizzlyDiskFills
         expr: predict_linear(grizzly_disk_free_bytes[6h], 86400) < 0
         for: 30m

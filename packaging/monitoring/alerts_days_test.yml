@@ -15,3 +15,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, node: node1, role: master}
             exp_annotations: {summary: "the newest backup in the bucket is more than two days old, although there were writes"}
+  - interval: 1m
+    input_series: # both tokens expire after an hour, and the second one is revoked before that
+      - {series: 'grizzly_token_expiry_timestamp_seconds{node="node1",token="shop"}', values: "3600x1600"}
+      - {series: 'grizzly_token_expiry_timestamp_seconds{node="node2",token="shop"}', values: "3600x1600"}
+      - {series: 'grizzly_token_expiry_timestamp_seconds{node="node1",token="old"}', values: "3600x20 stale"}
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: GrizzlyTokenEnds
+        exp_alerts: &shop
+          - exp_labels: {severity: warning, token: shop}
+            exp_annotations:
+              summary: "the token shop ends at 1970-01-01 01:00:00 +0000 UTC"
+              description: "Give its clients a new token, and revoke this one."
+      - {eval_time: 24h, alertname: GrizzlyTokenEnds, exp_alerts: *shop}
+      - {eval_time: 26h, alertname: GrizzlyTokenEnds, exp_alerts: []}

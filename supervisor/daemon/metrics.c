@@ -13,6 +13,7 @@
 #include "common/file/textfile.h"
 #include "supervisor/daemon/status_json.h"
 #include "supervisor/process/loop_event.h"
+#include "supervisor/setup/report.h"
 
 #define LOOK_MS  200  /* how soon the file follows what happens */
 #define COUNT_MS 1000 /* how often the problems are counted while no event happens */
@@ -34,7 +35,7 @@ struct metrics {
 	bool write_stalled;
 	uint64_t written_ms, counted_ms;
 	size_t problems, notices;
-	struct buf findings; /* the text of the metric setup_finding */
+	struct buf findings; /* the text of the metrics about the setup */
 	struct histogram failover_outages, switchover_outages;
 	uint64_t kinds[TIMELINE_KIND_COUNT]; /* how often each event was noted */
 };
@@ -159,6 +160,30 @@ static void put_findings(struct buf *out, const struct json *findings)
 	buf_fini(&labels);
 }
 
+static void put_tokens(struct buf *out, const struct json *findings)
+{
+	struct metrics_text t = {.out = out, .labels = ""};
+	struct buf labels = {0};
+	bool is_first = true;
+
+	for (const struct json *v = json_first(findings); v != NULL && out->len < FINDINGS_BYTES_MAX;
+	     v = json_next(v)) {
+		if (!json_string_is(v, "code", "token_expiring") || json_get_int(v, SETUP_EXPIRES) <= 0)
+			continue;
+		if (is_first)
+			metrics_family(&t, "token_expiry_timestamp_seconds", "gauge",
+				       "When a token that status announces expires, in seconds since 1970.");
+		is_first = false;
+		buf_clear(&labels);
+		buf_puts(&labels, "token=\"");
+		put_label_text(&labels, json_get_string(v, "subject"));
+		buf_put(&labels, "\"", 2);
+		if (!labels.failed)
+			metrics_sample(&t, (const char *)labels.data, (uint64_t)json_get_int(v, SETUP_EXPIRES));
+	}
+	buf_fini(&labels);
+}
+
 static void count_problems(struct metrics *m, uint64_t now_ms)
 {
 	struct json *status = status_json_create(m->env, now_ms);
@@ -171,6 +196,7 @@ static void count_problems(struct metrics *m, uint64_t now_ms)
 	m->problems = problems;
 	m->notices = notices;
 	buf_clear(&m->findings);
+	put_tokens(&m->findings, json_get(status, "setup"));
 	if (json_get(status, "setup") != NULL)
 		put_findings(&m->findings, json_get(status, "setup"));
 	json_free(status);

@@ -50,6 +50,9 @@ static void report_fault(struct comparison *c, const struct json *host, const st
 		buf_printf(&c->message, "host %s: ", json_key(host));
 	buf_puts(&c->message, json_get_string_or(fault, "text", ""));
 	add_finding(c, code, subject, list_hosts(host, NULL));
+	if (is_of_cluster && json_get(fault, SETUP_EXPIRES) != NULL &&
+	    (finding = setup_find(c->findings, code, subject)) != NULL)
+		json_add_int(finding, SETUP_EXPIRES, json_get_int(fault, SETUP_EXPIRES));
 }
 
 /* ---- settings */

@@ -15,12 +15,14 @@
 #include "common/auth/tls_members.h"
 #include "common/auth/token.h"
 #include "common/auth/token_share.h"
+#include "common/base/clock.h"
 #include "common/bucket/credentials_source.h"
 #include "common/config/config_digest.h"
 #include "common/config/config_overrides.h"
 #include "common/file/program.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/setup/certificates.h"
+#include "supervisor/setup/token_expiry.h"
 
 int64_t setup_file_stamp(const char *path)
 {
@@ -48,6 +50,8 @@ const char *setup_service_option(const char *name, char text[PATH_MAX])
 
 bool setup_files_have_changed(const struct setup_files *f)
 {
+	if (f->change_us != 0 && clock_wall_us() >= f->change_us)
+		return true;
 	for (const struct json *stamp = json_first(f->stamps); stamp != NULL; stamp = json_next(stamp))
 		if (setup_file_stamp(json_key(stamp)) != json_as_int(stamp))
 			return true;
@@ -157,6 +161,7 @@ static void check_tokens(struct setup_files *f, const struct setup_running *runn
 	err = token_file_load(&file, watch(f, DATADIR_TOKENS), running->config.cluster_id, &em);
 	if (err != DB_OK && err != DB_NOTFOUND)
 		add_invalid(f, DATADIR_TOKENS, em.text);
+	f->change_us = token_expiry_add_faults(faults_of(f), &file, clock_wall_us());
 	token_file_fini(&file);
 
 	watch(f, TOKEN_SHARE_PATH);

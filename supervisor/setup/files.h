@@ -28,6 +28,7 @@ struct setup_files {
 	int64_t stored[CONFIG_KEYS_MAX]; /* their config_private_hashes() */
 	struct json *stamps;             /* setup_file_stamp() by path, taken before the file was read */
 	bool needs_token_share;
+	uint64_t change_us; /* the report is outdated from this time on; 0: never */
 };
 
 /* A report with only the settings, for json_free(). It reads no file. */

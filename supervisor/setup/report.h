@@ -17,6 +17,7 @@
 
 /* Optional members of a fault. */
 #define SETUP_OF_CLUSTER "of_cluster" /* true: it is no host's own, so one finding stands for all hosts that have it */
+#define SETUP_EXPIRES    "expires_s"  /* of a token, in seconds since 1970 */
 
 /* Adds a fault to that array, unless it has one with the same code and subject. The code is one of
  * common/api/problems.c, and the subject is the name of a setting or file. */

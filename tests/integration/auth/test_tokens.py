@@ -10,6 +10,7 @@ import time
 
 from support.client import Client, raw_exchange, status_of
 from support.harness import scenario
+from support.metrics import metrics
 from support.tokens import add, ask, get, metric, revoke, token_command
 
 RANK = {"read": 1, "write": 2, "admin": 3}
@@ -217,6 +218,26 @@ def revoked_at_once_on_kept_connections_of_every_node(c):
         client.close()
     done = token_command(c, "revoke", "read")
     assert done.returncode == 1 and "no token" in done.stderr, done.stderr
+
+
+@scenario(replicas=0, timeout_s=60)
+def expiry_is_announced_until_the_token_is_revoked(c):
+    def announced():
+        return [notice["message"] for notice in c.status()["notices"] if notice["code"] == "token_expiring"]
+
+    def measured():
+        return metrics(c).get("grizzly_token_expiry_timestamp_seconds", {})
+
+    add(c, "hourly", "read", "--expires", "1h")
+    add(c, "shop", "write", "--expires", "4m")
+    message, = c.wait(announced, 20, "the notice")
+    assert message.startswith('the token "shop" expires at 20') and c.status()["problems"] == []
+    (labels, expires_s), = c.wait(measured, 20, "the metric").items()
+    assert 'token="shop"' in labels and time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(expires_s)) in message
+    revoke(c, "shop")
+    c.wait(lambda: not announced() and not measured(), 20, "the notice to end")
+    add(c, "soon", "read", "--expires", "303s")  # No file changes when its last five minutes begin.
+    c.wait(announced, 30, "the notice")
 
 
 @scenario(timeout_s=60)
