@@ -154,6 +154,12 @@ static const struct kind kinds[] = {
     {"token_expiring", NOTICE,
      "If a client still needs it, give it a new one from `grizzly-supervisor token add`. Then run "
      "`grizzly-supervisor token revoke` with the old name."},
+    {"certificate_name_dropped", NOTICE,
+     "If clients use such a name, issue a certificate with it. Otherwise delete `run/certificate.names` in that "
+     "host's data directory."},
+    {"certificate_lacks_host", NOTICE,
+     "Issue a certificate that also has this host's name. Until then, clients can use the host only under another "
+     "name, such as a load balancer's."},
     {"restore_from_outdated", NOTICE,
      "Give `--restore-from` the value of `archive.url`, or remove the option. Then stop and start that host's "
      "supervisor, because `restart all` keeps the old options."},

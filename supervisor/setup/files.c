@@ -292,7 +292,7 @@ static void check_tls(struct setup_files *f, const struct cluster_config *c, con
 	if (tls_check(c, &em) != DB_OK)
 		setup_add_fault(faults_of(f), "file_invalid", "tls", "invalid certificate files: %s", em.text);
 	else if (c == &running->config)
-		setup_describe_certificates(f->report, c, running->host);
+		setup_describe_certificates(f->report, c, running->host, running->hosts_key[0] != '\0');
 }
 
 static void check_named_files(struct setup_files *f, const struct cluster_config *c,

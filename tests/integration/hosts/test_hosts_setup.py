@@ -145,7 +145,7 @@ def a_wrong_renewal_of_certificates_is_named(ctx):
     hosts = Hosts(ctx, count=2, tls=True).start()
     first, second = hosts
     await_findings(hosts)
-    other_ca = issue("other-ca", "--host", second.address)
+    other_ca = issue("other-ca", "--host", first.address, "--host", second.address)
     other_ca["certs/ca.pem"] += Path(certs.certs_of(first), "ca.pem").read_text()
     with replaced(second, {"certs/node.key": other_ca["certs/node.key"]}):
         await_findings(hosts, file_invalid="tls.key_file")
@@ -156,9 +156,11 @@ def a_wrong_renewal_of_certificates_is_named(ctx):
     second.kill_all()
     with replaced(second, issue("same-ca", "--renew", "--host", "balancer.example.org")):
         second.start_supervisor()
-        await_findings(hosts, certificate_name_lost="no longer valid for " + second.address)
+        await_findings(hosts, certificate_name_lost="no longer valid for " + second.address,
+                       certificate_name_dropped="these names: " + first.address)
         Path(second.data_dir, "run", "certificate.names").unlink()
-        await_findings(hosts)
+        await_findings(hosts, certificate_lacks_host="neither for " + second.address)
+    await_findings(hosts, certificate_name_dropped="these names: balancer.example.org")
 
 
 @scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
