@@ -56,17 +56,16 @@ static void put_table(struct buf *b, const struct json *rows, const struct colum
 				   i + 1 < count ? "  " : "\n");
 }
 
-static const char *host_of_master(const struct json *json)
+static void put_host_of_master(struct buf *b, const struct json *json)
 {
 	const char *master = json_get_string(json, "master");
 
 	for (const struct json *v = json_first(json_get(json, "nodes")); v != NULL && master != NULL; v = json_next(v))
 		if (json_string_is(v, "id", master))
-			return json_get_string_or(v, "host", "-");
-	return "-";
+			buf_printf(b, "the master runs on host %s\n", json_get_string_or(v, "host", "-"));
 }
 
-/* Scripts read this line by position or by the word before a value, so a new field goes last, with a word of its own. */
+/* Scripts read this line by position, also from its end, so it gets no new field. */
 static void put_headline(struct buf *b, const struct json *json)
 {
 	char term[CELL_MAX];
@@ -74,12 +73,9 @@ static void put_headline(struct buf *b, const struct json *json)
 
 	number_cell(term, json, "term", "");
 	number_cell(failovers, json, "failovers", "");
-	buf_printf(b, "cluster %s  term %s  master %s  endpoint %s  failovers %s",
+	buf_printf(b, "cluster %s  term %s  master %s  endpoint %s  failovers %s\n",
 		   json_get_string_or(json, "cluster", "-"), term, json_get_string_or(json, "master", "none"),
 		   json_get_string_or(json, "endpoint", "-"), failovers);
-	if (json_count(json_get(json, "hosts")) > 1)
-		buf_printf(b, "  master_host %s", host_of_master(json));
-	buf_puts(b, "\n");
 }
 
 static void put_catch_up(struct buf *b, const struct json *node)
@@ -179,8 +175,10 @@ enum db_err status_text_put(struct buf *b, const struct json *json, struct errms
 	}
 	put_headline(b, json);
 	put_table(b, nodes, columns, COLUMNS);
-	if (json_count(json_get(json, "hosts")) > 1)
+	if (json_count(json_get(json, "hosts")) > 1) {
 		buf_printf(b, "as seen from host %s\n", json_get_string_or(json, "host", "-"));
+		put_host_of_master(b, json);
+	}
 	put_round_trips(b, json);
 	for (node = json_first(nodes); node != NULL; node = json_next(node))
 		put_catch_up(b, node);

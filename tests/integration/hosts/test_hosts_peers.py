@@ -247,9 +247,9 @@ def the_first_hosts_get_their_nodes_in_order_and_can_be_named(ctx):
 
     succeeds(second.command("switchover", "--to", third.name.upper()), "node3 is the master")
     assert hosts.master() is third
-    headline = succeeds(first.command("status")).splitlines()[0].split()
-    assert headline[0::2] == ["cluster", "term", "master", "endpoint", "failovers", "master_host"]
-    assert (headline[5], headline[11]) == ("node3", third.name)
+    lines = succeeds(first.command("status")).splitlines()
+    assert lines[0].split()[0::2] == ["cluster", "term", "master", "endpoint", "failovers"]
+    assert "the master runs on host " + third.name in lines
     succeeds(first.command("switchover", "--to", third.name), "node3 is already the master")
     fails(first.command("switchover", "--to", "db-9.example.org"), 2, "there is no node", "no such host")
 
