@@ -1443,14 +1443,14 @@ components:
               clock_offset_ms: {type: integer, format: int64, description: How far its clock is ahead of this host's.}
         warnings: {type: array, items: {type: string}, description: Warnings about the hosts.}
         setup:
-          description: The problems and notices about the hosts' settings and files. Omitted if there are none.
+          description: The problems and notices about the hosts' settings, files and ports. Omitted if there are none.
           type: array
           items:
             type: object
             required: [code, subject, hosts, message]
             properties:
               code: {type: string}
-              subject: {type: string, description: "The name of the setting, file or token."}
+              subject: {type: string, description: 'The name of the setting, file or token, or the host with an unreachable port.'}
               hosts: {type: array, items: {type: string}}
               message: {type: string}
               expires_s: {type: integer, format: int64, description: "When that token expires, in seconds since 1970."}
@@ -1462,6 +1462,7 @@ components:
             state: {type: string, enum: [settled, suspended, restarting, versions-differ, lists-differ, waiting]}
             wait_ms: {type: integer, description: How long a listed voter must be fit before the next move.}
             unknown: {type: array, items: {type: string}, description: The entries that name no host with a voter.}
+            unreachable: {type: array, items: {type: string}, description: The entries that are skipped because of port_unreachable.}
         nearer_voter:
           type: object
           description: Present if this voter's round trip to a majority is much shorter than the master's.

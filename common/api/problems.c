@@ -37,6 +37,9 @@ static const struct kind kinds[] = {
     {"versions_differ", WARNING, "Finish the upgrade on each host with `grizzly-supervisor restart all`."},
     {"statement_refused", WARNING, "Stop sending the statement, which `grizzly-supervisor status` shows."},
     {"host_away", WARNING, "Check the machine and its network, and that `grizzly-supervisor` runs there."},
+    {"port_unreachable", CRITICAL,
+     "Open the ports between all hosts, in both directions. Until then, a failover or a forwarded request can fail. "
+     "See \"Ports\" in running.md."},
     {"host_not_redundant", WARNING, "Spread the voters evenly over at least three hosts."},
     {"host_misconfigured", WARNING, "Correct the setup of the hosts as the message says."},
     {"host_warning", WARNING, "Check the hosts as the message says."},
@@ -283,11 +286,25 @@ static void check_versions(struct pass *p)
 	buf_fini(&versions);
 }
 
+/* Appends the hosts to which the master does not move, and a NUL. */
+static void put_skipped_hosts(struct buf *out, const struct json *hosts)
+{
+	for (const struct json *v = json_first(hosts); v != NULL; v = json_next(v))
+		if (json_as_string(v) != NULL)
+			buf_printf(out, "%s %s", out->len == 0 ? ". It does not move to host" : " or",
+				   json_as_string(v));
+	if (out->len > 0)
+		buf_puts(out, " while connections to or from there fail (port_unreachable)");
+	buf_put_u8(out, '\0');
+}
+
 static void check_preferred_hosts(struct pass *p)
 {
 	static const char code[] = "master_not_preferred", elsewhere[] = "the master is on none of the preferred_hosts";
 	const struct json *preferred = json_get(p->status, "preferred_hosts");
+	struct buf skipped = {0};
 
+	put_skipped_hosts(&skipped, json_get(preferred, "unreachable"));
 	for (const struct json *v = json_first(json_get(preferred, "unknown")); v != NULL; v = json_next(v))
 		if (json_as_string(v) != NULL)
 			report(p, "preferred_host_unknown",
@@ -302,8 +319,10 @@ static void check_preferred_hosts(struct pass *p)
 	else if (is(preferred, "state", "lists-differ"))
 		report(p, code, "%s, and its host does not report the same list", elsewhere);
 	else if (is(preferred, "state", "waiting"))
-		report(p, code, "%s; it moves once a listed voter with the same list has been fit for %" PRId64 " s",
-		       elsewhere, json_get_int(preferred, "wait_ms") / 1000);
+		report(p, code, "%s; it moves once a listed voter with the same list has been fit for %" PRId64 " s%s",
+		       elsewhere, json_get_int(preferred, "wait_ms") / 1000,
+		       skipped.failed ? "" : (const char *)skipped.data);
+	buf_fini(&skipped);
 }
 
 static void check_distance(struct pass *p)

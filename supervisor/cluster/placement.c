@@ -121,7 +121,7 @@ static bool is_eligible(const struct cluster *c, unsigned n)
 	bool agrees = (c->placement.survey.agreeing >> n & 1) != 0 || PLANTED(BUG_ANY_LIST);
 
 	return placement_is_listed(c, n) && agrees && c->membership.entries[n].state == MEMBERS_VOTER &&
-	       member_fit(c, &c->members[n]);
+	       (c->placement.survey.cut_off >> n & 1) == 0 && member_fit(c, &c->members[n]);
 }
 
 static void watch_voter(struct cluster *c, unsigned n, bool may_move, uint64_t now_ms)

@@ -35,6 +35,7 @@ struct placement_survey {
 	uint64_t list_hash; /* of this host's list */
 	uint32_t listed;    /* the nodes whose hosts are in that list */
 	uint32_t agreeing;  /* the nodes whose supervisors report the same list */
+	uint32_t cut_off;   /* the nodes whose hosts have a closed port, or cannot reach one that a master needs */
 	bool is_used;       /* some host has a list */
 	bool is_restarting; /* a `restart` command runs on some host */
 	bool versions_differ;

@@ -141,7 +141,8 @@ static void put_findings(struct buf *out, const struct json *findings)
 	struct buf labels = {0};
 
 	metrics_family(&t, "setup_finding", "gauge",
-		       "1 for each setting or file that differs between hosts, is invalid, or is not yet in force.");
+		       "1 for each setting or file that differs between hosts, is invalid, or is not yet in force, and "
+		       "for unreachable ports.");
 	for (const struct json *v = json_first(findings); v != NULL && out->len < FINDINGS_BYTES_MAX; v = json_next(v)) {
 		buf_clear(&labels);
 		buf_puts(&labels, "code=\"");

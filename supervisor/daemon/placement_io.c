@@ -75,14 +75,18 @@ static struct json *preference_to_json(const struct supervisor_env *env, const s
 	    [PLACEMENT_LISTS_DIFFER] = "lists-differ", [PLACEMENT_WAITING] = "waiting"};
 	const uint32_t voters = members_new_set(cluster_members(env->cluster));
 	const struct config_preferred *list = &env->config.preferred;
-	struct json *to = json_new_object(), *unknown = json_new_array();
+	struct json *to = json_new_object(), *unknown = json_new_array(), *unreachable = json_new_array();
+	const uint32_t cut_off = placement_cut_off(env);
 
 	for (size_t i = 0; i < list->count; i++)
 		if ((placement_nodes_on(env, list->hosts[i]) & voters) == 0)
 			json_add_string(unknown, NULL, list->hosts[i]);
+		else if ((placement_nodes_on(env, list->hosts[i]) & cut_off) != 0)
+			json_add_string(unreachable, NULL, list->hosts[i]);
 	json_add_string(to, "state", names[view->state]);
 	json_add_int(to, "wait_ms", (int64_t)view->wait_ms);
 	json_add(to, "unknown", unknown);
+	json_add(to, "unreachable", unreachable);
 	return to;
 }
 

@@ -60,7 +60,10 @@ void status_setup_add(struct json *status, struct json *warning_codes, const str
 	for (const struct json *v = json_first(json_get(status, "hosts")); v != NULL; v = json_next(v)) {
 		const char *host = json_get_string_or(v, "host", "");
 		struct json *report = strcmp(host, env->host) == 0 ? own_report(env) : report_of_peer(env->peers, host);
+		const struct json *unreachable = peers_unreachable(env->peers, host);
 
+		if (unreachable != NULL && json_type_of(report) == JSON_OBJECT)
+			json_add(report, SETUP_UNREACHABLE, json_copy(unreachable));
 		if (report != NULL)
 			json_add(reports, host, report);
 	}

@@ -129,6 +129,7 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 {
 	struct json *report = json_new_object();
 	struct json *setup = NULL;
+	const struct json *unreachable = peers_unreachable(ps, ps->env->host);
 	struct buf extensions = {0};
 
 	if (json_get(request, "setup_id") != NULL)
@@ -136,6 +137,8 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	if (setup != NULL)
 		json_add(report, "setup", setup);
 	json_add_bool(report, "has_setup", true);
+	if (json_first(unreachable) != NULL)
+		json_add(report, SETUP_UNREACHABLE, json_copy(unreachable));
 	config_put_extensions(&extensions, &ps->env->config);
 	buf_put_u8(&extensions, '\0');
 	json_add_string(report, "extensions", extensions.failed ? "?" : (const char *)extensions.data);
@@ -155,12 +158,25 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	return report;
 }
 
+static void note_call(struct peers *ps, const struct json *request)
+{
+	for (struct peer *p = ps->items; p < ps->items + MEMBERS_MAX; p++)
+		if (p->link != NULL && json_string_is(request, "from", p->at.host))
+			p->called_ms = clock_mono_ms();
+}
+
+bool peers_is_calling(const struct peer *p, uint64_t now_ms)
+{
+	return p->called_ms != 0 && now_ms - p->called_ms < AWAY_MS;
+}
+
 static struct json *answer(void *arg, const struct json *request)
 {
-	const struct peers *ps = arg;
+	struct peers *ps = arg;
 	struct json *refusal;
 
 	if (host_message_is(request, "report")) {
+		note_call(ps, request);
 		tell_members(ps, request);
 		tell_placement(ps, request);
 		tell_floors(ps, request, CLUSTER_NOBODY);
@@ -394,6 +410,13 @@ static unsigned place_of(const struct peers *ps, const char *host)
 	return i;
 }
 
+const struct peer *peers_find(const struct peers *ps, const char *host)
+{
+	unsigned i = place_of(ps, host);
+
+	return i < MEMBERS_MAX && ps->items[i].link != NULL ? &ps->items[i] : NULL;
+}
+
 static void forget(struct peer *p)
 {
 	host_link_free(p->link);
@@ -437,7 +460,8 @@ static void on_round(void *arg)
 	uint64_t pause_ms = ROUND_MS;
 	struct peers *ps = arg;
 	struct errmsg em = {0};
-	bool ok = peers_open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
+	bool ok = peers_open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK &&
+		  peers_probe_ports(ps, &em) == DB_OK;
 	struct peer *p;
 
 	if (!ok && !ps->failing)
@@ -537,6 +561,7 @@ void peers_free(struct peers *ps)
 	for (i = 0; i < MEMBERS_MAX; i++)
 		forget(&ps->items[i]);
 	peers_end_invitation(ps);
+	peers_end_probes(ps);
 	host_links_fini(&ps->links);
 	loop_event_cancel(&ps->round_event);
 	free(ps);

@@ -67,6 +67,9 @@ struct peer_view {
 };
 
 struct peer_view peers_view(const struct peers *ps, const char *host);
+/* The ports to which that host, which may be ours, cannot make new connections: SETUP_UNREACHABLE of
+ * supervisor/setup/report.h, or NULL. It is borrowed until the loop's next turn. */
+const struct json *peers_unreachable(const struct peers *ps, const char *host);
 /* This is a cluster on one host, and the supervisor of another cluster has just called it. */
 bool peers_is_called(const struct peers *ps);
 

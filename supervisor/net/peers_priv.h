@@ -1,4 +1,5 @@
-/* peers_priv.h - what peers.c, which exchanges reports, shares with peers_invite.c, which invites new hosts. */
+/* peers_priv.h - what peers.c, which exchanges reports, shares with peers_invite.c, which invites new hosts, and with
+ * peers_ports.c, which probes the hosts' ports. */
 #ifndef GRIZZLY_SUPERVISOR_NET_PEERS_PRIV_H
 #define GRIZZLY_SUPERVISOR_NET_PEERS_PRIV_H
 
@@ -18,6 +19,7 @@ struct peer {
 	struct errmsg search;      /* why the last request for a report has not found the host */
 	unsigned claims;           /* sent so far; they take turns with the keys */
 	uint64_t heard_ms;
+	uint64_t called_ms; /* its last request for our report; 0: none */
 	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
 	struct json *setup;  /* its last setup report, which it sends only after a change */
@@ -42,6 +44,7 @@ struct peers {
 	uint64_t called_ms;     /* the last request without our key; 0: none */
 	struct invitation invitation;
 	struct gather_ticket ticket;
+	struct peer_ports *ports; /* NULL until the first round */
 	struct peer items[MEMBERS_MAX];
 };
 
@@ -50,5 +53,11 @@ enum db_err peers_open_port(struct peers *ps, struct errmsg *em);
 /* Describes the result of a request if the host was not found at any address. Otherwise it returns DB_OK. */
 enum db_err peers_explain_search(const struct host_link *link, enum db_err err, struct errmsg *em);
 void peers_end_invitation(struct peers *ps);
+
+const struct peer *peers_find(const struct peers *ps, const char *host); /* NULL: it is no other host with a member */
+bool peers_is_calling(const struct peer *p, uint64_t now_ms);            /* it keeps asking for our report */
+/* Call it in each round. It takes the results of finished probes, starts those that are due, and waits for none. */
+enum db_err peers_probe_ports(struct peers *ps, struct errmsg *em);
+void peers_end_probes(struct peers *ps);
 
 #endif

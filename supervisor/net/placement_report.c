@@ -9,6 +9,7 @@
 
 #include "supervisor/datadir/restart_lock.h"
 #include "supervisor/net/peers.h"
+#include "supervisor/setup/report.h"
 
 void placement_record_add(struct json *object, const struct placement_record *record)
 {
@@ -63,6 +64,24 @@ uint32_t placement_nodes_on(const struct supervisor_env *env, const char *host)
 	return members_name_hosts(members) || strcmp(host, env->host) == 0 ? members_on_host(members, host) : 0;
 }
 
+uint32_t placement_cut_off(const struct supervisor_env *env)
+{
+	const struct members *members = cluster_members(env->cluster);
+	uint32_t nodes = 0;
+
+	for (uint32_t rest = members_first_on_hosts(members, UINT32_MAX); rest != 0; rest &= rest - 1) {
+		const char *host = members->entries[__builtin_ctz(rest)].host;
+		const struct json *v = json_first(peers_unreachable(env->peers, host));
+
+		for (; v != NULL && json_key(v) != NULL; v = json_next(v)) {
+			nodes |= members_on_host(members, json_key(v));
+			if (json_get_bool(v, SETUP_MASTER_NEEDS))
+				nodes |= members_on_host(members, host);
+		}
+	}
+	return nodes;
+}
+
 /* peer: the supervisor of node n. */
 static void survey_peer(struct placement_survey *out, const struct peer_view *peer, unsigned n)
 {
@@ -102,6 +121,7 @@ void placement_report_survey(struct placement_survey *out, const struct supervis
 
 	*out = (struct placement_survey){
 	    .list_hash = hash_list(list), .is_used = list->count > 0, .is_restarting = restart_lock_is_held()};
+	out->cut_off = placement_cut_off(env);
 	for (size_t i = 0; i < list->count; i++)
 		out->listed |= placement_nodes_on(env, list->hosts[i]);
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)

@@ -7,7 +7,7 @@
 
 /* A host is represented by its report, whose key is its name. */
 struct comparison {
-	const struct json *first, *own;
+	const struct json *reports, *first, *own;
 	struct json *findings;
 	struct buf message; /* of the next finding */
 };
@@ -203,16 +203,65 @@ static void check_requirement(struct comparison *c, const struct requirement *r,
 		add_finding(c, r->code, r->subject, hosts);
 }
 
+/* ---- ports */
+
+/* Returns NULL if host reaches all ports of target, or if certificate_untrusted says why it does not. */
+static const char *unreachable_ports(const struct comparison *c, const struct json *host, const char *target)
+{
+	const struct json *other = json_get(c->reports, target);
+
+	if (distrusts(host, other) || distrusts(other, host))
+		return NULL;
+	return json_get_string(json_get(json_get(host, SETUP_UNREACHABLE), target), SETUP_PORTS);
+}
+
+/* Returns the first host, beginning with this one, that fails at exactly these ports of target. */
+static const struct json *find_failing(const struct comparison *c, const struct json *host, const char *target,
+				       const char *ports)
+{
+	for (; host != NULL; host = json_next(host)) {
+		const char *own = unreachable_ports(c, host, target);
+
+		if (own != NULL && strcmp(own, ports) == 0)
+			break;
+	}
+	return host;
+}
+
+/* Hosts that fail in the same way share one finding. */
+static void check_ports(struct comparison *c, const struct json *host, const char *target)
+{
+	const char *ports = unreachable_ports(c, host, target);
+	struct json *hosts;
+
+	if (ports == NULL || find_failing(c, c->first, target, ports) != host)
+		return;
+	hosts = json_new_array();
+	json_add_string(hosts, NULL, target);
+	buf_printf(&c->message, "new connections to host %s from", target);
+	for (const struct json *same = host; same != NULL; same = find_failing(c, json_next(same), target, ports)) {
+		buf_printf(&c->message, "%s %s", same == host ? "" : ",", json_key(same));
+		json_add_string(hosts, NULL, json_key(same));
+	}
+	buf_printf(&c->message, " fail at %s", ports);
+	add_finding(c, "port_unreachable", target, hosts);
+}
+
 struct json *setup_compare(const struct json *reports, const char *own_host)
 {
-	struct comparison c = {
-	    .first = json_first(reports), .own = json_get(reports, own_host), .findings = json_new_array()};
+	struct comparison c = {.reports = reports,
+			       .first = json_first(reports),
+			       .own = json_get(reports, own_host),
+			       .findings = json_new_array()};
 
 	for (const struct json *host = c.first; host != NULL; host = json_next(host)) {
 		for (const struct json *v = json_first(json_get(host, SETUP_FAULTS)); v != NULL; v = json_next(v))
 			report_fault(&c, host, v);
 		for (size_t i = 0; i < sizeof(requirements) / sizeof(requirements[0]); i++)
 			check_requirement(&c, &requirements[i], host);
+		for (const struct json *v = json_first(json_get(host, SETUP_UNREACHABLE)); v != NULL; v = json_next(v))
+			if (json_key(v) != NULL)
+				check_ports(&c, host, json_key(v));
 		if (json_next(host) == NULL)
 			break;
 		for (const struct json *v = json_first(json_get(host, SETUP_VALUES)); v != NULL; v = json_next(v)) {

@@ -123,6 +123,13 @@ class Host(Cluster):
         self.hosts.net.plug(self.number, self.place)
         self.start_supervisor()
 
+    def close_ports(self, *ports, **how):
+        """See Network.close_ports()."""
+        self.hosts.net.close_ports(self.number, ports, **how)
+
+    def open_ports(self):
+        self.hosts.net.open_ports(self.number)
+
     def move(self, place):
         """Powers the host off, and gives it the address with that number from power_on() on. DNS stays as it is."""
         self.power_off()

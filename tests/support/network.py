@@ -95,6 +95,7 @@ class Network:
         self.rates = {}  # host: the kilobits a second of its narrow link
         self.bridges = {}  # host: where its cable ends, if not at the hub
         self.delays = []  # processes
+        self.firewalls = {}  # host: its commands for nft
         ip("link set lo up", "link add hub address 02:00:00:00:01:00 type bridge",
            "address add %s dev hub" % interface_address(CLIENTS, ipv6), "link set hub up")
         nft("add table bridge faults", "add chain bridge faults lost { type filter hook forward priority 0; }")
@@ -141,6 +142,9 @@ class Network:
         ip("link set port%d master %s up" % (host, self.bridges.get(host, "hub")))
         if host in self.rates:
             self.narrow(host, self.rates[host])
+        if host in self.firewalls:
+            with self.inside(host):
+                nft(*self.firewalls[host])
 
     def delay(self, host, ms, directory):
         """From now on the host's link takes ms each way. Needs no netem: the packets pass through wirefilter. Its
@@ -175,6 +179,28 @@ class Network:
             del self.rates[host]
         else:
             self.rates[host] = kbit
+
+    def close_ports(self, host, ports, verdict="drop", peer=None, outgoing=False, established=False):
+        """The host's firewall stops new connections from the other hosts to these ports, also after its next boot.
+        The clients still get through. A port may be a range such as "8081-8411". verdict: of nftables, such as
+        "reject". peer: the number in the address of the only host that is affected. outgoing: the rule is for the
+        host's connections to those ports of the others instead. established: existing connections stop too."""
+        hook, way, side = ("output", "oifname", "daddr") if outgoing else ("input", "iifname", "saddr")
+        others = address(peer, self.ipv6) if peer else "!= " + address(CLIENTS, self.ipv6)
+        commands = ["add table inet firewall",
+                    "add chain inet firewall %s { type filter hook %s priority 0; }" % (hook, hook),
+                    "add rule inet firewall %s %s eth0 %s %s %s tcp dport { %s } %s %s" % (
+                        hook, way, "ip6" if self.ipv6 else "ip", side, others, ", ".join(map(str, ports)),
+                        "" if established else "tcp flags & (syn | ack) == syn", verdict)]
+        self.firewalls.setdefault(host, []).extend(commands)
+        with self.inside(host):
+            nft(*commands)
+
+    def open_ports(self, host):
+        """Undoes every close_ports() of the host."""
+        if self.firewalls.pop(host, None):
+            with self.inside(host):
+                nft("delete table inet firewall")
 
     @staticmethod
     def unplug(host):

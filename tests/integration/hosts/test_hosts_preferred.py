@@ -96,6 +96,22 @@ def status_says_why_the_master_stays(ctx):
     await_state(hosts.running(), "waiting")
 
 
+@scenario(start=False, timeout_s=150, long=True)
+def the_master_does_not_move_to_a_host_with_a_closed_port(ctx):
+    hosts = Hosts(ctx, count=4).start()
+    hosts[2].close_ports(8282)
+    hosts[3].close_ports(8184, outgoing=True)  # As master it could not replicate to node4.
+    hosts[1].wait(lambda: len(hosts[1].status().get("setup", [])) == 2, 30, "the problems")
+    prefer(hosts, hosts[2].identity, hosts[3].identity, hosts[4].identity)
+    await_state(hosts, "waiting")
+    assert hosts[4].status()["preferred_hosts"]["unreachable"] == [hosts[n].identity for n in (2, 3, 4)]
+    assert "does not move to host %s or " % hosts[2].identity in notices(hosts[3])["master_not_preferred"]
+    hosts[3].open_ports()
+    await_move(hosts[3], 30)
+    assert hosts[3].status()["failovers"] == 0
+    assert hosts[1].command("events").stdout.count("its host is in preferred_hosts") == 1
+
+
 @scenario(start=False, timeout_s=240, long=True)
 def the_wait_doubles_if_the_moved_master_fails(ctx):
     hosts = Hosts(ctx).start()

@@ -101,6 +101,17 @@ UNIT_TEST(every_host_needs_every_first_key)
 	check_reports("{'a': {'archive_keys': []}, 'b': {'archive_keys': ['1']}}", "archive_differs", "host a");
 }
 
+UNIT_TEST(hosts_that_fail_at_the_same_ports_share_a_finding)
+{
+	check_reports(
+	    "{'a': {'unreachable': {'b': {'ports': 'port 1'}}}, 'c': {'unreachable': {'b': {'ports': 'port 1'}}}}",
+	    "port_unreachable", "new connections to host b from a, c fail at port 1");
+	check_reports("{'a': {'unreachable': {'b': {'ports': 'port 1'}}, 'trusted': ['1']},"
+		      "'b': {'unreachable': {'a': {'ports': 'port 1'}}, 'issuers': ['2']}}",
+		      "certificate_untrusted", "host a");
+	check_reports("{'a': {'unreachable': ['b']}, 'b': {'unreachable': {'a': 7, 'c': {'ports': 1}}}}", "", "");
+}
+
 UNIT_TEST(missing_and_malformed_parts_of_a_report_cause_no_finding)
 {
 	check_reports("{'a': {'values': {'x': '1'}, 'archive_keys': ['1'], 'issuers': ['1'], 'trusted': ['1']},"
