@@ -83,9 +83,12 @@ static struct owner supervisor_of(const struct peer *p, uint64_t now_ms)
 	return (struct owner){.heard_ms = MAX(p->report != NULL ? p->heard_ms : 0, calls ? p->called_ms : 0)};
 }
 
-static bool has_open_ports(const char *state)
+/* A node opens its ports before it answers. A new master is "starting" for as long as a closed port keeps its quorum
+ * away. */
+static bool has_open_ports(bool has_answered, const char *state)
 {
-	return strcmp(state, "up") == 0 || strcmp(state, "catching-up") == 0;
+	return has_answered &&
+	       (strcmp(state, "up") == 0 || strcmp(state, "catching-up") == 0 || strcmp(state, "starting") == 0);
 }
 
 /* The node's own supervisor knows best, also if the control port is closed. */
@@ -99,11 +102,13 @@ static struct owner node_of(const struct peer *p, unsigned n, uint64_t now_ms)
 	if (p->report != NULL) {
 		snprintf(id, sizeof(id), "node%u", cluster_number(cluster, n));
 		told = json_get(json_get(p->report, "nodes"), id);
-		return (struct owner){has_open_ports(json_get_string_or(told, "state", "")) ? p->heard_ms : 0,
-				      json_get_int(told, "pid")};
+		const bool has_answered = json_type_of(json_get(told, "term")) == JSON_INTEGER;
+		const bool is_open = has_open_ports(has_answered, json_get_string_or(told, "state", ""));
+
+		return (struct owner){is_open ? p->heard_ms : 0, json_get_int(told, "pid")};
 	}
 	v = cluster_node_view(cluster, n, now_ms);
-	return (struct owner){v.answered && has_open_ports(v.state) ? v.heard_ms : 0, v.status.pid};
+	return (struct owner){has_open_ports(v.answered, v.state) ? v.heard_ms : 0, v.status.pid};
 }
 
 /* p: the host of the node in seat n; NULL if there is no such node on another host. */
@@ -144,7 +149,7 @@ static void end_batch(struct peer_ports *pp, uint64_t now_ms)
 {
 	thread_join(&pp->thread);
 	for (size_t i = 0; i < pp->count; i++)
-		port_health_end_probe(pp->probed[i], pp->probes[i].failure, now_ms);
+		port_health_end_probe(pp->probed[i], &pp->probes[i], now_ms);
 	pp->count = 0;
 }
 
@@ -181,6 +186,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 	const uint32_t there = members_on_host(m, host);
 	const char *failure = NULL;
 	bool master_needs = false;
+	unsigned count = 0;
 	struct buf text = {0};
 	struct json *entry;
 
@@ -199,6 +205,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 				buf_printf(&text, " of node%u", members_number(m, n));
 			buf_puts(&text, ")");
 			failure = h->failure;
+			count++;
 			master_needs |= use == USE_REPLICATION || use == USE_CONTROL;
 		}
 	}
@@ -209,6 +216,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 	entry = json_new_object();
 	json_add_string(entry, SETUP_PORTS, text.failed ? "?" : (const char *)text.data);
 	json_add_bool(entry, SETUP_MASTER_NEEDS, master_needs);
+	json_add_int(entry, "count", count);
 	json_add(unreachable, host, entry);
 	buf_fini(&text);
 }
@@ -220,12 +228,10 @@ static void publish(struct peer_ports *pp, const struct peers *ps)
 	for (const struct peer *p = ps->items; p < ps->items + MEMBERS_MAX; p++)
 		if (p->link != NULL)
 			add_host(unreachable, pp, cluster_members(ps->env->cluster), p->at.host);
-	for (const struct json *v = json_first(unreachable); v != NULL; v = json_next(v)) {
-		const char *ports = json_get_string_or(v, SETUP_PORTS, "");
-
-		if (!json_string_is(json_get(pp->unreachable, json_key(v)), SETUP_PORTS, ports))
-			log_warn("new connections to host %s fail at %s", json_key(v), ports);
-	}
+	for (const struct json *v = json_first(unreachable); v != NULL; v = json_next(v))
+		if (json_get_int(v, "count") > json_get_int(json_get(pp->unreachable, json_key(v)), "count"))
+			log_warn("new connections to host %s fail at %s", json_key(v),
+				 json_get_string_or(v, SETUP_PORTS, ""));
 	json_free(pp->unreachable);
 	pp->unreachable = unreachable;
 }

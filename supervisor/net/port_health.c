@@ -25,12 +25,16 @@ bool port_health_begin_probe(struct port_health *h, uint64_t now_ms)
 	return true;
 }
 
-void port_health_end_probe(struct port_health *h, const char *failure, uint64_t now_ms)
+void port_health_end_probe(struct port_health *h, const struct port_probe *probe, uint64_t now_ms)
 {
+	const char *failure = probe->failure;
+
 	if (!h->is_probing)
 		return;
 	h->is_probing = false;
-	snprintf(h->failure, sizeof(h->failure), "%s", failure);
+	/* A host limits the rate of its rejections, and drops the other packets. The message should not flicker. */
+	if (!probe->is_ignored || h->failure[0] == '\0')
+		snprintf(h->failure, sizeof(h->failure), "%s", failure);
 	if (failure[0] == '\0')
 		h->failures = 0;
 	else

@@ -21,15 +21,15 @@ struct port_health {
 	uint64_t due_ms;
 	uint64_t failed_ms;            /* the end of a failed probe that does not count yet; 0: none */
 	unsigned failures;             /* that count, up to PORT_FAILURES */
-	char failure[PORT_REASON_MAX]; /* of the last probe */
+	char failure[PORT_REASON_MAX]; /* "": the last probe has succeeded */
 };
 
 /* The process pid (0: unknown) was running at heard_ms, and should be reachable at address. */
 void port_health_set_owner(struct port_health *h, const char *address, int64_t pid, uint64_t heard_ms);
 /* True: the caller probes h->address, and then calls port_health_end_probe(). */
 bool port_health_begin_probe(struct port_health *h, uint64_t now_ms);
-/* failure: "" if the port is open. The result is ignored if the owner has changed meanwhile. */
-void port_health_end_probe(struct port_health *h, const char *failure, uint64_t now_ms);
+/* The result is ignored if the owner has changed meanwhile. */
+void port_health_end_probe(struct port_health *h, const struct port_probe *probe, uint64_t now_ms);
 bool port_health_is_unreachable(const struct port_health *h);
 
 #endif

@@ -159,6 +159,7 @@ static void on_event(struct connection *c, struct tls_members *tls)
 
 static void on_deadline(struct connection *c)
 {
+	c->probe->is_ignored = c->stage == STAGE_CONNECT;
 	if (c->stage == STAGE_CONNECT)
 		finish(c, "no response");
 	else

@@ -22,6 +22,7 @@ struct port_probe {
 	char address[ADDRESS_BOOK_DIAL_MAX]; /* "ip:port" */
 	bool is_http;
 	char failure[PORT_REASON_MAX]; /* the result, for people; "": the port is open */
+	bool is_ignored;               /* the failure is that nothing came back at all */
 };
 
 /* Runs the probes in parallel, and blocks for 8 s at most. tls is NULL without TLS. Once *stopping is set, it returns

@@ -67,17 +67,22 @@ def a_firewall_is_named_while_the_cluster_serves(ctx):
 def hosts_that_are_hardened_last_name_every_port(ctx):
     hosts = Hosts(ctx, names=True, ipv6=True).start()
     rows = Rows(hosts)
+
+    def await_every_port():
+        await_messages(hosts.running(), *(message(host, hosts.others(host), ["port 8380 (supervisor)"] + [
+            port(host.number, offset) for offset in USES], "no response") for host in hosts.running()))
+
     for host in hosts:
-        host.close_ports("8081-8411")
-    await_messages(hosts, *(message(host, hosts.others(host), ["port 8380 (supervisor)"] + [
-        port(host.number, offset) for offset in USES], "no response") for host in hosts))
-    for host in hosts:
-        host.open_ports()
         host.close_ports("8081-8111", verdict="reject")
     await_messages(hosts, *(message(host, hosts.others(host), [port(host.number, 0)]) for host in hosts))
+    for host in hosts:
+        host.open_ports()
+    await_messages(hosts)
+    for host in hosts:
+        host.close_ports("8081-8411")
+    await_every_port()
     hosts.master().power_off()
-    await_messages(hosts.running(), *(message(host, hosts.others(host), [port(host.number, 0)])
-                                      for host in hosts.running()))
+    await_every_port()  # also those of a new master that waits for its quorum
     for host in hosts:
         host.open_ports()
     await_messages(hosts.running())

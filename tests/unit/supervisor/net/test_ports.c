@@ -1,6 +1,7 @@
 /* test_ports.c - the probes of other hosts' ports, and when a port counts as unreachable. */
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base/thread.h"
@@ -11,13 +12,21 @@
 
 #define ADDRESS "10.0.0.2:8282"
 
+static void end_probe(struct port_health *h, const char *failure, uint64_t now_ms)
+{
+	struct port_probe p = {.is_ignored = strcmp(failure, "no response") == 0};
+
+	snprintf(p.failure, sizeof(p.failure), "%s", failure);
+	port_health_end_probe(h, &p, now_ms);
+}
+
 /* Runs the next probe as soon as it is due. The owner is heard of afterwards. */
 static void probe(struct port_health *h, const char *failure)
 {
 	const uint64_t now_ms = h->due_ms + 1;
 
 	CU_ASSERT_TRUE(port_health_begin_probe(h, now_ms));
-	port_health_end_probe(h, failure, now_ms);
+	end_probe(h, failure, now_ms);
 	UNIT_EQ(h->due_ms - now_ms, failure[0] == '\0' ? PORT_INTERVAL_MS : PORT_RETRY_MS);
 	CU_ASSERT_FALSE(port_health_begin_probe(h, now_ms));
 	port_health_set_owner(h, ADDRESS, h->pid, now_ms + 1);
@@ -41,6 +50,20 @@ UNIT_TEST(only_failures_in_a_row_make_a_port_unreachable)
 	CU_ASSERT_FALSE(port_health_is_unreachable(&h));
 }
 
+UNIT_TEST(silence_does_not_replace_a_rejection_in_the_message)
+{
+	struct port_health h = {0};
+
+	port_health_set_owner(&h, ADDRESS, 7, 1);
+	probe(&h, "no response");
+	probe(&h, "refused");
+	probe(&h, "no response");
+	UNIT_STR_EQ(h.failure, "refused");
+	probe(&h, "");
+	probe(&h, "no response");
+	UNIT_STR_EQ(h.failure, "no response");
+}
+
 UNIT_TEST(a_failure_does_not_count_while_the_owner_is_silent)
 {
 	struct port_health h = {0};
@@ -49,7 +72,7 @@ UNIT_TEST(a_failure_does_not_count_while_the_owner_is_silent)
 	probe(&h, "refused");
 	probe(&h, "refused");
 	CU_ASSERT_TRUE(port_health_begin_probe(&h, 9000));
-	port_health_end_probe(&h, "refused", 9500);
+	end_probe(&h, "refused", 9500);
 	port_health_set_owner(&h, ADDRESS, 7, 9400);
 	CU_ASSERT_FALSE(port_health_is_unreachable(&h));
 	CU_ASSERT_FALSE(port_health_begin_probe(&h, 99000));
@@ -65,7 +88,7 @@ UNIT_TEST(another_process_or_address_begins_anew)
 		probe(&h, "refused");
 		CU_ASSERT_TRUE(port_health_begin_probe(&h, 9000));
 		port_health_set_owner(&h, moves ? "10.0.0.9:8282" : ADDRESS, moves ? 7 : 8, 9100);
-		port_health_end_probe(&h, "refused", 9200);
+		end_probe(&h, "refused", 9200);
 		UNIT_EQ(h.failures + h.failed_ms, 0);
 		CU_ASSERT_TRUE(port_health_begin_probe(&h, 9200));
 	}
