@@ -90,7 +90,8 @@ def check_restore(site):
     with site.application.paused:
         await_archived(site)
         output = site.type_here(command + " --replicas 0 2>&1")
-        assert "warn" not in output.lower()
+        successor = "warn using cluster " + site.hosts[1].status()["cluster"]  # after the loss of all disks
+        assert "warn" not in output.lower().replace(successor, "")
         rows = look_into(site.directory / "restored/node1/main.db", "SELECT note FROM drill")
         site.application.check_rows(note for note, in rows)
     shutil.rmtree(site.directory / "restored")

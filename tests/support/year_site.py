@@ -4,6 +4,7 @@ Beyond service_hosts.py, each host has its own programs, and the service runs as
 because a file's owner is one of the things that operators forget.
 """
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -41,6 +42,7 @@ class Site:
         self.user = pwd.getpwnam(SERVICE_USER)
         self.tokens = {}  # name: a token that every host must accept
         self.former_tokens = []
+        self.serial_numbers = itertools.count(1)
         self.exports = ""  # the variables of a client
         self.application = None
 

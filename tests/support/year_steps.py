@@ -32,14 +32,16 @@ def served_certificate(host):
 @step("host_skipped", "key_not_copied", "key_skipped", "wrong_owner", "name_omitted")
 def renew_certificates(site, victim, mistake):
     issue, commands = site.blocks("operate/tls.md", "Certificate rotation")
-    mend(site, *FILES, host=victim)
+    if mistake == "name_omitted":
+        mend(site, *FILES, host=victim)
     before = served_certificate(victim)
     site.type_here(issue)
     renewed = ssl.PEM_cert_to_DER_cert((site.setup / "node.pem").read_text())
     assert renewed != before
 
     if mistake == "key_not_copied":
-        shutil.copy(site.setup / "node.pem", home(victim) / "host")
+        old_key = (home(victim) / "etc/node.key").read_text()
+        (copy_setup(victim) / "node.key").write_text(old_key)
         assert "host/node.key" in try_on(victim, "! " + commands).stderr
     elif mistake == "key_skipped":
         site.install_by_hand(victim, "node.pem")
@@ -59,8 +61,8 @@ def renew_certificates(site, victim, mistake):
         site.wait(lambda: served_certificate(host) == renewed, host.name + " to serve the new certificate")
 
 
-@step("token_expires")
-def rotate_application_token(site, host, mistake):
+@step()
+def rotate_application_token(site, host, _):
     add, listing, revoke = (site.command("operate/security.md", "Tokens", "token " + words)
                             for words in ("add shop", "list", "revoke shop"))
     (old_name,) = re.findall(r"(?m)^shop\S*", type_on(host, listing))
@@ -68,10 +70,16 @@ def rotate_application_token(site, host, mistake):
     site.replace_token("shop", (home(host) / "shop.token").read_text().strip())
     site.application.deploy()
     type_on(host, edited(revoke, "revoke shop", "revoke " + old_name))
+
+
+@step("expires_soon")
+def add_dashboard_token(site, host, mistake):
+    add, revoke = (site.command("operate/security.md", "Tokens", words) for words in ("add grafana", "revoke shop"))
+    name = "grafana-%d-" % next(site.serial_numbers)
+    type_on(host, edited(edited(add, "add grafana", "add " + name), "90d", "1m" if mistake else "90d"))
     if mistake:
-        type_on(host, edited(site.command("operate/security.md", "Tokens", "add grafana"), "90d", "1m"))
-        leave(site, "expiring token", host, ("token_expiring", ""), culprit="grafana", is_harmful=False,
-              mend=lambda: type_on(host, edited(revoke, "revoke shop", "revoke grafana")))
+        leave(site, "expiring token", host, ("token_expiring", ""), culprit=name, is_harmful=False,
+              mend=lambda: type_on(host, edited(revoke, "revoke shop", "revoke " + name)))
 
 
 @step("wrong_owner", "token_file_skipped", "installed_too_early")
@@ -195,8 +203,6 @@ def move_archive_by_hand(site, host):
 
 @step("host_skipped", "restore_from_kept")
 def move_archive(site, victim, mistake):
-    if mistake:
-        mend(site, *FILES, host=victim)
     choose_next_archive(site)
     if mistake == "restore_from_kept":
         move_archive_by_hand(site, victim)
@@ -223,6 +229,7 @@ def harden_firewall(site, victim, mistake):
 
 def empty_all_disks(site):
     site.hosts.wipe(*site.hosts)
+    site.hosts.places.clear()  # The restored cluster numbers its nodes anew.
     for host in site.hosts:
         mount_empty_disk(host)
 

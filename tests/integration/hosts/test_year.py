@@ -8,20 +8,22 @@ from support.year_application import Application
 from support.year_checks import check_status, check_step
 from support.year_mistakes import KINDS, mend
 from support.year_site import Site
-from support.year_steps import MISTAKES, rotate_first_token, upgrade
+from support.year_steps import MISTAKES, add_dashboard_token, harden_firewall, rotate_first_token, upgrade
 
 SEEDS = os.environ.get("GRIZZLY_YEAR_SEEDS", os.environ.get("GRIZZLY_TESTS_SEED", "1")).split()
 MISTAKE_SHARE = 0.8
+NEGLECTED_SHARE = 0.7  # Most mistakes hit one host, where no install.sh mends the earlier ones.
 MENDED_SHARE = 0.1  # of the kinds of mistake, after each step
 FULL_ONLY = "it combines steps that other scenarios test one by one"
 
 
 def draw_year(rng):
-    """Returns [(step, mistake)]. Every step follows the upgrade once. Those before it have no mistake, because they
-    would judge the last release's `status`."""
+    """Returns [(step, mistake)]. Every step follows the upgrade. Those before it have no mistake, because they would
+    judge the last release's `status`."""
     routine = [step for step in MISTAKES if step is not upgrade]
     plan = [(step, None) for step in rng.sample(routine, rng.randrange(3))]
-    for step in [upgrade] + rng.sample(routine, len(routine)):
+    later = routine + [add_dashboard_token, harden_firewall] * 2  # Their mistakes outlast most steps.
+    for step in [upgrade] + rng.sample(later, len(later)):
         is_forgetful = MISTAKES[step] and rng.random() < MISTAKE_SHARE
         plan.append((step, rng.choice(MISTAKES[step]) if is_forgetful else None))
     return plan
@@ -31,11 +33,11 @@ def follow(ctx, plan, rng):
     site, history = Site(ctx), []
     site.go_to_production(releases.last_release(ctx) if upgrade in dict(plan) else ctx.build_dir)
     check_status(site)
-    most_mistakes = 0
+    neglected, most_mistakes = rng.choice(site.hosts.all), 0
     try:
         with Application(site) as site.application:
             for step, mistake in plan:
-                host = rng.choice(site.hosts.all)
+                host = neglected if rng.random() < NEGLECTED_SHARE else rng.choice(site.hosts.all)
                 history.append("%s on %s: %s" % (step.__name__, host.name, mistake or "no mistake"))
                 step(site, host, mistake)
                 history[-1] += "; not mended: %s" % [(m.kind, m.host.name) for m in site.mistakes]
@@ -52,7 +54,7 @@ def follow(ctx, plan, rng):
         len(plan), sum(bool(mistake) for _, mistake in plan), most_mistakes, site.application.write_count))
 
 
-@scenario(start=False, timeout_s=400, long=True, full_only=FULL_ONLY, cases={seed: (int(seed),) for seed in SEEDS})
+@scenario(start=False, timeout_s=500, long=True, full_only=FULL_ONLY, cases={seed: (int(seed),) for seed in SEEDS})
 def passes_with_seed(ctx, seed):
     rng = random.Random(seed)
     follow(ctx, draw_year(rng), rng)
