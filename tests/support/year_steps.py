@@ -217,9 +217,9 @@ def move_archive(site, victim, mistake):
 @step("all_but_the_endpoint", "http_ports", "acknowledgement_ports", "ports_rejected")
 def harden_firewall(site, victim, mistake):
     """The rule keeps the connections that exist. The master's host is spared, or writes would fail at once."""
-    ports, named = {"all_but_the_endpoint": ("8081-8411", "8380"), "http_ports": ("8081-8111", "port"),
+    ports, named = {"all_but_the_endpoint": ("8081-8411", "8380"), "http_ports": ("8081-8111", "HTTP"),
                     "acknowledgement_ports": ("8281-8311", "acknowledgements"),
-                    "ports_rejected": ("8181-8211", "refused"), None: ("1-8079", None)}[mistake]
+                    "ports_rejected": ("8181-8211", "replication"), None: ("1-8079", None)}[mistake]
     if mistake and victim is site.hosts.master():
         victim = site.hosts.others(victim)[0]
     victim.close_ports(ports, verdict="reject" if mistake == "ports_rejected" else "drop")
