@@ -165,10 +165,11 @@ static const struct kind kinds[] = {
      "name, such as a load balancer's."},
     {"restore_from_outdated", NOTICE,
      "Give `--restore-from` the value of `archive.url`, or remove the option. Then stop and start that host's "
-     "supervisor, because `restart all` keeps the old options."},
+     "supervisor, because `restart all` keeps the old options. A staging cluster may ignore this."},
     {"archive_forked", NOTICE,
-     "The restore had an earlier target, so this may be intended. Move that folder out of the archive, or the next "
-     "restore asks which cluster to use. See \"Later writes in the archive\" in recovery-copies.md."},
+     "This is expected in a staging cluster, or after a restore to an earlier target. Otherwise get that folder's "
+     "writes back. Move it out of the archive, or the next restore asks which cluster to use. See \"Later writes in "
+     "the archive\" in recovery-copies.md."},
     {"path_unusable", NOTICE, "Create it, or correct its permissions, before that host becomes master."},
 };
 

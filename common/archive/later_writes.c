@@ -1,6 +1,7 @@
 /* later_writes.c - see later_writes.h. */
 #include "common/archive/later_writes.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,6 +52,29 @@ enum db_err later_writes_check_bucket(const struct catalog_origin *origin, struc
 		err = catalog_measure(&c, false, em);
 	if (err == DB_OK)
 		err = compare(origin, bucket_url(bucket), c.last_lsn, em);
+	catalog_fini(&c);
+	return err;
+}
+
+enum db_err later_writes_check_other(const struct catalog_origin *origin, struct bucket *bucket, const char *id,
+				     struct errmsg *em)
+{
+	struct catalog c = {.bucket = bucket};
+	const bool is_id = hex_parse(c.cluster_id, sizeof(c.cluster_id), id);
+	enum db_err err;
+
+	assert(is_id);
+	if (origin->data_us == 0) /* An older release has restored the cluster. */
+		return DB_OK;
+	err = catalog_list(&c, em);
+	if (err == DB_OK)
+		err = catalog_load_intact(&c, false, em);
+	for (size_t i = 0; i < c.backups.count && err == DB_OK; i++)
+		if (c.backups.items[i].loaded && c.backups.items[i].info.time_us > origin->data_us)
+			err = errmsg_set(em, DB_EXISTS,
+					 "this cluster was restored with older data than that of the "
+					 "other cluster in %s/%s",
+					 bucket_url(bucket), id);
 	catalog_fini(&c);
 	return err;
 }

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 bool plan_backup_is_due(const struct round_state *last, const struct plan_master *m, uint64_t interval_ms,
 			uint64_t now_us)
@@ -47,6 +48,12 @@ bool plan_is_current(const struct catalog *clusters, size_t count, size_t index)
 			return false;
 	}
 	return c->from_lsn > 0;
+}
+
+bool plan_is_earlier_copy(const struct catalog_origin *own, const struct catalog_backup *newest)
+{
+	return newest->loaded && newest->origin.lsn <= own->lsn && newest->info.time_us < own->restored_us &&
+	       newest->created_us < MAX(own->data_us, newest->origin.restored_us) + PLAN_COPY_LIFE_US;
 }
 
 bool plan_goal_precedes(const struct catalog *c, const struct replay_goal *goal)

@@ -12,6 +12,7 @@
 
 #define PLAN_LOG_BYTES_MIN ((uint64_t)1 << 30)
 #define PLAN_LOG_FACTOR    4u
+#define PLAN_COPY_LIFE_US  ((uint64_t)86400 * 1000000) /* see plan_is_earlier_copy() */
 #define PLAN_LEFTOVER_US   ((uint64_t)86400 * 1000000) /* pieces without a description are deleted after this time */
 
 /* The master's state. */
@@ -34,6 +35,10 @@ const struct catalog_backup *plan_oldest_kept(const struct catalog_backups *back
 /* Whether clusters[index] can be restored, and no cluster was restored from it after its last write. All catalogs are
  * measured. */
 bool plan_is_current(const struct catalog *clusters, size_t count, size_t index);
+/* A staging cluster copies another archive at each start. Returns whether the cluster whose newest backup this is looks
+ * like an earlier such copy of own's origin. One that has outlived the origin's last write by a day has more probably
+ * replaced it. */
+bool plan_is_earlier_copy(const struct catalog_origin *own, const struct catalog_backup *newest);
 /* Whether c was restored from another cluster after the goal. If the origin has no time, that of c's first
  * backup counts, which must be loaded. */
 bool plan_goal_precedes(const struct catalog *c, const struct replay_goal *goal);

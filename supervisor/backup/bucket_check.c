@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "common/archive/pieces.h"
+#include "common/archive/plan.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
@@ -146,17 +147,14 @@ enum db_err bucket_check_own(const struct bucket_check *k, struct catalog_backup
 
 /* ---- other clusters */
 
-/* A staging cluster copies another archive at each start. Its earlier copies hide nothing from it if the original has
- * written after their last backup. */
+/* A staging cluster's origin is in another archive. restore_watch.h names an earlier copy that has newer data. */
 static bool is_earlier_copy(const struct bucket_source *s, const struct catalog_origin *own,
 			    const struct catalog *other)
 {
-	const struct catalog_backup *newest = catalog_newest(other);
-
 	for (size_t i = 0; i < s->count; i++)
 		if (memcmp(s->clusters[i].cluster_id, own->cluster_id, sizeof(own->cluster_id)) == 0)
 			return false;
-	return newest->loaded && newest->info.time_us < own->data_us;
+	return plan_is_earlier_copy(own, catalog_newest(other));
 }
 
 static enum db_err check_rival(const struct bucket_source *s, const struct catalog_origin *own,

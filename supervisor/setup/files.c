@@ -12,6 +12,7 @@
 #include <xxhash.h>
 
 #include "common/archive/object.h"
+#include "common/archive/target.h"
 #include "common/auth/tls_members.h"
 #include "common/auth/token.h"
 #include "common/auth/token_share.h"
@@ -35,7 +36,10 @@ int64_t setup_file_stamp(const char *path)
 	return (int64_t)(XXH3_64bits(parts, sizeof(parts)) >> 1);
 }
 
-const char *setup_service_option(const char *name, char text[PATH_MAX])
+/* A supervisor of an older release drops --token-file (up to 0.6.0) and --restore-from (up to 0.7.0) when it runs its
+ * successor, but the packaged service's options are still in the environment. Returns "" unless they have a value
+ * without quotes. */
+static const char *service_option(const char *name, char text[PATH_MAX])
 {
 	const char *options = getenv("GRIZZLY_OPTIONS");
 	const char *value = options != NULL ? strstr(options, name) : NULL;
@@ -118,7 +122,7 @@ static bool is_stream(const char *path)
 
 static const char *service_token_file(char path[PATH_MAX])
 {
-	const char *value = setup_service_option("--token-file", path);
+	const char *value = service_option("--token-file", path);
 
 	return value[0] == '/' ? value : "";
 }
@@ -341,6 +345,23 @@ static void check_stored_settings(struct setup_files *f, const struct setup_runn
 		check_named_files(f, &stored, running);
 }
 
+/* No listing can tell a staging cluster from one that has moved to a new archive by a restore. */
+static void check_restore_from(struct setup_files *f, const struct setup_running *running)
+{
+	const struct cluster_config *c = &running->config;
+	const char *archive = c->archive.url[0] != '\0' ? c->archive.url : c->archive.dir;
+	char of_service[PATH_MAX];
+	const char *from =
+	    running->restore_from != NULL ? running->restore_from : service_option("--restore-from", of_service);
+
+	if (from[0] != '\0' && archive[0] != '\0' && !archive_is_same_url(from, archive))
+		setup_add_fault(
+		    faults_of(f), "restore_from_outdated", "--restore-from",
+		    "--restore-from is %s, but the cluster archives to %s, so a start with empty disks would "
+		    "not restore its newest writes",
+		    from, archive);
+}
+
 struct json *setup_new_report(const struct cluster_config *config)
 {
 	struct json *report = json_new_object();
@@ -358,6 +379,7 @@ void setup_files_inspect(struct setup_files *f, const struct setup_running *runn
 	check_named_files(f, &running->config, running);
 	check_stored_settings(f, running);
 	check_tokens(f, running);
+	check_restore_from(f, running);
 	if (running->hosts_key[0] != '\0')
 		check_hosts_key(f, running->hosts_key);
 }

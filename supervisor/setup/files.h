@@ -6,8 +6,6 @@
 #ifndef GRIZZLY_SUPERVISOR_SETUP_FILES_H
 #define GRIZZLY_SUPERVISOR_SETUP_FILES_H
 
-#include <limits.h>
-
 #include "common/auth/token_file.h"
 #include "common/config/config.h"
 #include "supervisor/setup/report.h"
@@ -17,6 +15,7 @@ struct setup_running {
 	struct cluster_config config;
 	const char *host;
 	const char *token_file;            /* the value of --token-file, or "" */
+	const char *restore_from;          /* as in env.h */
 	bool has_peer_list;                /* it was started with --peers */
 	char hosts_key[TOKEN_LEN_MAX + 1]; /* "": the cluster has one host */
 };
@@ -40,10 +39,5 @@ void setup_files_fini(struct setup_files *f);
 
 /* A number that changes with the file's contents, owner or mode. */
 int64_t setup_file_stamp(const char *path);
-
-/* A supervisor of an older release drops --token-file (up to 0.6.0) and --restore-from (up to 0.7.0) when it runs its
- * successor, but the packaged service's options are still in the environment. Returns "" unless they have a value
- * without quotes. */
-const char *setup_service_option(const char *name, char text[PATH_MAX]);
 
 #endif

@@ -170,11 +170,12 @@ enum db_err inspector_create(struct inspector **out, const struct supervisor_env
 	in->next.config = env->config;
 	in->next.host = env->host;
 	in->next.token_file = env->token_file;
+	in->next.restore_from = env->restore_from;
 	in->next.has_peer_list = env->peer_list != NULL;
 	in->has_next = true;
 	in->probe.stopping = &in->thread.stopping;
 	set_report(in, setup_new_report(&env->config));
-	if (restore_watch_create(&in->restore_watch, env, em) != DB_OK)
+	if (restore_watch_create(&in->restore_watch, &env->config, em) != DB_OK)
 		return em->err;
 	return thread_start(&in->thread, "inspector", 0, run, in, em);
 }

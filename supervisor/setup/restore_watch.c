@@ -1,7 +1,6 @@
 /* restore_watch.c - see restore_watch.h. */
 #include "supervisor/setup/restore_watch.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,21 +13,16 @@
 #include "common/base/hex.h"
 #include "common/base/thread.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/setup/files.h"
 
-#define TICK_MS      1000u
-#define INTERVAL_MS  86400000u
-#define RETRY_MS     1000u /* is added to the pause with each repetition */
-#define RETRY_MAX_MS 30000u
-#define TIMEOUT_MS   5000u /* for the first listing, which is short */
-#define ID_LEN       32u
+#define TICK_MS       1000u
+#define INTERVAL_MS   86400000u
+#define RETRY_MS      1000u /* is added to the pause with each repetition */
+#define RETRY_MAX_MS  30000u
+#define NOTICE_MAX_MS 600000u
+#define TIMEOUT_MS    5000u /* for the first listing, which is short */
+#define ID_LEN        32u
 
-struct schedule {
-	uint64_t due_ms;
-	unsigned repeats;
-};
-
-/* The clusters at one URL. */
+/* The other clusters at archive.url. */
 struct place {
 	struct bucket *bucket;
 	struct json *ids;
@@ -39,25 +33,32 @@ struct restore_watch {
 
 	/* Only the thread uses these. */
 	struct cluster_config config;
-	char own_id[ID_LEN + 1];
-	char restore_from[PATH_MAX]; /* "": the option is absent, or equals archive.url */
-	uint64_t deadline_ms;        /* of the current request */
-	struct schedule last_restore, next_restore;
+	uint64_t deadline_ms; /* of the current request */
+	uint64_t due_ms;
+	unsigned repeats;
 	struct catalog_origin origin;
-	bool knows_origin;      /* it may know that there is none */
-	struct errmsg later;    /* the last result of later_writes.h that was no error */
-	uint64_t measured_ms;   /* when that was; 0: never */
-	struct errmsg unread;   /* why there is no such result yet */
-	struct errmsg outdated; /* what is wrong with --restore-from */
+	bool knows_origin;         /* it may know that there is none */
+	struct errmsg later;       /* the last result of later_writes.h that was no error */
+	char later_id[ID_LEN + 1]; /* the cluster that it is about */
+	uint64_t measured_ms;      /* when that was; 0: never */
+	struct errmsg unread;      /* why there is no such result yet */
 
 	pthread_mutex_t mutex; /* guards what follows */
 	struct json *faults;
 };
 
-static void schedule_next(struct schedule *s, bool soon)
+static bool is_notice(const struct restore_watch *w)
 {
-	s->repeats = soon ? s->repeats + 1 : 0;
-	s->due_ms = clock_mono_ms() + (soon ? MIN(s->repeats * RETRY_MS, RETRY_MAX_MS) : INTERVAL_MS);
+	return w->later.err != DB_OK && (w->origin.has_target || w->later.err == DB_EXISTS);
+}
+
+/* A notice may stay for good, so its checks become rare. */
+static void schedule_next(struct restore_watch *w, bool soon)
+{
+	const unsigned max_ms = is_notice(w) ? NOTICE_MAX_MS : RETRY_MAX_MS;
+
+	w->repeats = soon ? MIN(w->repeats + 1, max_ms / RETRY_MS) : 0;
+	w->due_ms = clock_mono_ms() + (soon ? w->repeats * RETRY_MS : INTERVAL_MS);
 }
 
 /* ---- listing the clusters */
@@ -69,24 +70,24 @@ static bool is_cancelled(void *arg)
 	return atomic_load(&w->thread.stopping) || clock_mono_ms() > w->deadline_ms;
 }
 
-static void add_if_id(struct json *ids, const char *name)
+static void add_if_other(struct json *ids, const char *name, const uint8_t own_id[16])
 {
 	char id[ID_LEN + 1];
 	uint8_t bytes[ID_LEN / 2];
 
 	snprintf(id, sizeof(id), "%s", name);
-	if (strcspn(name, "/") == ID_LEN && hex_parse(bytes, sizeof(bytes), id) && !setup_list_has(ids, id))
+	if (strcspn(name, "/") == ID_LEN && hex_parse(bytes, sizeof(bytes), id) &&
+	    memcmp(bytes, own_id, sizeof(bytes)) != 0)
 		json_add_string(ids, NULL, id);
 }
 
 /* Call close_place() also after an error. */
-static enum db_err open_place(struct place *p, struct restore_watch *w, const char *url, struct errmsg *em)
+static enum db_err open_place(struct place *p, struct restore_watch *w, struct errmsg *em)
 {
 	struct bucket_options options = archive_bucket_options(&w->config);
 	struct bucket_listing listing = {0};
 	enum db_err err;
 
-	options.url = url;
 	options.attempts = 3;
 	options.cancelled = is_cancelled;
 	options.arg = w;
@@ -96,12 +97,8 @@ static enum db_err open_place(struct place *p, struct restore_watch *w, const ch
 	if (err == DB_OK)
 		err = bucket_list(p->bucket, &(struct bucket_query){.folders = true}, &listing, em);
 	w->deadline_ms = UINT64_MAX;
-	for (size_t i = 0; i < listing.count; i++) {
-		const char *name = listing.entries[i].name;
-		const bool url_has_id = strcmp(name, "backups/") == 0 || strcmp(name, "log/") == 0;
-
-		add_if_id(p->ids, url_has_id ? strrchr(bucket_url(p->bucket), '/') + 1 : name);
-	}
+	for (size_t i = 0; i < listing.count; i++)
+		add_if_other(p->ids, listing.entries[i].name, w->config.cluster_id);
 	bucket_listing_fini(&listing);
 	return err == DB_CLOSED ? errmsg_set(em, DB_TIMEOUT, "the store does not respond") : err;
 }
@@ -112,7 +109,7 @@ static void close_place(struct place *p)
 	json_free(p->ids);
 }
 
-/* ---- the last restore */
+/* ---- searching */
 
 /* Only the host that has restored has the file. The others read the origin from the cluster's backups. */
 static void read_origin_file(struct restore_watch *w)
@@ -124,24 +121,39 @@ static void read_origin_file(struct restore_watch *w)
 	json_free(json);
 }
 
+static enum db_err search_others(struct restore_watch *w, const struct place *archive, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (const struct json *v = json_first(archive->ids); v != NULL && err == DB_OK; v = json_next(v))
+		if ((err = later_writes_check_other(&w->origin, archive->bucket, json_as_string(v), em)) == DB_EXISTS)
+			snprintf(w->later_id, sizeof(w->later_id), "%s", json_as_string(v));
+	return err;
+}
+
 /* The results are those of later_writes.h. DB_BUSY: the last one stands. */
 static enum db_err search_bucket(struct restore_watch *w, const struct place *archive, struct errmsg *em)
 {
 	char id[ID_LEN + 1];
 	enum db_err err;
 
-	if (json_count(archive->ids) == (setup_list_has(archive->ids, w->own_id) ? 1u : 0u))
+	if (json_count(archive->ids) == 0)
 		return DB_OK;
 	if (!w->knows_origin &&
 	    (err = later_writes_read_origin(&w->origin, archive->bucket, w->config.cluster_id, em)) != DB_OK)
 		return err;
 	w->knows_origin = true;
-	hex_format(id, w->origin.cluster_id, sizeof(w->origin.cluster_id));
-	if (w->origin.lsn == 0 || !setup_list_has(archive->ids, id))
+	if (w->origin.lsn == 0)
 		return DB_OK;
-	if (w->later.err == DB_DIVERGED && clock_mono_ms() - w->measured_ms < INTERVAL_MS)
+	if (w->later.err != DB_OK && setup_list_has(archive->ids, w->later_id) &&
+	    clock_mono_ms() - w->measured_ms < INTERVAL_MS)
 		return DB_BUSY;
-	return later_writes_check_bucket(&w->origin, archive->bucket, em);
+	hex_format(id, w->origin.cluster_id, sizeof(w->origin.cluster_id));
+	if (!setup_list_has(archive->ids, id))
+		return search_others(w, archive, em);
+	if ((err = later_writes_check_bucket(&w->origin, archive->bucket, em)) == DB_DIVERGED)
+		memcpy(w->later_id, id, sizeof(id));
+	return err;
 }
 
 static void check_last_restore(struct restore_watch *w)
@@ -155,66 +167,21 @@ static void check_last_restore(struct restore_watch *w)
 	if (w->config.archive.dir[0] != '\0' && w->knows_origin) {
 		err = later_writes_check_dir(&w->origin, w->config.archive.dir, &em);
 	} else if (w->config.archive.url[0] != '\0') {
-		is_listed = (err = open_place(&archive, w, w->config.archive.url, &em)) == DB_OK;
+		is_listed = (err = open_place(&archive, w, &em)) == DB_OK;
 		if (is_listed)
 			err = search_bucket(w, &archive, &em);
 		close_place(&archive);
 	}
 	em.err = err;
 	w->unread.err = DB_OK;
-	if (err == DB_OK || err == DB_DIVERGED) {
+	if (err == DB_OK || err == DB_DIVERGED || err == DB_EXISTS) {
 		w->later = em;
 		w->measured_ms = clock_mono_ms();
 	} else if (w->measured_ms == 0 && err != DB_NOTFOUND && (is_listed || w->knows_origin)) {
-		w->unread =
-		    em; /* Otherwise the cluster may not be a restored one, and bucket_probe.h reports the store. */
+		/* Otherwise the cluster may not be a restored one, and bucket_probe.h reports the store. */
+		w->unread = em;
 	}
-	schedule_next(&w->last_restore, err != DB_OK);
-}
-
-/* ---- the next restore */
-
-/* A staging cluster's source has no cluster in common with its archive. */
-static enum db_err compare_places(struct restore_watch *w, const struct place *source)
-{
-	const char *url = w->config.archive.url, *dir = w->config.archive.dir;
-	bool is_former = setup_list_has(source->ids, w->own_id);
-	struct place archive = {0};
-	enum db_err err = DB_OK;
-
-	if (!is_former && url[0] != '\0' && (err = open_place(&archive, w, url, &(struct errmsg){0})) == DB_OK)
-		is_former = setup_lists_overlap(source->ids, archive.ids);
-	close_place(&archive);
-	if (is_former)
-		errmsg_set(&w->outdated, DB_INVALID,
-			   "--restore-from is %s, but the cluster archives to %s, so a start with empty disks would "
-			   "restore old data",
-			   w->restore_from,
-			   url[0] != '\0'   ? url
-			   : dir[0] != '\0' ? dir
-					    : "no place");
-	else if (json_count(source->ids) == 0)
-		errmsg_set(&w->outdated, DB_INVALID,
-			   "--restore-from is %s, which holds no cluster, so a start with empty disks would fail",
-			   w->restore_from);
-	else if (err == DB_OK)
-		w->outdated.err = DB_OK;
-	return err;
-}
-
-static void check_next_restore(struct restore_watch *w)
-{
-	struct errmsg em = {0};
-	struct place source;
-	enum db_err err = open_place(&source, w, w->restore_from, &em);
-
-	if (err == DB_OK)
-		err = compare_places(w, &source);
-	else
-		errmsg_set(&w->outdated, err,
-			   "--restore-from cannot be listed, which a start with empty disks needs: %s", em.text);
-	close_place(&source);
-	schedule_next(&w->next_restore, err != DB_OK);
+	schedule_next(w, err != DB_OK);
 }
 
 /* ---- the thread */
@@ -225,14 +192,12 @@ static void publish(struct restore_watch *w)
 	const char *setting = w->config.archive.dir[0] != '\0' ? "archive.dir" : "archive.url";
 
 	if (w->later.err != DB_OK)
-		setup_add_cluster_fault(faults, w->origin.has_target ? "archive_forked" : "archive_has_later_writes",
-					setting, "%s", w->later.text);
+		setup_add_cluster_fault(faults, is_notice(w) ? "archive_forked" : "archive_has_later_writes", setting,
+					"%s", w->later.text);
 	if (w->unread.err != DB_OK)
 		setup_add_fault(faults, "archive_unchecked", setting,
 				"%s may have later writes than this cluster was restored with, but cannot be read: %s",
 				setting, w->unread.text);
-	if (w->outdated.err != DB_OK)
-		setup_add_fault(faults, "restore_from_outdated", "--restore-from", "%s", w->outdated.text);
 	pthread_mutex_lock(&w->mutex);
 	json_free(w->faults);
 	w->faults = faults;
@@ -249,12 +214,8 @@ static void run(void *arg)
 	struct restore_watch *w = arg;
 
 	do {
-		if (clock_mono_ms() >= w->last_restore.due_ms && may_be_restored()) {
+		if (clock_mono_ms() >= w->due_ms && may_be_restored()) {
 			check_last_restore(w);
-			publish(w);
-		}
-		if (clock_mono_ms() >= w->next_restore.due_ms && w->restore_from[0] != '\0') {
-			check_next_restore(w);
 			publish(w);
 		}
 	} while (thread_tick(&w->thread, TICK_MS));
@@ -268,20 +229,14 @@ void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
 	pthread_mutex_unlock(&w->mutex);
 }
 
-enum db_err restore_watch_create(struct restore_watch **out, const struct supervisor_env *env, struct errmsg *em)
+enum db_err restore_watch_create(struct restore_watch **out, const struct cluster_config *config, struct errmsg *em)
 {
 	struct restore_watch *w = *out = calloc(1, sizeof(*w));
-	char of_service[PATH_MAX];
-	const char *from =
-	    env->restore_from != NULL ? env->restore_from : setup_service_option("--restore-from", of_service);
 
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to check the archive");
 	pthread_mutex_init(&w->mutex, NULL);
-	w->config = env->config;
-	hex_format(w->own_id, w->config.cluster_id, sizeof(w->config.cluster_id));
-	if (!archive_is_same_url(from, w->config.archive.url))
-		snprintf(w->restore_from, sizeof(w->restore_from), "%s", from);
+	w->config = *config;
 	return thread_start(&w->thread, "restore-watch", 0, run, w, em);
 }
 

@@ -13,7 +13,7 @@ from support.host_checks import succeeds
 from support.peers import Peers
 from support.s3_mock import S3Mock
 
-LATER, OUTDATED = "archive_has_later_writes", "restore_from_outdated"
+LATER, FORKED, OUTDATED = "archive_has_later_writes", "archive_forked", "restore_from_outdated"
 
 
 def await_findings(c, *codes):
@@ -114,38 +114,78 @@ def an_unreadable_archive_delays_nothing_and_is_checked_later(ctx):
     s3.heal()
     await_findings(second, LATER)
 
+
+@scenario(start=False, timeout_s=120)
+def a_move_by_a_restore_is_announced_without_asking_the_old_place(ctx):
+    s3 = S3Mock(ctx)
+    old, new = Archive(ctx, s3), Archive(ctx, s3, "new")
+    first = old.started()
+    insert(first, 1)
+    first.stop()
+    second = start(new.cluster(), old.url)
+    await_backup(second, 1)
     second.stop()
-    set_aside(s3, "shop")
-    assert "holds no cluster" in await_findings(start(second, old.url), LATER, OUTDATED)[OUTDATED]["message"]
+    seen = len(s3.requests)
+    notice = await_findings(start(second, old.url), OUTDATED)[OUTDATED]
+    assert old.url in notice["message"] and new.url in notice["message"]
+    assert not [key for _, key in s3.requests[seen:] if key.startswith("shop/")]
+    second.stop()
+    assert not start(second, new.url + "/").status()["notices"]
 
 
 @scenario(start=False, timeout_s=120)
-def a_staging_cluster_has_no_problem_but_a_forgotten_successor_is_reported(ctx):
+def a_staging_cluster_has_no_problem_and_names_a_copy_with_the_last_writes(ctx):
     s3 = S3Mock(ctx)
     source, own = Archive(ctx, s3), Archive(ctx, s3, "staging")
     production = source.started()
 
-    def copy():
+    def copy(*codes):
         c = start(own.cluster(), source.url)
         await_backup(c, 1)
-        s3.fail(403, kind="LIST", key="shop/")
+        insert(c, 100)
+        own.back_up(c)
+        listed = await_findings(c, OUTDATED, *codes)
+        assert c.status()["problems"] == [] and last_round(c)["error"] == ""
         c.stop()
-        await_findings(start(c, source.url), OUTDATED)  # Its end shows that the check has run.
-        s3.heal()
-        return c, await_findings(c)
+        return c, listed
 
-    for n in (1, 2):
-        insert(production, n)
-        staging, listed = copy()
-        assert listed == {} and last_round(staging)["error"] == "" and rows(staging)[-1] == n
-        own.back_up(staging)
-        staging.stop()
+    first, _ = copy()
+    _, listed = copy(FORKED)  # The source is idle, so the first copy may have replaced it.
+    assert own.url + "/" in listed[FORKED]["message"] and first.config["cluster"] in listed[FORKED]["message"]
+    insert(production, 1)
+    last, _ = copy()
+    s3.fail(403, kind="LIST", key="staging/" + first.config["cluster"])
+    await_findings(last.start(), "archive_unchecked")  # Its end shows that the check has run.
+    s3.heal()
+    await_findings(last)
 
-    production.stop()
-    own.back_up(staging.start(), verify="false")
-    staging.stop()
-    last = start(own.cluster(), source.url)
-    last.wait(lambda: staging.config["cluster"] in last_round(last).get("error", ""), 30, "the report")
+
+@scenario(start=False, timeout_s=120)
+def successors_are_reported_after_the_original_was_deleted(ctx):
+    s3 = S3Mock(ctx)
+    old, new = Archive(ctx, s3), Archive(ctx, s3, "new")
+    first = move_to_bucket(old, new)
+    first.stop()
+
+    def replace(c):
+        successor = start(new.cluster(), new.url)
+        await_backup(successor, 1)
+        assert successor.status()["problems"] == [] and "setup" not in successor.status()
+        successor.stop()
+        set_aside(s3, "new/" + c.config["cluster"])
+        return successor
+
+    second = replace(first)
+    stale = start(new.cluster(), old.url)
+    stale.wait(lambda: second.config["cluster"] in last_round(stale).get("error", ""), 30, "the report")
+    stale.stop()
+    set_aside(s3, "new/" + stale.config["cluster"])
+
+    third = replace(second)  # Nothing in the archive names the first cluster any more.
+    stale = start(new.cluster(), old.url)
+    assert third.config["cluster"] in await_findings(stale, FORKED, OUTDATED)[FORKED]["message"]
+    set_aside(s3, "new/" + third.config["cluster"])
+    await_findings(stale, OUTDATED)
 
 
 @scenario(start=False, timeout_s=120)
@@ -157,7 +197,7 @@ def a_restore_to_an_earlier_point_is_no_problem(ctx):
     c.data_dir = old.directory
     old.restore("--to-lsn", old.clusters()[0]["to_lsn"], "--http-port", c.port)
     c.start_supervisor("--settings", settings_file(ctx, new))
-    assert await_findings(c, "archive_forked")["archive_forked"]["severity"] == "notice"
+    assert await_findings(c, FORKED)[FORKED]["severity"] == "notice"
 
 
 @scenario(start=False, timeout_s=120)
@@ -170,9 +210,9 @@ def later_writes_in_a_directory_are_reported(ctx):
     first.stop()
     second = start(ctx.cluster(replicas=0, settings={"archive": settings}), old.url)
     folder = os.path.join(directory, first.config["cluster"])
-    assert folder in await_findings(second, LATER)[LATER]["message"]
+    assert folder in await_findings(second, LATER, OUTDATED)[LATER]["message"]
     shutil.move(folder, ctx.directory)
-    await_findings(second)
+    await_findings(second, OUTDATED)
 
 
 @scenario(start=False, timeout_s=180, long=True)

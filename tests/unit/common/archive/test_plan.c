@@ -95,3 +95,23 @@ UNIT_TEST(a_cluster_is_current_until_it_has_a_successor)
 	c[0].last_lsn = 51;
 	CU_ASSERT(plan_is_current(c, 3, 0) && plan_is_current(c, 3, 1));
 }
+
+UNIT_TEST(a_copy_that_has_outlived_the_original_is_no_staging_copy)
+{
+	const uint64_t day_us = 86400 * SECOND_US;
+	struct catalog_origin own = {.lsn = 50, .data_us = 10 * day_us, .restored_us = 90 * day_us};
+	struct catalog_backup b = {.loaded = true, .origin = {.lsn = 50, .restored_us = 20 * day_us}};
+
+	b.info.time_us = 20 * day_us;
+	b.created_us = 21 * day_us - 1;
+	CU_ASSERT(plan_is_earlier_copy(&own, &b));
+	b.created_us++;
+	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
+	own.data_us = 30 * day_us;
+	CU_ASSERT(plan_is_earlier_copy(&own, &b));
+	b.origin.lsn++; /* It has writes of the original that own lacks. */
+	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
+	b.origin.lsn--;
+	own.restored_us = b.info.time_us; /* It is the later one, or still writes. */
+	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
+}
