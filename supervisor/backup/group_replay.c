@@ -56,8 +56,6 @@ static enum db_err download(struct group_replay *g, unsigned p, struct bucket_so
 
 	if (err == DB_OK)
 		err = bucket_source_restore(from, goal, g->scratch_dir, &r->state, &r->origin, em);
-	if (err == DB_OK)
-		r->origin.has_target = g->goal.until != REPLAY_TO_END;
 	if (err == DB_OK && goal == &g->goal)
 		r->goal = r->state;
 	return err == DB_OK ? partition_file_read(&r->file, r->state.fd, em) : err;
@@ -236,6 +234,18 @@ static void describe_cut(const struct group_replay *g, struct partition_set memb
 	}
 }
 
+/* A time behind the end of all the group's archives has left out nothing on purpose. */
+static void note_target(struct group_replay *g)
+{
+	bool has_target = g->goal.until == REPLAY_TO_LSN;
+
+	for (unsigned p = 1; p <= PARTITIONS_MAX && g->goal.until == REPLAY_TO_TIME; p++)
+		has_target |= g->parts[p] != NULL && g->parts[p]->goal.pos.lsn != 0 && !g->parts[p]->goal.has_ended;
+	for (unsigned p = 1; p <= PARTITIONS_MAX; p++)
+		if (g->parts[p] != NULL)
+			g->parts[p]->origin.has_target = has_target;
+}
+
 enum db_err group_replay_run(struct group_replay *g, struct cut_record *cut, struct errmsg *em)
 {
 	const struct replay_goal exact = g->goal;
@@ -260,7 +270,10 @@ enum db_err group_replay_run(struct group_replay *g, struct cut_record *cut, str
 	if (err == DB_OK)
 		describe_cut(g, !g->is_single && first->file.has_others ? first->file.members : partition_set_of(1),
 			     cut);
-	return err == NEEDS_RECORDED_CUT ? use_recorded_cut(g, cut, em) : err;
+	if (err == NEEDS_RECORDED_CUT)
+		err = use_recorded_cut(g, cut, em);
+	note_target(g);
+	return err;
 }
 
 void group_replay_fini(struct group_replay *g)

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import time
 
 from support import network
 from support.backups import look_into, open_bank
@@ -195,9 +196,12 @@ def a_restore_to_an_earlier_point_is_no_problem(ctx):
     move_to_bucket(old, new).stop()
     c = new.cluster()
     c.data_dir = old.directory
-    old.restore("--to-lsn", old.clusters()[0]["to_lsn"], "--http-port", c.port)
-    c.start_supervisor("--settings", settings_file(ctx, new))
-    assert await_findings(c, FORKED)[FORKED]["severity"] == "notice"
+    original, = old.clusters()
+    for target in ("--to-lsn", original["to_lsn"]), ("--to-time", original["backups"][0]["time"]):
+        old.restore(*target, "--http-port", c.port)
+        c.start_supervisor("--settings", settings_file(ctx, new))
+        assert await_findings(c, FORKED)[FORKED]["severity"] == "notice"
+        c.stop()
 
 
 @scenario(start=False, timeout_s=120)
@@ -243,7 +247,8 @@ def each_partition_reports_its_later_writes(ctx):
         c.stop()
 
     first = ctx.cluster(replicas=0)
-    old.restore("--http-port", first.port)
+    now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 1))
+    old.restore("--http-port", first.port, "--to-time", now)  # The old archive ends earlier, so this omits nothing.
     other = ctx.cluster(replicas=0, port=first.port + 10, data_dir=first.data_dir + ".unused")
     for c, folder in (first, ""), (other, "/partition2"):
         c.data_dir = old.directory + folder
