@@ -37,13 +37,19 @@ static bool has_alias(struct sql_lexer column)
 	return false;
 }
 
+/* FOR can also be the name of a table or column, and SQLite does not name `t.for` after its text. */
+static bool may_be_rewritten(const char *column, const char *end)
+{
+	return sql_has_token(column, end, "SELECT") && sql_has_token(column, end, "LIMIT FOR");
+}
+
 /* SQLite's name includes the comments before the next token. */
 static void name_column(struct naming *n, struct sql_lexer column)
 {
 	const size_t start = (size_t)(column.p - n->plain.p), end = (size_t)(column.end - n->plain.p);
 	const char *name_end = sql_skip_space(column.end, n->plain.end);
 
-	if (!sql_has_token(n->given + start, n->given + end, "LIMIT FOR") || has_alias(column))
+	if (!may_be_rewritten(n->given + start, n->given + end) || has_alias(column))
 		return;
 	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
 		name_end--;

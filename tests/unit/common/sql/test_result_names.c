@@ -64,7 +64,7 @@ UNIT_TEST(each_form_of_a_column_keeps_its_name)
 	sqlite3 *db;
 
 	CU_ASSERT_EQUAL_FATAL(sqlite3_open(":memory:", &db), SQLITE_OK);
-	UNIT_EQ(sqlite3_exec(db, "CREATE TABLE t(a, match, end)", NULL, NULL, NULL), SQLITE_OK);
+	UNIT_EQ(sqlite3_exec(db, "CREATE TABLE t(a, match, end, For)", NULL, NULL, NULL), SQLITE_OK);
 	for (size_t f = 0; f < sizeof(frames) / sizeof(frames[0]); f++) {
 		for (size_t c = 0; c < sizeof(columns) / sizeof(columns[0]); c++) {
 			for (size_t a = 0; a < sizeof(aliases) / sizeof(aliases[0]); a++) {
@@ -79,6 +79,8 @@ UNIT_TEST(each_form_of_a_column_keeps_its_name)
 	}
 	expect_same_names(db, "SELECT ", " -- note");
 	expect_same_names(db, "SELECT ", ";");
+	expect_same_names(db, "SELECT for, for.*, ", " FROM t for");
+	expect_same_names(db, "SELECT for FROM (SELECT t.for, ", " FROM t)");
 	expect_same_names(db, "DELETE FROM t RETURNING a, ", "");
 	UNIT_EQ(sqlite3_close(db), SQLITE_OK);
 }
