@@ -918,6 +918,20 @@ static void a_switchover_goes_to_the_voter_nearest_to_the_master(void)
 	UNIT_EQ(master(), 2);
 }
 
+static void a_switchover_avoids_a_preferred_voter_with_a_closed_port(void)
+{
+	struct placement_survey survey = prefers_c;
+
+	survey.cut_off = survey.listed;
+	prepare("abcd", 'd');
+	s.members.entries[3].state = MEMBERS_READONLY;
+	begin(8);
+	run_with(&survey, 1);
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
+	run(500);
+	UNIT_EQ(master(), 1);
+}
+
 static const struct unit_test tests[] = {
     TEST(a_silent_master_is_replaced_only_after_its_lease),
     TEST(each_host_takes_its_own_terms),
@@ -956,6 +970,7 @@ static const struct unit_test tests[] = {
     TEST(a_failed_move_doubles_the_wait),
     TEST(a_preferred_master_that_lasts_resets_the_wait),
     TEST(a_switchover_goes_to_the_voter_nearest_to_the_master),
+    TEST(a_switchover_avoids_a_preferred_voter_with_a_closed_port),
     {NULL, NULL},
 };
 
