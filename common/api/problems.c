@@ -38,8 +38,9 @@ static const struct kind kinds[] = {
     {"statement_refused", WARNING, "Stop sending the statement, which `grizzly-supervisor status` shows."},
     {"host_away", WARNING, "Check the machine and its network, and that `grizzly-supervisor` runs there."},
     {"port_unreachable", CRITICAL,
-     "Open the ports between all hosts, in both directions. Until then, a failover or a forwarded request can fail. "
-     "See \"Ports\" in running.md."},
+     "Between all hosts, open the whole range up to the endpoint's port + 331 (8080 to 8411 by default), because a "
+     "replaced node gets new ports. Until then, a failover or a forwarded request can fail. See \"Ports\" in "
+     "running.md."},
     {"host_not_redundant", WARNING, "Spread the voters evenly over at least three hosts."},
     {"host_misconfigured", WARNING, "Correct the setup of the hosts as the message says."},
     {"host_warning", WARNING, "Check the hosts as the message says."},

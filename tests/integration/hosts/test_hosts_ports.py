@@ -52,6 +52,7 @@ def a_firewall_is_named_while_the_cluster_serves(ctx):
     second.close_ports(8282, verdict="reject")
     third.close_ports(8183, peer=2, verdict="reject with tcp reset")
     await_messages(hosts, message(second, [first, third], [port(2, 200)]), message(third, [second], [port(3, 100)]))
+    assert "endpoint's port + 331" in first.command("status").stdout
     rows.add(third)
     first.wait(lambda: 'code="port_unreachable",subject="%s"' % second.address in str(
         metrics(first).get("grizzly_setup_finding")), 20, "the metric")
