@@ -267,9 +267,8 @@ static const struct command {
      "      --progress      print the progress every second\n"},
     {"restore", restore_command, NULL,
      "  restore     make a new cluster's data directory from a backup, any SQLite file, a bucket or a running cluster\n"
-     "      --from FILE     what to restore; a directory of backup --all-partitions restores the whole group\n"
-     SOURCE_HELP
-     "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
+     "      --from FILE     what to restore; a directory of backup --all-partitions restores the whole "
+     "group\n" SOURCE_HELP "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
      "      --partition K   is restored. Without that list: one lost partition, which then rejoins its "
      "group\n" SETTINGS_HELP},
     {"archive list", archive_list_command, NULL,

@@ -185,7 +185,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 {
 	const uint32_t there = members_on_host(m, host);
 	const char *failure = NULL;
-	bool master_needs = false;
+	bool master_needs = false, bars_master = false;
 	unsigned count = 0;
 	struct buf text = {0};
 	struct json *entry;
@@ -207,6 +207,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 			failure = h->failure;
 			count++;
 			master_needs |= use == USE_REPLICATION || use == USE_CONTROL;
+			bars_master |= use != USE_ENDPOINT;
 		}
 	}
 	if (failure == NULL)
@@ -216,6 +217,7 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 	entry = json_new_object();
 	json_add_string(entry, SETUP_PORTS, text.failed ? "?" : (const char *)text.data);
 	json_add_bool(entry, SETUP_MASTER_NEEDS, master_needs);
+	json_add_bool(entry, SETUP_BARS_MASTER, bars_master);
 	json_add_int(entry, "count", count);
 	json_add(unreachable, host, entry);
 	buf_fini(&text);

@@ -74,7 +74,8 @@ uint32_t placement_cut_off(const struct supervisor_env *env)
 		const struct json *v = json_first(peers_unreachable(env->peers, host));
 
 		for (; v != NULL && json_key(v) != NULL; v = json_next(v)) {
-			nodes |= members_on_host(members, json_key(v));
+			if (json_get_bool(v, SETUP_BARS_MASTER))
+				nodes |= members_on_host(members, json_key(v));
 			if (json_get_bool(v, SETUP_MASTER_NEEDS))
 				nodes |= members_on_host(members, host);
 		}

@@ -20,10 +20,11 @@
 #define SETUP_EXPIRES    "expires_s"  /* of a token, in seconds since 1970 */
 
 /* An object with a member for each host to which this one cannot make some new connections. It is added just before
- * the comparison, from peers_unreachable(). Each member has the next two. */
+ * the comparison, from peers_unreachable(). Each member has the next three. */
 #define SETUP_UNREACHABLE  "unreachable"
 #define SETUP_PORTS        "ports"        /* the ports, their purposes and their failures, for people */
 #define SETUP_MASTER_NEEDS "master_needs" /* a master on this host would connect to one of them */
+#define SETUP_BARS_MASTER  "bars_master"  /* a master on that host would need one of them to be reachable */
 
 /* Adds a fault to that array, unless it has one with the same code and subject. The code is one of
  * common/api/problems.c, and the subject is the name of a setting or file. */

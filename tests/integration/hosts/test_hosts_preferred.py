@@ -9,7 +9,7 @@ import subprocess
 
 from support.harness import scenario
 from support.host_checks import Rows
-from support.hosts import Hosts
+from support.hosts import PORT, Hosts
 
 
 def prefer(hosts, *names):
@@ -107,6 +107,8 @@ def the_master_does_not_move_to_a_host_with_a_closed_port(ctx):
     assert hosts[4].status()["preferred_hosts"]["unreachable"] == [hosts[n].identity for n in (2, 3, 4)]
     assert "does not move to host %s or " % hosts[2].identity in notices(hosts[3])["master_not_preferred"]
     hosts[3].open_ports()
+    hosts[3].close_ports(PORT)  # A master does not need the other hosts at its endpoint.
+    hosts[1].wait(lambda: "(endpoint)" in str(hosts[1].status()["problems"]), 30, "the problem")
     await_move(hosts[3], 30)
     assert hosts[3].status()["failovers"] == 0
     assert hosts[1].command("events").stdout.count("its host is in preferred_hosts") == 1
