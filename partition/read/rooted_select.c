@@ -137,7 +137,7 @@ static struct remote_schema *read_subquery(struct rooted_select *s, struct sql_l
 	struct select_context context = s->context;
 
 	if (schema != NULL && inner != NULL && ++context.depth <= SCOPE_DEPTH_MAX &&
-	    rooted_read(inner, &context, select) && describe_results(inner, schema, key) &&
+	    rooted_read(inner, &context, select) && !inner->has_unnamed_read && describe_results(inner, schema, key) &&
 	    is_partition_wise(inner, schema->column_count)) {
 		for (size_t i = 0; i < inner->root_count && s->root_count < SCOPE_ROOTS_MAX; i++)
 			s->roots[s->root_count++] = inner->roots[i];
@@ -281,6 +281,14 @@ static bool put_star(struct rooted_select *s, struct token_range term, int *coun
 	return true;
 }
 
+static bool reads_table(const struct select_form *f, struct token_range term)
+{
+	for (size_t i = term.from; i < term.to; i++)
+		if (select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '('))
+			return true;
+	return select_has_subquery(f, term);
+}
+
 /* Makes a result column end with its name. False: a subquery would name it otherwise, or ORDER BY could mistake the
  * new alias for the other column of a USING. */
 static bool put_name(struct rooted_select *s, struct token_range term, const char *name)
@@ -290,6 +298,7 @@ static bool put_name(struct rooted_select *s, struct token_range term, const cha
 	if (sql_token_is_named(select_token(&s->scope.f, term.to - 1), name) &&
 	    !select_is_mark(&s->scope.f, term.to - 2, '.'))
 		return true;
+	s->has_unnamed_read = s->has_unnamed_read || reads_table(&s->scope.f, term);
 	sql_put_name(&s->text, " AS ", name);
 	return scope_is_column(&s->scope, term, &ref) ? !scope_is_joined(&s->scope, &ref)
 						      : select_is_computed(&s->scope.f, term);

@@ -41,6 +41,9 @@ struct rooted_select {
 	bool has_order;                  /* a subquery in FROM has ORDER BY */
 	bool has_group_order;            /* the first table is a subquery that its GROUP BY sorts */
 	bool has_json;                   /* a computed column may have the JSON subtype, which a sent value loses */
+	/* A result column without an alias reads a table. The probe changes its text, and so its name. SQLite would take
+	 * an outer query's use of that name for a string, and hide the read from the probe. */
+	bool has_unnamed_read;
 };
 
 /* The SELECT has numbered parameters. False: it has another form, is a subquery that is correlated or returns the

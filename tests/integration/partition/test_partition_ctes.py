@@ -72,3 +72,13 @@ def a_federated_insert_reads_the_local_table(c):
     remote = "(SELECT max(k) FROM 127.0.0.1:%d@s)" % c.client().port
     c.ok("INSERT INTO t(n) " + WITH + "VALUES (? + %s + %s)" % (COUNT, remote), [0, 100])
     assert take_values(c, "t") == [140]
+
+
+@scenario(start=False)
+def a_column_without_an_alias_reads_all_partitions(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k);" + FILL)
+    for column, value in (("(SELECT count(*) FROM s WHERE k > 5)", 15), ("(SELECT count(*) /* all */ FROM s)", 20),
+                          ("(SELECT max(k) FROM (SELECT k FROM s ORDER BY k LIMIT 2))", 2), ("7 IN s", 1)):
+        for sql in "SELECT * FROM (SELECT %s FROM s)", "WITH w AS (SELECT %s FROM s) SELECT * FROM w":
+            assert g.ok(sql % column)["rows"] == [[value]] * 20, sql % column
