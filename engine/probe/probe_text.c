@@ -1,12 +1,14 @@
 /* probe_text.c - see probe_text.h. Every request in a group passes here, so each token is read about once. */
 #include "engine/probe/probe_text.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "common/api/answer.h"
 #include "common/base/array.h"
 #include "common/sql/outline.h"
+#include "engine/probe/column_texts.h"
 #include "engine/probe/parameters.h"
 
 /* ---- constants */
@@ -147,6 +149,7 @@ struct rewriter {
 	struct sql_lexer l; /* behind the current token */
 	enum role before;
 	int last_param;
+	struct column_texts columns;
 };
 
 static char peek(const struct rewriter *r)
@@ -250,9 +253,37 @@ static bool put_replaced(struct rewriter *r, const struct sql_token *t, enum rol
 	return role == ROLE_IN ? put_list(r) : put_constant(r, t);
 }
 
+static bool quotes_one_word(const struct sql_token *t)
+{
+	for (const char *p = t->start + 1; p < t->end - 1; p++)
+		if (!isalnum((unsigned char)*p) && *p != '_')
+			return false;
+	return true;
+}
+
+/* A name that rewriting may have changed gets backticks. So the probe fails, instead of taking it for a string and
+ * missing what that column reads. */
+static void put_token(struct rewriter *r, const struct sql_token *t)
+{
+	struct buf *out = &r->out->text;
+	char *name = NULL;
+
+	if (*t->start == '"' && !quotes_one_word(t) && (name = sql_token_name(t)) == NULL)
+		out->failed = true;
+	if (name == NULL || !column_texts_has(&r->columns, name)) {
+		buf_put(out, t->start, (size_t)(t->end - t->start));
+	} else {
+		buf_put_u8(out, '`');
+		for (const char *p = name; *p != '\0'; p++)
+			buf_put(out, *p == '`' ? "``" : p, *p == '`' ? 2 : 1);
+		buf_put_u8(out, '`');
+	}
+	sqlite3_free(name);
+}
+
 void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)
 {
-	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER, 0};
+	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER, 0, {.statement = {sql, sql + len}}};
 	struct sql_token token, previous = {0};
 
 	buf_clear(&t->text);
@@ -272,10 +303,11 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 		if (put_replaced(&r, &token, role))
 			role = ROLE_OPERAND;
 		else
-			buf_put(&t->text, token.start, (size_t)(token.end - token.start));
+			put_token(&r, &token);
 		r.before = role;
 		previous = token;
 	}
+	column_texts_fini(&r.columns);
 }
 
 void probe_text_fini(struct probe_text *t)

@@ -82,3 +82,17 @@ def a_column_without_an_alias_reads_all_partitions(ctx):
                           ("(SELECT max(k) FROM (SELECT k FROM s ORDER BY k LIMIT 2))", 2), ("7 IN s", 1)):
         for sql in "SELECT * FROM (SELECT %s FROM s)", "WITH w AS (SELECT %s FROM s) SELECT * FROM w":
             assert g.ok(sql % column)["rows"] == [[value]] * 20, sql % column
+
+
+@scenario(start=False)
+def a_columns_generated_name_in_double_quotes_is_no_string(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k); CREATE TABLE t(n);" + FILL)
+    for column, value in (("(SELECT count(*) FROM s WHERE k > 5)", 15), ("(SELECT  count(*) FROM `s`) /* all */", 20),
+                          ("(SELECT max(k) + 1 FROM s)", 21), ("k + 6 IN s", 1), ("k + 1", 2)):
+        select = 'SELECT "%s" FROM (SELECT %s FROM s WHERE k = 1)' % (column.upper(), column)
+        assert g.ok(select)["rows"] == [[value]], select
+        assert g.ok("SELECT (%s) FROM s WHERE k = 1" % select)["rows"] == [[value]], select
+        g.ok("INSERT INTO t " + select)
+        assert g.ok("DELETE FROM t RETURNING n")["rows"] == [[value]], select
+    assert g.ok('SELECT "k + 1", k + 1 FROM s WHERE k = 1')["rows"] == [["k + 1", 2]]
