@@ -107,10 +107,6 @@ take_peers() {
 	[ "${#entries[@]}" -ge 3 ] || warn "with fewer than three hosts, the loss of one stops the cluster"
 }
 
-has_bucket() {
-	[ -n "$bucket" ] || grep -qsE '^[[:space:]]*"(archive\.)?url": *"s3://' "$out/settings.json"
-}
-
 # The value is not shown, because a mistyped URL may have a secret in it.
 check_pattern() {
 	local option=$1 value=$2 pattern=$3 form=$4
@@ -124,10 +120,6 @@ check_bucket() {
 	check_pattern --endpoint "$endpoint" 'https?://(\{bucket\}\.)?([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?/?' \
 		"https://HOST[:PORT] or http://HOST[:PORT]"
 	check_pattern --region "$region" '[A-Za-z0-9_-]+' "a name of letters, digits and -_"
-	has_bucket || [ -z "$credentials$endpoint$region" ] || usage_error "--credentials, --endpoint and --region need --bucket"
-	if [ -n "$bucket" ] && [ -z "$credentials" ] && [ ! -e "$out/settings.json" ]; then
-		warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly"
-	fi
 }
 
 # Takes only the section [default], because the file may have the keys of other accounts. It may be a pipe.
@@ -161,34 +153,85 @@ put_key() {
 	put "$1" <"$work/key"
 }
 
-# set_archive KEY VALUE: changes one line of the draft, and leaves the rest as the user has written it.
+# require_key NAME BYTES: after the first run, hosts and backups may depend on it, so a lost one is not made anew.
+require_key() {
+	[[ -s $out/$1 || ! -e $out/peers ]] || die "$out/$1 is missing: restore it from your secret store, or from" \
+		"/etc/grizzly on a host. If the cluster has never had one, write one with: openssl rand -hex $2"
+}
+
+# locate NAME: finds that setting, such as archive.url, in the JSON of $settings. The empty name is the whole object.
+# Sets token to the first token of its value, and before and after to the text around that.
+locate() {
+	local path='' key='' last=: outer=()
+	local blank=$'[[:space:]]+|\xef\xbb\xbf|//[^\r\n]*|/\\*([^*]|\\*+[^*/])*\\*+/'
+	local word='"([^"\\]|\\.)*"|[][{}:,]|[[:alnum:].+-]+'
+	after=$settings
+	while [[ $after =~ ^(($blank)|$word) ]]; do
+		token=${BASH_REMATCH[0]}
+		after=${after:${#token}}
+		[ -z "${BASH_REMATCH[2]}" ] || continue
+		if [[ $last == : && $path$key == "$1" ]]; then
+			before=${settings%"$token$after"}
+			return 0
+		fi
+		case $token in
+		:) key=${last//\"/} ;;
+		'{' | '[')
+			outer+=("$path")
+			path+=${key:+$key.}${token#'{'}
+			;;
+		'}' | ']')
+			[ "${#outer[@]}" -gt 0 ] || die "$out/settings.json has a $token too many"
+			path=${outer[-1]}
+			unset 'outer[-1]'
+			;;
+		esac
+		last=$token
+	done
+	[[ -z $after && ${#outer[@]} -eq 0 && $last == '}' ]] || die "$out/settings.json is not a JSON object"
+	return 1
+}
+
+# has_setting NAME PATTERN: whether its value is a string that matches.
+has_setting() {
+	locate "$1" && [[ $token == \"$2\" ]]
+}
+
+# add_member OBJECT INDENT MEMBER
+add_member() {
+	local comma=,
+	locate "$1"
+	[ "$token" = '{' ] || die "$out/settings.json: $1 is not an object"
+	[[ ! $after =~ ^[[:space:]]*\} ]] || comma=
+	settings=$before$'{\n'$2$3$comma$after
+}
+
+# set_archive KEY VALUE: changes one setting, and leaves the rest as the user has written it.
 set_archive() {
-	local file=$work/settings.json start='^[[:space:]]*"archive": *{[[:space:]]*$' member="\"$1\": \"$2\"" section
 	[ -n "$2" ] || return 0
-	if ! grep -q '"archive[."]' "$file" && [ "$(head -n 1 "$file")" = '{' ]; then
-		sed -i "1a\\\\t\"archive\": {\\n\\t\\t$member\\n\\t}," "$file"
-		return
-	fi
-	section="/$start/,/^[[:space:]]*}/"
-	if [ "$(grep -c "$start" "$file")" -ne 1 ] || grep -q "/\\*\\|\"archive\\.$1\"" "$file"; then
-		grep -qF "\"$2\"" "$file" || die "$out/settings.json has a layout of its own: set archive.$1 there yourself"
-	elif [ -n "$(sed -n "$section{/^[[:space:]]*\"$1\":/p}" "$file")" ]; then
-		sed -i "$section s|^\\([[:space:]]*\\)\"$1\": *\"[^\"]*\"|\\1$member|" "$file"
+	if locate "archive.$1"; then
+		[[ $token == \"* || $token == null ]] || die "$out/settings.json: archive.$1 is not a string"
+		settings=$before\"$2\"$after
 	else
-		sed -i "/$start/a\\\\t\\t$member," "$file"
+		locate archive || add_member '' $'\t' $'"archive": {\n\t}'
+		add_member archive $'\t\t' "\"$1\": \"$2\""
 	fi
 }
 
+# Sets settings to the new text of settings.json. A key file that the user has named stays.
 draft_settings() {
-	local had_archive=no
+	settings=$'{\n\t"drain_ms": 5000\n}\n'
 	if [ -e "$out/settings.json" ]; then
-		cp "$out/settings.json" "$work/settings.json"
-	else
-		printf '{\n\t"drain_ms": 5000\n}\n' >"$work/settings.json"
+		[ -r "$out/settings.json" ] || die "cannot read $out/settings.json"
+		! IFS= read -r -d '' settings <"$out/settings.json" || die "$out/settings.json must be saved as UTF-8"
 	fi
-	! grep -q '"\(archive\.\)\?key_file": *"[^"]*archive' "$work/settings.json" || had_archive=yes
-	if [ -n "$bucket" ] && [ "$had_archive" = no ]; then
-		set_archive key_file /etc/grizzly/archive.key
+	! has_setting archive.key_file /etc/grizzly/archive.key || require_key archive.key 32
+	if [ -n "$bucket" ]; then
+		locate archive.key_file || set_archive key_file /etc/grizzly/archive.key
+		[ -n "$credentials" ] || has_setting archive.credentials_file '?*' ||
+			warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly"
+	elif [ -n "$credentials$endpoint$region" ] && ! has_setting archive.url '?*'; then
+		usage_error "--credentials, --endpoint and --region need --bucket"
 	fi
 	set_archive credentials_file "${credentials:+/etc/grizzly/s3-credentials}"
 	set_archive region "$region"
@@ -281,6 +324,9 @@ whole_number --days "$days" 1 36500
 [[ -z $package || $wants_package == yes ]] || usage_error "--package and --no-package contradict each other"
 command -v openssl >/dev/null || die "openssl is missing; Debian package: openssl"
 
+require_key token 24
+draft_settings
+
 umask 077
 mkdir -p "$out"
 chmod 700 "$out"
@@ -289,20 +335,21 @@ flock 9 # Two first runs would each make keys.
 work=$(mktemp -d "$dir/.new.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
-draft_settings
 provide_certificates
 put_key token 24
-! grep -qF /etc/grizzly/archive.key "$work/settings.json" || put_key archive.key 32
+! has_setting archive.key_file /etc/grizzly/archive.key || put_key archive.key 32
 [ -z "$credentials" ] || printf '%s\n' "$profile" | put s3-credentials
-put settings.json <"$work/settings.json"
+printf %s "$settings" | put settings.json
 say "$peers" | put peers
 [ "$wants_package" = no ] || provide_package
 put install.sh 700 <"$top_dir/scripts/install-host.sh"
 sync --file-system "$out"
 
 say "Copy $out to each host, and run \"sudo host/install.sh\" there, on one host at a time."
-if has_bucket; then
+if has_setting archive.key_file /etc/grizzly/archive.key; then
 	say "Keep $dir in your secret store: no backup can be restored without host/archive.key."
+elif has_setting archive.url '?*' || has_setting archive.dir '?*'; then
+	say "Keep $dir in your secret store."
 else
 	say "Keep $dir in your secret store. This cluster has no backups; --bucket adds them."
 fi

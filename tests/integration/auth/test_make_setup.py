@@ -120,11 +120,48 @@ def a_bucket_is_added_and_moved_in_edited_settings(ctx):
     assert "// mine" in path.read_text() and "https://a.example.org/" in path.read_text()
     assert len(files(ctx)["host/archive.key"]) == 65
 
-    for text in ('{"archive": {"url": "s3://backups/shop"}}', '{\n"archive.url": "s3://backups/shop"\n}',
-                 '{\n// "url": "s3://backups/other"\n"archive": { "url": "s3://backups/shop" }\n}'):
-        path.write_text(text)
-        assert "there yourself" in run_script(ctx, "--bucket", "s3://backups/other", code=1)
-        assert path.read_text() == text
+
+@scenario(start=False)
+def settings_of_any_layout_are_edited(ctx):
+    path = pathlib.Path(ctx.directory, "shop/host/settings.json")
+    run_script(ctx, *PEERS, *BUCKET)
+    key = '"key_file": "/etc/grizzly/archive.key"'
+    for text in ('{"archive":{"url":"s3://backups/shop"}}', '{\n"archive.url": "s3://backups/shop"\n}', "{}",
+                 '{\n// "url": "s3://backups/other", "eu-1" {\n"archive": { %s, "url": "s3://backups/shop" }\n}' % key,
+                 '{\n"archive": {\n%s, "url" :\n"s3://backups/shop",\n}\n}' % key, '{\n"archive": {\n}\n}',
+                 '\ufeff/* "archive": {} **/\r\n{\r\n\t"drain_ms": 1\r\n}\r\n// caf\u00e9',
+                 '{"feed": {"sinks": [{"name": "archive", "url": "https://a.example.org/*\\"}"}]}}'):
+        path.write_bytes(text.encode())
+        run_script(ctx, "--bucket", "s3://backups/other", "--region", "eu-1")
+        archive = archive_settings(ctx)
+        assert (archive["url"], archive["region"]) == ("s3://backups/other", "eu-1"), text
+        assert path.read_text().count(key) == 1
+
+    for content, words in (("{}".encode("utf-16"), "UTF-8"), (b"", "not a JSON"), (b"```\n{}\n```", "not a JSON"),
+                           (b'{"drain_ms": 1', "not a JSON"), (b"{}}", "too many"), (b'{"archive": 1}', "an object"),
+                           (b'{"archive": {"url": []}}', "not a string")):
+        path.write_bytes(content)
+        before = files(ctx)
+        assert words in run_script(ctx, "--renew", "--bucket", "s3://backups/other", code=1)
+        assert files(ctx) == before
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def no_key_is_replaced(ctx):
+    host = pathlib.Path(ctx.directory, "shop/host")
+    run_script(ctx, *PEERS, *BUCKET)
+    for name in "token", "archive.key":
+        (host / name).rename(host / "away")
+        before = files(ctx)
+        assert name + " is missing: restore it" in run_script(ctx, "--renew", code=1)
+        assert files(ctx) == before
+        (host / "away").rename(host / name)
+
+    (host / "archive.key").rename(host / "backups.key")
+    (host / "settings.json").write_text((host / "settings.json").read_text().replace("archive.key", "backups.key"))
+    run_script(ctx, "--bucket", "s3://backups/moved")
+    assert json.loads((host / "settings.json").read_text())["archive"]["key_file"] == "/etc/grizzly/backups.key"
+    assert not (host / "archive.key").exists()
 
 
 def build_package(ctx, name, version):
