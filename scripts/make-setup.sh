@@ -122,16 +122,21 @@ check_bucket() {
 	check_pattern --region "$region" '[A-Za-z0-9_-]+' "a name of letters, digits and -_"
 }
 
-# Takes only the section [default], because the file may have the keys of other accounts. It may be a pipe.
+# Takes only the key of the section [default], because the rest may have those of other accounts. The file may be a pipe.
+# Without its zeros and byte order mark, UTF-16 is ASCII.
 read_credentials() {
 	local key
 	[[ -r $credentials && ! -d $credentials ]] || usage_error "--credentials must name a file that you can read"
-	profile=$(sed -e '1s/^\xef\xbb\xbf//' -e 's/\r$//' <"$credentials" |
-		awk '/^[ \t]*\[/ { inside = /^[ \t]*\[[ \t]*default[ \t]*\]/ } inside')
+	profile=$(tr -d '\0' <"$credentials" | tr '\r' '\n' | sed -E '1s/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)//' | awk '
+		BEGIN { print "[default]" }
+		/^[ \t]*\[/ { inside = tolower($0) ~ /^[ \t]*\[[ \t]*default[ \t]*\]/ }
+		inside && tolower($0) ~ /^[ \t]*aws_(access_key_id|secret_access_key|session_token)[ \t]*=/')
 	for key in aws_access_key_id aws_secret_access_key; do
-		printf '%s\n' "$profile" | grep -E "^[[:space:]]*${key}[[:space:]]*=[[:space:]]*[^[:space:]]" >/dev/null ||
+		[[ ${profile,,} =~ ${key}[[:blank:]]*=[[:blank:]]*[^[:space:]] ]] ||
 			usage_error "--credentials: the file has no $key in a section [default]"
 	done
+	[[ ! $profile =~ =[[:blank:]]*[\"\']|[[:blank:]][\#\;]|[^[:print:][:space:]] ]] ||
+		usage_error "--credentials: a value has quotes, a comment or a character outside ASCII, which would be part of it"
 }
 
 # ---- the files

@@ -72,6 +72,21 @@ def secrets_are_private_and_stay_the_same(ctx):
 
 
 @scenario(start=False, no_asan=NO_PROGRAM)
+def credentials_are_taken_as_the_nodes_read_them(ctx):
+    path = pathlib.Path(ctx.directory, "mine")
+    plain = "[default]\nAWS_ACCESS_KEY_ID = ID\naws_secret_access_key = %s\naws_session_token = a#b==\n" % SECRET
+    commented = plain + "#[other]\n# aws_secret_access_key = %s\n" % OTHER_SECRET
+    for content in commented.encode(), plain.replace("\n", "\r").encode(), plain.encode("utf-16"):
+        path.write_bytes(content)
+        run_script(ctx, *PEERS, *BUCKET, "--credentials", "mine")
+        assert files(ctx)["host/s3-credentials"].decode() == plain
+    for value in '"%s"', "'%s'", "%s # new", "\u00a0%s", "\u201c%s\u201d":
+        path.write_bytes(plain.replace(SECRET, value % SECRET).encode())
+        output = run_script(ctx, "--credentials", "mine", code=2)
+        assert "quotes, a comment" in output and SECRET not in output
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
 def the_certificate_has_every_host_and_loses_none(ctx):
     run_script(ctx, "--peers=DB.10.0.0.5.example.org:9000,10.0.0.2,[fd00::3]:9000", "--host", "*.shop.example.org")
     first = names(ctx)
