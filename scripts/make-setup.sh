@@ -141,10 +141,9 @@ read_credentials() {
 
 # ---- the files
 
-# put NAME [MODE]: replaces that file of DIR/host with the input, atomically.
+# put NAME: replaces that file of DIR/host with the input, atomically.
 put() {
 	cat >"$work/file"
-	chmod "${2:-600}" "$work/file"
 	cmp -s "$work/file" "$out/$1" || {
 		mv "$work/file" "$out/$1"
 		say "wrote $out/$1"
@@ -263,11 +262,13 @@ provide_certificates() {
 	if [ -e "$out/ca.pem" ] && [ ! -e "$certs/ca.pem" ]; then
 		die "$certs/ca.pem is missing, and the hosts would trust no new CA: restore $certs"
 	fi
-	if [ "$renew" = yes ] || [ ! -e "$certs/node.pem" ]; then
-		[[ -e $certs/ca.key || ! -e $certs/ca.pem ]] ||
-			die "$certs has no ca.key: put a node.pem and node.key from your CA there, and leave out --renew"
+	if [[ ! -e $certs/ca.key && (-e $certs/ca.pem || -e $certs/node.pem || -e $certs/node.key) ]]; then
+		[[ $renew == no && -s $certs/ca.pem && -s $certs/node.pem && -s $certs/node.key ]] ||
+			die "$certs has no ca.key: put ca.pem, node.pem and node.key from your CA there, and leave out --renew"
+	elif [ "$renew" = yes ] || [ ! -e "$certs/node.pem" ]; then
 		issue_certificate
 	fi
+	! grep -q 'PRIVATE KEY' "$certs/ca.pem" || die "$certs/ca.pem has a private key, and everybody on a host can read that file"
 	for name in "${names[@]}"; do
 		is_valid_for "$certs/node.pem" "${name/#\*/any}" || die "the certificate is not valid for $name: add --renew"
 	done
@@ -308,6 +309,7 @@ provide_package() {
 	# shellcheck disable=SC2016 # dpkg-deb expands them
 	name=$(dpkg-deb --show --showformat '${Package}_${Version}_${Architecture}.deb' -- "$package")
 	[[ $name == grizzly_* ]] || die "$package is not the package grizzly"
+	dpkg-deb --contents -- "$package" >/dev/null || die "$package is damaged"
 	put "$name" <"$package"
 	for old in "$out"/grizzly_*.deb; do
 		[ "$old" = "$out/$name" ] || rm "$old"
@@ -333,8 +335,8 @@ require_key token 24
 draft_settings
 
 umask 077
-mkdir -p "$out"
-chmod 700 "$out"
+mkdir -p "$out" "$certs"
+chmod 700 "$out" "$certs"
 exec 9<"$dir"
 flock 9 # Two first runs would each make keys.
 work=$(mktemp -d "$dir/.new.XXXXXX")
@@ -347,7 +349,9 @@ put_key token 24
 printf %s "$settings" | put settings.json
 say "$peers" | put peers
 [ "$wants_package" = no ] || provide_package
-put install.sh 700 <"$top_dir/scripts/install-host.sh"
+put install.sh <"$top_dir/scripts/install-host.sh"
+chmod -R go= "$out" # An archive or a secret store may have lost the modes.
+chmod u+x "$out/install.sh"
 sync --file-system "$out"
 
 say "Copy $out to each host, and run \"sudo host/install.sh\" there, on one host at a time."

@@ -66,6 +66,12 @@ def secrets_are_private_and_stay_the_same(ctx):
     renewed = files(ctx, directory)
     assert renewed["host/node.pem"] != first["host/node.pem"] and all(renewed[key] == first[key] for key in KEYS)
 
+    for path in top.rglob("*"):
+        path.chmod(0o755 if path.is_dir() else 0o644)
+    run_script(ctx, directory=directory)
+    assert not [path for path in (top / "certs", *top.glob("host/*")) if path.stat().st_mode & 0o077]
+    assert (top / "host/install.sh").stat().st_mode & 0o100
+
     shutil.rmtree(top / "certs")
     assert "would trust no new CA" in run_script(ctx, "--renew", code=1, directory=directory)
     assert files(ctx, directory)["host/ca.pem"] == first["host/ca.pem"]
@@ -179,6 +185,25 @@ def no_key_is_replaced(ctx):
     assert not (host / "archive.key").exists()
 
 
+@scenario(start=False, no_asan=NO_PROGRAM)
+def files_of_another_ca_stay_and_its_key_reaches_no_host(ctx):
+    run_script(ctx, *PEERS, directory="theirs")
+    theirs, certs = files(ctx, "theirs/certs"), pathlib.Path(ctx.directory, "shop/certs")
+    certs.mkdir(parents=True)
+    for name in "node.key", "node.pem":
+        (certs / name).write_bytes(theirs[name])
+        before = files(ctx)
+        assert "from your CA" in run_script(ctx, *PEERS, code=1)
+        assert files(ctx) == before
+    (certs / "ca.pem").write_bytes(theirs["ca.pem"] + theirs["ca.key"])
+    assert "has a private key" in run_script(ctx, *PEERS, code=1)
+    assert not files(ctx, "shop/host")
+    (certs / "ca.pem").write_bytes(theirs["ca.pem"])
+    run_script(ctx, *PEERS)
+    assert "leave out --renew" in run_script(ctx, "--renew", code=1)
+    assert all(files(ctx)["host/" + name] == theirs[name] for name in ("ca.pem", "node.pem", "node.key"))
+
+
 def build_package(ctx, name, version):
     control = pathlib.Path(ctx.directory, name + version, "DEBIAN/control")
     control.parent.mkdir(parents=True)
@@ -212,4 +237,7 @@ def the_installed_script_takes_the_newest_package_once(ctx):
     run_script(ctx, "--package", upgrade, script=script)
     other = build_package(ctx, "bear", "1")
     assert "not the package grizzly" in run_script(ctx, "--package", other, code=1, script=script)
+    cut = pathlib.Path(ctx.directory, build_package(ctx, "grizzly", "92.0.0-1"))
+    cut.write_bytes(cut.read_bytes()[:-40])
+    assert "is damaged" in run_script(ctx, "--package", cut.name, code=1, script=script)
     assert packages() == [upgrade]
