@@ -113,6 +113,10 @@ check_pattern() {
 	[[ -z $value || $value =~ ^($pattern)$ ]] || usage_error "$option must be $form"
 }
 
+refuse_bucket_options() {
+	[ -z "$credentials$endpoint$region" ] || usage_error "--credentials, --endpoint and --region need --bucket"
+}
+
 check_bucket() {
 	check_pattern --bucket "$bucket" 's3://[a-z0-9][a-z0-9._-]*(/[A-Za-z0-9._-]+)*/?' \
 		"s3://BUCKET/PREFIX, with BUCKET in lower case, and PREFIX of letters, digits and -_./"
@@ -120,6 +124,7 @@ check_bucket() {
 	check_pattern --endpoint "$endpoint" 'https?://(\{bucket\}\.)?([A-Za-z0-9._-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]+)?/?' \
 		"https://HOST[:PORT] or http://HOST[:PORT]"
 	check_pattern --region "$region" '[A-Za-z0-9_-]+' "a name of letters, digits and -_"
+	[[ -n $bucket || -e $out/settings.json ]] || refuse_bucket_options
 }
 
 # Takes only the key of the section [default], because the rest may have those of other accounts. The file may be a pipe.
@@ -234,8 +239,8 @@ draft_settings() {
 		locate archive.key_file || set_archive key_file /etc/grizzly/archive.key
 		[ -n "$credentials" ] || has_setting archive.credentials_file '?*' ||
 			warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly"
-	elif [ -n "$credentials$endpoint$region" ] && ! has_setting archive.url '?*'; then
-		usage_error "--credentials, --endpoint and --region need --bucket"
+	elif ! has_setting archive.url '?*'; then
+		refuse_bucket_options
 	fi
 	set_archive credentials_file "${credentials:+/etc/grizzly/s3-credentials}"
 	set_archive region "$region"
@@ -331,9 +336,6 @@ whole_number --days "$days" 1 36500
 [[ -z $package || $wants_package == yes ]] || usage_error "--package and --no-package contradict each other"
 command -v openssl >/dev/null || die "openssl is missing; Debian package: openssl"
 
-require_key token 24
-draft_settings
-
 umask 077
 mkdir -p "$out" "$certs"
 chmod 700 "$out" "$certs"
@@ -342,6 +344,8 @@ flock 9 # Two first runs would each make keys.
 work=$(mktemp -d "$dir/.new.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
+require_key token 24
+draft_settings
 provide_certificates
 put_key token 24
 ! has_setting archive.key_file /etc/grizzly/archive.key || put_key archive.key 32
