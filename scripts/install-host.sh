@@ -91,10 +91,20 @@ read_state() {
 	[[ $report != "cluster "* ]] || state=member
 }
 
+# sed_defaults OPTION…: runs sed on $defaults. An assignment that has several lines counts as one.
+sed_defaults() {
+	[ ! -e "$defaults" ] ||
+		sed -E -e '/^\s*[#;]/b' -e ':more' -e '/\\\r?$|^[^"]*"[^"]*$/{$!{N;b more' -e '}}' "$@" "$defaults"
+}
+
+# Prints the service's variables as NAME=VALUE, one per line.
+variables() {
+	sed_defaults -n -e 's/\\?\r?\n/ /g; s/\s*$//; s/^\s*(\w+)\s*=\s*/\1=/; T' -e "s/^(\\w+=)([\"'])(.*)\\2\$/\\1\\3/; p"
+}
+
 # Prints the value of GRIZZLY_OPTIONS, with one space between its words.
 current_options() {
-	[ ! -e "$defaults" ] || sed -e ':more' -e '/\\$/{N;s/\\\n/ /;b more' -e '}' "$defaults" |
-		sed -n 's/^[[:space:]]*GRIZZLY_OPTIONS=//p' | tail -n 1 | xargs | xargs
+	variables | sed -n 's/^GRIZZLY_OPTIONS=//p' | tail -n 1 | xargs
 }
 
 # ---- refusals, which come before any change
@@ -223,9 +233,13 @@ is_unchanged() {
 	done
 }
 
-# on_stage COMMAND…: a command of the supervisor with the new files. Its messages name the originals.
+# on_stage COMMAND…: a command of the supervisor with the new files, and the service's variables. Its messages name the
+# originals.
 on_stage() {
 	local status=0 line
+	while IFS= read -r line; do
+		[[ ! $line =~ ^(AWS|GRIZZLY_SET)_ ]] || local -x "${line/"=$etc/"/"=$stage/"}"
+	done < <(variables)
 	GRIZZLY_SET_TLS_CA_FILE=$stage/ca.pem GRIZZLY_SET_TLS_CERT_FILE=$stage/node.pem GRIZZLY_SET_TLS_KEY_FILE=$stage/node.key \
 		grizzly-supervisor "$@" --settings "$stage/.settings.json" 2>"$stage/.errors" || status=$?
 	while IFS= read -r line; do
@@ -284,6 +298,7 @@ install_files() {
 # The archive is the only source of --restore-from, so that a disaster never restores one that the cluster has left.
 install_options() {
 	local options="--peers $peers" current
+	! grep -qsE '^\s*AWS_\w*(SECRET|TOKEN)' "$defaults" || chmod go= "$defaults"
 	if [[ $name == *:* || $name =~ ^[0-9.]+$ ]]; then
 		options+=" --bind $name"
 	elif [ -n "$name" ]; then
@@ -305,7 +320,7 @@ write_options() {
 	[ -e "$defaults" ] || : >"$defaults"
 	cp -p "$defaults" "$defaults.new"
 	{
-		sed -e ':more' -e '/\\$/{N;b more' -e '}' -e '/^[[:space:]]*GRIZZLY_OPTIONS=/d' "$defaults"
+		sed_defaults -e '/^\s*GRIZZLY_OPTIONS\s*=/d' | awk 1 # The last line may lack its end.
 		say "GRIZZLY_OPTIONS=\"$1\""
 	} >"$defaults.new"
 	sync "$defaults.new" "$written_options"

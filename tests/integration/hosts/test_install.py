@@ -155,6 +155,23 @@ def the_packages_own_cluster_is_refused_until_it_is_set_aside(ctx):
 
 
 @scenario(start=False, timeout_s=60)
+def the_services_variables_count_and_stay(ctx):
+    (host,), store = set_up(ctx, bucket=False)
+    type_here(ctx, "scripts/make-setup.sh --bucket %s --endpoint %s shop" % (store.url("shop"), store.endpoint))
+    copy_setup(host)
+    refuses(host, "there are no credentials")
+    mine = "# a \" \\\nAWS_ACCESS_KEY_ID='%s'\nAWS_SECRET_ACCESS_KEY=%s" % (s3_mock.KEY_ID, s3_mock.SECRET)
+    # Only the service gets the key from the harness, which passes it no variable of that file.
+    host.variables.update(AWS_ACCESS_KEY_ID=s3_mock.KEY_ID, AWS_SECRET_ACCESS_KEY=s3_mock.SECRET)
+    for options in 'GRIZZLY_OPTIONS=""\n', 'GRIZZLY_OPTIONS=""\r\n', 'GRIZZLY_OPTIONS = "\n \\\n"\n':
+        (home(host) / "default").write_bytes((options + mine).encode())
+        (home(host) / "default").chmod(0o644)
+        type_on(host, "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; " + INSTALL)
+        text, mode = installed(host)["default"]
+        assert text.decode().startswith(mine + '\nGRIZZLY_OPTIONS="--peers ') and mode == 0o600
+
+
+@scenario(start=False, timeout_s=60)
 def a_name_is_asked_for_and_kept(ctx):
     (host,), _ = set_up(ctx, bucket=False, peers="alias.example.org")
     host.hosts.set_dns({"alias.example.org": host.address})
