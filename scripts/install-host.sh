@@ -170,16 +170,18 @@ check_name() {
 
 # A package that is as new as the one beside this script stays.
 install_package() {
-	local files=("$here"/grizzly_*.deb) file installed
+	local files=("$here"/grizzly_*.deb) file version installed said
 	if [ "${#files[@]}" -eq 0 ]; then
 		command -v grizzly-supervisor >/dev/null ||
 			die "Grizzly is not installed, and $here has no package: run make-setup.sh with --package FILE"
 		return
 	fi
 	file=$(printf '%s\n' "${files[@]}" | sort -V | tail -n 1)
+	version=$(dpkg-deb -f "$file" Version) || die "$file is damaged: copy it again"
 	# shellcheck disable=SC2016 # dpkg-query expands them
 	installed=$(dpkg-query -W -f '${db:Status-Status} ${Version}' grizzly 2>/dev/null) || installed=
-	if [[ $installed == "installed "* ]] && dpkg --compare-versions "${installed#* }" ge "$(dpkg-deb -f "$file" Version)"; then
+	if [[ $installed == "installed "* ]] && dpkg --compare-versions "${installed#* }" ge "$version"; then
+		[ "${installed#* }" = "$version" ] || say "keeping the package ${installed#* }, which is newer than ${file##*/}"
 		return
 	fi
 	say "installing ${file##*/}"
@@ -189,8 +191,10 @@ install_package() {
 	export DEBIAN_FRONTEND=noninteractive
 	dpkg --force-confold --configure --pending || warn "dpkg could not finish an earlier installation"
 	apt-get update -qq || warn "apt's package lists may be outdated"
-	apt-get install -qq --reinstall -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
-		-o APT::Sandbox::User=root -o Dpkg::Use-Pty=0 "$file" >/dev/null || die "the package could not be installed"
+	# Without a failure, its messages only alarm: the package calls the mask an error.
+	said=$(apt-get install -qy --reinstall -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
+		-o APT::Sandbox::User=root -o Dpkg::Use-Pty=0 "$file" 2>&1) ||
+		die "the package could not be installed. It must be built for this host's release and architecture. apt says:" "$said"
 }
 
 # $stage gets what $etc will have. Further files beside this script, such as a sink's token, are installed too.
@@ -333,25 +337,28 @@ die_with_log() {
 	die "$1; \"journalctl -u grizzly\" has its log"
 }
 
-# The running supervisor keeps its options through `restart all`, and would report a former archive among them.
+# has_former_archive PID: the supervisor keeps its options through `restart all`, and would report such an archive.
 has_former_archive() {
-	local pid url
-	pid=$(supervisor status --json | sed -n 's/^  "supervisor_pid": \([0-9]*\).*/\1/p')
-	url=$(tr '\0' '\n' <"/proc/$pid/cmdline" | sed -n '/^--restore-from$/{n;p}')
+	local url
+	url=$(tr '\0' '\n' <"/proc/$1/cmdline" | sed -n '/^--restore-from$/{n;p}')
 	[[ -n $url && "$(current_options) " != *"--restore-from $url "* ]]
 }
 
 # `restart all` refuses while the cluster could not do without this host's node, so it also guards the service's restart.
+# It restarts the supervisor last, whose program therefore tells whether an upgrade is complete.
 apply_settings() {
-	local said
+	local said pid
 	said=$(supervisor reload) || die "the files are installed, but the service has not taken them"
-	if [[ $said == *"takes effect when"* ]]; then
-		say "restarting this host's processes for ${said##*: }"
-	elif ! has_former_archive; then
+	pid=$(supervisor status --json | sed -n 's/^  "supervisor_pid": \([0-9]*\).*/\1/p')
+	if [[ $said =~ takes\ effect\ when[^:]*:\ ([^\;]*) ]]; then
+		say "restarting this host's processes for ${BASH_REMATCH[1]}"
+	elif [[ $(readlink "/proc/$pid/exe") == *" (deleted)" ]]; then
+		say "restarting this host's processes for the new programs"
+	elif ! has_former_archive "$pid"; then
 		return 0
 	fi
 	supervisor restart all || die "the files are installed, but wait for a restart: mend the cause, and repeat"
-	if has_former_archive; then
+	if has_former_archive "$pid"; then
 		say "restarting the service for --restore-from"
 		systemctl restart grizzly || die_with_log "the service has not started"
 	fi

@@ -172,6 +172,26 @@ def the_services_variables_count_and_stay(ctx):
 
 
 @scenario(start=False, timeout_s=60)
+def an_upgrade_is_completed_and_a_damaged_package_is_refused(ctx):
+    (host,), _ = set_up(ctx, bucket=False)
+    programs = home(host) / "bin"
+    programs.mkdir()
+    for name in "grizzly-master", "grizzly-replica":
+        (programs / name).symlink_to(os.path.join(ctx.build_dir, name))
+    built, host.supervisor_bin = host.supervisor_bin, shutil.copy(host.supervisor_bin, programs)
+    type_on(host, INSTALL)
+
+    os.remove(host.supervisor_bin)
+    shutil.copy(built, programs)
+    assert "for the new programs" in type_on(host, INSTALL)
+    assert os.path.samefile("/proc/%d/exe" % host.supervisor.pid, host.supervisor_bin)
+    assert type_on(host, INSTALL).startswith("cluster ")
+
+    (home(host) / "host/grizzly_99.0.0-1_all.deb").touch()
+    refuses(host, "is damaged", "dpkg-query() { echo installed 0.8.0-1; }; export -f dpkg-query; " + INSTALL)
+
+
+@scenario(start=False, timeout_s=60)
 def a_name_is_asked_for_and_kept(ctx):
     (host,), _ = set_up(ctx, bucket=False, peers="alias.example.org")
     host.hosts.set_dns({"alias.example.org": host.address})
@@ -214,4 +234,4 @@ def a_mistyped_list_is_corrected_and_a_restart_waits_for_a_host_that_is_off(ctx)
     hosts.net.plug(off.number)
     start_service(off)
     hosts.wait_voters(*hosts)
-    assert "restarting this host's processes for query.statements_max" in type_on(replica, INSTALL).replace('"', "")
+    assert "restarting this host's processes for query.statements_max\n" in type_on(replica, INSTALL).replace('"', "")
