@@ -115,6 +115,7 @@ check_directory() {
 		[ -s "$here/$file" ] || die "$here/$file is missing: copy the whole directory that make-setup.sh has written"
 	done
 	[ ! -e "$here/ca.key" ] || die "$here has ca.key, whose holder can join the cluster: delete it on this host"
+	! read -r -d '' <"$here/settings.json" || die "$here/settings.json must be saved as UTF-8"
 	peers=$(secrets_in "$here/peers")
 	[[ $peers =~ ^[][a-z0-9.:,-]+$ ]] || die "$here/peers is no list of hosts: run make-setup.sh --peers again"
 	for file in token node.key archive.key s3-credentials; do
@@ -278,8 +279,15 @@ check_files() {
 	fi
 }
 
+# A test that was cut off, as by a lost connection, has left its scratch cluster running.
 test_machine() {
-	if [ "$selftest_seconds" -gt 0 ] && [ ! -e "$etc/settings.json" ] && ! has_cluster; then
+	local scratch said
+	[ ! -e "$etc/settings.json" ] && ! has_cluster || return 0
+	for scratch in "$data"/selftest-*; do
+		said=$(grizzly-supervisor stop --data-dir "$scratch") || die "the self-test in $scratch cannot be stopped"
+		[ "$said" != stopped ] || rm -r "$scratch"
+	done
+	if [ "$selftest_seconds" -gt 0 ]; then
 		say "testing this machine for $selftest_seconds s"
 		supervisor selftest --seconds "$selftest_seconds" || die "this machine has not passed the self-test"
 	fi
@@ -386,12 +394,14 @@ print_status() {
 }
 
 while [ $# -gt 0 ]; do
+	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
 	case $1 in
 	--name | --selftest-seconds)
 		[ $# -ge 2 ] || usage_error "$1 needs a value"
 		if [ "$1" = --name ]; then
-			[[ ${2,,} =~ ^[a-z0-9:][a-z0-9.:-]*$ ]] || usage_error "--name \"$2\" is neither a host name nor an address"
 			name=${2,,}
+			[[ ! $name =~ ^(\[(.*)\](:[0-9]+)?|([^:]+):[0-9]+)$ ]] || name=${BASH_REMATCH[2]}${BASH_REMATCH[4]}
+			[[ $name =~ ^[a-z0-9:][a-z0-9.:-]*$ ]] || usage_error "--name \"$2\" is neither a host name nor an address"
 		else
 			[[ $2 =~ ^(0|[1-9][0-9]{0,4})$ ]] || usage_error "$1: \"$2\" is not a number"
 			selftest_seconds=$2
@@ -422,7 +432,7 @@ systemd-tmpfiles --create grizzly.conf # A new disk lacks the mode and the link 
 stage_files
 stop_waiting_service
 check_files
-test_machine
+test_machine 9<&-
 install_files
 install_options
 start_service 9<&-

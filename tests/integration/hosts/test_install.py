@@ -118,6 +118,9 @@ def bad_files_and_other_keys_change_nothing(ctx):
         refuses(host, words)
         (copy / name).unlink()
         copy_setup(host)
+    (copy / "settings.json").write_text((copy / "settings.json").read_text(), "utf-16")
+    refuses(host, "UTF-8")
+    copy_setup(host)
     refuses(host, "none of them", INSTALL + " --name db-9.example.org")
 
     token = (copy / "token").read_bytes()
@@ -192,12 +195,22 @@ def an_upgrade_is_completed_and_a_damaged_package_is_refused(ctx):
 
 
 @scenario(start=False, timeout_s=60)
+def the_cluster_of_an_interrupted_selftest_is_ended(ctx):
+    (host,), _ = set_up(ctx, bucket=False)
+    running, kept = (pathlib.Path(host.data_dir, "selftest-" + name) for name in ("cut", "bad"))
+    run = "grizzly-supervisor run --daemon --replicas 0 --http-port 9000 --data-dir %s\n"
+    type_on(host, run % kept + "grizzly-supervisor stop --data-dir %s\n" % kept + run % running)
+    type_on(host, INSTALL)
+    assert kept.exists() and not running.exists()
+
+
+@scenario(start=False, timeout_s=60)
 def a_name_is_asked_for_and_kept(ctx):
-    (host,), _ = set_up(ctx, bucket=False, peers="alias.example.org")
+    (host,), _ = set_up(ctx, bucket=False, peers="alias.example.org:8080")
     host.hosts.set_dns({"alias.example.org": host.address})
     done = try_on(host, INSTALL)
     assert done.returncode == 1 and "choose this host's entry with --name" in done.stderr
-    type_on(host, INSTALL + " --name alias.example.org")
+    type_on(host, INSTALL + " --name=alias.example.org:8080")
     files = installed(host)
     assert "alias.example.org" in type_on(host, INSTALL) and installed(host) == files
 
