@@ -91,10 +91,11 @@ read_state() {
 	[[ $report != "cluster "* ]] || state=member
 }
 
-# sed_defaults OPTION…: runs sed on $defaults. An assignment that has several lines counts as one.
+# sed_defaults OPTION…: runs sed on $defaults. An assignment that has several lines counts as one, and the last
+# line gets an end.
 sed_defaults() {
 	[ ! -e "$defaults" ] ||
-		sed -E -e '/^\s*[#;]/b' -e ':more' -e '/\\\r?$|^[^"]*"[^"]*$/{$!{N;b more' -e '}}' "$@" "$defaults"
+		sed -E -e '/^\s*[#;]/b' -e ':more' -e '/\\\r?$|^[^"]*"[^"]*$/{$!{N;b more' -e '}}' "$@" "$defaults" | awk 1
 }
 
 # Prints the service's variables as NAME=VALUE, one per line.
@@ -192,10 +193,11 @@ install_package() {
 	export DEBIAN_FRONTEND=noninteractive
 	dpkg --force-confold --configure --pending || warn "dpkg could not finish an earlier installation"
 	apt-get update -qq || warn "apt's package lists may be outdated"
-	# Without a failure, its messages only alarm: the package calls the mask an error.
+	# A success shows only the package's own messages, because debhelper calls the mask an error.
 	said=$(apt-get install -qy --reinstall -o DPkg::Lock::Timeout=300 -o Dpkg::Options::=--force-confold \
 		-o APT::Sandbox::User=root -o Dpkg::Use-Pty=0 "$file" 2>&1) ||
 		die "the package could not be installed. It must be built for this host's release and architecture. apt says:" "$said"
+	sed -n '/^grizzly: /p' <<<"$said"
 }
 
 # $stage gets what $etc will have. Further files beside this script, such as a sink's token, are installed too.
@@ -332,7 +334,7 @@ write_options() {
 	[ -e "$defaults" ] || : >"$defaults"
 	cp -p "$defaults" "$defaults.new"
 	{
-		sed_defaults -e '/^\s*GRIZZLY_OPTIONS\s*=/d' | awk 1 # The last line may lack its end.
+		sed_defaults -e '/^\s*GRIZZLY_OPTIONS\s*=/d'
 		say "GRIZZLY_OPTIONS=\"$1\""
 	} >"$defaults.new"
 	sync "$defaults.new" "$written_options"
@@ -358,8 +360,9 @@ apply_settings() {
 	local said pid
 	said=$(supervisor reload) || die "the files are installed, but the service has not taken them"
 	pid=$(supervisor status --json | sed -n 's/^  "supervisor_pid": \([0-9]*\).*/\1/p')
-	if [[ $said =~ takes\ effect\ when[^:]*:\ ([^\;]*) ]]; then
-		say "restarting this host's processes for ${BASH_REMATCH[1]}"
+	if [[ $said == *"takes effect when"* ]]; then
+		said=${said#*takes effect when*: }
+		say "restarting this host's processes for ${said%%;*}"
 	elif [[ $(readlink "/proc/$pid/exe") == *" (deleted)" ]]; then
 		say "restarting this host's processes for the new programs"
 	elif ! has_former_archive "$pid"; then

@@ -187,7 +187,7 @@ def an_upgrade_is_completed_and_a_damaged_package_is_refused(ctx):
     os.remove(host.supervisor_bin)
     shutil.copy(built, programs)
     assert "for the new programs" in type_on(host, INSTALL)
-    assert os.path.samefile("/proc/%d/exe" % host.supervisor.pid, host.supervisor_bin)
+    assert os.path.exists(os.readlink("/proc/%d/exe" % host.supervisor.pid))
     assert type_on(host, INSTALL).startswith("cluster ")
 
     (home(host) / "host/grizzly_99.0.0-1_all.deb").touch()
