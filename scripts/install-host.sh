@@ -309,6 +309,11 @@ install_files() {
 	sync --file-system "$etc"
 }
 
+# A member ignores its list, so a mistake there would show only after the loss of its disk.
+is_listed() {
+	tr , '\n' <<<"$peers" | sed -E 's/^\[(.*)\].*|^([^:]*):[0-9]+$/\1\2/; s/.*/"&"/' | grep -qFf - "$data/cluster.json"
+}
+
 # The archive is the only source of --restore-from, so that a disaster never restores one that the cluster has left.
 install_options() {
 	local options="--peers $peers" current
@@ -323,6 +328,9 @@ install_options() {
 	if [[ -n $current && $current != "$options" ]] && ! grep -qsxF -e "$current" "$written_options"; then
 		warn "you have changed GRIZZLY_OPTIONS in $defaults, so they stay. Empty them to get these: $options"
 		return
+	fi
+	if has_cluster && ! is_listed; then
+		warn "the peers $peers lack this host's name in $data/cluster.json, so it could not rejoin with an empty disk"
 	fi
 	[ "$current" = "$options" ] || write_options "$options"
 	say "$options" >"$written_options"

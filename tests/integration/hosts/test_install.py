@@ -122,6 +122,9 @@ def bad_files_and_other_keys_change_nothing(ctx):
     refuses(host, "UTF-8")
     copy_setup(host)
     refuses(host, "none of them", INSTALL + " --name db-9.example.org")
+    for peers, is_listed in ("db-1.example.com", False), (host.name + ":8080", True), (host.name, True):
+        (copy / "peers").write_text(peers)
+        assert ("could not rejoin" not in try_on(host, INSTALL).stderr) == is_listed
 
     token = (copy / "token").read_bytes()
     shutil.copy(other / "token", copy)
