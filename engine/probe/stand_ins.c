@@ -38,16 +38,27 @@ int stand_in_disconnect(sqlite3_vtab *table)
 	return SQLITE_OK;
 }
 
-int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary)
+static int create_view(sqlite3 *db, const char *sql, size_t len, bool is_temporary)
 {
 	const size_t skip = strlen("CREATE");
+
+	if (len <= skip)
+		return SQLITE_CORRUPT;
+	return sql_exec(db, "CREATE%s%.*s", is_temporary ? " TEMP" : "", (int)(len - skip), sql + skip);
+}
+
+/* Only a hint forces a rewrite. That renames a column without an alias if its text has comments or line breaks. */
+int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary)
+{
+	const size_t len = strlen(sql);
 	struct probe_text t = {0};
 	int rc = SQLITE_NOMEM;
 
-	probe_text_make(&t, PROBE_TEXT_VIEW, sql, strlen(sql), NULL);
-	if (!t.text.failed && t.text.len > skip)
-		rc = sql_exec(db, "CREATE%s%.*s", is_temporary ? " TEMP" : "", (int)(t.text.len - skip),
-			      t.text.data + skip);
+	if (!sql_has_token(sql, sql + len, "INDEXED"))
+		return create_view(db, sql, len, is_temporary);
+	probe_text_make(&t, PROBE_TEXT_VIEW, sql, len, NULL);
+	if (!t.text.failed)
+		rc = create_view(db, (const char *)t.text.data, t.text.len, is_temporary);
 	probe_text_fini(&t);
 	return rc;
 }

@@ -96,3 +96,12 @@ def a_columns_generated_name_in_double_quotes_is_no_string(ctx):
         g.ok("INSERT INTO t " + select)
         assert g.ok("DELETE FROM t RETURNING n")["rows"] == [[value]], select
     assert g.ok('SELECT "k + 1", k + 1 FROM s WHERE k = 1')["rows"] == [["k + 1", 2]]
+
+
+@scenario(start=False)
+def a_views_generated_name_in_double_quotes_is_no_string(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k);" + FILL)
+    for n, column in enumerate(("(SELECT count(*)\n  FROM s)", "(SELECT count(*) FROM s) /* all */")):
+        g.ok("CREATE VIEW v%d AS SELECT k, %s FROM s" % (n, column))
+        assert g.ok('SELECT "%s" FROM v%d WHERE k = 1' % (column, n))["rows"] == [[20]], column
