@@ -68,6 +68,7 @@ struct archive_entry {
 	uint64_t term;     /* an object's writer's; a file's last record's */
 	uint64_t checksum; /* of the last record */
 	uint64_t size;
+	uint64_t modified_us; /* by the store's clock */
 };
 
 struct archive_list {

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "common/archive/archive.h"
+#include "common/archive/log_objects.h"
 #include "common/base/hex.h"
 
 enum db_err later_writes_read_origin(struct catalog_origin *origin, struct bucket *bucket, const uint8_t cluster_id[16],
@@ -56,25 +57,43 @@ enum db_err later_writes_check_bucket(const struct catalog_origin *origin, struc
 	return err;
 }
 
+/* The time of the newest backup's last record, or of the last upload of the log after it. */
+static enum db_err read_last_write(struct catalog *c, uint64_t *time_us, struct errmsg *em)
+{
+	struct archive_list log = {0};
+	enum db_err err = catalog_list(c, em);
+
+	*time_us = 0;
+	if (err == DB_OK)
+		err = catalog_load_intact(c, false, em);
+	if (err == DB_OK)
+		err = log_objects_list(&log, c->bucket, c->cluster_id,
+				       c->backups.count > 0 ? catalog_newest(c)->info.pos.lsn : 0, em);
+	for (size_t i = 0; i < c->backups.count; i++)
+		if (c->backups.items[i].loaded)
+			*time_us = MAX(*time_us, c->backups.items[i].info.time_us);
+	for (size_t i = 0; i < log.count; i++)
+		*time_us = MAX(*time_us, log.entries[i].modified_us);
+	archive_list_fini(&log);
+	return err;
+}
+
 enum db_err later_writes_check_other(const struct catalog_origin *origin, struct bucket *bucket, const char *id,
 				     struct errmsg *em)
 {
 	struct catalog c = {.bucket = bucket};
 	const bool is_id = hex_parse(c.cluster_id, sizeof(c.cluster_id), id);
+	uint64_t written_us;
 	enum db_err err;
 
 	assert(is_id);
 	if (origin->data_us == 0) /* An older release has restored the cluster. */
 		return DB_OK;
-	err = catalog_list(&c, em);
-	if (err == DB_OK)
-		err = catalog_load_intact(&c, false, em);
-	for (size_t i = 0; i < c.backups.count && err == DB_OK; i++)
-		if (c.backups.items[i].loaded && c.backups.items[i].info.time_us > origin->data_us)
-			err = errmsg_set(em, DB_EXISTS,
-					 "this cluster was restored with older data than that of the "
-					 "other cluster in %s/%s",
-					 bucket_url(bucket), id);
+	err = read_last_write(&c, &written_us, em);
+	if (err == DB_OK && written_us > origin->data_us)
+		err = errmsg_set(em, DB_EXISTS,
+				 "this cluster was restored with older data than that of the other cluster in %s/%s",
+				 bucket_url(bucket), id);
 	catalog_fini(&c);
 	return err;
 }

@@ -17,8 +17,8 @@ enum db_err later_writes_read_origin(struct catalog_origin *origin, struct bucke
 enum db_err later_writes_check_bucket(const struct catalog_origin *origin, struct bucket *bucket,
 				      struct errmsg *em) MUST_CHECK;
 enum db_err later_writes_check_dir(const struct catalog_origin *origin, const char *dir, struct errmsg *em) MUST_CHECK;
-/* DB_EXISTS: the cluster with this id, in hexadecimal, has a backup of newer data than was restored. It may have
- * replaced the origin, or be only another copy of it. */
+/* DB_EXISTS: the cluster with this id, in hexadecimal, has newer data than was restored. It may have replaced the
+ * origin, or be only another copy of it. */
 enum db_err later_writes_check_other(const struct catalog_origin *origin, struct bucket *bucket, const char *id,
 				     struct errmsg *em) MUST_CHECK;
 

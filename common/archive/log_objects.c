@@ -63,6 +63,7 @@ enum db_err log_objects_list(struct archive_list *list, struct bucket *bucket, c
 		struct archive_entry *entry = &list->entries[list->count];
 
 		entry->size = listing.entries[i].size;
+		entry->modified_us = listing.entries[i].modified_us;
 		if (log_object_parse(listing.entries[i].name, entry) && entry->last_lsn > after_lsn)
 			list->count++;
 	}

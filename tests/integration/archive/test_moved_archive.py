@@ -162,6 +162,24 @@ def a_staging_cluster_has_no_problem_and_names_a_copy_with_the_last_writes(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def a_successors_writes_since_its_last_backup_are_reported(ctx):
+    s3 = S3Mock(ctx)
+    old, new = Archive(ctx, s3), Archive(ctx, s3, "new")
+    first = old.started()
+    second = start(new.cluster(), old.url)
+    await_backup(second, 1)
+    insert(first, 1)
+    first.stop()
+    stopped = time.time()
+    second.wait(lambda: time.time() > stopped + 1, 30, "the store's next second")
+    insert(second, 2)
+    second.stop()
+    stale = start(new.cluster(), old.url)
+    assert rows(stale) == [1]
+    assert second.config["cluster"] in await_findings(stale, FORKED, OUTDATED)[FORKED]["message"]
+
+
+@scenario(start=False, timeout_s=120)
 def successors_are_reported_after_the_original_was_deleted(ctx):
     s3 = S3Mock(ctx)
     old, new = Archive(ctx, s3), Archive(ctx, s3, "new")
