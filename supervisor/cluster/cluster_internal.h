@@ -324,7 +324,7 @@ bool distance_is_much_shorter(uint64_t ms, uint64_t other_ms, uint64_t margin_ms
 
 /* placement.c */
 bool placement_is_listed(const struct cluster *c, unsigned n);
-bool placement_is_cut_off(const struct cluster *c, unsigned n); /* by a closed port that it needs as master */
+unsigned placement_broken_links(const struct cluster *c, unsigned n);
 void placement_merge(struct cluster *c, const struct placement_record *record);
 void placement_on_survey(struct cluster *c, const struct placement_survey *survey, uint64_t now_ms);
 void placement_on_command(struct cluster *c);   /* an operator has asked for a switchover */

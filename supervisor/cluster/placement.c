@@ -26,9 +26,9 @@ bool placement_is_listed(const struct cluster *c, unsigned n)
 	return (c->placement.survey.listed >> n & 1) != 0;
 }
 
-bool placement_is_cut_off(const struct cluster *c, unsigned n)
+unsigned placement_broken_links(const struct cluster *c, unsigned n)
 {
-	return (c->placement.survey.cut_off >> n & 1) != 0;
+	return c->placement.survey.broken_links[n];
 }
 
 /* ---- the record */
@@ -126,7 +126,7 @@ static bool is_eligible(const struct cluster *c, unsigned n)
 	bool agrees = (c->placement.survey.agreeing >> n & 1) != 0 || PLANTED(BUG_ANY_LIST);
 
 	return placement_is_listed(c, n) && agrees && c->membership.entries[n].state == MEMBERS_VOTER &&
-	       !placement_is_cut_off(c, n) && member_fit(c, &c->members[n]);
+	       placement_broken_links(c, n) == 0 && member_fit(c, &c->members[n]);
 }
 
 static void watch_voter(struct cluster *c, unsigned n, bool may_move, uint64_t now_ms)

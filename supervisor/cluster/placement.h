@@ -35,10 +35,11 @@ struct placement_survey {
 	uint64_t list_hash; /* of this host's list */
 	uint32_t listed;    /* the nodes whose hosts are in that list */
 	uint32_t agreeing;  /* the nodes whose supervisors report the same list */
-	uint32_t cut_off;   /* the nodes whose hosts have a closed port, or cannot reach one that a master needs */
 	bool is_used;       /* some host has a list */
 	bool is_restarting; /* a `restart` command runs on some host */
 	bool versions_differ;
+	/* For each node: how many hosts cannot reach a port that it needs as master, or are unreachable from it. */
+	uint8_t broken_links[CONFIG_NODES_MAX];
 	/* From the first node's host to the second node, as that host reports it, and at least 1. 0: not known. */
 	uint32_t trips_ms[CONFIG_NODES_MAX][CONFIG_NODES_MAX];
 };

@@ -113,8 +113,8 @@ static bool is_better_target(const struct cluster *c, unsigned a, unsigned b)
 {
 	if (member_fit(c, &c->members[a]) != member_fit(c, &c->members[b]))
 		return member_fit(c, &c->members[a]);
-	if (placement_is_cut_off(c, a) != placement_is_cut_off(c, b))
-		return placement_is_cut_off(c, b);
+	if (placement_broken_links(c, a) != placement_broken_links(c, b)) /* One host's firewall affects all. */
+		return placement_broken_links(c, a) < placement_broken_links(c, b);
 	if (would_leave_gap(c, a) != would_leave_gap(c, b))
 		return would_leave_gap(c, b);
 	if (placement_is_listed(c, a) != placement_is_listed(c, b))

@@ -64,10 +64,15 @@ uint32_t placement_nodes_on(const struct supervisor_env *env, const char *host)
 	return members_name_hosts(members) || strcmp(host, env->host) == 0 ? members_on_host(members, host) : 0;
 }
 
-uint32_t placement_cut_off(const struct supervisor_env *env)
+static void add_broken_link(uint8_t counts[CONFIG_NODES_MAX], uint32_t nodes)
+{
+	for (; nodes != 0; nodes &= nodes - 1)
+		counts[__builtin_ctz(nodes)]++;
+}
+
+static void count_broken_links(uint8_t counts[CONFIG_NODES_MAX], const struct supervisor_env *env)
 {
 	const struct members *members = cluster_members(env->cluster);
-	uint32_t nodes = 0;
 
 	for (uint32_t rest = members_first_on_hosts(members, UINT32_MAX); rest != 0; rest &= rest - 1) {
 		const char *host = members->entries[__builtin_ctz(rest)].host;
@@ -75,11 +80,21 @@ uint32_t placement_cut_off(const struct supervisor_env *env)
 
 		for (; v != NULL && json_key(v) != NULL; v = json_next(v)) {
 			if (json_get_bool(v, SETUP_BARS_MASTER))
-				nodes |= members_on_host(members, json_key(v));
+				add_broken_link(counts, members_on_host(members, json_key(v)));
 			if (json_get_bool(v, SETUP_MASTER_NEEDS))
-				nodes |= members_on_host(members, host);
+				add_broken_link(counts, members_on_host(members, host));
 		}
 	}
+}
+
+uint32_t placement_cut_off(const struct supervisor_env *env)
+{
+	uint8_t counts[CONFIG_NODES_MAX] = {0};
+	uint32_t nodes = 0;
+
+	count_broken_links(counts, env);
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)
+		nodes |= (uint32_t)(counts[n] > 0) << n;
 	return nodes;
 }
 
@@ -122,7 +137,7 @@ void placement_report_survey(struct placement_survey *out, const struct supervis
 
 	*out = (struct placement_survey){
 	    .list_hash = hash_list(list), .is_used = list->count > 0, .is_restarting = restart_lock_is_held()};
-	out->cut_off = placement_cut_off(env);
+	count_broken_links(out->broken_links, env);
 	for (size_t i = 0; i < list->count; i++)
 		out->listed |= placement_nodes_on(env, list->hosts[i]);
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)

@@ -19,6 +19,6 @@ struct json *placement_report_create(const struct supervisor_env *env, uint64_t 
 void placement_report_survey(struct placement_survey *out, const struct supervisor_env *env, uint64_t now_ms);
 /* The nodes on the host that an entry of `preferred_hosts` names. */
 uint32_t placement_nodes_on(const struct supervisor_env *env, const char *host);
-uint32_t placement_cut_off(const struct supervisor_env *env); /* for the survey's member of that name */
+uint32_t placement_cut_off(const struct supervisor_env *env); /* the nodes with broken links, as in the survey */
 
 #endif

@@ -114,6 +114,18 @@ def the_master_does_not_move_to_a_host_with_a_closed_port(ctx):
     assert hosts[1].command("events").stdout.count("its host is in preferred_hosts") == 1
 
 
+@scenario(start=False, timeout_s=150, long=True)
+def a_switchover_avoids_the_host_that_no_other_reaches(ctx):
+    hosts = Hosts(ctx).start()
+    hosts[3].close_ports(8183, 8283)  # So host 2 cannot reach all nodes either.
+    hosts[1].wait(lambda: len(hosts[1].status().get("setup", [])) >= 1 and all(
+        hosts[n].identity in str(hosts[1].status()["setup"]) for n in (1, 2)), 30, "the problem")
+    prefer(hosts, hosts[3].identity)
+    await_state(hosts, "waiting")
+    assert hosts[1].command("switchover").returncode == 0
+    await_move(hosts[2], 30)
+
+
 @scenario(start=False, timeout_s=240, long=True)
 def the_wait_doubles_if_the_moved_master_fails(ctx):
     hosts = Hosts(ctx).start()

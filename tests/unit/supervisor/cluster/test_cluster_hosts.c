@@ -922,7 +922,8 @@ static void a_switchover_avoids_a_preferred_voter_with_a_closed_port(void)
 {
 	struct placement_survey survey = prefers_c;
 
-	survey.cut_off = survey.listed;
+	survey.broken_links[0] = survey.broken_links[1] = 1;
+	survey.broken_links[2] = 2;
 	prepare("abcd", 'd');
 	s.members.entries[3].state = MEMBERS_READONLY;
 	begin(8);
