@@ -1,7 +1,7 @@
 /* stand_ins.c - see stand_ins.h. */
 #include "engine/probe/stand_ins.h"
 
-#include "engine/probe/probe_text.h"
+#include "common/sql/outline.h"
 
 /* A column named ROWID is declared in lower case, so that the authorizer's "ROWID" always means the rowid. */
 int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, struct stand_in_options options)
@@ -38,28 +38,33 @@ int stand_in_disconnect(sqlite3_vtab *table)
 	return SQLITE_OK;
 }
 
-static int create_view(sqlite3 *db, const char *sql, size_t len, bool is_temporary)
-{
-	const size_t skip = strlen("CREATE");
-
-	if (len <= skip)
-		return SQLITE_CORRUPT;
-	return sql_exec(db, "CREATE%s%.*s", is_temporary ? " TEMP" : "", (int)(len - skip), sql + skip);
-}
-
-/* Only a hint forces a rewrite. That renames a column without an alias if its text has comments or line breaks. */
+/* Drops INDEXED BY. The rest of the text stays as it is, because it names the columns that have no alias. */
 int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary)
 {
-	const size_t len = strlen(sql);
-	struct probe_text t = {0};
-	int rc = SQLITE_NOMEM;
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	const char *copied;
+	sqlite3_str *text;
+	char *statement;
+	int rc;
 
-	if (!sql_has_token(sql, sql + len, "INDEXED"))
-		return create_view(db, sql, len, is_temporary);
-	probe_text_make(&t, PROBE_TEXT_VIEW, sql, len, NULL);
-	if (!t.text.failed)
-		rc = create_view(db, (const char *)t.text.data, t.text.len, is_temporary);
-	probe_text_fini(&t);
+	if (!sql_take_keyword(&l, "CREATE"))
+		return SQLITE_CORRUPT;
+	copied = l.p;
+	text = sqlite3_str_new(NULL);
+	sqlite3_str_appendall(text, is_temporary ? "CREATE TEMP " : "CREATE ");
+	for (struct sql_token t, previous = {0}; sql_token_next(&l, &t); previous = t) {
+		struct sql_lexer hint = {t.start, l.end};
+
+		if (sql_token_is_word(&t, "INDEXED") && sql_may_precede_hint(&previous) && sql_take_hint(&hint)) {
+			sqlite3_str_append(text, copied, (int)(t.start - copied));
+			l = hint;
+			copied = l.p;
+		}
+	}
+	sqlite3_str_appendall(text, copied);
+	statement = sqlite3_str_finish(text);
+	rc = statement != NULL ? sqlite3_exec(db, statement, NULL, NULL, NULL) : SQLITE_NOMEM;
+	sqlite3_free(statement);
 	return rc;
 }
 

@@ -102,6 +102,9 @@ def a_columns_generated_name_in_double_quotes_is_no_string(ctx):
 def a_views_generated_name_in_double_quotes_is_no_string(ctx):
     g = Group(ctx, 2)
     g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k);" + FILL)
-    for n, column in enumerate(("(SELECT count(*)\n  FROM s)", "(SELECT count(*) FROM s) /* all */")):
-        g.ok("CREATE VIEW v%d AS SELECT k, %s FROM s" % (n, column))
-        assert g.ok('SELECT "%s" FROM v%d WHERE k = 1' % (column, n))["rows"] == [[20]], column
+    g.ok("CREATE INDEX i ON s(k)")
+    columns = "(SELECT count(*)\n  FROM s)", "(SELECT count(*) FROM s) /* all */"
+    ends = "FROM s", "FROM s INDEXED BY i", ", 1 AS indexed FROM s"
+    for n, (column, end) in enumerate(itertools.product(columns, ends)):
+        g.ok("CREATE VIEW v%d AS SELECT k, %s %s" % (n, column, end))
+        assert g.ok('SELECT "%s" FROM v%d WHERE k = 1' % (column, n))["rows"] == [[20]], (column, end)
