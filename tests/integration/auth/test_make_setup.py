@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -241,3 +242,10 @@ def the_installed_script_takes_the_newest_package_once(ctx):
     cut.write_bytes(cut.read_bytes()[:-40])
     assert "is damaged" in run_script(ctx, "--package", cut.name, code=1, script=script)
     assert packages() == [upgrade]
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def the_guides_secrets_stay_out_of_an_images_build(ctx):
+    ignored = pathlib.Path(ctx.source_dir, "packaging/Dockerfile.dockerignore").read_text().split()
+    guide = pathlib.Path(ctx.source_dir, "docs/start/production.md").read_text()
+    assert set(re.search(r"--credentials (\S+) (\S+)\n", guide).groups()) <= set(ignored)
