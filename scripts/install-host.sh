@@ -108,6 +108,12 @@ current_options() {
 	variables | sed -n 's/^GRIZZLY_OPTIONS=//p' | tail -n 1 | xargs
 }
 
+# Prints the entry of the peers that is this member's name or address, if there is one.
+joined_name() {
+	grep -soE '"(name|bind)"\s*:\s*"[^"]+"' "$data/cluster.json" | cut -d '"' -f 4 |
+		grep -xFf <(tr , '\n' <<<"$peers" | sed -E 's/^\[(.*)\].*|^([^:]*):[0-9]+$/\1\2/') | head -n 1 || true
+}
+
 # ---- refusals, which come before any change
 
 check_directory() {
@@ -161,6 +167,7 @@ check_name() {
 	local bare=${peers//[][]/}
 	if [ -z "$name" ]; then
 		[[ ! $(current_options) =~ --(name|bind)\ ([^ ]+) ]] || name=${BASH_REMATCH[2]}
+		[ -n "$(current_options)" ] || name=$(joined_name) # The emptied options may have had it.
 	elif [[ ,$bare, != *",$name"[,:]* ]]; then
 		die "--name: the peers are $peers, and $name is none of them"
 	elif has_cluster && ! grep -qF "\"$name\"" "$data/cluster.json"; then
@@ -309,11 +316,6 @@ install_files() {
 	sync --file-system "$etc"
 }
 
-# A member ignores its list, so a mistake there would show only after the loss of its disk.
-is_listed() {
-	tr , '\n' <<<"$peers" | sed -E 's/^\[(.*)\].*|^([^:]*):[0-9]+$/\1\2/; s/.*/"&"/' | grep -qFf - "$data/cluster.json"
-}
-
 # The archive is the only source of --restore-from, so that a disaster never restores one that the cluster has left.
 install_options() {
 	local options="--peers $peers" current
@@ -329,7 +331,8 @@ install_options() {
 		warn "you have changed GRIZZLY_OPTIONS in $defaults, so they stay. Empty them to get these: $options"
 		return
 	fi
-	if has_cluster && ! is_listed; then
+	# A member ignores its list, so a mistake there would show only after the loss of its disk.
+	if has_cluster && [ -z "$(joined_name)" ]; then
 		warn "the peers $peers lack this host's name in $data/cluster.json, so it could not rejoin with an empty disk"
 	fi
 	[ "$current" = "$options" ] || write_options "$options"

@@ -221,6 +221,18 @@ def a_name_is_asked_for_and_kept(ctx):
     (home(host) / "default").write_text(own)
     assert "you have changed GRIZZLY_OPTIONS" in try_on(host, INSTALL).stderr
     assert (home(host) / "default").read_text() == own
+    (home(host) / "default").write_text('GRIZZLY_OPTIONS=""\n')
+    type_on(host, INSTALL)
+    assert installed(host) == files
+
+
+@scenario(start=False, timeout_s=60)
+def a_members_address_counts_as_its_name(ctx):
+    (host,), _ = set_up(ctx, bucket=False, peers=network.address(1))
+    type_on(host, INSTALL)
+    (home(host) / "default").write_text("")
+    assert "could not rejoin" not in try_on(host, INSTALL).stderr
+    assert " --bind %s " % host.address in (home(host) / "default").read_text()
 
 
 @scenario(start=False, timeout_s=180, long=True)
