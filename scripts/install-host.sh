@@ -65,6 +65,12 @@ secrets_in() {
 	[ ! -e "$1" ] || tr -d ' \t\r' <"$1" | sed '/^$/d'
 }
 
+# Prints the names of the installed files that may have the archive's keys. Those of TLS can be among them.
+key_files() {
+	say archive.key
+	grep -soE "key_file\"\\s*:\\s*\"$etc/[^\"/]+\"" "$etc/settings.json" | sed 's|.*/||; s/"$//' || true
+}
+
 # has_same_token FILE FILE
 has_same_token() {
 	[[ -s $1 && $(secrets_in "$1") == "$(secrets_in "$2")" ]]
@@ -144,15 +150,19 @@ check_cluster() {
 }
 
 check_keys() {
+	local file
 	if [ -n "$(certificates_in "$etc/ca.pem")" ] &&
 		! grep -qxFf <(certificates_in "$here/ca.pem") <(certificates_in "$etc/ca.pem"); then
 		die "$etc/ca.pem is another cluster's CA. Nothing was changed." \
 			"Use the directory from which this host was installed. If that cluster is gone, move $etc elsewhere."
 	fi
-	if [ -e "$here/archive.key" ] && grep -qvixFf <(secrets_in "$here/archive.key") <(secrets_in "$etc/archive.key"); then
-		die "$etc/archive.key has a key that $here/archive.key lacks. Nothing was changed." \
-			"Backups may need that key, so add it. To retire it, delete its line on this host first."
-	fi
+	while read -r file; do
+		if [ -e "$here/$file" ] && ! grep -qs 'PRIVATE KEY' "$etc/$file" &&
+			grep -qvixFf <(secrets_in "$here/$file") <(secrets_in "$etc/$file"); then
+			die "$etc/$file has a key that $here/$file lacks. Nothing was changed." \
+				"Backups may need that key, so add it. To retire it, delete its line on this host first."
+		fi
+	done < <(key_files)
 }
 
 # Options that the operator has written stay, but only if they use the installed files.

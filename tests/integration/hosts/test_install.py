@@ -143,6 +143,20 @@ def bad_files_and_other_keys_change_nothing(ctx):
 
 
 @scenario(start=False, timeout_s=60)
+def an_archive_key_of_another_name_is_not_replaced(ctx):
+    (host,), _ = set_up(ctx)
+    copy = home(host) / "host"
+    (copy / "archive.key").rename(copy / "backups.key")
+    (copy / "settings.json").write_text((copy / "settings.json").read_text().replace("archive.key", "backups.key"))
+    type_on(host, INSTALL)
+    old, new = (copy / "backups.key").read_text(), "5" * 64 + "\n"
+    (copy / "backups.key").write_text(new)
+    refuses(host, "backups.key has a key that")
+    (copy / "backups.key").write_text(new + old)
+    type_on(host, INSTALL)
+
+
+@scenario(start=False, timeout_s=60)
 def the_packages_own_cluster_is_refused_until_it_is_set_aside(ctx):
     (host,), _ = set_up(ctx, bucket=False)
     (home(host) / "default").write_text('GRIZZLY_OPTIONS="--replicas 0 --bind 127.0.0.1"\n')
