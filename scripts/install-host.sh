@@ -100,13 +100,15 @@ read_state() {
 # sed_defaults OPTION…: runs sed on $defaults. An assignment that has several lines counts as one, and the last
 # line gets an end.
 sed_defaults() {
+	local goes_on='\\\r?$|^[^=]*=\s*("([^"\\]|\\.)*|\x27[^\x27]*)$'
 	[ ! -e "$defaults" ] ||
-		sed -E -e '/^\s*[#;]/b' -e ':more' -e '/\\\r?$|^[^"]*"[^"]*$/{$!{N;b more' -e '}}' "$@" "$defaults" | awk 1
+		sed -E -e '/^\s*[#;]/b' -e ':more' -e "/$goes_on/{\$!{N;b more" -e '}}' "$@" "$defaults" | awk 1
 }
 
 # Prints the service's variables as NAME=VALUE, one per line.
 variables() {
-	sed_defaults -n -e 's/\\?\r?\n/ /g; s/\s*$//; s/^\s*(\w+)\s*=\s*/\1=/; T' -e "s/^(\\w+=)([\"'])(.*)\\2\$/\\1\\3/; p"
+	sed_defaults -n -e 's/\\?\r?\n/ /g; s/\s*$//; s/^\s*(\w+)\s*=\s*/\1=/; T' -e '/^\w+=\x27/!s/\\(["\\$`])/\1/g' \
+		-e "s/^(\\w+=)([\"'])(.*)\\2\$/\\1\\3/; p"
 }
 
 # Prints the value of GRIZZLY_OPTIONS, with one space between its words.

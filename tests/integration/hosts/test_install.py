@@ -181,6 +181,8 @@ def the_services_variables_count_and_stay(ctx):
     copy_setup(host)
     refuses(host, "there are no credentials")
     mine = "# a \" \\\nAWS_ACCESS_KEY_ID='%s'\nAWS_SECRET_ACCESS_KEY=%s" % (s3_mock.KEY_ID, s3_mock.SECRET)
+    mine = (r'GRIZZLY_SET_HTTP_CORS_ORIGINS="[\"https://a.example.org\"]"' + "\nGRIZZLY_SET_REMOTE_NODES='{\n}'\n"
+            "NOTE='3.5\" disk'\n" + mine)
     # Only the service gets the key from the harness, which passes it no variable of that file.
     host.variables.update(AWS_ACCESS_KEY_ID=s3_mock.KEY_ID, AWS_SECRET_ACCESS_KEY=s3_mock.SECRET)
     for options in 'GRIZZLY_OPTIONS=""\n', 'GRIZZLY_OPTIONS=""\r\n', 'GRIZZLY_OPTIONS = "\n \\\n"\n':
