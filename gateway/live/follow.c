@@ -371,9 +371,13 @@ static bool may_be_behind(struct follower *f)
 	return true;
 }
 
+/* The group's feed outlives a removed partition, so the consumer gets an error on which it reconnects. */
 static void relay(struct follower *f)
 {
-	relay_poll(&f->relay, &f->error);
+	if (live_check_member(&f->live, &f->error) != QUERY_OK)
+		f->error.code = QUERY_REMOTE_ERROR;
+	else
+		relay_poll(&f->relay, &f->error);
 }
 
 /* Returns whether this node can serve the group's feed now. */
@@ -391,7 +395,6 @@ static bool prepare_group(struct follower *f)
 			query_error_set(&f->error, QUERY_NO_MASTER, "this node is not the master");
 		f->relay = (struct relay){.live = &f->live, .catalog = catalog_ref(catalog)};
 		f->phase = RELAYING;
-		f->live.checks_member = false;
 		live_again(&f->live);
 	} else if (!f->has_caught_up) {
 		f->error.code = QUERY_OK;

@@ -122,7 +122,7 @@ class Follower(threading.Thread):
         with Stream(self.connect(self.dice), timeout_ms=2000, **options) as stream:
             for line in stream:
                 if line.get("status") == "error":
-                    assert line["code"] in TEMPORARY or "has been removed" in line["message"], line
+                    assert line["code"] in TEMPORARY, line
                     return
                 self.copy.apply(line)
                 lines_left -= self.copy.id is not None

@@ -216,9 +216,9 @@ def a_removed_partition_serves_no_stale_rows(ctx):
         streams = [stack.enter_context(feed.Stream(client, *path, **options)) for client in clients
                    for path, options in ((["/watch"], {"sql": select}), ([], {}))]
         g.ok("REMOVE PARTITION 2")
-        for stream in streams:
+        for stream, code in zip(streams, ["FORBIDDEN", "REMOTE_ERROR"] * 2):
             *_, end = stream
-            assert "removed" in end["message"], end
+            assert "removed" in end["message"] and end["code"] == code, end
     for client in clients:
         g[2].wait(lambda: client.query(select, consistency="stale").code == "FORBIDDEN", 30, "the node to know")
         for path in "/watch?sql=SELECT+n+FROM+kinds", "/changes?follow=0", "/changes?follow=0&snapshot=1", "/dump":
