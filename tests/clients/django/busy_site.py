@@ -76,7 +76,8 @@ def bulk_create(rows: int) -> None:
 
 
 def update(rows: int) -> None:
-    assert Post.objects.filter(visit=None).update(score=models.F("score") + 1) == rows
+    for _ in range(4):  # On a fast machine, a COMMIT that repeats one of these is no long write.
+        assert Post.objects.filter(visit=None).update(score=models.F("score") + 1) == rows
 
 
 def delete(rows: int) -> None:
