@@ -277,8 +277,10 @@ class RandomTransaction:
                 # A pipeline goes on after an error, so it would write without its BEGIN, or commit unasked.
                 needs_batch = len(part) > 1 and (sent == 0 or (self.may_have_committed and self.gives_up))
                 send = send_batch if needs_batch or self.dice.random() < 0.3 else send_pipeline
+                # A forwarding node may repeat the request with BEGIN, and no cancel should find the first copy.
+                tag = self.tag if sent > 0 or self.may_have_committed else ""
                 try:
-                    results = send(stream, [[sql + self.tag, *args] for sql, *args in part])
+                    results = send(stream, [[sql + tag, *args] for sql, *args in part])
                 except hrana.HranaError as e:
                     results = [e] * len(part)
                 for result in results:
