@@ -21,7 +21,8 @@ def all_features_agree_with_sqlite(ctx):
     ctx.note(rounds.summary())
     assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
-    assert rounds.counts[ADOPTED] > 0 and rounds.count_online_builds() > 0
+    assert rounds.counts[ADOPTED] > 0
+    assert ctx.sanitizer or rounds.count_online_builds() > 0  # A sanitizer's rounds are too short to be sure of one.
     assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
 
 
