@@ -41,6 +41,12 @@ def ask(c, token, sql, node=None, headers=None, **more):
         "POST", "/query", json.dumps({"sql": sql, **more}), headers=headers)
 
 
+def await_token(c, token):
+    """The nodes of a new partition get the group's tokens shortly after ADD PARTITION."""
+    for node in (None, *c.replicas()):
+        c.wait(lambda: ask(c, token, "SELECT 1", node).http != 401, 20, "the token to reach every node")
+
+
 def get(c, token, path, node=None):
     port = c.port if node is None else c.node_port(node)
     return Client("127.0.0.1", port, token, 30 * c.ctx.slow, keep_alive=False).request("GET", path)

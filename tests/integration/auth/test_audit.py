@@ -10,7 +10,7 @@ from support.feed import Stream
 from support.group import Group
 from support.harness import scenario
 from support.protocols import PATHS
-from support.tokens import add, ask, assert_denied, client_with, get, reload_with
+from support.tokens import add, ask, assert_denied, await_token, client_with, get, reload_with
 
 CLASSES = ["schema", "denied", "write", "read"]
 SETTINGS = {"roles": {"app": {"select": ["t"], "insert": ["t"]}}, "logging": {"audit": CLASSES}, "mcp": True}
@@ -56,6 +56,7 @@ def each_statement_has_one_line_on_every_protocol(c, partitions):
     g = Group(c.ctx, partitions, replicas=1, settings=SETTINGS, first=c)
     c.ok("CREATE TABLE t(a); CREATE TABLE secret(a)")
     last = g[partitions]
+    await_token(last, token)
     client, log = distant(last, token, last.replicas()[0]), AuditLog(*g.clusters.values())
     for path in PATHS:
         allowed = "SELECT a FROM t WHERE a = 'value'" if path.only_reads else "INSERT INTO t VALUES ('value')"

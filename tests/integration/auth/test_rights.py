@@ -6,7 +6,7 @@ from support import hrana
 from support.group import Group, address
 from support.harness import build_preloaded, scenario
 from support.protocols import PATHS
-from support.tokens import add, ask, assert_denied, client_with, metric, reload_with
+from support.tokens import add, ask, assert_denied, await_token, client_with, metric, reload_with
 
 SCHEMA = """
     CREATE TABLE secret(id INTEGER PRIMARY KEY, v, embedding F32_BLOB(1));
@@ -196,13 +196,12 @@ def every_protocol_refuses_a_table_and_serves_its_view(c, partitions):
     token = add(c, "app", "app")
     last = Group(c.ctx, partitions, replicas=1, settings={"roles": ROLES, "mcp": True}, first=c)[partitions]
     c.ok(SCHEMA)
-    last.wait(lambda: ask(last, token, "SELECT 1").http != 401, 20, "the token to reach the partition")
+    await_token(last, token)
     if partitions > 1:
         c.ok("CREATE TABLE spread(id INTEGER PRIMARY KEY); ALTER TABLE spread PARTITION BY (id)")
         assert_denied(ask(last, token, "EXPLAIN PARTITIONS SELECT * FROM spread"), '"spread"')
         ask(last, token, "EXPLAIN PARTITIONS SELECT * FROM orders").must()
     client = client_with(last, token, last.replicas()[0])
-    last.wait(lambda: client.query("SELECT 1").http != 401, 20, "the token to reach the replica")
     for path in PATHS:
         served, refused = (path.send(client, [sql, "SELECT 1"][:1 if path.only_reads else 2])
                            for sql in ("SELECT id FROM public_ids", "SELECT v FROM secret"))

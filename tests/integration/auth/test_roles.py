@@ -10,7 +10,7 @@ from support.group import Group, address
 from support.harness import scenario
 from support.hosts import Hosts
 from support.releases import release, start_build, take
-from support.tokens import add, ask, assert_denied, client_with, get, reload_with, revoke, token_command
+from support.tokens import add, ask, assert_denied, await_token, client_with, get, reload_with, revoke, token_command
 
 ROLES = {"viewer": {"select": ["t"]}, "editor": {"select": ["t"], "insert": ["t"]}, "gone": {"select": ["t"]}}
 EVERYBODY = "read write admin monitor backup migrate viewer editor gone"
@@ -118,7 +118,7 @@ class Counter(Listener):
 def migrate_changes_the_schema_and_nothing_of_the_cluster(c, partitions):
     token, listener = add(c, "deploy", "migrate"), Counter()
     last = Group(c.ctx, partitions, replicas=1, first=c)[partitions]
-    last.wait(lambda: ask(last, token, "SELECT 1").ok, 20, "the token")
+    await_token(last, token)
     for n, node in enumerate((last.master(), last.replicas()[0])):
         for sql in ("CREATE TABLE t%d(a)", "ALTER TABLE t%d ADD b", "CREATE INDEX i{0} ON t%d(b)".format(n),
                     "INSERT INTO t%d VALUES (1, 2)", "ANALYZE t%d", "PRAGMA user_version = 7%d", "VACUUM -- %d"):

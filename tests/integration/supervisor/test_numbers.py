@@ -36,7 +36,7 @@ def one_host_goes_past_node31(c):
     succeeds(c.command("switchover", "--to", "node32"), "node32 is the master")
     assert c.ok("INSERT INTO t VALUES (2)")["node"] == "node32"
     assert set(get(c, "/nodes").json) == {"node2", "node3", "node32"}
-    assert 'member="node32"' in get(c, "/metrics").text
+    c.wait(lambda: 'member="node32"' in get(c, "/metrics").text, 20, "the supervisor's metrics")
     succeeds(c.command("scrub"), "node32: intact")
     succeeds(token_command(c, "add", "reader", "--role", "read"), "all 3 nodes")
     succeeds(c.command("events"), "node32", "node35")
