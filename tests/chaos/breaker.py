@@ -126,6 +126,7 @@ class Breaker(threading.Thread):
         self.log = []
         self.disk_full = 0
         self.wiped_pid = None
+        self.has_wiped = False
         self.damaged_lsn = 0                  # the highest of a damaged log record
         self.disk_was_full = 0.0
         self.supervisor_held = 0              # undo actions that will start it
@@ -377,6 +378,7 @@ class Breaker(threading.Thread):
             raise Skipped("the supervisor has not noticed the last wipe yet")
         if any((n["durable_lsn"] or 0) < self.damaged_lsn for n in status["nodes"]):
             raise Skipped("a damaged record has not reached all nodes")
+        self.has_wiped = True
         (name, pid), = self.find("replica")
         self.wiped_pid = pid
         place = os.path.join(self.c.data_dir, name)
@@ -394,9 +396,12 @@ class Breaker(threading.Thread):
         running = processes(self.c.ctx.directory)
         return self.damage_nodes(lambda name: name not in running)
 
+    def voter_places(self):
+        return sorted(glob.glob(os.path.join(self.c.ctx.directory, "*", "node[1-3]")))
+
     def damage_nodes(self, is_chosen):
         done = []
-        for place in sorted(glob.glob(os.path.join(self.c.ctx.directory, "*", "node[1-3]"))):
+        for place in self.voter_places():
             name = os.path.basename(place)
             for _ in range(self.dice.randint(1, 3) if is_chosen(name) else 0):
                 try:
@@ -412,6 +417,9 @@ class Breaker(threading.Thread):
         kind, bit = self.dice.choice(("bit", "bit", "zeros", "log", "log", "sums")), self.dice.randrange(8)
         if kind == "log":
             own = [r for r in records(place) if r[0] % 3 == share]
+            if self.has_wiped:  # Beside a voter that is being rebuilt, losing a record's only copy loses the majority.
+                copied = max(r[0] for other in self.voter_places() if other != place for r in records(other))
+                own = [r for r in own if r[0] <= copied]
             lsn, path, at, data = self.dice.choice(own[-self.dice.choice((1, 30, len(own))):])
             offset = self.dice.randrange(len(data))
             flip_bit(path, at + offset, bit)
