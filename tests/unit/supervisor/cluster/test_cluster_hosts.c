@@ -905,16 +905,21 @@ static void a_preferred_master_that_lasts_resets_the_wait(void)
 	UNIT_EQ(cluster_placement_view(s.c, s.now_ms).wait_ms, 30000);
 }
 
+static void switch_over_with(const struct placement_survey *survey)
+{
+	prepare("abcd", 'd');
+	s.members.entries[3].state = MEMBERS_READONLY;
+	begin(8);
+	run_with(survey, 1);
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
+	run(500);
+}
+
 static void a_switchover_goes_to_the_voter_nearest_to_the_master(void)
 {
 	const struct placement_survey survey = {.trips_ms = {{0, 40, 1}}};
 
-	prepare("abcd", 'd');
-	s.members.entries[3].state = MEMBERS_READONLY;
-	begin(8);
-	run_with(&survey, 1);
-	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
-	run(500);
+	switch_over_with(&survey);
 	UNIT_EQ(master(), 2);
 }
 
@@ -924,12 +929,7 @@ static void a_switchover_avoids_a_preferred_voter_with_a_closed_port(void)
 
 	survey.broken_links[0] = survey.broken_links[1] = 1;
 	survey.broken_links[2] = 2;
-	prepare("abcd", 'd');
-	s.members.entries[3].state = MEMBERS_READONLY;
-	begin(8);
-	run_with(&survey, 1);
-	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
-	run(500);
+	switch_over_with(&survey);
 	UNIT_EQ(master(), 1);
 }
 
