@@ -42,7 +42,7 @@ static void finish(struct connection *c, const char *failure)
 {
 	snprintf(c->probe->failure, sizeof(c->probe->failure), "%s", failure);
 	if (c->ssl != NULL && SSL_is_init_finished(c->ssl) && failure[0] == '\0')
-		SSL_shutdown(c->ssl); /* Nobody waits for the peer's alert. */
+		SSL_shutdown(c->ssl); /* The probe does not wait for the peer's alert. */
 	SSL_free(c->ssl);
 	ERR_clear_error();
 	if (c->poll->fd >= 0)
