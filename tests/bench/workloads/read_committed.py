@@ -21,6 +21,7 @@ from workloads.report import Recorder, heading, line, print_comparison, ratio
 from workloads.rounds import Case, Figures, Round, Workload
 from workloads.sessions import PARALLEL, Mode
 from workloads.slow_jobs import JOBS, RECIPES, run_queues
+from workloads.tpc_b import TpcB
 
 POSTGRES, SLOW_JOBS = "PostgreSQL", "slow jobs"
 COMMITTED = Mode("/read-committed/", "/read-committed/", sends_locks=True)
@@ -36,7 +37,8 @@ class Row(NamedTuple):
 
 
 ROWS = {"hot rows": Row(HotRows, round_s=2.0), "posts beside slow pages": Row(Forum, posting),
-        "order entry": Row(OrderEntry, modes=(COMMITTED, PARALLEL, LOCKING), round_s=1.5), "checkout": Row(Checkout)}
+        "order entry": Row(OrderEntry, modes=(COMMITTED, PARALLEL, LOCKING), round_s=1.5), "checkout": Row(Checkout),
+        "TPC-B": Row(TpcB)}
 
 
 class ReadCommitted:
