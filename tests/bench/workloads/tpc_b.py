@@ -6,7 +6,7 @@ from random import Random
 from workloads.databases import Database
 from workloads.sessions import Session
 
-BRANCHES, TELLERS, ACCOUNTS = 10, 100, 100000
+BRANCHES, TELLERS, ACCOUNTS = 10, 100, 1000000
 TABLES = {"branch": BRANCHES, "teller": TELLERS, "account": ACCOUNTS}
 
 
@@ -16,7 +16,8 @@ class TpcB:
         self.count = self.total = 0  # of the acknowledged transactions
         for table, rows in TABLES.items():
             db.create("bank_" + table, "id INTEGER PRIMARY KEY, branch INT, balance INT, filler TEXT")
-            db.insert("bank_" + table, ((key, key * BRANCHES // rows, 0, " " * 84) for key in range(rows)))
+            db.query("INSERT INTO bank_%s WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c WHERE n < %d) "
+                     "SELECT n, n / %d, 0, '%s' FROM c" % (table, rows - 1, rows // BRANCHES, " " * 84))
             db.query("%s bank_%s" % (db.ANALYZE, table))
         db.create("bank_history", "teller INT, branch INT, account INT, delta INT, at TIMESTAMP")
 
