@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "common/api/answer.h"
+
 int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest)
 {
 	int index = t->end - t->start == 1 ? *highest + 1 : 0;
@@ -19,6 +21,12 @@ int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest
 	return index > 0 ? index : -1;
 }
 
+void parameters_put(struct buf *out, int index)
+{
+	buf_put_u8(out, '?');
+	json_put_int(out, index);
+}
+
 void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql, sql + len};
@@ -30,7 +38,7 @@ void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, siz
 			continue;
 		index = parameters_index(&t, stmt, &highest);
 		buf_put(out, sql, (size_t)(t.start - sql));
-		buf_printf(out, "?%d", index);
+		parameters_put(out, index);
 		out->failed = out->failed || index < 0;
 		sql = t.end;
 	}

@@ -13,6 +13,8 @@
  * stmt is needed only for a named parameter, and may be NULL. */
 int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest);
 
+void parameters_put(struct buf *out, int index); /* as ?N */
+
 /* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters, and a NUL. */
 void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len);
 

@@ -152,11 +152,11 @@ static bool can_pick(const struct statement_run *r, const struct execution *x)
 }
 
 /* NULL: out of memory. */
-static const struct query_statement *restrict_text(struct restricted_text *out, const struct statement_run *r,
-						   const struct execution *x, bool keeps_where)
+static const struct query_statement *restrict_text(struct restricted_text *out, const struct query_statement *text,
+						   const struct buf *picks, bool keeps_where)
 {
-	write_targets_put_restricted(&out->sql, r->text, &x->read_committed->picks, keeps_where);
-	out->statement = *x->statement;
+	write_targets_put_restricted(&out->sql, text, picks, keeps_where);
+	out->statement = *text;
 	out->statement.sql = (const char *)out->sql.data;
 	out->statement.sql_len = out->sql.len;
 	return out->sql.failed ? NULL : &out->statement;
@@ -164,17 +164,24 @@ static const struct query_statement *restrict_text(struct restricted_text *out, 
 
 static enum execution_end restrict_to_targets(struct statement_run *r, struct execution *x)
 {
-	const struct query_statement *restricted;
 	struct read_committed *level = x->read_committed;
+	const struct query_statement *text = r->text, *restricted;
+	const struct buf *picks = &level->picks;
 	enum execution_end end = EXECUTION_DONE;
 
 	if (level->picks.len == 0)
 		end = write_targets_find(r, x->finder, x->claimant, &level->picks);
 	if (end != EXECUTION_DONE || level->picks.len == 0)
 		return end;
-	/* The finder has cached the original text, and so gets that if its reads do not matter. */
-	level->probed = level->facts.reads_other_rows ? restrict_text(&level->by_keys, r, x, false) : r->text;
-	restricted = restrict_text(&level->restricted, r, x, level->facts.has_local_condition);
+	/* No cache keeps a statement with remote tables. */
+	if (x->remote == NULL && bound_picks_make(&level->bound, text, r->statement, r->binder, picks)) {
+		text = &level->bound.statement;
+		picks = &level->bound.picks;
+	}
+	/* The finder has cached the unrestricted text, and so gets that if its reads do not matter. */
+	level->probed =
+	    level->facts.reads_other_rows ? restrict_text(&level->by_keys, text, &level->picks, false) : text;
+	restricted = restrict_text(&level->restricted, text, picks, level->facts.has_local_condition);
 	if (restricted == NULL || level->probed == NULL)
 		return executor_fail(r, SQLITE_NOMEM);
 	x->statement = restricted;
@@ -384,6 +391,7 @@ enum execution_end read_committed_await_duplicates(struct statement_run *r, stru
 void read_committed_fini(struct read_committed *level)
 {
 	buf_fini(&level->picks);
+	bound_picks_fini(&level->bound);
 	buf_fini(&level->restricted.sql);
 	buf_fini(&level->by_keys.sql);
 }

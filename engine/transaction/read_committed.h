@@ -5,6 +5,7 @@
 #ifndef GRIZZLY_ENGINE_TRANSACTION_READ_COMMITTED_H
 #define GRIZZLY_ENGINE_TRANSACTION_READ_COMMITTED_H
 
+#include "engine/locks/bound_picks.h"
 #include "engine/transaction/execution.h"
 
 struct read_committed {
@@ -33,6 +34,7 @@ struct read_committed {
 		struct query_statement statement;
 		struct buf sql;
 	} restricted, by_keys;
+	struct bound_picks bound;
 	struct committed_statement facts;
 };
 

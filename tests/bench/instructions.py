@@ -80,6 +80,20 @@ class Requests:
         s, names = self.session(COMMITTED), map(str, itertools.count())
         return Case(title, lambda _: s.execute("INSERT INTO %s(name) VALUES (?)" % table, next(names)), 100)
 
+    def index_update_case(self, title: str, table: str, key: str) -> Case:
+        """Each transaction changes three rows, which no earlier one has changed."""
+        s, owners = self.session(COMMITTED), itertools.count()
+        self.db.create(table, "id %s PRIMARY KEY, owner INT, seen INT" % key)
+        self.db.query("CREATE INDEX %s_owner ON %s(owner)" % (table, table))
+        self.db.query("INSERT INTO %s SELECT id, id / 3, 0 FROM t" % table)
+
+        def transact(_: int) -> None:
+            s.add("BEGIN")
+            s.add("UPDATE %s SET seen = seen + 1 WHERE owner = ?" % table, next(owners))
+            s.execute("COMMIT")
+
+        return Case(title, transact, 100)
+
     def committed_cases(self) -> Iterator[Case]:
         self.db.create("mail", COLUMNS)
         self.db.query("CREATE UNIQUE INDEX mail_name ON mail(lower(name))")
@@ -88,6 +102,8 @@ class Requests:
         yield self.lock_case("the same with FOR UPDATE", " FOR UPDATE")
         yield self.insert_case("INSERT at /read-committed/", "w")
         yield self.insert_case("the same with a unique lower(name)", "mail")
+        yield self.index_update_case("UPDATE by an index at /read-committed/", "notice", "INTEGER")
+        yield self.index_update_case("the same UPDATE by an index with text keys", "memo", "TEXT")
 
     def role_cases(self) -> Iterator[Case]:
         cluster, numbers = self.db.clusters[0], itertools.count()
