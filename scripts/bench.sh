@@ -24,34 +24,34 @@ print_help() {
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
-	                   django (needs micromamba), temporary, roles, federated-queries, read-committed,
+	                   django (needs micromamba), temporary, roles, federated-queries, transactions,
 	                   long-writes, cost (counts instructions); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, index, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also cost, hops, partitions, workloads and group-rates,
-	                   if --only names them
-	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, read-committed,
+	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions
+	                   and group-rates, if --only names them
+	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
 	                   long-writes, cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
-	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
-	                   report, one-row, to-sql (needs micromamba), long, queries or abandoned; may be repeated
+	                   whole-rows, job-queue, idle (checkout beside idle transactions), one-row,
+	                   to-sql (needs micromamba), long, queries or abandoned; may be repeated
 	  --parallel-only  workloads: only those up to idle, at the cluster's /parallel/ and unbatched
-	  --transactions N workloads, group-rates, read-committed: a round has at least N transactions;
+	  --transactions N workloads, group-rates, transactions: a round has at least N transactions;
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
 	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries, long-writes:
 	                   measure only the lines whose title contains TEXT
-	                   read-committed: one of "hot rows", posts, "order entry", checkout and "slow jobs"
+	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs"
 	  --key-locks      group-rates: also measure a group without query.group_claims
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads,
-	                   read-committed, long-writes and django with two standbys of which one must confirm,
+	                   transactions, long-writes and django with two standbys of which one must confirm,
 	                   federation and federated-queries with postgres_fdw, feed with wal2json;
 	                   clients uses it whenever it is installed
 	  --json FILE      write every figure there

@@ -49,7 +49,7 @@ from workloads.group_cost import GroupCost  # noqa: E402
 from workloads.group_rates import GroupRates  # noqa: E402
 from workloads.long_writes import LongWrites  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
-from workloads.read_committed import ReadCommitted  # noqa: E402
+from workloads.paths import Paths  # noqa: E402
 
 ROWS = 100000
 CONNECTIONS = (1, 16, 64)
@@ -678,8 +678,8 @@ class Bench:
     def group_rates(self):
         GroupRates(self).run()
 
-    def read_committed(self):
-        ReadCommitted(self).run()
+    def transactions(self):
+        Paths(self).run()
 
     def long_writes(self):
         LongWrites(self).run()
@@ -692,7 +692,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory", "temporary", "federated-queries", "read-committed", "long-writes", "cost")
+                  "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 
@@ -832,7 +832,7 @@ def main():
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "index", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
-                        help="of --beside, cost, partitions, hops, workloads, read-committed, group-*, django, "
+                        help="of --beside, cost, partitions, hops, workloads, transactions, group-*, django, "
                         "long-writes and driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
@@ -846,10 +846,10 @@ def main():
     parser.add_argument("--parallel-only", action="store_true",
                         help="workloads: only the cluster's /parallel/, and PostgreSQL with --postgres")
     parser.add_argument("--transactions", type=int, default=0,
-                        help="workloads, read-committed, group-*: at least so many in each round")
+                        help="workloads, transactions, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
     parser.add_argument("--match", default="",
-                        help="cost, read-committed, group-*, streams, driver-failover, long-writes: "
+                        help="cost, transactions, group-*, streams, driver-failover, long-writes: "
                         "only the titles with this text")
     parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")

@@ -15,8 +15,7 @@ from bench_cluster import BenchError
 from callgrind import Callgrind
 from workloads.checkout import Checkout
 from workloads.databases import Grizzly
-from workloads.read_committed import COMMITTED
-from workloads.sessions import PARALLEL, PLAIN, HranaSession, Mode, hrana_statement, run_tasks
+from workloads.sessions import COMMITTED, PARALLEL, PLAIN, HranaSession, Mode, hrana_statement, run_tasks
 
 TABLE_ROWS, RESULT_ROWS, BULK_ROWS, BATCH_ROWS = 10000, 5000, 1000, 5000
 COLUMNS = "id INTEGER PRIMARY KEY, name TEXT, amount REAL"

@@ -37,6 +37,20 @@ class Checkout:
         lines = [s.add("INSERT INTO purchase_line(purchase) VALUES (?) RETURNING id", purchase) for _ in range(LINES)]
         s.add(COUNT_PURCHASE, client)
         await s.fetch("COMMIT")
+        self.acknowledge(client, purchase, lines)
+
+    async def transact_at_once(self, s: Session, client: int, number: int) -> None:
+        """Needs no result before COMMIT, because SQL finds the purchase's key."""
+        add_line = "INSERT INTO purchase_line(purchase) VALUES (%s) RETURNING id" % (self.db.LAST_KEY % "purchase")
+        s.add(s.mode.begin)
+        s.add(READ_SHOPPER, client)
+        purchases = s.add(ADD_PURCHASE, client)
+        lines = [s.add(add_line) for _ in range(LINES)]
+        s.add(COUNT_PURCHASE, client)
+        await s.fetch("COMMIT")
+        self.acknowledge(client, purchases[0][0], lines)
+
+    def acknowledge(self, client: int, purchase: int, lines: list[Rows]) -> None:
         self.purchases.append([purchase, client])
         self.lines += [[line, purchase] for (line,), in lines]
         self.counts[client] += 1

@@ -37,6 +37,7 @@ def cpu_seconds_of(parents: list[int]) -> float:
 
 class Database(abc.ABC):
     GENERATED_KEY: str
+    LAST_KEY: str  # of a table, in a transaction that is sent as one request
     BEGIN_READ: str
     ANALYZE: str
     parents: list[int]  # these processes and their children are the servers
@@ -83,6 +84,7 @@ class Database(abc.ABC):
 
 class Grizzly(Database):
     GENERATED_KEY, BEGIN_READ, ANALYZE = "INTEGER PRIMARY KEY AUTOINCREMENT", "BEGIN READONLY", "ANALYZE"
+    LAST_KEY = "(SELECT max(id) FROM %s)"
 
     def __init__(self, stack: contextlib.ExitStack, bench: Any, port: int, partitions: int = 1,
                  build_dir: str | None = None, **query: Any) -> None:
@@ -146,6 +148,7 @@ class Grizzly(Database):
 
 class PostgreSQL(Database):
     GENERATED_KEY, ANALYZE = "BIGSERIAL PRIMARY KEY", "VACUUM ANALYZE"
+    LAST_KEY = "currval('%s_id_seq')"
     BEGIN_READ = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"
 
     def __init__(self, stack: contextlib.ExitStack, port: int) -> None:

@@ -13,23 +13,19 @@ from typing import Any
 
 from bench_cluster import BenchError
 from workloads.checkout import IDLE, Checkout, idle_checkouts
-from workloads.consumers import CONSUMERS, Consumers
 from workloads.costs import Costs
 from workloads.databases import Database, Grizzly, PostgreSQL
-from workloads.forum import POSTERS, READERS, Forum
-from workloads.hot_rows import HotRows
 from workloads.job_queue import JobQueue
 from workloads.live_import import compare_imports
 from workloads.one_row import compare_one_row
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, Runs, line, print_comparison, ratio
 from workloads.rounds import CLIENTS, Case, Figures, Round
-from workloads.sessions import CONCURRENT, PARALLEL, PLAIN, READ_COMMITTED
-from workloads.stored_report import StoredReport
+from workloads.sessions import COMMITTED, CONCURRENT, PARALLEL, PLAIN
 from workloads.whole_rows import WholeRows
 
 POSTGRES, CLUSTER, GROUP = "PostgreSQL", "cluster, /parallel/", "group, /parallel/"
-OTHER_BUILD, COMMITTED = "other build, /parallel/", "cluster, READ COMMITTED"
+OTHER_BUILD = "other build, /parallel/"
 ROUND_S, ORDER_ENTRY_ROUND_S, QUICK_ROUND_S = 1.0, 1.5, 0.3
 
 
@@ -147,37 +143,9 @@ class Workloads:
             "that have written": alone._replace(background=partial(idle_checkouts, self.cluster, have_written=True)),
         }, baseline="without them")
 
-    def compare_levels(self, title: str, case_in: Callable[[Database], Case]) -> None:
-        cases = {name: case_in(db) for name, db in self.current_databases.items()}
-        self.compare(title, cases | {COMMITTED: cases[CLUSTER]._replace(mode=READ_COMMITTED)})
-
-    def pages(self) -> None:
-        def case_in(db: Database) -> Case:
-            forum = Forum(db)
-            return Case(forum, PARALLEL, READERS, other_clients=forum.post, other_count=POSTERS)
-
-        self.compare_levels("pages; the others post", case_in)
-
-    def hot_rows(self) -> None:
-        self.compare_levels("range reads, then writes on hot rows", lambda db: Case(HotRows(db), PARALLEL))
-
-    def consumers(self) -> None:
-        cases = {}
-        for name, db in self.current_databases.items():
-            consumers = Consumers(db, self.args.transactions)
-            cases[name] = Case(consumers, READ_COMMITTED, CONSUMERS, background=consumers.refilled)
-        self.compare("%d consumers with SKIP LOCKED" % CONSUMERS, cases)
-
-    def report(self) -> None:
-        def case_in(db: Database) -> Case:
-            workload = StoredReport(db)
-            return Case(workload, PARALLEL, CLIENTS // 2, other_clients=workload.report, other_count=1)
-
-        self.compare_levels("small transactions; the other reports", case_in)
-
     def one_row(self) -> None:
         cases = {name: (db, PARALLEL) for name, db in self.current_databases.items()}
-        cases["cluster, FOR UPDATE"] = self.cluster, READ_COMMITTED
+        cases["cluster, " + COMMITTED.name] = self.cluster, COMMITTED
         self.recorder.results["one row"] = compare_one_row(cases, POSTGRES, 50 if self.args.quick else 500)
 
     def to_sql(self) -> None:
@@ -202,5 +170,4 @@ class Workloads:
         "order-entry": order_entry, "checkout": checkout, "single-writes": single_writes, "whole-rows": whole_rows,
         "job-queue": job_queue, "idle": idle}
     PARTS = PARALLEL_PARTS | {
-        "pages": pages, "hot-rows": hot_rows, "consumers": consumers, "report": report, "one-row": one_row,
-        "to-sql": to_sql, "long": long_transactions, "queries": queries, "abandoned": abandoned}
+        "one-row": one_row, "to-sql": to_sql, "long": long_transactions, "queries": queries, "abandoned": abandoned}

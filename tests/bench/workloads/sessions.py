@@ -41,6 +41,7 @@ class Mode(NamedTuple):
 
 PARALLEL, CONCURRENT = Mode("/parallel/", "/parallel/"), Mode("/concurrent/", "/concurrent/")
 PLAIN = Mode("plain URL, IMMEDIATE", "/", "BEGIN IMMEDIATE")
+COMMITTED = Mode("/read-committed/", "/read-committed/", sends_locks=True)
 READ_COMMITTED = Mode("READ COMMITTED", "/parallel/", sends_locks=True, begins_late=True)
 
 
