@@ -457,6 +457,8 @@ static void dispatch(struct front_request *req, struct prepared *p)
 			return;
 		add_prepared(&facts, p, req);
 	}
+	if (!facts.is_master && route_reads_locally(route))
+		role_note_reader(&frontend_get_options(req->worker->frontend)->role);
 	if (is_late_read(req, route))
 		front_request_fail(req, QUERY_OVERLOADED, "too many reads are waiting; try again later");
 	else

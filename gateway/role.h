@@ -63,6 +63,7 @@ struct role_functions {
 	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
 	/* As get_members(), but a replica on one host, which is not told of changes, reads them from its database. */
 	enum db_err (*read_members)(struct roles *r, struct members *out);
+	void (*note_reader)(struct roles *r); /* as replica_note_reader(); a master ignores it */
 };
 
 static inline struct roles_view role_view(const struct role_functions *role)
@@ -71,6 +72,11 @@ static inline struct roles_view role_view(const struct role_functions *role)
 
 	role->get_view(role->roles, &view);
 	return view;
+}
+
+static inline void role_note_reader(const struct role_functions *role)
+{
+	role->note_reader(role->roles);
 }
 
 #endif

@@ -150,3 +150,9 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);
 	return f->is_master || may_read_on_replica(f) ? route_here(f) : to_master(f);
 }
+
+bool route_reads_locally(enum route route)
+{
+	return route == ROUTE_READ_HERE || route == ROUTE_READ_SLOWLY || route == ROUTE_READ_AT_CUT ||
+	       route == ROUTE_WAIT_FOR_LSN;
+}

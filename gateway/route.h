@@ -114,6 +114,8 @@ enum route {
 };
 
 enum route route_of(const struct route_facts *f);
+/* Whether the request then reads rows of this node, or waits to. */
+bool route_reads_locally(enum route route);
 /* The role that a token needs for a request of that kind. What SQL needs beyond reading shows when it is prepared. */
 enum auth_role route_role_needed(enum request_kind kind);
 

@@ -164,7 +164,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	struct frontend_options options = {.store = env->own.store,
 					   .role = {env->roles, roles_get_view, roles_submit, roles_abandon_lock,
 						    roles_find_write, roles_get_members, roles_renew_lease,
-						    roles_is_cut_off, roles_read_committed_members},
+						    roles_is_cut_off, roles_read_committed_members, roles_note_reader},
 					   .gate = &env->gate,
 					   .auth = tokens_auth(env->tokens),
 					   .lost_writes = env->lost_writes,

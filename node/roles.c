@@ -405,6 +405,14 @@ void roles_abandon_lock(struct roles *r, uint64_t holder)
 	pthread_rwlock_unlock(&r->lock);
 }
 
+void roles_note_reader(struct roles *r)
+{
+	pthread_rwlock_rdlock(&r->lock);
+	if (r->replica != NULL)
+		replica_note_reader(r->replica);
+	pthread_rwlock_unlock(&r->lock);
+}
+
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id)
 {
 	enum writer_knowledge found = WRITER_UNSURE;

@@ -36,6 +36,7 @@ void roles_get_view(struct roles *r, struct roles_view *out);
 enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *em);
 void roles_abandon_lock(struct roles *r, uint64_t holder);
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id);
+void roles_note_reader(struct roles *r);
 void roles_get_members(struct roles *r, struct members *out);
 enum db_err roles_read_committed_members(struct roles *r, struct members *out);
 /* Of a replica: the master that it heard of last; "": none. */

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,10 +23,14 @@
 /* More windows of a snapshot than this are never offered at a time; the master asks again when an answer is lost. */
 #define WANTS_MAX 4
 
+/* After a read, the acknowledgements say for so long that there are readers. */
+#define READERS_MS 5000u
+
 /* What waits to be said to the master. Its own mutex, because the pump's callbacks take it and must never wait for a
  * message being applied. */
 struct outbox {
 	pthread_mutex_t mutex;
+	pthread_mutex_t pump_mutex; /* is also held to replace the pump, so that a reader can kick it; before mutex */
 	struct pump *pump;    /* NULL: no master known; changed under replica.mutex only, like the two that follow */
 	struct mesh_way *way; /* the pump's */
 	char master[WIRE_NAME_MAX];
@@ -47,6 +52,7 @@ struct replica {
 	struct wire_snapshot_begin begin;   /* of the snapshot being received */
 	struct snapshot_target *snapshot;   /* being received; NULL: none */
 	struct outbox outbox;
+	atomic_uint_fast64_t readers_until_ms;
 	struct work_pulse pulse;      /* of whoever holds mutex to process a message */
 	pthread_mutex_t status_mutex; /* guards status, the published one, and catch_up; taken last */
 	struct walreceiver_status status;
@@ -112,12 +118,14 @@ static void io_set_master(void *arg, const char *id, const struct wire_hello *he
 	}
 	if (o->pump == NULL || strcmp(o->address, hello->ack_address) != 0 || strcmp(o->master, id) != 0) {
 		ack_watch_init(&r->ack_watch);
+		pthread_mutex_lock(&o->pump_mutex);
 		mesh_way_close(o->way);
 		snprintf(o->master, sizeof(o->master), "%s", id);
 		outbox_reset(o, hello->ack_address);
 		if (mesh_way_open(&o->way, &o->pump, r->options.mesh, id, CONFIG_ACKS, hello->ack_address, &owner,
 				  &em) != DB_OK)
 			log_error("cannot reach the master's ack address: %s", em.text);
+		pthread_mutex_unlock(&o->pump_mutex);
 	} else {
 		outbox_reset(o, hello->ack_address);
 	}
@@ -143,10 +151,36 @@ static void io_send(void *arg, const struct wire_msg *msg)
 	} else {
 		o->ack = *msg;
 		o->ack.body.ack.clock_ms = replica_now_ms(); /* the walreceiver's time is from before the sync */
+		o->ack.body.ack.has_readers = o->ack.body.ack.clock_ms < atomic_load(&r->readers_until_ms);
 		o->ack_due = o->ack_known = true;
 	}
 	pthread_mutex_unlock(&o->mutex);
 	pump_kick(o->pump);
+}
+
+/* The next ACK would only follow the master's next tick, for which this reader must not wait. So the last one is sent
+ * again. A worker does not wait for a pump that is being replaced, because the new stream's first ACK has the news. */
+static void announce_readers(struct outbox *o)
+{
+	if (pthread_mutex_trylock(&o->pump_mutex) != 0)
+		return;
+	pthread_mutex_lock(&o->mutex);
+	o->ack.body.ack.has_readers = true;
+	o->ack.body.ack.clock_ms = replica_now_ms();
+	o->ack_due = o->ack_known;
+	pthread_mutex_unlock(&o->mutex);
+	if (o->pump != NULL)
+		pump_kick(o->pump);
+	pthread_mutex_unlock(&o->pump_mutex);
+}
+
+void replica_note_reader(struct replica *r)
+{
+	const uint64_t now_ms = replica_now_ms();
+
+	if (atomic_load(&r->readers_until_ms) < now_ms + READERS_MS &&
+	    atomic_exchange(&r->readers_until_ms, now_ms + READERS_MS) <= now_ms)
+		announce_readers(&r->outbox);
 }
 
 /* ---- the store as the walreceiver sees it */
@@ -390,6 +424,7 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 	ack_watch_init(&r->ack_watch);
 	pthread_mutex_init(&r->mutex, NULL);
 	pthread_mutex_init(&r->outbox.mutex, NULL);
+	pthread_mutex_init(&r->outbox.pump_mutex, NULL);
 	pthread_mutex_init(&r->status_mutex, NULL);
 	err = store_apply(options->store, store_tip_lsn(options->store), em);
 	if (err == DB_OK)
@@ -412,6 +447,7 @@ void replica_free(struct replica *r)
 	walreceiver_free(r->walreceiver);
 	snapshot_target_free(r->snapshot);
 	pthread_mutex_destroy(&r->outbox.mutex);
+	pthread_mutex_destroy(&r->outbox.pump_mutex);
 	pthread_mutex_destroy(&r->status_mutex);
 	pthread_mutex_destroy(&r->mutex);
 	work_pulse_fini(&r->pulse);

@@ -48,6 +48,9 @@ enum db_err replica_set_term(struct replica *r, uint64_t term, struct errmsg *em
 void replica_diverge(struct replica *r, const char *why); /* as walreceiver_diverge() */
 /* The next HELLO opens a new connection for acknowledgements: the present one may be stalled. */
 void replica_drop_ack_link(struct replica *r);
+/* A client reads here, or waits for commits. The master is told, so that it sends them soon. Any thread; it never waits
+ * for a message being applied. */
+void replica_note_reader(struct replica *r);
 /* Calls fn as the owner of the store's tip, unless a message is being handled. */
 void replica_try_while_idle(struct replica *r, void (*fn)(void *arg), void *arg);
 /* How long a message has been processed without getting on; 0: none is. Any thread; asked again and again. */

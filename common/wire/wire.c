@@ -295,6 +295,7 @@ static void code_ack(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->db_checksum);
 	since(c, WIRE_MINOR_LAG);
 	code_u64(c, &m->clock_ms);
+	code_bool(c, &m->has_readers);
 }
 
 /* ---- the lease */

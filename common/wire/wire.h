@@ -50,7 +50,7 @@
 #define WIRE_MINOR_FUNCTIONS 9u  /* no new field: the node has the SQL functions of django_functions.h */
 #endif
 #define WIRE_MINOR_PLANNER 10u /* no new field: the node turns off the faulty optimizations of SQLite */
-#define WIRE_MINOR_LAG     11u /* COMMIT says when it was current; a replica reports its progress and its patience */
+#define WIRE_MINOR_LAG     11u /* COMMIT says when it was current; a replica reports progress, patience and readers */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
@@ -189,6 +189,7 @@ struct wire_ack {
 	uint64_t applied_lsn;
 	uint64_t db_checksum; /* at applied_lsn */
 	uint64_t clock_ms;    /* the replica's, for wire_commit.current_ms */
+	bool has_readers;     /* clients have lately read there, so it wants each commit soon */
 };
 
 struct wire_snapshot_want {

@@ -134,6 +134,8 @@ static void start_round(struct live_group *g)
 
 	/* Either the thread that moves the visible LSN sees the flag, or this one sees the new LSN. */
 	atomic_store(&g->worker->live_waits, !is_throttled && !TAILQ_EMPTY(&g->all));
+	if (!TAILQ_EMPTY(&g->all))
+		role_note_reader(&frontend_get_options(g->worker->frontend)->role);
 	if (is_throttled) {
 		arm(&g->throttle, g->delay_end_us - now_us - BURST_US);
 		return;

@@ -54,6 +54,7 @@ void commit_forget(struct commit *c, size_t node)
 {
 	assert(node < MEMBERS_MAX);
 	c->durable_lsn[node] = 0;
+	c->late_nodes &= ~(1u << node);
 }
 
 uint64_t commit_on_durable(struct commit *c, size_t node, uint64_t durable_lsn)
@@ -62,5 +63,8 @@ uint64_t commit_on_durable(struct commit *c, size_t node, uint64_t durable_lsn)
 	if (durable_lsn <= c->durable_lsn[node])
 		return c->committed_lsn; /* late or repeated: (1) */
 	c->durable_lsn[node] = durable_lsn;
+	c->late_nodes &= ~(1u << node);
+	if (durable_lsn <= c->committed_lsn)
+		c->late_nodes |= 1u << node;
 	return move(c);
 }

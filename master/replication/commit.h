@@ -23,6 +23,7 @@ struct commit {
 	size_t quorum_count;
 	struct members_quorum quorums[2];
 	uint64_t durable_lsn[MEMBERS_MAX];
+	uint32_t late_nodes; /* bit n: node n's durable LSN was committed already when it was first reported */
 };
 
 /* From now on these sets count (1 or 2; each of nodes < MEMBERS_MAX, with 1 <= acks <= its size). Returns

@@ -1,6 +1,7 @@
 /* replication.c - see replication.h. */
 #include "master/replication/replication.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +14,7 @@
 #include "common/config/seats.h"
 #include "master/replication/commit.h"
 #include "master/replication/member_versions.h"
-
-#define TICKS_QUIET 3
+#include "master/replication/tick_pace.h"
 
 struct replication {
 	struct replication_options options; /* without the members */
@@ -29,7 +29,6 @@ struct replication {
 	struct write_load load;
 	uint64_t announced_lsn; /* what on_committed was told */
 	bool announcing;        /* a thread is telling it */
-	uint32_t spare;         /* replicas without a vote, or whose last acknowledgement came after the commit */
 	bool ticker_idle;
 	struct thread ticker;
 	struct transfer_order transfer_order; /* needs no lock */
@@ -72,10 +71,6 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 	bool moved;
 
 	pthread_mutex_lock(&r->mutex);
-	r->spare &= ~(1u << index);
-	if ((lsn <= r->commit.committed_lsn || !members_votes(r->members.entries[index].state)) &&
-	    r->options.config->durability == DURABILITY_QUORUM)
-		r->spare |= 1u << index;
 	moved = commit_on_durable(&r->commit, index, lsn) > r->announced_lsn;
 	note_load(r);
 	pthread_mutex_unlock(&r->mutex);
@@ -86,6 +81,19 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 void replication_on_local_durable(struct replication *r, uint64_t lsn)
 {
 	note_durable(r, members_seat(r->options.node), lsn);
+}
+
+/* Those without a vote, and those whose last acknowledgement came after the commit. Mutex held. */
+static uint32_t spare_replicas(const struct replication *r)
+{
+	uint32_t spare = r->commit.late_nodes;
+
+	if (r->options.config->durability != DURABILITY_QUORUM)
+		return 0;
+	for (size_t i = 0; i < MEMBERS_MAX; i++)
+		if (!members_votes(r->members.entries[i].state))
+			spare |= 1u << i;
+	return spare;
 }
 
 /* A replica on this host that commits do not wait for gets its records from the ticker, several at a time, for it shares
@@ -100,7 +108,7 @@ void replication_on_sealed(struct replication *r)
 	atomic_store(&r->sendable_lsn,
 		     store_tip_lsn(r->options.store)); /* under the mutex, so that it never goes back */
 	note_load(r);
-	spare = r->spare;
+	spare = spare_replicas(r);
 	ticks_soon = !r->ticker_idle;
 	pthread_mutex_unlock(&r->mutex);
 	pthread_rwlock_rdlock(&r->senders_lock);
@@ -185,7 +193,7 @@ bool replication_knows_versions(struct replication *r)
 
 void replication_on_message(struct replication *r, const struct wire_msg *msg)
 {
-	bool counts, is_too_old;
+	bool counts, is_too_old, had_readers;
 	size_t index;
 
 	pthread_rwlock_rdlock(&r->senders_lock);
@@ -209,9 +217,12 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 			log_error("%s runs an older version without partitions, so it gets no data: upgrade it",
 				  msg->head.sender);
 	}
+	had_readers = sender_has_readers(r->senders[index]);
 	counts = !is_too_old && sender_on_message(r->senders[index], msg);
 	if (!counts)
 		sender_kick(r->senders[index]);
+	else if (!had_readers && sender_has_readers(r->senders[index]))
+		thread_wake(&r->ticker); /* The first reader may be waiting already. */
 	pthread_rwlock_unlock(&r->senders_lock);
 	if (counts)
 		note_durable(r, index, msg->body.ack.durable_lsn);
@@ -274,45 +285,47 @@ static void follow_address_book(struct replication *r)
 
 /* ---- the ticker: commit notices soon after a commit, keep-alives always */
 
-/* True: some sender is to be called again in WALSENDER_NOTICE_MS. */
-static bool tick_senders(struct replication *r)
+/* Also notes in *facts what the senders need from the next tick. */
+static void tick_senders(struct replication *r, struct tick_facts *facts)
 {
-	bool soon = false;
-	size_t i;
-
+	facts->sends_snapshot = facts->has_readers = false;
 	pthread_rwlock_rdlock(&r->senders_lock);
-	for (i = 0; i < MEMBERS_MAX; i++)
-		if (r->senders[i] != NULL)
-			soon = sender_on_tick(r->senders[i]) || soon;
+	for (size_t i = 0; i < MEMBERS_MAX; i++)
+		if (r->senders[i] != NULL) {
+			facts->sends_snapshot |= sender_on_tick(r->senders[i]);
+			facts->has_readers |= sender_has_readers(r->senders[i]);
+		}
 	choose_record_format(r);
 	pthread_rwlock_unlock(&r->senders_lock);
-	return soon;
 }
 
-/* While commits go on it wakes by itself every WALSENDER_NOTICE_MS, so that they need not wake it; after TICKS_QUIET
- * turns without one it falls back to the pace of the keep-alives, unless a snapshot is sent. */
 static void run_ticker(void *arg)
 {
 	struct replication *r = arg;
-	uint64_t seen_lsn = 0, reread_ms = 0;
-	unsigned quiet = 0;
-	bool soon = false;
+	struct tick_pace pace = {0};
+	struct tick_facts facts = {0};
+	uint64_t wait_ms = 0, reread_ms = 0;
 
 	while (!r->ticker.stopping) {
+		const bool was_busy = wait_ms == TICK_PACE_BUSY_MS;
+
+		facts.now_ms = clock_mono_ms();
 		pthread_mutex_lock(&r->mutex);
-		quiet = r->announced_lsn == seen_lsn && !soon ? quiet + 1 : 0;
-		seen_lsn = r->announced_lsn;
-		r->ticker_idle = quiet > TICKS_QUIET;
+		facts.committed_lsn = r->announced_lsn;
+		wait_ms = tick_pace_next_ms(&pace, &facts);
+		r->ticker_idle = wait_ms >= WALSENDER_KEEPALIVE_MS;
 		pthread_mutex_unlock(&r->mutex);
-		if (quiet > TICKS_QUIET + THREAD_BUSY_POLLS)
-			thread_tick(&r->ticker, WALSENDER_IDLE_KEEPALIVE_MS);
+		if (was_busy != (wait_ms == TICK_PACE_BUSY_MS))
+			log_debug("ticker wait_ms=%" PRIu64 " has_readers=%d", wait_ms, facts.has_readers);
+		if (wait_ms == WALSENDER_IDLE_KEEPALIVE_MS)
+			thread_tick(&r->ticker, wait_ms);
 		else
-			thread_wait(&r->ticker, quiet > TICKS_QUIET ? WALSENDER_KEEPALIVE_MS : WALSENDER_NOTICE_MS);
+			thread_wait(&r->ticker, wait_ms);
 		pthread_mutex_lock(&r->mutex);
 		r->ticker_idle = false;
 		write_load_look(&r->load, store_visible_log_bytes(r->options.store), clock_mono_us());
 		pthread_mutex_unlock(&r->mutex);
-		soon = tick_senders(r);
+		tick_senders(r, &facts);
 		if (atomic_load(&r->hosts_version) != 0 && clock_mono_ms() >= reread_ms) {
 			follow_address_book(r);
 			reread_ms = clock_mono_ms() + ADDRESS_BOOK_REREAD_MS;

@@ -47,6 +47,7 @@ struct sender {
 	/* It is being sent a snapshot, message after message: other threads must not kick the pump, or they would send
 	 * the rest of it. */
 	atomic_bool in_snapshot;
+	atomic_bool has_readers; /* as in walsender_status */
 	atomic_bool is_spare;  /* see sender_on_sealed() */
 	atomic_int minor;      /* of its messages; MINOR_UNKNOWN: none has come yet */
 	uint64_t created_ms;   /* constant */
@@ -214,6 +215,7 @@ static void note_state(struct sender *s)
 
 	walsender_get_status(s->walsender, &status);
 	atomic_store(&s->in_snapshot, status.state == WALSENDER_SNAPSHOT);
+	atomic_store(&s->has_readers, status.has_readers);
 	if (status.state != WALSENDER_HELLO && status.state != WALSENDER_DISCONNECTED) {
 		s->answer_due_ms = 0;
 		s->answer_ms = ANSWER_MS;
@@ -421,6 +423,11 @@ enum db_err sender_check_minor(const struct sender *s, uint8_t wanted)
 bool sender_knows_minor(const struct sender *s)
 {
 	return atomic_load(&s->minor) != MINOR_UNKNOWN;
+}
+
+bool sender_has_readers(const struct sender *s)
+{
+	return atomic_load(&s->has_readers);
 }
 
 bool sender_on_message(struct sender *s, const struct wire_msg *msg)

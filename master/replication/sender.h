@@ -65,6 +65,7 @@ bool sender_reads_deltas(const struct sender *s);
  * if it has not responded within that time. */
 enum db_err sender_check_minor(const struct sender *s, uint8_t wanted);
 bool sender_knows_minor(const struct sender *s);
+bool sender_has_readers(const struct sender *s); /* as in walsender_status */
 /* A POSITION, WANT or ACK of our term. True: an ACK that counts. After anything else sender_kick() is due. */
 bool sender_on_message(struct sender *s, const struct wire_msg *msg);
 /* At least every WALSENDER_IDLE_KEEPALIVE_MS. True: every WALSENDER_NOTICE_MS, for it sends a snapshot and rests in

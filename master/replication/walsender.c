@@ -36,6 +36,7 @@ struct walsender {
 	uint64_t records_since_ms; /* of the first RECORDS after the last COMMIT; 0: there is none */
 	uint64_t peer_clock_ms;    /* in the replica's last ACK; 0: none of this stream */
 	uint64_t peer_clock_at_ms; /* our time when that ACK had arrived */
+	bool has_readers;          /* by its last ACK of this stream, or there is none yet */
 	bool has_window;
 	bool is_held;                       /* the window is full */
 	uint64_t sent_lsn;                  /* the last record of the open burst; 0: none is open */
@@ -176,6 +177,7 @@ static void begin_streaming(struct walsender *w, const struct wire_position *pos
 	w->start_due = true;
 	w->peer_clock_ms = w->sent_lsn = 0;
 	w->is_held = false;
+	w->has_readers = true;
 	memset(w->burst_lsns, 0, sizeof(w->burst_lsns));
 	set_state(w, WALSENDER_STREAMING, position->last.lsn > join_lsn ? "its tail is cut" : "position known");
 }
@@ -296,6 +298,7 @@ bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack, uint64_t 
 	w->db_checksum = ack->db_checksum;
 	w->peer_clock_ms = ack->clock_ms;
 	w->peer_clock_at_ms = now_ms;
+	w->has_readers = ack->has_readers || w->peer_minor < WIRE_MINOR_LAG;
 	return true;
 }
 
@@ -650,6 +653,7 @@ void walsender_get_status(const struct walsender *w, struct walsender_status *ou
 	out->snapshot_pages = w->state == WALSENDER_SNAPSHOT ? w->windows.size_pages : 0;
 	out->snapshot_done = w->state == WALSENDER_SNAPSHOT ? snapshot_windows_settled(&w->windows) : 0;
 	out->snapshot_moves = can_move(w);
+	out->has_readers = w->state == WALSENDER_STREAMING && w->has_readers;
 	out->partial_lsn = w->record.lsn;
 	out->partial_bytes = w->record_offset > 0 ? w->record.payload_len : 0;
 	out->acked_lsn = w->acked_lsn;

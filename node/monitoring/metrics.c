@@ -319,6 +319,9 @@ static void put_replicas(struct metrics_text *m, const struct node_env *env, uin
 	metrics_family(m, "replica_streaming", "gauge", "1 when the replica is being streamed to.");
 	for (size_t i = 0; i < count; i++)
 		metrics_sample(m, labels[i], peers[i].walsender.state == WALSENDER_STREAMING);
+	metrics_family(m, "replica_has_readers", "gauge", "1 when the replica gets each commit soon, for its readers.");
+	for (size_t i = 0; i < count; i++)
+		metrics_sample(m, labels[i], peers[i].walsender.has_readers);
 	metrics_family(m, "replica_cut_offs_total", "counter", "Times that the log was no longer kept for a replica.");
 	for (size_t i = 0; i < count; i++)
 		metrics_sample(m, labels[i], peers[i].cut_offs);

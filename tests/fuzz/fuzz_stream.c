@@ -761,7 +761,7 @@ static void hear_ack(struct sending *s, struct fuzz_in *in)
 
 	begin_message(WIRE_ACK, s->term, "node2");
 	sent.body.ack = (struct wire_ack){in_number(in, s->stream_id), in_number(in, s->log.last_lsn),
-					  in_number(in, s->log.last_lsn), in_u8(in), s->now_ms};
+					  in_number(in, s->log.last_lsn), in_u8(in), s->now_ms, s->now_ms % 2 == 1};
 	FUZZ_CHECK(travel());
 	if (walsender_on_ack(s->walsender, &received.body.ack, s->now_ms)) {
 		FUZZ_CHECK(received.body.ack.stream_id == s->stream_id);

@@ -128,7 +128,7 @@ static struct wire_msg *sample(enum wire_type type)
 							   .terms = {{1, 1}, {2, 10}, {3, 39}}};
 		break;
 	case WIRE_ACK:
-		msg.body.ack = (struct wire_ack){11, 12, 13, 14, 15};
+		msg.body.ack = (struct wire_ack){11, 12, 13, 14, 15, true};
 		break;
 	case WIRE_NODE_STATUS:
 		fill_status(&msg.body.status);
@@ -249,7 +249,7 @@ static void golden_bytes_of_an_ack(void)
 	    0,   0,   0,   0,   0,
 	    0, /* applied_lsn, db_checksum */
 	    15,  0,   0,   0,   0,
-	    0,   0,   0, /* clock_ms */
+	    0,   0,   0,   1, /* clock_ms, has_readers */
 	};
 	struct buf b = {0};
 

@@ -210,6 +210,25 @@ static void test_members_of_the_log_are_committed_with_the_term(void)
 	CU_ASSERT_EQUAL(v.committed.version, 3);
 }
 
+/* If both replicas were late, neither would get the next record before a tick. */
+static void test_a_repeated_ack_does_not_make_its_node_late(void)
+{
+	struct commit c = tracking(3, 2, 1);
+
+	commit_on_durable(&c, 0, 5);
+	commit_on_durable(&c, 1, 5);
+	commit_on_durable(&c, 2, 5);
+	CU_ASSERT_EQUAL(c.late_nodes, 1u << 2);
+	commit_on_durable(&c, 1, 5);
+	CU_ASSERT_EQUAL(c.late_nodes, 1u << 2);
+	commit_on_durable(&c, 0, 6);
+	commit_on_durable(&c, 2, 6);
+	commit_on_durable(&c, 1, 6);
+	CU_ASSERT_EQUAL(c.late_nodes, 1u << 1);
+	commit_forget(&c, 1);
+	CU_ASSERT_EQUAL(c.late_nodes, 0);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -223,6 +242,7 @@ int main(void)
 	    {"a node that was replaced begins with nothing", test_a_node_that_was_replaced_begins_with_nothing},
 	    {"commit waits for a record of its own term", test_commit_waits_for_a_record_of_its_own_term},
 	    {"late and repeated acks change nothing", test_late_and_repeated_acks_change_nothing},
+	    {"a repeated ack does not make its node late", test_a_repeated_ack_does_not_make_its_node_late},
 	    {"logs join at the end of the shorter common term", test_logs_join_at_the_end_of_the_shorter_common_term},
 	    {"an empty log joins at the start", test_an_empty_log_joins_at_the_start},
 	    {"logs without a common term do not join", test_logs_without_a_common_term_do_not_join},

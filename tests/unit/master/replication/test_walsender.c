@@ -1726,6 +1726,37 @@ static void test_a_sender_believes_only_what_can_be(void)
 	fixture_free(f);
 }
 
+static bool has_readers(const struct fixture *f)
+{
+	struct walsender_status status;
+
+	walsender_get_status(f->s.walsender, &status);
+	return status.has_readers;
+}
+
+static void test_only_a_new_replica_can_say_that_it_has_no_readers(void)
+{
+	for (uint8_t minor = WIRE_MINOR_LAG - 1; minor <= WIRE_MINOR_LAG; minor++) {
+		struct fixture *f = fixture_create(1);
+		struct wire_position position = {0};
+		struct wire_ack ack = {0};
+
+		walsender_on_connected(f->s.walsender, true, 1);
+		CU_ASSERT(walsender_next(f->s.walsender, 0, false, 2, &f->msg));
+		position.stream_id = ack.stream_id = f->msg.body.hello.stream_id;
+		walsender_on_position(f->s.walsender, &position, minor);
+		CU_ASSERT(has_readers(f));
+		CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 3));
+		CU_ASSERT_EQUAL(has_readers(f), minor < WIRE_MINOR_LAG);
+		ack.has_readers = true;
+		CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 4));
+		CU_ASSERT(has_readers(f));
+		walsender_on_connected(f->s.walsender, false, 5);
+		CU_ASSERT_FALSE(has_readers(f));
+		fixture_free(f);
+	}
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -1733,6 +1764,7 @@ int main(void)
 	    {"a hello said again leaves the stream as it is", test_a_hello_said_again_leaves_the_stream_as_it_is},
 	    {"a stream taken over goes back to its master", test_a_stream_taken_over_goes_back_to_its_master},
 	    {"a sender believes only what can be", test_a_sender_believes_only_what_can_be},
+	    {"only a new replica can say that it has no readers", test_only_a_new_replica_can_say_that_it_has_no_readers},
 	    {"an empty replica gets everything", test_an_empty_replica_gets_everything},
 	    {"a record larger than a message travels in pieces", test_a_record_larger_than_a_message_travels_in_pieces},
 	    {"a connection lost inside a large record starts it again",
