@@ -1286,6 +1286,7 @@ components:
         db_checksum: {type: string, description: Nodes with the same `applied_lsn` have the same checksum.}
         db_size_bytes: {type: integer, format: int64}
         wal_size_bytes: {type: integer, format: int64}
+        http_workers: {type: integer, description: The number of threads that serve HTTP connections.}
         uptime_ms: {type: integer, format: int64}
         certificate_expires_s: {type: integer, format: int64, description: "With TLS, in seconds since 1970."}
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
@@ -1530,6 +1531,7 @@ components:
           description: Up to 16 indexes whose check has failed on this node.
           items: {type: object, properties: {name: {type: string}}}
         index_scrub_error: {type: string, description: Why this node could not list the indexes to check them.}
+        busy_workers: {type: integer, description: "The number of the node's HTTP workers, if they have been busy."}
         faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         backup_sent_us: {type: integer, format: int64, description: When the node last sent a backup file.}

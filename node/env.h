@@ -45,6 +45,7 @@ struct node_env {
 	int endpoint_listener, read_listener;
 
 	/* Figures. */
+	unsigned cores;         /* that the process could use at its start */
 	struct timings timings; /* of all threads but the HTTP workers, who have their own */
 	struct slow_log slow_log;
 	struct statement_audit audit;

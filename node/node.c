@@ -70,7 +70,7 @@ static enum db_err start(struct node_env *env, struct errmsg *em)
 
 	last_words_init(env->options.id);
 	sockets_inherit(env);
-	settings_fit_descriptors(env);
+	settings_fit_workers(env, settings_fit_descriptors(env));
 	settings_fit_memory(env);
 	if (mkdir("run", 0700) != 0 && errno != EEXIST)
 		return errmsg_errno(em, errno, "cannot create \"run\"");

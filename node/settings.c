@@ -16,7 +16,7 @@
 #include "common/config/config_hosts.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
-#include "common/file/host_memory.h"
+#include "common/file/host_limits.h"
 #include "common/http/server.h"
 #include "common/wire/mesh.h"
 #include "common/wire/tunnel.h"
@@ -24,8 +24,9 @@
 #include "node/env.h"
 #include "node/sinks/sinks.h"
 #include "node/tokens.h"
+#include "node/worker_count.h"
 
-#define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, epoll, sockets, scratch files */
+#define DESCRIPTORS_NEEDED 96u /* beside the log's files: links, two workers, sockets, scratch files */
 /* Strangers at three ports. Of each member two tunnels in and two out, with two ends and the link's one, and a gate. */
 #define TUNNELS_NEEDED    (3 * TUNNEL_HANDSHAKES_MAX + 14 * MEMBERS_MAX)
 #define SINKS_NEEDED      (5 * CONFIG_SINKS_MAX) /* four pipes and a pidfd for each program */
@@ -152,26 +153,36 @@ unsigned settings_transaction_forwards(const struct node_env *env)
 	return MIN(max / 2, settings_slow_client_descriptors());
 }
 
+/* Without the clients' connections. */
+static uint64_t descriptors_needed(const struct cluster_config *c)
+{
+	const unsigned further_workers = MAX(c->http.workers, CONFIG_WORKERS_MIN) - CONFIG_WORKERS_MIN;
+
+	return DESCRIPTORS_NEEDED + WORKER_DESCRIPTORS * further_workers + 4 * c->query.slow_threads +
+	       REMOTES_EXPECTED * c->remote.max_connections +
+	       (c->log.max_bytes + c->store.checkpoint_bytes) / c->store.segment_size_bytes +
+	       (config_has_tls(c) ? TUNNELS_NEEDED : 0) + (c->feed.sinks[0] != '\0' ? SINKS_NEEDED : 0) +
+	       2 * settings_slow_client_descriptors();
+}
+
 /* Clients may use the descriptors that the log, the links and the rest do not need: else a crowd of them would stop the
  * log at its next file. */
-void settings_fit_descriptors(struct node_env *env)
+uint64_t settings_fit_descriptors(struct node_env *env)
 {
 	struct cluster_config *c = &env->config;
-	uint64_t needed = DESCRIPTORS_NEEDED + 4 * c->query.slow_threads +
-			  REMOTES_EXPECTED * c->remote.max_connections +
-			  (c->log.max_bytes + c->store.checkpoint_bytes) / c->store.segment_size_bytes +
-			  (config_has_tls(c) ? TUNNELS_NEEDED : 0) + (c->feed.sinks[0] != '\0' ? SINKS_NEEDED : 0);
-	uint64_t left = CONNECTIONS_LEAST;
+	uint64_t needed, left = CONNECTIONS_LEAST;
 	struct rlimit limit;
 
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-		return;
+		return 0;
 	limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
 		log_warn("the limit of open files cannot be raised: %s", strerror(errno));
-	needed += 2 * settings_slow_client_descriptors();
-	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= needed + c->http.connections_max)
-		return;
+	needed = descriptors_needed(c);
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return 0;
+	if (limit.rlim_cur >= needed + c->http.connections_max)
+		return limit.rlim_cur - needed - c->http.connections_max;
 	if (limit.rlim_cur > needed + left)
 		left = limit.rlim_cur - needed;
 	log_warn("at most %" PRIu64
@@ -181,6 +192,27 @@ void settings_fit_descriptors(struct node_env *env)
 	c->http.connections_max = (unsigned)left;
 	if (c->http.address_connections_max > left / 2)
 		c->http.address_connections_max = (unsigned)(left / 2);
+	return 0;
+}
+
+void settings_fit_workers(struct node_env *env, uint64_t spare_descriptors)
+{
+	struct cluster_config *c = &env->config;
+	/* A higher query.memory_bytes_max does not make the host larger. */
+	const struct memory_limits limits = memory_limits_for(host_memory_bytes(), config_node_count(c), 0);
+	const struct worker_resources resources = {.cores = host_cores(),
+						   .budget_bytes = (uint64_t)limits.total_bytes,
+						   .spare_descriptors = spare_descriptors,
+						   .connections_max = c->http.connections_max,
+						   .address_connections_max = c->http.address_connections_max};
+	struct worker_count count = {c->http.workers, "http.workers"};
+
+	c->http.has_default_workers = c->http.workers == 0;
+	if (c->http.has_default_workers)
+		count = worker_count_for(&resources);
+	c->http.workers = count.workers;
+	env->cores = resources.cores;
+	log_info("http workers=%u cores=%u decided_by=%s", count.workers, resources.cores, count.reason);
 }
 
 void settings_fit_memory(struct node_env *env)

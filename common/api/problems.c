@@ -138,6 +138,8 @@ static const struct kind kinds[] = {
     {"key_lock_waits", NOTICE,
      "Set `query.group_claims` in every partition, reload, and give drivers the URL /parallel/. Transactions then "
      "wait only for the same rows. See partitioning-transactions.md."},
+    {"workers_busy", NOTICE,
+     "Raise `http.workers`, up to one less than that node's `grizzly_cores`, and restart the nodes. See resources.md."},
     {"sink_moved", NOTICE,
      "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
      "delete the file `sinks.location` in that host's data directory."},
@@ -603,6 +605,10 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "key_lock_waits",
 			       "most transactions on %s have waited for key locks, and query.group_claims is off",
 			       text_of(node, "id"));
+		if (json_get(node, fact_key(FACT_BUSY_WORKERS)) != NULL)
+			report(p, "workers_busy",
+			       "the HTTP workers of %s have been busy: it has %" PRId64 ", and cores for more",
+			       text_of(node, "id"), json_get_int(node, fact_key(FACT_BUSY_WORKERS)));
 		if (json_get(node, fact_key(FACT_STATISTICS_MISSING)) != NULL)
 			report(p, "statistics_missing", "the table \"%s\" has several indexes and no statistics",
 			       text_of(node, fact_key(FACT_STATISTICS_MISSING)));

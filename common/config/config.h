@@ -112,6 +112,8 @@ enum audit_class { AUDIT_SCHEMA = 1, AUDIT_DENIED = 2, AUDIT_WRITE = 4, AUDIT_RE
 
 #define CONFIG_KEYS_MAX 128
 
+#define CONFIG_WORKERS_MIN 2u /* of the default of http.workers */
+
 /* Where a setting's value comes from. Each source overrides the earlier ones: see config_overrides.h. */
 enum config_source { CONFIG_FROM_DEFAULT, CONFIG_FROM_FILE, CONFIG_FROM_SETTINGS, CONFIG_FROM_VARIABLE };
 
@@ -148,7 +150,8 @@ struct cluster_config {
 		uint64_t stall_ms;
 	} heartbeat;
 	struct {
-		unsigned workers;
+		unsigned workers;         /* 0 until a node has computed the default */
+		bool has_default_workers; /* it has done so; this is no setting */
 		size_t body_bytes_max;
 		unsigned connections_max;
 		unsigned address_connections_max;

@@ -16,13 +16,22 @@ static bool is_default(const struct cluster_config *c, const struct config_key *
 	return config_key_equal(c, &defaults, k);
 }
 
+/* A value that was set counts even if it equals our default, because another release may have another default. The
+ * exceptions are the settings that config_put_new() writes without being asked. */
+static bool is_chosen(const struct cluster_config *c, const struct config_key *k)
+{
+	const bool is_always_written = (k->use & CONFIG_COMMON) != 0 && k->section[0] == '\0';
+
+	return !is_default(c, k) || (c->sources[k - config_keys] != CONFIG_FROM_DEFAULT && !is_always_written);
+}
+
 struct json *config_changed(const struct cluster_config *c)
 {
 	struct json *root = json_new_object();
 	const struct config_key *k;
 
 	for (k = config_keys; k->name != NULL; k++)
-		if (!config_is_overridden(c, k) && !is_default(c, k))
+		if (!config_is_overridden(c, k) && is_chosen(c, k))
 			config_add_key(root, c, k);
 	return root;
 }
@@ -34,7 +43,7 @@ struct json *config_for_joining(const struct cluster_config *c)
 
 	for (k = config_keys; k->name != NULL; k++)
 		if ((k->use & CONFIG_OWN) == 0 && ((k->use & CONFIG_AGREED) != 0 || !config_is_overridden(c, k)) &&
-		    !is_default(c, k))
+		    is_chosen(c, k))
 			config_add_key(root, c, k);
 	return root;
 }
@@ -69,7 +78,7 @@ enum db_err config_take_over(struct cluster_config *own, const struct json *sett
 		return err;
 	for (k = config_keys; k->name != NULL; k++)
 		if ((k->use & CONFIG_OWN) == 0 && !config_is_overridden(own, k) &&
-		    ((k->use & CONFIG_AGREED) != 0 || is_default(own, k)))
+		    ((k->use & CONFIG_AGREED) != 0 || !is_chosen(own, k)))
 			config_copy_key(own, &theirs, k);
 	err = check_agreed(own, &theirs, em);
 	return err == DB_OK ? config_check(own, em) : err;

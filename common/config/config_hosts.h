@@ -10,12 +10,12 @@
 #include "common/config/config_show.h"
 #include "common/json/json.h"
 
-/* The settings that differ from their defaults and are not overridden, in the form of cluster.json. */
+/* The settings that were set or differ from their defaults, and are not overridden, in the form of cluster.json. */
 struct json *config_changed(const struct cluster_config *c);
 /* The same for a host that joins: without those about one host, and with overridden ones that must agree. */
 struct json *config_for_joining(const struct cluster_config *c);
-/* Takes the settings of a cluster (its config_for_joining()) that must agree, and those that own has left at their
- * defaults. DB_INVALID: this program does not know a setting, own overrides one that must agree with another value, or
+/* Takes the settings of a cluster (its config_for_joining()) that must agree, and those that own has not
+ * set. DB_INVALID: this program does not know a setting, own overrides one that must agree with another value, or
  * the result does not go together. */
 enum db_err config_take_over(struct cluster_config *own, const struct json *settings, struct errmsg *em);
 

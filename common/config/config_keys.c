@@ -123,8 +123,9 @@ const struct config_key config_keys[] = {
     {"tls", "member_name_exact", CONFIG_RELOAD, FLAG(tls.member_name_exact, false),
      "Whether a member's certificate must have `tls.member_name` itself. Otherwise a wildcard that covers the name is "
      "enough."},
-    {"http", "workers", 0, NUMBER(http.workers, 1, 64, 2),
-     "The number of threads per node that serve HTTP connections."},
+    {"http", "workers", 0, NUMBER(http.workers, 0, 64, 0),
+     "The number of threads per node that serve HTTP connections. With 0, a node starts one for every two cores that "
+     "it may use, from 2 to 8, and fewer on a host with little memory. See resource-rules.md."},
     {"http", "body_bytes_max", 0, NUMBER(http.body_bytes_max, KIB, GIB, 16 * MIB),
      "The maximum size of a request body. A larger request fails with TOO_LARGE."},
     {"http", "connections_max", 0, NUMBER(http.connections_max, 1, 1000000, 4096),
@@ -285,7 +286,8 @@ const struct config_key config_keys[] = {
      "these addresses."},
     {"remote", "max_connections", 0, NUMBER(remote.max_connections, 1, 1000, 10),
      "The maximum number of connections from a node to one other node for federated queries. Each HTTP worker may open "
-     "four times as many to each address of another partition."},
+     "four times as many to each address of another partition. With the default of `http.workers`, all workers "
+     "together may open eight times as many."},
     {"coordinator", "etcd", 0, OTHER(config_etcd_urls, coordinator.etcd),
      "The members of an etcd cluster, such as `[\"http://10.0.0.1:2379\"]`. Grizzly publishes its master, members "
      "and hosts there. A multi-host cluster then cannot elect a master while etcd is unreachable."},

@@ -130,6 +130,7 @@ struct http_worker {
 	unsigned index;
 	struct thread thread;
 	pthread_t self; /* the thread sets it before `started` */
+	clockid_t cpu_clock; /* likewise */
 	bool started;     /* under server->accept_lock */
 	struct event_base *base;
 	struct evhttp *http;

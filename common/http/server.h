@@ -128,6 +128,8 @@ struct http_counters {
 	_Atomic uint64_t failures_by_code[QUERY_CODE_COUNT];
 };
 void http_server_get_counters(struct http_server *s, struct http_counters *out);
+/* The CPU time of all workers together. One that has ended no longer counts. Any thread. */
+uint64_t http_server_cpu_us(const struct http_server *s);
 
 /* Workers. */
 void *http_worker_data(const struct http_worker *w);

@@ -201,7 +201,10 @@ static void worker_main(void *arg)
 	enum db_err err;
 
 	w->self = pthread_self();
-	err = create_loop(w, &w->start_em);
+	if (pthread_getcpuclockid(w->self, &w->cpu_clock) != 0)
+		err = errmsg_set(&w->start_em, DB_IO, "an HTTP worker has no CPU clock");
+	else
+		err = create_loop(w, &w->start_em);
 	if (err == DB_OK && options->worker_start != NULL)
 		err = options->worker_start(options->arg, w, &w->data, &w->start_em);
 	report_start(w, err);

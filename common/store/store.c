@@ -21,7 +21,7 @@
 #include "common/base/log.h"
 #include "common/base/timings.h"
 #include "common/file/dirs.h"
-#include "common/file/host_memory.h"
+#include "common/file/host_limits.h"
 #include "common/store/store_internal.h"
 #include "common/store/vfs.h"
 #include "common/wal/commit_mark.h"

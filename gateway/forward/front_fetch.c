@@ -5,6 +5,7 @@
  */
 #include "gateway/forward/front_fetch.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 
@@ -149,6 +150,10 @@ static bool create_client(struct front_worker *w)
 		return false;
 	client.idle_timeout_ms = DIRECT_IDLE_MS;
 	client.per_address_max = POOL_FACTOR * o->config->remote.max_connections;
+	/* The other partition's limit for our address must hold with any number of cores here. */
+	if (o->config->http.has_default_workers)
+		client.per_address_max = client.per_address_max * CONFIG_WORKERS_MIN / o->config->http.workers;
+	assert(client.per_address_max > 0); /* 0 would be no limit */
 	client.connections_max = limit.rlim_cur / DESCRIPTOR_SHARE / o->config->http.workers;
 	client.has_fixed_tls = true;
 	return http_client_create(&w->client, http_worker_base(w->worker), &client, NULL) == DB_OK;

@@ -237,6 +237,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_bool(facts, fact_key(FACT_FAULTY_OPTIMIZATIONS), true);
 	if (ignored != NULL)
 		json_add_string(facts, fact_key(FACT_IGNORED_NAMESPACE), ignored);
+	if (worker_load_update(&f->worker_load, http_server_cpu_us(env->server), clock_mono_ms()))
+		json_add_int(facts, fact_key(FACT_BUSY_WORKERS), env->config.http.workers);
 	add_settings(facts, env);
 	add_roles_hash(facts, env->frontend);
 	add_bulk_insert(facts, env->frontend);
@@ -289,6 +291,7 @@ void facts_publish(struct facts *f)
 void facts_init(struct facts *f, const struct node_env *env)
 {
 	*f = (struct facts){.env = env, .room_ms = clock_mono_ms()};
+	f->worker_load = (struct worker_load){.workers = env->config.http.workers, .cores = env->cores};
 	snprintf(f->path, sizeof(f->path), NODE_FACTS_PATH, env->options.id);
 	if (json_load(&f->former, f->path, NULL) != DB_OK)
 		f->former = NULL;

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "node/monitoring/key_contention.h"
+#include "node/monitoring/worker_load.h"
 
 struct node_env;
 
@@ -26,6 +27,7 @@ struct facts {
 	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
 	struct key_contention contention;
+	struct worker_load worker_load;
 	int64_t statistics_position; /* of statistics_find_missing() */
 };
 

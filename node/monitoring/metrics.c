@@ -43,6 +43,14 @@ static void put_failures(struct metrics_text *m, const struct http_counters *htt
 	}
 }
 
+static void put_workers(struct metrics_text *m, const struct node_env *env)
+{
+	metrics_one(m, "cores", "gauge", "Cores that this node could use at its start.", env->cores);
+	metrics_one(m, "http_workers", "gauge", "Threads that serve HTTP connections.", env->config.http.workers);
+	metrics_family(m, "http_worker_cpu_seconds_total", "counter", "CPU time of those threads together.");
+	metrics_sample_ms(m, "", http_server_cpu_us(env->server) / 1000);
+}
+
 static void put_http(struct metrics_text *m, struct http_server *server)
 {
 	struct http_counters http;
@@ -472,6 +480,7 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	metrics_one_ms(&m, "uptime_seconds", "Age of the process.", clock_mono_ms() - env->started_ms);
 	if (resident_bytes > 0)
 		metrics_one(&m, "resident_memory_bytes", "gauge", "Memory of the process.", resident_bytes);
+	put_workers(&m, env);
 	put_http(&m, env->server);
 	put_tokens(&m, env->tokens);
 	put_queries(&m, env);

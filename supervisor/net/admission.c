@@ -143,7 +143,7 @@ static enum db_err write_config(const struct cluster_config *config, struct errm
 	enum db_err err;
 
 	buf_puts(&text, ADMISSION_CONFIG_MARK
-		 " It has the settings that differ from the defaults.\n"
+		 " It has only the settings that were set.\n"
 		 "// `grizzly-supervisor check-config` prints all of them; see grizzly-cluster.json(5).\n");
 	json_write_indented(&text, changed);
 	buf_puts(&text, "\n");

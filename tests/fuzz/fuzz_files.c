@@ -24,7 +24,7 @@
 #include "common/base/clock.h"
 #include "common/config/config_key.h"
 #include "common/config/config_overrides.h"
-#include "common/file/host_memory.h"
+#include "common/file/host_limits.h"
 #include "common/file/slotfile.h"
 #include "common/file/textfile.h"
 #include "common/store/checksum.h"
@@ -509,12 +509,17 @@ static void fuzz_snapshot(struct fuzz_in *in)
 	free(pages);
 }
 
-/* The input as /proc/self/cgroup. No path below /dev/null exists, so there is no limit. */
+/* The input as /proc/self/cgroup and as cpu.max. No path below /dev/null exists, so there is no limit. */
 static void fuzz_cgroups(const struct fuzz_in *in)
 {
 	char *text = strndup((const char *)in->p, in->left);
 
 	FUZZ_CHECK(text != NULL && host_memory_of_cgroups("/dev/null", text) == UINT64_MAX);
+	free(text);
+	text = strndup((const char *)in->p, in->left);
+	FUZZ_CHECK(text != NULL && host_cores_of_quota(text) >= 1);
+	FUZZ_CHECK(host_cores_of_quota(text) == UINT64_MAX || text[strspn(text, "0123456789 ")] == '\0');
+	FUZZ_CHECK(host_cores_of_cgroups("/dev/null", text) == UINT64_MAX);
 	free(text);
 }
 

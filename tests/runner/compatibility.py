@@ -95,6 +95,7 @@ def prepare(commit: str, build_dir: str, place: pathlib.Path) -> None:
     shutil.copytree(os.path.join(SOURCE_DIR, "scripts"), tree / "scripts", dirs_exist_ok=True)
     (tree / "build-tools").symlink_to(os.path.join(SOURCE_DIR, "build-tools"))
     use_test_tools()
+    os.environ.setdefault("GRIZZLY_TEST_CORES", "2")  # as our harness does
     if git(SOURCE_DIR, "diff", "--name-only", commit, "--", "tests/clients/package-lock.json"):
         os.environ["GRIZZLY_TESTS_NPM"] = str(place / "build-npm")
 

@@ -73,6 +73,9 @@ class Faults:
     def wall(self, seconds):
         self.switch("wall", "offset %d" % seconds, "-")
 
+    def busy(self) -> None:
+        self.switch("busy", "on", "-")
+
     def swallow_acks(self, port):
         self.switch("acks", "swallow", "%d" % port)
 

@@ -106,6 +106,7 @@ class Context:
         e = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}  # no real account
         e.pop("GRIZZLY_TOKEN", None)
         e[TAG] = self.directory
+        e.setdefault("GRIZZLY_TEST_CORES", "2")  # Nodes then have two workers on any machine.
         e["GRIZZLY_BUILD_DIR"] = self.build_dir
         e["PATH"] = self.build_dir + os.pathsep + e.get("PATH", "")
         # With the default quarantine of 256 MB, most processes never reuse memory, and each page costs a fault.

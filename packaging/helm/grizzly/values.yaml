@@ -56,6 +56,7 @@ archive:
 # s3://BUCKET/PREFIX: a new cluster starts from this archive. An existing cluster ignores it.
 restoreFrom: ""
 
+# A node derives its memory limits and its number of HTTP workers from the limits, or without them from the machine.
 resources:
   requests:
     cpu: 100m

@@ -330,6 +330,35 @@ UNIT_TEST(a_members_state_names_its_cluster)
 	json_free(answer);
 }
 
+static void parse(struct cluster_config *c, const char *text)
+{
+	struct errmsg em = {0};
+
+	config_init(c);
+	UNIT_OK(config_parse(c, text, strlen(text), "cluster.json", &em), &em);
+}
+
+/* Another release may have another default. The file of a new cluster always has commit_timeout_ms, though. */
+UNIT_TEST(a_value_that_equals_the_default_survives_joining)
+{
+	struct cluster_config theirs, own;
+	struct json *settings, *written;
+	struct errmsg em = {0};
+
+	parse(&theirs, "{\"http.workers\": 2, \"mcp\": false, \"drain_ms\": 9, \"commit_timeout_ms\": 7}");
+	parse(&own, "{\"drain_ms\": 0, \"commit_timeout_ms\": 5000}");
+	settings = config_for_joining(&theirs);
+	UNIT_OK(config_take_over(&own, settings, &em), &em);
+	written = config_changed(&own);
+	UNIT_EQ(json_get_int(json_get(written, "http"), "workers"), 2);
+	CU_ASSERT(json_get(written, "mcp") != NULL && !own.mcp);
+	CU_ASSERT(json_get(written, "drain_ms") != NULL && own.drain_ms == 0);
+	UNIT_EQ(own.commit_timeout_ms, 7);
+	CU_ASSERT_PTR_NULL(json_get(written, "query"));
+	json_free(settings);
+	json_free(written);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {

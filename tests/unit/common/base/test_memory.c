@@ -1,11 +1,8 @@
 /* test_memory.c - memory meters, and the limits that follow from a host's memory. */
 #include <pthread.h>
-#include <stdio.h>
-#include <sys/stat.h>
 
 #include "common/base/buf.h"
 #include "common/base/memory.h"
-#include "common/file/host_memory.h"
 #include "tests/unit/unit.h"
 
 #define MIB ((int64_t)1 << 20)
@@ -63,29 +60,4 @@ UNIT_TEST(modest_requests_run_when_the_total_is_used_up)
 		pthread_join(thread, NULL);
 		memory_meter_stop();
 	}
-}
-
-static void add_cgroup(const char *root, const char *cgroup, const char *file, const char *limit)
-{
-	char path[2 * UNIT_PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s/%s", root, cgroup);
-	UNIT_EQ(mkdir(path, 0700), 0);
-	snprintf(path, sizeof(path), "%s/%s/%s", root, cgroup, file);
-	unit_write_file(path, limit, strlen(limit));
-}
-
-UNIT_TEST(the_lowest_limit_of_a_cgroup_and_its_ancestors_counts)
-{
-	char root[UNIT_PATH_MAX];
-
-	unit_tmpdir(root);
-	add_cgroup(root, "pod", "memory.max", "2000\n");
-	add_cgroup(root, "pod/a", "memory.max", "max\n");
-	add_cgroup(root, "pod/b:c", "memory.max", "1000\n");
-	add_cgroup(root, "memory", "memory.limit_in_bytes", "3000\n");
-	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/pod/a\n"}), 2000);
-	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/pod/b:c\n"}), 1000);
-	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"5:cpu:/pod\n4:memory:/docker/1\n0::/\n"}), 3000);
-	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/\nnonsense"}), UINT64_MAX);
 }

@@ -133,7 +133,7 @@ static void a_syntax_error_is_found_on_its_line(void)
 static void a_wrong_value_is_found_on_its_line_and_column(void)
 {
 	expect_refusal("{\n\t/* c */ \"http\": {\n\t\t\"workers\": 65 // many\n}}",
-		       "cluster.json:3:14: http.workers: expected a whole number from 1 to 64");
+		       "cluster.json:3:14: http.workers: expected a whole number from 0 to 64");
 	expect_refusal("{\n\t\"http\": {\"worker\": 2}}", "cluster.json:2:21: unknown key \"http.worker\"");
 	expect_refusal("{\"remote\": {\"allow\": [\"h:1\",\n\"h\"]}}",
 		       "cluster.json:2:1: remote.allow: expected host:port");

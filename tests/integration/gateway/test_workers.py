@@ -1,0 +1,129 @@
+"""The number of HTTP workers follows the cores, unless http.workers is set. See node/worker_count.h."""
+import json
+import os
+import pathlib
+import re
+from typing import Any
+
+from support.cluster import Cluster
+from support.faults import Faults
+from support.harness import Context, scenario
+from support.host_checks import empty
+from support.hosts import Hosts
+from support.load import Load
+from support.metrics import metrics
+from support.releases import last_release
+from support.snapshots import log_of
+
+CORES = "GRIZZLY_TEST_CORES"
+DESCRIPTORS_PER_WORKER = 8
+
+
+def with_cores(c: Cluster, cores: int | str) -> Cluster:
+    plain = c.environment
+    c.environment = lambda: plain() | {CORES: str(cores)}
+    return c
+
+
+def run_through(c: Cluster, command: str) -> Cluster:
+    """Puts the words of a shell command before the supervisor's."""
+    wrapper = pathlib.Path(c.ctx.directory, "wrapper%d" % c.port)
+    wrapper.write_text("#!/bin/sh\n%s '%s' \"$@\"\n" % (command, c.supervisor_bin))
+    wrapper.chmod(0o755)
+    c.supervisor_bin = str(wrapper)
+    return c
+
+
+def decision(c: Cluster, node: str = "node1") -> tuple[int, int, str]:
+    """The workers, the cores and the reason in the log, once the threads, /status and /metrics agree with it."""
+    workers, cores, reason = re.findall(r"http workers=(\d+) cores=(\d+) decided_by=(\S+)", log_of(c, node))[-1]
+    if reason == "memory":
+        c.ctx.skip("this machine has too little memory for more workers")
+    shown = {name: max(values.values()) for name, values in metrics(c, node).items()}
+    names = [path.read_text() for path in pathlib.Path("/proc/%d/task" % c.pid(node)).glob("*/comm")]
+    assert names.count("http-worker\n") == c.node_status(node)["http_workers"] == int(workers)
+    assert (shown["grizzly_http_workers"], shown["grizzly_cores"]) == (int(workers), int(cores))
+    return int(workers), int(cores), reason
+
+
+def descriptors(c: Cluster) -> int:
+    return sum(os.readlink(path).startswith(("anon_inode:", "pipe:"))
+               for path in pathlib.Path("/proc/%d/fd" % c.pid("node1")).iterdir() if path.is_symlink())
+
+
+@scenario(start=False)
+def each_start_computes_the_default_again(ctx: Context) -> None:
+    ctx.need_open_files(8192)
+    c = ctx.cluster(replicas=0)
+    stored = pathlib.Path(c.data_dir, "cluster.json").read_text()
+    for cores, workers in (16, 8), (7, 3), (1, 2):
+        with_cores(c, cores).start()
+        assert decision(c) == (workers, cores, "cores")
+        assert json.loads(c.command("check-config").stdout)["http"]["workers"] == 0
+        assert "http.workers" not in c.command("reload").stdout and not c.status()["warnings"]
+        c.stop()
+    assert pathlib.Path(c.data_dir, "cluster.json").read_text() == stored
+
+
+@scenario(start=False, cases={"set": ({"workers": 2}, "exec", 2, "http.workers"),
+                              "set_above_8": ({"workers": 12}, "exec", 12, "http.workers"),
+                              "few_files": ({}, "ulimit -n 1024 && exec", 2, "open_files"),
+                              "few_connections": ({"connections_max": 200}, "exec", 3, "http.connections_max")})
+def sixteen_cores_do_not_decide(ctx: Context, http: dict[str, Any], command: str, workers: int, reason: str) -> None:
+    ctx.need_open_files(8192)
+    c = run_through(with_cores(ctx.cluster(replicas=0, settings={"http": http}), 16), command).start()
+    assert decision(c) == (workers, 16, reason)
+
+
+@scenario(start=False)
+def a_node_counts_only_the_cores_of_its_affinity(ctx: Context) -> None:
+    c = run_through(with_cores(ctx.cluster(replicas=0), ""), "exec taskset -c %d" % min(os.sched_getaffinity(0)))
+    assert decision(c.start()) == (2, 1, "cores")
+
+
+@scenario(start=False)
+def a_worker_needs_no_more_descriptors_than_are_counted(ctx: Context) -> None:
+    few, many = (ctx.cluster(replicas=0, settings={"http": {"workers": count}}).start() for count in (2, 34))
+    assert 0 < descriptors(many) - descriptors(few) <= 32 * (DESCRIPTORS_PER_WORKER - 1)
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def busy_workers_get_a_notice(ctx: Context) -> None:
+    faults = Faults(ctx)
+    c = faults.prepare(with_cores(ctx.cluster(replicas=0, settings={"http": {"workers": 2}}), 16)).start()
+    assert [n for n in c.status()["notices"] if n["code"] == "workers_busy"] == []
+    assert 0 < max(metrics(c)["grizzly_http_worker_cpu_seconds_total"].values()) < 60
+    faults.busy()
+    notice, = c.wait(lambda: [n for n in c.status()["notices"] if n["code"] == "workers_busy"], 30, "the notice")
+    assert "node1 have been busy: it has 2," in notice["message"] and "http.workers" in notice["remedy"]
+    assert not c.status()["warnings"]
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def hosts_with_other_cores_or_the_last_release_agree(ctx: Context) -> None:
+    ctx.need_open_files(8192)
+    hosts = Hosts(ctx)
+    hosts[1].variables[CORES], hosts[2].variables[CORES] = "2", "6"
+    hosts[3].supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
+    hosts.start()
+    assert [decision(host, host.own_node())[0] for host in (hosts[1], hosts[2])] == [2, 3]
+    load = Load(hosts[2])
+    load.wait_more(200)
+    load.stop()
+    load.verify()
+    for host in hosts[1], hosts[2]:
+        status = host.status()
+        assert not [p for p in status["problems"] + status["notices"] if "setting" in p["code"]], status
+
+
+@scenario(start=False, timeout_s=120)
+def a_joining_host_inherits_two_workers_and_a_value_that_is_the_default(ctx: Context) -> None:
+    first, second = Hosts(ctx, 2)
+    first.config |= {"insecure": True, "http": {"workers": 2}, "query": {"auto_analyze": True}}
+    first.write_config()
+    first.start()
+    empty(second)
+    second.variables[CORES] = "16"
+    second.join(first)
+    assert decision(second, second.own_node()) == (2, 16, "http.workers")
+    assert '"auto_analyze": true' in pathlib.Path(second.data_dir, "cluster.json").read_text()
