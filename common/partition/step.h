@@ -189,6 +189,14 @@ static inline bool step_frees_waiters(const struct step *step)
 	return step->kind == STEP_KIND_RUN && step->run_op == RUN_WAITS;
 }
 
+/* Whether the writer should not wait for a fuller batch. An interactive commit over several partitions would wait for
+ * three batches, and it holds key locks during two of them. A `finish` does not say what it belongs to. */
+static inline bool step_is_urgent(const struct step *step)
+{
+	return step->kind == STEP_KIND_FINISH ||
+	       ((step->claim_flags & CLAIM_FLAG_HAS_BEGUN) != 0 && partition_set_count(step->participants) > 1);
+}
+
 /* The last statement that locks rows; NULL: none. */
 const struct step_statement *step_find_locking(const struct step *step);
 

@@ -270,7 +270,8 @@ static bool enqueue(struct writer *w, struct write_job *job)
 	if (job->trusted_sql != NULL && w->txn.lock.holder != 0)
 		w->txn.own_write_waits = true;
 	w->last_queued_us = job->submitted_us;
-	if (job->blocks_others) { /* The jobs that the batch expects may be those of the waiting clients. */
+	/* The jobs that the batch expects may be those of the waiting clients. */
+	if (job->blocks_others || (job->step != NULL && step_is_urgent(job->step))) {
 		w->expected_jobs = 0;
 		return true;
 	}

@@ -11,6 +11,23 @@ static bool is_empty(struct partition_set s)
 	return (s.bits[0] | s.bits[1]) == 0;
 }
 
+unsigned txn_commit_choose_decider(const struct decider_facts *facts)
+{
+	unsigned highest = 0;
+
+	if (!facts->relies_on_claims || (facts->is_repeatable && !PLANTED(BUG_TXN_REPEAT_MOVES_DECIDER)))
+		return facts->home;
+	/* Only a prepared part keeps its key locks beyond its record, and all ordinary tables share one. */
+	if (facts->uses_ordinary_tables)
+		return 1;
+	if (PLANTED(BUG_TXN_HOME_DECIDES))
+		return facts->home;
+	/* `decide` comes last, so only in the highest partition may it wait for a lock (1) instead of ending the attempt. */
+	for (unsigned p = 0; (p = partition_set_next(facts->partitions, p)) != 0;)
+		highest = p;
+	return highest;
+}
+
 void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 {
 	/* The margin keeps the id above a horizon that advances with a clock ahead of ours. */
@@ -136,8 +153,11 @@ unsigned txn_commit_next(struct txn_commit *c, struct step *step)
 	assert(c->phase != ROUND_DECIDING || (p == c->decider && all_are_prepared(c)));
 	partition_set_remove(&c->unsent, p);
 	is_alone = is_empty(c->awaited) && (c->is_sequential || is_empty(c->unsent));
-	/* If this step meets a lock, the lower decider probably will too, and cannot wait: waiting here is in vain. */
-	skips_decider = c->phase == ROUND_PREPARING && c->decider < p && !partition_set_has(c->held, c->decider);
+	/* If this step meets a lock, the lower decider probably will too, and cannot wait: waiting here is in vain.
+	 * That is not so with keeps_locks. Such a transaction mostly meets a prepared part that is about to end. If that has
+	 * the same decider, it holds no lock there. Otherwise the next attempt is ordered, as without this wait. */
+	skips_decider =
+	    c->phase == ROUND_PREPARING && c->decider < p && !partition_set_has(c->held, c->decider) && !c->keeps_locks;
 	step->kind = c->phase == ROUND_PREPARING && p == c->decider ? STEP_KIND_OPEN : kinds[c->phase];
 	step->id = c->id;
 	step->decider = c->decider;

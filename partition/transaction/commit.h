@@ -46,6 +46,17 @@ struct txn_commit {
 	uint64_t exact_hash; /* the caller sends it with `decide` (exact_hash.h) */
 };
 
+struct decider_facts {
+	struct partition_set partitions; /* those that take part */
+	unsigned home;                   /* the owner of the first key that the transaction names; 0: none */
+	bool relies_on_claims;           /* so it takes its key locks only in the commit */
+	bool uses_ordinary_tables;
+	bool is_repeatable; /* a copy of the request may reach any router, also one of an older release */
+};
+
+/* The partition that should decide; 0: any. */
+unsigned txn_commit_choose_decider(const struct decider_facts *facts);
+
 /* Begins an attempt, whose id is above every horizon that the earlier ones have met. */
 void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random);
 

@@ -281,10 +281,16 @@ void txn_abort(struct group_txn *t, enum router_state state)
 	run_round(t);
 }
 
-/* Only a prepared part keeps its key locks beyond its record, and all ordinary tables share one. */
 static unsigned preferred_decider(const struct group_txn *t)
 {
-	return txn_relies_on_claims(t) && t->in[1].claim.ordinary ? 1 : t->home;
+	const bool relies_on_claims = txn_relies_on_claims(t);
+
+	return txn_commit_choose_decider(
+	    &(struct decider_facts){.partitions = t->parts,
+				    .home = t->home,
+				    .relies_on_claims = relies_on_claims,
+				    .uses_ordinary_tables = relies_on_claims && t->in[1].claim.ordinary,
+				    .is_repeatable = request_id_of(t) != NULL});
 }
 
 /* A repeat of the request must have the same decider, which keeps the receipt. */

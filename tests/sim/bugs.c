@@ -61,6 +61,8 @@ static const struct {
     [BUG_TXN_WAITS_OUT_OF_ORDER] = {"waits-out-of-order", "a step waits for locks in any partition"},
     [BUG_TXN_IGNORES_STAMPS] = {"ignores-stamps", "decide does not carry the clocks of the prepared partitions"},
     [BUG_TXN_TRUSTS_REFUSAL] = {"trusts-refusal", "a router aborts when the reply to decide is lost"},
+    [BUG_TXN_HOME_DECIDES] = {"home-decides", "with claims, the decider is chosen without regard to the lock order"},
+    [BUG_TXN_REPEAT_MOVES_DECIDER] = {"repeat-moves-decider", "releases choose different deciders for one request"},
     [BUG_STEP_DECIDE_IGNORES_LOCKS] = {"decide-ignores-locks", "a decider writes keys that others have locked"},
     [BUG_STEP_OUTCOME_NO_FENCE] = {"no-fence", "an aborted transaction takes further steps"},
     [BUG_STEP_NO_HORIZON] = {"no-horizon", "a transaction whose outcome was dropped takes further steps"},

@@ -3,6 +3,7 @@
  *
  * A partition is a series of records, and a failover loses some that are not committed. A row is the list of the writes
  * that have changed it. Messages come late, twice or never. Routers fail, and their clients send the request again.
+ * Some writes are transactions with claims, which take their key locks only in the commit. Some routers run 0.7.0.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -80,10 +81,14 @@ struct part {
 };
 
 struct write {
-	unsigned keys[PARTS + 1], router, decider;
+	unsigned keys[PARTS + 1], router, home;
+	unsigned decider;     /* of its present router */
+	unsigned key_decider; /* a partition that its idempotency key names, or 0 */
+	unsigned tries;       /* attempts at that router */
 	unsigned fails_at; /* a partition, or 0 */
 	struct partition_set partitions;
 	bool is_stream, has_opened, is_done;
+	bool has_claims, uses_ordinary_tables, is_repeatable;
 	struct txn_commit commit;
 };
 
@@ -97,17 +102,19 @@ struct reader {
 
 struct group {
 	struct rng rng;
-	bool tracing, has_faults, has_failed;
+	bool tracing, has_faults, had_faults, has_failed;
 	char *why;
 	size_t why_size;
 	uint64_t now;
 	unsigned count, late_one_in, seal_one_in, drop_one_in;
+	unsigned claims_percent; /* of the writes */
+	unsigned old_routers;    /* a bit for each partition */
 	struct part parts[PARTS + 1];
 	struct write writes[WRITES];
 	unsigned write_count, acked;
 	struct {
 		struct txn_id id;
-		unsigned write;
+		unsigned write, decider;
 	} attempts[ATTEMPTS]; /* by the random part of the id */
 	unsigned attempt_count;
 	LIST_OF(struct call) calls;
@@ -310,17 +317,36 @@ static void commit(struct group *g, struct part *part)
 
 /* ---- routers: partition/transaction/transaction.c */
 
+static bool has_old_router(const struct group *g, const struct write *w)
+{
+	return (g->old_routers >> w->router & 1) != 0;
+}
+
+/* Without faults, an attempt ends early only at a lock for which it may not wait, and the next one may wait for all.
+ * Over two partitions the first one already may, if the higher one decides. */
+static unsigned tries_max(const struct group *g, const struct write *w)
+{
+	const bool is_free_to_choose = w->key_decider == 0 && !w->uses_ordinary_tables && !w->is_repeatable;
+
+	if (g->had_faults || !w->has_claims)
+		return ATTEMPTS;
+	return is_free_to_choose && !has_old_router(g, w) && partition_set_count(w->partitions) <= 2 ? 1 : 2;
+}
+
 static void begin_attempt(struct group *g, struct write *w)
 {
 	if (g->attempt_count + 1 == ATTEMPTS) {
 		fail(g, "the writes make no progress");
 		return;
 	}
+	if (++w->tries > tries_max(g, w))
+		fail(g, "write %u needs attempt number %u, although nothing fails", (unsigned)(w - g->writes), w->tries);
 	txn_commit_begin(&w->commit, g->now, ++g->attempt_count);
 	g->attempts[g->attempt_count].id = w->commit.id;
 	g->attempts[g->attempt_count].write = (unsigned)(w - g->writes);
+	g->attempts[g->attempt_count].decider = w->decider;
 	w->has_opened = !w->is_stream;
-	w->commit.is_lockless = w->is_stream && rng_once_in(&g->rng, 3);
+	w->commit.is_lockless = w->has_claims || (w->is_stream && rng_once_in(&g->rng, 3));
 }
 
 static void go_on(struct group *g, struct write *w)
@@ -337,7 +363,7 @@ static void go_on(struct group *g, struct write *w)
 			begin_attempt(g, w);
 	}
 	if (txn_commit_is_idle(c) && c->outcome == ATTEMPT_OPEN) {
-		partition_set_add(&first, w->decider);
+		partition_set_add(&first, w->home);
 		if (w->has_opened)
 			txn_commit_decide(c, w->partitions, w->decider);
 		else
@@ -354,10 +380,30 @@ static void go_on(struct group *g, struct write *w)
 	}
 }
 
+static unsigned choose_decider(const struct group *g, const struct write *w)
+{
+	if (w->key_decider != 0)
+		return w->key_decider;
+	if (has_old_router(g, w))
+		return w->has_claims && w->uses_ordinary_tables && !w->is_repeatable ? 1 : w->home;
+	return txn_commit_choose_decider(&(struct decider_facts){.partitions = w->partitions,
+								 .home = w->home,
+								 .relies_on_claims = w->has_claims,
+								 .uses_ordinary_tables = w->uses_ordinary_tables,
+								 .is_repeatable = w->is_repeatable});
+}
+
 static void route_anew(struct group *g, struct write *w)
 {
-	w->commit = (struct txn_commit){0};
+	const unsigned former = w->decider;
+
 	w->router = (unsigned)rng_between(&g->rng, 1, g->count);
+	/* Where no `open` takes a lock, release 0.7.0 acts as this one does without keeps_locks. */
+	w->commit = (struct txn_commit){.keeps_locks = w->has_claims && !has_old_router(g, w)};
+	w->tries = 0;
+	w->decider = choose_decider(g, w);
+	if (w->is_repeatable && former != 0 && w->decider != former)
+		fail(g, "a repeated request has the decider %u instead of %u", w->decider, former);
 	begin_attempt(g, w);
 	go_on(g, w);
 }
@@ -367,11 +413,19 @@ static void add_write(struct group *g)
 	struct write *w = &g->writes[g->write_count++];
 
 	for (uint64_t n = rng_between(&g->rng, 1, g->count + 1); n > 0; n--) {
-		w->decider = (unsigned)rng_between(&g->rng, 1, g->count);
-		w->keys[w->decider] |= rng_once_in(&g->rng, 10) ? ALL : 1u << rng_below(&g->rng, KEYS);
-		partition_set_add(&w->partitions, w->decider);
+		w->home = (unsigned)rng_between(&g->rng, 1, g->count);
+		w->keys[w->home] |= rng_once_in(&g->rng, 10) ? ALL : 1u << rng_below(&g->rng, KEYS);
+		partition_set_add(&w->partitions, w->home);
 	}
-	w->is_stream = rng_once_in(&g->rng, 4);
+	w->has_claims = rng_below(&g->rng, 100) < g->claims_percent;
+	w->is_stream = w->has_claims || rng_once_in(&g->rng, 4);
+	w->uses_ordinary_tables = partition_set_has(w->partitions, 1) && rng_once_in(&g->rng, 4);
+	w->is_repeatable = rng_once_in(&g->rng, 3);
+	if (w->has_claims && w->is_repeatable && rng_once_in(&g->rng, 2)) {
+		w->key_decider = (unsigned)rng_between(&g->rng, 1, g->count);
+		w->keys[w->key_decider] |= 1u << rng_below(&g->rng, KEYS);
+		partition_set_add(&w->partitions, w->key_decider);
+	}
 	w->fails_at = rng_once_in(&g->rng, 10) ? partition_set_next(w->partitions, 0) : 0;
 	route_anew(g, w);
 }
@@ -388,9 +442,10 @@ static void recover(struct group *g, unsigned p)
 	for (unsigned id = 1; id <= g->attempt_count; id++) {
 		const struct write *w = &g->writes[g->attempts[id].write];
 		bool is_running = !w->is_done && w->commit.id.random == id;
+		const unsigned asked = db->txns[id].stored == STORED_PREPARED ? g->attempts[id].decider : p;
 
 		if (is_held(db, id) && (!is_running || fault(g, 3)))
-			send_step(g, (struct call){db->txns[id].stored == STORED_PREPARED ? w->decider : p, .asker = p,
+			send_step(g, (struct call){asked, .asker = p,
 						   .step = {STEP_KIND_RESOLVE, .id = g->attempts[id].id}});
 	}
 }
@@ -611,7 +666,7 @@ static void check_started(struct group *g, const size_t *lsns, const char *who)
 			const struct write *w = &g->writes[g->attempts[id].write];
 
 			if (dbs[p].txns[id].stored == STORED_PREPARED &&
-			    dbs[w->decider].txns[id].stored == STORED_COMMITTED)
+			    dbs[g->attempts[id].decider].txns[id].stored == STORED_COMMITTED)
 				apply(g, &dbs[p], g->attempts[id].write, w->keys[p]);
 		}
 	check_whole(g, dbs, 0, who);
@@ -704,7 +759,9 @@ bool group_run(uint64_t seed, bool tracing, char *why, size_t why_size)
 	assert(g != NULL);
 	*g = (struct group){.rng = {seed}, .tracing = tracing, .why = why, .why_size = why_size, .now = 1};
 	g->count = (unsigned)rng_between(&g->rng, 2, PARTS);
-	g->has_faults = !rng_once_in(&g->rng, 5);
+	g->has_faults = g->had_faults = !rng_once_in(&g->rng, 5);
+	g->claims_percent = 50 * (unsigned)rng_below(&g->rng, 3);
+	g->old_routers = rng_once_in(&g->rng, 2) ? (unsigned)rng_below(&g->rng, 2u << PARTS) : 0;
 	g->late_one_in = rng_once_in(&g->rng, 2) ? 5 : 40;
 	g->seal_one_in = rng_once_in(&g->rng, 2) ? 1 : 6;
 	g->drop_one_in = rng_once_in(&g->rng, 2) ? 1 : 20;

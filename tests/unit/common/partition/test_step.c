@@ -218,3 +218,18 @@ UNIT_TEST(execute_carries_a_lock_receipt_and_its_decoder_accepts_any_byte)
 	}
 	buf_fini(&message);
 }
+
+UNIT_TEST(only_the_phases_of_an_interactive_commit_and_any_finish_are_urgent)
+{
+	struct step step = {STEP_KIND_DECIDE, .claim_flags = CLAIM_FLAG_HAS_BEGUN, .participants = partition_set_of(2)};
+
+	UNIT_EQ(step_is_urgent(&step), false);
+	partition_set_add(&step.participants, 1);
+	UNIT_EQ(step_is_urgent(&step), true);
+	step.kind = STEP_KIND_PREPARE;
+	UNIT_EQ(step_is_urgent(&step), true);
+	step.claim_flags = CLAIM_FLAG_ENABLED;
+	UNIT_EQ(step_is_urgent(&step), false);
+	step.kind = STEP_KIND_FINISH;
+	UNIT_EQ(step_is_urgent(&step), true);
+}

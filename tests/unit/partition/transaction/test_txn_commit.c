@@ -58,6 +58,38 @@ UNIT_TEST(a_refusal_because_of_claims_counts_only_once_it_is_stored)
 	}
 }
 
+UNIT_TEST(with_claims_the_highest_partition_decides)
+{
+	struct decider_facts facts = {.partitions = {{1u << 1 | 1u << 2 | 1u << 5}}, .home = 2};
+
+	UNIT_EQ(txn_commit_choose_decider(&facts), 2);
+	facts.relies_on_claims = true;
+	UNIT_EQ(txn_commit_choose_decider(&facts), 5);
+	facts.uses_ordinary_tables = true;
+	UNIT_EQ(txn_commit_choose_decider(&facts), 1);
+	facts.is_repeatable = true;
+	UNIT_EQ(txn_commit_choose_decider(&facts), 2);
+	UNIT_EQ(txn_commit_choose_decider(&(struct decider_facts){.relies_on_claims = true}), 0);
+}
+
+UNIT_TEST(a_parallel_transaction_waits_above_its_decider_but_not_below_a_lock)
+{
+	struct txn_commit plain = {0}, c = {.keeps_locks = true};
+
+	begin(&plain, 6, 2);
+	expect(&plain, "prepare3");
+	begin(&c, 6, 2);
+	expect(&c, "prepare3?");
+	reply(&c, 3, STEP_STATUS_OK);
+	expect(&c, "decide2");
+	reply(&c, 2, STEP_STATUS_LOCKED);
+	expect(&c, "finish3");
+	reply(&c, 3, STEP_STATUS_OK);
+
+	begin(&c, 6, 2);
+	expect(&c, "open2?");
+}
+
 UNIT_TEST(after_a_lock_the_partitions_are_locked_in_order)
 {
 	struct txn_commit c = {0};
