@@ -17,6 +17,7 @@
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
 #include "common/wire/mesh.h"
+#include "engine/query/partition_rules/group.h"
 #include "engine/query/statistics/missing.h"
 #include "node/backup/backup.h"
 #include "node/disk_use.h"
@@ -148,6 +149,16 @@ static void add_key_contention(struct json *to, struct facts *f)
 		json_add_bool(to, fact_key(FACT_KEY_LOCK_WAITS), true);
 }
 
+/* A group can also begin with a load or a restore, and drivers do not show the warning in a response. */
+static void advise_claims(struct facts *f)
+{
+	if (f->has_advised_claims || atomic_load(&f->env->frontend->group_claims) ||
+	    !store_is_partition(f->env->own.store))
+		return;
+	log_info("this cluster is a partition: " GROUP_CLAIMS_ADVICE);
+	f->has_advised_claims = true;
+}
+
 /* After an error the address counts as a stranger's, so its record stays. */
 static bool is_in_catalog(void *arg, const char *address)
 {
@@ -257,6 +268,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 		}
 		add_group(facts, env->frontend);
 		add_key_contention(facts, f);
+		advise_claims(f);
 	} else {
 		sqlite3_close(f->db);
 		f->db = NULL;

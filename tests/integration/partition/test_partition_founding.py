@@ -1,5 +1,6 @@
 """A cluster becomes a group while its transactions go on."""
 import concurrent.futures
+from collections.abc import Callable
 
 from support.claims import PATIENT, claim_metric, parallel, waiting
 from support.cluster import Cluster
@@ -7,6 +8,7 @@ from support.group import Group, address
 from support.harness import Context, scenario
 from support.hrana import execute, fails, open_stream
 from support.metrics import metrics
+from support.snapshots import log_of
 
 SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0);
             CREATE TABLE other(k PRIMARY KEY)"""
@@ -101,3 +103,39 @@ def a_notice_names_the_setting_when_transactions_wait_for_keys(ctx: Context) -> 
     c.write_config()
     assert c.command("reload").returncode == 0
     c.wait(lambda: not remedies(), 30, "the notice to end")
+
+
+def found_by_query(c: Cluster, sql: str) -> str:
+    response = c.ok(sql.format(address(c)))
+    return response.get("warning", "") + response.get("message", "")
+
+
+def found_in_a_stream(c: Cluster, sql: str) -> str:
+    stream = open_stream(c)
+    return "".join(stream.ask(execute(text))["result"].get("warning", "")
+                   for text in ("BEGIN", *sql.split(";"), "COMMIT"))
+
+
+def found_by_adding(c: Cluster, _: str) -> str:
+    second, third = Group(c.ctx, 1, settings={"query": c.config["query"]}, first=c).start_empty(2)
+    messages = [c.ok("ADD PARTITION " + address(other))["message"] for other in (second, third)]
+    assert messages[0].startswith("partition 2 was added; run REBALANCE PARTITIONS to give it rows"), messages
+    return "".join(messages)
+
+
+TWO_TABLES = "ALTER TABLE t PARTITION BY (id); ALTER TABLE other PARTITION BY (k)"
+WAYS = {"tables": (found_by_query, TWO_TABLES), "copy": (found_by_query, "ALTER TABLE t COPY TO ALL PARTITIONS"),
+        "stream": (found_in_a_stream, TWO_TABLES), "address": (found_by_query, "ALTER PARTITION 1 ADDRESS {}"),
+        "add": (found_by_adding, "")}
+
+
+@scenario(start=False, cases=WAYS)
+def founding_without_claims_advises_them_once(ctx: Context, found: Callable[[Cluster, str], str], sql: str) -> None:
+    for has_claims in False, True:
+        c = ctx.cluster(replicas=0, settings={"query": {"group_claims": has_claims}}).start()
+        c.ok(SCHEMA.replace("k PRIMARY KEY", "k TEXT PRIMARY KEY") + "; CREATE TABLE later(id INTEGER PRIMARY KEY)")
+        assert found_by_query(c, "ALTER TABLE t PARTITION BY NONE") == ""
+        assert found(c, sql).count("query.group_claims") == (not has_claims)
+        assert found_by_query(c, "ALTER TABLE later PARTITION BY (id)") == ""
+        if not has_claims:
+            c.wait(lambda: "should set query.group_claims" in log_of(c, "node1"), 20, "the advice in the log")
