@@ -69,7 +69,7 @@ class GroupRates:
 
     def start_databases(self, stack: contextlib.ExitStack) -> None:
         def start(name: str, partitions: int, baseline: str = "", **options: Any) -> None:
-            port = self.args.http_port + 20 * len(self.databases)
+            port = self.args.http_port + 10 * sum(len(db.clusters) for db in self.databases.values())
             self.databases[name] = Grizzly(stack, self.bench, port, partitions, **options)
             if baseline:
                 self.baselines[name] = baseline
