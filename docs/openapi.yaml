@@ -1287,7 +1287,6 @@ components:
         db_checksum: {type: string, description: Nodes with the same `applied_lsn` have the same checksum.}
         db_size_bytes: {type: integer, format: int64}
         wal_size_bytes: {type: integer, format: int64}
-        http_workers: {type: integer, description: The number of threads that serve HTTP connections.}
         uptime_ms: {type: integer, format: int64}
         certificate_expires_s: {type: integer, format: int64, description: "With TLS, in seconds since 1970."}
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}

@@ -253,7 +253,6 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 	put_backups(out, env);
 	put_remote(out, env->pool);
 	put_rqlite_status(out, env, &node);
-	put_number(out, "http_workers", env->config.http.workers);
 	put_number(out, "uptime_ms", clock_mono_ms() - env->started_ms);
 	if (node.role == WIRE_ROLE_MASTER)
 		put_peers(out, env->roles);

@@ -35,13 +35,13 @@ def run_through(c: Cluster, command: str) -> Cluster:
 
 
 def decision(c: Cluster, node: str = "node1") -> tuple[int, int, str]:
-    """The workers, the cores and the reason in the log, once the threads, /status and /metrics agree with it."""
+    """The workers, the cores and the reason in the log, once the threads and /metrics agree with it."""
     workers, cores, reason = re.findall(r"http workers=(\d+) cores=(\d+) decided_by=(\S+)", log_of(c, node))[-1]
     if reason == "memory":
         c.ctx.skip("this machine has too little memory for more workers")
     shown = {name: max(values.values()) for name, values in metrics(c, node).items()}
     names = [path.read_text() for path in pathlib.Path("/proc/%d/task" % c.pid(node)).glob("*/comm")]
-    assert names.count("http-worker\n") == c.node_status(node)["http_workers"] == int(workers)
+    assert names.count("http-worker\n") == int(workers)
     assert (shown["grizzly_http_workers"], shown["grizzly_cores"]) == (int(workers), int(cores))
     return int(workers), int(cores), reason
 
