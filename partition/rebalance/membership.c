@@ -274,8 +274,7 @@ static enum query_code add(struct change *c)
 	m->term = term;
 	copy_fini(&copy);
 	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows%s%s",
-		 c->number, code == QUERY_OK ? group_feed_advice(m->io) : "",
-		 claims_advice(c, is_second));
+		 c->number, code == QUERY_OK ? group_feed_advice(m->io) : "", claims_advice(c, is_second));
 	return code;
 }
 

@@ -85,7 +85,7 @@ struct write {
 	unsigned decider;     /* of its present router */
 	unsigned key_decider; /* a partition that its idempotency key names, or 0 */
 	unsigned tries;       /* attempts at that router */
-	unsigned fails_at; /* a partition, or 0 */
+	unsigned fails_at;    /* a partition, or 0 */
 	struct partition_set partitions;
 	bool is_stream, has_opened, is_done;
 	bool has_claims, uses_ordinary_tables, is_repeatable;
@@ -340,7 +340,8 @@ static void begin_attempt(struct group *g, struct write *w)
 		return;
 	}
 	if (++w->tries > tries_max(g, w))
-		fail(g, "write %u needs attempt number %u, although nothing fails", (unsigned)(w - g->writes), w->tries);
+		fail(g, "write %u needs attempt number %u, although nothing fails", (unsigned)(w - g->writes),
+		     w->tries);
 	txn_commit_begin(&w->commit, g->now, ++g->attempt_count);
 	g->attempts[g->attempt_count].id = w->commit.id;
 	g->attempts[g->attempt_count].write = (unsigned)(w - g->writes);
@@ -445,8 +446,8 @@ static void recover(struct group *g, unsigned p)
 		const unsigned asked = db->txns[id].stored == STORED_PREPARED ? g->attempts[id].decider : p;
 
 		if (is_held(db, id) && (!is_running || fault(g, 3)))
-			send_step(g, (struct call){asked, .asker = p,
-						   .step = {STEP_KIND_RESOLVE, .id = g->attempts[id].id}});
+			send_step(
+			    g, (struct call){asked, .asker = p, .step = {STEP_KIND_RESOLVE, .id = g->attempts[id].id}});
 	}
 }
 
