@@ -139,6 +139,7 @@ static void send_ack(struct walreceiver *w)
 	init_reply(w, &msg, WIRE_ACK);
 	ack->stream_id = w->stream_id;
 	ack->clock_ms = w->now_ms;
+	ack->has_readers = false; /* Only the owner knows of readers. */
 	ack->durable_lsn = w->io.tip(w->io.arg, NULL).lsn; /* (2): only called after a sync */
 	ack->applied_lsn = w->io.applied_lsn(w->io.arg, &ack->db_checksum);
 	w->io.send(w->io.arg, &msg);
