@@ -350,6 +350,8 @@ def files():
     )
     for i, config in enumerate(configs):
         yield "config%d" % i, b"\0" + config
+    yield "cpu_max", b"\2" + b"150000 100000"
+    yield "cgroups", b"\2" + b"4:memory:/a\n3:cpu,cpuacct:/a/b\n0::/c\n"
     yield "token", b"\2" + b"0123456789abcdef\n"
     names = {b"a": b"partition." + b"a" * 12, b"b": b"app", b"c": b"c" * 12 + b"." + b"b" * 12}
     yield "tokens", b"\2" + b"".join(b"%s read 1 0 %s %s %s\n" % (x * 12, x * 32, x * 64, n) for x, n in names.items())
