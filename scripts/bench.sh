@@ -58,7 +58,7 @@ print_help() {
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured
 	  --http-port PORT the endpoint of the cluster under test (18480)
-	  --workers N      threads of the bare evhttp server; as many as a node has HTTP workers (2)
+	  --workers N      threads of the bare evhttp server; by default as many as a node has HTTP workers
 	  --keep           keep databases and logs
 	END
 }

@@ -138,9 +138,14 @@ class Bench:
         client.close()
         cluster.wait_whole()
 
-    def worker_threads(self):
-        """HTTP workers of a node: the yardstick gets as many threads."""
-        return self.args.workers
+    def worker_threads(self, cluster):
+        """HTTP workers of a node: the yardstick gets as many threads. Releases up to 0.7.0 have two, and no metric."""
+        with contextlib.closing(cluster.client()) as client:
+            status, body = client.request("GET", "/metrics")
+        if status != 200:
+            raise BenchError("/metrics: %d" % status)
+        shown = [line.split()[-1] for line in body.decode().splitlines() if line.startswith("grizzly_http_workers{")]
+        return self.args.workers or (int(shown[0]) if shown else 2)
 
     @contextlib.contextmanager
     def bare_server(self, cluster):
@@ -148,7 +153,7 @@ class Bench:
         client = cluster.client()
         _, body = client.request("POST", "/query", POINT_READ.replace("%r", "77777").encode())
         client.close()
-        bare = subprocess.Popen([self.program("bare_evhttp"), "--threads", str(self.worker_threads()), "--size",
+        bare = subprocess.Popen([self.program("bare_evhttp"), "--threads", str(self.worker_threads(cluster)), "--size",
                                  str(max(len(body), 24))], stdout=subprocess.PIPE)
         try:
             yield "127.0.0.1:%d" % int(bare.stdout.readline()), bare.pid
@@ -837,7 +842,7 @@ def main():
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
-    parser.add_argument("--workers", type=int, default=2, help="threads of the bare evhttp server")
+    parser.add_argument("--workers", type=int, help="threads of the bare evhttp server; by default a node's workers")
     parser.add_argument("--work-dir", help="where databases are written; must be on the disk to be measured")
     parser.add_argument("--size-gb", type=float, default=1.0,
                         help="large, bucket: of the database, on each node; driver-failover: of the result")
