@@ -236,8 +236,8 @@ def the_notes_of_a_group_without_claims_advise_them(ctx: Context) -> None:
     notes = (copy / "templates" / "NOTES.txt").read_text()
     (copy / "templates" / "notes.yaml").write_text(
         '{{- define "notes" }}%s{{ end }}\n# {{ include "notes" . | toJson }}\nkind: Notes\n' % notes)
-    for partitions, settings, is_advised in ((1, {}, False), (2, {}, True), (2, {"query": {"group_claims": True}}, False),
-                                             (2, {"query.group_claims": True}, False)):
+    for partitions, settings, is_advised in ((1, {}, False), (2, {}, True), (2, {"query.group_claims": True}, False),
+                                             (2, {"query": {"group_claims": True}}, False)):
         done = helm(ctx, "template", str(copy), values={**REQUIRED, "partitions": partitions, "settings": settings})
         assert done.returncode == 0, done.stderr
         assert ("A new group should have" in done.stdout) == is_advised, (partitions, settings)
