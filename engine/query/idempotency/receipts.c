@@ -235,7 +235,7 @@ static enum query_code refuse_discarded(struct query_error *error)
 	return error->code;
 }
 
-/* After seek() has not found the id. A horizon in the future comes from a clock that was set back since, and would
+/* After seek() has found no receipt. A horizon in the future comes from a clock that was set back since, and would
  * refuse all writes until then. */
 static enum query_code check_horizon(struct query_conn *c, const char *id, struct query_error *error)
 {
@@ -461,13 +461,17 @@ static int append(struct query_conn *c, const struct query_request *request, con
 	return rc == SQLITE_OK && prunes ? prune(c, t, &ends, row_bytes(request->request_id, len)) : rc;
 }
 
-enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error)
+enum query_code receipts_revoke(struct query_conn *c, const char *id, bool is_in_group, struct buf *out,
+				struct query_error *error)
 {
 	const struct query_request tombstone = {.request_id = id, .fingerprint = receipts_revoked_fingerprint};
 	struct sql_cursor q;
 	const enum id_state state = seek_state(c, id, &q);
 
 	if (end_seek(c, id, state, &q, error) != QUERY_OK)
+		return error->code;
+	/* A move brings a tombstone together with the horizon of the partition that had committed the key. */
+	if (state == ID_REVOKED && is_in_group && check_horizon(c, id, error) != QUERY_OK)
 		return error->code;
 	buf_puts(out, state == ID_COMMITTED ? RECEIPTS_COMMITTED : RECEIPTS_REVOKED);
 	if (out->failed)
