@@ -3,12 +3,20 @@
 
 #include <assert.h>
 
+#include "common/base/planted.h"
+
 /* With its default bounds, the cluster cannot store and discard a record in so short a time. */
 #define FRESH_KEY_MS 250
 
 bool outcome_has_key(const struct outcome *o)
 {
 	return o->plan.key == KEY_OF_PROXY || o->plan.key == KEY_OF_CLIENT;
+}
+
+void outcome_choose_bucket(struct outcome *o, unsigned suggested)
+{
+	if (!o->has_sent_key || PLANTED(BUG_KEY_FOLLOWS_SUGGESTION)) /* (5) */
+		o->bucket = o->plan.may_name_bucket ? suggested : 0;
 }
 
 static bool has_code(const struct failure *f, enum query_code code)
@@ -59,6 +67,23 @@ static bool may_repeat(const struct outcome *o, const struct attempt *a)
 	return !o->plan.may_commit || outcome_has_key(o) || (!o->is_in_doubt && !a->has_effect); /* (2) */
 }
 
+static enum next_step drop_bucket(struct outcome *o)
+{
+	o->plan.may_name_bucket = false;
+	*o = (struct outcome){.plan = o->plan, .was_disturbed = true};
+	return NEXT_SEND_NEW_KEY;
+}
+
+/* Even the first refusal may be that of a second copy, which a forwarding node has sent after a failover. */
+static enum next_step after_refused_bucket(struct outcome *o)
+{
+	assert(!o->has_revoked);
+	if (PLANTED(BUG_KEY_REPLACED_UNREVOKED) && !o->is_in_doubt)
+		return drop_bucket(o);
+	o->is_in_doubt = o->must_drop_bucket = true;
+	return NEXT_REVOKE; /* (5) */
+}
+
 enum next_step outcome_after_attempt(struct outcome *o, const struct attempt *a)
 {
 	const struct failure *f = a->failure;
@@ -70,10 +95,12 @@ enum next_step outcome_after_attempt(struct outcome *o, const struct attempt *a)
 		return NEXT_SEND_NEW_KEY;
 	}
 	o->has_sent_key |= owns_key && f->kind != FAILURE_UNSENT;
-	if (f->kind == NO_FAILURE && (!a->has_statement_error || o->has_revoked)) {
+	if (f->kind == NO_FAILURE && (!a->has_statement_error || (o->has_revoked && owns_key))) {
 		o->is_in_doubt = false;
 		return NEXT_RESPOND;
 	}
+	if (o->bucket != 0 && has_code(f, QUERY_BAD_REQUEST))
+		return after_refused_bucket(o);
 	update_doubt(o, f);
 	o->was_disturbed |= disturbs(a);
 	o->must_drop_key = owns_key && a->exceeds_record && !o->has_revoked;
@@ -106,7 +133,7 @@ enum next_step outcome_give_up(struct outcome *o, const struct failure *f)
 static void drop_key(struct outcome *o)
 {
 	o->plan.key = KEY_NONE;
-	o->plan.as_pipeline = false;
+	o->plan.as_pipeline = o->plan.may_name_bucket = false;
 	*o = (struct outcome){.plan = o->plan};
 }
 
@@ -114,6 +141,15 @@ enum next_step outcome_after_revocation(struct outcome *o, enum revocation state
 {
 	assert(o->plan.key == KEY_OF_PROXY && !o->has_revoked);
 	o->has_revoked = true;
+	if (state == REVOCATION_COMMITTED && o->bucket != 0) { /* An older node could not find its record. */
+		o->plan.key = KEY_OF_READS;
+		o->plan.may_commit = false;
+		o->bucket = 0;
+		o->is_in_doubt = true; /* until the client has the response */
+		return NEXT_SEND_AS_READS;
+	}
+	if (state == REVOCATION_REVOKED && o->must_drop_bucket)
+		return drop_bucket(o);
 	if (state == REVOCATION_COMMITTED) { /* Its record has the response. */
 		o->is_in_doubt = o->doubts_older_stream = true;
 		return NEXT_SEND;

@@ -8,6 +8,8 @@
  * (3) The proxy revokes its key before it reports a failure, unless no copy of the request can succeed any more.
  * (4) A COMMIT whose baton the proxy does not know is never reported as undone. An earlier process may have replayed
  *     its transaction on another stream, and committed it there.
+ * (5) A key that names a bucket (engine/transaction/key_decider.h) keeps it. If an older node refuses such a key, another
+ *     one replaces it only after it is revoked.
  */
 #ifndef GRIZZLY_PROXY_RULES_OUTCOME_H
 #define GRIZZLY_PROXY_RULES_OUTCOME_H
@@ -23,6 +25,8 @@ struct outcome {
 	bool was_disturbed;       /* by more than a timeout, so a lost stream is worth a replay */
 	bool has_sent_key, has_revoked;
 	bool must_drop_key;
+	unsigned bucket; /* of the proxy's key; 0: none */
+	bool must_drop_bucket;
 };
 
 struct attempt {
@@ -36,11 +40,15 @@ struct attempt {
 enum next_step {
 	NEXT_SEND,
 	NEXT_SEND_NEW_KEY,    /* after asking the master for its time */
+	NEXT_SEND_AS_READS,   /* It has committed. Any node gives the same response for a lost transaction of reads. */
 	NEXT_REPLAY,          /* and then send */
 	NEXT_REPLAY_IF_MOVED, /* only if a new probe shows another master */
 	NEXT_REVOKE,
 	NEXT_RESPOND,
 };
+
+/* Call it before each attempt, with the bucket that the stream's last response has suggested. */
+void outcome_choose_bucket(struct outcome *o, unsigned suggested);
 
 /* The caller may turn any step but the last two into outcome_give_up(), if it has no retries left. */
 enum next_step outcome_after_attempt(struct outcome *o, const struct attempt *a);

@@ -10,6 +10,7 @@
 
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/group_value.h"
+#include "engine/transaction/key_decider.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char body[] = "{\"requests\":[{\"type\":\"batch\",\"batch\":{\"steps\":[{\"stmt\":{\"sql\":\"BEGIN\"}},"
@@ -22,6 +23,21 @@ static void check_key(const char *text)
 
 	if (key_id_format(id, text, "token"))
 		FUZZ_CHECK(is_key_id(id) && query_request_id_ok(id, strlen(id)) && key_id_time_ms(id) >> 48 == 0);
+}
+
+/* A key with a bucket must be one that older releases refuse, and that a replica forwards whole. */
+static void check_bucket(const char *text)
+{
+	char uuid[KEY_UUID_LEN + 1], id[KEY_ID_SIZE], again[KEY_TEXT_SIZE];
+	unsigned bucket, same;
+	const char *key = key_text_parse(text, uuid, &bucket);
+
+	FUZZ_CHECK((key == text) == (bucket == 0));
+	if (bucket == 0)
+		return;
+	FUZZ_CHECK(!key_id_format(id, text, "token") && strlen(text) < KEY_TEXT_SIZE && key_is_uuid7(key));
+	key_text_format(again, key, bucket);
+	FUZZ_CHECK(key_text_parse(again, uuid, &same) == uuid && same == bucket);
 }
 
 static void check_replay_value(const char *text, const uint8_t *data, size_t size)
@@ -163,6 +179,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	FUZZ_CHECK((text = strndup((const char *)data, size)) != NULL);
 	check_key(text);
+	check_bucket(text);
 	check_replay_value(text, data, size);
 	check_lock_receipt(text, data, size);
 	check_write_value(text, data, size);

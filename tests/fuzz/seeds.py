@@ -393,6 +393,7 @@ def hrana():
 
 def idempotency():
     yield "key", b"01890a5d-ac96-774b-bcce-b302099a8057"
+    yield "bucket", b"01890a5d-ac96-774b-bcce-b302099a8057;decided-by-owner-of-bucket=2048"
     yield "value", b"00" * 40
     failed = b"\2" + b"".join(struct.pack("<I", len(text)) + text for text in (b"CODE\0", b"message\0")) + bytes(5)
     for flags, step, offset, steps in (1, 3, 0, b"\1" + failed), (0, 4, 0, b"\1\1\1"), (2, 5, 9, b""):

@@ -46,7 +46,7 @@ engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/locks                   common/partition common/store engine/query/functions
 engine/rights                  common/auth common/sql common/api engine/probe engine/query engine/query/functions
-engine/transaction             common/store/adoption
+engine/transaction             common/partition common/store/adoption
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http

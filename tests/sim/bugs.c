@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "tests/sim/group.h"
+#include "tests/sim/keyed_commits.h"
 #include "tests/sim/world.h"
 
 static enum bug planted; /* the one piece of state that the product's code can see, hence not in the world */
@@ -73,6 +74,14 @@ static const struct {
     [BUG_MARK_NOT_IN_FINISH] = {"finish-no-mark", "finish stores no mark of the decider"},
     [BUG_MARK_NOT_IN_DROP] = {"drop-no-marks", "an outcome is dropped without marks of the other partitions"},
     [BUG_MARK_NO_GENERATION] = {"no-generation", "a mark from after a restart is compared with the LSN before it"},
+    [BUG_KEY_NAMES_PARTITION] = {"key-names-partition", "a key names its decider, and partition 1 succeeds that one"},
+    [BUG_KEY_IGNORED_BY_OLD_NODE] = {"bucket-ignored", "an older node ignores a key's bucket instead of refusing it"},
+    [BUG_KEY_FOLLOWS_SUGGESTION] = {"bucket-changes", "a client gives its key the bucket that a replay suggests"},
+    [BUG_KEY_REPLACED_UNREVOKED] = {"key-unrevoked", "a client replaces a refused key without revoking it"},
+    [BUG_KEY_KEEPS_DECIDER] = {"keeps-decider", "a router keeps the key's decider under a new catalog"},
+    [BUG_KEY_MOVE_OMITS_RECORDS] = {"move-no-records", "buckets move without the idempotency records"},
+    [BUG_KEY_MOVE_OMITS_HORIZON] = {"move-no-horizon", "buckets move without the horizon of the discarded keys"},
+    [BUG_KEY_TRUSTS_OLD_TOMBSTONE] = {"old-tombstone", "a revocation trusts a tombstone below the horizon"},
 };
 
 bool bug_planted(enum bug bug)
@@ -112,6 +121,8 @@ uint64_t bug_seed_range(enum bug bug)
 {
 	if (bug == BUG_UNCHECKED_PAGE || bug == BUG_ANY_COPY)
 		return SIM_DAMAGE_SEEDS;
+	if (bug >= BUG_KEY_NAMES_PARTITION)
+		return SIM_KEY_SEEDS;
 	if (bug >= BUG_TXN_WAITS_OUT_OF_ORDER)
 		return SIM_GROUP_SEEDS;
 	if (bug >= BUG_ANY_LIST)

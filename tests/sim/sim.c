@@ -14,6 +14,7 @@
 
 #include "tests/sim/bugs.h"
 #include "tests/sim/group.h"
+#include "tests/sim/keyed_commits.h"
 #include "tests/sim/sim_log.h"
 #include "tests/sim/world.h"
 
@@ -22,7 +23,7 @@
 
 struct options {
 	uint64_t seed, seed_base, schedules, seconds;
-	bool one, hosts, partitions, forever, keep_going, trace, plants;
+	bool one, hosts, partitions, keys, forever, keep_going, trace, plants;
 	enum bug bug;
 	const char *regressions, *check;
 };
@@ -75,7 +76,7 @@ static bool run_one(struct world *w, uint64_t seed, bool hosts, bool tracing)
 {
 	if (seed >= SIM_GROUP_SEEDS) {
 		w->totals.schedules++;
-		return group_run(seed, tracing, w->why, sizeof(w->why));
+		return (seed >= SIM_KEY_SEEDS ? keyed_commits_run : group_run)(seed, tracing, w->why, sizeof(w->why));
 	}
 	sim_log_to(tracing ? w : NULL);
 	return world_run(w, seed, hosts, tracing);
@@ -213,7 +214,7 @@ static int run_many(struct world *w, const struct options *o)
 #define CHECK_DAMAGE    (CHECK_HOSTS / 4)
 
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts, with --peers, transfers, damaged pages, preferred hosts and partitions, and the planted
+ * schedules over hosts, with --peers, transfers, damaged pages, preferred hosts, partitions and keys, and the planted
  * bugs. */
 static int check(struct world *w, const struct options *o)
 {
@@ -226,8 +227,9 @@ static int check(struct world *w, const struct options *o)
 	const struct options preferred = {
 	    .seed_base = SIM_PREFERRED_SEEDS, .schedules = CHECK_HOSTS / 20, .hosts = true};
 	const struct options group = {.seed_base = SIM_GROUP_SEEDS, .schedules = CHECK_HOSTS};
+	const struct options keys = {.seed_base = SIM_KEY_SEEDS, .schedules = CHECK_HOSTS};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 10 : 9, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 11 : 10, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
@@ -238,6 +240,7 @@ static int check(struct world *w, const struct options *o)
 	failed += run_many(w, &far_damage);
 	failed += run_many(w, &preferred);
 	failed += run_many(w, &group);
+	failed += run_many(w, &keys);
 	fflush(stdout);
 	if (CHECK_PLANTS)
 		failed += find_bugs(w, &plants);
@@ -275,6 +278,7 @@ static void print_help(void)
 	puts("usage: sim [options]\n"
 	     "  --hosts           clusters that grow over several hosts (default: one host)\n"
 	     "  --partitions      transactions over a group of partitions\n"
+	     "  --keys            commits with idempotency keys, while partitions and releases change\n"
 	     "  --schedules N     run N schedules (default 1000)\n"
 	     "  --seconds N       run for N seconds of processor time\n"
 	     "  --forever         until interrupted; failing seeds are printed\n"
@@ -308,6 +312,7 @@ enum {
 	OPT_KEEP_GOING,
 	OPT_HOSTS,
 	OPT_PARTITIONS,
+	OPT_KEYS,
 	OPT_TRACE,
 	OPT_PLANT,
 	OPT_PLANTS,
@@ -327,6 +332,7 @@ static int parse_options(struct options *o, int argc, char **argv)
 					      {"keep-going", no_argument, NULL, OPT_KEEP_GOING},
 					      {"hosts", no_argument, NULL, OPT_HOSTS},
 					      {"partitions", no_argument, NULL, OPT_PARTITIONS},
+					      {"keys", no_argument, NULL, OPT_KEYS},
 					      {"trace", no_argument, NULL, OPT_TRACE},
 					      {"plant", required_argument, NULL, OPT_PLANT},
 					      {"plants", no_argument, NULL, OPT_PLANTS},
@@ -363,6 +369,9 @@ static int parse_options(struct options *o, int argc, char **argv)
 			break;
 		case OPT_PARTITIONS:
 			o->partitions = true;
+			break;
+		case OPT_KEYS:
+			o->keys = true;
 			break;
 		case OPT_TRACE:
 			o->trace = true;
@@ -406,6 +415,8 @@ int main(int argc, char **argv)
 		o.schedules = 1000;
 	if (o.partitions && o.seed_base < SIM_GROUP_SEEDS)
 		o.seed_base += SIM_GROUP_SEEDS;
+	if (o.keys && o.seed_base < SIM_KEY_SEEDS)
+		o.seed_base = SIM_KEY_SEEDS + o.seed_base % (UINT64_MAX - SIM_KEY_SEEDS);
 	signal(SIGINT, on_signal);
 	signal(SIGTERM, on_signal);
 	w = world_create();
