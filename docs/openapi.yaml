@@ -210,7 +210,7 @@ paths:
               type: object
               properties:
                 request_id: {$ref: "#/components/schemas/RequestId"}
-                idempotency_key: {type: string, description: "A pipeline's key, in place of `request_id`."}
+                idempotency_key: {type: string, description: "A pipeline's key without its bucket, in place of `request_id`."}
                 timeout_ms: {type: integer, minimum: 1}
             example: {request_id: order-1750}
       responses:
@@ -786,6 +786,8 @@ paths:
 
 # The routes of other protocols. A route without a role needs no token. A path that ends with * is a prefix.
 x-other-protocols:
+  # internals/hrana.md has Grizzly's own headers and members, such as Grizzly-Idempotency-Key, Grizzly-Suggest-Decider
+  # and decider_bucket.
   - name: libSQL
     specification: https://github.com/tursodatabase/libsql/tree/main/docs
     routes:

@@ -103,6 +103,8 @@ void abandon_partition(struct front_request *req);
 bool hrana_run_in_group(struct hrana *h);
 /* stream_key.c: looks for the record of the request's idempotency key, and then calls hrana_go_on(). */
 void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog);
+/* stream_key.c: the bucket that the key of its COMMIT should name (engine/transaction/key_decider.h); 0: none. */
+unsigned stream_txn_suggest_bucket(const struct stream_txn *t);
 /* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
 /* Adds an idle transaction, which may be NULL, to a list for group_forward_heartbeats(). */

@@ -16,6 +16,11 @@
 
 #define CANCEL_KEY_HEADER "Grizzly-Cancel-Key"
 
+/* With this header, a response in a transaction that has written may have the member, a bucket for the key
+ * of its COMMIT. Older replicas do not forward the header, so their clients get none that they would refuse. */
+#define SUGGEST_DECIDER_HEADER "Grizzly-Suggest-Decider"
+#define DECIDER_BUCKET_MEMBER  "decider_bucket"
+
 /* The form of a body and of its answer, which the path decides. */
 enum pipeline_form { FORM_V2_PIPELINE, FORM_V3_PIPELINE, FORM_CURSOR, FORM_V1_EXECUTE, FORM_V1_BATCH };
 

@@ -308,7 +308,7 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
 
 /* ---- ends */
 
-void step_answer_put_baton(struct step_answer *a, const char *baton)
+void step_answer_put_baton(struct step_answer *a, const char *baton, unsigned bucket)
 {
 	struct buf lines = {0};
 
@@ -320,7 +320,10 @@ void step_answer_put_baton(struct step_answer *a, const char *baton)
 	}
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "{\"baton\":" : "],\"baton\":");
 	put_text(&a->out, baton);
-	buf_puts(&a->out, ",\"base_url\":null}\n");
+	buf_puts(&a->out, ",\"base_url\":null");
+	if (bucket != 0)
+		buf_printf(&a->out, ",\"" DECIDER_BUCKET_MEMBER "\":%u", bucket);
+	buf_puts(&a->out, "}\n");
 	buf_put(&a->out, lines.data, lines.len);
 	buf_fini(&lines);
 }

@@ -52,8 +52,8 @@ void step_answer_put_description(struct step_answer *a, size_t step, const struc
 void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocommit);
 
 /* Puts the baton (NULL: the stream is closed) where it belongs: behind the last step of a pipeline, or before the first
- * line of a cursor, of which nothing must have been sent. An answer of /v1 has none. */
-void step_answer_put_baton(struct step_answer *a, const char *baton);
+ * line of a cursor, of which nothing must have been sent. An answer of /v1 has none. A bucket other than 0 follows it. */
+void step_answer_put_baton(struct step_answer *a, const char *baton, unsigned bucket);
 
 /* The last line of a cursor that has run all its steps. */
 void step_answer_end_cursor(struct step_answer *a);

@@ -97,6 +97,7 @@ struct run_point {
 struct run_key {
 	char id[KEY_ID_SIZE];
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	unsigned bucket; /* see key_decider.h; 0: none */
 	bool is_in_group;
 };
 

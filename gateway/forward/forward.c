@@ -25,6 +25,7 @@
 #include "common/base/log.h"
 #include "common/client/retry.h"
 #include "engine/query/typed_rows.h"
+#include "engine/transaction/key_decider.h"
 #include "federation/plan/ship_request.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
@@ -344,7 +345,7 @@ static bool is_admitted(const struct forward *f)
 				  activity_due(front_request_activity(req), req->deadline_ms));
 }
 
-#define KEY_HEADER_SIZE (sizeof(IDEMPOTENCY_KEY_HEADER ": ") + QUERY_REQUEST_ID_MAX)
+#define KEY_HEADER_SIZE (sizeof(IDEMPOTENCY_KEY_HEADER ": ") + KEY_TEXT_SIZE)
 
 static const char *put_key_header(const struct front_request *req, char out[KEY_HEADER_SIZE])
 {
@@ -362,6 +363,13 @@ static const char *put_cancel_key_header(const struct front_request *req, char o
 		return CANCEL_KEY_HEADER ":";
 	snprintf(out, KEY_HEADER_SIZE, CANCEL_KEY_HEADER ": %s", http_request_header(req->http, CANCEL_KEY_HEADER));
 	return out;
+}
+
+static const char *suggest_header(const struct front_request *req)
+{
+	const bool asks = req->hrana != NULL && http_request_header(req->http, SUGGEST_DECIDER_HEADER) != NULL;
+
+	return asks ? SUGGEST_DECIDER_HEADER ": 1" : SUGGEST_DECIDER_HEADER ":";
 }
 
 static const char *counters_header(const struct front_request *req)
@@ -404,7 +412,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE], client[AUDIT_BY_MAX];
 	char counters[COUNTER_VALUES_HEADER_SIZE], snapshot[SNAPSHOT_HEADER_SIZE];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
-				       counters_header(req), put_counter_values_header(req, counters),
+				       suggest_header(req), counters_header(req), put_counter_values_header(req, counters),
 				       to_master ? read_kept_format_header(req, snapshot) : SNAPSHOT_HEADER ":",
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "engine/transaction/admission.h"
+#include "engine/transaction/key_decider.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
@@ -128,10 +129,12 @@ static void fail_unparsed(struct front_request *req, const void *body, size_t le
 static enum query_code read_key(struct hrana *h, struct query_error *error)
 {
 	const char *value = http_request_header(h->req->http, IDEMPOTENCY_KEY_HEADER);
+	char uuid[KEY_UUID_LEN + 1];
 
 	h->has_key = value != NULL;
 	if (value == NULL)
 		return QUERY_OK;
+	value = key_text_parse(value, uuid, &h->key.bucket);
 	if (pipeline_is_cursor(&h->pipeline) || pipeline_is_v1(&h->pipeline))
 		return query_error_set(error, QUERY_BAD_REQUEST, IDEMPOTENCY_KEY_HEADER " works only for pipelines");
 	if (!url_path_has_claims(h->url) && !key_is_uuid7(value))
@@ -459,9 +462,17 @@ static bool must_keep_stream(const struct hrana *h)
 	return stream_run_needs_stream(&h->run) && !(h->is_refused && url_path_has_claims(h->url));
 }
 
+/* Only for the end of a run, when no statement is using the transaction. */
+static unsigned suggest_bucket(const struct hrana *h)
+{
+	if (h->stream->in_group == NULL || http_request_header(h->req->http, SUGGEST_DECIDER_HEADER) == NULL)
+		return 0;
+	return stream_txn_suggest_bucket(h->stream->in_group);
+}
+
 /* False: the master would have to keep the stream, and cannot. Clients of /v2 and of cursors take a null baton for a
  * closed stream, so they get one without an id, for which the master keeps nothing. */
-static bool put_baton(struct hrana *h)
+static bool put_baton(struct hrana *h, unsigned bucket)
 {
 	char text[BATON_SIZE], id[STREAM_ID_LEN + 1];
 	bool has_baton;
@@ -474,7 +485,7 @@ static bool put_baton(struct hrana *h)
 		strcpy(id, h->stream->id);
 	has_baton =
 	    !h->run.at.state.is_closed && (baton_format(text, &h->run, id) || h->pipeline.form != FORM_V3_PIPELINE);
-	step_answer_put_baton(&h->run.answer, has_baton ? text : NULL);
+	step_answer_put_baton(&h->run.answer, has_baton ? text : NULL, bucket);
 	return true;
 }
 
@@ -488,7 +499,7 @@ size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
 
 bool hrana_prepare_piece(struct hrana *h)
 {
-	h->has_sent = h->has_sent || !pipeline_is_cursor(&h->pipeline) || put_baton(h);
+	h->has_sent = h->has_sent || !pipeline_is_cursor(&h->pipeline) || put_baton(h, 0);
 	return h->has_sent;
 }
 
@@ -516,7 +527,7 @@ void hrana_finish(struct hrana *h)
 	struct front_counts *counts = &req->worker->counts;
 	int status = h->pipeline.form == FORM_V1_EXECUTE && h->pipeline.steps[0].outcome == STEP_FAILED ? 400 : 200;
 
-	if (!(pipeline_is_cursor(&h->pipeline) && h->has_sent) && !put_baton(h)) {
+	if (!(pipeline_is_cursor(&h->pipeline) && h->has_sent) && !put_baton(h, suggest_bucket(h))) {
 		hrana_fail(h, QUERY_OVERLOADED, "too many streams are open (query.streams_max), or they are too large");
 		return;
 	}

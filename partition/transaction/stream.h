@@ -16,8 +16,6 @@
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction.h"
 
-#define KEY_PARTITION 1 /* see stream_key.c; it cannot be removed */
-
 /* The open transaction. */
 struct stream_txn {
 	struct group_txn *txn; /* NULL until it is needed */

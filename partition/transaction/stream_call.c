@@ -661,6 +661,7 @@ static void commit_with_key(struct stream_call *c)
 
 	c->receipt.request =
 	    (struct query_request){.request_id = run->options.key->id, .fingerprint = run->options.key->fingerprint};
+	c->receipt.bucket = run->options.key->bucket;
 	c->then = on_keyed_commit;
 	if (run->at.has_committed || run->receipt.len > 0)
 		code = receipts_refuse_reused_key(&error);
@@ -669,7 +670,7 @@ static void commit_with_key(struct stream_call *c)
 	if (code != QUERY_OK)
 		finish(c, &error, true);
 	else
-		group_txn_commit_once(c->t->txn, &c->call, KEY_PARTITION, &c->receipt);
+		group_txn_commit_once(c->t->txn, &c->call, &c->receipt);
 }
 
 static void start_operation(struct stream_call *c)

@@ -1,10 +1,11 @@
 /*
- * stream_key.c - looks up the idempotency key of a stream's COMMIT in a group (engine/transaction/keyed_run.h).
+ * stream_key.c - the idempotency key of a stream's COMMIT in a group (engine/transaction/keyed_run.h).
  *
- * The partition KEY_PARTITION decides all such commits and stores their records, so no two copies can commit, whichever
- * partitions have received them. A missing record does not prove that the transaction was undone, because the `decide`
- * of a router that has failed may still arrive.
+ * The key says which partition decides such a commit and stores its record (engine/transaction/key_decider.h), so no two
+ * copies can commit, whichever partitions have received them. A missing record does not prove that the transaction was
+ * undone, because the `decide` of a router that has failed may still arrive, and this node's catalog may be outdated.
  */
+#include "engine/transaction/key_decider.h"
 #include "engine/transaction/keyed_run.h"
 #include "partition/router/send.h"
 #include "partition/transaction/stream.h"
@@ -34,7 +35,7 @@ void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog)
 	const struct step step = {.kind = STEP_KIND_RESOLVE, .request_id = h->key.id}; /* with any fingerprint */
 	const struct step_sending sending = {.worker = h->req->worker,
 					     .catalog = catalog,
-					     .partition = KEY_PARTITION,
+					     .partition = key_decider(catalog, h->key.bucket),
 					     .step = &step,
 					     .deadline_ms = h->req->deadline_ms,
 					     .trace_id = h->req->query->trace_id,
@@ -43,4 +44,11 @@ void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog)
 
 	if (step_send(&sending, &h->run.error) != QUERY_OK)
 		hrana_fail_with(h, &h->run.error);
+}
+
+unsigned stream_txn_suggest_bucket(const struct stream_txn *t)
+{
+	const unsigned decider = t->txn != NULL ? group_txn_suggest_decider(t->txn) : 0;
+
+	return decider != 0 ? key_bucket_for(group_txn_catalog(t->txn), decider) : 0;
 }

@@ -740,13 +740,9 @@ void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned dec
 	start_commit(t, call, decider, NULL);
 }
 
-void group_txn_commit_once(struct group_txn *t, struct group_call *call, unsigned decider,
-			   struct group_receipt *receipt)
+void group_txn_commit_once(struct group_txn *t, struct group_call *call, struct group_receipt *receipt)
 {
-	if (t->has_written)
-		start_commit(t, call, decider, receipt);
-	else
-		start_commit(t, call, 0, NULL);
+	start_commit(t, call, 0, t->has_written ? receipt : NULL);
 }
 
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,

@@ -88,10 +88,10 @@ void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned dec
  * decider has one already, the transaction is undone, and ends with GROUP_DONE and that record in `found`. */
 struct group_receipt {
 	struct query_request request; /* only its request_id and fingerprint */
+	unsigned bucket;              /* for key_decider() */
 	struct buf record, found;
 };
-void group_txn_commit_once(struct group_txn *t, struct group_call *call, unsigned decider,
-			   struct group_receipt *receipt);
+void group_txn_commit_once(struct group_txn *t, struct group_call *call, struct group_receipt *receipt);
 /* Runs all statements of the request in an empty transaction, and commits. On GROUP_DONE, response has the response up
  * to its trailer, or call->results has it if result_list_is_wanted(). */
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,
@@ -151,6 +151,9 @@ bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
 			   const struct query_statement *statement);
 
 bool group_txn_has_row_locks(const struct group_txn *t);
+
+/* The partition that would decide a commit without a record. 0: it has not written, or that one may be too old. */
+unsigned group_txn_suggest_decider(const struct group_txn *t);
 
 /* The catalog that the last operation has used. */
 const struct catalog *group_txn_catalog(const struct group_txn *t);

@@ -8,6 +8,7 @@
 #include "common/partition/exact_hash.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "engine/rows/results.h"
+#include "engine/transaction/key_decider.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
@@ -298,6 +299,8 @@ void txn_decide(struct group_txn *t)
 {
 	unsigned decider = t->op.decider != 0 ? t->op.decider : preferred_decider(t);
 
+	if (t->op.receipt != NULL) /* Each attempt asks its own catalog, because the bucket may have moved. */
+		decider = key_decider(t->catalog, t->op.receipt->bucket);
 	txn_move(t, ROUTER_COMMITTING);
 	txn_release_connections(t, t->op.call->worker, t->commit.held); /* The others delay new statistics. */
 	if (decider == 0)
@@ -310,6 +313,18 @@ void txn_decide(struct group_txn *t)
 }
 
 /* ---- receipts */
+
+/* Release 0.4.0 cannot store the record of a pipeline, and only the replies of 0.6.0 or later rule that out. */
+unsigned group_txn_suggest_decider(const struct group_txn *t)
+{
+	unsigned decider;
+
+	if (!t->has_written || partition_set_count(t->parts) == 0)
+		return 0;
+	if ((decider = preferred_decider(t)) == 0)
+		decider = txn_any_partition(t);
+	return decider == t->catalog->self || partition_set_has(t->claims.understood_by, decider) ? decider : 0;
+}
 
 static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
 {

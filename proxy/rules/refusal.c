@@ -14,7 +14,7 @@ static void put_baton(struct stream_run *run, const struct baton *old)
 		stream_id_format(id, old->key, STREAM_NONCE_LOST);
 	has_baton =
 	    !run->at.state.is_closed && (baton_format(text, run, id) || run->pipeline->form != FORM_V3_PIPELINE);
-	step_answer_put_baton(&run->answer, has_baton ? text : NULL);
+	step_answer_put_baton(&run->answer, has_baton ? text : NULL, 0);
 }
 
 bool refusal_put(struct buf *out, struct pipeline *p, const char *baton, const struct query_error *error)

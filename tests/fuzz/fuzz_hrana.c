@@ -167,7 +167,7 @@ static void check_answer(struct stream_run *run)
 
 	for (i = 0; i < run->pipeline->step_count; i++)
 		missing += run->pipeline->steps[i].kind < STEP_OF_BATCH;
-	step_answer_put_baton(&run->answer, NULL);
+	step_answer_put_baton(&run->answer, NULL, 0);
 	json_reader_init(&r, run->answer.out.data, run->answer.out.len);
 	r.takes_any_number = true;
 	FUZZ_CHECK(json_reader_next(&r));
