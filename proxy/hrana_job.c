@@ -10,6 +10,7 @@
 #include "common/base/container.h"
 #include "common/json/json.h"
 #include "engine/transaction/effects.h"
+#include "engine/transaction/key_decider.h"
 #include "proxy/background.h"
 #include "proxy/replay.h"
 #include "proxy/rules/relay_rules.h"
@@ -172,11 +173,13 @@ static bool is_repeatable(struct upstream *u)
 	return (!plan->may_commit || outcome_has_key(&h->outcome)) && (h->job.stream == NULL || u->status == 0);
 }
 
-static const char *key_of(const struct hrana_job *h)
+static const char *put_key(struct hrana_job *h, char out[KEY_TEXT_SIZE])
 {
-	if (h->outcome.plan.key == KEY_OF_READS)
-		return KEY_FOR_READS;
-	return h->outcome.plan.key == KEY_OF_PROXY ? h->key : NULL;
+	if (h->outcome.plan.key != KEY_OF_PROXY)
+		return h->outcome.plan.key == KEY_OF_READS ? KEY_FOR_READS : NULL;
+	outcome_choose_bucket(&h->outcome, h->journal->bucket);
+	key_text_format(out, h->key, h->outcome.bucket);
+	return out;
 }
 
 static void send_attempt(struct hrana_job *h, int host)
@@ -184,6 +187,8 @@ static void send_attempt(struct hrana_job *h, int host)
 	const struct plan *plan = &h->outcome.plan;
 	struct journal *j = h->journal;
 	struct proxy *p = h->job.proxy;
+	const bool may_stay_open = (plan->is_in_transaction || plan->may_begin) && !plan->may_commit;
+	char key[KEY_TEXT_SIZE];
 	const struct request_body body = {.text = h->job.body.p,
 					  .pipeline = &h->pipeline,
 					  .baton = j->baton,
@@ -197,7 +202,8 @@ static void send_attempt(struct hrana_job *h, int host)
 					   .path =
 					       path_of_form(plan->as_pipeline ? FORM_V3_PIPELINE : h->pipeline.form),
 					   .headers = span_of(&h->job.headers),
-					   .idempotency_key = key_of(h),
+					   .idempotency_key = put_key(h, key),
+					   .wants_bucket = may_stay_open && !h->wants_bucket,
 					   .may_begin = plan->may_begin && !plan->may_commit && !h->has_cancel_key};
 
 	h->outcome.doubts_older_stream |= h->outcome.is_in_doubt && j->replay_count != h->replay_count;
@@ -465,6 +471,17 @@ static bool restore_stream(struct hrana_job *h, int host)
 	return false;
 }
 
+/* The transaction has committed on an earlier stream, so the journal's must neither commit nor be replayed. */
+static void leave_committed_stream(struct hrana_job *h)
+{
+	struct journal *j = h->journal;
+
+	journal_stop(&h->job.proxy->journals, j);
+	background_close(h->job.proxy, h->prefix, job_shared_headers(&h->job), j->baton);
+	if (baton_names_stream(j->baton))
+		baton_forget_writes(j->baton);
+}
+
 static void resume(struct job *job, int host)
 {
 	struct hrana_job *h = CONTAINER_OF(job, struct hrana_job, job);
@@ -479,6 +496,8 @@ static void resume(struct job *job, int host)
 		revoke_key(h, host);
 		return;
 	}
+	if (h->next == NEXT_SEND_AS_READS)
+		leave_committed_stream(h);
 	if (h->next == NEXT_SEND_NEW_KEY)
 		h->key[0] = '\0';
 	if ((h->next == NEXT_REPLAY || h->next == NEXT_REPLAY_IF_MOVED) && !restore_stream(h, host))
@@ -517,6 +536,7 @@ static bool parse(struct hrana_job *h, struct http_request *http, enum pipeline_
 	h->token = http_request_bearer(http);
 	h->has_clients_key = http_request_header(http, IDEMPOTENCY_KEY_HEADER) != NULL;
 	h->has_cancel_key = http_request_header(http, CANCEL_KEY_HEADER) != NULL;
+	h->wants_bucket = http_request_header(http, SUGGEST_DECIDER_HEADER) != NULL;
 	return h->token != NULL && (h->baton.id == NULL || h->baton.key != 0);
 }
 

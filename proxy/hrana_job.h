@@ -16,7 +16,7 @@ struct hrana_job {
 	struct pipeline pipeline;
 	struct baton baton; /* the client's */
 	const char *token;
-	bool has_clients_key, has_cancel_key;
+	bool has_clients_key, has_cancel_key, wants_bucket;
 	struct journal *journal; /* NULL: another request has it */
 
 	struct outcome outcome;

@@ -84,6 +84,7 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 	if (j->can_replay)
 		j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
+	j->bucket = h->scan.bucket;
 	journal_keep(&h->job.proxy->journals, hrana_job_release_journal(h), &update, clock_mono_ms());
 	h->job.may_leave_locks = j->is_in_transaction;
 }
@@ -96,6 +97,7 @@ void hrana_response_begin(struct hrana_job *h)
 	h->scan.pipeline = &h->pipeline;
 	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
 	h->scan.ignores_marks = h->journal->has_script;
+	h->scan.passes_bucket = h->wants_bucket;
 	h->scan.skip = h->passed;
 	for (size_t i = 0; i < h->pipeline.step_count; i++)
 		h->pipeline.steps[i].outcome = STEP_SKIPPED;

@@ -75,6 +75,7 @@ static void succeed(struct replay *r)
 	j->generation = r->generation;
 	if (r->stage == STAGE_ENTRIES) {
 		j->replay_count++;
+		j->bucket = 0; /* The new master may have an older release. */
 		r->proxy->counters.replays += j->is_in_transaction;
 	}
 	finish(r);

@@ -134,6 +134,8 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 	span_put(out, r->headers);
 	if (r->idempotency_key != NULL && r->idempotency_key[0] != '\0')
 		upstream_put_header(out, IDEMPOTENCY_KEY_HEADER, r->idempotency_key);
+	if (r->wants_bucket)
+		upstream_put_header(out, SUGGEST_DECIDER_HEADER, "1");
 	if (u->cancel_key[0] != '\0')
 		upstream_put_header(out, CANCEL_KEY_HEADER, u->cancel_key);
 	buf_puts(out, "Accept-Encoding: identity\r\nContent-Length: ");

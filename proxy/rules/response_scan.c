@@ -14,6 +14,7 @@
 #include "common/base/hex.h"
 #include "common/base/integer.h"
 #include "common/json/json.h"
+#include "engine/transaction/key_decider.h"
 #include "engine/transaction/replay_value.h"
 
 #define DEPTH_OF_REQUEST 3
@@ -26,6 +27,7 @@ enum key {
 	KEY_RAW, /* Its array may be long, and has nothing to find. */
 	KEY_TYPE,
 	KEY_BATON,
+	KEY_BUCKET,
 	KEY_REPLAY,
 	KEY_VARIES,
 	KEY_CHANGES,
@@ -56,6 +58,7 @@ static enum key key_of(struct span quoted)
 	    KEY("cols", KEY_RAW),
 	    KEY("params", KEY_RAW),
 	    KEY("baton", KEY_BATON),
+	    KEY(DECIDER_BUCKET_MEMBER, KEY_BUCKET),
 	    KEY("replay", KEY_REPLAY),
 	    KEY("query_duration_ms", KEY_VARIES),
 	    KEY("warning", KEY_VARIES),
@@ -289,6 +292,9 @@ static enum part take_value(struct response_scan *s, struct span value)
 	case KEY_BATON:
 		take_baton(s, value);
 		return PART_VARYING;
+	case KEY_BUCKET:
+		s->bucket = key_bucket_parse(value.p, span_len(value));
+		return s->passes_bucket ? PART_VARYING : PART_DROPPED;
 	case KEY_REPLAY:
 		if (s->pipeline->wants_replay_values)
 			return PART_VARYING;

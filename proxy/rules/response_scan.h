@@ -27,6 +27,7 @@ struct response_scan {
 	struct pipeline *pipeline; /* borrowed; its steps get their outcomes */
 	bool is_cursor;
 	bool ignores_marks;               /* A marked read counts like any other. */
+	bool passes_bucket;               /* The client has asked for it. */
 	const struct step_hint *expected; /* of the run that is being replayed; may be NULL */
 	struct scan_mark skip;            /* The output begins there. */
 
@@ -34,6 +35,7 @@ struct response_scan {
 	char baton[BATON_SIZE]; /* "": it is null */
 	bool has_baton;
 	size_t baton_at;          /* of its JSON value in `out`, unless something was skipped or taken out */
+	unsigned bucket;          /* that it suggests for the key of COMMIT; 0: none */
 	struct step_hint *hints;  /* owned; for each step; NULL: all are empty */
 	struct query_error error; /* the first failure of the whole request; QUERY_OK: none */
 	bool has_statement_error; /* Without such a failure, `error` has the message of the first. */
