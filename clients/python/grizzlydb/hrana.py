@@ -128,6 +128,7 @@ class PipelineResponse(Response):
 
     def _read(self, document: dict[str, Any], count: int) -> None:
         self.baton = document["baton"]
+        self.bucket = int(document.get("decider_bucket", 0))
         self.results: list[Result] = []
         self.replay_values = []
         batch = document["results"][0]

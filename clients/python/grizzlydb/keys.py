@@ -16,6 +16,7 @@ CLOCK_REQUEST = (b'{"baton":null,"requests":[{"type":"batch","batch":{"steps":[{
 # ahead, so keys stay within that limit even if this machine's clock runs fast.
 READING_AGE_S_MAX = 240.0
 LAG_S_MAX = 1.0
+_BUCKET_PREFIX = ";decided-by-owner-of-bucket="  # It makes the key so long that releases up to 0.7.0 refuse it.
 
 
 class ClockReading:
@@ -46,10 +47,22 @@ class Key:
 
     text = ""
     is_dropped = False  # The nodes take no key at the URL's path, so the write goes on without it.
+    bucket = 0  # In a group, its owner decides the COMMIT; without one, partition 1 does.
+    has_other_request = False  # Its record may not be that of the COMMIT.
+    _takes_bucket = True
     _made_at = 0.0
 
     def __str__(self) -> str:
-        return self.text
+        return f"{self.text}{_BUCKET_PREFIX}{self.bucket}" if self.bucket else self.text
+
+    def choose_bucket(self, suggested: int) -> None:
+        """All copies of a request must have the same decider."""
+        if not self.text and self._takes_bucket:
+            self.bucket = suggested
+
+    def renew_without_bucket(self) -> None:
+        """The key must have been revoked."""
+        self.text, self.bucket, self._takes_bucket = "", 0, False
 
     def make(self, clock: ClockReading) -> None:
         self.text, self._made_at = clock.new_uuid(), time.monotonic()

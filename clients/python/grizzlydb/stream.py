@@ -7,6 +7,7 @@ every result is the same. These rules keep a write from being applied twice:
 2. Without a key, nothing that may have committed is sent again, except with a baton that is valid only once.
 3. The log never has a COMMIT, so a replay alone commits nothing.
 4. A keyed write that fails has its key revoked, so that no delayed copy of it can succeed.
+5. The key of a COMMIT keeps its bucket. If an older node refuses it, another key replaces it only after it is revoked.
 
 The methods raise the program's exceptions. Each is called only after the last read has been received completely.
 """
@@ -52,6 +53,12 @@ _UNREACHABLE = (*FAILOVER, CERTIFICATE, "UNAUTHORIZED", "OVERLOADED", "GONE")
 
 def _is_in_use(key: Key | None) -> bool:
     return key is not None and not key.is_dropped
+
+
+def _refuses_bucket(failure: Failure, key: Key) -> bool:
+    """Even the first refusal may be that of a second copy, which a forwarding node has sent after a failover."""
+    is_refusal = failure.code == "BAD_REQUEST" and not failure.is_unanswered and not failure.is_key_reused
+    return is_refusal and bool(key.bucket and key.text)
 
 
 class Stream:
@@ -187,6 +194,8 @@ class Stream:
             raise response.error
         self._baton, self._failed = response.baton, None
         transaction = self.transaction
+        if transaction is not None and isinstance(response, PipelineResponse):
+            transaction.bucket = response.bucket
         if transaction is not None and transaction.has_locks and not transaction.has_heartbeats:
             heartbeats.keep_alive(self, transaction)
             transaction.has_heartbeats = True
@@ -427,17 +436,19 @@ class Stream:
             cancel(self.transport, key if transaction.has_written else None)
             raise
         transaction.log = None  # No replay could verify the error of a COMMIT (3).
-        if response.is_autocommit:
+        if response is None or response.is_autocommit:
             self.transaction = None
-        if response.error is not None:
+        if response is not None and response.error is not None:
             raise response.error.to_exception()
 
-    def _commit(self, transaction: Transaction, key: Key) -> PipelineResponse:
+    def _commit(self, transaction: Transaction, key: Key) -> PipelineResponse | None:
+        """Returns None if only a revocation has shown that the transaction has committed."""
         retries = Retries(self.transport)
         in_doubt: set[str | None] = set()  # the batons whose COMMIT may have taken effect
         while True:
             try:
                 self._replay_if_needed()
+                key.choose_bucket(transaction.bucket)
                 response = self._send_commit(self._baton, key, in_doubt, transaction.has_written)
                 if response.error is None or not in_doubt:
                     return response
@@ -445,6 +456,15 @@ class Stream:
                 break
             except Failure as error:
                 failure = error
+            if _refuses_bucket(failure, key):  # (5)
+                if (state := revoke(self.transport, key, is_patient=True)) is State.REVOKED:
+                    in_doubt.clear()
+                    key.renew_without_bucket()
+                    continue
+                self.rollback()
+                if state is State.COMMITTED:
+                    return None
+                raise failure.to_exception(OutcomeUnknown)
             if in_doubt and key.is_dropped:
                 transaction.log = None  # (2)
             if not self._may_retry(failure, retries, bool(in_doubt)):
@@ -468,7 +488,7 @@ class Stream:
         return response
 
     def _settle(self, transaction: Transaction, key: Key, in_doubt: set[str | None], retries: Retries,
-                cause: Failure) -> PipelineResponse:
+                cause: Failure) -> PipelineResponse | None:
         """The transaction cannot go on. A replay may have failed just because an earlier COMMIT has taken effect."""
         baton_after_rollback, fences = self._baton, 0
         for baton in list(in_doubt) if not key.is_dropped and cause.code != CONNECTION else ():
@@ -480,7 +500,15 @@ class Stream:
                 except Failure as failure:
                     if key.is_dropped:
                         break
-                    if failure.is_key_reused:
+                    if _refuses_bucket(failure, key):
+                        state = revoke(self.transport, key, is_patient=True)
+                        if state is State.COMMITTED and not key.has_other_request:
+                            self._baton, self._failed = baton_after_rollback, None
+                            return None
+                        if state is not State.REVOKED:
+                            break
+                        in_doubt.clear()
+                    elif failure.is_key_reused:
                         in_doubt.clear()
                     elif failure.code != "STREAM_EXPIRED":
                         if not retries.wait(failure, is_in_doubt=True):
@@ -507,6 +535,7 @@ class Stream:
     def _commit_nothing(self, key: Key, change: str) -> None:
         """Unlike a revocation, this works with release 0.5.0, and does not need all partitions. Only a transaction that
         has written gets a record, so this one undoes a write."""
+        key.has_other_request = True
         with contextlib.suppress(Failure):
             response = PipelineResponse(self.transport, None, (
                 '{"sql":"BEGIN"', '{"sql":"SAVEPOINT fence"', change, '{"sql":"ROLLBACK TO fence"'))

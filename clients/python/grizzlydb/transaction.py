@@ -51,6 +51,7 @@ class Transaction:
         self.has_written = False
         self.has_locks = False  # It has sent a statement that may lock rows.
         self.has_heartbeats = False
+        self.bucket = 0  # that the last pipeline's response has suggested for the key of COMMIT
         self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
         self.has_unlogged_request = False  # It may have reached the server.

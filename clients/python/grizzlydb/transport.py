@@ -164,7 +164,10 @@ class Transport:
             key.make(self.read_clock())
         is_at_root = route == "/revoke" and not self.hosts.is_parallel  # Release 0.6.0 has no /concurrent/revoke.
         path = self.hosts.root if is_at_root or route.startswith(DEFAULT_PATH) else self.hosts.path
-        self._post(path + route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
+        if key is not None:
+            self._post(path + route, f"Grizzly-Idempotency-Key: {key}\r\n", body)
+        else:
+            self._post(path + route, "Grizzly-Suggest-Decider: 1\r\n" if route.endswith("/pipeline") else "", body)
 
     def get(self, route: str) -> None:
         self._send(f"GET {self.hosts.root}{route}", "", b"")
