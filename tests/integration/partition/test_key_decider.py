@@ -1,0 +1,389 @@
+"""The key of a COMMIT names a bucket, whose owner decides it. It commits once, wherever its copies arrive.
+
+A relay in front of the group disturbs the COMMIT, and may then lead to another partition's endpoint.
+"""
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from support.cluster import Cluster
+from support.driver import connect, grizzlydb, raises
+from support.failover_clients import CLIENTS, fails
+from support.group import Group
+from support.harness import scenario
+from support.hrana import Stream, execute, fails as request_fails, open_stream, uuid7
+from support.local_proxy import LocalProxy
+from support.lock_replays import kill_master
+from support.proxy import NO_ROUTE, Proxy, Request, response
+from support.releases import git, release, release_commit, start_build, take
+
+OLD_RELEASE = "f2fd0efb"  # 0.7.0, the last that knows no buckets
+BUCKET = ";decided-by-owner-of-bucket="
+EACH_CLIENT = {name: (kind,) for name, kind in CLIENTS.items()}
+# A router with an outdated catalog, or a `decide` that is still on its way, gives this response.
+NO_RECORD_YET = response(400, b'{"status":"error","code":"STREAM_EXPIRED","message":"gone","outcome":"unknown"}')
+
+
+class Account:
+    """A row in partition 2. A replay of `add` has the same result, so only the key keeps it from running twice."""
+
+    def __init__(self, g: Group) -> None:
+        g.ok("CREATE TABLE account(id INTEGER PRIMARY KEY, n); ALTER TABLE account PARTITION BY (id)")
+        self.g, self.id = g, g.keys_of(2, "account", "id")[0]
+        g.ok("INSERT INTO account VALUES (?, 0)", [self.id])
+        self.add = f"UPDATE account SET n = n + 1 WHERE id = {self.id}"
+
+    def balance(self, at: int = 1) -> int:
+        return self.g[at].wait(lambda: self.g.ok("SELECT n FROM account WHERE id = ?", [self.id], at=at), 20,
+                               "the balance")["rows"][0][0]
+
+
+@contextlib.contextmanager
+def client_of(c: Cluster, kind: Any, path: str = "") -> Iterator[tuple[Proxy, Any]]:
+    with contextlib.ExitStack() as cleanup:
+        relay = Proxy((c.address, c.port))
+        yield relay, kind(c, relay, cleanup, path)
+
+
+def disturb_commit(relay: Proxy, is_delivered: bool, then: Callable[[], object]) -> list[Request]:
+    """The next COMMIT gets no response."""
+    def handle(request: Request) -> None:
+        if is_delivered:
+            request.forward()
+        then()
+
+    return relay.intercept(b"COMMIT", handle)
+
+
+def names_bucket(caught: list[Request]) -> bool:
+    return BUCKET.encode() in caught[0].head
+
+
+def lead_to(relay: Proxy, c: Cluster, node: str | None = None) -> None:
+    relay.far = (c.address, c.node_port(node) if node else c.port)
+
+
+def revoke(c: Cluster, key: str) -> Any:
+    return c.client().request("POST", "/revoke", json.dumps({"idempotency_key": key})).json
+
+
+def begin(c: Cluster, sql: str, node: str | None = None) -> tuple[Stream, int | None]:
+    """Returns an open transaction, and the bucket that it suggests."""
+    s = open_stream(c, node, "/parallel/v3")
+    s.headers = {"Grizzly-Suggest-Decider": "1"}
+    body = s.post("/pipeline", requests=[execute("BEGIN"), execute(sql)]).json
+    s.baton = body["baton"]
+    return s, body.get("decider_bucket")
+
+
+def commit(s: Stream, key: str) -> None:
+    s.headers = {"Grizzly-Idempotency-Key": key}
+    s.run("COMMIT")
+
+
+def new_uuid() -> str:
+    digits = uuid7()
+    return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
+
+
+@scenario(start=False, cases={"key_locks": (False,), "claims": (True,)})
+def a_transaction_in_partition_2_commits_without_partition_1(ctx: Any, has_claims: bool) -> None:
+    g = Group(ctx, 3, settings={"query": {"group_claims": has_claims}})
+    account, count = Account(g), 0
+    g[1].stop()
+    for router in 2, 3:
+        for kind in CLIENTS.values():
+            for path in "", "/":
+                with client_of(g[router], kind, path) as (relay, client):
+                    caught = relay.intercept(b"COMMIT", Request.forward)
+                    client.connect()("BEGIN", account.add, "COMMIT")
+                    count += 1
+                    assert names_bucket(caught) and account.balance(router) == count
+
+
+@scenario(start=False)
+def only_a_client_that_asks_gets_a_bucket_also_from_a_replica_or_the_proxy(ctx: Any) -> None:
+    g = Group(ctx, replicas=1)
+    account = Account(g)
+    g.ok("CREATE TABLE ordinary(n)")
+    with LocalProxy(g[2]) as proxy:
+        for c, node in (g[1], None), (g[2], g[2].replicas()[0]), (proxy, None):
+            s, bucket = begin(c, account.add, node)
+            assert bucket is not None
+            s.headers = {}
+            assert set(s.post("/pipeline", requests=[execute(account.add)]).json) == {"results", "baton", "base_url"}
+            s.run("ROLLBACK")
+            s, bucket = begin(c, account.add, node)
+            commit(s, f"{new_uuid()}{BUCKET}{bucket}")
+    assert account.balance() == 3
+    for sql in "INSERT INTO ordinary VALUES (1)", "SELECT * FROM account":
+        s, bucket = begin(g[2], sql)
+        assert bucket is None
+        s.run("ROLLBACK")
+    for key in (new_uuid() + BUCKET + number for number in ("0", "4096", "00001", "-1", "1;")):
+        with request_fails("BAD_REQUEST", "1 to 64", outcome="unknown"):
+            commit(begin(g[2], account.add)[0], key)
+    assert account.balance() == 3
+
+
+@scenario(start=False, cases=EACH_CLIENT)
+def a_commit_in_doubt_takes_effect_once_after_a_failover(ctx: Any, kind: Any) -> None:
+    g = Group(ctx)
+    account = Account(g)
+    g[1].stop()
+    with client_of(g[2], kind) as (relay, client):
+        run = client.connect()
+        for count, is_delivered in enumerate((True, False), 1):
+            run("BEGIN", account.add)
+            caught = disturb_commit(relay, is_delivered, lambda: kill_master(g[2]))
+            run("COMMIT")
+            caught[0].forward()
+            assert names_bucket(caught) and account.balance(2) == count
+
+
+@scenario(start=False, cases={f"{name}_{fate}": (CLIENTS[name], fate == "delivered") for name in ("driver", "proxy")
+                              for fate in ("delivered", "held_back")}, long=["driver_held_back", "proxy_delivered"])
+def a_commit_in_doubt_takes_effect_once_after_moves_and_a_removal(ctx: Any, kind: Any, is_delivered: bool) -> None:
+    g = Group(ctx)
+    account = Account(g)
+    third, = g.start_empty()
+
+    def replace_partition_2() -> None:
+        kill_master(g[1])
+        g.add(third)
+        g.ok("REMOVE PARTITION 2")
+        g[1].wait(lambda: [p["partition"] for p in g.show()] == [1, 3], 30, "the removal")
+        g[2].stop()
+
+    with client_of(g[1], kind) as (relay, client):
+        run = client.connect()
+        run("BEGIN", account.add)
+        caught = disturb_commit(relay, is_delivered, replace_partition_2)
+        run("COMMIT")
+        caught[0].forward()
+        assert names_bucket(caught) and account.balance() == 1
+
+
+@scenario(start=False)
+def a_key_is_found_or_refused_wherever_its_bucket_has_moved(ctx: Any) -> None:
+    g = Group(ctx)
+    account = Account(g)
+    committed, revoked = new_uuid(), new_uuid()
+    s, bucket = begin(g[1], account.add)
+    commit(s, f"{committed}{BUCKET}{bucket}")
+    assert revoke(g[1], revoked)["state"] == "revoked"
+
+    def check(at: int) -> None:
+        commit(begin(g[at], account.add)[0], f"{committed}{BUCKET}{bucket}")
+        with request_fails("ARGS_INVALID", "was revoked"):
+            commit(begin(g[at], account.add)[0], f"{revoked}{BUCKET}{bucket}")
+        assert account.balance() == 1
+
+    check(2)
+    g.add(*g.start_empty())
+    g.rebalance()
+    check(3)
+    for number, left in (2, [1, 3]), (3, [1]):
+        g.ok(f"REMOVE PARTITION {number}")
+        g[1].wait(lambda: [p["partition"] for p in g.show()] == left, 30, "the removal")
+        check(left[-1])
+    assert [revoke(g[1], key)["state"] for key in (committed, revoked)] == ["committed", "revoked"]
+
+
+@scenario(start=False)
+def a_tombstone_does_not_hide_a_commit_whose_record_was_discarded(ctx: Any) -> None:
+    g = Group(ctx, settings={"retries": {"count_max": 5}})
+    account, key = Account(g), new_uuid()
+    s, bucket = begin(g[2], account.add)
+    commit(s, f"{key}{BUCKET}{bucket}")
+    assert revoke(g[1], key)["state"] == "committed"  # This leaves a tombstone in partition 1.
+    db = connect(g[2])
+    for _ in range(10):
+        db.execute(account.add)
+        db.commit()
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: len(g.show()) == 1, 30, "the removal")
+    assert revoke(g[1], key)["code"] == "GONE"
+
+
+# ---- beside release 0.7.0
+
+def with_old_partition_1(ctx: Any) -> Group:
+    g = Group(ctx, 1, first=start_build(ctx, release(ctx, OLD_RELEASE), replicas=0))
+    g.add(*g.start_empty())
+    g.rebalance()
+    return g
+
+
+@scenario(start=False, cases={f"{name}{suffix}": (kind, path) for name, kind in CLIENTS.items()
+                              for suffix, path in (("", ""), ("_root", "/"))},
+          long=["proxy_root", "proxy_cursors_root"])
+def a_retry_that_reaches_an_old_router_takes_effect_once(ctx: Any, kind: Any, path: str) -> None:
+    g = with_old_partition_1(ctx)
+    account = Account(g)
+
+    def fail_over() -> None:
+        kill_master(g[2])  # This also frees the row of an open transaction.
+        lead_to(relay, g[1])
+
+    with client_of(g[2], kind, path) as (relay, client):
+        run = client.connect()
+        for count, is_delivered in enumerate((True, False), 1):
+            lead_to(relay, g[2])
+            run("BEGIN", account.add)
+            caught = disturb_commit(relay, is_delivered, fail_over)
+            run("COMMIT")
+            lead_to(relay, g[2])
+            caught[0].forward()
+            assert names_bucket(caught) and account.balance() == count
+        lead_to(relay, g[1])
+        caught = relay.intercept(b"COMMIT", Request.forward)
+        run("BEGIN", account.add, "COMMIT")
+        assert not names_bucket(caught) and account.balance() == 3
+
+
+@scenario(start=False, cases=EACH_CLIENT, long=["proxy_cursors"])
+def a_refusal_hides_no_copy_that_the_client_knows_nothing_of(ctx: Any, kind: Any) -> None:
+    g = with_old_partition_1(ctx)
+    account = Account(g)
+
+    def send_to_both(request: Request) -> bytes:
+        request.forward()
+        lead_to(relay, g[1])
+        return request.forward()
+
+    with client_of(g[2], kind) as (relay, client):
+        run = client.connect()
+        run("BEGIN", account.add)
+        relay.intercept(b"COMMIT", send_to_both)
+        run("COMMIT")
+        assert account.balance() == 1
+
+        lead_to(relay, g[2])
+        relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()
+        run("BEGIN", account.add)
+        relay.intercept(b"COMMIT", send_to_both)
+        with fails(is_unknown=True):
+            run("COMMIT")
+        assert account.balance() == 2
+
+
+@scenario(start=False, cases={"committed": (True, False), "undone": (False, False), "fenced": (False, True)})
+def the_driver_settles_a_changed_replay_at_an_old_router(ctx: Any, is_delivered: bool, is_fenced: bool) -> None:
+    """If the driver cannot revoke its key, it uses the key up. That record must not pass for the COMMIT's."""
+    g = with_old_partition_1(ctx)
+    account, relay = Account(g), Proxy((g[2].address, g[2].port))
+    commits = []
+
+    def handle(request: Request) -> bytes | None:
+        is_at_old_router = relay.far[1] == g[1].port
+        if request.is_revocation and not is_at_old_router:
+            return NO_ROUTE
+        if b'"END"' in request.body:
+            fenced = request.forward()
+            lead_to(relay, g[1])
+            return fenced
+        if b'"COMMIT"' not in request.body:
+            if b"is_replay" in request.body and not is_fenced:
+                lead_to(relay, g[1])
+            return request.forward()
+        commits.append(request)
+        if len(commits) > 1:
+            return request.forward()
+        if is_delivered:
+            request.forward()
+        kill_master(g[2])
+        g.ok("UPDATE account SET n = n + 10")
+        return NO_RECORD_YET if is_delivered else None
+
+    db = connect(g[2], relay.url)
+    db.execute(account.add + " RETURNING n").fetchall()
+    relay.handle = handle
+    failure = grizzlydb.OutcomeUnknown if is_fenced else grizzlydb.TransactionLost
+    with contextlib.nullcontext() if is_delivered else raises(failure, "another result"):
+        db.commit()
+    assert names_bucket(commits) and relay.far[1] == g[1].port and account.balance() == 10 + is_delivered
+
+
+@scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")}, long=["proxy"])
+def an_old_replica_of_a_new_master_causes_no_failure(ctx: Any, kind: Any) -> None:
+    g = Group(ctx, 1)
+    g.add(c := start_build(ctx, ctx.build_dir, g[1], replicas=2))
+    g.rebalance()
+    account, replica = Account(g), c.replicas()[0]
+    take(release(ctx, OLD_RELEASE), os.path.dirname(c.supervisor_bin), ["grizzly-replica"])
+    c.kill(replica)
+    c.wait(lambda: b"0.7.0" in c.client(replica).request("GET", "/version").body, 10, "the old replica")
+    c.wait_all_up()
+
+    def send_through_replica(request: Request) -> bytes:
+        lead_to(relay, c, replica)
+        return request.forward()
+
+    with client_of(c, kind) as (relay, client):
+        run = client.connect()
+        lead_to(relay, c, c.master())
+        for count, has_bucket in (1, True), (2, False):
+            run("BEGIN", account.add)
+            caught = relay.intercept(b"COMMIT", send_through_replica)
+            run("COMMIT")
+            assert names_bucket(caught) == has_bucket and account.balance() == count
+
+
+@scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")}, long=["driver"])
+def a_commit_survives_the_downgrade_of_its_decider(ctx: Any, kind: Any) -> None:
+    g = Group(ctx, 1)
+    g.add(c := start_build(ctx, ctx.build_dir, g[1], replicas=0))
+    g.rebalance()
+    account = Account(g)
+
+    def install(build: str) -> None:
+        c.stop()
+        take(build, os.path.dirname(c.supervisor_bin))
+        c.start()
+
+    with client_of(c, kind) as (relay, client):
+        run = client.connect()
+        for count, is_delivered in enumerate((True, False), 1):
+            run("BEGIN", account.add)
+            caught = disturb_commit(relay, is_delivered, lambda: install(release(ctx, OLD_RELEASE)))
+            run("COMMIT")
+            install(ctx.build_dir)
+            caught[0].forward()
+            assert names_bucket(caught) and account.balance() == count
+
+
+@scenario(start=False)
+def an_old_partition_decides_for_a_new_router(ctx: Any) -> None:
+    g = Group(ctx, 1)
+    g.add(start_build(ctx, release(ctx, OLD_RELEASE), g[1], replicas=0))
+    g.rebalance()
+    account, key = Account(g), new_uuid()
+    for _ in range(2):
+        s, bucket = begin(g[1], account.add)
+        commit(s, f"{key}{BUCKET}{bucket}")
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: len(g.show()) == 1, 30, "the removal")
+    commit(begin(g[1], account.add)[0], f"{key}{BUCKET}{bucket}")
+    assert account.balance() == 1
+
+
+@scenario(start=False)
+def the_old_driver_commits_once_through_partition_1(ctx: Any) -> None:
+    g = Group(ctx)
+    account, relay = Account(g), Proxy((g[2].address, g[2].port))
+    package = os.path.join(ctx.directory, "old.zip")
+    git(ctx.source_dir, "archive", "-o", package, release_commit(ctx.source_dir, OLD_RELEASE) + ":clients/python")
+    program = "import sys, grizzlydb; db = grizzlydb.connect(); db.execute(sys.argv[1]); db.commit()"
+    for count, is_delivered in enumerate((True, False), 1):
+        caught = disturb_commit(relay, is_delivered, lambda: kill_master(g[2]))
+        subprocess.run([sys.executable, "-S", "-c", program, account.add], check=True, cwd=ctx.directory,
+                       env={"PYTHONPATH": package, "GRIZZLY_URL": relay.url, "GRIZZLY_TOKEN": g[1].token})
+        caught[0].forward()
+        assert caught[0].has_key and not names_bucket(caught) and account.balance() == count
