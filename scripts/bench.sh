@@ -42,7 +42,7 @@ print_help() {
 	  --transactions N workloads, group-rates, transactions: a round has at least N transactions;
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
-	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
+	  --case NAME      group-cost: measure only this: migration, pages, ordinary, order-entry or keys; may be repeated
 	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries, long-writes:
 	                   measure only the lines whose title contains TEXT
 	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs"

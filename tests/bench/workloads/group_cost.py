@@ -17,6 +17,7 @@ from bench_cluster import BenchError
 from workloads import orm
 from workloads.costs import cost
 from workloads.databases import Grizzly
+from workloads.keyed_commits import KeyedCommits
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, heading, line, median, ratio
 from workloads.rounds import Case, Figures, Round
@@ -120,5 +121,8 @@ class GroupCost:
             if broken := workload.broken_conditions():
                 raise BenchError("order entry: these conditions are broken: " + "; ".join(broken))
 
+    def keys(self) -> None:
+        KeyedCommits(self.group, self.recorder).run(self.actions)
+
     PARTS: dict[str, Callable[[GroupCost], None]] = {
-        "migration": migration, "pages": pages, "ordinary": ordinary, "order-entry": order_entry}
+        "migration": migration, "pages": pages, "ordinary": ordinary, "order-entry": order_entry, "keys": keys}

@@ -199,13 +199,16 @@ class HranaSession(Session):
         return f"{self.head}{key}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
 
     def results(self) -> Any:
+        return self.response()["results"]
+
+    def response(self) -> Any:
         status, body = self.client.read_answer()
         if status != 200:
             self.baton = "null"
             raise Refusal("%d: %s" % (status, body[:300].decode()))
         response = json.loads(body.decode())
         self.baton = '"%s"' % response["baton"] if response["baton"] else "null"
-        return response["results"]
+        return response
 
     def encode(self, statements: list[Statement]) -> bytes:
         requests = [f'{{"type":"execute","stmt":{hrana_statement(sql, args)}}}' for sql, args, _ in statements]
