@@ -7,6 +7,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -145,6 +146,28 @@ def a_commit_in_doubt_takes_effect_once_after_a_failover(ctx: Any, kind: Any) ->
             run("COMMIT")
             caught[0].forward()
             assert names_bucket(caught) and account.balance(2) == count
+
+
+@scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")})
+def a_key_keeps_its_bucket_when_the_replay_suggests_none(ctx: Any, kind: Any) -> None:
+    g = Group(ctx)
+    account, keys = Account(g), []
+
+    def handle(request: Request) -> bytes:
+        answer = Request(relay, request.head.replace(b"Suggest-Decider", b"Other"), request.body).forward()
+        if b'"COMMIT"' in request.body:
+            keys.extend(re.findall(rb"Idempotency-Key: (\S+)", request.head))
+            if len(keys) == 1:
+                kill_master(g[2])
+                return NO_RECORD_YET
+        return answer
+
+    with client_of(g[2], kind) as (relay, client):
+        run = client.connect()
+        run("BEGIN", account.add)
+        relay.handle = handle
+        run("COMMIT")
+    assert keys == [keys[0]] * 2 and BUCKET.encode() in keys[0] and account.balance() == 1
 
 
 @scenario(start=False, cases={f"{name}_{fate}": (CLIENTS[name], fate == "delivered") for name in ("driver", "proxy")
