@@ -1,6 +1,7 @@
 /* config_digest.c - see config_digest.h. */
 #include "common/config/config_digest.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,6 +33,16 @@ struct config_full_name config_full_name(const struct config_key *k)
 	struct config_full_name name;
 
 	snprintf(name.text, sizeof(name.text), "%s%s%s", k->section, k->section[0] != '\0' ? "." : "", k->name);
+	return name;
+}
+
+struct config_full_name config_compared_name(const struct config_key *k)
+{
+	struct config_full_name name = config_full_name(k);
+	const size_t len = strlen(name.text);
+
+	if ((k->use & CONFIG_NEW_DEFAULT) != 0)
+		snprintf(name.text + len, sizeof(name.text) - len, "%c%" PRIu64, CONFIG_NAME_END, k->initial);
 	return name;
 }
 
@@ -110,7 +121,7 @@ static void put_scalar(struct buf *out, const struct config_key *k, const struct
 
 static void add_setting(struct json *digest, const struct cluster_config *c, const struct config_key *k)
 {
-	const struct config_full_name name = config_full_name(k);
+	const struct config_full_name name = config_compared_name(k);
 	struct json *holder = json_new_object();
 	const struct json *value;
 	struct buf text = {0};
@@ -141,19 +152,36 @@ struct json *config_digest(const struct cluster_config *c)
 	return digest;
 }
 
+static int64_t hash_value(const struct cluster_config *c, const struct config_key *k)
+{
+	struct buf text = {0};
+	int64_t hash;
+
+	config_put_value(&text, c, k);
+	hash = (int64_t)(XXH3_64bits(text.data, text.len) >> 1);
+	buf_fini(&text);
+	return hash;
+}
+
 void config_private_hashes(int64_t out[CONFIG_KEYS_MAX], const struct cluster_config *c)
 {
 	struct cluster_config defaults;
-	struct buf text = {0};
 
 	config_init(&defaults);
 	memset(out, 0, CONFIG_KEYS_MAX * sizeof(out[0]));
-	for (const struct config_key *k = config_keys; k->name != NULL; k++) {
-		if (config_key_equal(c, &defaults, k))
-			continue;
-		buf_clear(&text);
-		config_put_value(&text, c, k);
-		out[k - config_keys] = (int64_t)(XXH3_64bits(text.data, text.len) >> 1);
-	}
-	buf_fini(&text);
+	for (const struct config_key *k = config_keys; k->name != NULL; k++)
+		if (!config_key_equal(c, &defaults, k))
+			out[k - config_keys] = hash_value(c, k);
+}
+
+/* A flag has only one other value, which was the default. */
+int64_t config_earlier_hash(const struct cluster_config *c, const struct config_key *k)
+{
+	struct cluster_config defaults;
+
+	assert((k->use & CONFIG_NEW_DEFAULT) != 0 && k->type == &config_flag);
+	config_init(&defaults);
+	if (c->sources[k - config_keys] == CONFIG_FROM_DEFAULT || !config_key_equal(c, &defaults, k))
+		return 0;
+	return hash_value(c, k);
 }

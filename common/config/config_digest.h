@@ -5,6 +5,7 @@
 #include "common/config/config_key.h"
 
 #define CONFIG_HASH_MARK '#'
+#define CONFIG_NAME_END  '@' /* begins the suffix of config_compared_name(), which people do not see */
 #define CONFIG_UNSET     "not set"
 
 struct config_full_name {
@@ -12,6 +13,9 @@ struct config_full_name {
 };
 
 struct config_full_name config_full_name(const struct config_key *k);
+/* The same with a suffix for CONFIG_NEW_DEFAULT. Releases with different defaults then do not compare the setting, so
+ * that a rolling upgrade raises no problem. */
+struct config_full_name config_compared_name(const struct config_key *k);
 
 /* An object for other hosts, with a string for each setting that hosts compare: its value, or for a list
  * CONFIG_HASH_MARK and a hash. Paths and everything that may be a secret are left out, also from the hashes. Other
@@ -22,5 +26,7 @@ void config_digest_add_hash(struct json *digest, const char *name, uint64_t hash
 /* A hash of the whole value for each row of config_keys, or 0 for a default. These cover secrets, so they must not
  * leave the host. */
 void config_private_hashes(int64_t out[CONFIG_KEYS_MAX], const struct cluster_config *c);
+/* That of a setting with CONFIG_NEW_DEFAULT, as a release with the other default computes it from the same files. */
+int64_t config_earlier_hash(const struct cluster_config *c, const struct config_key *k);
 
 #endif

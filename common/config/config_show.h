@@ -18,6 +18,8 @@ enum config_use {
 	CONFIG_MAY_DIFFER = 4,
 	CONFIG_OWN = 8,     /* about one host: a host that joins does not take it over */
 	CONFIG_AGREED = 16, /* all hosts of a cluster must have the same value */
+	/* An earlier release has another default, so a value that the user has set differs from none, whatever it is. */
+	CONFIG_NEW_DEFAULT = 32,
 };
 
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */

@@ -79,6 +79,8 @@ struct query_conn {
 	conn_row_hook *row_watch; /* likewise: capture_watch_rows(); see also step_report_changed_table() */
 	void *row_watch_arg;
 	unsigned exact_watches;          /* those that need each row of a DELETE: truncation.h */
+	const void *inexact_watch;       /* the row_watch_arg of one that may miss such rows, or NULL */
+	bool has_hidden_rows;            /* from that one */
 	bool has_hook_for_watch;         /* from capture_watch_rows() until capture_release_hook() */
 	const struct row_locker *locker; /* locked_text.h; NULL: none */
 	bool keeps_hook;                 /* capture_keep_hook() was called */

@@ -52,9 +52,10 @@ static int release_if_large(struct query_conn *c, const struct statement *s)
 static int begin(struct query_conn *c, struct statement *s)
 {
 	const int compilation = 1 + sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_REPREPARE, false);
+	const bool may_hide_rows = c->row_watch == NULL || c->row_watch_arg == c->inexact_watch;
 	int rc;
 
-	if (s->deletes_all || (c->row_watch == NULL && s->truncation_checked != compilation)) {
+	if (s->deletes_all || (may_hide_rows && s->truncation_checked != compilation)) {
 		if ((rc = statement_cache_forget_old_schema(c->cache)) != SQLITE_OK ||
 		    (rc = explain(c, s, &s->truncation)) != SQLITE_OK)
 			return rc;
@@ -62,8 +63,10 @@ static int begin(struct query_conn *c, struct statement *s)
 	}
 	if (s->deletes_all && s->truncation == TRUNCATES_TARGET)
 		return release_if_large(c, s);
-	if (c->row_watch == NULL && s->truncation == TRUNCATES_INDIRECTLY)
+	if (may_hide_rows && s->truncation == TRUNCATES_INDIRECTLY) {
+		c->has_hidden_rows = true;
 		capture_release_hook(c);
+	}
 	return SQLITE_OK;
 }
 

@@ -3,19 +3,21 @@
  *
  * Each dry run has a connection of its own over the visible snapshot (store_open_trial()), and is always rolled back.
  * The threads have a low priority, so that endless jobs take little from others. When more jobs wait than there are
- * threads, each gets a time slice (time_slice.h). With query.parallel_long_writes, the same threads have the normal
- * priority, and execute private runs (private_run.c).
+ * threads, each gets a time slice (time_slice.h). With query.parallel_long_writes, the same threads execute private
+ * runs (private_run.c). Those for which others may wait have the normal priority.
  */
 #include "master/writer/writer_priv.h"
 
 #include <assert.h>
 #include <stdatomic.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/feed/feed_state.h"
+#include "master/writer/private_result.h"
 #include "partition/participant/steps.h"
 
 #define NICE 10 /* this work may be for nothing */
@@ -112,8 +114,9 @@ static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 	/* The text COMMIT says nothing about the time of the next one. */
 	const bool is_commit = job->adoption.mode != RUN_UNDECIDED && job->stream != NULL &&
 			       job->stream->start.state.txn == TXN_PRIVATE;
+	const bool is_partial = job->adoption.result != NULL && job->adoption.result->is_partial;
 
-	if (code == QUERY_OK && !is_commit) {
+	if (code == QUERY_OK && !is_commit && !is_partial) {
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		w->history.dry_run = run;
 	} else if (code == QUERY_TIMEOUT && !is_commit) {
@@ -130,33 +133,75 @@ static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 	job_move(&w->jobs, job, JOB_MEASURED);
 }
 
-/* Called and left with the mutex held. */
-static void run_job(struct dry_run_thread *t, struct write_job *job)
+static void execute_job(struct dry_run_thread *t)
 {
-	struct writer *w = t->writer;
+	struct write_job *job = t->job;
 	struct query_error error = {.statement = -1};
-	const uint64_t began_us = clock_mono_us();
-	bool has_tables = true;
 
-	pthread_mutex_unlock(&w->mutex);
 	log_set_request_id(job->trace_id);
-	t->preempted = false;
-	t->allowed_us = time_slice_background_us(job->dry_runs++);
 	t->began_cpu_us = thread_cpu_us();
 	if (job->adoption.mode == RUN_PRIVATE || job->adoption.mode == RUN_IN_PLACE)
-		has_tables = private_run_execute(t, job, &error);
+		t->has_tables = private_run_execute(t, job, &error);
 	else
 		execute(t, job, &error);
 	log_set_request_id(NULL);
 	job->error = error;
 	job->measured_us = thread_cpu_us() - t->began_cpu_us;
+}
+
+static void run_helper(void *thread)
+{
+	memory_meter_favor();
+	execute_job(thread);
+	memory_shrink_own_heap();
+}
+
+/* A thread cannot raise its priority again, so it leaves work of low priority to a helper. */
+static void execute_at_priority(struct dry_run_thread *t)
+{
+	const struct job_adoption *a = &t->job->adoption;
+	const bool is_awaited = a->mode == RUN_IN_PLACE || (a->mode == RUN_PRIVATE && a->hold_us > 0);
+	struct thread helper = {0};
+	struct errmsg em = {0};
+
+	if (!t->writer->options.parallel_long_writes || is_awaited) {
+		execute_job(t);
+	} else if (thread_start(&helper, "write-trial", NICE, run_helper, t, &em) == DB_OK) {
+		thread_join(&helper);
+	} else {
+		log_warn("writer: a long write runs at the normal priority: %s", em.text);
+		execute_job(t);
+	}
+}
+
+/* Called and left with the mutex held. */
+static void run_job(struct dry_run_thread *t, struct write_job *job)
+{
+	struct writer *w = t->writer;
+	struct job_adoption *a = &job->adoption;
+	const bool has_slice = a->hold_us != SLICE_UNLIMITED;
+	const uint64_t measured_us = job->measured_us;
+
+	a->began_us = clock_mono_us();
+	a->jobs_total = w->jobs_total;
+	t->job = job;
+	t->preempted = false;
+	t->has_tables = true;
+	t->allowed_us = MAX(time_slice_background_us(job->dry_runs), has_slice ? a->hold_us : 0);
+	job->dry_runs++;
+	pthread_mutex_unlock(&w->mutex);
+	execute_at_priority(t);
 	pthread_mutex_lock(&w->mutex);
-	if (!has_tables)
+	if (!t->has_tables) {
+		job->dry_runs--; /* It has measured nothing. */
+		job->measured_us = measured_us;
 		writer_await_tables(w, job, writer_find_conflicting_run(w, job));
-	else if (t->preempted && error.code != QUERY_OK)
+	} else if (t->preempted && job->error.code != QUERY_OK) {
+		a->hold_us = has_slice ? 0 : a->hold_us;
 		job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
-	else
-		finish(w, job, began_us);
+	} else {
+		finish(w, job, a->began_us);
+	}
 	pthread_cond_signal(&w->work);
 }
 

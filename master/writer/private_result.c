@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/transaction/stream.h"
 #include "master/writer/write_jobs.h"
@@ -34,6 +35,8 @@ enum adoption_outcome private_result_collect(struct private_result *r, struct qu
 		return ADOPTION_GROUP;
 	if ((outcome = side_effects_collect(&r->effects, trial, may_name_sequence(trial, job), &r->why)) != ADOPTION_OK)
 		return outcome;
+	if (trial->capture != NULL && capture_take(trial, &r->events, &r->why) != DB_OK)
+		return ADOPTION_FAILED;
 	authorizer_enter(&trial->authorizer, AUTHORIZER_TRUSTED);
 	if (r->written_rows.bytes.failed || conn_open_schema(trial, true) != SQLITE_OK) {
 		errmsg_set(&r->why, DB_NOMEM, "out of memory");
@@ -49,6 +52,7 @@ void private_result_free(struct private_result *r)
 		return;
 	adoption_free(r->pages);
 	side_effects_fini(&r->effects);
+	captured_events_free(r->events);
 	buf_fini(&r->receipt.answer);
 	buf_fini(&r->answer);
 	buf_fini(&r->written_rows.bytes);

@@ -13,10 +13,12 @@ struct write_job;
 struct private_result {
 	enum adoption_outcome outcome; /* so far; the rest is complete only with ADOPTION_OK */
 	struct errmsg why;
+	bool is_partial;          /* the SQL has not run to its end */
 	struct query_error error; /* of the SQL; if it is set, there is nothing to adopt */
 
 	struct adoption *pages;
 	struct side_effects effects;
+	struct captured_events *events; /* NULL: the connection has not captured */
 	struct deferred_receipt receipt;
 	struct buf answer;
 	struct claim_set written_rows;

@@ -1,8 +1,9 @@
 /*
  * private_run.c - a dry run whose pages are kept for the writer (query.parallel_long_writes; see writer_priv.h).
  *
- * The run claims each table when it first uses it. It never waits while it holds claims: if another run has the table,
- * it stops and gives up its own. docs/internals/long-writes.md has the reasons.
+ * The run claims each table when it first uses it. It holds those claims only if it stands for a time slice of the
+ * writer thread, and only for that long. It never waits while it holds claims: if another run has the table, it stops
+ * and gives up its own. docs/internals/long-writes.md has the reasons.
  */
 #include "master/writer/writer_priv.h"
 
@@ -11,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/store/txn_gate.h"
 #include "engine/locks/locked_rows.h"
+#include "engine/query/feed/capture.h"
 #include "engine/transaction/private.h"
 #include "master/writer/private_result.h"
 #include "master/writer/table_watch.h"
@@ -73,10 +75,24 @@ static void begin_claims(struct private_run *run)
 
 	pthread_mutex_lock(&run->writer->mutex);
 	table_claims_restart(&a->tables);
-	a->tables.are_held = !a->may_be_endless;
+	a->tables.are_held = a->hold_us > 0;
 	check_other_runs(run);
 	if (!run->must_wait)
 		await_earlier_writes(run->writer);
+	pthread_mutex_unlock(&run->writer->mutex);
+}
+
+/* As on the writer thread, a job that exceeds its time slice is preempted once it keeps somebody waiting. */
+static void check_time_slice(struct private_run *run)
+{
+	struct dry_run_thread *t = run->thread;
+	const struct job_adoption *a = &run->job->adoption;
+
+	if (a->hold_us == 0 ||
+	    !time_slice_is_over(a->hold_us, thread_cpu_us() - t->began_cpu_us, clock_mono_us() - a->began_us))
+		return;
+	pthread_mutex_lock(&run->writer->mutex);
+	t->preempted |= writer_has(run->writer, JOB_AWAITS_TABLES);
 	pthread_mutex_unlock(&run->writer->mutex);
 }
 
@@ -88,6 +104,7 @@ static bool must_stop(void *arg)
 	if (now_ms != run->polled_ms && !guard_is_in_allocator()) {
 		run->polled_ms = now_ms;
 		table_watch_poll(&run->watch);
+		check_time_slice(run);
 	}
 	return run->must_restart || run->must_wait || dry_run_must_preempt(run->thread);
 }
@@ -127,6 +144,18 @@ static enum query_code write_with_claims(struct private_run *run, struct query_c
 	return code;
 }
 
+/* The run has shared memory and disk space with the writer thread, where the job would have had them to itself. */
+static void leave_shortage_to_writer(struct private_run *run, struct query_error *error)
+{
+	if (error->code == QUERY_OK || error->code == QUERY_TIMEOUT || job_error_depends_on_data(error->code) ||
+	    run->job->adoption.hold_us == 0 || run->thread->preempted || run->must_restart || run->must_wait)
+		return;
+	errmsg_set(&run->result->why, DB_IO, "%s", error->message);
+	run->result->outcome = ADOPTION_FAILED;
+	run->result->is_partial = true;
+	*error = (struct query_error){.statement = -1};
+}
+
 /* The job may repeat one that its snapshot lacks. The writer can tell that without running the SQL again. */
 static void leave_error_to_writer(struct private_run *run, struct query_error *error)
 {
@@ -144,7 +173,13 @@ static void execute(struct private_run *run, struct query_conn *conn, struct que
 
 	if (id != NULL && !receipts_prove_unused(conn, id)) { /* The writer answers a repeated request at once. */
 		run->result->outcome = ADOPTION_REPEATED;
+		run->result->is_partial = true;
 		return;
+	}
+	if (run->job->adoption.captures) {
+		if (capture_start(conn, NULL, NULL, error) != QUERY_OK)
+			return;
+		capture_use_settings(conn, run->writer->options.feed, false);
 	}
 	conn->receipts.deferred = &run->result->receipt;
 	group_set_hooks(conn, &run->writer->group_hooks);
@@ -177,6 +212,7 @@ static void connect_and_execute(struct private_run *run, struct query_error *err
 	query_conn_free(conn);
 	table_watch_fini(&run->watch);
 	txn_gate_leave(store);
+	leave_shortage_to_writer(run, error);
 }
 
 /* ---- the COMMIT of a transaction, on the connection that has its writes */

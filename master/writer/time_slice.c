@@ -9,6 +9,7 @@
 #define BACKGROUND_US 250000
 #define DOUBLINGS_MAX 12
 #define INDEX_PAUSES  2
+#define SPOILED_US    (10 * (uint64_t)SLICE_NOTED_US)
 
 static void forget_lost(struct slice_history *h, uint64_t now_us)
 {
@@ -18,7 +19,7 @@ static void forget_lost(struct slice_history *h, uint64_t now_us)
 	h->lost_at_us = now_us;
 }
 
-static const struct slice_text *find_text(const struct slice_history *h, uint64_t text, uint64_t now_us)
+const struct slice_text *time_slice_find(const struct slice_history *h, uint64_t text, uint64_t now_us)
 {
 	const struct slice_text *known = &h->texts[text % SLICE_TEXTS];
 
@@ -27,7 +28,7 @@ static const struct slice_text *find_text(const struct slice_history *h, uint64_
 
 uint64_t time_slice_first_us(struct slice_history *h, uint64_t text, uint64_t now_us)
 {
-	const struct slice_text *known = find_text(h, text, now_us);
+	const struct slice_text *known = time_slice_find(h, text, now_us);
 	uint64_t less_us;
 
 	if (known != NULL)
@@ -53,12 +54,32 @@ void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, u
 
 	if (known->text != text && took_us < NOTED_MIN_US)
 		return;
-	*known = (struct slice_text){.text = text, .took_us = took_us, .noted_us = now_us};
+	if (known->text != text)
+		*known = (struct slice_text){.text = text};
+	known->took_us = took_us;
+	known->noted_us = now_us;
+	known->is_guess = false;
+}
+
+void time_slice_note_shared(struct slice_history *h, uint64_t text, bool is_shared)
+{
+	struct slice_text *known = &h->texts[text % SLICE_TEXTS];
+
+	if (known->text == text)
+		known->is_shared = is_shared;
+}
+
+void time_slice_note_spoiled(struct slice_history *h, uint64_t text, uint64_t now_us)
+{
+	struct slice_text *known = &h->texts[text % SLICE_TEXTS];
+
+	if (known->text == text)
+		known->spoiled_until_us = now_us + SPOILED_US;
 }
 
 void time_slice_note_timeout(struct slice_history *h, uint64_t text, struct slice_run run, uint64_t now_us)
 {
-	const struct slice_text *known = find_text(h, text, now_us);
+	const struct slice_text *known = time_slice_find(h, text, now_us);
 	const bool has_finished = known != NULL && known->took_us != SLICE_UNLIMITED;
 	const bool was_starved = run.cpu_us < BACKGROUND_US && run.cpu_us < run.elapsed_us / WAITS_PER_RUN;
 
@@ -92,7 +113,7 @@ static uint64_t by_the_clock_us(const struct slice_history *h, uint64_t cpu_us)
 
 uint64_t time_slice_expected_us(const struct slice_history *h, uint64_t text, uint64_t now_us)
 {
-	const struct slice_text *known = find_text(h, text, now_us);
+	const struct slice_text *known = time_slice_find(h, text, now_us);
 
 	if (known == NULL || known->took_us <= SLICE_FIRST_US || known->took_us == SLICE_UNLIMITED)
 		return 0;

@@ -14,6 +14,7 @@
 #include "common/sql/form.h"
 #include "engine/transaction/stream.h"
 #include "master/writer/private_result.h"
+#include "master/writer/time_slice.h"
 
 #define FORM_BYTES_MAX 4096 /* a longer text is mostly data, on whose amount its time depends */
 #define FORMS_MAX      16   /* the same holds for a job with more distinct texts */
@@ -209,6 +210,11 @@ bool jobs_have_id(const struct jobs *jobs, const char *request_id)
 			if (job->request->request_id != NULL && strcmp(job->request->request_id, request_id) == 0)
 				return true;
 	return false;
+}
+
+bool job_is_measured_replay(const struct write_job *job)
+{
+	return job->stream != NULL && job->dry_runs == 0 && stream_run_replay_us(job->stream) > SLICE_MIN_US;
 }
 
 const char *job_receipt_id(const struct write_job *job)

@@ -82,7 +82,11 @@ struct job_adoption {
 	struct private_result *result;  /* owned; NULL: it has none to adopt */
 	struct table_claims tables;     /* guarded by the writer's mutex */
 	const struct write_job *holder; /* for which it is JOB_AWAITS_TABLES */
-	bool may_be_endless;            /* its SQL has timed out lately, so its first run blocks nobody */
+	uint64_t hold_us;               /* the time slice that its run stands for; 0: it blocks nobody */
+	uint64_t began_us;              /* of its last private run */
+	uint64_t jobs_total;            /* the writer's at that time */
+	bool captures;                  /* that run collects the events of the change feed */
+	bool was_counted;               /* so without the setting, nobody would watch its rows */
 	bool has_released_tables;       /* while its result waited for claims */
 	bool has_long_turn;             /* see job_extend_turn() */
 };
@@ -170,6 +174,9 @@ struct jobs {
 
 /* A hash of its SQL without the parameters; never 0. by_form leaves the literals out too, but takes longer. */
 uint64_t job_hash_sql(const struct write_job *job, bool by_form);
+
+/* Whether the job replays a transaction whose private run has measured it. The text COMMIT says nothing about that. */
+bool job_is_measured_replay(const struct write_job *job);
 
 /* The id of the idempotency record that the job must look up, or NULL. */
 const char *job_receipt_id(const struct write_job *job);

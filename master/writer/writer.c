@@ -413,6 +413,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 		w->dry_runs.threads[i].writer = w;
 	pthread_cond_init(&w->dry_runs.work, NULL);
 	pthread_cond_init(&w->dry_runs.pause, NULL);
+	w->dry_runs.is_forced = getenv(FORCE_VARIABLE) != NULL;
 	w->dry_runs.forced_percent = integer_or_zero(getenv(FORCE_VARIABLE), 100);
 	if (options->group != NULL)
 		w->group_hooks = *options->group;

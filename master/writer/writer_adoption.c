@@ -1,5 +1,5 @@
 /*
- * writer_adoption.c - decides which jobs run privately, and commits their results (private_run.c, writer_priv.h).
+ * writer_adoption.c - commits the results of private runs (private_run.c, writer_priv.h).
  *
  * An adoption has a batch of its own, because only the rollback of the whole batch can undo its pages. A refusal
  * changes nothing, and the job is executed again.
@@ -11,12 +11,10 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "engine/query/feed/capture.h"
-#include "engine/transaction/private.h"
 #include "master/writer/private_result.h"
 
-#define IN_PLACE_ROWS_MIN 1000 /* A smaller transaction is replayed, which saves opening a new connection. */
-#define PRIVATE_RUNS_MAX  3    /* of one job */
-#define WAITING_MAX       4    /* results that wait for claims; each may take as much space as a batch */
+#define PRIVATE_RUNS_MAX 3 /* of one job */
+#define WAITING_MAX      4 /* results that wait for claims; each may take as much space as a batch */
 
 void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail)
 {
@@ -27,65 +25,6 @@ void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, cons
 	else
 		log_debug("writer: a long write has the outcome %s %s", adoption_outcome_name(outcome),
 			  detail != NULL ? detail : "");
-}
-
-/* ---- the decision */
-
-/* The feed, a group and an index build watch the rows on the writer's connection. Only that one refuses writes
- * through a stale index. */
-static enum adoption_outcome find_obstacle(const struct writer *w, const struct write_job *job)
-{
-	if (job->step != NULL || group_last_catalog(w->conn) != NULL)
-		return ADOPTION_GROUP;
-	if (!w->feed.is_current || w->conn->capture != NULL)
-		return ADOPTION_FEED;
-	if (w->options.extensions != NULL)
-		return ADOPTION_EXTENSIONS;
-	if (w->conn->row_hook != NULL || w->conn->libraries.has_stale)
-		return ADOPTION_INDEX_BUILD;
-	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request) || !capture_is_possible())
-		return ADOPTION_STATEMENT;
-	return ADOPTION_OK;
-}
-
-static bool is_candidate(const struct writer *w, const struct write_job *job)
-{
-	return w->options.parallel_long_writes && job->adoption.mode != RUN_REFUSED && !writer_is_index(job);
-}
-
-bool writer_may_run_privately(const struct writer *w, const struct write_job *job)
-{
-	return is_candidate(w, job) && find_obstacle(w, job) == ADOPTION_OK;
-}
-
-void writer_count_obstacle(struct writer *w, struct write_job *job)
-{
-	enum adoption_outcome obstacle;
-
-	if (!is_candidate(w, job) || (obstacle = find_obstacle(w, job)) == ADOPTION_OK)
-		return;
-	job->adoption.mode = RUN_REFUSED;
-	writer_count_adoption(w, obstacle, NULL);
-}
-
-static bool may_commit_in_place(const struct write_job *job)
-{
-	return job->adoption.mode == RUN_UNDECIDED && job->stream != NULL && private_may_commit_in_place(job->stream);
-}
-
-bool job_prefers_commit_in_place(const struct write_job *job)
-{
-	return may_commit_in_place(job) && job->stream->stream->log.end.changed_rows >= IN_PLACE_ROWS_MIN;
-}
-
-void writer_plan_private_run(struct writer *w, struct write_job *job)
-{
-	writer_count_obstacle(w, job);
-	if (!is_candidate(w, job))
-		return;
-	job->adoption.mode = may_commit_in_place(job) ? RUN_IN_PLACE : RUN_PRIVATE;
-	job_require_claims(job);
-	job_extend_turn(job);
 }
 
 /* ---- refusals */
@@ -99,10 +38,19 @@ static void drop_result(struct write_job *job)
 /* The next run claims all its tables from the start. That does not stop the holder of the write lock. */
 static bool may_succeed_again(const struct job_adoption *a, enum adoption_outcome outcome)
 {
-	if (outcome == ADOPTION_PAGE_CHANGED || outcome == ADOPTION_SHARED_TABLE)
-		return a->tables.is_outdated || a->has_released_tables;
-	return outcome == ADOPTION_SCHEMA_CHANGED || outcome == ADOPTION_RESERVED_ROWID ||
-	       outcome == ADOPTION_TRANSACTION;
+	if (outcome == ADOPTION_PAGE_CHANGED || outcome == ADOPTION_SHARED_TABLE || outcome == ADOPTION_SCHEMA_CHANGED)
+		return a->hold_us == 0 || a->tables.is_outdated || a->has_released_tables;
+	return outcome == ADOPTION_TRANSACTION;
+}
+
+/* The run has taken the place of the writer thread in vain, and the next write with this SQL would fare no better. */
+static void note_spoiled(struct writer *w, const struct write_job *job, enum adoption_outcome outcome)
+{
+	if (job->adoption.hold_us == 0 || outcome == ADOPTION_REPEATED)
+		return;
+	pthread_mutex_lock(&w->mutex);
+	time_slice_note_spoiled(&w->history, job->sql_hash, clock_mono_us());
+	pthread_mutex_unlock(&w->mutex);
 }
 
 /* Decides how the job is executed next. The caller moves it. */
@@ -111,11 +59,13 @@ static void refuse(struct writer *w, struct write_job *job, enum adoption_outcom
 	struct job_adoption *a = &job->adoption;
 
 	writer_count_adoption(w, outcome, a->result->why.text);
-	if (a->mode == RUN_IN_PLACE || outcome == ADOPTION_REPEATED) /* Its SQL has not been measured. */
+	if (a->mode == RUN_PRIVATE)
+		note_spoiled(w, job, outcome);
+	if (a->mode == RUN_IN_PLACE || outcome == ADOPTION_REPEATED || a->result->is_partial) /* Nothing was measured. */
 		job->measured_us = job->dry_runs = 0;
 	if (a->mode != RUN_IN_PLACE && (++a->refusals == PRIVATE_RUNS_MAX || !may_succeed_again(a, outcome)))
 		a->mode = RUN_REFUSED;
-	a->may_be_endless = a->has_released_tables = false;
+	a->has_released_tables = false;
 	drop_result(job);
 }
 
@@ -148,16 +98,16 @@ static bool claim_rows(struct writer *w, struct write_job *job, bool has_applied
 	return false;
 }
 
-/* A COMMIT in place has claimed no tables, so it waits for those of others like any commit. It keeps its pages. */
+/* A job that has not held its tables waits for those of others, like any commit. It keeps its pages. */
 static bool yields_to_run(struct writer *w, struct write_job *job)
 {
-	const struct write_job *holder;
+	const struct write_job *holder = writer_find_table_holder(w, &job->adoption.result->written_rows);
 
-	if (job->adoption.mode != RUN_IN_PLACE)
+	if (holder == NULL)
 		return false;
-	if ((holder = writer_find_table_holder(w, &job->adoption.result->written_rows)) != NULL)
-		writer_yield_to_run(w, job, holder);
-	return holder != NULL;
+	job->adoption.hold_us = 0;
+	writer_yield_to_run(w, job, holder);
+	return true;
 }
 
 static bool earlier_reads_hold(struct writer *w, const struct txn_log *log, struct private_result *r)
@@ -174,11 +124,13 @@ static bool earlier_reads_hold(struct writer *w, const struct txn_log *log, stru
 /* Checks all that the validation of the pages leaves out. */
 static enum adoption_outcome check(struct writer *w, const struct write_job *job, struct private_result *r)
 {
-	const enum adoption_outcome outcome = r->outcome != ADOPTION_OK ? r->outcome : find_obstacle(w, job);
+	const enum adoption_outcome outcome = r->outcome != ADOPTION_OK ? r->outcome : writer_find_obstacle(w, job);
 	const char *id = job_receipt_id(job);
 
 	if (outcome != ADOPTION_OK)
 		return outcome;
+	if (job->adoption.captures != (w->conn->capture != NULL))
+		return ADOPTION_FEED;
 	if (claimant_has_failed(job->claimant))
 		return ADOPTION_STATEMENT;
 	if (id != NULL && !receipts_prove_unused(w->conn, id))
@@ -210,6 +162,8 @@ static enum adoption_outcome complete_batch(struct writer *w, const struct write
 		errmsg_set(&r->why, DB_IO, "%s", error.message);
 		return ADOPTION_FAILED;
 	}
+	if (r->events != NULL)
+		capture_adopt(w->conn, r->events);
 	conn_state_reset(w->conn);
 	return writer_batch_conflicts(w, &batch_lost) ? ADOPTION_TRANSACTION : ADOPTION_OK;
 }
@@ -241,8 +195,17 @@ static enum adoption_outcome begin_batch(struct writer *w, const struct write_jo
 	return outcome;
 }
 
+static void note_shared(struct writer *w, const struct write_job *job)
+{
+	pthread_mutex_lock(&w->mutex);
+	time_slice_note_shared(&w->history, job->sql_hash,
+			       w->jobs_total != job->adoption.jobs_total || writer_has_ready(w));
+	pthread_mutex_unlock(&w->mutex);
+}
+
 static void seal(struct writer *w, struct write_job *job, struct private_result *r)
 {
+	note_shared(w, job);
 	writer_count_adoption(w, ADOPTION_OK, NULL);
 	writer_note_change(w, job, w->conn->ids.key_count);
 	writer_note_written_tables(w, &r->written_rows);

@@ -18,8 +18,10 @@ struct claimant *job_claimant(const struct write_job *job)
 
 void job_require_claims(struct write_job *job)
 {
-	if (job->claimant == NULL && (job->claimant = job_claimant(job)) != NULL)
-		claimant_stop_counting(job->claimant, activity_id(job->request->activity));
+	if (job->claimant != NULL || (job->claimant = job_claimant(job)) == NULL)
+		return;
+	claimant_stop_counting(job->claimant, activity_id(job->request->activity));
+	job->adoption.was_counted = true;
 }
 
 void job_extend_turn(struct write_job *job)
@@ -37,8 +39,11 @@ struct claim_finder *job_begin_claims(const struct write_job *job, struct query_
 	if (job->claimant == NULL)
 		return NULL;
 	claim_set_clear(&job->claimant->locks); /* of an earlier execution */
-	if ((finder = claim_finder_of(conn, job->claimant->all)) != NULL)
-		claim_finder_begin_commit(finder, conn);
+	if ((finder = claim_finder_of(conn, job->claimant->all)) == NULL)
+		return NULL;
+	claim_finder_begin_commit(finder, conn);
+	if (job->adoption.was_counted)
+		claim_finder_allow_truncation(finder);
 	return finder;
 }
 

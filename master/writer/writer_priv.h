@@ -4,8 +4,8 @@
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
  * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
  * writer_steps.c runs the steps of transactions over several partitions. writer_admission.c refuses jobs in overload,
- * and writer_claims.c makes them wait for parallel transactions. writer_adoption.c commits the pages of private runs,
- * and writer_tables.c makes other jobs wait for their tables.
+ * and writer_claims.c makes them wait for parallel transactions. writer_private.c decides which jobs run privately,
+ * writer_adoption.c commits the pages of those runs, and writer_tables.c makes other jobs wait for their tables.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -44,7 +44,9 @@ struct time_slice {
 	bool may_yield;        /* instead of waiting for the disk */
 	uint32_t yielded_pgno; /* the page for which it has yielded; 0: it has not */
 	bool is_load;          /* has no dry run, so it is preempted only when the writer stops */
-	bool may_go_private;   /* is preempted after LONG_WRITE_US even if nobody waits */
+	uint64_t window_us;    /* if others wait within this time, the job uses its slice in a private run */
+	bool has_given_way;    /* that has happened */
+	bool is_forced;        /* in tests: it is preempted after LONG_WRITE_US even if nobody waits */
 	bool is_index;         /* is preempted even if nobody waits, and continues as a concurrent build */
 };
 
@@ -102,8 +104,10 @@ struct writer_statistics {
 struct dry_run_thread {
 	struct writer *writer;
 	struct thread thread;
-	/* Of the running job; only this thread uses them. */
+	/* Of the running job; only this thread and its helper use them. */
+	struct write_job *job;
 	uint64_t began_cpu_us, allowed_us;
+	bool has_tables;
 	bool preempted;
 };
 
@@ -111,7 +115,8 @@ struct dry_runs {
 	struct dry_run_thread threads[DRY_RUN_THREADS];
 	pthread_cond_t work;
 	pthread_cond_t pause;    /* is never signalled */
-	uint64_t forced_percent; /* only tests set it */
+	bool is_forced;          /* only tests set these two: writer_private.c */
+	uint64_t forced_percent;
 	unsigned force_seed;
 	atomic_bool others_wait; /* a job is JOB_AWAITS_DRY_RUN, or was until it timed out; read without the mutex */
 	atomic_bool stopping;    /* likewise */
@@ -217,22 +222,27 @@ bool dry_run_must_preempt(void *thread);
 /* Sets job->adoption.result or the error. False: it sets neither, because another run has one of the job's tables. */
 bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct query_error *error);
 
+/* writer_private.c; on the writer thread */
+
+enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct write_job *job);
+void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
+/* Whether the job, whose slice is set, runs privately instead. If not, it may get a window for that. Mutex held. */
+bool writer_starts_privately(struct writer *w, struct write_job *job, bool others_wait, uint64_t now_us);
+/* A long job has finished on the writer thread. Mutex held. */
+void writer_note_waiters(struct writer *w, const struct write_job *job, bool others_wait, uint64_t now_us);
+void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */
+
 /* writer_adoption.c; on the writer thread */
 
 /* Counts and logs the outcome of a long write. detail may be NULL. */
 void writer_count_adoption(struct writer *w, enum adoption_outcome outcome, const char *detail);
-bool writer_may_run_privately(const struct writer *w, const struct write_job *job);
-void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
-/* Whether a COMMIT should have its pages adopted although its replay is short. */
-bool job_prefers_commit_in_place(const struct write_job *job);
-void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */
 /* Commits job->adoption.result, or moves the job to a state in which it waits. */
 void writer_adopt(struct writer *w, struct write_job *job);
 
 /* writer_tables.c */
 
 /* These three take the mutex. */
-bool writer_has_private_runs(struct writer *w);
+bool writer_has_table_claims(struct writer *w);
 const struct write_job *writer_find_table_holder(struct writer *w, const struct claim_set *written); /* or NULL */
 void writer_note_written_tables(struct writer *w, const struct claim_set *written);
 /* These two need it. The holder may be NULL, or have ended since it was found; the job is then queued. */

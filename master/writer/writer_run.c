@@ -15,8 +15,7 @@
 #define YIELD_US   1000
 #define YIELDS_MAX 8
 
-#define LONG_WRITE_US      100000
-#define VERY_LONG_WRITE_US 1000000
+#define LONG_WRITE_US 100000
 
 /* ---- the open batch */
 
@@ -171,11 +170,16 @@ bool writer_must_preempt(void *arg)
 
 	if (w->txn.is_running)
 		return writer_txn_must_stop(w);
+	if (elapsed_us < slice->window_us && !slice->preempted) {
+		pthread_mutex_lock(&w->mutex);
+		slice->preempted = slice->has_given_way = writer_has_ready(w);
+		pthread_mutex_unlock(&w->mutex);
+	}
 	if (!slice->is_load &&
 	    (slice->preempted || elapsed_us < slice->allowed_us ||
 	     !time_slice_is_over(slice->allowed_us, thread_cpu_us() - slice->began_cpu_us, elapsed_us)))
 		return slice->preempted;
-	if (slice->may_go_private && elapsed_us > LONG_WRITE_US)
+	if (slice->is_forced && elapsed_us > LONG_WRITE_US)
 		return slice->preempted = true;
 	pthread_mutex_lock(&w->mutex);
 	slice->preempted = slice->is_load ? w->stopping : slice->is_index || others_wait(w);
@@ -223,12 +227,6 @@ static bool check_vacuum(struct writer *w, struct write_job *job)
 	return false;
 }
 
-/* The private run of a transaction has measured it as a dry run would. The text COMMIT says nothing about its time. */
-static bool is_measured_replay(const struct write_job *job)
-{
-	return job->stream != NULL && job->dry_runs == 0 && stream_run_replay_us(job->stream) > SLICE_MIN_US;
-}
-
 static bool is_long_replay(const struct write_job *job)
 {
 	return job->stream != NULL && stream_run_replay_us(job->stream) > LONG_WRITE_US;
@@ -236,24 +234,10 @@ static bool is_long_replay(const struct write_job *job)
 
 static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64_t now_us)
 {
-	if (is_measured_replay(job))
+	if (job_is_measured_replay(job))
 		return time_slice_measured_us(stream_run_replay_us(job->stream), 2);
 	return job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
 				 : time_slice_first_us(&w->history, job->sql_hash, now_us);
-}
-
-/* Whether a job that may run privately should do so without a time slice. Mutex held. */
-static bool starts_privately(struct writer *w, const struct write_job *job)
-{
-	const uint64_t needed_us = is_measured_replay(job) ? stream_run_replay_us(job->stream) : w->slice.allowed_us;
-
-	if (job->dry_runs > 0 || job->adoption.may_be_endless ||
-	    (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent)
-		return true;
-	/* Otherwise a shorter job would wait for a longer one, and then make that start again. */
-	if (writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) >= DRY_RUN_THREADS)
-		return needed_us > VERY_LONG_WRITE_US;
-	return needed_us > LONG_WRITE_US || job_prefers_commit_in_place(job);
 }
 
 /* False: job does not run now, and has been moved to another state. */
@@ -307,10 +291,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 	w->slice.is_index = writer_is_index(job);
 	/* Clients that write now will write again before an endless write times out. */
 	defers = w->slice.allowed_us == 0 && (others_wait(w) || w->in_flight > 0 || w->expected_jobs > 1);
-	if ((w->slice.may_go_private = writer_may_run_privately(w, job))) {
-		job->adoption.may_be_endless = w->slice.allowed_us == 0;
-		defers = starts_privately(w, job);
-	}
+	defers |= writer_starts_privately(w, job, others_wait(w), now_us);
 	pthread_mutex_unlock(&w->mutex);
 	if (defers)
 		writer_defer(w, job);
@@ -324,9 +305,14 @@ static void end_slice(struct writer *w, struct write_job *job)
 	struct slice_run run = {.elapsed_us = now_us - w->slice.began_us};
 	enum query_code code = job->error.code;
 
+	if (w->slice.has_given_way && code != QUERY_OK) {
+		job->adoption.hold_us = w->slice.allowed_us;
+		return;
+	}
 	if (run.elapsed_us > LONG_WRITE_US && job->trusted_sql == NULL)
 		writer_count_obstacle(w, job);
-	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL || is_measured_replay(job))
+	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL ||
+	    job_is_measured_replay(job))
 		return;
 	run.cpu_us = thread_cpu_us() - w->slice.began_cpu_us;
 	if (w->slice.preempted || run.cpu_us > SLICE_FIRST_US) {
@@ -340,6 +326,7 @@ static void end_slice(struct writer *w, struct write_job *job)
 			time_slice_refute_guess(&w->history, job->sql_hash);
 	} else if (code != QUERY_TIMEOUT) {
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
+		writer_note_waiters(w, job, others_wait(w), now_us);
 	} else if (run.cpu_us > SLICE_FIRST_US) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}
@@ -567,7 +554,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 		return;
 	}
-	if (writer_has_private_runs(w))
+	if (writer_has_table_claims(w))
 		job_require_claims(job); /* They show which tables it writes. */
 	if (!w->txn.checks_each && job->claimant == NULL)
 		execute_with_locker(w, job, &batch_lost);

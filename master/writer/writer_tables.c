@@ -15,7 +15,7 @@ static struct write_job *next_run(const struct writer *w, const struct write_job
 	return next;
 }
 
-bool writer_has_private_runs(struct writer *w)
+bool writer_has_table_claims(struct writer *w)
 {
 	bool has_runs = false;
 
@@ -23,7 +23,7 @@ bool writer_has_private_runs(struct writer *w)
 		return false;
 	pthread_mutex_lock(&w->mutex);
 	for (const struct write_job *run = NULL; !has_runs && (run = next_run(w, run)) != NULL;)
-		has_runs = run->adoption.mode == RUN_PRIVATE;
+		has_runs = run->adoption.mode == RUN_PRIVATE && run->adoption.hold_us > 0;
 	pthread_mutex_unlock(&w->mutex);
 	return has_runs;
 }

@@ -213,10 +213,15 @@ static void add_settings(struct json *to, const struct node_env *env)
 	struct json *hashes = json_new_object();
 
 	for (size_t i = 0; config_keys[i].name != NULL; i++) {
-		const int64_t hash = atomic_load(&env->setting_hashes[i]);
+		const struct config_key *k = &config_keys[i];
+		int64_t hash = atomic_load(&env->setting_hashes[i]);
 
+		if ((k->use & CONFIG_NEW_DEFAULT) != 0) {
+			json_add_int(hashes, config_compared_name(k).text, hash);
+			hash = config_earlier_hash(&env->config, k); /* for an older supervisor */
+		}
 		if (hash != 0)
-			json_add_int(hashes, config_full_name(&config_keys[i]).text, hash);
+			json_add_int(hashes, config_full_name(k).text, hash);
 	}
 	json_add(to, NODE_FACTS_SETTINGS, hashes);
 }

@@ -1,6 +1,7 @@
 /* compare.c - see compare.h. Scripts search the output of `status` for the messages, so keep their wording. */
 #include "supervisor/setup/compare.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/config/config_digest.h"
@@ -103,8 +104,10 @@ static bool must_agree(const char *name)
 static void report_values(struct comparison *c, const char *code, const char *name)
 {
 	struct json *hosts = json_new_array();
+	char subject[CONFIG_REMOTE_ADDRESS_MAX + sizeof(struct config_full_name)];
 
-	buf_printf(&c->message, "%s differs between the hosts", name);
+	snprintf(subject, sizeof(subject), "%.*s", (int)(strchrnul(name, CONFIG_NAME_END) - name), name);
+	buf_printf(&c->message, "%s differs between the hosts", subject);
 	for (const struct json *host = c->first; host != NULL; host = json_next(host)) {
 		const char *value = value_of(host, name), *shown = value;
 		const bool is_first = json_first(hosts) == NULL;
@@ -119,7 +122,7 @@ static void report_values(struct comparison *c, const char *code, const char *na
 			json_add_string(hosts, NULL, json_key(same));
 		}
 	}
-	add_finding(c, code, name, hosts);
+	add_finding(c, code, subject, hosts);
 }
 
 /* Adds a finding for each host that differs from the reference. */

@@ -171,7 +171,6 @@ class Run:
         if self.options.durability != "async":  # Otherwise a backup may have writes that a failover discards.
             settings["archive"] = copies.archive_settings(self.ctx, self.seconds <= SHORT_RUN_S)
         if self.options.long_writes:
-            settings["query"]["parallel_long_writes"] = True
             os.environ[long_writes.VARIABLE] = str(self.options.long_writes)
         if self.options.path == "/":
             # All clients wait for one write lock and probe the cluster meanwhile, with a TLS handshake for each probe.
@@ -294,9 +293,8 @@ class Run:
             breaker.join(60 * self.slow)
 
     def start_followers(self):
-        """Every fifth run has no change feed. With async, a failover may make a position GONE. The feed would
-        also prevent all adoptions."""
-        if self.seed % 5 == 0 or self.options.durability == "async" or self.options.long_writes:
+        """Every fifth run has no change feed. With async, a failover may make a position GONE."""
+        if self.seed % 5 == 0 or self.options.durability == "async":
             return []
         self.cluster.ok("START FEED")
         return [copies.KeyedFollower(
@@ -521,7 +519,7 @@ def main():
     driver_clients.add_options(parser)
     parser.add_argument("--path", choices=paths.BY_PATH, help="of the driver's or the proxy's URL; implies --driver")
     parser.add_argument("--long-writes", type=int, choices=range(1, 101), metavar="PERCENT",
-                        help="set query.parallel_long_writes, and treat this share of the writes as long")
+                        help="treat this share of the writes as long")
     options = parser.parse_args()
     if options.faults is not None and options.faults < 1:
         parser.error("--faults must be at least 1")

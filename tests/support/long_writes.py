@@ -6,16 +6,20 @@ from support.claims import PATIENT
 from support.metrics import metrics
 
 VARIABLE = "GRIZZLY_TEST_LONG_WRITES"
+COUNT = "(WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT %d) SELECT count(*) FROM c)"
 
 
 def force(c, percent):
-    """From its next start, the cluster treats this percentage of its short writes as long."""
+    """From its next start, the cluster treats this percentage of its short writes as long.
+
+    Even with 0, each long write then runs privately, and holds its tables.
+    """
     c.environment = lambda: {**c.ctx.environment(), VARIABLE: str(percent)}
     return c
 
 
 def new_cluster(ctx, percent=100, replicas=0, **settings):
-    settings["query"] = {**PATIENT, "parallel_long_writes": True, **settings.get("query", {})}
+    settings["query"] = {**PATIENT, **settings.get("query", {})}
     return force(ctx.cluster(replicas=replicas, settings=settings), percent)
 
 
@@ -33,6 +37,10 @@ def has_outcomes(c, **expected):
     before = outcomes(c)
     yield
     assert outcomes(c) - before == collections.Counter(expected), (outcomes(c) - before, expected)
+
+
+def trials(c):
+    return sum(metrics(c)["grizzly_write_trials_total"].values())
 
 
 def table_waiters(c):

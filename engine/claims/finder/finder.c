@@ -490,6 +490,12 @@ void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 	watch_rows(f);
 }
 
+void claim_finder_allow_truncation(struct claim_finder *f)
+{
+	f->source->inexact_watch = f;
+	f->source->has_hidden_rows = false;
+}
+
 /* The first write with an idempotency key, or the first copy of a table, should not wait for all open transactions. */
 static bool has_only_added_internal_tables(const struct claim_finder *f)
 {
@@ -502,6 +508,11 @@ static bool has_only_added_internal_tables(const struct claim_finder *f)
 /* DDL may be rolled back, and other DDL then gets the same version. So the schema is forgotten after each. */
 const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 {
+	if (f->source->inexact_watch == f) {
+		f->source->inexact_watch = NULL;
+		if (f->source->has_hidden_rows)
+			claim_everything(f);
+	}
 	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (!finder_schema_is_current(f)) {
 		if (!f->is_partition && group_has_catalog(f->source)) /* No holder of a lock could commit afterwards. */

@@ -371,15 +371,22 @@ static int insert_rows(struct capture *cp)
 	return capture_buffer_drain(&cp->buffer, insert_row, &in);
 }
 
+/* An error stays in cp->error. */
+static void complete_events(struct capture *cp)
+{
+	struct query_error error;
+
+	if (capture_end_transaction(cp->c, NULL, &error) == QUERY_OK && cp->has_dumped_tables)
+		capture_remove_shadow_events(cp);
+}
+
 enum db_err capture_store(struct query_conn *c, struct errmsg *em)
 {
 	struct capture *cp = c->capture;
 	const struct capture_saved saved = capture_enter(cp);
-	struct query_error error;
 	int rc = SQLITE_OK;
 
-	if (capture_end_transaction(c, NULL, &error) == QUERY_OK && cp->has_dumped_tables)
-		capture_remove_shadow_events(cp);
+	complete_events(cp);
 	if (cp->error.code == QUERY_OK && cp->buffer.events > 0)
 		rc = insert_rows(cp);
 	cp->committed_bytes = 0;
@@ -388,4 +395,58 @@ enum db_err capture_store(struct query_conn *c, struct errmsg *em)
 		return DB_OK;
 	return errmsg_set(em, cp->error.code == QUERY_TOO_LARGE ? DB_TOO_LARGE : DB_IO,
 			  "cannot store the events of the change feed: %s", cp->error.message);
+}
+
+/* ---- adoptions */
+
+struct captured_events {
+	struct capture_buffer buffer;
+	uint64_t repeated_bytes;
+};
+
+static void move_buffer(struct capture_buffer *to, struct capture_buffer *from)
+{
+	sqlite3 *db = to->db;
+
+	capture_buffer_fini(to);
+	*to = *from;
+	to->db = db;
+	to->description = NULL;
+	*from = (struct capture_buffer){.db = from->db};
+}
+
+enum db_err capture_take(struct query_conn *c, struct captured_events **out, struct errmsg *em)
+{
+	struct capture *cp = c->capture;
+	const struct capture_saved saved = capture_enter(cp);
+
+	complete_events(cp);
+	capture_leave(cp, saved);
+	if (!capture_check(cp, SQLITE_OK))
+		return errmsg_set(em, DB_IO, "cannot capture the events of the change feed: %s", cp->error.message);
+	if ((*out = calloc(1, sizeof(**out))) == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	move_buffer(&(*out)->buffer, &cp->buffer);
+	(*out)->repeated_bytes = cp->repeated_bytes;
+	cp->committed_bytes = cp->repeated_bytes = 0;
+	return DB_OK;
+}
+
+/* The pages may have another schema, and a rollback would bring back the old one. */
+void capture_adopt(struct query_conn *c, struct captured_events *events)
+{
+	struct capture *cp = c->capture;
+
+	assert(cp->has_joined && cp->buffer.events == 0);
+	move_buffer(&cp->buffer, &events->buffer);
+	cp->committed_bytes = capture_buffer_end(&cp->buffer).bytes;
+	cp->repeated_bytes = events->repeated_bytes;
+	cp->has_ddl = cp->tables_are_stale = true;
+}
+
+void captured_events_free(struct captured_events *events)
+{
+	if (events != NULL)
+		capture_buffer_fini(&events->buffer);
+	free(events);
 }

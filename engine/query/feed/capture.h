@@ -39,6 +39,16 @@ bool capture_can_release_hook(const struct query_conn *c);
 void capture_release_hook(struct query_conn *c);
 struct sql_cursor capture_explain_without_hook(struct query_conn *c, const char *sql);
 
+/* ---- for an adoption, whose events the writer stores in the batch that has its pages */
+
+struct captured_events;
+
+/* Takes the events of the open batch, which can then commit without them. *out does not depend on c. */
+enum db_err capture_take(struct query_conn *c, struct captured_events **out, struct errmsg *em);
+/* Moves them to the open batch of another connection to the same store, which has no events or savepoints yet. */
+void capture_adopt(struct query_conn *c, struct captured_events *events);
+void captured_events_free(struct captured_events *events); /* NULL is fine */
+
 /* ---- called by the code that executes statements, only while c->capture is set */
 
 int capture_begin_batch(struct query_conn *c);                      /* after BEGIN; an SQLite result code */

@@ -12,7 +12,7 @@ from support.harness import scenario
 from support.host_checks import fails, succeeds
 from support.hosts import Hosts
 from support.metrics import metrics
-from support.releases import release
+from support.releases import release, start_build, take
 from support.s3_mock import SECRET, S3Mock
 
 
@@ -176,3 +176,32 @@ def a_host_of_release_0_6_is_compared_as_far_as_it_reports(ctx):
     await_findings([new], roles_differ=old.address)
     old.wait(lambda: "roles_differ" in str(old.status()["problems"]), 20, "the problem on the old host")
     assert "host_misconfigured" not in str(old.status()["problems"])
+
+
+LONG_WRITES = {"unset": ({},), "false": ({"parallel_long_writes": False},), "true": ({"parallel_long_writes": True},)}
+
+
+@scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
+def hosts_with_different_defaults_agree_if_the_setting_is(ctx, query):
+    hosts = Hosts(ctx, count=2, settings={"query": query}, tls=True)
+    new, old = hosts
+    old.supervisor_bin = os.path.join(release(ctx, "f2fd0efb"), "grizzly-supervisor")
+    hosts.start()
+    new.config["feed"] = {"keep_s": 77}  # This finding shows that the hosts have compared their settings.
+    new.write_config()
+    succeeds(new.command("reload"))
+    await_findings(hosts, settings_differ="feed.keep_s")
+    assert not any("parallel_long_writes" in str(host.status()["setup"]) for host in hosts)
+
+
+@scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
+def processes_with_different_defaults_need_no_restart_if_the_setting_is(ctx, query):
+    for first in "supervisor", "node1":
+        c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0, settings={"query": query})
+        take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
+        succeeds(c.command("restart", first))
+        c.wait_writable()
+        c.config["feed"] = {"keep_s": 77}
+        c.write_config()
+        await_findings([c], reload_pending="feed.keep_s")
+        c.stop()

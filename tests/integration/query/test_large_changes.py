@@ -10,8 +10,7 @@ from support.load import Load
 from support.long_writes import outcomes
 
 ROWS = 200000
-ADOPTING = {"query": {"parallel_long_writes": True}}
-MODES = {"in_slices": (None,), "adopted": (ADOPTING,)}
+MODES = {"in_slices": ({"query": {"parallel_long_writes": False}},), "adopted": (None,)}
 UNFINISHED = "SELECT count(*) FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
@@ -73,7 +72,7 @@ def a_column_is_dropped_right_after_its_index(ctx, settings):
     assert unfinished(c) == 0 and c.query("SELECT * FROM t WHERE id = 7").rows == [[7]]
 
 
-@scenario(settings=ADOPTING, long=True, tsan=True, timeout_s=180)
+@scenario(long=True, tsan=True, timeout_s=180)
 def a_migration_adopts_its_indexes_beside_the_feed(c):
     """These are the statements of a Django migration with atomic = False."""
     fill(c)

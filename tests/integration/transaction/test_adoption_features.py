@@ -25,8 +25,6 @@ def adoptions_are_applied_and_taken_over_by_replicas_of(ctx, revision):
     take(ctx.build_dir, programs)
     c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")
     master = c.start().master()
-    del c.config["query"]["parallel_long_writes"]  # Release 0.6.0 refuses the key. The running master keeps its value.
-    c.write_config()
     take(old, programs)
     for node in c.replicas():
         c.kill(node)
@@ -65,16 +63,14 @@ def a_backup_and_the_archive_restore_points_between_adoptions(ctx):
 
 @scenario(start=False)
 def time_travel_reaches_adopted_rows_and_skips_no_adoption(ctx):
-    """Time travel needs the feed, and nothing is adopted while that is on."""
     c, total = start(ctx), "SELECT sum(n) FROM t"
     c.ok("CREATE TABLE t(n)")
     with has_outcomes(c, adopted=1):
         c.ok("INSERT INTO t SELECT 1 FROM generate_series(1, 2000)")
     c.ok("START FEED")
-    adopted = outcomes(c)["adopted"]
-    then = c.ok("INSERT INTO t VALUES (1)")["lsn"]
-    c.ok("UPDATE t SET n = 2")
-    assert outcomes(c)["adopted"] == adopted
+    with has_outcomes(c, adopted=2):
+        then = c.ok("INSERT INTO t VALUES (1)")["lsn"]
+        c.ok("UPDATE t SET n = 2")
     assert (c.query(total, as_of=then).value, c.query(total).value) == (2001, 4002)
     c.ok("STOP FEED")
     with has_outcomes(c, adopted=1):
@@ -83,10 +79,11 @@ def time_travel_reaches_adopted_rows_and_skips_no_adoption(ctx):
     c.query(total, as_of=then).must_fail(410, "GONE")
 
 
-@scenario(start=False)
-def live_queries_see_each_adoption(ctx):
+@scenario(start=False, cases={"without_the_feed": ["STOP FEED"], "with_the_feed": ["START FEED"]})
+def live_queries_see_each_adoption(ctx, switch):
     c, sql = start(ctx, replicas=1), "SELECT count(*), max(n) FROM t"
     c.ok("CREATE TABLE t(n)")
+    c.ok(switch)
     c.wait_converged()
     with feed.Stream(c.client(), "/watch", sql=sql, interval_ms=0) as on_master, \
             feed.Stream(c.client(c.replicas()[0]), "/watch", sql=sql, interval_ms=0) as on_replica:

@@ -10,14 +10,13 @@ from support.claims import parallel, read_committed, waiting
 from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, uuid7
-from support.long_writes import has_outcomes, outcomes, start, table_waiters
+from support.long_writes import COUNT, has_outcomes, outcomes, start, table_waiters, trials
 from support.metrics import metrics
 
 SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT, n);
     CREATE TABLE other(id INTEGER PRIMARY KEY AUTOINCREMENT, n);
     CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED);
     INSERT INTO t(n) VALUES (0), (0), (0); INSERT INTO other(n) VALUES (0)"""
-COUNT = "(WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT %d) SELECT count(*) FROM c)"
 ENDLESS = "DELETE FROM t WHERE id = 1; UPDATE t SET n = " + COUNT % -1
 LEVELS = {"parallel": [parallel], "read_committed": [read_committed]}
 
@@ -34,10 +33,6 @@ def values(c, table):
 
 def queries(c):
     return c.query("SHOW QUERIES", format="objects").rows
-
-
-def trials(c):
-    return sum(metrics(c)["grizzly_write_trials_total"].values())
 
 
 def await_waiter(c, action, *arguments):
@@ -316,17 +311,10 @@ def a_commit_checks_deferred_foreign_keys(ctx, level):
     assert open_stream(c).rows("SELECT * FROM child") == []
 
 
-@scenario(start=False, cases={"feed": ("START FEED", "feed"),
-                              "group": ("ALTER TABLE other PARTITION BY (id)", "group")})
-def the_metric_says_why_a_write_runs_in_the_writer(ctx, sql, reason):
+@scenario(start=False)
+def the_metric_says_why_a_write_runs_in_the_writer(ctx):
     c = start_site(ctx, 0)
-    c.ok(sql)
-    with has_outcomes(c, **{reason: 1}):
+    c.ok("ALTER TABLE other PARTITION BY (id)")
+    with has_outcomes(c, group=1):
         c.ok("UPDATE t SET n = " + COUNT % 3000000)
     assert values(c, "t") == [3000000] * 3
-
-
-@scenario(replicas=0)
-def nothing_is_adopted_by_default(c):
-    with has_outcomes(c):
-        c.ok(SCHEMA + "; UPDATE t SET n = " + COUNT % 3000000)

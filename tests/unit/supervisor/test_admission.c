@@ -195,6 +195,39 @@ static void settings_are_taken_over_and_compared(void)
 	json_free(agreed);
 }
 
+/* Returns what a joining host writes for query.parallel_long_writes. */
+static const char *joined_flag(const char *of_cluster, const char *of_host)
+{
+	struct cluster_config theirs, own;
+	struct json *settings, *written;
+	struct errmsg em = {0};
+	const char *text = "unset";
+
+	config_init(&theirs);
+	config_init(&own);
+	UNIT_OK(config_parse(&theirs, of_cluster, strlen(of_cluster), "theirs", &em), &em);
+	UNIT_OK(config_parse(&own, of_host, strlen(of_host), "own", &em), &em);
+	settings = config_for_joining(&theirs);
+	UNIT_OK(config_take_over(&own, settings, &em), &em);
+	written = config_changed(&own);
+	if (json_get(json_get(written, "query"), "parallel_long_writes") != NULL)
+		text = json_get_bool(json_get(written, "query"), "parallel_long_writes") ? "true" : "false";
+	json_free(settings);
+	json_free(written);
+	return text;
+}
+
+/* The joining host may have a release with another default, or one that refuses the setting. */
+static void a_setting_with_a_new_default_is_passed_on_if_it_is_set(void)
+{
+	const char *on = "{\"query.parallel_long_writes\": true}", *off = "{\"query.parallel_long_writes\": false}";
+
+	UNIT_STR_EQ(joined_flag("{}", "{}"), "unset");
+	UNIT_STR_EQ(joined_flag(on, "{}"), "true");
+	UNIT_STR_EQ(joined_flag(off, "{}"), "false");
+	UNIT_STR_EQ(joined_flag(off, on), "true");
+}
+
 static void a_list_of_peers_has_one_spelling(void)
 {
 	static const char *const bad[] = {"a,",      ",a",      "a b", "a:0",       "a:x",          "a:65500",
@@ -367,6 +400,8 @@ int main(void)
 	    {"only a host without a voter is welcomed", only_a_host_without_a_voter_is_welcomed},
 	    {"the advice leaves no host with half of the voters", the_advice_leaves_no_host_with_half_of_the_voters},
 	    {"settings are taken over and compared", settings_are_taken_over_and_compared},
+	    {"a setting with a new default is passed on if it is set",
+	     a_setting_with_a_new_default_is_passed_on_if_it_is_set},
 	    {"a list of peers has one spelling", a_list_of_peers_has_one_spelling},
 	    {"only the first of empty hosts founds", only_the_first_of_empty_hosts_founds},
 	    {"an empty host follows the best member", an_empty_host_follows_the_best_member},

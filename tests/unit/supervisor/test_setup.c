@@ -61,6 +61,20 @@ static void check_reports(const char *reports, const char *code, const char *par
 	check_findings(parsed, code, part);
 }
 
+UNIT_TEST(a_new_default_is_compared_only_between_hosts_that_have_it)
+{
+	struct json *reports = json_new_object(), *old = json_new_object();
+
+	check_settings("{}", "{'query.parallel_long_writes': true}", "", "");
+	check_settings("{}", "{'query.parallel_long_writes': false}", "settings_differ",
+		       "query.parallel_long_writes differs between the hosts: true on a, c; false on b");
+	json_add(old, SETUP_VALUES, json_new_object());
+	json_add_string(json_get(old, SETUP_VALUES), "query.parallel_long_writes", "false"); /* as 0.7.0 does */
+	json_add(reports, "a", report_of("{}"));
+	json_add(reports, "b", old);
+	check_findings(reports, "", "");
+}
+
 UNIT_TEST(a_difference_names_the_setting_and_the_hosts)
 {
 	check_settings("{}", "{'query.turn_ms': 70}", "settings_differ",

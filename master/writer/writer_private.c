@@ -1,0 +1,142 @@
+/*
+ * writer_private.c - decides which jobs run privately (private_start.h, writer_priv.h).
+ *
+ * With the variable of writer.c, tests get a private run wherever one is possible: for a share of the short writes, and
+ * for a long write even if nobody waits. These runs hold their tables without a limit.
+ */
+#include "master/writer/writer_priv.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "engine/query/feed/capture.h"
+#include "engine/transaction/private.h"
+#include "master/writer/private_start.h"
+
+/* ---- obstacles */
+
+/* A group and an index build watch the rows on the writer's connection. Only that one refuses writes through a stale
+ * index. */
+enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct write_job *job)
+{
+	if (job->step != NULL || group_last_catalog(w->conn) != NULL || w->feed.is_group)
+		return ADOPTION_GROUP;
+	if (!w->feed.is_current)
+		return ADOPTION_FEED;
+	if (w->options.extensions != NULL)
+		return ADOPTION_EXTENSIONS;
+	if (w->conn->row_hook != NULL || w->conn->libraries.has_stale)
+		return ADOPTION_INDEX_BUILD;
+	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request) || !capture_is_possible())
+		return ADOPTION_STATEMENT;
+	return ADOPTION_OK;
+}
+
+static bool is_candidate(const struct writer *w, const struct write_job *job)
+{
+	return w->options.parallel_long_writes && job->adoption.mode != RUN_REFUSED && !writer_is_index(job);
+}
+
+void writer_count_obstacle(struct writer *w, struct write_job *job)
+{
+	enum adoption_outcome obstacle;
+
+	if (!is_candidate(w, job) || (obstacle = writer_find_obstacle(w, job)) == ADOPTION_OK)
+		return;
+	job->adoption.mode = RUN_REFUSED;
+	writer_count_adoption(w, obstacle, NULL);
+}
+
+/* A transaction's own connection has captured no events. */
+static bool may_commit_in_place(const struct writer *w, const struct write_job *job)
+{
+	return job->adoption.mode == RUN_UNDECIDED && job->stream != NULL && w->conn->capture == NULL &&
+	       private_may_commit_in_place(job->stream);
+}
+
+/* ---- the start */
+
+static bool lock_is_in_use(const struct writer *w, uint64_t since_us)
+{
+	return write_lock_was_held_since(&w->txn.lock, since_us) || writer_has(w, JOB_AWAITS_LOCK);
+}
+
+static bool lock_was_used_lately(const struct writer *w, uint64_t now_us)
+{
+	return lock_is_in_use(w, now_us - MIN(now_us, SLICE_NOTED_US));
+}
+
+/* This walks the whole schema. */
+static uint64_t schema_bytes(const struct writer *w)
+{
+	int bytes = 0, highest;
+
+	sqlite3_db_status(w->db, SQLITE_DBSTATUS_SCHEMA_USED, &bytes, &highest, false); /* The counter is valid. */
+	return (uint64_t)bytes;
+}
+
+/* 0: unknown, or endless. */
+static uint64_t needed_us(const struct write_job *job, const struct slice_text *known)
+{
+	if (job->dry_runs > 0)
+		return job->measured_us;
+	if (job_is_measured_replay(job))
+		return stream_run_replay_us(job->stream);
+	return known != NULL && known->took_us != SLICE_UNLIMITED && !known->is_guess ? known->took_us : 0;
+}
+
+static bool starts_by_force(struct writer *w, struct write_job *job, uint64_t needed)
+{
+	const bool is_endless = w->slice.allowed_us == 0;
+
+	w->slice.is_forced = true;
+	job->adoption.hold_us = is_endless ? 0 : SLICE_UNLIMITED;
+	return job->dry_runs > 0 || is_endless || needed >= PRIVATE_START_MIN_US ||
+	       (job_is_measured_replay(job) && may_commit_in_place(w, job)) ||
+	       (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent;
+}
+
+bool writer_starts_privately(struct writer *w, struct write_job *job, bool others_wait, uint64_t now_us)
+{
+	const struct slice_text *known =
+	    job_is_measured_replay(job) ? NULL : time_slice_find(&w->history, job->sql_hash, now_us);
+	struct private_start_facts f = {.needed_us = needed_us(job, known), .others_wait = others_wait};
+	enum private_start start;
+
+	job->adoption.hold_us = 0;
+	if ((f.needed_us < PRIVATE_START_MIN_US && !w->dry_runs.is_forced) || !is_candidate(w, job) ||
+	    writer_find_obstacle(w, job) != ADOPTION_OK)
+		return false;
+	if (w->dry_runs.is_forced)
+		return starts_by_force(w, job, f.needed_us);
+	f.remaining_us = job->deadline_ms * 1000 - now_us;
+	f.schema_bytes = schema_bytes(w);
+	f.has_idle_thread = writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
+	f.is_in_place = may_commit_in_place(w, job);
+	f.has_run = job->dry_runs > 0;
+	f.is_shared = known != NULL && known->is_shared;
+	f.is_spoiled = known != NULL && known->spoiled_until_us > now_us;
+	f.lock_is_in_use = f.has_run ? lock_is_in_use(w, job->adoption.began_us) : lock_was_used_lately(w, now_us);
+	start = private_start_choose(&f);
+	if (start == PRIVATE_START_NOW)
+		job->adoption.hold_us = w->slice.allowed_us;
+	else if (start == PRIVATE_START_IF_OTHERS_COME)
+		w->slice.window_us = private_start_window_us(f.needed_us);
+	return start == PRIVATE_START_NOW;
+}
+
+void writer_note_waiters(struct writer *w, const struct write_job *job, bool others_wait, uint64_t now_us)
+{
+	time_slice_note_shared(&w->history, job->sql_hash, others_wait && !lock_was_used_lately(w, now_us));
+}
+
+void writer_plan_private_run(struct writer *w, struct write_job *job)
+{
+	writer_count_obstacle(w, job);
+	if (!is_candidate(w, job))
+		return;
+	job->adoption.mode = may_commit_in_place(w, job) ? RUN_IN_PLACE : RUN_PRIVATE;
+	job->adoption.captures = w->conn->capture != NULL;
+	job_require_claims(job);
+	job_extend_turn(job);
+}
