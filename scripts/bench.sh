@@ -30,8 +30,8 @@ print_help() {
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, index, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions
-	                   and group-rates, if --only names them
+	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions,
+	                   group-rates and long-writes, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
 	                   long-writes, cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth

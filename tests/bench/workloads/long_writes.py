@@ -25,11 +25,13 @@ from bucket import wait_for
 from large_ddl import UNFINISHED
 from workloads.attempts import Attempts
 from workloads.databases import Database, Grizzly, PostgreSQL, cpu_seconds_of
+from workloads.long_write_programs import PROGRAMS
 from workloads.report import Recorder, Runs, heading, line, median, ratio, total
 from workloads.rounds import Figures
 from workloads.sessions import PARALLEL, TIMEOUT_S, Session, run_tasks
 
-OFF, ON, POSTGRES, SQLITE = "setting off", "setting on", "PostgreSQL", "embedded SQLite"
+OFF, ON, BESIDE = "setting off", "setting on (the default)", "the other build's default"
+POSTGRES, SQLITE = "PostgreSQL", "embedded SQLite"
 ROWS, QUICK_ROWS, ROWS_PER_INSERT = 400000, 40000, 100
 PAUSE_S, IDLE_S, IDLE_LOAD = 0.01, 0.1, 0.1
 KEYED = PARALLEL._replace(sends_keys=True)
@@ -61,12 +63,16 @@ class Case(NamedTuple):
     is_django: bool = False  # AUTOINCREMENT, idempotency keys, and writers of the same table
     is_import: bool = False
     undoes: str = ""  # runs before; SQLite's time for this statement is the baseline
+    scale: int = 1  # of the number of rows
+    has_feed: bool = False
 
 
 CASES = {
     "UPDATE of an indexed column": Case(alone(UPDATE)),
     "UPDATE of a plain column": Case(alone("UPDATE sale AS {} SET amount = amount + 1")),
     "DELETE of three quarters": Case(alone("DELETE FROM sale AS {} WHERE id % 4 > 0")),
+    "DELETE of a quarter of five times the rows": Case(alone("DELETE FROM sale AS {} WHERE id % 4 = 0"), scale=5),
+    "UPDATE with the change feed": Case(alone(UPDATE), has_feed=True),
     "INSERT … SELECT": Case(alone("INSERT INTO archive(%s) SELECT %s FROM sale AS {}" % (COLUMNS, COLUMNS))),
     "UPDATE beside writers, as in Django": Case(alone(UPDATE), is_django=True),
     "COMMIT of an import": Case(import_rows, is_import=True),
@@ -146,10 +152,11 @@ class Race:
 
 
 def print_case(title: str, runs: Runs, outcomes: collections.Counter[str]) -> None:
-    heading(title, "wait ms", "of off", "same table", "errors", "own ms", "CPU ms", "of SQLite", width=11)
+    heading(title, "wait ms", "of off", "of PG", "same table", "errors", "own ms", "CPU ms", "of SQLite", width=11)
     for name, own in runs.items():
         line(name, median(own, "wait_ms", "%.0f"), ratio(own, runs[OFF], "wait_ms"),
-             median(own, "same_table_ms", "%.0f"), "" if name == SQLITE else "%d" % total(own, "errors"),
+             ratio(own, runs.get(POSTGRES), "wait_ms"), median(own, "same_table_ms", "%.0f"),
+             "" if name == SQLITE else "%d" % total(own, "errors"),
              median(own, "ms", "%.0f"), median(own, "cpu_ms", "%.0f"), ratio(own, runs[SQLITE], "cpu_ms"), width=11)
     print("outcomes: " + (", ".join("%s %d" % pair for pair in outcomes.most_common()) or "none"), flush=True)
 
@@ -163,15 +170,20 @@ class LongWrites:
         bench.results["long-writes"] = self.recorder.results
 
     def run(self) -> None:
-        if not (wanted := [title for title in CASES if self.args.match in title]):
-            raise BenchError("--match selects none of: " + "; ".join(CASES))
+        wanted = [title for title in CASES if self.args.match in title]
+        programs = [title for title in PROGRAMS if self.args.match in "programs: " + title]
+        if not wanted and not programs:
+            raise BenchError("--match selects none of: %s; programs: %s" % ("; ".join(CASES), "; ".join(PROGRAMS)))
         print("\nlong writes of %d rows, with query.parallel_long_writes off and on" % self.rows)
         with contextlib.ExitStack() as stack:
             port, timeout_ms = self.args.http_port, 1000 * TIMEOUT_S
-            databases: dict[str, Database] = {
-                OFF: Grizzly(stack, self.bench, port, timeout_ms=timeout_ms, parallel_long_writes=False),
-                ON: Grizzly(stack, self.bench, port + 20, timeout_ms=timeout_ms, parallel_long_writes=True)}
-            if self.args.postgres:
+            ours = {OFF: Grizzly(stack, self.bench, port, timeout_ms=timeout_ms, parallel_long_writes=False),
+                    ON: Grizzly(stack, self.bench, port + 20, timeout_ms=timeout_ms)}
+            databases = dict[str, Database](ours)
+            if self.args.beside:
+                databases[BESIDE] = Grizzly(stack, self.bench, port + 10, build_dir=self.args.beside,
+                                            timeout_ms=timeout_ms)
+            if self.args.postgres and wanted:
                 databases[POSTGRES] = PostgreSQL(stack, port + 40)
             for title in wanted:
                 outcomes = self.recorder.results[title + ": outcomes"] = collections.Counter[str]()
@@ -180,10 +192,23 @@ class LongWrites:
                     cases[POSTGRES] = cache(cases[POSTGRES])
                 cases[SQLITE] = partial(self.measure_sqlite, CASES[title])
                 print_case(title, self.recorder.alternate(title, cases), outcomes)
+            if programs:
+                heading("programs", "off ms", "on ms", "ratio", width=11)
+            for title in programs:
+                runs = self.recorder.alternate(
+                    title, {name: partial(self.measure_program, db, title) for name, db in ours.items()})
+                line(title, median(runs[OFF], "ms", "%.0f"), median(runs[ON], "ms", "%.0f"),
+                     ratio(runs[ON], runs[OFF], "ms"), width=11)
+
+    def measure_program(self, db: Grizzly, title: str) -> Figures:
+        for sql in preparation(Case(alone(UPDATE)), self.rows // 2, next(self.shifts), db.GENERATED_KEY):
+            db.query(sql)
+        wait_until_idle(db)
+        return {"ms": 1000 * PROGRAMS[title](db)}
 
     def measure(self, db: Database, case: Case, outcomes: collections.Counter[str]) -> Figures:
         shift = next(self.shifts)
-        for sql in preparation(case, self.rows, shift, db.GENERATED_KEY):
+        for sql in preparation(case, self.rows * case.scale, shift, db.GENERATED_KEY):
             db.query(sql)
         if case.undoes:
             db.query(case.undoes)
@@ -193,12 +218,17 @@ class LongWrites:
             figures = race.run()
             db.query("DROP TABLE sale, archive")  # autovacuum would disturb the next measurement
             return figures
+        if case.has_feed:
+            db.query("START FEED")
         master = [db.clusters[0].master()["pid"]]
         before, cpu_s = db.long_write_outcomes(), cpu_seconds_of(master)
         figures = race.run()
         wait_until_idle(db)
         figures["cpu_ms"] = 1000 * (cpu_seconds_of(master) - cpu_s)
         outcomes.update(db.long_write_outcomes() - before)
+        if case.has_feed:
+            db.query("STOP FEED")
+            wait_until_idle(db)
         return figures
 
     def measure_sqlite(self, case: Case) -> Figures:
@@ -206,7 +236,7 @@ class LongWrites:
         with (tempfile.TemporaryDirectory(dir=self.bench.work_dir) as directory,
               contextlib.closing(sqlite3.connect(os.path.join(directory, "db"), isolation_level=None)) as db):
             db.executescript("PRAGMA journal_mode = WAL; PRAGMA cache_size = -32000")  # as the master's writer
-            for sql in preparation(case, self.rows, 0, Grizzly.GENERATED_KEY):
+            for sql in preparation(case, self.rows * case.scale, 0, Grizzly.GENERATED_KEY):
                 db.execute(sql)
             began, cpu_s = time.monotonic(), time.process_time()
             for sql, args in statements:
