@@ -89,8 +89,9 @@ def preparation(case: Case, rows: int, shift: int, generated_key: str) -> Iterat
         yield "CREATE TABLE %s(id %s, customer INT, amount INT, note TEXT)" % (table, key)
     if not case.is_import:
         value = f"(i * 4999 + {shift})"
-        yield (f"INSERT INTO sale({COLUMNS}) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE "
-               f"i < {rows}) SELECT {value} % 50021, i % 1000, 'note of sale ' || ({value} % 400009) FROM n")
+        yield (f"INSERT INTO sale({COLUMNS}) WITH RECURSIVE n(i) AS (SELECT CAST(1 AS BIGINT) UNION ALL SELECT i + 1 "
+               f"FROM n WHERE i < {rows}) SELECT {value} % 50021, i % 1000, "
+               f"'note of sale ' || ({value} % 400009) FROM n")
     for table in "sale", "archive":
         yield f"CREATE INDEX {table}_customer ON {table}(customer)"
 
