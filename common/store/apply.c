@@ -41,6 +41,13 @@ enum db_err store_check_record(const struct wal_record *r, uint32_t size_pages, 
 	return DB_OK;
 }
 
+static bool begins_run(const struct wal_record *r, uint32_t i)
+{
+	const uint32_t last = i + BASE_FILE_RUN_PAGES - 1;
+
+	return last < r->page_count && wal_record_pgno(r, last) - wal_record_pgno(r, i) == last - i;
+}
+
 /* While the record is synced the disk reads what applying it will look at: the pages that its deltas start from,
  * and the others only while their checksums must be computed. */
 static void prefetch_old_pages(struct store *s, const struct wal_record *r)
@@ -48,12 +55,20 @@ static void prefetch_old_pages(struct store *s, const struct wal_record *r)
 	const bool has_sums = atomic_load(&s->sums_state) == STORE_SUMS_PROVED;
 	struct wal_pages pages;
 	struct wal_page page;
+	uint32_t run_end = 0;
 
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
 	wal_pages_begin(&pages, r);
-	for (uint32_t i = 0; wal_pages_next(&pages, &page); i++)
-		if (page.image == NULL || (!has_sums && i < STORE_PREFETCH_PAGES))
+	for (uint32_t i = 0; wal_pages_next(&pages, &page); i++) {
+		if (i < run_end)
+			continue;
+		if (page.image == NULL && begins_run(r, i)) {
+			base_file_prefetch_run(&s->base, page.pgno);
+			run_end = i + BASE_FILE_RUN_PAGES;
+		} else if (page.image == NULL || (!has_sums && i < STORE_PREFETCH_PAGES)) {
 			store_prefetch(s, page.pgno);
+		}
+	}
 	snapshots_unpin(s->owner_pin);
 }
 

@@ -242,6 +242,11 @@ void base_file_prefetch(struct base_file *b, uint32_t pgno)
 		(void)read_now(b, pgno, &byte, sizeof(byte));
 }
 
+void base_file_prefetch_run(struct base_file *b, uint32_t first_pgno)
+{
+	ask_for(b, first_pgno, BASE_FILE_RUN_PAGES);
+}
+
 static enum db_err write_run(struct base_file *b, struct iovec *iov, int count, uint32_t pgno, struct errmsg *em)
 {
 	off_t at = (off_t)(pgno - 1) * WAL_PAGE_SIZE;

@@ -65,6 +65,9 @@ enum db_err base_file_read(struct base_file *b, uint32_t pgno, bool wait, uint8_
 uint8_t *base_file_read_disk(struct base_file *b, uint32_t first_pgno, uint32_t most, uint32_t *count);
 /* Has the disk begin to read the page if it is not in memory. Does not wait. */
 void base_file_prefetch(struct base_file *b, uint32_t pgno);
+/* The same for BASE_FILE_RUN_PAGES consecutive pages, in one system call. */
+#define BASE_FILE_RUN_PAGES 32u
+void base_file_prefetch_run(struct base_file *b, uint32_t first_pgno);
 
 /* Writes count pages given in ascending order; neighbours go in one system call. Not durable before base_file_sync().
  */

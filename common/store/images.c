@@ -90,9 +90,12 @@ void images_free(struct images *im)
 	free(im);
 }
 
-static enum db_err map_memory(struct chunk *c, struct errmsg *em)
+/* A further chunk is likely to be filled. One call is cheaper than a page fault for each image, and a replica
+ * makes the images of a record before it confirms that. */
+static enum db_err map_memory(const struct images *im, struct chunk *c, struct errmsg *em)
 {
-	void *addr = mmap(NULL, chunk_bytes(c), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	const int flags = MAP_PRIVATE | MAP_ANONYMOUS | (im->memory_chunks > 0 ? MAP_POPULATE : 0);
+	void *addr = mmap(NULL, chunk_bytes(c), PROT_READ | PROT_WRITE, flags, -1, 0);
 
 	if (addr == MAP_FAILED)
 		return errmsg_set(em, DB_NOMEM, "no memory for page images");
@@ -147,7 +150,7 @@ static enum db_err add_chunk(struct images *im, struct chunk **out, struct errms
 		return errmsg_set(em, DB_NOMEM, "no memory for page images");
 	c->in_file = im->memory_chunks >= MEMORY_CHUNKS_MAX;
 	c->pages = c->in_file ? FILE_PAGES : MEMORY_PAGES;
-	err = c->in_file ? map_file(im, c, em) : map_memory(c, em);
+	err = c->in_file ? map_file(im, c, em) : map_memory(im, c, em);
 	if (err != DB_OK)
 		return err;
 	im->memory_chunks += !c->in_file;

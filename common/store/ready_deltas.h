@@ -16,9 +16,10 @@
 
 #include "common/base/buf.h"
 #include "common/store/images.h"
+#include "common/wal/record.h"
 
-/* Each delta needs an image on every node until the next checkpoint. So many fit into IMAGES_MEMORY_MAX. */
-#define READY_DELTAS_MAX 16384u
+/* Each delta needs an image on every node until the next checkpoint. So many fit into memory. */
+#define READY_DELTAS_MAX (IMAGES_MEMORY_MAX / WAL_PAGE_SIZE)
 
 struct ready_delta {
 	uint32_t pgno;
