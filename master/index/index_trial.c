@@ -18,6 +18,8 @@
 /* A dropped index may be so many times larger, because the record has only the numbers of its pages. There is a limit
  * nevertheless, because SQLite does not interrupt DROP INDEX. */
 #define DROP_FACTOR 8
+/* The record of a larger index would delay other writes much longer than a slice does. */
+#define FILL_BYTES_MAX ((uint64_t)6 << 20)
 
 /* ---- on the trial's thread; SQLITE_TOOBIG means that the index exceeds the limit */
 
@@ -103,7 +105,8 @@ static enum adoption_outcome prepare_pages(struct index_trial *t, sqlite3 *db)
 		return ADOPTION_SCHEMA_CHANGED;
 	}
 	if (rc == SQLITE_OK)
-		rc = t->texts != NULL ? fill(db, t->texts, bytes_max) : drop(db, bytes_max * DROP_FACTOR);
+		rc = t->texts != NULL ? fill(db, t->texts, MIN(bytes_max, FILL_BYTES_MAX))
+				      : drop(db, bytes_max * DROP_FACTOR);
 	if (rc == SQLITE_OK)
 		return adoption_prepare(&t->adoption, db, &options, &t->reason);
 	if (rc == SQLITE_TOOBIG) {
