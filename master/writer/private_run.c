@@ -144,11 +144,14 @@ static enum query_code write_with_claims(struct private_run *run, struct query_c
 	return code;
 }
 
-/* The run has shared memory and disk space with the writer thread, where the job would have had them to itself. */
-static void leave_shortage_to_writer(struct private_run *run, struct query_error *error)
+/* Claims need copies of the rows, and on the writer thread a job does not share its resources with another. Only what
+ * the store has refused would fail a dry run too. */
+static void leave_shortage_to_writer(struct private_run *run, struct query_conn *conn, struct query_error *error)
 {
 	if (error->code == QUERY_OK || error->code == QUERY_TIMEOUT || job_error_depends_on_data(error->code) ||
-	    run->job->adoption.hold_us == 0 || run->thread->preempted || run->must_restart || run->must_wait)
+	    run->thread->preempted || run->must_restart || run->must_wait)
+		return;
+	if (run->job->adoption.hold_us == 0 && conn != NULL && store_trial_error(conn->db, &run->result->why) != DB_OK)
 		return;
 	errmsg_set(&run->result->why, DB_IO, "%s", error->message);
 	run->result->outcome = ADOPTION_FAILED;
@@ -209,10 +212,10 @@ static void connect_and_execute(struct private_run *run, struct query_error *err
 	run->watch = (struct table_watch){.on_use = claim_table, .arg = run};
 	if ((conn = dry_run_connect(run->writer, must_stop, run, error)) != NULL)
 		execute(run, conn, error);
+	leave_shortage_to_writer(run, conn, error);
 	query_conn_free(conn);
 	table_watch_fini(&run->watch);
 	txn_gate_leave(store);
-	leave_shortage_to_writer(run, error);
 }
 
 /* ---- the COMMIT of a transaction, on the connection that has its writes */

@@ -87,6 +87,7 @@ struct job_adoption {
 	uint64_t jobs_total;            /* the writer's at that time */
 	bool captures;                  /* that run collects the events of the change feed */
 	bool was_counted;               /* so without the setting, nobody would watch its rows */
+	bool has_failed;                /* a private run has, perhaps for the memory that watching needs */
 	bool has_released_tables;       /* while its result waited for claims */
 	bool has_long_turn;             /* see job_extend_turn() */
 };

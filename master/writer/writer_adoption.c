@@ -65,6 +65,7 @@ static void refuse(struct writer *w, struct write_job *job, enum adoption_outcom
 		job->measured_us = job->dry_runs = 0;
 	if (a->mode != RUN_IN_PLACE && (++a->refusals == PRIVATE_RUNS_MAX || !may_succeed_again(a, outcome)))
 		a->mode = RUN_REFUSED;
+	a->has_failed |= outcome == ADOPTION_FAILED;
 	a->has_released_tables = false;
 	drop_result(job);
 }

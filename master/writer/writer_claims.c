@@ -41,6 +41,10 @@ struct claim_finder *job_begin_claims(const struct write_job *job, struct query_
 	claim_set_clear(&job->claimant->locks); /* of an earlier execution */
 	if ((finder = claim_finder_of(conn, job->claimant->all)) == NULL)
 		return NULL;
+	if (job->adoption.was_counted && job->adoption.has_failed) {
+		claim_finder_begin_unwatched(finder, conn);
+		return finder;
+	}
 	claim_finder_begin_commit(finder, conn);
 	if (job->adoption.was_counted)
 		claim_finder_allow_truncation(finder);

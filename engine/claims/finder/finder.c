@@ -43,6 +43,7 @@ static void forget_schema(struct claim_finder *f)
 	scratch_free(f->scratch);
 	f->scratch = NULL;
 	claim_schema_fini(&f->schema);
+	f->last_written = NULL;
 	f->has_schema = false;
 }
 
@@ -488,6 +489,12 @@ void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 {
 	begin(f, c, NULL);
 	watch_rows(f);
+}
+
+void claim_finder_begin_unwatched(struct claim_finder *f, struct query_conn *c)
+{
+	begin(f, c, NULL);
+	claim_everything(f);
 }
 
 void claim_finder_allow_truncation(struct claim_finder *f)

@@ -88,6 +88,7 @@ const struct claim_set *claim_finder_possible_reads(struct claim_finder *f);
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);
+void claim_finder_begin_unwatched(struct claim_finder *f, struct query_conn *c); /* instead; claims everything */
 void claim_finder_allow_truncation(struct claim_finder *f); /* also in a trigger, which then claims everything */
 const struct claim_set *claim_finder_end_commit(struct claim_finder *f);
 

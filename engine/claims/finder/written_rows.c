@@ -325,11 +325,19 @@ static void count_direct_row(struct direct_rows *rows, const struct schema_objec
 	rows->updated += op == SQLITE_UPDATE;
 }
 
+/* A large write reports the same table for each row. */
+static struct schema_object *find_written(struct claim_finder *f, const char *table)
+{
+	if (f->last_written == NULL || strcmp(f->last_written->name, table) != 0)
+		f->last_written = claim_schema_find(&f->schema, table);
+	return f->last_written;
+}
+
 void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
 		       sqlite3_int64 new_rowid)
 {
 	struct claim_finder *f = arg;
-	struct schema_object *object = strcmp(schema, "main") == 0 ? claim_schema_find(&f->schema, table) : NULL;
+	struct schema_object *object = strcmp(schema, "main") == 0 ? find_written(f, table) : NULL;
 	struct written_row r;
 
 	if (f->outer_watch != NULL)

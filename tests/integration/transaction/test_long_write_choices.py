@@ -14,6 +14,7 @@ from support.long_writes import COUNT, has_outcomes, outcomes, table_waiters, tr
 SETTINGS = {"query": PATIENT}
 SCHEMA = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); CREATE TABLE other(n); INSERT INTO t VALUES (1, 0), (2, 0)"
 ADD = "UPDATE t SET n = n + (%s > 0) WHERE id = 1" % (COUNT % 1500000)
+VALUE_BYTES = 10 << 20
 SHORT = "UPDATE t SET n = n + 1 WHERE id = 2"
 
 
@@ -123,6 +124,15 @@ def nothing_is_adopted_with_the_setting_off(c: Any) -> None:
         c.ok(ADD)
         parallel(c).run("BEGIN", ADD, "COMMIT")
     assert value(c, 1) == 2
+
+
+@scenario(start=False, timeout_s=120)
+def a_write_whose_claims_exceed_its_memory_runs_without_them(ctx: Any) -> None:
+    c = ctx.cluster(replicas=0, settings={"query": {"memory_bytes_max": 64 << 20}}).start()
+    c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (hex(zeroblob(?)))", [VALUE_BYTES // 2])
+    with has_outcomes(c, failed=1):
+        c.ok("UPDATE large SET v = 'b' || substr(v, 2)")
+    assert c.query("SELECT substr(v, 1, 2), length(v) FROM large").rows == [["b0", VALUE_BYTES]]
 
 
 @scenario(start=False, cases={"privately": [100], "after_a_private_run": [0]})
