@@ -18,7 +18,7 @@ from generated.verdict import excuse
 from support.long_writes import outcomes
 
 FEDERATED = "statements with a remote table"
-ADOPTED = "adopted writes"
+ADOPTED, FEED_ROUNDS = "adopted writes", "rounds with adopted writes and the feed"
 
 
 def draw_application(seed, layouts=LAYOUTS):
@@ -65,6 +65,7 @@ class Rounds:
         counts = outcomes(self.checker.sites[self.schema.home].first)
         assert counts["bad_structure"] == counts["failed"] == 0, counts
         self.counts[ADOPTED] += counts["adopted"]
+        self.counts[FEED_ROUNDS] += self.schema.has_feed and counts["adopted"] > 0 == counts["feed"]
 
     def check(self, case):
         """Returns the case without the statements that are too expensive, and its finding or None."""

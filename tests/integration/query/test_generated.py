@@ -5,7 +5,7 @@ from generated.application import LAYOUTS
 from generated.coverage import PAIRS, REFUSED
 from generated.fetches import COMPARED, Fetches
 from generated.moves import HELD, WRITTEN, MoveRound
-from generated.rounds import ADOPTED, Rounds, draw_application
+from generated.rounds import ADOPTED, FEED_ROUNDS, Rounds, draw_application
 from generated.sites import Sites
 from support.harness import scenario
 from support.releases import last_release
@@ -21,7 +21,7 @@ def all_features_agree_with_sqlite(ctx):
     ctx.note(rounds.summary())
     assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
-    assert rounds.counts[ADOPTED] > 0
+    assert rounds.counts[ADOPTED] > 0 and (ctx.sanitizer or rounds.counts[FEED_ROUNDS] > 0)
     assert ctx.sanitizer or rounds.count_online_builds() > 0  # A sanitizer's rounds are too short to be sure of one.
     assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
 
