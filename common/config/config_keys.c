@@ -180,7 +180,7 @@ const struct config_key config_keys[] = {
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
     {"query", "parallel_long_writes", CONFIG_MAY_DIFFER | CONFIG_NEW_DEFAULT, FLAG(query.parallel_long_writes, true),
-     "Runs a long write once, beside the writer, so that writes to other tables go on meanwhile. See long-writes.md."},
+     "Runs a long write beside the writer, so that writes to other tables go on meanwhile. See long-writes.md."},
     {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
      "Lets the master gather the query planner's statistics when they are missing or far off, unless they could "
      "change a result. With the SQLite of Debian 12 or 13 they could; see statistics.md."},
