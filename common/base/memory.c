@@ -30,6 +30,7 @@ static _Thread_local struct meter {
 	int64_t used;
 	int64_t reserved; /* beyond the first step; it never shrinks, because malloc() keeps what is freed */
 	int64_t (*on_excess)(void);
+	unsigned excess_count; /* of the meters that have stopped */
 } meter;
 
 struct memory_limits memory_limits_for(uint64_t host_bytes, unsigned node_count, uint64_t request_bytes)
@@ -97,13 +98,18 @@ size_t memory_meter_stop(void)
 			malloc_trim(0); /* other threads cannot use what this one has freed */
 		reserved_bytes -= meter.reserved;
 	}
-	meter = (struct meter){.is_favored = meter.is_favored};
+	meter = (struct meter){.is_favored = meter.is_favored, .excess_count = memory_meter_excess_count()};
 	return (size_t)used;
 }
 
 enum memory_excess memory_meter_excess(void)
 {
 	return meter.excess;
+}
+
+unsigned memory_meter_excess_count(void)
+{
+	return meter.excess_count + (meter.excess != MEMORY_WITHIN_LIMITS);
 }
 
 void memory_meter_allow_bulk(void)

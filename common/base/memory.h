@@ -45,6 +45,8 @@ size_t memory_meter_stop(void);
 size_t memory_meter_reserved(void);
 /* The first limit that was exceeded since the meter started. */
 enum memory_excess memory_meter_excess(void);
+/* How many meters of this thread have exceeded a limit so far. */
+unsigned memory_meter_excess_count(void);
 /* Gives the running meter the higher limit. */
 void memory_meter_allow_bulk(void);
 /* The limit of this thread's meter. */

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/store/txn_gate.h"
 #include "engine/locks/locked_rows.h"
 #include "engine/query/feed/capture.h"
@@ -32,6 +33,7 @@ struct private_run {
 	struct table_watch watch;
 	uint64_t polled_ms;
 	uint64_t restarts_until_us; /* of the thread's CPU time */
+	unsigned excess_count;      /* of its memory meter, at the start */
 	bool must_restart, must_wait;
 };
 
@@ -144,14 +146,20 @@ static enum query_code write_with_claims(struct private_run *run, struct query_c
 	return code;
 }
 
-/* Claims need copies of the rows, and on the writer thread a job does not share its resources with another. Only what
- * the store has refused would fail a dry run too. */
+/* Claims need copies of the rows, and on the writer thread a job does not share its resources with another. What the
+ * store refuses would fail a dry run too. */
+static bool has_met_shortage(const struct private_run *run, struct query_conn *conn)
+{
+	struct errmsg why = {0};
+
+	return memory_meter_excess_count() != run->excess_count ||
+	       (run->job->adoption.hold_us > 0 && (conn == NULL || store_trial_error(conn->db, &why) != DB_OK));
+}
+
 static void leave_shortage_to_writer(struct private_run *run, struct query_conn *conn, struct query_error *error)
 {
-	if (error->code == QUERY_OK || error->code == QUERY_TIMEOUT || job_error_depends_on_data(error->code) ||
-	    run->thread->preempted || run->must_restart || run->must_wait)
-		return;
-	if (run->job->adoption.hold_us == 0 && conn != NULL && store_trial_error(conn->db, &run->result->why) != DB_OK)
+	if (error->code == QUERY_OK || error->code == QUERY_TIMEOUT || run->thread->preempted || run->must_restart ||
+	    run->must_wait || !has_met_shortage(run, conn))
 		return;
 	errmsg_set(&run->result->why, DB_IO, "%s", error->message);
 	run->result->outcome = ADOPTION_FAILED;
@@ -262,6 +270,7 @@ bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct
 	for (unsigned restarts = 0;; restarts++) {
 		struct private_run run = {.thread = t, .writer = t->writer, .job = job};
 
+		run.excess_count = memory_meter_excess_count();
 		t->began_cpu_us = thread_cpu_us();
 		run.restarts_until_us = restarts < RESTARTS_MAX ? t->began_cpu_us + RESTART_US : 0;
 		run_once(&run, error);

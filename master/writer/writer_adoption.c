@@ -61,7 +61,7 @@ static void refuse(struct writer *w, struct write_job *job, enum adoption_outcom
 	writer_count_adoption(w, outcome, a->result->why.text);
 	if (a->mode == RUN_PRIVATE)
 		note_spoiled(w, job, outcome);
-	if (a->mode == RUN_IN_PLACE || outcome == ADOPTION_REPEATED || a->result->is_partial) /* Nothing was measured. */
+	if (a->mode == RUN_IN_PLACE || outcome == ADOPTION_REPEATED || a->result->is_partial) /* Not measured. */
 		job->measured_us = job->dry_runs = 0;
 	if (a->mode != RUN_IN_PLACE && (++a->refusals == PRIVATE_RUNS_MAX || !may_succeed_again(a, outcome)))
 		a->mode = RUN_REFUSED;

@@ -132,7 +132,7 @@ struct claim_finder {
 	int recompilations;        /* of the statement that reads the version; each rollback of DDL causes one */
 	struct claim_schema schema;
 	struct schema_object *last_written; /* of that schema, or NULL */
-	sqlite3 *probe; /* NULL until it is needed */
+	sqlite3 *probe;                     /* NULL until it is needed */
 	struct lru queries;
 	struct scratch *scratch; /* likewise NULL */
 
