@@ -161,7 +161,8 @@ def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]
     if b"lacks the right" in Path(build_dir, "grizzly-master").read_bytes():  # An older build has no such roles.
         yield from count_cluster(bench, build_dir, Requests.role_cases)
     if b"parallel_long_writes" in Path(build_dir, "grizzly-supervisor").read_bytes():  # An older build would refuse it.
-        yield from count_cluster(bench, build_dir, lambda r: r.batch_cases("with adoption"), parallel_long_writes=True)
+        yield from count_cluster(bench, build_dir, lambda r: r.batch_cases("without adoption"),
+                                 parallel_long_writes=False)
 
 
 def measure_instructions(bench: Any) -> None:
