@@ -200,7 +200,7 @@ static enum query_code run_once(struct run *r, uint64_t deadline_ms)
 	enum query_code code;
 
 	if (receipts_is_revocation(r->request))
-		return receipts_revoke(c, r->request->request_id, false, r->out, r->error);
+		return receipts_revoke(c, r->request->request_id, r->out, r->error);
 	code = receipts_find(c, r->request, LOOKUP_TO_DECIDE, r->out, &found, &c->repeated_lsn, r->error);
 	if (code != QUERY_OK || found)
 		return code;

@@ -266,7 +266,7 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 	if (step->request_id == NULL || step->kind == STEP_KIND_FINISH)
 		return QUERY_OK;
 	if (step->kind == STEP_KIND_RESOLVE && receipts_is_revocation(&w->request))
-		return receipts_revoke(w->c, step->request_id, true, &w->answer, error);
+		return receipts_revoke(w->c, step->request_id, &w->answer, error);
 	return receipts_find(w->c, &w->request, step->kind == STEP_KIND_DECIDE ? LOOKUP_TO_DECIDE : LOOKUP_ONLY,
 			     &w->answer, &facts->has_receipt, &w->reply.lsn, error);
 }

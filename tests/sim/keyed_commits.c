@@ -169,6 +169,17 @@ static bool is_discarded(const struct part *part, unsigned key)
 	return key < part->horizon && part->records[key] == NO_RECORD;
 }
 
+static bool has_doubtful_tombstone(const struct part *part, unsigned key)
+{
+	return key < part->horizon && part->records[key] == TOMBSTONE;
+}
+
+static bool counts_as_expired(const struct part *part, unsigned key)
+{
+	return is_discarded(part, key) ||
+	       (has_doubtful_tombstone(part, key) && !part->is_old && !PLANTED(BUG_KEY_TRUSTS_OLD_TOMBSTONE));
+}
+
 static void expire_record(struct group *g, struct part *part)
 {
 	const unsigned key = (unsigned)rng_below(&g->rng, KEYS);
@@ -271,7 +282,7 @@ static void on_decide(struct group *g, const struct message *m)
 					 .is_locked = part->is_locked};
 	const struct step_verdict v = step_judge(&step, &facts);
 
-	if (is_discarded(part, m->key)) {
+	if (counts_as_expired(part, m->key)) {
 		respond(g, m, QUERY_GONE, true);
 	} else if (part->records[m->key] == TOMBSTONE && !facts.is_stale) {
 		respond(g, m, QUERY_BAD_REQUEST, false);
@@ -367,12 +378,11 @@ static void on_tombstone_step(struct group *g, const struct message *m)
 {
 	struct part *part = &g->parts[m->partition];
 	struct client *c = &g->clients[m->client];
-	const bool is_doubtful = part->records[m->key] == TOMBSTONE && m->key < part->horizon;
 	enum revocation state = REVOCATION_REVOKED;
 
 	c->has_found_record |= part->records[m->key] == RECORD;
-	c->may_be_misled |= is_doubtful && part->is_old;
-	if (is_discarded(part, m->key) || (is_doubtful && !part->is_old && !PLANTED(BUG_KEY_TRUSTS_OLD_TOMBSTONE)))
+	c->may_be_misled |= has_doubtful_tombstone(part, m->key) && part->is_old;
+	if (counts_as_expired(part, m->key))
 		c->has_met_horizon = true;
 	else if (part->records[m->key] == NO_RECORD)
 		part->records[m->key] = TOMBSTONE;

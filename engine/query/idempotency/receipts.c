@@ -253,6 +253,16 @@ static enum query_code check_horizon(struct query_conn *c, const char *id, struc
 	return key_ms > horizon_ms || horizon_ms > wall_ms() ? QUERY_OK : refuse_discarded(error);
 }
 
+/* In a group, a move brings a tombstone together with the horizon of the partition that had committed the key. */
+static enum query_code check_tombstone(struct query_conn *c, const char *id, struct query_error *error)
+{
+	const struct catalog *catalog;
+
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	return catalog != NULL ? check_horizon(c, id, error) : QUERY_OK;
+}
+
 /* Closes the cursor of seek_state(). GONE: the id may have had a receipt. */
 static enum query_code end_seek(struct query_conn *c, const char *id, enum id_state state, struct sql_cursor *q,
 				struct query_error *error)
@@ -261,6 +271,8 @@ static enum query_code end_seek(struct query_conn *c, const char *id, enum id_st
 		return error->code;
 	if (state == ID_DISCARDED)
 		return refuse_discarded(error);
+	if (state == ID_REVOKED)
+		return check_tombstone(c, id, error);
 	return state == ID_UNUSED ? check_horizon(c, id, error) : QUERY_OK;
 }
 
@@ -461,17 +473,13 @@ static int append(struct query_conn *c, const struct query_request *request, con
 	return rc == SQLITE_OK && prunes ? prune(c, t, &ends, row_bytes(request->request_id, len)) : rc;
 }
 
-enum query_code receipts_revoke(struct query_conn *c, const char *id, bool is_in_group, struct buf *out,
-				struct query_error *error)
+enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error)
 {
 	const struct query_request tombstone = {.request_id = id, .fingerprint = receipts_revoked_fingerprint};
 	struct sql_cursor q;
 	const enum id_state state = seek_state(c, id, &q);
 
 	if (end_seek(c, id, state, &q, error) != QUERY_OK)
-		return error->code;
-	/* A move brings a tombstone together with the horizon of the partition that had committed the key. */
-	if (state == ID_REVOKED && is_in_group && check_horizon(c, id, error) != QUERY_OK)
 		return error->code;
 	buf_puts(out, state == ID_COMMITTED ? RECEIPTS_COMMITTED : RECEIPTS_REVOKED);
 	if (out->failed)

@@ -115,10 +115,8 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
 bool receipts_prove_unused(struct query_conn *c, const char *id);
 /* Sets and returns BAD_REQUEST for an idempotency key with which another request has committed. */
 enum query_code receipts_refuse_reused_key(struct query_error *error);
-/* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(), and in a
- * group even if the id has a tombstone. */
-enum query_code receipts_revoke(struct query_conn *c, const char *id, bool is_in_group, struct buf *out,
-				struct query_error *error);
+/* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(). */
+enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error);
 /* Keeps the receipt of a request that was just done and has none, and removes old ones. TOO_LARGE: see
  * RECEIPTS_ANSWER_MAX. After an error the request must be undone. */
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,

@@ -233,6 +233,8 @@ def a_tombstone_does_not_hide_a_commit_whose_record_was_discarded(ctx: Any) -> N
     g.ok("REMOVE PARTITION 2")
     g[1].wait(lambda: len(g.show()) == 1, 30, "the removal")
     assert revoke(g[1], key)["code"] == "GONE"
+    with request_fails("REMOTE_ERROR", "older than the records", outcome="unknown"):
+        commit(begin(g[1], account.add)[0], f"{key}{BUCKET}{bucket}")
 
 
 # ---- beside release 0.7.0
