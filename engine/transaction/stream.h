@@ -161,6 +161,7 @@ struct stream_run {
 	bool has_saved;
 	bool awaits_schema;         /* in PLACE_CLAIMS; see isolation_claim_schema() */
 	bool splits_transactions;   /* in a group, one has failed as a whole (as_query.h) */
+	bool has_met_copy;          /* likewise, its COMMIT has found that another copy had committed as a whole */
 	enum repeat_mode repeat;    /* of the open transaction in a group */
 	struct buf sql;             /* the current statement of a STEP_SEQUENCE */
 	struct step_reads *remotes; /* remote_steps.h */

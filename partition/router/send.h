@@ -8,6 +8,8 @@
 #ifndef GRIZZLY_PARTITION_ROUTER_SEND_H
 #define GRIZZLY_PARTITION_ROUTER_SEND_H
 
+#include <string.h>
+
 #include "common/partition/step.h"
 #include "gateway/front_request.h"
 
@@ -48,6 +50,11 @@ struct step_sending {
 
 /* After an error, such as a worker that is stopping, nothing was sent and done() is not called. */
 enum query_code step_send(const struct step_sending *sending, struct query_error *error);
+
+static inline bool step_answers(const struct step_reply *reply, const char *answer)
+{
+	return reply->answer_len == strlen(answer) && memcmp(reply->answer, answer, reply->answer_len) == 0;
+}
 
 /* Sends nothing, and calls done() after the pause, or when the worker stops. False: it will not be called. */
 bool step_pause(const struct step_sending *sending, unsigned ms);

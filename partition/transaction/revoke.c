@@ -49,20 +49,15 @@ static void finish(struct revocation *r)
 	free(r);
 }
 
-static bool has_answer(const struct step_reply *reply, const char *answer)
-{
-	return reply->answer_len == strlen(answer) && memcmp(reply->answer, answer, reply->answer_len) == 0;
-}
-
 static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 {
 	struct revocation *r = arg;
 
 	if (reply->status == STEP_STATUS_FAILED)
 		r->error = reply->error;
-	else if (has_answer(reply, RECEIPTS_COMMITTED))
+	else if (step_answers(reply, RECEIPTS_COMMITTED))
 		r->has_committed = true;
-	else if (!has_answer(reply, RECEIPTS_REVOKED))
+	else if (!step_answers(reply, RECEIPTS_REVOKED))
 		query_error_set(&r->error, QUERY_NOT_FOUND, "partition %u needs release 0.6.0 to revoke a write",
 				partition);
 	step_reply_fini(reply);

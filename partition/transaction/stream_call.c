@@ -19,6 +19,7 @@
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/row_locks.h"
+#include "partition/router/send.h"
 #include "partition/transaction/replays.h"
 
 #define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
@@ -41,6 +42,7 @@ struct stream_call {
 	struct query_request batch;          /* of STREAM_EXECUTE */
 	struct batch_replay replay;          /* likewise */
 	struct group_receipt receipt;        /* of STREAM_COMMIT with an idempotency key */
+	struct partition_set unfenced;       /* likewise; see fence_next() */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
 
@@ -653,6 +655,77 @@ static void on_keyed_commit(struct stream_call *c)
 	on_control(c);
 }
 
+/* The transaction begins again as a request to /query, which returns the other copy's results. If that request fails
+ * again, the record belongs to other statements. */
+static void yield_to_copy(struct stream_call *c)
+{
+	struct stream_run *run = &c->h->run;
+	struct query_error error;
+
+	if (run->has_met_copy) {
+		receipts_refuse_reused_key(&error);
+		finish(c, &error, true);
+		return;
+	}
+	run->has_met_copy = true;
+	run->splits_transactions = false;
+	run->repeat = REPEAT_NONE;
+	fail(c, QUERY_CONFLICT, "another request has committed with this idempotency key");
+}
+
+static void fence_next(struct stream_call *c);
+
+/* Releases before 0.6.0 store no tombstone, and give no answer. */
+static void on_fenced(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct stream_call *c = arg;
+	const bool has_failed = reply->status == STEP_STATUS_FAILED;
+	const bool has_record = step_answers(reply, RECEIPTS_COMMITTED);
+	struct query_error error = reply->error;
+
+	front_request_speaks(c->h->req);
+	step_reply_fini(reply);
+	partition_set_remove(&c->unfenced, partition);
+	if (has_failed) {
+		error.outcome_unknown = true; /* The partition may have a record. */
+		finish(c, &error, true);
+	} else if (has_record) {
+		yield_to_copy(c);
+	} else {
+		fence_next(c);
+	}
+}
+
+/* Another copy of a transaction that was split may run as a request to /query, and its decider would not see this one's
+ * record. So the key is revoked there before the commit. That copy then fails, and is split too. */
+static void fence_next(struct stream_call *c)
+{
+	struct step step = {.kind = STEP_KIND_RESOLVE, .request_id = c->receipt.request.request_id};
+	const struct step_sending sending = {.worker = c->call.worker,
+					     .catalog = group_txn_catalog(c->t->txn),
+					     .partition = partition_set_next(c->unfenced, 0),
+					     .step = &step,
+					     .deadline_ms = c->call.deadline_ms,
+					     .trace_id = c->h->req->query->trace_id,
+					     .done = on_fenced,
+					     .arg = c};
+	struct query_error error;
+
+	memcpy(step.fingerprint, receipts_revoked_fingerprint, sizeof(step.fingerprint));
+	if (sending.partition == 0)
+		group_txn_commit_once(c->t->txn, &c->call, &c->receipt);
+	else if (step_send(&sending, &error) != QUERY_OK)
+		finish(c, &error, true);
+}
+
+static bool has_skipped_step(const struct stream_run *run)
+{
+	for (size_t i = run->begun.step; i < run->at.step; i++)
+		if (run->pipeline->steps[i].outcome == STEP_SKIPPED)
+			return true;
+	return false;
+}
+
 static void commit_with_key(struct stream_call *c)
 {
 	const struct stream_run *run = &c->h->run;
@@ -667,10 +740,12 @@ static void commit_with_key(struct stream_call *c)
 		code = receipts_refuse_reused_key(&error);
 	else
 		code = commit_record_encode(&c->receipt.record, run, RECORD_BEFORE_COMMIT, &error);
+	if (run->splits_transactions && run->has_begun)
+		c->unfenced = group_txn_other_deciders(c->t->txn, &c->receipt, !has_skipped_step(run));
 	if (code != QUERY_OK)
 		finish(c, &error, true);
 	else
-		group_txn_commit_once(c->t->txn, &c->call, &c->receipt);
+		fence_next(c);
 }
 
 static void start_operation(struct stream_call *c)

@@ -155,6 +155,11 @@ bool group_txn_has_row_locks(const struct group_txn *t);
 /* The partition that would decide a commit without a record. 0: it has not written, or that one may be too old. */
 unsigned group_txn_suggest_decider(const struct group_txn *t);
 
+/* The other partitions that could decide the same statements as one request with the receipt's id. is_complete: the
+ * transaction has left out none of them. */
+struct partition_set group_txn_other_deciders(const struct group_txn *t, const struct group_receipt *receipt,
+					      bool is_complete);
+
 /* The catalog that the last operation has used. */
 const struct catalog *group_txn_catalog(const struct group_txn *t);
 

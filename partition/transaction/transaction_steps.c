@@ -326,6 +326,20 @@ unsigned group_txn_suggest_decider(const struct group_txn *t)
 	return decider == t->catalog->self || partition_set_has(t->claims.understood_by, decider) ? decider : 0;
 }
 
+struct partition_set group_txn_other_deciders(const struct group_txn *t, const struct group_receipt *receipt,
+					      bool is_complete)
+{
+	struct partition_set deciders = {0};
+
+	if (!t->has_written || t->catalog == NULL) /* It stores no record. */
+		return deciders;
+	deciders = is_complete ? t->parts : t->catalog->members;
+	partition_set_add(&deciders,
+			  t->home != 0 ? t->home : generated_id_partition(t->catalog, receipt->request.request_id, 0));
+	partition_set_remove(&deciders, key_decider(t->catalog, receipt->bucket));
+	return deciders;
+}
+
 static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
 {
 	struct group_txn *t = arg;

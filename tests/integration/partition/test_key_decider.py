@@ -26,6 +26,7 @@ from support.releases import git, release, release_commit, start_build, take
 
 OLD_RELEASE = "f2fd0efb"  # 0.7.0, the last that knows no buckets
 BUCKET = ";decided-by-owner-of-bucket="
+EACH_MODE = {"key_locks": (False,), "claims": (True,)}
 EACH_CLIENT = {name: (kind,) for name, kind in CLIENTS.items()}
 # A router with an outdated catalog, or a `decide` that is still on its way, gives this response.
 NO_RECORD_YET = response(400, b'{"status":"error","code":"STREAM_EXPIRED","message":"gone","outcome":"unknown"}')
@@ -93,7 +94,7 @@ def new_uuid() -> str:
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
-@scenario(start=False, cases={"key_locks": (False,), "claims": (True,)})
+@scenario(start=False, cases=EACH_MODE)
 def a_transaction_in_partition_2_commits_without_partition_1(ctx: Any, has_claims: bool) -> None:
     g = Group(ctx, 3, settings={"query": {"group_claims": has_claims}})
     account, count = Account(g), 0
@@ -235,6 +236,148 @@ def a_tombstone_does_not_hide_a_commit_whose_record_was_discarded(ctx: Any) -> N
     assert revoke(g[1], key)["code"] == "GONE"
     with request_fails("REMOTE_ERROR", "older than the records", outcome="unknown"):
         commit(begin(g[1], account.add)[0], f"{key}{BUCKET}{bucket}")
+
+
+@scenario(start=False, cases=EACH_CLIENT)
+def a_commit_in_doubt_succeeds_although_its_replay_has_failed(ctx: Any, kind: Any) -> None:
+    g = Group(ctx)
+    account = Account(g)
+
+    def handle(request: Request) -> bytes:
+        request.forward()
+        kill_master(g[2])
+        return NO_RECORD_YET
+
+    with client_of(g[2], kind) as (relay, client):
+        run = client.connect()
+        run("BEGIN", account.add + " RETURNING n")
+        caught = relay.intercept(b"COMMIT", handle)
+        run("COMMIT")
+        run("BEGIN", account.add, "COMMIT")
+        assert names_bucket(caught) and account.balance() == 2
+
+
+# ---- a transaction in one request
+
+class Batch:
+    """While the row `other` exists, its INSERT fails, so it is split into single statements. It commits in any case.
+
+    The others reach partition 2 through a relay.
+    """
+
+    def __init__(self, g: Group) -> None:
+        self.g, self.account, other = g, Account(g), g.keys_of(2, "account", "id", 2)[1]
+        self.relay, self.key = Proxy((g[2].address, g[2].port)), new_uuid()
+        self.insert, self.delete = f"INSERT INTO account VALUES ({other}, 0)", f"DELETE FROM account WHERE id = {other}"
+        self.sqls = [self.insert, self.delete, self.account.add]
+        self.only_after: dict[int, int] = {}  # steps that depend on the success of another; BEGIN is step 0
+        g.ok(self.insert)
+        g.ok("ALTER PARTITION 2 ADDRESS " + self.relay.address)
+
+    def send(self, at: int) -> list[str]:
+        s = open_stream(self.g[at], None, "/parallel/v3")
+        s.headers = {"Grizzly-Idempotency-Key": self.key}
+        steps: list[dict[str, Any]] = [{"stmt": {"sql": sql}} for sql in ("BEGIN", *self.sqls, "COMMIT")]
+        for step, other in self.only_after.items():
+            steps[step]["condition"] = {"type": "ok", "step": other}
+        result = s.ask({"type": "batch", "batch": {"steps": steps}})["result"]
+        return [error["code"] if error else "ok" if rows else "skipped"
+                for rows, error in zip(result["step_results"], result["step_errors"])]
+
+    def send_twice(self, between: Callable[[Request], bytes | None] = lambda _: None) -> list[list[str]]:
+        """A copy at partition 2 overtakes one at partition 1, which has already looked for the key's record."""
+        results = []
+
+        def overtake(request: Request) -> bytes:
+            answer = between(request)
+            results.append(self.send(at=2))
+            return answer or request.forward()
+
+        self.relay.intercept(b"INSERT", overtake)
+        results.append(self.send(at=1))
+        return results
+
+
+SPLIT = ["ok", "SQLITE_CONSTRAINT", "ok", "ok", "ok"]
+
+
+@scenario(start=False, cases=EACH_MODE)
+def a_late_copy_of_a_split_batch_does_not_commit_as_a_whole(ctx: Any, has_claims: bool) -> None:
+    batch = Batch(Group(ctx, settings={"query": {"group_claims": has_claims}}))
+    results = batch.send_twice()
+    assert (batch.account.balance(), results) == (1, [SPLIT] * 2), (batch.account.balance(), results)
+
+
+@scenario(start=False)
+def a_late_copy_of_a_split_batch_does_not_commit_at_an_old_router(ctx: Any) -> None:
+    batch = Batch(with_old_partition_1(ctx))
+    assert batch.send_twice() == [SPLIT] * 2 and batch.account.balance() == 1
+
+
+@scenario(start=False, cases=EACH_MODE)
+def a_split_batch_gets_the_results_of_a_copy_that_has_committed_as_a_whole(ctx: Any, has_claims: bool) -> None:
+    batch = Batch(Group(ctx, settings={"query": {"group_claims": has_claims}}))
+
+    def let_it_fail(request: Request) -> bytes:
+        refusal = request.forward()
+        batch.g.ok(batch.delete, at=2)
+        return refusal
+
+    assert batch.send_twice(let_it_fail) == [["ok"] * 5] * 2 and batch.account.balance() == 1
+    batch.sqls[2] += " AND 1"
+    assert batch.send(at=1)[-1] == "ARGS_INVALID" and batch.account.balance() == 1
+
+
+@scenario(start=False)
+def the_key_of_a_split_batch_that_has_failed_stays_usable(ctx: Any) -> None:
+    batch = Batch(g := Group(ctx))
+    g.ok("CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES account DEFERRABLE INITIALLY DEFERRED); "
+         "ALTER TABLE child PARTITION BY (id)")
+    batch.sqls = [batch.delete, batch.insert.replace("account", "child").replace(", 0", ""), batch.account.add]
+    assert batch.send(at=2)[-1] == "SQLITE_CONSTRAINT" and batch.account.balance() == 0
+    g.ok("CREATE TRIGGER keep BEFORE DELETE ON account BEGIN SELECT RAISE(IGNORE); END")
+    for _ in range(2):
+        assert batch.send(at=2) == ["ok"] * 5 and batch.account.balance() == 1
+
+
+def overtake_while_the_first_statement_fails(batch: Batch, text: bytes, split_at: int, late_at: int) -> list[Request]:
+    """Another router splits its copy, and the late one then succeeds as a whole unless it is stopped."""
+    def overtake(request: Request) -> bytes:
+        batch.g.ok("UPDATE flag SET n = -9223372036854775807 - 1", at=3)
+        first = batch.send(split_at)
+        batch.g.ok("UPDATE flag SET n = 0", at=3)
+        assert (first[1], first[-1]) == ("SQLITE_ERROR", "ok"), first
+        return request.forward()
+
+    batch.key, batch.relay.handle = new_uuid(), Request.forward
+    caught = batch.relay.intercept(text, overtake)
+    assert batch.send(late_at)[-1] == "ok"
+    return caught
+
+
+def with_flag(ctx: Any, *sqls: str) -> Batch:
+    batch = Batch(Group(ctx, 3))
+    batch.g.ok("CREATE TABLE flag(n); ALTER TABLE flag COPY TO ALL PARTITIONS; INSERT INTO flag VALUES (0)")
+    batch.sqls = ["SELECT abs(n) FROM flag", *sqls]
+    return batch
+
+
+@scenario(start=False)
+def a_split_batch_stops_a_copy_that_generates_its_key_in_another_partition(ctx: Any) -> None:
+    batch, count, overtaken = with_flag(ctx, "INSERT INTO account(n) VALUES (7)"), 0, 0
+    while overtaken < 10:  # Each copy chooses a partition by chance.
+        overtaken += len(overtake_while_the_first_statement_fails(batch, b'"sql":"INSERT', split_at=3, late_at=1))
+        count += 1
+        assert batch.g.ok("SELECT count(*) FROM account WHERE n = 7")["rows"] == [[count]]
+
+
+@scenario(start=False)
+def a_split_batch_stops_a_copy_whose_decider_it_has_skipped(ctx: Any) -> None:
+    batch = with_flag(ctx, "SELECT 1")  # A router plans no further ahead than to a statement without tables.
+    batch.sqls += [f"DELETE FROM account WHERE id = {batch.g.keys_of(3, 'account', 'id')[0]}", batch.account.add]
+    batch.only_after = {3: 1}
+    assert overtake_while_the_first_statement_fails(batch, b"UPDATE account", split_at=2, late_at=3)
+    assert batch.account.balance() == 1
 
 
 # ---- beside release 0.7.0
