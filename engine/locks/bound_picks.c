@@ -103,7 +103,8 @@ static bool add_keys(struct bound_picks *b, const struct buf *picks)
 	    !buf_reserve(&b->bytes, picks->len))
 		return false;
 	for (struct sql_token t; param_count(b) <= count_max && sql_token_next(&l, &t);) {
-		if (!read_key(&key, &t, &b->bytes))
+		/* In a UTF-16 database, CAST reads a blob in another encoding if it is a parameter. */
+		if ((sql_token_is_word(&t, "CAST") && sql_take_parentheses(&l)) || !read_key(&key, &t, &b->bytes))
 			continue;
 		add_param(b, key);
 		buf_put(&b->picks, copied, (size_t)(t.start - copied));

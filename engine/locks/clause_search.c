@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/known_texts.h"
+#include "common/sql/literal.h"
 #include "engine/claims/finder/row_values.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/double_quotes.h"
@@ -120,24 +121,71 @@ static void read_row(const struct clause_search *s, struct locked_row *row, cons
 	make_lock(s, claim_row_lock(&row->lock, t, &row->key));
 }
 
-static void put_key(struct buf *list, const struct row_values *key, uint64_t columns)
+/* Whether a UTF-16 text has only printable ASCII characters. */
+static bool is_plain_utf16(const uint8_t *bytes, size_t len, bool is_big_endian)
 {
-	list->failed |= key->known != columns;
+	for (size_t i = 0; i + 1 < len; i += 2) {
+		const uint8_t low = bytes[i + is_big_endian], high = bytes[i + !is_big_endian];
+
+		if (high != 0 || low < ' ' || low > '~')
+			return false;
+	}
+	return len % 2 == 0;
+}
+
+/* Not every UTF-16 text survives UTF-8, and CAST reads a blob in the database's encoding. So other texts than plain
+ * ones are written as their stored bytes. The plus removes the affinity of the CAST. */
+static bool put_stored_utf16(struct buf *list, sqlite3_value *text)
+{
+	const int encoding = sqlite3_value_encoding(text);
+	const uint8_t *bytes;
+	size_t len;
+
+	if (encoding == SQLITE_UTF8)
+		return false;
+	bytes = sqlite3_value_blob(text);
+	len = (size_t)sqlite3_value_bytes16(text);
+	if (len == 0 || is_plain_utf16(bytes, len, encoding == SQLITE_UTF16BE))
+		return false;
+	buf_puts(list, "+CAST(");
+	sql_put_blob(list, bytes, len, 'x');
+	buf_puts(list, " AS TEXT)");
+	return true;
+}
+
+/* Lists the table's key, which begins at that position. Call it before read_row(), which converts texts to UTF-8. */
+static void put_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, int position)
+{
+	const int end = position + __builtin_popcountll(s->query.tables[table].table->key);
+	struct buf *list = &s->keys[table];
+
 	buf_puts(list, list->len > 0 ? ", (" : "(");
-	while (columns != 0 && !list->failed) {
-		sql_put_value(list, &key->at[columns_take(&columns)], 'x', NULL);
-		buf_puts(list, columns != 0 ? ", " : ")");
+	while (position < end && !list->failed) {
+		sqlite3_value *value = sqlite3_column_value(rows, position++);
+		struct query_value v;
+
+		if (sqlite3_value_type(value) != SQLITE_TEXT || !put_stored_utf16(list, value)) {
+			list->failed |= !query_value_from_sqlite(&v, value);
+			if (!list->failed)
+				sql_put_value(list, &v, 'x', NULL);
+		}
+		buf_puts(list, position < end ? ", " : ")");
 	}
 }
 
 /* SQLite does not read every REAL back from its text. */
-static void list_key(struct clause_search *s, size_t table, const struct locked_row *row)
+static void list_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, int position)
 {
-	for (uint64_t left = row->key.known; left != 0;)
-		s->lists_keys &= row->key.at[columns_take(&left)].type != QUERY_REAL;
-	s->lists_keys &= row->nulls == 0 && s->keys[table].len <= LISTED_BYTES_MAX;
+	const int count = __builtin_popcountll(s->query.tables[table].table->key);
+
+	s->lists_keys &= s->keys[table].len <= LISTED_BYTES_MAX;
+	for (int i = 0; i < count && s->lists_keys; i++) {
+		const int type = sqlite3_column_type(rows, position + i);
+
+		s->lists_keys = type != SQLITE_FLOAT && type != SQLITE_NULL;
+	}
 	if (s->lists_keys)
-		put_key(&s->keys[table], &row->key, s->query.tables[table].table->key);
+		put_key(s, table, rows, position);
 }
 
 static int add_lock(struct clause_search *s, const struct claim_table *t, const struct locked_row *row)
@@ -192,8 +240,8 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 		int position = first_key_column(s, rows);
 
 		for (size_t i = 0; i < s->query.table_count; i++) {
+			list_key(s, i, rows, position);
 			read_row(s, &row, s->query.tables[i].table, rows, &position);
-			list_key(s, i, &row);
 			if (row.nulls == s->query.tables[i].table->key && s->query.has_outer_join)
 				continue;
 			if ((rc = add_lock(s, s->query.tables[i].table, &row)) != SQLITE_OK)
@@ -238,15 +286,22 @@ static int lock_all_reads(struct clause_search *s)
 
 /* ---- SKIP LOCKED */
 
-static bool is_free(const struct clause_search *s, sqlite3_stmt *rows)
+/* Lists the row's keys if it is free, and returns whether it is. */
+static bool list_if_free(struct clause_search *s, sqlite3_stmt *rows)
 {
 	int position = first_key_column(s, rows);
+	size_t lengths[LOCKED_TABLES_MAX];
 	struct locked_row row;
 
 	for (size_t i = 0; i < s->query.table_count; i++) {
+		lengths[i] = s->keys[i].len;
+		put_key(s, i, rows, position);
 		read_row(s, &row, s->query.tables[i].table, rows, &position);
-		if (claimant_finds_taken(s->search->claimant, &row.lock.claim))
+		if (claimant_finds_taken(s->search->claimant, &row.lock.claim)) {
+			for (size_t listed = 0; listed <= i; listed++)
+				s->keys[listed].len = lengths[listed];
 			return false;
+		}
 	}
 	return true;
 }
@@ -261,7 +316,6 @@ static int pick_row(struct clause_search *s, sqlite3_stmt *rows)
 		if (row.nulls != 0)
 			s->query.inexact = INEXACT_NULL;
 		rc = add_lock(s, s->query.tables[i].table, &row);
-		put_key(&s->keys[i], &row.key, s->query.tables[i].table->key);
 	}
 	if (has_too_many(s))
 		s->query.inexact = INEXACT_TOO_MANY;
@@ -290,7 +344,7 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 
 		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
 			s->query.inexact = INEXACT_OFFSET;
-		if (limit != 0 && is_free(s, rows)) {
+		if (limit != 0 && list_if_free(s, rows)) {
 			if ((rc = pick_row(s, rows)) != SQLITE_OK)
 				return rc;
 			picked++;

@@ -2,7 +2,8 @@
 import itertools
 import sqlite3
 
-from support.claims import PATIENT, at_once, read_committed
+from support.backups import file_in, restore
+from support.claims import PATIENT, at_once, parallel, read_committed
 from support.harness import scenario
 from support.hrana import encode, fails, rows_of
 
@@ -66,3 +67,25 @@ def a_replay_writes_only_the_first_rows_and_wrong_arguments_fail(c):
     result_of(s, "UPDATE notice SET seen = seen + :step WHERE owner = :who", {"who": 1, "step": 5})
     at_once(c, c.ok, "INSERT INTO notice VALUES ('c', 1, 0)")
     assert s.run("COMMIT").rows("SELECT id, seen FROM notice ORDER BY id") == [("a", 5), ("b", 5), ("c", 0)]
+
+
+@scenario(start=False, cases={encoding: (encoding,) for encoding in ("UTF-16le", "UTF-16be")})
+def every_text_key_of_a_utf16_database_is_written_and_picked(ctx, encoding):
+    texts = ["plain", "", "a\0b", "a\r\nb", "é", "😀", "\uffff", "\ufeffa", "\ud800a", "b\udc00"]
+    keys = ["CAST(x'%s' AS TEXT)" % text.encode(encoding, "surrogatepass").hex() for text in texts] + ["7"]
+    rows = ", ".join("(%s, %d, 1, 0)" % (key, number) for number, key in enumerate(keys))
+    tables, made = {"single": "a", "pair": "a, number"}, ["PRAGMA encoding = '%s'" % encoding]
+    for table, key in tables.items():
+        made += ["CREATE TABLE %s(a, number, owner, n, PRIMARY KEY(%s)) WITHOUT ROWID" % (table, key),
+                 "INSERT INTO %s VALUES %s" % (table, rows)]
+    c = ctx.cluster(**SHARED)
+    assert restore(c, file_in(c, "encoded", *made)).returncode == 0
+    c.start()
+    for table in tables:
+        read_committed(c).run("BEGIN", "UPDATE %s SET n = n + 1 WHERE owner = 1" % table, "COMMIT")
+        assert c.query("SELECT number FROM %s WHERE n <> 1" % table).rows == [], table
+        pick = "SELECT number FROM %s ORDER BY number LIMIT ? FOR UPDATE SKIP LOCKED" % table
+        first, second = parallel(c).run("BEGIN"), parallel(c).run("BEGIN")
+        assert first.rows(pick, 3) + second.rows(pick, 100) == [(number,) for number in range(len(keys))], table
+        first.run("COMMIT")
+        second.run("COMMIT")
