@@ -174,14 +174,21 @@ void config_private_hashes(int64_t out[CONFIG_KEYS_MAX], const struct cluster_co
 			out[k - config_keys] = hash_value(c, k);
 }
 
-/* A flag has only one other value, which was the default. */
+/* Those of release 0.7.0. Each setting with CONFIG_NEW_DEFAULT needs a line. */
+static void init_earlier_defaults(struct cluster_config *c)
+{
+	config_init(c);
+	c->http.workers = 2;
+	c->query.parallel_long_writes = false;
+}
+
 int64_t config_earlier_hash(const struct cluster_config *c, const struct config_key *k)
 {
-	struct cluster_config defaults;
+	struct cluster_config earlier;
 
-	assert((k->use & CONFIG_NEW_DEFAULT) != 0 && k->type == &config_flag);
-	config_init(&defaults);
-	if (c->sources[k - config_keys] == CONFIG_FROM_DEFAULT || !config_key_equal(c, &defaults, k))
+	assert((k->use & CONFIG_NEW_DEFAULT) != 0);
+	init_earlier_defaults(&earlier);
+	if (c->sources[k - config_keys] == CONFIG_FROM_DEFAULT || config_key_equal(c, &earlier, k))
 		return 0;
 	return hash_value(c, k);
 }

@@ -123,7 +123,7 @@ const struct config_key config_keys[] = {
     {"tls", "member_name_exact", CONFIG_RELOAD, FLAG(tls.member_name_exact, false),
      "Whether a member's certificate must have `tls.member_name` itself. Otherwise a wildcard that covers the name is "
      "enough."},
-    {"http", "workers", 0, NUMBER(http.workers, 0, 64, 0),
+    {"http", "workers", CONFIG_NEW_DEFAULT, NUMBER(http.workers, 0, 64, 0),
      "The number of threads per node that serve HTTP connections. With 0, a node starts one for every two cores that "
      "it may use, from 2 to 8, and fewer on a host with little memory. See resource-rules.md."},
     {"http", "body_bytes_max", 0, NUMBER(http.body_bytes_max, KIB, GIB, 16 * MIB),

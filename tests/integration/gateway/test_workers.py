@@ -1,18 +1,22 @@
 """The number of HTTP workers follows the cores, unless http.workers is set. See node/worker_count.h."""
+import contextlib
 import json
 import os
 import pathlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from support.claims import PATIENT
 from support.cluster import Cluster
 from support.faults import Faults
+from support.group import Group
 from support.harness import Context, scenario
 from support.host_checks import empty
 from support.hosts import Hosts
 from support.load import Load
 from support.metrics import metrics
-from support.releases import last_release
+from support.releases import last_release, release, start_build, take
 from support.snapshots import log_of
 
 CORES = "GRIZZLY_TEST_CORES"
@@ -76,6 +80,49 @@ def sixteen_cores_do_not_decide(ctx: Context, http: dict[str, Any], command: str
 
 
 @scenario(start=False)
+def a_low_soft_limit_of_open_files_allows_eight_workers(ctx: Context) -> None:
+    ctx.need_open_files(8192)
+    c = run_through(with_cores(ctx.cluster(replicas=0), 16), "ulimit -Sn 1024 && exec").start()
+    assert decision(c) == (8, 16, "cores")
+
+
+def direct_connections(c: Cluster, port: int) -> int:
+    """Counts those of node1 to the port, without those of its pool. The two counts are not of one moment."""
+    pid = c.pid("node1")
+    own = set()
+    for path in pathlib.Path("/proc/%d/fd" % pid).iterdir():
+        with contextlib.suppress(FileNotFoundError):  # It has just been closed.
+            own.add(os.readlink(path))
+    sockets = [line.split() for line in pathlib.Path("/proc/%d/net/tcp" % pid).read_text().splitlines()[1:]]
+    count = len({s[9] for s in sockets if s[2].endswith(":%04X" % port) and "socket:[%s]" % s[9] in own})
+    return count - int(max(metrics(c)["grizzly_remote_connections"].values()))
+
+
+@scenario(start=False)
+def eight_default_workers_open_as_many_connections_to_a_partition_as_two(ctx: Context) -> None:
+    ctx.need_open_files(8192)
+    clients, direct, pooled = 48, 8, 1
+    settings = {"query": PATIENT, "remote": {"max_connections": pooled}}
+    router = with_cores(ctx.cluster(replicas=0, settings=settings), 16).start()
+    assert decision(router) == (8, 16, "cores")
+    g = Group(ctx, settings=settings, first=router)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id)")
+    key, = g.keys_of(2, "t", "id")
+    g.ok("INSERT INTO t VALUES (?)", [key])
+    node = g[2].pid("node1")
+    supervisor = g[2].freeze("supervisor")
+    g[2].freeze_pid(node)
+    answers = ThreadPoolExecutor(clients).map(lambda _: g.query("SELECT id FROM t WHERE id = ?", [key]), range(clients))
+    router.wait(lambda: max(metrics(router)["grizzly_remote_requests_queued"].values()) >= clients - direct - pooled,
+                10, "the other reads to queue")
+    router.wait(lambda: direct_connections(router, g[2].port) > direct // 2, 10, "the workers' own connections")
+    assert direct_connections(router, g[2].port) < 2 * direct  # Four for each worker would be 32.
+    g[2].thaw(node)
+    g[2].thaw(supervisor)
+    assert [answer.value for answer in answers] == [key] * clients
+
+
+@scenario(start=False)
 def a_node_counts_only_the_cores_of_its_affinity(ctx: Context) -> None:
     c = run_through(with_cores(ctx.cluster(replicas=0), ""), "exec taskset -c %d" % min(os.sched_getaffinity(0)))
     assert decision(c.start()) == (2, 1, "cores")
@@ -127,3 +174,22 @@ def a_joining_host_inherits_two_workers_and_a_value_that_is_the_default(ctx: Con
     second.join(first)
     assert decision(second, second.own_node()) == (2, 16, "http.workers")
     assert '"auto_analyze": true' in pathlib.Path(second.data_dir, "cluster.json").read_text()
+
+
+def pending(c: Cluster) -> list[str]:
+    return sorted(finding["subject"] for finding in c.status().get("setup", []))
+
+
+@scenario(start=False, timeout_s=900, long=True,
+          cases={"unset": ({},), "two": ({"workers": 2},), "three": ({"workers": 3},)})
+def processes_of_two_releases_ask_for_no_restart_with_workers(ctx: Context, http: dict[str, Any]) -> None:
+    for first in "supervisor", "node1":
+        c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0, settings={"http": http})
+        take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
+        assert c.command("restart", first).returncode == 0
+        c.wait_writable()
+        c.config["feed"] = {"keep_s": 77}  # This notice shows that the settings were compared.
+        c.write_config()
+        c.wait(lambda c=c: "feed.keep_s" in pending(c), 20, "the notice of the reload")
+        assert pending(c) == ["feed.keep_s"], first
+        c.stop()

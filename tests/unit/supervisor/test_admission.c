@@ -178,15 +178,15 @@ static void settings_are_taken_over_and_compared(void)
 	own = theirs;
 	theirs.http_port = 9000;
 	theirs.commit_timeout_ms = 7;
-	theirs.http.workers = 5;
-	own.http.workers = 9;
+	theirs.http.connections_max = 5;
+	own.http.connections_max = 9;
 	own.lease_ms = 900;
 	settings = config_for_joining(&theirs);
 	agreed = config_agreed(&theirs);
 	config_compare_agreed(&own, agreed, text, sizeof(text));
 	CU_ASSERT_STRING_EQUAL(text, "lease_ms is 500 there and 900 here");
 	UNIT_OK(config_take_over(&own, settings, &em), &em);
-	CU_ASSERT(own.http_port == 8080 && own.commit_timeout_ms == 7 && own.http.workers == 9);
+	CU_ASSERT(own.http_port == 8080 && own.commit_timeout_ms == 7 && own.http.connections_max == 9);
 	config_compare_agreed(&own, agreed, text, sizeof(text));
 	CU_ASSERT_STRING_EQUAL(text, "");
 	json_add_int(settings, "of_a_later_version", 1);
