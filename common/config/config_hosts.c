@@ -10,8 +10,6 @@ static bool is_default(const struct cluster_config *c, const struct config_key *
 {
 	struct cluster_config defaults;
 
-	if ((k->use & CONFIG_NEW_DEFAULT) != 0)
-		return c->sources[k - config_keys] == CONFIG_FROM_DEFAULT;
 	config_init(&defaults);
 	if (k->type == &config_bind)
 		config_set_name(&defaults, c->name);
