@@ -21,6 +21,8 @@
 #include "partition/participant/steps.h"
 
 #define NICE 10 /* this work may be for nothing */
+/* A private run needs up to 1.7 times the CPU time of a dry run. On a busy machine, this gives it twice the share. */
+#define PRIVATE_NICE 7
 
 /* Called while a job runs. Takes no lock, because a thread of low priority may lose the CPU while it holds one. */
 bool dry_run_must_preempt(void *thread)
@@ -106,10 +108,13 @@ static void execute(struct dry_run_thread *t, const struct write_job *job, struc
 /* An error in a dry run is final, because it depends on committed data only. The exception is a job with a request_id:
  * it may repeat a job that is not committed yet, which only the writer thread can see. A job that has met a lock waits
  * in the writer. */
-static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
+static void finish(const struct dry_run_thread *t, struct write_job *job, uint64_t began_us)
 {
+	struct writer *w = t->writer;
 	const uint64_t now_us = clock_mono_us();
 	const struct slice_run run = {job->measured_us, now_us - began_us};
+	const struct private_start_sample sample = {
+	    .cpu_us = run.cpu_us, .collect_us = t->collect_us, .rows = t->rows, .is_private = true};
 	enum query_code code = job->error.code;
 	/* The text COMMIT says nothing about the time of the next one. */
 	const bool is_commit = job->adoption.mode != RUN_UNDECIDED && job->stream != NULL &&
@@ -119,6 +124,8 @@ static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 	if (code == QUERY_OK && !is_commit && !is_partial) {
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		w->history.dry_run = run;
+		if (job->adoption.mode == RUN_PRIVATE)
+			writer_note_cost(w, job, sample, run.elapsed_us);
 	} else if (code == QUERY_TIMEOUT && !is_commit) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}
@@ -139,6 +146,7 @@ static void execute_job(struct dry_run_thread *t)
 	struct query_error error = {.statement = -1};
 
 	log_set_request_id(job->trace_id);
+	t->collect_us = 0;
 	t->began_cpu_us = thread_cpu_us();
 	if (job->adoption.mode == RUN_PRIVATE || job->adoption.mode == RUN_IN_PLACE)
 		t->has_tables = private_run_execute(t, job, &error);
@@ -146,7 +154,7 @@ static void execute_job(struct dry_run_thread *t)
 		execute(t, job, &error);
 	log_set_request_id(NULL);
 	job->error = error;
-	job->measured_us = thread_cpu_us() - t->began_cpu_us;
+	job->measured_us = thread_cpu_us() - t->began_cpu_us - t->collect_us; /* The writer would not collect. */
 }
 
 static void run_helper(void *thread)
@@ -161,12 +169,13 @@ static void execute_at_priority(struct dry_run_thread *t)
 {
 	const struct job_adoption *a = &t->job->adoption;
 	const bool is_awaited = a->mode == RUN_IN_PLACE || (a->mode == RUN_PRIVATE && a->hold_us > 0);
+	const int nice = a->mode == RUN_PRIVATE ? PRIVATE_NICE : NICE;
 	struct thread helper = {0};
 	struct errmsg em = {0};
 
 	if (!t->writer->options.parallel_long_writes || is_awaited) {
 		execute_job(t);
-	} else if (thread_start(&helper, "write-trial", NICE, run_helper, t, &em) == DB_OK) {
+	} else if (thread_start(&helper, "write-trial", nice, run_helper, t, &em) == DB_OK) {
 		thread_join(&helper);
 	} else {
 		log_warn("writer: a long write runs at the normal priority: %s", em.text);
@@ -200,7 +209,7 @@ static void run_job(struct dry_run_thread *t, struct write_job *job)
 		a->hold_us = has_slice ? 0 : a->hold_us;
 		job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
 	} else {
-		finish(w, job, a->began_us);
+		finish(t, job, a->began_us);
 	}
 	pthread_cond_signal(&w->work);
 }

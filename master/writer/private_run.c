@@ -94,7 +94,7 @@ static void check_time_slice(struct private_run *run)
 	    !time_slice_is_over(a->hold_us, thread_cpu_us() - t->began_cpu_us, clock_mono_us() - a->began_us))
 		return;
 	pthread_mutex_lock(&run->writer->mutex);
-	t->preempted |= writer_has(run->writer, JOB_AWAITS_TABLES);
+	t->preempted |= writer_has(run->writer, JOB_AWAITS_TABLES) || writer_has(run->writer, JOB_AWAITS_LOCK);
 	pthread_mutex_unlock(&run->writer->mutex);
 }
 
@@ -177,6 +177,15 @@ static void leave_error_to_writer(struct private_run *run, struct query_error *e
 	*error = (struct query_error){.statement = -1};
 }
 
+static void collect(struct private_run *run, struct query_conn *conn)
+{
+	const uint64_t began_us = thread_cpu_us();
+
+	run->thread->rows = (uint64_t)sqlite3_total_changes64(conn->db);
+	run->result->outcome = private_result_collect(run->result, conn, run->job);
+	run->thread->collect_us = thread_cpu_us() - began_us;
+}
+
 static void execute(struct private_run *run, struct query_conn *conn, struct query_error *error)
 {
 	const char *id = job_receipt_id(run->job);
@@ -202,13 +211,15 @@ static void execute(struct private_run *run, struct query_conn *conn, struct que
 	}
 	if (table_watch_begin(&run->watch, conn, error) != QUERY_OK)
 		return;
+	if (!job_needs_no_watch(run->job))
+		table_watch_writes(&run->watch, conn);
 	if (write_with_claims(run, conn, error) != QUERY_OK) {
 		leave_error_to_writer(run, error);
 		return;
 	}
 	table_watch_poll(&run->watch);
 	if (!run->must_restart && !run->must_wait)
-		run->result->outcome = private_result_collect(run->result, conn, run->job);
+		collect(run, conn);
 }
 
 static void connect_and_execute(struct private_run *run, struct query_error *error)
@@ -272,6 +283,7 @@ bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct
 
 		run.excess_count = memory_meter_excess_count();
 		t->began_cpu_us = thread_cpu_us();
+		t->rows = t->collect_us = 0;
 		run.restarts_until_us = restarts < RESTARTS_MAX ? t->began_cpu_us + RESTART_US : 0;
 		run_once(&run, error);
 		if (!run.must_restart)

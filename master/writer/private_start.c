@@ -11,24 +11,36 @@
 #define RUNS_IN_TIME_LIMIT  3 /* one that is refused, one on the writer thread, and a reserve */
 #define WINDOW_SHARE        10
 
+/* What a private run adds for each changed row, as measured with an UPDATE of one integer in narrow rows. */
+#define WATCH_NS     100
+#define CLAIM_NS     1000 /* only for the first rows; then the finder claims whole tables */
+#define CLAIMED_ROWS 20000
+#define COLLECT_NS   80
+#define EXTRA_SHARE  4
+
 enum private_start private_start_choose(const struct private_start_facts *f)
 {
 	if (!f->has_idle_thread || f->needed_us < MAX(PRIVATE_START_MIN_US, f->schema_bytes / SCHEMA_BYTES_PER_US))
 		return PRIVATE_START_NEVER;
 	if (f->is_in_place)
 		return PRIVATE_START_NOW;
-	if (f->remaining_us / RUNS_IN_TIME_LIMIT < f->needed_us || f->is_spoiled)
+	if (f->remaining_us / RUNS_IN_TIME_LIMIT < MAX(f->needed_us, f->elapsed_us) || f->is_spoiled ||
+	    f->lock_is_in_use)
 		return PRIVATE_START_NEVER;
-	if (f->has_run)
-		return f->lock_is_in_use ? PRIVATE_START_NEVER : PRIVATE_START_NOW;
-	if (f->is_shared)
-		return PRIVATE_START_NOW;
-	if (f->lock_is_in_use)
-		return PRIVATE_START_NEVER;
-	return f->others_wait ? PRIVATE_START_NOW : PRIVATE_START_IF_OTHERS_COME;
+	return f->has_run || f->is_shared || f->others_wait ? PRIVATE_START_NOW : PRIVATE_START_IF_OTHERS_COME;
 }
 
 uint64_t private_start_window_us(uint64_t needed_us)
 {
 	return MAX(SLICE_FIRST_US, needed_us / WINDOW_SHARE);
+}
+
+bool private_start_is_too_slow(const struct private_start_sample *s)
+{
+	const uint64_t watch_us =
+	    s->is_counted ? (s->rows * WATCH_NS + MIN(s->rows, CLAIMED_ROWS) * CLAIM_NS) / 1000 : 0;
+	const uint64_t collect_us = s->is_private ? s->collect_us : s->rows * COLLECT_NS / 1000;
+	const uint64_t writer_us = s->cpu_us - (s->is_watched ? MIN(watch_us, s->cpu_us) : 0);
+
+	return watch_us + collect_us > writer_us / EXTRA_SHARE;
 }

@@ -15,6 +15,7 @@
 
 struct private_start_facts {
 	uint64_t needed_us;    /* its CPU time on the writer thread */
+	uint64_t elapsed_us;   /* of its last run, by the clock */
 	uint64_t remaining_us; /* until its deadline */
 	uint64_t schema_bytes; /* each new connection parses the schema */
 	bool has_idle_thread;
@@ -23,7 +24,7 @@ struct private_start_facts {
 	bool is_shared;      /* see struct slice_text */
 	bool is_spoiled;     /* likewise */
 	bool others_wait;    /* for the writer thread */
-	bool lock_is_in_use; /* its holders ignore table claims */
+	bool lock_is_in_use; /* it is held or awaited, and its holders ignore table claims */
 };
 
 enum private_start {
@@ -35,5 +36,18 @@ enum private_start {
 enum private_start private_start_choose(const struct private_start_facts *f);
 /* How much of its work on the writer thread a write may lose in order to run privately. */
 uint64_t private_start_window_us(uint64_t needed_us);
+
+/* A run that has finished, privately or on the writer thread. */
+struct private_start_sample {
+	uint64_t cpu_us;     /* of its SQL */
+	uint64_t collect_us; /* further CPU time for checking its pages, if it was private */
+	uint64_t rows;       /* that it has changed */
+	bool is_private;
+	bool is_watched; /* its rows were, which cpu_us includes */
+	bool is_counted; /* so only a private run has to watch its rows */
+};
+
+/* Whether a private run of such a write takes over a quarter longer than the writer thread. */
+bool private_start_is_too_slow(const struct private_start_sample *s);
 
 #endif

@@ -39,10 +39,12 @@ enum query_code table_watch_begin(struct table_watch *watch, struct query_conn *
 		else if (table != NULL && !adoption_has_read(trial->db, (uint32_t)sql_int(&q, 1)))
 			watch->roots[watch->root_count++] = (struct unread_root){(uint32_t)sql_int(&q, 1), table->id};
 	}
-	if (conn_close_cursor(trial, &q, error) != QUERY_OK)
-		return error->code;
+	return conn_close_cursor(trial, &q, error);
+}
+
+void table_watch_writes(struct table_watch *watch, struct query_conn *trial)
+{
 	capture_watch_rows(trial, on_row, watch);
-	return QUERY_OK;
 }
 
 void table_watch_poll(struct table_watch *watch)

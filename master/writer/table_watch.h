@@ -28,6 +28,8 @@ struct table_watch {
 
 /* Call it in the connection's transaction, before a claim finder begins. Call fini after an error too. */
 enum query_code table_watch_begin(struct table_watch *watch, struct query_conn *trial, struct query_error *error);
+/* Without this call, a written table is reported as read. */
+void table_watch_writes(struct table_watch *watch, struct query_conn *trial);
 void table_watch_poll(struct table_watch *watch); /* reports the reads since the last call */
 void table_watch_fini(struct table_watch *watch); /* after the connection is closed */
 

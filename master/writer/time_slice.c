@@ -61,6 +61,14 @@ void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, u
 	known->is_guess = false;
 }
 
+void time_slice_note_elapsed(struct slice_history *h, uint64_t text, uint64_t elapsed_us)
+{
+	struct slice_text *known = &h->texts[text % SLICE_TEXTS];
+
+	if (known->text == text)
+		known->elapsed_us = elapsed_us;
+}
+
 void time_slice_note_shared(struct slice_history *h, uint64_t text, bool is_shared)
 {
 	struct slice_text *known = &h->texts[text % SLICE_TEXTS];

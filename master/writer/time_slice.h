@@ -26,10 +26,11 @@
 struct slice_text {
 	uint64_t text; /* hash of the SQL; 0: free */
 	uint64_t took_us;
+	uint64_t elapsed_us; /* the same by the clock */
 	uint64_t noted_us;
 	bool is_guess;             /* no run has finished; see time_slice_note_timeout() */
 	bool is_shared;            /* others wrote during its last run, or could have if it had run privately */
-	uint64_t spoiled_until_us; /* a private run was for nothing, so the text stays on the writer thread */
+	uint64_t spoiled_until_us; /* a private run is useless or too slow, so the text stays on the writer */
 };
 
 /* How long one execution took. */
@@ -66,7 +67,8 @@ void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, u
 void time_slice_note_timeout(struct slice_history *h, uint64_t text, struct slice_run run, uint64_t now_us);
 /* A write has exceeded its slice. If that was a guess, the text gets no second one. */
 void time_slice_refute_guess(struct slice_history *h, uint64_t text);
-/* These two set the fields of those names, if the text is remembered. */
+/* These three set the fields of those names, if the text is remembered. */
+void time_slice_note_elapsed(struct slice_history *h, uint64_t text, uint64_t elapsed_us);
 void time_slice_note_shared(struct slice_history *h, uint64_t text, bool is_shared);
 void time_slice_note_spoiled(struct slice_history *h, uint64_t text, uint64_t now_us);
 /* A write was preempted after lost_us. */

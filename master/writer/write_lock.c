@@ -105,15 +105,9 @@ void write_lock_release(struct write_lock *l, enum lock_end why, uint64_t now_us
 	l->ends_total[why]++;
 	l->held_total_us += now_us - l->began_us;
 	l->last_holder = l->holder;
-	l->released_us = now_us;
 	l->last_end = why;
 	l->holder = 0;
 	l->is_exclusive = l->is_abandoned = false;
-}
-
-bool write_lock_was_held_since(const struct write_lock *l, uint64_t since_us)
-{
-	return l->holder != 0 || l->released_us > since_us;
 }
 
 bool write_lock_delays_sync(struct write_lock *l, unsigned waiting_count, uint64_t now_us)

@@ -55,7 +55,6 @@ struct write_lock {
 	uint64_t sync_due_us;   /* when that delay ends */
 
 	uint64_t last_holder;
-	uint64_t released_us; /* by that holder */
 	enum lock_end last_end;
 	uint64_t ends_total[LOCK_END_COUNT];
 	uint64_t held_total_us;
@@ -83,8 +82,6 @@ void write_lock_release(struct write_lock *l, enum lock_end why, uint64_t now_us
 /* Group commit: true if the sync of the transaction that has just ended can wait for the next holders. It can if
  * transactions are short, and if enough of them wait for the lock to keep the writer busy during the sync. */
 bool write_lock_delays_sync(struct write_lock *l, unsigned waiting_count, uint64_t now_us);
-
-bool write_lock_was_held_since(const struct write_lock *l, uint64_t since_us);
 
 const char *lock_end_name(enum lock_end end); /* "finished", … */
 

@@ -16,11 +16,13 @@ struct claimant *job_claimant(const struct write_job *job)
 	return job->stream != NULL ? &job->stream->stream->claimant : job->locker;
 }
 
-void job_require_claims(struct write_job *job)
+/* A counted job stays counted. Otherwise a transaction that begins later could lock its rows, and make it time out. */
+void writer_require_claims(const struct writer *w, struct write_job *job)
 {
 	if (job->claimant != NULL || (job->claimant = job_claimant(job)) == NULL)
 		return;
-	claimant_stop_counting(job->claimant, activity_id(job->request->activity));
+	if (w->dry_runs.is_forced)
+		claimant_stop_counting(job->claimant, activity_id(job->request->activity));
 	job->adoption.was_counted = true;
 }
 
@@ -28,8 +30,16 @@ void job_extend_turn(struct write_job *job)
 {
 	const uint64_t now_ms = clock_mono_ms();
 
+	if (claimant_is_counted(job->claimant))
+		return;
 	job->adoption.has_long_turn = true;
 	claimant_set_turn(job->claimant, job->deadline_ms > now_ms ? job->deadline_ms - now_ms : 0);
+}
+
+/* Watching makes cheap rows up to 40% slower. */
+bool job_needs_no_watch(const struct write_job *job)
+{
+	return claimant_is_counted(job->claimant) && job->adoption.mode != RUN_UNDECIDED && job->adoption.hold_us == 0;
 }
 
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn)
@@ -41,7 +51,7 @@ struct claim_finder *job_begin_claims(const struct write_job *job, struct query_
 	claim_set_clear(&job->claimant->locks); /* of an earlier execution */
 	if ((finder = claim_finder_of(conn, job->claimant->all)) == NULL)
 		return NULL;
-	if (job->adoption.was_counted && job->adoption.has_failed) {
+	if (job_needs_no_watch(job) || (job->adoption.was_counted && job->adoption.has_failed)) {
 		claim_finder_begin_unwatched(finder, conn);
 		return finder;
 	}

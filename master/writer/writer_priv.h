@@ -22,6 +22,7 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/stream.h"
 #include "master/index/index_build.h"
+#include "master/writer/private_start.h"
 #include "master/writer/time_slice.h"
 #include "master/writer/writer.h"
 
@@ -46,6 +47,7 @@ struct time_slice {
 	bool is_load;          /* has no dry run, so it is preempted only when the writer stops */
 	uint64_t window_us;    /* if others wait within this time, the job uses its slice in a private run */
 	bool has_given_way;    /* that has happened */
+	int64_t began_changes; /* SQLite's total_changes */
 	bool is_forced;        /* in tests: it is preempted after LONG_WRITE_US even if nobody waits */
 	bool is_index;         /* is preempted even if nobody waits, and continues as a concurrent build */
 };
@@ -107,6 +109,7 @@ struct dry_run_thread {
 	/* Of the running job; only this thread and its helper use them. */
 	struct write_job *job;
 	uint64_t began_cpu_us, allowed_us;
+	uint64_t rows, collect_us; /* see struct private_start_sample */
 	bool has_tables;
 	bool preempted;
 };
@@ -228,8 +231,11 @@ enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct 
 void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
 /* Whether the job, whose slice is set, runs privately instead. If not, it may get a window for that. Mutex held. */
 bool writer_starts_privately(struct writer *w, struct write_job *job, bool others_wait, uint64_t now_us);
-/* A long job has finished on the writer thread. Mutex held. */
-void writer_note_waiters(struct writer *w, const struct write_job *job, bool others_wait, uint64_t now_us);
+/* Remembers what a run that has finished shows about the next private run of its SQL. Mutex held. */
+void writer_note_cost(struct writer *w, const struct write_job *job, struct private_start_sample sample,
+		      uint64_t elapsed_us);
+/* Whether a private run stands for a time slice, during which nobody could get the write lock. Mutex held. */
+bool writer_delays_lock(const struct writer *w);
 void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */
 
 /* writer_adoption.c; on the writer thread */
@@ -368,9 +374,11 @@ void writer_block(struct writer *w, struct write_job *job);
 
 /* The claimant of a client's job, even if it need not claim its writes. NULL: it has none. */
 struct claimant *job_claimant(const struct write_job *job);
-void job_require_claims(struct write_job *job); /* sets job->claimant to that */
-/* Those who wait for the job's claims do not pass it after query.turn_ms. */
+void writer_require_claims(const struct writer *w, struct write_job *job); /* sets job->claimant to that */
+/* Those who wait for the job's claims do not pass it after query.turn_ms, unless it is only counted. */
 void job_extend_turn(struct write_job *job);
+/* Whether it is a long write that needs neither row claims nor table claims. It then claims everything. */
+bool job_needs_no_watch(const struct write_job *job);
 /* Begins to collect the claims of the job's writes. NULL: it needs none, or memory is short. */
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */

@@ -2,16 +2,16 @@
  * writer_private.c - decides which jobs run privately (private_start.h, writer_priv.h).
  *
  * With the variable of writer.c, tests get a private run wherever one is possible: for a share of the short writes, and
- * for a long write even if nobody waits. These runs hold their tables without a limit.
+ * for a long write even if nobody waits. These runs hold their tables without a limit, and delay neither the write lock
+ * nor the first parallel transaction, so that tests can interfere with them.
  */
 #include "master/writer/writer_priv.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
+#include "common/base/clock.h"
 #include "engine/query/feed/capture.h"
 #include "engine/transaction/private.h"
-#include "master/writer/private_start.h"
 
 /* ---- obstacles */
 
@@ -56,16 +56,6 @@ static bool may_commit_in_place(const struct writer *w, const struct write_job *
 
 /* ---- the start */
 
-static bool lock_is_in_use(const struct writer *w, uint64_t since_us)
-{
-	return write_lock_was_held_since(&w->txn.lock, since_us) || writer_has(w, JOB_AWAITS_LOCK);
-}
-
-static bool lock_was_used_lately(const struct writer *w, uint64_t now_us)
-{
-	return lock_is_in_use(w, now_us - MIN(now_us, SLICE_NOTED_US));
-}
-
 /* This walks the whole schema. */
 static uint64_t schema_bytes(const struct writer *w)
 {
@@ -109,6 +99,7 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 		return false;
 	if (w->dry_runs.is_forced)
 		return starts_by_force(w, job, f.needed_us);
+	f.elapsed_us = known != NULL ? known->elapsed_us : 0;
 	f.remaining_us = job->deadline_ms * 1000 - now_us;
 	f.schema_bytes = schema_bytes(w);
 	f.has_idle_thread = writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
@@ -116,7 +107,7 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	f.has_run = job->dry_runs > 0;
 	f.is_shared = known != NULL && known->is_shared;
 	f.is_spoiled = known != NULL && known->spoiled_until_us > now_us;
-	f.lock_is_in_use = f.has_run ? lock_is_in_use(w, job->adoption.began_us) : lock_was_used_lately(w, now_us);
+	f.lock_is_in_use = w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_LOCK);
 	start = private_start_choose(&f);
 	if (start == PRIVATE_START_NOW)
 		job->adoption.hold_us = w->slice.allowed_us;
@@ -125,9 +116,25 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	return start == PRIVATE_START_NOW;
 }
 
-void writer_note_waiters(struct writer *w, const struct write_job *job, bool others_wait, uint64_t now_us)
+void writer_note_cost(struct writer *w, const struct write_job *job, struct private_start_sample sample,
+		      uint64_t elapsed_us)
 {
-	time_slice_note_shared(&w->history, job->sql_hash, others_wait && !lock_was_used_lately(w, now_us));
+	sample.is_counted = job->claimant == NULL || job->adoption.was_counted;
+	sample.is_watched = job->claimant != NULL && !job_needs_no_watch(job);
+	time_slice_note_elapsed(&w->history, job->sql_hash, elapsed_us);
+	if (sample.cpu_us >= PRIVATE_START_MIN_US && private_start_is_too_slow(&sample))
+		time_slice_note_spoiled(&w->history, job->sql_hash, clock_mono_us());
+}
+
+bool writer_delays_lock(const struct writer *w)
+{
+	static const enum job_state states[] = {JOB_AWAITS_DRY_RUN, JOB_DRY_RUN, JOB_MEASURED};
+
+	for (size_t i = 0; i < sizeof(states) / sizeof(states[0]) && !w->dry_runs.is_forced; i++)
+		for (const struct write_job *job = w->jobs.in [states[i]].head; job != NULL; job = job->next)
+			if (job->adoption.mode == RUN_PRIVATE && job->adoption.hold_us > 0)
+				return true;
+	return false;
 }
 
 void writer_plan_private_run(struct writer *w, struct write_job *job)
@@ -137,6 +144,6 @@ void writer_plan_private_run(struct writer *w, struct write_job *job)
 		return;
 	job->adoption.mode = may_commit_in_place(w, job) ? RUN_IN_PLACE : RUN_PRIVATE;
 	job->adoption.captures = w->conn->capture != NULL;
-	job_require_claims(job);
+	writer_require_claims(w, job);
 	job_extend_turn(job);
 }

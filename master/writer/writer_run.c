@@ -325,8 +325,12 @@ static void end_slice(struct writer *w, struct write_job *job)
 		if (w->slice.allowed_us > SLICE_FIRST_US)
 			time_slice_refute_guess(&w->history, job->sql_hash);
 	} else if (code != QUERY_TIMEOUT) {
+		const uint64_t rows = (uint64_t)(sqlite3_total_changes64(w->db) - w->slice.began_changes);
+		const struct private_start_sample sample = {.cpu_us = run.cpu_us, .rows = rows};
+
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
-		writer_note_waiters(w, job, others_wait(w), now_us);
+		time_slice_note_shared(&w->history, job->sql_hash, others_wait(w));
+		writer_note_cost(w, job, sample, run.elapsed_us);
 	} else if (run.cpu_us > SLICE_FIRST_US) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}
@@ -376,6 +380,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	assert(job->state == JOB_EXECUTING && job->error.code == QUERY_OK);
 	w->slice.began_us = clock_mono_us();
 	w->slice.began_cpu_us = thread_cpu_us();
+	w->slice.began_changes = sqlite3_total_changes64(w->db);
 	if (job->trusted_sql != NULL) {
 		code = job->append != NULL ? writer_append_feed(w, job, batch_lost)
 					   : query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
@@ -555,7 +560,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 		return;
 	}
 	if (writer_has_table_claims(w))
-		job_require_claims(job); /* They show which tables it writes. */
+		writer_require_claims(w, job); /* They show which tables it writes. */
 	if (!w->txn.checks_each && job->claimant == NULL)
 		execute_with_locker(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))

@@ -47,7 +47,7 @@ static bool may_grant(const struct writer *w, uint64_t now_us)
 {
 	const struct lock_facts facts = facts_of(w, now_us);
 
-	return write_lock_may_grant(&w->txn.lock, &facts, now_us);
+	return write_lock_may_grant(&w->txn.lock, &facts, now_us) && !writer_delays_lock(w);
 }
 
 bool writer_txn_is_due(struct writer *w, uint64_t now_us)

@@ -1,11 +1,13 @@
 """Which long writes run privately by default. None may do more work, or block more, than on the writer thread."""
 import contextlib
+import os
+import pathlib
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from support import long_writes
-from support.claims import PATIENT, parallel
+from support.claims import PATIENT, parallel, read_committed
 from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import open_stream
@@ -15,6 +17,7 @@ SETTINGS = {"query": PATIENT}
 SCHEMA = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); CREATE TABLE other(n); INSERT INTO t VALUES (1, 0), (2, 0)"
 ADD = "UPDATE t SET n = n + (%s > 0) WHERE id = 1" % (COUNT % 1500000)
 VALUE_BYTES = 10 << 20
+ADD_COUNT = "UPDATE t SET n = %s WHERE id = 1" % COUNT.replace("%d", "?")
 SHORT = "UPDATE t SET n = n + 1 WHERE id = 2"
 
 
@@ -40,13 +43,26 @@ def repeating(c: Any, action: Callable[[], object]) -> Iterator[None]:
     other.result()
 
 
-def write_beside(c: Any, endless: Any, before: int) -> None:
-    """Writes the table of an endless write, which has begun no private run before the `before`th, and cancels that."""
+def await_private_run(c: Any, write: Any, before: int) -> None:
     while trials(c) == before:
-        assert not endless.done(), endless.result()
+        assert not write.done() or trials(c) > before, write.result()
         c.ok("INSERT INTO other VALUES (1)")
+
+
+def teach_time(c: Any, count: int) -> None:
+    with repeating(c, lambda: c.ok("INSERT INTO other VALUES (1)")):
+        for _ in range(2):
+            c.ok(ADD_COUNT, params=[count])
+
+
+def write_beside(c: Any, endless: Any, before: int, sqls: tuple[str, ...] = ()) -> None:
+    """Writes the table of an endless write, which has begun no private run before the `before`th, and cancels that."""
+    await_private_run(c, endless, before)
     for _ in range(50):
-        c.ok(SHORT)
+        if sqls:
+            open_stream(c).run(*sqls)
+        else:
+            c.ok(SHORT)
     assert table_waiters(c) == 0 and not endless.done()
     query_id, = (row["id"] for row in c.query("SHOW QUERIES", format="objects").rows if "RECURSIVE" in row["sql"])
     c.ok("CANCEL QUERY '%s'" % query_id)
@@ -61,16 +77,66 @@ def an_endless_write_blocks_no_writer_of_a_table_that_it(c: Any, sql: str) -> No
     assert value(c, 2) == 50
 
 
-@scenario(replicas=0, settings=SETTINGS, tsan=True)
-def a_write_that_outlasts_its_known_time_gives_up_its_tables(c: Any) -> None:
-    sql = "UPDATE t SET n = %s WHERE id = 1" % COUNT.replace("%d", "?")
+@scenario(replicas=0, settings=SETTINGS, tsan=True,
+          cases={"its_tables": [()], "the_write_lock": [("BEGIN IMMEDIATE", SHORT, "COMMIT")]})
+def a_write_that_outlasts_its_known_time_gives_up(c: Any, sqls: tuple[str, ...]) -> None:
     c.ok(SCHEMA)
-    with repeating(c, lambda: c.ok("INSERT INTO other VALUES (1)")):
-        for _ in range(2):
-            c.ok(sql, params=[500000])
+    teach_time(c, 500000)
     before = trials(c)
-    write_beside(c, in_background(lambda: c.query(sql, params=[-1])), before)
+    write_beside(c, in_background(lambda: c.query(ADD_COUNT, params=[-1])), before, sqls)
     assert (value(c, 1), value(c, 2)) == (500000, 50)
+
+
+@scenario(replicas=0, settings=SETTINGS, tsan=True, timeout_s=120)
+def the_write_lock_waits_for_a_write_of_known_time(c: Any) -> None:
+    c.ok(SCHEMA)
+    teach_time(c, 3000000)
+    before = trials(c)
+    with has_outcomes(c, adopted=1):
+        write = in_background(lambda: c.ok(ADD_COUNT, params=[1000000]))
+        await_private_run(c, write, before)
+        open_stream(c).run("BEGIN IMMEDIATE", SHORT, "COMMIT")
+        write.result()
+    assert (value(c, 1), value(c, 2)) == (1000000, 1)
+
+
+@scenario(replicas=0, settings=SETTINGS, tsan=True)
+def the_first_transaction_cannot_lock_the_rows_of_an_earlier_write(c: Any) -> None:
+    c.ok(SCHEMA)
+    write = in_background(lambda: c.ok(ADD_COUNT, params=[3000000]))
+    await_private_run(c, write, 0)
+    locker = read_committed(c).run("BEGIN")
+    assert locker.value("SELECT n FROM t WHERE id = 1 FOR UPDATE") == 3000000
+    write.result()
+    locker.run("COMMIT")
+    assert outcomes(c)["adopted"] == 1
+
+
+@scenario(replicas=0, settings=SETTINGS)
+def a_write_of_cheap_rows_runs_privately_only_in_place_of_its_dry_run(c: Any) -> None:
+    c.ok(SCHEMA + "; INSERT INTO t SELECT value, 0 FROM generate_series(3, 600000)")
+    before = outcomes(c).total()
+    with repeating(c, lambda: c.ok("INSERT INTO other VALUES (1)")):
+        for _ in range(4):
+            c.ok("UPDATE t SET n = n + 1")
+    assert value(c, 600000) == 4 and outcomes(c).total() - before <= 1, outcomes(c)
+
+
+@scenario(replicas=0, settings=SETTINGS)
+def a_first_run_gets_twice_the_cpu_share_of_a_dry_run(c: Any) -> None:
+    def trial_nices() -> set[int]:
+        nices = set()
+        for task in pathlib.Path("/proc/%d/task" % c.pid(c.master())).iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # The thread has ended.
+                if (task / "comm").read_text().strip() == "write-trial":
+                    nices.add(os.getpriority(os.PRIO_PROCESS, int(task.name)))
+        return nices
+
+    c.ok(SCHEMA)
+    endless = in_background(lambda: c.query(ADD_COUNT, params=[-1]))
+    await_private_run(c, endless, 0)
+    c.wait(lambda: min(os.nice(0) + 7, 19) in trial_nices(), 20, "a run of that priority")
+    write_beside(c, endless, 0)
 
 
 @scenario(replicas=0, settings=SETTINGS)
@@ -126,11 +192,12 @@ def nothing_is_adopted_with_the_setting_off(c: Any) -> None:
     assert value(c, 1) == 2
 
 
-@scenario(start=False, timeout_s=120)
-def a_write_whose_claims_exceed_its_memory_runs_without_them(ctx: Any) -> None:
-    c = ctx.cluster(replicas=0, settings={"query": {"memory_bytes_max": 64 << 20}}).start()
+@scenario(start=False, timeout_s=120, cases={"after_a_failure": [True], "at_once_if_it_holds_no_tables": [False]})
+def a_write_whose_claims_exceed_its_memory_runs_without_them(ctx: Any, is_forced: bool) -> None:
+    c = ctx.cluster(replicas=0, settings={"query": {"memory_bytes_max": 64 << 20}})
+    (long_writes.force(c, 0) if is_forced else c).start()
     c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (hex(zeroblob(?)))", [VALUE_BYTES // 2])
-    with has_outcomes(c, failed=1):
+    with has_outcomes(c, failed=int(is_forced), adopted=1 - is_forced):
         c.ok("UPDATE large SET v = 'b' || substr(v, 2)")
     assert c.query("SELECT substr(v, 1, 2), length(v) FROM large").rows == [["b0", VALUE_BYTES]]
 

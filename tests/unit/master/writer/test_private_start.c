@@ -33,10 +33,29 @@ UNIT_TEST(a_write_keeps_the_time_to_run_on_the_writer_thread_after_a_refusal)
 	UNIT_EQ(CHOOSE(.has_run = true, .needed_us = 1000000, .remaining_us = 2000000), PRIVATE_START_NEVER);
 }
 
-UNIT_TEST(a_write_avoids_the_holders_of_the_write_lock_unless_they_have_left_it_alone)
+UNIT_TEST(the_time_for_a_refusal_is_counted_by_the_clock)
+{
+	UNIT_EQ(CHOOSE(LONG_WRITE, .is_shared = true, .elapsed_us = 9000000), PRIVATE_START_NOW);
+	UNIT_EQ(CHOOSE(LONG_WRITE, .is_shared = true, .elapsed_us = 11000000), PRIVATE_START_NEVER);
+}
+
+#define IS_TOO_SLOW(...) private_start_is_too_slow(&(struct private_start_sample){__VA_ARGS__})
+
+UNIT_TEST(a_private_run_is_too_slow_for_cheap_rows_or_pages)
+{
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .rows = 400000, .is_counted = true), true);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 800000, .rows = 400000, .is_counted = true), false);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 200000, .rows = 400000), false);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 400000, .rows = 400000, .is_counted = true, .is_watched = true), true);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 400000, .rows = 400000, .is_counted = true), false);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .collect_us = 30000, .rows = 5000, .is_private = true), true);
+	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .collect_us = 20000, .rows = 5000, .is_private = true), false);
+}
+
+UNIT_TEST(a_write_avoids_the_holder_of_the_write_lock)
 {
 	UNIT_EQ(CHOOSE(LONG_WRITE, .lock_is_in_use = true, .others_wait = true), PRIVATE_START_NEVER);
-	UNIT_EQ(CHOOSE(LONG_WRITE, .lock_is_in_use = true, .is_shared = true), PRIVATE_START_NOW);
+	UNIT_EQ(CHOOSE(LONG_WRITE, .lock_is_in_use = true, .is_shared = true), PRIVATE_START_NEVER);
 	UNIT_EQ(CHOOSE(LONG_WRITE, .lock_is_in_use = true, .is_shared = true, .has_run = true), PRIVATE_START_NEVER);
 	UNIT_EQ(CHOOSE(LONG_WRITE, .has_run = true), PRIVATE_START_NOW);
 	UNIT_EQ(CHOOSE(LONG_WRITE, .is_shared = true, .is_spoiled = true), PRIVATE_START_NEVER);
