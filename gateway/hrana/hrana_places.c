@@ -88,10 +88,14 @@ static void on_written(struct http_task *task)
 	free(t);
 }
 
+/* Those who wait for the transaction's claims need not also wait for its worker. */
 static void on_job_done(struct write_job *job)
 {
 	struct trip *t = CONTAINER_OF(job, struct trip, job);
+	const struct stream_run *run = &t->hrana->run;
 
+	if (job->outcome == WRITE_DONE && run->next == PLACE_DONE && run->at.state.txn == TXN_NONE && !run->is_repeated)
+		claimant_release(&run->stream->claimant);
 	t->task.run = on_written;
 	http_worker_post(t->hrana->req->worker->worker, &t->task);
 }
