@@ -24,8 +24,8 @@ print_help() {
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
-	                   django (needs micromamba), temporary, roles, federated-queries, transactions,
-	                   long-writes, cost (counts instructions); may be repeated
+	                   django (needs micromamba), temporary, roles, federated-queries, long-writes,
+	                   transactions (also called read-committed), cost (counts instructions); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),

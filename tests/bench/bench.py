@@ -833,7 +833,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--quick", action="store_true", help="short runs: a smoke test, not a measurement")
-    parser.add_argument("--only", action="append",
+    parser.add_argument("--only", action="append", type=lambda name: {"read-committed": "transactions"}.get(name, name),
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "index", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
