@@ -175,6 +175,7 @@ def random_writes_end_in_the_last_state_on_both_nodes(c):
 @scenario()
 def a_live_query_goes_on_when_its_node_changes_its_role(c):
     lsn = c.ok("CREATE TABLE t(n)")["lsn"]
+    c.wait_converged()  # In a group, a later record places the table.
     with contextlib.ExitStack() as stack:
         streams = [stack.enter_context(watch(c, "SELECT n FROM t", node, min_lsn=lsn))
                    for node in [c.master(), *c.replicas()]]
