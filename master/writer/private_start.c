@@ -11,7 +11,7 @@
 #define RUNS_IN_TIME_LIMIT  3 /* one that is refused, one on the writer thread, and a reserve */
 #define WINDOW_SHARE        10
 
-/* What a private run adds for each changed row, as measured with an UPDATE of one integer in narrow rows. */
+/* A private run needs this extra CPU time for each changed row. An UPDATE of one integer in narrow rows measured it. */
 #define WATCH_NS     100
 #define CLAIM_NS     1000 /* only for the first rows; then the finder claims whole tables */
 #define CLAIMED_ROWS 20000
