@@ -24,6 +24,9 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
+#include "engine/query/locked_text.h"
 #include "engine/query/typed_rows.h"
 #include "engine/transaction/key_decider.h"
 #include "federation/plan/ship_request.h"
@@ -128,18 +131,38 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 
 /* ---- it has come, or not */
 
-bool forward_is_read(struct front_request *req)
+static bool text_only_reads(const struct query_statement *script)
 {
-	struct query_error error;
+	const char *end = script->sql + script->sql_len;
+
+	for (const char *p = script->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end))
+		if (sql_main_kind_of(p, end) != SQL_READ)
+			return false;
+	return !locked_text_is_needed(script);
+}
+
+/* The text decides if this node cannot prepare the statements, as when it has not yet received their table. */
+static bool sql_only_reads(struct front_request *req)
+{
+	struct query_error error = {.statement = -1};
 	enum query_kind kind;
 
+	if (query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED)
+		return kind == QUERY_KIND_READ;
+	for (size_t i = 0; i < req->query->statement_count; i++)
+		if (!text_only_reads(&req->query->statements[i]))
+			return false;
+	return true;
+}
+
+bool forward_is_read(struct front_request *req)
+{
 	if (req->kind == REQUEST_STEP)
 		return !step_is_write(req->step->kind);
 	if (req->kind == REQUEST_STREAM)
 		return !pipeline_may_commit(&req->hrana->pipeline, &req->hrana->baton);
 	if (req->kind == REQUEST_SQL)
-		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
-		       kind == QUERY_KIND_READ;
+		return sql_only_reads(req);
 	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
 	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
 	       req->kind == REQUEST_QUOTED_READ;

@@ -312,6 +312,20 @@ def request_forwarded_to_a_frozen_master_is_answered_by_its_successor(c):
 
 
 @scenario(timeout_s=60)
+def read_of_a_table_that_the_forwarding_replica_lacks_is_repeated_after_a_failover(c):
+    c.wait_all_up()
+    old, node = c.last_master, c.last_replicas[0]
+    lagging = c.freeze_pid(c.last_pids[node])
+    c.ok("CREATE TABLE filler AS SELECT randomblob(30000000)")  # more than the replica's socket holds
+    c.ok("CREATE TABLE fw(v); INSERT INTO fw VALUES (7)")
+    frozen = c.freeze_pid(c.last_pids[old])
+    c.thaw(lagging)
+    answer = c.query("SELECT v FROM fw", node=node, timeout_ms=60000)
+    assert answer.value == 7 and answer.json["node"] != old, answer.text
+    c.thaw(frozen)
+
+
+@scenario(timeout_s=60)
 def many_writers_meet_no_busy_database(c):
     """Writers that contend for a lock got SQLITE_BUSY, and were slower together than one alone."""
     c.ok("CREATE TABLE n(w INTEGER PRIMARY KEY, v INTEGER)")
