@@ -54,7 +54,7 @@ static bool parse(struct vector_index *x, sqlite3_stmt *row)
 				   .condition = "1", .by_cosine = true};
 	for (;; before = t, t = next) {
 		next = sql_token_take(&l);
-		if (sql_token_is_word(&t, VECTOR_INDEX_FUNCTION) && sql_token_is_mark(&next, '('))
+		if (sql_token_is_named(&t, VECTOR_INDEX_FUNCTION) && sql_token_is_mark(&next, '('))
 			break;
 		if (t.kind == SQL_TOKEN_END)
 			return false;
@@ -183,15 +183,29 @@ static const char *key_of(const struct sql_table *t)
 }
 
 /* SQLite's sorter keeps only k rows. Vectors of zeros have no cosine, and come last. */
-static void put_search(sqlite3_str *select, const struct vector_index *x, const char *key)
+static void put_nearest(sqlite3_str *select, const struct vector_index *x, const char *key)
 {
 	int len = (int)(x->column.end - x->column.start);
 
-	sqlite3_str_appendf(
-	    select,
-	    "SELECT \"%w\", NULL, NULL, NULL, \"%w\" FROM main.\"%w\" NOT INDEXED "
-	    "WHERE (%s\n) AND %.*s NOT NULL ORDER BY ifnull(vector_distance_%s(%.*s, ?2), 1e999) LIMIT ?3",
-	    key, key, x->table, x->condition, len, x->column.start, x->by_cosine ? "cos" : "l2", len, x->column.start);
+	sqlite3_str_appendf(select,
+			    "\"%w\" FROM main.\"%w\" NOT INDEXED WHERE (%s\n) AND %.*s NOT NULL "
+			    "ORDER BY ifnull(vector_distance_%s(%.*s, ?2), 1e999) LIMIT ?3",
+			    key, x->table, x->condition, len, x->column.start, x->by_cosine ? "cos" : "l2", len,
+			    x->column.start);
+}
+
+/* A FULL JOIN tells the rows apart by their rowids, so a key that is no integer is replaced by a number there. */
+static void put_search(sqlite3_str *select, const struct vector_index *x, const struct sql_table *t)
+{
+	if (t->has_rowid) {
+		sqlite3_str_appendf(select, "SELECT \"%w\", NULL, NULL, NULL, ", key_of(t));
+		put_nearest(select, x, key_of(t));
+		return;
+	}
+	sqlite3_str_appendall(select, "WITH nearest(id) AS (SELECT ");
+	put_nearest(select, x, key_of(t));
+	sqlite3_str_appendall(select, ") SELECT iif(typeof(id) = 'integer', id, (1 << 63) + row_number() OVER ()), "
+				      "NULL, NULL, NULL, id FROM nearest");
 }
 
 static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
@@ -220,7 +234,7 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 	else if (key_of(&t) == NULL)
 		message = sqlite3_mprintf("vector_top_k(): a table WITHOUT ROWID needs a primary key of one column");
 	else
-		put_search(select, &x, key_of(&t));
+		put_search(select, &x, &t);
 	sql_table_fini(&t);
 	sql_close(&q);
 	return message;

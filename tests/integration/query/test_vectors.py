@@ -5,6 +5,7 @@ import random
 import struct
 
 from support.backups import restored
+from support.cluster import Cluster
 from support.harness import scenario
 from support.hrana import fails, open_stream
 from support.statements import refused
@@ -66,6 +67,26 @@ def an_index_refuses_other_lengths(c):
     refused(c, "UPDATE t SET two = '[1]'", "dimensions are different: 1 != 2")
     c.query("INSERT INTO t(rowid, two) VALUES (9, '[1,2]'), (9, NULL)").must_fail(409, "CONSTRAINT")
     c.ok("DROP INDEX by_three; UPDATE t SET three = two, two = '[3,4]'")
+
+
+@scenario(shared=True)
+def the_nearest_survive_a_full_join_with_any_key(c: Cluster) -> None:
+    c.ok("CREATE TABLE named(name PRIMARY KEY, v F32_BLOB(1)) WITHOUT ROWID;"
+         "CREATE INDEX near_named ON named(libsql_vector_idx(v, 'metric=l2'));"
+         "INSERT INTO named VALUES ('c', '[1]'), ('b', '[2]'), (1.5, '[3]'), (1, '[4]'), (0, '[5]'), ('a', '[6]')")
+    search = "vector_top_k('near_named', '[0]', 5)"
+    assert c.query(f"SELECT id FROM {search}").rows == [["c"], ["b"], [1.5], [1], [0]]
+    assert c.query(f"SELECT column1, id FROM (VALUES ('b'), (1)) FULL JOIN {search} ON id = column1 "
+                   "ORDER BY id").rows == [[None, 0], [1, 1], [None, 1.5], ["b", "b"], [None, "c"]]
+    assert c.query(f"SELECT rowid FROM {search} WHERE id = 1").rows == [[1]]
+
+
+@scenario(shared=True)
+def an_index_may_quote_its_function(c: Cluster) -> None:
+    c.ok('CREATE TABLE quoted(v F32_BLOB(2)); CREATE INDEX near_quoted ON quoted("libsql_vector_idx"("v"))')
+    refused(c, "INSERT INTO quoted VALUES ('[1]')", "dimensions are different")
+    c.ok("INSERT INTO quoted VALUES ('[1,2]')")
+    assert c.query("SELECT id FROM vector_top_k('near_quoted', '[1,1]', 1)").rows == [[1]]
 
 
 @scenario(replicas=0, quick=True)
