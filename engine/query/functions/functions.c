@@ -57,12 +57,13 @@ static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
 
 int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard)
 {
+	const int version = sqlite3_libversion_number();
 	int rc = SQLITE_OK;
 
 	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++) {
 		struct builtins *b = NULL;
 
-		if (f->native_since != 0 && sqlite3_libversion_number() >= f->native_since)
+		if (version < f->exists_since || (f->native_since != 0 && version >= f->native_since))
 			continue;
 		if (f->uses_builtins && (b = sqlite3_malloc(sizeof(*b))) == NULL)
 			return SQLITE_NOMEM;

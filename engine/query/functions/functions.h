@@ -29,6 +29,7 @@ struct sql_function {
 	int native_since;   /* the version of SQLite from which on it is not installed; 0: none */
 	bool uses_builtins; /* its user data is a struct builtins instead */
 	int toggled_flags;  /* those in which it differs from FUNCTIONS_FLAGS */
+	int exists_since;   /* the version of SQLite before which it is not installed; 0: none */
 };
 
 /* Its parts, one for each file. */

@@ -1,25 +1,28 @@
 /*
- * functions_json.c - json_patch(), refused where SQLite's own would run for seconds, and json_error_position() for an
- * SQLite before 3.42: see functions.h.
+ * functions_json.c - json_patch() and jsonb_patch(), refused where SQLite's own would run for long, and
+ * json_error_position() for an SQLite before 3.42: see functions.h.
  *
  * SQLite's json_patch() compares each key of one object with each key of the other; its other JSON functions take time
  * that grows with their arguments. Objects of sensible size are given to SQLite's own function.
  */
+#include <stdio.h>
 #include <string.h>
 
+#include "common/json/framer.h"
 #include "common/json/json_reader.h"
 #include "engine/query/functions/builtins.h"
 #include "engine/query/functions/functions.h"
 
-#define KEY_PAIRS_MAX   ((uint64_t)1 << 24) /* 0.1 s, about */
-#define STEPS_OF_A_PAIR 4
-#define JSON_SUBTYPE    'J'   /* marks a text as JSON, for json_array() and the like */
-#ifndef SQLITE_RESULT_SUBTYPE /* since SQLite 3.45 */
+#define KEY_PAIRS_MAX        ((uint64_t)1 << 24) /* 0.1 s, about */
+#define BINARY_KEY_PAIRS_MAX ((uint64_t)1 << 30) /* a few seconds; programs may rely on more than the above */
+#define STEPS_OF_A_PAIR      4
+#define JSON_SUBTYPE         'J' /* marks a text as JSON, for json_array() and the like */
+#ifndef SQLITE_RESULT_SUBTYPE    /* since SQLite 3.45 */
 #define SQLITE_RESULT_SUBTYPE 0x001000000
 #endif
 
-/* At least as many as the text has keys. */
-static uint64_t count_keys(sqlite3_value *value)
+/* At least as many as the value has keys. */
+static uint64_t estimate_keys(sqlite3_value *value)
 {
 	/* SQLite's binary form: a key and its value take at least two bytes. */
 	const char *text = sqlite3_value_type(value) != SQLITE_BLOB ? (const char *)sqlite3_value_text(value) : NULL;
@@ -31,27 +34,62 @@ static uint64_t count_keys(sqlite3_value *value)
 	return text != NULL ? count : len / 2;
 }
 
-static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+/* SQLite's json() turns the binary form and JSON5 into plain JSON. False: context has the error. */
+static bool count_keys(sqlite3_context *context, sqlite3_value *value, uint64_t *count)
+{
+	sqlite3_stmt *stmt = builtins_call(context, "json", 1, &value);
+	const char *p = stmt != NULL ? (const char *)sqlite3_column_text(stmt, 0) : NULL, *end;
+
+	if (stmt == NULL)
+		return false;
+	end = p != NULL ? p + sqlite3_column_bytes(stmt, 0) : NULL;
+	for (*count = 0; p != NULL && p < end; p = *p == '"' ? json_value_end(p, end) : p + 1)
+		*count += *p == ':';
+	builtins_end(stmt);
+	if (end == NULL)
+		sqlite3_result_error_nomem(context);
+	return end != NULL;
+}
+
+static void patch(sqlite3_context *context, const char *name, uint64_t pairs_max, sqlite3_value **argv)
 {
 	const struct builtins *p = sqlite3_user_data(context);
-	uint64_t pairs = count_keys(argv[0]) * count_keys(argv[1]);
+	uint64_t old_keys = estimate_keys(argv[0]), new_keys = estimate_keys(argv[1]);
 	sqlite3_stmt *stmt;
+	char message[80];
 
-	if (pairs > KEY_PAIRS_MAX) {
-		sqlite3_result_error(context, "json_patch(): both objects are too large to be merged", -1);
+	if (old_keys * new_keys > KEY_PAIRS_MAX &&
+	    (!count_keys(context, argv[0], &old_keys) || !count_keys(context, argv[1], &new_keys)))
+		return;
+	if (old_keys * new_keys > pairs_max) {
+		snprintf(message, sizeof(message), "%s(): both objects are too large to be merged; split the patch",
+			 name);
+		sqlite3_result_error(context, message, -1);
 		sqlite3_result_error_code(context, SQLITE_TOOBIG);
 		return;
 	}
-	if (!guard_work(p->guard, pairs * STEPS_OF_A_PAIR)) {
+	if (!guard_work(p->guard, old_keys * new_keys * STEPS_OF_A_PAIR)) {
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
-	if ((stmt = builtins_call(context, "json_patch", argc, argv)) == NULL)
+	if ((stmt = builtins_call(context, name, 2, argv)) == NULL)
 		return;
 	sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
 	if (sqlite3_column_type(stmt, 0) == SQLITE_TEXT)
 		sqlite3_result_subtype(context, JSON_SUBTYPE);
 	builtins_end(stmt);
+}
+
+static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	patch(context, "json_patch", KEY_PAIRS_MAX, argv);
+}
+
+static void jsonb_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	patch(context, "jsonb_patch", BINARY_KEY_PAIRS_MAX, argv);
 }
 
 /* The number of the character at which our own reader finds a fault, from 1. */
@@ -84,6 +122,7 @@ static void json_error_position(sqlite3_context *context, int argc, sqlite3_valu
 }
 
 const struct sql_function functions_json[] = {
-    {"json_patch", 2, json_patch, 0, true, SQLITE_RESULT_SUBTYPE},
-    {"json_error_position", 1, json_error_position, 3042000, true, SQLITE_RESULT_SUBTYPE},
+    {"json_patch", 2, json_patch, 0, true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
+    {"jsonb_patch", 2, jsonb_patch, .uses_builtins = true, .exists_since = 3045000},
+    {"json_error_position", 1, json_error_position, 3042000, true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
     {0}};
