@@ -61,7 +61,7 @@ static void fail(sqlite3_context *context, int error)
 		sqlite3_result_error(context, text, -1);
 }
 
-/* PCRE2_ALT_BSUX turns \x{e9} off, so it becomes \u{e9}. */
+/* PCRE2_ALT_BSUX turns \x{e9} off, and reads Python's \U0001F43B as plain letters. Both get the form \u{e9}. */
 static void respell_hex_escapes(char *p)
 {
 	for (; (p = strchr(p, '\\')) != NULL && p[1] != '\0'; p += 2) {
@@ -69,6 +69,12 @@ static void respell_hex_escapes(char *p)
 			return;
 		if (p[1] == 'x' && p[2] == '{')
 			p[1] = 'u';
+		if (strncmp(p, "\\U00", 4) == 0 && strspn(p + 4, "0123456789abcdefABCDEF") >= 6) {
+			memmove(p + 3, p + 4, 6);
+			p[1] = 'u';
+			p[2] = '{';
+			p[9] = '}';
+		}
 	}
 }
 

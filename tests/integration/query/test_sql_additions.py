@@ -35,6 +35,7 @@ VALUES = {
     "('Bär' REGEXP '^B.r$') || (12 REGEXP '\\d{3}') || regexpi('a', 'A')": "101",
     r"'ééé熊🐻' REGEXP '^\x{e9}\u00e9\xe9[\x{4e00}-\x{9fff}]\x{1F43B}$'": 1,
     r"'\xx\x{e9}é\x{' REGEXP '^\\x{2}\Q\x{e9}\E\x{e9}\Q\x{'": 1,
+    r"('🐻' REGEXP '^\U0001F43B$') || ('F1' REGEXP '[\U0001f400-\U0001F4FF]')": "10",
     "NULL REGEXP 'a'": None,
     "printf('%.60c!', 'a') REGEXP '(a+)+$'": 0,
 }
