@@ -90,6 +90,24 @@ static int check_vectors(struct query_conn *c)
 	return rc == SQLITE_OK ? SQLITE_DONE : rc == SQLITE_MISMATCH ? STEP_REFUSED : rc;
 }
 
+/* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
+static bool may_copy_indexes(const char *sql)
+{
+	const char *star = strchr(sql, '*');
+	struct sql_lexer l;
+	struct sql_token t;
+
+	if (star == NULL)
+		return false;
+	l = (struct sql_lexer){sql, star + strlen(star)};
+	while (sql_token_next(&l, &t) && !sql_token_is_mark(&t, '('))
+		if (sql_token_is_word(&t, "SELECT")) {
+			sql_take_keyword(&l, "ALL");
+			return sql_take_mark(&l, '*');
+		}
+	return false;
+}
+
 static int alter(struct query_conn *c, const char *sql)
 {
 	pace_relax(&c->pace);
@@ -176,6 +194,8 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		return rc;
 	if (s->dml && (rc = apply_counters(c)) != SQLITE_OK)
 		return rc;
+	if (s->inserts_into != NULL && !sqlite3_stmt_busy(s->stmt) && may_copy_indexes(sqlite3_sql(s->stmt)))
+		c->vectors.is_due = true;
 	rc = distinct_switch_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
 		rc = distinct_switch_step(c, s, may_write); /* resets the failed statement first */

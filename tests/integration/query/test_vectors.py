@@ -82,6 +82,17 @@ def the_nearest_survive_a_full_join_with_any_key(c: Cluster) -> None:
 
 
 @scenario(shared=True)
+def a_copy_of_a_whole_table_is_checked(c: Cluster) -> None:
+    c.ok("CREATE TABLE short(v F32_BLOB(1)); CREATE INDEX near_short ON short(libsql_vector_idx(v));"
+         "CREATE TABLE long(v F32_BLOB(2)); CREATE INDEX near_long ON long(libsql_vector_idx(v));"
+         "CREATE TABLE same(v F32_BLOB(1)); CREATE INDEX near_same ON same(libsql_vector_idx(v));"
+         "INSERT INTO short VALUES ('[1]')")
+    for sql in "INSERT INTO long SELECT * FROM short", "replace into main.long select all/**/* from short":
+        refused(c, sql, "dimensions are different")
+    assert c.ok("INSERT INTO same SELECT * FROM short")["rows_affected"] == 1
+
+
+@scenario(shared=True)
 def an_index_may_quote_its_function(c: Cluster) -> None:
     c.ok('CREATE TABLE quoted(v F32_BLOB(2)); CREATE INDEX near_quoted ON quoted("libsql_vector_idx"("v"))')
     refused(c, "INSERT INTO quoted VALUES ('[1]')", "dimensions are different")
