@@ -9,6 +9,8 @@
  * keep 'now' still during a statement, and to refuse it in an index, a CHECK or a generated column. Debian's libraries
  * export them. Where a library does not, its date functions stay as they are.
  */
+#include "engine/query/functions/functions_dates.h"
+
 #include <assert.h>
 #include <dlfcn.h>
 #include <math.h>
@@ -18,9 +20,11 @@
 #include <time.h>
 
 #include "common/base/time_text.h"
+#include "common/sql/lexer.h"
 #include "engine/query/functions/builtins.h"
 #include "engine/query/functions/functions.h"
 
+#define NATIVE_SINCE  3046000
 #define DAY_MS        86400000LL
 #define NEWER_LETTERS "eFGgIklpPRTuUV"
 #define DIGITS        "0123456789"
@@ -114,6 +118,33 @@ static bool has_newer_letter(const char *format)
 	return false;
 }
 
+static bool is_newer_argument(const struct sql_token *t, bool is_format)
+{
+	char *text = sql_token_name(t);
+	const bool is_newer = text == NULL || (is_format ? has_newer_letter(text) : is_newer_modifier(text));
+
+	sqlite3_free(text);
+	return is_newer;
+}
+
+bool functions_dates_are_used(const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	bool follows_strftime = false;
+	struct sql_token t;
+
+	if (sqlite3_libversion_number() >= NATIVE_SINCE)
+		return false;
+	while (sql_token_next(&l, &t)) {
+		if (sql_token_is_named(&t, "timediff") ||
+		    (t.kind == SQL_TOKEN_QUOTED && is_newer_argument(&t, follows_strftime)))
+			return true;
+		follows_strftime =
+		    sql_token_is_named(&t, "strftime") || (follows_strftime && sql_token_is_mark(&t, '('));
+	}
+	return false;
+}
+
 /* The time value of a call, and what its modifiers have made of it. */
 struct moment {
 	sqlite3_context *context;
@@ -139,10 +170,24 @@ static bool begin(struct moment *m, sqlite3_context *context, sqlite3_value *val
 	return true;
 }
 
+/* As in the newest SQLite, the seconds' fraction is at most .999, so that rounding never reaches the next day. */
+static int bind_value(sqlite3_stmt *stmt, int at, sqlite3_value *value)
+{
+	const char *text = word_of(value), *colon = strchr(text, ':');
+	const char *nines = colon != NULL ? strstr(colon, ".999") : NULL;
+	char *cut;
+
+	if (nines == NULL)
+		return sqlite3_bind_value(stmt, at, value);
+	nines += strlen(".999");
+	cut = sqlite3_mprintf("%.*s%s", (int)(nines - text), text, nines + strspn(nines, DIGITS));
+	return cut != NULL ? sqlite3_bind_text(stmt, at, cut, -1, sqlite3_free) : SQLITE_NOMEM;
+}
+
 static int bind_time(const struct moment *m, sqlite3_stmt *stmt, int at)
 {
 	if (m->value != NULL)
-		return sqlite3_bind_value(stmt, at, m->value);
+		return bind_value(stmt, at, m->value);
 	return sqlite3_bind_double(stmt, at, julian_day(m->ms));
 }
 
@@ -201,6 +246,8 @@ static bool apply(struct moment *m, const char *word)
 	bool in_years = strcasestr(word, "year") != NULL;
 	int count = 0;
 
+	if (m->value == NULL && (strcasecmp(word, "unixepoch") == 0 || strcasecmp(word, "julianday") == 0))
+		return false; /* These must directly follow a number. */
 	if (!is_newer_modifier(word) && !in_years && strcasestr(word, "month") == NULL) {
 		m->overflow = 0;
 		return apply_old(m, word);
@@ -349,7 +396,8 @@ int functions_install_dates(sqlite3 *db)
 	void *may_vary, *now;
 	int rc = SQLITE_OK;
 
-	if (sqlite3_libversion_number() >= 3046000 || (find = dlsym(RTLD_DEFAULT, "sqlite3FindFunction")) == NULL ||
+	if (sqlite3_libversion_number() >= NATIVE_SINCE ||
+	    (find = dlsym(RTLD_DEFAULT, "sqlite3FindFunction")) == NULL ||
 	    (may_vary = dlsym(RTLD_DEFAULT, "sqlite3NotPureFunc")) == NULL ||
 	    (now = dlsym(RTLD_DEFAULT, "sqlite3StmtCurrentTime")) == NULL)
 		return SQLITE_OK;

@@ -1,6 +1,7 @@
 /* computed_indexes.c - see computed_indexes.h. */
 #include "engine/query/stale_indexes/computed_indexes.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,6 +9,7 @@
 #include "common/sql/cursor.h"
 #include "common/sql/lexer.h"
 #include "engine/query/functions/django/calls.h"
+#include "engine/query/functions/functions_dates.h"
 #include "engine/query/idempotency/receipts.h"
 
 #define CID_EXPRESSION (-2) /* in PRAGMA index_info */
@@ -56,17 +58,17 @@ static bool has_name(const char *sql, const char *name)
 	return false;
 }
 
-/* Whether the index has a virtual column of a table that uses a zone; one such column may depend on another. The index
- * of a UNIQUE constraint has no text, and is computed only because it has a virtual column. */
-static bool inherits_zone(sqlite3 *db, struct sql_cursor *index)
+/* Whether the index has a virtual column of a table for which uses() holds; one such column may depend on another. The
+ * index of a UNIQUE constraint has no text, and is computed only because it has a virtual column. */
+static bool inherits(sqlite3 *db, struct sql_cursor *index, bool (*uses)(const char *sql))
 {
 	const char *table = sql_text(index, 1), *sql = sql_text(index, 2);
 	struct sql_cursor q =
 	    sql_open(db, "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q", table);
-	const bool has_zone = sql_next(&q) && uses_zone(sql_text(&q, 0));
+	const bool is_used = sql_next(&q) && uses(sql_text(&q, 0));
 	bool found = false;
 
-	if (!sql_check(index, sql_close(&q)) || !has_zone)
+	if (!sql_check(index, sql_close(&q)) || !is_used)
 		return false;
 	q = sql_open(db, "PRAGMA main.table_xinfo(%Q)", table);
 	while (!found && sql_next(&q))
@@ -74,11 +76,19 @@ static bool inherits_zone(sqlite3 *db, struct sql_cursor *index)
 	return sql_check(index, sql_close(&q)) && found;
 }
 
-static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sqlite3_int64 root_page, bool has_zone)
+static struct library_versions libraries_of(bool has_zone, bool has_dates)
 {
-	struct computed_index x = {.root_page = root_page,
-				   .state = COMPUTED_UNRECORDED,
-				   .libraries = has_zone ? functions_libraries_with_zones() : functions_libraries()};
+	struct library_versions versions = has_zone ? functions_libraries_with_zones() : functions_libraries();
+	const size_t len = strlen(versions.text);
+
+	snprintf(versions.text + len, sizeof(versions.text) - len, "%s", has_dates ? FUNCTIONS_DATES_REVISION : "");
+	return versions;
+}
+
+static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sqlite3_int64 root_page,
+	       struct library_versions libraries)
+{
+	struct computed_index x = {.root_page = root_page, .state = COMPUTED_UNRECORDED, .libraries = libraries};
 	struct sql_cursor q = {0};
 	const char *error = "";
 
@@ -114,7 +124,7 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 	struct sql_cursor q =
 	    sql_open(db, "SELECT name, tbl_name, sql, rootpage, type = 'table' FROM main.sqlite_schema "
 			 "WHERE rootpage > 0 AND instr(name, '" RECEIPTS_PREFIX "') <> 1");
-	bool may_have_generated = false, may_inherit_zone = false;
+	bool may_have_generated = false, may_inherit_zone = false, may_inherit_dates = false;
 
 	computed_indexes_fini(list);
 	list->has_table =
@@ -127,10 +137,14 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 		if (sql_int(&q, 4)) { /* a table precedes its indexes */
 			may_have_generated = may_have_generated || has_keyword(sql, "AS");
 			may_inherit_zone = may_inherit_zone || uses_zone(sql);
+			may_inherit_dates = may_inherit_dates || (may_have_generated && functions_dates_are_used(sql));
 		} else if (has_keyword(sql, "WHERE") || has_computed_key(db, &q, may_have_generated)) {
-			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits_zone(db, &q));
+			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits(db, &q, uses_zone));
+			const bool has_dates = functions_dates_are_used(sql) ||
+					       (may_inherit_dates && inherits(db, &q, functions_dates_are_used));
 
-			sql_check(&q, add(db, list, sql_text(&q, 0), sql_int(&q, 3), has_zone));
+			sql_check(&q,
+				  add(db, list, sql_text(&q, 0), sql_int(&q, 3), libraries_of(has_zone, has_dates)));
 		}
 	}
 	if (sql_close(&q) != SQLITE_OK)
