@@ -10,6 +10,7 @@
 
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "common/base/hex.h"
 #include "common/base/known_texts.h"
@@ -465,6 +466,7 @@ static void chunk_size_line(struct http_frame *f, const uint8_t *line, size_t le
 	f->extra_bytes += len - digits;
 	if (!check_size(f, size))
 		return;
+	f->extra_bytes -= MIN(f->extra_bytes, size); /* Some senders pad the size of every chunk. */
 	f->body_bytes += size;
 	f->left = size;
 	f->state = size == 0 ? FRAME_TRAILER : FRAME_CHUNK_DATA;

@@ -51,7 +51,7 @@ struct http_frame {
 	size_t skipped;  /* bytes of empty lines before the request line */
 	size_t head_bytes;
 	size_t long_line_bytes; /* of a request line to long_paths, which do not count towards head_bytes_max */
-	size_t extra_bytes;  /* of chunk extensions, trailers, and zeros before a chunk's size */
+	size_t extra_bytes;  /* of chunk extensions, trailers, and zeros before a size, less the data after them */
 	uint64_t wire_bytes; /* of all that belongs to the request, without `skipped` */
 	uint64_t left;       /* of the body or chunk */
 	uint64_t body_bytes;

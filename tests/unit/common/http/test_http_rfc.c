@@ -225,6 +225,22 @@ static void test_extensions_and_trailers_have_a_limit(void)
 	site_close(&site);
 }
 
+static void test_sizes_of_many_chunks_may_be_padded(void)
+{
+	struct site site;
+	struct client c;
+
+	site_open(&site, (struct http_options){.header_bytes_max = 2000});
+	client_open(&c, &site);
+	client_say(&c, CHUNKED(""));
+	for (int i = 0; i < 400; i++)
+		client_say(&c, "0000000a\r\n0123456789\r\n");
+	client_say(&c, "00000000\r\n\r\n");
+	expect(&c, 200, "01234567890123456789");
+	client_close(&c);
+	site_close(&site);
+}
+
 /* ---- packed bodies */
 
 /* window_bits as for deflateInit2(): more than 15: gzip, below 0: bare. */
@@ -362,6 +378,7 @@ int main(void)
 	    {"what it forbids is refused", test_what_it_forbids_is_refused},
 	    {"rare forms may come byte by byte", test_rare_forms_may_come_byte_by_byte},
 	    {"extensions and trailers have a limit", test_extensions_and_trailers_have_a_limit},
+	    {"sizes of many chunks may be padded", test_sizes_of_many_chunks_may_be_padded},
 	    {"packed bodies are read", test_packed_bodies_are_read},
 	    {"packed body has the limit of any", test_packed_body_has_the_limit_of_any},
 	    {"marks and UTF-16 are read", test_marks_and_utf_16_are_read},
