@@ -21,7 +21,7 @@ bool http_cors_put_preflight(struct buf *out, const struct config_cors *cors, co
 #define HTTP_CORS_ALLOW_HEADERS                                                                                        \
 	"Authorization, Content-Type, Content-Encoding, Accept, X-Request-Id, Grizzly-Role-Max, Grizzly-Timeout-Ms, "  \
 	"MCP-Protocol-Version, Mcp-Method, Mcp-Name, Last-Event-ID, Grizzly-Idempotency-Key, Grizzly-Cancel-Key, "     \
-	"Grizzly-Suggest-Decider"
+	"Grizzly-Suggest-Decider, Grizzly-Cancel-On-Close"
 #define HTTP_CORS_MAX_AGE_S "600"
 
 #endif

@@ -179,6 +179,8 @@ static void test_allowed_origins_are_told_so(void)
 	expect_headers(&c, "OPTIONS /echo HTTP/1.1\r\nHost: x\r\n" ORIGIN PREFLIGHT, 204, ALLOWED, "Content-Length");
 	expect_headers(&c, "OPTIONS /echo HTTP/1.1\r\nHost: x\r\n" ORIGIN PREFLIGHT, 204,
 		       "Access-Control-Allow-Methods: POST, OPTIONS\r\n", "Credentials");
+	expect_headers(&c, "OPTIONS /echo HTTP/1.1\r\nHost: x\r\n" ORIGIN PREFLIGHT, 204, "Grizzly-Cancel-On-Close",
+		       NULL);
 	expect_headers(&c, "OPTIONS /echo HTTP/1.1\r\nHost: x\r\nOrigin: https://evil.example\r\n" PREFLIGHT, 204,
 		       "Vary: Origin\r\n", "Access-Control-Allow-Origin");
 	expect_headers(&c, "OPTIONS /nowhere HTTP/1.1\r\nHost: x\r\n" ORIGIN PREFLIGHT, 404, ALLOWED, NULL);
