@@ -262,7 +262,10 @@ void http_reply_errorf(struct http_request *req, enum query_code code, const cha
 
 void http_reply_add_header(struct http_request *req, const char *name, const char *value)
 {
-	evhttp_add_header(evhttp_request_get_output_headers(req->ereq), name, value);
+	struct evkeyvalq *headers = evhttp_request_get_output_headers(req->ereq);
+
+	if (req->parent == NULL || evhttp_find_header(headers, name) == NULL) /* All subrequests share one response. */
+		evhttp_add_header(headers, name, value);
 }
 
 /* --- What it asks. --- */

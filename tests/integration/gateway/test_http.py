@@ -46,6 +46,14 @@ def strange_methods_are_refused_and_harm_nobody(c):
 
 
 @scenario(shared=True)
+def a_request_that_is_forwarded_in_many_parts_is_marked_once(c):
+    statements = ["DROP TABLE IF EXISTS nowhere", "DROP TABLE nowhere"] * 60
+    answer = c.client(c.replicas()[0]).request("POST", "/db/execute", json.dumps(statements))
+    assert len(answer.json["results"]) == len(statements)
+    assert answer.headers.get_all("Grizzly-Forwarded") == ["1"]
+
+
+@scenario(shared=True)
 def health_and_ready_are_open(c):
     for node in (None, "node1", "node2"):
         for path in ("/health", "/ready"):
