@@ -66,7 +66,7 @@ void http_request_audit_activity(struct http_request *req)
 void http_request_audit(const struct http_request *req, const struct query_request *query,
 			const struct query_error *error)
 {
-	char by[AUDIT_BY_MAX], route[128];
+	char by[AUDIT_BY_MAX], route[128], path[HTTP_LOGGED_PATH_MAX];
 	const struct audit_subject subject = {req->worker->server->options.audit, by, req->id, 0};
 
 	if (!statement_audit_is_on(subject.audit))
@@ -76,6 +76,6 @@ void http_request_audit(const struct http_request *req, const struct query_reque
 		statement_audit_request(&subject, query->statements, query->statement_count, error);
 		return;
 	}
-	snprintf(route, sizeof(route), "%s %s", req->method_name, req->path);
+	snprintf(route, sizeof(route), "%s %s", req->method_name, http_path_for_log(req, path));
 	statement_audit_route(&subject, route, error != NULL ? error->code : QUERY_OK);
 }

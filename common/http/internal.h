@@ -39,6 +39,7 @@
 #define HTTP_COSTLY_US          150u        /* see http_turn_is_costly() */
 #define HTTP_TAKE_MIN           65536u      /* what a client must take of its answer in idle_timeout_ms */
 #define HTTP_STREAM_TAKE_MIN    4096u       /* less is no progress of a stream, unless it is all that waits */
+#define HTTP_LOGGED_PATH_MAX    256
 #define HTTP_RETRY_AFTER_S      "1"         /* with each 429 */
 
 enum http_conn_state {
@@ -427,6 +428,7 @@ enum db_err http_trace_init(struct http_server *s, struct errmsg *em);
 void http_trace_begin(struct http_request *req); /* names it */
 /* Makes a name for one that is refused before it could say its own. */
 void http_trace_refused(struct http_worker *w, const struct query_error *error, char id[QUERY_REQUEST_ID_MAX + 1]);
+const char *http_path_for_log(const struct http_request *req, char out[HTTP_LOGGED_PATH_MAX]); /* returns out */
 void http_trace_failed(struct http_request *req, const struct query_error *error);
 void http_trace_answered(struct http_request *req, int status); /* when LOG_LEVEL_DEBUG is wanted */
 

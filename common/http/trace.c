@@ -18,8 +18,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
-#define LOGGED_PATH_MAX 256
-#define LINES_MAX       10u /* a second, of a code */
+#define LINES_MAX 10u /* a second, of a code */
 
 enum db_err http_trace_init(struct http_server *s, struct errmsg *em)
 {
@@ -127,9 +126,9 @@ static bool take_line(struct http_server *s, enum query_code code, uint64_t *lef
 }
 
 /* A mistyped URL such as /changes&token=… has a token in its path, so logs show only the part before "=" or "%". */
-static const char *path_for_log(const struct http_request *req, char out[LOGGED_PATH_MAX])
+const char *http_path_for_log(const struct http_request *req, char out[HTTP_LOGGED_PATH_MAX])
 {
-	snprintf(out, LOGGED_PATH_MAX, "%.*s", (int)strcspn(req->path, "=%"), req->path);
+	snprintf(out, HTTP_LOGGED_PATH_MAX, "%.*s", (int)strcspn(req->path, "=%"), req->path);
 	return out;
 }
 
@@ -137,9 +136,10 @@ void http_trace_failed(struct http_request *req, const struct query_error *error
 {
 	enum log_level level = level_of(req, error->code);
 	char skipped[24];
-	char path[LOGGED_PATH_MAX];
-	struct log_field fields[5] = {
-	    {"method", req->method_name}, {"path", path_for_log(req, path)}, {"code", query_code_name(error->code)}};
+	char path[HTTP_LOGGED_PATH_MAX];
+	struct log_field fields[5] = {{"method", req->method_name},
+				      {"path", http_path_for_log(req, path)},
+				      {"code", query_code_name(error->code)}};
 	uint64_t left_out = 0;
 	size_t count = 3;
 
@@ -160,13 +160,13 @@ void http_trace_failed(struct http_request *req, const struct query_error *error
 void http_trace_answered(struct http_request *req, int status)
 {
 	uint64_t us = clock_mono_us() - req->started_us;
-	char code[16], ms[32], path[LOGGED_PATH_MAX];
+	char code[16], ms[32], path[HTTP_LOGGED_PATH_MAX];
 
 	snprintf(code, sizeof(code), "%d", status);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", us / 1000, (unsigned)(us % 1000));
 	log_set_request_id(req->id);
 	log_event(LOG_LEVEL_DEBUG, "request answered",
 		  (const struct log_field[]){
-		      {"method", req->method_name}, {"path", path_for_log(req, path)}, {"status", code}, {"ms", ms}},
+		      {"method", req->method_name}, {"path", http_path_for_log(req, path)}, {"status", code}, {"ms", ms}},
 		  4);
 }

@@ -104,6 +104,8 @@ def the_setting_chooses_the_classes(c):
     distant(c, "wrong-token", replica).query("SELECT 1")
     assert [(line["detail"], line["by"], line["outcome"]) for line in log.take()] == [
         ("POST /query", "a client from " + FROM, "error: UNAUTHORIZED")]
+    get(c, None, "/status&token=" + writer)
+    assert log.take_briefly() == [("denied", "GET /status&token", "error: UNAUTHORIZED")]
 
     reload_with(c, logging={"audit": ["write", "read"]})
     c.ok("START FEED")
