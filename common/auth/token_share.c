@@ -52,7 +52,8 @@ enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[1
 	return err;
 }
 
-/* Takes D/token into set. An invalid file changes nothing, as an operator may be writing it. DB_NOTFOUND. */
+/* Takes D/token into set. A file that is invalid or unreadable changes nothing, because it must not hold up the
+ * revocation of other tokens. The nodes report it. DB_NOTFOUND. */
 static enum db_err take_first(struct token_set *set, struct errmsg *em)
 {
 	char *token = NULL;
@@ -60,7 +61,7 @@ static enum db_err take_first(struct token_set *set, struct errmsg *em)
 	struct stat st;
 
 	if (err != DB_OK)
-		return err == DB_INVALID && set->first[0] != '\0' ? DB_OK : err;
+		return err == DB_NOTFOUND || err == DB_NOMEM || set->first[0] == '\0' ? err : DB_OK;
 	if (stat(FIRST_PATH, &st) == 0)
 		token_set_take_first(set, token,
 				     (uint64_t)st.st_mtim.tv_sec * 1000000 + (uint64_t)st.st_mtim.tv_nsec / 1000);

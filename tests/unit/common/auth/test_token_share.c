@@ -207,6 +207,29 @@ static void lost_files_are_restored_and_revoke_nothing(void)
 	CU_ASSERT_EQUAL(token_share_repair(key.cluster_id, &em), DB_CORRUPT);
 }
 
+static void an_unreadable_first_token_holds_up_no_revocation(void)
+{
+	struct token_set log = {0};
+	struct token_share host;
+
+	join();
+	CU_ASSERT(unlink("token") == 0 && symlink("token", "token") == 0); /* Even root cannot read a loop. */
+	UNIT_OK(token_share_load(&host, key.cluster_id, &em), &em);
+	merge(&log, &host.set);
+	toggle(&log, "shop", 2);
+	toggle(&log, "blog", 3);
+	UNIT_OK(token_share_update(&host, &log, &em), &em);
+	CU_ASSERT(token_set_equal(&host.set, &log));
+	CU_ASSERT(access("token", R_OK) != 0); /* The operator's file is not overwritten. */
+
+	CU_ASSERT(unlink("token") == 0);
+	unit_write_file("token", SECOND, strlen(SECOND));
+	UNIT_OK(token_share_repair(key.cluster_id, &em), &em);
+	expect_files(SECOND, "blog");
+	token_share_fini(&host);
+	token_set_fini(&log);
+}
+
 static void a_crash_between_the_files_invents_no_change(void)
 {
 	struct token_set log = {0};
@@ -319,6 +342,7 @@ int main(void)
 	    {"a revocation holds after it has left the list", a_revocation_holds_after_it_has_left_the_list},
 	    {"sealed text hides the token and shows all damage", sealed_text_hides_the_token_and_shows_all_damage},
 	    {"lost files are restored and revoke nothing", lost_files_are_restored_and_revoke_nothing},
+	    {"an unreadable first token holds up no revocation", an_unreadable_first_token_holds_up_no_revocation},
 	    {"a crash between the files invents no change", a_crash_between_the_files_invents_no_change},
 	    {"a new partition keeps its old tokens", a_new_partition_keeps_its_old_tokens},
 	    {"a partition token is valid only for a member", a_partition_token_is_valid_only_for_a_member},
