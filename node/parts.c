@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
+#include "common/http/sweep.h"
 #include "common/sql/optimizations.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
@@ -265,7 +266,8 @@ enum db_err parts_start(struct node_env *env, struct errmsg *em)
  * wait_ms, with "Connection: close".
  *
  * With several hosts it also takes clients at the endpoint. New connections then wait in the kernel for its next
- * process, and those that were just accepted get time to send their request. */
+ * process, and those that were just accepted get wait_ms more to send their request, which may follow a TLS
+ * handshake. */
 static void leave_clients(struct node_env *env, uint64_t wait_ms)
 {
 	uint64_t until_ms = clock_mono_ms() + wait_ms;
@@ -284,6 +286,9 @@ static void leave_clients(struct node_env *env, uint64_t wait_ms)
 	if (!roles_serves_endpoint(env->roles, &view))
 		return;
 	http_server_set_accepting(env->server, env->endpoint_listener, false);
+	until_ms = clock_mono_ms() + wait_ms;
+	while (http_server_has_new_connections(env->server) && clock_mono_ms() < until_ms)
+		poll(NULL, 0, 10);
 	poll(NULL, 0, LAST_CLIENTS_MS);
 }
 

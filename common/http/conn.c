@@ -34,8 +34,16 @@
 #define PEEK_VECS           16
 #define IO_BYTES_MAX        (256u * 1024u) /* of one connection in one turn of the loop */
 
+void http_conn_end_new(struct http_conn *c)
+{
+	if (c->is_new)
+		atomic_fetch_sub(&c->worker->server->new_connections, 1);
+	c->is_new = false;
+}
+
 void http_conn_set_state(struct http_conn *c, enum http_conn_state state)
 {
+	http_conn_end_new(c);
 	c->state = state;
 	c->since_ms = c->worker->now_ms;
 	c->progress_ms = c->since_ms;
@@ -95,6 +103,7 @@ static void conn_free(struct http_conn *c)
 	remove_flush(c);
 	remove_held(c);
 	http_spare_remove(c);
+	http_conn_end_new(c);
 	atomic_fetch_sub(&s->body_bytes, c->body_bytes);
 	http_addresses_leave(&s->addresses, c->address);
 	http_frame_fini(&c->frame);
@@ -478,6 +487,8 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	http_count(&w->counts.connections_open);
 	http_count(&w->counts.connections_total);
 	atomic_fetch_add(&w->server->connections, 1);
+	atomic_fetch_add(&w->server->new_connections, 1);
+	c->is_new = true;
 	return c->bev;
 }
 

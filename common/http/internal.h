@@ -35,6 +35,7 @@
 #define HTTP_LINGER_BYTES_MAX   (64u << 20) /* the most that is discarded, beyond body_bytes_max */
 #define HTTP_SMALL_BODY_MAX     65536u      /* smaller bodies are not counted: connections_max bounds them */
 #define HTTP_EVICT_MS           1000u       /* who has been idle or sending for less is not closed to make room */
+#define HTTP_NEW_MS             1000u       /* see http_server_has_new_connections() */
 #define HTTP_SPARE_MS           1000u       /* a spare connection's time to send its request */
 #define HTTP_COSTLY_US          150u        /* see http_turn_is_costly() */
 #define HTTP_TAKE_MIN           65536u      /* what a client must take of its answer in idle_timeout_ms */
@@ -88,6 +89,7 @@ struct http_conn {
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */
 	enum http_conn_state state;
 	bool wrote_bad;       /* our last words break off: close with a reset */
+	bool is_new;          /* it is counted in new_connections */
 	bool is_reused;       /* it has had a response */
 	bool has_unread_body; /* see early_refusal.c */
 	size_t body_bytes;    /* of the request that is arriving, as counted in the server's body_bytes */
@@ -193,7 +195,7 @@ struct http_server {
 	struct http_options options; /* with defaults filled in */
 	unsigned worker_count;
 	struct http_worker *workers;
-	atomic_uint connections;
+	atomic_uint connections, new_connections;
 	atomic_size_t body_bytes; /* of large bodies, arriving or being worked on */
 	struct http_addresses addresses;
 	struct http_client_waits waits;
@@ -311,6 +313,7 @@ void http_conn_run_held(struct http_worker *w);
 void http_conn_set_reset(struct http_conn *c, bool on); /* whether any close, even by a crash, sends a reset */
 void http_conn_close(struct http_conn *c);
 void http_conn_set_state(struct http_conn *c, enum http_conn_state state);
+void http_conn_end_new(struct http_conn *c);
 void http_conn_hold(struct http_conn *c, bool on); /* keeps evhttp from its input */
 void http_conn_enable(struct http_conn *c, short what);
 void http_conn_run_ready(evutil_socket_t fd, short what, void *worker);

@@ -71,6 +71,11 @@ void http_worker_close_idle(struct http_worker *w, uint64_t idle_ms)
 	}
 }
 
+bool http_server_has_new_connections(const struct http_server *s)
+{
+	return s->new_connections > 0;
+}
+
 /* --- Deadlines. --- */
 
 static void sweep_reading(struct http_conn *c, uint64_t now_ms)
@@ -78,6 +83,8 @@ static void sweep_reading(struct http_conn *c, uint64_t now_ms)
 	const struct http_options *options = &c->worker->server->options;
 	struct query_error error = {.statement = -1};
 
+	if (now_ms >= c->since_ms + HTTP_NEW_MS)
+		http_conn_end_new(c);
 	if (c->ssl != NULL && !http_tls_is_open(c)) {
 		if (now_ms > c->since_ms && now_ms - c->since_ms >= options->request_timeout_ms)
 			http_conn_close(c);
