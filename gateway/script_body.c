@@ -59,6 +59,8 @@ enum query_code query_body_parse(struct query_request **out, struct http_request
 	if (options != NULL && strlen(options) > SCRIPT_OPTIONS_MAX)
 		code = query_error_set(error, QUERY_BAD_REQUEST, "the options in the address have more than %d bytes",
 				       SCRIPT_OPTIONS_MAX);
+	else if (options != NULL && strstr(options, "%00") != NULL) /* The value would end there. */
+		code = query_error_set(error, QUERY_BAD_REQUEST, "an option in the address contains a NUL character");
 	else if (evhttp_parse_query_str(options != NULL ? options : "", &list) != 0)
 		code = query_error_set(error, QUERY_BAD_REQUEST, "the options in the address are malformed");
 	else

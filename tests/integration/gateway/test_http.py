@@ -54,6 +54,12 @@ def a_request_that_is_forwarded_in_many_parts_is_marked_once(c):
 
 
 @scenario(shared=True)
+def a_nul_does_not_shorten_a_request_id_in_the_url(c):
+    answer = c.client().request("POST", "/query?request_id=a%00b", "SELECT 1", {"Content-Type": "application/sql"})
+    answer.must_fail(400, "BAD_REQUEST")
+
+
+@scenario(shared=True)
 def health_and_ready_are_open(c):
     for node in (None, "node1", "node2"):
         for path in ("/health", "/ready"):
