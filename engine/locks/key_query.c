@@ -71,9 +71,9 @@ bool key_query_has_cte(const struct key_query *q, const struct sql_token *name)
 }
 
 /* With the statement's WITH out of its sight, the walk takes a CTE for a table. */
-bool key_query_reads_cte(const struct key_query *q)
+bool key_query_part_reads_cte(const struct key_query *q, struct sql_lexer part)
 {
-	struct table_walk walk = {.lexer = {q->columns.p, q->limit.end}};
+	struct table_walk walk = {.lexer = part};
 	bool found = false;
 
 	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
@@ -81,6 +81,11 @@ bool key_query_reads_cte(const struct key_query *q)
 	found |= walk.outer.failed;
 	buf_fini(&walk.outer);
 	return found;
+}
+
+bool key_query_reads_cte(const struct key_query *q)
+{
+	return key_query_part_reads_cte(q, (struct sql_lexer){q->columns.p, q->limit.end});
 }
 
 static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)

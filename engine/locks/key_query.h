@@ -24,6 +24,7 @@
 #define INEXACT_AGGREGATE  "an aggregate"
 #define INEXACT_CORRELATED "a correlated subquery"
 #define INEXACT_VOLATILE   "an extension's function that is not deterministic"
+#define INEXACT_RENAMED    "a subquery's column that is named after a parameter; give it an alias"
 #define INEXACT_SECOND     "another SKIP LOCKED in its statement"
 #define INEXACT_OFFSET     "an OFFSET above 0, or a LIMIT of NULL"
 #define INEXACT_NULL       "a NULL in a primary key"
@@ -88,5 +89,6 @@ void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const
 /* Whether the statement's leading WITH defines the name; whether the SELECT reads one of those CTEs. */
 bool key_query_has_cte(const struct key_query *q, const struct sql_token *name);
 bool key_query_reads_cte(const struct key_query *q);
+bool key_query_part_reads_cte(const struct key_query *q, struct sql_lexer part); /* needs only q->with */
 
 #endif

@@ -4,14 +4,33 @@
 #include "common/base/container.h"
 #include "common/sql/literal.h"
 #include "engine/locks/clause_search.h"
+#include "engine/probe/column_texts.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/remote_reads.h"
+
+/* SQLite computes a CTE once for all clauses. A key query could get other random or tied rows than SET or RETURNING. */
+static bool shares_cte(const struct query_statement *s)
+{
+	struct sql_outline o;
+	struct key_query q;
+
+	if (!sql_outline_write(&o, s->sql, s->sql_len))
+		return true;
+	q.with = o.with;
+	return key_query_part_reads_cte(&q, o.where) &&
+	       (key_query_part_reads_cte(&q, o.source) || key_query_part_reads_cte(&q, o.returning));
+}
 
 /* INDEXED BY may name a partial index, which only the original WHERE can use. */
 bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t)
 {
-	return claim_table_has_plain_key(t) &&
-	       !sql_comes_next(sql_outline_head(s->sql, s->sql + s->sql_len).source, "INDEXED");
+	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
+
+	if (!claim_table_has_plain_key(t) || sql_comes_next(head.source, "INDEXED"))
+		return false;
+	if (!clause_is_empty(head.with) && shares_cte(s))
+		return false;
+	return !column_texts_need_parameters((struct sql_lexer){s->sql, s->sql + s->sql_len});
 }
 
 /* A unary plus hides the keys from the planner. Even an unused condition stays in the text, for its parameters. */

@@ -12,6 +12,7 @@
 /* Set the statement, and zero the rest. */
 struct column_texts {
 	struct sql_lexer statement;
+	bool only_subqueries; /* optional: the main SELECT does not count */
 
 	/* Private. The statement is read when the first name needs it. */
 	struct sql_lexer *texts; /* sorted */
@@ -23,5 +24,9 @@ struct column_texts {
  * or for extreme nesting. */
 bool column_texts_has(struct column_texts *c, const char *name);
 void column_texts_fini(struct column_texts *c);
+
+/* Whether the statement may change its meaning if its parameters get numbers (parameters.h), because a name in double
+ * quotes or a NATURAL join uses a column that is named after one. */
+bool column_texts_need_parameters(struct sql_lexer statement);
 
 #endif

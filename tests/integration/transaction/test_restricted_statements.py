@@ -1,0 +1,43 @@
+"""A statement that is restricted to the keys of a key query must do what it would do without that query."""
+from support.claims import PATIENT, begin, parallel
+from support.cluster import Cluster
+from support.harness import scenario
+from support.hrana import fails
+
+SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+ITEMS = """CREATE TABLE item(id INTEGER PRIMARY KEY, n, name TEXT); CREATE INDEX item_name ON item(name DESC);
+           WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 50)
+           INSERT INTO item SELECT i, i, format('%02d', i) FROM s"""
+SAME_NAMES = "EXISTS (SELECT 1 FROM (SELECT ?+1) NATURAL JOIN (SELECT ?+1))"
+QUOTED_NAME = """id IN (SELECT "?+1" FROM (SELECT ?+1)) AND name <> "none" """
+
+
+@scenario(**SHARED)
+def all_clauses_of_a_write_see_the_same_rows_of_a_cte(c: Cluster) -> None:
+    c.ok(ITEMS)
+    for order in "", "ORDER BY random()":
+        chosen, s = "WITH chosen AS (SELECT * FROM item %s LIMIT 3) " % order, begin(c)
+        s.run(chosen + """UPDATE item SET n = (SELECT -n FROM chosen WHERE chosen.id = item.id)
+                          WHERE id IN (SELECT id FROM chosen)""")
+        assert s.rows("SELECT count(*), sum(n = -id) FROM item WHERE n IS NOT id") == [(3, 3)], order
+        assert s.rows("WITH ids AS MATERIALIZED (SELECT id FROM item %s LIMIT 3) " % order +
+                      "DELETE FROM item WHERE id IN ids RETURNING id IN ids") == [(1,)] * 3, order
+        s.run("ROLLBACK")
+
+
+@scenario(**SHARED)
+def a_column_that_is_named_after_a_parameter_keeps_its_name(c: Cluster) -> None:
+    c.ok(ITEMS)
+    for where, values, ids in (("id < 3 AND " + SAME_NAMES, (1, 2), []), ("id < 3 AND " + SAME_NAMES, (1, 1), [1, 2]),
+                               ("id < 3 AND NOT " + SAME_NAMES, (1, 2), [1, 2]), (QUOTED_NAME, (4,), [5])):
+        s, other, rows = begin(c), begin(c), [(i,) for i in ids]
+        assert sorted(s.rows("UPDATE item SET n = 0 WHERE %s RETURNING id" % where, *values)) == rows, where
+        s.run("ROLLBACK", "BEGIN")
+        with fails("SQLITE_ERROR", "give it an alias"):
+            s.rows("SELECT id FROM item WHERE %s FOR UPDATE SKIP LOCKED" % where, *values)
+        assert sorted(s.rows("SELECT id FROM item WHERE %s FOR UPDATE" % where, *values)) == rows, where
+        assert not set(rows) & set(other.rows("SELECT id FROM item FOR UPDATE SKIP LOCKED")), where
+        other.run("ROLLBACK")
+        s.run("ROLLBACK")
+    aliased = "SELECT id, ?, ? FROM item NATURAL JOIN (SELECT ? AS n) NATURAL JOIN (SELECT ? AS n)"
+    assert parallel(c).rows(aliased + " FOR UPDATE OF item SKIP LOCKED", 1, 2, 7, 7) == [(7, 1, 2)]
