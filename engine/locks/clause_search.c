@@ -164,16 +164,19 @@ static void put_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, i
 		sqlite3_value *value = sqlite3_column_value(rows, position++);
 		struct query_value v;
 
+		if (sqlite3_value_type(value) == SQLITE_FLOAT)
+			list->failed |=
+			    sql_open_cached(s->run->on->conn->db, &s->read_real, SQL_READ_REAL).rc != SQLITE_OK;
 		if (sqlite3_value_type(value) != SQLITE_TEXT || !put_stored_utf16(list, value)) {
 			list->failed |= !query_value_from_sqlite(&v, value);
 			if (!list->failed)
-				sql_put_value(list, &v, 'x', NULL);
+				sql_put_value(list, &v, 'x', s->read_real);
 		}
 		buf_puts(list, position < end ? ", " : ")");
 	}
 }
 
-/* SQLite does not read every REAL back from its text. */
+/* Only SKIP LOCKED, which has no other way, pays for the exact literal of a REAL. */
 static void list_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, int position)
 {
 	const int count = __builtin_popcountll(s->query.tables[table].table->key);
@@ -512,4 +515,5 @@ void clause_search_fini(struct clause_search *s)
 {
 	forget_picks(s);
 	buf_fini(&s->locks.bytes);
+	sqlite3_finalize(s->read_real);
 }

@@ -41,3 +41,16 @@ def a_column_that_is_named_after_a_parameter_keeps_its_name(c: Cluster) -> None:
         s.run("ROLLBACK")
     aliased = "SELECT id, ?, ? FROM item NATURAL JOIN (SELECT ? AS n) NATURAL JOIN (SELECT ? AS n)"
     assert parallel(c).rows(aliased + " FOR UPDATE OF item SKIP LOCKED", 1, 2, 7, 7) == [(7, 1, 2)]
+
+
+@scenario(**SHARED)
+def skip_locked_returns_a_row_whose_real_key_sqlite_misreads(c: Cluster) -> None:
+    c.ok("CREATE TABLE due(at REAL PRIMARY KEY); CREATE TABLE owed(who TEXT, at, PRIMARY KEY(who, at)) WITHOUT ROWID")
+    s, keys = parallel(c), [7.276634624838602e-305, 3.458384790189758e-304, 0.5, 1700051671.444224]
+    for key in keys:
+        s.rows("INSERT INTO due VALUES (?)", key)
+        s.rows("INSERT INTO owed VALUES ('a', ?)", key)
+    for table in "due", "owed":
+        polled = s.run("BEGIN").rows("SELECT at FROM %s ORDER BY at FOR UPDATE SKIP LOCKED" % table)
+        assert polled == [(key,) for key in keys], table
+        s.run("COMMIT")
