@@ -150,10 +150,11 @@ static bool reads_only_tables(const struct tie_search *s, const struct key_query
 	return true;
 }
 
-/* SQLite plans a subquery in an expression without regard to the SELECT around it, but a router does not. */
+/* SQLite plans a subquery in an expression without regard to the SELECT around it, but a router does not.
+ * SKIP LOCKED returns only locked rows in any case, so a poll need not pay for that sort. */
 static void break_ties_of_clause(struct tie_search *s, const struct lock_clause *clause)
 {
-	const bool is_routed = s->context->catalog != NULL;
+	const bool is_routed = s->context->catalog != NULL && clause->policy != LOCK_SKIP;
 	bool has_other_plan;
 	struct key_query q;
 
@@ -183,8 +184,7 @@ static void find_insertions(struct tie_search *s, struct sql_lexer statement)
 			c->policy = LOCK_WAIT;
 	}
 	for (const struct lock_clause *c = all->at; c < all->at + all->count; c++)
-		if (c->policy != LOCK_SKIP)
-			break_ties_of_clause(s, c);
+		break_ties_of_clause(s, c);
 }
 
 static int compare_positions(const void *a, const void *b)

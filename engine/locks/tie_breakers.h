@@ -3,7 +3,8 @@
  *
  * A key query and its statement may get different plans. SQLite flattens a subquery, drops its unused columns, and then
  * takes another index; a router splits the two differently. So such a SELECT gets its tables' keys at the end of its
- * ORDER BY. SKIP LOCKED needs none, because it is restricted to the rows that it has locked.
+ * ORDER BY. A SELECT with SKIP LOCKED is restricted to its picks instead, but the CTEs and subqueries in which it must
+ * find those again do need keys.
  */
 #ifndef GRIZZLY_ENGINE_LOCKS_TIE_BREAKERS_H
 #define GRIZZLY_ENGINE_LOCKS_TIE_BREAKERS_H

@@ -54,3 +54,14 @@ def skip_locked_returns_a_row_whose_real_key_sqlite_misreads(c: Cluster) -> None
         polled = s.run("BEGIN").rows("SELECT at FROM %s ORDER BY at FOR UPDATE SKIP LOCKED" % table)
         assert polled == [(key,) for key in keys], table
         s.run("COMMIT")
+
+
+@scenario(**SHARED)
+def skip_locked_returns_its_picks_from_a_cte_with_ties(c: Cluster) -> None:
+    c.ok(ITEMS)
+    s = parallel(c).run("BEGIN")
+    rows = s.rows("""WITH batch AS (SELECT * FROM item LIMIT 2) UPDATE item SET n = (SELECT sum(n) FROM batch)
+                     WHERE id IN (SELECT id FROM item WHERE id IN (SELECT id FROM batch) FOR UPDATE SKIP LOCKED)
+                     RETURNING id, n""")
+    assert len(rows) == 2 and {n for _, n in rows} == {sum(i for i, _ in rows)}, rows
+    s.run("ROLLBACK")
