@@ -65,7 +65,8 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 					.hides_rowids = x->hides_rowids,
 					.hashes_rows = x->hashes_rows,
 					.is_restricted = x->is_restricted,
-					.is_empty = is_empty};
+					.is_empty = is_empty,
+					.sets_rowid = x->counters.has_inserted};
 		memcpy(e->packed, packed.data, packed.len);
 		e->statement.sql = shares_sql ? earlier->statement.sql : (const char *)e->packed + sql_at;
 		e->statement.sql_len = s->sql_len;
@@ -166,6 +167,8 @@ enum execution_end txn_entry_replay(const struct txn_entry *e, const struct exec
 
 	if (e->is_empty) {
 		memcpy(&counters, e->packed, sizeof(counters));
+		if (!e->sets_rowid) /* This replay may have given an earlier INSERT another hidden rowid. */
+			counters.last_rowid = counters_get(&on->conn->counters).last_rowid;
 		counters_set(&on->conn->counters, &counters);
 		return EXECUTION_DONE;
 	}

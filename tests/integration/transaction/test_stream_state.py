@@ -1,0 +1,25 @@
+"""A stream keeps what a SQLite connection would, although it moves between connections."""
+from support.claims import PATIENT, begin, parallel
+from support.cluster import Cluster
+from support.harness import scenario
+from support.hrana import fails, open_stream
+
+SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+
+
+@scenario(**SHARED)
+def a_write_without_changes_keeps_the_rowid_that_a_replay_has_given(c: Cluster) -> None:
+    c.ok("CREATE TABLE doc(name TEXT PRIMARY KEY); CREATE TABLE tag(doc NOT NULL)")
+    for empty_write in "DELETE FROM tag WHERE doc = 0", "INSERT INTO tag VALUES (NULL)":
+        for tags in False, True:
+            c.ok("DELETE FROM doc")
+            s = begin(c, "INSERT INTO doc VALUES ('mine')")
+            s.pipeline({"type": "execute", "stmt": {"sql": empty_write}})
+            if tags:
+                s.run("INSERT INTO tag VALUES (last_insert_rowid())")
+            c.ok("INSERT INTO doc VALUES ('other')")
+            if tags:  # It would otherwise tag the other client's row.
+                with fails("SQLITE_BUSY"):
+                    s.run("COMMIT")
+            else:
+                assert s.run("COMMIT").value("SELECT name FROM doc WHERE rowid = last_insert_rowid()") == "mine"
