@@ -8,6 +8,7 @@
 #include <assert.h>
 
 #include "common/base/hex.h"
+#include "engine/transaction/progress.h"
 
 #define SWITCHES_AT 24
 #define FLAGS_AT    25
@@ -119,13 +120,9 @@ static char *format_turn(char *out, uint32_t turn_ms)
 bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char *id)
 {
 	const struct stream_state *state = &run->at.state;
-	struct conn_state conn = state->conn;
+	const struct conn_state conn = stream_has_transaction(state) ? run_conn_after_transaction(run) : state->conn;
 	uint8_t bytes[ID_AT];
 
-	if (stream_has_transaction(state)) { /* These two end with the transaction. */
-		conn.switched[SWITCH_FOREIGN_KEYS] = state->began_unenforced;
-		conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
-	}
 	store_u64le(bytes, (uint64_t)conn.counters.last_rowid);
 	store_u64le(bytes + 8, (uint64_t)conn.counters.changes);
 	store_u64le(bytes + 16, (uint64_t)conn.counters.total_changes);

@@ -59,14 +59,11 @@ enum query_code commit_record_encode(struct buf *out, const struct stream_run *r
 {
 	const struct step_answer *answer = &run->answer;
 	const struct pipeline *p = run->pipeline;
-	struct conn_state conn = run->at.state.conn;
+	const struct conn_state conn =
+	    flags & RECORD_BEFORE_COMMIT ? run_conn_after_transaction(run) : run->at.state.conn;
 
 	if (answer->sent_bytes > 0 || answer->out.len > RECEIPTS_ANSWER_MAX)
 		return receipts_refuse_size(answer->sent_bytes + answer->out.len, error);
-	if (flags & RECORD_BEFORE_COMMIT) { /* These two end with the transaction. */
-		conn.switched[SWITCH_FOREIGN_KEYS] = run->at.state.began_unenforced;
-		conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
-	}
 	buf_put_u8(out, RECEIPTS_PIPELINE_MARK);
 	buf_put_u8(out, (uint8_t)flags);
 	buf_put(out, run->options.key->fingerprint, QUERY_FINGERPRINT_SIZE);

@@ -11,6 +11,16 @@ static inline struct pipeline_step *run_current(const struct stream_run *run)
 	return &run->pipeline->steps[run->at.step];
 }
 
+/* What the stream keeps if its open transaction ends here. */
+static inline struct conn_state run_conn_after_transaction(const struct stream_run *run)
+{
+	struct conn_state conn = run->at.state.conn;
+
+	conn.switched[SWITCH_FOREIGN_KEYS] = run->at.state.began_unenforced;
+	conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
+	return conn;
+}
+
 /* The only function that changes a stream's health. ON_UNDONE must come before the statement gets its error. */
 enum health_action run_apply(struct stream_run *run, enum health_event event);
 

@@ -80,7 +80,7 @@ static void fail_transaction(struct segment *g)
 	g->is_lost = !conn_in_transaction(g->on.conn) && g->on.may_write;
 	segment_undo(g);
 	if (run->at.state.txn != TXN_NONE) {
-		run->at.state.conn = run->has_begun ? run->begun.state.conn : g->log->before;
+		run->at.state.conn = run_conn_after_transaction(run);
 		run_apply(run, ON_UNDONE);
 	}
 	end_transaction(g);

@@ -23,3 +23,20 @@ def a_write_without_changes_keeps_the_rowid_that_a_replay_has_given(c: Cluster) 
                     s.run("COMMIT")
             else:
                 assert s.run("COMMIT").value("SELECT name FROM doc WHERE rowid = last_insert_rowid()") == "mine"
+
+
+@scenario(**SHARED)
+def an_aborted_transaction_keeps_its_pragmas_and_counters(c: Cluster) -> None:
+    c.ok("CREATE TABLE stock(id INTEGER PRIMARY KEY, n CHECK (n >= 0))")
+    for path in "/v2", "/parallel/v2", "/read-committed/v2":
+        s = open_stream(c, None, path).run("PRAGMA ignore_check_constraints = ON", "BEGIN")
+        s.run("PRAGMA ignore_check_constraints = OFF", "PRAGMA recursive_triggers = ON", "PRAGMA foreign_keys = OFF",
+              "PRAGMA defer_foreign_keys = ON", "INSERT INTO stock VALUES (7, 0)")
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("INSERT OR ROLLBACK INTO stock VALUES (7, 0)")
+        s.run("ROLLBACK")
+        pragmas = "recursive_triggers", "foreign_keys", "defer_foreign_keys"
+        assert [s.value("PRAGMA " + name) for name in pragmas] == [1, 1, 0], path
+        assert s.rows("SELECT last_insert_rowid(), total_changes()") == [(7, 1)], path
+        with fails("SQLITE_CONSTRAINT", "CHECK"):
+            s.run("INSERT INTO stock VALUES (1, -1)")
