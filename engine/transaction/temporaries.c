@@ -15,8 +15,9 @@
 /* If it is NULL, no statement can see the rowids, and the rows only keep their order. */
 #define ROWID_NAME SQL_ROWID_NAME("t.name, 'temp'")
 
-/* For each temporary thing the statement that makes it and, for a table, those that read and insert its rows. Tables
- * come first, so that no trigger fires; of them sqlite_sequence is the last, since inserts change it. */
+/* For each temporary thing the statement that makes it and, for a table, those that read and insert its rows. They
+ * keep their order, so a table is filled before it has triggers, and hides no table from an earlier trigger.
+ * sqlite_sequence is the last, since inserts change it. */
 static const char things_sql[] =
     "WITH own(tbl, col) AS ("
     "  SELECT t.name, " ROWID_NAME " FROM pragma_table_list t"
@@ -32,7 +33,7 @@ static const char things_sql[] =
     "FROM sqlite_temp_schema s LEFT JOIN lists ON type = 'table' AND tbl = name "
     "WHERE sql IS NOT NULL AND substr(name, 1, 11) <> 'sqlite_stat' AND (name <> 'sqlite_sequence'"
     "  OR EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE type = 'table' AND instr(upper(sql), 'AUTOINCREMENT'))) "
-    "ORDER BY type <> 'table', name = 'sqlite_sequence', s.rowid";
+    "ORDER BY name = 'sqlite_sequence', s.rowid";
 
 static void put_sql(struct buf *saved, sqlite3_stmt *things, int column)
 {

@@ -40,3 +40,13 @@ def an_aborted_transaction_keeps_its_pragmas_and_counters(c: Cluster) -> None:
         assert s.rows("SELECT last_insert_rowid(), total_changes()") == [(7, 1)], path
         with fails("SQLITE_CONSTRAINT", "CHECK"):
             s.run("INSERT INTO stock VALUES (1, -1)")
+
+
+@scenario(**SHARED)
+def a_temporary_trigger_stays_on_a_table_that_a_later_one_hides(c: Cluster) -> None:
+    c.ok("CREATE TABLE entry(n)")
+    s = parallel(c).run("CREATE TEMP TABLE seen(n)",
+                        "CREATE TEMP TRIGGER note AFTER INSERT ON entry BEGIN INSERT INTO seen VALUES (new.n); END",
+                        "CREATE TEMP TABLE entry(n)", "INSERT INTO temp.entry VALUES (1)",
+                        "INSERT INTO main.entry VALUES (2)")
+    assert s.rows("SELECT n FROM seen") == [(2,)]
