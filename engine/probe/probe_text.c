@@ -53,6 +53,16 @@ bool token_names_rowid(const struct sql_token *t)
 	return sql_token_is_named(t, "rowid") || sql_token_is_named(t, "oid") || sql_token_is_named(t, "_rowid_");
 }
 
+bool token_begins_hint(const struct sql_token *previous, const struct sql_token *t, struct sql_lexer *rest)
+{
+	struct sql_lexer hint = {t->start, rest->end};
+
+	if (!sql_token_is_word(t, "INDEXED") || !sql_may_precede_hint(previous) || !sql_take_hint(&hint))
+		return false;
+	*rest = hint;
+	return true;
+}
+
 bool token_is_current_time(const struct sql_token *t)
 {
 	return sql_token_is_any(t, "CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP");
@@ -90,7 +100,7 @@ enum role {
 	ROLE_LIKE,     /* an operator or a column; see is_operator() */
 	ROLE_DOT,
 	ROLE_IN,
-	ROLE_INDEXED,
+	ROLE_INDEXED, /* it begins a hint, which is dropped */
 	ROLE_SELECT,
 	ROLE_ROWID, /* this one and the following may be columns */
 	ROLE_ROW,   /* NEW or OLD */
@@ -238,12 +248,8 @@ static bool put_trigger_part(struct rewriter *r, const struct sql_token *t, enum
 
 static bool put_replaced(struct rewriter *r, const struct sql_token *t, enum role role)
 {
-	struct sql_lexer hint = {t->start, r->l.end};
-
-	if (role == ROLE_INDEXED && sql_take_hint(&hint)) {
-		r->l = hint;
+	if (role == ROLE_INDEXED)
 		return true;
-	}
 	if (r->mode == PROBE_TEXT_VIEW)
 		return false;
 	if (r->mode == PROBE_TEXT_ROW)
@@ -294,7 +300,7 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 
 		if (role == ROLE_LIKE)
 			role = is_operator(&r) ? ROLE_OPERATOR : ROLE_OPERAND;
-		if (role == ROLE_INDEXED && !sql_may_precede_hint(&previous))
+		if (role == ROLE_INDEXED && !token_begins_hint(&previous, &token, &r.l))
 			role = ROLE_OPERAND;
 		t->has_subquery = t->has_subquery || role == ROLE_SELECT || (role == ROLE_IN && peek(&r) != '(');
 		t->names_rowid = t->names_rowid || role == ROLE_ROWID;

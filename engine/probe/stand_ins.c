@@ -1,7 +1,7 @@
 /* stand_ins.c - see stand_ins.h. */
 #include "engine/probe/stand_ins.h"
 
-#include "common/sql/outline.h"
+#include "engine/probe/probe_text.h"
 
 /* A column named ROWID is declared in lower case, so that the authorizer's "ROWID" always means the rowid. */
 int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, struct stand_in_options options)
@@ -53,11 +53,8 @@ int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary)
 	text = sqlite3_str_new(NULL);
 	sqlite3_str_appendall(text, is_temporary ? "CREATE TEMP " : "CREATE ");
 	for (struct sql_token t, previous = {0}; sql_token_next(&l, &t); previous = t) {
-		struct sql_lexer hint = {t.start, l.end};
-
-		if (sql_token_is_word(&t, "INDEXED") && sql_may_precede_hint(&previous) && sql_take_hint(&hint)) {
+		if (token_begins_hint(&previous, &t, &l)) {
 			sqlite3_str_append(text, copied, (int)(t.start - copied));
-			l = hint;
 			copied = l.p;
 		}
 	}
