@@ -105,6 +105,14 @@ void sql_put_real(struct buf *out, double real, sqlite3_stmt *read_real)
 		put_product(out, real);
 }
 
+void sql_put_exact_real(struct buf *out, double real)
+{
+	if (isfinite(real))
+		put_product(out, real);
+	else
+		sql_put_real(out, real, NULL);
+}
+
 void sql_put_statement(struct buf *out, const char *sql)
 {
 	struct splitter splitter = {0};

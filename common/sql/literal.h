@@ -27,6 +27,7 @@ void sql_put_text(struct buf *out, const char *text, size_t len, char prefix);
 /* SQLite misreads the last bit of some numbers. If read_real, a prepared SQL_READ_REAL, shows that, the number gets
  * more digits or becomes an exact expression. If read_real is NULL, the number is written in its shortest form. */
 void sql_put_real(struct buf *out, double real, sqlite3_stmt *read_real);
+void sql_put_exact_real(struct buf *out, double real); /* for any version of SQLite, but hard to read */
 
 /* A statement from sqlite_schema with a semicolon and a line feed. It may end within a comment, which is closed. */
 void sql_put_statement(struct buf *out, const char *sql);

@@ -70,7 +70,10 @@ static bool read_key(struct found_key *key, const struct key_layout *layout, con
 	for (int i = 0; i < width; i++) {
 		nulls += (*values)->type == QUERY_NULL;
 		buf_puts(&text, i > 0 ? ", " : "(");
-		sql_put_value(&text, (*values)++, 'x', NULL);
+		if ((*values)->type == QUERY_REAL)
+			sql_put_exact_real(&text, (*values)++->real);
+		else
+			sql_put_value(&text, (*values)++, 'x', NULL);
 	}
 	buf_puts(&text, ")");
 	key->has_null = nulls > 0;
