@@ -355,6 +355,20 @@ static bool asks_for_remote_order(const struct choice *c)
 	       info->aOrderBy[0].iColumn == REMOTE_ROWID && !info->aOrderBy[0].desc;
 }
 
+/* The remote's DISTINCT keeps one of 'a' and 'A', or of 1 and 1.0, but a local condition may accept only the other. */
+static bool may_drop_duplicates(const struct choice *c)
+{
+	for (size_t i = 0; i < c->shape.column_count; i++) {
+		const struct remote_column *column =
+		    c->shape.columns[i] >= 0 ? &c->schema->columns[c->shape.columns[i]] : NULL;
+
+		if (column != NULL && (strcmp(column->collation, "BINARY") != 0 ||
+				       (column->affinity != REMOTE_TEXT && column->affinity != REMOTE_NUMERIC)))
+			return false;
+	}
+	return true;
+}
+
 static void add_orders(struct choice *c)
 {
 	sqlite3_index_info *info = c->info;
@@ -418,6 +432,14 @@ static bool orders_distinct(const struct remote_shape *shape, int column)
 	return false;
 }
 
+static bool searches_rowid(const struct remote_shape *shape)
+{
+	for (size_t i = 0; i < shape->condition_count; i++)
+		if (shape->conditions[i].column == REMOTE_ROWID)
+			return true;
+	return false;
+}
+
 static bool wants_column(const struct choice *c, size_t column)
 {
 	const struct remote_schema *schema = c->schema;
@@ -455,7 +477,7 @@ static void add_columns(struct choice *c)
 		if (wants_column(c, i))
 			shape->columns[shape->column_count++] = (int)i;
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
-	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID)))
+	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID) || searches_rowid(shape)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (asks_for_remote_order(c)) /* The scans of an OR get no positions, which could not identify their rows. */
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
@@ -666,6 +688,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	if (partition_set_count(table->partitions) > 1)
 		interleave(&c);
 	add_columns(&c);
+	c.shape.distinct = c.shape.distinct && may_drop_duplicates(&c);
 	set_cost(&c);
 	is_large = may_be_large(&c);
 	scan = get_scan(table, &c.shape);
