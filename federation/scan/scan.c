@@ -39,6 +39,7 @@
 
 /* A candidate plan for scanning the remote table. */
 struct choice {
+	struct remote_table *table;
 	const struct remote_schema *schema;
 	sqlite3_index_info *info;
 	struct remote_shape shape;
@@ -53,6 +54,12 @@ struct choice {
 	int limit_at, offset_at; /* in info's constraints; -1: none */
 };
 
+/* As in colUsed, the last bit stands for all further columns. */
+static uint64_t bit_of(size_t column)
+{
+	return (uint64_t)1 << MIN(column, 63);
+}
+
 /* The collation of constraint i, when it is not the column's own. False: it is one that the other node may not have. */
 static bool find_collation(const struct choice *c, int i, const struct remote_column *column, const char **collation)
 {
@@ -64,6 +71,8 @@ static bool find_collation(const struct choice *c, int i, const struct remote_co
 	    op == SQLITE_INDEX_CONSTRAINT_GLOB || op == SQLITE_INDEX_CONSTRAINT_ISNULL ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || sqlite3_stricmp(wanted, own) == 0)
 		return true;
+	if (sqlite3_stricmp(wanted, "BINARY") != 0) /* Any collation finds the rows that BINARY finds. */
+		c->table->recollated |= bit_of((size_t)c->info->aConstraint[i].iColumn);
 	*collation = remote_known_collation(wanted);
 	return *collation != NULL;
 }
@@ -209,17 +218,29 @@ static bool may_lose_order(const struct choice *c, int i)
 	       sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK;
 }
 
-/* SQLite checks a single value of an IN without the affinity and collation of the list. */
-static bool may_split_list(const struct remote_query *q, const struct remote_shape *shape, int column)
+/* SQLite also offers each side of the OR by itself, and then shows its collation; but not in a RIGHT JOIN. */
+bool remote_list_may_hide_collation(const struct remote_table *table, int column)
 {
+	const struct remote_traits *traits = &table->query->traits;
+
+	if (traits->rowids && column >= 0 && (traits->outer_joins || (table->recollated & bit_of((size_t)column)) != 0))
+		return true;
+	return traits->collates;
+}
+
+/* SQLite checks a single value of an IN without the affinity and collation of the list. */
+static bool may_split_list(const struct remote_table *table, const struct remote_shape *shape, int column)
+{
+	const struct remote_query *q = table->query;
+
 	if (shape->keeps_order) /* Positions from different requests cannot be compared. */
 		return false;
 	if (column >= 0 && shape->schema->columns[column].affinity != REMOTE_NUMERIC &&
 	    (q->traits.subquery_lists || q->traits.row_lists))
 		return false;
 	if (column >= 0 && q->traits.rowids && sqlite3_stricmp(shape->schema->columns[column].collation, "BINARY") != 0)
-		return false; /* SQLite makes a list of a = x OR b = x, which compares by the collations of a and b. */
-	return !q->traits.collates;
+		return false; /* The list may stand for an OR that compares by BINARY. */
+	return !remote_list_may_hide_collation(table, column);
 }
 
 bool remote_scan_splits_lists(const struct remote_scan *scan)
@@ -227,7 +248,7 @@ bool remote_scan_splits_lists(const struct remote_scan *scan)
 	const struct remote_shape *shape = &scan->shape;
 
 	for (size_t i = 0; i < shape->condition_count; i++)
-		if (shape->conditions[i].is_in && may_split_list(scan->query, shape, shape->conditions[i].column))
+		if (shape->conditions[i].is_in && may_split_list(scan->table, shape, shape->conditions[i].column))
 			return remote_results_are_many(scan) || scan->list_changes > READ_LISTS_MAX;
 	return false;
 }
@@ -236,7 +257,7 @@ static bool splits_list(const struct choice *c, int column)
 {
 	for (size_t i = 0; c->q->group == NULL && i < c->q->scan_count; i++)
 		if (c->q->scans[i]->shape.schema == c->schema && remote_scan_splits_lists(c->q->scans[i]))
-			return may_split_list(c->q, &c->shape, column);
+			return may_split_list(c->table, &c->shape, column);
 	return false;
 }
 
@@ -447,8 +468,7 @@ static bool wants_column(const struct choice *c, size_t column)
 
 	if (schema->outer_count > 0)
 		return column == 0;
-	if ((c->numbered && !schema->columns[column].hidden) ||
-	    (c->info->colUsed & ((sqlite3_uint64)1 << (column < 63 ? column : 63))) != 0 ||
+	if ((c->numbered && !schema->columns[column].hidden) || (c->info->colUsed & bit_of(column)) != 0 ||
 	    (int)column == schema->rowid_column)
 		return true;
 	for (i = 0; i < c->shape.condition_count; i++)
@@ -656,7 +676,8 @@ static bool make_room(struct choice *c)
 
 int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 {
-	struct choice c = {.schema = table->schema,
+	struct choice c = {.table = table,
+			   .schema = table->schema,
 			   .info = info,
 			   .exact = true,
 			   .selected = 1,

@@ -75,6 +75,9 @@ static inline bool remote_scan_may_mix_positions(const struct remote_scan *scan)
 /* Whether it has needed a request for each of many lists, so that new plans look up each value of an IN as a key. */
 bool remote_scan_splits_lists(const struct remote_scan *scan);
 
+/* Whether an IN on the column may compare by a collation that SQLite does not show. It makes such a list of
+ * a = x OR b = x, which compares by the collations of a and b. */
+bool remote_list_may_hide_collation(const struct remote_table *table, int column);
 /* xBestIndex: makes SQLite's offer a remote_scan, whose id is idxNum. An SQLite result code. */
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);
 

@@ -132,6 +132,8 @@ void remote_arguments_put(struct buf *out, const struct remote_argument *argumen
 {
 	for (const struct remote_argument *a = arguments; a < arguments + count; a++) {
 		buf_put_u8(out, a->skip);
+		if (a->skip) /* The request does not have its values. */
+			continue;
 		buf_put_u64le(out, a->list_len);
 		typed_value_put(out, &a->value);
 		for (size_t i = 0; i < a->list_len; i++)

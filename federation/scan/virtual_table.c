@@ -279,7 +279,8 @@ static int take_list(struct remote_scan *scan, const struct remote_condition *co
 		if (v.type == QUERY_NULL)
 			continue;
 		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
-		    (v.type == QUERY_TEXT && scan->query->traits.collates && condition->collation == NULL))
+		    (v.type == QUERY_TEXT && condition->collation == NULL &&
+		     remote_list_may_hide_collation(scan->table, condition->column)))
 			to->skip = true;
 		if (v.type == QUERY_TEXT || v.type == QUERY_BLOB) {
 			char *copy = malloc(v.data.len + 1);

@@ -2,6 +2,7 @@
 from typing import Any
 
 from support.federated_reference import NUMBERS, Compared
+from support.group import Group
 from support.harness import scenario
 
 LOCAL = """
@@ -23,3 +24,24 @@ def distinct_keeps_the_rows_that_a_condition_tells_apart(ctx: Any) -> None:
     d.check("SELECT DISTINCT team FROM ~login WHERE level || '' IN (SELECT id || '' FROM guest)")
     d.check("SELECT DISTINCT l.team FROM many CROSS JOIN ~login l ON l.rowid = many.x")
     d.check("SELECT DISTINCT team FROM ~login, guest", rows=2)
+
+
+@scenario(start=False)
+def alternatives_compare_by_their_left_sides(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE)
+    join = "SELECT g.id, l.mail FROM guest g LEFT JOIN ~login l ON "
+    for condition in ("g.mail = l.mail OR g.name = l.mail", "g.padded = l.mail OR l.mail = 'bob'",
+                      "g.padded = l.name OR g.name = l.name"):
+        d.check(join + condition, requests=5)
+    d.check(join.replace("LEFT", "FULL") + "g.mail = l.mail OR l.mail = 'cy'")
+
+
+@scenario(start=False)
+def alternatives_in_a_group_do_too(ctx: Any) -> None:
+    g = Group(ctx)
+    g.ok("CREATE TABLE guest(id INTEGER PRIMARY KEY, mail TEXT COLLATE NOCASE); ALTER TABLE guest PARTITION BY (id);"
+         "CREATE TABLE login(id INTEGER PRIMARY KEY, mail TEXT); ALTER TABLE login PARTITION BY (id)")
+    g.ok("INSERT INTO guest VALUES (1, 'BOB'), (2, 'ann'), (3, 'y')")
+    g.ok("INSERT INTO login VALUES (1, 'Bob'), (2, 'bob'), (3, 'ANN')")
+    assert g.query("SELECT g.id, l.id FROM guest g LEFT JOIN login l ON g.mail = l.mail OR l.mail = 'cy' "
+                   "ORDER BY 1, 2").rows == [[1, 1], [1, 2], [2, 3], [3, None]]
