@@ -106,8 +106,9 @@ static bool keeps_collations(const struct candidate *c)
 		return true;
 	while (c->is_simple && select_take_term(f, &list, &term)) {
 		term = select_without_alias(f, term);
-		if (term.from + select_name_length(f, term.from) != term.to &&
-		    !(c->has_terms && select_is_computed(f, term)))
+		if (select_is_computed(f, term) && !select_is_mark(f, term.to - 1, '*')
+			? !c->has_terms
+			: term.from + select_name_length(f, term.from) != term.to)
 			return false;
 	}
 	return c->is_simple;

@@ -45,3 +45,10 @@ def alternatives_in_a_group_do_too(ctx: Any) -> None:
     g.ok("INSERT INTO login VALUES (1, 'Bob'), (2, 'bob'), (3, 'ANN')")
     assert g.query("SELECT g.id, l.id FROM guest g LEFT JOIN login l ON g.mail = l.mail OR l.mail = 'cy' "
                    "ORDER BY 1, 2").rows == [[1, 1], [1, 2], [2, 3], [3, None]]
+
+
+@scenario(start=False)
+def a_literal_beside_a_star_has_no_collation(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE)
+    d.check("SELECT count(*) FROM (SELECT *, 'bob' FROM ~login WHERE mail = 'cy' GROUP BY team "
+            "UNION SELECT 'b', 'Ann', 'cy', 5, mail FROM guest)")
