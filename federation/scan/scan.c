@@ -286,16 +286,6 @@ static bool add_condition(struct choice *c, int i)
 	return !condition->is_in && is_exact(c, i, column);
 }
 
-/* Whether the condition gives a value to a hidden column of a partition's virtual table, as f(x) or k = 10 do. */
-static bool is_argument(const struct choice *c, int i)
-{
-	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
-	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
-
-	return c->schema->in_group && from->op == SQLITE_INDEX_CONSTRAINT_EQ && column != NULL && column->hidden &&
-	       column->expression == NULL && sqlite3_stricmp(column->name, "docid") != 0;
-}
-
 /* Whether only the other node's virtual table can check the condition: MATCH, and = with the FTS5 column that is named
  * like the table. */
 static bool is_match(const struct choice *c, int i)
@@ -307,6 +297,27 @@ static bool is_match(const struct choice *c, int i)
 	return from->op == SQLITE_INDEX_CONSTRAINT_EQ && from->iColumn >= 0 && c->schema->is_fts5 &&
 	       c->schema->columns[from->iColumn].hidden &&
 	       sqlite3_stricmp(c->schema->columns[from->iColumn].name, "rank") != 0;
+}
+
+static bool has_match(const struct choice *c)
+{
+	for (int i = 0; i < c->info->nConstraint; i++)
+		if (is_match(c, i))
+			return true;
+	return false;
+}
+
+/* Whether the condition gives a value to a hidden column of a virtual table, as f(x) or k = 10 do. Outside a search,
+ * that column of a stored table can be compared like any other. */
+static bool is_argument(const struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
+
+	if (from->op != SQLITE_INDEX_CONSTRAINT_EQ || column == NULL || !column->hidden || column->expression != NULL ||
+	    sqlite3_stricmp(column->name, "docid") == 0)
+		return false;
+	return c->schema->in_group || !c->schema->is_virtual || (from->usable && !is_match(c, i) && has_match(c));
 }
 
 /* Takes the MATCH conditions; they are not checked again here. False: one of them needs a table that is to be read

@@ -52,3 +52,17 @@ def a_literal_beside_a_star_has_no_collation(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE)
     d.check("SELECT count(*) FROM (SELECT *, 'bob' FROM ~login WHERE mail = 'cy' GROUP BY team "
             "UNION SELECT 'b', 'Ann', 'cy', 5, mail FROM guest)")
+
+
+@scenario(start=False)
+def hidden_columns_are_arguments(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE + """
+        CREATE VIRTUAL TABLE doc USING fts5(title, body); INSERT INTO doc VALUES ('bob', 'ann'), ('ann', 'bob bob');
+        CREATE VIRTUAL TABLE old USING fts4(title, languageid="language");
+        INSERT INTO old(title, language) VALUES ('bob', 0), ('bob x', 1), ('bob y', 2);""")
+    d.check("SELECT g.id, f.rank FROM ~doc('bob', 'bm25(9.0, 1.0)') AS f JOIN guest g ON g.id = f.rowid")
+    d.check("SELECT g.id, rank FROM guest g JOIN ~doc ON doc MATCH g.name AND rank = 'bm25(9.0, 1.0)'")
+    d.check("SELECT g.id, title FROM ~old JOIN guest g ON g.id = docid WHERE old MATCH 'bob' AND language = 1")
+    d.check("SELECT g.id, title FROM guest g CROSS JOIN ~old WHERE old MATCH 'bob' AND language = g.id")
+    d.check("SELECT g.id, title FROM ~old CROSS JOIN guest g ON language = g.id")
+    d.check("SELECT g.id, c.name FROM ~pragma_table_info(iif(g.id = 1, 'login', '')) AS c, guest g")
