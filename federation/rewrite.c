@@ -283,6 +283,8 @@ void remote_note_traits(struct remote_traits *traits, const char *sql, size_t le
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
 	traits->rowids = traits->rowids || may_use_rowids(sql, len);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
+	traits->recurses =
+	    traits->recurses || (sql_has_token(sql, sql + len, "WITH") && sql_has_token(sql, sql + len, "UNION"));
 	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
 	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");
 }

@@ -18,6 +18,9 @@
 #define ROWS_PER_KEY_MAX 30   /* a larger estimate may come from one frequent value */
 #define PAGE_KEYS_MIN    30   /* of the first round for a page; each further round takes 16 times as many */
 
+/* A pass of a recursive query misses so many lookups at first, and four times as many in each of the next rounds. */
+#define RECURSION_MISSES_MIN 10000
+#define RECURSION_RAISES_MAX 3
 /* The overlap of a view's ranges is measured after so many rows, and each time that they have doubled. */
 #define OVERLAP_ROWS_MIN 2048
 #define OVERLAP_KEYS_MIN 4
@@ -138,6 +141,13 @@ bool keys_may_fill_page(const struct remote_scan *scan)
 
 	return scan->page_rows > 0 && scan->keys->rounds < ROUNDS_MAX &&
 	       scan->keys->count >= first_round << 4 * scan->keys->rounds;
+}
+
+bool keys_may_end_recursion(const struct remote_scan *scan)
+{
+	const uint64_t most = (uint64_t)RECURSION_MISSES_MIN << 2 * MIN(scan->keys->rounds, RECURSION_RAISES_MAX);
+
+	return scan->query->traits.recurses && scan->keys->missed_lookups >= most;
 }
 
 bool keys_are_ahead_in_page(const struct remote_scan *scan)

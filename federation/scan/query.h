@@ -26,6 +26,7 @@ struct remote_traits {
 	bool rowids;      /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */
 	bool left_joins;  /* LEFT JOIN */
 	bool outer_joins; /* RIGHT or FULL JOIN, which needs every row's rowid */
+	bool recurses;    /* a recursive CTE, which may never end while rows are missing */
 	bool aggregates_sorted_rows; /* by a window or one of ORDERED_AGGREGATES */
 	bool limited_sources;        /* a remote view or subquery with a LIMIT, which gets no join keys */
 	/* The upper bounds of TEXT columns; see pushdown/text_bounds.h. A group has neither. */

@@ -124,6 +124,7 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 	enum query_code code = QUERY_OK;
 
 	keys->rounds++;
+	keys->missed_lookups = 0;
 	while (code == QUERY_OK && !is_abandoned(scan) && (keys->asked < keys->count || ended < begun)) {
 		if (keys->asked < keys->count && begun - ended < REQUESTS_AT_ONCE) {
 			struct key_request *r = &requests[begun % REQUESTS_AT_ONCE];
@@ -342,9 +343,10 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	}
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
+	keys->missed_lookups++;
 	keys->is_postponed = keys_are_ahead_in_page(scan);
 	if (q->mode == REMOTE_STRICT || keys->want_whole || keys->is_postponed || keys_fail_trial(scan) ||
-	    keys_may_fill_page(scan))
+	    keys_may_fill_page(scan) || keys_may_end_recursion(scan))
 		remote_scan_stop_at_miss(scan);
 	return QUERY_OK;
 }

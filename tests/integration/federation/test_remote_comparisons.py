@@ -66,3 +66,11 @@ def hidden_columns_are_arguments(ctx: Any) -> None:
     d.check("SELECT g.id, title FROM guest g CROSS JOIN ~old WHERE old MATCH 'bob' AND language = g.id")
     d.check("SELECT g.id, title FROM ~old CROSS JOIN guest g ON language = g.id")
     d.check("SELECT g.id, c.name FROM ~pragma_table_info(iif(g.id = 1, 'login', '')) AS c, guest g")
+
+
+@scenario(start=False)
+def a_recursion_ends_on_rows_that_are_not_fetched_yet(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE)
+    for condition in "rowid < x - 3", "x > 3 AND team = 'a' AND mail <> (SELECT min(name) FROM guest)":
+        d.check("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c "
+                "WHERE NOT EXISTS (SELECT 1 FROM ~login WHERE %s)) SELECT count(*) FROM c, guest" % condition)
