@@ -56,6 +56,7 @@ struct remote_schema {
 	bool is_virtual;        /* full text, an R*Tree: it may take time to find the largest rowid */
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
+	bool is_guessed; /* while it is fetched: only the remote can tell how the columns compare */
 	unsigned row_traits; /* of another cluster's view, or of a subquery in FROM */
 	uint64_t row_limit;  /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */

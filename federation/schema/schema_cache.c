@@ -202,6 +202,7 @@ static enum query_code ask_first_size(struct remote_lookup *l, struct remote_sch
 	while ((code = ask(l, schema, NULL, &schema->version)) != QUERY_OK &&
 	       remote_schema_ask_less(schema, l->refused))
 		l->refused = l->error->code = QUERY_OK;
+	schema->is_guessed = false;
 	return code;
 }
 
@@ -223,7 +224,8 @@ static enum query_code fetch(struct remote_schemas *s, struct remote_schema **ou
 		if (code == QUERY_OK && !remote_draft_settle(&draft))
 			code = fail_damaged(l, "it contradicts itself about the table");
 		remote_draft_fini(&draft);
-		if (code == QUERY_OK && schema->is_query && schema->version_form == REMOTE_VERSION_CLUSTER)
+		if (code == QUERY_OK && schema->is_query && schema->version_form == REMOTE_VERSION_CLUSTER &&
+		    !schema->is_guessed)
 			schema->version = first_version; /* A subquery has no size to ask for. */
 		else if (code == QUERY_OK)
 			code = ask_first_size(l, schema);

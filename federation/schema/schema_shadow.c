@@ -284,14 +284,25 @@ static void guess_types(struct remote_schema *schema)
 }
 
 /* Whether the column finds the two values equal. */
-static bool finds_equal(struct remote_shadow *s, size_t column, const char *values)
+static bool finds_equal(struct remote_shadow *s, struct remote_schema *schema, size_t column, const char *values)
 {
 	struct sql_cursor q = prepare(
 	    s, "SELECT count(*) FROM (SELECT c%d FROM main." NAMED " WHERE 0 UNION SELECT column1 FROM (VALUES %s))",
 	    (int)column, values);
 	bool equal = sql_next(&q) && sql_int(&q, 0) == 1;
 
-	return sql_close(&q) == SQLITE_OK && equal;
+	schema->is_guessed |= sql_close(&q) != SQLITE_OK;
+	return equal;
+}
+
+static void judge_collation(struct remote_shadow *s, struct remote_schema *schema, size_t i)
+{
+	struct remote_column *column = &schema->columns[i];
+
+	if (finds_equal(s, schema, i, "('a'), ('A')"))
+		column->collation = "NOCASE";
+	else if (finds_equal(s, schema, i, "('a'), ('a ')"))
+		column->collation = "RTRIM";
 }
 
 static void judge_collations(struct remote_shadow *s, struct remote_schema *schema)
@@ -303,11 +314,9 @@ static void judge_collations(struct remote_shadow *s, struct remote_schema *sche
 	for (i = 0; i < schema->column_count; i++)
 		buf_printf(&sql, "%sc%zu", i > 0 ? "," : "(", i);
 	buf_printf(&sql, ") AS SELECT * FROM %s", schema->source);
-	if (!sql.failed && run(s, sql.data, sql.len))
-		for (i = 0; i < schema->column_count; i++)
-			schema->columns[i].collation = finds_equal(s, i, "('a'), ('A')")    ? "NOCASE"
-						       : finds_equal(s, i, "('a'), ('a ')") ? "RTRIM"
-											    : "BINARY";
+	schema->is_guessed = sql.failed || !run(s, sql.data, sql.len);
+	for (i = 0; i < schema->column_count && !schema->is_guessed; i++)
+		judge_collation(s, schema, i);
 	buf_fini(&sql);
 }
 
@@ -322,7 +331,8 @@ void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 	}
 	end_table(s);
 	note_collations(s, schema->source, strlen(schema->source));
-	if (!judge_types(s, schema))
+	schema->is_guessed = !judge_types(s, schema);
+	if (schema->is_guessed)
 		guess_types(schema);
 	else if (s->collates)
 		judge_collations(s, schema);
@@ -406,5 +416,5 @@ bool remote_shadow_describe(struct remote_shadow *s, struct remote_schema *schem
 		return false;
 	remote_shadow_judge(s, schema);
 	atomic_store(&schema->rows, ROWS_UNKNOWN);
-	return true;
+	return !schema->is_guessed;
 }

@@ -11,6 +11,11 @@
 #define COUNT_MAX        20000  /* rows counted one by one */
 #define ROWS_GUESS_MANY  200000 /* more than that, but how many */
 
+#define FIVE "(SELECT 5 UNION ALL SELECT v FROM c)"
+
+/* The number of different texts among those of put_comparisons(). */
+enum { TEXTS_BY_NOCASE = 3, TEXTS_BY_RTRIM = 4 };
+
 /* The samples follow these. RESULT_STAT is left out without statistics. */
 enum size_result { RESULT_VERSION, RESULT_SIZE, RESULT_STAT };
 
@@ -30,6 +35,19 @@ static void put_samples(struct buf *out, const struct remote_schema *schema)
 	}
 }
 
+/* A scalar compound has the affinity of its last operand, and UNION compares by the collation of its first. */
+static void put_comparisons(struct buf *out, const struct remote_schema *schema)
+{
+	for (size_t i = 0; i < schema->column_count; i++)
+		remote_put_sql(out,
+			       "WITH c AS NOT MATERIALIZED (SELECT t.\"%w\" v FROM %s t WHERE 0) SELECT %d,"
+			       "CASE WHEN " FIVE "='5.0' THEN %d WHEN " FIVE "='5' THEN %d "
+			       "WHEN " FIVE "=CAST(5 AS TEXT) THEN %d ELSE %d END a,"
+			       "(SELECT count(*) FROM (SELECT v FROM c UNION VALUES ('a'),('A'),('b'),('B'),('b '))) n",
+			       schema->columns[i].name, schema->from, (int)i, REMOTE_NUMERIC, REMOTE_TEXT, REMOTE_NONE,
+			       REMOTE_BLOB);
+}
+
 void remote_schema_put_size(struct buf *out, const struct remote_schema *schema, const char *table)
 {
 	remote_put_sql(out, "%s", remote_version_sql(schema->version_form));
@@ -42,6 +60,8 @@ void remote_schema_put_size(struct buf *out, const struct remote_schema *schema,
 	if (schema->has_stat && table != NULL)
 		remote_put_sql(out, "SELECT stat FROM sqlite_stat1 WHERE tbl = %Q COLLATE NOCASE", table);
 	put_samples(out, schema);
+	if (schema->is_guessed)
+		put_comparisons(out, schema);
 }
 
 static bool take_size(struct remote_schema *schema, const struct query_value *v)
@@ -85,12 +105,33 @@ static bool take_sample(struct remote_schema *schema, const struct query_value *
 	return true;
 }
 
+/* The row has a column's number, its affinity, and its number of different texts. */
+static bool take_comparison(struct remote_schema *schema, const struct query_value *v)
+{
+	static const char *const types[] = {
+	    [REMOTE_NONE] = "BLOB", [REMOTE_BLOB] = "BLOB", [REMOTE_TEXT] = "TEXT", [REMOTE_NUMERIC] = "NUM"};
+	struct remote_column *c;
+
+	if (v[0].type != QUERY_INTEGER || (uint64_t)v[0].integer >= schema->column_count ||
+	    v[1].type != QUERY_INTEGER || (uint64_t)v[1].integer > REMOTE_NUMERIC || v[2].type != QUERY_INTEGER)
+		return false;
+	c = &schema->columns[v[0].integer];
+	if (c->affinity != v[1].integer) {
+		c->affinity = (enum remote_affinity)v[1].integer;
+		c->plain_type = types[c->affinity];
+	}
+	c->collation = v[2].integer == TEXTS_BY_NOCASE ? "NOCASE" : v[2].integer == TEXTS_BY_RTRIM ? "RTRIM" : "BINARY";
+	return true;
+}
+
 bool remote_schema_take_size(struct remote_schema *schema, size_t result, const struct query_value *v, size_t columns)
 {
 	if (result == RESULT_SIZE)
 		return columns == 1 && take_size(schema, v);
 	if (result == RESULT_STAT && schema->has_stat)
 		return columns == 1 && take_stat(schema, v);
+	if (schema->is_guessed && columns == 3)
+		return take_comparison(schema, v);
 	return columns == 2 && take_sample(schema, v);
 }
 

@@ -1,6 +1,8 @@
 /*
  * schema_size.h - the request for a remote table's size and for the selectivity of its indexes, which the planner uses.
  *
+ * It also asks how the columns of a schema compare, if that is only guessed.
+ *
  * It needs no ANALYZE on the remote cluster, and reads a bounded number of rows. Pure.
  */
 #ifndef GRIZZLY_FEDERATION_SCHEMA_SCHEMA_SIZE_H

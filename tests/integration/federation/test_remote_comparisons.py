@@ -69,6 +69,17 @@ def hidden_columns_are_arguments(ctx: Any) -> None:
 
 
 @scenario(start=False)
+def a_view_that_cannot_be_copied_keeps_its_types(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE + """
+        CREATE INDEX by_team ON login(team);
+        CREATE VIEW hinted AS SELECT name, mail COLLATE RTRIM AS mail, CAST(level AS INT) AS number,
+            CAST(level AS TEXT) AS word, level, level + 0 AS sum FROM login INDEXED BY by_team WHERE team > '';""")
+    for condition in ("v.name = g.name", "v.mail = g.padded", "v.number = '5'", "v.word = 5",
+                      "v.level = CAST(g.id AS TEXT)", "v.sum = CAST(g.id AS TEXT)"):
+        d.check("SELECT g.id, v.word, %s FROM guest g, ~hinted v" % condition)
+
+
+@scenario(start=False)
 def a_recursion_ends_on_rows_that_are_not_fetched_yet(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE)
     for condition in "rowid < x - 3", "x > 3 AND team = 'a' AND mail <> (SELECT min(name) FROM guest)":
