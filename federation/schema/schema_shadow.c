@@ -305,6 +305,17 @@ static void judge_collation(struct remote_shadow *s, struct remote_schema *schem
 		column->collation = "RTRIM";
 }
 
+/* COLLATE hides the declared type of an untyped column, but keeps its affinity, which a scalar compound takes on. */
+static void judge_untyped(struct remote_shadow *s, struct remote_schema *schema, size_t i)
+{
+	struct sql_cursor q =
+	    prepare(s, "SELECT (SELECT 5 UNION ALL SELECT c%d FROM main." NAMED ") = CAST(5 AS TEXT)", (int)i);
+
+	if (sql_next(&q) && sql_int(&q, 0) == 0)
+		schema->columns[i].affinity = REMOTE_BLOB;
+	schema->is_guessed |= sql_close(&q) != SQLITE_OK;
+}
+
 static void judge_collations(struct remote_shadow *s, struct remote_schema *schema)
 {
 	struct buf sql = {0};
@@ -315,8 +326,11 @@ static void judge_collations(struct remote_shadow *s, struct remote_schema *sche
 		buf_printf(&sql, "%sc%zu", i > 0 ? "," : "(", i);
 	buf_printf(&sql, ") AS SELECT * FROM %s", schema->source);
 	schema->is_guessed = sql.failed || !run(s, sql.data, sql.len);
-	for (i = 0; i < schema->column_count && !schema->is_guessed; i++)
+	for (i = 0; i < schema->column_count && !schema->is_guessed; i++) {
 		judge_collation(s, schema, i);
+		if (schema->columns[i].affinity == REMOTE_NONE)
+			judge_untyped(s, schema, i);
+	}
 	buf_fini(&sql);
 }
 

@@ -80,6 +80,12 @@ def a_view_that_cannot_be_copied_keeps_its_types(ctx: Any) -> None:
 
 
 @scenario(start=False)
+def collate_keeps_a_column_untyped(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE + "CREATE VIEW levels AS SELECT level COLLATE NOCASE AS level FROM login;")
+    d.check("SELECT g.id, v.level = CAST(g.id AS TEXT) FROM guest g, ~levels v")
+
+
+@scenario(start=False)
 def a_recursion_ends_on_rows_that_are_not_fetched_yet(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE)
     for condition in "rowid < x - 3", "x > 3 AND team = 'a' AND mail <> (SELECT min(name) FROM guest)":
