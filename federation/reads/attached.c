@@ -130,6 +130,8 @@ enum execution_end attached_run(struct remote_reads *reads, struct statement_run
 	/* Its plan may differ from that of the first fetch, which may not even have known its tables. */
 	remote_study_statement(&f->query, c, r->statement, r->text);
 	end = run(r);
+	if (end == EXECUTION_DONE && f->query.error.code != QUERY_OK) /* See scan/missing_collations.h. */
+		return executor_abort(r, f->query.error.code, f->query.error.message);
 	if (end != EXECUTION_FAILED || !needs_fetch(&f->query))
 		return end;
 	counters_set(&c->counters, &counters);

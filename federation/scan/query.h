@@ -102,6 +102,8 @@ struct remote_query {
 	/* virtual_table.c: */
 	bool needs_study; /* a scan has begun to split its lists, so the next pass of a read needs another plan */
 	bool number_rows; /* SQLite asked for a rowid: fetched with each row, and made here where there is none */
+	/* missing_collations.c: */
+	SLIST_HEAD(, missing_collation) missing_collations;
 	/* Anyone: */
 	bool stale; /* what was remembered of another node is old: begin anew, unless sent */
 };

@@ -60,16 +60,23 @@ static uint64_t bit_of(size_t column)
 	return (uint64_t)1 << MIN(column, 63);
 }
 
+static bool has_collation(const struct remote_column *column, const char *name)
+{
+	struct sql_lexer own = {column->collation, strchr(column->collation, '\0')};
+
+	return sql_take_name(&own, name);
+}
+
 /* The collation of constraint i, when it is not the column's own. False: it is one that the other node may not have. */
 static bool find_collation(const struct choice *c, int i, const struct remote_column *column, const char **collation)
 {
-	const char *wanted = sqlite3_vtab_collation(c->info, i), *own = column != NULL ? column->collation : "BINARY";
+	const char *wanted = sqlite3_vtab_collation(c->info, i);
 	unsigned char op = c->info->aConstraint[i].op;
 
 	*collation = NULL;
 	if (column == NULL || wanted == NULL || op == SQLITE_INDEX_CONSTRAINT_LIKE ||
 	    op == SQLITE_INDEX_CONSTRAINT_GLOB || op == SQLITE_INDEX_CONSTRAINT_ISNULL ||
-	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || sqlite3_stricmp(wanted, own) == 0)
+	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || has_collation(column, wanted))
 		return true;
 	if (sqlite3_stricmp(wanted, "BINARY") != 0) /* Any collation finds the rows that BINARY finds. */
 		c->table->recollated |= bit_of((size_t)c->info->aConstraint[i].iColumn);

@@ -84,8 +84,10 @@ bool remote_shape_may_index_keys(const struct remote_shape *shape)
 {
 	for (size_t i = 0; i < shape->condition_count; i++) {
 		const struct remote_condition *c = &shape->conditions[i];
+		const char *collation = remote_condition_collation(shape, c);
 
-		if (remote_condition_is_equality(c) && strcmp(remote_condition_collation(shape, c), "RTRIM") == 0)
+		if (remote_condition_is_equality(c) && strcmp(collation, "BINARY") != 0 &&
+		    strcmp(collation, "NOCASE") != 0)
 			return false;
 	}
 	return true;

@@ -105,8 +105,10 @@ static uint64_t hash_value(const struct query_value *v, const char *collation)
 /* No hash is known to unite the texts that an extension's collation treats as equal. */
 static bool is_hashed(const struct remote_scan *scan, const struct remote_condition *c)
 {
-	return remote_condition_is_equality(c) &&
-	       !extensions_replace_collation(scan->query->extensions, remote_condition_collation(&scan->shape, c));
+	const char *collation = remote_condition_collation(&scan->shape, c);
+
+	return remote_condition_is_equality(c) && remote_known_collation(collation) != NULL &&
+	       !extensions_replace_collation(scan->query->extensions, collation);
 }
 
 /* Adds the value that a condition compares to the hash. */

@@ -10,6 +10,7 @@
 #include "common/api/typed_value.h"
 #include "common/base/array.h"
 #include "common/base/container.h"
+#include "federation/scan/missing_collations.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_range.h"
@@ -455,7 +456,7 @@ static const sqlite3_module remote_module = {
 
 int remote_vtab_register(struct remote_query *q, sqlite3 *db)
 {
-	int rc = SQLITE_OK;
+	int rc = missing_collations_add(q, db);
 	size_t i;
 
 	for (i = 0; i < q->table_count && rc == SQLITE_OK; i++)
@@ -467,4 +468,5 @@ void remote_vtab_unregister(struct remote_query *q, sqlite3 *db)
 {
 	for (size_t i = 0; i < q->table_count; i++)
 		sqlite3_create_module_v2(db, q->tables[i]->module, NULL, NULL, NULL);
+	missing_collations_remove(q, db);
 }

@@ -146,6 +146,19 @@ struct remote_column *remote_schema_add_column(struct remote_schema *schema, con
 	return c->name != NULL && c->type != NULL ? c : NULL;
 }
 
+bool remote_column_set_collation(struct remote_column *c, const char *name)
+{
+	const char *known = remote_known_collation(name);
+	char *other = known == NULL ? sqlite3_mprintf("\"%w\"", name) : NULL;
+
+	if (known == NULL && other == NULL)
+		return false;
+	sqlite3_free(c->other_collation);
+	c->other_collation = other;
+	c->collation = known != NULL ? known : other;
+	return true;
+}
+
 int remote_schema_find_column(const struct remote_schema *schema, const struct query_value *name)
 {
 	size_t i;

@@ -88,6 +88,8 @@ size_t remote_schema_bytes(const struct remote_schema *schema);         /* of it
 
 /* For schema_answer.c. NULL: no memory, or too many columns. */
 struct remote_column *remote_schema_add_column(struct remote_schema *schema, const char *name, const char *type);
+/* False: no memory. */
+bool remote_column_set_collation(struct remote_column *c, const char *name);
 /* -1: it has none of that name. */
 int remote_schema_find_column(const struct remote_schema *schema, const struct query_value *name);
 int remote_schema_column(const struct remote_schema *schema, const char *name);

@@ -7,6 +7,7 @@
 
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "common/sql/outline.h"
 #include "federation/remote/ask.h"
 #include "federation/schema/schema_shadow.h"
 #include "federation/schema/schema_types.h"
@@ -76,6 +77,21 @@ static bool has_shadow(struct remote_draft *d)
 	return d->shadow != NULL || (d->shadow = remote_shadow_create()) != NULL;
 }
 
+static bool take_collations(struct remote_schema *schema, const struct query_value *sql)
+{
+	struct sql_lexer definitions = sql_table_definitions(sql->data.bytes, sql->data.bytes + sql->data.len);
+	struct sql_token token;
+	bool ok = true;
+
+	for (size_t i = 0; ok && i < schema->column_count && remote_ddl_take_collation(&definitions, &token); i++) {
+		char *name = sql_token_name(&token);
+
+		ok = name != NULL && remote_column_set_collation(&schema->columns[i], name);
+		sqlite3_free(name);
+	}
+	return ok;
+}
+
 /* Its own text tells what no PRAGMA does. */
 static bool take_text(struct remote_draft *d, const struct query_value *sql)
 {
@@ -83,17 +99,12 @@ static bool take_text(struct remote_draft *d, const struct query_value *sql)
 
 	if (sql->type != QUERY_TEXT)
 		return true; /* sqlite_schema has none */
-	if (d->collations != NULL)
+	if (d->has_text)
 		return false; /* a table has one text */
+	d->has_text = true;
 	schema->is_strict = remote_ddl_is_strict(sql->data.bytes, sql->data.len);
 	schema->is_fts5 = schema->is_virtual && sql_has_word(sql->data.bytes, sql->data.bytes + sql->data.len, "fts5");
-	d->collations = calloc(schema->column_count, sizeof(*d->collations));
-	if (d->collations == NULL)
-		return false;
-	if (!schema->is_virtual)
-		d->collation_count =
-		    remote_ddl_collations(sql->data.bytes, sql->data.len, d->collations, schema->column_count);
-	return true;
+	return schema->is_virtual || take_collations(schema, sql);
 }
 
 static bool take_kind(struct remote_draft *d, const struct query_value *v, size_t columns)
@@ -127,16 +138,14 @@ static bool take_hidden(struct remote_schema *schema, const struct query_value *
 static bool take_info(struct remote_draft *d, const struct query_value *v, size_t columns)
 {
 	struct remote_schema *schema = d->schema;
-	size_t position = d->info_count++;
 	int at;
 
+	d->info_count++;
 	if (columns != 4 || v[2].type != QUERY_INTEGER || v[3].type != QUERY_INTEGER)
 		return false;
 	at = remote_schema_find_column(schema, &v[0]);
 	if (at < 0)
 		return v[3].integer != 1 || take_hidden(schema, &v[0]);
-	if (position < d->collation_count)
-		schema->columns[at].collation = d->collations[position];
 	if (v[2].integer <= 0)
 		return true;
 	schema->columns[at].key_place = (uint64_t)v[2].integer;
@@ -292,5 +301,4 @@ bool remote_draft_settle(struct remote_draft *d)
 void remote_draft_fini(struct remote_draft *d)
 {
 	remote_shadow_free(d->shadow);
-	free(d->collations);
 }

@@ -15,8 +15,8 @@
 struct remote_draft {
 	struct remote_schema *schema;
 	struct remote_shadow *shadow; /* a view's or subquery's */
-	const char **collations;      /* a table's, one for each column */
-	size_t collation_count, info_count;
+	bool has_text;
+	size_t info_count;
 };
 
 /* Appends the first request's statements: columns, and of a table its kind, primary key and indexes. table: its bare

@@ -37,10 +37,7 @@ static bool take_column(struct remote_schema *schema, const struct sql_column *f
 	c->hidden = from->is_hidden;
 	if (from->key_position > 0)
 		c->key_place = ++schema->key_count;
-	c->collation = remote_known_collation(collation);
-	if (c->collation == NULL)
-		c->collation = c->other_collation = sqlite3_mprintf("\"%w\"", collation);
-	return c->collation != NULL;
+	return remote_column_set_collation(c, collation);
 }
 
 static bool settle(struct remote_schema *schema, const struct sql_table *t, bool is_partitioned)

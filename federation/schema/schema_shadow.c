@@ -2,6 +2,7 @@
 #include "federation/schema/schema_shadow.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/sql/cursor.h"
 #include "common/sql/json_tables.h"
@@ -17,7 +18,6 @@
 #define LOOKS_MAX           2000    /* so two million steps of SQLite, some ten milliseconds */
 #define VALUE_BYTES_MAX     1000000 /* a schema's text may be as long */
 #define ROWS_MAX            50000   /* columns of all tables that are read: a node that tells more lies */
-#define COLUMNS_MAX         2000    /* SQLite's own limit */
 #define RESULT_NAME         "the columns in question"
 #define RESULT              "\"" RESULT_NAME "\""
 #define UNTYPED             "UNTYPED BLOB" /* SQLite reports no type for an untyped column, as for an expression */
@@ -44,8 +44,10 @@ struct remote_shadow {
 	struct buf create; /* CREATE TABLE of the table whose columns are coming */
 	struct buf name;   /* its name */
 	struct buf views;  /* the name and the text of each, with a NUL after both */
-	const char *collations[COLUMNS_MAX];
-	size_t collation_count, column;
+	struct buf text;   /* the remote's CREATE TABLE for `create` */
+	struct sql_lexer definitions; /* in that text, of the columns that have not come */
+	size_t column;
+	const char *other_collation; /* the last of an extension's that has compared texts */
 	bool strict;
 	bool collates; /* not all is compared by BINARY */
 	unsigned looks, rows;
@@ -56,6 +58,33 @@ static int look(void *arg)
 	struct remote_shadow *s = arg;
 
 	return ++s->looks > LOOKS_MAX;
+}
+
+/* Takes the place of an extension's collation. Its only job is to tell that it was used. */
+struct stand_in {
+	struct remote_shadow *shadow;
+	char name[];
+};
+
+static int note_use(void *arg, int a_len, const void *a, int b_len, const void *b)
+{
+	const struct stand_in *stand_in = arg;
+
+	stand_in->shadow->other_collation = stand_in->name;
+	return a_len != b_len ? a_len - b_len : memcmp(a, b, (size_t)a_len);
+}
+
+/* If this fails, so does the statement that needs the collation. */
+static void add_stand_in(void *arg, sqlite3 *db, int encoding, const char *name)
+{
+	struct stand_in *stand_in = malloc(sizeof(*stand_in) + strlen(name) + 1);
+
+	if (stand_in == NULL)
+		return;
+	stand_in->shadow = arg;
+	strcpy(stand_in->name, name);
+	if (sqlite3_create_collation_v2(db, name, encoding, stand_in, note_use, free) != SQLITE_OK)
+		free(stand_in);
 }
 
 struct remote_shadow *remote_shadow_create(void)
@@ -74,6 +103,7 @@ struct remote_shadow *remote_shadow_create(void)
 	}
 	sqlite3_limit(s->db, SQLITE_LIMIT_LENGTH, VALUE_BYTES_MAX);
 	sqlite3_progress_handler(s->db, STEPS_BETWEEN_LOOKS, look, s);
+	sqlite3_collation_needed(s->db, s, add_stand_in);
 	authorizer_install(&s->authorizer, s->db);
 	return s;
 }
@@ -86,6 +116,7 @@ void remote_shadow_free(struct remote_shadow *s)
 	buf_fini(&s->create);
 	buf_fini(&s->name);
 	buf_fini(&s->views);
+	buf_fini(&s->text);
 	free(s);
 }
 
@@ -146,11 +177,16 @@ static void begin_table(struct remote_shadow *s, const struct query_value *name,
 {
 	buf_puts(&s->create, "CREATE TABLE main.");
 	sql_put_identifier(&s->create, name->data.bytes, name->data.len);
-	s->column = s->collation_count = 0;
+	s->column = 0;
+	s->definitions = (struct sql_lexer){0};
 	s->strict = false;
-	if (sql->type != QUERY_TEXT)
+	if (sql->type != QUERY_TEXT || sql->data.len == 0)
 		return;
-	s->collation_count = remote_ddl_collations(sql->data.bytes, sql->data.len, s->collations, COLUMNS_MAX);
+	buf_clear(&s->text);
+	buf_put(&s->text, sql->data.bytes, sql->data.len);
+	s->create.failed |= s->text.failed;
+	if (!s->text.failed)
+		s->definitions = sql_table_definitions((char *)s->text.data, (char *)s->text.data + s->text.len);
 	s->strict = remote_ddl_is_strict(sql->data.bytes, sql->data.len);
 	note_collations(s, sql->data.bytes, sql->data.len);
 }
@@ -158,14 +194,19 @@ static void begin_table(struct remote_shadow *s, const struct query_value *name,
 static void put_column(struct remote_shadow *s, const struct query_value *name, const struct query_value *type)
 {
 	char *text = type->type == QUERY_TEXT ? strndup(type->data.bytes, type->data.len) : strdup("");
+	struct sql_token token;
+	char *collation;
 
+	remote_ddl_take_collation(&s->definitions, &token);
+	collation = sql_token_name(&token);
 	buf_puts(&s->create, s->column == 0 ? "(" : ",");
 	sql_put_identifier(&s->create, name->data.bytes, name->data.len);
-	buf_printf(&s->create, " %s COLLATE %s", text != NULL ? remote_plain_type(text, s->strict) : "",
-		   s->column < s->collation_count ? s->collations[s->column] : "BINARY");
-	s->create.failed = s->create.failed || text == NULL;
+	buf_printf(&s->create, " %s", text != NULL ? remote_plain_type(text, s->strict) : "");
+	sql_put_name(&s->create, " COLLATE ", collation != NULL ? collation : "");
+	s->create.failed |= text == NULL || collation == NULL;
 	s->column++;
 	free(text);
+	sqlite3_free(collation);
 }
 
 static bool begins_with(const struct query_value *v, const char *start)
@@ -299,8 +340,11 @@ static void judge_collation(struct remote_shadow *s, struct remote_schema *schem
 {
 	struct remote_column *column = &schema->columns[i];
 
+	s->other_collation = NULL;
 	if (finds_equal(s, schema, i, "('a'), ('A')"))
 		column->collation = "NOCASE";
+	else if (s->other_collation != NULL)
+		schema->is_guessed |= !remote_column_set_collation(column, s->other_collation);
 	else if (finds_equal(s, schema, i, "('a'), ('a ')"))
 		column->collation = "RTRIM";
 }

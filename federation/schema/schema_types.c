@@ -62,30 +62,21 @@ bool remote_type_is_plain(const char *type)
 	return strcmp(p, ")") == 0 && p[-1] != '(' && p[-1] != ',' && p[-1] != ' ';
 }
 
-/* The last COLLATE of a column's definition counts. */
-static const char *find_collation(struct sql_lexer column)
+/* The table's constraints follow the last column. The last COLLATE of a column's definition counts. */
+bool remote_ddl_take_collation(struct sql_lexer *definitions, struct sql_token *name)
 {
-	const char *found = "BINARY";
+	static const char binary[] = "BINARY";
+	struct sql_lexer column;
+	struct sql_token t;
 
-	for (struct sql_token t; sql_token_next_outer(&column, &t);)
-		if (sql_token_is_word(&t, "COLLATE"))
-			found = sql_take(&column, "NOCASE")  ? "NOCASE"
-				: sql_take(&column, "RTRIM") ? "RTRIM"
-							     : "BINARY";
-	return found;
-}
-
-size_t remote_ddl_collations(const char *sql, size_t len, const char **out, size_t max)
-{
-	struct sql_lexer list = sql_table_definitions(sql, sql + len), item;
-	struct sql_token first;
-	size_t count = 0;
-
-	/* The table's constraints follow the last column. */
-	while (count < max && sql_take_item(&list, &item) && sql_token_next(&item, &first) &&
-	       !sql_token_is_any(&first, "CONSTRAINT PRIMARY UNIQUE CHECK FOREIGN"))
-		out[count++] = find_collation(item);
-	return count;
+	*name = (struct sql_token){.kind = SQL_TOKEN_WORD, .start = binary, .end = binary + strlen(binary)};
+	if (!sql_take_item(definitions, &column) || !sql_token_next(&column, &t) ||
+	    sql_token_is_any(&t, "CONSTRAINT PRIMARY UNIQUE CHECK FOREIGN"))
+		return false;
+	while (sql_token_next_outer(&column, &t))
+		if (sql_token_is_word(&t, "COLLATE") && sql_token_next(&column, &t) && sql_token_is_name(&t))
+			*name = t;
+	return true;
 }
 
 bool remote_ddl_is_strict(const char *sql, size_t len)

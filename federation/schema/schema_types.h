@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/sql/lexer.h"
+
 enum remote_affinity {
 	REMOTE_NONE, /* an expression's: what it is compared with decides */
 	REMOTE_BLOB, /* a column's without a type */
@@ -26,10 +28,8 @@ const char *remote_known_collation(const char *name);
 /* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */
 bool remote_type_is_plain(const char *type);
 
-/* Sets out[i] to the collation of column i, in the order of the text: "BINARY", "NOCASE" or "RTRIM". A collation that
- * SQLite does not have of itself counts as BINARY: no node could compare with it. Returns how many columns there are,
- * at most max. */
-size_t remote_ddl_collations(const char *sql, size_t len, const char **out, size_t max);
+/* Takes the next column from sql_table_definitions(), and sets *name to its collation. False: no column is left. */
+bool remote_ddl_take_collation(struct sql_lexer *definitions, struct sql_token *name);
 
 /* Whether the table is STRICT, where the type ANY leaves values as they are. */
 bool remote_ddl_is_strict(const char *sql, size_t len);

@@ -1,9 +1,12 @@
 """Remote values compare as they would in one database. ~ marks a remote table."""
+import os
 from typing import Any
 
 from support.federated_reference import NUMBERS, Compared
+from support.federation import address, two
 from support.group import Group
-from support.harness import scenario
+from support.harness import build_preloaded, scenario
+from support.hrana import fails, open_stream
 
 LOCAL = """
 CREATE TABLE guest(id INTEGER PRIMARY KEY, name TEXT, mail TEXT COLLATE NOCASE, padded TEXT COLLATE RTRIM);
@@ -83,6 +86,53 @@ def a_view_that_cannot_be_copied_keeps_its_types(ctx: Any) -> None:
 def collate_keeps_a_column_untyped(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE + "CREATE VIEW levels AS SELECT level COLLATE NOCASE AS level FROM login;")
     d.check("SELECT g.id, v.level = CAST(g.id AS TEXT) FROM guest g, ~levels v")
+
+
+def with_folded(ctx: Any) -> dict[str, Any]:
+    """An extension with the collation FOLDED."""
+    library = os.path.join(ctx.directory, "other_nocase.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "..", "query", "other_nocase.c"), library)
+    return {"sql": {"extensions": [library]}}
+
+
+FOLDED = """
+CREATE TABLE person(id INTEGER PRIMARY KEY, name TEXT COLLATE FOLDED); CREATE VIEW people AS SELECT * FROM person;
+INSERT INTO person VALUES (1, 'É1'), (2, 'é1'), (3, 'a'), (4, 'B');
+"""
+WANTED = "CREATE TABLE wanted(name TEXT); INSERT INTO wanted VALUES ('é1'), ('a');"
+
+
+@scenario(start=False)
+def a_column_keeps_the_collation_of_an_extension(ctx: Any) -> None:
+    settings = with_folded(ctx)
+    near, far = two(ctx, b_settings=settings, **settings)
+    far.ok(FOLDED)
+    near.ok(WANTED + "CREATE TABLE many AS SELECT 'é' || value AS name FROM generate_series(1, 600)")
+    for source in "~person", "~people", "(SELECT max(id) AS id, name FROM ~person GROUP BY id)":
+        for local, rows in ("wanted", [[1], [2], [3]]), ("many", [[1], [2]]):
+            sql = "SELECT p.id FROM %s w CROSS JOIN %s p ON p.name = w.name ORDER BY 1" % (local, source)
+            assert near.ok(sql.replace("~", address(far) + "@"))["rows"] == rows, sql
+
+
+@scenario(start=False)
+def a_missing_collation_fails_only_where_it_decides(ctx: Any) -> None:
+    near, far = two(ctx, b_settings=with_folded(ctx))
+    far.ok(FOLDED)
+    near.ok(WANTED)
+    for table in "person", "people":
+        join = "SELECT p.name FROM wanted w CROSS JOIN %s@%s p ON " % (address(far), table)
+        assert near.ok(join + "p.id = length(w.name) ORDER BY p.id")["rows"] == [["É1"], ["é1"]]
+        assert near.ok(join + "p.name = w.name AND w.name = 'a'")["rows"] == [["a"]]
+        assert near.ok(join + "p.name COLLATE BINARY = w.name ORDER BY p.id")["rows"] == [["é1"], ["a"]]
+        for sql in join + "p.name = w.name", "INSERT INTO wanted " + join + "p.name = w.name":
+            assert "FOLDED" in near.query(sql).must_fail(400, "SQL_ERROR")["message"]
+
+    # Only the statement itself sees the transaction's rows, and it sorts after its last scan.
+    stream = open_stream(near).run("BEGIN", "CREATE TABLE copy(name)", "INSERT INTO copy VALUES ('x')")
+    with fails("SQL_ERROR", "FOLDED", http=400):
+        stream.run("INSERT INTO copy SELECT p.name FROM copy, %s@person p ORDER BY p.name, copy.name" % address(far))
+    assert near.ok("SELECT name FROM sqlite_schema WHERE name = 'copy'")["rows"] == []
+    near.query("SELECT 'a' = 'b' COLLATE FOLDED").must_fail(400, "SQL_ERROR")
 
 
 @scenario(start=False)

@@ -2,8 +2,10 @@
  * test_remote_schema.c - what follows from how another node's tables, views and subqueries were declared: collations,
  * affinities, and the table that SQLite is told of here.
  */
+#include "common/sql/outline.h"
 #include "federation/schema/schema.h"
 
+#include <ctype.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +26,7 @@ static void test_collations_in_a_text(void)
 	    {"CREATE TABLE t(a CHECK (a <> 'x' COLLATE NOCASE), b REFERENCES o(a, b) COLLATE NOCASE, c)", "BNB"},
 	    {"CREATE TABLE t(a COLLATE NOCASE COLLATE RTRIM, b COLLATE german, PRIMARY KEY(a COLLATE NOCASE), "
 	     "CHECK(b))",
-	     "RB"},
+	     "RG"},
 	    {"CREATE TABLE t(a -- , z COLLATE NOCASE\n, b /* COLLATE NOCASE */ DEFAULT 'COLLATE NOCASE', \"check\" "
 	     "INT, "
 	     "UNIQUE(a))",
@@ -33,20 +35,20 @@ static void test_collations_in_a_text(void)
 	    {"CREATE TABLE t", ""},
 	    {"", ""},
 	};
-	const char *found[8];
 	char letters[9];
-	size_t i, k, count;
+	size_t i;
 
 	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		count = remote_ddl_collations(cases[i].sql, strlen(cases[i].sql), found, 8);
-		for (k = 0; k < count; k++)
-			letters[k] = found[k][0];
+		struct sql_lexer list = sql_table_definitions(cases[i].sql, strchr(cases[i].sql, '\0'));
+		size_t count = 0;
+
+		for (struct sql_token name; remote_ddl_take_collation(&list, &name);)
+			letters[count++] = (char)toupper(name.start[name.kind == SQL_TOKEN_QUOTED]);
 		letters[count] = '\0';
 		if (strcmp(letters, cases[i].expected) != 0)
 			fprintf(stderr, "%s: %s\n", cases[i].sql, letters);
 		CU_ASSERT_STRING_EQUAL(letters, cases[i].expected);
 	}
-	CU_ASSERT_EQUAL(remote_ddl_collations(cases[0].sql, strlen(cases[0].sql), found, 2), 2);
 }
 
 static bool is_strict(const char *sql)
