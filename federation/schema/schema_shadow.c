@@ -45,7 +45,8 @@ struct remote_shadow {
 	struct buf name;   /* its name */
 	struct buf views;  /* the name and the text of each, with a NUL after both */
 	struct buf text;   /* the remote's CREATE TABLE for `create` */
-	struct sql_lexer definitions; /* in that text, of the columns that have not come */
+	/* The definitions in that text of the columns that have not come. */
+	struct sql_lexer definitions;
 	size_t column;
 	const char *other_collation; /* the last of an extension's that has compared texts */
 	bool strict;

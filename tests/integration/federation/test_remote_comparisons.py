@@ -21,7 +21,8 @@ INSERT INTO login VALUES ('a', 'Bob', 'Bob', 1.0), ('a', 'bob', 'bob', 1), ('b',
 
 @scenario(start=False)
 def distinct_keeps_the_rows_that_a_condition_tells_apart(ctx: Any) -> None:
-    d = Compared(ctx, LOCAL + "CREATE TABLE many(x INT);" + NUMBERS % 2500 + "INSERT INTO many SELECT i FROM n;", REMOTE)
+    many = "CREATE TABLE many(x INT);" + NUMBERS % 2500 + "INSERT INTO many SELECT i FROM n;"
+    d = Compared(ctx, LOCAL + many, REMOTE)
     d.check("SELECT DISTINCT l.team FROM ~login l CROSS JOIN guest g ON g.name = l.name")
     d.check("SELECT DISTINCT l.name FROM ~login l CROSS JOIN guest g ON g.name = l.name")
     d.check("SELECT DISTINCT team FROM ~login WHERE level || '' IN (SELECT id || '' FROM guest)")
