@@ -7,8 +7,10 @@
 #include "engine/query/ddl/alter_column.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/affinity.h"
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
@@ -172,9 +174,13 @@ static void try_new_text(struct change *x)
  * REAL column has stored its whole numbers as integers. */
 static void store_again(struct change *x)
 {
+	static const char temporary_trigger[] = /* SQLite cannot turn those off */
+	    "SELECT 'it would fire the temporary trigger ' || name || '; DROP that first' FROM temp.sqlite_schema "
+	    "WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE AND instr(upper(sql), 'UPDATE')";
 	sqlite3 *db = x->c->db;
 	int enforces;
 
+	refuse_with(x, schema_ask(x->c, x->error, temporary_trigger, x->table));
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
@@ -203,18 +209,52 @@ static void check_conversion(struct change *x)
 	refuse_with(x, schema_ask(x->c, x->error, changed, x->column, x->new[TYPE], x->table, x->new[TYPE], x->table));
 }
 
-/* The column's own parents, and with a new collation its children. */
-static void check_foreign_keys(struct change *x)
+/* Counts the violations of the foreign keys that a new affinity or collation can break: those to the table, and those
+ * from it, because a generated column may depend on the column. -1: they are not checked. */
+static int64_t count_orphans(struct change *x)
 {
 	static const char orphans[] =
-	    "SELECT 'FOREIGN KEY constraint failed' FROM main.sqlite_schema s "
-	    "CROSS JOIN pragma_foreign_key_list(s.name) k CROSS JOIN pragma_foreign_key_check(s.name) "
-	    "WHERE s.type = 'table' AND fkid = k.id AND (%d AND s.name = %Q COLLATE NOCASE AND "
-	    "k.\"from\" = %Q COLLATE NOCASE OR %d AND k.\"table\" = %Q COLLATE NOCASE)";
+	    "SELECT count(*) FROM (SELECT DISTINCT s.name, s.name = %Q COLLATE NOCASE AS is_own "
+	    "FROM main.sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name, 'main') k "
+	    "WHERE s.type = 'table' AND (is_own OR k.\"table\" = %Q COLLATE NOCASE)) "
+	    "CROSS JOIN pragma_foreign_key_check(name, 'main') WHERE is_own OR parent = %Q COLLATE NOCASE";
+	char *text;
+	int64_t count;
 
-	if (!x->c->scope.switched[SWITCH_FOREIGN_KEYS])
-		refuse_with(x, schema_ask(x->c, x->error, orphans, differs(x, REFERENCES), x->table, x->column,
-					  differs(x, COLLATION), x->table));
+	if (x->error->code != QUERY_OK || x->c->scope.switched[SWITCH_FOREIGN_KEYS] ||
+	    (sql_affinity(x->old[TYPE]) == sql_affinity(x->new[TYPE]) && !differs(x, COLLATION) &&
+	     strcmp(x->old[TYPE], "ANY") != 0 && strcmp(x->new[TYPE], "ANY") != 0))
+		return -1;
+	text = schema_ask(x->c, x->error, orphans, x->table, x->table, x->table);
+	count = text != NULL ? strtoll(text, NULL, 10) : -1;
+	sqlite3_free(text);
+	return count;
+}
+
+/* orphans: the count from before the change, or -1. A new REFERENCES must hold for all rows. */
+static void check_foreign_keys(struct change *x, int64_t orphans)
+{
+	static const char own_orphan[] =
+	    "SELECT 1 FROM pragma_foreign_key_list(%Q, 'main') k CROSS JOIN pragma_foreign_key_check(%Q, 'main') "
+	    "WHERE fkid = k.id AND k.\"from\" = %Q COLLATE NOCASE";
+	bool is_broken = orphans >= 0 && count_orphans(x) > orphans;
+
+	if (!x->c->scope.switched[SWITCH_FOREIGN_KEYS] && differs(x, REFERENCES))
+		is_broken |= schema_has(x->c, x->error, own_orphan, x->table, x->table, x->column);
+	refuse_if(x, is_broken, "FOREIGN KEY constraint failed");
+}
+
+/* A table with a "foreign key mismatch" cannot be checked, and the change may be what mends that. */
+static int64_t count_old_orphans(struct change *x)
+{
+	const bool had_failed = x->error->code != QUERY_OK;
+	const int64_t count = count_orphans(x);
+
+	if (!had_failed && x->error->code == QUERY_SQL_ERROR) {
+		x->error->code = QUERY_OK;
+		return differs(x, COLLATION) ? 0 : -1;
+	}
+	return count;
 }
 
 static void replace_text(struct change *x)
@@ -224,6 +264,7 @@ static void replace_text(struct change *x)
 	bool has_rowids =
 	    !schema_has(x->c, x->error, "SELECT 1 FROM pragma_table_list(%Q) WHERE schema = 'main' AND wr", x->table);
 	bool is_reordered = differs(x, TYPE) || differs(x, COLLATION);
+	const int64_t orphans = count_old_orphans(x);
 
 	if (differs(x, TYPE))
 		check_conversion(x);
@@ -242,11 +283,12 @@ static void replace_text(struct change *x)
 				  "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok' AND (%d OR "
 				  "quick_check GLOB 'CHECK*')",
 				  x->table, has_rowids));
-	check_foreign_keys(x);
+	check_foreign_keys(x, orphans);
 }
 
 enum query_code alter_column(struct query_conn *c, const char *sql, struct query_error *error)
 {
+	const struct counter_values counters = counters_get(&c->counters);
 	struct change x = {.c = c, .error = error};
 	struct parsed p;
 	bool is_parsed = parse(&p, sql, sql + strlen(sql));
@@ -270,6 +312,7 @@ enum query_code alter_column(struct query_conn *c, const char *sql, struct query
 	try_new_text(&x);
 	if (error->code == QUERY_OK)
 		replace_text(&x);
+	counters_set(&c->counters, &counters);
 	for (int i = 0; i < FACT_COUNT; i++) {
 		sqlite3_free(x.old[i]);
 		sqlite3_free(x.new[i]);

@@ -92,7 +92,9 @@ static const struct table_function listings[] = {
      "SELECT rowid, * FROM main.sqlite_schema WHERE ", complete_schema},
     {PREFIX "pragma_table_list",
      "(schema, name, type, ncol, wr, strict, arg HIDDEN, PRIMARY KEY (schema, name)) WITHOUT ROWID", 0x40, 0x2,
-     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, ?2)) WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"),
+     /* As an argument, SQLite knows only the old names of sqlite_schema and sqlite_temp_schema. */
+     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, iif(?2 LIKE 'sqlite%schema', NULL, ?2))) "
+     "WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"),
      complete_tables},
     {PREFIX "pragma_index_list", "(seq, name, \"unique\", origin, partial, arg HIDDEN, schema HIDDEN)", 0x60, 0,
      "SELECT seq, row_number() OVER () - 1, name, \"unique\", origin, partial, ?6, ?7 FROM pragma_index_list(?6, ?7) "

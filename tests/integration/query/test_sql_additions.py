@@ -161,6 +161,28 @@ def alter_column_refuses_and_changes_nothing(c):
     c.check_integrity()
 
 
+@scenario(shared=True)
+def a_new_type_separates_no_child_from_its_parent(c):
+    c.ok("""CREATE TABLE price(r REAL PRIMARY KEY, i INT UNIQUE, t TEXT UNIQUE); INSERT INTO price VALUES (1, 1, '1');
+            CREATE TABLE sale(r INT REFERENCES price, i TEXT REFERENCES price(i), t TEXT REFERENCES price(t), n INT,
+                              g AS (n || '') STORED REFERENCES price(t));
+            INSERT INTO sale VALUES (1, '1', '1', 1)""")
+    for sql in ("price ALTER r TO r TEXT PRIMARY KEY", "price ALTER i TO i BLOB UNIQUE",
+                "sale ALTER t TO t REAL REFERENCES price(t)", "sale ALTER n TO n REAL"):
+        refused(c, "ALTER TABLE " + sql, "FOREIGN KEY")
+    c.ok("PRAGMA foreign_keys=OFF; INSERT INTO sale(r) VALUES (7)")     # an older orphan prevents nothing
+    c.ok("ALTER TABLE price ALTER i TO i TEXT UNIQUE; ALTER TABLE sale ALTER n TO n TEXT")
+
+
+@scenario(shared=True)
+def converting_a_column_is_no_update(c):
+    c.ok("CREATE TABLE converted(a); INSERT INTO converted VALUES (1), (2), (3)")
+    alter = "ALTER TABLE converted ALTER a TO a TEXT;"
+    refused(c, "CREATE TEMP TRIGGER t AFTER UPDATE ON converted BEGIN DELETE FROM converted; END;" + alter, "trigger")
+    answer = c.ok("DELETE FROM converted WHERE a = 1;" + alter + "SELECT changes(), total_changes()")
+    assert answer["results"][-1]["rows"] == [[1, 1]]
+
+
 @scenario(shared=True, quick=True)
 def no_listing_shows_own_tables(c):
     c.ok("CREATE TABLE mine(a UNIQUE); INSERT INTO mine VALUES (1); CREATE TABLE grizzly_import(a TEXT PRIMARY KEY);"
@@ -193,6 +215,7 @@ def no_listing_shows_own_tables(c):
                        "SELECT 1 FROM pragma_table_list(?)", "SELECT DISTINCT 1 FROM dbstat WHERE name = ?"):
             assert c.query(lookup, [name]).rows == [[1]], lookup
         assert c.query("PRAGMA table_list(%s)" % name).rows[0][1] == name
+    assert c.query("SELECT ncol FROM pragma_table_list WHERE name = 'sqlite_schema'").rows == [[5]]
     c.ok("CREATE TABLE dbstat(sqlite_master); INSERT INTO dbstat VALUES (5)")
     assert c.query("SELECT dbstat.* FROM dbstat, sqlite_schema LIMIT 1").rows == [[5]]
     assert text_of(c, "dbstat") == "CREATE TABLE dbstat(sqlite_master)"
