@@ -7,6 +7,7 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 #include "common/sql/splitter.h"
+#include "engine/query/ddl/child_tables.h"
 #include "engine/query/locked_text.h"
 #include "engine/query/response_limits.h"
 #include "engine/query/run_encoding.h"
@@ -211,6 +212,27 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
+/* Dumps only add rows. Other statements keep their foreign key actions, for which no later check can make up. */
+static enum execution_end run_unenforced(struct run *r, struct statement_run *result)
+{
+	const struct statement *s = result->statement;
+	const bool trigger_deletes = s->may_truncate && !s->deletes_all;
+	struct query_error error = {.statement = -1};
+	enum execution_end end;
+
+	if (s->control == CONTROL_PRAGMA && s->pragma == pragma_find("foreign_keys"))
+		r->turned_enforcement_off = !pragma_is_on(s->argument);
+	if (!s->dml || r->turned_enforcement_off || !r->c->scope.switched[SWITCH_FOREIGN_KEYS])
+		return executor_run(result);
+	if (!trigger_deletes && !children_may_be_affected(r->c, sqlite3_sql(s->stmt), &error))
+		return error.code == QUERY_OK ? executor_run(result)
+					      : executor_abort(result, error.code, error.message);
+	scope_enforce(r->c, true);
+	end = executor_run(result);
+	scope_enforce(r->c, false);
+	return end;
+}
+
 static enum execution_end run_admitted(struct run *r, struct statement_run *result)
 {
 	const struct statement *s = result->statement;
@@ -222,7 +244,7 @@ static enum execution_end run_admitted(struct run *r, struct statement_run *resu
 		return EXECUTION_FATAL;
 	if (s->alone && (r->several || !r->alone_allowed)) /* It would run inside the writer's transaction. */
 		return executor_abort(result, QUERY_BAD_REQUEST, VACUUM_ALONE);
-	end = executor_run(result);
+	end = r->unenforced ? run_unenforced(r, result) : executor_run(result);
 	if (end == EXECUTION_DONE)
 		end = end_result(r, result);
 	rows = result->statement->dml && end == EXECUTION_DONE ? (uint64_t)result->counters.changes : result->row_count;

@@ -21,6 +21,7 @@ struct run {
 	bool wrote;                    /* some statement was one that writes */
 	bool made_tables;              /* between BEGIN and COMMIT, as dumps do */
 	bool unenforced;               /* foreign keys need not hold before the request's end */
+	bool turned_enforcement_off;   /* by a PRAGMA foreign_keys of its own */
 	bool alone_allowed;            /* outside a transaction: VACUUM may run, if it is the only statement */
 	/* For each statement, the one whose column names and types its result has. NULL, also in it: its own. */
 	sqlite3_stmt *const *described;

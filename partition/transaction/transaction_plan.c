@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "engine/query/conn.h"
+#include "engine/query/ddl/child_tables.h"
 #include "engine/query/ddl/newer_functions.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/probe/probe_text.h"
@@ -472,11 +473,30 @@ static void note_dump(struct group_txn *t, const struct statement_plan *plan)
 		t->op.dump_from = t->op.index + 1;
 }
 
+/* plan_dump() runs no foreign key action, and its final check cannot see that one was due. */
+static enum query_code check_dump(struct group_txn *t, struct planner *planner)
+{
+	struct query_error error = {.statement = -1};
+
+	if (t->op.call->dump_error.code == QUERY_OK)
+		return QUERY_OK;
+	if (children_may_be_affected(planner_conn(planner), t->op.plan->statement.sql, &error))
+		query_error_set(
+		    &error, QUERY_FORBIDDEN,
+		    "a script that fills a table before its parent cannot also delete parent rows or change "
+		    "their keys; fill the parent first, or begin with PRAGMA foreign_keys=OFF");
+	if (error.code != QUERY_OK)
+		t->op.error = error;
+	return error.code;
+}
+
 /* Claims the keys of t->op.plan, and chooses the mode for it. */
 static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
 {
 	bool may_defer;
 
+	if (check_dump(t, planner) != QUERY_OK)
+		return TXN_NEEDS_TO_FAIL;
 	txn_note_tables(t, t->op.plan);
 	note_dump(t, t->op.plan);
 	if (t->op.plan->has_no_effect && !t->claims.has_own_schema) {

@@ -2,7 +2,9 @@
 #include "engine/query/ddl/child_tables.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "common/sql/outline.h"
 #include "common/sql/selected_columns.h"
 #include "engine/query/conn.h"
 #include "engine/query/feed/capture.h"
@@ -34,6 +36,44 @@ static char *list_keys(struct query_conn *c, const char *parent, struct query_er
 			  "FROM " FOREIGN_KEYS " CROSS JOIN pragma_table_xinfo(parent, 'main') "
 			  "WHERE pk OR name = \"to\" COLLATE NOCASE",
 			  parent);
+}
+
+/* Looks at the SET of an UPDATE, and at those of upserts. */
+static bool assigns_any(struct sql_lexer l, const char *columns)
+{
+	const struct sql_lexer wanted = {columns, columns + strlen(columns)};
+
+	for (struct sql_token t; sql_token_next_outer(&l, &t);) {
+		struct sql_lexer list, item;
+
+		if (!sql_token_is_word(&t, "SET"))
+			continue;
+		list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
+		while (sql_take_item(&list, &item))
+			for (struct sql_lexer names = sql_take_assigned(&item); sql_token_next(&names, &t);)
+				if (sql_token_is_name(&t) && sql_list_has_name(wanted, &t))
+					return true;
+	}
+	return false;
+}
+
+bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+	const bool deletes = head.verb == VERB_DELETE || head.conflict == WRITE_OR_REPLACE;
+	char *table, *keys;
+	bool is_affected;
+
+	if (!deletes && ((head.verb != VERB_INSERT && head.verb != VERB_UPDATE) ||
+			 !sql_has_token(head.source.p, head.source.end, "SET")))
+		return false;
+	if ((table = sql_token_name(&head.name)) == NULL)
+		query_error_set_memory(error);
+	keys = list_keys(c, table, error);
+	is_affected = keys != NULL && (deletes || assigns_any(head.source, keys));
+	sqlite3_free(keys);
+	sqlite3_free(table);
+	return is_affected;
 }
 
 /* Such a target can generate the same keys again. A join would run the inner PRAGMA once for each column. */
@@ -90,13 +130,41 @@ char *children_find_filled(struct query_conn *c, const char *parent, const char 
 	return child;
 }
 
-int64_t children_count_orphans(struct query_conn *c, const char *parent, char **child, struct query_error *error)
+static bool has_mismatch(struct query_conn *c, const char *child, struct query_error *error)
+{
+	sqlite3_free(schema_ask(c, error, "EXPLAIN PRAGMA main.foreign_key_check(%Q)", child));
+	if (error->code != QUERY_SQL_ERROR)
+		return false;
+	error->code = QUERY_OK;
+	return true;
+}
+
+char *children_list_mismatched(struct query_conn *c, const char *parent, struct query_error *error)
+{
+	static const char next[] = "SELECT min(child) FROM " FOREIGN_KEYS " WHERE ifnull(child > %Q, 1)";
+	char *list = schema_ask(c, error, "SELECT ''"), *child = schema_ask(c, error, next, parent, NULL);
+
+	while (child != NULL) {
+		char *previous = child;
+
+		if (has_mismatch(c, child, error) &&
+		    (list = sqlite3_mprintf("%z%s%Q", list, list[0] != '\0' ? "," : "", child)) == NULL)
+			query_error_set_memory(error);
+		child = schema_ask(c, error, next, parent, previous);
+		sqlite3_free(previous);
+	}
+	return list;
+}
+
+int64_t children_count_orphans(struct query_conn *c, const char *parent, const char *skipped, char **child,
+			       struct query_error *error)
 {
 	char *name,
 	    *row = schema_ask(c, error,
-			      "SELECT count(*) || ' ' || child FROM (SELECT DISTINCT child FROM " FOREIGN_KEYS ") "
+			      "SELECT count(*) || ' ' || child FROM (SELECT DISTINCT child FROM " FOREIGN_KEYS
+			      " WHERE child COLLATE NOCASE NOT IN (%s)) "
 			      "CROSS JOIN pragma_foreign_key_check(child, 'main') WHERE parent = %Q COLLATE NOCASE",
-			      parent, parent);
+			      parent, skipped, parent);
 	int64_t count;
 
 	if (row == NULL)

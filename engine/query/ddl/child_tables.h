@@ -16,6 +16,8 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 /* The same for a child that has a row whose foreign key is not NULL. */
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
+/* Whether a statement may delete rows of a parent table, or change their keys. Its triggers are not looked at. */
+bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error);
 
 /* A statement that reads a parent table gives its target a summary, the rows, or the rows with their keys. */
 enum copied {
@@ -27,8 +29,12 @@ enum copied {
 enum copied children_classify_copy(struct query_conn *c, const char *parent, const char *target,
 				   struct sql_lexer statement, struct query_error *error);
 
-/* Counts the rows that lack their row in parent. If there are some and `child` is not NULL, it gets one's table. */
-int64_t children_count_orphans(struct query_conn *c, const char *parent, char **child, struct query_error *error);
+/* The children that SQLite cannot check because of a "foreign key mismatch", as a list of literals. */
+char *children_list_mismatched(struct query_conn *c, const char *parent, struct query_error *error);
+/* Counts the rows that lack their row in parent, except in the children of such a list. If there are some and `child`
+ * is not NULL, it gets one's table. */
+int64_t children_count_orphans(struct query_conn *c, const char *parent, const char *skipped, char **child,
+			       struct query_error *error);
 
 /* Makes the children of the missing table `from` refer to the table `to`. */
 void children_redirect(struct query_conn *c, const char *from, const char *to, struct query_error *error);

@@ -27,6 +27,7 @@ static void remove_note(struct table_notes *notes, size_t i)
 	free(n->table);
 	free(n->other);
 	sqlite3_free(n->keys);
+	sqlite3_free(n->mismatched);
 	rebuild_fini(&n->rebuild);
 	memmove(n, n + 1, (--notes->count - i) * sizeof(*n));
 }

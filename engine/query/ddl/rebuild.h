@@ -21,6 +21,7 @@ enum note_kind {
 	NOTE_SET_ASIDE, /* likewise, and its children have followed it */
 	NOTE_DROPPED,   /* with foreign key actions; they have changed the child `other`, unless that is "" */
 	NOTE_POSTPONED, /* dropped without them in a rebuild; `other` is "" or a child in other partitions */
+	NOTE_REFILLED,  /* after that, while children lacked their rows; its own foreign keys are unchecked */
 };
 
 /* The result of rebuild_recognise(). */
@@ -38,8 +39,9 @@ struct table_note {
 
 	/* Of NOTE_POSTPONED. */
 	struct rebuild rebuild;
-	char *keys;      /* of children_save_keys() */
-	int64_t orphans; /* before the DROP */
+	char *keys;       /* of children_save_keys() */
+	char *mismatched; /* of children_list_mismatched() */
+	int64_t orphans;  /* of the other children, before the DROP */
 };
 
 struct table_notes {

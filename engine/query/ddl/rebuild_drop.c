@@ -24,6 +24,9 @@
 #define LACKS_PARENTS                                                                                                  \
 	"FOREIGN KEY constraint failed: the rebuilt table \"%.60s\" lacks rows that \"%.60s\" refers to; copy these "  \
 	"rows too, or DELETE them before the rebuild"
+#define HAS_ORPHANS                                                                                                    \
+	"FOREIGN KEY constraint failed: rows of the rebuilt table \"%.60s\" lack their rows in \"%.60s\"; "            \
+	"correct them, or begin with PRAGMA foreign_keys=OFF"
 
 static void refuse(const char *table, const char *child, const char *format, struct query_error *error)
 {
@@ -60,11 +63,8 @@ static void postpone(struct query_conn *c, const char *table, struct rebuild *r,
 		return;
 	n->rebuild = *r;
 	*r = (struct rebuild){0};
-	n->orphans = children_count_orphans(c, table, NULL, error);
-	if (error->code == QUERY_SQL_ERROR) { /* SQLite cannot check a child that has a "foreign key mismatch" */
-		error->code = QUERY_OK;
-		n->orphans = -1;
-	}
+	n->mismatched = children_list_mismatched(c, table, error);
+	n->orphans = children_count_orphans(c, table, n->mismatched, NULL, error);
 	n->keys = children_save_keys(c, table, c->rebuilds.notes.count - 1, error);
 	scope_enforce(c, false);
 }
@@ -90,6 +90,40 @@ static void before_drop(struct query_conn *c, const char *table, struct query_er
 	rebuild_fini(&r);
 }
 
+/* Whether children may lack rows of the table, because its DROP was postponed. */
+static bool awaits_rows(struct query_conn *c, const char *table, struct query_error *error)
+{
+	for (size_t i = c->rebuilds.notes.count; i > 0 && error->code == QUERY_OK; i--) {
+		const struct table_note *n = &c->rebuilds.notes.items[i - 1];
+		int64_t orphans;
+
+		if (n->kind != NOTE_POSTPONED ||
+		    (sqlite3_stricmp(n->table, table) != 0 && sqlite3_stricmp(n->rebuild.former_name, table) != 0))
+			continue;
+		orphans = children_count_orphans(c, table, n->mismatched, NULL, error);
+		if (error->code != QUERY_SQL_ERROR)
+			return orphans > n->orphans;
+		error->code = QUERY_OK; /* The index that a child needs may follow the rows. */
+		return true;
+	}
+	return false;
+}
+
+/* SQLite has not counted those children as violations, yet subtracts one for each that gets its parent. That would hide
+ * real violations. So the rows are copied back unenforced, unless that would also affect a trigger. */
+static void before_insert(struct query_conn *c, const char *table, struct query_error *error)
+{
+	static const char triggers[] =
+	    "SELECT 1 FROM (SELECT type, tbl_name FROM main.sqlite_schema UNION ALL "
+	    "SELECT type, tbl_name FROM temp.sqlite_schema) WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE";
+
+	if (c->scope.switched[SWITCH_FOREIGN_KEYS] || !awaits_rows(c, table, error))
+		return;
+	rebuild_note(c, NOTE_REFILLED, table, "", error);
+	if (!schema_has(c, error, triggers, table))
+		scope_enforce(c, false);
+}
+
 static void before_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	const char *sql = s->original_sql != NULL ? s->original_sql : sqlite3_sql(s->stmt);
@@ -104,6 +138,8 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 		head.schema = c->scope.temporary && sql_table_exists(c->db, "temp", table) ? "temp" : "main";
 	if (c->group->is_checking && strcmp(head.schema, "main") == 0)
 		group_track_names(c, &head, table, error);
+	if (head.verb == VERB_INSERT && strcmp(head.schema, "main") == 0)
+		before_insert(c, table, error);
 	if (head.verb != VERB_DROP_TABLE) {
 		rebuild_watch(c, &head, table, sql, error);
 	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {
@@ -158,11 +194,44 @@ int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_f
 
 /* ---- the end of the transaction */
 
+/* The name of a table after the RENAMEs that follow the note with this number. */
+static const char *last_name(const struct table_notes *notes, size_t number, const char *table)
+{
+	for (size_t i = number + 1; i < notes->count; i++)
+		if (notes->items[i].kind == NOTE_RENAMED && sqlite3_stricmp(notes->items[i].other, table) == 0)
+			table = notes->items[i].table;
+	return table;
+}
+
+/* The table that the children of a postponed DROP refer to now. It may be missing. */
+static const char *find_successor(struct query_conn *c, const struct table_note *n, size_t number,
+				  struct query_error *error)
+{
+	const char *former_name = n->rebuild.former_name;
+	const char *name = former_name == NULL || sql_table_exists(c->db, "main", n->table) ? n->table : former_name;
+	const char *renamed = last_name(&c->rebuilds.notes, number, name);
+
+	if (renamed != name && sql_table_exists(c->db, "main", renamed) && children_exist(c, renamed, "1", error))
+		return renamed;
+	return name;
+}
+
+static void finish_refilled(struct query_conn *c, const struct table_note *n, size_t number, struct query_error *error)
+{
+	const char *table = last_name(&c->rebuilds.notes, number, n->table);
+	char *parent = NULL;
+
+	if (sql_table_exists(c->db, "main", table))
+		parent = schema_ask(c, error, "SELECT parent FROM pragma_foreign_key_check(%Q, 'main')", table);
+	if (parent != NULL)
+		refuse(table, parent, HAS_ORPHANS, error);
+	sqlite3_free(parent);
+}
+
 static void finish_postponed(struct query_conn *c, const struct table_note *n, size_t number, struct query_error *error)
 {
 	const struct rebuild *r = &n->rebuild;
-	const char *successor =
-	    r->former_name == NULL || sql_table_exists(c->db, "main", n->table) ? n->table : r->former_name;
+	const char *successor = find_successor(c, n, number, error);
 	char *child = NULL;
 
 	if (!sql_table_exists(c->db, "main", successor)) {
@@ -173,7 +242,7 @@ static void finish_postponed(struct query_conn *c, const struct table_note *n, s
 			children_run_actions(c, n->table, number, n->keys, error);
 	} else if (n->other[0] != '\0') {
 		refuse(n->table, n->other, NEEDS_PARTITIONING, error);
-	} else if (n->orphans >= 0 && children_count_orphans(c, successor, &child, error) > n->orphans) {
+	} else if (children_count_orphans(c, successor, n->mismatched, &child, error) > n->orphans) {
 		refuse(successor, child, LACKS_PARENTS, error);
 	}
 	children_drop_keys(c, number, error);
@@ -214,6 +283,8 @@ static enum query_code finish_notes(struct query_conn *c, struct query_error *er
 
 		if (n->kind == NOTE_POSTPONED)
 			finish_postponed(c, n, i, error);
+		else if (n->kind == NOTE_REFILLED)
+			finish_refilled(c, n, i, error);
 		else if (was_unnoticed_rebuild(c, n, i, error))
 			refuse(n->table, n->other, NEEDS_TRANSACTION, error);
 		else if (is_unfinished(&c->rebuilds.notes, i))

@@ -170,6 +170,50 @@ def a_rebuild_that_loses_a_parent_cannot_commit(c):
         s.run("COMMIT")
     s.run("INSERT INTO p VALUES (2, 'b', 1)", "COMMIT")
     assert_like_sqlite(c, [])
+    for more in [], ["ALTER TABLE q RENAME TO r"], [CREATE_AGAIN]:
+        refused = c.query(";".join([*sqls, "ALTER TABLE p RENAME TO q", *more]))
+        assert "lacks rows" in refused.must_fail(409, "CONSTRAINT")["message"]
+    c.ok("CREATE TABLE mismatched(a REFERENCES p(up))")     # SQLite cannot check this child, but the others
+    assert not c.query(";".join(sqls)).ok
+    if c.ctx.tables is None:
+        c.ok(";".join([CREATE, COPY, DROP, RENAME]))
+
+
+@scenario(replicas=0)
+def copying_the_rows_back_hides_no_violation(c):
+    """While SQLite counts a violation, it subtracts one for each child that gets its parent."""
+    schema = SCHEMA + """
+        CREATE TABLE codes(code TEXT PRIMARY KEY); INSERT INTO codes VALUES ('b');
+        CREATE TABLE late(code REFERENCES codes DEFERRABLE INITIALLY DEFERRED);"""
+    orphan, refers = "INSERT INTO late VALUES ('z')", CREATE_AGAIN.replace("UNIQUE", "UNIQUE REFERENCES codes")
+    trigger = "CREATE TRIGGER added AFTER INSERT ON p BEGIN INSERT INTO log VALUES (new.id); END"
+    deferred = refers.replace("codes", "codes DEFERRABLE INITIALLY DEFERRED")
+    fill, mend = "INSERT INTO p SELECT * FROM old", "INSERT INTO codes VALUES ('a')"
+    for sqls in ([BACKUP, DROP, refers, fill], [BACKUP, DROP, refers, trigger, fill], [BACKUP, DROP, deferred, fill],
+                 [BACKUP, DROP, refers, fill, "ALTER TABLE p RENAME TO q"], [orphan, BACKUP, DROP, *COPY_BACK],
+                 [BACKUP, DROP, deferred, fill, mend, orphan]):
+        reset(c, schema)
+        assert c.query(";".join(sqls)).code == "CONSTRAINT", sqls
+        s = open_stream(c)
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("BEGIN", *sqls, "COMMIT")
+        s.run("ROLLBACK")
+    for table in (refers, deferred) if c.ctx.tables is None else ():    # in a group, the copy lacks its partitioning
+        reset(c, schema)
+        s = open_stream(c).run("BEGIN", BACKUP, DROP, table, mend)
+        assert s.rows(fill + " RETURNING id") == [(1,), (2,)]
+        s.run("COMMIT")
+        assert c.query("SELECT count(*) FROM c").value == 3
+
+
+@scenario(replicas=0)
+def the_parents_index_may_follow_the_rows_that_are_copied_back(c):
+    table, index = "CREATE TABLE p(id INTEGER PRIMARY KEY, code)", "CREATE UNIQUE INDEX codes ON p(code)"
+    c.ok(";".join([table, index, "CREATE TABLE c(code REFERENCES p(code) ON DELETE CASCADE)",
+                   "INSERT INTO p VALUES (1, 'a'); INSERT INTO c VALUES ('a')"]))
+    c.ok(";".join([table.replace(" p(", " old("), "INSERT INTO old SELECT * FROM p", DROP, table,
+                   "INSERT INTO p SELECT * FROM old", index]))
+    assert c.query("SELECT id FROM p JOIN c USING (code)").value == 1
 
 
 @scenario(quick=True)

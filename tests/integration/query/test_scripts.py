@@ -44,6 +44,25 @@ def a_dump_as_a_body_loads_through_any_node(c):
 
 
 @scenario(shared=True)
+def a_script_that_begins_like_a_dump_skips_no_foreign_key_action(c):
+    c.ok("CREATE TABLE who(id INTEGER PRIMARY KEY, name);"
+         "CREATE TABLE login(who REFERENCES who ON DELETE CASCADE ON UPDATE CASCADE);"
+         "INSERT INTO who VALUES (1, 'Al'), (2, 'Bo'); INSERT INTO login VALUES (2)")
+    like_dump = "BEGIN; CREATE TABLE IF NOT EXISTS early(who REFERENCES who); INSERT INTO early VALUES (0);"
+    renumber = "UPDATE who SET id = 3 WHERE id = 2; UPDATE who SET id = 2 WHERE id = 1"
+    for sql, names in (("DELETE FROM who WHERE id = 2; INSERT INTO who(name) VALUES ('Cy')", []),
+                       ("REPLACE INTO who VALUES (2, 'Cy')", []), (renumber, [["Bo"]]),
+                       ("INSERT INTO who VALUES (2, '') ON CONFLICT DO UPDATE SET (name, ID) = ('Cy', 4)", [["Cy"]]),
+                       ("PRAGMA foreign_keys=OFF; REPLACE INTO who VALUES (2, 'Cy')", [["Cy"]])):
+        answer = c.query(like_dump + sql + "; SELECT name FROM login JOIN who ON id = who; ROLLBACK")
+        if c.ctx.tables is None:
+            assert answer.must()["results"][-2]["rows"] == names, sql
+        else:
+            assert "fill the parent first" in answer.must_fail(403, "FORBIDDEN")["message"]
+    c.ok(like_dump + "UPDATE who SET name = upper(name); INSERT INTO who VALUES (0, 'Di'); COMMIT")
+
+
+@scenario(shared=True)
 def a_migration_keeps_the_children_and_ends_with_its_request(c):
     c.ok("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE k(p REFERENCES p ON DELETE CASCADE);"
          "INSERT INTO p VALUES (1); INSERT INTO k VALUES (1), (1)")
