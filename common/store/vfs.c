@@ -324,13 +324,13 @@ static enum db_err configure(sqlite3 *db, enum db_kind kind, struct errmsg *em)
 enum db_err vfs_connect(struct vfs *v, enum db_kind kind, const struct snapshot *fixed, sqlite3 **out,
 			struct errmsg *em)
 {
-	int flags = SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE | SQLITE_OPEN_EXRESCODE;
+	/* If it were read-only, integrity_check would skip CHECK constraints. db_lock() stops a reader's writes. */
+	int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE | SQLITE_OPEN_EXRESCODE;
 	struct db_file *f;
 	enum db_err err;
 	int rc;
 
 	*out = NULL;
-	flags |= kind == DB_READER ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE;
 	pthread_mutex_lock(&v->connect_lock);
 	v->connecting_kind = kind;
 	atomic_store(&v->connecting_thread, pthread_self());

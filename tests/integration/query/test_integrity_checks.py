@@ -62,3 +62,13 @@ def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
     assert c.query("PRAGMA integrity_check").rows != [["ok"]]
     c.ok("INSERT INTO f(f) VALUES ('rebuild'); INSERT INTO g(g) VALUES ('rebuild'); DROP TABLE orphan")
     c.check_integrity()
+
+
+@scenario(replicas=1)
+def a_read_finds_the_rows_that_violate_a_check(c):
+    """SQLite drops the CHECK constraints from the schema of a read-only connection."""
+    c.ok("CREATE TABLE f(a CHECK (a > 0)); PRAGMA ignore_check_constraints=ON; INSERT INTO f VALUES (-1)")
+    for sql in CHECKS:
+        for node in "node1", "node2":
+            assert c.query(sql, node=node).rows == [["CHECK constraint failed in f"]]
+        assert open_stream(c).value(sql) == "CHECK constraint failed in f"
