@@ -52,9 +52,10 @@ bool read_meets_locks(struct front_worker *w, const struct partition_claim *clai
 	return search(w, claim, &s) != SQLITE_OK || s.newest != 0;
 }
 
+/* A subrequest has the headers of its pipeline, whose earlier statements may have committed. */
 bool front_request_is_passed_on(struct front_request *req)
 {
-	if (!req->is_forwarded && req->step == NULL && req->sender_version == 0)
+	if ((!req->is_forwarded && req->step == NULL && req->sender_version == 0) || http_is_subrequest(req->http))
 		return false;
 	lock_wait_read_header(&req->lock_wait, http_request_header(req->http, LOCK_WAIT_HEADER), clock_mono_ms());
 	return true;

@@ -155,6 +155,8 @@ UNIT_TEST(another_nodes_request_waits_briefly_and_is_sent_again_with_its_place)
 	lock_wait_read_header(&receiver, strchr(header, ' '), 7040);
 	UNIT_EQ(receiver.since_ms, 7000);
 	UNIT_EQ(receiver.clock, 9);
+	job[2].error.outcome_unknown = true;
+	CU_ASSERT_FALSE(lock_wait_note(&sender, &job[2].error, 550));
 
 	jobs_expire(&jobs, DEADLINE_MS, DEADLINE_MS, false);
 	UNIT_EQ(deliver(), 3);
