@@ -100,9 +100,9 @@ static void add_group(struct route_facts *f, const struct front_request *req)
 	f->place = ROWS_UNPLANNED;
 	if (f->min_lsn != 0 && http_is_subrequest(req->http)) /* barrier.c waits for an LSN of this partition. */
 		return;
-	f->min_lsn = 0;
-	if (f->consistency == QUERY_SESSION)
+	if (f->consistency == QUERY_SESSION || f->min_lsn != 0)
 		f->consistency = QUERY_LINEARIZABLE;
+	f->min_lsn = 0;
 }
 
 static bool is_about_rows(const struct front_request *req)

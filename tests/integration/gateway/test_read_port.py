@@ -28,3 +28,20 @@ def reads_spread_over_the_nodes_and_all_else_reaches_the_master(ctx):
 
     refused = ctx.cluster(replicas=0, settings={"http_read_port": port}).command("run")
     assert refused.returncode != 0 and "http_read_port" in refused.stderr, refused
+
+
+@scenario(start=False)
+def min_lsn_holds_in_a_group_beside_max_lag_ms(ctx):
+    c = ctx.cluster(replicas=1)
+    port = c.config["http_read_port"] = c.port + 50
+    c.write_config()
+    c.start()
+    lsn = c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id)")["lsn"]
+    c.wait_converged()
+
+    def reach_replica():
+        client = Client("127.0.0.1", port, c.token)
+        return client.query("SELECT * FROM t WHERE id = 1", max_lag_ms=60000).must()["node"] != c.master() and client
+
+    client = c.wait(reach_replica, 20, "an answer of the replica")
+    assert client.query("SELECT * FROM t WHERE id = 1", max_lag_ms=60000, min_lsn=lsn).must()["node"] == c.master()
