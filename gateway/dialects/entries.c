@@ -12,6 +12,7 @@
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_refs.h"
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/pragmas.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
 
@@ -35,11 +36,29 @@ void entries_fini(struct entries *e)
 
 /* ---- the SQL text */
 
+static bool sets_pragma(const char *sql, const char *end)
+{
+	struct sql_lexer l = {sql, end};
+	const struct pragma *pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
+
+	if (pragma != NULL && (pragma->rule == PRAGMA_SWITCH || pragma->limits_analysis) && sql_take_mark(&l, '('))
+		return true;
+	return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
+}
+
+static bool creates_temporary(const char *sql, const char *end)
+{
+	return sql_comes_next((struct sql_lexer){sql, end}, "CREATE") &&
+	       strcmp(sql_outline_head(sql, end).schema, "temp") == 0;
+}
+
 /* The two words count even as names, because programs may rely on such a request being atomic. */
 static bool shares_state(enum sql_kind kind, const char *sql, const char *end)
 {
 	if (kind == SQL_PRAGMA)
-		return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
+		return sets_pragma(sql, end);
+	if (sql_may_change_schema(kind) && creates_temporary(sql, end))
+		return true;
 	if (sql_is_control(kind) || sql_has_word(sql, end, "last_insert_rowid"))
 		return true;
 	return sql_has_word(sql, end, "changes") &&

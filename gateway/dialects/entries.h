@@ -17,7 +17,7 @@ struct entries {
 	bool may_be_empty;
 	size_t count;
 	bool may_write;
-	/* Some entry may depend on the connection's state or set it: BEGIN, a PRAGMA with a value, last_insert_rowid(). */
+	/* Some entry may depend on the connection's state or set it, as with BEGIN, CREATE TEMP or changes(). */
 	bool share_state;
 	bool name_other_clusters; /* some entry has a host:port@table */
 	bool has_quoted_ref;      /* or a "host:port@table", which may be local */

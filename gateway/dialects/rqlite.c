@@ -214,7 +214,10 @@ static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 	if (r->request.entries.count == 0 && error->code != QUERY_OK) {
 		translation_refuse(&r->t, error);
 	} else if (r->next == r->end) {
-		r->lsn = lsn;
+		if (error->code == QUERY_OK)
+			r->lsn = lsn;
+		else if (r->first < r->end) /* A streamed read can fail after its last row. */
+			rqlite_answer_put_late_error(&r->answer, error);
 		go_on(r, 2 * (r->end - r->first));
 	} else if (error->code == QUERY_OK) {
 		on_cluster_failure(r, &translation_lacks_result);

@@ -1,6 +1,7 @@
 /* rqlite_answer.c - see rqlite_answer.h. Like rqlite, it leaves out zeros and an empty "values". */
 #include "gateway/dialects/rqlite_answer.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <sqlite3.h>
 
@@ -10,9 +11,10 @@
 
 #define BOOLEAN_TYPE "\"boolean\""
 
+/* The previous result stays open until now, because an error may still follow it. */
 static void open_result(struct rqlite_answer *a)
 {
-	buf_puts(a->out, a->result_count++ > 0 ? ",{" : "{");
+	buf_puts(a->out, a->result_count++ > 0 ? "},{" : "{");
 	a->has_member = false;
 }
 
@@ -206,7 +208,6 @@ void rqlite_answer_put_result(struct rqlite_answer *a, const struct answer_resul
 	put_unless_zero(a, "last_insert_id", result->last_insert_id);
 	put_unless_zero(a, "rows_affected", result->rows_affected);
 	put_time(a, elapsed_us);
-	buf_put_u8(a->out, '}');
 }
 
 /* SQLite's extended result code; SQLITE_OK: the error is none of SQLite's. */
@@ -226,11 +227,10 @@ static int sqlite_code_of(const struct query_error *error)
 	}
 }
 
-void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *error)
+static void put_error_members(struct rqlite_answer *a, const struct query_error *error)
 {
 	int code = sqlite_code_of(error);
 
-	end_rows(a);
 	put_key(a, "error");
 	json_put_string(a->out, error->message, strlen(error->message));
 	buf_puts(a->out, ",\"error_v2\":{\"message\":");
@@ -239,7 +239,20 @@ void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *
 		buf_printf(a->out, ",\"sqlite\":{\"code\":%d,\"extended_code\":%d}", code & 0xFF, code);
 	buf_put_u8(a->out, '}');
 	answer_put_error_outcome(a->out, error->outcome_unknown);
-	buf_put_u8(a->out, '}');
+}
+
+void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *error)
+{
+	end_rows(a);
+	put_error_members(a, error);
+}
+
+void rqlite_answer_put_late_error(struct rqlite_answer *a, const struct query_error *error)
+{
+	if (a->request->queue)
+		open_result(a);
+	assert(a->result_count > 0 && !a->in_rows);
+	put_error_members(a, error);
 }
 
 /* ---- the answer */
@@ -252,7 +265,7 @@ void rqlite_answer_begin(struct rqlite_answer *a, const struct rqlite_request *r
 
 void rqlite_answer_end(struct rqlite_answer *a, uint64_t lsn, uint64_t elapsed_us)
 {
-	buf_put_u8(a->out, ']');
+	buf_puts(a->out, a->result_count > 0 ? "}]" : "]");
 	a->has_member = true;
 	if (a->request->queue)
 		put_unless_zero(a, "sequence_number", (int64_t)lsn);

@@ -23,6 +23,8 @@ void rqlite_answer_put_row(struct rqlite_answer *a, const struct answer_result *
 /* These two end a result, with or without rows before. */
 void rqlite_answer_put_result(struct rqlite_answer *a, const struct answer_result *result, uint64_t elapsed_us);
 void rqlite_answer_put_error(struct rqlite_answer *a, const struct query_error *error);
+/* Adds an error to the result that rqlite_answer_put_result() has just ended. */
+void rqlite_answer_put_late_error(struct rqlite_answer *a, const struct query_error *error);
 void rqlite_answer_end(struct rqlite_answer *a, uint64_t lsn, uint64_t elapsed_us);
 
 #endif

@@ -208,6 +208,27 @@ def rqlite_transaction_is_all_or_nothing(c):
 
 
 @scenario(shared=True)
+def rqlite_statements_never_run_without_the_state_of_earlier_ones(c):
+    fresh_table(c)
+    c.ok("INSERT INTO t(name) VALUES ('kept')")
+    for setup in ("CREATE TEMP TABLE t AS SELECT * FROM main.t", "CREATE TABLE temp.t(name)",
+                  "CREATE TEMPORARY VIEW IF NOT EXISTS v AS SELECT 1", "PRAGMA recursive_triggers(1)",
+                  "CREATE TEMP TRIGGER keep BEFORE DELETE ON t BEGIN SELECT RAISE(IGNORE); END",
+                  "PRAGMA main.defer_foreign_keys(ON)", "PRAGMA analysis_limit(10)"):
+        found = results(c, "/db/request", [setup, insert("a"), "SELECT x", "DELETE FROM t"])
+        same([errors(found), names(c)], [[None, None, "no such column: x"], ["kept"]])
+    for harmless in ("PRAGMA table_info(t)", "PRAGMA recursive_triggers", "DROP TABLE IF EXISTS temp.gone"):
+        same(errors(results(c, "/db/request", [harmless, "SELECT x", "DELETE FROM t"])),
+             [None, "no such column: x", None])
+
+
+@scenario(shared=True)
+def rqlite_reports_an_error_that_follows_the_last_row(c):
+    found = results(c, "/db/request", ["BEGIN", ENDLESS + " LIMIT 10000"])
+    assert "without a COMMIT" in found[-1].get("error", ""), errors(found)
+
+
+@scenario(shared=True)
 def rqlite_entry_may_hold_several_statements(c):
     fresh_table(c)
     script = ("CREATE TRIGGER loud AFTER INSERT ON t BEGIN UPDATE t SET name = CASE WHEN 1 THEN upper(name) END; "
