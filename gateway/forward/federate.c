@@ -118,6 +118,7 @@ static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg 
 					 .trace_id = req->query->trace_id,
 					 .headers = headers,
 					 .hops = req->federated->hops + 1,
+					 .cancels_on_close = http_request_header(req->http, CANCEL_HEADER) != NULL,
 					 .deadline_ms = req->deadline_ms,
 					 .is_read = !s->writes || req->query->request_id != NULL,
 					 .level = req->federated->hops};

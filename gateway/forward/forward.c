@@ -168,11 +168,18 @@ bool forward_is_read(struct front_request *req)
 	       req->kind == REQUEST_QUOTED_READ;
 }
 
+/* These statements keep no idempotency record, and a second copy can fail because of the first. */
+static bool ignores_request_id(enum request_kind kind)
+{
+	return kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
+	       kind == REQUEST_REMOVE_SINK;
+}
+
 /* Whether it may be sent anywhere again though it may have been executed. */
 static bool is_repeatable(struct front_request *req)
 {
-	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL ||
-	       req->kind == REQUEST_CANCEL;
+	return forward_is_read(req) || (req->query->request_id != NULL && !ignores_request_id(req->kind)) ||
+	       req->step != NULL || req->kind == REQUEST_CANCEL;
 }
 
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
@@ -417,7 +424,8 @@ static bool find_body(struct front_request *req, struct remote_request *request)
 		request->body_len = req->body.len;
 		return !req->body.failed;
 	}
-	request->body = http_request_upload(req->http, &request->body_len);
+	if (!http_is_subrequest(req->http)) /* A subrequest would find its parent's upload. */
+		request->body = http_request_upload(req->http, &request->body_len);
 	request->body_is_mapped = request->body != NULL;
 	if (!request->body_is_mapped && req->query != NULL)
 		request->body = http_request_body(req->http, &request->body_len);

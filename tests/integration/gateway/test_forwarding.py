@@ -5,10 +5,12 @@ believe in that address.
 """
 import json
 import os
+import re
 import select
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from support.client import read_to_end
 from support.cluster import ByHand, alive, rss_kb, wait_until
@@ -400,3 +402,27 @@ def replica_that_just_restarted_does_not_deny_a_table(c):
             c.query("SELECT v FROM young", node=node, consistency=mode, timeout_ms=400).must_fail(503, "NO_MASTER")
     c.start()
     assert c.query("SELECT v FROM young", node=node, consistency="stale").value == 7
+
+
+@scenario(replicas=0)
+def closing_cancels_a_write_to_another_cluster_on_request(c):
+    c.ok("CREATE TABLE t(n)")
+    endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"
+    with c.open_query("INSERT INTO 127.0.0.1:%d@t %s" % (c.port, endless), headers="Grizzly-Cancel-On-Close: 1\r\n",
+                      timeout_ms=120000):
+        c.wait(lambda: 'INTO main.' in c.query("SHOW QUERIES").text, 20, "the write to arrive")
+    c.wait(lambda: c.query("SHOW QUERIES").rows == [], 10, "the write to end")
+
+
+@scenario()
+def change_of_members_is_not_sent_again_for_its_request_id(c):
+    """It has no idempotency record, so a second copy would fail although the first takes effect."""
+    master, replica = c.master(), c.replicas()[0]
+    pid, at_master, at_replica = c.pid(master), c.client(master), c.client(replica)
+    supervisor = c.freeze("supervisor")
+    answer = ThreadPoolExecutor(1).submit(at_replica.query, "ADD REPLICA 127.0.0.1:%d" % (c.port + 4), request_id="add")
+    wait_until(lambda: answer.done() or re.search(r"http_requests_in_flight\S* 2\n",
+                                                  at_master.request("GET", "/metrics").text), 20, "the request")
+    os.kill(pid, signal.SIGKILL)
+    c.thaw(supervisor)
+    assert answer.result().json.get("outcome") == "unknown", answer.result()

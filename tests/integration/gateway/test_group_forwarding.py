@@ -31,3 +31,15 @@ def pipeline_that_waits_for_locked_keys_is_not_sent_again(ctx: Context) -> None:
             list(pool.map(write_and_wait, range(3), [update] * 3))
         holder.run("ROLLBACK")
         assert g.query("SELECT client, count(*) FROM log GROUP BY 1 HAVING count(*) > 1").rows == []
+
+
+@scenario(start=False)
+def script_is_loaded_at_any_node_for_any_partition(ctx: Context) -> None:
+    g = Group(ctx, replicas=1)
+    g.ok(TABLES)
+    for node in (g[1].master(), *g[1].replicas()):
+        for partition in (1, 2):
+            key, = g.keys_of(partition, "t", "id")
+            answer = g[1].client(node).request("POST", "/db/load", "REPLACE INTO t VALUES (%d, '%s');" % (key, node))
+            assert answer.json == {"results": [{"last_insert_id": key, "rows_affected": 1}]}, answer.text
+            assert g.query("SELECT n FROM t WHERE id = ?", [key]).value == node
