@@ -227,6 +227,8 @@ int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard 
 
 	if (rc == SQLITE_OK)
 		rc = sqlite3_open_v2(":memory:", db, SQLITE_OPEN_READWRITE, vfs->zName);
+	if (rc == SQLITE_OK && f->schema.encoding != SQLITE_UTF8)
+		rc = sql_exec(*db, "PRAGMA encoding='UTF-16%s'", f->schema.encoding == SQLITE_UTF16LE ? "le" : "be");
 	if (rc != SQLITE_OK || (rc = sql_exec(*db, "PRAGMA temp_store=memory")) != SQLITE_OK)
 		return rc;
 	guard_install(guard, *db);
@@ -477,9 +479,9 @@ const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, s
 						       const struct query_statement *statement,
 						       const struct statement *prepared)
 {
-	f->covers_ties = true;
+	f->finds_locks = true;
 	claim_finder_begin_statement(f, c, statement, prepared, false);
-	f->covers_ties = false;
+	f->finds_locks = false;
 	return claim_finder_end_statement(f, false);
 }
 

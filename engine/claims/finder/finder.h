@@ -73,7 +73,7 @@ struct committed_statement {
 	bool has_local_condition;         /* its WHERE depends only on the row that it tests */
 	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
 	struct locked_values skipped;     /* of the rows that an upsert has locked, unless it has updated them all */
-	/* The tables that triggers may have read for rows that were not written. The snapshot must be recent for them. */
+	/* The tables in which triggers may have read rows that have no claims. The snapshot must be recent for them. */
 	const struct claim_set *trigger_reads;
 };
 

@@ -24,9 +24,10 @@ struct scan_plan {
 		int column, is_descending;
 	} order[SCAN_ORDER_MAX];
 	int term_count, order_count;
-	int list_term;  /* the term that gets a whole IN list; -1: none does */
-	bool is_unique; /* it finds at most one row */
-	bool has_ties;  /* the real plan may find its rows in another order */
+	int list_term;    /* the term that gets a whole IN list; -1: none does */
+	bool is_unique;   /* it finds at most one row */
+	bool is_repeated; /* for each value after an IN */
+	bool has_ties;    /* the real plan may find its rows in another order */
 
 	/* Sets of columns, which scan_plan_may_convert() fills as it needs them. */
 	uint64_t examined, compared_with_constants;
@@ -38,15 +39,17 @@ struct probe_query {
 	struct schema_object *target; /* of a write; else NULL */
 	enum sql_verb verb;           /* likewise */
 	bool is_select;
+	bool is_unchecked; /* no replay may check its reads, so nothing may be guessed */
 	bool is_coarse;    /* all tables that it names are claimed */
 	bool omits_reads;  /* likewise, but the probe also runs the rest of it */
 	bool lacks_tables; /* see claim_schema_lacks_tables(); only set at READ COMMITTED */
 	bool has_one_scan; /* so the scans do not depend on the rows */
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
-	bool draws_numbers;                     /* with random(), unlike keys that are meant to be new */
-	bool has_subquery_values, chooses_rows; /* see ties.c */
-	bool shows_order; /* the order of the rows decides its result, or the keys that it generates */
+	bool draws_numbers; /* with random(), unlike keys that are meant to be new */
+	bool has_subquery_values, chooses_rows, has_alternatives; /* see ties.c */
+	bool returns_other_rows; /* by a subquery that sees the new values of an UPDATE, unlike the probe */
+	bool shows_order;        /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys, names_rowid;
 	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
@@ -116,6 +119,7 @@ struct met_ties {
 	uint64_t first_choice;         /* the step after which a scan could first choose among ties, or UINT64_MAX */
 	bool has_left_rows;            /* such a scan has stopped before a further row */
 	bool has_led_to_scans;         /* and others have begun at its rows */
+	bool has_omitted_scans;        /* the query has stopped, perhaps before the scans for its other alternatives */
 };
 
 struct scratch;
@@ -158,7 +162,7 @@ struct claim_finder {
 	uint64_t guesses;                  /* the probe's comparisons by an extension's collation */
 	size_t memory_before;
 	bool may_go_slow;
-	bool covers_ties; /* see claim_finder_find_locked_reads() */
+	bool finds_locks; /* see claim_finder_find_locked_reads() */
 	struct fired_row *fired;
 	bool has_unprobed_triggers; /* see fired_in */
 	size_t written_count, fired_count;
@@ -216,7 +220,11 @@ uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complet
 /* ---- ties.c */
 
 void ties_describe_query(const struct claim_schema *schema, struct probe_query *q, struct sql_lexer select);
+/* Whether the statement has rows of its own, for each of which it may begin scans. */
+bool ties_lists_rows(struct sql_lexer statement);
+bool ties_has_alternatives(const struct claim_schema *schema, struct sql_lexer statement);
 bool ties_matter(const struct probe_query *q, const struct scan_plan *p);
+bool ties_may_omit_scans(const struct probe_query *q, const struct scan_plan *stopped);
 /* Whether a lock of the probe's reads could miss a row; whether a read could. */
 bool ties_may_hide_locked_rows(const struct claim_finder *f);
 bool ties_may_hide_read_rows(const struct claim_finder *f);

@@ -22,6 +22,34 @@ static int hook_index(const struct claim_table *t, const struct sql_column *c)
 	return c->position;
 }
 
+/* A record of a table WITHOUT ROWID begins with the key. */
+static int stored_position(const struct sql_table *t, const struct sql_column *c)
+{
+	int position = c->position;
+
+	if (t->has_rowid)
+		return position;
+	if (c->key_position > 0)
+		return c->key_position - 1;
+	for (const struct sql_column *later = c + 1; later < t->all + t->all_count; later++)
+		position += later->key_position > 0;
+	return position;
+}
+
+uint64_t hook_rounded_columns(const struct claim_table *t)
+{
+	uint64_t columns = 0;
+
+	for (int cid = 0; (size_t)cid < t->sql.all_count && cid < COLUMN_OTHERS; cid++) {
+		const struct sql_column *c = &t->sql.all[cid];
+		const size_t position = (size_t)stored_position(&t->sql, c);
+
+		if (cid != t->rowid && !c->is_real && position < t->sql.all_count && t->sql.all[position].is_real)
+			columns |= COLUMN_BIT(cid);
+	}
+	return sqlite3_libversion_number() < CIDS_SINCE ? columns : 0;
+}
+
 sqlite3_value *hook_value(sqlite3 *db, const struct claim_table *t, int cid, bool is_old)
 {
 	const int index = hook_index(t, &t->sql.all[cid]);

@@ -4,6 +4,9 @@
 
 #include "engine/claims/finder/schema.h"
 
+/* The columns whose old integers the hook reports as REALs, because it applies the affinity of another column. */
+uint64_t hook_rounded_columns(const struct claim_table *t);
+
 /* Both work only inside the hook. NULL: it does not report the column. */
 sqlite3_value *hook_value(sqlite3 *db, const struct claim_table *t, int cid, bool is_old);
 bool hook_row_is_nested(sqlite3 *db); /* a trigger or a foreign key writes it */

@@ -99,6 +99,8 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 			continue;
 		if (needs_whole_list(p, q, term.column) && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
 			p->list_term = p->term_count;
+		else
+			p->is_repeated |= sqlite3_vtab_in(info, i, -1);
 		p->terms[p->term_count++] = term;
 		info->aConstraintUsage[i].argvIndex = p->term_count;
 	}
@@ -171,7 +173,7 @@ static uint64_t ordering_columns(const struct scan_plan *p)
 	return columns;
 }
 
-/* SQLite returns ties by ascending rowid, unless it reads an index that has further columns, or reads one backwards. */
+/* A guess that SQLite returns ties by ascending rowid: no likely index has further columns, or is read backwards. */
 static bool has_ties_by_rowid(const struct scan_plan *p)
 {
 	const struct claim_table *t = p->table;
@@ -199,7 +201,8 @@ static uint64_t used_columns(const struct claim_table *t, uint64_t by_cid)
 /* Finders share a connection's statements, so the hash has the table's id instead of its address. */
 static uint64_t hash_plan(const struct scan_plan *p, int64_t version)
 {
-	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, p->has_ties, (uint64_t)version};
+	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, p->has_ties | p->is_repeated << 1,
+				   (uint64_t)version};
 	uint64_t hash = XXH3_64bits(fields, sizeof(fields));
 
 	hash = XXH3_64bits_withSeed(p->terms, (size_t)p->term_count * sizeof(p->terms[0]), hash);
@@ -216,9 +219,11 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 		take_order(&p, info);
 	take_terms(&p, q, info);
 	estimate(&p, info);
+	if (f->committed != NULL && (p.is_repeated || p.list_term >= 0)) /* The rows of its values are ties. */
+		p.is_unique = false;
 	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
 	p.has_ties = ordering_columns(&p) != 0;
-	if (has_ties_by_rowid(&p))
+	if (!q->is_unchecked && has_ties_by_rowid(&p))
 		p.order[p.order_count++].column = t->rowid;
 	p.hash = hash_plan(&p, f->version);
 	while (i < q->plan_count && q->plans[i].hash != p.hash)
@@ -249,15 +254,26 @@ static bool has_number(sqlite3_value *list)
 	return rc != SQLITE_DONE;
 }
 
+/* A numeric column may hold a text such as a date, and all numbers precede that. */
+static bool is_upper_text(const struct scan_term *term, sqlite3_value *value)
+{
+	return (term->op == SQLITE_INDEX_CONSTRAINT_LT || term->op == SQLITE_INDEX_CONSTRAINT_LE) &&
+	       sqlite3_value_type(value) == SQLITE_TEXT;
+}
+
 bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value)
 {
 	const int column = p->terms[term].column;
 
-	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]) ||
-	    !(term == p->list_term ? has_number(value) : is_number(value)))
+	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]))
 		return false;
-	if (q->row_parameters != NULL) /* In a trigger, a parameter may stand for a rowid. */
-		return true;
+	if (term == p->list_term ? has_number(value) : is_number(value)) {
+		/* In a trigger, a parameter may stand for a rowid. A view or an alias may hide a comparison. */
+		if (q->row_parameters != NULL || (q->is_unchecked && !q->has_one_scan))
+			return true;
+	} else if (!q->is_unchecked || q->has_one_scan || !is_upper_text(&p->terms[term], value)) {
+		return false;
+	}
 	if (!(p->examined & COLUMN_BIT(column))) {
 		const char *sql = sqlite3_sql(q->select);
 

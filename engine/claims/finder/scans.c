@@ -129,6 +129,7 @@ static void note_ties(const struct scan *s)
 	bool has_left_rows;
 
 	ties->last_step += s->rows != NULL && s->plan->order_count > 0;
+	ties->has_omitted_scans |= s->rows != NULL && ties_may_omit_scans(f->query, s->plan);
 	if (s->row_count == 0 || !ties_matter(f->query, s->plan))
 		return;
 	ties->has_several |= s->row_count > 1;
@@ -138,7 +139,7 @@ static void note_ties(const struct scan *s)
 	has_left_rows = s->rows != NULL && sqlite3_step(s->rows) != SQLITE_DONE;
 	ties->has_left_rows |= has_left_rows;
 	ties->has_led_to_scans |= has_left_rows && has_led_to_scans;
-	if (has_left_rows || s->row_count > 1)
+	if (has_left_rows || s->row_count > 1 || s->plan->is_repeated)
 		ties->first_choice = MIN(ties->first_choice, has_led_to_scans ? s->first_step : ties->last_step);
 }
 
@@ -243,14 +244,22 @@ static int is_at_end(sqlite3_vtab_cursor *cursor)
 	return ((struct scan *)cursor)->rows == NULL;
 }
 
-/* Without a rowid, any number that tells the rows apart will do. */
+/* SQLite may meet a row twice, for OR or a RIGHT JOIN. So a table without a rowid yields a hash of the row's key. */
 static int get_rowid(sqlite3_vtab_cursor *cursor, sqlite3_int64 *rowid)
 {
 	const struct scan *s = (struct scan *)cursor;
 	const struct sql_table *t = &s->plan->table->sql;
+	uint64_t hash = t->has_rowid ? s->finder->guard.ops : 0;
 
-	*rowid = t->rowid_name != NULL ? sqlite3_column_int64(s->rows, (int)t->all_count)
-				       : (sqlite3_int64)s->finder->guard.ops;
+	if (t->rowid_name != NULL) {
+		*rowid = sqlite3_column_int64(s->rows, (int)t->all_count);
+		return SQLITE_OK;
+	}
+	for (const struct sql_column *c = t->all; c < t->all + t->all_count; c++)
+		if (c->key_position > 0 &&
+		    !stored_rows_hash_value(&hash, c->cid, sqlite3_column_value(s->rows, c->cid)))
+			return SQLITE_NOMEM;
+	*rowid = (sqlite3_int64)hash;
 	return SQLITE_OK;
 }
 
@@ -258,14 +267,15 @@ static int get_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int
 {
 	const struct scan *s = (struct scan *)cursor;
 	sqlite3_int64 rowid;
+	int rc = SQLITE_OK;
 
 	if (s->rows == NULL)
 		return SQLITE_OK;
 	if ((size_t)cid < s->plan->table->sql.all_count)
 		sqlite3_result_value(context, sqlite3_column_value(s->rows, cid));
-	else if (get_rowid(cursor, &rowid) == SQLITE_OK)
+	else if ((rc = get_rowid(cursor, &rowid)) == SQLITE_OK)
 		sqlite3_result_int64(context, rowid);
-	return SQLITE_OK;
+	return rc;
 }
 
 /* ---- the table */

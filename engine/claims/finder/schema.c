@@ -87,9 +87,13 @@ int claim_schema_read(struct claim_schema *s, sqlite3 *db, const struct extensio
 	struct sql_cursor q = sql_open(db, "SELECT name, lower(tbl_name), sql, type, rootpage FROM main.sqlite_schema");
 
 	s->extensions = extensions;
-	while (sql_next(&q))
+	s->encoding = SQLITE_UTF8;
+	while (sql_next(&q)) {
+		s->encoding =
+		    sqlite3_value_encoding(sqlite3_column_value(q.stmt, 0)); /* before sql_text() converts it */
 		if (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q))
 			sql_check(&q, SQLITE_NOMEM);
+	}
 	if (sql_close(&q) != SQLITE_OK)
 		return q.rc;
 	if (s->count > 0)

@@ -43,7 +43,8 @@ struct claim_table {
 		enum sql_affinity affinity;
 		enum collation collation;
 	} types[COLUMN_EXISTENCE];
-	int rowid; /* its column; -1: WITHOUT ROWID */
+	int rowid;     /* its column; -1: WITHOUT ROWID */
+	bool is_utf16; /* so BINARY has another order than the keys of ranges */
 
 	/* Sets of columns. */
 	uint64_t all, generated, virtuals, key, indexed;
@@ -53,6 +54,7 @@ struct claim_table {
 	uint64_t described;   /* those for which the claim of a row has the values */
 	uint64_t unique;      /* in a unique index, or in its WHERE */
 	uint64_t constrained; /* in a CHECK, a unique key, a foreign key or the expression of a generated column */
+	uint64_t rounded;     /* see hook_rounded_columns() */
 	uint64_t triggered;   /* named in a trigger */
 
 	/* Each expression, own collation and WHERE of a unique index gets a computed column, after the table's own. It is
@@ -98,6 +100,7 @@ struct claim_schema {
 	const struct extensions *extensions;
 	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
 	size_t count, capacity, first_trigger;
+	int encoding;             /* SQLITE_UTF8, SQLITE_UTF16LE or SQLITE_UTF16BE */
 	bool has_or_fail;         /* or RAISE(FAIL), so a failed statement may keep some of its rows */
 	bool has_last_rowid_call; /* of last_insert_rowid(), probably in a trigger */
 };

@@ -207,8 +207,8 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 {
 	const struct probe_query *q = f->query;
 	const bool may_be_shadowed = f->source->scope.temporary && q->plan_count > 0;
-	const bool is_inexact =
-	    f->has_inexact_values || q->draws_numbers || may_be_shadowed || ties_may_hide_read_rows(f);
+	const bool is_inexact = f->has_inexact_values || q->draws_numbers || q->returns_other_rows || may_be_shadowed ||
+				ties_may_hide_read_rows(f);
 	const uint64_t provisional = virtual_write_provisional(f, is_complete);
 
 	f->committed->has_unknown_reads |= q->lacks_tables;
@@ -216,6 +216,8 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 		describe_selection(f);
 		f->committed->has_inexact_reads = is_inexact && q->plan_count > 0;
 	}
+	if (sql->row != NULL && is_inexact && q->plan_count > 0)
+		list_named_tables(f, sql->text, &f->trigger_reads);
 	if (provisional != 0)
 		provisional_columns_add(f->committed->provisional, q->target != NULL ? q->target->id : ANY_TABLE,
 					provisional);
@@ -226,7 +228,8 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 
 static uint64_t hash_of(const struct claim_finder *f, const struct probed_sql *sql)
 {
-	const uint64_t flags = sql->has_failed | (f->committed != NULL) << 1 | sql->inherits_ignore << 2;
+	const uint64_t flags =
+	    sql->has_failed | (f->committed != NULL) << 1 | sql->inherits_ignore << 2 | f->finds_locks << 3;
 
 	return XXH3_64bits_withSeed(sql->text.p, (size_t)(sql->text.end - sql->text.p),
 				    (sql->row != NULL ? sql->row->table->id : 0) + flags);
@@ -255,7 +258,7 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	if (names_tables(q))
 		claim_named_tables(f, sql->text);
 	is_complete = !q->is_coarse && (q->select == NULL || run_or_widen(f, sql->row));
-	if (f->covers_ties && ties_may_hide_locked_rows(f))
+	if (f->finds_locks && ties_may_hide_locked_rows(f))
 		claim_named_tables(f, sql->text);
 	if (q->checks_foreign_keys)
 		claim_checked_foreign_keys(f, sql->text);
@@ -285,6 +288,8 @@ void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, boo
 
 		if (trigger.event != row->event)
 			continue;
+		if (f->committed != NULL && has_failed) /* The probe cannot follow the rows that were undone. */
+			list_named_tables(f, sql_trigger_when_and_body(&trigger), &f->trigger_reads);
 		if (!clause_is_empty(trigger.when))
 			find_statement_reads(f, &(struct probed_sql){trigger.when, row, .is_condition = true});
 		if (f->committed != NULL && !has_failed && (trigger.raises_ignore || probe_may_read_rows(trigger.when)))

@@ -5,6 +5,7 @@
 
 #include "common/base/array.h"
 #include "common/sql/insert_key.h"
+#include "engine/claims/finder/hook_values.h"
 #include "engine/probe/probe_text.h"
 
 #define DESCRIBED_COLUMNS 16 /* more only if they are indexed */
@@ -121,6 +122,7 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 		t->all |= COLUMN_BIT(t->rowid);
 	if (t->key == 0)
 		t->key = COLUMN_BIT(COLUMN_ROWID);
+	t->rounded = hook_rounded_columns(t);
 }
 
 /* Like claim_table_get(), but the result may not be complete. */
@@ -138,6 +140,7 @@ static struct claim_table *get_columns(const struct claim_schema *s, struct sche
 		}
 		t->id = object->id;
 		t->extensions = s->extensions;
+		t->is_utf16 = s->encoding != SQLITE_UTF8;
 		t->sql.is_strict = sql_has_token(object->sql, object->sql + strlen(object->sql), "STRICT");
 		describe_columns(t, db);
 		object->table = t;

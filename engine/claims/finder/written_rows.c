@@ -120,7 +120,7 @@ static void claim_version(struct claim_finder *f, const struct written_row *r, c
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
 
-	claim_pin_row(c, r->table, values, r->changed);
+	(values == &r->old ? claim_pin_old_row : claim_pin_row)(c, r->table, values, r->changed);
 	c->shape.ignores_locks |= values == &r->new;
 	claim_set_add(&f->set, c);
 }
@@ -231,7 +231,7 @@ static void claim_old_values(struct claim_finder *f, const struct written_row *r
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, r->table->id, columns);
 
-	claim_pin_row(c, r->table, &r->old, r->table->key);
+	claim_pin_old_row(c, r->table, &r->old, r->table->key);
 	claim_set_add(&f->set, c);
 }
 
@@ -286,6 +286,8 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 
 	if (r->event != VERB_DELETE)
 		claim_unique_keys(f, r);
+	if (r->event == VERB_DELETE) /* A rounded key would miss the children. */
+		r->old.known &= ~row_values_rounded(t, &r->old);
 	claim_references(f, r);
 	for (const struct sql_trigger *trigger = t->triggers; trigger < t->triggers + t->trigger_count; trigger++) {
 		fires |= trigger->event == r->event;
