@@ -104,12 +104,30 @@ static enum db_err store_first(const struct token_set *set, struct errmsg *em)
 
 /* ---- updating */
 
+/* Whether D/tokens, which has failed to load with err, can be replaced. After an error that may pass, such as a lack of
+ * descriptors, it cannot, because it may have a revocation that the set lacks. Nor can a file of a newer format. */
+static bool is_lost(enum db_err err)
+{
+	struct buf text = {0};
+	unsigned version;
+	bool is_foreign;
+
+	if (err != DB_INVALID)
+		return err == DB_NOTFOUND || err == DB_CORRUPT || (err == DB_IO && access(FILE_PATH, R_OK) != 0);
+	err = textfile_read(&text, AT_FDCWD, FILE_PATH, TOKEN_SEALED_MAX, NULL);
+	buf_put_u8(&text, 0);
+	is_foreign = err == DB_OK && !text.failed && sscanf((const char *)text.data, "%*s %9u", &version) == 1 &&
+		     version == TOKEN_FILE_VERSION;
+	buf_fini(&text);
+	return is_foreign;
+}
+
 /* Takes D/tokens into the set, merges others, and writes D/tokens if it differs then. */
 static enum db_err update_file(struct token_share *s, const struct token_set *others, struct errmsg *em)
 {
 	struct token_file file;
 	enum db_err err = token_file_load(&file, FILE_PATH, s->key.cluster_id, em);
-	bool lost = err == DB_NOTFOUND || err == DB_CORRUPT;
+	bool lost = is_lost(err);
 
 	if (err == DB_OK)
 		err = token_set_take_file(&s->set, &file, em);

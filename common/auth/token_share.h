@@ -28,7 +28,8 @@ void token_share_fini(struct token_share *s);
 /* DB_NOTFOUND: there is no such file. DB_CORRUPT, DB_IO, DB_NOMEM. */
 enum db_err token_share_load(struct token_share *out, const uint8_t cluster_id[16], struct errmsg *em);
 /* Merges into s the changes made on this host, and others. Then makes all three files say the same, durably; a missing
- * D/token and a missing or damaged D/tokens are restored. The caller has held token_file_lock() since it loaded s. */
+ * D/token and a missing, damaged, unreadable or foreign D/tokens are restored. The caller has held token_file_lock()
+ * since it loaded s. */
 enum db_err token_share_update(struct token_share *s, const struct token_set *others, struct errmsg *em);
 /* Locks, loads and updates with no other set. DB_OK also if there is no such file. */
 enum db_err token_share_repair(const uint8_t cluster_id[16], struct errmsg *em);

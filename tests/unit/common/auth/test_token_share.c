@@ -230,6 +230,40 @@ static void an_unreadable_first_token_holds_up_no_revocation(void)
 	token_set_fini(&log);
 }
 
+static void expect_tokens_replaced(void)
+{
+	struct token_set log = {0};
+	struct token_share host;
+
+	UNIT_OK(token_share_load(&host, key.cluster_id, &em), &em);
+	merge(&log, &host.set);
+	toggle(&log, "shop", 2);
+	toggle(&log, "blog", 3);
+	UNIT_OK(token_share_update(&host, &log, &em), &em);
+	expect_files(FIRST, "blog");
+	token_share_fini(&host);
+	token_set_fini(&log);
+}
+
+static void an_unreadable_tokens_file_holds_up_no_revocation(void)
+{
+	join();
+	CU_ASSERT(unlink("tokens") == 0 && symlink("tokens", "tokens") == 0);
+	expect_tokens_replaced();
+}
+
+static void a_foreign_tokens_file_is_replaced_but_no_newer_one(void)
+{
+	static const char newer[] = "grizzly-tokens 12 more\n";
+	static const uint8_t other_cluster[16] = "another cluster";
+
+	join();
+	UNIT_OK(token_file_store(&(struct token_file){0}, "tokens", other_cluster, &em), &em);
+	expect_tokens_replaced();
+	unit_write_file("tokens", newer, strlen(newer));
+	CU_ASSERT_EQUAL(token_share_repair(key.cluster_id, &em), DB_INVALID);
+}
+
 static void a_crash_between_the_files_invents_no_change(void)
 {
 	struct token_set log = {0};
@@ -343,6 +377,8 @@ int main(void)
 	    {"sealed text hides the token and shows all damage", sealed_text_hides_the_token_and_shows_all_damage},
 	    {"lost files are restored and revoke nothing", lost_files_are_restored_and_revoke_nothing},
 	    {"an unreadable first token holds up no revocation", an_unreadable_first_token_holds_up_no_revocation},
+	    {"an unreadable tokens file holds up no revocation", an_unreadable_tokens_file_holds_up_no_revocation},
+	    {"a foreign tokens file is replaced, but no newer one", a_foreign_tokens_file_is_replaced_but_no_newer_one},
 	    {"a crash between the files invents no change", a_crash_between_the_files_invents_no_change},
 	    {"a new partition keeps its old tokens", a_new_partition_keeps_its_old_tokens},
 	    {"a partition token is valid only for a member", a_partition_token_is_valid_only_for_a_member},
