@@ -25,7 +25,7 @@ static bool ends_with(const struct buf *b, size_t len, const char *text)
 /* The response ends with its trailer, which may have "remote" already, and a long one then with its status. */
 static void put_remote(struct forward *f)
 {
-	static const char status_last[] = ",\"status\":\"ok\"}\n";
+	static const char status_last[] = ",\"status\":\"ok\"}\n", empty_list[] = ",\"remote\":[]";
 	const char *end = ends_with(&f->body, f->body.len, status_last) ? status_last : "}\n";
 	struct remote_tally tally = {.requests = f->req->ship_tries, .bytes = f->bytes};
 	struct buf *body = &f->body;
@@ -35,6 +35,8 @@ static void put_remote(struct forward *f)
 		return;
 	forward_count_rows(f, body->len);
 	body->len -= strlen(end);
+	if (ends_with(body, body->len, empty_list))
+		body->len -= strlen(empty_list);
 	has_list = ends_with(body, body->len, "}]");
 	body->len -= has_list;
 	tally.rows = f->rows;
