@@ -155,11 +155,20 @@ static void end_run(struct watch *w)
 	buf_fini(&w->result);
 }
 
+static enum query_code check_rights(struct live *l, struct query_error *error)
+{
+	return rights_check_request(l->http, l->query, error);
+}
+
 static void start_run(struct watch *w)
 {
 	struct live *l = &w->live;
 	struct errmsg em = {0};
 
+	if (check_rights(l, &w->error) != QUERY_OK) { /* A schema change can give a name another meaning. */
+		live_end(l, &w->error);
+		return;
+	}
 	w->query->role = l->role;
 	w->began_us = clock_mono_us();
 	w->ran_us = 0;
@@ -213,11 +222,6 @@ static void poll_watch(struct live *l)
 			pause_ms = PAUSE_MS_MAX;
 		l->not_before_ms = pause_ms >= PAUSE_MS_MIN ? clock_mono_ms() + pause_ms : 0;
 	}
-}
-
-static enum query_code check_rights(struct live *l, struct query_error *error)
-{
-	return rights_check_request(l->http, l->query, error);
 }
 
 static void watch_free(struct live *l)

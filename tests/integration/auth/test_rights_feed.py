@@ -111,3 +111,12 @@ def live_queries_and_the_past_need_select(c):
         assert next(iter(keeping))["rows"] == [[1], [2]]
         for stream in losing, in_url:
             assert [line["code"] for line in stream] == ["FORBIDDEN"]
+
+
+@scenario(replicas=0, settings={"roles": ROLES})
+def a_live_query_ends_when_a_schema_change_takes_its_right(c):
+    c.ok("CREATE TABLE report_content(v)")
+    with Stream(client_with(c, add(c, "viewer", "viewer")), "/watch", sql="SELECT * FROM report_content") as stream:
+        assert next(iter(stream))["rows"] == []
+        c.ok("DROP TABLE report_content; CREATE VIRTUAL TABLE report USING fts5(v); INSERT INTO report VALUES ('a')")
+        assert next(iter(stream)).get("code") == "FORBIDDEN"
