@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator
 
 from . import advice
+from .batch import Batch
 from .download import Download
 from .hosts import DEFAULT_PATH
 from .hrana import PipelineResponse
@@ -14,38 +15,17 @@ from .stream import Stream
 from .transaction import Transaction
 from .transport import Transport
 
-BATCH_STATEMENTS_MAX = 500
-BATCH_BYTES_MAX = 768 << 10  # With the rest of the request, this stays below 1 MiB, which is nginx's default limit.
 QUEUED_MAX = 100
 
 _MODES_WITH_LEVEL_OF_PATH = ("", "DEFERRED", "IMMEDIATE")
 _USE_PARALLEL = "replace the URL's path /read-committed/ with /parallel/"
 
 
-def _batches(statements: Iterable[str]) -> Iterator[list[str]]:
-    """As in sqlite3, the rows before an invalid one are written."""
-    batch: list[str] = []
-    size = 0
-    try:
-        for statement in statements:
-            length = len(statement.encode())
-            if batch and (len(batch) == BATCH_STATEMENTS_MAX or size + length > BATCH_BYTES_MAX):
-                yield batch
-                batch, size = [], 0
-            batch.append(statement)
-            size += length
-    except Exception:
-        if batch:
-            yield batch
-        raise
-    if batch:
-        yield batch
-
-
 class Session:
     def __init__(self, transport: Transport) -> None:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
+        self._batch: Batch | None = None  # of the running executemany(), whose iterator may use this session
         self._may_have_temporaries = False
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
         self.is_read_committed = False  # A framework has set that level.
@@ -105,14 +85,20 @@ class Session:
 
     def execute_many(self, statements: Iterable[str]) -> int:
         """Runs writes up to the first error, and returns the number of changed rows."""
-        changes = 0
-        self.insert_count += 1
+        outer, batch = self._batch, Batch(self._send_batch)
         with self._own_transaction():
-            for batch in _batches(statements):
-                self.free_connection()  # The program's iterator may have begun a read.
-                self._note_dml()
-                changes += sum(result.changes for result in self._send(batch, Kind.WRITE).results)
-        return changes
+            try:
+                self._batch = batch
+                for statement in statements:
+                    self.insert_count += 1
+                    batch.add(statement)
+            except Exception:
+                batch.flush()  # As in sqlite3, the rows before an invalid one are written.
+                raise
+            finally:
+                self._batch = outer
+            batch.flush()
+        return batch.changes
 
     def begin(self, mode: str) -> None:
         statement = parse("BEGIN " + mode)
@@ -143,6 +129,9 @@ class Session:
         self.rollback()
 
     def free_connection(self, *, will_roll_back: bool = False) -> None:
+        """Completes the earlier statements, so that the next one follows them."""
+        if self._batch is not None:
+            self._batch.flush()
         download, self._download = self._download, None
         self._stream.leave_to_parent()
         if download is not None and download.is_running:
@@ -157,6 +146,11 @@ class Session:
         if response.error is not None:
             raise response.error.to_exception()
         return response
+
+    def _send_batch(self, statements: list[str]) -> int:
+        with self._own_transaction():  # The program's iterator may have ended the transaction.
+            self._note_dml()
+            return sum(result.changes for result in self._send(statements, Kind.WRITE).results)
 
     def _must_omit_key(self, statement: Statement) -> bool:
         """Rows that exceed an idempotency record would end the stream, and its temporary tables. Programs at / and
@@ -180,6 +174,7 @@ class Session:
     @contextlib.contextmanager
     def _own_transaction(self) -> Iterator[None]:
         """Stands in for autocommit mode, so the statements before one that fails are committed."""
+        self.free_connection()
         if self.in_transaction:
             yield
             return

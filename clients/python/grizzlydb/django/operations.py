@@ -9,7 +9,7 @@ from typing import Any
 
 from django.db.backends.sqlite3 import operations
 
-from ..session import BATCH_BYTES_MAX
+from ..batch import BATCH_BYTES_MAX
 from .compiler import SQLCompiler
 
 
