@@ -108,6 +108,18 @@ def event_handlers_for_sqlite_work(_):
     assert names(engine) == []
 
 
+def toggling_autocommit_keeps_the_isolation_level(_):
+    def toggle(connection, record):
+        before, connection.autocommit = connection.autocommit, True
+        connection.autocommit = before
+
+    for level in "READONLY", "EXCLUSIVE", "SERIALIZABLE":
+        engine = sa.create_engine(URL, isolation_level=level)
+        sa.event.listen(engine, "connect", toggle)
+        with engine.connect() as connection:
+            assert connection.get_isolation_level() == level
+
+
 def threads_lose_no_update(engine):
     def append(_):
         with orm.Session(engine) as session, session.begin():
@@ -169,5 +181,6 @@ def a_forked_process_leaves_the_parents_transaction_alone(engine):
 main(it_is_sqlite_with_the_servers_version, objects_are_stored_and_loaded, values_keep_their_types,
      a_transaction_covers_ddl_and_savepoints, a_failed_commit_ends_the_transaction,
      an_isolation_level_lasts_for_one_checkout, event_handlers_for_sqlite_work,
-     a_forked_process_leaves_the_parents_transaction_alone, threads_lose_no_update, rows_arrive_before_the_result_ends,
-     a_statement_has_a_time_limit, a_closed_connection_is_replaced)
+     toggling_autocommit_keeps_the_isolation_level, a_forked_process_leaves_the_parents_transaction_alone,
+     threads_lose_no_update, rows_arrive_before_the_result_ends, a_statement_has_a_time_limit,
+     a_closed_connection_is_replaced)

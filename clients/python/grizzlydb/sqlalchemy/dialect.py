@@ -25,6 +25,8 @@ _LEVELS = {"SERIALIZABLE": "", "READONLY": "READONLY", "IMMEDIATE": "IMMEDIATE",
 
 
 class Connection(grizzlydb.Connection):
+    _level_before_autocommit: str | None = ""
+
     @property
     def autocommit(self) -> bool:
         """The event handlers in SQLAlchemy's manual for SQLite use this attribute."""
@@ -32,8 +34,10 @@ class Connection(grizzlydb.Connection):
 
     @autocommit.setter
     def autocommit(self, value: bool) -> None:
-        if value != self.autocommit:
-            self.isolation_level = None if value is True else ""
+        if value is True and not self.autocommit:
+            self._level_before_autocommit, self.isolation_level = self.isolation_level, None
+        elif value is not True and self.autocommit:
+            self.isolation_level = self._level_before_autocommit
 
 
 class ExecutionContext(SQLiteExecutionContext):
