@@ -111,6 +111,10 @@ class AsyncConnection(Connection):
         except RuntimeError:  # The loop is closed, so the master ends any transaction after its time limit.
             self._transport.close()
 
+    def _value(self, sql: str) -> Any:
+        """Outside a greenlet, this fails before the statement begins, and so leaves the transaction intact."""
+        return self.call(super()._value, sql)
+
     def _end_transaction(self, function: Callable[[], None]) -> None:
         """Without a transaction there is no request, and so no need for a task or a greenlet."""
         if self.in_transaction or self._turn.locked():
