@@ -49,6 +49,79 @@ test("sqlite3 binds integers, reuses statements, and keeps foreign_keys when it 
   await promisify(db.close.bind(db))();
 });
 
+function openSqlite3(t) {
+  const db = new (require("sqlite3").Database)("unused.db");
+  const [all, exec, map, close] = ["all", "exec", "map", "close"].map((name) => promisify(db[name].bind(db)));
+  t.after(() => close());
+  return { db, all, exec, map };
+}
+
+test("sqlite3 returns every column, and the last of those with the same name", async (t) => {
+  const { all, map } = openSqlite3(t);
+  assert.deepEqual(await all("SELECT 0, 1 AS id, 7 AS length, 2 AS id"), [{ 0: 0, id: 2, length: 7 }]);
+  assert.deepEqual(await map("SELECT 'a' AS k, typeof(?) AS v", 1), { a: "integer" });
+  assert.deepEqual(await map("SELECT 'a' AS k, 1 AS v, 2 AS w"), { a: { k: "a", v: 1, w: 2 } });
+});
+
+test("sqlite3 runs its calls in their order", async (t) => {
+  const { db, all, exec } = openSqlite3(t);
+  await exec("CREATE TABLE calls(n)");
+  db.exec("BEGIN").run("INSERT INTO calls VALUES ('undone')").exec("ROLLBACK");
+  assert.deepEqual(await all("SELECT n FROM calls"), []);
+  db.exec("DELETE FROM calls").run("INSERT INTO calls VALUES ('kept')");
+  db.serialize(() => db.run("BEGIN").run("INSERT INTO calls VALUES ('second')").run("COMMIT"));
+  assert.deepEqual(await all("SELECT n FROM calls"), [{ n: "kept" }, { n: "second" }]);
+});
+
+test("sqlite3 binds a leading null, and the integers of an object without a prototype", async (t) => {
+  const { all } = openSqlite3(t);
+  assert.deepEqual(await all("SELECT ? AS a, ? AS b", null, 5), [{ a: null, b: 5 }]);
+  assert.deepEqual(await all("SELECT 1 AS a", null), [{ a: 1 }]);
+  assert.deepEqual(await all("SELECT typeof($n) AS a", { __proto__: null, $n: 1 }), [{ a: "integer" }]);
+});
+
+test("a statement of sqlite3 steps through its rows, and tells its changes", async (t) => {
+  const { db, exec } = openSqlite3(t);
+  const select = db.prepare("SELECT n FROM steps WHERE n >= ?", 1);
+  const next = async (...values) => (await promisify(select.get)(...values))?.n;
+  await assert.rejects(next(), /no such table/);
+  await exec("CREATE TABLE steps(n)");
+  const insert = db.prepare("INSERT INTO steps VALUES (1), (2)");
+  await promisify(insert.run)();
+  assert.deepEqual([insert.lastID, insert.changes], [2, 2]);
+  assert.deepEqual(await Promise.all([next(), next(), next(), next()]), [1, 2, undefined, undefined]);
+  select.reset();
+  assert.deepEqual([await next(), await next(1), await next(2)], [1, 1, 2]);
+});
+
+test("sqlite3 reconnects after exactly those scripts that leave no transaction open", async (t) => {
+  const { all, exec } = openSqlite3(t);
+  await exec("CREATE TABLE notes(n)");
+  for (const script of ["BEGIN; END", "BEGIN; COMMIT; -- done", "BEGIN; COMMIT; SELECT 1", "SELECT 'a\nBegin here'",
+                        'SAVEPOINT a; SAVEPOINT b; ROLLBACK TO b; RELEASE "A"',
+                        "CREATE TRIGGER a AFTER DELETE ON notes\nBEGIN -- nothing\nSELECT 1; END"]) {
+    await exec(script);
+    await assert.rejects(all(TOO_LARGE));
+    await all("SELECT 1");
+  }
+  for (const script of ["BEGIN -- ; COMMIT", "BEGIN; SAVEPOINT a; RELEASE a", "SAVEPOINT a; SAVEPOINT a; RELEASE a",
+                        "SAVEPOINT a; ROLLBACK TO a",
+                        "BEGIN; CREATE TRIGGER b AFTER DELETE ON notes BEGIN SELECT 1; END"]) {
+    await exec(script);
+    await assert.rejects(all(TOO_LARGE));
+    await assert.rejects(all("INSERT INTO notes VALUES (1)"), script);
+    await all("ROLLBACK");
+  }
+});
+
+test("better-sqlite3 gets a plain row or a single value", () => {
+  const db = require("better-sqlite3")("unused.db");
+  assert.deepEqual(db.prepare("SELECT 4 AS n").get(), { n: 4 });
+  assert.equal(db.prepare("SELECT 4 AS n").pluck().get(), 4);
+  assert.equal(db.prepare("SELECT 4 WHERE 0").pluck().get(), undefined);
+  assert.equal(db.pragma("user_version", { simple: true }), 0);
+});
+
 test("better-sqlite3 fails only when a query needs a JavaScript function", () => {
   const db = require("better-sqlite3")("unused.db").function("double", (n) => 2 * n);
   assert.throws(() => db.prepare("SELECT double(1)").all(), /no such function/);
