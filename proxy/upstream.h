@@ -64,11 +64,6 @@ void upstream_fini(struct upstream *u);   /* cancels it */
 /* Appends one line for upstream_request.headers. */
 void upstream_put_header(struct buf *out, const char *name, const char *value);
 
-static inline bool upstream_is_running(const struct upstream *u)
-{
-	return u->call != NULL;
-}
-
 /* Calls each() for the response's headers, without white space around their values. */
 void upstream_walk_headers(struct upstream *u, void (*each)(void *arg, const char *name, const char *value), void *arg);
 
