@@ -182,6 +182,16 @@ static const char *put_key(struct hrana_job *h, char out[KEY_TEXT_SIZE])
 	return out;
 }
 
+/* After a lost response, a retry would wait for the transaction that the first copy has left open. */
+static bool needs_cancel_key(const struct hrana_job *h)
+{
+	const struct plan *plan = &h->outcome.plan;
+
+	if (!plan->may_begin || h->has_cancel_key)
+		return false;
+	return !plan->may_commit || (outcome_has_key(&h->outcome) && pipeline_leaves_work_open(&h->pipeline));
+}
+
 static void send_attempt(struct hrana_job *h, int host)
 {
 	const struct plan *plan = &h->outcome.plan;
@@ -204,7 +214,7 @@ static void send_attempt(struct hrana_job *h, int host)
 					   .headers = span_of(&h->job.headers),
 					   .idempotency_key = put_key(h, key),
 					   .wants_bucket = may_stay_open && !h->wants_bucket,
-					   .may_begin = plan->may_begin && !plan->may_commit && !h->has_cancel_key};
+					   .may_begin = needs_cancel_key(h)};
 
 	h->outcome.doubts_older_stream |= h->outcome.is_in_doubt && j->replay_count != h->replay_count;
 	h->replay_count = j->replay_count;
