@@ -98,7 +98,7 @@ class Statement:
     def needs_transaction(self) -> bool:
         """It may write or lock, or its effect ends with the transaction."""
         if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
-            return self.argument == "DEFER_FOREIGN_KEYS"
+            return self.argument in ("DEFER_FOREIGN_KEYS", "GRIZZLY_WRITE_LOCK")
         return self.kind is not Kind.READ or self.lock is not Lock.NONE
 
     @property

@@ -57,6 +57,14 @@ def it_protects_them_through_the_proxy(c):
         check_only_its_transaction_is_protected(c, proxy.url)
 
 
+@scenario(replicas=0, settings=SHORT_TURN)
+def the_pragma_for_the_write_lock_protects_them_too(c):
+    c.ok(TABLES)
+    db = connect(c, url_of(c) + PATH)
+    db.executescript("BEGIN; PRAGMA grizzly_write_lock")
+    assert not loses_update(c, db)
+
+
 @scenario(start=False, cases={"claims": (True,), "key_locks": (False,)})
 def it_protects_them_in_a_group_with(ctx, has_claims):
     c = Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": has_claims}})[2]
