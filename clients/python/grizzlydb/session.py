@@ -27,6 +27,7 @@ class Session:
         self._download: Download | None = None  # may still occupy the connection
         self._batch: Batch | None = None  # of the running executemany(), whose iterator may use this session
         self._may_have_temporaries = False
+        self._has_failed_begin = False  # Its TransactionLost has told the program to roll back.
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
         self.is_read_committed = False  # A framework has set that level.
         self.has_read_committed_path = transport.hosts.is_read_committed
@@ -58,6 +59,9 @@ class Session:
     def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
         """bound is the result of statement.bind(). Returns None if the statement can have no result."""
         self.free_connection(will_roll_back=statement.kind is Kind.ROLLBACK)
+        follows_failed_begin, self._has_failed_begin = self._has_failed_begin, False
+        if follows_failed_begin and statement.kind is Kind.ROLLBACK:
+            return None
         if statement.switch is not None and statement.argument == "FOREIGN_KEYS":
             self._set_foreign_keys(statement.switch)
             return None
@@ -235,8 +239,8 @@ class Session:
             transaction = self._stream.begin(bound)
             transaction.begins_late = self._begins_late and statement.argument in ("", "DEFERRED")
             self._choose_path(transaction, statement.argument)
-            if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
-                self._send([], Kind.WRITE)
+            if statement.argument == "EXCLUSIVE":
+                self._begin_now()
         elif statement.kind is Kind.SAVEPOINT:
             if transaction is None:  # On the server, a transaction that SAVEPOINT began would take the write lock.
                 transaction = self._stream.begin(parse("BEGIN").bind())
@@ -252,6 +256,18 @@ class Session:
             self._stream.commit()
         else:
             self._stream.rollback()
+
+    def _begin_now(self) -> None:
+        """The program expects to hold the lock now, or else to have no transaction."""
+        try:
+            self._send([], Kind.WRITE)
+        except sqlite3.Error:
+            self._has_failed_begin = True
+            self._stream.rollback()
+            raise
+        except BaseException:
+            self._stream.forget_transaction()
+            raise
 
     def _choose_path(self, transaction: Transaction, mode: str) -> None:
         """A program sends BEGIN IMMEDIATE to protect its reads, but /read-committed/ takes it for a plain BEGIN."""

@@ -108,6 +108,11 @@ class Stream:
             self.transaction.find_loss()
             cancel(self.transport, None)
 
+    def forget_transaction(self) -> None:
+        """Ends it without a request, for a caller that has it cancelled."""
+        if (transaction := self.transaction) is not None:
+            self.transaction, self._baton = None, transaction.first_baton
+
     @contextlib.contextmanager
     def _cancelled_if_interrupted(self, key: Key | None) -> Iterator[None]:
         try:
