@@ -12,13 +12,13 @@
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_refs.h"
 #include "engine/query/functions/sql_functions.h"
-#include "engine/query/pragmas.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
 
 struct entry {
 	size_t text_from, text_to; /* without the comma behind it */
 	size_t first_statement, last_statement;
+	size_t needed; /* see session_state_follow() */
 	bool is_split, drops_table;
 	enum entry_kind kind;
 };
@@ -32,33 +32,16 @@ void entries_fini(struct entries *e)
 {
 	buf_fini(&e->text);
 	buf_fini(&e->index);
+	session_state_fini(&e->session);
 }
 
 /* ---- the SQL text */
-
-static bool sets_pragma(const char *sql, const char *end)
-{
-	struct sql_lexer l = {sql, end};
-	const struct pragma *pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
-
-	if (pragma != NULL && (pragma->rule == PRAGMA_SWITCH || pragma->limits_analysis) && sql_take_mark(&l, '('))
-		return true;
-	return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
-}
-
-static bool creates_temporary(const char *sql, const char *end)
-{
-	return sql_comes_next((struct sql_lexer){sql, end}, "CREATE") &&
-	       strcmp(sql_outline_head(sql, end).schema, "temp") == 0;
-}
 
 /* The two words count even as names, because programs may rely on such a request being atomic. */
 static bool shares_state(enum sql_kind kind, const char *sql, const char *end)
 {
 	if (kind == SQL_PRAGMA)
-		return sets_pragma(sql, end);
-	if (sql_may_change_schema(kind) && creates_temporary(sql, end))
-		return true;
+		return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
 	if (sql_is_control(kind) || sql_has_word(sql, end, "last_insert_rowid"))
 		return true;
 	return sql_has_word(sql, end, "changes") &&
@@ -105,11 +88,14 @@ void entries_add(struct entries *e, const char *sql, size_t len, const struct bu
 	while (p < end && e->statement_count <= e->statements_max) {
 		const char *behind = sql_statement_end(p, end);
 		enum sql_kind kind = sql_kind_of(p, behind);
+		const bool writes = may_write(kind, p, behind);
 
 		if (whole == NULL)
 			put_element(&e->text, p, behind, NULL, dealt);
 		e->share_state = e->share_state || shares_state(kind, p, behind);
-		if (may_write(kind, p, behind))
+		entry.needed = session_state_follow(&e->session, (struct sql_lexer){p, behind}, writes, e->count + 1,
+						    entry.needed);
+		if (writes)
 			entry.kind = ENTRY_MAY_WRITE;
 		entry.drops_table |= kind == SQL_DDL && sql_outline_head(p, behind).verb == VERB_DROP_TABLE;
 		entry.last_statement = e->statement_count++;
@@ -167,6 +153,15 @@ size_t entries_find_drop(const struct entries *e, size_t first, size_t end)
 	while (first < end && !entry_at(e, first).drops_table)
 		first++;
 	return first;
+}
+
+size_t entries_find_stateless(const struct entries *e, size_t first, size_t end)
+{
+	size_t i = first;
+
+	while (i < end && (entry_at(e, i).needed == 0 || entry_at(e, i).needed > first))
+		i++;
+	return i;
 }
 
 enum entry_kind entries_kind(const struct entries *e, size_t entry)

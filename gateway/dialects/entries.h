@@ -9,6 +9,7 @@
 #include "common/json/json_reader.h"
 #include "common/api/answer.h"
 #include "gateway/dialects/rqlite_params.h"
+#include "gateway/dialects/session_state.h"
 
 /* Begins all zero but for the first three members. */
 struct entries {
@@ -17,7 +18,7 @@ struct entries {
 	bool may_be_empty;
 	size_t count;
 	bool may_write;
-	/* Some entry may depend on the connection's state or set it, as with BEGIN, CREATE TEMP or changes(). */
+	/* Some entry may depend on the connection's state or set it, as with BEGIN or changes(). */
 	bool share_state;
 	bool name_other_clusters; /* some entry has a host:port@table */
 	bool has_quoted_ref;      /* or a "host:port@table", which may be local */
@@ -25,6 +26,7 @@ struct entries {
 	size_t statement_count;
 	struct buf text;  /* {"sql":…,"params":…} and a comma, for each element of "statements" */
 	struct buf index; /* a struct entry for each */
+	struct session_state session;
 };
 
 void entries_fini(struct entries *e);
@@ -39,6 +41,8 @@ void entries_put_query(const struct entries *e, struct buf *body, size_t first, 
 size_t entries_last_statement(const struct entries *e, size_t first, size_t entry);
 /* The first of these entries that has a DROP TABLE, or else `end`. */
 size_t entries_find_drop(const struct entries *e, size_t first, size_t end);
+/* The first of these entries that may need the session state of one before `first`, or else `end`. */
+size_t entries_find_stateless(const struct entries *e, size_t first, size_t end);
 
 enum entry_kind {
 	ENTRY_BLANK, /* /query gets a stand-in, whose result is not to be shown */

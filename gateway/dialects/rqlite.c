@@ -4,6 +4,7 @@
  * Without the option `transaction` each entry succeeds or fails by itself. A commit for each would be slow, so they are
  * tried together, as a group. A group that is rejected has changed nothing, and is cut before the entry at fault, until
  * that entry fails alone. Groups then grow from one entry by doubling: the work stays linear however many fail.
+ * An entry fails without running if it may need the session state of an earlier group (session_state.h).
  *
  * A group that outlasts db_timeout is undone, too, whereas rqlite keeps the statements that were in time. So these run
  * once more, in overtime.
@@ -29,6 +30,8 @@ struct rqlite {
 	uint64_t overtime_ms; /* added to the time-out, which counts from the client's request */
 	uint64_t lsn;         /* of the last group that succeeded */
 	bool asks_lsn;        /* no group has succeeded: the group under way is empty, and only fetches the LSN */
+	size_t suspect;       /* the entry at fault in the last group that was rejected, from 1; 0: none is known */
+	struct query_error rejection; /* its error */
 };
 
 static bool is_all_or_nothing(const struct rqlite *r)
@@ -64,11 +67,26 @@ static void fail_until(struct rqlite *r, size_t end, const struct query_error *e
 	}
 }
 
+/* An entry that has already failed while it had its state keeps that error. */
+static void fail_stateless(struct rqlite *r)
+{
+	static const struct query_error lacks_state = {
+	    .code = QUERY_CONFLICT,
+	    .message =
+		"not executed, because it may need a temporary object, a PRAGMA or total_changes() of statements "
+		"that have run separately; put them into one text, or use the option transaction"};
+
+	while (r->next < r->limit && entries_find_stateless(&r->request.entries, r->next, r->next + 1) == r->next)
+		fail_until(r, r->next + 1, r->suspect == r->next + 1 ? &r->rejection : &lacks_state);
+}
+
 /* Makes the next `size` entries the group, or ends the answer if none is left. */
 static void go_on(struct rqlite *r, size_t size)
 {
-	size_t left = r->next < r->limit ? r->limit - r->next : 0;
+	size_t left;
 
+	fail_stateless(r);
+	left = r->next < r->limit ? r->limit - r->next : 0;
 	if (left == 0 && r->next < r->request.entries.count)
 		fail_until(r, r->request.entries.count, &(struct query_error){.code = QUERY_TIMEOUT});
 	r->asks_lsn = left == 0 && r->lsn == 0 && !r->asks_lsn && (r->request.queue || r->request.raft_index);
@@ -79,7 +97,7 @@ static void go_on(struct rqlite *r, size_t size)
 	    !is_all_or_nothing(r))
 		size = 1;
 	r->first = r->next;
-	r->end = r->next + (size < left ? size : left);
+	r->end = entries_find_stateless(&r->request.entries, r->first, r->first + (size < left ? size : left));
 	/* A group with the copy and the DROP of a rebuild, but without its RENAME, would run foreign key actions. */
 	if (r->first < r->end && r->end < r->request.entries.count)
 		r->end = entries_find_drop(&r->request.entries, r->first + 1, r->end);
@@ -180,6 +198,8 @@ static void on_rejected(struct rqlite *r, const struct query_error *error)
 {
 	size_t size = r->end - r->first, at_fault = entry_at_fault(r, error, r->next + size / 2);
 
+	r->suspect = error->statement >= 0 ? at_fault + 1 : 0;
+	r->rejection = *error;
 	if (size == 1 || r->answer.in_rows)
 		fail_until(r, r->next + 1, error);
 	go_on(r, at_fault > r->next ? at_fault - r->next : 1);

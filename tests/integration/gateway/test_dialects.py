@@ -211,15 +211,31 @@ def rqlite_transaction_is_all_or_nothing(c):
 def rqlite_statements_never_run_without_the_state_of_earlier_ones(c):
     fresh_table(c)
     c.ok("INSERT INTO t(name) VALUES ('kept')")
-    for setup in ("CREATE TEMP TABLE t AS SELECT * FROM main.t", "CREATE TABLE temp.t(name)",
-                  "CREATE TEMPORARY VIEW IF NOT EXISTS v AS SELECT 1", "PRAGMA recursive_triggers(1)",
+    for setup in ("CREATE TEMP TABLE t AS SELECT * FROM main.t", "CREATE TABLE temp.'T'(name)",
+                  "CREATE TEMP TABLE u(name); ALTER TABLE u RENAME TO t", "PRAGMA main.recursive_triggers(1)",
                   "CREATE TEMP TRIGGER keep BEFORE DELETE ON t BEGIN SELECT RAISE(IGNORE); END",
-                  "PRAGMA main.defer_foreign_keys(ON)", "PRAGMA analysis_limit(10)"):
-        found = results(c, "/db/request", [setup, insert("a"), "SELECT x", "DELETE FROM t"])
-        same([errors(found), names(c)], [[None, None, "no such column: x"], ["kept"]])
-    for harmless in ("PRAGMA table_info(t)", "PRAGMA recursive_triggers", "DROP TABLE IF EXISTS temp.gone"):
+                  "".join("CREATE TEMP TABLE t%s(name);" % i for i in [*range(70), ""])):
+        for cut in ("SELECT x", "VACUUM"):
+            found = results(c, "/db/request", [setup, cut, "DELETE FROM 't'"])
+            assert "not executed" in errors(found)[2] and names(c) == ["kept"], (setup, found)
+    found = results(c, "/db/request", [insert("a"), "SELECT x", "SELECT total_changes()"])
+    assert "not executed" in errors(found)[2], found
+    for harmless in ("PRAGMA table_info(t)", "PRAGMA recursive_triggers", "DROP TABLE IF EXISTS temp.gone",
+                     "CREATE TEMPORARY VIEW IF NOT EXISTS v AS SELECT 1; SELECT * FROM v",
+                     "PRAGMA main.defer_foreign_keys(ON); DELETE FROM t", "PRAGMA analysis_limit(10); ANALYZE t"):
         same(errors(results(c, "/db/request", [harmless, "SELECT x", "DELETE FROM t"])),
              [None, "no such column: x", None])
+
+
+@scenario(shared=True)
+def rqlite_statements_stay_independent_beside_a_temporary_table(c):
+    fresh_table(c)
+    copy = "INSERT INTO t(name) SELECT * FROM staged"
+    found = results(c, "/db/execute", ["CREATE TEMP TABLE staged AS SELECT 'a'", copy, copy, insert("b")])
+    same([errors(found), names(c)], [[None, None, "UNIQUE constraint failed: t.name", None], ["a", "b"]])
+    scripts = ["CREATE TEMP TABLE staged AS SELECT '%s'; %s; DROP TABLE staged" % (name, copy) for name in "cad"]
+    same([errors(results(c, "/db/execute", scripts)), names(c)],
+         [[None, "UNIQUE constraint failed: t.name", None], ["a", "b", "c", "d"]])
 
 
 @scenario(shared=True)
