@@ -81,6 +81,16 @@ enum urgency front_request_urgency(const struct front_request *req)
 	return req->hrana->baton.has_lock ? URGENCY_ENDS_WAIT : URGENCY_MAY_END_WAIT;
 }
 
+bool front_request_must_only_read(const struct front_request *req)
+{
+	const struct hrana *h;
+
+	if (http_request_header(req->http, ONLY_READS_HEADER) == NULL)
+		return false;
+	h = req->query != NULL && req->query->is_of_stream ? hrana_of_subrequest(req->http) : req->hrana;
+	return h == NULL || (!h->has_sent && !h->has_written);
+}
+
 void front_request_free(struct front_request *req)
 {
 	claimant_release(&req->claimant);

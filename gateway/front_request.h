@@ -29,6 +29,10 @@
 /* Asks a node for what it knows by itself, whatever its role. */
 #define LOCAL_HEADER "Grizzly-Local"
 
+/* The sender takes the request for a read, and would repeat it. So it is refused with CONFLICT before it writes. */
+#define ONLY_READS_HEADER  "Grizzly-Only-Reads"
+#define ONLY_READS_REFUSAL "not executed, because an extension's function may write: send the SELECT to that cluster"
+
 struct forward;
 struct front_fetch;
 struct front_request;
@@ -207,6 +211,7 @@ struct front_request {
 	/* forward.c */
 	struct buf body;         /* of a stream's query, once another node needs it */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
+	bool select_writes;      /* so it is no read, whatever its text says */
 	/* partition/router/ship.c */
 	unsigned ship_tries, ship_failures;
 	/* read_kept.c */
@@ -253,6 +258,9 @@ enum urgency front_request_urgency(const struct front_request *req);
 /* True: nobody waits for the answer any more, or this node is stopping; the request has been answered. */
 bool front_request_is_over(struct front_request *req);
 #define FRONT_STOPPING "the node is stopping; the request was not executed"
+/* Whether it has ONLY_READS_HEADER, and its sender can still be given the refusal. */
+bool front_request_must_only_read(const struct front_request *req);
+
 /* "application/json" or what else the client has asked for. */
 const char *front_content_type(const struct query_request *query);
 

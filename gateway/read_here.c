@@ -27,6 +27,23 @@ static enum query_outcome run_read(const struct front_request *req, const struct
 	return outcome;
 }
 
+/* A function that has written under this request_id may find nothing left to write, and return something else. */
+static bool has_written_before(const struct front_request *req)
+{
+	struct query_conn *c = req->worker->conn;
+	struct query_error ignored; /* A read may have any request_id. */
+	struct buf stored = {0};
+	enum query_code code;
+	uint64_t lsn;
+	bool found;
+
+	if (req->query->request_id == NULL || c->options.extensions == NULL || req->query->role < AUTH_WRITE)
+		return false;
+	code = receipts_find(c, req->query, LOOKUP_ONLY, &stored, &found, &lsn, &ignored);
+	buf_fini(&stored);
+	return code == QUERY_OK && found;
+}
+
 void read_here(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
@@ -40,9 +57,11 @@ void read_here(struct front_request *req)
 	uint64_t began_us = clock_mono_us();
 	const uint32_t tag = req->snapshot != NULL ? req->snapshot->tag : 0;
 	char type[SNAPSHOT_TYPE_SIZE];
+	enum query_outcome outcome;
 
 	buf_clear(&w->answer);
-	switch (run_read(req, &limits, &error)) {
+	outcome = run_read(req, &limits, &error);
+	switch (has_written_before(req) ? QUERY_WRITES : outcome) {
 	case QUERY_ANSWERED:
 		front_count(&w->counts.reads_here);
 		req->query->activity->ended_us = clock_mono_us();
@@ -61,7 +80,11 @@ void read_here(struct front_request *req)
 	case QUERY_WRITES:
 		kept_snapshot_return(req->snapshot);
 		req->snapshot = NULL;
-		front_request_dispatch_write(req);
+		req->select_writes = true;
+		if (front_request_must_only_read(req))
+			front_request_fail(req, QUERY_CONFLICT, ONLY_READS_REFUSAL);
+		else
+			front_request_dispatch_write(req);
 		break;
 	default:
 		front_request_retry_or_fail(req, &error);

@@ -108,7 +108,8 @@ static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg 
 	struct front_request *req = s->req;
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = s};
 	char counters[COUNTER_VALUES_HEADER_SIZE];
-	const char *const headers[] = {counter_values_format_header(counters, &req->query->counters), NULL};
+	const char *const headers[] = {counter_values_format_header(counters, &req->query->counters),
+				       s->writes ? NULL : ONLY_READS_HEADER ": 1", NULL};
 	struct remote_request request = {.address = s->route.address,
 					 .route = &s->route,
 					 .path = "/query",

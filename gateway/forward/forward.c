@@ -157,6 +157,8 @@ static bool sql_only_reads(struct front_request *req)
 
 bool forward_is_read(struct front_request *req)
 {
+	if (req->select_writes)
+		return false;
 	if (req->kind == REQUEST_STEP)
 		return !step_is_write(req->step->kind);
 	if (req->kind == REQUEST_STREAM)
@@ -165,7 +167,7 @@ bool forward_is_read(struct front_request *req)
 		return sql_only_reads(req);
 	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
 	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
-	       req->kind == REQUEST_QUOTED_READ;
+	       req->kind == REQUEST_QUOTED_READ || req->kind == REQUEST_SHOW_PARTITIONS;
 }
 
 /* These statements keep no idempotency record, and a second copy can fail because of the first. */
@@ -209,10 +211,15 @@ void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 	front_request_free(f->req);
 }
 
-bool forward_resends_locked(struct forward *f, const struct query_error *error)
+bool forward_resends_refused(struct forward *f, const struct query_error *error)
 {
-	if (front_request_is_passed_on(f->req) || !lock_wait_note(&f->req->lock_wait, error, clock_mono_ms()))
+	if (error->code == QUERY_CONFLICT && strcmp(error->message, ONLY_READS_REFUSAL) == 0) {
+		if (f->req->select_writes || front_request_must_only_read(f->req))
+			return false;
+		f->req->select_writes = true;
+	} else if (front_request_is_passed_on(f->req) || !lock_wait_note(&f->req->lock_wait, error, clock_mono_ms())) {
 		return false;
+	}
 	if (!front_request_is_over(f->req))
 		front_request_dispatch(f->req);
 	return true;
@@ -231,18 +238,29 @@ static const char *explain_missing_path(const struct front_request *req)
 	       "without that path";
 }
 
-/* NO_MASTER means that the node is not the master any more, so the request waits for the next one. */
+/* The node is not the master any more, so the request waits for the next one, unless it might then run twice. */
+static void on_no_master(struct front_request *req, const struct query_error *error)
+{
+	const bool may_have_written = error->outcome_unknown && !forward_is_read(req);
+
+	if (may_have_written && !is_repeatable(req) && !(req->hrana != NULL && hrana_is_keyed(req->hrana))) {
+		front_request_fail_unknown(req, QUERY_NO_QUORUM, error->message); /* Clients retry after NO_MASTER. */
+		return;
+	}
+	req->in_doubt = req->in_doubt || may_have_written;
+	park_request(req);
+}
+
 static void relay(struct forward *f)
 {
 	if (f->status != 200) {
 		struct query_error error;
 
 		query_error_read(&error, f->body.data, f->body.len);
-		if (forward_resends_locked(f, &error))
+		if (forward_resends_refused(f, &error))
 			return;
 		if (error.code == QUERY_NO_MASTER && (f->req->step == NULL || !error.outcome_unknown)) {
-			f->req->in_doubt = f->req->in_doubt || error.outcome_unknown;
-			park_request(f->req);
+			on_no_master(f->req, &error);
 			return;
 		}
 		if (f->req->in_doubt && !front_status_settles(f->status)) {
@@ -414,6 +432,16 @@ static const char *put_counter_values_header(const struct front_request *req, ch
 	return counter_values_format_header(out, &req->query->counters);
 }
 
+/* Only running a SELECT shows whether an extension's function writes in it. A refusal would end a stream that the
+ * master keeps, whose baton is good only once anyway. */
+static const char *only_reads_header(struct front_request *req)
+{
+	const bool may_hide_write = req->worker->conn->options.extensions != NULL &&
+				    (req->hrana == NULL || req->hrana->baton.id == NULL) && forward_is_read(req);
+
+	return may_hide_write || front_request_must_only_read(req) ? ONLY_READS_HEADER ": 1" : ONLY_READS_HEADER ":";
+}
+
 /* False: memory is short. */
 static bool find_body(struct front_request *req, struct remote_request *request)
 {
@@ -444,6 +472,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char counters[COUNTER_VALUES_HEADER_SIZE], snapshot[SNAPSHOT_HEADER_SIZE];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
 				       suggest_header(req), counters_header(req), put_counter_values_header(req, counters),
+				       only_reads_header(req),
 				       to_master ? read_kept_format_header(req, snapshot) : SNAPSHOT_HEADER ":",
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {

@@ -30,8 +30,8 @@ void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em);
 /* Adds up the "row_count" members that begin in the first len bytes of f->body. */
 void forward_count_rows(struct forward *f, size_t len);
 
-/* True: the error says that the request waits for locked keys, and it has been dispatched again. */
-bool forward_resends_locked(struct forward *f, const struct query_error *error);
+/* True: the error says that the request waits for locked keys or is no read, and it has been dispatched again. */
+bool forward_resends_refused(struct forward *f, const struct query_error *error);
 bool forward_is_read(struct front_request *req);
 
 #endif

@@ -108,6 +108,8 @@ void hrana_fail_with(struct hrana *h, const struct query_error *cause);
 void hrana_go_on(struct hrana *h); /* the last segment stands */
 void hrana_ask_query(struct hrana *h);
 
+const struct hrana *hrana_of_subrequest(const struct http_request *sub); /* that hrana_ask_query() has made */
+
 /* For run_options.create_reads. */
 struct remote_reads *hrana_create_reads(struct stream_run *run, const struct query_statement *statement,
 					struct query_conn *c, struct remote_reads_options options);

@@ -286,6 +286,12 @@ static void end_segment(struct hrana *h)
 	stream_run_go_on(&h->run);
 }
 
+/* For a run whose next segment is the writer's. */
+static bool may_commit_next(const struct hrana *h)
+{
+	return h->run.next == PLACE_BATCH || pipeline_ends_transaction(&h->pipeline);
+}
+
 void hrana_go_on(struct hrana *h)
 {
 	struct stream_run *run = &h->run;
@@ -314,6 +320,8 @@ void hrana_go_on(struct hrana *h)
 		go_to_fetch(h);
 	else if (run->next == PLACE_QUERY)
 		hrana_ask_query(h);
+	else if (front_request_must_only_read(h->req) && may_commit_next(h))
+		hrana_fail(h, QUERY_CONFLICT, ONLY_READS_REFUSAL);
 	else
 		go_to_writer(h);
 }

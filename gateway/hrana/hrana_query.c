@@ -4,6 +4,7 @@
  */
 #include "gateway/hrana/hrana.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/container.h"
@@ -26,6 +27,14 @@ static enum query_code make_query(void *arg, struct query_request **out, const s
 	const struct front_request *req = q->hrana->req;
 
 	return as_query_request(&q->steps, out, req->deadline_ms - req->started_us / 1000, limits, error);
+}
+
+const struct hrana *hrana_of_subrequest(const struct http_request *sub)
+{
+	const struct http_subrequest_handler *handler = http_subrequest_handler(sub);
+
+	assert(handler != NULL && handler->make_query == make_query);
+	return ((const struct subquery *)handler->arg)->hrana;
 }
 
 static void on_room(void *arg)

@@ -115,7 +115,7 @@ static void on_refusal(struct forward *f)
 		return;
 	}
 	partition_contacts_answered(remote_access_contacts(req->worker->frontend->options.access), &f->to);
-	if (forward_resends_locked(f, &error))
+	if (forward_resends_refused(f, &error))
 		return;
 	if (was_spread(req) && f->status >= 500 && error.code != QUERY_TIMEOUT && !error.outcome_unknown)
 		park_request(req);
