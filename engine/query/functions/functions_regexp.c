@@ -2,7 +2,7 @@
  * functions_regexp.c - REGEXP and regexpi(), as the sqlite3 program has them, by PCRE2: see functions.h.
  *
  * PCRE2 calls back before each item of the pattern, which is where the guard is asked. A pattern that backtracks too
- * much, such as (a+)+$, is tried again with the matcher that does not backtrack.
+ * much, such as (a+)+$, is tried again with the matcher that does not backtrack, unless that would read it differently.
  */
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
@@ -15,6 +15,7 @@
 #define BACKTRACKS_MAX   200000
 #define HEAP_KIB_MAX     8192
 #define WORKSPACE_INTS   4096
+#define FLAGS            "imnsxJU^-" /* as in (?i) and (?i:…) */
 /* As in the sqlite3 program: . matches a newline, $ the very end, and \uXXXX is a character. */
 #define SYNTAX                                                                                                         \
 	(PCRE2_UTF | PCRE2_DOTALL | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_BSUX | PCRE2_NEVER_BACKSLASH_C |                  \
@@ -27,6 +28,7 @@ struct regexp {
 	pcre2_match_context *limits;
 	struct guard *guard;
 	size_t position; /* in the text, at the last callback */
+	bool must_backtrack;
 };
 
 static void regexp_free(void *arg)
@@ -78,6 +80,62 @@ static void respell_hex_escapes(char *p)
 	}
 }
 
+/* Moves over settings such as (*UCP)(?i)(?m) at the start of a pattern. */
+static const char *skip_settings(const char *p, bool *is_multiline)
+{
+	*is_multiline = false;
+	while (p[0] == '(' && (p[1] == '?' || p[1] == '*')) {
+		const size_t len = strspn(p + 2, p[1] == '?' ? FLAGS : "ABCDEFGHIJKLMNOPQRSTUVWXYZ_=0123456789");
+		bool turns_on = true;
+
+		if (p[2 + len] != ')')
+			break;
+		for (p += 2; *p++ != ')';) {
+			turns_on = turns_on && p[-1] != '-';
+			if (p[-1] == 'm' || p[-1] == '^')
+				*is_multiline = turns_on && p[-1] == 'm';
+		}
+	}
+	return p;
+}
+
+static bool may_switch_multiline(const char *p)
+{
+	for (; (p = strstr(p, "(?")) != NULL; p++) {
+		const size_t len = strspn(p + 2, FLAGS);
+
+		if (memchr(p + 2, 'm', len) != NULL || memchr(p + 2, '^', len) != NULL)
+			return true;
+	}
+	return false;
+}
+
+/* A group with a possessive quantifier is atomic too. */
+static bool may_have_atomic_group(const char *p)
+{
+	if (strstr(p, "(?>") != NULL || strstr(p, "(*atomic:") != NULL)
+		return true;
+	while ((p = strchr(p, ')')) != NULL) {
+		const size_t len = strspn(++p, "*+?{}0123456789,");
+
+		if (len > 1 && p[len - 1] == '+')
+			return true;
+	}
+	return false;
+}
+
+/* The matcher that does not backtrack gives an atomic group its longest match, and moves \G in an assertion. It also
+ * applies PCRE2_DOLLAR_ENDONLY after (?m), so a pattern that is multiline throughout goes without that option. */
+static uint32_t choose_syntax(const char *pattern, bool *must_backtrack)
+{
+	bool is_multiline;
+	const char *rest = skip_settings(pattern, &is_multiline);
+	const bool is_mixed = may_switch_multiline(rest) && strchr(rest, '$') != NULL;
+
+	*must_backtrack = is_mixed || may_have_atomic_group(rest) || strstr(rest, "\\G") != NULL;
+	return is_multiline && !is_mixed ? SYNTAX & ~PCRE2_DOLLAR_ENDONLY : SYNTAX;
+}
+
 /* Leaves *error as it is if memory is short. */
 static pcre2_code *compile_code(PCRE2_SPTR pattern, uint32_t options, pcre2_general_context *memory, int *error)
 {
@@ -124,8 +182,9 @@ static struct regexp *compile(sqlite3_context *context, PCRE2_SPTR pattern, uint
 	memory = pcre2_general_context_create(allocate, release, NULL);
 	r->found = pcre2_match_data_create(1, memory);
 	r->limits = pcre2_match_context_create(memory);
+	options |= choose_syntax((const char *)pattern, &r->must_backtrack);
 	if (memory != NULL && r->found != NULL && r->limits != NULL)
-		r->code = compile_code(pattern, SYNTAX | options, memory, &error);
+		r->code = compile_code(pattern, options, memory, &error);
 	pcre2_general_context_free(memory);
 	if (r->code == NULL) {
 		regexp_free(r);
@@ -133,7 +192,7 @@ static struct regexp *compile(sqlite3_context *context, PCRE2_SPTR pattern, uint
 		return NULL;
 	}
 	pcre2_set_callout(r->limits, on_item, r);
-	pcre2_set_heap_limit(r->limits, HEAP_KIB_MAX);
+	pcre2_set_heap_limit(r->limits, r->must_backtrack ? UINT32_MAX : HEAP_KIB_MAX);
 	return r;
 }
 
@@ -141,9 +200,9 @@ static int match(struct regexp *r, PCRE2_SPTR text)
 {
 	int workspace[WORKSPACE_INTS], rc;
 
-	pcre2_set_match_limit(r->limits, BACKTRACKS_MAX);
+	pcre2_set_match_limit(r->limits, r->must_backtrack ? UINT32_MAX : BACKTRACKS_MAX);
 	rc = pcre2_match(r->code, text, PCRE2_ZERO_TERMINATED, 0, 0, r->found, r->limits);
-	if (rc != PCRE2_ERROR_MATCHLIMIT && rc != PCRE2_ERROR_HEAPLIMIT)
+	if (r->must_backtrack || (rc != PCRE2_ERROR_MATCHLIMIT && rc != PCRE2_ERROR_HEAPLIMIT))
 		return rc;
 	pcre2_set_match_limit(r->limits, UINT32_MAX);
 	return pcre2_dfa_match(r->code, text, PCRE2_ZERO_TERMINATED, 0, PCRE2_DFA_SHORTEST, r->found, r->limits,

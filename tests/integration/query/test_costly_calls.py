@@ -1,0 +1,23 @@
+"""Calls that are too costly for the usual way of computing them."""
+from support.cluster import Cluster
+from support.harness import scenario
+
+SHARED = {"replicas": 0}
+SENTENCE = "a bear that sleeps through the whole of the winter wakes up hungry!"
+
+
+@scenario(shared=True)
+def a_pattern_that_backtracks_finds_the_end_of_a_line(c: Cluster) -> None:
+    for pattern in r"(?m)^(\w+ ?)+$", r"(?i)(?m)^(\w+ ?)+$", r"(?im)^(\w+ ?)+!(?!$)", r"^(\w+ ?)+!$":
+        for text in SENTENCE + "\nand eats\n.", SENTENCE + "\nand eats\n", SENTENCE + "\n", SENTENCE:
+            expected = pattern.endswith("+$") and "eats" in text or pattern.endswith("!$") and text == SENTENCE
+            assert c.query("SELECT ? REGEXP ?", [text, pattern]).value == expected, (pattern, text)
+
+
+@scenario(shared=True)
+def a_long_text_matches_like_a_short_one(c: Cluster) -> None:
+    for pattern in (r"^.*?(?m:c$)", r"(?m)^.*?(?-m:d$)", r"^(?>.*?c)\nc", r"^.*?(?>c|c\n)\n", r"^.*?(?:c|c\n)?+\nd",
+                    r"^.*?(?:d|d\n){1}+\n", r"^.*?(?m:c$).*d$"):
+        short, long = (c.query("SELECT repeat('a', ?) || ? REGEXP ?", [count, "c\ncd\n", pattern]).value
+                       for count in (1, 210000))
+        assert short == long, pattern
