@@ -6,6 +6,7 @@
 #include <gnu/libc-version.h>
 #include <pcre2.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 
@@ -34,14 +35,59 @@ static char *complete_series(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 	return NULL;
 }
 
+/* Moves over a width or a precision, and over its argument if it is a star. Returns it as SQLite reads it. */
+static int64_t take_size(const char **p, int *at, int argc, sqlite3_value **argv)
+{
+	uint32_t size = 0;
+
+	if (**p == '*') {
+		++*p;
+		return ++*at < argc ? llabs(sqlite3_value_int(argv[*at])) & INT32_MAX : 0;
+	}
+	for (; **p >= '0' && **p <= '9'; ++*p)
+		size = 10 * size + (uint32_t)(**p - '0');
+	return size & INT32_MAX;
+}
+
+/* The sum of the precisions of %c. SQLite 3.40 repeats a character that often, even if the result is too long. */
+static int64_t count_repetitions(const char *p, int argc, sqlite3_value **argv)
+{
+	int64_t count = 0;
+
+	for (int at = 0; (p = strchr(p, '%')) != NULL; p++) {
+		int64_t precision = 0;
+
+		p += 1 + strspn(p + 1, "-+ #!0,");
+		take_size(&p, &at, argc, argv);
+		if (*p == '.') {
+			p++;
+			precision = take_size(&p, &at, argc, argv);
+		}
+		p += strspn(p, "l");
+		if (*p == '\0' || strchr("dsgzqQwcouxXfeEGinpr%", *p) == NULL)
+			break; /* SQLite stops here too */
+		count += *p == 'c' ? precision : 0;
+		at += *p != '%' && *p != 'n';
+	}
+	return count;
+}
+
 /* SQLite's own printf() answers NULL for a result beyond the limit of length, and so it does for an empty one. With a
  * character before the format only the first remains. */
 static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	const unsigned char *text = argc > 0 ? sqlite3_value_text(argv[0]) : NULL;
-	sqlite3_stmt *stmt = text != NULL ? builtins_call(context, "printf", argc, argv) : NULL;
+	sqlite3_stmt *stmt;
 
-	if (stmt == NULL)
+	if (text == NULL)
+		return;
+	if (strchr((const char *)text, 'c') != NULL &&
+	    count_repetitions((const char *)text, argc, argv) >
+		sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1)) {
+		sqlite3_result_error_toobig(context);
+		return;
+	}
+	if ((stmt = builtins_call(context, "printf", argc, argv)) == NULL)
 		return;
 	if (sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
 		sqlite3_result_value(context, sqlite3_column_value(stmt, 0));

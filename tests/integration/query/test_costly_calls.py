@@ -21,3 +21,12 @@ def a_long_text_matches_like_a_short_one(c: Cluster) -> None:
         short, long = (c.query("SELECT repeat('a', ?) || ? REGEXP ?", [count, "c\ncd\n", pattern]).value
                        for count in (1, 210000))
         assert short == long, pattern
+
+
+@scenario(shared=True)
+def too_many_characters_fail_at_once(c: Cluster) -> None:
+    for call in ("printf('%.2000000000c%.2000000000c', 'x', 'y')", "printf(repeat('%.60000000c', 100), 'x')",
+                 "format('%% %-*d %s %5.*lc', 3, 1, 'a', -2000000000, 'x')"):
+        c.query("SELECT " + call, timeout_ms=10000).must_fail(413, "TOO_LARGE")
+    assert c.query("SELECT printf('%d%.*c%%.2000000000c%.2000000000s', 2000000000, 2, 'x', 'c')").value == \
+        "2000000000xx%.2000000000cc"
