@@ -64,16 +64,18 @@ static struct tm civil(int64_t ms)
 	return t;
 }
 
-/* *overflow: by how many days the same day of the month lies behind the end of the new month. */
-static int64_t add_months(int64_t ms, int months, int *overflow)
+/* Returns by how much the date moves. *overflow: by how many days the same day of the month lies behind the end of the
+ * new month. */
+static int64_t shift_of_months(struct tm date, int months, int *overflow)
 {
-	struct tm t = civil(ms);
-	int day = t.tm_mday;
+	const int day = date.tm_mday;
+	struct tm moved = date;
+	int64_t seconds;
 
-	t.tm_mon += months;
-	ms = timegm(&t) * 1000 + fraction_of(ms);
-	*overflow = t.tm_mday == day ? 0 : t.tm_mday;
-	return ms;
+	moved.tm_mon += months;
+	seconds = timegm(&moved) - timegm(&date);
+	*overflow = moved.tm_mday == day ? 0 : moved.tm_mday;
+	return seconds * 1000;
 }
 
 static double julian_day(int64_t ms)
@@ -151,7 +153,8 @@ struct moment {
 	struct date_function *f;
 	sqlite3_value *value; /* NULL: the time is in ms */
 	int64_t ms;
-	int overflow; /* the days that `floor` goes back */
+	struct tm written; /* the date in value; all zero if it has none */
+	int overflow;      /* the days that `floor` goes back */
 	bool subsec;
 };
 
@@ -159,8 +162,13 @@ struct moment {
 static bool begin(struct moment *m, sqlite3_context *context, sqlite3_value *value)
 {
 	const char *word = value != NULL ? word_of(value) : "now";
+	int year, month, day;
 
 	*m = (struct moment){context, sqlite3_user_data(context), value, .subsec = is_subsec(word)};
+	if (sscanf(word, "%4d-%2d-%2d", &year, &month, &day) == 3) {
+		m->written = (struct tm){.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+		shift_of_months(m->written, 0, &m->overflow);
+	}
 	if (!m->subsec && strcasecmp(word, "now") != 0)
 		return true;
 	if (!m->f->may_vary(context))
@@ -210,18 +218,25 @@ static bool apply_old(struct moment *m, const char *modifier)
 	return true;
 }
 
-/* Brings the time into m->ms. A date such as 2023-02-31 has an overflow. */
+/* Brings the time into m->ms. A date stays in m->value too, because SQLite begins with its fields as they are written:
+ * a month after 2023-02-31 is 2023-03-31. */
 static bool read_time(struct moment *m)
 {
-	int year, month, day;
+	sqlite3_value *date = m->written.tm_mday != 0 ? m->value : NULL;
+	const bool is_valid = apply_old(m, NULL);
 
-	if (m->value != NULL && sscanf(word_of(m->value), "%4d-%2d-%2d", &year, &month, &day) == 3) {
-		struct tm t = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+	m->value = date;
+	return is_valid;
+}
 
-		timegm(&t);
-		m->overflow = t.tm_mday == day ? 0 : t.tm_mday;
-	}
-	return apply_old(m, NULL);
+/* After read_time(). SQLite converts a date with an offset first. */
+static struct tm fields_of(const struct moment *m)
+{
+	const char *time = m->value != NULL ? strchr(word_of(m->value), ':') : NULL;
+	const char *offset = time != NULL ? strpbrk(time, "+-") : NULL;
+	const bool is_converted = m->value == NULL || (offset != NULL && strpbrk(offset, "123456789") != NULL);
+
+	return is_converted ? civil(m->ms) : m->written;
 }
 
 /* +YYYY-MM-DD, perhaps followed by HH:MM[:SS[.SSS]]. */
@@ -234,7 +249,8 @@ static bool apply_interval(struct moment *m, const char *word)
 	if (strspn(p + 1, DIGITS) != 2 || p[3] != '-' || strspn(p + 4, DIGITS) != 2 ||
 	    sscanf(word + 1, "%5d-%2d-%2d", &years, &months, &days) != 3 || months > 11 || days > 30)
 		return false;
-	m->ms = add_months(m->ms, sign * (12 * years + months), &m->overflow) + sign * days * DAY_MS;
+	m->ms += shift_of_months(fields_of(m), sign * (12 * years + months), &m->overflow) + sign * days * DAY_MS;
+	m->value = NULL;
 	if (p[6] == '\0')
 		return true;
 	snprintf(time, sizeof(time), "%c%s", *word, p + 7);
@@ -258,15 +274,18 @@ static bool apply(struct moment *m, const char *word)
 		return apply_interval(m, word);
 	if (!is_newer_modifier(word)) {
 		sscanf(word, "%7d", &count); /* "start of month" has none */
-		add_months(m->ms, in_years ? 12 * count : count, &m->overflow);
+		shift_of_months(fields_of(m), in_years ? 12 * count : count, &m->overflow);
 		return apply_old(m, word);
 	}
-	if (is_subsec(word))
+	if (is_subsec(word)) {
 		m->subsec = true;
-	else if (strcasecmp(word, "floor") == 0)
+		return true;
+	}
+	if (strcasecmp(word, "floor") == 0)
 		m->ms -= m->overflow * DAY_MS;
 	else
 		m->overflow = 0;
+	m->value = NULL;
 	return true;
 }
 
@@ -322,7 +341,7 @@ static bool call_newer(struct moment *m, const char *format, int count, sqlite3_
 	for (int i = 0; i < count; i++)
 		if (!apply(m, word_of(modifiers[i])))
 			return false;
-	if (!read_time(m))
+	if (!apply_old(m, NULL))
 		return false;
 	if (format == NULL)
 		format = m->subsec ? m->f->subsec_format : m->f->format;
@@ -375,7 +394,7 @@ static void timediff(sqlite3_context *context, int argc, sqlite3_value **argv)
 	b = civil(from.ms);
 	sign = to.ms >= from.ms ? 1 : -1;
 	months = sign * (12 * (a.tm_year - b.tm_year) + a.tm_mon - b.tm_mon);
-	while ((rest = sign * (to.ms - add_months(from.ms, sign * months, &overflow))) < 0)
+	while ((rest = sign * (to.ms - from.ms - shift_of_months(b, sign * months, &overflow))) < 0)
 		months--;
 	a = civil(rest);
 	snprintf(text, sizeof(text), "%c%04d-%02d-%02d %02d:%02d:%02d.%03d", sign > 0 ? '+' : '-', months / 12,
