@@ -59,6 +59,8 @@ static bool parse(struct vector_index *x, sqlite3_stmt *row)
 		if (t.kind == SQL_TOKEN_END)
 			return false;
 		parentheses += sql_token_is_mark(&t, '(');
+		if (sql_token_is_word(&t, "UNIQUE"))
+			x->fault = "its keys are only the lengths of the vectors, so create it without UNIQUE";
 	}
 	x->call = t.start;
 	x->column = sql_token_take(&l);

@@ -140,3 +140,10 @@ def the_nearest_are_exact_wherever_the_table_goes(c):
     c.ok("DROP TABLE t")
     assert c.client().request("POST", "/db/load", copy).json == {"results": []}
     check(c)
+
+
+@scenario(shared=True)
+def an_index_cannot_be_unique(c: Cluster) -> None:
+    """Its keys are the lengths, so INSERT OR REPLACE would delete every other row."""
+    c.ok("CREATE TABLE single(v F32_BLOB(1))")
+    refused(c, "CREATE UNIQUE INDEX near_single ON single(libsql_vector_idx(v))", "without UNIQUE")
