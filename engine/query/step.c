@@ -90,30 +90,22 @@ static int check_vectors(struct query_conn *c)
 	return rc == SQLITE_OK ? SQLITE_DONE : rc == SQLITE_MISMATCH ? STEP_REFUSED : rc;
 }
 
-/* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
-static bool may_copy_indexes(const char *sql)
+/* Whether the last step has changed rows beside the statement's own. total: the connection's count before it. */
+static bool has_run_triggers(sqlite3 *db, const struct statement *s, int64_t total)
 {
-	const char *star = strchr(sql, '*');
-	struct sql_lexer l;
-	struct sql_token t;
+	const int64_t own = s->dml && !sqlite3_stmt_busy(s->stmt) ? sqlite3_changes64(db) : 0;
 
-	if (star == NULL)
-		return false;
-	l = (struct sql_lexer){sql, star + strlen(star)};
-	while (sql_token_next(&l, &t) && !sql_token_is_mark(&t, '('))
-		if (sql_token_is_word(&t, "SELECT")) {
-			sql_take_keyword(&l, "ALL");
-			return sql_take_mark(&l, '*');
-		}
-	return false;
+	return sqlite3_total_changes64(db) - total > own;
 }
 
 static int alter(struct query_conn *c, const char *sql)
 {
 	pace_relax(&c->pace);
 	if ((alter_column_end(sql, sql + strlen(sql)) != NULL ? alter_column : group_alter)(c, sql, &c->refusal) ==
-	    QUERY_OK)
+	    QUERY_OK) {
+		c->vectors.is_due = true;
 		return check_vectors(c);
+	}
 	if (c->refusal.code == QUERY_CONSTRAINT) /* after such an error a stream would keep what was done */
 		c->refusal.code = QUERY_SQL_ERROR;
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
@@ -179,6 +171,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 {
 	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
 	const uint64_t warnings = double_quotes_warnings();
+	int64_t total_changes;
 	bool keeps_rows;
 	int rc;
 
@@ -194,17 +187,20 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		return rc;
 	if (s->dml && (rc = apply_counters(c)) != SQLITE_OK)
 		return rc;
-	if (s->inserts_into != NULL && !sqlite3_stmt_busy(s->stmt) && may_copy_indexes(sqlite3_sql(s->stmt)))
+	if (s->inserts_into != NULL && !sqlite3_stmt_busy(s->stmt) && vector_index_may_be_copied(sqlite3_sql(s->stmt)))
 		c->vectors.is_due = true;
+	total_changes = sqlite3_total_changes64(c->db);
 	rc = distinct_switch_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
 		rc = distinct_switch_step(c, s, may_write); /* resets the failed statement first */
+	c->vectors.has_run_triggers |= s->writes && has_run_triggers(c->db, s, total_changes);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	keeps_rows = step_is_conflict(rc);
 	if (double_quotes_warnings() != warnings && (s->dml || !s->writes))
 		rc = check_double_quotes(c, s, rc);
-	if (keeps_rows && c->vectors.is_due) { /* OR FAIL keeps the rows before */
+	if (keeps_rows &&
+	    (c->vectors.is_due || (s->dml && c->vectors.has_run_triggers))) { /* OR FAIL keeps the rows before */
 		if (rc != STEP_REFUSED)
 			conn_error(c, rc, &c->refusal);
 		rc = check_vectors(c);
@@ -214,9 +210,8 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		return rc;
 	if (!s->dml && update_statistics(c, s) != QUERY_OK)
 		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
-	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)
-		   ? check_vectors(c)
-		   : rc;
+	c->vectors.is_due |= !s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL;
+	return c->vectors.is_due || c->vectors.has_run_triggers ? check_vectors(c) : rc;
 }
 
 static int step_captured(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)

@@ -135,27 +135,74 @@ static void put_case(sqlite3_str *sql, sqlite3 *db, const struct vector_index *x
 	}
 }
 
-/* One SELECT whose value is the first fault, or NULL. It names the schema so that SQLite notices when that changes. */
+/* Whether SELECT * comes before the end, or before the mark `stop`. */
+static bool selects_all(const char *sql, char stop)
+{
+	const char *star = strchr(sql, '*');
+	struct sql_lexer l;
+	struct sql_token t;
+
+	if (star == NULL)
+		return false;
+	l = (struct sql_lexer){sql, star + strlen(star)};
+	while (sql_token_next(&l, &t) && !sql_token_is_mark(&t, stop))
+		if (sql_token_is_word(&t, "SELECT")) {
+			sql_take_keyword(&l, "ALL");
+			if (sql_take_mark(&l, '*'))
+				return true;
+		}
+	return false;
+}
+
+bool vector_index_may_be_copied(const char *insert)
+{
+	return selects_all(insert, '(');
+}
+
+static bool has_copying_trigger(sqlite3 *db, struct sql_cursor *outer)
+{
+	struct sql_cursor q = sql_open(db, "SELECT sql FROM main.sqlite_schema WHERE type = 'trigger' UNION ALL "
+					   "SELECT sql FROM temp.sqlite_schema WHERE type = 'trigger'");
+	bool found = false;
+
+	while (!found && sql_next(&q))
+		found = selects_all(sql_text(&q, 0), '\0');
+	return sql_check(outer, sql_close(&q)) && found;
+}
+
+/* One SELECT whose value is the first fault, or NULL. It names the schema so that SQLite notices when that changes. ?1
+ * is true if only triggers are in question. */
 static int prepare_check(sqlite3 *db, struct vector_check *check)
 {
 	sqlite3_str *text = sqlite3_str_new(NULL);
 	struct vector_index x;
 	struct sql_cursor q = sql_open(db, "%s", INDEXES);
+	bool has_index = false;
 
 	sqlite3_str_appendall(text, "SELECT CASE WHEN 0 THEN 0");
 	while (sql_next(&q))
-		if (parse(&x, q.stmt))
+		if (parse(&x, q.stmt)) {
 			put_case(text, db, &x);
-	sqlite3_str_appendall(text, " END FROM main.sqlite_schema LIMIT 1");
+			has_index = true;
+		}
+	sqlite3_str_appendf(text, " END FROM main.sqlite_schema WHERE NOT ?1 OR %d LIMIT 1",
+			    has_index && has_copying_trigger(db, &q));
 	if (sql_close(&q) == SQLITE_OK)
 		return sql_prepare(db, &check->stmt, sqlite3_str_finish(text));
 	sqlite3_free(sqlite3_str_finish(text));
 	return q.rc;
 }
 
+static int run_check(const struct vector_check *check)
+{
+	const int rc = sqlite3_bind_int(check->stmt, 1, !check->is_due);
+
+	return rc == SQLITE_OK ? sqlite3_step(check->stmt) : rc;
+}
+
 int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error)
 {
-	int rc = check->stmt != NULL ? sqlite3_step(check->stmt) : SQLITE_ERROR;
+	int rc = check->stmt != NULL ? run_check(check) : SQLITE_ERROR;
 
 	/* SQLITE_ERROR: it names an index that is gone. */
 	if (rc == SQLITE_ERROR || sqlite3_stmt_status(check->stmt, SQLITE_STMTSTATUS_REPREPARE, 0) > 0) {
@@ -163,14 +210,14 @@ int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_err
 		check->stmt = NULL;
 		rc = prepare_check(db, check);
 		if (rc == SQLITE_OK)
-			rc = sqlite3_step(check->stmt);
+			rc = run_check(check);
 	}
 	if (rc == SQLITE_ROW && sqlite3_column_type(check->stmt, 0) != SQLITE_NULL) {
 		query_error_set(error, QUERY_SQL_ERROR, "%s", sqlite3_column_text(check->stmt, 0));
 		rc = SQLITE_MISMATCH;
 	}
 	sqlite3_reset(check->stmt); /* returns rc again */
-	check->is_due = false;
+	check->is_due = check->has_run_triggers = false;
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 

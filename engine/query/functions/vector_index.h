@@ -17,9 +17,13 @@
 #define VECTOR_INDEX_FUNCTION "libsql_vector_idx"
 
 struct vector_check {
-	bool is_due;        /* the function was called */
-	sqlite3_stmt *stmt; /* for the indexes of the schema that it was prepared with; the owner finalizes it */
+	bool is_due;           /* the function was called, or the schema has changed */
+	bool has_run_triggers; /* alone, it has the indexes looked at only if a trigger may copy one */
+	sqlite3_stmt *stmt;    /* for the indexes of the schema that it was prepared with; the owner finalizes it */
 };
+
+/* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
+bool vector_index_may_be_copied(const char *insert);
 
 /* An SQLite result code. check outlives db's use of it; NULL: lengths are not checked on this connection. */
 int vector_index_install(sqlite3 *db, struct vector_check *check);

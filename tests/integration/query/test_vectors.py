@@ -147,3 +147,29 @@ def an_index_cannot_be_unique(c: Cluster) -> None:
     """Its keys are the lengths, so INSERT OR REPLACE would delete every other row."""
     c.ok("CREATE TABLE single(v F32_BLOB(1))")
     refused(c, "CREATE UNIQUE INDEX near_single ON single(libsql_vector_idx(v))", "without UNIQUE")
+
+
+@scenario(replicas=0)
+def a_copy_in_a_trigger_is_checked(c: Cluster) -> None:
+    copy = "INSERT INTO long SELECT * FROM short;"
+    c.ok("CREATE TABLE short(v F32_BLOB(1)); CREATE INDEX near_short ON short(libsql_vector_idx(v));"
+         "CREATE TABLE long(v F32_BLOB(2)); CREATE INDEX near_long ON long(libsql_vector_idx(v));"
+         "CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE, n);"
+         "INSERT INTO short VALUES ('[1]'); INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1, 0)")
+    c.ok("UPDATE child SET n = 1")
+    c.ok(f"CREATE TRIGGER updated AFTER UPDATE ON child BEGIN {copy} END;"
+         f"CREATE TRIGGER deleted AFTER DELETE ON child BEGIN {copy} END;"
+         f"CREATE TRIGGER failing BEFORE INSERT ON child BEGIN {copy} SELECT RAISE(FAIL, 'kept'); END")
+    wrong = ("UPDATE child SET n = 1", "UPDATE child SET n = 2 RETURNING n", "DELETE FROM parent", "DROP TABLE parent",
+             "INSERT INTO child VALUES (1, 0)")
+    stream = open_stream(c).run("BEGIN IMMEDIATE")
+    for sql in wrong:
+        with fails("SQLITE_ERROR", "dimensions are different"):
+            stream.run(sql)
+    stream.run("COMMIT")
+    for sql in wrong:
+        refused(c, sql, "dimensions are different")
+    c.ok("DROP TRIGGER updated; DROP TRIGGER deleted; DROP TRIGGER failing")
+    refused(c, f"CREATE TEMP TRIGGER brief AFTER UPDATE ON child BEGIN {copy} END; UPDATE child SET n = 3",
+            "dimensions are different")
+    assert c.query("SELECT count(*) FROM long").value == 0
