@@ -11,13 +11,20 @@
  * with_statistics). */
 static const char steps[] =
     "kinds AS MATERIALIZED (SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'),"
+    /* SQLite may not know which tables hold the data of an extension's virtual table, so their names decide. */
+    "parts AS MATERIALIZED (SELECT k.name, k.type, v.name AS owner, v.sql, max(length(v.name))"
+    "  FROM sqlite_schema v CROSS JOIN kinds k WHERE v.type = 'table' AND v.rootpage = 0"
+    "    AND k.type IN ('table', 'shadow') AND substr(k.name, 1, length(v.name) + 1) = v.name || '_' COLLATE NOCASE"
+    "  GROUP BY k.name),"
+    "wanted_parts AS (SELECT name FROM parts WHERE owner COLLATE NOCASE IN wanted"
+    "  AND (type = 'shadow' OR NOT (sql LIKE '% USING fts%' OR sql LIKE '% USING rtree%'))),"
     "objects AS MATERIALIZED ("
     "  SELECT s.rowid AS position, s.name, s.sql, k.wr,"
     "    iif(s.type = 'table' AND s.rootpage = 0, 'virtual', s.type) AS type"
     "  FROM sqlite_schema s LEFT JOIN kinds k ON k.name = s.name AND s.type = 'table'"
     "  WHERE s.sql NOT NULL AND s.name NOT GLOB 'sqlite_*' AND s.name NOT GLOB '_grizzly_*'"
     "    AND s.tbl_name <> '" BOOKMARK_TABLE "' AND (s.tbl_name COLLATE NOCASE IN wanted"
-    "      OR k.type = 'shadow' AND rtrim(s.name, replace(s.name, '_', '')) IN (SELECT name || '_' FROM wanted))),"
+    "      OR s.tbl_name COLLATE NOCASE IN wanted_parts)),"
     "alters AS (SELECT position + 0.5 AS position, g.* FROM objects o JOIN spread g ON g.name = o.name, settings"
     "  WHERE type = 'table' AND partitions),"
     /* An INTEGER PRIMARY KEY that is not the key can be chosen only with this PRAGMA. */

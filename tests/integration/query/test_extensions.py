@@ -5,12 +5,13 @@ import os
 from support.backups import back_up, restored
 from support.feed import events, newest
 from support.group import Group
-from support.harness import scenario
+from support.harness import Context, scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
 from support.npm import provide_clients
 from support.statements import refused
 from support.tokens import add, ask
+from support.transfer import grizzly
 
 NEAREST = "SELECT rowid FROM v WHERE e MATCH '[%s]' AND k = 2" % ",".join(["7.2"] * 384)
 INSIDE = ("SELECT name FROM place WHERE rowid IN (SELECT rowid FROM SpatialIndex WHERE f_table_name = 'place' "
@@ -176,3 +177,22 @@ def status_names_a_host_with_other_extensions(ctx):
     hosts.start()
     warning = "host %s has other sql.extensions: [mod_spatialite] there and [] here" % hosts[2].address
     hosts.wait(lambda: warning in hosts[1].command("status").stdout, 20, "the warning")
+
+
+@scenario(start=False, timeout_s=180)
+def the_dump_of_a_virtual_table_has_its_data(ctx: Context) -> None:
+    c = ctx.cluster(replicas=0, settings=with_sqlite_vec(ctx)).start()
+    c.ok("CREATE VIRTUAL TABLE v USING vec0(drafts float[2], chunk_size=8); INSERT INTO v VALUES (7, '[1,2]');"
+         "CREATE VIRTUAL TABLE v_2 USING vec0(e float[1], chunk_size=8); CREATE TABLE vectors(a);"
+         "CREATE VIRTUAL TABLE words USING fts5(body); CREATE TABLE words_used(a)")
+    names = "SELECT name FROM sqlite_schema ORDER BY name"
+    before = c.query(names).rows
+    path = os.path.join(ctx.directory, "copy.sql")
+    grizzly(c, "dump", "V", "words", "-o", path)
+    with open(path, "rb") as file:
+        scripts = [c.client().request("GET", "/dump?tables=V,words").body, file.read()]
+    for script in scripts:
+        c.ok("DROP TABLE v; DROP TABLE words")
+        assert "error" not in c.client().request("POST", "/db/load", script).text
+        assert c.query(names).rows == before
+        assert c.query("SELECT rowid FROM v WHERE drafts MATCH '[1,1]' AND k = 1").rows == [[7]]
