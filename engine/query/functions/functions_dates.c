@@ -9,7 +9,7 @@
  * keep 'now' still during a statement, and to refuse it in an index, a CHECK or a generated column. Debian's libraries
  * export them. Where a library does not, its date functions stay as they are.
  */
-#include "engine/query/functions/functions_dates.h"
+#include "engine/query/functions/revision.h"
 
 #include <assert.h>
 #include <dlfcn.h>

@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/lexer.h"
 #include "engine/query/functions/functions.h"
+#include "engine/query/functions/revision.h"
 
 #define STEPS_OF_AN_ITEM 16
 #define BACKTRACKS_MAX   200000
@@ -134,6 +136,30 @@ static uint32_t choose_syntax(const char *pattern, bool *must_backtrack)
 
 	*must_backtrack = is_mixed || may_have_atomic_group(rest) || strstr(rest, "\\G") != NULL;
 	return is_multiline && !is_mixed ? SYNTAX & ~PCRE2_DOLLAR_ENDONLY : SYNTAX;
+}
+
+static bool is_revised_pattern(const struct sql_token *t)
+{
+	char *pattern = sql_token_name(t);
+	bool must_backtrack = false;
+	const bool is_revised =
+	    pattern == NULL || strstr(pattern, "\\U00") != NULL || choose_syntax(pattern, &must_backtrack) != SYNTAX;
+
+	sqlite3_free(pattern);
+	return is_revised || must_backtrack;
+}
+
+bool functions_regexp_is_revised(const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token t;
+
+	if (strcasestr(sql, "regexp") == NULL)
+		return false;
+	while (sql_token_next(&l, &t))
+		if (t.kind == SQL_TOKEN_QUOTED && is_revised_pattern(&t))
+			return true;
+	return false;
 }
 
 /* Leaves *error as it is if memory is short. */

@@ -9,7 +9,7 @@
 #include "common/sql/cursor.h"
 #include "common/sql/lexer.h"
 #include "engine/query/functions/django/calls.h"
-#include "engine/query/functions/functions_dates.h"
+#include "engine/query/functions/revision.h"
 #include "engine/query/idempotency/receipts.h"
 
 #define CID_EXPRESSION (-2) /* in PRAGMA index_info */
@@ -76,12 +76,12 @@ static bool inherits(sqlite3 *db, struct sql_cursor *index, bool (*uses)(const c
 	return sql_check(index, sql_close(&q)) && found;
 }
 
-static struct library_versions libraries_of(bool has_zone, bool has_dates)
+static struct library_versions libraries_of(bool has_zone, bool is_revised)
 {
 	struct library_versions versions = has_zone ? functions_libraries_with_zones() : functions_libraries();
 	const size_t len = strlen(versions.text);
 
-	snprintf(versions.text + len, sizeof(versions.text) - len, "%s", has_dates ? FUNCTIONS_DATES_REVISION : "");
+	snprintf(versions.text + len, sizeof(versions.text) - len, "%s", is_revised ? FUNCTIONS_REVISION : "");
 	return versions;
 }
 
@@ -124,7 +124,7 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 	struct sql_cursor q =
 	    sql_open(db, "SELECT name, tbl_name, sql, rootpage, type = 'table' FROM main.sqlite_schema "
 			 "WHERE rootpage > 0 AND instr(name, '" RECEIPTS_PREFIX "') <> 1");
-	bool may_have_generated = false, may_inherit_zone = false, may_inherit_dates = false;
+	bool may_have_generated = false, may_inherit_zone = false, may_inherit_revision = false;
 
 	computed_indexes_fini(list);
 	list->has_table =
@@ -137,14 +137,15 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 		if (sql_int(&q, 4)) { /* a table precedes its indexes */
 			may_have_generated = may_have_generated || has_keyword(sql, "AS");
 			may_inherit_zone = may_inherit_zone || uses_zone(sql);
-			may_inherit_dates = may_inherit_dates || (may_have_generated && functions_dates_are_used(sql));
+			may_inherit_revision =
+			    may_inherit_revision || (may_have_generated && functions_are_revised(sql));
 		} else if (has_keyword(sql, "WHERE") || has_computed_key(db, &q, may_have_generated)) {
 			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits(db, &q, uses_zone));
-			const bool has_dates = functions_dates_are_used(sql) ||
-					       (may_inherit_dates && inherits(db, &q, functions_dates_are_used));
+			const bool is_revised = functions_are_revised(sql) ||
+						(may_inherit_revision && inherits(db, &q, functions_are_revised));
 
 			sql_check(&q,
-				  add(db, list, sql_text(&q, 0), sql_int(&q, 3), libraries_of(has_zone, has_dates)));
+				  add(db, list, sql_text(&q, 0), sql_int(&q, 3), libraries_of(has_zone, is_revised)));
 		}
 	}
 	if (sql_close(&q) != SQLITE_OK)

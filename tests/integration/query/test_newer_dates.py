@@ -47,5 +47,5 @@ def only_their_indexes_record_their_revision(c: Cluster) -> None:
          "CREATE INDEX by_modifier ON t(at) WHERE unixepoch(at, 'SUBSEC') > 0;"
          "CREATE INDEX by_age ON t(timediff(at, '2000-01-01'));"
          "CREATE INDEX older ON t(strftime('%Y', at, '+1 day')); CREATE INDEX other ON t(at) WHERE at LIKE '%e'")
-    assert c.query("SELECT name FROM _grizzly_libraries WHERE libraries LIKE '%, dates 2' ORDER BY 1").rows == [
+    assert c.query("SELECT name FROM _grizzly_libraries WHERE libraries LIKE '%, functions 2' ORDER BY 1").rows == [
         ["by_age"], ["by_column"], ["by_letter"], ["by_modifier"]]
