@@ -60,6 +60,7 @@ struct statement_cache {
 	struct authorizer *authorizer; /* borrowed */
 	struct sql_cursor pin;         /* see statement_cache_pin_schema() */
 	bool has_expired;
+	bool ignores_checks; /* see ignore_unusable_checks() */
 	size_t statements_max;
 	size_t statements;
 	size_t bytes; /* of all scripts in the table */
@@ -456,6 +457,38 @@ static int prepare_without_actions(sqlite3 *db, const char *sql, sqlite3_stmt **
 	return rc;
 }
 
+/* SQLite refuses to check a database whose CHECK constraint calls an unknown function. The rest can be checked, so
+ * these constraints are ignored until the walk goes on. s->stmt is NULL if the statement could not be prepared. */
+static bool ignore_unusable_checks(struct statement_cache *c, const struct statement *s)
+{
+	static const char unknown[] = "unknown function";
+	const struct authorizer saved = *c->authorizer;
+
+	if (s->stmt != NULL && !sqlite3_stmt_readonly(s->stmt))
+		return false;
+	c->authorizer->phase = AUTHORIZER_TRUSTED;
+	if (s->stmt != NULL) /* A table-valued function prepares its PRAGMA only when it runs. */
+		sql_exec(c->db, "EXPLAIN PRAGMA quick_check");
+	c->ignores_checks |= strncmp(sqlite3_errmsg(c->db), unknown, strlen(unknown)) == 0;
+	if (c->ignores_checks)
+		sql_exec(c->db, "PRAGMA ignore_check_constraints=ON"); /* if it fails, so does the check */
+	*c->authorizer = saved;
+	return c->ignores_checks;
+}
+
+/* After an error, the next walk tries again before its first statement. */
+static int restore_checks(struct statement_cache *c)
+{
+	const enum authorizer_phase phase = c->authorizer->phase;
+	int rc;
+
+	c->authorizer->phase = AUTHORIZER_TRUSTED;
+	rc = sql_exec(c->db, "PRAGMA ignore_check_constraints=OFF");
+	c->authorizer->phase = phase;
+	c->ignores_checks = rc != SQLITE_OK;
+	return rc;
+}
+
 /* Replaces *s. *tail is behind the statement at sql. */
 static int compile_text(struct statement_cache *c, struct statement *s, const char *sql, const char *end,
 			unsigned flags, const char **tail)
@@ -484,6 +517,9 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 		rc = sqlite3_prepare_v3(c->db, sql, (int)(end - sql) + 1, flags, &s->stmt, tail);
 	}
+	if (c->authorizer->checks_integrity && (rc != SQLITE_OK || sql_kind_of(sql, end) != SQL_PRAGMA) &&
+	    ignore_unusable_checks(c, s) && rc != SQLITE_OK)
+		rc = sqlite3_prepare_v3(c->db, sql, (int)(end - sql) + 1, flags, &s->stmt, tail);
 	if (rc == SQLITE_ERROR && sql_outline_head(sql, end).verb == VERB_DROP_TABLE)
 		rc = prepare_without_actions(c->db, sql, &s->stmt, tail);
 	if (rc == SQLITE_OK && s->stmt == NULL)
@@ -605,6 +641,8 @@ int script_walk_next(struct script_walk *w, struct statement **out)
 	*out = NULL;
 	if (w->passing.stmt != NULL)
 		statement_fini(&w->passing);
+	if (w->cache->ignores_checks && (rc = restore_checks(w->cache)) != SQLITE_OK)
+		return rc;
 	if (w->index == script->kept) {
 		if (w->next == script->sql + script->len)
 			return SQLITE_OK;
@@ -646,6 +684,8 @@ void script_walk_end(struct script_walk *w)
 	if (c->pin.stmt != NULL)
 		sql_close(&c->pin); /* its error has been reported */
 	c->pin.rc = SQLITE_OK;
+	if (c->ignores_checks)
+		restore_checks(c);
 	if (!w->script->cached)
 		script_free(w->script); /* (3) */
 	else if (w->script->kept == 0 || w->script->is_transient || count_bytes(c, w->script) > bytes_max)

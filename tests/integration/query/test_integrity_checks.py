@@ -1,7 +1,10 @@
 """A full-text table does not make a healthy database look corrupt."""
+import os
 import pathlib
+import sqlite3
 import subprocess
 
+from support import backups
 from support.buckets import Archive
 from support.group import Group
 from support.harness import scenario
@@ -72,3 +75,19 @@ def a_read_finds_the_rows_that_violate_a_check(c):
         for node in "node1", "node2":
             assert c.query(sql, node=node).rows == [["CHECK constraint failed in f"]]
         assert open_stream(c).value(sql) == "CHECK constraint failed in f"
+
+
+@scenario(start=False)
+def a_check_with_an_unknown_function_does_not_stop_the_others(ctx):
+    path = os.path.join(ctx.directory, "foreign.db")
+    db = sqlite3.connect(path)
+    db.create_function("mine", 1, abs)
+    db.executescript("CREATE TABLE f(a CHECK (mine(a))); INSERT INTO f VALUES (1); CREATE TABLE g(a CHECK (a > 0))")
+    db.close()
+    c = ctx.cluster(replicas=0)
+    assert backups.restore(c, path).returncode == 0
+    c.start()
+    for sql in CHECKS:
+        assert c.query(sql).rows == [["ok"]]
+        assert open_stream(c).value(sql) == "ok"
+        c.query("INSERT INTO g VALUES (1);" + sql + "; INSERT INTO g VALUES (0)").must_fail(409, "CONSTRAINT")
