@@ -212,25 +212,62 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
+/* SQLite cannot prepare a write with foreign keys while a parent of its table is missing. A dump's own tables then get
+ * no actions. */
+static bool needs_actions(struct run *r, const char *sql, struct query_error *error)
+{
+	const uint64_t hash = statement_insert_hash(sql);
+	struct query_error failure;
+	bool can_prepare;
+
+	if (hash != 0 && hash == r->plain_insert)
+		return false;
+	if (!children_may_be_affected(r->c, sql, ALL_PARENTS, error)) {
+		r->plain_insert = hash;
+		return false;
+	}
+	scope_enforce(r->c, true);
+	can_prepare = conn_ask(r->c, sql, NULL, NULL, &failure) != QUERY_SQL_ERROR;
+	scope_enforce(r->c, false);
+	return can_prepare || children_may_be_affected(r->c, sql, OLDER_PARENTS, error);
+}
+
+/* Violations wait for the request's last check. SQLite forgets them when defer_foreign_keys is turned off. */
+static enum execution_end run_with_actions(struct run *r, struct statement_run *result)
+{
+	bool before[SWITCH_COUNT], during[SWITCH_COUNT];
+	enum execution_end end;
+
+	memcpy(before, r->c->scope.switched, sizeof(before));
+	memcpy(during, before, sizeof(during));
+	during[SWITCH_FOREIGN_KEYS] = false;
+	during[SWITCH_DEFER_FOREIGN_KEYS] = true;
+	if (scope_set_switches(r->c, during, r->error) != QUERY_OK)
+		return EXECUTION_FATAL;
+	if ((end = executor_run(result)) != EXECUTION_DONE)
+		return end;
+	during[SWITCH_DEFER_FOREIGN_KEYS] = false;
+	if (scope_set_switches(r->c, during, r->error) != QUERY_OK ||
+	    scope_set_switches(r->c, before, r->error) != QUERY_OK)
+		return EXECUTION_FATAL;
+	return EXECUTION_DONE;
+}
+
 /* Dumps only add rows. Other statements keep their foreign key actions, for which no later check can make up. */
 static enum execution_end run_unenforced(struct run *r, struct statement_run *result)
 {
 	const struct statement *s = result->statement;
-	const bool trigger_deletes = s->may_truncate && !s->deletes_all;
 	struct query_error error = {.statement = -1};
-	enum execution_end end;
 
 	if (s->control == CONTROL_PRAGMA && s->pragma == pragma_find("foreign_keys"))
 		r->turned_enforcement_off = !pragma_is_on(s->argument);
+	if (!s->dml)
+		r->plain_insert = 0;
 	if (!s->dml || r->turned_enforcement_off || !r->c->scope.switched[SWITCH_FOREIGN_KEYS])
 		return executor_run(result);
-	if (!trigger_deletes && !children_may_be_affected(r->c, sqlite3_sql(s->stmt), &error))
-		return error.code == QUERY_OK ? executor_run(result)
-					      : executor_abort(result, error.code, error.message);
-	scope_enforce(r->c, true);
-	end = executor_run(result);
-	scope_enforce(r->c, false);
-	return end;
+	if (needs_actions(r, sqlite3_sql(s->stmt), &error))
+		return run_with_actions(r, result);
+	return error.code == QUERY_OK ? executor_run(result) : executor_abort(result, error.code, error.message);
 }
 
 static enum execution_end run_admitted(struct run *r, struct statement_run *result)

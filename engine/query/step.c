@@ -268,7 +268,7 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 		return require_no_change(c, s, role);
 	if (s->needs == AUTH_ADMIN && step_report_changed_table(c, s) != SQLITE_OK)
 		return SQLITE_NOMEM;
-	if (s->has_head && role == AUTH_ADMIN && !sqlite3_stmt_busy(s->stmt))
+	if ((s->has_head || (s->dml && rebuild_watches_writes(c))) && role == AUTH_ADMIN && !sqlite3_stmt_busy(s->stmt))
 		return rebuild_step(c, s, step_checked);
 	return step_checked(c, s, role, may_write);
 }

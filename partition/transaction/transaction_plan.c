@@ -480,11 +480,11 @@ static enum query_code check_dump(struct group_txn *t, struct planner *planner)
 
 	if (t->op.call->dump_error.code == QUERY_OK)
 		return QUERY_OK;
-	if (children_may_be_affected(planner_conn(planner), t->op.plan->statement.sql, &error))
+	if (children_may_be_affected(planner_conn(planner), t->op.plan->statement.sql, OLDER_PARENTS, &error))
 		query_error_set(
 		    &error, QUERY_FORBIDDEN,
-		    "a script that fills a table before its parent cannot also delete parent rows or change "
-		    "their keys; fill the parent first, or begin with PRAGMA foreign_keys=OFF");
+		    "a script that fills a table before its parent cannot run the ON DELETE or ON UPDATE "
+		    "actions of older tables; fill the parent first, or begin with PRAGMA foreign_keys=OFF");
 	if (error.code != QUERY_OK)
 		t->op.error = error;
 	return error.code;

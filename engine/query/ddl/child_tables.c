@@ -3,9 +3,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
-#include "common/sql/outline.h"
 #include "common/sql/selected_columns.h"
+#include "common/sql/trigger.h"
 #include "engine/query/conn.h"
 #include "engine/query/feed/capture.h"
 
@@ -57,23 +58,150 @@ static bool assigns_any(struct sql_lexer l, const char *columns)
 	return false;
 }
 
-bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error)
+/* The text of the table's trigger that follows `previous`, which may be NULL. */
+static char *next_trigger(struct query_conn *c, const char *table, const char *previous, struct query_error *error)
+{
+	return schema_ask(c, error,
+			  "SELECT min(sql) FROM (SELECT * FROM main.sqlite_schema UNION ALL SELECT * FROM "
+			  "temp.sqlite_schema) WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE "
+			  "AND ifnull(sql > %Q, 1)",
+			  table, previous);
+}
+
+static bool may_delete(struct query_conn *c, const struct sql_outline *head, const char *table,
+		       struct query_error *error)
+{
+	static const char find[] =
+	    "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE";
+	char *sql;
+	bool replaces;
+
+	if (head->verb == VERB_DELETE || head->conflict == WRITE_OR_REPLACE)
+		return true;
+	sql = schema_ask(c, error, find, table);
+	replaces = sql != NULL && sql_has_phrase(sql, sql + strlen(sql), "ON CONFLICT REPLACE");
+	sqlite3_free(sql);
+	return replaces;
+}
+
+static bool may_update(const struct sql_outline *head)
+{
+	return sql_has_token(head->source.p, head->source.end, "SET");
+}
+
+bool statement_only_adds_rows(struct query_conn *c, const struct sql_outline *head, const char *table,
+			      struct query_error *error)
+{
+	char *trigger;
+	bool has_trigger;
+
+	if (head->verb != VERB_INSERT || may_update(head) || may_delete(c, head, table, error))
+		return false;
+	trigger = next_trigger(c, table, NULL, error);
+	has_trigger = trigger != NULL;
+	sqlite3_free(trigger);
+	return !has_trigger;
+}
+
+/* A search through a statement and the triggers that it fires. */
+struct action_search {
+	struct query_conn *c;
+	enum action_parents parents;
+	struct buf seen; /* the texts of those triggers */
+	struct query_error *error;
+};
+
+/* A generated key may depend on any column. */
+static bool may_change_key(struct action_search *x, const struct sql_outline *head, const char *table)
+{
+	static const char generated[] = "SELECT 1 FROM " FOREIGN_KEYS " CROSS JOIN pragma_table_xinfo(parent, 'main') "
+					"WHERE hidden AND name = \"to\" COLLATE NOCASE";
+	char *keys = list_keys(x->c, table, x->error);
+	const bool changes =
+	    keys != NULL && (assigns_any(head->source, keys) || schema_has(x->c, x->error, generated, table));
+
+	sqlite3_free(keys);
+	return changes;
+}
+
+static bool has_own_actions(struct action_search *x, const struct sql_outline *head, const char *table, bool deletes)
+{
+	if (x->parents == OLDER_PARENTS && table_notes_find(&x->c->rebuilds.notes, 0, NOTE_CREATED, table) != NULL)
+		return false;
+	if (deletes && children_exist(x->c, table, "on_delete" IS_ACTION, x->error))
+		return true;
+	return may_update(head) && children_exist(x->c, table, "on_update" IS_ACTION, x->error) &&
+	       may_change_key(x, head, table);
+}
+
+static bool find_actions(struct action_search *x, struct sql_lexer statement, bool replaces);
+
+static bool find_trigger_actions(struct action_search *x, const char *sql, const struct sql_outline *cause,
+				 bool deletes)
+{
+	struct sql_trigger trigger = sql_trigger_read(sql);
+	const bool fires = trigger.event == cause->verb || (trigger.event == VERB_DELETE && deletes) ||
+			   (trigger.event == VERB_UPDATE && may_update(cause));
+	struct sql_lexer statement;
+
+	if (!fires || (x->seen.len > 0 && memmem(x->seen.data, x->seen.len, sql, strlen(sql)) != NULL))
+		return false;
+	buf_puts(&x->seen, sql);
+	if (x->seen.failed)
+		query_error_set_memory(x->error);
+	while (sql_trigger_take_statement(&trigger.body, &statement))
+		if (find_actions(x, statement, cause->conflict == WRITE_OR_REPLACE))
+			return true;
+	return false;
+}
+
+/* replaces: the statement belongs to a trigger, and inherits OR REPLACE. */
+static bool find_actions(struct action_search *x, struct sql_lexer statement, bool replaces)
+{
+	struct sql_outline head = sql_outline_head(statement.p, statement.end);
+	char *table, *trigger;
+	bool deletes, is_found;
+
+	if (head.verb == VERB_OTHER || head.verb > VERB_DELETE)
+		return false;
+	if (replaces)
+		head.conflict = WRITE_OR_REPLACE;
+	if ((table = sql_token_name(&head.name)) == NULL) {
+		query_error_set_memory(x->error);
+		return false;
+	}
+	deletes = may_delete(x->c, &head, table, x->error);
+	is_found = has_own_actions(x, &head, table, deletes);
+	trigger = next_trigger(x->c, table, NULL, x->error);
+	while (trigger != NULL && !is_found) {
+		char *previous = trigger;
+
+		is_found = find_trigger_actions(x, trigger, &head, deletes);
+		trigger = next_trigger(x->c, table, previous, x->error);
+		sqlite3_free(previous);
+	}
+	sqlite3_free(trigger);
+	sqlite3_free(table);
+	return is_found;
+}
+
+bool children_may_be_affected(struct query_conn *c, const char *sql, enum action_parents parents,
+			      struct query_error *error)
+{
+	struct action_search x = {.c = c, .parents = parents, .error = error};
+	const bool is_found = find_actions(&x, (struct sql_lexer){sql, sql + strlen(sql)}, false);
+
+	buf_fini(&x.seen);
+	return is_found;
+}
+
+uint64_t statement_insert_hash(const char *sql)
 {
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
-	const bool deletes = head.verb == VERB_DELETE || head.conflict == WRITE_OR_REPLACE;
-	char *table, *keys;
-	bool is_affected;
 
-	if (!deletes && ((head.verb != VERB_INSERT && head.verb != VERB_UPDATE) ||
-			 !sql_has_token(head.source.p, head.source.end, "SET")))
-		return false;
-	if ((table = sql_token_name(&head.name)) == NULL)
-		query_error_set_memory(error);
-	keys = list_keys(c, table, error);
-	is_affected = keys != NULL && (deletes || assigns_any(head.source, keys));
-	sqlite3_free(keys);
-	sqlite3_free(table);
-	return is_affected;
+	if (head.verb != VERB_INSERT || may_update(&head))
+		return 0;
+	return XXH3_64bits(head.head.p, (size_t)(head.head.end - head.head.p));
 }
 
 /* Such a target can generate the same keys again. A join would run the inner PRAGMA once for each column. */
@@ -173,6 +301,27 @@ int64_t children_count_orphans(struct query_conn *c, const char *parent, const c
 	if (child != NULL && (*child = sqlite3_mprintf("%s", name + 1)) == NULL)
 		conn_error(c, SQLITE_NOMEM, error);
 	sqlite3_free(row);
+	return count;
+}
+
+int64_t database_count_orphans(struct query_conn *c, const char *skipped, struct query_error *error)
+{
+	static const char next[] = "SELECT min(name) FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0 "
+				   "AND instr(upper(sql), 'REFERENCES') AND ifnull(name > %Q, 1)";
+	static const char orphans[] =
+	    "SELECT count(*) FROM pragma_foreign_key_check(%Q, 'main') WHERE parent COLLATE NOCASE NOT IN (%s)";
+	char *child = schema_ask(c, error, next, NULL);
+	int64_t count = 0;
+
+	while (child != NULL) {
+		char *previous = child;
+		char *text = has_mismatch(c, child, error) ? NULL : schema_ask(c, error, orphans, child, skipped);
+
+		count += text != NULL ? strtoll(text, NULL, 10) : 0;
+		child = schema_ask(c, error, next, previous);
+		sqlite3_free(previous);
+		sqlite3_free(text);
+	}
 	return count;
 }
 

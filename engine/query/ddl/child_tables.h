@@ -6,9 +6,11 @@
 #ifndef GRIZZLY_ENGINE_QUERY_DDL_CHILD_TABLES_H
 #define GRIZZLY_ENGINE_QUERY_DDL_CHILD_TABLES_H
 
+#include "common/sql/outline.h"
 #include "engine/query/ddl/schema_edit.h"
 
 #define CHILD_IS_OTHER "child <> parent COLLATE NOCASE"
+#define IS_ACTION      " NOT IN ('NO ACTION', 'RESTRICT')" /* follows on_delete or on_update */
 
 /* The name of a child, or NULL. `which` is an SQL condition on the columns `child` and `parent`, and on those of
  * pragma_foreign_key_list. It must hold for all columns of a foreign key. */
@@ -16,8 +18,18 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 /* The same for a child that has a row whose foreign key is not NULL. */
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
-/* Whether a statement may delete rows of a parent table, or change their keys. Its triggers are not looked at. */
-bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error);
+
+enum action_parents { ALL_PARENTS, OLDER_PARENTS /* those that the open transaction has not created */ };
+
+/* Whether a statement or its triggers may run an ON DELETE or ON UPDATE action of one of these parents. */
+bool children_may_be_affected(struct query_conn *c, const char *sql, enum action_parents parents,
+			      struct query_error *error);
+/* Pure. With one schema, that answer is the same for INSERTs with the same hash. 0: it is another statement, or an
+ * upsert. */
+uint64_t statement_insert_hash(const char *sql);
+/* Whether it is an INSERT that neither replaces nor updates rows, into a table without triggers. */
+bool statement_only_adds_rows(struct query_conn *c, const struct sql_outline *head, const char *table,
+			      struct query_error *error);
 
 /* A statement that reads a parent table gives its target a summary, the rows, or the rows with their keys. */
 enum copied {
@@ -35,6 +47,8 @@ char *children_list_mismatched(struct query_conn *c, const char *parent, struct 
  * is not NULL, it gets one's table. */
 int64_t children_count_orphans(struct query_conn *c, const char *parent, const char *skipped, char **child,
 			       struct query_error *error);
+/* Counts the violations in all tables that SQLite can check, except those of the parents in such a list. */
+int64_t database_count_orphans(struct query_conn *c, const char *skipped, struct query_error *error);
 
 /* Makes the children of the missing table `from` refer to the table `to`. */
 void children_redirect(struct query_conn *c, const char *from, const char *to, struct query_error *error);

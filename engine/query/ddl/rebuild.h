@@ -22,6 +22,7 @@ enum note_kind {
 	NOTE_DROPPED,   /* with foreign key actions; they have changed the child `other`, unless that is "" */
 	NOTE_POSTPONED, /* dropped without them in a rebuild; `other` is "" or a child in other partitions */
 	NOTE_REFILLED,  /* after that, while children lacked their rows; its own foreign keys are unchecked */
+	NOTE_SETTLED,   /* later writes need no notes; see `orphans` */
 };
 
 /* The result of rebuild_recognise(). */
@@ -41,7 +42,10 @@ struct table_note {
 	struct rebuild rebuild;
 	char *keys;       /* of children_save_keys() */
 	char *mismatched; /* of children_list_mismatched() */
-	int64_t orphans;  /* of the other children, before the DROP */
+
+	/* Of NOTE_POSTPONED, those of the other children before the DROP. Of NOTE_SETTLED, how many rows of the database
+	 * may lack other parents at the end; -1: they need not be counted. */
+	int64_t orphans;
 };
 
 struct table_notes {

@@ -2,6 +2,7 @@
 #include "engine/query/ddl/rebuild_drop.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/api/known_messages.h"
 #include "engine/query/ddl/child_tables.h"
@@ -9,7 +10,7 @@
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/step.h"
 
-#define CHILD_CHANGES CHILD_IS_OTHER " AND on_delete NOT IN ('NO ACTION', 'RESTRICT')"
+#define CHILD_CHANGES CHILD_IS_OTHER " AND on_delete" IS_ACTION
 
 #define WOULD_AFFECT(remedy)                                                                                           \
 	"FOREIGN KEY constraint failed: \"%.60s\" seems to be rebuilt, but dropping it would affect the rows of "      \
@@ -27,6 +28,9 @@
 #define HAS_ORPHANS                                                                                                    \
 	"FOREIGN KEY constraint failed: rows of the rebuilt table \"%.60s\" lack their rows in \"%.60s\"; "            \
 	"correct them, or begin with PRAGMA foreign_keys=OFF"
+#define HAS_NEW_ORPHANS                                                                                                \
+	"FOREIGN KEY constraint failed: after the rebuild of \"%.60s\", PRAGMA foreign_key_check finds rows that "     \
+	"lack their parents; correct them, or begin with PRAGMA foreign_keys=OFF"
 
 static void refuse(const char *table, const char *child, const char *format, struct query_error *error)
 {
@@ -35,6 +39,163 @@ static void refuse(const char *table, const char *child, const char *format, str
 	if (error->code == QUERY_OK)
 		query_error_set_constraint(error, SQLITE_CONSTRAINT_FOREIGNKEY,
 					   sqlite3_snprintf(sizeof(message), message, format, table, child));
+}
+
+/* ---- notes */
+
+/* The name of a table after the RENAMEs that follow the note with this number. */
+static const char *last_name(const struct table_notes *notes, size_t number, const char *table)
+{
+	for (size_t i = number + 1; i < notes->count; i++)
+		if (notes->items[i].kind == NOTE_RENAMED && sqlite3_stricmp(notes->items[i].other, table) == 0)
+			table = notes->items[i].table;
+	return table;
+}
+
+/* The table that the children of a postponed DROP refer to now. It may be missing. */
+static const char *find_successor(struct query_conn *c, const struct table_note *n, size_t number,
+				  struct query_error *error)
+{
+	const char *former_name = n->rebuild.former_name;
+	const char *name = former_name == NULL || sql_table_exists(c->db, "main", n->table) ? n->table : former_name;
+	const char *renamed = last_name(&c->rebuilds.notes, number, name);
+
+	if (renamed != name && sql_table_exists(c->db, "main", renamed) && children_exist(c, renamed, "1", error))
+		return renamed;
+	return name;
+}
+
+/* ---- SQLite's counts of violations
+ *
+ * A postponed DROP adds none for the children. Yet while a count is not 0, SQLite subtracts one for each child that gets
+ * its parent or is deleted. That would hide real violations, so the end of the transaction looks for them. */
+
+/* The number of the first postponed DROP after the last NOTE_SETTLED, or notes->count. */
+static size_t first_unsettled(const struct table_notes *notes)
+{
+	size_t first = notes->count;
+
+	for (size_t i = notes->count; i > 0 && notes->items[i - 1].kind != NOTE_SETTLED; i--)
+		if (notes->items[i - 1].kind == NOTE_POSTPONED)
+			first = i - 1;
+	return first;
+}
+
+static bool is_successor(struct query_conn *c, const char *table, struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+
+	for (size_t i = first_unsettled(notes); i < notes->count; i++)
+		if (notes->items[i].kind == NOTE_POSTPONED &&
+		    sqlite3_stricmp(find_successor(c, &notes->items[i], i, error), table) == 0)
+			return true;
+	return false;
+}
+
+/* From the least to the most urgent. SQLite cannot write to a child while its parent table is missing. */
+enum lack { LACKS_NOTHING, LACKS_TABLE, LACKS_ROWS };
+
+static enum lack find_lack(struct query_conn *c, const struct table_note *n, size_t number, struct query_error *error)
+{
+	const char *successor = find_successor(c, n, number, error);
+	int64_t orphans;
+
+	if (error->code != QUERY_OK || !sql_table_exists(c->db, "main", successor))
+		return LACKS_TABLE;
+	orphans = children_count_orphans(c, successor, n->mismatched, NULL, error);
+	if (error->code != QUERY_SQL_ERROR)
+		return orphans > n->orphans ? LACKS_ROWS : LACKS_NOTHING;
+	error->code = QUERY_OK; /* The index that a child needs may follow the rows. */
+	return LACKS_ROWS;
+}
+
+static enum lack find_worst_lack(struct query_conn *c, struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+	enum lack worst = LACKS_NOTHING;
+
+	for (size_t i = first_unsettled(notes); i < notes->count && worst != LACKS_ROWS; i++) {
+		const struct table_note *n = &notes->items[i];
+		const enum lack lack = n->kind == NOTE_POSTPONED ? find_lack(c, n, i, error) : LACKS_NOTHING;
+
+		worst = MAX(worst, lack);
+	}
+	return worst;
+}
+
+/* finish_postponed() counts the others. */
+static int64_t count_other_orphans(struct query_conn *c, struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+	char *parents = schema_ask(c, error, "SELECT quote('')");
+	int64_t count;
+
+	for (size_t i = 0; i < notes->count && parents != NULL; i++) {
+		const struct table_note *n = &notes->items[i];
+
+		if (n->kind == NOTE_POSTPONED &&
+		    (parents = sqlite3_mprintf("%z,%Q,%Q", parents, n->table, find_successor(c, n, i, error))) == NULL)
+			query_error_set_memory(error);
+	}
+	count = database_count_orphans(c, parents, error);
+	sqlite3_free(parents);
+	return count;
+}
+
+static void settle(struct query_conn *c, int64_t orphans, struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+	struct table_note *n = rebuild_note(c, NOTE_SETTLED, notes->items[first_unsettled(notes)].table, "", error);
+
+	if (n != NULL)
+		n->orphans = orphans;
+}
+
+static bool has_deferred_violation(struct query_conn *c)
+{
+	int count = 0, highest;
+
+	return sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &count, &highest, 0) != SQLITE_OK || count != 0;
+}
+
+/* A plain INSERT copies the rows back unenforced, so only its table needs a check. Other writes may need their actions,
+ * or may mend a deferred violation. They cost two checks of the whole database. */
+static void protect_counts(struct query_conn *c, const struct sql_outline *head, const char *table,
+			   struct query_error *error)
+{
+	const struct table_notes *notes = &c->rebuilds.notes;
+	const bool is_violated = has_deferred_violation(c), drops = head->verb == VERB_DROP_TABLE && is_violated;
+	bool only_adds, continues;
+	enum lack lack;
+
+	if (!rebuild_watches_writes(c) || (head->verb > VERB_DELETE && !drops))
+		return;
+	only_adds = statement_only_adds_rows(c, head, table, error);
+	if (only_adds && (strcmp(head->schema, "main") != 0 || !is_successor(c, table, error)))
+		return;
+	/* Rows that come one by one must not cost a check each. */
+	continues =
+	    only_adds && !is_violated && table_notes_find(notes, notes->count - 1, NOTE_REFILLED, table) != NULL;
+	lack = continues ? LACKS_ROWS : find_worst_lack(c, error);
+	if (lack == LACKS_NOTHING) {
+		settle(c, -1, error);
+	} else if (lack == LACKS_ROWS && only_adds && !is_violated) {
+		if (!continues)
+			rebuild_note(c, NOTE_REFILLED, table, "", error);
+		scope_enforce(c, false);
+	} else if (lack == LACKS_ROWS || drops) { /* A deferred violation must not count as an older orphan. */
+		settle(c, is_violated ? 0 : count_other_orphans(c, error), error);
+	}
+}
+
+static bool is_about_counts(const struct table_note *n)
+{
+	return n->kind == NOTE_REFILLED || n->kind == NOTE_SETTLED;
+}
+
+bool rebuild_watches_writes(const struct query_conn *c)
+{
+	return first_unsettled(&c->rebuilds.notes) < c->rebuilds.notes.count;
 }
 
 /* ---- statements */
@@ -90,40 +251,6 @@ static void before_drop(struct query_conn *c, const char *table, struct query_er
 	rebuild_fini(&r);
 }
 
-/* Whether children may lack rows of the table, because its DROP was postponed. */
-static bool awaits_rows(struct query_conn *c, const char *table, struct query_error *error)
-{
-	for (size_t i = c->rebuilds.notes.count; i > 0 && error->code == QUERY_OK; i--) {
-		const struct table_note *n = &c->rebuilds.notes.items[i - 1];
-		int64_t orphans;
-
-		if (n->kind != NOTE_POSTPONED ||
-		    (sqlite3_stricmp(n->table, table) != 0 && sqlite3_stricmp(n->rebuild.former_name, table) != 0))
-			continue;
-		orphans = children_count_orphans(c, table, n->mismatched, NULL, error);
-		if (error->code != QUERY_SQL_ERROR)
-			return orphans > n->orphans;
-		error->code = QUERY_OK; /* The index that a child needs may follow the rows. */
-		return true;
-	}
-	return false;
-}
-
-/* SQLite has not counted those children as violations, yet subtracts one for each that gets its parent. That would hide
- * real violations. So the rows are copied back unenforced, unless that would also affect a trigger. */
-static void before_insert(struct query_conn *c, const char *table, struct query_error *error)
-{
-	static const char triggers[] =
-	    "SELECT 1 FROM (SELECT type, tbl_name FROM main.sqlite_schema UNION ALL "
-	    "SELECT type, tbl_name FROM temp.sqlite_schema) WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE";
-
-	if (c->scope.switched[SWITCH_FOREIGN_KEYS] || !awaits_rows(c, table, error))
-		return;
-	rebuild_note(c, NOTE_REFILLED, table, "", error);
-	if (!schema_has(c, error, triggers, table))
-		scope_enforce(c, false);
-}
-
 static void before_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	const char *sql = s->original_sql != NULL ? s->original_sql : sqlite3_sql(s->stmt);
@@ -136,12 +263,13 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 	}
 	if (head.schema == NULL)
 		head.schema = c->scope.temporary && sql_table_exists(c->db, "temp", table) ? "temp" : "main";
-	if (c->group->is_checking && strcmp(head.schema, "main") == 0)
+	if (s->has_head && c->group->is_checking && strcmp(head.schema, "main") == 0)
 		group_track_names(c, &head, table, error);
-	if (head.verb == VERB_INSERT && strcmp(head.schema, "main") == 0)
-		before_insert(c, table, error);
+	if (!c->scope.switched[SWITCH_FOREIGN_KEYS])
+		protect_counts(c, &head, table, error);
 	if (head.verb != VERB_DROP_TABLE) {
-		rebuild_watch(c, &head, table, sql, error);
+		if (s->has_head)
+			rebuild_watch(c, &head, table, sql, error);
 	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {
 		if (!c->scope.switched[SWITCH_FOREIGN_KEYS] && children_exist(c, table, "1", error))
 			before_drop(c, table, error);
@@ -169,11 +297,13 @@ static void redirect_children(struct query_conn *c, struct query_error *error)
 int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_fn *step)
 {
 	const bool enforces = !c->scope.switched[SWITCH_FOREIGN_KEYS];
-	const size_t note_count = c->rebuilds.notes.count;
+	size_t note_count = c->rebuilds.notes.count;
 	struct query_error error = {.statement = -1};
 	int rc = SQLITE_OK;
 
 	before_step(c, s, &error);
+	if (c->rebuilds.notes.count > note_count && is_about_counts(&c->rebuilds.notes.items[note_count]))
+		note_count++; /* That note stays after an error, because OR FAIL keeps rows. */
 	if (error.code == QUERY_OK)
 		rc = step(c, s, AUTH_ADMIN, true);
 	if (rc == SQLITE_DONE && !s->dml)
@@ -193,28 +323,6 @@ int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_f
 }
 
 /* ---- the end of the transaction */
-
-/* The name of a table after the RENAMEs that follow the note with this number. */
-static const char *last_name(const struct table_notes *notes, size_t number, const char *table)
-{
-	for (size_t i = number + 1; i < notes->count; i++)
-		if (notes->items[i].kind == NOTE_RENAMED && sqlite3_stricmp(notes->items[i].other, table) == 0)
-			table = notes->items[i].table;
-	return table;
-}
-
-/* The table that the children of a postponed DROP refer to now. It may be missing. */
-static const char *find_successor(struct query_conn *c, const struct table_note *n, size_t number,
-				  struct query_error *error)
-{
-	const char *former_name = n->rebuild.former_name;
-	const char *name = former_name == NULL || sql_table_exists(c->db, "main", n->table) ? n->table : former_name;
-	const char *renamed = last_name(&c->rebuilds.notes, number, name);
-
-	if (renamed != name && sql_table_exists(c->db, "main", renamed) && children_exist(c, renamed, "1", error))
-		return renamed;
-	return name;
-}
 
 static void finish_refilled(struct query_conn *c, const struct table_note *n, size_t number, struct query_error *error)
 {
@@ -285,6 +393,8 @@ static enum query_code finish_notes(struct query_conn *c, struct query_error *er
 			finish_postponed(c, n, i, error);
 		else if (n->kind == NOTE_REFILLED)
 			finish_refilled(c, n, i, error);
+		else if (n->kind == NOTE_SETTLED && n->orphans >= 0 && count_other_orphans(c, error) > n->orphans)
+			refuse(n->table, "", HAS_NEW_ORPHANS, error);
 		else if (was_unnoticed_rebuild(c, n, i, error))
 			refuse(n->table, n->other, NEEDS_TRANSACTION, error);
 		else if (is_unfinished(&c->rebuilds.notes, i))

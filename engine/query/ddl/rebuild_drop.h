@@ -12,6 +12,8 @@
 
 typedef int rebuild_step_fn(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write);
 
+/* Whether a postponed DROP makes rebuild_step() necessary for every INSERT, UPDATE and DELETE. */
+bool rebuild_watches_writes(const struct query_conn *c);
 /* Wraps the first step of an admin's statement whose has_head is set. Returns a code of step.h. */
 int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_fn *step);
 

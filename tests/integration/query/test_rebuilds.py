@@ -207,6 +207,34 @@ def copying_the_rows_back_hides_no_violation(c):
 
 
 @scenario(replicas=0)
+def no_write_before_the_rows_are_back_hides_a_violation(c):
+    schema = """
+        CREATE TABLE p(id INTEGER PRIMARY KEY, code); CREATE TABLE codes(code PRIMARY KEY);
+        CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED); CREATE TABLE eager(p REFERENCES p);
+        CREATE TABLE late(code REFERENCES codes DEFERRABLE INITIALLY DEFERRED); CREATE TABLE log(code REFERENCES codes);
+        INSERT INTO p VALUES (1, 'a'), (2, 'b'); INSERT INTO c VALUES (1), (2); INSERT INTO eager VALUES (1), (2);"""
+    create, orphan = "CREATE TABLE p(id INTEGER PRIMARY KEY, code)", "INSERT INTO late VALUES ('z')"
+    fill, values = "INSERT INTO p SELECT * FROM old", "INSERT INTO p VALUES (1, 'a'), (2, 'b')"
+    trigger = "CREATE TRIGGER added BEFORE INSERT ON p BEGIN INSERT INTO log VALUES (%s); END"
+    for sqls in ([create, orphan, values], [create.replace("code", "code REFERENCES codes"), values],
+                 [create, trigger % "new.code", fill], [create, orphan, "DELETE FROM c", fill],
+                 [create, orphan, "DROP TABLE c", fill], [create, "INSERT INTO p VALUES (3, 'a'), (4, 'b')", orphan,
+                                                          "UPDATE p SET id = id - 2"]):
+        reset(c, schema)
+        s = open_stream(c)
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("BEGIN", BACKUP, DROP, *sqls, "COMMIT")
+        s.run("ROLLBACK")
+    if c.ctx.tables is not None:    # in a group, the copy lacks its partitioning
+        return
+    for older, sqls in (("", [create, "INSERT INTO c VALUES (1)", fill]),
+                        ("", [create, fill, "INSERT INTO c VALUES (9)", "INSERT INTO p SELECT 9, 'c'"]),
+                        (orphan, [create, trigger % "NULL", fill]), (orphan, [create, values])):
+        reset(c, schema + older)
+        open_stream(c).run("BEGIN", BACKUP, DROP, *sqls, "COMMIT")
+
+
+@scenario(replicas=0)
 def the_parents_index_may_follow_the_rows_that_are_copied_back(c):
     table, index = "CREATE TABLE p(id INTEGER PRIMARY KEY, code)", "CREATE UNIQUE INDEX codes ON p(code)"
     c.ok(";".join([table, index, "CREATE TABLE c(code REFERENCES p(code) ON DELETE CASCADE)",

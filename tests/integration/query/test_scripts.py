@@ -63,6 +63,36 @@ def a_script_that_begins_like_a_dump_skips_no_foreign_key_action(c):
 
 
 @scenario(shared=True)
+def constraints_and_triggers_of_such_a_script_skip_no_action(c):
+    c.ok("""CREATE TABLE team(id INTEGER PRIMARY KEY, name UNIQUE ON CONFLICT REPLACE);
+            CREATE TABLE club(id INTEGER PRIMARY KEY); CREATE TABLE job(n); CREATE TABLE task(n);
+            CREATE TABLE member(team REFERENCES team ON DELETE SET NULL, club REFERENCES club ON UPDATE CASCADE);
+            CREATE TRIGGER passes AFTER INSERT ON job BEGIN INSERT INTO task VALUES (new.n); END;
+            CREATE TRIGGER shifts AFTER INSERT ON task BEGIN
+                UPDATE club SET id = 3 WHERE id = 2; UPDATE club SET id = 2 WHERE id = 1; END;
+            INSERT INTO team VALUES (2, 'a'); INSERT INTO club VALUES (1), (2); INSERT INTO member VALUES (2, 2)""")
+    like_dump = "BEGIN; CREATE TABLE fan(club REFERENCES club); INSERT INTO fan VALUES (0);"
+    for sql, row in (("INSERT INTO team VALUES (3, 'a'), (2, 'b')", [None, 2]), ("INSERT INTO job VALUES (1)", [2, 3])):
+        answer = c.query(like_dump + sql + "; SELECT * FROM member; ROLLBACK")
+        if c.ctx.tables is None:
+            assert answer.must()["results"][-2]["rows"] == [row], sql
+        else:
+            assert "fill the parent first" in answer.must_fail(403, "FORBIDDEN")["message"]
+
+
+@scenario(shared=True)
+def such_a_script_may_delete_and_replace_rows(c):
+    c.ok("CREATE TABLE land(id INTEGER PRIMARY KEY); INSERT INTO land VALUES (1);"
+         "CREATE TABLE city(land REFERENCES land DEFERRABLE INITIALLY DEFERRED); INSERT INTO city VALUES (1)")
+    c.ok("""BEGIN; CREATE TABLE post(id INTEGER PRIMARY KEY, up REFERENCES post ON DELETE CASCADE, tag REFERENCES tag);
+            DELETE FROM post; REPLACE INTO post VALUES (1, 2, 1); REPLACE INTO post VALUES (2, NULL, 1);
+            CREATE TABLE tag(id INTEGER PRIMARY KEY); REPLACE INTO post VALUES (3, 4, 1);
+            REPLACE INTO post VALUES (4, NULL, 1); DELETE FROM tag; REPLACE INTO tag VALUES (1);
+            DELETE FROM land; INSERT INTO land VALUES (1); COMMIT""")
+    assert c.query("SELECT count(*) FROM post").value == 4
+
+
+@scenario(shared=True)
 def a_migration_keeps_the_children_and_ends_with_its_request(c):
     c.ok("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE k(p REFERENCES p ON DELETE CASCADE);"
          "INSERT INTO p VALUES (1); INSERT INTO k VALUES (1), (1)")
