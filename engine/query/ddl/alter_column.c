@@ -15,6 +15,7 @@
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 #include "engine/query/conn.h"
+#include "engine/query/ddl/child_tables.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/query/partition_rules/group_priv.h"
 
@@ -79,6 +80,7 @@ struct change {
 	struct query_error *error; /* after the first, schema_ask() does nothing */
 	char *table, *column, *old_text, *new_text;
 	char *old[FACT_COUNT], *new[FACT_COUNT];
+	char *mismatched; /* of children_list_mismatched(), or NULL */
 };
 
 static void refuse_if(struct change *x, bool condition, const char *why)
@@ -170,20 +172,33 @@ static void try_new_text(struct change *x)
 	refuse_if(x, differs(x, KEYS), "its PRIMARY KEY or UNIQUE constraint would change");
 }
 
+/* Whether an UPDATE of the column has a subprogram. SQLite cannot turn temporary triggers off. */
+static bool fires_trigger(struct change *x)
+{
+	enum { OPCODE = 1 };
+	struct sql_cursor q;
+	bool fires = false;
+
+	if (x->error->code != QUERY_OK)
+		return false;
+	q = conn_open_cursor(x->c, "EXPLAIN UPDATE main.\"%w\" SET \"%w\" = NULL", x->table, x->column);
+	while (!fires && sql_next(&q))
+		fires = strcmp(sql_text(&q, OPCODE), "Program") == 0;
+	conn_close_cursor(x->c, &q, x->error);
+	return fires;
+}
+
 /* Stores the column's value in every row anew, by the definition that holds now. No trigger or foreign key acts. A
  * REAL column has stored its whole numbers as integers. */
 static void store_again(struct change *x)
 {
-	static const char temporary_trigger[] = /* SQLite cannot turn those off */
-	    "SELECT 'it would fire the temporary trigger ' || name || '; DROP that first' FROM temp.sqlite_schema "
-	    "WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE AND instr(upper(sql), 'UPDATE')";
 	sqlite3 *db = x->c->db;
 	int enforces;
 
-	refuse_with(x, schema_ask(x->c, x->error, temporary_trigger, x->table));
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
+	refuse_if(x, fires_trigger(x), "it would fire a temporary trigger; DROP that first");
 	schema_ask(x->c, x->error,
 		   "UPDATE OR ABORT main.\"%w\" SET \"%w\" = iif(typeof(\"%w\") = 'integer' AND "
 		   "typeof(CAST('1' AS \"%w\")) = 'real', \"%w\" + 0.0, \"%w\")",
@@ -216,7 +231,7 @@ static int64_t count_orphans(struct change *x)
 	static const char orphans[] =
 	    "SELECT count(*) FROM (SELECT DISTINCT s.name, s.name = %Q COLLATE NOCASE AS is_own "
 	    "FROM main.sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name, 'main') k "
-	    "WHERE s.type = 'table' AND (is_own OR k.\"table\" = %Q COLLATE NOCASE)) "
+	    "WHERE s.type = 'table' AND (is_own OR k.\"table\" = %Q COLLATE NOCASE) AND s.name NOT IN (%s)) "
 	    "CROSS JOIN pragma_foreign_key_check(name, 'main') WHERE is_own OR parent = %Q COLLATE NOCASE";
 	char *text;
 	int64_t count;
@@ -225,7 +240,9 @@ static int64_t count_orphans(struct change *x)
 	    (sql_affinity(x->old[TYPE]) == sql_affinity(x->new[TYPE]) && !differs(x, COLLATION) &&
 	     strcmp(x->old[TYPE], "ANY") != 0 && strcmp(x->new[TYPE], "ANY") != 0))
 		return -1;
-	text = schema_ask(x->c, x->error, orphans, x->table, x->table, x->table);
+	if (x->mismatched == NULL && !differs(x, COLLATION)) /* A new collation may mend a mismatch. */
+		x->mismatched = children_list_mismatched(x->c, x->table, x->error);
+	text = schema_ask(x->c, x->error, orphans, x->table, x->table, x->mismatched, x->table);
 	count = text != NULL ? strtoll(text, NULL, 10) : -1;
 	sqlite3_free(text);
 	return count;
@@ -317,6 +334,7 @@ enum query_code alter_column(struct query_conn *c, const char *sql, struct query
 		sqlite3_free(x.old[i]);
 		sqlite3_free(x.new[i]);
 	}
+	sqlite3_free(x.mismatched);
 	sqlite3_free(x.table);
 	sqlite3_free(x.column);
 	sqlite3_free(x.old_text);

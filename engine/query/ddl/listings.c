@@ -158,14 +158,14 @@ static const char *function_for(sqlite3 *db, unsigned read, const struct sql_tok
 	return bit != 0 ? listings[__builtin_ctz(bit)].name : NULL;
 }
 
-/* In single quotes it is mostly a string. temp.sqlite_schema has nothing of ours. */
+/* In single or double quotes it is mostly a string. temp.sqlite_schema has nothing of ours. */
 static bool may_be_table(struct table_walk *tables, const struct sql_token *t, const struct sql_token before[2],
 			 const struct sql_token *next)
 {
 	if (sql_token_is_mark(&before[0], '.'))
 		return !sql_token_is_named(&before[1], "temp") || !sql_has_word(t->start, t->end, "sqlite_");
-	return *t->start != '\'' || table_walk_to(tables, t) == USE_FROM || sql_token_is_word(&before[0], "AS") ||
-	       sql_token_is_mark(next, '.');
+	return (*t->start != '\'' && *t->start != '"') || (table_walk_to(tables, t) & USE_READ) != 0 ||
+	       sql_token_is_word(&before[0], "AS") || sql_token_is_mark(next, '.');
 }
 
 /* False: the statement names no listing itself. */

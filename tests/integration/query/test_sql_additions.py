@@ -172,6 +172,10 @@ def a_new_type_separates_no_child_from_its_parent(c):
         refused(c, "ALTER TABLE " + sql, "FOREIGN KEY")
     c.ok("PRAGMA foreign_keys=OFF; INSERT INTO sale(r) VALUES (7)")     # an older orphan prevents nothing
     c.ok("ALTER TABLE price ALTER i TO i TEXT UNIQUE; ALTER TABLE sale ALTER n TO n TEXT")
+    if c.ctx.tables is None:
+        c.ok("CREATE TABLE mismatched(a REFERENCES price(missing))")    # SQLite cannot check this child, but the other
+        refused(c, "ALTER TABLE price ALTER r TO r TEXT PRIMARY KEY", "FOREIGN KEY")
+        c.ok("DROP TABLE mismatched")
 
 
 @scenario(shared=True)
@@ -181,6 +185,9 @@ def converting_a_column_is_no_update(c):
     refused(c, "CREATE TEMP TRIGGER t AFTER UPDATE ON converted BEGIN DELETE FROM converted; END;" + alter, "trigger")
     answer = c.ok("DELETE FROM converted WHERE a = 1;" + alter + "SELECT changes(), total_changes()")
     assert answer["results"][-1]["rows"] == [[1, 1]]
+    for event in ("INSERT", "UPDATE OF b") if c.ctx.tables is None else ():
+        c.ok("CREATE TABLE stamped(a, b); CREATE TEMP TRIGGER t AFTER %s ON stamped BEGIN UPDATE stamped SET b = 1;"
+             "END; ALTER TABLE stamped ALTER a TO a TEXT; DROP TABLE stamped" % event)
 
 
 @scenario(shared=True, quick=True)
@@ -216,6 +223,7 @@ def no_listing_shows_own_tables(c):
             assert c.query(lookup, [name]).rows == [[1]], lookup
         assert c.query("PRAGMA table_list(%s)" % name).rows[0][1] == name
     assert c.query("SELECT ncol FROM pragma_table_list WHERE name = 'sqlite_schema'").rows == [[5]]
+    assert c.query('SELECT "sqlite_master" AS text FROM "sqlite_master" LIMIT 1').rows == [["sqlite_master"]]
     c.ok("CREATE TABLE dbstat(sqlite_master); INSERT INTO dbstat VALUES (5)")
     assert c.query("SELECT dbstat.* FROM dbstat, sqlite_schema LIMIT 1").rows == [[5]]
     assert text_of(c, "dbstat") == "CREATE TABLE dbstat(sqlite_master)"
