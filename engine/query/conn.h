@@ -90,6 +90,7 @@ struct query_conn {
 	struct conn_claims *claims; /* engine/claims/finder/finder.h; NULL until it is needed */
 	void (*free_claims)(struct conn_claims *claims);
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
+	bool may_miscount_violations;    /* see scope_note_violations() */
 	bool commits_prepared;           /* it replays a transaction that the group has decided to commit */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */
 };

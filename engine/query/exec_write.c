@@ -24,6 +24,7 @@ enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)
 		return err;
 	}
 	c->in_batch = true;
+	c->may_miscount_violations = false;
 	return DB_OK;
 }
 

@@ -184,6 +184,8 @@ static enum execution_end run_plain(struct statement_run *r)
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (s->dml)
 		counters_end_statement(&c->counters, &r->counters);
+	if (s->writes)
+		scope_note_violations(c);
 	if (end == EXECUTION_DONE)
 		scope_note(c, s);
 	return end;

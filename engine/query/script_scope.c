@@ -76,15 +76,22 @@ static enum query_code set_switch(struct query_conn *c, enum pragma_switch which
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
+bool scope_has_violation(const struct query_conn *c)
+{
+	int violated = 0, high = 0;
+
+	/* It fails only for an unknown option. */
+	return sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &high, 0) != SQLITE_OK || violated != 0;
+}
+
+void scope_note_violations(struct query_conn *c)
+{
+	c->may_miscount_violations |= scope_has_violation(c);
+}
+
 enum query_code scope_check_deferred(struct query_conn *c, struct query_error *error)
 {
-	int violated = 0;
-	int high = 0;
-	int rc = sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &high, 0);
-
-	if (rc != SQLITE_OK)
-		return conn_error(c, rc, error);
-	if (violated == 0)
+	if (!scope_has_violation(c))
 		return QUERY_OK;
 	c->foreign_keys_failed = true;
 	return query_error_set_constraint(error, SQLITE_CONSTRAINT_FOREIGNKEY, "FOREIGN KEY constraint failed");

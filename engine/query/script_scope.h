@@ -73,5 +73,9 @@ void scope_reset(struct query_conn *c);
 /* CONSTRAINT when a deferred foreign key is violated: it would only fail the COMMIT, and with it the requests of
  * others. */
 enum query_code scope_check_deferred(struct query_conn *c, struct query_error *error);
+bool scope_has_violation(const struct query_conn *c); /* the same without an error */
+/* Call it after a write. While SQLite counts a violation, older orphans that get their parent make the count negative.
+ * That hides later violations, so c->may_miscount_violations asks for a commit before the next request. */
+void scope_note_violations(struct query_conn *c);
 
 #endif

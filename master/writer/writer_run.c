@@ -581,12 +581,12 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 }
 
 /* True if the open batch must be sealed before job runs: job must be alone, or might roll back jobs that have lost a
- * batch before. */
+ * batch before, or the batch might hide its violation of a foreign key. */
 static bool must_seal_before(const struct writer *w, const struct write_job *job)
 {
 	if (!writer_has(w, JOB_EXECUTED))
 		return job->alone;
-	return job->alone || job->retry == RETRY_APART ||
+	return job->alone || job->retry == RETRY_APART || w->conn->may_miscount_violations ||
 	       (job->retry == RETRY_NONE && w->jobs.in[JOB_EXECUTED].tail->retry == RETRY_TOGETHER);
 }
 

@@ -149,13 +149,7 @@ static void settle(struct query_conn *c, int64_t orphans, struct query_error *er
 
 	if (n != NULL)
 		n->orphans = orphans;
-}
-
-static bool has_deferred_violation(struct query_conn *c)
-{
-	int count = 0, highest;
-
-	return sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &count, &highest, 0) != SQLITE_OK || count != 0;
+	c->may_miscount_violations |= orphans >= 0;
 }
 
 /* A plain INSERT copies the rows back unenforced, so only its table needs a check. Other writes may need their actions,
@@ -164,7 +158,7 @@ static void protect_counts(struct query_conn *c, const struct sql_outline *head,
 			   struct query_error *error)
 {
 	const struct table_notes *notes = &c->rebuilds.notes;
-	const bool is_violated = has_deferred_violation(c), drops = head->verb == VERB_DROP_TABLE && is_violated;
+	const bool is_violated = scope_has_violation(c), drops = head->verb == VERB_DROP_TABLE && is_violated;
 	bool only_adds, continues;
 	enum lack lack;
 

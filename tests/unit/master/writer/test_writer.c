@@ -253,6 +253,27 @@ static void test_jobs_that_come_together_share_records(void)
 	fixture_free(f);
 }
 
+/* The first job leaves SQLite's count of deferred violations at -1. */
+static void test_a_job_hides_no_violation_of_the_next(void)
+{
+	struct fixture *f = fixture_create(NEVER_MS, 0, true);
+	struct test_job mends, violates;
+
+	run(f, "create table p(id integer primary key); create table c(p references p deferrable initially deferred);"
+	       "pragma foreign_keys=off; insert into c values(1)");
+	writer_set_draining(f->writer, true);
+	submit(f, &mends, "insert into c values(1); insert into p values(1)");
+	submit(f, &violates, "insert into c values(2)");
+	writer_set_draining(f->writer, false);
+	await(&mends);
+	await(&violates);
+	CU_ASSERT_EQUAL(mends.job.error.code, QUERY_OK);
+	CU_ASSERT_EQUAL(violates.job.error.code, QUERY_CONSTRAINT);
+	drop(&mends);
+	drop(&violates);
+	fixture_free(f);
+}
+
 /* Takes the base file out of the page cache, where the file system allows that. */
 static void evict_base_file(struct fixture *f)
 {
@@ -1111,6 +1132,7 @@ int main(void)
 {
 	static const struct unit_test tests[] = {
 	    {"jobs that come together share records", test_jobs_that_come_together_share_records},
+	    {"a job hides no violation of the next", test_a_job_hides_no_violation_of_the_next},
 	    {"a job that runs is not drained", test_a_job_that_runs_is_not_drained},
 	    {"jobs that wait for the disk are done once each", test_jobs_that_wait_for_the_disk_are_done_once_each},
 	    {"a failing job fails alone", test_a_failing_job_fails_alone},
