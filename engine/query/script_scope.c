@@ -81,7 +81,8 @@ bool scope_has_violation(const struct query_conn *c)
 	int violated = 0, high = 0;
 
 	/* It fails only for an unknown option. */
-	return sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &high, 0) != SQLITE_OK || violated != 0;
+	return sqlite3_db_status(c->db, SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &high, 0) != SQLITE_OK ||
+	       violated != 0;
 }
 
 void scope_note_violations(struct query_conn *c)

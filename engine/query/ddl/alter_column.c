@@ -80,7 +80,7 @@ struct change {
 	struct query_error *error; /* after the first, schema_ask() does nothing */
 	char *table, *column, *old_text, *new_text;
 	char *old[FACT_COUNT], *new[FACT_COUNT];
-	char *mismatched; /* of children_list_mismatched(), or NULL */
+	char *mismatched; /* the tables that are not checked, as a list of literals; or NULL */
 };
 
 static void refuse_if(struct change *x, bool condition, const char *why)
@@ -231,7 +231,8 @@ static int64_t count_orphans(struct change *x)
 	static const char orphans[] =
 	    "SELECT count(*) FROM (SELECT DISTINCT s.name, s.name = %Q COLLATE NOCASE AS is_own "
 	    "FROM main.sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name, 'main') k "
-	    "WHERE s.type = 'table' AND (is_own OR k.\"table\" = %Q COLLATE NOCASE) AND s.name NOT IN (%s)) "
+	    "WHERE s.type = 'table' AND (is_own OR k.\"table\" = %Q COLLATE NOCASE) AND s.name COLLATE NOCASE NOT IN "
+	    "(%s)) "
 	    "CROSS JOIN pragma_foreign_key_check(name, 'main') WHERE is_own OR parent = %Q COLLATE NOCASE";
 	char *text;
 	int64_t count;
@@ -267,11 +268,15 @@ static int64_t count_old_orphans(struct change *x)
 	const bool had_failed = x->error->code != QUERY_OK;
 	const int64_t count = count_orphans(x);
 
-	if (!had_failed && x->error->code == QUERY_SQL_ERROR) {
-		x->error->code = QUERY_OK;
-		return differs(x, COLLATION) ? 0 : -1;
-	}
-	return count;
+	if (had_failed || x->error->code != QUERY_SQL_ERROR)
+		return count;
+	x->error->code = QUERY_OK;
+	if (x->mismatched == NULL) /* It has a new collation. */
+		return 0;
+	x->mismatched = sqlite3_mprintf("%z%s%Q", x->mismatched, x->mismatched[0] != '\0' ? "," : "", x->table);
+	if (x->mismatched == NULL)
+		query_error_set_memory(x->error);
+	return count_orphans(x);
 }
 
 static void replace_text(struct change *x)

@@ -175,7 +175,9 @@ def a_new_type_separates_no_child_from_its_parent(c):
     if c.ctx.tables is None:
         c.ok("CREATE TABLE mismatched(a REFERENCES price(missing))")    # SQLite cannot check this child, but the other
         refused(c, "ALTER TABLE price ALTER r TO r TEXT PRIMARY KEY", "FOREIGN KEY")
-        c.ok("DROP TABLE mismatched")
+        c.ok("ALTER TABLE price ADD m REFERENCES mismatched(a)")
+        refused(c, "ALTER TABLE PRICE ALTER r TO r TEXT PRIMARY KEY", "FOREIGN KEY")
+        c.ok("ALTER TABLE price DROP m; DROP TABLE mismatched")
 
 
 @scenario(shared=True)
