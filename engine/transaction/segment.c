@@ -62,6 +62,8 @@ void segment_undo(struct segment *g)
 static void end_transaction(struct segment *g)
 {
 	assert(g->run->at.state.txn != TXN_LOCK || g->place == PLACE_LOCK); /* Only the writer releases the lock. */
+	if (g->run->at.state.txn != TXN_NONE)
+		g->run->at.state.conn = run_conn_after_transaction(g->run);
 	g->run->at.state.txn = TXN_NONE;
 	if (g->place == PLACE_LOCK || g->place == PLACE_PRIVATE || g->is_lost) {
 		end_segment(g, PLACE_READER);
@@ -79,10 +81,8 @@ static void fail_transaction(struct segment *g)
 
 	g->is_lost = !conn_in_transaction(g->on.conn) && g->on.may_write;
 	segment_undo(g);
-	if (run->at.state.txn != TXN_NONE) {
-		run->at.state.conn = run_conn_after_transaction(run);
+	if (run->at.state.txn != TXN_NONE)
 		run_apply(run, ON_UNDONE);
-	}
 	end_transaction(g);
 }
 

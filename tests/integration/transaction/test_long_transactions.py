@@ -171,6 +171,16 @@ def a_transaction_that_fills_new_tables_gives_the_write_lock_back(c):
     c.check_integrity()
 
 
+@scenario(replicas=0, settings=IMPATIENT)
+def a_rollback_enforces_foreign_keys_again_after_the_write_lock_was_given_back(c):
+    c.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(parent REFERENCES parent)")
+    s = parallel(c).run("BEGIN", "PRAGMA foreign_keys = OFF", "PRAGMA defer_foreign_keys = ON", "CREATE TABLE frame(n)")
+    fill_until_private(c, s, "frame")
+    s.run("ROLLBACK", "BEGIN")
+    with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+        s.run("INSERT INTO child VALUES (1)")
+
+
 @scenario(replicas=0, settings={"query": {"turn_ms": 10}})
 def a_migration_that_uses_old_tables_keeps_the_write_lock(c):
     fresh(c)
