@@ -125,26 +125,30 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 	return place != g->place;
 }
 
+/* The segment ends, so that the claimant is released before any further transaction. Also, a replay that has failed
+ * leaves the connection with outdated PRAGMAs and counters. */
+static void abort_as_busy(struct segment *g, const struct query_error *error)
+{
+	g->run->met_conflict = true;
+	fail_transaction(g);
+	run_fail_step_with(g->run, "SQLITE_BUSY", error);
+	end_segment(g, PLACE_READER);
+}
+
 static void conflict(struct segment *g, const struct query_statement *changed, bool is_over_key)
 {
 	struct query_error error;
 
 	stream_run_explain_conflict(g->run, changed, is_over_key, &error);
-	g->run->met_conflict = true;
-	fail_transaction(g);
-	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
+	abort_as_busy(g, &error);
 }
 
-/* The segment ends, so that the claimant is released before any further transaction. */
 static void abort_for_locks(struct segment *g)
 {
 	struct query_error error;
 
 	row_locks_explain_abort(g, &error);
-	g->run->met_conflict = true;
-	fail_transaction(g);
-	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
-	end_segment(g, PLACE_READER);
+	abort_as_busy(g, &error);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks,
@@ -535,7 +539,7 @@ static bool must_pause(const struct segment *g)
 	const struct stream_run *run = g->run;
 	const bool has_moved = run->at.step != run->start.step || run->at.offset != run->start.offset;
 
-	return g->place == PLACE_BATCH && has_moved && !stream_has_transaction(&run->at.state) &&
+	return g->place == PLACE_BATCH && has_moved && run->at.state.txn == TXN_NONE &&
 	       run->at.step == run->pause.step && run->at.offset == run->pause.offset;
 }
 

@@ -2,7 +2,7 @@
 from support.claims import PATIENT, begin, parallel
 from support.cluster import Cluster
 from support.harness import scenario
-from support.hrana import fails, open_stream
+from support.hrana import execute, fails, open_stream
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 
@@ -40,6 +40,33 @@ def an_aborted_transaction_keeps_its_pragmas_and_counters(c: Cluster) -> None:
         assert s.rows("SELECT last_insert_rowid(), total_changes()") == [(7, 1)], path
         with fails("SQLITE_CONSTRAINT", "CHECK"):
             s.run("INSERT INTO stock VALUES (1, -1)")
+
+
+@scenario(**SHARED)
+def the_steps_after_a_conflict_have_the_latest_pragmas(c: Cluster) -> None:
+    c.ok("CREATE TABLE stock(n CHECK (n >= 0))")
+    for path in "/v2", "/concurrent/v2":
+        s = open_stream(c, None, path).run("PRAGMA ignore_check_constraints = ON", "BEGIN", "SELECT * FROM stock",
+                                           "PRAGMA ignore_check_constraints = OFF")
+        c.ok("INSERT INTO stock VALUES (1)")
+        results = s.pipeline(*map(execute, ("DELETE FROM stock", "COMMIT", "ROLLBACK", "UPDATE stock SET n = -1")))
+        codes = [result.get("error", {}).get("code") for result in results]
+        assert codes == ["SQLITE_BUSY", "SQLITE_ABORT", None, "SQLITE_CONSTRAINT"], path
+        assert s.value("PRAGMA ignore_check_constraints") == 0, path
+
+
+@scenario(**SHARED)
+def a_request_ends_if_it_has_an_aborted_transaction_and_then_one_that_rolls_back(c: Cluster) -> None:
+    c.ok("""CREATE TABLE parent(id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1);
+            CREATE TABLE child(parent REFERENCES parent DEFERRABLE INITIALLY DEFERRED)""")
+    outdated = open_stream(c, None, "/v3").run("BEGIN", "SELECT * FROM parent")
+    orphaned = open_stream(c, None, "/read-committed/v3").run("BEGIN", "INSERT INTO child VALUES (9)")
+    c.ok("INSERT INTO parent VALUES (2)")
+    for s, failing in (outdated, ["DELETE FROM parent"]), (orphaned, ["COMMIT", "BEGIN"]):
+        s.headers["Grizzly-Timeout-Ms"] = "20000"
+        steps = map(execute, [*failing, "BEGIN", "INSERT OR ROLLBACK INTO parent VALUES (1)", "COMMIT"])
+        results = s.pipeline(*steps, {"type": "get_autocommit"})
+        assert "UNIQUE" in results[-3]["error"]["message"], results
 
 
 @scenario(**SHARED)
