@@ -76,8 +76,18 @@ struct batch_facts {
 	size_t size; /* 0: not all of them would run after successes */
 	bool is_federated;
 	bool fits_group;
-	bool writes_remote, has_quoted_ref, has_local, has_ddl, makes_temporary;
+	bool writes_remote, has_quoted_ref, has_local, has_ddl;
+	bool changes_stream; /* by a temporary object, or a PRAGMA that outlasts the transaction */
 };
+
+static bool is_lasting_switch(const struct query_statement *s)
+{
+	struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
+	const struct pragma *pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
+
+	return pragma != NULL && pragma->rule == PRAGMA_SWITCH && pragma->which != SWITCH_FOREIGN_KEYS &&
+	       pragma->which != SWITCH_DEFER_FOREIGN_KEYS;
+}
 
 /* After DDL, only running the batch shows whether a quoted name is local. */
 static void note_tables(struct batch_facts *b, struct query_conn *c, const struct pipeline_step *step)
@@ -93,9 +103,10 @@ static void note_tables(struct batch_facts *b, struct query_conn *c, const struc
 	b->has_local |= refs.has_local;
 	if (s->sql != NULL && sql_may_change_schema(step->text.kind)) {
 		b->has_ddl = true;
-		b->makes_temporary |=
-		    sqlite3_stricmp(sql_outline_head(s->sql, s->sql + s->sql_len).schema, "temp") == 0;
+		b->changes_stream |= sqlite3_stricmp(sql_outline_head(s->sql, s->sql + s->sql_len).schema, "temp") == 0;
 	}
+	if (s->sql != NULL && step->text.kind == SQL_PRAGMA)
+		b->changes_stream |= is_lasting_switch(s);
 }
 
 static bool has_switched(const struct stream_run *run)
@@ -135,7 +146,7 @@ static bool takes_transaction(struct stream_run *run, struct query_conn *c, bool
 		return b.is_federated || b.fits_group;
 	if (has_temporaries && b.has_quoted_ref && !c->scope.temporary)
 		return false;
-	return b.writes_remote || !b.has_local || !(has_temporaries || b.makes_temporary || has_switched(run));
+	return b.writes_remote || !b.has_local || !(has_temporaries || b.changes_stream || has_switched(run));
 }
 
 bool as_query_takes_transaction(struct stream_run *run, struct query_conn *c)

@@ -203,6 +203,8 @@ static bool enter(struct segment *g)
 		end_segment(g, PLACE_FAILED);
 		return false;
 	}
+	/* A replay may skip this PRAGMA, which counts as a read. */
+	g->log->before.analysis_limit = run->at.state.conn.analysis_limit;
 	if (run->at.state.txn != TXN_NONE)
 		end = txn_log_replay(g->log, &g->on, scope, &changed, &run->error);
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)

@@ -1,8 +1,9 @@
 """A stream keeps what a SQLite connection would, although it moves between connections."""
 from support.claims import PATIENT, begin, parallel
 from support.cluster import Cluster
-from support.harness import scenario
-from support.hrana import execute, fails, open_stream
+from support.federation import at, two
+from support.harness import Context, scenario
+from support.hrana import execute, fails, open_stream, transaction
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 
@@ -67,6 +68,23 @@ def a_request_ends_if_it_has_an_aborted_transaction_and_then_one_that_rolls_back
         steps = map(execute, [*failing, "BEGIN", "INSERT OR ROLLBACK INTO parent VALUES (1)", "COMMIT"])
         results = s.pipeline(*steps, {"type": "get_autocommit"})
         assert "UNIQUE" in results[-3]["error"]["message"], results
+
+
+@scenario(**SHARED)
+def a_transaction_that_has_only_read_keeps_its_analysis_limit(c: Cluster) -> None:
+    for path in "/v2", "/read-committed/v2":
+        s = open_stream(c, None, path).run("BEGIN", "PRAGMA analysis_limit = 7")
+        assert s.value("PRAGMA analysis_limit") == 7, path
+        assert s.run("COMMIT").value("PRAGMA analysis_limit") > 0, path
+
+
+@scenario(start=False)
+def a_pragma_outlasts_a_batch_with_remote_tables(ctx: Context) -> None:
+    near, far = two(ctx)
+    s = open_stream(near).run("CREATE TABLE copy(id)")
+    batch = transaction("PRAGMA recursive_triggers = ON", "INSERT INTO copy SELECT id FROM " + at(far))
+    assert not any(s.ask(batch)["result"]["step_errors"])
+    assert s.value("SELECT count(*) FROM copy") == 3 and s.value("PRAGMA recursive_triggers") == 1
 
 
 @scenario(**SHARED)
