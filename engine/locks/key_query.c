@@ -267,7 +267,7 @@ bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q)
 	return true;
 }
 
-/* Query builders send OFFSET 0 with every LIMIT. */
+/* Query builders send OFFSET 0 with every LIMIT. The sum reads a text such as '2e1' as LIMIT does, unlike a CAST. */
 void key_query_put_limit(struct buf *out, const struct key_query *q)
 {
 	const struct sql_lexer limit = q->limit;
@@ -282,12 +282,12 @@ void key_query_put_limit(struct buf *out, const struct key_query *q)
 		const bool is_comma = sql_token_is_mark(&t, ',');
 
 		if (is_comma || sql_token_is_word(&t, "OFFSET")) {
-			buf_printf(out, "CASE WHEN CAST(%.*s AS INT) <= 0 THEN %.*s END",
+			buf_printf(out, "CASE WHEN (%.*s) + 0 <= 0 THEN (%.*s) + 0 END",
 				   SPAN(is_comma ? first : second), SPAN(is_comma ? second : first));
 			return;
 		}
 	}
-	buf_printf(out, "%.*s", SPAN(limit));
+	buf_printf(out, "(%.*s) + 0", SPAN(limit));
 }
 
 void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter)

@@ -65,3 +65,12 @@ def skip_locked_returns_its_picks_from_a_cte_with_ties(c: Cluster) -> None:
                      RETURNING id, n""")
     assert len(rows) == 2 and {n for _, n in rows} == {sum(i for i, _ in rows)}, rows
     s.run("ROLLBACK")
+
+
+@scenario(**SHARED)
+def skip_locked_reads_a_text_in_its_limit_as_sqlite_does(c: Cluster) -> None:
+    c.ok(ITEMS)
+    for limit in "'2e1'", "'2e1' OFFSET '0e1'", "0, '2e1'":
+        assert len(parallel(c).rows("SELECT id FROM item LIMIT %s FOR UPDATE SKIP LOCKED" % limit)) == 20, limit
+    with fails("SQLITE_ERROR", "an OFFSET above 0"):
+        parallel(c).run("SELECT id FROM item LIMIT 2 OFFSET '0.5e1' FOR UPDATE SKIP LOCKED")
