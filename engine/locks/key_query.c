@@ -193,6 +193,16 @@ static void choose_form(struct key_query *q, enum lock_policy policy)
 		key_query_widen(q, KEYS_OF_RESULT, "a window function");
 }
 
+/* A clause belongs to the first SELECT of its compound, but VALUES may precede that. */
+static bool continues_compound(struct sql_lexer before)
+{
+	struct sql_token last = {0};
+
+	for (struct sql_token t; sql_token_next(&before, &t);)
+		last = t;
+	return sql_token_is_any(&last, "UNION ALL EXCEPT INTERSECT");
+}
+
 void key_query_read(struct key_query *q, struct sql_lexer statement, const struct lock_clause *clause,
 		    const struct claim_schema *schema, sqlite3 *db)
 {
@@ -210,7 +220,8 @@ void key_query_read(struct key_query *q, struct sql_lexer statement, const struc
 	take_head(q, &l);
 	q->order = sql_take_until(&l, STOP_AT(CLAUSE_LIMIT) | STOP_AT(CLAUSE_COMPOUND) | STOP_AT_END);
 	q->limit = sql_take_clause(&l, "LIMIT", STOP_AT_END);
-	if (!clause_is_empty(sql_take_until(&l, STOP_AT_END)))
+	if (!clause_is_empty(sql_take_until(&l, STOP_AT_END)) ||
+	    (clause->policy != LOCK_SKIP && continues_compound(before)))
 		key_query_widen(q, KEYS_UNKNOWN, "UNION, EXCEPT or INTERSECT");
 	choose_form(q, clause->policy);
 	check_names(q, clause->tables);

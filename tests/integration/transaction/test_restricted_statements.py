@@ -74,3 +74,14 @@ def skip_locked_reads_a_text_in_its_limit_as_sqlite_does(c: Cluster) -> None:
         assert len(parallel(c).rows("SELECT id FROM item LIMIT %s FOR UPDATE SKIP LOCKED" % limit)) == 20, limit
     with fails("SQLITE_ERROR", "an OFFSET above 0"):
         parallel(c).run("SELECT id FROM item LIMIT 2 OFFSET '0.5e1' FOR UPDATE SKIP LOCKED")
+
+
+@scenario(**SHARED)
+def a_compound_that_begins_with_values_locks_its_rows(c: Cluster) -> None:
+    c.ok(ITEMS)
+    compound = "VALUES (0) UNION ALL SELECT id FROM item LIMIT 2 OFFSET 1 FOR UPDATE"
+    for select in compound, "SELECT * FROM (%s)" % compound:
+        s = begin(c)
+        rows = s.rows(select)
+        assert len(rows) == 2 and not set(rows) & set(parallel(c).rows("SELECT id FROM item FOR UPDATE SKIP LOCKED"))
+        s.run("ROLLBACK")
