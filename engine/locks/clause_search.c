@@ -14,6 +14,8 @@
 #define CACHED_SQL_BYTES_MAX 8192
 #define LISTED_BYTES_MAX     ((size_t)256 << 10)
 
+#define TEMPORARY_SQL "SELECT 1 FROM sqlite_temp_schema WHERE type IN ('table', 'view') AND name = %Q COLLATE NOCASE"
+
 /* ---- our own queries */
 
 struct own_query {
@@ -498,15 +500,38 @@ enum execution_end clause_search_run_once(struct clause_search *s)
 	return run_query(s, &sql, lock_rows);
 }
 
+/* name is a token of `from`. */
+static bool follows_main(struct sql_lexer from, const struct sql_token *name)
+{
+	struct sql_token schema = {0}, dot = {0};
+
+	for (struct sql_token t; sql_token_next(&from, &t) && t.start < name->start; dot = t)
+		schema = dot;
+	return sql_token_is_mark(&dot, '.') && sql_token_is_named(&schema, "main");
+}
+
+/* The finder's schema lacks the temporary tables and views, which hide those of the same name. */
+static int look_for_temporaries(struct key_query *q, sqlite3 *db)
+{
+	int rc = SQLITE_OK;
+
+	for (const struct locked_table *t = q->tables; t < q->tables + q->table_count; t++)
+		if (!follows_main(q->from, &t->name) && sql_query_int(db, &rc, TEMPORARY_SQL, t->table->sql.name) != 0)
+			key_query_widen(q, KEYS_UNKNOWN, INEXACT_SOURCE);
+	return rc;
+}
+
 int clause_search_read(struct clause_search *s, const struct lock_clause *clause)
 {
 	struct query_conn *c = s->run->on->conn;
 	const struct schema_access access = schema_access_begin(c);
 	const struct claim_schema *schema;
-	const int rc = claim_finder_get_schema(s->search->finder, c, &schema);
+	int rc = claim_finder_get_schema(s->search->finder, c, &schema);
 
 	if (rc == SQLITE_OK)
 		key_query_read(&s->query, s->statement, clause, schema, c->db);
+	if (rc == SQLITE_OK && c->scope.temporary)
+		rc = look_for_temporaries(&s->query, c->db);
 	schema_access_end(c, access);
 	return rc;
 }

@@ -97,8 +97,7 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 	if (object == NULL && item->has_arguments) /* A function such as json_each() has no rows to lock. */
 		return;
 	if (t == NULL || q->table_count == LOCKED_TABLES_MAX) {
-		key_query_widen(q, KEYS_UNKNOWN,
-				"a view, a subquery, a join in parentheses, or a virtual or temporary table in FROM");
+		key_query_widen(q, KEYS_UNKNOWN, INEXACT_SOURCE);
 	} else if (!claim_table_has_usable_key(t)) {
 		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
 	} else {

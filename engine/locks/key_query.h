@@ -28,6 +28,7 @@
 #define INEXACT_SECOND     "another SKIP LOCKED in its statement"
 #define INEXACT_OFFSET     "an OFFSET above 0, or a LIMIT of NULL"
 #define INEXACT_NULL       "a NULL in a primary key"
+#define INEXACT_SOURCE     "a view, a subquery, a join in parentheses, or a virtual or temporary table in FROM"
 #define INEXACT_TOO_MANY   "more than 10000 rows; add a LIMIT"
 
 enum key_query_form {

@@ -85,3 +85,14 @@ def a_compound_that_begins_with_values_locks_its_rows(c: Cluster) -> None:
         rows = s.rows(select)
         assert len(rows) == 2 and not set(rows) & set(parallel(c).rows("SELECT id FROM item FOR UPDATE SKIP LOCKED"))
         s.run("ROLLBACK")
+
+
+@scenario(**SHARED)
+def skip_locked_does_not_take_a_temporary_table_for_the_one_that_it_hides(c: Cluster) -> None:
+    c.ok("CREATE TABLE job(name TEXT PRIMARY KEY); INSERT INTO job VALUES ('stored')")
+    s = parallel(c).run("CREATE TEMP TABLE JOB(name TEXT PRIMARY KEY)", "INSERT INTO job VALUES ('temporary')")
+    for table in "job", "temp.job", "main.job AS a, job AS b":
+        with fails("SQLITE_ERROR", "temporary table in FROM"):
+            s.run("SELECT * FROM %s FOR UPDATE SKIP LOCKED" % table)
+    assert s.rows("SELECT * FROM job FOR UPDATE") == [("temporary",)]
+    assert s.rows("SELECT * FROM main.job FOR UPDATE SKIP LOCKED") == [("stored",)]
