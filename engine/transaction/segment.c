@@ -345,7 +345,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	assert(health_is_usable(run->at.state.health)); /* (3) */
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.random = x.is_logged || gets_replay_value ? &random : NULL;
-	x.time_us = x.random != NULL ? clock_wall_us() : 0;
+	x.time_us = x.random != NULL || locks != NULL ? clock_wall_us() : 0;
 	if (x.remote != NULL)
 		x.time_us = remote_reads_time(x.remote);
 	isolation_begin_statement(g, &x, text, &level);

@@ -96,3 +96,12 @@ def skip_locked_does_not_take_a_temporary_table_for_the_one_that_it_hides(c: Clu
             s.run("SELECT * FROM %s FOR UPDATE SKIP LOCKED" % table)
     assert s.rows("SELECT * FROM job FOR UPDATE") == [("temporary",)]
     assert s.rows("SELECT * FROM main.job FOR UPDATE SKIP LOCKED") == [("stored",)]
+
+
+@scenario(**SHARED)
+def the_clock_stands_for_a_locking_statement_outside_a_transaction(c: Cluster) -> None:
+    c.ok(ITEMS)
+    poll = """SELECT id FROM item WHERE id = 1 + CAST(julianday('now') * 86400000 AS INT) % 50
+              AND (SELECT sum(value) FROM generate_series(1, 200000)) FOR UPDATE SKIP LOCKED"""
+    for _ in range(3):
+        assert len(parallel(c).rows(poll)) == 1
