@@ -224,12 +224,10 @@ static void follow_connection(struct segment *g)
 	struct stream_state *state = &g->run->at.state;
 	const struct query_conn *c = g->on.conn;
 
-	if (g->on.may_write && !conn_in_transaction(c)) {
-		fail_transaction(g);
-		return;
-	}
 	state->conn = conn_state_get(c);
-	if (c->scope.depth > 0)
+	if (g->on.may_write && !conn_in_transaction(c))
+		fail_transaction(g);
+	else if (c->scope.depth > 0)
 		state->txn = g->place == PLACE_LOCK ? TXN_LOCK : g->place == PLACE_PRIVATE ? TXN_PRIVATE : TXN_OPEN;
 	else if (state->txn != TXN_NONE || g->place == PLACE_LOCK)
 		end_transaction(g);

@@ -44,6 +44,14 @@ def an_aborted_transaction_keeps_its_pragmas_and_counters(c: Cluster) -> None:
 
 
 @scenario(**SHARED)
+def a_statement_that_rolls_back_has_changed_no_rows(c: Cluster) -> None:
+    s = parallel(c).run("CREATE TABLE seat(id INTEGER PRIMARY KEY)", "INSERT INTO seat VALUES (1)")
+    with fails("SQLITE_CONSTRAINT"):
+        s.run("INSERT OR ROLLBACK INTO seat VALUES (1)")
+    assert s.value("SELECT changes()") == 0
+
+
+@scenario(**SHARED)
 def the_steps_after_a_conflict_have_the_latest_pragmas(c: Cluster) -> None:
     c.ok("CREATE TABLE stock(n CHECK (n >= 0))")
     for path in "/v2", "/concurrent/v2":
