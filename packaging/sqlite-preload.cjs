@@ -10,34 +10,42 @@ const { GRIZZLY_URL: url, GRIZZLY_TOKEN: authToken } = process.env;
 if (!url || !authToken) throw new Error("sqlite-preload.cjs needs GRIZZLY_URL and GRIZZLY_TOKEN");
 
 const COMMENT = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/;
-const WORD = /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\x80-\ufefe]+|;/;
+const WORD = /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\x80-\ufefe]+|\(\s*\)|;/;
 const TOKEN = new RegExp(`${COMMENT.source}|(${WORD.source})`, "g");
-const CONTROL = /\b(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE)\b/i;
 const TRIGGER = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER /;
 const LOST = /STREAM_EXPIRED|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
-const FOREIGN_KEYS_OFF = /^\s*PRAGMA\s+foreign_keys\s*=\s*(OFF|FALSE|NO|0)[\s;]*$/i;
+const DEFAULTS = { FOREIGN_KEYS: true, IGNORE_CHECK_CONSTRAINTS: false, LEGACY_ALTER_TABLE: false,
+                   RECURSIVE_TRIGGERS: false }; // of the PRAGMAs that last as long as a stream
 
 const mapValues = (object, f) => Object.fromEntries(Object.entries(object).map(([key, value]) => [key, f(value)]));
+const toBuffer = (value) => (value instanceof ArrayBuffer ? Buffer.from(value) : value);
 
-// The driver binds every number as REAL, so a TEXT column would get "1.0".
-function withIntegers(value) {
+// The driver binds every number as REAL, so a TEXT column would get "1.0". It binds a Float32Array as text.
+function toValue(value) {
   if (Number.isSafeInteger(value) || typeof value === "boolean") return BigInt(value);
-  if (Array.isArray(value)) return value.map(withIntegers);
-  return value && (value.constructor ?? Object) === Object ? mapValues(value, withIntegers) : value;
+  return ArrayBuffer.isView(value) ? Buffer.from(value.buffer, value.byteOffset, value.byteLength) : value;
+}
+
+// Returns the parameters of a call of sqlite3 as one array, or as one object with their names.
+function parametersOf(sql, values) {
+  const [first] = values;
+  if (Array.isArray(first)) return first.map(toValue);
+  if (first === null && !sql.includes("?")) return [];
+  const isValue = first instanceof Date || first instanceof RegExp || ArrayBuffer.isView(first);
+  return first && typeof first === "object" && !isValue ? mapValues(first, toValue) : values.map(toValue);
 }
 
 // The driver's rows are read-only, lack a column named "length", and have the first column of a name, not the last.
 function copyRow(row, names) {
-  const toBuffer = (value) => (value instanceof ArrayBuffer ? Buffer.from(value) : value);
   return row && Object.fromEntries(names.map((name, i) => [name, toBuffer(row[i])]));
 }
 
 const isUnfinishedTrigger = (words) => TRIGGER.test(words.slice(0, 7).join(" ")) && words.slice(-2).join("") !== ";END";
 
-// Returns the words of each statement in upper case, or nothing if no statement can begin or end a transaction.
+// Returns the words of each statement in upper case. An empty pair of parentheses counts as a word.
 function statementsOf(sql) {
   const statements = [[]];
-  for (const [, word] of CONTROL.test(sql) ? sql.matchAll(TOKEN) : []) {
+  for (const [, word] of sql.matchAll(TOKEN)) {
     const words = statements.at(-1);
     if (word === ";" && !isUnfinishedTrigger(words)) statements.push([]);
     else if (word) words.push(word.replace(/[a-z]+/g, (letters) => letters.toUpperCase()));
@@ -45,17 +53,39 @@ function statementsOf(sql) {
   return statements.filter((words) => words.length > 0);
 }
 
+const unquote = (word) => word.replace(/^["'`[]|["'`\]]$/g, "");
 const begins = ([verb]) => verb === "BEGIN" || verb === "SAVEPOINT";
 const ends = (words) => ["COMMIT", "END", "ROLLBACK"].includes(words[0]) && !words.includes("TO");
 
 // The levels are the names of the open savepoints, after a null if only COMMIT or ROLLBACK ends the transaction.
 function levelsAfter(levels, words) {
-  const name = words.at(-1).replace(/^["'`[]|["'`\]]$/g, "");
+  const name = unquote(words.at(-1));
   const level = levels.lastIndexOf(name);
   if (ends(words)) return [];
   if (begins(words)) return [...levels, words[0] === "BEGIN" ? null : name];
   if (level >= 0 && words[0] === "RELEASE") return levels.slice(0, level);
   return level >= 0 && words[0] === "ROLLBACK" ? levels.slice(0, level + 1) : levels;
+}
+
+// Remembers the PRAGMAs that a new stream needs.
+class Settings {
+  #values = { ...DEFAULTS };
+
+  // The statements have succeeded, and the levels are those from before them.
+  note(statements, levels) {
+    for (const words of statements) {
+      const [name, value] = words.slice(-2).map(unquote);
+      const endsWithTransaction = name === "FOREIGN_KEYS" && levels.length > 0;
+      if (words[0] === "PRAGMA" && name in DEFAULTS && !endsWithTransaction)
+        this.#values[name] = /^(ON$|YES$|TRUE$|0*[1-9])/.test(value);
+      levels = levelsAfter(levels, words);
+    }
+  }
+
+  get pragmas() {
+    const changed = Object.entries(this.#values).filter(([name, value]) => value !== DEFAULTS[name]);
+    return changed.map(([name, value]) => `PRAGMA ${name.toLowerCase()} = ${Number(value)}`);
+  }
 }
 
 // The driver closes its stream for good at an HTTP error. This one reconnects, but never inside a transaction, whose
@@ -64,7 +94,7 @@ class ReconnectingStream {
   #client;
   #stream;
   #levels = [];
-  #hasForeignKeysOff = false;
+  #settings = new Settings();
 
   constructor(client) {
     this.#client = client;
@@ -86,14 +116,13 @@ class ReconnectingStream {
     }
     if (this.#stream.closed && !this.#inTransaction) {
       const stream = this.#client.openStream();
-      if (this.#hasForeignKeysOff) await stream.run("PRAGMA foreign_keys = OFF");
+      for (const pragma of this.#settings.pragmas) await stream.run(pragma);
       this.#stream = stream;
     }
     try {
       const result = await this.#stream[method](statement);
+      this.#settings.note(statements, this.#levels);
       this.#levels = statements.reduce(levelsAfter, this.#levels);
-      if (/PRAGMA\s+foreign_keys\s*[=(]/i.test(sql))
-        this.#hasForeignKeysOff = FOREIGN_KEYS_OFF.test(sql) && (this.#hasForeignKeysOff || !this.#inTransaction);
       const copy = (row) => copyRow(row, result.columnNames);
       return result && { ...result, row: copy(result.row), rows: result.rows?.map(copy) };
     } catch (error) {
@@ -111,7 +140,21 @@ class ReconnectingStream {
   sequence = (sql) => this.#send("sequence", sql);
 }
 
-const split = (args) => [args.filter((a) => typeof a !== "function"), args.filter((a) => typeof a === "function")];
+// The driver would take a callback's exception for the failure of its statement, and call the callback again.
+function guard(callback) {
+  return function (...results) {
+    try {
+      callback.apply(this, results);
+    } catch (error) {
+      process.nextTick(() => {
+        throw error;
+      });
+    }
+  };
+}
+
+const isCallback = (argument) => typeof argument === "function";
+const split = (args) => [args.filter((a) => !isCallback(a)), args.filter(isCallback).map(guard)];
 
 // Without a callback, the driver would ignore an error.
 const reporter = (database) => (error) => error && process.nextTick(() => database.emit("error", error));
@@ -173,7 +216,7 @@ function forSqlite3() {
     #queue = Promise.resolve();
 
     constructor(fileName, ...rest) {
-      super(`${url}?authToken=${encodeURIComponent(authToken)}`, ...rest);
+      super(`${url}?authToken=${encodeURIComponent(authToken)}`, ...split(rest).flat());
       const client = hrana.openHttp(url, authToken);
       this.#stream = new ReconnectingStream(client);
       this.once("close", () => client.close());
@@ -188,6 +231,10 @@ function forSqlite3() {
 
     _enqueueStream(execute) {
       this._enqueue(() => execute(this.#stream));
+    }
+
+    exec(sql, callback) {
+      return super.exec(sql, callback && guard(callback));
     }
 
     prepare(sql, ...args) {
@@ -208,34 +255,138 @@ function forSqlite3() {
   for (const method of ["run", "get", "all", "each"]) {
     Database.prototype[method] = function (sql, ...args) {
       const [values, [callback = reporter(this), ...others]] = split(args);
-      const startsWithNull = values[0] === null && sql.includes("?"); // The driver would take it for named parameters.
-      const parameters = withIntegers(startsWithNull ? [values] : values);
-      return driver.Database.prototype[method].call(this, sql, ...parameters, callback, ...others);
+      return driver.Database.prototype[method].call(this, sql, parametersOf(sql, values), callback, ...others);
     };
   }
   const sqlite3 = { ...driver, Database, verbose: () => sqlite3 };
   return Object.assign(sqlite3, { default: sqlite3 });
 }
 
+// Returns the functions whose values a statement sets.
+function countersSetBy(words) {
+  if (!["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(words[0])) return [];
+  if (words.includes("INTO")) return ["CHANGES", "LAST_INSERT_ROWID"];
+  return words.includes("UPDATE") || words.includes("DELETE") ? ["CHANGES"] : [];
+}
+
+// Returns the functions without arguments that a statement calls before it has changed anything.
+function earlyCallsOf(words) {
+  if (words[0] === "CREATE" && words[1] !== "TABLE") return [];
+  const early = words.includes("RETURNING") ? words.slice(0, words.indexOf("RETURNING")) : words;
+  return early.filter((_, i) => early[i + 1]?.startsWith("("));
+}
+
+// libsql closes its stream after each run() or exec(), unless that leaves a transaction open which BEGIN has started.
+// This restores the PRAGMAs on the next stream, and refuses the statements that need any other state.
+class ClosingStream {
+  #sendOwn;
+  #settings = new Settings();
+  #isClosed = false;
+  #counters = new Map(); // whether each function that a write has set still has its value
+
+  // sendOwn() runs a statement without closing the stream.
+  constructor(sendOwn) {
+    this.#sendOwn = sendOwn;
+  }
+
+  // call() sends the statements. inTransaction is what the driver assumes for them.
+  send(statements, { inTransaction, mayClose }, call) {
+    const before = inTransaction ? [null] : [];
+    const after = statements.reduce(levelsAfter, before);
+    if (mayClose && after.length > 0 && after[0] !== null)
+      throw new Error("libsql cannot keep a transaction that SAVEPOINT starts; send BEGIN first");
+    const counters = this.#countersAfter(statements);
+    if (this.#isClosed) this.#restoreSettings(statements);
+    this.#counters = counters;
+    this.#isClosed = mayClose && after.length === 0;
+    if (this.#isClosed) this.#counters.forEach((_, name) => this.#counters.set(name, false));
+    const result = call();
+    this.#settings.note(statements, before);
+    return result;
+  }
+
+  // If the last request has failed, its lost transaction may remain. ROLLBACK and BEGIN must still end that.
+  #restoreSettings([first = [], ...others]) {
+    if (ends(first) && others.length === 0) return;
+    try {
+      this.#settings.pragmas.forEach(this.#sendOwn);
+    } catch (error) {
+      if (first[0] !== "BEGIN" || !LOST.test(error.message)) throw error;
+      ["ROLLBACK", ...this.#settings.pragmas].forEach(this.#sendOwn);
+    }
+  }
+
+  #countersAfter(statements) {
+    const counters = new Map(this.#counters);
+    for (const words of statements) {
+      const lost = earlyCallsOf(words).find((name) => counters.get(name) === false);
+      if (lost)
+        throw new Error(`${lost.toLowerCase()}() has lost its value; use the result of run(), or call it in the ` +
+                        "transaction of the write");
+      for (const name of countersSetBy(words)) counters.set(name, true);
+    }
+    return counters;
+  }
+}
+
+// libsql would abort the process for a boolean, and take a single blob or null for named parameters.
+function checkedArguments(args) {
+  if (args.flat().some((value) => typeof value === "boolean"))
+    throw new TypeError("SQLite3 can only bind numbers, strings, bigints, buffers, and null");
+  return args[0] === null || ArrayBuffer.isView(args[0]) ? [args.flat()] : args;
+}
+
 function forBetterSqlite3() {
   const Driver = require("libsql");
+  const prepareInDriver = (database, sql) => Driver.prototype.prepare.call(database, sql);
 
-  // The driver's get() ignores pluck(), and adds a property to the row.
-  function withPlainGet(statement) {
-    const get = statement.get.bind(statement);
-    statement.get = (...args) => {
-      const row = get(...args);
-      delete row?._metadata;
-      return row && statement.pluckMode ? Object.values(row)[0] : row;
-    };
-    return statement;
+  function prepareStatement(database, stream, sql) {
+    const statements = statementsOf(sql);
+    const statement = prepareInDriver(database, sql);
+    const { run, get, iterate } = statement;
+    // The driver decides in prepare() whether run() closes the stream, which would end a later transaction.
+    let runner = { statement, inTransaction: database.inTransaction };
+    const read = (call) => stream.send(statements, { inTransaction: database.inTransaction, mayClose: false }, call);
+
+    // The driver applies pluck() only in all(), and returns blobs as ArrayBuffers there.
+    function shape(row) {
+      if (statement.pluckMode) return toBuffer(Object.values(row)[0]);
+      return Array.isArray(row) ? row : mapValues(row, toBuffer);
+    }
+
+    function* shapeAll(rows) {
+      for (const row of rows) yield shape(row);
+    }
+
+    const open = (args) => shapeAll(iterate.apply(statement, checkedArguments(args)));
+    return Object.assign(statement, {
+      run(...args) {
+        const values = checkedArguments(args);
+        if (database.inTransaction && !runner.inTransaction)
+          runner = { statement: prepareInDriver(database, sql), inTransaction: true };
+        const assumed = { inTransaction: runner.inTransaction, mayClose: true };
+        return stream.send(statements, assumed, () => run.apply(runner.statement, values));
+      },
+      get(...args) {
+        const row = read(() => get.apply(statement, checkedArguments(args)));
+        delete row?._metadata;
+        return row && shape(row);
+      },
+      iterate: (...args) => read(() => open(args)),
+      all: (...args) => read(() => [...open(args)]),
+    });
   }
 
   function Database() {
     const database = new Driver(url, { authToken });
+    const stream = new ClosingStream((sql) => prepareInDriver(database, sql).all());
     // The server cannot call JavaScript. A query gets the server's function of that name, or fails.
     database.function = () => database;
-    database.prepare = (sql) => withPlainGet(Driver.prototype.prepare.call(database, sql));
+    database.prepare = (sql) => prepareStatement(database, stream, sql);
+    database.exec = (sql) => {
+      const assumed = { inTransaction: database.inTransaction, mayClose: true };
+      stream.send(statementsOf(sql), assumed, () => Driver.prototype.exec.call(database, sql));
+    };
     return database;
   }
   return Object.assign(Database, { SqliteError: Driver.SqliteError, prototype: Driver.prototype });

@@ -1,5 +1,6 @@
 // Programs that know only a file name, under packaging/sqlite-preload.cjs. query.result_rows_max is 5.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -125,4 +126,103 @@ test("better-sqlite3 gets a plain row or a single value", () => {
 test("better-sqlite3 fails only when a query needs a JavaScript function", () => {
   const db = require("better-sqlite3")("unused.db").function("double", (n) => 2 * n);
   assert.throws(() => db.prepare("SELECT double(1)").all(), /no such function/);
+});
+
+test("sqlite3 binds typed arrays as blobs, and the integers of a class's object", async (t) => {
+  const { all } = openSqlite3(t);
+  const vector = new Float32Array([0, 1]).subarray(1);
+  assert.deepEqual(await all("SELECT hex(?) AS a", vector), [{ a: "0000803F" }]);
+  assert.deepEqual(await all("SELECT hex($v) AS a", { $v: vector }), [{ a: "0000803F" }]);
+  assert.deepEqual(await all("SELECT typeof($n) AS a", new (class { $n = 1; })()), [{ a: "integer" }]);
+});
+
+test("sqlite3 does not take a callback's exception for the failure of its statement", () => {
+  const program = `const db = new (require("sqlite3").Database)("unused.db"), seen = [];
+    process.on("uncaughtException", (error) => seen.push(error.message)).on("exit", () => console.log(seen.join()));
+    for (const method of ["exec", "run", "get", "all", "each"])
+      db[method]("SELECT 1", (error) => { if (error) seen.push("failed"); else throw new Error(method); });
+    db.close();`;
+  const output = execFileSync(process.execPath, [...process.execArgv, "-e", program], { encoding: "utf8" });
+  assert.equal(output, "exec,run,get,all,each\n");
+});
+
+test("sqlite3 keeps the PRAGMAs of a script when it reconnects", async (t) => {
+  const { all, exec } = openSqlite3(t);
+  await exec("PRAGMA main.foreign_keys = 'off'; PRAGMA recursive_triggers(1); BEGIN; PRAGMA foreign_keys = ON; END");
+  await assert.rejects(all(TOO_LARGE));
+  assert.deepEqual(await all("PRAGMA foreign_keys"), [{ foreign_keys: 0 }]);
+  assert.deepEqual(await all("PRAGMA recursive_triggers"), [{ recursive_triggers: 1 }]);
+});
+
+function openBetterSqlite3(t, schema) {
+  const db = require("better-sqlite3")("unused.db");
+  t.after(() => db.close());
+  db.exec(schema);
+  return { db, column: (sql) => db.prepare(sql).pluck().all() };
+}
+
+test("better-sqlite3 deletes no child rows while foreign keys are off", (t) => {
+  const { db, column } = openBetterSqlite3(t, `CREATE TABLE parent(id INTEGER PRIMARY KEY);
+    CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE)`);
+  const replace = db.prepare("REPLACE INTO parent VALUES (1)");
+  for (const send of [(sql) => db.exec("PRAGMA " + sql), (sql) => db.prepare("PRAGMA " + sql).run(), db.pragma]) {
+    db.exec("INSERT OR IGNORE INTO parent VALUES (1); INSERT INTO child VALUES (1)");
+    send.call(db, "foreign_keys = OFF");
+    replace.run();
+    db.transaction(() => db.exec("DELETE FROM parent"))();
+    db.exec("REPLACE INTO parent VALUES (1)");
+    replace.run();
+    assert.deepEqual(column("SELECT id FROM child"), [1]);
+    send.call(db, "foreign_keys = ON");
+    replace.run();
+    assert.deepEqual(column("SELECT id FROM child"), []);
+  }
+});
+
+test("better-sqlite3 runs no statement of a transaction outside it", (t) => {
+  const { db, column } = openBetterSqlite3(t, "CREATE TABLE parts(n)");
+  const insert = db.prepare("INSERT INTO parts VALUES (?)");
+  assert.throws(db.transaction(() => {
+    insert.run(1);
+    throw new Error("given up");
+  }), /given up/);
+  db.transaction(() => [2, 3].forEach((n) => insert.run(n)))();
+  assert.throws(() => db.exec("SAVEPOINT a; INSERT INTO parts VALUES (4)"), /send BEGIN first/);
+  assert.throws(() => db.prepare("SAVEPOINT a").run(), /send BEGIN first/);
+  db.exec("SAVEPOINT a; INSERT INTO parts VALUES (5); RELEASE a");
+  db.transaction(() => db.exec("SAVEPOINT a; INSERT INTO parts VALUES (6); ROLLBACK TO a"))();
+  assert.deepEqual(column("SELECT n FROM parts"), [2, 3, 5]);
+});
+
+test("better-sqlite3 refuses exactly those counters that its driver has lost", (t) => {
+  const { db, column } = openBetterSqlite3(t, "CREATE TABLE counted(changes)");
+  assert.deepEqual(column("SELECT changes()"), [0]);
+  const insert = db.prepare("INSERT INTO counted(rowid) VALUES (?)");
+  insert.run(7);
+  assert.throws(() => column("SELECT Changes( )"), /changes\(\) has lost/);
+  assert.throws(() => db.exec("UPDATE counted SET changes = 0; INSERT INTO counted VALUES (last_insert_rowid())"),
+                /last_insert_rowid\(\) has lost/);
+  db.exec("CREATE VIEW later AS SELECT changes(); UPDATE counted SET changes = 'changes()'; SELECT changes()");
+  db.exec("INSERT INTO counted(rowid) VALUES (8); UPDATE counted SET changes = last_insert_rowid()");
+  assert.deepEqual(column("SELECT changes FROM counted"), [8, 8]);
+  assert.deepEqual(db.transaction(() => insert.run(9) && column("SELECT last_insert_rowid()"))(), [9]);
+});
+
+test("better-sqlite3 binds a single blob or null, and returns Buffers", () => {
+  const select = require("better-sqlite3")("unused.db").prepare("SELECT ? AS a");
+  const blob = Buffer.from("bear");
+  assert.deepEqual(select.all([blob]), [{ a: blob }]);
+  assert.deepEqual([select.get(blob), select.get(null)], [{ a: blob }, { a: null }]);
+  assert.deepEqual([...select.pluck().iterate(blob)], [blob]);
+  assert.throws(() => select.get(true), TypeError);
+});
+
+test("better-sqlite3 goes on with its PRAGMAs after a COMMIT has not arrived", (t) => {
+  const { db, column } = openBetterSqlite3(t, "PRAGMA foreign_keys = OFF");
+  for (const next of ["ROLLBACK", "BEGIN; COMMIT"]) {
+    db.exec("BEGIN");
+    assert.throws(() => db.exec(`SELECT '${"x".repeat(17 << 20)}'; COMMIT`), /too large/);
+    db.exec(next);
+    assert.deepEqual(column("PRAGMA foreign_keys"), [0]);
+  }
 });
