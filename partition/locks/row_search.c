@@ -275,6 +275,23 @@ static enum query_code choose_form(struct row_search *s, struct planner *planner
 	return QUERY_OK;
 }
 
+/* The planner is not at hand when the test finds an aggregate, so the form for that case is chosen now. */
+static enum query_code begin_aggregate_test(struct row_search *s, struct planner *planner,
+					    const struct statement_plan *whole, struct query_error *error)
+{
+	struct key_query *q = &s->numbered.query;
+	const struct key_query plain = *q;
+	enum query_code code = QUERY_OK;
+
+	key_query_widen(q, KEYS_OF_MATCHES, NULL);
+	if (s->policy != LOCK_SKIP) /* which refuses an aggregate */
+		code = choose_form(s, planner, whole, error);
+	s->aggregate_form = q->form;
+	*q = plain;
+	s->phase = SEARCH_AGGREGATE;
+	return code;
+}
+
 enum query_code row_search_create(struct row_search **out, struct planner *planner, const struct statement_plan *plan,
 				  struct query_error *error)
 {
@@ -298,7 +315,7 @@ enum query_code row_search_create(struct row_search **out, struct planner *plann
 		 ((s->has_ties || q->follows_write) && s->policy != LOCK_SKIP))
 		lock_whole_tables(s);
 	else if (q->form == KEYS_OF_RESULT && key_query_put_aggregate_test(&s->sql, q))
-		s->phase = SEARCH_AGGREGATE;
+		return begin_aggregate_test(s, planner, plan, error);
 	return QUERY_OK;
 }
 
@@ -326,7 +343,9 @@ void row_search_free(struct row_search *s)
 static void advance(struct row_search *s)
 {
 	s->has_result = false;
-	if (s->phase == SEARCH_AGGREGATE)
+	if (s->phase == SEARCH_AGGREGATE && s->numbered.query.form == KEYS_UNKNOWN)
+		lock_whole_tables(s);
+	else if (s->phase == SEARCH_AGGREGATE)
 		s->phase = first_read(s);
 	else if (s->policy == LOCK_SKIP)
 		skip_locked_advance(s);
@@ -366,7 +385,7 @@ void row_search_take(struct row_search *s, unsigned partition, const void *resul
 	s->has_result = partition_set_count(s->asked) == 0;
 	if (s->phase == SEARCH_AGGREGATE) {
 		if (results_count_rows(&(struct step_result){.rows = result, .rows_len = len}) > 0)
-			key_query_widen(&s->numbered.query, KEYS_OF_MATCHES, INEXACT_AGGREGATE);
+			key_query_widen(&s->numbered.query, s->aggregate_form, INEXACT_AGGREGATE);
 	} else if (s->phase == SEARCH_LOCK_ROWS) {
 		s->has_failed |=
 		    !found_keys_read(&s->replied, &(struct key_layout){s->catalog, s->table, 1}, result, len);

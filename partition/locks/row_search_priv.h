@@ -46,6 +46,7 @@ struct row_search {
 	struct catalog *catalog;
 	struct claim_schema schema; /* `read_in` marks the objects that SEARCH_LOCK_TABLE covers */
 	struct key_layout layout;
+	enum key_query_form aggregate_form; /* if SEARCH_AGGREGATE finds one */
 
 	struct found_keys wanted;  /* the rows to lock, or the candidates of SKIP LOCKED */
 	struct found_keys replied; /* the result of the phase */

@@ -85,6 +85,8 @@ def a_select_locks_the_rows_that_it_returns(ctx):
         ("SELECT 1 FROM job j LEFT JOIN (kind k JOIN owner o ON o.n = k.n) ON k.n = j.n WHERE j.n = 2 FOR UPDATE OF j",
          "job2"),
         ("SELECT count(*) FROM job WHERE n < 3 LIMIT 1 FOR UPDATE", "job1 job2"),
+        ("SELECT count(*), n AS x FROM job WHERE x < 3 FOR UPDATE", all_jobs),
+        ('SELECT count(*), n AS x FROM job WHERE "x" < 3 FOR UPDATE', all_jobs),
         ("SELECT * FROM shown WHERE n = 2 FOR UPDATE", all_jobs),
         ("SELECT (SELECT 1 FROM job WHERE job.n = o.n FOR UPDATE) FROM owner o", all_jobs + " owner1 owner2"),
         ("SELECT 1 FROM owner WHERE n IN (SELECT n FROM job WHERE n = 1 FOR UPDATE) FOR UPDATE", "job1 owner1"),
