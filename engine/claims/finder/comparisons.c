@@ -64,7 +64,13 @@ static bool is_qualifier(const struct table_walk *w)
 	return sql_token_is_mark(&w->token, '.') || sql_take_mark(&ahead, '.');
 }
 
-bool comparisons_use_constants(struct sql_lexer select, const char *column)
+/* l is after a column in the result. */
+static bool may_get_alias(struct sql_lexer l)
+{
+	return !sql_take_mark(&l, ',') && !sql_take_keyword(&l, "FROM");
+}
+
+bool comparisons_use_constants(struct sql_lexer select, const char *column, bool doubts_aliases)
 {
 	struct table_walk w = {.lexer = select};
 	bool is_named = false, has_only_constants = true, follows_constant = false;
@@ -82,6 +88,8 @@ bool comparisons_use_constants(struct sql_lexer select, const char *column)
 			if (clause == CLAUSE_FROM || clause == CLAUSE_WHERE || clause == CLAUSE_HAVING) {
 				is_named = true;
 				has_only_constants = follows_constant || precedes_constant(w.lexer);
+			} else if (clause == CLAUSE_SELECT && doubts_aliases) {
+				has_only_constants = !may_get_alias(w.lexer);
 			}
 		}
 		follows_constant = false;
@@ -93,10 +101,10 @@ bool comparisons_use_constants(struct sql_lexer select, const char *column)
 
 /* ---- collations and outer joins */
 
-static bool has_view_with(const struct claim_schema *s, const char *keyword)
+static bool has_object_with(const struct claim_schema *s, enum object_type type, const char *keyword)
 {
 	for (const struct schema_object *o = s->objects; o < s->objects + s->count; o++)
-		if (o->type == OBJECT_VIEW && strcasestr(o->sql, keyword) != NULL)
+		if (o->type == type && strcasestr(o->sql, keyword) != NULL)
 			return true;
 	return false;
 }
@@ -116,12 +124,18 @@ static bool may_have_keyword(struct sql_lexer select, const struct claim_schema 
 	}
 	found |= w.outer.failed;
 	buf_fini(&w.outer);
-	return found || (has_view && has_view_with(schema, keyword));
+	return found || (has_view && has_object_with(schema, OBJECT_VIEW, keyword));
 }
 
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
 {
 	return may_have_keyword(select, schema, "COLLATE");
+}
+
+bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_schema *schema)
+{
+	return (sql_has_token(select.p, select.end, "OR") || claim_schema_views_have(schema, select, "OR")) &&
+	       has_object_with(schema, OBJECT_TABLE, "COLLATE");
 }
 
 /* SQLite may turn a FULL JOIN into a LEFT JOIN. */

@@ -320,7 +320,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
 	f->direct = (struct direct_rows){0};
-	f->keeps_keys = f->is_last_scan_unique = false;
+	f->keeps_keys = f->is_last_scan_unique = f->has_removed_parent = false;
 	f->derives_columns = f->has_or_ignore = f->has_nested_ignore = f->has_unprobed_triggers = false;
 	f->own_proposed = (struct proposed_rows){0};
 	f->outer_watch = c->row_watch;
@@ -456,6 +456,8 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 
 	if (can_probe && has_failed)
 		probe_statement(f, true);
+	if (has_failed && f->has_removed_parent && f->committed != NULL) /* perhaps at a child that was not reported */
+		f->committed->has_unknown_reads = true;
 	if (can_probe && f->own_proposed.target != NULL)
 		claim_unwritten_rows(f, has_failed);
 	for (struct fired_row *row; (row = f->fired) != NULL; free(row)) {

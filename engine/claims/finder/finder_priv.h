@@ -48,14 +48,15 @@ struct probe_query {
 	bool has_limit, has_order;
 	bool draws_numbers; /* with random(), unlike keys that are meant to be new */
 	bool has_subquery_values, chooses_rows, has_alternatives; /* see ties.c */
-	bool returns_other_rows; /* by a subquery that sees the new values of an UPDATE, unlike the probe */
+	bool returns_other_rows; /* by a subquery that sees the effects of the write, unlike the probe */
 	bool shows_order;        /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys, names_rowid;
 	bool may_have_left_join;
-	bool names_collation; /* see comparisons_name_collation() */
-	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
-	bool may_omit_rows;   /* of a table, likewise or by an upsert, after their BEFORE triggers have run */
-	bool ends_at_error;   /* it is an INSERT that has failed at the latest at its first row that was not reported */
+	bool names_collation;    /* see comparisons_name_collation() */
+	bool may_take_collation; /* see comparisons_may_take_collation(); only set if it is unchecked */
+	bool may_skip_rows;      /* because of an error or IGNORE, so that the hook does not report them */
+	bool may_omit_rows;      /* of a table, likewise or by an upsert, after their BEFORE triggers have run */
+	bool ends_at_error; /* it is an INSERT that has failed at the latest at its first row that was not reported */
 	bool selects_targets, has_local_condition, reads_other_rows; /* see struct committed_statement */
 	sqlite3_stmt *select;                                        /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
@@ -119,7 +120,7 @@ struct met_ties {
 	uint64_t first_choice;         /* the step after which a scan could first choose among ties, or UINT64_MAX */
 	bool has_left_rows;            /* such a scan has stopped before a further row */
 	bool has_led_to_scans;         /* and others have begun at its rows */
-	bool has_omitted_scans;        /* the query has stopped, perhaps before the scans for its other alternatives */
+	bool has_omitted_scans;        /* for other alternatives, or for rows that the probe has dropped */
 };
 
 struct scratch;
@@ -156,6 +157,7 @@ struct claim_finder {
 	struct claim_set possible_reads, trigger_reads;
 	bool keeps_keys, derives_columns;
 	bool has_or_ignore;                /* as in the client's probe_query */
+	bool has_removed_parent;           /* so the actions of foreign keys may have run */
 	bool has_nested_ignore;            /* in a trigger that has run */
 	struct proposed_rows own_proposed; /* by the client's statement */
 	struct guard guard;                /* of the probe, and of the source while it serves the probe */
@@ -225,6 +227,7 @@ bool ties_lists_rows(struct sql_lexer statement);
 bool ties_has_alternatives(const struct claim_schema *schema, struct sql_lexer statement);
 bool ties_matter(const struct probe_query *q, const struct scan_plan *p);
 bool ties_may_omit_scans(const struct probe_query *q, const struct scan_plan *stopped);
+bool ties_may_drop_rows(const struct probe_query *q, const struct scan_plan *p, unsigned converting);
 /* Whether a lock of the probe's reads could miss a row; whether a read could. */
 bool ties_may_hide_locked_rows(const struct claim_finder *f);
 bool ties_may_hide_read_rows(const struct claim_finder *f);
@@ -240,6 +243,8 @@ void claim_new_key(struct claim_finder *f, const struct claim_table *t, const st
 		   const struct row_values *row);
 void claim_reference(struct claim_finder *f, const struct claim_table *t, const struct table_reference *reference,
 		     const struct row_values *row, uint64_t changed);
+/* Whether the values that an INSERT has for the listed columns do not name all its parents. */
+bool insert_has_unknown_parent(const struct claim_table *t, uint64_t listed, bool knows_values);
 
 /* ---- duplicates.c */
 
@@ -274,9 +279,11 @@ void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 /* ---- comparisons.c */
 
 /* Whether the conditions name the column, and compare it only with operands that have no affinity. */
-bool comparisons_use_constants(struct sql_lexer select, const char *column);
+bool comparisons_use_constants(struct sql_lexer select, const char *column, bool doubts_aliases);
 /* Whether a comparison may have a COLLATE, perhaps in a view. */
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
+/* Whether ORed comparisons may take their collation from another table's column. */
+bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_schema *schema);
 bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim_schema *schema);
 
 /* ---- scan_plan.c */

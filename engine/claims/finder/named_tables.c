@@ -116,6 +116,13 @@ static void claim_unreported_writes(struct claim_finder *f, const struct sql_tri
 	}
 }
 
+static bool has_write(const struct claim_finder *f, struct sql_lexer body)
+{
+	struct sql_outline o;
+
+	return next_target(f, &body, &o) != NULL;
+}
+
 static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trigger, struct firing firing)
 {
 	if (firing.excludes_after) /* Claims would make every upsert wait for the tables of a validation. */
@@ -125,8 +132,10 @@ static void claim_trigger(struct claim_finder *f, const struct sql_trigger *trig
 	if (f->committed == NULL)
 		return;
 	f->committed->has_unknown_reads |= claim_schema_lacks_tables(&f->schema, sql_trigger_when_and_body(trigger));
-	if (firing.has_failed)
+	if (firing.has_failed) { /* Constraints and triggers of other tables may have refused its writes. */
+		f->committed->has_unknown_reads |= has_write(f, trigger->body);
 		return;
+	}
 	note_virtual_writes(f, trigger);
 	claim_unreported_writes(f, trigger, firing.inherits_ignore);
 }

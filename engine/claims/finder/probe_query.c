@@ -150,9 +150,8 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 	q->has_local_condition = !probe_may_read_rows(o->where) && !sql_text_calls(o->where, CALLS_RANDOM);
 	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit) &&
 			     (q->has_local_condition || !may_shift_keys(o, t));
-	q->returns_other_rows = o->verb == VERB_UPDATE && probe_may_read_rows(o->returning);
-	q->reads_other_rows |=
-	    (o->verb == VERB_UPDATE && probe_may_read_rows(o->source)) || probe_may_read_rows(o->returning);
+	q->returns_other_rows = probe_may_read_rows(o->returning);
+	q->reads_other_rows |= (o->verb == VERB_UPDATE && probe_may_read_rows(o->source)) || q->returns_other_rows;
 	sql_put_span(out, "", o->with);
 	buf_puts(out, "SELECT ");
 	if (lists_keys && t != NULL && o->verb == VERB_UPDATE)
@@ -376,6 +375,8 @@ static bool prepare(struct claim_finder *f, struct sql_lexer statement, struct s
 	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
 	q->has_order = sql_has_token(select.p, select.end, "ORDER");
 	q->names_collation = comparisons_name_collation(select, &f->schema);
+	q->may_take_collation =
+	    q->is_unchecked && !q->has_one_scan && comparisons_may_take_collation(select, &f->schema);
 	q->may_have_left_join = comparisons_may_be_in_left_join(select, &f->schema);
 	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
 	q->draws_numbers = q->inserted_count > 0 && sql_text_calls(select, CALLS_RANDOM) &&

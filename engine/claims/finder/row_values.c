@@ -8,7 +8,8 @@
 #include "common/api/typed_value.h"
 
 #define NUMBER_SIZE            64
-#define ROUNDING_MAX           512 /* the most by which a 64-bit integer differs from its double */
+#define ROUNDING_MAX           512   /* the most by which a 64-bit integer differs from its double */
+#define DECIMAL_ERROR          1e-13 /* relative: SQLite does not always find the REAL that is nearest to a text */
 #define SPACES                 " \t\n\v\f\r"
 #define VERSION_WITH_17_DIGITS 3052000 /* of SQLite, in the text of a REAL */
 
@@ -31,24 +32,37 @@ static bool is_whole_text(const char *text, const char *end)
 	return end != text && end[strspn(end, SPACES)] == '\0';
 }
 
-/* Returns v itself unless it is a decimal number. */
-static struct query_value as_number(struct query_value v)
+static struct value_range range_of_decimal(enum comparison comparison, double real)
 {
-	struct query_value number = {.type = QUERY_INTEGER};
-	char text[NUMBER_SIZE], *end;
+	const double error = fabs(real) < 0x1p53 && real == trunc(real) ? 0 : DECIMAL_ERROR;
+	const struct query_value smaller = {.type = QUERY_REAL, .real = real * (1 - error)};
+	const struct query_value larger = {.type = QUERY_REAL, .real = real * (1 + error)};
+	const struct value_range other = value_range_of(comparison, &larger, COLLATION_BINARY);
+	struct value_range range = value_range_of(comparison, &smaller, COLLATION_BINARY);
 
-	if (v.data.len == 0 || v.data.len >= sizeof(text))
-		return v;
-	memcpy(text, v.data.bytes, v.data.len);
-	text[v.data.len] = '\0';
-	if (strspn(text, "0123456789+-.eE" SPACES) != v.data.len)
-		return v;
+	value_range_widen(&range, &other);
+	return range;
+}
+
+/* For a text in a numeric column, which SQLite converts if it spells a number. */
+static struct value_range range_of_spelled(enum comparison comparison, const struct query_value *v,
+					   enum collation collation)
+{
+	const size_t len = v->data.len < NUMBER_SIZE ? v->data.len : NUMBER_SIZE - 1;
+	struct query_value number = {.type = QUERY_INTEGER};
+	char text[NUMBER_SIZE] = "", *end;
+	double real;
+
+	if (len == 0 || strspn(memcpy(text, v->data.bytes, len), "0123456789+-.eE" SPACES) != len)
+		return value_range_of(comparison, v, collation);
+	if (len < v->data.len) /* It may be any value. */
+		return value_range_of(comparison, v, COLLATION_UNKNOWN);
 	errno = 0;
 	number.integer = strtoll(text, &end, 10);
 	if (errno == 0 && is_whole_text(text, end))
-		return number;
-	number = (struct query_value){.type = QUERY_REAL, .real = strtod(text, &end)};
-	return is_whole_text(text, end) ? number : v;
+		return value_range_of(comparison, &number, collation);
+	real = strtod(text, &end);
+	return is_whole_text(text, end) ? range_of_decimal(comparison, real) : value_range_of(comparison, v, collation);
 }
 
 static struct query_value as_text(struct query_value v, char text[NUMBER_SIZE])
@@ -71,11 +85,12 @@ bool claim_compare(struct row_claim *c, const struct claim_table *t, int column,
 
 	if (affinity == SQL_AFFINITY_TEXT && (v.type == QUERY_INTEGER || v.type == QUERY_REAL))
 		v = as_text(v, text);
-	else if (affinity != SQL_AFFINITY_TEXT && affinity != SQL_AFFINITY_BLOB && v.type == QUERY_TEXT)
-		v = as_number(v);
 	if (t->is_utf16 && collation == COLLATION_BINARY && comparison != COMPARE_EQUAL && comparison != COMPARE_ALIKE)
 		collation = COLLATION_UNKNOWN;
-	range = value_range_of(comparison, &v, collation);
+	if (v.type == QUERY_TEXT && claim_column_is_numeric(t, column))
+		range = range_of_spelled(comparison, &v, collation);
+	else
+		range = value_range_of(comparison, &v, collation);
 	return row_claim_narrow(c, column, &range);
 }
 

@@ -81,6 +81,21 @@ static bool is_misleading(const struct probe_query *q, int op)
 	return q->may_have_left_join && (op == SQLITE_INDEX_CONSTRAINT_NE || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL);
 }
 
+/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. Nor does it tell
+ * that a term is a part of an IN with row values. */
+static bool may_hide_collation(const struct scan_plan *p, const struct probe_query *q, const struct scan_term *term,
+			       bool is_in)
+{
+	const struct claim_table *t = p->table;
+
+	if (term->collation != t->types[term->column].collation || term->column == t->rowid ||
+	    (!q->is_unchecked && claim_column_is_numeric(t, term->column)))
+		return false;
+	if (is_in)
+		return q->names_collation || q->may_take_collation;
+	return q->names_collation && q->has_alternatives && term->op == SQLITE_INDEX_CONSTRAINT_EQ;
+}
+
 static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
 {
 	for (int i = 0; i < info->nConstraint && p->term_count < SCAN_TERMS_MAX; i++) {
@@ -91,11 +106,8 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
 			continue;
 		term.collation = collation_named(p->table, sqlite3_vtab_collation(info, i));
-		if (term.collation == COLLATION_UNKNOWN)
-			continue;
-		/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. */
-		if (q->names_collation && term.collation == p->table->types[term.column].collation &&
-		    !claim_column_is_numeric(p->table, term.column) && sqlite3_vtab_in(info, i, -1))
+		if (term.collation == COLLATION_UNKNOWN ||
+		    may_hide_collation(p, q, &term, sqlite3_vtab_in(info, i, -1)))
 			continue;
 		if (needs_whole_list(p, q, term.column) && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
 			p->list_term = p->term_count;
@@ -279,7 +291,7 @@ bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int
 
 		p->examined |= COLUMN_BIT(column);
 		if (comparisons_use_constants((struct sql_lexer){sql, sql + strlen(sql)},
-					      p->table->sql.all[column].name))
+					      p->table->sql.all[column].name, q->is_unchecked && q->is_select))
 			p->compared_with_constants |= COLUMN_BIT(column);
 	}
 	return !(p->compared_with_constants & COLUMN_BIT(column));

@@ -227,6 +227,7 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 		s->converting |= (unsigned)scan_plan_may_convert(p, s->finder->query, i, values[i]) << i;
 	if (s->converting != 0)
 		claim_converted_texts(s, values);
+	s->finder->ties.has_omitted_scans |= ties_may_drop_rows(s->finder->query, p, s->converting);
 	for (int i = 0; i < count; i++)
 		if (i != p->list_term && !scan_claim_term(read, p, &p->terms[i], values[i]) && s->converting == 0)
 			return SQLITE_OK;

@@ -212,6 +212,9 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 	const uint64_t provisional = virtual_write_provisional(f, is_complete);
 
 	f->committed->has_unknown_reads |= q->lacks_tables;
+	if (sql->has_failed && q->verb == VERB_INSERT && q->may_omit_rows)
+		f->committed->has_unknown_reads |=
+		    insert_has_unknown_parent(q->target->table, q->listed, is_complete && !is_inexact);
 	if (sql->row == NULL && !sql->has_failed) {
 		describe_selection(f);
 		f->committed->has_inexact_reads = is_inexact && q->plan_count > 0;

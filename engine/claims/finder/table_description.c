@@ -125,6 +125,17 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 	t->rounded = hook_rounded_columns(t);
 }
 
+/* Inside the parentheses, the word is a name. */
+static bool is_strict(const char *table_sql)
+{
+	struct sql_lexer l = {table_sql, table_sql + strlen(table_sql)}, definitions;
+
+	for (struct sql_token token; !sql_take_inside(&l, &definitions);)
+		if (!sql_token_next(&l, &token))
+			return false;
+	return sql_has_token(l.p, l.end, "STRICT");
+}
+
 /* Like claim_table_get(), but the result may not be complete. */
 static struct claim_table *get_columns(const struct claim_schema *s, struct schema_object *object, sqlite3 *db)
 {
@@ -141,7 +152,7 @@ static struct claim_table *get_columns(const struct claim_schema *s, struct sche
 		t->id = object->id;
 		t->extensions = s->extensions;
 		t->is_utf16 = s->encoding != SQLITE_UTF8;
-		t->sql.is_strict = sql_has_token(object->sql, object->sql + strlen(object->sql), "STRICT");
+		t->sql.is_strict = is_strict(object->sql);
 		describe_columns(t, db);
 		object->table = t;
 	}

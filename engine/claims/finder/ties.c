@@ -62,6 +62,14 @@ bool ties_may_omit_scans(const struct probe_query *q, const struct scan_plan *st
 	       (q->has_limit || q->has_subquery_values);
 }
 
+/* SQLite compares each row with the value after an IN again, but without the affinity of the subquery. */
+bool ties_may_drop_rows(const struct probe_query *q, const struct scan_plan *p, unsigned converting)
+{
+	const unsigned list = p->list_term >= 0 ? 1u << p->list_term : 0;
+
+	return (converting & ~list) != 0 && (p->is_repeated || q->has_alternatives) && !q->has_one_scan;
+}
+
 bool ties_matter(const struct probe_query *q, const struct scan_plan *p)
 {
 	return p->has_ties && !q->has_one_scan && q->plan_count > 1;

@@ -27,6 +27,24 @@ struct written_row {
 
 /* ---- values */
 
+/* A record from before ADD COLUMN yields NULL instead of the defaults. INSERT … SELECT * may copy such a record. */
+static bool may_lack_columns(const struct written_row *r, sqlite3 *db, bool is_old)
+{
+	sqlite3_value *last;
+
+	if (is_old || r->event != VERB_INSERT)
+		return is_old;
+	last = hook_value(db, r->table, (int)r->table->sql.all_count - 1, false);
+	return last == NULL || sqlite3_value_type(last) == SQLITE_NULL;
+}
+
+static void read_value(struct row_values *row, const struct claim_table *t, int cid, sqlite3_value *v)
+{
+	row_values_set(row, cid, v);
+	if (t->types[cid].affinity == SQL_AFFINITY_REAL && row->at[cid].type == QUERY_INTEGER)
+		row->at[cid] = (struct query_value){.type = QUERY_REAL, .real = (double)row->at[cid].integer};
+}
+
 static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t rowid)
 {
 	struct row_values *row = is_old ? &r->old : &r->new;
@@ -37,8 +55,9 @@ static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t
 
 		if (v == NULL)
 			continue;
-		if (!is_old || !(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL)
-			row_values_set(row, cid, v);
+		if (!(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL ||
+		    !may_lack_columns(r, db, is_old))
+			read_value(row, t, cid, v);
 		else if (t->sql.all[cid].is_not_null)
 			r->old_defaults |= COLUMN_BIT(cid);
 	}
@@ -63,10 +82,8 @@ static void derive_values(struct claim_finder *f, struct written_row *r)
 
 static bool is_unchanged(const struct written_row *r, int column)
 {
-	struct query_value a = r->old.at[column], b = r->new.at[column];
+	const struct query_value a = r->old.at[column], b = r->new.at[column];
 
-	if (r->table->types[column].affinity == SQL_AFFINITY_REAL && a.type == QUERY_REAL && b.type == QUERY_INTEGER)
-		b = (struct query_value){.type = QUERY_REAL, .real = (double)b.integer};
 	if (a.type != b.type)
 		return false;
 	if (query_value_has_bytes(&a))

@@ -70,7 +70,11 @@ static bool put_key(uint8_t *key, const struct query_value *v, enum collation co
 	len = collation == COLLATION_RTRIM ? trimmed_length(v) : v->data.len;
 	key[0] = v->type == QUERY_TEXT ? CLASS_TEXT : CLASS_BLOB;
 	put_bytes(key + 1, v, len < VALUE_SIZE ? len : VALUE_SIZE, collation == COLLATION_NOCASE);
-	return v->type == QUERY_TEXT && len < VALUE_SIZE;
+	if (v->type != QUERY_TEXT)
+		return false;
+	if (len > 0 && key[len < VALUE_SIZE ? len : VALUE_SIZE] == 0) /* It follows the text without its final zeros. */
+		key[SIDE] = JUST_ABOVE;
+	return len < VALUE_SIZE && key[SIDE] == AT_VALUE;
 }
 
 static uint64_t hash_of(const struct query_value *v, const uint8_t *key)

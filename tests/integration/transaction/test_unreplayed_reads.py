@@ -2,7 +2,7 @@
 from typing import Any
 
 from support.backups import file_in, restore
-from support.claims import PATIENT, at_once, attempt, begin, parallel
+from support.claims import PATIENT, at_once, attempt, begin, parallel, waiting
 from support.harness import scenario
 
 ALONE = {"replicas": 0, "settings": {"query": PATIENT}}
@@ -84,12 +84,54 @@ def a_text_may_be_compared_as_a_number(c: Any) -> None:
         (table("done", "(1, 0, '')"), "SELECT n FROM t WHERE NOT done", ADD),
         (texts + "CREATE VIEW v AS SELECT u.id, ref, n FROM u JOIN t ON ref = u.id",
          "SELECT n FROM v WHERE id = 1 AND ref IS NOT NULL", ADD),
+        (texts, "SELECT n, ref r FROM t WHERE ref <> '' AND r = CAST(1 AS INT)", ADD),
+        (texts, "SELECT m FROM u WHERE id = (SELECT id FROM t WHERE (ref, n) IN (SELECT id, 0 FROM u))",
+         "UPDATE u SET m = 1 WHERE id = 1"),
         (texts, "SELECT n FROM u JOIN (SELECT ref r, n FROM t WHERE ref <> '') ON r = id WHERE id = 1", ADD),
         (U + "CREATE TABLE t(id, n); INSERT INTO t VALUES ('1', 0)", "SELECT n FROM u NATURAL JOIN t WHERE u.id = 1",
          "UPDATE t SET n = 1"),
         (table("year TEXT", "(1, 0, '2030')", U + "UPDATE u SET m = '2024-01-01'"),
          "SELECT n FROM u JOIN t ON year < m WHERE u.id = 1", ADD),
     ])
+
+
+@scenario(**ALONE)
+def sqlite_rounds_decimals_in_its_own_way(c: Any) -> None:
+    for number in "12.002942", "0." + "1" * 70:
+        schema = table("price DECIMAL UNIQUE", "(1, 0, '%s')" % number)
+        check(c, [(schema, "SELECT n FROM t WHERE price %s '%s'" % (operator, number), ADD)
+                  for operator in ("=", "<=", ">=")])
+        remover = begin(c, "DELETE FROM t WHERE id = 1")
+        insert = waiting(c, begin, c, "INSERT OR IGNORE INTO t VALUES (2, 0, '%s')" % number)
+        remover.run("COMMIT")
+        assert insert.result().run("COMMIT").value("SELECT id FROM t") == 2
+
+
+@scenario(**ALONE)
+def a_text_may_end_with_a_zero(c: Any) -> None:
+    check(c, [(table("a", "(1, 0, 'a' || char(0))"), "SELECT n FROM t WHERE a > 'a'", ADD)])
+
+
+@scenario(**ALONE)
+def a_column_may_be_named_strict(c: Any) -> None:
+    check(c, [(table("strict, a ANY", "(1, 0, 0, 5)"), "SELECT n FROM t WHERE a = '5'", ADD)])
+
+
+@scenario(**ALONE)
+def a_list_may_have_the_collation_of_its_values(c: Any) -> None:
+    names = "CREATE TABLE u(x TEXT COLLATE NOCASE, y TEXT COLLATE NOCASE); INSERT INTO u VALUES ('a', 'b')"
+    check(c, [
+        (table("a TEXT", "(1, 0, 'A')", names), "SELECT n FROM u JOIN t ON x = a OR y = a WHERE u.rowid = 1", ADD),
+        (table("a TEXT", "(1, 0, 'A')"), "SELECT n FROM t WHERE (a, id) IN (SELECT 'a' COLLATE NOCASE, 1)", ADD),
+        (table("a UUID", "(1, 0, 'A')"), "SELECT n FROM t WHERE a IN (SELECT 'a' COLLATE NOCASE)", ADD),
+    ])
+
+
+@scenario(**ALONE)
+def a_copied_row_may_lack_an_added_column(c: Any) -> None:
+    schema = U + U.replace(" u(", " t(") + "DELETE FROM t;"
+    schema += "".join("ALTER TABLE %s ADD state DEFAULT 'new';" % name for name in "tu")
+    check_read(c, schema, "SELECT id FROM t WHERE state = 'new'", "INSERT INTO t SELECT * FROM u")
 
 
 @scenario(**ALONE)
@@ -109,6 +151,15 @@ def returning_may_read_by_the_new_values(c: Any) -> None:
     s.run("COMMIT")
 
 
+@scenario(**ALONE)
+def returning_may_read_beyond_a_deleted_row(c: Any) -> None:
+    c.ok(RESET + table("a", "(0, 0, 0), (1, 0, 0)"))
+    s = begin(c, "INSERT INTO log VALUES (1)")
+    c.ok(ADD)
+    assert s.value("DELETE FROM t WHERE id = 0 RETURNING (SELECT n FROM t ORDER BY id LIMIT 1)") == 1
+    s.run("COMMIT")
+
+
 TRIGGERS = {
     "after_its_row_is_undone": (
         "SELECT RAISE(ABORT, 'closed') FROM t JOIN u ON u.id = t.a WHERE t.id = new.id AND m = 0",),
@@ -124,6 +175,32 @@ def a_trigger_sees_new_commits(c: Any, body: str) -> None:
     c.ok("UPDATE u SET m = 7 WHERE id = 3")
     s.run("INSERT INTO t VALUES (2, 7, 3)", "COMMIT")
     assert s.value("SELECT n FROM t WHERE id = 2") == 7
+
+
+@scenario(**ALONE)
+def a_write_fails_only_because_of_current_rows(c: Any) -> None:
+    child, add_parent = U + "CREATE TABLE t(x, y %s REFERENCES u);", "INSERT INTO u(id) VALUES (7)"
+    forward = """CREATE VIEW v AS SELECT 1 z;
+        CREATE TRIGGER f INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (0, 7); END"""
+    guard = "CREATE TRIGGER g BEFORE %s ON t BEGIN SELECT RAISE(ABORT, 'closed') WHERE %s; END;"
+    named = "CREATE TABLE u(id TEXT PRIMARY KEY); CREATE TABLE t(y %s REFERENCES u);"
+    for schema, write, commit in [
+        (child % "DEFAULT 7", "INSERT INTO t(x) VALUES (0)", add_parent),
+        (child % "DEFAULT 7", "INSERT INTO t DEFAULT VALUES", add_parent),
+        (child % "AS (x + 1)", "INSERT INTO t VALUES (6)", add_parent),
+        (child % "", "INSERT INTO t VALUES ('%s', 7)" % ("x" * 70000), add_parent),
+        (child % "" + forward, "INSERT INTO v VALUES (0)", add_parent),
+        (named % "INT", "INSERT INTO t VALUES ('07')", add_parent),
+        (named % "REAL" + "INSERT INTO t VALUES (NULL)", "UPDATE t SET y = 7", "INSERT INTO u VALUES ('7.0')"),
+        (U + "CREATE TABLE t(x, y);" + guard % ("INSERT", "new.y NOT IN (SELECT id FROM u)") + forward,
+         "INSERT INTO v VALUES (0)", add_parent),
+        (U + "CREATE TABLE t(x, y REFERENCES u ON DELETE CASCADE); INSERT INTO t VALUES (1, 1);"
+         + guard % ("DELETE", "old.x"), "DELETE FROM u WHERE id = 1", "UPDATE t SET x = 0"),
+    ]:
+        c.ok(RESET + schema)
+        s = begin(c, "INSERT INTO log VALUES (1)")
+        c.ok(commit)
+        s.run(write, "COMMIT")
 
 
 @scenario(**ALONE)
