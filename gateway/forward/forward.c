@@ -335,6 +335,13 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 				   "the connection to the master broke again and again before it answered the read");
 }
 
+/* The request of a kept stream lacks ONLY_READS_HEADER, so it may have written although its text only reads. */
+static void note_hidden_commit(struct front_request *req)
+{
+	if (req->hrana != NULL && req->hrana->baton.id != NULL && hrana_may_hide_commit(req->hrana))
+		req->select_writes = true;
+}
+
 static bool is_cancelled(const struct forward *f)
 {
 	return f->stream == NULL && activity_is_cancelled(front_request_activity(f->req));
@@ -346,6 +353,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 	front_request_speaks(f->req);
 	LIST_REMOVE(f, listed);
+	if (retry_may_have_run(err) && (err != DB_OK || f->status != 200))
+		note_hidden_commit(f->req);
 	if (err != DB_OK && is_cancelled(f) && (!retry_may_have_run(err) || forward_is_read(f->req)))
 		front_request_fail(f->req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
 	else if (f->on_end != NULL)

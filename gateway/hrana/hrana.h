@@ -85,6 +85,13 @@ bool hrana_admit(struct hrana *h, uint64_t term);
 /* head_start_admit() for this master, on any thread. A partition also calls it for the steps of routers. */
 bool hrana_note_arrival(struct frontend *f, uint64_t term, enum arrival arrival);
 
+/* ---- hrana_hidden_writes.c */
+
+/* Whether it may commit what an extension's function writes, although its text only reads. */
+bool hrana_may_hide_commit(const struct hrana *h);
+/* Lets a pipeline of one SELECT, which may write after all, use its idempotency key. False: it is no such pipeline. */
+bool hrana_key_select(struct hrana *h);
+
 /* ---- hrana_failure.c */
 
 /* Whether an earlier copy of the request may have committed, as far as the request itself shows. */

@@ -149,6 +149,8 @@ static void go_to_writer(struct hrana *h)
 	struct stream *s = &h->stream->stream;
 	const uint64_t label = activity_id(h->req->query->activity);
 
+	if (h->run.next == PLACE_BATCH)
+		hrana_key_select(h);
 	if (s->state.txn == TXN_LOCK)
 		claimant_note_activity(&s->claimant);
 	s->claimant.runs_ddl = h->run.next == PLACE_LOCK && has_ddl(&h->pipeline);

@@ -97,6 +97,15 @@ static void on_end(void *arg, bool whole)
 		http_worker_post(h->req->worker->worker, &q->task);
 }
 
+/* In a group, only /query finds out whether a SELECT writes. It ignores the key if not. */
+static void key_hidden_write(struct subquery *q)
+{
+	struct hrana *h = q->hrana;
+
+	if (h->has_key && h->run.at.state.is_in_group && !q->steps.is_federated && hrana_may_hide_commit(h))
+		q->steps.may_write = q->steps.is_transaction ? hrana_is_keyed(h) : hrana_key_select(h);
+}
+
 void hrana_ask_query(struct hrana *h)
 {
 	struct front_request *req = h->req;
@@ -112,6 +121,7 @@ void hrana_ask_query(struct hrana *h)
 	h->run.is_in_subrequest = true;
 	req->query->activity->may_have_committed = h->has_written;
 	as_query_begin(&q->steps, &h->run, req->worker->conn);
+	key_hidden_write(q);
 	h->subrequest = http_subrequest_create(req->http, "", 0, q->steps.role, &handler);
 	if (h->subrequest == NULL) {
 		on_end(q, false);

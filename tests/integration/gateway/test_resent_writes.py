@@ -1,4 +1,5 @@
 """Writes that a node must not send again, although they look like reads or have met NO_MASTER."""
+import itertools
 import json
 import os
 import signal
@@ -10,7 +11,7 @@ from support.cluster import Cluster
 from support.fakes import FakeMaster
 from support.group import Group
 from support.harness import Context, build_preloaded, scenario
-from support.hrana import execute, open_stream, transaction
+from support.hrana import CLOSE, execute, open_stream, transaction, uuid7
 
 COPIES = "SELECT v, count(*) FROM log GROUP BY v"
 
@@ -50,6 +51,46 @@ def select_that_writes_is_not_repeated_after_a_failover(ctx: Context) -> None:
         assert answer.result().json.get("outcome") == "unknown", answer.result().text
         c.wait_writable()
     assert all(copies == 1 for _, copies in c.query(COPIES).rows)
+
+
+@scenario(start=False)
+def select_on_a_kept_stream_has_an_unknown_outcome_if_it_may_have_committed(ctx: Context) -> None:
+    def answer(number: int, s: socket.socket) -> bool:
+        is_copy = number > 1 and fake.requests[-1][1] == fake.requests[-2][1]
+        if is_copy:
+            s.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\n{}")
+        return False
+
+    c = ctx.cluster(settings=with_extension(ctx)).start()
+    outside = open_stream(c).run("CREATE TEMP TABLE kept(v)").baton
+    inside = open_stream(c).run("BEGIN", "SELECT 1").baton
+    call = writing_select(1)
+    with FakeMaster(c, answer) as fake:
+        def send(baton: str, *sqls: str) -> Any:
+            body = json.dumps({"baton": baton, "requests": [execute(sql) for sql in sqls]})
+            return c.client(fake.node).request("POST", "/v2/pipeline", body).json
+
+        for response in (send(outside, call), send(inside, call, "COMMIT")):
+            assert response != {} and response["results"][0]["error"]["outcome"] == "unknown", response
+        assert send(outside, "SELECT abs(1)") == send(outside, "BEGIN", call) == {}
+        assert send(inside, call) == send(inside, call, "ROLLBACK") == {}
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)})
+def select_with_an_idempotency_key_writes_once(ctx: Context, partitions: int) -> None:
+    g = Group(ctx, partitions, replicas=1, settings=with_extension(ctx))
+    g.ok("CREATE TABLE log(v)")
+    places = [(c, node) for c in g.clusters.values() for node in (c.master(), *c.replicas())]
+    cases = list(itertools.product(("/v2", "/parallel/v3"), (execute, transaction)))
+    for value, (prefix, form) in enumerate(cases):
+        headers = {"Grizzly-Idempotency-Key": uuid7()}
+        for request in (form(writing_select(value)), execute("SELECT run_sql('SELECT 1')")):  # A read ignores the key.
+            for c, node in places:
+                stream = open_stream(c, node, prefix)
+                stream.headers = headers
+                results = stream.pipeline(request, CLOSE)
+                assert '"message"' not in json.dumps(results), results
+    assert g.query(COPIES).rows == [[value, 1] for value in range(len(cases))]
 
 
 @scenario(start=False)
