@@ -8,6 +8,7 @@
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
+#include "federation/volatile_values.h"
 
 /* ---- what goes to the client */
 
@@ -61,8 +62,21 @@ static enum query_outcome fail_remote(struct remote_query *q, struct query_error
 	return QUERY_FAILED;
 }
 
+static enum query_outcome run_statements(const struct remote_query *q, struct run *r, struct volatile_values *values)
+{
+	enum query_outcome outcome;
+
+	if (!q->has_keyed)
+		return run_request(r);
+	volatile_values_begin(values, r->c);
+	outcome = run_request(r);
+	volatile_values_end(values, r->c);
+	return outcome;
+}
+
 /* One pass. *again: another one is to follow. */
-static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct gate *gate, bool *again)
+static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct gate *gate,
+				   struct volatile_values *values, bool *again)
 {
 	enum query_outcome outcome;
 
@@ -70,7 +84,7 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	q->missed = q->abort = q->needs_study = gate->dropped = false;
 	r->error->code = QUERY_OK;
 	q->ops = &r->c->guard.ops;
-	outcome = run_request(r);
+	outcome = run_statements(q, r, values);
 	q->ops = NULL;
 	scope_reset(r->c); /* the next pass, or request, begins without this one's BEGIN and PRAGMAs */
 	if (q->error.code != QUERY_OK)
@@ -108,7 +122,8 @@ enum query_code remote_refuse_passes(struct query_error *error)
 			       REMOTE_PASSES_MAX);
 }
 
-static enum query_outcome run_passes(struct remote_query *q, struct run *r, const struct query_sink *sink)
+static enum query_outcome run_passes(struct remote_query *q, struct run *r, const struct query_sink *sink,
+				     struct volatile_values *values)
 {
 	struct gate gate = {.q = q, .sink = sink, .may_miss = q->has_keyed};
 	const struct query_sink through = {gate_flush, &gate, sink != NULL ? sink->chunk_bytes : 0};
@@ -121,7 +136,7 @@ static enum query_outcome run_passes(struct remote_query *q, struct run *r, cons
 		*r = fresh;
 		r->out->len = fresh.start;
 		r->sink = sink != NULL ? &through : NULL;
-		outcome = run_pass(q, r, &gate, &again);
+		outcome = run_pass(q, r, &gate, values, &again);
 	}
 	if (again && !q->replan) {
 		remote_refuse_passes(r->error);
@@ -165,6 +180,7 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, const struc
 {
 	struct query_conn *c = r->c;
 	const struct run fresh = *r;
+	struct volatile_values values = {0};
 	enum query_outcome outcome;
 
 	r->error->code = QUERY_OK;
@@ -172,7 +188,7 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, const struc
 		return QUERY_FAILED;
 	if (remote_results_prefetch(q) != QUERY_OK)
 		return fail_remote(q, r->error);
-	outcome = run_passes(q, r, sink);
+	outcome = run_passes(q, r, sink, &values);
 	if (!q->replan)
 		return outcome;
 	q->prefer_keys = q->replan = false;
@@ -181,5 +197,5 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, const struc
 	r->error->code = QUERY_OK;
 	if (remote_study(q, c, r->request, r->error) != QUERY_OK)
 		return QUERY_FAILED;
-	return run_passes(q, r, sink);
+	return run_passes(q, r, sink, &values);
 }
