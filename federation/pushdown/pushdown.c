@@ -43,7 +43,8 @@ static void visit_text(struct pushdown *p, struct sql_lexer text, struct outer_s
 			depth -= sql_token_is_mark(&t, ')');
 			if (depth == 0 && (next = sql_clause_at(&before, &t, text.end)) != CLAUSE_NONE)
 				clause = next;
-			before = t;
+			if (!sql_token_is_word(&before, "DISTINCT") || !sql_token_is_word(&t, "FROM")) /* an operator */
+				before = t;
 			continue;
 		}
 		if (sql_begins_select(text)) {

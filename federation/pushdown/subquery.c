@@ -87,6 +87,16 @@ bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s)
 	return false;
 }
 
+/* Unlike a single value, the values of such a subquery have their collations. */
+static bool is_row_value(const struct subquery *s)
+{
+	struct sql_lexer rest = s->text, results, item;
+
+	sql_take_with(&rest);
+	results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
+	return s->place == PLACE_SCALAR && sql_take_item(&results, &item) && sql_take_item(&results, &item);
+}
+
 /* A virtual table's column can stand for a column, or for an expression without a collation. But COLLATE takes
  * precedence over the other side of a comparison, and a CAST may leave the choice to that side. */
 static bool keeps_collations(const struct candidate *c)
@@ -102,7 +112,7 @@ static bool keeps_collations(const struct candidate *c)
 			return false;
 		sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
 	}
-	if (!c->s->is_compared)
+	if (!c->s->is_compared && !is_row_value(c->s))
 		return true;
 	while (c->is_simple && select_take_term(f, &list, &term)) {
 		term = select_without_alias(f, term);

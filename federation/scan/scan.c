@@ -183,17 +183,18 @@ static bool ends_text_range(const struct choice *c, int i)
  * - An upper bound for texts that may come from a numeric column. That converts the texts to numbers, which
  *   sort below any text.
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
- *   the affinity of the selected column.
+ *   the affinity and the COLLATE of the selected column.
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
 {
+	const bool is_rowid = c->info->aConstraint[i].iColumn == c->schema->rowid_column;
 	unsigned char op = c->info->aConstraint[i].op;
 
 	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
 		return c->q->traits.outer_joins || c->q->traits.left_joins;
 	if (op == SQLITE_INDEX_CONSTRAINT_EQ && c->q->traits.row_lists && sqlite3_vtab_in(c->info, i, -1) == 0)
-		return column != NULL && column->affinity != REMOTE_NUMERIC;
+		return column != NULL && (column->affinity != REMOTE_NUMERIC || (c->q->traits.collates && !is_rowid));
 	if (op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE)
 		return false;
 	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column) &&

@@ -142,3 +142,13 @@ def a_recursion_ends_on_rows_that_are_not_fetched_yet(ctx: Any) -> None:
     for condition in "rowid < x - 3", "x > 3 AND team = 'a' AND mail <> (SELECT min(name) FROM guest)":
         d.check("WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c "
                 "WHERE NOT EXISTS (SELECT 1 FROM ~login WHERE %s)) SELECT count(*) FROM c, guest" % condition)
+
+
+@scenario(start=False)
+def row_values_keep_their_collations(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE + "CREATE TABLE part(code INT, size INT); INSERT INTO part VALUES ('BOB', 1);")
+    d.check("SELECT id, (name, 'a') = (SELECT mail COLLATE NOCASE, team FROM ~login WHERE rowid = 1) FROM guest")
+    d.check("SELECT id, (SELECT *, lower(code) FROM ~part) = ('BOB', 1, mail) FROM guest")
+    d.check("SELECT id, (name, 1) IS DISTINCT FROM (SELECT code COLLATE NOCASE, 1 FROM ~part LIMIT 1) FROM guest")
+    d.check("SELECT size FROM ~part WHERE (code, size) IN (SELECT name COLLATE NOCASE, id FROM guest)")
+    d.check("SELECT id FROM guest WHERE (id, 2) = (SELECT min(rowid), count(DISTINCT team) FROM ~login)", rows=1)
