@@ -29,6 +29,17 @@ static bool find_in_term(struct trace *t, struct outer_scope *scope, struct toke
 	return select_is_word(f, r.to, "AS") && select_is_computed(f, r);
 }
 
+/* Without an alias, (x), x COLLATE NOCASE and likely(x) are called x. */
+static bool may_inherit_name(const struct select_form *f, struct token_range term, const struct sql_token *name)
+{
+	if (select_is_word(f, term.to - 2, "AS") || select_is_computed(f, term))
+		return false;
+	for (size_t i = term.from; i + 1 < term.to; i++)
+		if (sql_token_same_name(select_token(f, i), name) && !select_is_mark(f, i + 1, '.'))
+			return true;
+	return false;
+}
+
 /* `names` is the list that renames the result columns; it may be empty. */
 static bool find_in_results(struct trace *t, struct outer_scope *scope, struct sql_lexer names,
 			    const struct sql_token *name)
@@ -46,6 +57,8 @@ static bool find_in_results(struct trace *t, struct outer_scope *scope, struct s
 					      name);
 		if (sql_token_same_name(&own, name))
 			return find_in_term(t, scope, term);
+		if (!is_renamed && may_inherit_name(f, term, name))
+			return false;
 	}
 	return false;
 }

@@ -152,3 +152,10 @@ def row_values_keep_their_collations(ctx: Any) -> None:
     d.check("SELECT id, (name, 1) IS DISTINCT FROM (SELECT code COLLATE NOCASE, 1 FROM ~part LIMIT 1) FROM guest")
     d.check("SELECT size FROM ~part WHERE (code, size) IN (SELECT name COLLATE NOCASE, id FROM guest)")
     d.check("SELECT id FROM guest WHERE (id, 2) = (SELECT min(rowid), count(DISTINCT team) FROM ~login)", rows=1)
+
+
+@scenario(start=False)
+def an_outer_name_means_the_first_column_that_has_it(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE)
+    for columns in "(mail), name AS mail", "mail COLLATE RTRIM, *":
+        d.check("SELECT (SELECT count(*) FROM ~login l WHERE g.mail = l.mail) FROM (SELECT %s FROM guest) g" % columns)
