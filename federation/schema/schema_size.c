@@ -35,7 +35,8 @@ static void put_samples(struct buf *out, const struct remote_schema *schema)
 	}
 }
 
-/* A scalar compound has the affinity of its last operand, and UNION compares by the collation of its first. */
+/* A scalar compound has the affinity of its last operand, and UNION compares by the collation of its first. A compound
+ * in FROM has the affinity of its first operand, and shows REAL by converting an integer. */
 static void put_comparisons(struct buf *out, const struct remote_schema *schema)
 {
 	for (size_t i = 0; i < schema->column_count; i++)
@@ -43,7 +44,8 @@ static void put_comparisons(struct buf *out, const struct remote_schema *schema)
 			       "WITH c AS NOT MATERIALIZED (SELECT t.\"%w\" v FROM %s t WHERE 0) SELECT %d,"
 			       "CASE WHEN " FIVE "='5.0' THEN %d WHEN " FIVE "='5' THEN %d "
 			       "WHEN " FIVE "=CAST(5 AS TEXT) THEN %d ELSE %d END a,"
-			       "(SELECT count(*) FROM (SELECT v FROM c UNION VALUES ('a'),('A'),('b'),('B'),('b '))) n",
+			       "(SELECT count(*) FROM (SELECT v FROM c UNION VALUES ('a'),('A'),('b'),('B'),('b '))) n,"
+			       "(SELECT typeof(v)='real' FROM (SELECT v FROM c UNION SELECT 5)) r",
 			       schema->columns[i].name, schema->from, (int)i, REMOTE_NUMERIC, REMOTE_TEXT, REMOTE_NONE,
 			       REMOTE_BLOB);
 }
@@ -105,7 +107,7 @@ static bool take_sample(struct remote_schema *schema, const struct query_value *
 	return true;
 }
 
-/* The row has a column's number, its affinity, and its number of different texts. */
+/* The row has a column's number, its affinity, its number of different texts, and whether it is REAL. */
 static bool take_comparison(struct remote_schema *schema, const struct query_value *v)
 {
 	static const char *const types[] = {
@@ -113,12 +115,13 @@ static bool take_comparison(struct remote_schema *schema, const struct query_val
 	struct remote_column *c;
 
 	if (v[0].type != QUERY_INTEGER || (uint64_t)v[0].integer >= schema->column_count ||
-	    v[1].type != QUERY_INTEGER || (uint64_t)v[1].integer > REMOTE_NUMERIC || v[2].type != QUERY_INTEGER)
+	    v[1].type != QUERY_INTEGER || (uint64_t)v[1].integer > REMOTE_NUMERIC || v[2].type != QUERY_INTEGER ||
+	    v[3].type != QUERY_INTEGER)
 		return false;
 	c = &schema->columns[v[0].integer];
 	if (c->affinity != v[1].integer) {
 		c->affinity = (enum remote_affinity)v[1].integer;
-		c->plain_type = types[c->affinity];
+		c->plain_type = c->affinity == REMOTE_NUMERIC && v[3].integer != 0 ? "REAL" : types[c->affinity];
 	}
 	c->collation = v[2].integer == TEXTS_BY_NOCASE ? "NOCASE" : v[2].integer == TEXTS_BY_RTRIM ? "RTRIM" : "BINARY";
 	return true;
@@ -130,7 +133,7 @@ bool remote_schema_take_size(struct remote_schema *schema, size_t result, const 
 		return columns == 1 && take_size(schema, v);
 	if (result == RESULT_STAT && schema->has_stat)
 		return columns == 1 && take_stat(schema, v);
-	if (schema->is_guessed && columns == 3)
+	if (schema->is_guessed && columns == 4)
 		return take_comparison(schema, v);
 	return columns == 2 && take_sample(schema, v);
 }

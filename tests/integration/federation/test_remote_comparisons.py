@@ -159,3 +159,13 @@ def an_outer_name_means_the_first_column_that_has_it(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE)
     for columns in "(mail), name AS mail", "mail COLLATE RTRIM, *":
         d.check("SELECT (SELECT count(*) FROM ~login l WHERE g.mail = l.mail) FROM (SELECT %s FROM guest) g" % columns)
+
+
+@scenario(start=False)
+def a_table_from_a_hinted_view_keeps_its_reals(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE + """
+        CREATE INDEX by_team ON login(team);
+        CREATE VIEW hinted AS SELECT CAST(level AS REAL) AS r, CAST(level AS INT) AS i
+            FROM login INDEXED BY by_team WHERE team > '';""")
+    d.check("CREATE TABLE copy AS SELECT * FROM ~hinted")
+    d.check("SELECT r / 2, i / 2 FROM copy")
