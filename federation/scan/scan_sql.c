@@ -7,7 +7,7 @@
 #include "common/sql/literal.h"
 #include "federation/remote/ask.h"
 
-#define VARIABLES_MAX   30000 /* of one statement; SQLite's own limit is 32766 */
+#define LIST_SHORT      16 /* a longer one is sent as a JSON array */
 #define KEYS_MAX        4000
 #define KEYS_SINGLE_MAX 10000 /* of one value each, as a JSON array */
 #define RANGES_FEW      16    /* so many are searched in an index one by one, however wide they may be */
@@ -95,7 +95,7 @@ static bool put_array(struct buf *params, const struct query_value *values, size
 
 static void put_list(struct buf *sql, struct buf *params, const struct remote_argument *a)
 {
-	if (a->list_len > 16 && put_array(params, a->list, a->list_len)) {
+	if (a->list_len > LIST_SHORT && put_array(params, a->list, a->list_len)) {
 		buf_puts(sql, "(SELECT value FROM json_each(?))");
 		return;
 	}
@@ -106,6 +106,14 @@ static void put_list(struct buf *sql, struct buf *params, const struct remote_ar
 		put_parameter(sql, params, &a->list[i]);
 	}
 	buf_put_u8(sql, ')');
+}
+
+size_t remote_sql_list_variables(const struct remote_argument *a)
+{
+	for (size_t i = 0; i < a->list_len; i++)
+		if (!fits_json(&a->list[i]))
+			return a->list_len;
+	return a->list_len > LIST_SHORT ? 1 : a->list_len;
 }
 
 /* position stands for the rowid if the shape keeps an order. */
@@ -219,7 +227,7 @@ size_t remote_sql_keys_max(const struct remote_shape *shape)
 
 	if (valued <= 1)
 		return KEYS_SINGLE_MAX;
-	return VARIABLES_MAX / valued < KEYS_MAX ? VARIABLES_MAX / valued : KEYS_MAX;
+	return REMOTE_VARIABLES_MAX / valued < KEYS_MAX ? REMOTE_VARIABLES_MAX / valued : KEYS_MAX;
 }
 
 /* ---- many keys */

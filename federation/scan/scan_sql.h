@@ -10,6 +10,11 @@
 
 #include "federation/scan/scan_shape.h"
 
+#define REMOTE_VARIABLES_MAX 30000 /* for the conditions of one statement; SQLite's own limit is 32766 */
+
+/* How many parameters the list of an IN needs. */
+size_t remote_sql_list_variables(const struct remote_argument *a);
+
 /* Appends the statements of a scan. limit: rows at most; UINT64_MAX: all. */
 void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, const struct remote_argument *arguments,
 			 uint64_t limit);

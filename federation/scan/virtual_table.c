@@ -15,6 +15,7 @@
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_range.h"
 #include "federation/scan/scan_result.h"
+#include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_whole.h"
 
 struct vtab {
@@ -316,11 +317,21 @@ static bool is_long(const struct remote_scan *scan, size_t len)
 	return len > 20000 && len > share;
 }
 
+static bool reserve_variables(size_t *used, const struct remote_argument *list)
+{
+	const size_t total = *used + remote_sql_list_variables(list);
+
+	if (total > REMOTE_VARIABLES_MAX)
+		return false;
+	*used = total;
+	return true;
+}
+
 static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct remote_argument *arguments,
 			  bool *empty)
 {
 	const struct remote_shape *shape = &scan->shape;
-	size_t i;
+	size_t variables = 0, i;
 	int rc;
 
 	for (i = 0; i < shape->condition_count; i++) {
@@ -334,7 +345,7 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 			if (rc != SQLITE_OK)
 				return rc;
 			*empty = *empty || a->list_len == 0;
-			a->skip = a->skip || is_long(scan, a->list_len);
+			a->skip = a->skip || is_long(scan, a->list_len) || !reserve_variables(&variables, a);
 			continue;
 		}
 		if (remote_condition_is_unary(condition))

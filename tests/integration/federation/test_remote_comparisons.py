@@ -169,3 +169,13 @@ def a_table_from_a_hinted_view_keeps_its_reals(ctx: Any) -> None:
             FROM login INDEXED BY by_team WHERE team > '';""")
     d.check("CREATE TABLE copy AS SELECT * FROM ~hinted")
     d.check("SELECT r / 2, i / 2 FROM copy")
+
+
+@scenario(start=False)
+def a_list_may_have_more_blobs_than_a_statement_has_parameters(ctx: Any) -> None:
+    d = Compared(ctx, "CREATE TABLE many(x INT);" + NUMBERS % 33000 + "INSERT INTO many SELECT i FROM n;",
+                 "CREATE TABLE item(id INTEGER PRIMARY KEY, a BLOB, b BLOB);"
+                 "INSERT INTO item VALUES (1, x'31', x'32'), (1000000, x'37', x'78');")
+    blobs = "IN (SELECT CAST(x AS BLOB) FROM many WHERE x <= %d)"
+    d.check("SELECT id FROM ~item WHERE a " + blobs % 33000)
+    d.check("SELECT id FROM ~item WHERE a %s AND b %s" % (blobs % 17000, blobs % 17000))
