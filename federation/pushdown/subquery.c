@@ -97,6 +97,15 @@ static bool is_row_value(const struct subquery *s)
 	return s->place == PLACE_SCALAR && sql_take_item(&results, &item) && sql_take_item(&results, &item);
 }
 
+/* Whether replace() repeats the COLLATE at the end of a term. select_without_alias() may have taken its name. */
+static bool repeats_collate(const struct candidate *c, struct token_range term)
+{
+	const struct select_form *f = &c->scope.f;
+
+	return c->has_terms && is_row_value(c->s) &&
+	       (select_is_word(f, term.to - 1, "COLLATE") || select_is_word(f, term.to - 2, "COLLATE"));
+}
+
 /* A virtual table's column can stand for a column, or for an expression without a collation. But COLLATE takes
  * precedence over the other side of a comparison, and a CAST may leave the choice to that side. */
 static bool keeps_collations(const struct candidate *c)
@@ -116,6 +125,8 @@ static bool keeps_collations(const struct candidate *c)
 		return true;
 	while (c->is_simple && select_take_term(f, &list, &term)) {
 		term = select_without_alias(f, term);
+		if (repeats_collate(c, term))
+			continue;
 		if (select_is_computed(f, term) && !select_is_mark(f, term.to - 1, '*')
 			? !c->has_terms
 			: term.from + select_name_length(f, term.from) != term.to)
@@ -405,10 +416,14 @@ static void replace(const struct candidate *c, struct remote_table *table)
 		const char *name = names.stmt != NULL ? sqlite3_column_name(names.stmt, (int)i) : NULL;
 
 		buf_puts(&out, i > 0 ? ", " : "SELECT ");
-		if (c->has_terms && select_take_term(f, &list, &term))
-			put_like_term(&out, column, f, select_without_alias(f, term));
-		else
+		if (c->has_terms && select_take_term(f, &list, &term)) {
+			term = select_without_alias(f, term);
+			put_like_term(&out, column, f, term);
+			if (repeats_collate(c, term))
+				buf_printf(&out, " COLLATE %s", column->collation);
+		} else {
 			put_column(&out, column);
+		}
 		sql_put_name(&out, " AS ", name != NULL ? name : column->name);
 	}
 	put_from(&out, c, table);

@@ -151,7 +151,8 @@ def row_values_keep_their_collations(ctx: Any) -> None:
     d.check("SELECT id, (SELECT *, lower(code) FROM ~part) = ('BOB', 1, mail) FROM guest")
     d.check("SELECT id, (name, 1) IS DISTINCT FROM (SELECT code COLLATE NOCASE, 1 FROM ~part LIMIT 1) FROM guest")
     d.check("SELECT size FROM ~part WHERE (code, size) IN (SELECT name COLLATE NOCASE, id FROM guest)")
-    d.check("SELECT id FROM guest WHERE (id, 2) = (SELECT min(rowid), count(DISTINCT team) FROM ~login)", rows=1)
+    d.check("SELECT id, (name, 2) = (SELECT min(mail) COLLATE NOCASE, count(DISTINCT team) FROM ~login) FROM guest",
+            rows=1)
 
 
 @scenario(start=False)
