@@ -8,6 +8,7 @@ from generated import (calls, generated_keys, locking_reads, reference, sorted_s
 from generated.application import SECRET_TABLE, TEMPORARY_TABLE
 from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
                             REQUEST, TRANSACTION, WAYS, WAYS_WITH_PATH, Script)
+from generated.collated_queries import CollatedQueries
 from generated.federated_queries import FederatedQueries
 from generated.queries import Queries
 from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
@@ -23,6 +24,8 @@ INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FRO
 
 
 class Drawing:
+    federated_grammar = CollatedQueries
+
     def __init__(self, rng, application):
         self.rng, self.application, self.schema = rng, application, application.schema
         self.remote_sites = self.schema.remote_sites()
@@ -74,7 +77,7 @@ class Drawing:
         tables, views = ([r for r in relations if self.schema.places_of([r.name]) <= places and r.name != hidden]
                          for relations in (self.application.tables, self.application.views))
         if any(table.name in self.remote_sites for table in tables):
-            return FederatedQueries(self.rng, tables, views, self.remote_sites)
+            return self.federated_grammar(self.rng, tables, views, self.remote_sites)
         return Queries(self.rng, tables or self.application.tables[:1], views)
 
     def home_tables(self, queries):

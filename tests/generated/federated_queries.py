@@ -17,14 +17,11 @@ FILTERS = ("{0} >= {2} AND {0} < {3}", "substr({0}, «1», «1») = {2}", "coale
 LOOKUPS = {"int": ("{0} BETWEEN {1} AND {1} + «2»", "{0} > {1} - «2» AND {0} <= {1}", "{0} = {1} + «1»",
                    "{0} IN ({1}, {2})", "({0} = {1} OR {0} = {2})"),
            "text": ("{0} BETWEEN {1} AND {1} || 'b'", "{0} >= {1} AND {0} < lower({2})", "{0} = lower({1})",
-                    "{0} IN ({1}, {2})", "({1} = {0} OR {2} = {0})")}
+                    "{0} IN ({1}, {2})")}
 # {0} is a join, {1} is the id of its remote table, and {2} is a number of the other table.
 REPORTS = ("SELECT count(*), sum({1}) FROM {0}", "SELECT count(*), sum({1}) FROM {0}", "SELECT max({1}) FROM {0}",
            "SELECT {2}, count({1}) AS o0 FROM {0} GROUP BY 1 HAVING o0 > «1»", "SELECT DISTINCT {2} FROM {0}",
            "SELECT {1}, {2} FROM {0} ORDER BY 1, 2")
-# {0} is a text of the outer query, {1} is one of the rows {2}, and {3} is a collation.
-COLLATED_SUBQUERIES = ("({0}, 1) = (SELECT max({1}) COLLATE {3}, 1 {2})", "(SELECT max({1}), 1 {2}) >= ({0}, 1)",
-                       "{0} IN (SELECT c0 FROM (SELECT {1} COLLATE {3} AS c0 {2} LIMIT -1))")
 
 
 class FederatedQueries(Queries):
@@ -68,14 +65,6 @@ class FederatedQueries(Queries):
     def rows(self, depth, outer=None, first=None, required=()):
         with self.at_one_site() if depth and self.chance(0.7) else contextlib.nullcontext():
             return super().rows(depth, outer, first, required)
-
-    def subquery_condition(self, sources, depth):
-        if self.chance(0.9):
-            return super().subquery_condition(sources, depth)
-        rows, inner = self.rows(depth)
-        selected = self.term_of(inner, self.rng.choice(("text", "any")), is_binary=True)
-        return self.rng.choice(COLLATED_SUBQUERIES).format(self.term_of(sources, "text").sql, selected.sql, rows,
-                                                           self.rng.choice(("NOCASE", "RTRIM")))
 
     def source(self, depth):
         return self.aliased(self.derived()) if depth == 0 and self.chance(0.08) else super().source(depth)
@@ -187,17 +176,10 @@ class FederatedQueries(Queries):
         number = "CAST(%s AS INTEGER)" % self.term_of([outer], "int").sql
         return Statement(self.with_ctes(self.rng.choice(REPORTS).format(join, remote.alias + ".id", number)))
 
-    def distinct_keys(self):
-        """The join may accept only one of the remote texts that DISTINCT takes for equal."""
-        remote, outer = self.aliased(self.remote_table()), self.source(0)
-        return Statement(self.with_ctes("SELECT DISTINCT %s FROM %s CROSS JOIN %s ON %s = %s" % (
-            self.term_of([remote], "int").sql, remote.sql, outer.sql, self.term_of([outer], "text").sql,
-            self.term_of([remote], "text").sql)))
-
     def totals(self):
         return Statement(self.compound()[0])
 
     def read(self):
         kinds = {super().read: 60, self.annotated: 15, self.remote_page: 14, self.unqualified: 7, self.totals: 4,
-                 self.lookup: 8, self.distinct_keys: 2}
+                 self.lookup: 8}
         return self.rng.choices(list(kinds), kinds.values())[0]()
