@@ -227,17 +227,23 @@ static void rewrite_statement(struct rewrite *w, const struct federated_statemen
 
 /* ---- the text */
 
-/* Whether (a, b) IN … may stand in it: something with a comma in parentheses before IN, be it a function. */
-static bool has_row_list(const char *sql, size_t len)
+/* Notes any (a, b) IN …: something with a comma in parentheses before IN, be it a function. */
+static void note_row_lists(struct remote_traits *traits, const char *sql, size_t len)
 {
 	bool comma[FEDERATED_DEPTH_MAX + 1] = {false}, closed = false;
-	struct sql_lexer lexer = {sql, sql + len};
+	struct sql_lexer lexer = {sql, sql + len}, list;
+	const char *examined = sql; /* so that nested lists are not read again */
 	struct sql_token t;
 	size_t depth = 0;
 
 	while (sql_token_next(&lexer, &t)) {
-		if (closed && sql_token_is_word(&t, "IN"))
-			return true;
+		if (closed && sql_token_is_word(&t, "IN")) {
+			traits->row_lists = true;
+			if (lexer.p >= examined && sql_take_inside(&(struct sql_lexer){lexer.p, lexer.end}, &list)) {
+				traits->collated_rows |= sql_has_token(list.p, list.end, "COLLATE");
+				examined = list.end;
+			}
+		}
 		if (sql_token_is_word(&t, "NOT"))
 			continue;
 		closed = sql_token_is_mark(&t, ')') && comma[depth];
@@ -248,7 +254,6 @@ static bool has_row_list(const char *sql, size_t len)
 		else if (sql_token_is_mark(&t, ','))
 			comma[depth] = true;
 	}
-	return false;
 }
 
 static bool has_subquery_list(struct sql_lexer text)
@@ -279,7 +284,7 @@ static bool may_use_rowids(const char *sql, size_t len)
 
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
-	traits->row_lists = traits->row_lists || has_row_list(sql, len);
+	note_row_lists(traits, sql, len);
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
 	traits->rowids = traits->rowids || may_use_rowids(sql, len);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");

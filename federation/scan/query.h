@@ -21,6 +21,7 @@
 struct remote_traits {
 	bool where; /* so no LIMIT is pushed: SQLite 3.40 offers it beside terms that it does not show (t.a = t.b) */
 	bool row_lists;   /* (a, b) IN (SELECT …) */
+	bool collated_rows; /* such a list has a COLLATE */
 	bool subquery_lists; /* IN (SELECT …) or IN table, whose column has an affinity and a collation */
 	bool collates;    /* COLLATE, which SQLite does not show if it is in the list of an IN, or in an OR */
 	bool rowids;      /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */

@@ -187,14 +187,13 @@ static bool ends_text_range(const struct choice *c, int i)
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
 {
-	const bool is_rowid = c->info->aConstraint[i].iColumn == c->schema->rowid_column;
 	unsigned char op = c->info->aConstraint[i].op;
 
 	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
 		return c->q->traits.outer_joins || c->q->traits.left_joins;
 	if (op == SQLITE_INDEX_CONSTRAINT_EQ && c->q->traits.row_lists && sqlite3_vtab_in(c->info, i, -1) == 0)
-		return column != NULL && (column->affinity != REMOTE_NUMERIC || (c->q->traits.collates && !is_rowid));
+		return column != NULL && (column->affinity != REMOTE_NUMERIC || c->q->traits.collated_rows);
 	if (op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE)
 		return false;
 	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column) &&
