@@ -46,20 +46,20 @@ void random_tape_draw(struct random_tape *tape, void *out, size_t len)
 	draw_from(tape, NULL, out, len);
 }
 
-static void draw(sqlite3_context *context, void *out, size_t len)
+/* A blob may be a secret, and computed bytes can be predicted from earlier ones. Only a replay needs that risk. */
+static void draw_blob(const struct randomness *r, void *out, size_t len)
 {
-	const struct randomness *r = sqlite3_user_data(context);
-
-	draw_from(*r->tape, r->source, out, len);
+	draw_from(*r->tape, r->source != NULL && r->source->is_seeded ? NULL : r->source, out, len);
 }
 
 static void random_integer(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
+	const struct randomness *r = sqlite3_user_data(context);
 	int64_t v;
 
 	(void)argc;
 	(void)argv;
-	draw(context, &v, sizeof(v));
+	draw_from(*r->tape, r->source, &v, sizeof(v));
 	sqlite3_result_int64(context, v == INT64_MIN ? 0 : v); /* abs(random()) must not overflow */
 }
 
@@ -74,7 +74,7 @@ static void random_blob(sqlite3_context *context, int argc, sqlite3_value **argv
 	} else if ((bytes = sqlite3_malloc((int)len)) == NULL) {
 		sqlite3_result_error_nomem(context);
 	} else {
-		draw(context, bytes, (size_t)len);
+		draw_blob(sqlite3_user_data(context), bytes, (size_t)len);
 		sqlite3_result_blob(context, bytes, (int)len, sqlite3_free);
 	}
 }
