@@ -243,6 +243,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_REINDEX: /* of the unfinished index it would make an empty one: passed over */
 		return strcasecmp(name, BUILT_INDEX_UNFINISHED) == 0 ? SQLITE_IGNORE : SQLITE_OK;
 	case SQLITE_SELECT:
+		a->selects++;
+		return SQLITE_OK;
 	case SQLITE_RECURSIVE:
 	case SQLITE_DROP_INDEX:
 	case SQLITE_DROP_TEMP_INDEX:
@@ -281,7 +283,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->patterns = false;
 	a->snippets = false;
 	a->reads = a->calls_extension = false;
-	a->calls = a->lists = 0;
+	a->calls = a->lists = a->selects = 0;
 	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
 	a->started_statements = 0;

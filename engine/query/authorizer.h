@@ -51,6 +51,7 @@ struct authorizer {
 	bool reads, calls_extension;         /* likewise: it reads a table; it calls a function of an extension */
 	unsigned calls;                      /* likewise: the kinds of its functions, see sql_function_kind() */
 	unsigned lists;                      /* likewise: the listings that it reads, see listings_named() */
+	unsigned selects;                    /* likewise: its SELECTs that were not merged into others */
 	bool checks_integrity;               /* likewise: it has integrity_check or quick_check, in either form */
 	const struct extensions *extensions; /* whose functions and modules are allowed */
 	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */

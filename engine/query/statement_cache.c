@@ -5,7 +5,7 @@
  * statements counts those of all scripts in the table; (3) a script that is not in the table is owned by its walk; (4)
  * an EXPLAIN or PRAGMA is not kept beyond its walk: what it answers was taken from the schema when it was prepared, and
  * SQLite does not look whether that has changed. Nor is DDL with double quotes, whose names can be checked only
- * before it runs (double_quotes.h).
+ * before it runs (double_quotes.h), nor a read that misses the changes of a view.
  */
 #include "engine/query/statement_cache.h"
 
@@ -23,6 +23,8 @@
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table.h"
+#include "common/sql/table_walk.h"
 #include "engine/query/crash_list.h"
 #include "engine/query/ddl/alter_column.h"
 #include "engine/query/ddl/dumped_tables.h"
@@ -405,6 +407,44 @@ int statement_cache_pin_schema(struct statement_cache *c)
 	return c->pin.rc == SQLITE_OK ? statement_cache_forget_old_schema(c) : c->pin.rc;
 }
 
+static bool may_read_view(sqlite3 *db, const char *sql)
+{
+	struct table_walk tables = {.lexer = {sql, sql + strlen(sql)}};
+	struct sql_token token;
+	bool found = false;
+
+	while (!found && table_walk_next(&tables, USE_READ, &token)) {
+		struct sql_lexer ahead = tables.lexer;
+		char *name = sql_token_name(&token);
+
+		found = name == NULL || (!sql_take_mark(&ahead, '(') && !sql_table_exists(db, "main", name));
+		sqlite3_free(name);
+	}
+	found |= tables.outer.failed;
+	buf_fini(&tables.outer);
+	return found;
+}
+
+bool statement_misses_view_changes(struct statement_cache *c, const struct statement *s)
+{
+	enum { OPCODE = 1, DATABASE = 2 }; /* columns of EXPLAIN */
+	const enum authorizer_phase phase = c->authorizer->phase;
+	bool checks_schema = false;
+	struct sql_cursor q;
+
+	/* Such a view ends in a SELECT without FROM, which SQLite merges into no other. */
+	if (c->authorizer->selects < 2 || s->writes || sqlite3_stmt_isexplain(s->stmt) != 0 ||
+	    !may_read_view(c->db, sqlite3_sql(s->stmt)))
+		return false;
+	c->authorizer->phase = AUTHORIZER_TRUSTED;
+	q = sql_open(c->db, "EXPLAIN %s", sqlite3_sql(s->stmt));
+	while (!checks_schema && sql_next(&q))
+		checks_schema = strcmp(sql_text(&q, OPCODE), "Transaction") == 0 && sql_int(&q, DATABASE) == 0;
+	sql_close(&q);
+	c->authorizer->phase = phase;
+	return !checks_schema;
+}
+
 /* Whether the prepared statement at sql answers from the schema as it was known when it was prepared. */
 static bool shows_schema(const struct statement *s, const char *sql, const char *end)
 {
@@ -579,6 +619,11 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 	rc = compile_text(c, s, *next, end, flags, &tail);
 	if (rc == SQLITE_SCHEMA && (rc = statement_cache_pin_schema(c)) == SQLITE_OK)
 		rc = compile_text(c, s, *next, end, flags, &tail);
+	if (rc == SQLITE_OK && statement_misses_view_changes(c, s) &&
+	    (rc = statement_cache_pin_schema(c)) == SQLITE_OK) {
+		rc = compile_text(c, s, *next, end, flags, &tail);
+		s->misses_view_changes = true;
+	}
 	c->authorizer->phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {
 		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
@@ -626,7 +671,7 @@ static int prepare_kept(struct script_walk *w)
 	w->next = script->rest;
 	if (rc != SQLITE_OK)
 		return rc;
-	script->is_transient |= shows_schema(s, sql, w->next);
+	script->is_transient |= shows_schema(s, sql, w->next) || s->misses_view_changes;
 	script->is_transient |= s->writes && !s->dml && memchr(sql, '"', (size_t)(w->next - sql)) != NULL;
 	script->kept++;
 	w->cache->statements++;

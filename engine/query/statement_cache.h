@@ -49,6 +49,7 @@ struct statement {
 	unsigned lists;              /* see listings_named() */
 	unsigned distinct_risks;     /* see distinct_switch.h */
 	bool checks_integrity;       /* see full_text_refresh() */
+	bool misses_view_changes;    /* see statement_misses_view_changes() */
 	bool last;                   /* nothing follows in the text */
 	enum script_control control; /* not CONTROL_NONE: scope_run() does it, SQLite does not */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
@@ -100,6 +101,11 @@ int statement_cache_forget_old_schema(struct statement_cache *c);
 /* The same, and holds that snapshot until the walk ends. For a retry after SQLITE_SCHEMA: without a snapshot, a virtual
  * table fails to connect if the schema changes again. */
 int statement_cache_pin_schema(struct statement_cache *c);
+
+/* Whether SQLite would not compile a read again after one of its views has changed. It checks the schema only for the
+ * tables that a program opens, and a view of VALUES or of a recursive CTE may leave none. Call it when SQLite has just
+ * compiled the statement. An error counts as true. */
+bool statement_misses_view_changes(struct statement_cache *c, const struct statement *s);
 
 /* Replaces s->rewritten by an INSERT that does the same as s, or by none if sql is NULL. An SQLite result code. */
 int statement_rewrite(struct statement_cache *c, struct statement *s, const char *sql);

@@ -286,4 +286,7 @@ void step_reset(struct query_conn *c, struct statement *s)
 	c->work.quoted_strings += s->quoted_strings;
 	s->counted_steps = vm_steps;
 	sqlite3_reset(s->stmt); /* returns the step's error again */
+	/* SQLite may have compiled it again in its step. */
+	if (c->authorizer.selects > 0 && !s->misses_view_changes && statement_misses_view_changes(c->cache, s))
+		statement_cache_expire(c->cache);
 }

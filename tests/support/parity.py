@@ -6,7 +6,7 @@ import fnmatch
 # The scenarios of routes, commands and clients. A minus omits those about one cluster's internals or resources, and
 # those whose requests never reach a table.
 SELECTED = """
-    query/ scripts/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ -query/runaway
+    query/ scripts/ changed_views/ vectors/ typed_rows/ rowid_names/[cq] streaming/streams_ -query/runaway
     like_sqlite/ -like_sqlite/restored -like_sqlite/functions sql_additions/ -sql_additions/a_long -*/*own_tables
     retries/ -retries/*receipts -retries/*oldest -retries/*deposed -retries/*forwarded
     dialects/ -dialects/*memory -dialects/*members dump_and_load/ openapi/ read_port/
