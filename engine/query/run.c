@@ -212,24 +212,16 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
-/* SQLite cannot prepare a write with foreign keys while a parent of its table is missing. A dump's own tables then get
- * no actions. */
 static bool needs_actions(struct run *r, const char *sql, struct query_error *error)
 {
 	const uint64_t hash = statement_insert_hash(sql);
-	struct query_error failure;
-	bool can_prepare;
 
 	if (hash != 0 && hash == r->plain_insert)
 		return false;
-	if (!children_may_be_affected(r->c, sql, ALL_PARENTS, error)) {
-		r->plain_insert = hash;
-		return false;
-	}
-	scope_enforce(r->c, true);
-	can_prepare = conn_ask(r->c, sql, NULL, NULL, &failure) != QUERY_SQL_ERROR;
-	scope_enforce(r->c, false);
-	return can_prepare || children_may_be_affected(r->c, sql, OLDER_PARENTS, error);
+	if (children_may_be_affected(r->c, sql, error))
+		return statement_can_be_enforced(r->c, sql);
+	r->plain_insert = hash;
+	return false;
 }
 
 /* Violations wait for the request's last check. SQLite forgets them when defer_foreign_keys is turned off. */

@@ -164,6 +164,7 @@ static void rewind_operation(struct group_txn *t)
 	txn_rewind_locks(&t->op.locks);
 	t->op.walk =
 	    (struct plan_walk){.request = t->op.request, .wants_advisory_lock = t->op.call->wants_advisory_lock};
+	t->op.dump = (struct dump_state){.keys = DUMP_KEYS_ON};
 	t->op.index = t->next_index;
 	t->op.running = t->counters;
 	t->op.counted = t->op.start;

@@ -426,7 +426,7 @@ void txn_count(struct group_txn *t, size_t count)
 	for (; t->op.counted < count; t->op.counted++) {
 		const struct log_entry *e = &t->entries[t->op.counted];
 
-		if (previous == NULL || previous->s.index != e->s.index) {
+		if (previous == NULL || previous->is_control || previous->s.index != e->s.index) {
 			c->changes = e->is_dml ? 0 : c->changes;
 			is_dml = e->is_dml;
 			last_piece = 0;

@@ -119,6 +119,15 @@ struct txn_locks {
 	struct saved_keys *before_nowait; /* not NULL: the operation does not wait for key locks */
 };
 
+/* The foreign keys of a dump's statement. With ACTIONS, its violations wait for the request's last check. */
+enum dump_keys { DUMP_KEYS_ON, DUMP_KEYS_OFF, DUMP_KEYS_ACTIONS };
+
+struct dump_state {
+	enum dump_keys keys; /* at the end of the log */
+	bool is_kept_on;     /* by the script's own PRAGMA foreign_keys */
+	bool is_kept_off;    /* likewise */
+};
+
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
 struct txn_operation {
 	enum txn_operation_kind kind;
@@ -131,6 +140,7 @@ struct txn_operation {
 
 	/* Its progress, which rewind_operation() resets for a new attempt. */
 	struct plan_walk walk;
+	struct dump_state dump;
 	struct statement_plan *plan;   /* waits for its locks, or for a slow-query thread */
 	unsigned index;                /* of the statement that is planned */
 	bool is_planned;               /* all its statements have entered the log */

@@ -106,7 +106,6 @@ bool statement_only_adds_rows(struct query_conn *c, const struct sql_outline *he
 /* A search through a statement and the triggers that it fires. */
 struct action_search {
 	struct query_conn *c;
-	enum action_parents parents;
 	struct buf seen; /* the texts of those triggers */
 	struct query_error *error;
 };
@@ -126,8 +125,6 @@ static bool may_change_key(struct action_search *x, const struct sql_outline *he
 
 static bool has_own_actions(struct action_search *x, const struct sql_outline *head, const char *table, bool deletes)
 {
-	if (x->parents == OLDER_PARENTS && table_notes_find(&x->c->rebuilds.notes, 0, NOTE_CREATED, table) != NULL)
-		return false;
 	if (deletes && children_exist(x->c, table, "on_delete" IS_ACTION, x->error))
 		return true;
 	return may_update(head) && children_exist(x->c, table, "on_update" IS_ACTION, x->error) &&
@@ -185,14 +182,25 @@ static bool find_actions(struct action_search *x, struct sql_lexer statement, bo
 	return is_found;
 }
 
-bool children_may_be_affected(struct query_conn *c, const char *sql, enum action_parents parents,
-			      struct query_error *error)
+bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	struct action_search x = {.c = c, .parents = parents, .error = error};
+	struct action_search x = {.c = c, .error = error};
 	const bool is_found = find_actions(&x, (struct sql_lexer){sql, sql + strlen(sql)}, false);
 
 	buf_fini(&x.seen);
 	return is_found;
+}
+
+bool statement_can_be_enforced(struct query_conn *c, const char *sql)
+{
+	const bool enforces = !c->scope.switched[SWITCH_FOREIGN_KEYS];
+	struct query_error failure; /* The statement itself meets any other one again. */
+	enum query_code code;
+
+	scope_enforce(c, true);
+	code = conn_ask(c, sql, NULL, NULL, &failure);
+	scope_enforce(c, enforces);
+	return code != QUERY_SQL_ERROR;
 }
 
 uint64_t statement_insert_hash(const char *sql)

@@ -19,12 +19,11 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 
-enum action_parents { ALL_PARENTS, OLDER_PARENTS /* those that the open transaction has not created */ };
-
-/* Whether a statement or its triggers may run an ON DELETE or ON UPDATE action of one of these parents. */
-bool children_may_be_affected(struct query_conn *c, const char *sql, enum action_parents parents,
-			      struct query_error *error);
-/* Pure. With one schema, that answer is the same for INSERTs with the same hash. 0: it is another statement, or an
+/* Whether a statement or its triggers may run an ON DELETE or ON UPDATE action. */
+bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error);
+/* False while a table that the statement writes lacks its parent table, or has a "foreign key mismatch". */
+bool statement_can_be_enforced(struct query_conn *c, const char *sql);
+/* Pure. With one schema, the first answer is the same for INSERTs with the same hash. 0: it is another statement, or an
  * upsert. */
 uint64_t statement_insert_hash(const char *sql);
 /* Whether it is an INSERT that neither replaces nor updates rows, into a table without triggers. */

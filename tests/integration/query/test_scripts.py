@@ -55,10 +55,7 @@ def a_script_that_begins_like_a_dump_skips_no_foreign_key_action(c):
                        ("INSERT INTO who VALUES (2, '') ON CONFLICT DO UPDATE SET (name, ID) = ('Cy', 4)", [["Cy"]]),
                        ("PRAGMA foreign_keys=OFF; REPLACE INTO who VALUES (2, 'Cy')", [["Cy"]])):
         answer = c.query(like_dump + sql + "; SELECT name FROM login JOIN who ON id = who; ROLLBACK")
-        if c.ctx.tables is None:
-            assert answer.must()["results"][-2]["rows"] == names, sql
-        else:
-            assert "fill the parent first" in answer.must_fail(403, "FORBIDDEN")["message"]
+        assert answer.must()["results"][-2]["rows"] == names, sql
     c.ok(like_dump + "UPDATE who SET name = upper(name); INSERT INTO who VALUES (0, 'Di'); COMMIT")
 
 
@@ -74,10 +71,7 @@ def constraints_and_triggers_of_such_a_script_skip_no_action(c):
     like_dump = "BEGIN; CREATE TABLE fan(club REFERENCES club); INSERT INTO fan VALUES (0);"
     for sql, row in (("INSERT INTO team VALUES (3, 'a'), (2, 'b')", [None, 2]), ("INSERT INTO job VALUES (1)", [2, 3])):
         answer = c.query(like_dump + sql + "; SELECT * FROM member; ROLLBACK")
-        if c.ctx.tables is None:
-            assert answer.must()["results"][-2]["rows"] == [row], sql
-        else:
-            assert "fill the parent first" in answer.must_fail(403, "FORBIDDEN")["message"]
+        assert answer.must()["results"][-2]["rows"] == [row], sql
 
 
 @scenario(shared=True)
@@ -90,6 +84,22 @@ def such_a_script_may_delete_and_replace_rows(c):
             REPLACE INTO post VALUES (4, NULL, 1); DELETE FROM tag; REPLACE INTO tag VALUES (1);
             DELETE FROM land; INSERT INTO land VALUES (1); COMMIT""")
     assert c.query("SELECT count(*) FROM post").value == 4
+
+
+@scenario(shared=True)
+def such_a_script_may_write_to_older_parents(c):
+    c.ok("CREATE TABLE shelf(id INTEGER PRIMARY KEY); CREATE TABLE book(shelf REFERENCES shelf ON DELETE CASCADE)")
+    results = c.ok("""BEGIN; CREATE TABLE box(shelf REFERENCES shelf ON DELETE CASCADE); INSERT INTO box VALUES (1);
+                      DELETE FROM shelf; REPLACE INTO shelf VALUES (1), (2), (3); INSERT INTO book VALUES (1);
+                      DELETE FROM shelf WHERE id = 2; SELECT changes(); COMMIT""")["results"]
+    assert results[-2]["rows"] == [[1]]
+    c.ok(statements=[{"sql": sql} for sql in (
+        "BEGIN", "PRAGMA foreign_keys=ON",
+        "CREATE TABLE jar(shelf REFERENCES shelf ON DELETE CASCADE, lid REFERENCES lid)",
+        "INSERT INTO jar VALUES (1, 1)", "DELETE FROM shelf WHERE id = 3", "CREATE TABLE lid(id INTEGER PRIMARY KEY)",
+        "INSERT INTO lid VALUES (1)", "COMMIT", "REPLACE INTO shelf VALUES (4)")])
+    assert c.query("SELECT id FROM shelf ORDER BY 1").rows == [[1], [4]]
+    assert c.query("SELECT * FROM book, box, jar").rows == [[1, 1, 1, 1]]
 
 
 @scenario(shared=True)
