@@ -190,6 +190,8 @@ static enum query_code end_transaction(struct query_conn *c, struct query_error 
 	if (c->scope.unenforced_inside)
 		turn(c, SWITCH_FOREIGN_KEYS, true); /* cannot fail */
 	c->scope.unenforced_inside = false;
+	if (scope_has_violation(c)) /* It is from before a rolled-back transaction, and SQLite would forget it. */
+		return QUERY_OK;
 	return set_switch(c, SWITCH_DEFER_FOREIGN_KEYS, false, error);
 }
 

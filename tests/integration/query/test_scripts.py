@@ -103,6 +103,15 @@ def such_a_script_may_write_to_older_parents(c):
 
 
 @scenario(shared=True)
+def a_rollback_forgets_no_earlier_violation(c):
+    c.ok("CREATE TABLE hive(id INTEGER PRIMARY KEY); CREATE TABLE bee(hive REFERENCES hive)")
+    script = "PRAGMA defer_foreign_keys=ON; INSERT INTO bee VALUES (1); BEGIN; ROLLBACK;"
+    c.query(script).must_fail(409, "CONSTRAINT")
+    assert c.query("SELECT * FROM bee").rows == []
+    c.ok(script + "INSERT INTO hive VALUES (1)")
+
+
+@scenario(shared=True)
 def a_migration_keeps_the_children_and_ends_with_its_request(c):
     c.ok("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE k(p REFERENCES p ON DELETE CASCADE);"
          "INSERT INTO p VALUES (1); INSERT INTO k VALUES (1), (1)")
