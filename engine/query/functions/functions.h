@@ -57,8 +57,8 @@ void functions_result_str(sqlite3_context *context, sqlite3_str *text);
 #define FUNCTIONS_PATTERN_BYTES_MAX 50000                              /* SQLite's own default */
 #define FUNCTIONS_PATTERN_ERROR     "LIKE or GLOB pattern too complex" /* SQLite's own words for a longer one */
 
-/* Replaces LIKE and GLOB for the rest of the connection's life. SQLite then searches no index for 'abc%' any more. No
- * statement may be running. */
+/* Replaces SQLite's LIKE and GLOB, but not an extension's, for the rest of the connection's life. SQLite then searches
+ * no index for 'abc%' any more. No statement may be running. */
 int functions_install_patterns(sqlite3 *db, struct guard *guard);
 
 /* The next character of a NUL-terminated text as SQLite reads it, malformed ones included; 0 (and *at beyond it) at the

@@ -5,7 +5,9 @@
  * which then takes one character more. No earlier wildcard needs another try. That is at most the length of the text
  * times that of the pattern in steps, as in SQLite's own.
  */
+#include <string.h>
 
+#include "common/sql/cursor.h"
 #include "engine/query/functions/functions.h"
 
 struct wildcards {
@@ -177,12 +179,33 @@ static void glob(sqlite3_context *context, int argc, sqlite3_value **argv)
 		compare(context, argv, &w);
 }
 
+static int is_replaced(sqlite3 *db, const struct sql_function *f, bool *found)
+{
+	enum { NAME = 0, IS_BUILTIN = 1, ARGUMENTS = 4 }; /* columns */
+	struct sql_cursor q = sql_open(db, "PRAGMA function_list");
+
+	while (!*found && sql_next(&q))
+		*found = !sql_int(&q, IS_BUILTIN) && strcmp(sql_text(&q, NAME), f->name) == 0 &&
+			 (sql_int(&q, ARGUMENTS) == f->argc || sql_int(&q, ARGUMENTS) < 0);
+	return sql_close(&q);
+}
+
 int functions_install_patterns(sqlite3 *db, struct guard *guard)
 {
-	static const struct sql_function list[] = {
-	    {"like", 2, .call = like}, {"like", 3, .call = like}, {"glob", 2, .call = glob}, {0}};
+	static const struct sql_function all[] = {
+	    {"like", 2, .call = like}, {"like", 3, .call = like}, {"glob", 2, .call = glob}};
+	struct sql_function list[sizeof(all) / sizeof(all[0]) + 1] = {0}, *next = list;
+	int rc = SQLITE_OK;
 
-	return functions_install_list(db, list, guard);
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]) && rc == SQLITE_OK; i++) {
+		bool is_taken = false;
+
+		if (guard->extended == db)
+			rc = is_replaced(db, &all[i], &is_taken);
+		if (!is_taken)
+			*next++ = all[i];
+	}
+	return rc == SQLITE_OK ? functions_install_list(db, list, guard) : rc;
 }
 
 static void append_as_glob(sqlite3_str *out, const struct wildcards *w, const unsigned char *pattern)
