@@ -8,6 +8,9 @@
 
 #define MARK "/* table function */ "
 
+/* More than a lookup for each estimated row, but not so much that the planner's sums lose the other tables' costs. */
+#define SCAN_COST 10000
+
 struct table {
 	sqlite3_vtab base;
 	sqlite3 *db;
@@ -70,6 +73,8 @@ static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 	info->idxNum = (int)given;
 	info->estimatedRows = (given & f->keys) != 0 ? 2 : 100;
 	info->estimatedCost = (given & f->keys) != 0 ? 50 : 100;
+	if (f->keys & TABLE_FUNCTION_SCANS)
+		info->estimatedCost = SCAN_COST;
 	return (wanted & ~given & f->arguments) != 0 ? SQLITE_CONSTRAINT : SQLITE_OK;
 }
 

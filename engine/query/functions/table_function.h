@@ -11,6 +11,8 @@
 #include <stdbool.h>
 
 #define TABLE_FUNCTION_COLUMNS_MAX 12
+/* A flag in `keys`: each call reads a whole table, so a join should begin with it. */
+#define TABLE_FUNCTION_SCANS (1u << TABLE_FUNCTION_COLUMNS_MAX)
 
 struct table_function {
 	const char *name;

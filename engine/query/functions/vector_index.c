@@ -291,8 +291,12 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 
 int vector_index_install(sqlite3 *db, struct vector_check *check)
 {
-	static const struct table_function top_k = {
-	    "vector_top_k", "(idx HIDDEN, vector HIDDEN, k HIDDEN, id)", 0x7, 0, "", complete_search};
+	static const struct table_function top_k = {.name = "vector_top_k",
+						    .columns = "(idx HIDDEN, vector HIDDEN, k HIDDEN, id)",
+						    .arguments = 0x7,
+						    .keys = TABLE_FUNCTION_SCANS,
+						    .select = "",
+						    .complete = complete_search};
 	int rc =
 	    sqlite3_create_function(db, VECTOR_INDEX_FUNCTION, -1, FUNCTIONS_FLAGS, check, index_value, NULL, NULL);
 

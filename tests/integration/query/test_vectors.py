@@ -173,3 +173,14 @@ def a_copy_in_a_trigger_is_checked(c: Cluster) -> None:
     refused(c, f"CREATE TEMP TRIGGER brief AFTER UPDATE ON child BEGIN {copy} END; UPDATE child SET n = 3",
             "dimensions are different")
     assert c.query("SELECT count(*) FROM long").value == 0
+
+
+@scenario(shared=True)
+def a_join_with_a_filter_searches_once(c: Cluster) -> None:
+    c.ok("CREATE TABLE film(kind, v F32_BLOB(1)); CREATE INDEX by_kind ON film(kind);"
+         "CREATE INDEX near_film ON film(libsql_vector_idx(v, 'metric=l2'));"
+         "INSERT INTO film SELECT value % 2, vector(json_array(value)) FROM generate_series(1, 9)")
+    for condition in "kind = 1", "kind IN (1, 2)", "film.rowid IN (5, 7, 9)":
+        sql = f"SELECT id FROM vector_top_k('near_film', '[9]', 5) JOIN film ON film.rowid = id WHERE {condition}"
+        assert c.query(sql).rows == [[9], [7], [5]], condition
+        assert "vector_top_k" in c.query("EXPLAIN QUERY PLAN " + sql).rows[0][3]
