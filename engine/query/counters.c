@@ -217,14 +217,21 @@ static int change_nothing(struct counters *c, int64_t rows)
 	return rc;
 }
 
-static int set_sqlite_changes(struct counters *c, int64_t count)
+int counters_put_changes(struct counters *c, int64_t rows)
 {
-	const int64_t rows = MIN(count, VIRTUAL_ROWS_MAX), total = sqlite3_total_changes64(c->db);
-	const int64_t rowid = sqlite3_last_insert_rowid(c->db);
+	const int64_t total = sqlite3_total_changes64(c->db), rowid = sqlite3_last_insert_rowid(c->db);
 	int rc = sqlite3_changes64(c->db) != rows ? change_nothing(c, rows) : SQLITE_OK;
 
 	sqlite3_set_last_insert_rowid(c->db, rowid); /* A statement journal is a savepoint too. */
 	c->total_before += sqlite3_total_changes64(c->db) - total;
+	return rc;
+}
+
+static int set_sqlite_changes(struct counters *c, int64_t count)
+{
+	const int64_t rows = MIN(count, VIRTUAL_ROWS_MAX);
+	const int rc = counters_put_changes(c, rows);
+
 	c->set_at_total = -1;
 	c->is_capped = count > rows;
 	return rc;

@@ -64,5 +64,7 @@ void counters_restore(struct counters *c, const struct counter_values *before);
 /* Passes the changes() of counters_set() on to SQLite, which saves and restores it around each trigger. Call it before
  * an INSERT, UPDATE or DELETE, like counters_begin_request(). An SQLite result code. */
 int counters_apply(struct counters *c);
+/* Sets only SQLite's changes(), in time that grows with the count if that differs. Otherwise like counters_apply(). */
+int counters_put_changes(struct counters *c, int64_t rows);
 
 #endif

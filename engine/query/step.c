@@ -80,12 +80,15 @@ static int check_extensions(struct query_conn *c, int rc, enum auth_role role, b
 	return a->reason[0] != '\0' ? SQLITE_AUTH : rc;
 }
 
-static int check_vectors(struct query_conn *c)
+static int check_vectors(struct query_conn *c, const char *sql)
 {
+	const int64_t changes = sqlite3_changes64(c->db);
 	int rc;
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	rc = vector_index_check(c->db, &c->vectors, &c->refusal);
+	rc = vector_index_check(c->db, &c->vectors, sql, &c->refusal);
+	if (rc == SQLITE_OK && sqlite3_changes64(c->db) != changes)
+		rc = counters_put_changes(&c->counters, changes);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	return rc == SQLITE_OK ? SQLITE_DONE : rc == SQLITE_MISMATCH ? STEP_REFUSED : rc;
 }
@@ -98,13 +101,18 @@ static bool has_run_triggers(sqlite3 *db, const struct statement *s, int64_t tot
 	return sqlite3_total_changes64(db) - total > own;
 }
 
+static bool may_have_copied(const struct query_conn *c)
+{
+	return c->vectors.may_have_copied || c->vectors.has_run_triggers;
+}
+
 static int alter(struct query_conn *c, const char *sql)
 {
 	pace_relax(&c->pace);
 	if ((alter_column_end(sql, sql + strlen(sql)) != NULL ? alter_column : group_alter)(c, sql, &c->refusal) ==
 	    QUERY_OK) {
 		c->vectors.is_due = true;
-		return check_vectors(c);
+		return check_vectors(c, sql);
 	}
 	if (c->refusal.code == QUERY_CONSTRAINT) /* after such an error a stream would keep what was done */
 		c->refusal.code = QUERY_SQL_ERROR;
@@ -157,11 +165,24 @@ static int check_double_quotes(struct query_conn *c, const struct statement *s, 
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
+/* One that an earlier release has created may stay, and be loaded. */
+static enum query_code refuse_unique_vectors(struct query_conn *c, const struct statement *s, const char *sql)
+{
+	if (!vector_index_is_unique(sql) || c->authorizer.allows_quoted_strings)
+		return QUERY_OK;
+	if (s->is_conditional_ddl && (conditional_ddl_is_no_op(c, sql, &c->refusal) || c->refusal.code != QUERY_OK))
+		return c->refusal.code;
+	return query_error_set(&c->refusal, QUERY_SQL_ERROR,
+			       "a vector index holds only the lengths of the vectors, so create it without UNIQUE");
+}
+
 static enum query_code prepare_ddl(struct query_conn *c, const struct statement *s)
 {
 	const char *sql = s->alters != NULL ? s->alters : sqlite3_sql(s->stmt);
-	const enum query_code code = newer_functions_check(c, sql, strlen(sql), &c->refusal);
+	enum query_code code = newer_functions_check(c, sql, strlen(sql), &c->refusal);
 
+	if (code == QUERY_OK)
+		code = refuse_unique_vectors(c, s, sql);
 	if (sql_has_word(sql, sql + strlen(sql), "TRIGGER")) /* It may change other statements' may_truncate. */
 		statement_cache_expire(c->cache);
 	return code == QUERY_OK ? built_index_give_way(c, sql, &c->refusal) : code;
@@ -188,7 +209,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	if (s->dml && (rc = apply_counters(c)) != SQLITE_OK)
 		return rc;
 	if (s->inserts_into != NULL && !sqlite3_stmt_busy(s->stmt) && vector_index_may_be_copied(sqlite3_sql(s->stmt)))
-		c->vectors.is_due = true;
+		c->vectors.may_have_copied = true;
 	total_changes = sqlite3_total_changes64(c->db);
 	rc = distinct_switch_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
@@ -199,11 +220,10 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	keeps_rows = step_is_conflict(rc);
 	if (double_quotes_warnings() != warnings && (s->dml || !s->writes))
 		rc = check_double_quotes(c, s, rc);
-	if (keeps_rows &&
-	    (c->vectors.is_due || (s->dml && c->vectors.has_run_triggers))) { /* OR FAIL keeps the rows before */
+	if (keeps_rows && (c->vectors.is_due || (s->dml && may_have_copied(c)))) { /* OR FAIL keeps the rows before */
 		if (rc != STEP_REFUSED)
 			conn_error(c, rc, &c->refusal);
-		rc = check_vectors(c);
+		rc = check_vectors(c, sqlite3_sql(s->stmt));
 		return rc == SQLITE_DONE ? STEP_REFUSED : rc;
 	}
 	if (rc != SQLITE_DONE || !s->writes)
@@ -211,7 +231,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	if (!s->dml && update_statistics(c, s) != QUERY_OK)
 		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	c->vectors.is_due |= !s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL;
-	return c->vectors.is_due || c->vectors.has_run_triggers ? check_vectors(c) : rc;
+	return c->vectors.is_due || may_have_copied(c) ? check_vectors(c, sqlite3_sql(s->stmt)) : rc;
 }
 
 static int step_captured(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)

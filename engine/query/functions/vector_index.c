@@ -9,10 +9,11 @@
 #include "common/sql/lexer.h"
 #include "engine/query/functions/table_function.h"
 #include "engine/query/functions/vector.h"
+#include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
 
 #define INDEXES                                                                                                        \
-	"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "               \
+	"SELECT name, tbl_name, sql, rootpage FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "     \
 	"'" VECTOR_INDEX_FUNCTION "')"
 
 /* A parsed CREATE INDEX statement. */
@@ -59,8 +60,6 @@ static bool parse(struct vector_index *x, sqlite3_stmt *row)
 		if (t.kind == SQL_TOKEN_END)
 			return false;
 		parentheses += sql_token_is_mark(&t, '(');
-		if (sql_token_is_word(&t, "UNIQUE"))
-			x->fault = "its keys are only the lengths of the vectors, so create it without UNIQUE";
 	}
 	x->call = t.start;
 	x->column = sql_token_take(&l);
@@ -78,6 +77,19 @@ static bool parse(struct vector_index *x, sqlite3_stmt *row)
 	if (sql_token_is_word(&t, "WHERE"))
 		x->condition = t.end;
 	return true;
+}
+
+bool vector_index_is_unique(const char *statement)
+{
+	struct sql_lexer l = {statement, statement + strlen(statement)};
+	struct sql_token t;
+
+	if (!sql_take(&l, "CREATE UNIQUE"))
+		return false;
+	while (sql_token_next(&l, &t))
+		if (sql_token_is_named(&t, VECTOR_INDEX_FUNCTION) && sql_take_mark(&l, '('))
+			return true;
+	return false;
 }
 
 /* ---- lengths */
@@ -170,9 +182,26 @@ static bool has_copying_trigger(sqlite3 *db, struct sql_cursor *outer)
 	return sql_check(outer, sql_close(&q)) && found;
 }
 
+/* Whether the statement, which has run, or one of its triggers can write to the index in this row of INDEXES. */
+static bool may_write(sqlite3 *db, const char *statement, struct sql_cursor *index)
+{
+	enum { OPCODE = 1, ROOT_PAGE = 3, DATABASE = 4 }; /* columns */
+	const enum sql_kind kind = sql_kind_of(statement, statement + strlen(statement));
+	struct sql_cursor q;
+	bool found = false;
+
+	if (kind != SQL_DML && kind != SQL_WITH) /* DROP TABLE can fire triggers, and cannot be prepared again. */
+		return sql_take(&(struct sql_lexer){statement, statement + strlen(statement)}, "DROP TABLE");
+	q = sql_open(db, "EXPLAIN %s", statement);
+	while (!found && sql_next(&q))
+		found = strcmp(sql_text(&q, OPCODE), "OpenWrite") == 0 && sql_int(&q, ROOT_PAGE) == sql_int(index, 3) &&
+			sql_int(&q, DATABASE) == 0;
+	return sql_check(index, sql_close(&q)) && found;
+}
+
 /* One SELECT whose value is the first fault, or NULL. It names the schema so that SQLite notices when that changes. ?1
- * is true if only triggers are in question. */
-static int prepare_check(sqlite3 *db, struct vector_check *check)
+ * is true if only triggers are in question. With a statement, it looks only at the indexes that this may write to. */
+static int prepare_check(sqlite3 *db, struct vector_check *check, const char *statement)
 {
 	sqlite3_str *text = sqlite3_str_new(NULL);
 	struct vector_index x;
@@ -181,7 +210,7 @@ static int prepare_check(sqlite3 *db, struct vector_check *check)
 
 	sqlite3_str_appendall(text, "SELECT CASE WHEN 0 THEN 0");
 	while (sql_next(&q))
-		if (parse(&x, q.stmt)) {
+		if (parse(&x, q.stmt) && (statement == NULL || may_write(db, statement, &q))) {
 			put_case(text, db, &x);
 			has_index = true;
 		}
@@ -195,29 +224,43 @@ static int prepare_check(sqlite3 *db, struct vector_check *check)
 
 static int run_check(const struct vector_check *check)
 {
-	const int rc = sqlite3_bind_int(check->stmt, 1, !check->is_due);
+	const int rc = sqlite3_bind_int(check->stmt, 1, !check->is_due && !check->may_have_copied);
 
 	return rc == SQLITE_OK ? sqlite3_step(check->stmt) : rc;
 }
 
-int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error)
+static bool has_found_fault(const struct vector_check *check, int rc)
 {
+	return rc == SQLITE_ROW && sqlite3_column_type(check->stmt, 0) != SQLITE_NULL;
+}
+
+int vector_index_check(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error)
+{
+	const bool is_due = check->is_due;
+	struct vector_check written = {.is_due = true};
+	const struct vector_check *last = check;
 	int rc = check->stmt != NULL ? run_check(check) : SQLITE_ERROR;
 
 	/* SQLITE_ERROR: it names an index that is gone. */
 	if (rc == SQLITE_ERROR || sqlite3_stmt_status(check->stmt, SQLITE_STMTSTATUS_REPREPARE, 0) > 0) {
 		sqlite3_finalize(check->stmt);
 		check->stmt = NULL;
-		rc = prepare_check(db, check);
+		rc = prepare_check(db, check, NULL);
 		if (rc == SQLITE_OK)
 			rc = run_check(check);
 	}
-	if (rc == SQLITE_ROW && sqlite3_column_type(check->stmt, 0) != SQLITE_NULL) {
-		query_error_set(error, QUERY_SQL_ERROR, "%s", sqlite3_column_text(check->stmt, 0));
+	if (!is_due && has_found_fault(check, rc)) { /* Releases up to 0.7.0 have copied wrong vectors. */
+		last = &written;
+		if ((rc = prepare_check(db, &written, statement)) == SQLITE_OK)
+			rc = run_check(&written);
+	}
+	if (has_found_fault(last, rc)) {
+		query_error_set(error, QUERY_SQL_ERROR, "%s", sqlite3_column_text(last->stmt, 0));
 		rc = SQLITE_MISMATCH;
 	}
+	sqlite3_finalize(written.stmt);
 	sqlite3_reset(check->stmt); /* returns rc again */
-	check->is_due = check->has_run_triggers = false;
+	check->is_due = check->may_have_copied = check->has_run_triggers = false;
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 

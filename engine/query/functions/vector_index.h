@@ -18,6 +18,7 @@
 
 struct vector_check {
 	bool is_due;           /* the function was called, or the schema has changed */
+	bool may_have_copied;  /* see vector_index_may_be_copied() */
 	bool has_run_triggers; /* alone, it has the indexes looked at only if a trigger may copy one */
 	sqlite3_stmt *stmt;    /* for the indexes of the schema that it was prepared with; the owner finalizes it */
 };
@@ -25,11 +26,15 @@ struct vector_check {
 /* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
 bool vector_index_may_be_copied(const char *insert);
 
+/* Whether it creates a UNIQUE vector index, to which all vectors would be equal. */
+bool vector_index_is_unique(const char *statement);
+
 /* An SQLite result code. check outlives db's use of it; NULL: lengths are not checked on this connection. */
 int vector_index_install(sqlite3 *db, struct vector_check *check);
 
 /* SQLITE_OK: every vector index is well-formed, and has only vectors of its column's length and type. SQLITE_MISMATCH:
- * error says which is not. Else an error of db. */
-int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error);
+ * error says which is not. Else an error of db. Unless is_due is set, only the indexes that the statement may have
+ * written to count. Finding those may reset sqlite3_changes64(). */
+int vector_index_check(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error);
 
 #endif
