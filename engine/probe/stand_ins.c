@@ -2,6 +2,7 @@
 #include "engine/probe/stand_ins.h"
 
 #include "engine/probe/probe_text.h"
+#include "engine/query/extensions.h"
 
 /* A column named ROWID is declared in lower case, so that the authorizer's "ROWID" always means the rowid. */
 int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, struct stand_in_options options)
@@ -67,6 +68,8 @@ int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary)
 
 /* ---- functions and collations */
 
+#define SOURCE_FUNCTIONS "SELECT name, narg, flags, type = 's' FROM pragma_function_list WHERE NOT builtin"
+
 static void finish_nothing(sqlite3_context *context)
 {
 	sqlite3_result_error(context, "the probe lacks this function", -1);
@@ -103,16 +106,26 @@ static int add_function(sqlite3 *db, struct sql_cursor *row)
 					      finish_nothing, call_nothing, NULL);
 }
 
+int stand_ins_replace_functions(sqlite3 *db, sqlite3 *source, const struct extensions *extensions)
+{
+	struct sql_cursor q;
+
+	if (extensions == NULL)
+		return SQLITE_OK;
+	q = sql_open(source, SOURCE_FUNCTIONS);
+	while (sql_next(&q))
+		if (extensions_provide(extensions, sql_text(&q, 0)))
+			sql_check(&q, add_function(db, &q));
+	return sql_close(&q);
+}
+
 int stand_ins_add_functions(sqlite3 *db, sqlite3 *source, uint64_t *guesses)
 {
 	int rc = SQLITE_OK;
 	char *present = sql_query_text(
 	    db, &rc, "SELECT json_group_array(name || '/' || narg) FROM pragma_function_list WHERE NOT builtin");
 	struct sql_cursor q =
-	    sql_open(source,
-		     "SELECT name, narg, flags, type = 's' FROM pragma_function_list WHERE NOT builtin "
-		     "AND NOT instr(%Q, json_quote(name || '/' || narg))",
-		     present);
+	    sql_open(source, SOURCE_FUNCTIONS " AND NOT instr(%Q, json_quote(name || '/' || narg))", present);
 
 	sqlite3_free(present);
 	sql_check(&q, rc);

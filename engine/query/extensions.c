@@ -23,6 +23,7 @@ struct extensions {
 	sqlite3 *db;
 	char *builtins;  /* SQLite's own functions: an extension may add some of its own at any time */
 	char *functions; /* those that the extensions define as they are loaded */
+	char *replaced;  /* those of SQLite's that they replace */
 	char *modules;   /* those of the extensions */
 	char *volatiles; /* their scalar functions that are not declared deterministic */
 	bool are_hooked; /* all of those */
@@ -123,6 +124,8 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 {
 	static const char after[] = LIST(
 	    "SELECT name FROM pragma_module_list WHERE name NOT IN before AND lower(name) NOT IN " HARMFUL_MODULES);
+	static const char replaced[] =
+	    LIST("SELECT name FROM pragma_function_list GROUP BY name HAVING min(builtin) < max(builtin)");
 	struct extensions *x = files->count > 0 ? calloc(1, sizeof(*x)) : NULL;
 	enum db_err err = DB_NOMEM;
 	struct buf hooked = {0};
@@ -141,6 +144,8 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	if (err == DB_OK && (x->modules = sql_query_text(x->db, NULL, "%s", after)) == NULL)
 		err = DB_NOMEM;
 	if (err == DB_OK && (x->functions = list_functions(x)) == NULL)
+		err = DB_NOMEM;
+	if (err == DB_OK && (x->replaced = sql_query_text(x->db, NULL, "%s", replaced)) == NULL)
 		err = DB_NOMEM;
 	if (err == DB_OK && (x->volatiles = list_volatiles(x)) == NULL)
 		err = DB_NOMEM;
@@ -161,6 +166,7 @@ void extensions_free(struct extensions *x)
 	sqlite3_close(x->db);
 	sqlite3_free(x->builtins);
 	sqlite3_free(x->functions);
+	sqlite3_free(x->replaced);
 	sqlite3_free(x->modules);
 	sqlite3_free(x->volatiles);
 	free(x);
@@ -183,6 +189,11 @@ bool extensions_define(const void *extensions, const char *name)
 	const struct extensions *x = extensions;
 
 	return x != NULL && is_listed(x->functions, name);
+}
+
+bool extensions_provide(const struct extensions *x, const char *name)
+{
+	return x != NULL && (is_listed(x->functions, name) || is_listed(x->replaced, name));
 }
 
 bool extensions_replace_collation(const struct extensions *x, const char *name)

@@ -26,6 +26,8 @@ bool extensions_have_function(const struct extensions *x, const char *name);
 bool extensions_have_module(const struct extensions *x, const char *name);
 /* Whether an extension defines this function as it is loaded. It fits django_options.is_taken. */
 bool extensions_define(const void *extensions, const char *name);
+/* The same, but also if it replaces a function of SQLite's, such as like(). */
+bool extensions_provide(const struct extensions *x, const char *name);
 /* Whether an extension replaces this collation of SQLite's, NOCASE or RTRIM. Its name then says nothing about it. */
 bool extensions_replace_collation(const struct extensions *x, const char *name);
 /* Whether this function of an extension, or with NULL any of them, is not declared deterministic. */

@@ -242,6 +242,8 @@ int finder_add_stand_ins(const struct claim_finder *f, sqlite3 *db, uint64_t *gu
 	static const char *const replaceable[] = {"NOCASE", "RTRIM"};
 	int rc = stand_ins_add_functions(db, f->source->db, guesses);
 
+	if (rc == SQLITE_OK)
+		rc = stand_ins_replace_functions(db, f->source->db, f->source->options.extensions);
 	for (size_t i = 0; i < sizeof(replaceable) / sizeof(replaceable[0]) && rc == SQLITE_OK; i++)
 		if (extensions_replace_collation(f->source->options.extensions, replaceable[i]))
 			rc = stand_ins_add_collation(db, replaceable[i], guesses);
