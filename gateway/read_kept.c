@@ -9,6 +9,7 @@
 #include "common/base/container.h"
 #include "engine/query/conn.h"
 #include "gateway/destinations.h"
+#include "gateway/rights.h"
 
 /* ---- the header */
 
@@ -121,6 +122,7 @@ bool read_kept_takes(struct front_request *req, enum route route)
 	const bool is_local = route == ROUTE_READ_HERE || route == ROUTE_READ_SLOWLY;
 	const bool is_in_group = partitions > 1 && (route == ROUTE_READ_AT_CUT || route == ROUTE_OTHER_PARTITION);
 	const struct snapshot_demand demand = {key_of(req, header.id), header.creates, partitions, req->deadline_ms};
+	struct query_error error = {.statement = -1};
 
 	assert(req->snapshot == NULL);
 	if (header.id == 0 || req->kind != REQUEST_SQL || req->query->min_lsn != 0 || (!is_local && !is_in_group))
@@ -130,6 +132,10 @@ bool read_kept_takes(struct front_request *req, enum route route)
 	req->snapshot = kept_snapshots_borrow(req->worker->frontend->snapshots, &demand);
 	if (req->snapshot == NULL)
 		return false;
+	if (rights_check_request_at(req->http, req->query, &req->snapshot->hold, &error) != QUERY_OK) {
+		front_request_deny(req, &error);
+		return true;
+	}
 	if (partitions > 1)
 		req->query->claim = NULL; /* The cut plans the request again. */
 	if (partitions == 1 && route == ROUTE_READ_HERE)

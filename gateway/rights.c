@@ -28,11 +28,13 @@ enum query_code rights_find_role(struct http_request *http, struct table_roles *
 	return *role != NULL ? QUERY_OK : query_error_deny(error, ROLE_IS_UNDEFINED);
 }
 
-static struct rights_check check_of(const struct http_request *http, const struct table_role *role)
+static struct rights_check check_of(const struct http_request *http, const struct table_role *role,
+				    const struct store_hold *snapshot)
 {
 	struct front_worker *w = worker_of(http);
 
-	return (struct rights_check){.role = role, .conn = w->conn, .cache = &w->rights};
+	return (struct rights_check){
+	    .role = role, .conn = w->conn, .cache = &w->rights, .snapshot = snapshot->is_held ? snapshot : NULL};
 }
 
 static bool ranks_as_write(const struct http_request *http)
@@ -65,12 +67,20 @@ void rights_rewrite_request(const struct http_request *http, struct query_reques
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
 				     struct query_error *error)
 {
+	static const struct store_hold none;
+
+	return rights_check_request_at(http, query, &none, error);
+}
+
+enum query_code rights_check_request_at(struct http_request *http, const struct query_request *query,
+					const struct store_hold *snapshot, struct query_error *error)
+{
 	const struct table_role *role;
 	struct table_roles *roles;
 	enum query_code code = rights_find_role(http, &roles, &role, error);
 
 	if (role != NULL)
-		code = check_texts(check_of(http, role), query, error);
+		code = check_texts(check_of(http, role, snapshot), query, error);
 	table_roles_release(roles);
 	return code;
 }
@@ -99,7 +109,8 @@ static enum query_code check_steps(struct rights_check check, struct pipeline *p
 	return code;
 }
 
-enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, struct query_error *error)
+enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, const struct store_hold *snapshot,
+				      struct query_error *error)
 {
 	const struct table_role *role;
 	struct table_roles *roles;
@@ -108,7 +119,7 @@ enum query_code rights_check_pipeline(struct http_request *http, struct pipeline
 	if (ranks_as_write(http))
 		unused_switch_rewrite_pipeline(p, has_extensions(http));
 	if (role != NULL)
-		code = check_steps(check_of(http, role), p, error);
+		code = check_steps(check_of(http, role, snapshot), p, error);
 	table_roles_release(roles);
 	return code;
 }

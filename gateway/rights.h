@@ -9,6 +9,7 @@
 #define GRIZZLY_GATEWAY_RIGHTS_H
 
 #include "common/http/server.h"
+#include "common/store/holds.h"
 #include "engine/hrana/pipeline.h"
 
 /* Rewrites the PRAGMAs of gateway/unused_switch.h. rights_check_pipeline() does that too. */
@@ -16,9 +17,13 @@ void rights_rewrite_request(const struct http_request *http, struct query_reques
 /* Allows all statements of the request, or none. */
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
 				     struct query_error *error);
+/* The same for a request that reads this snapshot, if it is held. */
+enum query_code rights_check_request_at(struct http_request *http, const struct query_request *query,
+					const struct store_hold *snapshot, struct query_error *error);
 /* Gives each step that is not allowed a refusal. Its stored SQL must have been looked up. Returns an error only if the
- * check itself has failed. */
-enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, struct query_error *error);
+ * check itself has failed. snapshot is the stream's, and need not be held. */
+enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, const struct store_hold *snapshot,
+				      struct query_error *error);
 
 /* For reading rows without SQL. *role is NULL if the token may read all tables. The caller releases *roles in any
  * case, which keeps *role valid. */

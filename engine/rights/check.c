@@ -86,13 +86,30 @@ static bool is_module(struct rights_check *c, const char *name)
 }
 
 /* Looking at the schema would cost a short read a sixth of its speed, so the end of the name is tested first. */
-static bool is_shadow(struct rights_check *c, const char *name)
+static bool may_be_shadow(const struct rights_check *c, const char *name)
 {
 	const char *underscore = strrchr(name, '_');
 
-	if (underscore == NULL || (c->conn->options.extensions == NULL && !is_any(underscore + 1, SHADOW_SUFFIXES)))
+	return underscore != NULL && (c->conn->options.extensions != NULL || is_any(underscore + 1, SHADOW_SUFFIXES));
+}
+
+static bool is_shadow(struct rights_check *c, const char *name)
+{
+	return may_be_shadow(c, name) && type_of(c, name) == TYPE_SHADOW;
+}
+
+/* A snapshot still has the shadow tables of a virtual table that was dropped after it. */
+static bool is_shadow_in_snapshot(struct rights_check *c, const char *name)
+{
+	if (c->snapshot == NULL || !may_be_shadow(c, name))
 		return false;
-	return type_of(c, name) == TYPE_SHADOW;
+	if (!c->has_snapshot_names) {
+		store_read_at(c->conn->db, c->snapshot);
+		schema_names_refresh(&c->cache->snapshot_names, c->conn, &c->failure);
+		store_read_at(c->conn->db, NULL);
+		c->has_snapshot_names = true;
+	}
+	return schema_names_find_table(&c->cache->snapshot_names, name) == TYPE_SHADOW;
 }
 
 /* These have other tables' rows or statistics, so no wildcard matches them. */
@@ -108,9 +125,16 @@ static bool has_right(struct rights_check *c, enum table_right right, const char
 	return match == TABLE_BY_NAME || (match == TABLE_BY_WILDCARD && !is_system_name(c, name));
 }
 
+/* For the walk. SQLite's check ignores the snapshot, because its verdicts are cached for all requests. */
 static bool require_right(struct rights_check *c, enum table_right right, const char *name)
 {
-	return has_right(c, right, name) || rights_refuse_table(c->error, c->role, right, name) == QUERY_OK;
+	const enum table_match match = table_role_match(c->role, right, name, strlen(name));
+
+	if (match == TABLE_BY_NAME ||
+	    (match == TABLE_BY_WILDCARD && !is_system_name(c, name) && !is_shadow_in_snapshot(c, name)))
+		return true;
+	rights_refuse_table(c->error, c->role, right, name);
+	return false;
 }
 
 /* ---- tables */
@@ -404,4 +428,5 @@ void rights_cache_fini(struct rights_cache *cache)
 	schema_copies_clear(&cache->copies);
 	verdicts_clear(&cache->verdicts);
 	schema_names_fini(&cache->names);
+	schema_names_fini(&cache->snapshot_names);
 }

@@ -10,13 +10,14 @@
 #define GRIZZLY_ENGINE_RIGHTS_CHECK_H
 
 #include "common/auth/table_roles.h"
+#include "common/store/holds.h"
 #include "engine/rights/copy_check.h"
 #include "engine/rights/schema_names.h"
 #include "engine/rights/verdicts.h"
 
 /* What the checks on one connection share. Zero-initialise it, and finish it before the connection is closed. */
 struct rights_cache {
-	struct schema_names names;
+	struct schema_names names, snapshot_names;
 	struct schema_copies copies;
 	struct verdicts verdicts;
 	atomic_uint_fast64_t undecided; /* statements that only the walk has checked; any thread may read it */
@@ -24,17 +25,18 @@ struct rights_cache {
 
 void rights_cache_fini(struct rights_cache *cache);
 
-/* Set the first three fields and zero the rest. One serves all texts of a request. */
+/* Set the first four fields and zero the rest. One serves all texts of a request. */
 struct rights_check {
 	const struct table_role *role;
 	struct query_conn *conn;
 	struct rights_cache *cache;
+	const struct store_hold *snapshot; /* a held one that the statements may read; NULL: none */
 
 	int statement; /* how many statements have been allowed */
 	size_t offset; /* of the refused statement in its text */
 
 	/* Private. */
-	bool is_schema_fresh;
+	bool is_schema_fresh, has_snapshot_names;
 	bool has_used_schema;   /* for the present verdict */
 	bool has_vector_search; /* the walk has checked one in the present text */
 	struct copy_budget budget;

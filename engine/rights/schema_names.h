@@ -27,7 +27,7 @@ struct schema_names {
 	size_t count, capacity;
 };
 
-/* Makes them those of the newest snapshot. After an error there are none. */
+/* Makes them those of the snapshot that c reads. After an error there are none. */
 enum query_code schema_names_refresh(struct schema_names *names, struct query_conn *c, struct query_error *error);
 void schema_names_fini(struct schema_names *names);
 

@@ -295,7 +295,8 @@ static void begin_run(struct hrana *h)
 	}
 	h->stream->cancel_key = h->cancellable.key;
 	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
-	if (!h->is_refused && rights_check_pipeline(h->req->http, &h->pipeline, &error) != QUERY_OK) {
+	if (!h->is_refused &&
+	    rights_check_pipeline(h->req->http, &h->pipeline, &h->stream->stream.snapshot, &error) != QUERY_OK) {
 		hrana_fail_with(h, &error);
 		return;
 	}
