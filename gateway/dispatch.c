@@ -16,7 +16,7 @@
 #include "engine/query/feed/past.h"
 #include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
-#include "gateway/forward/forward.h"
+#include "gateway/forward/repeatable.h"
 #include "gateway/hrana/hrana.h"
 #include "gateway/read_kept.h"
 #include "gateway/remote_names.h"

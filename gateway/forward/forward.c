@@ -24,15 +24,13 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"
-#include "common/sql/splitter.h"
-#include "common/sql/statement_kind.h"
-#include "engine/query/locked_text.h"
 #include "engine/query/typed_rows.h"
 #include "engine/transaction/key_decider.h"
 #include "federation/plan/ship_request.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
+#include "gateway/forward/repeatable.h"
 #include "gateway/hrana/hrana.h"
 #include "gateway/read_kept.h"
 #include "gateway/script_body.h"
@@ -131,59 +129,6 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 
 /* ---- it has come, or not */
 
-static bool text_only_reads(const struct query_statement *script)
-{
-	const char *end = script->sql + script->sql_len;
-
-	for (const char *p = script->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end))
-		if (sql_main_kind_of(p, end) != SQL_READ)
-			return false;
-	return !locked_text_is_needed(script);
-}
-
-/* The text decides if this node cannot prepare the statements, as when it has not yet received their table. */
-static bool sql_only_reads(struct front_request *req)
-{
-	struct query_error error = {.statement = -1};
-	enum query_kind kind;
-
-	if (query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED)
-		return kind == QUERY_KIND_READ;
-	for (size_t i = 0; i < req->query->statement_count; i++)
-		if (!text_only_reads(&req->query->statements[i]))
-			return false;
-	return true;
-}
-
-bool forward_is_read(struct front_request *req)
-{
-	if (req->select_writes)
-		return false;
-	if (req->kind == REQUEST_STEP)
-		return !step_is_write(req->step->kind);
-	if (req->kind == REQUEST_STREAM)
-		return !pipeline_may_commit(&req->hrana->pipeline, &req->hrana->baton);
-	if (req->kind == REQUEST_SQL)
-		return sql_only_reads(req);
-	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
-	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
-	       req->kind == REQUEST_QUOTED_READ || req->kind == REQUEST_SHOW_PARTITIONS;
-}
-
-/* These statements keep no idempotency record, and a second copy can fail because of the first. */
-static bool ignores_request_id(enum request_kind kind)
-{
-	return kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
-	       kind == REQUEST_REMOVE_SINK;
-}
-
-/* Whether it may be sent anywhere again though it may have been executed. */
-static bool is_repeatable(struct front_request *req)
-{
-	return forward_is_read(req) || (req->query->request_id != NULL && !ignores_request_id(req->kind)) ||
-	       req->step != NULL || req->kind == REQUEST_CANCEL;
-}
-
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	if (f->status >= 400) {
@@ -243,7 +188,7 @@ static void on_no_master(struct front_request *req, const struct query_error *er
 {
 	const bool may_have_written = error->outcome_unknown && !forward_is_read(req);
 
-	if (may_have_written && !is_repeatable(req) && !(req->hrana != NULL && hrana_is_keyed(req->hrana))) {
+	if (may_have_written && !forward_is_repeatable(req) && !(req->hrana != NULL && hrana_is_keyed(req->hrana))) {
 		front_request_fail_unknown(req, QUERY_NO_QUORUM, error->message); /* Clients retry after NO_MASTER. */
 		return;
 	}
@@ -308,7 +253,7 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 	}
 	reads = may_have_run && forward_is_read(req);
 	/* The sender of a step must learn that this copy may have run. */
-	try.is_repeatable = reads || (may_have_run && req->step == NULL && is_repeatable(req));
+	try.is_repeatable = reads || (may_have_run && req->step == NULL && forward_is_repeatable(req));
 	try.is_final = reads && f->body.len > 0 && req->hrana == NULL;
 	try.tries = reads && err != DB_CLOSED ? ++req->forward_breaks : 0;
 	if (retry_is_due(&try)) {
@@ -335,13 +280,6 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 				   "the connection to the master broke again and again before it answered the read");
 }
 
-/* The request of a kept stream lacks ONLY_READS_HEADER, so it may have written although its text only reads. */
-static void note_hidden_commit(struct front_request *req)
-{
-	if (req->hrana != NULL && req->hrana->baton.id != NULL && hrana_may_hide_commit(req->hrana))
-		req->select_writes = true;
-}
-
 static bool is_cancelled(const struct forward *f)
 {
 	return f->stream == NULL && activity_is_cancelled(front_request_activity(f->req));
@@ -354,7 +292,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	front_request_speaks(f->req);
 	LIST_REMOVE(f, listed);
 	if (retry_may_have_run(err) && (err != DB_OK || f->status != 200))
-		note_hidden_commit(f->req);
+		forward_note_hidden_commit(f->req);
 	if (err != DB_OK && is_cancelled(f) && (!retry_may_have_run(err) || forward_is_read(f->req)))
 		front_request_fail(f->req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
 	else if (f->on_end != NULL)
@@ -441,16 +379,6 @@ static const char *put_counter_values_header(const struct front_request *req, ch
 	return counter_values_format_header(out, &req->query->counters);
 }
 
-/* Only running a SELECT shows whether an extension's function writes in it. A refusal would end a stream that the
- * master keeps, whose baton is good only once anyway. */
-static const char *only_reads_header(struct front_request *req)
-{
-	const bool may_hide_write = req->worker->conn->options.extensions != NULL &&
-				    (req->hrana == NULL || req->hrana->baton.id == NULL) && forward_is_read(req);
-
-	return may_hide_write || front_request_must_only_read(req) ? ONLY_READS_HEADER ": 1" : ONLY_READS_HEADER ":";
-}
-
 /* False: memory is short. */
 static bool find_body(struct front_request *req, struct remote_request *request)
 {
@@ -481,7 +409,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char counters[COUNTER_VALUES_HEADER_SIZE], snapshot[SNAPSHOT_HEADER_SIZE];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
 				       suggest_header(req), counters_header(req), put_counter_values_header(req, counters),
-				       only_reads_header(req),
+				       forward_only_reads_header(req),
 				       to_master ? read_kept_format_header(req, snapshot) : SNAPSHOT_HEADER ":",
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
@@ -581,7 +509,7 @@ static void leave_former_master(struct forward *f, bool was_lost)
 
 	if (was_lost)
 		front_fetch_withdraw(f->fetch);
-	else if (f->stream == NULL && f->body.len == 0 && !has_stream_there && is_repeatable(f->req))
+	else if (f->stream == NULL && f->body.len == 0 && !has_stream_there && forward_is_repeatable(f->req))
 		front_fetch_cancel(f->fetch);
 }
 

@@ -32,6 +32,5 @@ void forward_count_rows(struct forward *f, size_t len);
 
 /* True: the error says that the request waits for locked keys or is no read, and it has been dispatched again. */
 bool forward_resends_refused(struct forward *f, const struct query_error *error);
-bool forward_is_read(struct front_request *req);
 
 #endif

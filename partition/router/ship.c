@@ -14,6 +14,7 @@
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
+#include "gateway/forward/repeatable.h"
 
 #define RETRY_MS 20 /* a try needs at least so much time, including its pause */
 
