@@ -36,7 +36,7 @@ void http_accept_show(struct http_worker *w)
 	}
 }
 
-void http_accept_set_paused(struct http_worker *w, bool paused)
+static void set_paused(struct http_worker *w, bool paused)
 {
 	w->paused = paused;
 	http_accept_show(w);
@@ -44,7 +44,7 @@ void http_accept_set_paused(struct http_worker *w, bool paused)
 
 static void run_resume(struct http_task *task)
 {
-	http_accept_set_paused(CONTAINER_OF(task, struct http_worker, resume_task), false);
+	set_paused(CONTAINER_OF(task, struct http_worker, resume_task), false);
 }
 
 static void on_resume(evutil_socket_t fd, short what, void *arg)
@@ -54,7 +54,7 @@ static void on_resume(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	w->skips_first_listener = false;
-	http_accept_set_paused(w, atomic_load(&w->full));
+	set_paused(w, atomic_load(&w->full));
 }
 
 /* accept() failed, most likely for want of descriptors. The socket stays readable, so trying on would only spin: the
@@ -88,7 +88,7 @@ void http_accept_took_one(struct http_worker *w)
 	if (has_room && o->tls == NULL && http_turn_is_costly(&w->turn) && w->extra_accepts < http_turn_ms(&w->turn))
 		w->extra_accepts++;
 	else
-		http_accept_set_paused(w, true);
+		set_paused(w, true);
 }
 
 void http_accept_after(struct http_worker *w)
@@ -96,7 +96,7 @@ void http_accept_after(struct http_worker *w)
 	struct http_server *s = w->server;
 
 	if (!w->paused)
-		http_accept_set_paused(w, true);
+		set_paused(w, true);
 	if (atomic_load(&s->connections) >= s->options.connections_max && http_conn_find_useless(w, NULL) == NULL) {
 		atomic_store(&w->full, true);
 		/* A connection may have been closed between the two; whoever resets the flag resumes. */
@@ -110,14 +110,14 @@ void http_accept_after(struct http_worker *w)
 	/* In overload the endpoint is always ready first, and the node's own port would never be served. */
 	if (++w->accepting_turns % SKIP_TURNS == 0)
 		w->skips_first_listener = event_add(&w->resume_event, &(struct timeval){0, 0}) == 0;
-	http_accept_set_paused(w, false);
+	set_paused(w, false);
 }
 
 /* Time has passed: who was busy may be idle now, and make room for whoever comes. */
 void http_accept_make_room(struct http_worker *w)
 {
 	if (atomic_load(&w->full) && http_conn_find_useless(w, NULL) != NULL && atomic_exchange(&w->full, false))
-		http_accept_set_paused(w, false);
+		set_paused(w, false);
 }
 
 void http_accept_slot_freed(struct http_server *s)

@@ -299,7 +299,6 @@ void http_worker_conn_closed(struct http_worker *w);
 /* accept.c */
 void http_accept_init(struct http_worker *w);
 void http_accept_show(struct http_worker *w); /* turns the listeners on or off, as wanted and possible */
-void http_accept_set_paused(struct http_worker *w, bool paused);
 void http_accept_took_one(struct http_worker *w);  /* pauses, unless it may take more in this turn */
 void http_accept_after(struct http_worker *w);     /* decides whether to go on after a connection came */
 void http_accept_make_room(struct http_worker *w); /* now and then, while connections_max is reached */
