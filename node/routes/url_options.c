@@ -17,6 +17,14 @@ struct outline {
 	size_t brace; /* the position of the last one; 0: the body is no JSON object with members */
 };
 
+static bool has_any_option(const char *options)
+{
+	for (enum option option = 0; option < OPTION_COUNT; option++)
+		if (rqlite_has_option(options, names[option]))
+			return true;
+	return false;
+}
+
 /* False: out of memory. */
 static bool read_outline(struct outline *out, const char *body, size_t len)
 {
@@ -95,7 +103,7 @@ enum query_code url_options_copy_to_body(struct http_request *req, struct query_
 	enum query_code code;
 	size_t len;
 
-	if (options == NULL || is_script_body(req))
+	if (options == NULL || !has_any_option(options) || is_script_body(req))
 		return QUERY_OK;
 	body = http_request_body(req, &len);
 	if (!read_outline(&outline, body, len))
