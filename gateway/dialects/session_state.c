@@ -7,6 +7,7 @@
 
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table_walk.h"
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/pragmas.h"
 
@@ -64,18 +65,44 @@ static void follow_ddl(struct session_state *s, struct sql_lexer l, size_t entry
 		add_name(s, &o.name, entry);
 }
 
-static size_t find_creator(struct session_state *s, struct sql_lexer l)
+static size_t creator_of(struct session_state *s, const struct sql_token *t)
+{
+	const struct session_name *name = find_name(s, t);
+
+	return name != NULL ? name->entry : 0;
+}
+
+static size_t find_creator_in_tokens(struct session_state *s, struct sql_lexer l)
 {
 	size_t creator = 0;
-	struct sql_token t;
 
-	while (s->name_count > 0 && sql_token_next(&l, &t)) {
-		const struct session_name *name = find_name(s, &t);
-
-		if (name != NULL)
-			creator = earlier(creator, name->entry);
-	}
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		creator = earlier(creator, creator_of(s, &t));
 	return creator;
+}
+
+static size_t find_creator_in_tables(struct session_state *s, struct sql_lexer l)
+{
+	struct table_walk walk = {.lexer = l};
+	size_t creator = 0;
+
+	for (struct sql_token t; table_walk_next(&walk, USE_READ | USE_WRITE, &t);)
+		creator = earlier(creator, creator_of(s, &t));
+	if (walk.outer.failed)
+		creator = find_creator_in_tokens(s, l);
+	buf_fini(&walk.outer);
+	return creator;
+}
+
+/* In a read or DML, a column or a value may have the name of a temporary object without needing it. */
+static size_t find_creator(struct session_state *s, enum sql_kind kind, struct sql_lexer l)
+{
+	if (s->name_count == 0)
+		return 0;
+	if ((kind != SQL_READ && kind != SQL_WITH && kind != SQL_DML) || sql_comes_next(l, "EXPLAIN") ||
+	    sql_has_word(l.p, l.end, "pragma_") || sql_has_word(l.p, l.end, "vector_top_k"))
+		return find_creator_in_tokens(s, l);
+	return find_creator_in_tables(s, l);
 }
 
 /* ---- statements */
@@ -95,7 +122,7 @@ size_t session_state_follow(struct session_state *s, struct sql_lexer statement,
 	const enum sql_kind kind = sql_kind_of(statement.p, statement.end);
 
 	assert(entry > 0);
-	needed = earlier(needed, earlier(s->for_all, find_creator(s, statement)));
+	needed = earlier(needed, earlier(s->for_all, find_creator(s, kind, statement)));
 	if (may_write || kind == SQL_PRAGMA)
 		needed = earlier(needed, s->for_writes);
 	if (s->for_total_changes != 0 && sql_has_word(statement.p, statement.end, "total_changes") &&

@@ -236,6 +236,14 @@ def rqlite_statements_stay_independent_beside_a_temporary_table(c):
     scripts = ["CREATE TEMP TABLE staged AS SELECT '%s'; %s; DROP TABLE staged" % (name, copy) for name in "cad"]
     same([errors(results(c, "/db/execute", scripts)), names(c)],
          [[None, "UNIQUE constraint failed: t.name", None], ["a", "b", "c", "d"]])
+    found = results(c, "/db/request", ["CREATE TEMP TABLE name(v); SELECT * FROM name", "SELECT x",
+                                       "INSERT INTO t(name) VALUES ('name')"])
+    same(errors(found), [None, "no such column: x", None])
+    for use in ("SELECT * FROM pragma_table_info('t')", "PRAGMA table_info(t)", "SELECT 1 IN t", "DROP TABLE t",
+                "WITH a AS (SELECT * FROM t) SELECT * FROM a", "UPDATE OR IGNORE t SET name = 1",
+                "EXPLAIN DROP TABLE t", "REPLACE INTO t(name) VALUES (1)", "SELECT (SELECT 1 FROM sqlite_schema, (t))"):
+        found = results(c, "/db/request", ["CREATE TEMP TABLE t(name)", "SELECT x", use])
+        assert "not executed" in errors(found)[2], (use, found)
 
 
 @scenario(shared=True)
