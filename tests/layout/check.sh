@@ -46,6 +46,7 @@ engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/locks                   common/partition common/store engine/query/functions
 engine/rights                  common/auth common/sql common/api engine/probe engine/query engine/query/functions
+engine/rights                  common/store
 engine/transaction             common/partition common/store/adoption
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
@@ -108,7 +109,7 @@ partition/rebalance            gateway partition/router partition/transaction
 partition/feed                 common/sql common/api common/partition engine/query partition/router partition/transaction
 master                         common/sql common/store engine/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http engine/rows gateway master
-gateway/dialects               engine/query/functions
+gateway/dialects               engine/query engine/query/functions
 gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
 gateway/live                   common/client engine/rights gateway/dialects federation/plan
 node/health                    common/store engine/query common/wire
