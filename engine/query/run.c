@@ -7,7 +7,7 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 #include "common/sql/splitter.h"
-#include "engine/query/ddl/child_tables.h"
+#include "engine/query/ddl/write_actions.h"
 #include "engine/query/locked_text.h"
 #include "engine/query/response_limits.h"
 #include "engine/query/run_encoding.h"
@@ -212,18 +212,6 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
-static bool needs_actions(struct run *r, const char *sql, struct query_error *error)
-{
-	const uint64_t hash = statement_insert_hash(sql);
-
-	if (hash != 0 && hash == r->plain_insert)
-		return false;
-	if (children_may_be_affected(r->c, sql, error))
-		return statement_can_be_enforced(r->c, sql);
-	r->plain_insert = hash;
-	return false;
-}
-
 /* Violations wait for the request's last check. SQLite forgets them when defer_foreign_keys is turned off. */
 static enum execution_end run_with_actions(struct run *r, struct statement_run *result)
 {
@@ -246,7 +234,7 @@ static enum execution_end run_with_actions(struct run *r, struct statement_run *
 }
 
 /* Dumps only add rows. Other statements keep their foreign key actions, for which no later check can make up. */
-static enum execution_end run_unenforced(struct run *r, struct statement_run *result)
+static enum execution_end run_dump_statement(struct run *r, struct statement_run *result)
 {
 	const struct statement *s = result->statement;
 	struct query_error error = {.statement = -1};
@@ -257,7 +245,7 @@ static enum execution_end run_unenforced(struct run *r, struct statement_run *re
 		r->plain_insert = 0;
 	if (!s->dml || r->turned_enforcement_off || !r->c->scope.switched[SWITCH_FOREIGN_KEYS])
 		return executor_run(result);
-	if (needs_actions(r, sqlite3_sql(s->stmt), &error))
+	if (write_needs_actions(r->c, sqlite3_sql(s->stmt), &r->plain_insert, &error))
 		return run_with_actions(r, result);
 	return error.code == QUERY_OK ? executor_run(result) : executor_abort(result, error.code, error.message);
 }
@@ -273,7 +261,7 @@ static enum execution_end run_admitted(struct run *r, struct statement_run *resu
 		return EXECUTION_FATAL;
 	if (s->alone && (r->several || !r->alone_allowed)) /* It would run inside the writer's transaction. */
 		return executor_abort(result, QUERY_BAD_REQUEST, VACUUM_ALONE);
-	end = r->unenforced ? run_unenforced(r, result) : executor_run(result);
+	end = r->unenforced ? run_dump_statement(r, result) : executor_run(result);
 	if (end == EXECUTION_DONE)
 		end = end_result(r, result);
 	rows = result->statement->dml && end == EXECUTION_DONE ? (uint64_t)result->counters.changes : result->row_count;

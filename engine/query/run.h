@@ -22,7 +22,7 @@ struct run {
 	bool made_tables;              /* between BEGIN and COMMIT, as dumps do */
 	bool unenforced;               /* foreign keys need not hold before the request's end */
 	bool turned_enforcement_off;   /* by a PRAGMA foreign_keys of its own */
-	uint64_t plain_insert;         /* hash of the head of the last INSERT that had no foreign key action, or 0 */
+	uint64_t plain_insert;         /* see write_needs_actions() */
 	bool alone_allowed;            /* outside a transaction: VACUUM may run, if it is the only statement */
 	/* For each statement, the one whose column names and types its result has. NULL, also in it: its own. */
 	sqlite3_stmt *const *described;

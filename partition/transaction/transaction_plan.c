@@ -12,7 +12,6 @@
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
 #include "engine/query/conn.h"
-#include "engine/query/ddl/child_tables.h"
 #include "engine/query/ddl/newer_functions.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/probe/probe_text.h"
@@ -432,151 +431,13 @@ enum txn_need txn_plan_next(struct group_txn *t, struct planner *planner, struct
 	return TXN_NEEDS_NOTHING;
 }
 
-static struct sql_token savepoint_of(const struct query_statement *s)
-{
-	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-	struct sql_token name = {0}, token;
-
-	while (sql_token_next(&l, &token) && !sql_token_is_mark(&token, ';'))
-		name = token;
-	return name;
-}
-
-/* Whether the log of a request ends inside a BEGIN or SAVEPOINT of the client's. */
-static bool is_in_transaction(const struct group_txn *t)
-{
-	struct sql_token outer = {0}; /* the savepoint that has begun it */
-	unsigned depth = 0;           /* 1 after BEGIN; else the open savepoints with that name */
-
-	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++) {
-		const struct query_statement *s = &e->s.statement;
-		const enum sql_kind kind = e->is_control ? sql_kind_of(s->sql, s->sql + s->sql_len) : SQL_OTHER;
-		const struct sql_token name =
-		    kind == SQL_SAVEPOINT || kind == SQL_RELEASE ? savepoint_of(s) : (struct sql_token){0};
-
-		if (kind == SQL_COMMIT || kind == SQL_ROLLBACK) {
-			depth = 0;
-		} else if (depth == 0) {
-			depth = kind == SQL_BEGIN || kind == SQL_SAVEPOINT;
-			outer = name;
-		} else if (sql_token_is_name(&name) && sql_token_is_name(&outer) &&
-			   sql_token_same_name(&name, &outer)) {
-			depth = kind == SQL_SAVEPOINT ? depth + 1 : depth - 1;
-		}
-	}
-	return depth > 0;
-}
-
-/* The same test as on one cluster (made_tables in run.h). */
-static void note_dump(struct group_txn *t, const struct statement_plan *plan)
-{
-	if (t->op.kind == TXN_OP_WRITE && t->op.dump_from == 0 && plan->kind == SQL_DDL &&
-	    sqlite3_strlike("CREATE TABLE %", plan->statement.sql, 0) == 0 && is_in_transaction(t))
-		t->op.dump_from = t->op.index + 1;
-}
-
-static bool is_dump(const struct group_txn *t)
-{
-	return t->op.call->dump_error.code != QUERY_OK;
-}
-
-static bool add_switch(struct group_txn *t, enum pragma_switch which, bool is_switched)
-{
-	struct log_entry *e = NULL;
-	struct buf sql = {0};
-
-	scope_put_switch(&sql, which, is_switched);
-	buf_put_u8(&sql, '\0');
-	if (!sql.failed)
-		e = txn_append(t, &(struct query_statement){.sql = (const char *)sql.data, .sql_len = sql.len - 1},
-			       false);
-	buf_fini(&sql);
-	if (e == NULL)
-		return false;
-	e->is_control = e->needs_fork = true;
-	t->schema_end = t->count;
-	return true;
-}
-
-/* SQLite forgets the violations when defer_foreign_keys is turned off. */
-static enum txn_need switch_dump_keys(struct group_txn *t, enum dump_keys keys)
-{
-	if (keys == t->op.dump.keys)
-		return TXN_NEEDS_NOTHING;
-	t->op.dump.keys = keys;
-	if (add_switch(t, SWITCH_DEFER_FOREIGN_KEYS, keys == DUMP_KEYS_ACTIONS) &&
-	    add_switch(t, SWITCH_FOREIGN_KEYS, keys == DUMP_KEYS_OFF))
-		return TXN_NEEDS_NOTHING;
-	return txn_fail_for_memory(t);
-}
-
-/* As run_unenforced() in run.c. A transaction that begins with foreign keys off could not turn them on. */
-static enum dump_keys choose_dump_keys(const struct dump_state *dump, struct query_conn *c, const struct buf *text,
-				       struct query_error *error)
-{
-	const char *sql = (const char *)text->data;
-
-	if (dump->is_kept_on || sql_is_control(sql_kind_of(sql, sql + text->len)))
-		return DUMP_KEYS_ON;
-	if (!dump->is_kept_off && children_may_be_affected(c, sql, error) && statement_can_be_enforced(c, sql))
-		return DUMP_KEYS_ACTIONS;
-	return DUMP_KEYS_OFF;
-}
-
-/* Switches foreign keys for the next statement, before it is planned. */
-static enum txn_need prepare_dump_statement(struct group_txn *t, struct planner *planner)
-{
-	const struct plan_walk *walk = &t->op.walk;
-	const struct query_statement *s = &walk->request->statements[walk->entry];
-	const char *sql = sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len);
-	struct query_error error = {.statement = -1};
-	enum dump_keys keys = t->op.dump.keys;
-	struct buf text = {0};
-
-	if (sql == s->sql + s->sql_len && walk->entry + 1 < walk->request->statement_count) {
-		s++;
-		sql = sql_skip_blank(s->sql, s->sql + s->sql_len);
-	}
-	sql_put_without_locks(&text, sql, sql_statement_end(sql, s->sql + s->sql_len));
-	if (text.failed)
-		query_error_set_memory(&error);
-	else
-		keys = choose_dump_keys(&t->op.dump, planner_conn(planner), &text, &error);
-	buf_fini(&text);
-	if (error.code == QUERY_OK)
-		return switch_dump_keys(t, keys);
-	t->op.error = error;
-	return TXN_NEEDS_TO_FAIL;
-}
-
-/* As in SQLite, PRAGMA foreign_keys=ON has no lasting effect inside a transaction. */
-static void note_dump_pragma(struct group_txn *t, const struct statement_plan *plan)
-{
-	struct sql_lexer l = {plan->statement.sql, plan->statement.sql + plan->statement.sql_len};
-	char value[CONTROL_ARGUMENT_MAX] = "";
-	struct sql_token token;
-	bool is_on;
-
-	if (plan->action != PLAN_CONTROL || !sql_take(&l, "PRAGMA") || pragma_take(&l) != pragma_find("foreign_keys"))
-		return;
-	sql_token_take(&l);
-	sql_take_mark(&l, '+');
-	token = sql_token_take(&l);
-	if ((size_t)(token.end - token.start) < sizeof(value))
-		sql_unquote(value, token.start, token.end);
-	is_on = pragma_is_on(value);
-	t->op.dump.keys = is_on ? DUMP_KEYS_ON : DUMP_KEYS_OFF;
-	t->op.dump.is_kept_on = is_on && (t->op.dump.is_kept_on || !is_in_transaction(t));
-	t->op.dump.is_kept_off = !is_on;
-}
-
 /* Claims the keys of t->op.plan, and chooses the mode for it. */
 static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
 {
 	bool may_defer;
 
 	txn_note_tables(t, t->op.plan);
-	note_dump(t, t->op.plan);
+	txn_note_dump(t, t->op.plan);
 	if (t->op.plan->has_no_effect && !t->claims.has_own_schema) {
 		statement_plan_skip(t->op.plan);
 		t->op.skips_ddl = true;
@@ -612,8 +473,8 @@ static enum txn_need choose_plan(struct group_txn *t, struct planner *planner)
 		const size_t count = t->count;
 
 		/* After a switch, the statement needs a planner that has seen it. */
-		if (is_dump(t) &&
-		    ((need = prepare_dump_statement(t, planner)) != TXN_NEEDS_NOTHING || t->count > count))
+		if (txn_is_dump(t) &&
+		    ((need = txn_prepare_dump_statement(t, planner)) != TXN_NEEDS_NOTHING || t->count > count))
 			return need;
 		need = txn_plan_next(t, planner, &t->op.walk);
 		if (t->op.plan != NULL && t->op.plan->locks.are_wanted)
@@ -643,8 +504,8 @@ static enum txn_need plan_statement(struct group_txn *t, struct planner *planner
 		t->op.error.statement = (int)t->op.index;
 		return TXN_NEEDS_TO_FAIL;
 	}
-	if (is_dump(t))
-		note_dump_pragma(t, t->op.plan);
+	if (txn_is_dump(t))
+		txn_note_dump_pragma(t, t->op.plan);
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
 	if (t->op.locks.plan != NULL) { /* It was a key query, which no commit needs. */
@@ -699,21 +560,6 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
-/* Runs the statements with only the actions of foreign keys, and then fails if any row lacks its parent (see
- * exec_write.c). */
-static enum txn_need plan_dump(struct group_txn *t, struct planner *own)
-{
-	static const char check[] = "SELECT json('an orphan') FROM pragma_foreign_key_check";
-	enum txn_need need = plan_statements(t, own);
-
-	if (need == TXN_NEEDS_NOTHING && t->op.dump.keys == DUMP_KEYS_ACTIONS)
-		need = switch_dump_keys(t, DUMP_KEYS_OFF);
-	if (need == TXN_NEEDS_NOTHING &&
-	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}))
-		return txn_fail_for_memory(t);
-	return need;
-}
-
 static bool create_parts(struct group_txn *t)
 {
 	unsigned last = t->catalog->self;
@@ -761,8 +607,10 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 		return txn_fail_for_memory(t);
 	if (txn_awaits_row_locks(t))
 		return TXN_NEEDS_OPEN;
-	if (is_dump(t))
-		return plan_dump(t, own);
+	if (txn_is_dump(t)) {
+		need = plan_statements(t, own);
+		return need == TXN_NEEDS_NOTHING ? txn_finish_dump(t) : need;
+	}
 	if (lacks_locks(t))
 		return TXN_NEEDS_LOCKS;
 	need = txn_relies_on_claims(t) ? txn_verify_before_commit(t, c) : txn_verify_sources(t, own);

@@ -123,9 +123,10 @@ struct txn_locks {
 enum dump_keys { DUMP_KEYS_ON, DUMP_KEYS_OFF, DUMP_KEYS_ACTIONS };
 
 struct dump_state {
-	enum dump_keys keys; /* at the end of the log */
-	bool is_kept_on;     /* by the script's own PRAGMA foreign_keys */
-	bool is_kept_off;    /* likewise */
+	enum dump_keys keys;   /* at the end of the log */
+	bool is_kept_on;       /* by the script's own PRAGMA foreign_keys */
+	bool is_kept_off;      /* likewise */
+	uint64_t plain_insert; /* see write_needs_actions() */
 };
 
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
@@ -423,6 +424,16 @@ enum query_code txn_planner_at(struct group_txn *t, struct planner *own, size_t 
 void txn_note_home(struct group_txn *t, const struct partition_claim *claim);
 uint64_t txn_only_key(const struct partition_claim *claim); /* for log_entry.key */
 bool txn_surely_reads(const struct statement_plan *plan);   /* the router needs rows for it */
+
+/* ---- transaction_dump.c */
+
+void txn_note_dump(struct group_txn *t, const struct statement_plan *plan); /* sets op.dump_from */
+bool txn_is_dump(const struct group_txn *t); /* The request is being planned again, as a dump. */
+/* Switches foreign keys for the next statement, before it is planned. */
+enum txn_need txn_prepare_dump_statement(struct group_txn *t, struct planner *planner);
+void txn_note_dump_pragma(struct group_txn *t, const struct statement_plan *plan); /* once the plan is in the log */
+/* Adds the statement that fails if any row lacks its parent. */
+enum txn_need txn_finish_dump(struct group_txn *t);
 
 /* ---- transaction_sources.c */
 

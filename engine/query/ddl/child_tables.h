@@ -19,16 +19,9 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 
-/* Whether a statement or its triggers may run an ON DELETE or ON UPDATE action. */
-bool children_may_be_affected(struct query_conn *c, const char *sql, struct query_error *error);
-/* False while a table that the statement writes lacks its parent table, or has a "foreign key mismatch". */
-bool statement_can_be_enforced(struct query_conn *c, const char *sql);
-/* Pure. With one schema, the first answer is the same for INSERTs with the same hash. 0: it is another statement, or an
- * upsert. */
-uint64_t statement_insert_hash(const char *sql);
-/* Whether it is an INSERT that neither replaces nor updates rows, into a table without triggers. */
-bool statement_only_adds_rows(struct query_conn *c, const struct sql_outline *head, const char *table,
-			      struct query_error *error);
+/* Whether a SET in the statement may change a key of parent that children refer to. */
+bool children_key_may_change(struct query_conn *c, const char *parent, struct sql_lexer statement,
+			     struct query_error *error);
 
 /* A statement that reads a parent table gives its target a summary, the rows, or the rows with their keys. */
 enum copied {

@@ -7,6 +7,7 @@
 #include "common/api/known_messages.h"
 #include "engine/query/ddl/child_tables.h"
 #include "engine/query/ddl/stored_notes.h"
+#include "engine/query/ddl/write_actions.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/step.h"
 
@@ -164,7 +165,7 @@ static void protect_counts(struct query_conn *c, const struct sql_outline *head,
 
 	if (!rebuild_watches_writes(c) || (head->verb > VERB_DELETE && !drops))
 		return;
-	only_adds = statement_only_adds_rows(c, head, table, error);
+	only_adds = write_only_adds_rows(c, head, table, error);
 	if (only_adds && (strcmp(head->schema, "main") != 0 || !is_successor(c, table, error)))
 		return;
 	/* Rows that come one by one must not cost a check each. */

@@ -75,6 +75,18 @@ def constraints_and_triggers_of_such_a_script_skip_no_action(c):
 
 
 @scenario(shared=True)
+def a_repeated_insert_of_such_a_script_follows_its_triggers(c):
+    c.ok("""CREATE TABLE bus(id INTEGER PRIMARY KEY); CREATE TABLE seat(bus REFERENCES bus ON DELETE CASCADE);
+            CREATE TABLE scrap(n); INSERT INTO bus VALUES (1); INSERT INTO seat VALUES (1)""")
+    like_dump = "BEGIN; CREATE TABLE stop(bus REFERENCES bus); INSERT INTO stop VALUES (0);"
+    trigger = "CREATE TRIGGER scraps AFTER INSERT ON scrap BEGIN DELETE FROM bus WHERE id = new.n; END;"
+    insert = "INSERT INTO scrap VALUES (1);"
+    for sql in (insert + trigger, trigger + "SAVEPOINT s; DROP TRIGGER scraps;" + insert + "ROLLBACK TO s;"):
+        answer = c.query(like_dump + sql + insert + "SELECT * FROM seat; ROLLBACK")
+        assert answer.must()["results"][-2]["rows"] == [], sql
+
+
+@scenario(shared=True)
 def such_a_script_may_delete_and_replace_rows(c):
     c.ok("CREATE TABLE land(id INTEGER PRIMARY KEY); INSERT INTO land VALUES (1);"
          "CREATE TABLE city(land REFERENCES land DEFERRABLE INITIALLY DEFERRED); INSERT INTO city VALUES (1)")
