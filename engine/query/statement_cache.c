@@ -48,6 +48,7 @@ struct script {
 	uint64_t hash;
 	bool cached;       /* in the table */
 	bool is_transient; /* it is not kept beyond its walk, see (4) */
+	int schema;        /* count_schemas() before it was compiled, or 0 */
 	size_t kept;       /* of statements[] */
 	size_t bytes;      /* of them, when its last walk ended */
 	const char *rest;  /* text behind the kept statements */
@@ -61,6 +62,7 @@ struct statement_cache {
 	sqlite3 *db;                   /* borrowed */
 	struct authorizer *authorizer; /* borrowed */
 	struct sql_cursor pin;         /* see statement_cache_pin_schema() */
+	sqlite3_stmt *probe;           /* of count_schemas() */
 	bool has_expired;
 	bool ignores_checks; /* see ignore_unusable_checks() */
 	size_t statements_max;
@@ -179,12 +181,14 @@ void statement_cache_expire(struct statement_cache *c)
 
 void statement_cache_free(struct statement_cache *c)
 {
-	if (c != NULL)
-		statement_cache_clear(c);
+	if (c == NULL)
+		return;
+	statement_cache_clear(c);
+	sqlite3_finalize(c->probe);
 	free(c);
 }
 
-static struct script *script_create(const char *sql, size_t len, uint64_t hash)
+static struct script *script_create(const char *sql, size_t len, uint64_t hash, int schema)
 {
 	bool kept = len <= SCRIPT_BYTES_KEPT;
 	struct script *s = calloc(1, sizeof(*s) + (kept ? len + 1 : 0));
@@ -197,22 +201,49 @@ static struct script *script_create(const char *sql, size_t len, uint64_t hash)
 	s->cached = kept;
 	s->len = len;
 	s->hash = hash;
+	s->schema = schema;
 	s->rest = sql_skip_blank(s->sql, s->sql + len);
 	return s;
+}
+
+/* Rises whenever the schema has changed, because SQLite then compiles the probe again. 0: an error. */
+static int count_schemas(struct statement_cache *c)
+{
+	const enum authorizer_phase phase = c->authorizer->phase;
+	struct sql_cursor q;
+
+	c->authorizer->phase = AUTHORIZER_TRUSTED;
+	q = sql_open_cached(c->db, &c->probe, "SELECT 1 FROM main.sqlite_schema LIMIT 0");
+	sql_run(&q);
+	c->authorizer->phase = phase;
+	return q.rc == SQLITE_OK ? 1 + sqlite3_stmt_status(c->probe, SQLITE_STMTSTATUS_REPREPARE, false) : 0;
+}
+
+/* Through a new view, a read may call an extension's function that writes. SQLite would compile it again only in its
+ * step, when it is too late for the savepoint that calls_extension asks for. */
+static bool must_be_current(const struct statement_cache *c, const struct script *s)
+{
+	return c->authorizer->extensions != NULL && !(s->statements[0].writes && s->statements[0].last) &&
+	       sqlite3_txn_state(c->db, "main") == SQLITE_TXN_WRITE;
 }
 
 int script_walk_begin(struct script_walk *w, struct statement_cache *c, const char *sql, size_t len)
 {
 	uint64_t hash = XXH3_64bits(sql, len);
 	struct script *s = LIST_FIRST(&c->buckets[hash & c->bucket_mask]);
+	int schema = 0;
 
 	memset(w, 0, sizeof(*w));
 	w->cache = c;
 	while (s != NULL && (s->hash != hash || s->len != len || memcmp(s->sql, sql, len) != 0))
 		s = LIST_NEXT(s, in_bucket);
+	if (s != NULL && must_be_current(c, s) && ((schema = count_schemas(c)) == 0 || schema != s->schema)) {
+		drop(c, s);
+		s = NULL;
+	}
 	if (s != NULL)
 		TAILQ_REMOVE(&c->scripts, s, by_use);
-	else if ((s = script_create(sql, len, hash)) == NULL)
+	else if ((s = script_create(sql, len, hash, schema)) == NULL)
 		return SQLITE_NOMEM;
 	else if (s->cached)
 		LIST_INSERT_HEAD(&c->buckets[hash & c->bucket_mask], s, in_bucket);

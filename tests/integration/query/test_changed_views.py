@@ -1,7 +1,9 @@
-"""Reads follow the changes of views that open no table, although SQLite checks the schema only for tables."""
+"""Cached reads follow the changes of views, also of those that open no table, for which SQLite checks no schema."""
+import os
+
 from support.cluster import Cluster
-from support.harness import scenario
-from support.hrana import open_stream
+from support.harness import Context, build_preloaded, scenario
+from support.hrana import fails, open_stream
 
 SHARED = {"replicas": 1}
 
@@ -49,3 +51,18 @@ def a_script_sees_its_own_definition(c: Cluster) -> None:
         script = ("DROP VIEW IF EXISTS own", "CREATE VIEW own AS " + BODIES[2] % number, "SELECT * FROM own")
         answer = c.ok(statements=[{"sql": sql} for sql in script])
         assert answer["results"][-1]["rows"] == [[number]]
+
+
+@scenario(start=False)
+def a_failed_read_is_undone_if_its_view_has_come_to_write(ctx: Context) -> None:
+    library = os.path.join(ctx.directory, "writing_function.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "..", "gateway", "writing_function.c"), library)
+    c = ctx.cluster(replicas=0, settings={"sql": {"extensions": [library]}}).start()
+    c.ok("CREATE TABLE log(n); CREATE TABLE notes(text); INSERT INTO notes VALUES ('1'), ('no JSON');"
+         "CREATE VIEW v AS SELECT text FROM notes")
+    stream = open_stream(c).run("BEGIN", "INSERT INTO log VALUES (1)", "SELECT * FROM v", "SELECT * FROM v")
+    stream.run("DROP VIEW v", "CREATE VIEW v AS SELECT run_sql('INSERT INTO log VALUES (2)'), json(text) FROM notes")
+    with fails("SQLITE_ERROR"):
+        stream.rows("SELECT * FROM v")
+    stream.run("COMMIT")
+    assert c.query("SELECT n FROM log").rows == [[1]]
