@@ -7,6 +7,7 @@
 #include "engine/query/repeatable.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/logging.h"
+#include "engine/transaction/old_schema.h"
 #include "engine/transaction/row_locks.h"
 
 /* ---- the beginning */
@@ -78,7 +79,8 @@ bool isolation_use_snapshot(struct segment *g, const struct statement_text *text
 
 	if (segment_is_on_writer(g) || run->at.state.txn == TXN_NONE)
 		return true;
-	if (!stream->snapshot.is_held && !sql_is_control(text->kind)) {
+	/* A private connection reads for its replay, whatever the statement is. */
+	if (!stream->snapshot.is_held && (!sql_is_control(text->kind) || g->place == PLACE_PRIVATE)) {
 		stream->claimant.is_read_committed = stream_traits(&run->at.state)->renews_snapshot;
 		if (takes_claims(g, text) &&
 		    !claimant_begin_snapshot(&stream->claimant, activity_id(run->options.activity)))
@@ -102,6 +104,22 @@ static bool reads_schema(const struct query_statement *s, enum sql_kind kind)
 		return statement_need_of(s) == NEEDS_TO_READ && !pragma_ignores_data(s);
 	return kind <= SQL_WITH && (sql_has_word(s->sql, end, "sqlite_master") ||
 				    sql_has_word(s->sql, end, "sqlite_schema") || sql_has_word(s->sql, end, "pragma_"));
+}
+
+/* A transaction that has given the write lock back uses only its new tables and the schema. */
+bool isolation_needs_new_snapshot(const struct segment *g, const struct query_statement *statement,
+				  const struct statement_text *text)
+{
+	const bool describes = run_current(g->run)->kind == STEP_DESCRIBE;
+
+	if (!describes && !g->log->has_left_lock)
+		return false;
+	if (g->place != PLACE_PRIVATE || !is_read_committed(g->run) || sql_is_control(text->kind) ||
+	    !has_old_snapshot(g->run))
+		return false;
+	if (!describes && g->log->new_tables.may_be_old)
+		return text->kind != SQL_DML; /* COMMIT checks a write. */
+	return (describes || reads_schema(statement, text->kind)) && old_schema_may_have_changed(g);
 }
 
 bool isolation_claim_schema(struct segment *g, const struct query_statement *statement,

@@ -111,6 +111,8 @@ enum execution_end logging_run(struct segment *g, struct executor on, struct exe
 		read_proof_free(proof);
 		return end;
 	}
+	if (end == EXECUTION_DONE)
+		new_tables_follow(&g->log->new_tables, kind, c->scope.depth);
 	if (kind == SQL_RELEASE && end == EXECUTION_FAILED && stream_traits(&g->run->at.state)->renews_snapshot)
 		return end; /* It has had no effect, and the writer may try it again. */
 	if (x->read_committed != NULL)

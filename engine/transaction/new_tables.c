@@ -92,8 +92,15 @@ void new_tables_note(struct new_tables *t, const struct query_statement *s, enum
 		t->needs_lock = !is_independent(t, (struct sql_lexer){sql_skip_blank(s->sql, end), end}, kind);
 }
 
+void new_tables_follow(struct new_tables *t, enum sql_kind kind, size_t depth)
+{
+	t->may_be_old |= kind == SQL_ROLLBACK_TO && depth <= t->ddl_depth;
+	if (kind == SQL_DDL || depth < t->ddl_depth)
+		t->ddl_depth = depth;
+}
+
 void new_tables_clear(struct new_tables *t)
 {
 	buf_fini(&t->names);
-	t->needs_lock = false;
+	*t = (struct new_tables){0};
 }

@@ -1,6 +1,8 @@
 /* old_schema.c - see old_schema.h. */
 #include "engine/transaction/old_schema.h"
 
+#include <assert.h>
+
 #include "common/sql/lock_clause.h"
 #include "engine/query/double_quotes.h"
 
@@ -84,4 +86,16 @@ enum old_schema_verdict old_schema_examine(struct segment *g, const struct execu
 		return g->reader == g->on.conn ? OLD_SCHEMA_NOT_THE_CAUSE : OLD_SCHEMA_NOT_SUSPECTED;
 	explain(x->error);
 	return OLD_SCHEMA_IS_THE_CAUSE;
+}
+
+/* The private connection would also count the transaction's own DDL. */
+bool old_schema_may_have_changed(const struct segment *g)
+{
+	int64_t old_version;
+
+	assert(g->place == PLACE_PRIVATE && g->run->stream->snapshot.is_held);
+	store_read_at(g->reader->db, &g->run->stream->snapshot);
+	old_version = read_schema_version(g->reader);
+	store_read_at(g->reader->db, NULL);
+	return read_schema_version(g->reader) != old_version || old_version < 0;
 }

@@ -18,5 +18,7 @@ enum old_schema_verdict {
 
 /* After EXECUTION_FAILED. */
 enum old_schema_verdict old_schema_examine(struct segment *g, const struct execution *x);
+/* In PLACE_PRIVATE: whether others may have changed the schema since the stream's snapshot. */
+bool old_schema_may_have_changed(const struct segment *g);
 
 #endif

@@ -478,7 +478,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		end_segment(g, PLACE_READER);
 		return;
 	}
-	if (!isolation_use_snapshot(g, &text) || !isolation_claim_schema(g, &statement, &text)) {
+	if (isolation_needs_new_snapshot(g, &statement, &text) || !isolation_use_snapshot(g, &text) ||
+	    !isolation_claim_schema(g, &statement, &text)) {
 		end_segment(g, PLACE_CLAIMS);
 		return;
 	}
