@@ -415,11 +415,17 @@ static enum query_code clean_up(struct stream_run *run, struct query_conn *c)
 	return code == QUERY_OK ? scope_drop_temporary(c, &run->error) : code;
 }
 
+/* Whether the segment has run anything before its last transaction. */
+static bool has_earlier_work(const struct stream_run *run)
+{
+	return run->has_begun && (run->begun.step != run->start.step || run->begun.offset != run->start.offset);
+}
+
 /* A statement has rolled back the batch. Transactions that the segment had finished before went with it: they run
  * again, in a segment that ends before this one. */
 static void repeat_lost_work(struct stream_run *run)
 {
-	if (!run->has_begun || (run->begun.step == run->start.step && run->begun.offset == run->start.offset))
+	if (!has_earlier_work(run))
 		return;
 	run->pause = run->begun;
 	run_go_back(run, &run->start);
@@ -457,7 +463,11 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		return error->code;
 	run_on_writer(&g);
 	if (run->next != PLACE_FAILED && run->at.state.txn == TXN_OPEN) { /* it did not end after all */
-		if (run->next != PLACE_FETCH || run->remote_count > BATCH_FETCHES_MAX)
+		/* A SAVEPOINT is here only because it has followed a write. */
+		if (run->next == PLACE_DONE && run->at.state.kind == KIND_READ_COMMITTED &&
+		    run->at.state.began_by_savepoint && has_earlier_work(run))
+			run->next = PLACE_READER;
+		else if (run->next != PLACE_FETCH || run->remote_count > BATCH_FETCHES_MAX)
 			run->next = PLACE_LOCK;
 		segment_undo(&g);
 		run_go_back(run, run->has_begun ? &run->begun : &run->start);

@@ -1,5 +1,5 @@
 """A stream keeps what a SQLite connection would, although it moves between connections."""
-from support.claims import PATIENT, begin, parallel
+from support.claims import PATIENT, begin, parallel, read_committed
 from support.cluster import Cluster
 from support.federation import at, two
 from support.harness import Context, scenario
@@ -103,3 +103,13 @@ def a_temporary_trigger_stays_on_a_table_that_a_later_one_hides(c: Cluster) -> N
                         "CREATE TEMP TABLE entry(n)", "INSERT INTO temp.entry VALUES (1)",
                         "INSERT INTO main.entry VALUES (2)")
     assert s.rows("SELECT n FROM seen") == [(2,)]
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 50}})
+def a_savepoint_after_a_commit_in_its_request_takes_no_write_lock(c: Cluster) -> None:
+    c.ok("CREATE TABLE mine(n); CREATE TABLE theirs(n)")
+    s = read_committed(c)
+    steps = "INSERT INTO mine VALUES (1)", "SAVEPOINT a", "SELECT n FROM mine FOR UPDATE", "INSERT INTO mine VALUES (2)"
+    assert {result["type"] for result in s.pipeline(*map(execute, steps))} == {"ok"}
+    c.ok("INSERT INTO theirs VALUES (1)")
+    assert s.run("RELEASE a").rows("SELECT n FROM mine") == [(1,), (2,)]
