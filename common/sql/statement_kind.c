@@ -97,6 +97,16 @@ static bool is_finished(struct sql_lexer l)
 	return sql_skip_blank(l.p, l.end) == l.end;
 }
 
+/* l is after ROLLBACK. SQLite ignores the name of a transaction. */
+static bool is_whole_rollback(struct sql_lexer l)
+{
+	const bool may_have_name = sql_take(&l, "TRANSACTION");
+	struct sql_lexer rest = l;
+	const struct sql_token name = sql_token_take(&rest);
+
+	return sql_skip_blank(may_have_name && sql_token_is_name(&name) ? rest.p : l.p, l.end) == l.end;
+}
+
 /* l is after BEGIN. */
 static enum begin_kind read_begin(struct sql_lexer l)
 {
@@ -127,7 +137,7 @@ struct statement_text statement_text_read(const char *sql, size_t len)
 	text.no_wait = lock_clauses_find(&clauses, LOCK_NOWAIT) != NULL;
 	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN"))
 		text.begin = read_begin(l);
-	else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_finished(l))
+	else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_whole_rollback(l))
 		text.kind = SQL_ROLLBACK_TO;
 	return text;
 }
