@@ -60,6 +60,14 @@ static char *take_string(struct buf *text)
 	return string;
 }
 
+static void put_literal(struct buf *out, const struct query_value *v)
+{
+	if (v->type == QUERY_REAL)
+		sql_put_exact_real(out, v->real);
+	else
+		sql_put_value(out, v, 'x', NULL);
+}
+
 /* Moves *values past the key. */
 static bool read_key(struct found_key *key, const struct key_layout *layout, const struct query_value **values)
 {
@@ -70,10 +78,7 @@ static bool read_key(struct found_key *key, const struct key_layout *layout, con
 	for (int i = 0; i < width; i++) {
 		nulls += (*values)->type == QUERY_NULL;
 		buf_puts(&text, i > 0 ? ", " : "(");
-		if ((*values)->type == QUERY_REAL)
-			sql_put_exact_real(&text, (*values)++->real);
-		else
-			sql_put_value(&text, (*values)++, 'x', NULL);
+		put_literal(&text, (*values)++);
 	}
 	buf_puts(&text, ")");
 	key->has_null = nulls > 0;
@@ -84,7 +89,8 @@ static bool read_key(struct found_key *key, const struct key_layout *layout, con
 	if (!is_partitioned(layout, key->of))
 		return key->literal != NULL;
 	key->partition = catalog_owner(layout->catalog, key_hash(*values));
-	sql_put_value(&text, (*values)++, 'x', NULL);
+	key->has_null_pin = (*values)->type == QUERY_NULL;
+	put_literal(&text, (*values)++);
 	key->pin = take_string(&text);
 	return key->literal != NULL && key->pin != NULL;
 }
@@ -155,6 +161,15 @@ void found_keys_fini(struct found_keys *keys)
 
 /* ---- conditions */
 
+/* IN finds no NULL. The primary keys alone name the rows too. */
+static bool can_pin(const struct found_keys *keys, const struct locked_table *t)
+{
+	for (size_t i = 0; i < keys->count; i++)
+		if (keys->at[i].of == t && keys->at[i].has_null_pin)
+			return false;
+	return true;
+}
+
 static void put_pins(struct buf *out, const struct found_keys *keys, const struct key_layout *layout,
 		     const struct locked_table *t)
 {
@@ -187,7 +202,7 @@ void found_keys_put_condition(struct buf *out, const struct found_keys *keys, co
 		buf_puts(out, t > layout->tables ? " AND " : "");
 		key_query_put_in(out, t, &list);
 		buf_fini(&list);
-		if (partition == 0 && is_partitioned(layout, t))
+		if (partition == 0 && is_partitioned(layout, t) && can_pin(keys, t))
 			put_pins(out, keys, layout, t);
 	}
 }

@@ -13,7 +13,7 @@ struct found_key {
 	char *pin;      /* the literal of its partition key; NULL: the table has none */
 	uint64_t id;    /* a hash of its table and key */
 	uint64_t tuple; /* a hash of all keys in its row of the result */
-	bool has_null, is_null;
+	bool has_null, is_null, has_null_pin;
 };
 
 /* Zero-initialise it. */
