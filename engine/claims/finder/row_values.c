@@ -19,6 +19,15 @@ void row_values_set(struct row_values *row, int column, sqlite3_value *value)
 		row->known |= COLUMN_BIT(column);
 }
 
+void row_values_store(struct row_values *row, const struct claim_table *t, int column, sqlite3_value *value)
+{
+	struct query_value *v = &row->at[column];
+
+	row_values_set(row, column, value);
+	if (t->types[column].affinity == SQL_AFFINITY_REAL && v->type == QUERY_INTEGER)
+		*v = (struct query_value){.type = QUERY_REAL, .real = (double)v->integer};
+}
+
 bool row_values_have_null(const struct row_values *row, uint64_t columns)
 {
 	for (uint64_t left = columns & row->known; left != 0;)

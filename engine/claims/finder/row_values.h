@@ -11,6 +11,8 @@ struct row_values {
 
 /* The column stays unknown if memory is short. */
 void row_values_set(struct row_values *row, int column, sqlite3_value *value);
+/* The same for a value that is written, which a REAL column rounds if it is a large integer. */
+void row_values_store(struct row_values *row, const struct claim_table *t, int column, sqlite3_value *value);
 bool row_values_have_null(const struct row_values *row, uint64_t columns); /* among the known ones */
 
 /* As row_claim_narrow(), for a value that first gets the column's affinity. */

@@ -40,7 +40,7 @@ static int claim_inserted_keys(struct claim_finder *f)
 	struct row_values row = {0};
 
 	for (size_t i = 0; i < q->inserted_count; i++)
-		row_values_set(&row, q->inserted[i], sqlite3_column_value(q->select, (int)i));
+		row_values_store(&row, q->target->table, q->inserted[i], sqlite3_column_value(q->select, (int)i));
 	return claim_proposed_row(f, &row);
 }
 

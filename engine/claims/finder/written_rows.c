@@ -38,13 +38,6 @@ static bool may_lack_columns(const struct written_row *r, sqlite3 *db, bool is_o
 	return last == NULL || sqlite3_value_type(last) == SQLITE_NULL;
 }
 
-static void read_value(struct row_values *row, const struct claim_table *t, int cid, sqlite3_value *v)
-{
-	row_values_set(row, cid, v);
-	if (t->types[cid].affinity == SQL_AFFINITY_REAL && row->at[cid].type == QUERY_INTEGER)
-		row->at[cid] = (struct query_value){.type = QUERY_REAL, .real = (double)row->at[cid].integer};
-}
-
 static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t rowid)
 {
 	struct row_values *row = is_old ? &r->old : &r->new;
@@ -57,7 +50,7 @@ static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t
 			continue;
 		if (!(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL ||
 		    !may_lack_columns(r, db, is_old))
-			read_value(row, t, cid, v);
+			row_values_store(row, t, cid, v);
 		else if (t->sql.all[cid].is_not_null)
 			r->old_defaults |= COLUMN_BIT(cid);
 	}

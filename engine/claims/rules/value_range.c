@@ -91,6 +91,13 @@ static uint64_t hash_of(const struct query_value *v, const uint8_t *key)
 	return XXH3_64bits_withSeed(folded, hashed, len) | 1;
 }
 
+/* NOCASE compares only the lengths of two texts after a common zero. */
+static bool has_unknown_order(const struct query_value *v, enum collation collation)
+{
+	return collation == COLLATION_UNKNOWN ||
+	       (collation == COLLATION_NOCASE && v->data.len > 0 && memchr(v->data.bytes, 0, v->data.len) != NULL);
+}
+
 struct value_range value_range_of(enum comparison comparison, const struct query_value *v, enum collation collation)
 {
 	struct value_range r = {0};
@@ -98,7 +105,7 @@ struct value_range value_range_of(enum comparison comparison, const struct query
 	const bool is_exact = put_key(key, v, collation);
 
 	memset(r.high, UINT8_MAX, sizeof(r.high));
-	if (v->type == QUERY_TEXT && collation == COLLATION_UNKNOWN)
+	if (v->type == QUERY_TEXT && has_unknown_order(v, collation))
 		return r;
 	if (comparison == COMPARE_EQUAL || comparison == COMPARE_ALIKE)
 		r.hash = hash_of(v, key);

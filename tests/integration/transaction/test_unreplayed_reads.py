@@ -113,6 +113,12 @@ def a_text_may_end_with_a_zero(c: Any) -> None:
 
 
 @scenario(**ALONE)
+def nocase_ignores_the_characters_after_a_zero(c: Any) -> None:
+    check(c, [(table("a COLLATE NOCASE", "(1, 0, 'a' || char(0, 98))"), "SELECT n FROM t WHERE a = 'a' || char(0, 99)",
+               ADD)])
+
+
+@scenario(**ALONE)
 def a_column_may_be_named_strict(c: Any) -> None:
     check(c, [(table("strict, a ANY", "(1, 0, 0, 5)"), "SELECT n FROM t WHERE a = '5'", ADD)])
 
@@ -160,6 +166,21 @@ def returning_may_read_beyond_a_deleted_row(c: Any) -> None:
     s.run("COMMIT")
 
 
+@scenario(**ALONE)
+def an_update_joins_its_sources_without_its_target(c: Any) -> None:
+    sources = "(SELECT 1 tid, 2 a) %s u %s WHERE t.id = coalesce(tid, 3)"
+    for join, condition, write in [
+        ("JOIN", "USING (a)", "INSERT INTO u VALUES (2, 7)"), ("NATURAL JOIN", "", "INSERT INTO u VALUES (2, 7)"),
+        ("RIGHT JOIN", "ON 0", "INSERT INTO t VALUES (3, 0, 0)"), ("FULL JOIN", "USING (a)", "UPDATE t SET id = 3"),
+    ]:
+        c.ok(RESET + table("a INT", "(0, 0, 1)", "CREATE TABLE u(a INT, m); INSERT INTO u VALUES (5, 7)"))
+        c.ok("UPDATE t SET id = ?", [int(write.startswith("INSERT INTO u"))])
+        s = begin(c, "INSERT INTO log VALUES (1)")
+        c.ok(write)
+        assert s.rows("UPDATE t SET n = m FROM %s RETURNING n" % (sources % (join, condition))) == [(7,)], join
+        s.run("COMMIT")
+
+
 TRIGGERS = {
     "after_its_row_is_undone": (
         "SELECT RAISE(ABORT, 'closed') FROM t JOIN u ON u.id = t.a WHERE t.id = new.id AND m = 0",),
@@ -196,6 +217,8 @@ def a_write_fails_only_because_of_current_rows(c: Any) -> None:
          "INSERT INTO v VALUES (0)", add_parent),
         (U + "CREATE TABLE t(x, y REFERENCES u ON DELETE CASCADE); INSERT INTO t VALUES (1, 1);"
          + guard % ("DELETE", "old.x"), "DELETE FROM u WHERE id = 1", "UPDATE t SET x = 0"),
+        ("CREATE TABLE t(x REAL UNIQUE); INSERT INTO t VALUES (%d)" % LARGE, "INSERT INTO t VALUES (%d)" % LARGE,
+         "DELETE FROM t WHERE x > 0"),
     ]:
         c.ok(RESET + schema)
         s = begin(c, "INSERT INTO log VALUES (1)")
