@@ -13,6 +13,7 @@ const COMMENT = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/;
 const WORD = /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\x80-\ufefe]+|\(\s*\)|;/;
 const TOKEN = new RegExp(`${COMMENT.source}|(${WORD.source})`, "g");
 const TRIGGER = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER /;
+const TEMPORARY = /^CREATE (?:TEMP(?:ORARY)? \w+(?: TEMP)?|(?:VIRTUAL )?\w+ TEMP) (\S+)/;
 const LOST = /STREAM_EXPIRED|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
 const DEFAULTS = { FOREIGN_KEYS: true, IGNORE_CHECK_CONSTRAINTS: false, LEGACY_ALTER_TABLE: false,
                    RECURSIVE_TRIGGERS: false }; // of the PRAGMAs that last as long as a stream
@@ -42,11 +43,12 @@ function copyRow(row, names) {
 
 const isUnfinishedTrigger = (words) => TRIGGER.test(words.slice(0, 7).join(" ")) && words.slice(-2).join("") !== ";END";
 
-// Returns the words of each statement in upper case. An empty pair of parentheses counts as a word.
+// Returns the words of each statement in upper case, and its start. An empty pair of parentheses counts as a word.
 function statementsOf(sql) {
   const statements = [[]];
-  for (const [, word] of sql.matchAll(TOKEN)) {
+  for (const { 1: word, index } of sql.matchAll(TOKEN)) {
     const words = statements.at(-1);
+    if (words.length === 0) words.start = index;
     if (word === ";" && !isUnfinishedTrigger(words)) statements.push([]);
     else if (word) words.push(word.replace(/[a-z]+/g, (letters) => letters.toUpperCase()));
   }
@@ -65,6 +67,27 @@ function levelsAfter(levels, words) {
   if (begins(words)) return [...levels, words[0] === "BEGIN" ? null : name];
   if (level >= 0 && words[0] === "RELEASE") return levels.slice(0, level);
   return level >= 0 && words[0] === "ROLLBACK" ? levels.slice(0, level + 1) : levels;
+}
+
+function isWrite(words) {
+  if (words[0] === "PRAGMA") return ["USER_VERSION", "APPLICATION_ID"].includes(words.at(-2));
+  if (words[0] === "WITH") return words.some((word) => ["INTO", "UPDATE", "DELETE"].includes(word));
+  return ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"].includes(words[0]);
+}
+
+// Returns a function that refuses the writes of a read-only database. SQLite allows those to temporary objects, and
+// those that change nothing because of IF EXISTS or IF NOT EXISTS. Only the server could tell, so these pass.
+function writeCheck(isReadOnly) {
+  const temporaries = new Set();
+  return (statements) => {
+    for (const words of isReadOnly ? statements.filter(isWrite) : []) {
+      const names = words.map(unquote);
+      const created = TEMPORARY.exec(names.join(" ").replace(" IF NOT EXISTS ", " "));
+      if (created) temporaries.add(created[1]);
+      else if (!words.slice(2, 4).includes("IF") && !names.some((name) => temporaries.has(name.split(" ")[0])))
+        throw Object.assign(new Error("attempt to write a readonly database"), { code: "SQLITE_READONLY" });
+    }
+  };
 }
 
 // Remembers the PRAGMAs that a new stream needs.
@@ -92,12 +115,14 @@ class Settings {
 // remaining statements would then be committed one by one.
 class ReconnectingStream {
   #client;
+  #checkWrites;
   #stream;
   #levels = [];
   #settings = new Settings();
 
-  constructor(client) {
+  constructor(client, isReadOnly) {
     this.#client = client;
+    this.#checkWrites = writeCheck(isReadOnly);
     this.#stream = client.openStream();
   }
 
@@ -110,6 +135,7 @@ class ReconnectingStream {
     const sql = statement.sql ?? statement;
     const statements = statementsOf(sql);
     const only = statements.length === 1 ? statements[0] : [];
+    this.#checkWrites(statements);
     if (this.#stream.closed && this.#inTransaction && only[0] === "ROLLBACK" && ends(only)) {
       this.#levels = [];
       return { affectedRowCount: 0, rows: [] };
@@ -218,7 +244,8 @@ function forSqlite3() {
     constructor(fileName, ...rest) {
       super(`${url}?authToken=${encodeURIComponent(authToken)}`, ...split(rest).flat());
       const client = hrana.openHttp(url, authToken);
-      this.#stream = new ReconnectingStream(client);
+      const isReadOnly = typeof rest[0] === "number" && (rest[0] & driver.OPEN_READONLY) !== 0;
+      this.#stream = new ReconnectingStream(client, isReadOnly);
       this.once("close", () => client.close());
     }
 
@@ -280,21 +307,22 @@ function earlyCallsOf(words) {
 // This restores the PRAGMAs on the next stream, and refuses the statements that need any other state.
 class ClosingStream {
   #sendOwn;
+  #checkWrites;
   #settings = new Settings();
   #isClosed = false;
   #counters = new Map(); // whether each function that a write has set still has its value
 
   // sendOwn() runs a statement without closing the stream.
-  constructor(sendOwn) {
+  constructor(sendOwn, isReadOnly) {
     this.#sendOwn = sendOwn;
+    this.#checkWrites = writeCheck(isReadOnly);
   }
 
   // call() sends the statements. inTransaction is what the driver assumes for them.
   send(statements, { inTransaction, mayClose }, call) {
     const before = inTransaction ? [null] : [];
     const after = statements.reduce(levelsAfter, before);
-    if (mayClose && after.length > 0 && after[0] !== null)
-      throw new Error("libsql cannot keep a transaction that SAVEPOINT starts; send BEGIN first");
+    this.#checkWrites(statements);
     const counters = this.#countersAfter(statements);
     if (this.#isClosed) this.#restoreSettings(statements);
     this.#counters = counters;
@@ -329,6 +357,65 @@ class ClosingStream {
   }
 }
 
+// Adds the BEGIN of a transaction that a SAVEPOINT leaves open, and turns a later script's RELEASE of it into COMMIT.
+function withBeginAndCommit(sql, statements, levels) {
+  let first = -1; // the statement that has started the last transaction
+  let release = -1;
+  statements.forEach((words, i) => {
+    const before = levels;
+    levels = levelsAfter(before, words);
+    if (before.length === 0 && levels.length > 0) first = i;
+    if (before.length > 0 && levels.length === 0 && first < 0 && words[0] === "RELEASE") release = i;
+  });
+  const startOf = (i) => statements[i]?.start ?? sql.length;
+  if (first >= 0 && typeof levels[0] === "string")
+    sql = `${sql.slice(0, startOf(first))}BEGIN; ${sql.slice(startOf(first))}`;
+  return release < 0 ? sql : `${sql.slice(0, startOf(release))}COMMIT; ${sql.slice(startOf(release + 1))}`;
+}
+
+// libsql knows only the transactions that BEGIN starts. If the request that should end one fails, it closes the stream,
+// which rolls back, but still takes the transaction for open.
+class Transactions {
+  #database;
+  #refresh;
+  #levels = [];
+  #hasFailedEnd = false; // The program may send the ROLLBACK that SQLite would need.
+
+  // refresh() makes the driver ask whether a transaction is open.
+  constructor(database, refresh) {
+    this.#database = database;
+    this.#refresh = refresh;
+  }
+
+  // call() gets the text to run in place of sql. It is not called for that ROLLBACK.
+  send(sql, statements, call) {
+    const followsFailedEnd = this.#hasFailedEnd;
+    this.#hasFailedEnd = false;
+    if (followsFailedEnd && statements.length === 1 && statements[0][0] === "ROLLBACK" && ends(statements[0])) return;
+    if (!this.#database.inTransaction) this.#levels = [];
+    else if (this.#levels.length === 0) this.#levels = [null];
+    const after = statements.reduce(levelsAfter, this.#levels);
+    try {
+      const result = call(withBeginAndCommit(sql, statements, this.#levels));
+      this.#levels = after;
+      return result;
+    } catch (error) {
+      this.#levels = statements.filter(begins).reduce(levelsAfter, this.#levels); // Any part of a script may have run.
+      if (after.length === 0 && this.#database.inTransaction) this.#noteFailedEnd();
+      throw error;
+    }
+  }
+
+  #noteFailedEnd() {
+    try {
+      this.#refresh();
+      this.#hasFailedEnd = !this.#database.inTransaction;
+    } catch {
+      // The transaction is lost and needs its ROLLBACK. The caller reports the first error.
+    }
+  }
+}
+
 // libsql would abort the process for a boolean, and take a single blob or null for named parameters.
 function checkedArguments(args) {
   if (args.flat().some((value) => typeof value === "boolean"))
@@ -340,18 +427,32 @@ function forBetterSqlite3() {
   const Driver = require("libsql");
   const prepareInDriver = (database, sql) => Driver.prototype.prepare.call(database, sql);
 
-  function prepareStatement(database, stream, sql) {
+  function prepareStatement(database, { stream, transactions, execute }, sql) {
     const statements = statementsOf(sql);
     const statement = prepareInDriver(database, sql);
-    const { run, get, iterate } = statement;
+    const { run, get, iterate, raw } = statement;
+    let mode; // "raw" or "pluck"
     // The driver decides in prepare() whether run() closes the stream, which would end a later transaction.
     let runner = { statement, inTransaction: database.inTransaction };
     const read = (call) => stream.send(statements, { inTransaction: database.inTransaction, mayClose: false }, call);
 
-    // The driver applies pluck() only in all(), and returns blobs as ArrayBuffers there.
+    // pluck() needs raw rows, because an object has neither the order of the columns nor two of the same name.
+    function setMode(name, isOn) {
+      if (isOn || mode === name) mode = isOn ? name : undefined;
+      return statement.reader ? raw.call(statement, mode !== undefined) : statement;
+    }
+
+    // The driver returns blobs as ArrayBuffers in all().
     function shape(row) {
-      if (statement.pluckMode) return toBuffer(Object.values(row)[0]);
+      if (mode === "pluck") return toBuffer(Object.values(row)[0]);
       return Array.isArray(row) ? row : mapValues(row, toBuffer);
+    }
+
+    function runInDriver(values) {
+      if (database.inTransaction && !runner.inTransaction)
+        runner = { statement: prepareInDriver(database, sql), inTransaction: true };
+      const assumed = { inTransaction: runner.inTransaction, mayClose: true };
+      return stream.send(statements, assumed, () => run.apply(runner.statement, values));
     }
 
     function* shapeAll(rows) {
@@ -360,12 +461,12 @@ function forBetterSqlite3() {
 
     const open = (args) => shapeAll(iterate.apply(statement, checkedArguments(args)));
     return Object.assign(statement, {
+      raw: (isOn = true) => setMode("raw", isOn),
+      pluck: (isOn = true) => setMode("pluck", isOn),
       run(...args) {
         const values = checkedArguments(args);
-        if (database.inTransaction && !runner.inTransaction)
-          runner = { statement: prepareInDriver(database, sql), inTransaction: true };
-        const assumed = { inTransaction: runner.inTransaction, mayClose: true };
-        return stream.send(statements, assumed, () => run.apply(runner.statement, values));
+        const call = (text) => (text === sql ? runInDriver(values) : execute(text));
+        return transactions.send(sql, statements, call) ?? { changes: 0, lastInsertRowid: 0 };
       },
       get(...args) {
         const row = read(() => get.apply(statement, checkedArguments(args)));
@@ -377,16 +478,18 @@ function forBetterSqlite3() {
     });
   }
 
-  function Database() {
-    const database = new Driver(url, { authToken });
-    const stream = new ClosingStream((sql) => prepareInDriver(database, sql).all());
-    // The server cannot call JavaScript. A query gets the server's function of that name, or fails.
-    database.function = () => database;
-    database.prepare = (sql) => prepareStatement(database, stream, sql);
-    database.exec = (sql) => {
+  function Database(fileName, options) {
+    const database = Object.assign(new Driver(url, { authToken }), { readonly: Boolean(options?.readonly) });
+    const stream = new ClosingStream((sql) => prepareInDriver(database, sql).all(), database.readonly);
+    const transactions = new Transactions(database, () => Driver.prototype.exec.call(database, "SELECT 1"));
+    function execute(sql) {
       const assumed = { inTransaction: database.inTransaction, mayClose: true };
       stream.send(statementsOf(sql), assumed, () => Driver.prototype.exec.call(database, sql));
-    };
+    }
+    // The server cannot call JavaScript. A query gets the server's function of that name, or fails.
+    database.function = () => database;
+    database.prepare = (sql) => prepareStatement(database, { stream, transactions, execute }, sql);
+    database.exec = (sql) => transactions.send(sql, statementsOf(sql), execute);
     return database;
   }
   return Object.assign(Database, { SqliteError: Driver.SqliteError, prototype: Driver.prototype });

@@ -187,8 +187,8 @@ test("better-sqlite3 runs no statement of a transaction outside it", (t) => {
     throw new Error("given up");
   }), /given up/);
   db.transaction(() => [2, 3].forEach((n) => insert.run(n)))();
-  assert.throws(() => db.exec("SAVEPOINT a; INSERT INTO parts VALUES (4)"), /send BEGIN first/);
-  assert.throws(() => db.prepare("SAVEPOINT a").run(), /send BEGIN first/);
+  db.exec("SAVEPOINT a; INSERT INTO parts VALUES (4)");
+  db.exec("ROLLBACK TO a; RELEASE a");
   db.exec("SAVEPOINT a; INSERT INTO parts VALUES (5); RELEASE a");
   db.transaction(() => db.exec("SAVEPOINT a; INSERT INTO parts VALUES (6); ROLLBACK TO a"))();
   assert.deepEqual(column("SELECT n FROM parts"), [2, 3, 5]);
@@ -225,4 +225,69 @@ test("better-sqlite3 goes on with its PRAGMAs after a COMMIT has not arrived", (
     db.exec(next);
     assert.deepEqual(column("PRAGMA foreign_keys"), [0]);
   }
+});
+
+test("better-sqlite3 keeps a transaction that SAVEPOINT starts", (t) => {
+  const { db, column } = openBetterSqlite3(t, "CREATE TABLE saved(n UNIQUE)");
+  const other = openBetterSqlite3(t, "");
+  const prepared = {};
+  for (const send of [(sql) => db.exec(sql), (sql) => (prepared[sql] ??= db.prepare(sql)).run()]) {
+    ["SAVEPOINT a", "INSERT INTO saved VALUES (1)", "ROLLBACK TO a", "INSERT INTO saved VALUES (2)", "SAVEPOINT a",
+     "INSERT INTO saved VALUES (3)", "RELEASE a"].forEach(send);
+    assert.ok(db.inTransaction);
+    send("RELEASE a");
+    assert.deepEqual([db.inTransaction, other.column("SELECT n FROM saved")], [false, [2, 3]]);
+    ["SAVEPOINT a", "DELETE FROM saved", "ROLLBACK", "BEGIN", "SAVEPOINT a", "DELETE FROM saved", "RELEASE a",
+     "ROLLBACK"].forEach(send);
+    assert.deepEqual(column("SELECT n FROM saved"), [2, 3]);
+    ["SAVEPOINT a", "DELETE FROM saved", "COMMIT"].forEach(send);
+  }
+  const script = "INSERT INTO saved VALUES (4); SAVEPOINT a; INSERT INTO saved VALUES (5); UPDATE saved SET n = 4";
+  assert.throws(() => db.exec(script), /UNIQUE/);
+  assert.throws(() => db.exec("SAVEPOINT a; INSERT INTO saved VALUES (4); RELEASE a"), /UNIQUE/);
+  db.exec("ROLLBACK TO a; RELEASE a");
+  db.exec("ROLLBACK TO a; INSERT INTO saved VALUES (6); RELEASE a; SAVEPOINT b; INSERT INTO saved VALUES (7)");
+  db.exec("ROLLBACK");
+  assert.deepEqual(other.column("SELECT n FROM saved"), [4, 6]);
+});
+
+test("better-sqlite3 knows that a failed COMMIT has ended its transaction", (t) => {
+  const { db, column } = openBetterSqlite3(t, `CREATE TABLE owner(id INTEGER PRIMARY KEY);
+    CREATE TABLE owned(id REFERENCES owner DEFERRABLE INITIALLY DEFERRED)`);
+  assert.throws(db.transaction(() => db.exec("INSERT INTO owned VALUES (1)")), /FOREIGN KEY/);
+  for (const [begin, end] of [["BEGIN", "COMMIT"], ["SAVEPOINT a", "RELEASE a"]]) {
+    db.exec(begin + "; INSERT INTO owned VALUES (1)");
+    assert.throws(() => db.prepare(end).run(), /FOREIGN KEY/);
+    assert.equal(db.inTransaction, false);
+  }
+  db.exec("BEGIN; INSERT INTO owner VALUES (2)");
+  assert.throws(() => db.exec("NONSENSE; COMMIT"));
+  db.exec("COMMIT");
+  assert.deepEqual(column("SELECT id FROM owner UNION ALL SELECT id FROM owned"), [2]);
+});
+
+test("better-sqlite3 plucks the first column, whatever the names are", () => {
+  const select = require("better-sqlite3")("unused.db").prepare("SELECT 'first' AS a, 'second' AS a, 7");
+  assert.deepEqual([select.pluck().get(), select.all(), [...select.iterate()]], ["first", ["first"], ["first"]]);
+  assert.deepEqual(select.raw().pluck(false).get(), ["first", "second", 7]);
+  assert.deepEqual(select.pluck().pluck(false).get(), { a: "second", 7: 7 });
+});
+
+test("a read-only database refuses writes", async (t) => {
+  const sqlite3 = require("sqlite3");
+  const { column } = openBetterSqlite3(t, "CREATE TABLE kept(n); INSERT INTO kept VALUES (1)");
+  const better = require("better-sqlite3")("unused.db", { readonly: true });
+  const db = new sqlite3.Database("unused.db", sqlite3.OPEN_READONLY);
+  t.after(() => db.close());
+  for (const send of [promisify(db.all.bind(db)), async (sql) => better.exec(sql)]) {
+    for (const sql of ["DELETE FROM kept", "WITH a AS (SELECT 1) UPDATE kept SET n = 2", "DROP TABLE kept",
+                       "REPLACE INTO kept VALUES (2)", "CREATE TABLE added(temp)", "PRAGMA user_version = 1"])
+      await assert.rejects(send(sql), { code: "SQLITE_READONLY" });
+    for (const sql of ["BEGIN", "WITH a AS (SELECT 'update') SELECT replace(n, 1, 2) FROM kept", "COMMIT",
+                       "PRAGMA user_version", "CREATE TABLE IF NOT EXISTS kept(n)"])
+      await send(sql);
+  }
+  await promisify(db.exec.bind(db))("CREATE TEMP TABLE mine(n); INSERT INTO mine SELECT n FROM kept");
+  assert.throws(() => better.prepare("DELETE FROM kept RETURNING n").get(), { code: "SQLITE_READONLY" });
+  assert.deepEqual(column("SELECT n FROM kept"), [1]);
 });
