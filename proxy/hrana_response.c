@@ -198,6 +198,16 @@ static bool has_left_stream(const struct hrana_job *h)
 	       !h->outcome.is_in_doubt && !h->outcome.plan.changes_stored_sql;
 }
 
+/* After a lost response the master may still have the transaction. A request that stores SQL gets the baton of a new
+ * stream, so the client's ROLLBACK would not reach it. */
+static bool abandons_transaction(const struct hrana_job *h)
+{
+	const struct plan *plan = &h->outcome.plan;
+
+	return h->failure.error.code == QUERY_STREAM_EXPIRED && h->journal->unanswered_ms != 0 && plan->is_known &&
+	       plan->is_in_transaction && plan->changes_stored_sql && !plan->may_commit;
+}
+
 static void pass_response(struct hrana_job *h)
 {
 	struct job *job = &h->job;
@@ -207,6 +217,8 @@ static void pass_response(struct hrana_job *h)
 		keep_journal(h, true);
 	else if (has_left_stream(h))
 		hrana_job_release_journal(h);
+	else if (abandons_transaction(h))
+		background_close(job->proxy, h->prefix, job_shared_headers(job), h->journal->baton);
 	if (h->outcome.plan.as_pipeline && job->upstream.status == 200) {
 		struct buf lines = {0};
 

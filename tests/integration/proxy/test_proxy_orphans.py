@@ -1,16 +1,21 @@
 """The proxy ends a transaction whose baton was in a lost response, because no client could."""
 import json
 
+from support.cluster import wait_until
 from support.harness import scenario
 from support.local_proxy import LocalProxy
+from support.lock_replays import open_transactions
 from support.proxy import Proxy
+
+
+def send(proxy, baton, requests):
+    body = json.dumps({"baton": baton, "requests": requests}).encode()
+    return json.loads(proxy.client().request("POST", "/read-committed/v2/pipeline", body).text)
 
 
 def run(proxy, baton, *statements):
     """Returns the baton. All statements must succeed."""
-    requests = [{"type": "execute", "stmt": {"sql": sql}} for sql in statements]
-    body = json.dumps({"baton": baton, "requests": requests}).encode()
-    response = json.loads(proxy.client().request("POST", "/read-committed/v2/pipeline", body).text)
+    response = send(proxy, baton, [{"type": "execute", "stmt": {"sql": sql}} for sql in statements])
     assert [result["type"] for result in response["results"]] == ["ok"] * len(statements), response
     return response["baton"]
 
@@ -25,3 +30,20 @@ def a_retry_does_not_wait_for_the_locks_of_its_first_copy(c):
             run(proxy, run(proxy, None, *first, "UPDATE t SET n = n + 1 WHERE id = 1"), "COMMIT")
             assert lost
     assert c.query("SELECT n, (SELECT count(*) FROM log) FROM t").rows == [[3, 1]]
+
+
+@scenario(replicas=0, settings={"query": {"stream_idle_ms": 3600000, "turn_ms": 60000}})
+def a_transaction_that_is_reported_as_lost_does_not_stay_open(c):
+    """As in @libsql/client, a request stores its SQL. The temporary table prevents a replay."""
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0)")
+    network = Proxy((c.address, c.port))
+    requests = [{"type": "store_sql", "sql_id": 1, "sql": "UPDATE t SET n = 10 WHERE id = 1"},
+                {"type": "execute", "stmt": {"sql_id": 1}}]
+    with LocalProxy(c, urls=[network.url]) as proxy:
+        baton = run(proxy, run(proxy, None, "CREATE TEMP TABLE mine(n)"), "BEGIN")
+        network.intercept(b"UPDATE", lambda request: request.forward() and None)
+        response = send(proxy, baton, requests)
+        assert response["results"][1]["error"]["code"] == "STREAM_EXPIRED", response
+        run(proxy, response["baton"], "ROLLBACK")
+        wait_until(lambda: not open_transactions(c), 10 * c.ctx.slow, "the end of the transaction")
+    assert c.query("SELECT n FROM t").value == 0
