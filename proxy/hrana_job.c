@@ -47,7 +47,10 @@ static void give_up(struct hrana_job *h)
 
 static void retry(struct hrana_job *h, uint64_t failed_since_ms)
 {
-	if (!job_retry(&h->job, &h->failure, failed_since_ms, h->outcome.is_in_doubt))
+	/* A lost stream reports the unknown outcome of an earlier request again, and no retry would settle that. */
+	const bool repeats_doubt = health_has_loss(h->baton.state.health) && !h->outcome.plan.may_commit;
+
+	if (!job_retry(&h->job, &h->failure, failed_since_ms, h->outcome.is_in_doubt && !repeats_doubt))
 		give_up(h);
 }
 

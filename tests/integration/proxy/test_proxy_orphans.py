@@ -47,3 +47,20 @@ def a_transaction_that_is_reported_as_lost_does_not_stay_open(c):
         run(proxy, response["baton"], "ROLLBACK")
         wait_until(lambda: not open_transactions(c), 10 * c.ctx.slow, "the end of the transaction")
     assert c.query("SELECT n FROM t").value == 0
+
+
+@scenario(replicas=0)
+def a_statement_does_not_wait_for_an_earlier_outcome(c):
+    """A request that may commit twice has no key, so no retry could settle it."""
+    c.ok("CREATE TABLE t(n)")
+    network = Proxy((c.address, c.port))
+    insert = {"type": "execute", "stmt": {"sql": "INSERT INTO t VALUES (1)"}}
+    with LocalProxy(c, urls=[network.url]) as proxy:
+        network.intercept(b"INSERT", lambda request: request.forward() and None)
+        response = send(proxy, None, [insert, insert, {"type": "execute", "stmt": {"sql": "BEGIN"}}, insert])
+        assert response["results"][0]["error"]["outcome"] == "unknown", response
+        response = send(proxy, response["baton"], [{"type": "execute", "stmt": {"sql": "SELECT 1"}}])
+        assert response["results"][0]["error"]["outcome"] == "unknown", response
+        assert proxy.count("retries_total") < 10
+        run(proxy, response["baton"], "ROLLBACK")
+    assert c.query("SELECT count(*) FROM t").value == 2
