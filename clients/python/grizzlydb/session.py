@@ -96,8 +96,8 @@ class Session:
                 for statement in statements:
                     self.insert_count += 1
                     batch.add(statement)
-            except Exception:
-                batch.flush()  # As in sqlite3, the rows before an invalid one are written.
+            except BaseException:
+                batch.flush()  # As in sqlite3, the earlier rows are written, and the program may commit them.
                 raise
             finally:
                 self._batch = outer

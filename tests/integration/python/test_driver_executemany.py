@@ -89,3 +89,19 @@ def an_earlier_read_is_not_replayed(c):
     db.executemany(INSERT, [*((n, 0) for n in range(500)), (500, "last row")])
     assert lost and len(cursor.fetchall()) == 20000
     assert c.query("SELECT count(*) FROM t").value == 501
+
+
+@scenario(replicas=0)
+def the_rows_before_an_iterators_exit_are_written(c):
+    def stops(exception):
+        yield from ((n, 0) for n in range(3))
+        raise exception
+
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
+    db = connect(c)
+    for exception in KeyboardInterrupt, SystemExit:
+        db.execute("DELETE FROM t")
+        with contextlib.suppress(exception):
+            db.executemany(INSERT, stops(exception))
+        db.commit()
+        assert c.query("SELECT count(*) FROM t").value == 3
