@@ -24,6 +24,18 @@ def a_long_text_matches_like_a_short_one(c: Cluster) -> None:
 
 
 @scenario(shared=True)
+def an_atomic_group_or_a_local_flag_does_not_delay_the_answer(c: Cluster) -> None:
+    bad, good = "12-" + SENTENCE, "34-and eats"
+    for pattern, text, expected in (
+            (r"^(?>\d+)-(\w+ ?)+$", bad, 0), (r"(*UCP)(?-s)^(?:\d)++-(\w+ ?)+$", bad, 0),
+            (r"^(?!(?>0+))[$^(?>]?\d+-(\w+ ?)+$", bad, 0), (r"\G\d+-(\w+ ?)+$", bad, 0),
+            (r"(?m)^(?>\d+)-(\w+ ?)+$", f"{bad}\n{good}\n.", 1), (r"(?m:^\d+-(\w+ ?)+$)", bad + "\n", 0),
+            (r"(?m:^\d+-(\w+ ?)+$)", f"{bad}\n{good}\n", 1), (r"(?m:^)\d+-(\w+ ?)+$", f"{bad}\n{good}\n", 0),
+            (r"(?m)^\d+-(\w+ ?)+$|^$", bad + "\n", 0), (r"(?m)^\Q$\E\d+-(\w+ ?)+$", f"${bad}\n${good}", 1)):
+        assert c.query("SELECT ? REGEXP ?", [text, pattern], timeout_ms=10000).value == expected, (pattern, text)
+
+
+@scenario(shared=True)
 def too_many_characters_fail_at_once(c: Cluster) -> None:
     for call in ("printf('%.2000000000c%.2000000000c', 'x', 'y')", "printf(repeat('%.60000000c', 100), 'x')",
                  "format('%% %-*d %s %5.*lc', 3, 1, 'a', -2000000000, 'x')"):
