@@ -34,41 +34,70 @@ static uint64_t estimate_keys(sqlite3_value *value)
 	return text != NULL ? count : len / 2;
 }
 
+/* Keys within arrays do not count, because an array is never merged. */
+struct key_counts {
+	uint64_t all;
+	uint64_t widest; /* of one object */
+};
+
+/* Counts up to the end of the object that p is in, and returns the position after it. SQLite has limited the depth. */
+static const char *count_members(const char *p, const char *end, struct key_counts *keys)
+{
+	uint64_t own = 0;
+
+	while (p != NULL && p < end && *p != '}') {
+		if (*p == '{')
+			p = count_members(p + 1, end, keys);
+		else if (*p == '"' || *p == '[')
+			p = json_value_end(p, end);
+		else
+			own += *p++ == ':';
+	}
+	keys->all += own;
+	keys->widest = own > keys->widest ? own : keys->widest;
+	return p != NULL && p < end ? p + 1 : end;
+}
+
 /* SQLite's json() turns the binary form and JSON5 into plain JSON. False: context has the error. */
-static bool count_keys(sqlite3_context *context, sqlite3_value *value, uint64_t *count)
+static bool count_keys(sqlite3_context *context, sqlite3_value *value, struct key_counts *keys)
 {
 	sqlite3_stmt *stmt = builtins_call(context, "json", 1, &value);
-	const char *p = stmt != NULL ? (const char *)sqlite3_column_text(stmt, 0) : NULL, *end;
+	const char *text;
 
 	if (stmt == NULL)
 		return false;
-	end = p != NULL ? p + sqlite3_column_bytes(stmt, 0) : NULL;
-	for (*count = 0; p != NULL && p < end; p = *p == '"' ? json_value_end(p, end) : p + 1)
-		*count += *p == ':';
-	builtins_end(stmt);
-	if (end == NULL)
+	text = (const char *)sqlite3_column_text(stmt, 0);
+	if (text != NULL)
+		count_members(text, text + sqlite3_column_bytes(stmt, 0), keys);
+	else
 		sqlite3_result_error_nomem(context);
-	return end != NULL;
+	builtins_end(stmt);
+	return text != NULL;
 }
 
-static void patch(sqlite3_context *context, const char *name, uint64_t pairs_max, sqlite3_value **argv)
+static void patch(sqlite3_context *context, bool is_binary, sqlite3_value **argv)
 {
 	const struct builtins *p = sqlite3_user_data(context);
-	uint64_t old_keys = estimate_keys(argv[0]), new_keys = estimate_keys(argv[1]);
+	const char *name = is_binary ? "jsonb_patch" : "json_patch";
+	uint64_t pairs = estimate_keys(argv[0]) * estimate_keys(argv[1]);
 	sqlite3_stmt *stmt;
 	char message[80];
 
-	if (old_keys * new_keys > KEY_PAIRS_MAX &&
-	    (!count_keys(context, argv[0], &old_keys) || !count_keys(context, argv[1], &new_keys)))
-		return;
-	if (old_keys * new_keys > pairs_max) {
+	if (pairs > KEY_PAIRS_MAX) {
+		struct key_counts old = {0}, new = {0};
+
+		if (!count_keys(context, argv[0], &old) || !count_keys(context, argv[1], &new))
+			return;
+		pairs = (is_binary ? old.widest : old.all) * new.all; /* A new key meets the keys of one old object. */
+	}
+	if (pairs > (is_binary ? BINARY_KEY_PAIRS_MAX : KEY_PAIRS_MAX)) {
 		snprintf(message, sizeof(message), "%s(): both objects are too large to be merged; split the patch",
 			 name);
 		sqlite3_result_error(context, message, -1);
 		sqlite3_result_error_code(context, SQLITE_TOOBIG);
 		return;
 	}
-	if (!guard_work(p->guard, old_keys * new_keys * STEPS_OF_A_PAIR)) {
+	if (!guard_work(p->guard, pairs * STEPS_OF_A_PAIR)) {
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
@@ -83,13 +112,13 @@ static void patch(sqlite3_context *context, const char *name, uint64_t pairs_max
 static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
-	patch(context, "json_patch", KEY_PAIRS_MAX, argv);
+	patch(context, false, argv);
 }
 
 static void jsonb_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
-	patch(context, "jsonb_patch", BINARY_KEY_PAIRS_MAX, argv);
+	patch(context, true, argv);
 }
 
 /* The number of the character at which our own reader finds a fault, from 1. */

@@ -23,5 +23,9 @@ def the_binary_form_has_a_limit_too(ctx: Context) -> None:
     refused(c, with_object(33000, "length(jsonb_patch(j, j))"), "too large to be merged")
     assert c.query(with_object(4097, "json(jsonb_patch(jsonb(j), j)) = j")).value == 1
     assert c.query(with_object(2000, "json_patch(jsonb(j), jsonb(j)) = j")).value == 1
+    for many in "json_group_object(value || '', {})", "json_object('list', json_group_array({}))":
+        small = "json_object(" + ", ".join(f"'{key}', value" for key in "abcdefghijklmnopqrst") + ")"
+        assert c.query(f"WITH o(j) AS MATERIALIZED (SELECT {many.format(small)} FROM generate_series(1, 2000)) "
+                       "SELECT json(jsonb_patch(j, j)) = j FROM o").value == 1
     assert c.query("SELECT json_array(jsonb_patch('{a:1}', '{b:2}')), jsonb_patch(NULL, '{}')").rows == [
         ['[{"a":1,"b":2}]', None]]
