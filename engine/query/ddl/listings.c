@@ -35,11 +35,12 @@ static char *message_of(int rc)
 }
 
 /* Continues the condition for rows that are not looked up by name. */
-static char *complete_visible(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_visible(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	bool are_hidden;
 	const int rc = statistics_are_hidden(db, &are_hidden);
 
+	(void)arg;
 	(void)values;
 	if (are_hidden)
 		sqlite3_str_appendall(select, " AND name NOT IN ('sqlite_stat1', 'sqlite_stat4')");
@@ -47,37 +48,41 @@ static char *complete_visible(sqlite3 *db, sqlite3_value *const *values, sqlite3
 }
 
 /* A join looks a name up for each row, so each case has its own short condition. */
-static char *complete_schema(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_schema(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
+	(void)arg;
 	if (values[1] != NULL)
 		sqlite3_str_appendall(select, "name = ?2 COLLATE NOCASE");
 	else if (values[2] != NULL)
 		sqlite3_str_appendall(select, "tbl_name = ?3 COLLATE NOCASE AND name <> '" BUILT_INDEX_UNFINISHED "'");
 	else
 		sqlite3_str_appendall(select, "NOT " OURS("name") " AND NOT " OURS("tbl_name"));
-	return values[1] == NULL && values[2] == NULL ? complete_visible(db, values, select) : NULL;
+	return values[1] == NULL && values[2] == NULL ? complete_visible(NULL, db, values, select) : NULL;
 }
 
-static char *complete_tables(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_tables(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
-	return is_given(values[1]) || is_given(values[6]) ? NULL : complete_visible(db, values, select);
+	(void)arg;
+	return is_given(values[1]) || is_given(values[6]) ? NULL : complete_visible(NULL, db, values, select);
 }
 
-static char *complete_version(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_version(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	int64_t count;
 	const int rc = statistics_hidden_versions(db, &count);
 
+	(void)arg;
 	(void)values;
 	sqlite3_str_appendf(select, "%lld FROM pragma_schema_version", (long long)count);
 	return message_of(rc);
 }
 
 /* The argument is a table's name, or the most faults to report. */
-static char *complete_check(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_check(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	const int limit = is_given(values[1]) ? sqlite3_value_int(values[1]) : 0;
 
+	(void)arg;
 	(void)db;
 	sqlite3_str_appendf(select,
 			    "%s) WHERE integrity_check NOT GLOB '* index " BUILT_INDEX_UNFINISHED "' LIMIT %d) "
@@ -140,7 +145,7 @@ int listings_install(sqlite3 *db)
 	int rc = SQLITE_OK;
 
 	for (const struct table_function *f = listings; f < LISTINGS_END && rc == SQLITE_OK; f++)
-		rc = table_function_install(db, f);
+		rc = table_function_install(db, f, NULL);
 	return rc;
 }
 

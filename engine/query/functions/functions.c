@@ -18,8 +18,9 @@
 
 /* A missing stop is 2^32 - 1; a missing step, or 0, is 1. With a NULL there are no rows. A sum that overflows is a
  * real, and ends the series. */
-static char *complete_series(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_series(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
+	(void)arg;
 	(void)db;
 	if (values[1] == NULL)
 		return sqlite3_mprintf("first argument to \"generate_series()\" missing or unusable");
@@ -174,5 +175,5 @@ int functions_install(sqlite3 *db, const struct django_options *options, struct 
 		rc = django_functions_install(db, options);
 	if (rc == SQLITE_OK)
 		rc = vector_index_install(db, vectors);
-	return rc == SQLITE_OK ? table_function_install(db, &series) : rc;
+	return rc == SQLITE_OK ? table_function_install(db, &series, NULL) : rc;
 }

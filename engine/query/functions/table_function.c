@@ -11,10 +11,16 @@
 /* More than a lookup for each estimated row, but not so much that the planner's sums lose the other tables' costs. */
 #define SCAN_COST 10000
 
+struct installed {
+	const struct table_function *f;
+	void *arg;
+};
+
 struct table {
 	sqlite3_vtab base;
 	sqlite3 *db;
 	const struct table_function *f;
+	void *arg;
 };
 
 struct cursor {
@@ -25,7 +31,8 @@ struct cursor {
 
 static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
 {
-	const struct table_function *f = aux;
+	const struct installed *installed = aux;
+	const struct table_function *f = installed->f;
 	struct table *t = malloc(sizeof(*t));
 	char sql[512];
 	int rc = t != NULL
@@ -39,7 +46,7 @@ static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *ar
 		free(t);
 		return rc;
 	}
-	*t = (struct table){.db = db, .f = f};
+	*t = (struct table){.db = db, .f = f, .arg = installed->arg};
 	*out = &t->base;
 	return SQLITE_OK;
 }
@@ -73,8 +80,10 @@ static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 	info->idxNum = (int)given;
 	info->estimatedRows = (given & f->keys) != 0 ? 2 : 100;
 	info->estimatedCost = (given & f->keys) != 0 ? 50 : 100;
-	if (f->keys & TABLE_FUNCTION_SCANS)
+	if (f->keys & TABLE_FUNCTION_SCANS) {
 		info->estimatedCost = SCAN_COST;
+		info->idxStr = (char *)f->name;
+	}
 	return (wanted & ~given & f->arguments) != 0 ? SQLITE_CONSTRAINT : SQLITE_OK;
 }
 
@@ -121,7 +130,7 @@ static int prepare(struct cursor *c, sqlite3_value *const *values)
 
 	sqlite3_reset(c->rows);
 	sqlite3_str_appendf(select, MARK "%s", t->f->select);
-	message = t->f->complete != NULL ? t->f->complete(t->db, values, select) : NULL;
+	message = t->f->complete != NULL ? t->f->complete(t->arg, t->db, values, select) : NULL;
 	if (message == NULL)
 		rc = sql_prepare(t->db, &c->rows, sqlite3_str_finish(select));
 	else
@@ -170,7 +179,7 @@ bool table_function_runs(sqlite3_stmt *stmt)
 	return sql != NULL && strncmp(sql, MARK, strlen(MARK)) == 0;
 }
 
-int table_function_install(sqlite3 *db, const struct table_function *f)
+int table_function_install(sqlite3 *db, const struct table_function *f, void *arg)
 {
 	static const sqlite3_module module = {.xConnect = table_connect,
 					      .xBestIndex = table_best_index,
@@ -182,6 +191,10 @@ int table_function_install(sqlite3 *db, const struct table_function *f)
 					      .xEof = cursor_eof,
 					      .xColumn = cursor_column,
 					      .xRowid = cursor_rowid};
+	struct installed *installed = malloc(sizeof(*installed));
 
-	return sqlite3_create_module(db, f->name, &module, (void *)f);
+	if (installed == NULL)
+		return SQLITE_NOMEM;
+	*installed = (struct installed){f, arg};
+	return sqlite3_create_module_v2(db, f->name, &module, installed, free); /* frees it on failure too */
 }

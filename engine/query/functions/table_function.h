@@ -11,7 +11,7 @@
 #include <stdbool.h>
 
 #define TABLE_FUNCTION_COLUMNS_MAX 12
-/* A flag in `keys`: each call reads a whole table, so a join should begin with it. */
+/* A flag in `keys`: each call reads a whole table, so a join should begin with it. EXPLAIN shows its name. */
 #define TABLE_FUNCTION_SCANS (1u << TABLE_FUNCTION_COLUMNS_MAX)
 
 struct table_function {
@@ -22,10 +22,11 @@ struct table_function {
 	const char *select;
 	/* Not NULL: checks the values, of which missing ones are NULL, and appends to the SELECT. Returns NULL, or a
 	 * message from sqlite3_mprintf(). */
-	char *(*complete)(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select);
+	char *(*complete)(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select);
 };
 
-int table_function_install(sqlite3 *db, const struct table_function *f); /* an SQLite result code; f is static */
+/* An SQLite result code. f is static. arg is for its complete(), and outlives db's use of it. */
+int table_function_install(sqlite3 *db, const struct table_function *f, void *arg);
 
 bool table_function_runs(sqlite3_stmt *stmt); /* whether it is the SELECT of one */
 

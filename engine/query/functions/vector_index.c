@@ -16,6 +16,10 @@
 	"SELECT name, tbl_name, sql, rootpage FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "     \
 	"'" VECTOR_INDEX_FUNCTION "')"
 
+#define TOP_K "vector_top_k"
+
+enum { EXPLAIN_OPCODE = 1, EXPLAIN_P2 = 3, EXPLAIN_P3 = 4, EXPLAIN_P4 = 5 }; /* columns */
+
 /* A parsed CREATE INDEX statement. */
 struct vector_index {
 	const char *name, *table;
@@ -109,7 +113,7 @@ static void index_value(sqlite3_context *context, int argc, sqlite3_value **argv
 		sqlite3_result_int(context, v.has_doubles ? -(int)v.length : (int)v.length);
 	sqlite3_free(v.owned);
 	if (check != NULL)
-		check->is_due = true;
+		check->is_due = check->has_written = true;
 }
 
 /* The result of index_value() that the column's declared type requires; 0: the type is not a vector type. */
@@ -166,9 +170,18 @@ static bool selects_all(const char *sql, char stop)
 	return false;
 }
 
-bool vector_index_may_be_copied(const char *insert)
+/* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
+void vector_index_begin_step(struct vector_check *check, sqlite3_stmt *stmt, const char *inserts_into)
 {
-	return selects_all(insert, '(');
+	check->inserts_into = inserts_into;
+	check->has_written = check->has_searched_target = false;
+	if (inserts_into != NULL && !sqlite3_stmt_busy(stmt) && selects_all(sqlite3_sql(stmt), '('))
+		check->may_have_copied = true;
+}
+
+void vector_index_end_step(struct vector_check *check)
+{
+	check->inserts_into = NULL;
 }
 
 static bool has_copying_trigger(sqlite3 *db, struct sql_cursor *outer)
@@ -185,7 +198,6 @@ static bool has_copying_trigger(sqlite3 *db, struct sql_cursor *outer)
 /* Whether the statement, which has run, or one of its triggers can write to the index in this row of INDEXES. */
 static bool may_write(sqlite3 *db, const char *statement, struct sql_cursor *index)
 {
-	enum { OPCODE = 1, ROOT_PAGE = 3, DATABASE = 4 }; /* columns */
 	const enum sql_kind kind = sql_kind_of(statement, statement + strlen(statement));
 	struct sql_cursor q;
 	bool found = false;
@@ -194,8 +206,8 @@ static bool may_write(sqlite3 *db, const char *statement, struct sql_cursor *ind
 		return sql_take(&(struct sql_lexer){statement, statement + strlen(statement)}, "DROP TABLE");
 	q = sql_open(db, "EXPLAIN %s", statement);
 	while (!found && sql_next(&q))
-		found = strcmp(sql_text(&q, OPCODE), "OpenWrite") == 0 && sql_int(&q, ROOT_PAGE) == sql_int(index, 3) &&
-			sql_int(&q, DATABASE) == 0;
+		found = strcmp(sql_text(&q, EXPLAIN_OPCODE), "OpenWrite") == 0 &&
+			sql_int(&q, EXPLAIN_P2) == sql_int(index, 3) && sql_int(&q, EXPLAIN_P3) == 0;
 	return sql_check(index, sql_close(&q)) && found;
 }
 
@@ -234,7 +246,7 @@ static bool has_found_fault(const struct vector_check *check, int rc)
 	return rc == SQLITE_ROW && sqlite3_column_type(check->stmt, 0) != SQLITE_NULL;
 }
 
-int vector_index_check(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error)
+static int check_lengths(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error)
 {
 	const bool is_due = check->is_due;
 	struct vector_check written = {.is_due = true};
@@ -260,8 +272,43 @@ int vector_index_check(sqlite3 *db, struct vector_check *check, const char *stat
 	}
 	sqlite3_finalize(written.stmt);
 	sqlite3_reset(check->stmt); /* returns rc again */
-	check->is_due = check->may_have_copied = check->has_run_triggers = false;
 	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* The program of an INSERT begins with its source, a coroutine. SQLite inserts all its rows into a temporary table if
+ * it sees a read of the target, which it cannot see in vector_top_k(). The searches of triggers, DO UPDATE and
+ * RETURNING come after OpenWrite, and are meant to find the new rows. */
+static int check_source(sqlite3 *db, const char *insert, struct query_error *error)
+{
+	struct sql_cursor q = sql_open(db, "EXPLAIN %s", insert);
+	bool searches = false, is_stored = false, is_direct = false;
+
+	while (sql_next(&q)) {
+		const char *opcode = sql_text(&q, EXPLAIN_OPCODE);
+
+		if (strcmp(opcode, "OpenWrite") == 0) {
+			is_direct = !is_stored && sql_int(&q, EXPLAIN_P3) == 0; /* in the main database */
+			break;
+		}
+		searches = searches || (strcmp(opcode, "VFilter") == 0 && strcmp(sql_text(&q, EXPLAIN_P4), TOP_K) == 0);
+		is_stored = strcmp(opcode, "Insert") == 0 || (is_stored && strcmp(opcode, "EndCoroutine") != 0);
+	}
+	if (sql_close(&q) != SQLITE_OK || !searches || !is_direct)
+		return q.rc;
+	query_error_set(error, QUERY_SQL_ERROR,
+			TOP_K
+			"() would find the rows that this INSERT adds; put the SELECT into WITH ... AS MATERIALIZED");
+	return SQLITE_MISMATCH;
+}
+
+int vector_index_check(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error)
+{
+	int rc = check_lengths(db, check, statement, error);
+
+	if (rc == SQLITE_OK && check->has_searched_target)
+		rc = check_source(db, statement, error);
+	check->is_due = check->may_have_copied = check->has_run_triggers = check->has_searched_target = false;
+	return rc;
 }
 
 /* ---- vector_top_k() */
@@ -300,7 +347,14 @@ static void put_search(sqlite3_str *select, const struct vector_index *x, const 
 				      "NULL, NULL, NULL, id FROM nearest");
 }
 
-static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static void note_search(struct vector_check *check, const char *table)
+{
+	if (check != NULL && check->has_written && check->inserts_into != NULL &&
+	    sqlite3_stricmp(table, check->inserts_into) == 0)
+		check->has_searched_target = true;
+}
+
+static char *complete_search(void *check, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	static const char find[] =
 	    "SELECT * FROM (" INDEXES ") i WHERE ?1 COLLATE NOCASE IN (i.name, 'main.' || i.name)";
@@ -327,6 +381,8 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 		message = sqlite3_mprintf("vector_top_k(): a table WITHOUT ROWID needs a primary key of one column");
 	else
 		put_search(select, &x, &t);
+	if (t.name != NULL)
+		note_search(check, t.name);
 	sql_table_fini(&t);
 	sql_close(&q);
 	return message;
@@ -334,7 +390,7 @@ static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_
 
 int vector_index_install(sqlite3 *db, struct vector_check *check)
 {
-	static const struct table_function top_k = {.name = "vector_top_k",
+	static const struct table_function top_k = {.name = TOP_K,
 						    .columns = "(idx HIDDEN, vector HIDDEN, k HIDDEN, id)",
 						    .arguments = 0x7,
 						    .keys = TABLE_FUNCTION_SCANS,
@@ -343,5 +399,5 @@ int vector_index_install(sqlite3 *db, struct vector_check *check)
 	int rc =
 	    sqlite3_create_function(db, VECTOR_INDEX_FUNCTION, -1, FUNCTIONS_FLAGS, check, index_value, NULL, NULL);
 
-	return rc == SQLITE_OK ? table_function_install(db, &top_k) : rc;
+	return rc == SQLITE_OK ? table_function_install(db, &top_k, check) : rc;
 }

@@ -18,13 +18,19 @@
 
 struct vector_check {
 	bool is_due;           /* the function was called, or the schema has changed */
-	bool may_have_copied;  /* see vector_index_may_be_copied() */
+	bool may_have_copied;  /* an INSERT may have written to an index without calling the function */
 	bool has_run_triggers; /* alone, it has the indexes looked at only if a trigger may copy one */
 	sqlite3_stmt *stmt;    /* for the indexes of the schema that it was prepared with; the owner finalizes it */
+
+	/* Of the current step. */
+	const char *inserts_into; /* borrowed */
+	bool has_written;         /* the function was called */
+	bool has_searched_target; /* after that, vector_top_k() has read inserts_into */
 };
 
-/* For INSERT INTO t SELECT *, SQLite may copy the entries of the source's indexes without calling their functions. */
-bool vector_index_may_be_copied(const char *insert);
+/* Around each step of a client's statement. inserts_into: the table of an INSERT, else NULL. */
+void vector_index_begin_step(struct vector_check *check, sqlite3_stmt *stmt, const char *inserts_into);
+void vector_index_end_step(struct vector_check *check);
 
 /* Whether it creates a UNIQUE vector index, to which all vectors would be equal. */
 bool vector_index_is_unique(const char *statement);
@@ -32,9 +38,9 @@ bool vector_index_is_unique(const char *statement);
 /* An SQLite result code. check outlives db's use of it; NULL: lengths are not checked on this connection. */
 int vector_index_install(sqlite3 *db, struct vector_check *check);
 
-/* SQLITE_OK: every vector index is well-formed, and has only vectors of its column's length and type. SQLITE_MISMATCH:
- * error says which is not. Else an error of db. Unless is_due is set, only the indexes that the statement may have
- * written to count. Finding those may reset sqlite3_changes64(). */
+/* SQLITE_OK: every vector index is well-formed, and has only vectors of its column's length and type, and the source of
+ * an INSERT has not searched the new rows. SQLITE_MISMATCH: error says what is wrong. Else an error of db. Unless
+ * is_due is set, only the indexes that the statement may have written to count. It may reset sqlite3_changes64(). */
 int vector_index_check(sqlite3 *db, struct vector_check *check, const char *statement, struct query_error *error);
 
 #endif

@@ -30,11 +30,12 @@ static int next_due_table(sqlite3 *db, char **table)
 
 /* ---- the answer of PRAGMA optimize */
 
-static char *complete_due_tables(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_due_tables(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
 	char *table = NULL;
 	int rc;
 
+	(void)arg;
 	(void)values;
 	for (int row = 1; (rc = next_due_table(db, &table)) == SQLITE_OK && table != NULL; row++)
 		sqlite3_str_appendf(select, ", (%d, %Q)", row, table);
@@ -50,7 +51,7 @@ int optimize_install(sqlite3 *db)
 							 .select = "SELECT * FROM (VALUES (0, '')",
 							 .complete = complete_due_tables};
 
-	return table_function_install(db, &due_tables);
+	return table_function_install(db, &due_tables, NULL);
 }
 
 static unsigned long take_mask(struct sql_lexer *l)
