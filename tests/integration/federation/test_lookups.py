@@ -154,3 +154,12 @@ def an_or_keeps_the_collations_of_its_terms(ctx):
 def a_join_begins_with_a_filter_that_is_never_true(ctx):
     start(ctx).check("SELECT s.id FROM shift s JOIN ~event e ON e.id = s.id JOIN ~event f ON f.id = e.at "
                      "WHERE lower(f.mail) = ?", [None], 0, 1)
+
+
+@scenario(start=False)
+def the_largest_value_ends_a_sorted_scan(ctx):
+    """Like a LIMIT of 1. A lookup would fetch all these ranges."""
+    d = start(ctx)
+    chain = "(WITH s(at) AS (SELECT 1 UNION SELECT shift.at FROM shift JOIN s ON id = s.at) SELECT at FROM s)"
+    for local in "shift", chain:
+        d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local, None, 20, 1)
