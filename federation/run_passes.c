@@ -38,13 +38,26 @@ static bool gate_flush(void *arg, struct buf *out)
 
 /* ---- passes */
 
+/* Whether its rows may lead to more of its keys: in a self-join, a recursion, or a LIMIT that WHERE now puts off. */
+static bool may_find_own_keys(const struct remote_scan *scan)
+{
+	const struct remote_traits *traits = &scan->query->traits;
+
+	return scan->uses > 1 || traits->recurses || (scan->page_rows > 0 && traits->where);
+}
+
 /* Keyed scans whose keys the passes so far may not have met all: several may depend on each other. */
 static bool may_miss_more(const struct remote_query *q, bool whole_pass)
 {
 	size_t i, open = 0;
 
-	for (i = 0; i < q->scan_count; i++)
-		open += remote_keys_may_be_missed(q->scans[i]);
+	for (i = 0; i < q->scan_count; i++) {
+		if (!remote_keys_may_be_missed(q->scans[i]))
+			continue;
+		if (may_find_own_keys(q->scans[i]))
+			return true;
+		open++;
+	}
 	return open > 1 || (open == 1 && (!whole_pass || remote_asker_expects_no_more(q->asker)));
 }
 

@@ -28,7 +28,6 @@ struct remote_keys {
 	uint64_t found;           /* keys that have rows */
 	uint64_t fetched;         /* rows, for all keys together */
 	uint64_t missed_lookups;  /* since keys were last asked for */
-	uint64_t strange;         /* keys fetched one by one, because they differ from pass to pass */
 	bool want_whole;          /* the table is to be fetched instead */
 	bool is_postponed;        /* its new keys are not fetched after this pass */
 	bool tried_whole;         /* by try_small_table() */

@@ -12,7 +12,6 @@
 
 #define KEYS_PER_REQUEST 500 /* at least, when there are that many */
 #define REQUESTS_AT_ONCE 3
-#define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
 
 /* ---- asking for keys */
 
@@ -258,17 +257,6 @@ bool remote_keys_may_be_missed(const struct remote_scan *scan)
 
 /* ---- in a pass */
 
-/* A pass that ought to have known all keys meets another, when rows have gone to the client already: its value differs
- * from pass to pass (random(), say). */
-static enum query_code fetch_strange(struct remote_scan *scan)
-{
-	if (++scan->keys->strange <= STRANGE_MAX)
-		return fetch_keys(scan);
-	return remote_table_fail(scan->table, QUERY_SQL_ERROR,
-				 "the values that it is joined with change while the query runs; do they depend on "
-				 "random() or the time?");
-}
-
 /* Nothing can be known of a key that has a value the other node must not compare: only all rows will do. */
 static bool is_pushable(const struct remote_scan *scan, const struct remote_argument *arguments)
 {
@@ -320,7 +308,8 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	keys->want_whole = keys->want_whole || !is_pushable(scan, arguments);
 	if (!keys->want_whole) {
 		key = key_store_find(scan, arguments, room);
-		if (key == NULL || (!key->known && q->sent && fetch_strange(scan) != QUERY_OK))
+		/* Once rows have gone to the client, no other pass can follow. */
+		if (key == NULL || (!key->known && q->sent && fetch_keys(scan) != QUERY_OK))
 			return q->error.code;
 		if (key->known) {
 			*state = REMOTE_KEY_KNOWN;

@@ -163,3 +163,23 @@ def the_largest_value_ends_a_sorted_scan(ctx):
     chain = "(WITH s(at) AS (SELECT 1 UNION SELECT shift.at FROM shift JOIN s ON id = s.at) SELECT at FROM s)"
     for local in "shift", chain:
         d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local, None, 20, 1)
+
+
+@scenario(start=False)
+def late_keys_do_not_break_off_a_response(ctx):
+    """The keys of these depend on fetched rows, and the first new one comes after a chunk of output."""
+    d = Compared(ctx,
+                 "CREATE TABLE item(id INTEGER PRIMARY KEY);" + NUMBERS % 3000 + "INSERT INTO item SELECT i FROM n;",
+                 "CREATE TABLE part(id INTEGER PRIMARY KEY, parent INT);" + NUMBERS % 30000 +
+                 "INSERT INTO part SELECT i, iif(i BETWEEN 1400 AND 2800, i + 9000, NULL) FROM n;")
+    d.run("SELECT 1 FROM item, ~part LIMIT 0")  # fetches the schema
+    wide = "SELECT printf('%300d', i.id) "
+    for query in (
+            wide + ", a.id, b.id, b.parent FROM item i LEFT JOIN ~part a ON a.id = i.id "
+            "LEFT JOIN ~part b ON b.id = a.parent",
+            "WITH RECURSIVE up(id) AS (SELECT id FROM item UNION ALL SELECT parent FROM up CROSS JOIN ~part USING (id) "
+            "WHERE parent NOTNULL) " + wide + "FROM up i",
+            wide + "FROM item i LEFT JOIN ~part p ON p.id = i.id WHERE p.parent IS NULL LIMIT 1500"):
+        d.check(query, requests=12)
+    # The plan does not show that this LIMIT depends on the lookups, so each late key needs its own request.
+    d.check(wide + "FROM item i LEFT JOIN ~part p ON p.id = i.id WHERE p.parent IS NULL LIMIT (SELECT 1500)")
