@@ -51,6 +51,16 @@ struct correlation {
 
 /* ---- names */
 
+/* Any other alias without AS is taken for the outer column of its name, and SQLite then refuses the subquery. */
+static bool may_be_alias(const struct sql_token *before, const struct sql_token *t)
+{
+	if (!sql_token_is_name(t))
+		return false;
+	if (sql_token_is_word(before, "AS") || sql_token_is_mark(before, ')'))
+		return true;
+	return *t->start == '\'' && before->kind != SQL_TOKEN_MARK && !sql_token_is_any(before, "WHEN THEN ELSE");
+}
+
 static bool read_inner_names(struct inner_names *names, struct pushdown *p, struct sql_lexer text)
 {
 	struct table_walk w = {.lexer = text};
@@ -64,8 +74,7 @@ static bool read_inner_names(struct inner_names *names, struct pushdown *p, stru
 		names->has_other_columns |= w.clause == CLAUSE_VALUES || (w.use != USE_NONE && table == NULL);
 		if (w.use == USE_FROM)
 			sql_take_alias(&ahead, &alias);
-		else if (!sql_token_is_name(&alias) ||
-			 !(sql_token_is_word(&w.before, "AS") || sql_token_is_mark(&w.before, ')')))
+		else if (!may_be_alias(&w.before, &alias))
 			continue;
 		names->all[names->count].alias = alias;
 		names->all[names->count++].schema = table != NULL ? table->schema : NULL;
@@ -91,6 +100,14 @@ static const struct remote_column *find_inner_column(const struct correlation *c
 	return NULL;
 }
 
+/* An alias without AS may be a keyword, and be used in quotes. */
+static bool spells_keyword(const struct sql_token *t)
+{
+	const int quotes = t->kind == SQL_TOKEN_QUOTED && t->end - t->start > 2;
+
+	return sqlite3_keyword_check(t->start + quotes, (int)(t->end - t->start) - 2 * quotes);
+}
+
 static bool may_be_outer(const struct correlation *c, struct token_range name)
 {
 	const bool is_qualified = name.to > name.from + 1;
@@ -103,8 +120,7 @@ static bool may_be_outer(const struct correlation *c, struct token_range name)
 			return false;
 	if (is_qualified)
 		return true;
-	return select_may_be_column(t) && !token_names_rowid(t) && !c->inner.has_other_columns &&
-	       !sqlite3_keyword_check(t->start, (int)(t->end - t->start)) &&
+	return select_may_be_column(t) && !token_names_rowid(t) && !c->inner.has_other_columns && !spells_keyword(t) &&
 	       named_tables_find(c->p->named, t) == NULL && find_inner_column(c, name.from) == NULL;
 }
 
@@ -123,6 +139,43 @@ static bool is_same_column(const struct select_form *f, const struct outer_colum
 {
 	return a->origin.table == b->origin.table &&
 	       sql_token_same_name(select_token(f, a->name.to - 1), select_token(f, b->name.to - 1));
+}
+
+/* Without an alias, x, (x), x COLLATE NOCASE and likely(x) are called x. */
+static bool has_outer_name(const struct correlation *c, struct token_range term)
+{
+	const struct select_form *f = &c->f;
+	struct token_range name = term;
+
+	while (select_is_mark(f, name.from, '(') ||
+	       sql_token_is_any(select_token(f, name.from), "DISTINCT ALL likely unlikely likelihood"))
+		name.from++;
+	name.to = name.from + select_name_length(f, name.from);
+	if (name.to != term.to && !select_is_mark(f, name.to, ')') && !select_is_mark(f, name.to, ',') &&
+	    !select_is_word(f, name.to, "COLLATE"))
+		return false;
+	return may_be_outer(c, name) && find_outer_column(c, name, &(struct outer_column){0});
+}
+
+/* Whether an outer column gives its name to a column of a nested SELECT. The remote SELECT would lose that name. */
+static bool lends_outer_name(const struct correlation *c, const char *end)
+{
+	const struct select_form *f = &c->f;
+
+	for (size_t i = 1; i < f->count; i++) {
+		const bool is_renamed = select_is_word(f, i - 2, "AS") && select_is_mark(f, i - 3, ')');
+		struct token_range list = {i + 1, i + 1}, term;
+
+		if (!select_is_word(f, i, "SELECT") || select_token(f, i - 1)->kind != SQL_TOKEN_MARK || is_renamed)
+			continue;
+		while (list.to < f->count && !select_is_mark(f, list.to, ')') &&
+		       sql_clause_at(select_token(f, list.to - 1), select_token(f, list.to), end) == CLAUSE_NONE)
+			list.to = f->tokens[list.to].next;
+		while (select_take_term(f, &list, &term))
+			if (has_outer_name(c, term))
+				return true;
+	}
+	return false;
 }
 
 /* ---- the cost */
@@ -326,7 +379,7 @@ bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_
 		return false;
 	c.needs_order = traits.searches_sorted_rows && may_use_order(p, s);
 	if (select_form_read_tokens(&c.f, s->text) && read_inner_names(&c.inner, p, s->text) &&
-	    read_outer_columns(&c, s->text))
+	    !lends_outer_name(&c, s->text.end) && read_outer_columns(&c, s->text))
 		table = add_table(&c, s);
 	if (table != NULL)
 		replace(&c, s, table);

@@ -180,3 +180,17 @@ def a_list_may_have_more_blobs_than_a_statement_has_parameters(ctx: Any) -> None
     blobs = "IN (SELECT CAST(x AS BLOB) FROM many WHERE x <= %d)"
     d.check("SELECT id FROM ~item WHERE a " + blobs % 33000)
     d.check("SELECT id FROM ~item WHERE a %s AND b %s" % (blobs % 17000, blobs % 17000))
+
+
+@scenario(start=False)
+def inner_names_hide_outer_columns(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL + "ALTER TABLE guest ADD key DEFAULT 0;", REMOTE)
+    for subquery in ("SELECT count(*) FROM (SELECT level + 1 'id' FROM ~login) WHERE id > g.id",
+                     "SELECT l.team 'padded' FROM ~login l WHERE l.name = g.name AND padded = 'a'",
+                     'SELECT count(*) FROM (SELECT level + 1 key FROM ~login) WHERE "key" > g.id',
+                     "SELECT count(*) FROM ~login NATURAL JOIN (SELECT g.name)",
+                     "SELECT count(*) FROM ~login NATURAL JOIN (SELECT DISTINCT 1, (g.name) COLLATE BINARY)",
+                     "SELECT count(*) FROM ~login l WHERE l.name IN (SELECT name FROM (SELECT g.name UNION SELECT 1))"):
+        d.check("SELECT g.id, (%s) AS found FROM guest g" % subquery)
+    d.check("SELECT (WITH c(n) AS (SELECT g.name) SELECT count(*) FROM c, ~login WHERE name = n) AS found FROM guest g",
+            rows=3)
