@@ -114,6 +114,7 @@ static void visit_compound(struct pushdown *p, struct subquery s, struct outer_s
 	struct sql_lexer all = s.text, rest = all, operand;
 
 	s.is_operand = true;
+	s.compound = all;
 	while (select_take_operand(&rest, &operand))
 		s.is_compared |=
 		    !clause_is_empty(rest) && !sql_comes_next(rest, "UNION ALL") && !sql_comes_next(rest, "LIMIT");

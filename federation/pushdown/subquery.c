@@ -143,6 +143,37 @@ static bool mentions(struct sql_lexer text, const struct sql_token *name)
 	return false;
 }
 
+/* Whether no other result column of the operand may have the name. A leading star counts only in other operands. */
+static bool has_name_only_at(struct sql_lexer operand, const struct sql_token *name, size_t column, bool is_own)
+{
+	struct sql_lexer results, item;
+
+	sql_token_take(&operand);
+	results = sql_take_until(&operand, STOP_AT_ANY_CLAUSE);
+	for (size_t i = 0; sql_take_item(&results, &item); i++) {
+		struct sql_token last = {0};
+
+		for (struct sql_token t; sql_token_next_outer(&item, &t); last = t)
+			if (i != column && sql_token_is_name(&t) && sql_token_same_name(&t, name))
+				return false;
+		if (sql_token_is_mark(&last, '*') && (i > 0 || !is_own))
+			return false;
+	}
+	return true;
+}
+
+/* The replacement has the name as an alias, and so ends SQLite's search. But in the original, another column's alias
+ * takes precedence, and a name that is ambiguous in a join is left to the other operands. */
+static bool is_sorted_by(const struct candidate *c, const struct sql_token *name, size_t column)
+{
+	struct sql_lexer operands = c->is_simple && c->scope.f.table_count == 1 ? c->s->text : c->s->compound, operand;
+
+	while (select_take_operand(&operands, &operand))
+		if (!has_name_only_at(operand, name, column, operand.p == c->s->text.p))
+			return false;
+	return true;
+}
+
 /* The ORDER BY of a compound may repeat an expression of any operand, but the replacement keeps only the names. */
 static bool keeps_order(const struct candidate *c)
 {
@@ -155,7 +186,8 @@ static bool keeps_order(const struct candidate *c)
 		    first.kind == SQL_TOKEN_NUMBER || (select_may_be_column(&first) && !mentions(results, &first));
 
 		for (size_t i = 0; i < c->schema->column_count; i++)
-			is_kept |= sql_token_is_named(&first, c->schema->columns[i].name);
+			if (!is_kept && sql_token_is_named(&first, c->schema->columns[i].name))
+				is_kept = !mentions(results, &first) || is_sorted_by(c, &first, i);
 		if (!is_kept || (second.kind != SQL_TOKEN_END && !sql_token_is_any(&second, "ASC DESC NULLS COLLATE")))
 			return false;
 	}

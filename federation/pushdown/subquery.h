@@ -26,6 +26,7 @@ struct subquery {
 	bool is_operand;
 	bool is_compared;       /* the compound sorts its rows, or removes duplicates */
 	struct sql_lexer order; /* the compound's ORDER BY, without those words */
+	struct sql_lexer compound;
 };
 
 /* Replaces the SELECT, unless it is a plain selection in FROM. SQLite merges that with the outer query. */

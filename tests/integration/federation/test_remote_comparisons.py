@@ -194,3 +194,16 @@ def inner_names_hide_outer_columns(ctx: Any) -> None:
         d.check("SELECT g.id, (%s) AS found FROM guest g" % subquery)
     d.check("SELECT (WITH c(n) AS (SELECT g.name) SELECT count(*) FROM c, ~login WHERE name = n) AS found FROM guest g",
             rows=3)
+
+
+@scenario(start=False)
+def a_compound_is_sorted_by_the_column_that_its_name_means(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, REMOTE)
+    pairs = "FROM ~login a JOIN ~login b ON a.rowid = 5 - b.rowid UNION ALL SELECT"
+    for compound in ("SELECT a.mail, b.mail %s name, mail FROM guest" % pairs,
+                     "SELECT a.mail, b.mail AS mail %s mail, name FROM guest" % pairs,
+                     "SELECT a.mail, b.team %s * FROM (SELECT name, mail FROM guest)" % pairs,
+                     "SELECT a.mail, b.* %s 1, 2, 3, name, id FROM guest" % pairs,
+                     "SELECT mail, level AS mail FROM ~login GROUP BY rowid UNION ALL SELECT name, id + 1 FROM guest"):
+        d.check(compound + " ORDER BY mail, 1, 2")
+    d.check("SELECT a.mail, b.team %s mail, name FROM guest ORDER BY mail, 2" % pairs, rows=4)
