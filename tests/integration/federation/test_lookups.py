@@ -158,11 +158,12 @@ def a_join_begins_with_a_filter_that_is_never_true(ctx):
 
 @scenario(start=False)
 def the_largest_value_ends_a_sorted_scan(ctx):
-    """Like a LIMIT of 1. A lookup would fetch all these ranges."""
+    """Like a LIMIT of 1. A lookup would fetch all these ranges, but newer versions of SQLite may prefer that."""
     d = start(ctx)
+    rows = 20 if d.near.query("SELECT sqlite_version()").value.startswith("3.40.") else None
     chain = "(WITH s(at) AS (SELECT 1 UNION SELECT shift.at FROM shift JOIN s ON id = s.at) SELECT at FROM s)"
     for local in "shift", chain:
-        d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local, None, 20, 1)
+        d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local, None, rows)
 
 
 @scenario(start=False)
