@@ -5,8 +5,8 @@
 #include <xxhash.h>
 
 #include "common/base/known_texts.h"
-#include "common/sql/literal.h"
 #include "engine/claims/finder/row_values.h"
+#include "engine/locks/key_literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/double_quotes.h"
 #include "engine/query/repeatable.h"
@@ -123,38 +123,6 @@ static void read_row(const struct clause_search *s, struct locked_row *row, cons
 	make_lock(s, claim_row_lock(&row->lock, t, &row->key));
 }
 
-/* Whether a UTF-16 text has only printable ASCII characters. */
-static bool is_plain_utf16(const uint8_t *bytes, size_t len, bool is_big_endian)
-{
-	for (size_t i = 0; i + 1 < len; i += 2) {
-		const uint8_t low = bytes[i + is_big_endian], high = bytes[i + !is_big_endian];
-
-		if (high != 0 || low < ' ' || low > '~')
-			return false;
-	}
-	return len % 2 == 0;
-}
-
-/* Not every UTF-16 text survives UTF-8, and CAST reads a blob in the database's encoding. So other texts than plain
- * ones are written as their stored bytes. The plus removes the affinity of the CAST. */
-static bool put_stored_utf16(struct buf *list, sqlite3_value *text)
-{
-	const int encoding = sqlite3_value_encoding(text);
-	const uint8_t *bytes;
-	size_t len;
-
-	if (encoding == SQLITE_UTF8)
-		return false;
-	bytes = sqlite3_value_blob(text);
-	len = (size_t)sqlite3_value_bytes16(text);
-	if (len == 0 || is_plain_utf16(bytes, len, encoding == SQLITE_UTF16BE))
-		return false;
-	buf_puts(list, "+CAST(");
-	sql_put_blob(list, bytes, len, 'x');
-	buf_puts(list, " AS TEXT)");
-	return true;
-}
-
 /* Lists the table's key, which begins at that position. Call it before read_row(), which converts texts to UTF-8. */
 static void put_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, int position)
 {
@@ -163,17 +131,7 @@ static void put_key(struct clause_search *s, size_t table, sqlite3_stmt *rows, i
 
 	buf_puts(list, list->len > 0 ? ", (" : "(");
 	while (position < end && !list->failed) {
-		sqlite3_value *value = sqlite3_column_value(rows, position++);
-		struct query_value v;
-
-		if (sqlite3_value_type(value) == SQLITE_FLOAT)
-			list->failed |=
-			    sql_open_cached(s->run->on->conn->db, &s->read_real, SQL_READ_REAL).rc != SQLITE_OK;
-		if (sqlite3_value_type(value) != SQLITE_TEXT || !put_stored_utf16(list, value)) {
-			list->failed |= !query_value_from_sqlite(&v, value);
-			if (!list->failed)
-				sql_put_value(list, &v, 'x', s->read_real);
-		}
+		key_literal_put(list, sqlite3_column_value(rows, position++), s->run->on->conn->db, &s->read_real);
 		buf_puts(list, position < end ? ", " : ")");
 	}
 }

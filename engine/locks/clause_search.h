@@ -18,7 +18,7 @@ struct clause_search {
 	uint64_t *hash;                     /* not NULL: that of each row is added to it */
 	struct buf keys[LOCKED_TABLES_MAX]; /* a list of SQL literals for each table */
 	bool lists_keys;         /* also without SKIP LOCKED; the search clears it if the literals would not be exact */
-	sqlite3_stmt *read_real; /* see sql_put_real(); NULL until a key needs it */
+	sqlite3_stmt *read_real; /* see key_literal_put() */
 };
 
 static inline struct sql_lexer text_of(const struct buf *b)
