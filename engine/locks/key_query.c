@@ -54,9 +54,9 @@ bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bo
 
 /* ---- tables */
 
-bool key_query_has_cte(const struct key_query *q, const struct sql_token *name)
+bool with_defines(struct sql_lexer with, const struct sql_token *name)
 {
-	struct sql_lexer list = q->with, definition;
+	struct sql_lexer list = with, definition;
 
 	if (!sql_take_keyword(&list, "WITH"))
 		return false;
@@ -71,13 +71,13 @@ bool key_query_has_cte(const struct key_query *q, const struct sql_token *name)
 }
 
 /* With the statement's WITH out of its sight, the walk takes a CTE for a table. */
-bool key_query_part_reads_cte(const struct key_query *q, struct sql_lexer part)
+bool with_is_read_by(struct sql_lexer with, struct sql_lexer part)
 {
 	struct table_walk walk = {.lexer = part};
 	bool found = false;
 
 	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
-		found = key_query_has_cte(q, &name);
+		found = with_defines(with, &name);
 	found |= walk.outer.failed;
 	buf_fini(&walk.outer);
 	return found;
@@ -85,12 +85,12 @@ bool key_query_part_reads_cte(const struct key_query *q, struct sql_lexer part)
 
 bool key_query_reads_cte(const struct key_query *q)
 {
-	return key_query_part_reads_cte(q, (struct sql_lexer){q->columns.p, q->limit.end});
+	return with_is_read_by(q->with, (struct sql_lexer){q->columns.p, q->limit.end});
 }
 
 static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)
 {
-	const bool is_named = sql_token_is_name(&item->name) && !key_query_has_cte(q, &item->name);
+	const bool is_named = sql_token_is_name(&item->name) && !with_defines(q->with, &item->name);
 	struct schema_object *object = is_named ? claim_schema_find_token(schema, &item->name) : NULL;
 	const struct claim_table *t = object != NULL ? claim_table_get(schema, object, db) : NULL;
 

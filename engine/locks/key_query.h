@@ -87,9 +87,9 @@ void key_query_put_in(struct buf *out, const struct locked_table *t, const struc
 void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const char *select,
 			      const struct buf *condition);
 
-/* Whether the statement's leading WITH defines the name; whether the SELECT reads one of those CTEs. */
-bool key_query_has_cte(const struct key_query *q, const struct sql_token *name);
-bool key_query_reads_cte(const struct key_query *q);
-bool key_query_part_reads_cte(const struct key_query *q, struct sql_lexer part); /* needs only q->with */
+/* Whether a statement's leading WITH defines the name; whether a part of the statement reads one of those CTEs. */
+bool with_defines(struct sql_lexer with, const struct sql_token *name);
+bool with_is_read_by(struct sql_lexer with, struct sql_lexer part);
+bool key_query_reads_cte(const struct key_query *q); /* the same for its SELECT */
 
 #endif

@@ -144,7 +144,7 @@ static bool reads_only_tables(const struct tie_search *s, const struct key_query
 		const struct from_item item = sql_take_from_item(&from);
 		const struct schema_object *o = claim_schema_find_token(s->context->schema, &item.name);
 
-		if (!item.has_arguments && (o == NULL || o->type == OBJECT_VIEW || key_query_has_cte(q, &item.name)))
+		if (!item.has_arguments && (o == NULL || o->type == OBJECT_VIEW || with_defines(q->with, &item.name)))
 			return false;
 	}
 	return true;

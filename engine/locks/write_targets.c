@@ -12,13 +12,11 @@
 static bool shares_cte(const struct query_statement *s)
 {
 	struct sql_outline o;
-	struct key_query q;
 
 	if (!sql_outline_write(&o, s->sql, s->sql_len))
 		return true;
-	q.with = o.with;
-	return key_query_part_reads_cte(&q, o.where) &&
-	       (key_query_part_reads_cte(&q, o.source) || key_query_part_reads_cte(&q, o.returning));
+	return with_is_read_by(o.with, o.where) &&
+	       (with_is_read_by(o.with, o.source) || with_is_read_by(o.with, o.returning));
 }
 
 /* INDEXED BY may name a partial index, which only the original WHERE can use. */
