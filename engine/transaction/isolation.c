@@ -117,9 +117,11 @@ bool isolation_needs_new_snapshot(const struct segment *g, const struct query_st
 	if (g->place != PLACE_PRIVATE || !is_read_committed(g->run) || sql_is_control(text->kind) ||
 	    !has_old_snapshot(g->run))
 		return false;
-	if (!describes && g->log->new_tables.may_be_old)
+	if (describes)
+		return old_schema_may_have_changed(g);
+	if (g->log->new_tables.may_be_old)
 		return text->kind != SQL_DML; /* COMMIT checks a write. */
-	return (describes || reads_schema(statement, text->kind)) && old_schema_may_have_changed(g);
+	return reads_schema(statement, text->kind) && old_schema_may_have_changed(g);
 }
 
 bool isolation_claim_schema(struct segment *g, const struct query_statement *statement,

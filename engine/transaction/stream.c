@@ -432,6 +432,20 @@ static void repeat_lost_work(struct stream_run *run)
 	run->next = PLACE_BATCH;
 }
 
+/* Where a transaction starts again that the batch has left open. */
+static enum place place_of_unfinished(const struct stream_run *run)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (run->next == PLACE_FETCH && run->remote_count <= BATCH_FETCHES_MAX)
+		return PLACE_FETCH;
+	/* Such a SAVEPOINT is in the batch only because it has followed a write. */
+	if (run->next == PLACE_DONE && state->kind == KIND_READ_COMMITTED && state->began_by_savepoint &&
+	    has_earlier_work(run))
+		return PLACE_READER;
+	return PLACE_LOCK;
+}
+
 /* False: the segment must not run; see keyed_run_look_up(). */
 static bool begin_write(struct stream_run *run, struct query_conn *c)
 {
@@ -463,12 +477,7 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		return error->code;
 	run_on_writer(&g);
 	if (run->next != PLACE_FAILED && run->at.state.txn == TXN_OPEN) { /* it did not end after all */
-		/* A SAVEPOINT is here only because it has followed a write. */
-		if (run->next == PLACE_DONE && run->at.state.kind == KIND_READ_COMMITTED &&
-		    run->at.state.began_by_savepoint && has_earlier_work(run))
-			run->next = PLACE_READER;
-		else if (run->next != PLACE_FETCH || run->remote_count > BATCH_FETCHES_MAX)
-			run->next = PLACE_LOCK;
+		run->next = place_of_unfinished(run);
 		segment_undo(&g);
 		run_go_back(run, run->has_begun ? &run->begun : &run->start);
 	}
