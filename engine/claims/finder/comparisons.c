@@ -70,7 +70,8 @@ static bool may_get_alias(struct sql_lexer l)
 	return !sql_take_mark(&l, ',') && !sql_take_keyword(&l, "FROM");
 }
 
-bool comparisons_use_constants(struct sql_lexer select, const char *column, bool doubts_aliases)
+/* Whether the conditions name the column, and compare it only with operands that have no affinity. */
+static bool uses_constants(struct sql_lexer select, const char *column, bool doubts_aliases)
 {
 	struct table_walk w = {.lexer = select};
 	bool is_named = false, has_only_constants = true, follows_constant = false;
@@ -97,6 +98,56 @@ bool comparisons_use_constants(struct sql_lexer select, const char *column, bool
 	has_only_constants &= !w.outer.failed;
 	buf_fini(&w.outer);
 	return is_named && has_only_constants;
+}
+
+/* The plan remembers the answer. */
+static bool is_compared_with_constants(struct scan_plan *p, const struct probe_query *q, int column)
+{
+	if (!(p->examined & COLUMN_BIT(column))) {
+		const char *sql = sqlite3_sql(q->select);
+
+		p->examined |= COLUMN_BIT(column);
+		if (uses_constants((struct sql_lexer){sql, sql + strlen(sql)}, p->table->sql.all[column].name,
+				   q->is_unchecked && q->is_select))
+			p->compared_with_constants |= COLUMN_BIT(column);
+	}
+	return (p->compared_with_constants & COLUMN_BIT(column)) != 0;
+}
+
+static bool is_number(sqlite3_value *value)
+{
+	return sqlite3_value_type(value) == SQLITE_INTEGER || sqlite3_value_type(value) == SQLITE_FLOAT;
+}
+
+/* After an error the answer is yes, which only widens a claim. */
+static bool has_number(sqlite3_value *list)
+{
+	sqlite3_value *item;
+	int rc = sqlite3_vtab_in_first(list, &item);
+
+	while (rc == SQLITE_OK && !is_number(item))
+		rc = sqlite3_vtab_in_next(list, &item);
+	return rc != SQLITE_DONE;
+}
+
+/* A numeric column may hold a text such as a date, and all numbers precede that. */
+static bool is_upper_text(const struct scan_term *term, sqlite3_value *value)
+{
+	return (term->op == SQLITE_INDEX_CONSTRAINT_LT || term->op == SQLITE_INDEX_CONSTRAINT_LE) &&
+	       sqlite3_value_type(value) == SQLITE_TEXT;
+}
+
+bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value)
+{
+	const int column = p->terms[term].column;
+	const bool is_unchecked_join = q->is_unchecked && !q->has_one_scan; /* or it has subqueries or views */
+
+	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]))
+		return false;
+	/* In a trigger, a parameter may stand for a rowid. A view or an alias may hide a comparison. */
+	if (term == p->list_term ? has_number(value) : is_number(value))
+		return q->row_parameters != NULL || is_unchecked_join || !is_compared_with_constants(p, q, column);
+	return is_unchecked_join && is_upper_text(&p->terms[term], value) && !is_compared_with_constants(p, q, column);
 }
 
 /* ---- collations and outer joins */

@@ -29,7 +29,7 @@ struct scan_plan {
 	bool is_repeated; /* for each value after an IN */
 	bool has_ties;    /* the real plan may find its rows in another order */
 
-	/* Sets of columns, which scan_plan_may_convert() fills as it needs them. */
+	/* Sets of columns, which comparisons_may_convert() fills as it needs them. */
 	uint64_t examined, compared_with_constants;
 };
 
@@ -278,8 +278,9 @@ void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 
 /* ---- comparisons.c */
 
-/* Whether the conditions name the column, and compare it only with operands that have no affinity. */
-bool comparisons_use_constants(struct sql_lexer select, const char *column, bool doubts_aliases);
+/* Whether SQLite may convert the texts in the term's column to numbers, as it does if the value comes from a numeric
+ * column or a CAST. Then '7', '007' and '7e0' all equal 7. For the plan's list, `value` is that list. */
+bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value);
 /* Whether a comparison may have a COLLATE, perhaps in a view. */
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
 /* Whether ORed comparisons may take their collation from another table's column. */
@@ -289,9 +290,6 @@ bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim
 /* ---- scan_plan.c */
 
 int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite3_index_info *info); /* xBestIndex */
-/* Whether SQLite may convert the texts in the term's column to numbers, as it does if the value comes from a numeric
- * column or a CAST. Then '7', '007' and '7e0' all equal 7. For the plan's list, `value` is that list. */
-bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value);
 /* Returns the SELECT for the source, for sqlite3_free(). It yields each column by its cid, and then the rowid. Its
  * parameters are the values of the terms. `converting` has a bit for each term that may convert. */
 char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting);

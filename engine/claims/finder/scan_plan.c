@@ -248,55 +248,6 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	return SQLITE_OK;
 }
 
-/* ---- affinity */
-
-static bool is_number(sqlite3_value *value)
-{
-	return sqlite3_value_type(value) == SQLITE_INTEGER || sqlite3_value_type(value) == SQLITE_FLOAT;
-}
-
-/* After an error the answer is yes, which only widens a claim. */
-static bool has_number(sqlite3_value *list)
-{
-	sqlite3_value *item;
-	int rc = sqlite3_vtab_in_first(list, &item);
-
-	while (rc == SQLITE_OK && !is_number(item))
-		rc = sqlite3_vtab_in_next(list, &item);
-	return rc != SQLITE_DONE;
-}
-
-/* A numeric column may hold a text such as a date, and all numbers precede that. */
-static bool is_upper_text(const struct scan_term *term, sqlite3_value *value)
-{
-	return (term->op == SQLITE_INDEX_CONSTRAINT_LT || term->op == SQLITE_INDEX_CONSTRAINT_LE) &&
-	       sqlite3_value_type(value) == SQLITE_TEXT;
-}
-
-bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value)
-{
-	const int column = p->terms[term].column;
-
-	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]))
-		return false;
-	if (term == p->list_term ? has_number(value) : is_number(value)) {
-		/* In a trigger, a parameter may stand for a rowid. A view or an alias may hide a comparison. */
-		if (q->row_parameters != NULL || (q->is_unchecked && !q->has_one_scan))
-			return true;
-	} else if (!q->is_unchecked || q->has_one_scan || !is_upper_text(&p->terms[term], value)) {
-		return false;
-	}
-	if (!(p->examined & COLUMN_BIT(column))) {
-		const char *sql = sqlite3_sql(q->select);
-
-		p->examined |= COLUMN_BIT(column);
-		if (comparisons_use_constants((struct sql_lexer){sql, sql + strlen(sql)},
-					      p->table->sql.all[column].name, q->is_unchecked && q->is_select))
-			p->compared_with_constants |= COLUMN_BIT(column);
-	}
-	return !(p->compared_with_constants & COLUMN_BIT(column));
-}
-
 /* ---- the source's statement */
 
 static const char *name_of(const struct claim_table *t, int column)

@@ -25,7 +25,7 @@ struct scan {
 	const struct scan_plan *plan;
 	struct claim_set reads; /* one for each value of the plan's list */
 	struct claim_shape intent;
-	unsigned converting; /* a bit for each term that scan_plan_may_convert() */
+	unsigned converting; /* a bit for each term that comparisons_may_convert() */
 	sqlite3_stmt *rows;  /* on the source, at a row; NULL: the scan has ended */
 	uint64_t rows_hash;
 	size_t row_count;
@@ -224,7 +224,7 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	s->finder->is_last_scan_unique = p->is_unique;
 	s->converting = 0;
 	for (int i = 0; i < count; i++)
-		s->converting |= (unsigned)scan_plan_may_convert(p, s->finder->query, i, values[i]) << i;
+		s->converting |= (unsigned)comparisons_may_convert(p, s->finder->query, i, values[i]) << i;
 	if (s->converting != 0)
 		claim_converted_texts(s, values);
 	s->finder->ties.has_omitted_scans |= ties_may_drop_rows(s->finder->query, p, s->converting);
