@@ -89,8 +89,8 @@ int claim_schema_read(struct claim_schema *s, sqlite3 *db, const struct extensio
 	s->extensions = extensions;
 	s->encoding = SQLITE_UTF8;
 	while (sql_next(&q)) {
-		s->encoding =
-		    sqlite3_value_encoding(sqlite3_column_value(q.stmt, 0)); /* before sql_text() converts it */
+		/* This must come before sql_text(), which converts the name. */
+		s->encoding = sqlite3_value_encoding(sqlite3_column_value(q.stmt, 0));
 		if (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q))
 			sql_check(&q, SQLITE_NOMEM);
 	}

@@ -128,11 +128,9 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 /* Inside the parentheses, the word is a name. */
 static bool is_strict(const char *table_sql)
 {
-	struct sql_lexer l = {table_sql, table_sql + strlen(table_sql)}, definitions;
+	struct sql_lexer l = sql_table_definitions(table_sql, table_sql + strlen(table_sql));
 
-	for (struct sql_token token; !sql_take_inside(&l, &definitions);)
-		if (!sql_token_next(&l, &token))
-			return false;
+	sql_take_until(&l, 0);
 	return sql_has_token(l.p, l.end, "STRICT");
 }
 

@@ -130,8 +130,12 @@ static void claim_version(struct claim_finder *f, const struct written_row *r, c
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
 
-	(values == &r->old ? claim_pin_old_row : claim_pin_row)(c, r->table, values, r->changed);
-	c->shape.ignores_locks |= values == &r->new;
+	if (values == &r->old) {
+		claim_pin_old_row(c, r->table, values, r->changed);
+	} else {
+		claim_pin_row(c, r->table, values, r->changed);
+		c->shape.ignores_locks = true;
+	}
 	claim_set_add(&f->set, c);
 }
 
