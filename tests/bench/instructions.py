@@ -27,6 +27,7 @@ class Case(NamedTuple):
     action: Callable[[int], object]  # takes the number of the repetition
     repetitions: int  # in each round
     rows: int = 1  # of each repetition
+    before_round: Callable[[], object] = lambda: None  # is not counted
 
 
 class Requests:
@@ -76,8 +77,16 @@ class Requests:
         return Case(title, transact, 100)
 
     def insert_case(self, title: str, table: str) -> Case:
+        """A write needs claims only for ten seconds after a transaction had any, so each round follows one."""
         s, names = self.session(COMMITTED), map(str, itertools.count())
-        return Case(title, lambda _: s.execute("INSERT INTO %s(name) VALUES (?)" % table, next(names)), 100)
+
+        def lock_row() -> None:
+            s.execute("BEGIN")
+            s.execute(SELECT + "id=1 FOR UPDATE")
+            s.execute("ROLLBACK")
+
+        return Case(title, lambda _: s.execute("INSERT INTO %s(name) VALUES (?)" % table, next(names)), 100,
+                    before_round=lock_row)
 
     def index_update_case(self, title: str, table: str, key: str) -> Case:
         """Each transaction changes three rows, which no earlier one has changed."""
@@ -135,6 +144,7 @@ class Requests:
 
 
 def count_round(callgrind: Callgrind, case: Case) -> float:
+    case.before_round()
     callgrind.reset()
     for n in range(case.repetitions):
         case.action(n)
