@@ -2,7 +2,6 @@
 #include "engine/probe/stand_ins.h"
 
 #include "engine/probe/probe_text.h"
-#include "engine/query/extensions.h"
 
 /* A column named ROWID is declared in lower case, so that the authorizer's "ROWID" always means the rowid. */
 int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, struct stand_in_options options)
@@ -106,15 +105,13 @@ static int add_function(sqlite3 *db, struct sql_cursor *row)
 					      finish_nothing, call_nothing, NULL);
 }
 
-int stand_ins_replace_functions(sqlite3 *db, sqlite3 *source, const struct extensions *extensions)
+int stand_ins_replace_functions(sqlite3 *db, sqlite3 *source, bool (*is_replaced)(const void *arg, const char *name),
+				const void *arg)
 {
-	struct sql_cursor q;
+	struct sql_cursor q = sql_open(source, SOURCE_FUNCTIONS);
 
-	if (extensions == NULL)
-		return SQLITE_OK;
-	q = sql_open(source, SOURCE_FUNCTIONS);
 	while (sql_next(&q))
-		if (extensions_provide(extensions, sql_text(&q, 0)))
+		if (is_replaced(arg, sql_text(&q, 0)))
 			sql_check(&q, add_function(db, &q));
 	return sql_close(&q);
 }

@@ -11,8 +11,6 @@
 #include "common/sql/affinity.h"
 #include "common/sql/table.h"
 
-struct extensions;
-
 struct stand_in_options {
 	const char *schema; /* NULL for a table-valued function */
 	int key_cid;        /* this column gets key_affinity; -1: none does */
@@ -29,7 +27,8 @@ int stand_ins_add_view(sqlite3 *db, const char *sql, bool is_temporary);
  * A collation cannot fail, so it counts its calls in *guesses. That may be NULL if db executes nothing. */
 int stand_ins_add_functions(sqlite3 *db, sqlite3 *source, uint64_t *guesses);
 /* Likewise for the extensions' functions of which db has Grizzly's version, such as like() and regexp(). */
-int stand_ins_replace_functions(sqlite3 *db, sqlite3 *source, const struct extensions *extensions);
+int stand_ins_replace_functions(sqlite3 *db, sqlite3 *source, bool (*is_replaced)(const void *arg, const char *name),
+				const void *arg);
 int stand_ins_add_collation(sqlite3 *db, const char *name, uint64_t *guesses);
 
 #endif

@@ -237,15 +237,21 @@ int finder_open_memory(const struct claim_finder *f, sqlite3 **db, struct guard 
 	return rc == SQLITE_OK ? functions_install_patterns(*db, guard) : rc;
 }
 
+static bool is_provided(const void *extensions, const char *name)
+{
+	return extensions_provide(extensions, name);
+}
+
 int finder_add_stand_ins(const struct claim_finder *f, sqlite3 *db, uint64_t *guesses)
 {
 	static const char *const replaceable[] = {"NOCASE", "RTRIM"};
+	const struct extensions *extensions = f->source->options.extensions;
 	int rc = stand_ins_add_functions(db, f->source->db, guesses);
 
-	if (rc == SQLITE_OK)
-		rc = stand_ins_replace_functions(db, f->source->db, f->source->options.extensions);
+	if (rc == SQLITE_OK && extensions != NULL)
+		rc = stand_ins_replace_functions(db, f->source->db, is_provided, extensions);
 	for (size_t i = 0; i < sizeof(replaceable) / sizeof(replaceable[0]) && rc == SQLITE_OK; i++)
-		if (extensions_replace_collation(f->source->options.extensions, replaceable[i]))
+		if (extensions_replace_collation(extensions, replaceable[i]))
 			rc = stand_ins_add_collation(db, replaceable[i], guesses);
 	return rc;
 }
