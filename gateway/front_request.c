@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/base/log.h"
@@ -88,7 +89,10 @@ bool front_request_must_only_read(const struct front_request *req)
 	if (http_request_header(req->http, ONLY_READS_HEADER) == NULL)
 		return false;
 	h = req->query != NULL && req->query->is_of_stream ? hrana_of_subrequest(req->http) : req->hrana;
-	return h == NULL || (!h->has_sent && !h->has_written);
+	if (h == NULL)
+		return true;
+	/* A refusal would end the stream, and no client can restore its temporary objects. */
+	return !h->has_sent && !h->has_written && (h->stream == NULL || h->stream->stream.temporaries.len == 0);
 }
 
 void front_request_free(struct front_request *req)

@@ -29,10 +29,6 @@
 /* Asks a node for what it knows by itself, whatever its role. */
 #define LOCAL_HEADER "Grizzly-Local"
 
-/* The sender takes the request for a read, and would repeat it. So it is refused with CONFLICT before it writes. */
-#define ONLY_READS_HEADER  "Grizzly-Only-Reads"
-#define ONLY_READS_REFUSAL "not executed, because an extension's function may write: send the SELECT to that cluster"
-
 struct forward;
 struct front_fetch;
 struct front_request;

@@ -4,6 +4,7 @@
  * Others wait for the worker, so a read has a budget of operations and bytes. One that exceeds it has answered nothing
  * yet, and begins anew on a slow-query thread.
  */
+#include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "engine/query/conn.h"
 #include "gateway/destinations.h"

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/api/only_reads.h"
 #include "common/auth/auth.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -147,6 +148,7 @@ static void on_attempt(struct upstream *u)
 {
 	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
 	struct proxy *p = h->job.proxy;
+	const bool was_read = !h->outcome.plan.may_commit;
 
 	take_failure(h);
 	h->next = decide(h);
@@ -158,6 +160,8 @@ static void on_attempt(struct upstream *u)
 		hosts_suspect(&p->hosts, p->hosts.chosen);
 	if (h->next >= NEXT_REVOKE) {
 		go_on(h, h->next);
+	} else if (was_read && h->outcome.plan.may_commit) {
+		job_wait(&h->job);
 	} else if (may_have_refused_key(h)) {
 		h->has_doubted_support = true;
 		p->key_support.generation = 0;
@@ -217,6 +221,7 @@ static void send_attempt(struct hrana_job *h, int host)
 					   .headers = span_of(&h->job.headers),
 					   .idempotency_key = put_key(h, key),
 					   .wants_bucket = may_stay_open && !h->wants_bucket,
+					   .only_reads = plan->only_reads,
 					   .may_begin = needs_cancel_key(h)};
 
 	h->outcome.doubts_older_stream |= h->outcome.is_in_doubt && j->replay_count != h->replay_count;
@@ -449,6 +454,8 @@ static bool take_journal(struct hrana_job *h)
 	h->journal = j;
 	h->replay_count = j->replay_count;
 	h->outcome.plan = plan_request(&h->pipeline, &h->baton, j, is_known, h->has_clients_key);
+	if (http_request_header(h->job.http, ONLY_READS_HEADER) != NULL) /* The client handles the refusal. */
+		h->outcome.plan.only_reads = false;
 	h->job.is_pending_commit = h->outcome.plan.may_commit && outcome_has_key(&h->outcome) &&
 				   h->outcome.plan.is_in_transaction && j->can_replay;
 	return true;

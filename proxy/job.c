@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <strings.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
@@ -33,7 +34,7 @@ static void copy_headers(struct job *job)
 					      "Accept-Encoding",
 					      HTTP_REQUEST_ID_HEADER,
 					      NULL};
-	static const char *const unshared[] = {IDEMPOTENCY_KEY_HEADER, CANCEL_KEY_HEADER, NULL};
+	static const char *const unshared[] = {IDEMPOTENCY_KEY_HEADER, CANCEL_KEY_HEADER, ONLY_READS_HEADER, NULL};
 	const char *name, *value;
 
 	for (size_t i = 0; (value = http_request_header_at(job->http, i, &name)) != NULL; i++)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/container.h"
 #include "engine/transaction/unparsed.h"
 #include "proxy/job.h"
@@ -14,7 +15,8 @@ struct relay {
 	struct job job;
 	struct relayed request;
 	enum relayed_effect effect;
-	bool knows_effect, is_in_doubt;
+	bool only_reads; /* The proxy adds ONLY_READS_HEADER. */
+	bool is_in_doubt;
 };
 
 static struct relay *relay_of(struct upstream *u)
@@ -22,20 +24,18 @@ static struct relay *relay_of(struct upstream *u)
 	return CONTAINER_OF(u, struct relay, job.upstream);
 }
 
-/* The body is parsed only after a failure. */
-static enum relayed_effect effect_of(struct relay *r)
+static void judge_effect(struct relay *r)
 {
-	if (!r->knows_effect)
-		r->effect = relayed_effect_of(&r->request);
-	r->knows_effect = true;
-	return r->effect;
+	r->effect = relayed_effect_of(&r->request);
+	r->only_reads = r->effect == RELAYED_READS && relayed_may_hide_write(&r->request) &&
+			http_request_header(r->job.http, ONLY_READS_HEADER) == NULL;
 }
 
 static bool is_repeatable(struct upstream *u)
 {
 	struct relay *r = relay_of(u);
 
-	return r->job.stream == NULL && effect_of(r) != RELAYED_MAY_WRITE;
+	return r->job.stream == NULL && r->effect != RELAYED_MAY_WRITE;
 }
 
 static bool is_hrana(const struct http_request *http)
@@ -102,8 +102,14 @@ static void on_end(struct upstream *u)
 		job_respond(&r->job, u->content_type);
 		return;
 	}
+	if (r->only_reads && f->kind == FAILURE_REPORTED && only_reads_is_refusal(&f->error)) {
+		r->request.select_writes = true;
+		judge_effect(r);
+		job_wait(&r->job);
+		return;
+	}
 	if (f->kind == FAILURE_BROKEN || f->kind == FAILURE_TRUNCATED || f->error.outcome_unknown)
-		r->is_in_doubt = effect_of(r) != RELAYED_READS;
+		r->is_in_doubt = r->effect != RELAYED_READS;
 	if (may_retry(r, f) && job_retry(&r->job, f, u->failed_since_ms, r->is_in_doubt))
 		return;
 	/* A gateway's error must not pass for a node's, and any error describes only its own attempt. */
@@ -138,7 +144,8 @@ static void resume(struct job *job, int host)
 					   .path = r->request.path,
 					   .options = r->request.options,
 					   .headers = span_of(&job->headers),
-					   .body = job->body};
+					   .body = job->body,
+					   .only_reads = r->only_reads};
 	struct hrana_route route;
 
 	if (path_is_hrana(request.path, job->proxy->options->default_prefix,
@@ -153,7 +160,7 @@ static void resume(struct job *job, int host)
 
 static bool takes_unready_host(struct job *job)
 {
-	return effect_of(CONTAINER_OF(job, struct relay, job)) == RELAYED_READS;
+	return CONTAINER_OF(job, struct relay, job)->effect == RELAYED_READS;
 }
 
 static void free_relay(struct job *job)
@@ -176,6 +183,7 @@ void relay_start(struct proxy *p, struct http_request *http)
 				      .options = http_request_options(http),
 				      .content_type = http_request_header(http, "Content-Type"),
 				      .body = r->job.body};
+	judge_effect(r);
 	r->job.is_endless = path_is_live(r->request.path);
 	r->job.may_leave_locks = is_hrana(http);
 	r->job.upstream.on_body = on_body;

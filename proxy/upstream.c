@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/http/server.h"
@@ -136,6 +137,8 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 		upstream_put_header(out, IDEMPOTENCY_KEY_HEADER, r->idempotency_key);
 	if (r->wants_bucket)
 		upstream_put_header(out, SUGGEST_DECIDER_HEADER, "1");
+	if (r->only_reads)
+		upstream_put_header(out, ONLY_READS_HEADER, "1");
 	if (u->cancel_key[0] != '\0')
 		upstream_put_header(out, CANCEL_KEY_HEADER, u->cancel_key);
 	buf_puts(out, "Accept-Encoding: identity\r\nContent-Length: ");

@@ -24,6 +24,7 @@ struct upstream_request {
 	/* If the response is lost, nobody has the baton of the new transaction. The proxy then cancels it. */
 	bool may_begin;
 	bool wants_bucket; /* adds SUGGEST_DECIDER_HEADER */
+	bool only_reads;   /* adds ONLY_READS_HEADER */
 };
 
 /* All zero at first. It can be used again after on_end. */

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "common/api/known_messages.h"
+#include "common/api/only_reads.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"

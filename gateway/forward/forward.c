@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -158,7 +159,7 @@ void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 
 bool forward_resends_refused(struct forward *f, const struct query_error *error)
 {
-	if (error->code == QUERY_CONFLICT && strcmp(error->message, ONLY_READS_REFUSAL) == 0) {
+	if (only_reads_is_refusal(error)) {
 		if (f->req->select_writes || front_request_must_only_read(f->req))
 			return false;
 		f->req->select_writes = true;

@@ -1,6 +1,7 @@
 /* repeatable.c - see repeatable.h. */
 #include "gateway/forward/repeatable.h"
 
+#include "common/api/only_reads.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/locked_text.h"

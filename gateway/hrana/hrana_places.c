@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "engine/transaction/turn.h"
@@ -288,10 +289,11 @@ static void end_segment(struct hrana *h)
 	stream_run_go_on(&h->run);
 }
 
-/* For a run whose next segment is the writer's. */
+/* For a run whose next segment is the writer's. Without extensions, a read comes there only for its locks. */
 static bool may_commit_next(const struct hrana *h)
 {
-	return h->run.next == PLACE_BATCH || pipeline_ends_transaction(&h->pipeline);
+	return h->req->worker->conn->options.extensions != NULL &&
+	       (h->run.next == PLACE_BATCH || pipeline_ends_transaction(&h->pipeline));
 }
 
 void hrana_go_on(struct hrana *h)

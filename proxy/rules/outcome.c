@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/api/only_reads.h"
 #include "common/base/planted.h"
 
 /* With its default bounds, the cluster cannot store and discard a record in so short a time. */
@@ -84,11 +85,22 @@ static enum next_step after_refused_bucket(struct outcome *o)
 	return NEXT_REVOKE; /* (5) */
 }
 
+/* A key would not do, because nodes ignore that of most reads. */
+static enum next_step after_refused_read(struct outcome *o, const struct attempt *a)
+{
+	o->plan.may_commit = true;
+	o->plan.only_reads = o->plan.is_bound = o->plan.wants_values = false;
+	o->plan.key = KEY_NONE;
+	return a->can_replay ? NEXT_REPLAY : NEXT_SEND; /* (6) */
+}
+
 enum next_step outcome_after_attempt(struct outcome *o, const struct attempt *a)
 {
 	const struct failure *f = a->failure;
 	const bool owns_key = o->plan.key == KEY_OF_PROXY;
 
+	if (o->plan.only_reads && f->kind == FAILURE_REPORTED && only_reads_is_refusal(&f->error))
+		return after_refused_read(o, a);
 	/* A key that is too old from the start was never used: the master's clock has changed. */
 	if (has_code(f, QUERY_GONE) && owns_key && !o->is_in_doubt && a->key_age_ms <= FRESH_KEY_MS) {
 		o->was_disturbed = true;

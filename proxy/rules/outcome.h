@@ -10,6 +10,7 @@
  *     its transaction on another stream, and committed it there.
  * (5) A key that names a bucket (engine/transaction/key_decider.h) keeps it. If an older node refuses such a key, another
  *     one replaces it only after it is revoked.
+ * (6) What seems to be a read asks the node to refuse a write. After that refusal, it counts as a write without a key.
  */
 #ifndef GRIZZLY_PROXY_RULES_OUTCOME_H
 #define GRIZZLY_PROXY_RULES_OUTCOME_H

@@ -199,6 +199,8 @@ struct plan plan_request(struct pipeline *p, const struct baton *baton, struct j
 	read_steps(&plan, p, j);
 	plan.may_commit = nodes_count > 0 && (pipeline_asks_commit(p, &resolved) ||
 					      (may_write_after_abort(p) && pipeline_may_commit(p, &resolved)));
+	/* The refusal ends a kept stream, so that needs a replay. */
+	plan.only_reads = !plan.may_commit && !baton_has_transaction(baton) && (baton->id == NULL || j->can_replay);
 	plan.is_bound = !runs_without_stream(p, baton);
 	plan.key = has_clients_key ? KEY_OF_CLIENT : choose_key(&plan, p, baton, j, nodes_count);
 	plan.may_name_bucket = may_name_bucket && plan.key == KEY_OF_PROXY;

@@ -14,6 +14,7 @@ enum key_source {
 struct plan {
 	enum key_source key;
 	bool may_commit;
+	bool only_reads;        /* The node must refuse it if an extension's function writes. */
 	bool is_in_transaction; /* before the request; the client knows of no loss */
 	bool is_known;          /* The journal has seen each request with this baton. */
 	bool is_bound;          /* It can commit only with its baton, which is valid once. */

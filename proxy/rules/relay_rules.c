@@ -59,21 +59,21 @@ bool path_is_live(const char *path)
 	return strcmp(path, "/changes") == 0 || strcmp(path, "/watch") == 0;
 }
 
-static enum relayed_effect effect_with(enum script_effect effect, bool has_request_id)
+static enum relayed_effect effect_with(const struct relayed *r, enum script_effect effect, bool has_request_id)
 {
-	if (effect == SCRIPT_READS)
+	if (effect == SCRIPT_READS && !r->select_writes)
 		return RELAYED_READS;
-	return effect == SCRIPT_WRITES && has_request_id ? RELAYED_WRITES_ONCE : RELAYED_MAY_WRITE;
+	return effect != SCRIPT_RUNS_ALONE && has_request_id ? RELAYED_WRITES_ONCE : RELAYED_MAY_WRITE;
 }
 
-static enum relayed_effect effect_of_json(struct span body)
+static enum relayed_effect effect_of_json(const struct relayed *r)
 {
 	enum script_effect effect = SCRIPT_READS;
 	enum relayed_effect result;
 	struct query_request *request;
 	struct query_error error;
 
-	if (query_request_parse(&request, body.p, span_len(body), &(struct query_request_limits){0}, &error) !=
+	if (query_request_parse(&request, r->body.p, span_len(r->body), &(struct query_request_limits){0}, &error) !=
 	    QUERY_OK)
 		return RELAYED_MAY_WRITE;
 	for (size_t i = 0; i < request->statement_count; i++) {
@@ -82,21 +82,21 @@ static enum relayed_effect effect_of_json(struct span body)
 
 		effect = MAX(effect, own);
 	}
-	result = effect_with(effect, request->request_id != NULL);
+	result = effect_with(r, effect, request->request_id != NULL);
 	query_request_free(request);
 	return result;
 }
 
-static enum relayed_effect effect_of_v1(struct span body, enum pipeline_form form)
+static enum relayed_effect effect_of_v1(const struct relayed *r, enum pipeline_form form)
 {
 	struct query_error error;
 	struct pipeline p;
-	const bool only_reads =
-	    pipeline_parse(&p, body.p, span_len(body), form, &(struct query_request_limits){0}, &error) == QUERY_OK &&
-	    !pipeline_may_commit(&p, &(struct baton){0});
+	const bool only_reads = pipeline_parse(&p, r->body.p, span_len(r->body), form,
+					       &(struct query_request_limits){0}, &error) == QUERY_OK &&
+				!pipeline_may_commit(&p, &(struct baton){0});
 
 	pipeline_fini(&p);
-	return only_reads ? RELAYED_READS : RELAYED_MAY_WRITE;
+	return only_reads && !r->select_writes ? RELAYED_READS : RELAYED_MAY_WRITE;
 }
 
 static bool has_request_id_option(const char *options)
@@ -120,12 +120,18 @@ enum relayed_effect relayed_effect_of(const struct relayed *r)
 	if (strncmp(r->path, RQLITE_QUERY, strlen(RQLITE_QUERY)) == 0)
 		return RELAYED_READS;
 	if (strcmp(r->path, "/v1/execute") == 0)
-		return effect_of_v1(r->body, FORM_V1_EXECUTE);
+		return effect_of_v1(r, FORM_V1_EXECUTE);
 	if (strcmp(r->path, "/v1/batch") == 0)
-		return effect_of_v1(r->body, FORM_V1_BATCH);
+		return effect_of_v1(r, FORM_V1_BATCH);
 	if (strcmp(r->path, "/query") != 0)
 		return RELAYED_MAY_WRITE;
 	if (r->content_type != NULL && strncasecmp(r->content_type, sql_type, strlen(sql_type)) == 0)
-		return effect_with(script_effect_of(r->body.p, span_len(r->body)), has_request_id_option(r->options));
-	return effect_of_json(r->body);
+		return effect_with(r, script_effect_of(r->body.p, span_len(r->body)),
+				   has_request_id_option(r->options));
+	return effect_of_json(r);
+}
+
+bool relayed_may_hide_write(const struct relayed *r)
+{
+	return strcmp(r->method, "POST") == 0 && strncmp(r->path, RQLITE_QUERY, strlen(RQLITE_QUERY)) != 0;
 }

@@ -23,6 +23,7 @@ struct relayed {
 	const char *method, *path;
 	const char *options, *content_type; /* may be NULL */
 	struct span body;
+	bool select_writes; /* A node has refused it as a read. */
 };
 
 enum relayed_effect {
@@ -32,5 +33,7 @@ enum relayed_effect {
 };
 
 enum relayed_effect relayed_effect_of(const struct relayed *r);
+/* Whether an extension's function could write in a SELECT at its path. */
+bool relayed_may_hide_write(const struct relayed *r);
 
 #endif

@@ -44,9 +44,9 @@ class WatchedTransport(grizzlydb.Transport):
     begins = 0  # more than one for a transaction means that the driver has begun it again
     was_told_of_cancel = False
 
-    def post(self, route, body, key=None):
+    def post(self, route, body, key=None, only_reads=False):
         self.begins += b'"sql":"BEGIN' in body
-        super().post(route, body, key)
+        super().post(route, body, key, only_reads)
 
     def read(self):
         piece = super().read()

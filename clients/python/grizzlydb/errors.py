@@ -12,6 +12,7 @@ RESULT_CHANGED = "RESULT_CHANGED"  # Likewise: a statement had another result wh
 
 MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)  # what unexpected JSON raises
 NOT_GRIZZLYS = "the response is incomplete, or not Grizzly's"
+ONLY_READS_REFUSAL = "not executed, because an extension's function may write"  # how the server's message begins
 
 # Each of Grizzly's errors has one of these codes with its status. Proxies send JSON with a code too.
 _HTTP_STATUSES = {

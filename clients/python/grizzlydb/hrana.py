@@ -155,7 +155,8 @@ class CursorResponse(Response):
     """The rows of the last statement, as they arrive. The other statements must return none."""
 
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
-                 replay_values: Sequence[str | None] | None = None, members: str = "", path: str = "") -> None:
+                 replay_values: Sequence[str | None] | None = None, members: str = "", path: str = "",
+                 only_reads: bool = False) -> None:
         self.replay_values = []
         self.columns: Columns = ()
         self.is_complete = False
@@ -167,7 +168,7 @@ class CursorResponse(Response):
         self._partial: list[bytes] = []  # the beginning of the next line
         self._has_baton = self._has_ended = False
         body = f'{{"baton":{quote_json(baton)},{_batch(statements, replay_values)}{members}}}'
-        transport.post(path + "/v3/cursor", body.encode())
+        transport.post(path + "/v3/cursor", body.encode(), None, only_reads)
         while not self._rows and not self._has_ended:
             self._receive()
 

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from . import advice
 from .batch import Batch
 from .download import Download
+from .errors import ONLY_READS_REFUSAL
 from .hosts import DEFAULT_PATH
 from .hrana import PipelineResponse
 from .sql_text import Kind, Lock, Statement, creates_temporary, parse
@@ -75,7 +76,12 @@ class Session:
                 self._stream.suspend()
         if statement.kind is Kind.READ:
             self._sync_foreign_keys()
-            download = Download(self._stream, bound)
+            try:
+                download = Download(self._stream, bound)
+            except sqlite3.OperationalError as error:
+                if self._stream.transaction is not None or not str(error).startswith(ONLY_READS_REFUSAL):
+                    raise
+                return self._send([bound], Kind.OTHER)  # A server of release 0.7.0 would ignore a key.
             if statement.lock is not Lock.NONE and transaction is not None:
                 download.finish()  # A slow program would let the read time out, and lose its locks.
             self._download = download if download.is_running else None

@@ -8,6 +8,7 @@ every result is the same. These rules keep a write from being applied twice:
 3. The log never has a COMMIT, so a replay alone commits nothing.
 4. A keyed write that fails has its key revoked, so that no delayed copy of it can succeed.
 5. The key of a COMMIT keeps its bucket. If an older node refuses it, another key replaces it only after it is revoked.
+6. A read outside a transaction asks the server to refuse it if an extension's function writes.
 
 The methods raise the program's exceptions. Each is called only after the last read has been received completely.
 """
@@ -143,7 +144,7 @@ class Stream:
         """Sends a read, and has consume() take its first rows. After a cause, it repeats a read that broke off."""
         def attempt() -> CursorResponse:
             response = CursorResponse(self.transport, self._baton, statements, self._replay_values(), self._lease(),
-                                      self._path())
+                                      self._path(), only_reads=self.transaction is None)
             consume(response)
             return self._accept(response)
 

@@ -156,7 +156,7 @@ class Transport:
         with contextlib.suppress(OSError):
             self._write(self._socket, f"POST {self.hosts.path}/cancel", f"Content-Length: {len(body)}\r\n", body)
 
-    def post(self, route: str, body: bytes, key: Key | None = None) -> None:
+    def post(self, route: str, body: bytes, key: Key | None = None, only_reads: bool = False) -> None:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body.
 
         A route that begins with /parallel replaces the URL's path."""
@@ -166,6 +166,8 @@ class Transport:
         path = self.hosts.root if is_at_root or route.startswith(DEFAULT_PATH) else self.hosts.path
         if key is not None:
             self._post(path + route, f"Grizzly-Idempotency-Key: {key}\r\n", body)
+        elif only_reads:
+            self._post(path + route, "Grizzly-Only-Reads: 1\r\n", body)
         else:
             self._post(path + route, "Grizzly-Suggest-Decider: 1\r\n" if route.endswith("/pipeline") else "", body)
 

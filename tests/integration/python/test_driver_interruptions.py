@@ -32,12 +32,12 @@ class Interrupted(grizzlydb.Transport):
 
     word, is_sent = None, True
 
-    def post(self, route, body, key=None):
+    def post(self, route, body, key=None, only_reads=False):
         if self.word is None or self.word not in body.decode():
-            return super().post(route, body, key)
+            return super().post(route, body, key, only_reads)
         self.word = None
         if self.is_sent:
-            super().post(route, body, key)
+            super().post(route, body, key, only_reads)
             self.read_all()
         raise Interruption
 
