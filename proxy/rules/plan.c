@@ -158,13 +158,14 @@ static void read_steps(struct plan *plan, const struct pipeline *p, struct journ
 	plan->may_begin &= !plan->is_in_transaction;
 }
 
-/* Like the node, it assumes that a COMMIT with a dead baton may ask for the outcome of an earlier copy. */
+/* Like the node, it assumes that a COMMIT with a dead baton may ask for the outcome of an earlier copy. Outside a
+ * transaction, a keyed request begins on the writer, where even a COMMIT without writes uses the key up. */
 static size_t count_like_node(const struct pipeline *p, const struct baton *baton)
 {
 	struct baton assumed = *baton;
 	size_t count;
 
-	assumed.has_written |= !baton_is_live(baton);
+	assumed.has_written |= !baton_is_live(baton) || !baton_has_transaction(baton);
 	count = pipeline_commit_count(p, &assumed);
 	return count == 0 && pipeline_may_commit(p, &assumed) ? 1 : count;
 }
