@@ -21,25 +21,7 @@ const DEFAULTS = { FOREIGN_KEYS: true, IGNORE_CHECK_CONSTRAINTS: false, LEGACY_A
 const mapValues = (object, f) => Object.fromEntries(Object.entries(object).map(([key, value]) => [key, f(value)]));
 const toBuffer = (value) => (value instanceof ArrayBuffer ? Buffer.from(value) : value);
 
-// The driver binds every number as REAL, so a TEXT column would get "1.0". It binds a Float32Array as text.
-function toValue(value) {
-  if (Number.isSafeInteger(value) || typeof value === "boolean") return BigInt(value);
-  return ArrayBuffer.isView(value) ? Buffer.from(value.buffer, value.byteOffset, value.byteLength) : value;
-}
-
-// Returns the parameters of a call of sqlite3 as one array, or as one object with their names.
-function parametersOf(sql, values) {
-  const [first] = values;
-  if (Array.isArray(first)) return first.map(toValue);
-  if (first === null && !sql.includes("?")) return [];
-  const isValue = first instanceof Date || first instanceof RegExp || ArrayBuffer.isView(first);
-  return first && typeof first === "object" && !isValue ? mapValues(first, toValue) : values.map(toValue);
-}
-
-// The driver's rows are read-only, lack a column named "length", and have the first column of a name, not the last.
-function copyRow(row, names) {
-  return row && Object.fromEntries(names.map((name, i) => [name, toBuffer(row[i])]));
-}
+// ---- statements
 
 const isUnfinishedTrigger = (words) => TRIGGER.test(words.slice(0, 7).join(" ")) && words.slice(-2).join("") !== ";END";
 
@@ -58,6 +40,8 @@ function statementsOf(sql) {
 const unquote = (word) => word.replace(/^["'`[]|["'`\]]$/g, "");
 const begins = ([verb]) => verb === "BEGIN" || verb === "SAVEPOINT";
 const ends = (words) => ["COMMIT", "END", "ROLLBACK"].includes(words[0]) && !words.includes("TO");
+const isAlone = (verb, statements) => statements.length === 1 && statements[0][0] === verb;
+const isLoneRollback = (statements) => isAlone("ROLLBACK", statements) && ends(statements[0]);
 
 // The levels are the names of the open savepoints, after a null if only COMMIT or ROLLBACK ends the transaction.
 function levelsAfter(levels, words) {
@@ -69,11 +53,17 @@ function levelsAfter(levels, words) {
   return level >= 0 && words[0] === "ROLLBACK" ? levels.slice(0, level + 1) : levels;
 }
 
+function isDml(words) {
+  if (words[0] === "WITH") return words.some((word) => ["INTO", "UPDATE", "DELETE"].includes(word));
+  return ["INSERT", "REPLACE", "UPDATE", "DELETE"].includes(words[0]);
+}
+
 function isWrite(words) {
   if (words[0] === "PRAGMA") return ["USER_VERSION", "APPLICATION_ID"].includes(words.at(-2));
-  if (words[0] === "WITH") return words.some((word) => ["INTO", "UPDATE", "DELETE"].includes(word));
-  return ["INSERT", "REPLACE", "UPDATE", "DELETE", "CREATE", "DROP", "ALTER"].includes(words[0]);
+  return isDml(words) || ["CREATE", "DROP", "ALTER"].includes(words[0]);
 }
+
+// ---- what both drivers need
 
 // Returns a function that refuses the writes of a read-only database. SQLite allows those to temporary objects, and
 // those that change nothing because of IF EXISTS or IF NOT EXISTS. Only the server could tell, so these pass.
@@ -111,6 +101,28 @@ class Settings {
   }
 }
 
+// ---- sqlite3, through @libsql/sqlite3
+
+// The driver binds every number as REAL, so a TEXT column would get "1.0". It binds a Float32Array as text.
+function toValue(value) {
+  if (Number.isSafeInteger(value) || typeof value === "boolean") return BigInt(value);
+  return ArrayBuffer.isView(value) ? Buffer.from(value.buffer, value.byteOffset, value.byteLength) : value;
+}
+
+// Returns the parameters of a call of sqlite3 as one array, or as one object with their names.
+function parametersOf(sql, values) {
+  const [first] = values;
+  if (Array.isArray(first)) return first.map(toValue);
+  if (first === null && !sql.includes("?")) return [];
+  const isValue = first instanceof Date || first instanceof RegExp || ArrayBuffer.isView(first);
+  return first && typeof first === "object" && !isValue ? mapValues(first, toValue) : values.map(toValue);
+}
+
+// The driver's rows are read-only, lack a column named "length", and have the first column of a name, not the last.
+function copyRow(row, names) {
+  return row && Object.fromEntries(names.map((name, i) => [name, toBuffer(row[i])]));
+}
+
 // The driver closes its stream for good at an HTTP error. This one reconnects, but never inside a transaction, whose
 // remaining statements would then be committed one by one.
 class ReconnectingStream {
@@ -132,11 +144,9 @@ class ReconnectingStream {
 
   // The caller sends one statement at a time.
   async #send(method, statement) {
-    const sql = statement.sql ?? statement;
-    const statements = statementsOf(sql);
-    const only = statements.length === 1 ? statements[0] : [];
+    const statements = statementsOf(statement.sql ?? statement);
     this.#checkWrites(statements);
-    if (this.#stream.closed && this.#inTransaction && only[0] === "ROLLBACK" && ends(only)) {
+    if (this.#stream.closed && this.#inTransaction && isLoneRollback(statements)) {
       this.#levels = [];
       return { affectedRowCount: 0, rows: [] };
     }
@@ -154,7 +164,7 @@ class ReconnectingStream {
     } catch (error) {
       // Knex sends no ROLLBACK after a failed BEGIN or COMMIT.
       const isLost = this.#stream.closed || LOST.test(error.message);
-      if (isLost && (ends(statements.at(-1) ?? []) || only[0] === "BEGIN")) this.#levels = [];
+      if (isLost && (ends(statements.at(-1) ?? []) || isAlone("BEGIN", statements))) this.#levels = [];
       else if (statements.some(begins)) this.#levels = [null]; // Any part of a script may have run.
       throw error;
     }
@@ -289,11 +299,12 @@ function forSqlite3() {
   return Object.assign(sqlite3, { default: sqlite3 });
 }
 
+// ---- better-sqlite3, through libsql
+
 // Returns the functions whose values a statement sets.
 function countersSetBy(words) {
-  if (!["INSERT", "REPLACE", "UPDATE", "DELETE", "WITH"].includes(words[0])) return [];
-  if (words.includes("INTO")) return ["CHANGES", "LAST_INSERT_ROWID"];
-  return words.includes("UPDATE") || words.includes("DELETE") ? ["CHANGES"] : [];
+  if (!isDml(words)) return [];
+  return words.includes("INTO") ? ["CHANGES", "LAST_INSERT_ROWID"] : ["CHANGES"];
 }
 
 // Returns the functions without arguments that a statement calls before it has changed anything.
@@ -391,7 +402,7 @@ class Transactions {
   send(sql, statements, call) {
     const followsFailedEnd = this.#hasFailedEnd;
     this.#hasFailedEnd = false;
-    if (followsFailedEnd && statements.length === 1 && statements[0][0] === "ROLLBACK" && ends(statements[0])) return;
+    if (followsFailedEnd && isLoneRollback(statements)) return;
     if (!this.#database.inTransaction) this.#levels = [];
     else if (this.#levels.length === 0) this.#levels = [null];
     const after = statements.reduce(levelsAfter, this.#levels);
@@ -494,6 +505,8 @@ function forBetterSqlite3() {
   }
   return Object.assign(Database, { SqliteError: Driver.SqliteError, prototype: Driver.prototype });
 }
+
+// ---- require()
 
 const replacements = new Map([["sqlite3", forSqlite3], ["better-sqlite3", forBetterSqlite3]]);
 const loaded = {};
