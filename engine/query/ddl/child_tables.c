@@ -135,7 +135,8 @@ static bool has_mismatch(struct query_conn *c, const char *child, struct query_e
 char *children_list_mismatched(struct query_conn *c, const char *parent, struct query_error *error)
 {
 	static const char next[] = "SELECT min(child) FROM " FOREIGN_KEYS " WHERE ifnull(child > %Q, 1)";
-	char *list = schema_ask(c, error, "SELECT ''"), *child = schema_ask(c, error, next, parent, NULL);
+	char *list = schema_ask(c, error, "SELECT ''");
+	char *child = schema_ask(c, error, next, parent, (char *)NULL);
 
 	while (child != NULL) {
 		char *previous = child;
@@ -175,7 +176,7 @@ int64_t database_count_orphans(struct query_conn *c, const char *skipped, struct
 				   "AND instr(upper(sql), 'REFERENCES') AND ifnull(name > %Q, 1)";
 	static const char orphans[] =
 	    "SELECT count(*) FROM pragma_foreign_key_check(%Q, 'main') WHERE parent COLLATE NOCASE NOT IN (%s)";
-	char *child = schema_ask(c, error, next, NULL);
+	char *child = schema_ask(c, error, next, (char *)NULL);
 	int64_t count = 0;
 
 	while (child != NULL) {
