@@ -86,11 +86,23 @@ enum query_code attached_begin(struct remote_reads *reads, struct query_conn *c,
 	return error->code;
 }
 
+/* An R*Tree keeps a blob open from a write until the next savepoint, and SQLite removes no collation meanwhile. If this
+ * fails, the collations stay as scan/missing_collations.h describes, and the caller notices any lost transaction. */
+static void close_blobs(struct query_conn *c)
+{
+	struct query_error error;
+
+	if (conn_in_transaction(c) && query_savepoint_open(c, &error) == QUERY_OK)
+		query_savepoint_close(c, true, &error);
+}
+
 void attached_end(struct remote_reads *reads, struct query_conn *c)
 {
 	struct fetched_rows *f = fetched_rows_of(reads);
 
 	statement_cache_clear(c->cache); /* SQLite expires all statements anyway when a virtual table goes. */
+	if (!SLIST_EMPTY(&f->query.missing_collations))
+		close_blobs(c);
 	remote_vtab_unregister(&f->query, c->db);
 	if (f->mode == REMOTE_REPLAYING)
 		forget_failure(&f->query);

@@ -13,6 +13,7 @@
 
 /* For all tables of the query. Returns an SQLite result code. */
 int missing_collations_add(struct remote_query *q, sqlite3 *db);
-void missing_collations_remove(struct remote_query *q, sqlite3 *db); /* No statement of db is running. */
+/* While db has a running statement or an open blob, a stand-in stays, and interrupts any statement that uses it. */
+void missing_collations_remove(struct remote_query *q, sqlite3 *db);
 
 #endif

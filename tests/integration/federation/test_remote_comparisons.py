@@ -137,6 +137,22 @@ def a_missing_collation_fails_only_where_it_decides(ctx: Any) -> None:
 
 
 @scenario(start=False)
+def a_missing_collation_is_removed_after_a_write_to_an_rtree(ctx: Any) -> None:
+    near, far = two(ctx, b_settings=with_folded(ctx))
+    far.ok(FOLDED)
+    near.ok(WANTED + "CREATE VIRTUAL TABLE box USING rtree(id, low, high)")
+    copy = "REPLACE INTO box SELECT id, 0, 1 FROM wanted w JOIN %s@person ON id = length(w.name)" % address(far)
+    assert near.ok(copy)["rows_affected"] == 2
+    for begin in "BEGIN", "BEGIN IMMEDIATE":
+        stream = open_stream(near).run(begin, copy, copy)
+        assert stream.rows("SELECT changes() FROM box LIMIT 1") == [(2,)]
+        with fails("SQLITE_ERROR", "FOLDED"):
+            stream.run("CREATE TABLE folded(name COLLATE FOLDED)")
+        stream.run("COMMIT")
+    near.query("CREATE TABLE folded(name COLLATE FOLDED)").must_fail(400, "SQL_ERROR")
+
+
+@scenario(start=False)
 def a_recursion_ends_on_rows_that_are_not_fetched_yet(ctx: Any) -> None:
     d = Compared(ctx, LOCAL, REMOTE)
     for condition in "rowid < x - 3", "x > 3 AND team = 'a' AND mail <> (SELECT min(name) FROM guest)":
