@@ -33,6 +33,16 @@ def concurrent_writes_are_serializable(ctx):
 
 
 @scenario(start=False)
+def an_update_joins_its_sources_without_its_target(ctx):
+    e = Events(ctx)
+    e.ok("CREATE TABLE link(target, id INT);" + numbers(40) + "INSERT INTO link SELECT i % 3 + 1, 100 + i FROM n")
+    for join in "JOIN R@event USING (id)", "NATURAL JOIN R@event", "LEFT JOIN R@event USING (id)":
+        remote = e.ok("UPDATE few SET x = k FROM link %s WHERE few.id = target" % join)["remote"][0]
+        assert (remote["requests"], remote["rows"]) == (1, 40), join
+    assert e.query("SELECT min(x) > 1000 FROM few").value == 1
+
+
+@scenario(start=False)
 def a_write_fetches_only_its_rows(ctx):
     e = Events(ctx)
     e.ok(numbers(40) + "REPLACE INTO few(id) SELECT i FROM n")
