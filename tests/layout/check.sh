@@ -167,6 +167,7 @@ supervisor/backup              common/api common/auth common/store common/archiv
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
 supervisor/backup              common/sql common/bucket common/partition supervisor/join engine/query/index_check
 common/base/planted.h          tests/sim
+federation/volatile_values.c   common/store
 gateway/destinations.h         partition
 gateway/hrana/streams.c        partition
 master/main.c                  node
