@@ -92,9 +92,11 @@ static bool is_row_value(const struct subquery *s)
 {
 	struct sql_lexer rest = s->text, results, item;
 
+	if (s->place != PLACE_SCALAR)
+		return false;
 	sql_take_with(&rest);
 	results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
-	return s->place == PLACE_SCALAR && sql_take_item(&results, &item) && sql_take_item(&results, &item);
+	return sql_take_item(&results, &item) && sql_take_item(&results, &item);
 }
 
 /* Whether replace() repeats the COLLATE at the end of a term. select_without_alias() may have taken its name. */
@@ -102,8 +104,20 @@ static bool repeats_collate(const struct candidate *c, struct token_range term)
 {
 	const struct select_form *f = &c->scope.f;
 
-	return c->has_terms && is_row_value(c->s) &&
-	       (select_is_word(f, term.to - 1, "COLLATE") || select_is_word(f, term.to - 2, "COLLATE"));
+	if (!select_is_word(f, term.to - 1, "COLLATE") && !select_is_word(f, term.to - 2, "COLLATE"))
+		return false;
+	return c->has_terms && is_row_value(c->s);
+}
+
+static bool keeps_collation(const struct candidate *c, struct token_range term)
+{
+	const struct select_form *f = &c->scope.f;
+
+	if (repeats_collate(c, term))
+		return true;
+	if (select_is_computed(f, term) && !select_is_mark(f, term.to - 1, '*'))
+		return c->has_terms;
+	return term.from + select_name_length(f, term.from) == term.to;
 }
 
 /* A virtual table's column can stand for a column, or for an expression without a collation. But COLLATE takes
@@ -123,15 +137,9 @@ static bool keeps_collations(const struct candidate *c)
 	}
 	if (!c->s->is_compared && !is_row_value(c->s))
 		return true;
-	while (c->is_simple && select_take_term(f, &list, &term)) {
-		term = select_without_alias(f, term);
-		if (repeats_collate(c, term))
-			continue;
-		if (select_is_computed(f, term) && !select_is_mark(f, term.to - 1, '*')
-			? !c->has_terms
-			: term.from + select_name_length(f, term.from) != term.to)
+	while (c->is_simple && select_take_term(f, &list, &term))
+		if (!keeps_collation(c, select_without_alias(f, term)))
 			return false;
-	}
 	return c->is_simple;
 }
 
