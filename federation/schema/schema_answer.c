@@ -140,7 +140,7 @@ static bool take_info(struct remote_draft *d, const struct query_value *v, size_
 	struct remote_schema *schema = d->schema;
 	int at;
 
-	d->info_count++;
+	d->has_info = true;
 	if (columns != 4 || v[2].type != QUERY_INTEGER || v[3].type != QUERY_INTEGER)
 		return false;
 	at = remote_schema_find_column(schema, &v[0]);
@@ -220,7 +220,7 @@ static bool settle_types(struct remote_draft *d)
 	struct remote_schema *schema = d->schema;
 	size_t i;
 
-	if (d->info_count > 0 && d->shadow == NULL) {
+	if (d->has_info && d->shadow == NULL) {
 		for (i = 0; i < schema->column_count; i++) {
 			struct remote_column *c = &schema->columns[i];
 

@@ -15,8 +15,8 @@
 struct remote_draft {
 	struct remote_schema *schema;
 	struct remote_shadow *shadow; /* a view's or subquery's */
-	bool has_text;
-	size_t info_count;
+	bool has_text;                /* its CREATE TABLE has come */
+	bool has_info;                /* and a row of its table_xinfo */
 };
 
 /* Appends the first request's statements: columns, and of a table its kind, primary key and indexes. table: its bare

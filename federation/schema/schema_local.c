@@ -42,7 +42,7 @@ static bool take_column(struct remote_schema *schema, const struct sql_column *f
 
 static bool settle(struct remote_schema *schema, const struct sql_table *t, bool is_partitioned)
 {
-	struct remote_draft draft = {.schema = schema, .info_count = schema->column_count};
+	struct remote_draft draft = {.schema = schema, .has_info = schema->column_count > 0};
 
 	for (size_t i = 0; i < t->key.count; i++)
 		schema->columns[t->key.columns[i].cid].key_collation =
