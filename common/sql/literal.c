@@ -7,6 +7,7 @@
 #include "common/base/hex.h"
 #include "common/base/text.h"
 #include "common/json/number.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 
 #define SHIFT_MAX 62 /* the greatest power of two that is an integer to SQLite */
@@ -38,6 +39,14 @@ void sql_put_span(struct buf *out, const char *before, struct sql_lexer span)
 {
 	if (span.p != span.end)
 		buf_printf(out, "%s %.*s ", before, (int)(span.end - span.p), span.p);
+}
+
+void sql_put_joined_tables(struct buf *out, struct sql_lexer from)
+{
+	const bool nests = sql_joins_without_target(from);
+
+	sql_put_span(out, nests ? ", (" : ",", from);
+	buf_puts(out, nests ? ")" : "");
 }
 
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix)

@@ -19,6 +19,7 @@ void sql_put_identifier(struct buf *out, const char *name, size_t len);
 void sql_put_name(struct buf *out, const char *before, const char *name); /* plain SQL, then an identifier */
 /* Plain SQL, then the span between spaces. Nothing if the span is empty. */
 void sql_put_span(struct buf *out, const char *before, struct sql_lexer span);
+void sql_put_joined_tables(struct buf *out, struct sql_lexer from); /* of an UPDATE, after its target in a SELECT */
 
 /* prefix is the letter before the hexadecimal digits: 'X' in the server's dumps, 'x' in the shell's output. */
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix);

@@ -247,6 +247,16 @@ unsigned sql_take_join(struct sql_lexer *from)
 	return constraint;
 }
 
+bool sql_joins_without_target(struct sql_lexer from)
+{
+	while (!clause_is_empty(from)) {
+		sql_take_from_item(&from);
+		if ((sql_take_join(&from) & (JOIN_BY_NAME | JOIN_RIGHT)) != 0)
+			return true;
+	}
+	return false;
+}
+
 /* ---- statements */
 
 static enum write_conflict take_conflict(struct sql_lexer *l)

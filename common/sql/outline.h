@@ -95,6 +95,9 @@ enum { JOIN_LEFT = 1, JOIN_RIGHT = 2 /* or FULL */, JOIN_BY_NAME = 4 /* NATURAL 
 
 /* Takes all up to the next table of a FROM clause, and returns the JOIN_ flags of what it has taken. */
 unsigned sql_take_join(struct sql_lexer *from);
+/* Whether the FROM of an UPDATE needs parentheses when a SELECT lists it after the target. SQLite joins its tables
+ * before it adds the target, so USING, NATURAL and RIGHT JOIN do not include that. */
+bool sql_joins_without_target(struct sql_lexer from);
 
 /* ---- statements */
 

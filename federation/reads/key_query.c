@@ -23,19 +23,6 @@ static void put_assignment(struct buf *out, struct sql_lexer value)
 	buf_puts(out, ")");
 }
 
-/* SQLite joins the tables after FROM before it adds the target. USING and RIGHT JOIN would otherwise include that. */
-static void put_joined_tables(struct buf *out, struct sql_lexer from)
-{
-	bool nests = false;
-
-	for (struct sql_lexer rest = from; !nests && !clause_is_empty(rest);) {
-		sql_take_from_item(&rest);
-		nests = (sql_take_join(&rest) & (JOIN_BY_NAME | JOIN_RIGHT)) != 0;
-	}
-	sql_put_span(out, nests ? ", (" : ",", from);
-	buf_puts(out, nests ? ")" : "");
-}
-
 static void put_change(struct buf *out, const struct sql_outline *o)
 {
 	struct sql_lexer assignments = o->source, assignment;
@@ -48,7 +35,7 @@ static void put_change(struct buf *out, const struct sql_outline *o)
 		buf_printf(out, "%s.", o->schema);
 	sql_put_span(out, "", (struct sql_lexer){o->name.start, o->name.end});
 	sql_put_span(out, "AS", (struct sql_lexer){o->alias.start, o->alias.end});
-	put_joined_tables(out, o->from);
+	sql_put_joined_tables(out, o->from);
 	sql_put_span(out, "WHERE", o->where);
 	sql_put_span(out, "", o->limit);
 }

@@ -151,12 +151,11 @@ static bool find_join(struct rewrite *r, const char **join)
 	return ok;
 }
 
-/* SQLite joins the tables of UPDATE's FROM before it adds the target, which matters for some joins. */
 static void select_from(const struct rewrite *r, struct change *c)
 {
 	struct draft *select = &c->select;
 	const struct sql_outline *f = &r->form;
-	bool nests = false;
+	const bool nests = sql_joins_without_target(f->from);
 
 	if (c->renames)
 		buf_printf(&select->sql, " FROM (SELECT %.*s *", (int)c->renamed.len, c->renamed.data);
@@ -164,8 +163,6 @@ static void select_from(const struct rewrite *r, struct change *c)
 	buf_put(&select->sql, f->name.start, (size_t)(f->head.end - f->name.start));
 	if (c->renames)
 		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
-	for (struct sql_lexer l = f->from; !nests && !clause_is_empty(l);)
-		nests = (sql_take_join(&l) & (JOIN_RIGHT | JOIN_BY_NAME)) != 0;
 	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : c->join);
 	buf_puts(&select->sql, nests ? " (" : "");
 	draft_put(select, r, f->from);

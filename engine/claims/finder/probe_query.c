@@ -142,18 +142,6 @@ static bool may_shift_keys(const struct sql_outline *o, const struct claim_table
 	return false;
 }
 
-/* SQLite joins the tables after FROM before it adds the target. USING and RIGHT JOIN would otherwise include that. */
-static void put_joined_tables(struct buf *out, struct sql_lexer from)
-{
-	unsigned joins = 0;
-
-	for (struct sql_lexer rest = from; !clause_is_empty(rest); joins |= sql_take_join(&rest))
-		sql_take_from_item(&rest);
-	joins &= JOIN_BY_NAME | JOIN_RIGHT;
-	sql_put_span(out, joins != 0 ? ", (" : ",", from);
-	buf_puts(out, joins != 0 ? ")" : "");
-}
-
 static void put_change(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool lists_keys,
 		       struct probe_query *q)
 {
@@ -179,7 +167,7 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 		sql_put_span(out, ",", returning);
 	put_token(out, " FROM main.", &o->name);
 	put_token(out, "AS", &o->alias);
-	put_joined_tables(out, o->from);
+	sql_put_joined_tables(out, o->from);
 	sql_put_span(out, "WHERE", o->where);
 	sql_put_span(out, "", o->limit);
 }
