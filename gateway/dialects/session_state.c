@@ -99,8 +99,8 @@ static size_t find_creator(struct session_state *s, enum sql_kind kind, struct s
 {
 	if (s->name_count == 0)
 		return 0;
-	if ((kind != SQL_READ && kind != SQL_WITH && kind != SQL_DML) || sql_comes_next(l, "EXPLAIN") ||
-	    sql_has_word(l.p, l.end, "pragma_") || sql_has_word(l.p, l.end, "vector_top_k"))
+	if (!sql_is_read_or_dml(kind) || sql_comes_next(l, "EXPLAIN") || sql_has_word(l.p, l.end, "pragma_") ||
+	    sql_has_word(l.p, l.end, "vector_top_k"))
 		return find_creator_in_tokens(s, l);
 	return find_creator_in_tables(s, l);
 }
