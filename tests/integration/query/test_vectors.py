@@ -22,6 +22,17 @@ def cosine(a, b):
     return 1 - sum(x * y for x, y in zip(a, b)) / math.hypot(*a) / math.hypot(*b)
 
 
+def refused_for_dimensions(c, wrong):
+    """Each statement must fail in a transaction that then commits, and by itself."""
+    stream = open_stream(c).run("BEGIN IMMEDIATE")
+    for sql in wrong:
+        with fails("SQLITE_ERROR", "dimensions are different"):
+            stream.run(sql)
+    stream.run("COMMIT")
+    for sql in wrong:
+        refused(c, sql, "dimensions are different")
+
+
 @scenario(shared=True, quick=True)
 def values_and_distances(c):
     stream = open_stream(c)
@@ -53,16 +64,10 @@ def an_index_refuses_other_lengths(c):
         refused(c, "CREATE INDEX bad ON t(%s)" % columns, why)
     c.ok("DELETE FROM t; CREATE INDEX by_three ON t(libsql_vector_idx(three)); INSERT INTO t VALUES "
          "(vector('[1,2]'), NULL, 1)")
-    stream = open_stream(c).run("BEGIN IMMEDIATE")
     wrong = ("INSERT OR FAIL INTO t(rowid, two) VALUES (9, '[1]'), (9, NULL)",
              "INSERT INTO t(two) VALUES (vector('[1,2]')), (vector('[1,2,3]')) RETURNING 1", "UPDATE t SET three = two",
              "UPDATE t SET two = vector64(two)", "ALTER TABLE t ALTER COLUMN two TO two F32_BLOB(4)")
-    for sql in wrong:
-        with fails("SQLITE_ERROR", "dimensions are different"):
-            stream.run(sql)
-    stream.run("COMMIT")
-    for sql in wrong:
-        refused(c, sql, "dimensions are different")
+    refused_for_dimensions(c, wrong)
     assert c.query("SELECT vector_extract(two), three FROM t").rows == [["[1,2]", None]]
     refused(c, "UPDATE t SET two = '[1]'", "dimensions are different: 1 != 2")
     c.query("INSERT INTO t(rowid, two) VALUES (9, '[1,2]'), (9, NULL)").must_fail(409, "CONSTRAINT")
@@ -162,13 +167,7 @@ def a_copy_in_a_trigger_is_checked(c: Cluster) -> None:
          f"CREATE TRIGGER failing BEFORE INSERT ON child BEGIN {copy} SELECT RAISE(FAIL, 'kept'); END")
     wrong = ("UPDATE child SET n = 1", "UPDATE child SET n = 2 RETURNING n", "DELETE FROM parent", "DROP TABLE parent",
              "INSERT INTO child VALUES (1, 0)")
-    stream = open_stream(c).run("BEGIN IMMEDIATE")
-    for sql in wrong:
-        with fails("SQLITE_ERROR", "dimensions are different"):
-            stream.run(sql)
-    stream.run("COMMIT")
-    for sql in wrong:
-        refused(c, sql, "dimensions are different")
+    refused_for_dimensions(c, wrong)
     c.ok("DROP TRIGGER updated; DROP TRIGGER deleted; DROP TRIGGER failing")
     refused(c, f"CREATE TEMP TRIGGER brief AFTER UPDATE ON child BEGIN {copy} END; UPDATE child SET n = 3",
             "dimensions are different")
