@@ -165,7 +165,7 @@ static int check_double_quotes(struct query_conn *c, const struct statement *s, 
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
-/* One that an earlier release has created may stay, and be loaded. */
+/* A UNIQUE vector index from an earlier release may stay, and a backup that has one may be loaded. */
 static enum query_code refuse_unique_vectors(struct query_conn *c, const struct statement *s, const char *sql)
 {
 	if (!vector_index_is_unique(sql) || c->authorizer.allows_quoted_strings)

@@ -11,7 +11,7 @@ static inline struct pipeline_step *run_current(const struct stream_run *run)
 	return &run->pipeline->steps[run->at.step];
 }
 
-/* What the stream keeps if its open transaction ends here. */
+/* The PRAGMAs and counters that the stream keeps if its open transaction ends here. */
 static inline struct conn_state run_conn_after_transaction(const struct stream_run *run)
 {
 	struct conn_state conn = run->at.state.conn;

@@ -26,7 +26,7 @@ class Session:
     def __init__(self, transport: Transport) -> None:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
-        self._batch: Batch | None = None  # of the running executemany(), whose iterator may use this session
+        self._batch: Batch | None = None  # of the running executemany(), whose iterator may execute statements
         self._may_have_temporaries = False
         self._has_failed_begin = False  # Its TransactionLost has told the program to roll back.
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()

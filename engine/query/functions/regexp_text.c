@@ -9,7 +9,7 @@
 
 #define FLAGS "imnsxJU^-" /* as in (?i) and (?i:…) */
 
-/* What replaces the start of an item. */
+/* The DFA matcher's pattern has `to` where an item of the user's pattern begins with `from`. */
 static const struct replacement {
 	const char *from, *to;
 	bool widens; /* it is made only beside an atomic group */
