@@ -19,9 +19,10 @@ class Archive:
         return self.ctx.cluster(replicas=0, settings={"archive": dict(self.settings), **settings})
 
     def started(self, **settings):
+        """Returns a running cluster whose empty table t is archived."""
         c = self.cluster(**settings).start()
         await_backup(c, 1)
-        c.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
+        write_archived(c, "CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
         return c
 
     def variables(self, **settings):
@@ -72,8 +73,13 @@ def await_backup(c, lsn):
     c.wait(lambda: last_round(c).get("lsn", 0) >= lsn and last_round(c)["done"], 30, "a backup at LSN %d" % lsn)
 
 
-def insert(c, n, size=10):
-    """Returns the LSN of the row, once it is archived."""
-    lsn = c.ok("INSERT INTO t VALUES (?, randomblob(?))", [n, size])["lsn"]
+def write_archived(c, sql, params=None):
+    """Returns the LSN of the write, once it is archived."""
+    lsn = c.ok(sql, params)["lsn"]
     c.wait(lambda: c.node_status("node1")["archive"]["archived_lsn"] >= lsn, 30, "LSN %d to be archived" % lsn)
     return lsn
+
+
+def insert(c, n, size=10):
+    """Returns the LSN of the row, once it is archived."""
+    return write_archived(c, "INSERT INTO t VALUES (?, randomblob(?))", [n, size])
