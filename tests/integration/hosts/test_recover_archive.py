@@ -1,6 +1,7 @@
 """`recover` on the last host first replays the records that the lost hosts have archived."""
 import json
 import pathlib
+import re
 import secrets
 import sys
 
@@ -67,6 +68,12 @@ def check_recovered(last, archive, rows):
     await_copy(last, rows + [9])
 
 
+def log_ranges(store):
+    """Returns the LSNs in each log object, by its name."""
+    bounds = {name: name.rpartition("/")[2].split("-") for name in store.names("/log/")}
+    return {name: range(int(first), int(last) + 1) for name, (last, first, *_) in bounds.items()}
+
+
 def files_of(directory):
     return {path: path.read_bytes() for path in pathlib.Path(directory).glob("node*/**/*") if path.is_file()}
 
@@ -78,6 +85,7 @@ def a_replica_catches_up_from_a_bucket_that_is(ctx, failing):
         done = last.command("recover")
         fails(done, 1, "--accept-loss", *warnings)
         assert ", at LSN %d of" % lsn in done.stdout and ("warning" in done.stderr) == bool(warnings)
+        return done.stdout
 
     hosts, store, archive, key = start(ctx)
     master = hosts.master()
@@ -86,22 +94,25 @@ def a_replica_catches_up_from_a_bucket_that_is(ctx, failing):
     lsns = {n: insert(master, n) for n in (2, 3, 4)}
     await_copy(master, [1, 2, 3, 4])
     lose_all_but(hosts, last)
-    middle, = store.names("/log/%020d-" % lsns[3])
+    ranges = log_ranges(store)  # The sink stores its position at any time, so the rows' LSNs may have gaps.
+    middle, = (name for name, held in ranges.items() if lsns[3] in held)
+    before_middle, newest = ranges[middle][0] - 1, max(held[-1] for held in ranges.values())
 
     before = files_of(last.data_dir), dict(store.objects)
-    look(lsns[4])
+    own = int(re.search(r"own log ends at LSN (\d+)", look(newest)).group(1))
+    assert own < lsns[2] and newest >= lsns[4]
     assert (files_of(last.data_dir), store.objects) == before
     content = store.objects.pop(middle)
-    look(lsns[2], "up to LSN %d. They follow a gap" % lsns[4])
+    look(before_middle, "up to LSN %d. They follow a gap" % newest)
     store.objects[middle] = content[:-1]
-    look(lsns[2], "cannot be read", "up to LSN %d" % lsns[4])
+    look(before_middle, "cannot be read", "up to LSN %d" % newest)
     store.objects[middle] = content
     right_key = key.read_text()
     key.write_text(secrets.token_hex(32))
-    look(lsns[2] - 1, "wrong key", "up to LSN %d" % lsns[4])
+    look(own, "wrong key", "up to LSN %d" % newest)
     key.write_text(right_key)
     store.fail("drop")
-    look(lsns[2] - 1, "cannot be read")
+    look(own, "cannot be read")
     store.heal()
     store.fail(403, kind="GET", key=middle, skip=1)
     fails(last.command("recover", "--accept-loss"), 1, "repeat the command")
