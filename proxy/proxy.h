@@ -2,7 +2,7 @@
  * proxy.h - the state of grizzly-proxy, and the timer that moves it on.
  *
  * Everything runs on the one worker of the HTTP server, so nothing needs a lock. A job that cannot go on waits, and
- * only the timer resumes it. docs/internals/proxy.md has the design.
+ * only the timer resumes it. proxy/README.md has the design.
  */
 #ifndef GRIZZLY_PROXY_PROXY_H
 #define GRIZZLY_PROXY_PROXY_H

@@ -3,7 +3,7 @@
  *
  * Every partition stores the catalog in tables. Except for addresses, it changes only in a transaction that locks all
  * partitions and raises its version, as any DDL does. A database without these tables is a plain cluster. A struct
- * catalog is an immutable, reference-counted copy of the rows, so any thread may use it. docs/internals/partitioning.md
+ * catalog is an immutable, reference-counted copy of the rows, so any thread may use it. partition/README.md
  * defines the terms.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_CATALOG_H

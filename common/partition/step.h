@@ -1,7 +1,7 @@
 /*
  * step.h - a step, which is the body of POST /partition, and its reply.
  *
- * A transaction over several partitions is a series of steps; docs/internals/partitioning-commit.md explains it. Both
+ * A transaction over several partitions is a series of steps; partition/transaction/README.md explains it. Both
  * messages are binary, and a prepared step is stored in the same form. Pure; the decoders accept any bytes.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_STEP_H

@@ -1,6 +1,6 @@
 /*
  * read_committed.h - runs a statement at READ COMMITTED: decides which claims it keeps, and when it needs a new
- * snapshot. docs/internals/read-committed.md gives the reasons.
+ * snapshot. engine/transaction/README.md gives the reasons.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_READ_COMMITTED_H
 #define GRIZZLY_ENGINE_TRANSACTION_READ_COMMITTED_H

@@ -3,7 +3,7 @@
  *
  * The run claims each table when it first uses it. It holds those claims only if it stands for a time slice of the
  * writer thread, and only for that long. It never waits while it holds claims: if another run has the table, it stops
- * and gives up its own. docs/internals/long-writes.md has the reasons.
+ * and gives up its own. master/writer/README.md has the reasons.
  */
 #include "master/writer/writer_priv.h"
 

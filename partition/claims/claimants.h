@@ -2,7 +2,7 @@
  * claimants.h - a master's claimants for transactions over partitions, which it keeps between their steps.
  *
  * One step at a time uses a claimant. No step waits for claims: its claimant stays in the scheduler's queue, and the
- * router is woken later. docs/internals/partitioning-claims.md gives the reasons. Any thread.
+ * router is woken later. partition/claims/README.md gives the reasons. Any thread.
  *
  * Invariant: a claimant is freed only while no step uses it, and not between its `prepare` and its `finish`.
  */

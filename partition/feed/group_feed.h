@@ -1,5 +1,5 @@
 /*
- * group_feed.h - what the files of the group's change feed share (docs/internals/partitioning-moves.md).
+ * group_feed.h - what the files of the group's change feed share (partition/rebalance/README.md).
  *
  * feed_step.c answers the step `feed`. collector.c has the thread that merges the local feeds in partition 1.
  * feed_requests.c serves clients, and feed_snapshot.c their snapshots. A function with a struct group_io blocks,

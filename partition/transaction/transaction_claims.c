@@ -1,7 +1,7 @@
 /*
  * transaction_claims.c - the claimant of a group_txn in its steps, and the checks at COMMIT that claims make necessary.
  *
- * Claims may be lost or passed, so no result may depend on them. docs/internals/partitioning-claims.md has the design.
+ * Claims may be lost or passed, so no result may depend on them. partition/claims/README.md has the design.
  */
 #include <sys/param.h>
 

@@ -23,6 +23,7 @@ EXAMPLE_PAGES = ("develop/protocol", "reference/errors", "develop/retries",
 SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
                   "sink", "console", "partition", "proxy")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
+PAGE_IN_SOURCE = r'\b(docs/[\w/-]+\.md|(?:%s)/(?:\w+/)*README\.md)(?:, "([^"]+)")?' % "|".join(SOURCE_FOLDERS)
 # Released programs print these paths, page names and headings, so the manual must keep them.
 PRINTED_PATHS = {"docs/group-backup.md", "docs/groups.md", "docs/hosts.md", "docs/migrating.md", "docs/partitioning.md"}
 PRINTED_NAMES = ("databases", "host-addresses", "hosts", "partitioning-transactions", "recovery-data", "roles",
@@ -164,6 +165,11 @@ def manual_pages(ctx):
     return sorted(glob.glob("docs/**/*.md", root_dir=ctx.source_dir, recursive=True))
 
 
+def design_pages(ctx):
+    return sorted(page for folder in SOURCE_FOLDERS
+                  for page in glob.glob(folder + "/**/README.md", root_dir=ctx.source_dir, recursive=True))
+
+
 def anchors(text):
     """The names that a page's headings have in links."""
     headings = re.findall(r"^#+ (.+)$", FENCE.sub("", text), re.M)
@@ -176,7 +182,7 @@ def links_between_pages_lead_somewhere(ctx):
     pages = manual_pages(ctx)
     others = [page for pattern in ("*.md", "tests/*.md", "examples/*/*.md")
               for page in glob.glob(pattern, root_dir=ctx.source_dir)]
-    texts = {page: read_document(c, page) for page in pages + others}
+    texts = {page: read_document(c, page) for page in pages + design_pages(ctx) + others}
     links, broken = 0, []
     for page, text in texts.items():
         for target, anchor in re.findall(r"\]\(([^)#\s]*)#?([^)\s]*)\)", FENCE.sub("", text)):
@@ -222,7 +228,7 @@ def pages_named_in_the_sources_exist(ctx):
                 if not name.endswith((".c", ".h", ".py", ".sh", ".yml")):
                     continue
                 source = read_document(c, os.path.join(directory, name))
-                for page, heading in re.findall(r'\b(docs/[\w/-]+\.md)(?:, "([^"]+)")?', source):
+                for page, heading in re.findall(PAGE_IN_SOURCE, source):
                     named += 1
                     there = os.path.exists(os.path.join(ctx.source_dir, page))
                     if not there or (heading and "# %s\n" % heading not in read_document(c, page)):
@@ -247,8 +253,8 @@ def pages_that_released_programs_name_exist(ctx):
 def source_paths_named_on_the_pages_exist(ctx):
     """A path in backticks is a file, a folder, a program with a .c file, or a scenario such as shell/NAME."""
     c, named, missing = ctx.cluster(), 0, []  # never started
-    form = r"`((?:%s|docs|scripts|tests|packaging)/[a-z0-9_./-]+)[` ]" % "|".join(SOURCE_FOLDERS)
-    for pattern in ("*.md", "docs/**/*.md", "tests/*.md"):
+    form = r"`((?:%s|docs|scripts|tests|packaging)/[a-z0-9_./-]+(?:README.md)?)[` ]" % "|".join(SOURCE_FOLDERS)
+    for pattern in ("*.md", "docs/**/*.md", "tests/*.md", *design_pages(ctx)):
         for page in glob.glob(pattern, root_dir=ctx.source_dir, recursive=True):
             for path in re.findall(form, read_document(c, page)):
                 named += 1

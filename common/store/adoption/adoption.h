@@ -3,7 +3,7 @@
  *
  * If no page that the trial has used has changed since its snapshot, the same SQL would do the same at the tip, except
  * for the numbers of the pages that it allocates. An adoption checks the first and corrects the second.
- * docs/internals/adoption.md explains how.
+ * common/store/adoption/README.md explains how.
  *
  * After any outcome other than ADOPTION_OK, the store is unchanged and em has the reason. em may be NULL.
  */

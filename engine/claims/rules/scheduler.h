@@ -7,7 +7,7 @@
  *
  * Ordinary claims only schedule: the replay at COMMIT decides whether a transaction is valid. So in a deadlock the
  * waiter that does the least harm passes its blocker, and if memory is short, claims are dropped. Locks are never
- * passed or dropped: their requests are refused instead. docs/internals/locking.md gives the reasons for the rules.
+ * passed or dropped: their requests are refused instead. engine/claims/README.md gives the reasons for the rules.
  *
  * Invariants between calls:
  * (1) A waiter has exactly one blocker, and is among that owner's dependents.
