@@ -356,7 +356,8 @@ def paste_readme(c, directory):
     done = subprocess.run(["bash"], input=place(commands, c), cwd=directory, env=c.environment(), text=True,
                           capture_output=True, check=False, timeout=60 * c.ctx.slow)
     assert '"rows":[["Bo"]]' in done.stdout and "is stopped" in done.stdout, (done.stdout, done.stderr)
-    assert done.stdout.count("Bo") == 3 and re.search(r"^node4 +replica ", done.stdout, re.M), done.stdout
+    assert done.stdout.count("Bo") == 3 and re.search(r"^node4 ", done.stdout, re.M), done.stdout
+    assert re.search(r'"node":"node[234]"', done.stdout) and "failovers 1" in done.stdout, done.stdout
 
 
 @scenario(start=False, timeout_s=120)
