@@ -7,6 +7,7 @@
 #include "common/feed/reader.h"
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
+#include "engine/query/partition_rules/group.h"
 #include "engine/query/step.h"
 
 /* Returns the first value of the first row, or 0. Closes the cursor. */
@@ -274,6 +275,27 @@ enum query_code capture_edited_schema(struct query_conn *c, const char *sql, str
 	return capture_result(c->capture, error);
 }
 
+/* ---- PARTITION BY NONE */
+
+/* Grizzly's own ALTERs change nothing that a consumer could reproduce. But this partition lacks the earlier events of
+ * a table that stops being partitioned, so as_of must stop there. The event is a comment, which any SQLite can run. */
+static void note_partition_alter(struct capture *cp, const struct partition_alter *alter)
+{
+	const struct catalog *catalog = group_last_catalog(cp->c);
+	const struct catalog_table *entry;
+	char *name;
+
+	if (!alter->is_valid || !alter->is_none || catalog == NULL || catalog->last_number < 2)
+		return;
+	name = sql_token_name(&alter->table);
+	if (name == NULL)
+		capture_check(cp, SQLITE_NOMEM);
+	else if ((entry = catalog_find_table(catalog, name)) != NULL && entry->kind == TABLE_PARTITIONED &&
+		 capture_begin_event(cp, NULL))
+		feed_put_schema(&cp->buffer.tail, FEED_ALTER, FEED_OF_TABLE, name, "/* PARTITION BY NONE */");
+	sqlite3_free(name);
+}
+
 /* ---- VACUUM */
 
 static bool has_rowid_gaps(struct capture *cp, const char *name)
@@ -321,11 +343,12 @@ static int step_result(struct capture *cp, int rc)
 int capture_before_step(struct query_conn *c, const struct statement *s)
 {
 	struct capture *cp = c->capture;
+	struct partition_alter alter;
 
 	if (s->alone) {
 		check_vacuum(cp);
-	} else if (s->alters != NULL && partition_alter_parse(NULL, s->alters, strchr(s->alters, '\0')) != NULL) {
-		return SQLITE_OK; /* it changes nothing that a consumer could reproduce */
+	} else if (s->alters != NULL && partition_alter_parse(&alter, s->alters, strchr(s->alters, '\0')) != NULL) {
+		note_partition_alter(cp, &alter); /* If the ALTER fails, its rollback removes the event. */
 	} else if (s->writes && !s->dml) {
 		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
 		cp->ddl.is_top_level = true;

@@ -71,6 +71,28 @@ def an_id_is_deleted_before_another_partition_inserts_it(ctx):
     compare(g)
 
 
+@scenario(start=False, cases={"one_feed": [True], "own_feeds": [False]})
+def as_of_does_not_reach_the_time_when_a_table_was_partitioned(ctx, has_one_feed):
+    g = Group(ctx, 2)
+    for at in 1, 2:
+        g.ok("START FEED ON ALL PARTITIONS" if has_one_feed else "START FEED", at=at)
+    g.ok("CREATE TABLE t%s; ALTER TABLE t PARTITION BY (c)" % ORDERS)
+    g.ok("INSERT INTO t(c) VALUES (?)", g.keys_of(2, "t", "c"))  # Partition 1 has no event of this row.
+    start = feed.newest(g[1].client())
+    assert "cannot become ordinary" in g.query("ALTER TABLE t PARTITION BY NONE").message
+    assert feed.newest(g[1].client()) == start
+    for sql in rebuild("t", key=None):
+        g.ok(sql)
+    g.wait_unlocked()
+    last = feed.events(g[1].client(), after=start)[-1]
+    g.ok("ALTER TABLE t PARTITION BY NONE")
+    for position in last["id"], last["time"]:
+        assert "PARTITION BY NONE" in g.query("SELECT * FROM t", as_of=position).must_fail(409, "CONFLICT")["message"]
+    after = feed.newest(g[1].client())
+    g.ok("ALTER TABLE t PARTITION BY NONE; DELETE FROM t")
+    assert g.query("SELECT count(*) FROM t", as_of=after).value == 1
+
+
 @scenario(start=False, timeout_s=120)
 def replace_may_swap_ids_between_partitions_unless_the_feed_is_on(ctx):
     g = Group(ctx, 2)
