@@ -68,6 +68,12 @@ static uint64_t room_for_keys(struct capture *cp)
 	return has_kafka_sink(cp) ? room : MIN(room, UNREAD_KEYS_BYTES);
 }
 
+static bool is_temporary(struct capture *cp, const struct sql_outline *head, const char *name)
+{
+	return head->schema != NULL ? strcmp(head->schema, "temp") == 0
+				    : cp->c->scope.temporary && sql_table_exists(cp->c->db, "temp", name);
+}
+
 static void begin_leaving(struct capture *cp, const char *sql)
 {
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
@@ -88,7 +94,8 @@ static void begin_leaving(struct capture *cp, const char *sql)
 	l->start = capture_buffer_end(&cp->buffer);
 	if (name == NULL || (is_rename && (l->new_name = sql_token_name(&head.new_name)) == NULL)) {
 		capture_check(cp, SQLITE_NOMEM);
-	} else if (capture_check(cp, sql_table_read(&l->table, cp->c->db, name)) && l->table.is_user_table) {
+	} else if (!is_temporary(cp, &head, name) && capture_check(cp, sql_table_read(&l->table, cp->c->db, name)) &&
+		   l->table.is_user_table) {
 		l->is_emptied = (!l->table.has_rowid || l->table.rowid_name != NULL) &&
 				capture_all_rows(cp, l->table.name, FEED_DELETE, room_for_deletes(cp, is_rename));
 		if (!l->is_emptied) {
@@ -97,6 +104,17 @@ static void begin_leaving(struct capture *cp, const char *sql)
 		}
 	}
 	sqlite3_free(name);
+	capture_leave(cp, saved);
+}
+
+/* RAISE(FAIL) in a child's trigger stops a DROP TABLE, but keeps its changes so far. So their events must stay, and
+ * the table's remaining rows come back as inserts. */
+static void keep_partial_drop(struct capture *cp)
+{
+	const struct capture_saved saved = capture_enter(cp);
+
+	capture_all_rows(cp, cp->leaving.table.name, FEED_INSERT, UINT64_MAX);
+	cp->leaving.is_emptied = false;
 	capture_leave(cp, saved);
 }
 
@@ -365,7 +383,7 @@ int capture_after_step(struct query_conn *c, int rc)
 	struct capture *cp = c->capture;
 
 	/* OR FAIL keeps the earlier rows. Selecting the last of them replaces SQLite's message, so save that first. */
-	if (step_is_conflict(rc) && cp->pending != NULL) {
+	if (step_is_conflict(rc) && (cp->pending != NULL || cp->leaving.has_changed_rows)) {
 		conn_error(c, rc, &c->refusal);
 		rc = STEP_REFUSED;
 	}
@@ -373,6 +391,8 @@ int capture_after_step(struct query_conn *c, int rc)
 		end_ddl(cp);
 	else if (rc == SQLITE_DONE || rc == SQLITE_ROW || rc == STEP_REFUSED)
 		capture_finish_pending(cp);
+	if (rc == STEP_REFUSED && c->refusal.code == QUERY_CONSTRAINT && cp->leaving.has_changed_rows)
+		keep_partial_drop(cp);
 	if (cp->ddl.stmt != NULL)
 		end_leaving(cp, false);
 	cp->ddl = (struct capture_ddl){0};
