@@ -188,7 +188,7 @@ enum shell_status transaction_run(struct transaction *t, enum step_kind kind, co
 {
 	struct attempt a = {.resume = {.receiver = *sink, .read_to_end = true}};
 	struct step step = {.kind = kind, .len = len};
-	bool is_first = t->journal == NULL;
+	bool is_first = t->journal == NULL, must_replay;
 
 	t->client->outcome_unknown = false;
 	t->client->request_id[0] = '\0';
@@ -202,7 +202,9 @@ enum shell_status transaction_run(struct transaction *t, enum step_kind kind, co
 	}
 	step.end = send_until_answered(t, &step, sql, &a, error);
 	step.result = a.resume.current;
-	if (is_answer(step.end) && !a.ended && !append_to_journal(t->journal, &step, sql))
+	/* A refused COMMIT has changed nothing, and in a replay it could succeed. */
+	must_replay = step.end == REPLY_OK || (step.end == REPLY_REFUSED && kind != STEP_COMMIT);
+	if (must_replay && !a.ended && !append_to_journal(t->journal, &step, sql))
 		step.end = give_up(&a, error, "cannot write the transaction's journal in /tmp");
 	if (a.ended || (is_first && step.end != REPLY_OK))
 		transaction_close(t);

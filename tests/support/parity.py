@@ -26,7 +26,7 @@ SELECTED = """
     -query/content_type -query/token_in -query/repeated_keys -query/time_budget -dialects/missing -dialects/mcp_refuses
     -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/commit_without
     -shell/endless -import_export/sql_of_other -import_export/a_bad_sql -import_export/a_failed -import_export/progress
-    -import_export/*cut_short -typed_rows/long_reads -typed_rows/*fail_late
+    -import_export/*cut_short -import_export/a_dump_has -shell/a_replay -typed_rows/long_reads -typed_rows/*fail_late
 """
 
 # docs/shard/group-differences.md explains each. A scenario that meets one uses the given kind of table; with None it is

@@ -425,6 +425,20 @@ def commit_without_an_answer_is_not_repeated(c):
     assert ["COMMIT" in json.dumps(request[1]) for request in node.requests] == [False, False, True]
 
 
+@scenario(replicas=0, settings={"query": {"turn_ms": 200}},
+          cases={"commit": ("BEGIN", "COMMIT"), "release": ("SAVEPOINT a", "RELEASE a")})
+def a_replay_leaves_out_a_refused(c, begin, end):
+    c.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); "
+         "CREATE TABLE child(id REFERENCES parent DEFERRABLE INITIALLY DEFERRED)")
+    with prompt(c) as t:
+        assert "FOREIGN KEY" in t.enter("%s; INSERT INTO child VALUES (1); %s;" % (begin, end))
+        c.ok("INSERT INTO parent VALUES (1)")
+        assert t.enter("INSERT INTO child VALUES (1);") == "1 row changed\ngrizzly*> "
+        assert c.query("SELECT count(*) FROM child").value == 0
+        assert t.enter(end + ";") == "grizzly> "
+    assert c.query("SELECT count(*) FROM child").value == 2
+
+
 def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
