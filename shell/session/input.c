@@ -160,7 +160,7 @@ static bool take_from_file(struct input *in, FILE *file, struct buf *raw)
 	if (in->line == 0 && raw->len > 0 && raw->data[0] >= 0xfe)
 		read_until(file, EOF, raw);
 	text = raw->data;
-	if (ferror(file))
+	if (ferror(file) || interrupt_pending()) /* Ctrl-C also ends a pipe's writer, which looks like the file's end */
 		errmsg_errno(&em, errno, "cannot read");
 	else if (raw->failed || raw->len > STATEMENT_BYTES_MAX)
 		refuse_size(in);

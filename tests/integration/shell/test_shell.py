@@ -439,6 +439,22 @@ def a_replay_leaves_out_a_refused(c, begin, end):
     assert c.query("SELECT count(*) FROM child").value == 2
 
 
+@scenario(shared=True)
+def ctrl_c_does_not_run_what_a_pipe_has_left_unfinished(c):
+    """The signal also ends the pipe's writer. Only some attempts let the shell see that end before the signal."""
+    c.ok("CREATE TABLE spared(a); INSERT INTO spared VALUES (1)")
+    for _ in range(30):
+        with start(c, bufsize=0) as process:
+            process.stdin.write(b"SELECT 1;\nDELETE FROM spared\n")
+            process.stdout.readline()
+            state = pathlib.Path("/proc/%d/stat" % process.pid)
+            c.wait(lambda: ") S " in state.read_text(), 10, "the shell to read on", 0.005)
+            process.send_signal(signal.SIGINT)
+            process.stdin.close()
+            assert (process.wait(), process.stderr.read()) == (130, b"")
+    assert run(c, "SELECT a FROM spared") == "1\n"
+
+
 def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
