@@ -11,6 +11,7 @@
 #include "shell/options.h"
 #include "shell/prompt/prompt.h"
 #include "shell/session/input.h"
+#include "shell/session/statements.h"
 
 /* With --help among the arguments, run() gets no client. */
 static const struct subcommand subcommands[] = {
@@ -33,8 +34,10 @@ static enum shell_status run_arguments(struct session *s, char **words)
 		enum shell_status status =
 		    strcmp(*words, "-f") == 0 ? input_run_file(s, *++words) : input_run_text(s, *words, strlen(*words));
 
-		if (status != SHELL_OK)
+		if (status != SHELL_OK) {
 			failure = status;
+			statements_abort(s); /* as after a .read that fails */
+		}
 	}
 	return failure;
 }

@@ -455,6 +455,13 @@ def ctrl_c_does_not_run_what_a_pipe_has_left_unfinished(c):
     assert run(c, "SELECT a FROM spared") == "1\n"
 
 
+@scenario(shared=True)
+def a_missing_script_fails_its_transaction(c):
+    for words in ("-f", "absent.sql"), (".read absent.sql",):
+        assert "cannot open" in fail(c, 1, "--keep-going", "BEGIN; CREATE TABLE half(a)", *words, "COMMIT")
+        assert run(c, ".tables half") == ""
+
+
 def fail_over(c):
     c.kill(c.wait_all_up()["master"])
 
