@@ -102,7 +102,7 @@ static enum shell_status run(struct job *job)
 	if (em.err != DB_OK)
 		input_explain(&job->input, &em);
 	status = remote_report(shown, &em);
-	loader_print_summary(&job->loader, status == SHELL_OK && !o->dry_run);
+	loader_print_summary(&job->loader, status == SHELL_OK && !o->dry_run, o->restart);
 	return status;
 }
 

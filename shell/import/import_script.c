@@ -151,7 +151,8 @@ static enum db_err restart_if_dropped(struct script *s, struct errmsg *em)
 static enum db_err note_missing_rows(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
-	const bool has_no_more = job->loader.bookmark.finished && job->loader.start.count >= job->loader.total;
+	const bool has_no_more =
+	    job->loader.bookmark.state != IMPORT_UNFINISHED && job->loader.start.count >= job->loader.total;
 
 	for (size_t i = 0; loader_is_replaying(&job->loader) && i < s->tables.count; i++) {
 		const struct script_table *t = script_tables_get(&s->tables, i);

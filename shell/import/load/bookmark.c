@@ -9,7 +9,7 @@
 
 /* The bookmarks b that a later import may continue. Needs the source and target of the one to leave out. */
 #define OTHER_BOOKMARKS                                                                                                \
-	BOOKMARK_TABLE " b WHERE (b.source GLOB '/*' OR b.source GLOB '" INPUT_PIPE_PREFIX "*' AND NOT b.finished) "   \
+	BOOKMARK_TABLE " b WHERE (b.source GLOB '/*' OR b.source GLOB '" INPUT_PIPE_PREFIX "*' AND b.finished <> 1) "  \
 		       "AND NOT (b.source = %Q AND b.target = %Q)"
 
 static bool take_row(void *arg, const struct query_value *values, size_t count)
@@ -20,7 +20,7 @@ static bool take_row(void *arg, const struct query_value *values, size_t count)
 		return false;
 	snprintf(b->stored_source, sizeof(b->stored_source), "%.*s", (int)values[0].data.len, values[0].data.bytes);
 	b->place = (struct place){values[1].integer, values[2].integer};
-	b->finished = values[3].integer != 0;
+	b->state = (enum import_state)values[3].integer;
 	b->has_tombstones = values[4].integer != 0;
 	return true;
 }
@@ -58,14 +58,14 @@ static bool void_tombstones(struct bookmark *b, struct batch *out)
 	return true;
 }
 
-bool bookmark_move(struct bookmark *b, struct place to, bool finished, struct batch *out)
+bool bookmark_move(struct bookmark *b, struct place to, enum import_state state, struct batch *out)
 {
 	/* Another place than the expected one gives NULL, which the column refuses. */
 	char *sql =
 	    sqlite3_mprintf("INSERT INTO " BOOKMARK_TABLE " VALUES (%Q, %Q, %lld, %lld, %d) "
 			    "ON CONFLICT DO UPDATE SET source = %Q, place = iif(place = %lld, excluded.place, NULL), "
 			    "checksum = excluded.checksum, finished = excluded.finished",
-			    b->stored_source, b->target, (long long)to.count, (long long)to.checksum, finished,
+			    b->stored_source, b->target, (long long)to.count, (long long)to.checksum, state,
 			    b->source, (long long)b->place.count);
 
 	if (sql == NULL || (b->has_tombstones && !void_tombstones(b, out))) {
@@ -78,7 +78,7 @@ bool bookmark_move(struct bookmark *b, struct place to, bool finished, struct ba
 	sqlite3_free(sql);
 	snprintf(b->stored_source, sizeof(b->stored_source), "%s", b->source);
 	b->place = to;
-	b->finished = finished;
+	b->state = state;
 	b->has_table = true;
 	return true;
 }

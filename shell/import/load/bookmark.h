@@ -30,11 +30,18 @@ struct place {
 /* What has happened to a table since a bookmark last moved. The numbers are stored. */
 enum table_fate { TABLE_KEPT = 0, TABLE_EMPTIED = 1, TABLE_DROPPED = 2 };
 
+/* The numbers are stored in the column finished. Earlier releases take IMPORT_UNCONFIRMED for IMPORT_FINISHED. */
+enum import_state {
+	IMPORT_UNFINISHED = 0,
+	IMPORT_FINISHED = 1,
+	IMPORT_UNCONFIRMED = 2, /* A pipe's last batch is committed, but its import may not have learned that. */
+};
+
 struct bookmark {
 	const char *source, *target;  /* borrowed: the input's identity; the table, or "" */
 	char stored_source[PATH_MAX]; /* differs when a pipe continues the unfinished import of an earlier pipe */
 	struct place place;
-	bool finished;
+	enum import_state state;
 	bool has_table;
 	bool has_tombstones;
 };
@@ -42,7 +49,7 @@ struct bookmark {
 enum db_err bookmark_read(struct bookmark *b, struct client *c, const char *source, const char *target,
 			  struct errmsg *em);
 /* Moves *b, and adds the statements that do so in the database. False: memory is short. */
-bool bookmark_move(struct bookmark *b, struct place to, bool finished, struct batch *out);
+bool bookmark_move(struct bookmark *b, struct place to, enum import_state state, struct batch *out);
 
 /* What the tombstone for this bookmark and table says. */
 enum table_fate bookmark_read_fate(const struct bookmark *b, struct client *c, const char *table, struct errmsg *em);

@@ -141,12 +141,17 @@ static void sender_fini(struct sender *s)
 
 /* ---- the loader */
 
+static bool is_pipe(const struct loader *l)
+{
+	return l->bookmark.source[0] != '/';
+}
+
 enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
 			struct errmsg *em)
 {
 	*l = (struct loader){.sender = {.client = c, .line_word = "line"}, .began_us = clock_mono_us()};
 	if (bookmark_read(&l->bookmark, c, source, target, em) == DB_OK && !restart &&
-	    !(l->bookmark.finished && source[0] != '/'))
+	    !(l->bookmark.state == IMPORT_FINISHED && is_pipe(l)))
 		l->start = l->bookmark.place;
 	return em->err;
 }
@@ -283,7 +288,7 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	return DB_OK;
 }
 
-static enum db_err flush(struct loader *l, bool is_last, struct errmsg *em)
+static enum db_err flush(struct loader *l, enum import_state state, struct errmsg *em)
 {
 	bool is_large = l->batch.text.len > 2 * BATCH_BYTES_MAX;
 	struct sender *s = &l->sender;
@@ -295,7 +300,7 @@ static enum db_err flush(struct loader *l, bool is_last, struct errmsg *em)
 	s->batch = full;
 	batch_clear(&l->batch);
 	batch_clear(&s->opening);
-	if (!bookmark_move(&l->bookmark, l->place, is_last, &s->opening))
+	if (!bookmark_move(&l->bookmark, l->place, state, &s->opening))
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	if (thread_start(&s->thread, "import-send", 0, send_batch, s, em) != DB_OK)
 		return em->err;
@@ -319,7 +324,7 @@ static bool admit(struct loader *l, const void *text, size_t len, bool is_row, s
 	is_full = is_full && (is_row || partition_alter_parse(NULL, text, (const char *)text + len) == NULL);
 	if (interrupt_pending())
 		errmsg_set(em, DB_CLOSED, "interrupted");
-	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, false, em) != DB_OK))
+	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, IMPORT_UNFINISHED, em) != DB_OK))
 		return false;
 	l->place = (struct place){l->place.count + 1, loader_add_to_checksum(l->place.checksum, text, len)};
 	l->taken += is_row ? strcmp(l->target.table, "sqlite_sequence") != 0 : l->counts_statements;
@@ -377,7 +382,7 @@ enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint
 
 enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em)
 {
-	if (l->batch.row_count > 0 && flush(l, false, em) != DB_OK)
+	if (l->batch.row_count > 0 && flush(l, IMPORT_UNFINISHED, em) != DB_OK)
 		return em->err;
 	l->target = *target;
 	l->row_cost = 1 + INDEX_COST * index_count;
@@ -393,6 +398,20 @@ enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line
 	return em->err;
 }
 
+/* A finished pipe is imported again, so it must not count as finished while its last batch is in doubt. A failure here
+ * does not fail the import, because the user would repeat it. */
+static void confirm_end(struct loader *l)
+{
+	struct errmsg why = {0};
+
+	if (flush(l, IMPORT_FINISHED, &why) == DB_OK && await_batch(l, &why) == DB_OK)
+		return;
+	progress_clear(&l->progress);
+	notes_add(&(struct notes){.to = stderr}, NULL, NULL,
+		  "the import is complete, but importing the same input again may need --restart: %.200s (advice only)",
+		  why.text);
+}
+
 enum db_err loader_finish(struct loader *l, struct errmsg *em)
 {
 	struct errmsg last = {0};
@@ -400,15 +419,17 @@ enum db_err loader_finish(struct loader *l, struct errmsg *em)
 	if (em->err == DB_OK && loader_is_replaying(l))
 		fail_changed(em);
 	if (em->err == DB_OK &&
-	    (l->batch.count > 0 || !l->bookmark.finished || l->bookmark.place.count != l->place.count))
-		flush(l, true, em);
+	    (l->batch.count > 0 || l->bookmark.state == IMPORT_UNFINISHED || l->bookmark.place.count != l->place.count))
+		flush(l, is_pipe(l) ? IMPORT_UNCONFIRMED : IMPORT_FINISHED, em);
 	if (await_batch(l, &last) != DB_OK)
 		*em = last;
+	if (em->err == DB_OK && l->bookmark.state == IMPORT_UNCONFIRMED)
+		confirm_end(l);
 	progress_clear(&l->progress);
 	return em->err;
 }
 
-void loader_print_summary(const struct loader *l, bool succeeded)
+void loader_print_summary(const struct loader *l, bool succeeded, bool is_restart)
 {
 	uint64_t count = l->committed - l->earlier - l->skipped;
 	double took_s = (double)(clock_mono_us() - l->began_us) / 1e6;
@@ -419,8 +440,9 @@ void loader_print_summary(const struct loader *l, bool succeeded)
 		fputs("nothing was written\n", stderr);
 	} else if (!succeeded) {
 		fprintf(stderr,
-			"%s%" PRIu64 " of %" PRIu64 " %ss are committed; the same command continues from there\n",
-			in_doubt ? "at least " : "", l->committed, l->total, unit_of(l));
+			"%s%" PRIu64 " of %" PRIu64 " %ss are committed; the same command%s continues from there\n",
+			in_doubt ? "at least " : "", l->committed, l->total, unit_of(l),
+			is_restart ? " without --restart" : "");
 	} else {
 		fprintf(stderr, "imported %" PRIu64 " %s%s%s%s in %.1f s", count, unit_of(l), count == 1 ? "" : "s",
 			target[0] != '\0' ? " into " : "", target, took_s);

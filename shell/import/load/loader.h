@@ -85,6 +85,6 @@ enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line
 /* Writes the rest unless em has an error, and waits for the last batch. DB_BUSY: another import is running. */
 enum db_err loader_finish(struct loader *l, struct errmsg *em);
 /* The last line on stderr: what was written. */
-void loader_print_summary(const struct loader *l, bool succeeded);
+void loader_print_summary(const struct loader *l, bool succeeded, bool is_restart);
 
 #endif

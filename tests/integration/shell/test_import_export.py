@@ -11,6 +11,7 @@ import subprocess
 import time
 
 from support.harness import scenario
+from support.proxy import Proxy
 from support.transfer import assert_same, columns_of, command, fresh_name, grizzly, rows_of, save
 
 SHARED = {"replicas": 0}
@@ -131,6 +132,32 @@ def only_an_unfinished_pipe_is_continued(c):
         grizzly(c, "import", "-", table, stdin=("n,v\n" + rows).encode(), code=code)
     assert counts(c, table) == [303, 302]
     grizzly(c, "import", "-", stdin=b"a\n1\n", code=2, says=["name the table"])
+
+
+@scenario(shared=True, cases={"interrupted": (signal.SIGINT,), "killed": (signal.SIGKILL,)})
+def a_pipe_is_not_doubled_if_its_last_batch_was(c, number):
+    def end_the_import(request):
+        request.forward()
+        process.send_signal(number)
+        process.wait()
+
+    table, rows = table_with_small_batches(c), b"n,v\n1,x\n"
+    proxy = Proxy((c.address, c.port))
+    proxy.intercept(b'"statements"', end_the_import)
+    process = subprocess.Popen(command(c, "--url", proxy.url, "import", "-", table), env=c.environment(),
+                               stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    process.communicate(rows)
+    grizzly(c, "import", "-", table, stdin=b"n,v\n2,x\n")
+    for count in 2, 3:
+        grizzly(c, "import", "-", table, stdin=rows)
+        assert counts(c, table) == [count, 2]
+
+
+@scenario(shared=True)
+def a_restart_is_continued_without_that_option(c):
+    table = table_with_small_batches(c, "n INTEGER, v TEXT CHECK (v <> 'bad')")
+    path = save(c, "n,v\n" + numbered(300) + "300,bad\n")
+    grizzly(c, "import", path, table, "--restart", code=1, says=["the same command without --restart continues"])
 
 
 @scenario(shared=True)
