@@ -223,9 +223,11 @@ static enum db_err apply_choice(struct plan *p, const struct column_choice *choi
 enum db_err plan_make(struct plan *p, struct errmsg *em)
 {
 	const struct records *r = p->records;
+	/* In an export without names, a column of only NULL or "" is data, and must not get the table's default. */
+	const size_t kept = r->options.exact && r->by_position ? p->table->column_count : 0;
 	size_t count = r->column_count;
 
-	while (count > 0 && r->names[count - 1][0] == '\0' && p->survey->columns[count - 1].values == 0)
+	while (count > kept && r->names[count - 1][0] == '\0' && p->survey->columns[count - 1].values == 0)
 		count--;
 	if (count == 0)
 		return errmsg_set(em, DB_INVALID, "the file is empty: it has no rows with columns");

@@ -161,6 +161,15 @@ def a_restart_is_continued_without_that_option(c):
 
 
 @scenario(shared=True)
+def an_exact_import_without_names_keeps_empty_last_columns(c):
+    table = fresh_name()
+    c.ok("CREATE TABLE %s(n INTEGER, a DEFAULT 'x', b DEFAULT 'y')" % table)
+    exported = grizzly(c, "export", "SELECT 1, '', NULL", "--no-header").stdout
+    grizzly(c, "import", "-", table, "--exact", "--no-header", "--strict", stdin=exported)
+    assert rows_of(c, table) == [[1, "", None]]
+
+
+@scenario(shared=True)
 def two_imports_at_once_double_nothing(c):
     table, path = table_with_small_batches(c), save(c, "n,v\n" + numbered(3000))
     both = [subprocess.Popen(command(c, "import", path, table), env=c.environment(), stderr=subprocess.DEVNULL)
