@@ -14,6 +14,9 @@
 #define INLINE_BYTES_MAX 256 /* of a value in a row that goes in pieces */
 #define PIECES_IN_GROUP  8   /* each || copies its left side, so pieces are joined in groups */
 
+/* The steps of a whole database hold these two numbers, which can change while the schema does not. */
+#define HEADER_NUMBERS ", user_version, application_id FROM pragma_user_version, pragma_application_id, "
+
 /* ---- writing */
 
 static bool check_written(struct copy *c, bool ok)
@@ -108,7 +111,7 @@ static bool put_insert(struct copy *c, const struct query_value *values, size_t 
 	size_t number = 0;
 
 	if (is_large) {
-		snprintf(pieces, sizeof(pieces), PIECES_TABLE_PREFIX "%" PRId64, c->schema_version);
+		snprintf(pieces, sizeof(pieces), PIECES_TABLE_PREFIX "%" PRId64, c->versions[0]);
 		buf_printf(&create, "CREATE TABLE %s(n INTEGER PRIMARY KEY, bytes);\n", pieces);
 		put_text(c, &create);
 	}
@@ -215,14 +218,25 @@ static bool on_table_columns(void *arg, const char *const *names, size_t count)
 	return !c->has_begun || run_to_rows(c, count);
 }
 
-/* The first row of the answer is the schema's version. */
+static bool keep_versions(void *arg, const struct query_value *values, size_t count)
+{
+	int64_t *versions = arg;
+
+	for (size_t i = 0; i < MIN(count, COPY_VERSIONS); i++)
+		versions[i] = values[i].integer;
+	return true;
+}
+
+/* The first row of the answer has the versions. */
 static bool on_table_row(void *arg, const struct query_value *values, size_t count)
 {
 	struct copy *c = arg;
+	int64_t versions[COPY_VERSIONS] = {0};
 
 	if (c->table != NULL)
 		return put_row(c, values, count);
-	if (values[0].integer == c->schema_version)
+	keep_versions(versions, values, count);
+	if (memcmp(versions, c->versions, sizeof(versions)) == 0)
 		return begin(c);
 	errmsg_set(c->em, DB_BUSY, "the schema changed meanwhile; try again");
 	return false;
@@ -253,13 +267,17 @@ enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 
 	/* Each partition has its own schema_version. */
 	c->version_sql = is_group ? "SELECT version FROM _grizzly_group" : "PRAGMA schema_version";
+	if (count == 0)
+		c->version_sql = is_group ? "SELECT version" HEADER_NUMBERS "_grizzly_group"
+					  : "SELECT schema_version" HEADER_NUMBERS "pragma_schema_version";
 	if (query == NULL)
 		return errmsg_set(c->em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < count; i++)
 		if (strchr(tables[i], '%') == NULL && !remote_exists(c->client, tables[i], c->em) &&
 		    c->em->err == DB_OK)
 			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
-	c->schema_version = remote_integer(c->client, c->em, "%s", c->version_sql);
+	remote_query(c->client, &(struct result_sink){.row = keep_versions, .arg = c->versions}, c->em, "%s",
+		     c->version_sql);
 	if (remote_query(c->client, &(struct result_sink){.row = keep_step, .arg = &c->steps}, c->em, "%s", query) ==
 	    DB_OK)
 		read_rows(c);

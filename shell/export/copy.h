@@ -11,6 +11,8 @@
 #include "shell/export/whole_file.h"
 #include "shell/transfer/remote.h"
 
+#define COPY_VERSIONS 3
+
 /* Set client, em, and one of text and db; all else is zero. */
 struct copy {
 	struct client *client;
@@ -19,10 +21,10 @@ struct copy {
 	struct errmsg *em;
 	uint64_t rows, large_rows; /* the latter: beyond ROW_BYTES_MAX, in db */
 	/* The rest is private. */
-	struct buf steps;        /* their texts, each with a NUL */
-	size_t next_step;        /* in steps */
-	int64_t schema_version;  /* when the steps were read */
-	const char *version_sql; /* which selects it */
+	struct buf steps;                /* their texts, each with a NUL */
+	size_t next_step;                /* in steps */
+	int64_t versions[COPY_VERSIONS]; /* when the steps were read; the first is the schema's */
+	const char *version_sql;         /* which selects them */
 	bool has_begun;
 	const char *table;    /* that is being filled */
 	struct buf sql;       /* the INSERT for it */

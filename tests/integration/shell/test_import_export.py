@@ -10,6 +10,7 @@ import sqlite3
 import subprocess
 import time
 
+from support.group import Group
 from support.harness import scenario
 from support.proxy import Proxy
 from support.transfer import assert_same, columns_of, command, fresh_name, grizzly, rows_of, save
@@ -167,6 +168,23 @@ def an_exact_import_without_names_keeps_empty_last_columns(c):
     exported = grizzly(c, "export", "SELECT 1, '', NULL", "--no-header").stdout
     grizzly(c, "import", "-", table, "--exact", "--no-header", "--strict", stdin=exported)
     assert rows_of(c, table) == [[1, "", None]]
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)})
+def a_dump_has_the_user_version_of_its_rows_in_a(ctx, partitions):
+    def migrate_first(request):
+        c.ok("UPDATE t SET a = 100; PRAGMA user_version = 2")
+        return request.forward()
+
+    c = Group(ctx, partitions)[1]
+    c.ok("CREATE TABLE t(a); INSERT INTO t VALUES (1)")
+    c.ok("PRAGMA user_version = 1")
+    proxy = Proxy((c.address, c.port))
+    caught = proxy.intercept(b";SELECT", migrate_first)
+    path = os.path.join(ctx.directory, "dump.db")
+    grizzly(c, "--url", proxy.url, "dump", "-o", path)
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        assert caught and db.execute("SELECT * FROM t, pragma_user_version").fetchall() == [(100, 2)]
 
 
 @scenario(shared=True)
