@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/container.h"
+#include "shell/base/screen_text.h"
 #include "shell/client/reply.h"
 #include "shell/options.h"
 
@@ -136,7 +137,7 @@ static enum shell_status follow(struct stream *s)
 struct changes {
 	struct stream stream;
 	const char *after, *tables; /* NULL: not given */
-	bool snapshot;
+	bool snapshot, is_terminal;
 	char last_id[QUERY_AS_OF_MAX + 1]; /* "" until the first id, so a broken snapshot begins again */
 };
 
@@ -159,13 +160,25 @@ static void put_changes_request(struct stream *s, struct buf *path, struct buf *
 	put_option(path, "tables", c->tables);
 }
 
+static void print_line(struct stream *s, struct span line)
+{
+	struct buf escaped = {0};
+
+	if (CONTAINER_OF(s, struct changes, stream)->is_terminal) {
+		screen_put_escaped(&escaped, line.p, span_len(line));
+		line = span_of(&escaped);
+	}
+	if (escaped.failed || fwrite(line.p, 1, span_len(line), stdout) != span_len(line))
+		output_failed(s);
+	buf_fini(&escaped);
+}
+
 static bool print_change(struct stream *s, struct span line)
 {
 	struct changes *c = CONTAINER_OF(s, struct changes, stream);
 	struct span members = span_inside(line), key, value;
 
-	if (fwrite(line.p, 1, span_len(line), stdout) != span_len(line))
-		output_failed(s);
+	print_line(s, line);
 	for (int i = 0; i < 3 && span_next(&members, &key) && span_next(&members, &value); i++) { /* op, seq, id */
 		if (span_is(key, "\"id\"")) {
 			value = span_inside(value);
@@ -183,7 +196,8 @@ enum shell_status changes_command(struct client *client, int argc, char **argv)
 					      {"snapshot", no_argument, NULL, 's'},
 					      {"no-follow", no_argument, NULL, 'n'},
 					      {NULL, 0, NULL, 0}};
-	struct changes c = {.stream = {.client = client, .put_request = put_changes_request, .on_line = print_change}};
+	struct changes c = {.stream = {.client = client, .put_request = put_changes_request, .on_line = print_change},
+			    .is_terminal = isatty(STDOUT_FILENO)};
 	enum shell_status status;
 	char time[TIME_TEXT_MAX];
 	int letter;

@@ -134,7 +134,7 @@ shell/output                   common/sql common/api shell/base
 shell/export                   common/sql engine/query/functions engine/query shell/base shell/client shell/transfer
 shell/export                   common/api shell/import/read shell/output
 shell/session                  common/sql engine/query shell/base shell/client shell/transfer shell/output shell/export
-shell                          shell/client shell/session
+shell                          shell/base shell/client shell/session
 shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read
 shell/import/load              common/sql common/api engine/query shell/transfer shell/import/read
 shell/import/load              shell/import/types

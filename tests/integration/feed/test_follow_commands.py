@@ -65,6 +65,16 @@ def both_commands_continue_after_a_failover(c):
         terminal.send("\x03")
 
 
+@scenario(replicas=0)
+def changes_are_escaped_only_on_a_terminal(c):
+    c.ok("START FEED")
+    c.ok("CREATE TABLE bear(name); INSERT INTO bear VALUES (?)", ["\x9b2J\u202e"])
+    words = "changes", "--after", "oldest", "--no-follow"
+    assert "\x9b2J\u202e" in grizzly(c, *words).stdout.decode()
+    with Terminal(command(c, *words), c.environment(), 10 * c.ctx.patience) as terminal:
+        assert r"\x9b2J\u202e" in terminal.expect('"commit"')
+
+
 class Breaking(Listener):
     """Sends the next of the bodies on each connection, and ends only the last one properly."""
 
