@@ -1,5 +1,5 @@
 // answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table.
-import {ApiError, get, request} from './api.js';
+import {ApiError, request} from './api.js';
 import {button, counted, html, numberCell, showDialog, table} from './dom.js';
 
 const ANSWER_LENGTH_MAX = 4 << 20;
@@ -8,7 +8,7 @@ const CELL_ELEMENTS = 20;  // of a vector: more than a cell shows
 const TIMEOUT_MS = 300e3;
 const SILENCE_MS = 10e3;  // a live query sends an empty line every 2 s
 const RECONNECT_MS = 500;
-const OUTCOME_TRIES = 20;
+const REVOKE_TIMEOUT_MS = 8000;
 const TEMPORARY_CODES = ['UNREACHABLE', 'NO_MASTER', 'NO_QUORUM', 'TIMEOUT', 'OVERLOADED'];
 const BROKE_OFF = {code: 'UNREACHABLE', message: 'the answer broke off'};
 
@@ -91,13 +91,13 @@ export async function* streamRows(sql, signal) {
 export const newRequestId = () => [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
 export const isInDoubt = error => error.outcome === 'unknown' || error.code === 'UNREACHABLE';
 
+// A lookup cannot see a copy that is still on its way, so this revokes the write.
 export async function outcomeOf(requestId) {
-  for (let tries = 0; tries < OUTCOME_TRIES; tries++) {
-    await new Promise(resolve => setTimeout(resolve, 200));
-    const {state} = await get(`/writes/${requestId}`).catch(() => ({}));
-    if (!state) break;
-    if (state !== 'pending') return state === 'committed' ? 'The write was committed.' : 'Nothing was written.';
-  }
+  const body = JSON.stringify({request_id: requestId});
+  const {state} = await request('/revoke', {method: 'POST', body, signal: AbortSignal.timeout(REVOKE_TIMEOUT_MS)})
+    .then(response => response.json()).catch(() => ({}));
+  if (state === 'committed') return 'The write was committed.';
+  if (state === 'revoked') return 'Nothing was written.';
   return `The write may still be committed; GET /writes/${requestId} will tell.`;
 }
 

@@ -9,7 +9,11 @@ const ROWS_MAX = 1000;
 const CELLS_MAX = 20000;
 const HISTORY_MAX = 30;
 const HISTORY_LENGTH_MAX = 50000;
-const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'CANCEL'];
+const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'CANCEL', 'RESET', 'REBALANCE',
+  'ABANDON'];
+// The record of a write to host:port@table is in that cluster, so a revocation here would prove nothing.
+const KEEPS_NO_RECORD = /:\d+@|^ALTER\s+PARTITION\b/i;
+const OUTCOME_UNKNOWN = 'It is not known whether the write was done; look at the data before you repeat it.';
 const CLUSTER_CODES = ['REMOTE_ERROR', 'NO_QUORUM', 'TIMEOUT'];
 
 const readHistory = () => JSON.parse(sessionStorage.getItem('history') ?? '[]');
@@ -195,12 +199,13 @@ class QueryPage {
   }
 
   // Without allowWrites the request has lowered its own role, which is the role that the server's message names.
-  async sayFailure(error, allowWrites, requestId) {
+  async sayFailure(error, allowWrites, requestId, sql) {
     const isLocked = !allowWrites && error.reason === 'role';
     if (this.running.signal.aborted) this.say('Cancelled.');
     else if (isLocked) this.say('Not executed: “Allow writes” is off.', 'banner bad');
     else this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
-    if (requestId && isInDoubt(error)) this.state.append(` ${await outcomeOf(requestId)}`);
+    const settle = () => KEEPS_NO_RECORD.test(sql) ? OUTCOME_UNKNOWN : outcomeOf(requestId);
+    if (requestId && isInDoubt(error)) this.state.append(` ${await settle()}`);
     else if (requestId && CLUSTER_CODES.includes(error.code)) this.state.append(' Nothing was written.');
   }
 
@@ -225,7 +230,7 @@ class QueryPage {
         `Done in ${duration(answer.time_ms)} on ${answer.node}.`);
     } catch (error) {
       this.showPlace(error, chosen, section === planSection ? PLAN_PREFIX : '');
-      await this.sayFailure(error, allowWrites, requestId);
+      await this.sayFailure(error, allowWrites, requestId, chosen.sql);
     }
     this.running = null;
     this.cancel.disabled = true;

@@ -429,3 +429,24 @@ def every_page_works_in_chromium(c):
                      keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master,
                      show_a_backup_without_an_archive, restore_from_a_directory, show_a_group):
             step(c, b)
+
+
+@scenario(replicas=0, timeout_s=120)
+def a_write_in_doubt_is_revoked_before_it_is_reported(c):
+    c.ok("CREATE TABLE t(a)")
+    with start_browser(c) as b:
+        b.sign_in("127.0.0.1:%d" % c.port, c.token)
+        b.press("Query")
+        b.type("#allow-writes", " ")
+        b.run("""const send = fetch;
+            window.fetch = async (path, options) => {
+                if (!options.body?.includes('INSERT')) return send(path, options);
+                window.deliver = () => send(path, options).then(response => response.status);
+                if (options.body.includes('arrives')) await deliver();
+                throw new TypeError('the connection broke');
+            }""")
+        run_sql(b, "INSERT INTO t VALUES ('arrives')", "The write was committed.")
+        run_sql(b, "INSERT INTO t VALUES ('late')", "Nothing was written.")
+        assert b.run("return deliver()") == 400
+        run_sql(b, "INSERT INTO 127.0.0.1:%d@t VALUES ('remote')" % c.port, "not known whether")
+    assert c.query("SELECT a FROM t").rows == [["arrives"]]
