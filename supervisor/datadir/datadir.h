@@ -102,7 +102,7 @@ enum datadir_holder {
 enum datadir_holder datadir_judge_holder(enum db_err err, const struct json *status);
 /* Call it with the lock held. DB_BUSY: another supervisor works here, but its lock file was removed. */
 enum db_err datadir_check_lost_lock(struct errmsg *em);
-/* DB_BUSY: a restore is about to put a directory in the place of path. */
+/* DB_BUSY: a restore is about to put a directory in the place of path. DB_INVALID: one was interrupted. */
 enum db_err datadir_check_restore(const char *path, struct errmsg *em);
 
 /* Whether the files that a first start writes existed before it. */

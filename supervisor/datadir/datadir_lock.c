@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/integer.h"
+#include "common/file/dirs.h"
 #include "common/json/json.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/cluster/cluster.h"
@@ -175,6 +176,10 @@ enum db_err datadir_check_restore(const char *path, struct errmsg *em)
 	if (flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
 		err = errmsg_set(em, DB_BUSY, "a restore into \"%s\" is under way: start the cluster when it has ended",
 				 path);
+	else if (access(dirs_path("%s/" DATADIR_CONFIG, path).text, F_OK) != 0 && errno == ENOENT)
+		err = errmsg_set(em, DB_INVALID,
+				 "a restore into \"%s\" has not finished: repeat it, or remove \"%s\" for a new cluster",
+				 path, working);
 	close(fd);
 	return err;
 }

@@ -195,6 +195,8 @@ def interrupted_restore_leaves_no_data_directory(ctx):
                interval_s=0.0005)
     process.kill()
     process.wait()
+    done = fresh.command("run", "--daemon", "--http-port", str(fresh.port))
+    assert done.returncode == 2 and "has not finished" in done.stderr, done
     assert os.listdir(fresh.data_dir) == []
     done = subprocess.run(words, env=fresh.environment(), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
