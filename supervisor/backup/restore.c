@@ -459,13 +459,15 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 	return err == DB_OK ? put_in_place(r, em) : err;
 }
 
+/* After a failure, the files that were moved up to D are removed too, unless cluster.json has followed them. */
 static void clean_up(struct restore *r, bool made)
 {
+	const bool is_complete = access(dirs_path("%s/" DATADIR_CONFIG, r->dir).text, F_OK) == 0 || errno != ENOENT;
 	struct errmsg em = {0};
 
 	if (r->source.fd >= 0)
 		close(r->source.fd);
-	if (r->dir_fd >= 0 && !made && dirs_remove(r->working, &em) != DB_OK)
+	if (r->dir_fd >= 0 && !made && (is_complete ? dirs_remove(r->working, &em) : remove_left_over(r, &em)) != DB_OK)
 		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
 	if (r->dir_fd >= 0)
 		close(r->dir_fd);

@@ -1,4 +1,5 @@
 """A backup, or any SQLite file, becomes a cluster of its own; with archived log, at any point that was archived."""
+import errno
 import json
 import os
 import re
@@ -203,6 +204,24 @@ def interrupted_restore_leaves_no_data_directory(ctx):
     fresh.start()
     assert fresh.query("SELECT count(*) FROM big").value == 600
     assert look_into(path, "SELECT count(*) FROM big") == [(600,)]
+    fresh.stop()
+    os.mkdir(fresh.data_dir + ".restoring")  # It cannot be meant for a directory that has a cluster.
+    fresh.start()
+
+
+@scenario(start=False)
+def restore_that_fails_while_it_moves_its_files_can_be_repeated(ctx):
+    faults = Faults(ctx)
+    c = faults.prepare(ctx.cluster(replicas=0))
+    path, place = file_in(c, "plain.db", "CREATE TABLE t AS SELECT 5"), os.path.realpath(c.data_dir)
+    os.mkdir(os.path.join(place, "lost+found"))  # so the restore works inside, as on a mount point
+    faults.switch_places("sync", {place + "/restoring": "errno 0", place: "errno %d" % errno.EIO})
+    assert "cannot sync" in restore(c, path).stderr
+    assert os.listdir(place) == ["lost+found"]
+    faults.off("sync")
+    c.write_config()
+    restore(c, path).check_returncode()
+    assert c.start().query("SELECT * FROM t").value == 5
 
 
 # ---- archived log
