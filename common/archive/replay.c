@@ -148,7 +148,7 @@ static enum db_err apply(struct replay_state *s, const struct wal_record *r, str
 /* Finds the LSN of the last record that is not later; 0: there is none. Times go back where a clock that had run ahead
  * was put right, so the search begins with the last file. Only files that may hold the record are read: those that
  * begin no later than the time, those after which times go back, and the last one. A file that cannot be read
- * is passed over: if it is needed, the replay itself fails on it. */
+ * is passed over: if it is needed, the replay itself reads it or fails on it. */
 static enum db_err find_time(const struct archive_list *list, const char *path, const uint8_t cluster_id[16],
 			     uint64_t after_lsn, uint64_t time_us, uint64_t *lsn, struct errmsg *em)
 {
@@ -212,6 +212,20 @@ enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, 
 	return err;
 }
 
+/* Reads on to a later record. Those before it are applied, because find_time() may have failed to read this file. */
+static enum db_err replay_to_time(struct replay_state *s, struct archive_file *f, uint64_t time_us, bool *needs_later,
+				  struct errmsg *em)
+{
+	struct wal_record r;
+	enum db_err err;
+
+	while ((err = archive_file_next(f, &r, em)) == DB_OK && r.time_us <= time_us)
+		if ((err = apply(s, &r, em)) != DB_OK)
+			return err;
+	*needs_later = err == DB_NOTFOUND;
+	return *needs_later ? DB_OK : err;
+}
+
 enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
 			       struct errmsg *em)
 {
@@ -269,7 +283,6 @@ enum db_err archive_replay(struct replay_state *s, const char *path, const uint8
 	while (err == DB_OK && (s->pos.lsn < last_lsn || needs_later)) {
 		const struct archive_entry *entry = archive_list_find(&list, s->pos.lsn + 1);
 		struct archive_file f;
-		struct wal_record r;
 
 		if (entry == NULL) {
 			err = missing(s, goal, &list, path, em);
@@ -278,11 +291,8 @@ enum db_err archive_replay(struct replay_state *s, const char *path, const uint8
 		err = archive_file_open(&f, path, entry, cluster_id, em);
 		if (err == DB_OK)
 			err = archive_replay_file(s, &f, last_lsn, em);
-		if (err == DB_OK && needs_later) {
-			err = archive_file_next(&f, &r, em);
-			needs_later = err == DB_NOTFOUND;
-			err = needs_later ? DB_OK : err;
-		}
+		if (err == DB_OK && needs_later)
+			err = replay_to_time(s, &f, goal->time_us, &needs_later, em);
 		archive_file_close(&f);
 	}
 	archive_list_fini(&list);

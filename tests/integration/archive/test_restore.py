@@ -1,4 +1,5 @@
 """A backup, or any SQLite file, becomes a cluster of its own; with archived log, at any point that was archived."""
+import concurrent.futures
 import errno
 import json
 import os
@@ -404,6 +405,29 @@ def damage_and_holes_in_the_archive_are_named(ctx):
     assert "No such file" in must_fail(c, path, "--to-lsn", last, "--archive", c.archive + ".none")
     os.unlink(path + ".json")
     assert ".json\" is missing" in must_fail(c, path, "--to-lsn", last)
+
+
+@scenario(start=False)
+def read_error_that_passes_does_not_move_the_time_to_restore_to(ctx):
+    faults = Faults(ctx)
+    c = faults.prepare(archiving(ctx, replicas=0)).start()
+    history = History(c)
+    path = os.path.join(ctx.directory, "copy")
+    back_up(c, path)
+    for _ in range(3):
+        wait_archived(c, max(history.at_lsn))
+        history.write(1)
+    c.stop()
+    moment, lsn = history.at_time[-2]
+    earlier, wanted = (os.path.realpath(piece[2]) for piece in pieces(c)[-3:-1])
+    faults.switch_places("read", {wanted: "errno %d" % errno.EIO, earlier: "hang"})  # The search goes backwards.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        directory = pool.submit(must_restore, c, path, "restored", "--to-time", "%.6f" % moment)
+        try:
+            faults.wait_hit("read", 2)
+        finally:
+            faults.off("read")
+        history.check(directory.result(), lsn)
 
 
 @scenario(start=False, timeout_s=90)
