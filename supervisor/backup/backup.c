@@ -22,6 +22,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
+#include "common/config/term_file.h"
 #include "common/file/owner.h"
 #include "common/store/damaged_tables.h"
 #include "common/store/snapshot_copy.h"
@@ -88,6 +89,11 @@ static enum db_err take_piece(void *arg, const void *bytes, size_t len, struct e
 	return err;
 }
 
+static void warn_of_lag(const char *node)
+{
+	fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n", node);
+}
+
 /* One attempt. DB_FULL and DB_IO are of our own disk: no other node helps. */
 static enum db_err fetch_from(struct copy *o, const struct online *nodes, const struct online_source *s,
 			      struct errmsg *em)
@@ -103,8 +109,7 @@ static enum db_err fetch_from(struct copy *o, const struct online *nodes, const 
 	progress_end(o->progress);
 	/* With "async", a deposed master can have higher LSNs than its successor, so the terms count first. */
 	if (err == DB_OK && (nodes->acknowledged.lsn == 0 || wal_pos_cmp(o->info.pos, nodes->acknowledged) < 0))
-		fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n",
-			s->id);
+		warn_of_lag(s->id);
 	return err;
 }
 
@@ -237,6 +242,20 @@ static enum db_err copy_store(struct copy *o, const char *dir, struct errmsg *em
 	return err;
 }
 
+/* Whether voters on other hosts may have gone on without this one. */
+static bool has_other_voters(void)
+{
+	struct coordinator_state stored;
+
+	if (coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK)
+		return access(DATADIR_HOSTS_KEY, F_OK) == 0;
+	for (unsigned seat = 0; seat < MEMBERS_MAX && members_name_hosts(&stored.members); seat++)
+		if (members_votes(stored.members.entries[seat].state) &&
+		    !datadir_has_node(members_number(&stored.members, seat)))
+			return true;
+	return false;
+}
+
 /* Opens the store as the user of the nodes, for that may write files. */
 static enum db_err back_up_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
 {
@@ -259,6 +278,8 @@ static enum db_err back_up_offline(struct copy *o, const struct backup_options *
 		err = errmsg_set(em, DB_INVALID, "there is no store of \"%s\"", options->node);
 	if (err == DB_OK)
 		err = copy_store(o, dir, em);
+	if (err == DB_OK && (has_other_voters() || ledger_lacked_lsn(o->info.pos) > 0))
+		warn_of_lag(dir);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	owner_return();

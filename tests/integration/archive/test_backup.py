@@ -11,6 +11,7 @@ from support.client import raw_exchange
 from support.cluster import ByHand
 from support.harness import scenario
 from support.load import Load
+from support.peers import Peers
 
 
 def leftovers(ctx, name):
@@ -276,3 +277,26 @@ def offline_copies_hold_what_was_acknowledged(c):
     done = c.command("backup", "--to", path + "2", "--offline")
     assert done.returncode == 1 and "supervisor runs" in done.stderr, (done.returncode, done.stderr)
     c.stop()
+
+
+@scenario()
+def offline_copy_of_a_node_that_is_behind_has_a_warning(c):
+    c.wait_converged()
+    behind, master = c.replicas()[0], c.master()
+    c.freeze("supervisor")
+    c.freeze_pid(c.last_pids[behind])
+    c.ok("CREATE TABLE t AS SELECT 1")
+    c.kill_all()
+    shutil.rmtree(os.path.join(c.data_dir, "run"))
+    path = os.path.join(c.ctx.directory, "copy")
+    for options in ([], ["--node", master]):
+        assert back_up(c, path, "--offline", "--force", *options).stderr == ""
+    assert "may lack the newest writes" in back_up(c, path, "--offline", "--force", "--node", behind).stderr
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def offline_copy_of_one_of_several_hosts_has_a_warning(ctx):
+    hosts = Peers(ctx).start()
+    hosts[3].kill_all()
+    done = back_up(hosts[3], os.path.join(ctx.directory, "copy"), "--offline")
+    assert "may lack the newest writes" in done.stderr, done
