@@ -26,7 +26,7 @@
 
 struct backup_writer {
 	char path[PATH_MAX];
-	struct dirs_path partial;
+	struct dirs_path partial, partial_info;
 	bool force;
 	int fd;
 	bool finished;
@@ -128,7 +128,6 @@ static enum db_err put_in_place(const char *from, const char *to, bool force, st
 	return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", from, to);
 }
 
-/* A FILE.json without its FILE was left by an interrupted attempt, and may always be replaced. */
 static enum db_err write_info(const char *path, const char *dir, const struct backup_info *info, struct errmsg *em)
 {
 	struct json *json = backup_info_to_json(info);
@@ -138,8 +137,7 @@ static enum db_err write_info(const char *path, const char *dir, const struct ba
 	json_write_indented(&text, json);
 	json_free(json);
 	buf_puts(&text, "\n");
-	err = textfile_write(dirs_path("%s.json", path).text, &text,
-			     &(struct textfile_options){.not_secret = true, .owner_dir = dir}, em);
+	err = textfile_write(path, &text, &(struct textfile_options){.not_secret = true, .owner_dir = dir}, em);
 	buf_fini(&text);
 	return err;
 }
@@ -170,6 +168,7 @@ enum db_err backup_writer_create(struct backup_writer **out, const char *path, b
 		return errmsg_set(em, DB_NOMEM, "no memory to write a backup");
 	}
 	**out = (struct backup_writer){.partial = partial, .force = force, .fd = fd};
+	(*out)->partial_info = dirs_path("%s.json.partial", path);
 	strcpy((*out)->path, path);
 	return backup_writer_restart(*out, em);
 }
@@ -218,11 +217,10 @@ uint64_t backup_writer_size(const struct backup_writer *w)
 	return w->size;
 }
 
-enum db_err backup_writer_finish(struct backup_writer *w, const struct backup_info *info, struct errmsg *em)
+enum db_err backup_writer_prepare(struct backup_writer *w, const struct backup_info *info, struct errmsg *em)
 {
 	char path[PATH_MAX];
 	const char *dir = dirname(strcpy(path, w->path));
-	enum db_err err;
 
 	if (w->size != info->size_bytes)
 		return errmsg_set(em, DB_CORRUPT, "%" PRIu64 " bytes came, %" PRIu64 " were announced", w->size,
@@ -235,7 +233,16 @@ enum db_err backup_writer_finish(struct backup_writer *w, const struct backup_in
 		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial.text);
 	if (!owner_give(w->fd, dir)) /* a backup that root makes in another user's directory belongs to that user */
 		return errmsg_errno(em, errno, "cannot give away \"%s\"", w->path);
-	err = write_info(w->path, dir, info, em);
+	return write_info(w->partial_info.text, dir, info, em);
+}
+
+enum db_err backup_writer_finish(struct backup_writer *w, struct errmsg *em)
+{
+	/* A FILE.json without its FILE was left by an interrupted attempt, and may always be replaced. */
+	enum db_err err = put_in_place(w->partial_info.text, dirs_path("%s.json", w->path).text, true, em);
+
+	if (err == DB_OK)
+		err = dirs_sync_parent(w->path, em);
 	if (err == DB_OK)
 		err = put_in_place(w->partial.text, w->path, w->force, em);
 	if (err != DB_OK)
@@ -248,8 +255,10 @@ void backup_writer_free(struct backup_writer *w)
 {
 	if (w == NULL)
 		return;
-	if (!w->finished)
+	if (!w->finished) {
+		unlink(w->partial_info.text);
 		unlink(w->partial.text);
+	}
 	close(w->fd);
 	free(w);
 }

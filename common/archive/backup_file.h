@@ -48,8 +48,11 @@ enum db_err backup_writer_put(struct backup_writer *w, const void *bytes, size_t
 uint64_t backup_writer_size(const struct backup_writer *w); /* bytes so far */
 /* Begins anew, with another source. */
 enum db_err backup_writer_restart(struct backup_writer *w, struct errmsg *em);
-/* Compares the file with info and puts it in place, durably. DB_CORRUPT: it is not what info describes. */
-enum db_err backup_writer_finish(struct backup_writer *w, const struct backup_info *info, struct errmsg *em);
+/* Compares the file with info, and makes it and its description durable under their temporary names. An earlier backup
+ * stays as it is. DB_CORRUPT: it is not what info describes. */
+enum db_err backup_writer_prepare(struct backup_writer *w, const struct backup_info *info, struct errmsg *em);
+/* Puts both in place, durably, without writing further data. */
+enum db_err backup_writer_finish(struct backup_writer *w, struct errmsg *em);
 void backup_writer_free(struct backup_writer *w); /* also after an error; NULL is fine; removes an unfinished file */
 
 #endif

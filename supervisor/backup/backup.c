@@ -319,7 +319,9 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 	/* The clock may have run ahead when the last record was written; a backup must not be of the future. */
 	o.info.time_us = MIN(o.info.time_us, clock_wall_us());
 	if (err == DB_OK)
-		err = backup_writer_finish(o.writer, &o.info, em);
+		err = backup_writer_prepare(o.writer, &o.info, em);
+	if (err == DB_OK)
+		err = backup_writer_finish(o.writer, em);
 	backup_writer_free(o.writer);
 	if (err == DB_OK) {
 		print_result(&o.info, o.host, path);

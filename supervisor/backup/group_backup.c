@@ -192,21 +192,36 @@ static enum db_err back_up_to_bucket(struct group *g, const struct group_target 
 	return err == DB_OK ? group_store_put(g->transfers[0].catalog.bucket, &g->cut, 0, em) : err;
 }
 
-/* An earlier backup stays as it is until all files have arrived, and has no record while they replace its own. */
-static enum db_err put_files_in_place(struct group *g, const char *dir, const char *record, struct errmsg *em)
+/* An earlier backup has no record while the new files replace its own. */
+static enum db_err replace_files(struct group *g, const char *partial, const char *record, struct errmsg *em)
 {
-	const struct textfile_options options = {.not_secret = true, .owner_dir = dir};
-	struct buf text = {0};
 	enum db_err err = unlink(record) == 0 || errno == ENOENT
-			      ? dirs_sync_parent(dir, em)
+			      ? dirs_sync_parent(record, em)
 			      : errmsg_errno(em, errno, "cannot remove \"%s\"", record);
 
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count && err == DB_OK; t++)
-		err = backup_writer_finish(t->writer, &t->made.info, em);
+		err = backup_writer_finish(t->writer, em);
+	if (err == DB_OK && rename(partial, record) != 0)
+		err = errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", partial, record);
+	return err == DB_OK ? dirs_sync_parent(record, em) : err;
+}
+
+/* An earlier backup stays as it is until all new files are verified and durable, so a full disk does not harm it. */
+static enum db_err put_files_in_place(struct group *g, const char *dir, const char *record, struct errmsg *em)
+{
+	const struct textfile_options options = {.not_secret = true, .owner_dir = dir};
+	const struct dirs_path partial = dirs_path("%s.partial", record);
+	struct buf text = {0};
+	enum db_err err = dirs_sync_parent(dir, em);
+
+	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count && err == DB_OK; t++)
+		err = backup_writer_prepare(t->writer, &t->made.info, em);
 	cut_record_put(&text, &g->cut);
 	if (err == DB_OK)
-		err = textfile_write(record, &text, &options, em);
+		err = textfile_write(partial.text, &text, &options, em);
 	buf_fini(&text);
+	if (err == DB_OK && (err = replace_files(g, partial.text, record, em)) != DB_OK)
+		unlink(partial.text);
 	return err;
 }
 

@@ -1,11 +1,14 @@
 """A group is backed up at one cut, and is restored with new addresses and ids."""
+import errno
 import json
 import os
+import pathlib
 import shutil
 import time
 
 from support.backups import ACCOUNTS, EACH, Transfers, back_up, look_into, open_bank, restore
 from support.buckets import Archive, await_backup
+from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
@@ -35,6 +38,21 @@ def refusal(c, source, *options):
 def assert_refused(c, partition):
     answer = c.query(TOTAL)
     assert answer.code == "REMOTE_ERROR" and "partition %d" % partition in answer.message, answer
+
+
+@scenario(start=False, cases={"database": ("sync", "partition2.db.partial"), "description": ("write", "")})
+def a_full_disk_leaves_the_earlier_backup(ctx, call, name):
+    g, faults = Group(ctx), Faults(ctx)
+    open_bank(g, is_partitioned=True)
+    path = os.path.join(os.path.realpath(ctx.directory), "backup")
+    back_up(g[1], path, "--all-partitions")
+    before = {file: file.read_bytes() for file in pathlib.Path(path).iterdir()}
+    g.ok("DELETE FROM bank")
+    spared = {"%s/partition%d.db.partial" % (path, p): "errno 0" for p in (1, 2)}
+    faults.switch_places(call, {**spared, os.path.normpath(os.path.join(path, name)): "errno %d" % errno.ENOSPC})
+    done = faults.prepare(g[1]).command("backup", "--all-partitions", "--force", "--to", path)
+    assert done.returncode == 1 and "No space" in done.stderr, done
+    assert {file: file.read_bytes() for file in pathlib.Path(path).iterdir()} == before
 
 
 @scenario(start=False, long=True)

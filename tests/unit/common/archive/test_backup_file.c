@@ -129,7 +129,8 @@ static void test_what_was_written_is_described(void)
 	put_all(w);
 	CU_ASSERT_EQUAL(backup_writer_size(w), sizeof(pages));
 	CU_ASSERT_EQUAL(access(p.path, F_OK), -1);
-	UNIT_OK(backup_writer_finish(w, &info, &em), &em);
+	UNIT_OK(backup_writer_prepare(w, &info, &em), &em);
+	UNIT_OK(backup_writer_finish(w, &em), &em);
 	backup_writer_free(w);
 	CU_ASSERT_EQUAL(access(p.path, F_OK), 0);
 	UNIT_OK(backup_info_load(&back, p.path, &em), &em);
@@ -152,10 +153,10 @@ static void test_what_is_not_as_announced_never_gets_its_name(void)
 	UNIT_OK(backup_writer_create(&w, p.path, true, &em), &em);
 	put_all(w);
 	info.db_checksum ^= 1;
-	CU_ASSERT_EQUAL(backup_writer_finish(w, &info, &em), DB_CORRUPT);
+	CU_ASSERT_EQUAL(backup_writer_prepare(w, &info, &em), DB_CORRUPT);
 	info.db_checksum ^= 1;
 	info.size_bytes += WAL_PAGE_SIZE;
-	CU_ASSERT_EQUAL(backup_writer_finish(w, &info, &em), DB_CORRUPT);
+	CU_ASSERT_EQUAL(backup_writer_prepare(w, &info, &em), DB_CORRUPT);
 	backup_writer_free(w);
 	CU_ASSERT_EQUAL(count_files(p.dir, ""), 2); /* . and .. */
 }
