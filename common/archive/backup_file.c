@@ -144,6 +144,9 @@ static enum db_err write_info(const char *path, const char *dir, const struct ba
 
 /* ---- FILE */
 
+/* SQLite applies a journal that it finds beside a file, even if it belongs to an earlier file of that name. */
+static const char *const journals[] = {"-journal", "-wal"};
+
 enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em)
 {
 	const struct dirs_path partial = dirs_path("%s.partial", path);
@@ -153,6 +156,10 @@ enum db_err backup_writer_create(struct backup_writer **out, const char *path, b
 	*out = NULL;
 	if (!force && lstat(path, &st) == 0)
 		return errmsg_set(em, DB_EXISTS, "\"%s\" is there already; --force replaces it", path);
+	for (size_t i = 0; i < sizeof(journals) / sizeof(*journals) && !force; i++)
+		if (lstat(dirs_path("%s%s", path, journals[i]).text, &st) == 0 && st.st_size > 0)
+			return errmsg_set(em, DB_EXISTS, "\"%s%s\" would damage the backup; --force removes it", path,
+					  journals[i]);
 	if (path[0] == '\0' || strlen(path) >= PATH_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not a valid file name", path);
 	fd = open(partial.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -241,6 +248,9 @@ enum db_err backup_writer_finish(struct backup_writer *w, struct errmsg *em)
 	/* A FILE.json without its FILE was left by an interrupted attempt, and may always be replaced. */
 	enum db_err err = put_in_place(w->partial_info.text, dirs_path("%s.json", w->path).text, true, em);
 
+	for (size_t i = 0; i < sizeof(journals) / sizeof(*journals) && w->force && err == DB_OK; i++)
+		if (unlink(dirs_path("%s%s", w->path, journals[i]).text) != 0 && errno != ENOENT)
+			err = errmsg_errno(em, errno, "cannot remove \"%s%s\"", w->path, journals[i]);
 	if (err == DB_OK)
 		err = dirs_sync_parent(w->path, em);
 	if (err == DB_OK)

@@ -41,7 +41,7 @@ struct json *backup_info_to_json(const struct backup_info *info); /* for json_fr
 
 struct backup_writer;
 
-/* DB_EXISTS: path is there and force is not given. DB_BUSY: another process writes it. */
+/* DB_EXISTS: path or its journal is there and force is not given. DB_BUSY: another process writes it. */
 enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em);
 /* Writes the next bytes of the database. DB_FULL, DB_IO: the writer cannot be used any more. */
 enum db_err backup_writer_put(struct backup_writer *w, const void *bytes, size_t len, struct errmsg *em);

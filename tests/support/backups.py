@@ -6,6 +6,20 @@ import sqlite3
 import threading
 
 ACCOUNTS, EACH = 50, 1000
+# A program that leaves the file argv[1], in journal mode argv[2], in the middle of a transaction.
+DIES = """
+import os, sqlite3, sys
+db = sqlite3.connect(sys.argv[1], isolation_level=None)
+db.execute("PRAGMA journal_mode=" + sys.argv[2])
+db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+db.execute("BEGIN")
+db.executemany("INSERT INTO t(v) VALUES (?)", [("whole" + "." * 300,)] * 2000)
+db.execute("COMMIT")
+db.execute("PRAGMA cache_size=5")
+db.execute("BEGIN IMMEDIATE")
+db.execute("UPDATE t SET v = 'half'")
+os._exit(0)
+"""
 
 
 def open_bank(c, is_partitioned=False):

@@ -1,12 +1,15 @@
 """Backups: whole, consistent, ordinary SQLite files, taken while the cluster works; and what goes wrong is clean."""
+import contextlib
 import os
 import resource
 import shutil
 import signal
+import sqlite3
 import subprocess
+import sys
 import urllib.request
 
-from support.backups import ACCOUNTS, EACH, Transfers, back_up, check_copy, fill, info_of, look_into, open_bank
+from support.backups import ACCOUNTS, DIES, EACH, Transfers, back_up, check_copy, fill, info_of, look_into, open_bank
 from support.client import raw_exchange
 from support.cluster import ByHand
 from support.harness import scenario
@@ -300,3 +303,16 @@ def offline_copy_of_one_of_several_hosts_has_a_warning(ctx):
     hosts[3].kill_all()
     done = back_up(hosts[3], os.path.join(ctx.directory, "copy"), "--offline")
     assert "may lack the newest writes" in done.stderr, done
+
+
+@scenario(replicas=0)
+def journal_of_a_replaced_file_does_not_damage_the_copy(c):
+    c.ok("CREATE TABLE t AS SELECT 5")
+    for mode in ("delete", "wal"):
+        path = os.path.join(c.ctx.directory, mode)
+        subprocess.run([sys.executable, "-c", DIES, path, mode], check=True)
+        os.unlink(path)
+        assert "--force removes it" in c.command("backup", "--to", path).stderr
+        back_up(c, path, "--force")
+        with contextlib.closing(sqlite3.connect(path)) as db:
+            assert db.execute("SELECT * FROM t").fetchmany(2) == [(5,)], mode

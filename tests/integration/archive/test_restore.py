@@ -9,7 +9,7 @@ import subprocess
 import sys
 import time
 
-from support.backups import back_up, check_copy, file_in, fill, info_of, look_into, restore, restored
+from support.backups import DIES, back_up, check_copy, file_in, fill, info_of, look_into, restore, restored
 from support.faults import Faults
 from support.harness import scenario
 
@@ -95,21 +95,6 @@ def ordinary_sqlite_files_are_taken(ctx):
     keyed = file_in(c, "keyed.db", "CREATE TABLE t(a NOT NULL, b PRIMARY KEY) WITHOUT ROWID",
                     "INSERT INTO t VALUES (1, 2)")  # SQLite 3.40's quick_check finds a NULL in it
     assert restored(c, keyed, replicas=0)[0].query("SELECT * FROM t").rows == [[1, 2]]
-
-
-DIES = """
-import os, sqlite3, sys
-db = sqlite3.connect(sys.argv[1], isolation_level=None)
-db.execute("PRAGMA journal_mode=" + sys.argv[2])
-db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-db.execute("BEGIN")
-db.executemany("INSERT INTO t(v) VALUES (?)", [("whole" + "." * 300,)] * 2000)
-db.execute("COMMIT")
-db.execute("PRAGMA cache_size=5")
-db.execute("BEGIN IMMEDIATE")
-db.execute("UPDATE t SET v = 'half'")
-os._exit(0)
-"""
 
 
 @scenario(start=False, timeout_s=60)
