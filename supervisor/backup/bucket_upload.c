@@ -48,20 +48,19 @@ void bucket_upload_read_origin(struct catalog_origin *origin)
 	json_free(json);
 }
 
-static enum db_err find_origin(struct catalog *c, struct catalog_origin *origin, struct errmsg *em)
+/* A damaged description must not prevent new backups. One that the store withholds must, because later backups would
+ * inherit the lack of an origin; but the key for a bucket other than the archive need not be allowed to read. */
+static enum db_err find_origin(struct catalog *c, bool is_archive, struct catalog_origin *origin, struct errmsg *em)
 {
-	bool known = origin->lsn > 0;
-	enum db_err err = known ? DB_OK : catalog_list(c, em);
+	enum db_err err;
 
-	for (size_t i = c->backups.count; err == DB_OK && i > 0 && !known; i--) {
-		struct catalog_backup *b = &c->backups.items[i - 1];
-
-		err = catalog_load(c, b, em);
-		*origin = b->origin;
-		known = err == DB_OK;
-		if (err != DB_UNAVAILABLE) /* a damaged description must not prevent new backups */
-			err = DB_OK;
-	}
+	if (origin->lsn > 0)
+		return DB_OK;
+	err = catalog_list(c, em);
+	if (err == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_INVALID && !is_archive)
+		err = DB_OK;
+	if (err == DB_OK && catalog_origin_of(c) != NULL)
+		*origin = *catalog_origin_of(c);
 	return err;
 }
 
@@ -76,8 +75,9 @@ enum db_err bucket_upload_text(const struct catalog *c, const struct catalog_bac
 	return bucket_put(c->bucket, name, text->data, text->len, em);
 }
 
-enum db_err bucket_upload(struct catalog *c, const struct object_keys *keys, const struct online *nodes,
-			  const struct online_source *from, struct catalog_backup *made, struct errmsg *em)
+enum db_err bucket_upload(struct catalog *c, bool is_archive, const struct object_keys *keys,
+			  const struct online *nodes, const struct online_source *from, struct catalog_backup *made,
+			  struct errmsg *em)
 {
 	struct upload u = {.catalog = c, .keys = keys, .from = from, .info = &made->info};
 	struct buf text = {0};
@@ -93,7 +93,7 @@ enum db_err bucket_upload(struct catalog *c, const struct object_keys *keys, con
 		err = pieces_finish_upload(u.pieces, em);
 	pieces_free(u.pieces);
 	if (err == DB_OK)
-		err = find_origin(c, &made->origin, em);
+		err = find_origin(c, is_archive, &made->origin, em);
 	if (err != DB_OK)
 		return err;
 	made->created_us = clock_wall_us();

@@ -6,9 +6,10 @@
 #include "supervisor/backup/online.h"
 
 /* Adds a backup of the node `from` to c, lists c again, and describes the backup in *made. If made->origin is not set,
- * it is taken from an earlier backup. */
-enum db_err bucket_upload(struct catalog *c, const struct object_keys *keys, const struct online *nodes,
-			  const struct online_source *from, struct catalog_backup *made, struct errmsg *em);
+ * it is taken from an earlier backup. is_archive: c is below archive.url. */
+enum db_err bucket_upload(struct catalog *c, bool is_archive, const struct object_keys *keys,
+			  const struct online *nodes, const struct online_source *from, struct catalog_backup *made,
+			  struct errmsg *em);
 /* Reads the origin of the cluster in the current directory. Only the host that was restored has one. */
 void bucket_upload_read_origin(struct catalog_origin *origin);
 /* Stores text as one of the objects of b. */

@@ -48,6 +48,7 @@ struct group {
 	struct cut_record cut;
 	struct transfer transfers[PARTITIONS_MAX];
 	atomic_uint running;
+	bool is_to_archive; /* the target is archive.url */
 };
 
 static void group_free(struct group *g)
@@ -132,7 +133,8 @@ static void run_transfer(void *arg)
 			snprintf(from.address, sizeof(from.address), "%.*s", (int)len, next);
 		next += len + (next[len] == ',');
 		t->err = t->writer != NULL ? online_fetch(&nodes, &from, &t->made.info, take_piece, t, &t->em)
-					   : bucket_upload(&t->catalog, &g->keys, &nodes, &from, &t->made, &t->em);
+					   : bucket_upload(&t->catalog, g->is_to_archive, &g->keys, &nodes, &from,
+							   &t->made, &t->em);
 	} while (t->err != DB_OK && t->made.info.size_bytes == 0 && *next != '\0');
 	t->part->lsn = t->made.info.pos.lsn;
 	t->done = t->total = t->made.info.size_bytes;
@@ -179,7 +181,8 @@ static enum db_err back_up_to_bucket(struct group *g, const struct group_target 
 {
 	enum db_err err = object_keys_load(&g->keys, g->config.archive.key_file, em);
 
-	for (unsigned i = 0; i < g->nodes.count && strcmp(to->root, g->config.archive.url) == 0; i++)
+	g->is_to_archive = archive_is_same_url(to->root, g->config.archive.url);
+	for (unsigned i = 0; i < g->nodes.count && g->is_to_archive; i++)
 		if (g->nodes.sources[i].archive_conflicts)
 			return errmsg_set(em, DB_DIVERGED, "%s", g->nodes.sources[i].archive_error);
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count; t++)

@@ -188,7 +188,7 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	}
 	if (err == DB_OK && b == NULL) {
 		bucket_upload_read_origin(&r->made.origin);
-		err = bucket_upload(&r->catalog, &r->keys, &r->online, r->check.master, &r->made, em);
+		err = bucket_upload(&r->catalog, true, &r->keys, &r->online, r->check.master, &r->made, em);
 		b = find_made(r);
 	}
 	if (err != DB_OK || b == NULL)

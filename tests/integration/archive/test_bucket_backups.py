@@ -227,3 +227,15 @@ def backups_of_discarded_writes_are_not_used(ctx, expires):
     assert a.rows() == [0, 1]
     listed, = a.clusters()
     assert listed["to_lsn"] == lsn < discarded and listed["backups"][-1]["superseded"], listed
+
+
+@scenario(replicas=0)
+def a_backup_to_another_bucket_needs_no_permission_to_read(c):
+    s3 = S3Mock(c.ctx)
+    a = Archive(c.ctx, s3)
+    s3.fail(403, kind="GET")
+    for n in (1, 2):
+        c.ok("CREATE TABLE IF NOT EXISTS t(n); INSERT INTO t VALUES (%d)" % n)
+        a.run("backup", "--data-dir", c.data_dir, "--all-partitions", "--to", a.url, url=s3.url("archive"))
+    s3.heal()
+    assert a.rows() == [1, 2]

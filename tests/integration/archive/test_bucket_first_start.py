@@ -45,6 +45,13 @@ def one_command_line_before_and_after_a_disaster(ctx):
     old, new = first.config["cluster"], second.config["cluster"]
     assert origins == {old: None, new: {"cluster": old, "lsn": lsn}}, origins
     os.unlink(os.path.join(second.data_dir, "origin"))  # as on a host that has joined later
+
+    def deny_descriptions(_, kind, key):
+        if kind == "PUT" and "/backups/" in key:
+            s3.hook = None
+            s3.fail(403, kind="GET", key=".json", times=2)
+    s3.hook = deny_descriptions
+    assert "403" in a.back_up(second, code=2)  # A backup without the origin would make both clusters current.
     a.back_up(second)
     assert a.rows() == [1, 2]
     second.stop()
