@@ -178,7 +178,7 @@ enum db_err datadir_check_restore(const char *path, struct errmsg *em)
 				 path);
 	else if (access(dirs_path("%s/" DATADIR_CONFIG, path).text, F_OK) != 0 && errno == ENOENT)
 		err = errmsg_set(em, DB_INVALID,
-				 "a restore into \"%s\" has not finished: repeat it, or remove \"%s\" for a new cluster",
+				 "a restore into \"%s\" has not finished: repeat it, or remove \"%s\" to start empty",
 				 path, working);
 	close(fd);
 	return err;
