@@ -27,6 +27,14 @@ bool rooted_groups_by_key(const struct rooted_select *s)
 	return false;
 }
 
+bool rooted_ends_condition(const struct rooted_select *s, size_t i)
+{
+	const struct select_form *f = &s->scope.f;
+
+	return i == f->clauses[CLAUSE_WHERE].to || select_is_mark(f, i, ')') ||
+	       sql_token_is_any(select_token(f, i), "AND OR");
+}
+
 /* ---- partition-wise subqueries */
 
 /* Takes the number, or a parameter that has it as its value. */
@@ -164,13 +172,26 @@ static bool matches_root(const struct rooted_select *s, size_t index, int key)
 	       s->roots[index].table->affinity == s->roots[0].table->affinity;
 }
 
-/* In `key [NOT] IN (SELECT key …)`, only rows of the same partition can match, and no key is NULL. So the subquery may
- * have a root of its own. */
+/* A key can be NULL if it is outside the primary key. The answer is yes if the lookup fails. */
+static bool may_have_null_key(const struct rooted_select *s, size_t root)
+{
+	const struct catalog_table *t = s->roots[root].table;
+	int is_not_null = 0, is_primary = 0;
+
+	return sqlite3_table_column_metadata(s->context.db, "main", t->name, t->key, NULL, NULL, &is_not_null,
+					     &is_primary, NULL) != SQLITE_OK ||
+	       !(is_not_null || is_primary);
+}
+
+/* In `key [NOT] IN (SELECT key …)`, only rows of the same partition can match. So the subquery may have a root of its
+ * own. But with a NULL key, the rows of other partitions decide between false and NULL. That is harmless only if both
+ * reject the row. */
 static void read_semijoins(struct rooted_select *s)
 {
 	const struct select_form *f = &s->scope.f;
 	const struct token_range where = f->clauses[CLAUSE_WHERE];
 	size_t betweens = 0, operand = where.from; /* the AND of a BETWEEN begins no condition */
+	size_t tested_to = 0; /* the end of the parentheses whose value an operator takes */
 	struct column_ref ref;
 
 	for (size_t i = where.from; i < where.to && s->root_count < SCOPE_ROOTS_MAX; i++) {
@@ -186,6 +207,8 @@ static void read_semijoins(struct rooted_select *s)
 			return;
 		if (!select_is_mark(f, i, '('))
 			continue;
+		if (f->tokens[i].next > tested_to && !rooted_ends_condition(s, f->tokens[i].next))
+			tested_to = f->tokens[i].next;
 		if (operand == i && !select_subquery_at(f, i)) {
 			operand++;
 			continue;
@@ -196,7 +219,8 @@ static void read_semijoins(struct rooted_select *s)
 		    ref.column == s->key && select_subquery_at(f, i))
 			remote_schema_release(
 			    read_subquery(s, select_span(f, (struct token_range){i + 1, f->tokens[i].next - 1}), &key));
-		if (!matches_root(s, roots, key))
+		if (!matches_root(s, roots, key) || ((i < tested_to || select_is_word(f, i - 2, "NOT")) &&
+						     (may_have_null_key(s, 0) || may_have_null_key(s, roots))))
 			s->root_count = roots;
 		i = f->tokens[i].next - 1;
 	}

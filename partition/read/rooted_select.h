@@ -56,6 +56,9 @@ bool rooted_has_limit(const struct rooted_select *s);
 /* Appends a byte for each LIMIT and OFFSET, with all that rooted_has_limit() may learn from its value. Nothing else in
  * a split depends on the values of parameters. */
 void rooted_put_limit_values(struct buf *out, const struct select_context *context, struct sql_lexer select);
+/* Whether token i ends a condition of WHERE, instead of continuing its expression. */
+bool rooted_ends_condition(const struct rooted_select *s, size_t i);
+
 /* Whether each group lies in one partition. */
 bool rooted_groups_by_key(const struct rooted_select *s);
 

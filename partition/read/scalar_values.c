@@ -33,12 +33,6 @@ static bool returns_column(const struct search *s, size_t i, enum remote_affinit
 	return ok && *affinity != REMOTE_NONE;
 }
 
-static bool ends_condition(const struct select_form *f, size_t i)
-{
-	return i == f->clauses[CLAUSE_WHERE].to || select_is_mark(f, i, ')') ||
-	       sql_token_is_any(select_token(f, i), "AND OR");
-}
-
 /* Whether the condition at token i is `(subquery) IS [NOT] NULL`. */
 static bool is_null_test(const struct search *s, size_t i)
 {
@@ -47,7 +41,7 @@ static bool is_null_test(const struct search *s, size_t i)
 	enum remote_affinity affinity;
 
 	return select_subquery_at(f, i) && select_is_word(f, is, "IS") && select_is_word(f, null, "NULL") &&
-	       ends_condition(f, null + 1) && returns_column(s, i, &affinity);
+	       rooted_ends_condition(&s->rooted, null + 1) && returns_column(s, i, &affinity);
 }
 
 /* Returns the first token of the subquery if the condition at token i is `column >= (subquery)`, and otherwise 0. */
@@ -62,7 +56,7 @@ static size_t find_compared(const struct search *s, size_t i)
 		return 0;
 	subquery = ref.to + 1;
 	if (!sql_token_is_operator(select_token(f, ref.to), "= == < <= > >=") || !select_subquery_at(f, subquery) ||
-	    !ends_condition(f, f->tokens[subquery].next))
+	    !rooted_ends_condition(&s->rooted, f->tokens[subquery].next))
 		return 0;
 	return returns_column(s, subquery, &affinity) && affinity == ref.column->affinity ? subquery : 0;
 }

@@ -262,6 +262,34 @@ def a_general_update_keeps_what_its_triggers_change(ctx):
     run("UPDATE t SET n = m + (SELECT max(x) FROM plain)")
 
 
+def beside_sqlite(ctx, schema, partitioning):
+    """A group, and a function that runs a statement there and in SQLite, and compares the rows in any order."""
+    g, model = Group(ctx), sqlite3.connect(":memory:")
+    g.ok(schema + partitioning)
+    model.executescript(schema)
+
+    def run(sql, *params):
+        ours = [tuple(row) for row in g.ok(sql, list(params) or None).get("rows", [])]
+        assert sorted(ours, key=repr) == sorted(model.execute(sql, params), key=repr), sql
+    return g, run
+
+
+@scenario(start=False)
+def not_in_sees_a_null_key_in_another_partition(ctx):
+    g, run = beside_sqlite(ctx, "CREATE TABLE c(id INTEGER PRIMARY KEY); CREATE TABLE o(n INTEGER PRIMARY KEY, c INT);",
+                           "ALTER TABLE c PARTITION BY (id); ALTER TABLE o PARTITION BY (c)")
+    run(series(12) + "INSERT INTO c SELECT i FROM n")
+    run("INSERT INTO o(c) VALUES (1), (2), (NULL)")
+    for test in "id NOT IN %s", "id IN %s IS NULL", "(id IN %s) = 0", "(id > 0 AND (id IN %s) OR 0) IS NULL":
+        run("SELECT id FROM c WHERE " + test % "(SELECT c FROM o)")
+    for p in 1, 2:
+        run("SELECT c FROM o WHERE c NOT IN (SELECT id FROM c WHERE id + 0 = ?)", *g.keys_of(p, "c", "id"))
+    run("DELETE FROM c WHERE id NOT IN (SELECT c FROM o) RETURNING id")
+    for test in "id IN (SELECT c FROM o)", "(abs(id) = 5 OR id IN (SELECT c FROM o))", "id NOT IN (SELECT id FROM c)":
+        run("SELECT id FROM c WHERE " + test)
+        assert g.explain("SELECT id FROM c WHERE " + test)[0][0] == "split"
+
+
 @scenario(start=False)
 def a_table_that_refers_to_itself_returns_rows_in_order(ctx):
     g = Group(ctx)
