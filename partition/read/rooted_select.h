@@ -14,12 +14,15 @@
 #define SCOPE_ROOTS_MAX 8
 #define SCOPE_DEPTH_MAX 8
 
+struct extensions;
+
 struct select_context {
 	sqlite3 *db; /* has the schema; its authorizer allows PRAGMAs */
 	const struct catalog *catalog;
 	const struct query_param *params; /* by index; NULL: unknown */
 	unsigned depth;                   /* above 0, the SELECT is part of another, and its columns keep their names */
 	struct read_cache *cache;         /* may be NULL */
+	const struct extensions *extensions;
 };
 
 /* Its spans are in the original text. */

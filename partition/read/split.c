@@ -12,6 +12,7 @@
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
+#include "engine/query/extensions.h"
 #include "partition/plan/probe.h"
 #include "engine/probe/probe_text.h"
 #include "partition/plan/write_form.h"
@@ -104,6 +105,15 @@ static bool passes_json(const struct select_form *f, const struct call *call)
 	return false;
 }
 
+/* put_merged() relies on the meaning of SQLite's own aggregates. */
+static bool has_replaced_aggregate(const struct extensions *extensions)
+{
+	for (enum aggregate a = COUNT; a <= MAX; a++)
+		if (extensions_provide(extensions, aggregate_names[a]))
+			return true;
+	return false;
+}
+
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
 	const struct select_form *f = &s->rooted.scope.f;
@@ -120,7 +130,7 @@ static bool has_partial_form(const struct splitting *s, const struct call *call)
 			return false; /* an alias in double quotes would silently become a string in the partial SELECT */
 		}
 	}
-	if (passes_json(f, call))
+	if (passes_json(f, call) || has_replaced_aggregate(s->rooted.context.extensions))
 		return false;
 	if (call->is_distinct)
 		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&

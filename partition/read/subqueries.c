@@ -234,7 +234,8 @@ struct select_context subqueries_context(const struct planner *planner, const st
 	return (struct select_context){.db = planner_conn(planner)->db,
 				       .catalog = planner_catalog(planner),
 				       .params = select->params,
-				       .cache = planner->reads};
+				       .cache = planner->reads,
+				       .extensions = planner_conn(planner)->options.extensions};
 }
 
 bool subqueries_split_whole(struct split *out, struct planner *planner, const struct query_statement *select,

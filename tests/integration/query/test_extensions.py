@@ -5,7 +5,7 @@ import os
 from support.backups import back_up, restored
 from support.feed import events, newest
 from support.group import Group
-from support.harness import Context, scenario
+from support.harness import Context, build_preloaded, scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
 from support.npm import provide_clients
@@ -196,3 +196,35 @@ def the_dump_of_a_virtual_table_has_its_data(ctx: Context) -> None:
         assert "error" not in c.client().request("POST", "/db/load", script).text
         assert c.query(names).rows == before
         assert c.query("SELECT rowid FROM v WHERE drafts MATCH '[1,1]' AND k = 1").rows == [[7]]
+
+
+WHOLE_AVG = """#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+static void add(sqlite3_context *c, int argc, sqlite3_value **argv)
+{
+    long long *sums = sqlite3_aggregate_context(c, 2 * sizeof(*sums));
+    sums[0] += sqlite3_value_int64(argv[0]);
+    sums[1]++;
+}
+static void divide(sqlite3_context *c)
+{
+    long long *sums = sqlite3_aggregate_context(c, 0);
+    sqlite3_result_int64(c, sums ? sums[0] / sums[1] : 0);
+}
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    SQLITE_EXTENSION_INIT2(api);
+    return sqlite3_create_function(db, "avg", 1, SQLITE_UTF8, 0, 0, add, divide);
+}"""
+
+
+@scenario(start=False)
+def a_group_calls_the_aggregate_that_replaces_sqlites(ctx):
+    source, library = [os.path.join(ctx.directory, "avg" + suffix) for suffix in (".c", ".so")]
+    with open(source, "w") as f:
+        f.write(WHOLE_AVG)
+    build_preloaded(source, library)
+    g = Group(ctx, settings={"sql": {"extensions": [library]}})
+    g.ok("CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k);"
+         "INSERT INTO t SELECT value FROM generate_series(1, 12)")
+    assert g.query("SELECT avg(k) FROM t").value == 6
