@@ -12,6 +12,7 @@ struct naming {
 	const char *given;      /* the statement */
 	struct sql_lexer plain; /* the same with spaces in place of its clauses */
 	size_t copied;          /* bytes of the statement */
+	sql_column_test *needs_name;
 };
 
 /* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
@@ -49,7 +50,7 @@ static void name_column(struct naming *n, struct sql_lexer column)
 	const size_t start = (size_t)(column.p - n->plain.p), end = (size_t)(column.end - n->plain.p);
 	const char *name_end = sql_skip_space(column.end, n->plain.end);
 
-	if (!may_be_rewritten(n->given + start, n->given + end) || has_alias(column))
+	if (!n->needs_name(n->given + start, n->given + end) || has_alias(column))
 		return;
 	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
 		name_end--;
@@ -77,9 +78,9 @@ static void name_columns(struct naming *n)
 	}
 }
 
-void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)
+void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name)
 {
-	struct naming n = {.out = out, .given = statement.p};
+	struct naming n = {.out = out, .given = statement.p, .needs_name = needs_name};
 	struct buf plain = {0};
 
 	if (memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL) /* else it has no subquery */
@@ -91,4 +92,9 @@ void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)
 	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);
 	out->failed |= plain.failed;
 	buf_fini(&plain);
+}
+
+void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)
+{
+	sql_put_with_aliases(out, statement, may_be_rewritten);
 }

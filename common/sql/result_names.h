@@ -1,5 +1,5 @@
 /*
- * result_names.h - keeps the names of result columns while a statement with FOR UPDATE is rewritten.
+ * result_names.h - keeps the names of result columns while a statement is rewritten.
  *
  * SQLite names a column without an alias after its text. A subquery in that text may get tie breakers, or the keys that
  * SKIP LOCKED has picked. Pure; any text is safe, and time is linear.
@@ -13,5 +13,9 @@
 /* Appends a valid statement. Each column with a LIMIT or a lock clause, and no alias, gets one: the name that it has
  * after sql_put_without_locks(). */
 void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);
+
+/* The same for the columns that pass a test. It must pass only columns with a subquery or a call. */
+typedef bool sql_column_test(const char *column, const char *end);
+void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name);
 
 #endif
