@@ -8,6 +8,7 @@
 
 #include "common/api/sql_value.h"
 #include "common/base/array.h"
+#include "common/sql/result_names.h"
 #include "common/sql/table_walk.h"
 #include "engine/query/ddl/listings.h"
 #include "federation/rewrite.h"
@@ -364,10 +365,21 @@ static enum query_code note_sorted_aggregate(struct general *g, struct sql_lexer
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(g->schema, rc, g->error);
 }
 
+/* Whether put_text() may change a result column. Without an alias, that would change its name too. */
+static bool may_change(const char *column, const char *end)
+{
+	struct sql_lexer l = {column, end};
+
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		if (sql_token_is_word(&t, "SELECT") || (is_search_function(&t) && sql_take_mark(&l, '(')))
+			return true;
+	return false;
+}
+
 static enum query_code put_select(struct general *g, const struct query_statement *text, bool is_view, struct buf *out)
 {
 	struct table_walk w = {.lexer = {text->sql, text->sql + text->sql_len}};
-	struct buf pushed = {0};
+	struct buf pushed = {0}, named = {0};
 	enum query_code code = note_sorted_aggregate(g, w.lexer);
 
 	if (code != QUERY_OK)
@@ -380,9 +392,12 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 	pushed.failed = w.outer.failed;
 	buf_fini(&w.outer);
 	subqueries_push_down(&pushed, g, text, is_view);
-	code = pushed.failed ? query_error_set_memory(g->error)
-			     : put_text(g, (const char *)pushed.data, pushed.len, text->params, out);
+	if (!pushed.failed)
+		sql_put_with_aliases(&named, select_span_of(&pushed), may_change);
+	code = pushed.failed || named.failed ? query_error_set_memory(g->error)
+					     : put_text(g, (const char *)named.data, named.len, text->params, out);
 	buf_fini(&pushed);
+	buf_fini(&named);
 	return code;
 }
 

@@ -291,6 +291,22 @@ def not_in_sees_a_null_key_in_another_partition(ctx):
 
 
 @scenario(start=False)
+def a_column_without_an_alias_keeps_its_name(ctx):
+    columns = ["(SELECT count(*) FROM t u INDEXED BY i WHERE u.v = t.v)",
+               "(SELECT count(*) FROM sqlite_schema WHERE name = 't')",
+               "(SELECT highlight(f, 0, '[', ']') FROM f WHERE f MATCH 'a')"]
+    g, run = beside_sqlite(ctx, """
+        CREATE TABLE t(k INT PRIMARY KEY, v); CREATE INDEX i ON t(v); CREATE VIRTUAL TABLE f USING fts5(x);
+        CREATE VIEW named AS SELECT k, %s FROM t;""" % ", ".join(columns), "ALTER TABLE t PARTITION BY (k)")
+    run(series(6) + "INSERT INTO t SELECT i, i % 2 FROM n")
+    run("INSERT INTO f VALUES ('a b')")
+    for column in columns:
+        run('SELECT k, "%s" FROM named' % column)
+        run('SELECT k, "%s" FROM (SELECT k, %s FROM t)' % (column, column))
+    run('SELECT k, "{0}" FROM t, (SELECT {0} FROM f WHERE f MATCH \'b\' LIMIT 9)'.format("highlight(f, 0, '[', ']')"))
+
+
+@scenario(start=False)
 def a_table_that_refers_to_itself_returns_rows_in_order(ctx):
     g = Group(ctx)
     g.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, k INT, v, parent, UNIQUE (k, v),
