@@ -177,7 +177,7 @@ static void write_statements(struct rewrite *r, struct change *c)
 	struct buf *write = &r->write.sql;
 	const bool has_values = r->form.verb == VERB_UPDATE && !c->keeps_set;
 
-	draft_put_head(r);
+	draft_put_head(r, c->keeps_set);
 	if (c->keeps_set) {
 		buf_puts(write, " SET");
 		draft_put(&r->write, r, assignments);
@@ -265,11 +265,12 @@ static bool check_one_row_per_key(struct rewrite *r)
 bool rewrite_change(struct rewrite *r)
 {
 	struct change c = {.renames = write_form_repeats_alias(&r->form)};
-	bool ok, has_feedback;
+	struct set_place set;
+	bool ok;
 
-	if (!rewrite_find_feedback(r, &has_feedback))
+	if (!rewrite_find_feedback(r, has_subquery(r->form.source), &set))
 		return false;
-	c.keeps_set = has_feedback && !has_subquery(r->form.source);
+	c.keeps_set = set.is_in_partitions;
 	draft_put(&c.select, r, r->form.with);
 	if (rewrite_is_partitioned(r))
 		select_column(r, &c, r->table->key);
@@ -278,7 +279,7 @@ bool rewrite_change(struct rewrite *r)
 		const size_t identity_width = r->width;
 
 		write_statements(r, &c);
-		ok = keep_sorted_rows(r, &c.select, identity_width);
+		ok = c.keeps_set || keep_sorted_rows(r, &c.select, identity_width);
 		draft_put(&c.select, r, r->form.limit);
 		ok = ok && selection_read(&r->selected, r, &c.select);
 	}
@@ -287,7 +288,7 @@ bool rewrite_change(struct rewrite *r)
 
 		ok = rewrite_place(r, &r->selected.rows[i], &key);
 	}
-	ok = ok && (!has_feedback || c.keeps_set || check_one_row_per_key(r)) && draft_put_tail(r);
+	ok = ok && (!set.has_feedback || c.keeps_set || check_one_row_per_key(r)) && draft_put_tail(r);
 	draft_fini(&c.select);
 	buf_fini(&c.identity);
 	buf_fini(&c.given);

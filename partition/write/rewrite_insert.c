@@ -555,7 +555,7 @@ bool rewrite_insert_selected(struct rewrite *r)
 	r->width = r->selected.width = has_source ? r->selected.width : 0;
 	if (rewrite_is_partitioned(r) && !complete_rows(r))
 		return false;
-	draft_put_head(r);
+	draft_put_head(r, false);
 	if (!has_source || !clause_is_empty(f->columns)) {
 		buf_puts(&r->write.sql, " (");
 		draft_put(&r->write, r, f->columns);

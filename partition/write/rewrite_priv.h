@@ -79,6 +79,8 @@ static inline bool rewrite_is_partitioned(const struct rewrite *r)
 	return r->table != NULL && r->table->kind == TABLE_PARTITIONED;
 }
 
+bool rewrite_is_ordinary(const struct rewrite *r); /* whether only partition 1 has the target's rows */
+
 bool rewrite_check(struct rewrite *r, int rc); /* whether an SQLite result code of r->conn is a success */
 
 /* Appends a space and a part of the client's statement. Each parameter in it becomes a new one. */
@@ -90,7 +92,7 @@ void draft_put_select(struct rewrite *r);
 /* Replaces draft_put_select() for a single row. SQLite then needs no virtual table, and no temporary one. */
 void draft_put_values(struct rewrite *r);
 /* Begins r->write with the statement's head, and ends it with its upsert and RETURNING. */
-void draft_put_head(struct rewrite *r);
+void draft_put_head(struct rewrite *r, bool keeps_set);
 bool draft_put_tail(struct rewrite *r); /* The rows must have their partitions. */
 void draft_fini(struct draft *d);
 
@@ -137,8 +139,13 @@ bool rewrite_emit_counter(struct rewrite *r, const struct selection *counter);
 
 /* ---- rewrite_triggers.c */
 
-/* Finds whether the triggers or cascades of an UPDATE may change a column that SET reads, in another row. */
-bool rewrite_find_feedback(struct rewrite *r, bool *found);
+struct set_place {
+	bool has_feedback;     /* triggers or cascades may change a column that SET reads, in another row */
+	bool is_in_partitions; /* they can compute SET, and must, because earlier rows may change what it reads */
+};
+
+/* has_subquery: SET has one. */
+bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_place *out);
 
 /* ---- rewrite_insert.c and rewrite_change.c */
 

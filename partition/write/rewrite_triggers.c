@@ -9,10 +9,12 @@
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
 #include "partition/plan/bytecode.h"
+#include "partition/plan/planner.h"
 
 struct feedback {
 	struct rewrite *r;
 	bool has_cascade, reaches_others; /* the second: a statement may change rows other than its trigger's */
+	bool has_program;                 /* a trigger or a cascade runs */
 	bool changes_input;               /* one may change a column that SET reads */
 };
 
@@ -151,6 +153,7 @@ static int visit(void *arg, const struct bytecode *b)
 
 	if (b->address != 0 || b->trigger == NULL)
 		return SQLITE_OK;
+	f->has_program = true;
 	f->has_cascade |= b->trigger[0] == '\0';
 	q = sql_open(
 	    f->r->conn->db,
@@ -180,13 +183,39 @@ static bool note_cascades(struct feedback *f)
 	return conn_close_cursor(c, &q, f->r->error) == QUERY_OK;
 }
 
-bool rewrite_find_feedback(struct rewrite *r, bool *found)
+/* Whether the partition of each row has all that SET reads. The probe gets the UPDATE without its condition. */
+static bool find_local_set(struct rewrite *r, bool *is_local)
+{
+	struct footprint f = {.catalog = r->catalog};
+	const char *sql = r->plan->statement.sql;
+	const size_t len = (size_t)(r->form.source.end - sql);
+	bool ok = planner_need_probe(r->reader->planner, r->error) == QUERY_OK;
+
+	f.probe = r->reader->planner->footprint.probe;
+	ok = ok && footprint_read(&f, r->conn->db, PROBE_TEXT_JOINS, sql, len, NULL, r->error) == QUERY_OK;
+	if (ok && rewrite_is_partitioned(r))
+		*is_local = footprint_follows_root(&f, sql, len);
+	else if (ok)
+		*is_local = !f.scans->reads_partitioned && !f.scans->reads_sequence &&
+			    (rewrite_is_ordinary(r) || !(f.scans->reads_ordinary || f.reads_temporary));
+	footprint_fini(&f);
+	return ok;
+}
+
+bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_place *out)
 {
 	struct feedback f = {.r = r};
-	const bool ok = r->form.verb != VERB_UPDATE || !clause_is_empty(r->form.from) ||
-			(bytecode_walk(r->conn, &r->plan->statement, visit, &f, r->error) == QUERY_OK &&
-			 (!f.has_cascade || note_cascades(&f)));
 
-	*found = f.reaches_others && f.changes_input;
-	return ok;
+	*out = (struct set_place){0};
+	if (r->form.verb != VERB_UPDATE || !clause_is_empty(r->form.from))
+		return true;
+	if (bytecode_walk(r->conn, &r->plan->statement, visit, &f, r->error) != QUERY_OK ||
+	    (f.has_cascade && !note_cascades(&f)))
+		return false;
+	out->has_feedback = f.reaches_others && f.changes_input;
+	out->is_in_partitions = out->has_feedback && !has_subquery;
+	/* Each partition would draw its own value for a subquery, and has its own counters. */
+	if (!has_subquery || (r->plan->calls & (CALLS_RANDOM | CALLS_COUNTER)) || r->plan->is_volatile)
+		return true;
+	return (!f.has_program && reads_only_others(r)) || find_local_set(r, &out->is_in_partitions);
 }

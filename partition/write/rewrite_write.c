@@ -36,8 +36,7 @@ struct variable {
 	size_t index; /* SQLite's, from 1 */
 };
 
-/* Whether only partition 1 has the target's rows. */
-static bool is_ordinary(const struct rewrite *r)
+bool rewrite_is_ordinary(const struct rewrite *r)
 {
 	return r->table == NULL && sqlite3_stricmp(r->name, "sqlite_sequence") != 0;
 }
@@ -167,9 +166,10 @@ static bool may_read_table(struct sql_lexer clause)
 	return !clause_is_empty(clause) && sql_has_token(clause.p, clause.end, "FROM IN");
 }
 
-void draft_put_head(struct rewrite *r)
+void draft_put_head(struct rewrite *r, bool keeps_set)
 {
-	if (may_read_table(r->form.upsert) || may_read_table(r->form.returning))
+	if (may_read_table(r->form.upsert) || may_read_table(r->form.returning) ||
+	    (keeps_set && may_read_table(r->form.source)))
 		draft_put(&r->write, r, r->form.with);
 	draft_put(&r->write, r, r->form.head);
 }
@@ -286,7 +286,7 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 			return refuse_size(r);
 		if (!ARRAY_RESERVE(s->rows, s->capacity, s->count + 1))
 			return rewrite_check(r, SQLITE_NOMEM);
-		s->rows[s->count++] = (struct selected_row){.values = values, .partition = is_ordinary(r)};
+		s->rows[s->count++] = (struct selected_row){.values = values, .partition = rewrite_is_ordinary(r)};
 		for (size_t i = 0; i < s->width; i++)
 			typed_value_read(&in, &ignored);
 		s->hash += XXH3_64bits(values, (size_t)(in.p - values));
@@ -532,7 +532,7 @@ static bool send_share(struct rewrite *r, const struct query_statement *write, s
 	if (share->rows.failed || share->pieces.failed)
 		return rewrite_check(r, SQLITE_NOMEM);
 	bind_rows(r, &share->rows);
-	share->claim.ordinary = is_ordinary(r);
+	share->claim.ordinary = rewrite_is_ordinary(r);
 	ok = emit_rows_to(r, partition, &s, &share->claim, share->pieces.len > 0 ? &share->pieces : NULL);
 	buf_clear(&share->rows);
 	buf_clear(&share->pieces);
@@ -553,7 +553,7 @@ static bool send_shares(struct rewrite *r, const struct query_statement *write, 
 static bool is_placed(const struct rewrite *r, const struct selected_row *row)
 {
 	if (!rewrite_is_partitioned(r))
-		return row->partition == (is_ordinary(r) ? 1 : 0);
+		return row->partition == (rewrite_is_ordinary(r) ? 1 : 0);
 	if (row->needs_id && r->table->id_cid == r->table->key_cid) /* Another node has chosen the key. */
 		return partition_set_has(r->catalog->members, row->partition);
 	return row->partition == catalog_owner(r->catalog, row->hash);
@@ -564,7 +564,8 @@ static bool is_placed(const struct rewrite *r, const struct selected_row *row)
 static bool send_rows(struct rewrite *r, const struct query_statement *write, struct share *shares)
 {
 	const struct selected_row *rows = r->selected.rows;
-	unsigned any = rewrite_is_partitioned(r) ? partition_set_next(r->reader->partitions, 0) : is_ordinary(r);
+	unsigned any =
+	    rewrite_is_partitioned(r) ? partition_set_next(r->reader->partitions, 0) : rewrite_is_ordinary(r);
 
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct share *share = &shares[rows[i].partition];

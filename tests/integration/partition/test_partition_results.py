@@ -275,6 +275,31 @@ def beside_sqlite(ctx, schema, partitioning):
 
 
 @scenario(start=False)
+def the_subqueries_of_a_general_update_see_its_earlier_rows(ctx):
+    g, run = beside_sqlite(ctx, """
+        CREATE TABLE t(k INT, i INT, v, PRIMARY KEY (k, i)); CREATE TABLE log(k INT, i INT, PRIMARY KEY (k, i));
+        CREATE TABLE plain(i INTEGER PRIMARY KEY, v); CREATE TABLE ref(i INTEGER PRIMARY KEY, v);
+        CREATE TRIGGER tr AFTER UPDATE ON t BEGIN INSERT OR IGNORE INTO log VALUES (NEW.k, NEW.i); END;""", """
+        ALTER TABLE t PARTITION BY (k); ALTER TABLE log PARTITION BY (k); ALTER TABLE ref COPY TO ALL PARTITIONS""")
+    for insert in "t SELECT i % 4, i, 1", "plain SELECT i, 1", "ref SELECT i, 1":
+        run(series(12) + "INSERT INTO %s FROM n" % insert)
+    where = " WHERE i IN (SELECT i FROM plain WHERE i > ?) RETURNING *"
+    run("UPDATE t SET v = ? + (SELECT count(*) FROM log WHERE log.k = t.k)" + where, 1, 0)
+    run("WITH c AS NOT MATERIALIZED (SELECT * FROM t) UPDATE t SET v = (SELECT sum(v) FROM c WHERE k = t.k)" + where, 1)
+    run("UPDATE t SET v = (SELECT count(*) FROM plain, t u WHERE u.k <> t.k)" + where, 1)
+    for table in "plain", "ref":
+        run("UPDATE %s AS a SET v = (SELECT sum(v) FROM %s WHERE i <= a.i) WHERE i IN (SELECT i FROM t) RETURNING *"
+            % (table, table))
+    run("UPDATE ref SET v = (SELECT count(*) FROM plain p, ref r WHERE p.i < ref.i) RETURNING *")
+    run("UPDATE plain SET v = (SELECT count(*) FROM plain p, t WHERE t.i < plain.i) RETURNING *")
+    run("CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT)")
+    g.ok("ALTER TABLE counted COPY TO ALL PARTITIONS")
+    run("INSERT INTO counted DEFAULT VALUES")
+    run("WITH c AS (SELECT i FROM plain) UPDATE sqlite_sequence SET seq = (SELECT max(i) FROM c)")
+    run("INSERT INTO counted DEFAULT VALUES RETURNING id")
+
+
+@scenario(start=False)
 def not_in_sees_a_null_key_in_another_partition(ctx):
     g, run = beside_sqlite(ctx, "CREATE TABLE c(id INTEGER PRIMARY KEY); CREATE TABLE o(n INTEGER PRIMARY KEY, c INT);",
                            "ALTER TABLE c PARTITION BY (id); ALTER TABLE o PARTITION BY (c)")
