@@ -184,6 +184,7 @@ enum query_code group_begin(struct query_conn *c, const struct partition_claim *
 	g->copied_hash = g->exact_hash = 0;
 	g->has_spoiled_copies = false;
 	buf_fini(&g->written);
+	buf_fini(&g->changed);
 	buf_fini(&g->misuses);
 	if (!is_checked(g))
 		return QUERY_OK;
@@ -300,6 +301,7 @@ void group_free(struct query_conn *c)
 	free(g->new_rows);
 	buf_fini(&g->old_refusals);
 	buf_fini(&g->written);
+	buf_fini(&g->changed);
 	buf_fini(&g->misuses);
 	sqlite3_finalize(g->version);
 	sqlite3_finalize(g->schema_version);

@@ -41,7 +41,8 @@ struct conn_group {
 	bool has_spoiled_copies; /* a cascade has changed rows that are moving here, so the move must restart */
 
 	struct buf written; /* the tables that were written since the last DDL, each with its NUL */
-	struct buf misuses; /* the indexes and triggers that broke a rule while their tables were written */
+	struct buf changed; /* those of them with updated or deleted rows, while foreign keys were on */
+	struct buf misuses; /* the objects that broke a rule while their tables were written */
 
 	/* During a step. */
 	bool is_stepping; /* rows are checked */
@@ -87,9 +88,10 @@ void group_check_watched_keys(struct query_conn *c);
 /* Call it before DDL. The rules then accept the triggers that have broken them before the transaction. */
 void group_note_old_triggers(struct query_conn *c, struct query_error *error);
 
-/* The rules apply at the end of a transaction, but must not miss what it has used and dropped by then. So these two
+/* The rules apply at the end of a transaction, but must not miss what it has used and dropped by then. So these
  * follow its writes and its DDL, before that runs. */
 void group_note_write(struct query_conn *c, const char *table);
+void group_note_change(struct query_conn *c, const char *table); /* of a row that existed */
 void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *error);
 
 /* group_ddl.c */

@@ -336,6 +336,8 @@ void group_check_row(struct query_conn *c, int op, const char *table, int64_t ol
 		return;
 	if (!g->is_ddl)
 		group_note_write(c, table);
+	if (!g->is_ddl && op != SQLITE_INSERT)
+		group_note_change(c, table);
 	if (r.table == NULL) { /* DDL fills the tables of a new virtual table in every partition */
 		if (!g->is_ddl && (g->catalog->self != 1 || !(has_all || g->claim->ordinary)) &&
 		    !sql_name_is_internal(table))

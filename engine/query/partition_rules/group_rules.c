@@ -6,8 +6,10 @@
  */
 #include "engine/query/partition_rules/group_priv.h"
 
+#include <ctype.h>
 #include <xxhash.h>
 
+#include "common/sql/partition_alter.h"
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
 #include "engine/query/ddl/schema_edit.h"
@@ -346,27 +348,48 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 /* ---- objects that are gone before the rules apply */
 
 struct misuse {
-	uint64_t name_hash; /* of an index or a trigger */
+	uint64_t name_hash; /* of an index, a trigger, or either table of a foreign key */
 	bool is_dropped;
 	struct query_error refusal;
 };
 
-void group_note_write(struct query_conn *c, const char *table)
+/* A foreign key may spell its parent's name in another case. */
+static uint64_t hash_folded(const char *name)
 {
-	struct conn_group *g = c->group;
+	uint64_t hash = 0;
+
+	for (; *name != '\0'; name++)
+		hash = XXH3_64bits_withSeed(&(char){(char)tolower((unsigned char)*name)}, 1, hash);
+	return hash;
+}
+
+static void note_table(struct query_conn *c, struct buf *list, const char *table)
+{
+	const struct conn_group *g = c->group;
 
 	if (!g->has_ddl || c->commits_prepared || !catalog_has_others(g->catalog))
 		return;
-	for (size_t at = 0; at < g->written.len; at += strlen((const char *)g->written.data + at) + 1)
-		if (strcmp((const char *)g->written.data + at, table) == 0)
+	for (size_t at = 0; at < list->len; at += strlen((const char *)list->data + at) + 1)
+		if (strcmp((const char *)list->data + at, table) == 0)
 			return;
-	buf_put(&g->written, table, strlen(table) + 1);
+	buf_put(list, table, strlen(table) + 1);
 }
 
-static bool was_written(const struct conn_group *g, const char *table)
+void group_note_write(struct query_conn *c, const char *table)
 {
-	for (size_t at = 0; at < g->written.len; at += strlen((const char *)g->written.data + at) + 1)
-		if (sqlite3_stricmp((const char *)g->written.data + at, table) == 0)
+	note_table(c, &c->group->written, table);
+}
+
+void group_note_change(struct query_conn *c, const char *table)
+{
+	if (!c->scope.switched[SWITCH_FOREIGN_KEYS])
+		note_table(c, &c->group->changed, table);
+}
+
+static bool has_table(const struct buf *list, const char *table)
+{
+	for (size_t at = 0; at < list->len; at += strlen((const char *)list->data + at) + 1)
+		if (sqlite3_stricmp((const char *)list->data + at, table) == 0)
 			return true;
 	return false;
 }
@@ -374,7 +397,7 @@ static bool was_written(const struct conn_group *g, const char *table)
 /* Takes a refusal out of *error. */
 static void note_misuse(struct query_conn *c, const char *name, struct query_error *error)
 {
-	struct misuse m = {.name_hash = hash_name(name), .refusal = *error};
+	struct misuse m = {.name_hash = hash_folded(name), .refusal = *error};
 
 	if (error->code != QUERY_FORBIDDEN)
 		return;
@@ -384,7 +407,7 @@ static void note_misuse(struct query_conn *c, const char *name, struct query_err
 
 static void check_used_index(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	if (!was_written(c->group, row[0]))
+	if (!has_table(&c->group->written, row[0]))
 		return;
 	refuse_table(c, row, error);
 	note_misuse(c, row[2], error);
@@ -394,7 +417,7 @@ static void check_used_trigger(struct query_conn *c, const char *const *row, str
 {
 	const struct conn_group *g = c->group;
 
-	if (!was_written(g, row[1]))
+	if (!has_table(&g->written, row[1]))
 		return;
 	check_trigger(c, row, error);
 	if (error->code == QUERY_OK && g->hooks.check_triggers != NULL && kind_of(c, row[1]) == TABLE_PARTITIONED)
@@ -402,17 +425,35 @@ static void check_used_trigger(struct query_conn *c, const char *const *row, str
 	note_misuse(c, row[0], error);
 }
 
-/* A table or a view takes its indexes and triggers along. */
-static void note_drop(struct query_conn *c, const struct sql_token *object, struct query_error *error)
+/* The partition of a parent row may not have seen its children. Other uses of such a foreign key fail, or are right. */
+static void check_used_foreign_key(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	for (size_t i = 0; i < 2 && has_table(&c->group->changed, row[1]); i++) {
+		check_foreign_key(c, row, error);
+		note_misuse(c, row[i], error);
+	}
+}
+
+/* Whether it is an ALTER after which the rules may no longer find a foreign key under its table's name. */
+static bool may_hide_foreign_key(struct sql_lexer l)
+{
+	struct sql_token schema, table;
+
+	return sql_take_alter_table(&l, &schema, &table) &&
+	       (sql_take(&l, "RENAME TO") || sql_take(&l, "DROP") || sql_take(&l, "ALTER"));
+}
+
+/* A table or a view that is dropped takes its indexes and triggers along. */
+static void note_drop(struct query_conn *c, const struct sql_token *object, bool drops, struct query_error *error)
 {
 	const struct buf *list = &c->group->misuses;
-	struct sql_cursor q =
-	    conn_open_cursor(c, "SELECT name, tbl_name FROM main.sqlite_schema WHERE type IN ('index', 'trigger')");
+	struct sql_cursor q = conn_open_cursor(c, "SELECT name, tbl_name FROM main.sqlite_schema");
 
 	while (sql_next(&q))
-		if (sql_token_is_named(object, sql_text(&q, 0)) || sql_token_is_named(object, sql_text(&q, 1)))
+		if (sql_token_is_named(object, sql_text(&q, 0)) ||
+		    (drops && sql_token_is_named(object, sql_text(&q, 1))))
 			for (struct misuse *m = (struct misuse *)list->data; (uint8_t *)m < list->data + list->len; m++)
-				m->is_dropped |= m->name_hash == hash_name(sql_text(&q, 0));
+				m->is_dropped |= m->name_hash == hash_folded(sql_text(&q, 0));
 	conn_close_cursor(c, &q, error);
 }
 
@@ -420,19 +461,23 @@ void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *e
 {
 	struct conn_group *g = c->group;
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+	const bool drops = head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER;
 
 	group_note_old_triggers(c, error);
 	if (g->written.len > 0 && g->catalog->table_count > 0) {
 		check_rows(c, unique_without_key, check_used_index, error);
 		check_rows(c, triggers, check_used_trigger, error);
 	}
-	if (g->written.failed || g->misuses.failed)
+	if (g->changed.len > 0 && g->catalog->table_count > 0)
+		check_rows(c, foreign_keys, check_used_foreign_key, error);
+	if (g->written.failed || g->changed.failed || g->misuses.failed)
 		query_error_set_memory(error);
 	if (error->code != QUERY_OK)
 		return;
 	buf_clear(&g->written);
-	if (g->misuses.len > 0 && (head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER))
-		note_drop(c, &head.name, error);
+	buf_clear(&g->changed);
+	if (g->misuses.len > 0 && (drops || may_hide_foreign_key((struct sql_lexer){sql, sql + strlen(sql)})))
+		note_drop(c, &head.name, drops, error);
 }
 
 static enum query_code check_dropped(const struct conn_group *g, struct query_error *error)

@@ -172,6 +172,25 @@ def the_rules_hold_for_objects_that_are_dropped_again(ctx):
 
 
 @scenario(start=False)
+def a_foreign_key_that_is_dropped_again_misses_no_child(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE plain(x PRIMARY KEY);
+            CREATE TABLE kid(k INT PRIMARY KEY); ALTER TABLE kid PARTITION BY (k)""")
+    far, = g.keys_of(2, "t", "k")
+    g.ok("INSERT INTO t VALUES (%d); INSERT INTO kid VALUES (%d); INSERT INTO plain VALUES (1)" % (far, far))
+    ordinary = "CREATE TABLE o(a); INSERT INTO o VALUES (0); ALTER TABLE o ADD k REFERENCES T;"
+    # The child gets its parent while foreign keys are off. SQLite would then refuse to delete that parent.
+    link = "PRAGMA foreign_keys=OFF; %s; PRAGMA foreign_keys=ON;"
+    orphan = ordinary + link % ("UPDATE o SET k = %d" % far) + "DELETE FROM t;"
+    for drop in "DROP TABLE o", "ALTER TABLE o DROP k", "ALTER TABLE o RENAME TO p; DROP TABLE p", "DROP TABLE t":
+        refused(g.query(orphan + drop), "foreign key of the ordinary")
+    refused(g.query("ALTER TABLE kid ADD x REFERENCES plain;" + link % "UPDATE kid SET x = 1"
+                    + "UPDATE plain SET x = 2; ALTER TABLE kid DROP x"), "foreign key of the partitioned")
+    g.ok(ordinary + "INSERT INTO t VALUES (1000); DROP TABLE o")
+    g.ok("PRAGMA foreign_keys=OFF;" + ordinary + "DELETE FROM t; DROP TABLE o")
+
+
+@scenario(start=False)
 def a_trigger_uses_the_tables_of_its_views_triggers(ctx):
     g = Group(ctx)
     g.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE banned(k);
