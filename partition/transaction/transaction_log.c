@@ -48,7 +48,9 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 	if (!has_room(t, sizeof(*e) + size) || !ARRAY_RESERVE(t->entries, t->capacity, t->count + 1))
 		return NULL;
 	e = &t->entries[t->count];
-	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us()}};
+	/* txn_random() would let any id of the transaction reveal the values of randomblob(). */
+	sqlite3_randomness(sizeof(e->s.seed), &e->s.seed);
 	if (t->op.locks.time_us != 0 && t->op.locks.index == t->op.index)
 		e->s.time_us = t->op.locks.time_us;
 	txn_replay_seed_entry(t, e);

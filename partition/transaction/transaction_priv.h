@@ -199,7 +199,7 @@ struct group_txn {
 	struct txn_tables tables;
 	size_t batch_max;
 	struct remote_asker asker;
-	uint64_t random; /* the state of the generator for seeds and ids */
+	uint64_t random; /* the state of the generator for ids */
 
 	/* The log, which outlasts attempts. */
 	struct log_entry *entries;
