@@ -61,6 +61,7 @@ static void hang_up(struct peer *peer)
 static bool dial(struct peer_copies *p, unsigned n)
 {
 	const struct members_entry *e = &p->members.entries[n];
+	const unsigned number = members_number(&p->members, n);
 	char url[LINK_URL_MAX], address[CONFIG_ADDRESS_MAX];
 	struct peer *peer = &p->peers[n];
 	struct errmsg em = {0};
@@ -69,10 +70,10 @@ static bool dial(struct peer_copies *p, unsigned n)
 
 	address_book_dial(e, &p->env->config, e->http_port + MEMBERS_CONTROL_SPREAD, address);
 	if ((members_is_on(e, p->members.entries[members_seat(p->env->options.node)].host)
-		 ? local_url(url, members_number(&p->members, n), &em)
-		 : mesh_control_url(&peer->way, url, p->env->mesh, address, &em)) != DB_OK ||
+		 ? local_url(url, number, &em)
+		 : mesh_control_url(&peer->way, url, p->env->mesh, number, address, &em)) != DB_OK ||
 	    endpoint_of_url(&to, url, false, &em) != DB_OK) {
-		log_warn("cannot ask node%u for a copy: %s", members_number(&p->members, n), em.text);
+		log_warn("cannot ask node%u for a copy: %s", number, em.text);
 		peer->waited_for = false;
 		return false;
 	}

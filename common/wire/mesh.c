@@ -165,16 +165,17 @@ static bool is_local(const struct mesh *m, const char *address)
 	return colon != NULL && (size_t)(colon - address) == len && memcmp(address, own, len) == 0;
 }
 
-/* Where a link finds address: itself, or the file of a gate that carries to it. */
+/* Where a link finds address: itself, or the file of a gate that carries to it. The file's name has the peer's number,
+ * because two peers have the same address while one host takes over that of another. */
 static enum db_err far_url(char out[LINK_URL_MAX], struct mesh_way *w, struct mesh *m, const char *gate_name,
-			   const char *address, struct errmsg *em)
+			   unsigned peer, const char *address, struct errmsg *em)
 {
 	char path[TUNNEL_PATH_MAX];
 	enum db_err err = link_tcp_url(out, address, em); /* looks at what the address is made of, too */
 
 	if (err != DB_OK || m->tunnels == NULL)
 		return err;
-	if (snprintf(path, sizeof(path), "run/node%u.%s.%s", m->node, gate_name, address) >= (int)sizeof(path))
+	if (snprintf(path, sizeof(path), "run/node%u.%s%u.%s", m->node, gate_name, peer, address) >= (int)sizeof(path))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", address);
 	err = link_ipc_url(out, path, em);
 	return err == DB_OK ? tunnel_dial(&w->gate, m->tunnels, path, address, em) : err;
@@ -197,7 +198,7 @@ static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct me
 	if (near)
 		err = file_of(near_url, path, m, node, which, near_kind, em);
 	if (err == DB_OK)
-		err = far_url(url, w, m, gate_name, address, em);
+		err = far_url(url, w, m, gate_name, node, address, em);
 	if (err == DB_OK)
 		err = pump_create(pump, url, near ? near_url : NULL, owner, em);
 	w->pump = *pump;
@@ -229,11 +230,13 @@ enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struc
 	return open_way(out, pump, m, "lease", node, which, LINK_OWN, address, owner, em);
 }
 
-enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, const char *address,
-			     struct errmsg *em)
+enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, unsigned node,
+			     const char *address, struct errmsg *em)
 {
 	*out = calloc(1, sizeof(**out));
-	return *out == NULL ? errmsg_set(em, DB_NOMEM, "out of memory") : far_url(url, *out, m, "copy", address, em);
+	if (*out == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	return far_url(url, *out, m, "copy", node, address, em);
 }
 
 void mesh_way_get_failure(struct mesh_way *w, char out[MESH_REASON_MAX])

@@ -54,10 +54,10 @@ enum db_err mesh_way_open(struct mesh_way **out, struct pump **pump, struct mesh
 enum db_err mesh_lease_way_open(struct mesh_way **out, struct pump **pump, struct mesh *m, unsigned node,
 				enum config_port which, const char *address, const struct pump_owner *owner,
 				struct errmsg *em);
-/* Where to connect to reach the control port at address. *out, which has no pump, keeps that way open; it is the caller's
- * to close after an error, too. */
-enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, const char *address,
-			     struct errmsg *em);
+/* Where to connect to reach that node's control port at address. *out, which has no pump, keeps that way open; it is
+ * the caller's to close after an error, too. */
+enum db_err mesh_control_url(struct mesh_way **out, char url[LINK_URL_MAX], struct mesh *m, unsigned node,
+			     const char *address, struct errmsg *em);
 #define MESH_REASON_MAX 200
 /* Why the last connection to the peer was refused, by it or by us, while none has worked since; "": none was. */
 void mesh_way_get_failure(struct mesh_way *w, char out[MESH_REASON_MAX]);

@@ -1115,6 +1115,40 @@ static void a_mesh_works_in_each_form(void)
 	free(config);
 }
 
+/* A host may take over the address of another one, whose node has the same ports. */
+static void two_peers_may_have_one_address(void)
+{
+	struct identity ca = make_identity(NULL, "ca", NULL, false, 86400);
+	struct cluster_config *config = calloc(1, sizeof(*config));
+	struct talker talker = {0};
+	const struct pump_owner owner = {talk, talker_connected, &talker};
+	char address[64], url[LINK_URL_MAX];
+	struct mesh_way *ways[2][3];
+	struct errmsg em = {0};
+	struct mesh *mesh;
+	struct pump *pump;
+
+	in_scratch();
+	sem_init(&talker.up, 0, 0);
+	configure(config, &ca, "node", NULL, false, 86400);
+	UNIT_OK(mesh_create(&mesh, config, 1, &em), &em);
+	snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());
+	for (unsigned i = 0; i < 2; i++) {
+		const char *id = i == 0 ? "node2" : "node3";
+
+		UNIT_OK(mesh_way_open(&ways[i][0], &pump, mesh, id, CONFIG_REPLICATION, address, &owner, &em), &em);
+		UNIT_OK(mesh_lease_way_open(&ways[i][1], &pump, mesh, i + 2, CONFIG_REPLICATION, address, &owner, &em),
+			&em);
+		UNIT_OK(mesh_control_url(&ways[i][2], url, mesh, i + 2, address, &em), &em);
+	}
+	for (unsigned i = 0; i < 6; i++)
+		mesh_way_close(ways[i / 3][i % 3]);
+	mesh_free(mesh);
+	sem_destroy(&talker.up);
+	identity_free(&ca);
+	free(config);
+}
+
 static void a_mesh_knows_nodes_only(void)
 {
 	static const char *const bad[] = {"",       "node",   "node0", "node9999999999", "node01",
@@ -1164,6 +1198,7 @@ int main(void)
 	     a_certificate_that_members_would_not_take_is_refused},
 	    {"gates that cannot be are refused in words", gates_that_cannot_be_are_refused_in_words},
 	    {"a mesh works in each form", a_mesh_works_in_each_form},
+	    {"two peers may have one address", two_peers_may_have_one_address},
 	    {"a mesh knows nodes only", a_mesh_knows_nodes_only},
 	    {NULL, NULL},
 	};
