@@ -199,6 +199,13 @@ bool wal_can_end_large_segment(struct wal *w)
 	       (wal_spare_count(w) > 0 || space_free_bytes(w->path) / 2 >= w->segment_size_bytes);
 }
 
+uint64_t wal_room_bytes(const struct wal *w)
+{
+	const uint64_t free_bytes = space_free_bytes(w->path);
+
+	return free_bytes > w->low_space_bytes ? free_bytes - w->low_space_bytes : 0;
+}
+
 static bool spare_suffices(void *arg)
 {
 	struct wal *w = arg;

@@ -156,6 +156,8 @@ uint64_t wal_segment_first_lsn(struct wal *w, uint64_t lsn);
 /* Whether the last segment is larger than usual, and a record without payload would begin a new one. */
 bool wal_can_end_large_segment(struct wal *w);
 
+/* The free bytes of the log's disk above the low-space mark. */
+uint64_t wal_room_bytes(const struct wal *w);
 /* After wal_append() has failed with DB_FULL, the appender waits here while old log is removed from the disk
  * (common/file/space.h). True: another attempt may succeed. On a disk that stays full, it soon returns false at once. */
 bool wal_await_space(struct wal *w);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,6 +25,8 @@
 
 #define PATH_SIZE       640
 #define WRITE_BYTES_MAX ((size_t)1 << 20)
+/* So much text is written even below the low-space mark, which is enough for a usual tail. */
+#define TEXT_BYTES_ALLOWED ((uint64_t)4 << 20)
 /* Synced at a time: a node whose thread waits for one sync for some seconds counts as hung, and is killed. */
 #define SYNC_BYTES ((uint64_t)32 << 20)
 
@@ -239,11 +242,20 @@ static enum db_err compare(const struct salvage *s, struct tail *t, struct salva
 	return err;
 }
 
+/* The text can be many times as large as the records, and stays until an operator deletes it. It must not take the
+ * space that this node, and others on its disk, need for writes. */
+static uint64_t text_bytes_max(const struct salvage *s)
+{
+	const uint64_t share = wal_room_bytes(store_wal(s->store)) / 2;
+
+	return MIN(MAX(share, TEXT_BYTES_ALLOWED), SALVAGE_TEXT_BYTES_MAX);
+}
+
 /* What cannot be made readable is no error: the records are kept already. What cannot be written is. */
 static enum db_err write_readable(const struct salvage *s, struct tail *t, const char *stem, struct errmsg *em)
 {
 	struct salvage_diff d = {
-	    .deadline_ms = clock_mono_ms() + SALVAGE_MS_MAX, .bytes_max = SALVAGE_TEXT_BYTES_MAX, .write = put};
+	    .deadline_ms = clock_mono_ms() + SALVAGE_MS_MAX, .bytes_max = text_bytes_max(s), .write = put};
 	struct errmsg why = {0};
 	struct out_file f;
 	enum db_err err = create(stem, CHANGES, &f, em);

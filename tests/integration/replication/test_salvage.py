@@ -6,6 +6,7 @@ import signal
 import socket
 
 from support.cluster import alive, wait_until
+from support.disk_space import mount_volume
 from support.harness import scenario
 from support.metrics import metrics
 from support.snapshots import SMALL_LOG, fill, trim
@@ -152,6 +153,30 @@ def salvage_that_cannot_be_written_delays_the_return_but_does_not_prevent_it(c):
     entry, = salvaged(c)
     _, changes = changes_of(c, entry)
     assert {"op": "insert", "table": "b", "rowid": 2, "new": {"v": 2}} in changes, changes
+
+
+@scenario(start=False, timeout_s=90)
+def the_rows_of_a_dropped_table_do_not_fill_the_disk(ctx):
+    """Each line repeats the names of the columns, so that the text is a hundred times as large as the table."""
+    c = ctx.cluster(settings=dict(SMALL_LOG, **SETTINGS))
+    mount_volume(ctx, c.data_dir, 160)
+    c.write_config()
+    c.start()
+    c.ok("CREATE TABLE wide(%s); CREATE TABLE b(v)" % ",".join("c" * 100 + str(i) for i in range(20)))
+    c.ok("INSERT INTO wide(rowid) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 80000) "
+         "SELECT i FROM n")
+
+    def write(old):
+        c.query("INSERT INTO b VALUES (1); DROP TABLE wide", node=old).must_fail(503, "NO_QUORUM")
+    _, blocker = depose_with_a_tail(c, write)
+    blocker.close()
+    entry, = c.wait(lambda: salvaged(c), 30, "the salvage")
+    assert shutil.disk_usage(c.data_dir).free > 64 << 20, "less than the low-space mark is free"
+    c.ok("INSERT INTO b VALUES (2)")
+    c.wait_all_up(30)
+    header, changes = changes_of(c, entry)
+    assert not header["complete"] and "bytes" in header["incomplete_why"], header
+    assert changes[0] == {"op": "insert", "table": "b", "rowid": 1, "new": {"v": 1}}
 
 
 @scenario(timeout_s=120, settings=dict(SMALL_LOG, **SETTINGS))
