@@ -140,32 +140,56 @@ static bool values_equal(sqlite3_stmt *a, int i, sqlite3_stmt *b, int k)
 	return len == sqlite3_column_bytes(b, k) && (len == 0 || memcmp(left, right, (size_t)len) == 0);
 }
 
-/* Columns are matched by name, for an ALTER TABLE may lie between; one that is new counts as NULL before. */
+/* The column of that name, or -1. It is usually the one at `likely`. */
+static int find_column(const struct rows *rows, const char *name, int likely)
+{
+	const int count = sqlite3_column_count(rows->q.stmt);
+
+	if (likely < count && sqlite3_stricmp(sqlite3_column_name(rows->q.stmt, likely), name) == 0)
+		return likely;
+	for (int i = rows->first; i < count; i++)
+		if (sqlite3_stricmp(sqlite3_column_name(rows->q.stmt, i), name) == 0)
+			return i;
+	return -1;
+}
+
+/* The old column that became column i, or -1. An ALTER TABLE may lie between, so columns are matched by name. One that
+ * was renamed stands in the place of a name that is gone. */
+static int find_old_column(const struct rows *old, const struct rows *new, int i)
+{
+	const int place = i - new->first + old->first;
+	const int named = find_column(old, sqlite3_column_name(new->q.stmt, i), place);
+
+	if (named >= 0 || place >= sqlite3_column_count(old->q.stmt))
+		return named;
+	return find_column(new, sqlite3_column_name(old->q.stmt, place), i) < 0 ? place : -1;
+}
+
+/* A column that is new counts as NULL before. */
 static bool rows_equal(const struct rows *old, const struct rows *new)
 {
-	int old_count = sqlite3_column_count(old->q.stmt);
-	int new_count = sqlite3_column_count(new->q.stmt);
-	const char *name;
-	int i, k;
+	for (int i = new->first; i < sqlite3_column_count(new->q.stmt); i++) {
+		const int k = find_old_column(old, new, i);
 
-	for (i = new->first; i < new_count; i++) {
-		k = i - new->first + old->first;
-		name = sqlite3_column_name(new->q.stmt, i);
-		if (k >= old_count || sqlite3_stricmp(sqlite3_column_name(old->q.stmt, k), name) != 0)
-			for (k = old->first; k < old_count; k++)
-				if (sqlite3_stricmp(sqlite3_column_name(old->q.stmt, k), name) == 0)
-					break;
-		if (k == old_count) {
-			if (sqlite3_column_type(new->q.stmt, i) != SQLITE_NULL)
-				return false;
-		} else if (!values_equal(old->q.stmt, k, new->q.stmt, i)) {
+		if (k < 0 ? sqlite3_column_type(new->q.stmt, i) != SQLITE_NULL
+			  : !values_equal(old->q.stmt, k, new->q.stmt, i))
 			return false;
-		}
 	}
 	return true;
 }
 
 /* ---- finding a row by its key */
+
+/* The name in t of column i of keyed's primary key, which may have been renamed. */
+static const char *key_name(const struct sql_table *t, const struct sql_table *keyed, size_t i)
+{
+	const char *name = keyed->all[keyed->key.columns[i].cid].name;
+
+	for (size_t cid = 0; cid < t->all_count; cid++)
+		if (sqlite3_stricmp(t->all[cid].name, name) == 0)
+			return name;
+	return t->key.count == keyed->key.count ? t->all[t->key.columns[i].cid].name : name;
+}
 
 /* Selects the rows of t. With `keyed`, it selects one by the key that changed_rows finds in that table. */
 static enum db_err open_rows(struct run *r, sqlite3 *db, const struct sql_table *t, const struct sql_table *keyed,
@@ -182,7 +206,7 @@ static enum db_err open_rows(struct run *r, sqlite3 *db, const struct sql_table 
 	if (keyed != NULL && t->has_rowid)
 		sqlite3_str_appendf(sql, " AND \"%w\" = ?", rowid);
 	for (size_t i = 0; keyed != NULL && !t->has_rowid && i < keyed->key.count; i++)
-		sqlite3_str_appendf(sql, " AND \"%w\" = ? COLLATE \"%w\"", keyed->all[keyed->key.columns[i].cid].name,
+		sqlite3_str_appendf(sql, " AND \"%w\" = ? COLLATE \"%w\"", key_name(t, keyed, i),
 				    keyed->key.columns[i].collation);
 	*out = (struct rows){.q.owns_stmt = true, .first = t->has_rowid};
 	return check(r, db, sql_prepare(db, &out->q.stmt, sqlite3_str_finish(sql)));
@@ -319,8 +343,8 @@ static enum db_err diff_object(struct run *r, sqlite3_stmt *object, enum pass pa
 static enum db_err diff_objects(struct run *r, enum pass pass)
 {
 	sqlite3 *db = pass == PASS_GONE ? r->d->before : r->d->after;
-	struct sql_cursor q = sql_open(db, "SELECT type, name, sql, rootpage FROM sqlite_schema WHERE name NOT LIKE "
-					   "'sqlite_stat%%' ORDER BY type = 'table' DESC, rowid");
+	struct sql_cursor q = sql_open(db, "SELECT type, name, sql, rootpage FROM sqlite_schema WHERE name NOT GLOB "
+					   "'sqlite_stat*' ORDER BY type = 'table' DESC, rowid");
 	enum db_err err = DB_OK;
 
 	while (err == DB_OK && sql_next(&q))

@@ -489,6 +489,40 @@ static void rows_are_found_by_the_real_key(void)
 	end(&k);
 }
 
+static void renamed_columns_are_compared_with_their_old_values(void)
+{
+	struct kept k;
+
+	begin(&k);
+	SQL(k.f.w, "CREATE TABLE t(a, b); INSERT INTO t VALUES (1, 'same'), (2, 'cleared');"
+		   "CREATE TABLE p(k PRIMARY KEY, v) WITHOUT ROWID; INSERT INTO p VALUES (1, 'same'), (2, 'old')");
+	mark(&k);
+	SQL(k.f.w, "ALTER TABLE t RENAME b TO c; UPDATE t SET c = NULL WHERE a = 2;"
+		   "ALTER TABLE p RENAME k TO id; UPDATE p SET v = 'new' WHERE id = 2");
+	CU_ASSERT(keep(&k));
+	CU_ASSERT(json_get_bool(k.header, "complete"));
+	CU_ASSERT(has(&k, "{\"op\":\"update\",\"table\":\"t\",\"rowid\":2,\"old\":{\"a\":2,\"b\":\"cleared\"},"
+			  "\"new\":{\"a\":2,\"c\":null}}"));
+	CU_ASSERT(has(&k, "{\"op\":\"update\",\"table\":\"p\",\"old\":{\"k\":2,\"v\":\"old\"},"
+			  "\"new\":{\"id\":2,\"v\":\"new\"}}"));
+	UNIT_EQ(json_count(k.lines), 4);
+	end(&k);
+}
+
+static void only_the_statistics_are_left_out(void)
+{
+	struct kept k;
+
+	begin(&k);
+	SQL(k.f.w, "CREATE TABLE sqlite3stats(v)");
+	mark(&k);
+	SQL(k.f.w, "INSERT INTO sqlite3stats VALUES (1); ANALYZE");
+	CU_ASSERT(keep(&k));
+	CU_ASSERT(has(&k, "{\"op\":\"insert\",\"table\":\"sqlite3stats\",\"rowid\":1,\"new\":{\"v\":1}}"));
+	UNIT_EQ(json_count(k.lines), 1);
+	end(&k);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -496,6 +530,8 @@ int main(void)
 	    {"a_tail_may_be_all_there_is", a_tail_may_be_all_there_is},
 	    {"tables_without_a_rowid_are_compared_by_their_key", tables_without_a_rowid_are_compared_by_their_key},
 	    {"rows_are_found_by_the_real_key", rows_are_found_by_the_real_key},
+	    {"renamed_columns_are_compared_with_their_old_values", renamed_columns_are_compared_with_their_old_values},
+	    {"only_the_statistics_are_left_out", only_the_statistics_are_left_out},
 	    {"long_values_and_strange_names", long_values_and_strange_names},
 	    {"only_changed_pages_are_read_and_every_change_is_found",
 	     only_changed_pages_are_read_and_every_change_is_found},
