@@ -36,6 +36,7 @@ struct walreceiver {
 	struct wire_head head; /* cluster and sender of our messages */
 	struct walreceiver_status status;
 	uint64_t stream_id;           /* of the last HELLO accepted */
+	bool has_started;             /* a START of that stream was followed, so the master has all of our log */
 	uint64_t piece_lsn;           /* of the record that comes in pieces */
 	uint64_t piece_len;           /* its whole length */
 	uint64_t unsynced_lsn;        /* the first record that is appended, but neither synced nor applied; 0: none */
@@ -290,6 +291,7 @@ static void on_hello(struct walreceiver *w, const struct wire_msg *msg, uint64_t
 		return;
 	}
 	w->stream_id = msg->body.hello.stream_id;
+	w->has_started = false;
 	w->stream_ms = now_ms;
 	w->status.master_tells_time = msg->head.minor >= WIRE_MINOR_LAG && !PLANTED(BUG_LAG_FROM_RECEIPT);
 	w->status.hello_lsn = w->status.master_lsn = msg->body.hello.last_lsn;
@@ -373,6 +375,9 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 
 	if (w->status.state != WALRECEIVER_POSITIONED)
 		return;
+	/* It answers an earlier POSITION, and would cut records that were acknowledged since. */
+	if (w->has_started && start->prev.lsn < w->io.tip(w->io.arg, NULL).lsn)
+		return;
 	if (start->prev.lsn < w->io.visible_lsn(w->io.arg)) { /* (4) */
 		set_waiting(w, "the master's log lacks records that were committed here");
 		return;
@@ -397,6 +402,7 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 	}
 	w->io.snapshot_discard(w->io.arg);
 	w->status.round_trip_ms = MIN(w->status.round_trip_ms, w->now_ms - w->position_ms);
+	w->has_started = true;
 	set_state(w, WALRECEIVER_STREAMING, "start");
 	send_ack(w);
 }

@@ -1490,6 +1490,52 @@ static void test_a_position_that_got_lost_is_said_again(void)
 	fixture_free(f);
 }
 
+/* Hands the replica the master's next message a second later, and holds its replies back. */
+static void step_slowly(struct fixture *f)
+{
+	f->now_ms += 1000;
+	CU_ASSERT_FATAL(send_next(f, &f->msg));
+	receive(f, &f->msg);
+	walreceiver_on_drained(f->r.walreceiver);
+}
+
+/* Over a slow link, a replica whose disk fills twice gets the answer to a position that it has passed since. */
+UNIT_TEST(a_late_start_cuts_no_acknowledged_record)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+	const uint64_t lsn = f->s.log.last_lsn + 1;
+	struct wire_msg late;
+
+	f->r.append_fails = DB_FULL;
+	log_seal(&f->s.log, 1, 1, 1);
+	while (state_of(&f->r) == WALRECEIVER_STREAMING)
+		step(f);
+	step_slowly(f);
+	step_slowly(f);
+	CU_ASSERT_FATAL(f->r.reply_count == 2 && f->r.replies[1].head.type == WIRE_POSITION);
+	late = f->r.replies[--f->r.reply_count];
+	deliver_replies(f);
+
+	f->r.append_fails = DB_OK;
+	while (f->r.log.last_lsn < lsn)
+		step_slowly(f);
+	f->r.append_fails = DB_FULL;
+	log_seal(&f->s.log, 1, 1, 2);
+	while (state_of(&f->r) != WALRECEIVER_POSITIONED)
+		step_slowly(f);
+	walsender_on_position(f->s.walsender, &late.body.position, f->minor);
+	step_slowly(f);
+	UNIT_EQ(f->msg.head.type, WIRE_START);
+	deliver_replies(f);
+	UNIT_EQ(f->s.committed_lsn, lsn);
+	UNIT_EQ(f->r.log.last_lsn, lsn);
+
+	f->r.append_fails = DB_OK;
+	run_for(f, 2000);
+	check_equal(f);
+	fixture_free(f);
+}
+
 static void test_a_hello_of_an_earlier_connection_is_ignored(void)
 {
 	struct fixture *f = fixture_create(1);
