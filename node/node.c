@@ -153,6 +153,7 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 		atomic_store(&env->host_drains, drain_mark_exists());
 		control_open_to_hosts(env->control);
 		roles_look_after_hosts(env->roles);
+		roles_end_overdue_drain(env->roles);
 		if (poll(fds, 3, TOKENS_LOOK_MS) < 0) {
 			if (errno == EINTR)
 				continue;

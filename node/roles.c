@@ -22,7 +22,7 @@
 #include "replica/salvage/lost_writes.h"
 
 #define TELL_AGAIN_MS 1000u
-#define DRAIN_MS      5000u /* with several hosts a drain ends by itself: its supervisor may be cut off */
+#define DRAIN_MS      5000u /* a drain ends by itself, because its supervisor may be gone, paused or cut off */
 
 /* ---- callbacks of the roles: they leave news and wake the main thread */
 
@@ -321,7 +321,8 @@ void roles_advance_drain(struct roles *r)
 		writer_set_draining(master_writer(r->master), true);
 }
 
-void roles_set_draining(struct roles *r, bool draining)
+/* On a master, with the lock held exclusively. */
+static void roles_set_draining(struct roles *r, bool draining)
 {
 	if (draining != r->draining)
 		log_info("%s", draining ? "drains: writes wait, a switchover is under way"
@@ -330,7 +331,7 @@ void roles_set_draining(struct roles *r, bool draining)
 		r->grace_until_us = clock_mono_us() + WRITE_LOCK_HURRY_US;
 	r->draining = draining;
 	atomic_store(&r->env->gate.is_closed, draining);
-	atomic_store(&r->drain_until_ms, draining && roles_has_hosts(r) ? clock_mono_ms() + DRAIN_MS : 0);
+	atomic_store(&r->drain_until_ms, draining ? clock_mono_ms() + DRAIN_MS : 0);
 	writer_set_hurried(master_writer(r->master), draining);
 	if (!draining)
 		writer_set_draining(master_writer(r->master), false);
@@ -347,6 +348,23 @@ enum db_err roles_drain(struct roles *r, bool draining, struct errmsg *em)
 		roles_set_draining(r, draining);
 	pthread_rwlock_unlock(&r->lock);
 	return err;
+}
+
+static bool drain_is_over(struct roles *r)
+{
+	uint64_t until_ms = atomic_load(&r->drain_until_ms);
+
+	return until_ms != 0 && clock_mono_ms() >= until_ms;
+}
+
+void roles_end_overdue_drain(struct roles *r)
+{
+	if (!drain_is_over(r))
+		return;
+	pthread_rwlock_wrlock(&r->lock);
+	if (r->master != NULL && drain_is_over(r))
+		roles_set_draining(r, false);
+	pthread_rwlock_unlock(&r->lock);
 }
 
 enum db_err roles_settle(struct roles *r, struct errmsg *em)

@@ -73,8 +73,9 @@ bool roles_has_hosts(struct roles *r);
 void roles_set_round_trip(struct roles *r, uint64_t ms); /* as lease_links_set_round_trip() */
 /* Whether this node accepts at its host's endpoint: the master does, and replicas where no master is on their host. */
 bool roles_serves_endpoint(struct roles *r, const struct roles_view *view);
-/* In each turn of the main thread: tells federation the members' addresses, renews links to replicas that are back, ends a drain whose supervisor is gone. */
+/* In each turn of the main thread: tells federation the members' addresses, renews links to replicas that are back. */
 void roles_look_after_hosts(struct roles *r);
+void roles_end_overdue_drain(struct roles *r); /* likewise in each turn */
 
 /* What the owner has to do for the roles. */
 struct roles_news {

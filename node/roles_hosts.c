@@ -69,13 +69,6 @@ bool roles_serves_endpoint(struct roles *r, const struct roles_view *view)
 
 /* ---- the main thread's chores */
 
-static bool drain_is_over(struct roles *r)
-{
-	uint64_t until_ms = atomic_load(&r->drain_until_ms);
-
-	return until_ms != 0 && clock_mono_ms() >= until_ms;
-}
-
 void roles_look_after_hosts(struct roles *r)
 {
 	struct members members;
@@ -91,12 +84,6 @@ void roles_look_after_hosts(struct roles *r)
 			replication_redial(master_replication(r->master), returned);
 		pthread_rwlock_unlock(&r->lock);
 	}
-	if (!drain_is_over(r))
-		return;
-	pthread_rwlock_wrlock(&r->lock);
-	if (r->master != NULL && drain_is_over(r))
-		roles_set_draining(r, false);
-	pthread_rwlock_unlock(&r->lock);
 }
 
 /* ---- the members in a replica's log */

@@ -9,8 +9,8 @@
  * No acknowledged record can be lost on the way: until the new term begins the old master can go on (RESUME), and
  * afterwards the rules of every election hold. RESUME is not tracked: a serving master that says it is draining while
  * no switchover runs gets RESUME until it stops saying so (next_request() in request.c). That also repairs a switchover
- * whose supervisor died. With hosts another supervisor may be switching over, so we resume only what we have drained,
- * and the master ends a forgotten DRAIN itself.
+ * whose supervisor died. With hosts another supervisor may be switching over, so we resume only what we have drained.
+ * The master ends a forgotten DRAIN itself.
  */
 #include "supervisor/cluster/cluster.h"
 

@@ -15,7 +15,7 @@
 
 #define PIPELINE_DEPTH    2
 #define COMMIT_TIMEOUT_US MS(1000)
-#define DRAIN_US          MS(5000) /* over hosts a DRAIN ends by itself */
+#define DRAIN_US          MS(5000) /* a DRAIN ends by itself */
 #define SWEEP_US          MS(100)
 
 /* A snapshot does not move for ever: it must end while clients go on writing. */
@@ -446,7 +446,7 @@ void master_on_sweep(struct node *n, const struct event *ev)
 	if (!m->running || ev->b != m->term)
 		return;
 	node_later(n, EV_SWEEP, SWEEP_US, 0, m->term);
-	if (m->draining && n->knows_hosts && n->world->now_us - m->drained_us >= DRAIN_US)
+	if (m->draining && n->world->now_us - m->drained_us >= DRAIN_US)
 		master_set_draining(n, false);
 	if (n->world->has_transfers)
 		run_writer(n); /* a turn may have expired */

@@ -1,4 +1,5 @@
 """A planned move of the master: no request fails, and the old master stays as a replica."""
+from support import faults
 from support.harness import scenario
 from support.host_checks import settled, succeeds
 from support.hosts import PORT, Hosts
@@ -98,6 +99,16 @@ def switchover_to_a_frozen_replica_is_given_up(c):
     assert c.status()["master"] in (master, target)
     c.wait_all_up()
     c.wait_converged()
+
+
+@scenario(start=False, timeout_s=60)
+def the_master_writes_again_if_the_supervisor_dies_in_a_switchover(ctx):
+    c, disk = faults.start(ctx, kind=faults.DiskFaults)
+    disk.hang("sync", faults.place(c, "supervisor.term"))
+    c.ask_supervisor({"command": "switchover"})
+    disk.wait_hit("sync")  # The master has drained, and no node knows of the election yet.
+    c.kill("supervisor")
+    c.wait_writable(10)
 
 
 @scenario(timeout_s=60, replicas=0)
