@@ -405,6 +405,7 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		health_on_progress(c, ev, now_ms);
 		return;
 	case CLUSTER_PERSIST_FAILED:
+		request_on_persist_failed(c);
 		hosts_persist_failed(c, now_ms);
 		election_persist_failed(c, now_ms);
 		change_persist_failed(c, now_ms);

@@ -295,6 +295,7 @@ void member_vacate_seats(struct cluster *c, uint64_t now_ms); /* those that the 
 /* request.c */
 void request_on_reply(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
 void request_on_no_reply(struct cluster *c, const struct cluster_event *ev, uint64_t now_ms);
+void request_on_persist_failed(struct cluster *c);
 void request_heartbeats_now(struct cluster *c, uint64_t now_ms); /* to all members that carry out no command */
 void request_send_due(struct cluster *c, uint64_t now_ms);
 

@@ -143,8 +143,6 @@ void election_start(struct cluster *c, enum election_cause cause, uint64_t now_m
 /* The caller could not store the term, and dropped the messages that announce it. */
 void election_persist_failed(struct cluster *c, uint64_t now_ms)
 {
-	unsigned n;
-
 	if (!c->term_unsure)
 		return;
 	c->term_unsure = false;
@@ -153,8 +151,6 @@ void election_persist_failed(struct cluster *c, uint64_t now_ms)
 	if (c->phase != PHASE_ELECTING && c->phase != PHASE_PROMOTING && c->phase != PHASE_SERVING)
 		return;
 	c->term = c->durable_term;
-	for (n = 0; n < c->count; n++)
-		c->members[n].seq = 0;
 	if (c->phase == PHASE_ELECTING || c->hosts) {
 		election_hold(c, PERSIST_RETRY_MS, now_ms);
 	} else { /* the term was that of a master to be adopted, which serves meanwhile */

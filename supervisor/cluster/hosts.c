@@ -181,13 +181,8 @@ bool hosts_may_elect(const struct cluster *c, unsigned n, unsigned elector)
 
 void hosts_persist_failed(struct cluster *c, uint64_t now_ms)
 {
-	unsigned n;
-
-	if (!c->hosts)
-		return;
-	c->store_ms = now_ms + STORE_RETRY_MS;
-	for (n = 0; n < c->count; n++)
-		c->members[n].seq = 0; /* the requests of that step were dropped */
+	if (c->hosts)
+		c->store_ms = now_ms + STORE_RETRY_MS;
 }
 
 /* ---- floors */

@@ -176,6 +176,13 @@ void request_on_no_reply(struct cluster *c, const struct cluster_event *ev, uint
 		election_on_no_promotion(c, now_ms);
 }
 
+/* The caller has dropped the requests of that step. Awaiting their answers would make healthy nodes count as hung. */
+void request_on_persist_failed(struct cluster *c)
+{
+	for (unsigned n = 0; n < c->count; n++)
+		c->members[n].seq = 0;
+}
+
 /* ---- what is asked next */
 
 /* With hosts, a replica that keeps to a lease would only refuse. Its master's promise releases it. */

@@ -356,6 +356,21 @@ static void a_version_that_cannot_be_stored_is_not_followed(void)
 	drop(&r);
 }
 
+static void a_version_that_cannot_be_stored_costs_no_node_its_process(void)
+{
+	struct rig r;
+
+	serving(&r, 3, 3);
+	r.persist_fails = true;
+	rig_remove(&r, 2);
+	rig_run(&r, 2 * CLUSTER_REPLICA_HUNG_MS);
+	CU_ASSERT(r.change_done && !r.change_ok);
+	for (unsigned n = 0; n < 3; n++)
+		CU_ASSERT_EQUAL(r.nodes[n].killed, 0);
+	CU_ASSERT_EQUAL(rig_master(&r), 0);
+	drop(&r);
+}
+
 static void the_log_corrects_a_supervisor_with_an_old_file(void)
 {
 	struct members old;
@@ -471,6 +486,8 @@ static const struct unit_test tests[] = {
     {"a_readonly_member_is_never_elected_nor_waited_for", a_readonly_member_is_never_elected_nor_waited_for},
     {"a_new_supervisor_goes_on_with_the_change", a_new_supervisor_goes_on_with_the_change},
     {"a_version_that_cannot_be_stored_is_not_followed", a_version_that_cannot_be_stored_is_not_followed},
+    {"a_version_that_cannot_be_stored_costs_no_node_its_process",
+     a_version_that_cannot_be_stored_costs_no_node_its_process},
     {"the_log_corrects_a_supervisor_with_an_old_file", the_log_corrects_a_supervisor_with_an_old_file},
     {"an_election_in_between_needs_both_sets", an_election_in_between_needs_both_sets},
     {"a_removal_that_keeps_an_election_from_deciding_is_undone",
