@@ -417,13 +417,14 @@ void change_on_exit(struct cluster *c, unsigned n, const struct cluster_event *e
 static bool caught_up(struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct member *m = &c->members[n];
+	const uint64_t end_lsn = c->members[c->master].status.last.lsn;
 	const bool is_far_behind =
 	    m->status.lag_ms >= LEARNER_LAG_MS + distance_of(c, 1); /* the lag includes that trip */
 
 	if (!member_usable(m) || !m->status.ready || is_far_behind || member_silent(c, m, now_ms))
 		return false;
-	if (c->change.goal_lsn == 0)
-		c->change.goal_lsn = c->members[c->master].status.last.lsn;
+	if (c->change.goal_lsn == 0 || c->change.goal_lsn > end_lsn) /* A failover may have cut the log. */
+		c->change.goal_lsn = end_lsn;
 	return m->status.durable_lsn >= c->change.goal_lsn;
 }
 

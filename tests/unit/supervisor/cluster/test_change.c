@@ -371,6 +371,27 @@ static void a_version_that_cannot_be_stored_costs_no_node_its_process(void)
 	drop(&r);
 }
 
+static void a_learner_does_not_wait_for_records_that_a_failover_has_cut(void)
+{
+	struct rig r;
+
+	serving(&r, 3, 4);
+	rig_add(&r, 3, false);
+	r.nodes[3].ready = false;
+	rig_run(&r, 200);
+	r.nodes[0].last.lsn += 100;
+	rig_run(&r, 200);
+	r.nodes[3].ready = true;
+	rig_run(&r, 200);
+	rig_exit(&r, 0, -1, SIGKILL);
+	r.nodes[0].last.lsn -= 100;
+	rig_run(&r, 1000);
+	CU_ASSERT_EQUAL(state_of(&r, 3), MEMBERS_LEARNING);
+	catch_up(&r);
+	CU_ASSERT_EQUAL(state_of(&r, 3), MEMBERS_VOTER);
+	drop(&r);
+}
+
 static void the_log_corrects_a_supervisor_with_an_old_file(void)
 {
 	struct members old;
@@ -488,6 +509,8 @@ static const struct unit_test tests[] = {
     {"a_version_that_cannot_be_stored_is_not_followed", a_version_that_cannot_be_stored_is_not_followed},
     {"a_version_that_cannot_be_stored_costs_no_node_its_process",
      a_version_that_cannot_be_stored_costs_no_node_its_process},
+    {"a_learner_does_not_wait_for_records_that_a_failover_has_cut",
+     a_learner_does_not_wait_for_records_that_a_failover_has_cut},
     {"the_log_corrects_a_supervisor_with_an_old_file", the_log_corrects_a_supervisor_with_an_old_file},
     {"an_election_in_between_needs_both_sets", an_election_in_between_needs_both_sets},
     {"a_removal_that_keeps_an_election_from_deciding_is_undone",
