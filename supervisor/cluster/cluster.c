@@ -306,7 +306,7 @@ static void on_begin(struct cluster *c, const struct cluster_event *ev, uint64_t
 
 static void settle(struct cluster *c, uint64_t now_ms)
 {
-	if (c->rejoins)
+	if (c->rejoins || (c->outdated && c->hands_over))
 		stop_begin(c, now_ms);
 	if (c->phase == PHASE_STOPPING) {
 		stop_progress(c, now_ms);

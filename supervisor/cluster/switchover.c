@@ -241,7 +241,7 @@ void switchover_begin(struct cluster *c, unsigned target, enum switchover_cause 
 	}
 	c->switchover.target = target;
 	c->switchover.begun_ms = now_ms;
-	if (c->phase != PHASE_SERVING && (!c->hosts || c->phase == PHASE_STOPPING)) {
+	if (c->phase != PHASE_SERVING && (!c->hosts || c->outdated || c->phase == PHASE_STOPPING)) {
 		refuse(c);
 		return;
 	}

@@ -451,6 +451,31 @@ static void stop_waits_for_a_replica_to_hand_over_to(void)
 	CU_ASSERT(s.nodes[1].status.role == WIRE_ROLE_MASTER && s.nodes[0].signal == SIGTERM);
 }
 
+static void an_outdated_host_stops(bool switches_over)
+{
+	const struct cluster_event outdated = {.type = CLUSTER_OUTDATED, .u.outdated = "an older copy"};
+	const struct cluster_event stop = {.type = CLUSTER_STOP};
+
+	serve("abc", 'a');
+	step(switches_over ? outdated : stop);
+	if (switches_over)
+		step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
+	CU_ASSERT_EQUAL(cluster_view(s.c).switching, !switches_over);
+	step(switches_over ? stop : outdated);
+	end_process(0, 0);
+	CU_ASSERT(s.out.count > 0 && s.out.items[s.out.count - 1].type == CLUSTER_STOPPED);
+}
+
+static void an_outdated_host_refuses_a_switchover_and_stops(void)
+{
+	an_outdated_host_stops(true);
+}
+
+static void a_host_that_turns_out_outdated_in_its_handover_stops(void)
+{
+	an_outdated_host_stops(false);
+}
+
 static void the_drain_of_another_supervisor_is_left_alone(void)
 {
 	serve("abc", 'a');
@@ -949,6 +974,8 @@ static const struct unit_test tests[] = {
     TEST(a_switchover_waits_for_a_target_that_promises_late),
     TEST(a_switchover_starts_from_a_master_that_another_host_has_just_elected),
     TEST(stop_waits_for_a_replica_to_hand_over_to),
+    TEST(an_outdated_host_refuses_a_switchover_and_stops),
+    TEST(a_host_that_turns_out_outdated_in_its_handover_stops),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
