@@ -272,6 +272,8 @@ void health_notice_pause(struct cluster *c, uint64_t now_ms)
 			member_heard(m, now_ms);
 	}
 	c->switchover.deadline_ms += late_ms;
+	if (c->hosts && c->phase == PHASE_ELECTING) /* A slow disk has delayed the requests that followed the term. */
+		c->watch.election_ms += late_ms;
 }
 
 static void kill_silent(struct cluster *c, unsigned n, uint64_t now_ms)

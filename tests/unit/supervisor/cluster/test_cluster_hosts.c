@@ -476,6 +476,23 @@ static void a_host_that_turns_out_outdated_in_its_handover_stops(void)
 	an_outdated_host_stops(false);
 }
 
+static void the_time_to_store_a_term_does_not_count_against_its_election(void)
+{
+	serve("abc", 'b');
+	s.nodes[0].silent = true;
+	end_leases();
+	while (s.set_terms == 0) {
+		if (++s.now_ms >= cluster_wake_ms(s.c))
+			step((struct cluster_event){.type = CLUSTER_TICK});
+		for (unsigned n = 0; n < NODES && s.set_terms == 0; n++)
+			answer(&s.nodes[n]);
+	}
+	s.now_ms += 4 * LEASE_MS;
+	run(200);
+	CU_ASSERT_EQUAL(master(), 1);
+	CU_ASSERT_EQUAL(cluster_view(s.c).term, TERM + 1);
+}
+
 static void the_drain_of_another_supervisor_is_left_alone(void)
 {
 	serve("abc", 'a');
@@ -976,6 +993,7 @@ static const struct unit_test tests[] = {
     TEST(stop_waits_for_a_replica_to_hand_over_to),
     TEST(an_outdated_host_refuses_a_switchover_and_stops),
     TEST(a_host_that_turns_out_outdated_in_its_handover_stops),
+    TEST(the_time_to_store_a_term_does_not_count_against_its_election),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
