@@ -73,6 +73,7 @@ static void stop(void *arg, bool all_hosts)
 	if (evtimer_pending(&o->drain_event.event, NULL) && !all_hosts)
 		return;
 	o->stops = true;
+	loop_event_cancel(&o->replace_event); /* The successor would not know of the stop. */
 	service_manager_stopping(o->service_manager, ms);
 	if (ms == 0 || loop_event_add(&o->drain_event, ms, NULL) != DB_OK) {
 		stop_now(o, all_hosts);

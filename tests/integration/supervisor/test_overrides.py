@@ -106,6 +106,13 @@ def joining_host_writes_no_override_to_cluster_json(ctx):
     assert effective["remote"]["allow"] == ["a.example:1"]
 
 
+@scenario(replicas=0, settings={"drain_ms": 500})
+def a_stop_is_not_lost_in_a_restart_of_the_supervisor(c):
+    assert c.ask_supervisor({"command": "replace", "program": c.supervisor_bin})["status"] == "ok"
+    c.signal("supervisor", signal.SIGTERM)
+    c.supervisor.wait(10 * c.ctx.patience)
+
+
 @scenario(start=False)
 def draining_host_serves_until_the_second_signal(ctx):
     c = ctx.cluster(replicas=0, settings={"drain_ms": 600000})
