@@ -10,6 +10,7 @@
 #include "common/auth/token_share.h"
 #include "common/base/hex.h"
 #include "common/config/config_hosts.h"
+#include "common/file/dirs.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
 #include "supervisor/net/addresses.h"
@@ -19,6 +20,7 @@
 #include "supervisor/net/host_message.h"
 
 #define CONFIG_BEFORE DATADIR_CONFIG ".before-join"
+#define CONFIG_AFTER  DATADIR_CONFIG ".after-join"
 
 void admission_add_members(struct json *message, const struct members *m)
 {
@@ -147,13 +149,17 @@ static enum db_err write_config(const struct cluster_config *config, struct errm
 		 "// `grizzly-supervisor check-config` prints all of them; see grizzly-cluster.json(5).\n");
 	json_write_indented(&text, changed);
 	buf_puts(&text, "\n");
-	if (rename(DATADIR_CONFIG, CONFIG_BEFORE) != 0 && errno != ENOENT)
-		err = errmsg_errno(em, errno, "cannot rename \"%s\"", DATADIR_CONFIG);
-	else
-		err = textfile_write(DATADIR_CONFIG, &text, &(struct textfile_options){.exclusive = true}, em);
+	/* The host needs its own settings for the next attempt, so they stay until the new file is complete. */
+	err = textfile_write(CONFIG_AFTER, &text, NULL, em);
 	buf_fini(&text);
 	json_free(changed);
-	return err;
+	if (err != DB_OK)
+		return err;
+	if (rename(DATADIR_CONFIG, CONFIG_BEFORE) != 0 && errno != ENOENT)
+		return errmsg_errno(em, errno, "cannot rename \"%s\"", DATADIR_CONFIG);
+	if (rename(CONFIG_AFTER, DATADIR_CONFIG) != 0)
+		return errmsg_errno(em, errno, "cannot rename \"%s\"", CONFIG_AFTER);
+	return dirs_sync_parent(DATADIR_CONFIG, em);
 }
 
 static enum db_err write_members(const struct members *m, const struct cluster_config *config, struct errmsg *em)

@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import resource
 import shutil
 import socket
 
@@ -241,3 +242,19 @@ def addresses_may_be_names_come_late_or_be_loopback_by_mistake(ctx):
     second.stop()
     succeeds(second.run("ip", "address", "flush", "dev", "eth0"))
     fails(second.command("run"), 1, "not an address of this host")
+
+
+@scenario(start=False)
+def a_host_that_cannot_store_the_clusters_settings_keeps_its_own(ctx):
+    hosts = Hosts(ctx, 2).start(1)
+    first, second = hosts
+    options = "--standby", "--token-file", os.path.join(first.data_dir, "token")
+    second.start_supervisor(*options)
+    second.wait(lambda: second.status()["standby"], 20, "the standby")
+    resource.prlimit(second.supervisor.pid, resource.RLIMIT_CORE, (0, 0))
+    resource.prlimit(second.supervisor.pid, resource.RLIMIT_FSIZE, (150, 150))  # Only the key fits.
+    with first.open_query("ADD REPLICA %s:%d" % (second.address, PORT)):
+        second.supervisor.wait(20 * ctx.patience)
+        assert {"hosts.key", "cluster.json"} <= set(os.listdir(second.data_dir))
+        second.start_supervisor(*options)
+        first.wait(lambda: first.node("node2")["member"] == "voter", 20, "the new voter")
