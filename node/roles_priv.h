@@ -50,7 +50,8 @@ struct roles {
 	uint64_t told_ms;                 /* when the main thread was last woken for them */
 };
 
-/* roles.c. With the lock held: stops the writer of a draining master, once no transaction is open or their time is over. */
+/* roles.c */
+/* With the lock held: stops the writer of a draining master, once no transaction is open or their time is over. */
 void roles_advance_drain(struct roles *r);
 
 /* roles_hosts.c */
