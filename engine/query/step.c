@@ -128,6 +128,19 @@ static enum query_code update_statistics(struct query_conn *c, const struct stat
 	return optimize_follow_ddl(c, sqlite3_sql(s->stmt), &c->refusal);
 }
 
+/* SQLite tells a new virtual table of no ROLLBACK TO until another savepoint has been opened. That is how a request is
+ * undone, so a full-text table would keep its buffered terms, and write them at the commit of the batch. */
+static int enroll_virtual_table(struct query_conn *c, const struct statement *s)
+{
+	const char *sql = sqlite3_sql(s->stmt), *end = sql + strlen(sql);
+	int rc;
+
+	if (!sql_take(&(struct sql_lexer){sql_skip_blank(sql, end), end}, "CREATE VIRTUAL"))
+		return SQLITE_OK;
+	rc = conn_control(c, CONN_SAVEPOINT);
+	return rc == SQLITE_OK ? conn_control(c, CONN_RELEASE) : rc;
+}
+
 static int prepare_integrity_check(struct query_conn *c)
 {
 	const int rc = statement_cache_pin_schema(c->cache);
@@ -228,10 +241,12 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	}
 	if (rc != SQLITE_DONE || !s->writes)
 		return rc;
+	if (!s->dml && (rc = enroll_virtual_table(c, s)) != SQLITE_OK)
+		return rc;
 	if (!s->dml && update_statistics(c, s) != QUERY_OK)
 		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	c->vectors.is_due |= !s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL;
-	return c->vectors.is_due || may_have_copied(c) ? check_vectors(c, sqlite3_sql(s->stmt)) : rc;
+	return c->vectors.is_due || may_have_copied(c) ? check_vectors(c, sqlite3_sql(s->stmt)) : SQLITE_DONE;
 }
 
 static int step_captured(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)

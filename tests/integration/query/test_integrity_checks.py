@@ -91,3 +91,18 @@ def a_check_with_an_unknown_function_does_not_stop_the_others(ctx):
         assert c.query(sql).rows == [["ok"]]
         assert open_stream(c).value(sql) == "ok"
         c.query("INSERT INTO g VALUES (1);" + sql + "; INSERT INTO g VALUES (0)").must_fail(409, "CONSTRAINT")
+
+
+@scenario(replicas=0, cases={module: [module] for module in ("fts3", "fts4", "fts5")})
+def an_undone_create_leaves_no_terms_in(c, module):
+    """The new table buffers its terms, and the old one has shadow tables of the same names."""
+    create = "CREATE VIRTUAL TABLE f USING %s(x); INSERT INTO f VALUES ('%%s');" % module
+    replace = "DROP TABLE f; /* anew */ " + create % "ghost"
+    c.query(create % "ghost" + "SELECT missing").must_fail(400, "SQL_ERROR")
+    c.ok(create % "bear")
+    c.query(replace + "SELECT missing").must_fail(400, "SQL_ERROR")
+    c.ok("BEGIN;" + replace + "ROLLBACK")
+    open_stream(c).run("BEGIN", "SAVEPOINT s", *replace.split(";")[:-1], "ROLLBACK TO s", "COMMIT")
+    for term, rows in ("ghost", []), ("bear", [["bear"]]):
+        assert c.query("SELECT x FROM f WHERE f MATCH ?", [term]).rows == rows
+    c.ok("INSERT INTO f(f) VALUES ('integrity-check')")
