@@ -170,11 +170,13 @@ static void run_queue(struct writer *w)
 /* Called and left with the mutex held. */
 static void work_unlocked(struct writer *w, void (*work)(struct writer *w))
 {
+	w->is_working = true;
 	pthread_mutex_unlock(&w->mutex);
 	work_pulse_begin(&w->pulse);
 	work(w);
 	work_pulse_end(&w->pulse);
 	pthread_mutex_lock(&w->mutex);
+	w->is_working = false;
 }
 
 static void run_writer(void *arg)
@@ -321,7 +323,7 @@ bool writer_is_drained(struct writer *w)
 	pthread_mutex_lock(&w->mutex);
 	/* An executing job may not have begun its batch yet, and one that runs alone never does. */
 	drained = w->draining && w->txn.lock.holder == 0 && !w->open && !writer_has(w, JOB_EXECUTING) &&
-		  !writer_has(w, JOB_EXECUTED) && w->in_flight == 0;
+		  !writer_has(w, JOB_EXECUTED) && !w->is_working && w->in_flight == 0;
 	pthread_mutex_unlock(&w->mutex);
 	return drained;
 }

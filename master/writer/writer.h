@@ -105,7 +105,7 @@ void writer_on_committed(struct writer *w, uint64_t lsn);
 void writer_set_hurried(struct writer *w, bool is_hurried);
 /* While draining, jobs are queued but not executed. What was executed is sealed. */
 void writer_set_draining(struct writer *w, bool draining);
-/* True while draining and nothing is executed but uncommitted. */
+/* True while draining, once everything is committed and no further record can follow. */
 bool writer_is_drained(struct writer *w);
 
 enum writer_knowledge {

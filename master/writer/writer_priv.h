@@ -160,7 +160,8 @@ struct writer {
 	unsigned in_flight;        /* their number */
 	uint64_t sealed_lsn;
 	uint64_t committed_lsn;
-	bool open; /* a batch has begun and is not sealed */
+	bool open;       /* a batch has begun and is not sealed */
+	bool is_working; /* the writer thread may append a record without a job, as in a step of an index build */
 	bool draining;
 	bool stopping;
 	uint64_t batches_total, jobs_total, dry_runs_total;

@@ -66,9 +66,7 @@ void writer_reindex(struct writer *w)
 		r->due_us = w->feed.retry_us;
 		return;
 	}
-	writer_set_open(w, true); /* A switchover waits while a batch is open. */
 	code = writer_run_batch(w, rebuild, &error);
-	writer_set_open(w, false);
 	r->failure.code = QUERY_OK;
 	if (code == QUERY_OK) {
 		r->due_us = r->is_done ? UINT64_MAX : 0;

@@ -141,9 +141,7 @@ static enum query_code try_to_gather(struct writer *w, struct query_error *error
 	writer_seal(w);
 	/* A batch that cannot be sealed is rolled back, and the transactions that it has ended return. */
 	if (writer_resume_feed(w) && !writer_has_transactions(w, !is_patient)) {
-		writer_set_open(w, true); /* A switchover waits while a batch is open. */
 		code = writer_run_batch(w, gather, error);
-		writer_set_open(w, false);
 		s->is_due = false;
 		s->holds_back_us = 0;
 		if (is_patient)

@@ -503,6 +503,33 @@ static void test_a_job_that_runs_is_not_drained(void)
 	fixture_free(f);
 }
 
+/* A later record would put the old master ahead of the switchover's target, and so make it win the election. */
+static void test_a_step_of_an_index_build_is_not_drained(void)
+{
+	static const char scan[] = "select count(*) from t where hex(a) > ''"; /* lets the writer go on meanwhile */
+	struct fixture *f = fixture_create(NEVER_MS, 0, true);
+	struct test_job job;
+
+	run(f, "create table t as with recursive c(n) as (select 1 union all select n + 1 from c where n < 200000) "
+	       "select randomblob(20) as a from c");
+	submit(f, &job, "create index i on t(a)");
+	while (!is_done(&job)) {
+		uint64_t lsn;
+
+		value(f, scan);
+		writer_set_draining(f->writer, true);
+		while (!writer_is_drained(f->writer))
+			sched_yield();
+		lsn = store_tip_lsn(f->store);
+		value(f, scan);
+		CU_ASSERT_EQUAL(store_tip_lsn(f->store), lsn);
+		writer_set_draining(f->writer, false);
+	}
+	CU_ASSERT_EQUAL(job.job.outcome, WRITE_DONE);
+	drop(&job);
+	fixture_free(f);
+}
+
 static void test_stopping_gives_back_what_was_not_executed(void)
 {
 	struct fixture *f = fixture_create(NEVER_MS, 0, true);
@@ -1134,6 +1161,7 @@ int main(void)
 	    {"jobs that come together share records", test_jobs_that_come_together_share_records},
 	    {"a job hides no violation of the next", test_a_job_hides_no_violation_of_the_next},
 	    {"a job that runs is not drained", test_a_job_that_runs_is_not_drained},
+	    {"a step of an index build is not drained", test_a_step_of_an_index_build_is_not_drained},
 	    {"jobs that wait for the disk are done once each", test_jobs_that_wait_for_the_disk_are_done_once_each},
 	    {"a failing job fails alone", test_a_failing_job_fails_alone},
 	    {"a job that rolls everything back takes nobody with it",
