@@ -23,11 +23,13 @@ static void put_names(struct buf *out, struct store *s, sqlite3 *db, const atomi
 	static const char trees_sql[] =
 	    "SELECT name, iif(type = 'index', 'an index of ', '') || printf('table \"%w\"', tbl_name) "
 	    "FROM sqlite_schema WHERE rootpage > 0 ORDER BY 2 DESC";
+	/* The prefix makes SQLite pass over a user's table of that name. */
+	static const char pages_sql[] = "SELECT pageno FROM temp.dbstat('main') WHERE name = ?";
 	sqlite3_stmt *trees = NULL, *pages = NULL;
 
 	store_check_always(db);
 	if (sqlite3_prepare_v2(db, trees_sql, -1, &trees, NULL) == SQLITE_OK &&
-	    sqlite3_prepare_v2(db, "SELECT pageno FROM dbstat('main') WHERE name = ?", -1, &pages, NULL) == SQLITE_OK)
+	    sqlite3_prepare_v2(db, pages_sql, -1, &pages, NULL) == SQLITE_OK)
 		while (sqlite3_step(trees) == SQLITE_ROW)
 			if (has_damage(s, pages, sqlite3_column_value(trees, 0), cancelled))
 				buf_printf(out, "%s%s", out->len == 0 ? " in " : ", ", sqlite3_column_text(trees, 1));

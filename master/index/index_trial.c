@@ -76,7 +76,8 @@ static int drop(sqlite3 *db, uint64_t bytes_max)
 {
 	int rc = SQLITE_OK;
 
-	if (sql_query_int(db, &rc, "SELECT 1 FROM dbstat('main') WHERE name = %Q LIMIT 1 OFFSET %lld",
+	/* The prefix makes SQLite pass over a user's table of that name. */
+	if (sql_query_int(db, &rc, "SELECT 1 FROM temp.dbstat('main') WHERE name = %Q LIMIT 1 OFFSET %lld",
 			  BUILT_INDEX_UNFINISHED, (long long)(bytes_max / WAL_PAGE_SIZE)))
 		return SQLITE_TOOBIG;
 	return rc == SQLITE_OK ? sql_exec(db, "DROP INDEX main." BUILT_INDEX_UNFINISHED) : rc;

@@ -111,7 +111,7 @@ def only_the_archive_reveals_a_deleted_last_segment(ctx):
 
 @scenario(replicas=0, settings={"store": {"checkpoint_bytes": 65536}}, cases={"leaf": (0,), "overflow": (20000,)})
 def a_backup_names_the_table_with_a_damaged(c, size):
-    lsn = c.ok("CREATE TABLE good AS SELECT randomblob(900000); "
+    lsn = c.ok("CREATE TABLE good AS SELECT randomblob(900000); CREATE TABLE dbstat(a); "
                "CREATE TABLE bruised AS SELECT hex(zeroblob(%d)) || upper('needle') AS v" % size)["lsn"]
     c.wait(lambda: c.node_status("node1")["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
     c.stop()

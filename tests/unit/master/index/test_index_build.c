@@ -754,6 +754,7 @@ UNIT_TEST(a_dropped_index_is_removed_by_a_trial_or_else_in_slices)
 		rig_init(&r, 1);
 		fill(&r);
 		write_ok(&r, "update t set c = zeroblob(9000) where id < 30; create index i on t(c); analyze");
+		write_ok(&r, "create table dbstat(a)"); /* has the name of the module that measures the index */
 		UNIT_OK(store_open_helper(r.store, &db, &em), &em);
 		CU_ASSERT_FATAL(index_texts_parse_drop(&texts, db, drop, strlen(drop)));
 		sqlite3_close(db);
