@@ -22,11 +22,13 @@ bool tree_size_is_far_off(struct tree_size then, struct tree_size now)
 	return is_far_off(then.entries, now.entries) || is_far_off(then.values, now.values);
 }
 
-/* dbstat lists the pages depth first. The path to the first leaf gives the number of leaves. */
+/* dbstat lists the pages depth first. The path to the first leaf gives the number of leaves. The prefix makes
+ * SQLite pass over a user's table named dbstat. */
 int tree_estimate_entries(sqlite3 *db, const char *name, int64_t *entries)
 {
-	struct sql_cursor q = sql_open(
-	    db, "SELECT pagetype = 'leaf', ncell FROM dbstat('main') WHERE name = %Q LIMIT %d", name, SAMPLED_PAGES);
+	struct sql_cursor q =
+	    sql_open(db, "SELECT pagetype = 'leaf', ncell FROM temp.dbstat('main') WHERE name = %Q LIMIT %d", name,
+		     SAMPLED_PAGES);
 	int64_t leaves = 1, sampled_leaves = 0, cells = 0;
 
 	while (sql_next(&q)) {

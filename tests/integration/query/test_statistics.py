@@ -319,3 +319,11 @@ def each_partition_gathers_its_own(ctx):
     assert uses(g[1], "small_ref", READ.format("small"))
     copy = "SELECT stat FROM _grizzly_statistics WHERE idx = 't_account'"
     check_analysis_limit(g[1], lambda: {int(g.query(copy, at=at).value.split()[1]) for at in (1, 2)})
+
+
+@scenario(replicas=0, settings=MANUAL)
+def a_users_table_may_be_named_dbstat(c):
+    c.ok("CREATE TABLE dbstat(a);" + filled("t"))
+    c.ok("PRAGMA optimize")
+    assert uses(c, "t_ref")
+    c.ok("ANALYZE")
