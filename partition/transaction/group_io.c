@@ -170,7 +170,7 @@ static enum query_code call_txn(struct group_io *io, void (*start)(struct http_t
 	return take_error(io, &io->call.error);
 }
 
-enum query_code group_io_lock(struct group_io *io, const struct catalog *catalog, uint64_t wait_ms)
+static enum query_code take_locks(struct group_io *io, const struct catalog *catalog, uint64_t wait_ms)
 {
 	assert(io->txn == NULL);
 	io->txn = group_txn_create(io->f, AUTH_ADMIN, catalog);
@@ -183,6 +183,22 @@ enum query_code group_io_lock(struct group_io *io, const struct catalog *catalog
 	group_txn_free(io->txn);
 	io->txn = NULL;
 	return io->error.code;
+}
+
+/* A node that is no longer the master gets its own partition's lock from its successor. Its database may then lack the
+ * last writes before that lock, and a move would leave them behind. */
+enum query_code group_io_lock(struct group_io *io, const struct catalog *catalog, uint64_t wait_ms)
+{
+	struct roles_view before, after;
+
+	if (group_io_is_master(io, &before)) {
+		if (take_locks(io, catalog, wait_ms) != QUERY_OK)
+			return io->error.code;
+		if (group_io_is_master(io, &after) && after.term == before.term)
+			return QUERY_OK;
+		group_io_unlock(io, catalog, NULL); /* an abort cannot fail */
+	}
+	return query_error_set(&io->error, QUERY_NO_MASTER, "this node is no longer the master");
 }
 
 enum query_code group_io_unlock(struct group_io *io, const struct catalog *catalog, const struct buf *sql)

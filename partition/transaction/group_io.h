@@ -56,7 +56,7 @@ enum query_code group_io_ask(struct group_io *io, const struct catalog *catalog,
 enum query_code group_io_send_step(struct group_io *io, const struct catalog *catalog, struct partition_set to,
 				   const struct step *step, const struct buf *payloads);
 
-/* Begins io->txn, which locks all members of the catalog. */
+/* Begins io->txn, which locks all members of the catalog. io->conn then sees all earlier writes of this partition. */
 enum query_code group_io_lock(struct group_io *io, const struct catalog *catalog, uint64_t wait_ms);
 /* Ends it. It commits the SQL, which ends with a NUL; with NULL it aborts. */
 enum query_code group_io_unlock(struct group_io *io, const struct catalog *catalog, const struct buf *sql);

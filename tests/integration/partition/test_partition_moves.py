@@ -14,7 +14,10 @@ from support.feed import events, show_feed
 from support.faults import Faults
 from support.group import Group, address
 from support.harness import scenario
+from support.held_moves import DESCRIBE, INTAKE, ROWS as SLICE, decode_step
 from support.metrics import metrics
+from support.proxy import Proxy
+from support.snapshots import log_of
 
 SEED = int(os.environ.get("GRIZZLY_MOVE_SEED", 1))
 
@@ -173,6 +176,42 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
     ops = [e["op"] for e in events(third.client(), after="oldest") if e.get("table") == "users"]
     assert ops.count("insert") == ops.count("delete") >= counts[2]
     assert g.add(g.start_empty()[0]) == 4
+
+
+@scenario(start=False)
+def a_former_master_hands_no_buckets_over(ctx):
+    """Its mover is delayed just before it locks the group, and its database then lacks a write of the new master."""
+    faults, g = Faults(ctx), Group(ctx, 1)
+    source = faults.prepare(ctx.cluster(replicas=2))
+    shutil.copy(os.path.join(g[1].data_dir, "token"), source.data_dir)
+    g.add(source.start())
+    g.rebalance()
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id)")
+    key, old = g.keys_of(2, "t", "id")[0], source.master()
+    g.ok("INSERT INTO t VALUES (?, 'old')", [key])
+    has_sent, has_ended, pid = threading.Event(), threading.Event(), source.pid(old)
+
+    def handle(request):
+        step = decode_step(request.body) if request.body.startswith(b"GzStep") else None
+        if step and (step.kind, step.op) == (INTAKE, SLICE) and not has_sent.is_set():
+            faults.stick("mover", pid)
+            has_sent.set()
+        elif step and (step.kind, step.op) == (DESCRIBE, 0) and has_sent.is_set() and not has_ended.is_set():
+            return None  # The target would refuse the old mover after the first slice of the new one.
+        return request.forward()
+
+    g.ok("ALTER PARTITION 1 ADDRESS " + Proxy((g[1].address, g[1].port), handle).address)
+    g.ok("REMOVE PARTITION 2")
+    faults.wait_hit("stick")
+    assert source.command("switchover").returncode == 0
+    faults.hang("write", os.path.join(source.data_dir, old))
+    g.ok("UPDATE t SET n = 'new' WHERE id = ?", [key])
+    faults.off("stick")
+    source.wait(lambda: re.search("move is paused|have their new owners", log_of(source, old)), 20, "the old mover")
+    has_ended.set()
+    faults.off("write")
+    g[1].wait(lambda: len(g.show()) == 1, 30, "the removal")
+    assert g.query("SELECT n FROM t").rows == [["new"]]
 
 
 @scenario(start=False, timeout_s=120, long=True)
