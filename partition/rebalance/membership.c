@@ -158,6 +158,23 @@ static enum query_code identify(struct change *c)
 	return QUERY_OK;
 }
 
+/* Each partition must recognise the same tables as successors of former ones, because any of them may run DDL. */
+static enum query_code put_former_names(struct mover *m, struct buf *script)
+{
+	static const char tables[] = "SELECT format('REPLACE INTO " FORMER_TABLES " VALUES (%Q, %s)', name, "
+				     "quote(is_refilled)) FROM " FORMER_TABLES;
+	static const char copies[] = "SELECT format('REPLACE INTO " FORMER_COPIES " VALUES (%Q, %Q, %Q)', name, copy, "
+				     "key) FROM " FORMER_COPIES;
+	sqlite3 *db = m->io->conn->db;
+
+	if (sql_table_exists(db, "main", FORMER_TABLES) && copy_put_script(m, script, tables) != QUERY_OK)
+		return m->io->error.code;
+	if (!sql_table_exists(db, "main", FORMER_COPIES))
+		return QUERY_OK;
+	buf_puts(script, FORMER_COPIES_SQL ";");
+	return copy_put_script(m, script, copies);
+}
+
 /* Gives the new cluster the schema, and the catalog in which it is not a member yet. It also gets the statistics of the
  * reference tables, because a write to those must visit their rows in the same order everywhere. */
 static enum query_code send_schema(struct change *c, struct copy *copy)
@@ -179,6 +196,8 @@ static enum query_code send_schema(struct change *c, struct copy *copy)
 		code = copy_put_script(c->m, script, schema);
 	if (code == QUERY_OK && !c->is_plain)
 		code = copy_put_script(c->m, script, tables);
+	if (code == QUERY_OK && !c->is_plain)
+		code = put_former_names(c->m, script);
 	if (code == QUERY_OK && !c->is_plain)
 		code = mover_check(c->m, statistics_put_script(c->m->io->conn->db, COPIED_TABLES, script));
 	conn_rollback(c->m->io->conn);

@@ -139,6 +139,20 @@ def a_rename_that_is_undone_or_repeated_moves_each_row_once(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def a_new_partition_knows_the_former_tables(ctx):
+    g = start(ctx, 1)
+    keys, rows = before = state(g)
+    *steps, rename = copy_and_rename("logs", "x")
+    one_by_one(g[1], steps)
+    g.add(*g.start_empty())
+    g.ok(rename, at=2)
+    assert state(g, 2) == before
+    g.add(*g.start_empty())
+    g.ok("ALTER TABLE logs PARTITION BY NONE")
+    assert state(g, 3) == ({table: key for table, key in keys.items() if table != "logs"}, rows)
+
+
+@scenario(start=False, timeout_s=120)
 def a_table_that_came_back_can_be_made_ordinary(ctx):
     """Release 0.4.0 left it ordinary, and its manual has PARTITION BY NONE after the rebuild."""
     none = "ALTER TABLE logs PARTITION BY NONE"
