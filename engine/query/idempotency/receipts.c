@@ -537,12 +537,16 @@ int receipts_put_horizon(sqlite3 *db, int64_t seq, struct buf *out)
 	return sql_close(&q);
 }
 
-/* A row cannot be removed from the middle, so it gets an id that no request can have. */
+/* A row cannot be removed from the middle, so it gets an id that no request can have. That id must be random,
+ * because moves also bring the retired rows of other partitions. */
 static int retire_tombstone(struct query_conn *c, const char *id)
 {
-	struct sql_cursor q =
-	    sql_open(c->db, "UPDATE %s SET request_id = char(1) || seq WHERE request_id = ?", table_of(c, id)->name);
+	uint8_t random[16];
+	struct sql_cursor q = sql_open(c->db, "UPDATE %s SET request_id = char(1) || hex(?) WHERE request_id = ?",
+				       table_of(c, id)->name);
 
+	sqlite3_randomness(sizeof(random), random);
+	sql_bind_blob(&q, random, sizeof(random));
 	sql_bind_text(&q, id);
 	return sql_run(&q);
 }

@@ -257,6 +257,19 @@ def a_commit_in_doubt_succeeds_although_its_replay_has_failed(ctx: Any, kind: An
         assert names_bucket(caught) and account.balance() == 2
 
 
+@scenario(start=False)
+def tombstones_that_moves_have_replaced_stop_no_later_move(ctx: Any) -> None:
+    g = Group(ctx)
+    account = Account(g)
+    g.ok(account.add, request_id="once")
+    assert g[1].client().request("POST", "/revoke", '{"request_id": "once"}').json["state"] == "committed"
+    g.add(*g.start_empty())
+    g.rebalance()
+    g.ok("REMOVE PARTITION 3")
+    g[1].wait(lambda: len(g.show()) == 2, 30, "the removal")
+    assert g.ok(account.add, request_id="once")["repeated"] and account.balance() == 1
+
+
 # ---- a transaction in one request
 
 class Batch:
