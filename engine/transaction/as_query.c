@@ -67,8 +67,7 @@ static bool fits_query(const struct stream_run *run, const struct pipeline_step 
 	if (step->wants_advisory_lock || (step->text.locks && run->at.state.kind == KIND_OPTIMISTIC))
 		return false;
 	return step->refusal == NULL && s->sql != NULL && step->text.kind != SQL_PRAGMA &&
-	       !sql_runs_alone(step->text.kind) && is_one_statement(s) &&
-	       !as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
+	       !sql_runs_alone(step->text.kind) && is_one_statement(s);
 }
 
 /* The statements between a BEGIN and its COMMIT. */
@@ -76,6 +75,7 @@ struct batch_facts {
 	size_t size; /* 0: not all of them would run after successes */
 	bool is_federated;
 	bool fits_group;
+	bool needs_stream; /* in a group, for its PRAGMAs or its counters */
 	bool writes_remote, has_quoted_ref, has_local, has_ddl;
 	bool changes_stream; /* by a temporary object, or a PRAGMA that outlasts the transaction */
 };
@@ -117,11 +117,13 @@ static bool has_switched(const struct stream_run *run)
 /* The BEGIN is at run->at. */
 static struct batch_facts examine_batch(struct stream_run *run, struct query_conn *c)
 {
-	struct batch_facts b = {.fits_group =
-				    run->at.state.is_in_group && !run->splits_transactions && !has_switched(run)};
+	struct batch_facts b = {.fits_group = run->at.state.is_in_group && !run->splits_transactions,
+				.needs_stream = has_switched(run)};
 	struct pipeline *p = run->pipeline;
 
 	for (size_t i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
+		const struct query_statement *s = &p->steps[i].statement;
+
 		p->steps[i - 1].outcome = STEP_OK;
 		if (!pipeline_step_is_due(p, i, false))
 			break;
@@ -131,8 +133,24 @@ static struct batch_facts examine_batch(struct stream_run *run, struct query_con
 		}
 		note_tables(&b, c, &p->steps[i]);
 		b.fits_group = b.fits_group && fits_query(run, &p->steps[i]);
+		b.needs_stream |= b.fits_group && as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
 	}
 	return b;
+}
+
+bool as_query_has_committed_copy(const struct stream_run *run)
+{
+	return run->has_met_copy || (run->receipt.len > 0 && !run->is_repeated);
+}
+
+/* A copy with another baton may run as a whole. So a batch with a key counts as split, and its COMMIT stops that copy.
+ * If the copy has committed, /query only returns its results. */
+static bool must_split(struct stream_run *run, const struct batch_facts *b)
+{
+	if (!b->needs_stream || as_query_has_committed_copy(run))
+		return false;
+	run->splits_transactions = run->options.key != NULL;
+	return true;
 }
 
 /* /query knows neither the stream's PRAGMAs nor its temporary tables, which may also hide a quoted name. */
@@ -143,7 +161,7 @@ static bool takes_transaction(struct stream_run *run, struct query_conn *c, bool
 	if (run_current(run)->kind == STEP_SEQUENCE || (b = examine_batch(run, c)).size == 0)
 		return false;
 	if (!b.is_federated || run->at.state.is_in_group)
-		return b.is_federated || b.fits_group;
+		return b.is_federated || (b.fits_group && !must_split(run, &b));
 	if (has_temporaries && b.has_quoted_ref && !c->scope.temporary)
 		return false;
 	return b.writes_remote || !b.has_local || !(has_temporaries || b.changes_stream || has_switched(run));

@@ -32,6 +32,9 @@ bool as_query_is_needed(struct stream_run *run, struct query_conn *c, const stru
  * splits_transactions set, because /query reports no results of the statements before. */
 bool as_query_takes_transaction(struct stream_run *run, struct query_conn *c);
 
+/* Whether another copy of the pipeline has committed under its key, as a request to /query. */
+bool as_query_has_committed_copy(const struct stream_run *run);
+
 /* Extends the error of a statement that was undone entirely, if SQLite might have kept some of its rows. */
 void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *error);
 

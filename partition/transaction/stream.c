@@ -165,7 +165,7 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 
 	if (h->stream->in_group != NULL)
 		return fail_statement(run, "SQLITE_ERROR", "cannot start a transaction within a transaction", "");
-	run->splits_transactions |= planner_with_counters(h) != NULL;
+	run->splits_transactions |= !as_query_has_committed_copy(run) && planner_with_counters(h) != NULL;
 	if (as_query_takes_transaction(run, h->req->worker->conn))
 		return ask_query(h);
 	if (!open_level(h, NULL))

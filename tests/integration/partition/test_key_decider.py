@@ -287,8 +287,10 @@ class Batch:
         g.ok(self.insert)
         g.ok("ALTER PARTITION 2 ADDRESS " + self.relay.address)
 
-    def send(self, at: int) -> list[str]:
+    def send(self, at: int, after: str | None = None) -> list[str]:
         s = open_stream(self.g[at], None, "/parallel/v3")
+        if after:
+            s.run(after)
         s.headers = {"Grizzly-Idempotency-Key": self.key}
         steps: list[dict[str, Any]] = [{"stmt": {"sql": sql}} for sql in ("BEGIN", *self.sqls, "COMMIT")]
         for step, other in self.only_after.items():
@@ -339,6 +341,29 @@ def a_split_batch_gets_the_results_of_a_copy_that_has_committed_as_a_whole(ctx: 
     assert batch.send_twice(let_it_fail) == [["ok"] * 5] * 2 and batch.account.balance() == 1
     batch.sqls[2] += " AND 1"
     assert batch.send(at=1)[-1] == "ARGS_INVALID" and batch.account.balance() == 1
+
+
+@scenario(start=False, cases={"pragma": ("PRAGMA recursive_triggers = ON", "SELECT 1"),
+                              "counters": ("INSERT INTO log VALUES (1)", "SELECT 1"),
+                              "view": ("INSERT INTO log VALUES (1)", "CREATE VIEW v AS SELECT changes()")})
+def copies_of_a_batch_with_different_batons_commit_once(ctx: Any, earlier: str, ddl: str) -> None:
+    """The earlier statement of a stream keeps its batch from running as a whole."""
+    batch = Batch(g := Group(ctx))
+    g.ok("CREATE TABLE log(n); " + ddl)
+    batch.sqls = [batch.account.add + " AND changes() >= 0" * ("log" in earlier and "VIEW" not in ddl)]
+    assert batch.send(at=2) == batch.send(at=2, after=earlier) == ["ok"] * 3 and batch.account.balance() == 1
+
+    def overtake(request: Request) -> bytes:
+        batch.send(at=2, after=earlier)
+        return request.forward()
+
+    batch.key = new_uuid()
+    caught = batch.relay.intercept(b"UPDATE", overtake)
+    assert batch.send(at=1) == ["ok"] * 3 and caught and batch.account.balance() == 2
+
+    batch.key, batch.sqls[0] = new_uuid(), "INSERT INTO log SELECT 7 WHERE changes() >= 0"  # The key's decider has it.
+    assert batch.send(at=2) == batch.send(at=2, after=earlier) == ["ok"] * 3
+    assert g.query("SELECT count(*) FROM log WHERE n = 7").value == 1
 
 
 @scenario(start=False)
