@@ -80,10 +80,20 @@ static struct query_conn *schema_of(const struct stream_call *c)
 	return fork != NULL ? fork : c->h->req->worker->conn;
 }
 
+/* A copy that has committed since the key was looked up may have caused the error, as by a duplicate row. */
+static bool may_have_met_copy(const struct stream_call *c, const struct query_error *error)
+{
+	const struct stream_run *run = &c->h->run;
+
+	return error != NULL && !error->outcome_unknown && c->t != NULL && run->options.key != NULL && run->has_begun &&
+	       !run->at.has_committed && run->next != PLACE_FAILED && !as_query_has_committed_copy(run);
+}
+
 /* Ends the statement, whose result c->step has got unless there is an error. ends: the transaction is over. */
 static void finish(struct stream_call *c, const struct query_error *error, bool ends)
 {
 	struct hrana *h = c->h;
+	const struct catalog *catalog;
 
 	if (c->kind == STREAM_EXECUTE)
 		as_query_begin(&c->step, &h->run, schema_of(c));
@@ -99,8 +109,12 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 		stream_run_repeat(&h->run);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
 		stream_run_end_early(&h->run);
+	catalog = may_have_met_copy(c, error) ? frontend_get_catalog(h->req->http) : NULL;
 	free_call(c);
-	hrana_go_on(h);
+	if (catalog != NULL)
+		hrana_look_up_in_group(h, catalog);
+	else
+		hrana_go_on(h);
 }
 
 /* Sets *error if the results were incomplete. */

@@ -24,6 +24,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 		h->run.next = PLACE_FAILED;
 	} else if (!keyed_run_take_receipt(&h->run, &receipt)) {
 		h->run.next = PLACE_FAILED;
+	} else if (h->run.is_repeated && h->stream->in_group != NULL) {
+		stream_end_txn(h);
 	}
 	buf_fini(&receipt);
 	step_reply_fini(reply);

@@ -366,6 +366,22 @@ def copies_of_a_batch_with_different_batons_commit_once(ctx: Any, earlier: str, 
     assert g.query("SELECT count(*) FROM log WHERE n = 7").value == 1
 
 
+@scenario(start=False, cases={"abort": ("INSERT",), "rollback": ("INSERT OR ROLLBACK",)})
+def a_copy_that_fails_on_the_rows_of_a_split_copy_gets_its_results(ctx: Any, verb: str) -> None:
+    batch = Batch(g := Group(ctx, settings={"query": {"group_claims": True}}))  # So the late copy has no key lock.
+    g.ok(batch.delete)
+    batch.sqls = ["SAVEPOINT a", batch.insert.replace("INSERT", verb), batch.account.add]
+    batch.only_after = {3: 2, 4: 3}
+    results = []
+
+    def overtake(request: Request) -> bytes:
+        results.append(batch.send(at=2))
+        return request.forward()
+
+    batch.relay.intercept(b"INSERT", overtake)
+    assert [batch.send(at=1)] == results == [["ok"] * 5] and batch.account.balance() == 1
+
+
 @scenario(start=False)
 def the_key_of_a_split_batch_that_has_failed_stays_usable(ctx: Any) -> None:
     batch = Batch(g := Group(ctx))
