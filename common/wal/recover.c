@@ -61,9 +61,7 @@ static enum db_err load_spare(struct wal *w, const char *name, struct errmsg *em
 		return DB_OK;
 	}
 	segment_free(s);
-	if (err != DB_OK && err != DB_CORRUPT)
-		return err;
-	return wal_file_unlink(&w->dir, name, em);
+	return err == DB_OK ? wal_file_unlink(&w->dir, name, em) : err;
 }
 
 static enum db_err load_segment(struct wal *w, const char *name, struct errmsg *em)

@@ -44,15 +44,12 @@ static enum db_err map_file(struct segment *s, struct errmsg *em)
 
 	if (fstat(s->fd, &st) != 0)
 		return errmsg_errno(em, errno, "cannot stat \"%s\"", s->name);
-	if (st.st_size < (off_t)SEGMENT_HEADER_SIZE)
-		return errmsg_set(em, DB_CORRUPT, "\"%s\": a file of %lld bytes is not a log segment", s->name,
-				  (long long)st.st_size);
 	map = mmap(NULL, (size_t)st.st_size + WAL_PAGE_OVERREAD, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (map == MAP_FAILED)
 		return errmsg_errno(em, errno, "cannot map \"%s\"", s->name);
 	s->map = (const uint8_t *)map;
 	s->size = (size_t)st.st_size;
-	if (mmap(map, s->size, PROT_READ, MAP_SHARED | MAP_FIXED, s->fd, 0) == MAP_FAILED)
+	if (s->size > 0 && mmap(map, s->size, PROT_READ, MAP_SHARED | MAP_FIXED, s->fd, 0) == MAP_FAILED)
 		return errmsg_errno(em, errno, "cannot map \"%s\"", s->name);
 	return DB_OK;
 }
@@ -160,6 +157,8 @@ enum db_err segment_read_header(struct segment *s, struct errmsg *em)
 	const uint8_t *h = s->map;
 	char name[SEGMENT_NAME_MAX], what[SEGMENT_NAME_MAX + 16];
 
+	if (s->size < SEGMENT_HEADER_SIZE)
+		return errmsg_set(em, DB_CORRUPT, "\"%s\": a file of %zu bytes is not a log segment", s->name, s->size);
 	if (load_u32le(h) != SEGMENT_MAGIC)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not a log segment", s->name);
 	if (load_u64le(h + HEADER_CHECKSUM_AT) != XXH3_64bits(h, HEADER_CHECKSUM_AT))

@@ -70,7 +70,7 @@ struct segment {
  * will fill it. */
 enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64_t number, size_t size,
 			   bool is_for_one_record, struct errmsg *em);
-/* Opens and maps a file that exists; nothing in it is looked at. */
+/* Opens and maps a file that exists, however short; nothing in it is looked at. */
 enum db_err segment_open(struct segment **out, const struct wal_dir *d, const char *name, struct errmsg *em);
 void segment_free(struct segment *s); /* NULL is fine; unmaps and closes, the file stays */
 

@@ -251,16 +251,20 @@ static void test_old_segment_with_a_damaged_header_is_not_read(void)
 
 static void test_missing_short_or_foreign_old_segment_is_noticed(void)
 {
+	static const off_t sizes[] = {4096, SEGMENT_HEADER, SEGMENT_HEADER - 1, 0};
 	char path[UNIT_PATH_MAX + 64], other_path[UNIT_PATH_MAX + 64], command[3 * UNIT_PATH_MAX];
 	struct based_log b, other;
 	struct wal *w;
 
 	make_based_log(&b, 0);
 	snprintf(path, sizeof(path), "%s/%020d.wal", b.dir, 31);
-	CU_ASSERT_EQUAL(truncate(path, 4096), 0);
-	w = open_based(&b);
-	check_unreadable(w, 31, 45);
-	wal_close(w);
+	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+		CU_ASSERT_EQUAL(truncate(path, sizes[i]), 0);
+		w = open_based(&b);
+		check_unreadable(w, 31, 45);
+		UNIT_EQ(wal_scrub(w, &(uint64_t){31}, NULL), DB_CORRUPT);
+		wal_close(w);
+	}
 	make_based_log(&other, 20); /* other terms, so another history */
 	snprintf(other_path, sizeof(other_path), "%s/%020d.wal", other.dir, 31);
 	snprintf(command, sizeof(command), "cp %s %s", other_path, path);
