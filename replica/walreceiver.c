@@ -375,8 +375,9 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 
 	if (w->status.state != WALRECEIVER_POSITIONED)
 		return;
-	/* It answers an earlier POSITION, and would cut records that were acknowledged since. */
-	if (w->has_started && start->prev.lsn < w->io.tip(w->io.arg, NULL).lsn)
+	/* It answers an earlier POSITION. It would cut records that were acknowledged since, or begin after one that
+	 * was cut since. */
+	if (w->has_started && start->prev.lsn != w->io.tip(w->io.arg, NULL).lsn)
 		return;
 	if (start->prev.lsn < w->io.visible_lsn(w->io.arg)) { /* (4) */
 		set_waiting(w, "the master's log lacks records that were committed here");
@@ -403,6 +404,12 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 	w->io.snapshot_discard(w->io.arg);
 	w->status.round_trip_ms = MIN(w->status.round_trip_ms, w->now_ms - w->position_ms);
 	w->has_started = true;
+	/* A cut that failed has left records that are not applied, and may never be (2). */
+	if (w->io.applied_lsn(w->io.arg, NULL) < start->prev.lsn &&
+	    (err = w->io.apply(w->io.arg, start->prev.lsn, &em)) != DB_OK) {
+		fail(w, err, &em);
+		return;
+	}
 	set_state(w, WALRECEIVER_STREAMING, "start");
 	send_ack(w);
 }

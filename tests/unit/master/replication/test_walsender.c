@@ -255,6 +255,8 @@ struct receiving {
 	struct wire_msg replies[REPLIES_MAX];
 	size_t reply_count;
 	enum db_err append_fails, sync_fails, apply_fails, snapshot_fails;
+	bool cut_fails;         /* that follows a failed apply */
+	uint64_t unapplied_lsn; /* the record that has stayed in the log for that reason; 0: none */
 	struct wire_snapshot_begin snapshot; /* being received */
 	bool in_snapshot;
 	uint32_t missing, received; /* pages of it */
@@ -297,9 +299,11 @@ static uint64_t receiving_visible(void *arg)
 
 static uint64_t receiving_applied(void *arg, uint64_t *db_checksum)
 {
+	const struct receiving *r = arg;
+
 	if (db_checksum != NULL)
 		*db_checksum = 0;
-	return ((struct receiving *)arg)->log.last_lsn;
+	return r->unapplied_lsn != 0 ? r->unapplied_lsn - 1 : r->log.last_lsn;
 }
 
 static enum db_err receiving_append(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em)
@@ -344,8 +348,10 @@ static enum db_err receiving_sync(void *arg, struct errmsg *em)
 static enum db_err receiving_apply(void *arg, uint64_t lsn, struct errmsg *em)
 {
 	struct receiving *r = arg;
+	const bool rejects = r->apply_fails == DB_DIVERGED || r->apply_fails == DB_FULL;
 
-	if (r->apply_fails == DB_DIVERGED)
+	r->unapplied_lsn = rejects && r->cut_fails ? lsn : 0;
+	if (rejects && !r->cut_fails)
 		log_cut(&r->log, lsn - 1); /* as the store does */
 	return r->apply_fails == DB_OK ? DB_OK : errmsg_set(em, r->apply_fails, "told to fail");
 }
@@ -1536,6 +1542,62 @@ UNIT_TEST(a_late_start_cuts_no_acknowledged_record)
 	fixture_free(f);
 }
 
+/* Returns a pair whose replica has neither applied nor cut the master's last record. */
+static struct fixture *with_unapplied_record(enum db_err why)
+{
+	struct fixture *f = in_step(WIRE_MINOR);
+
+	f->r.apply_fails = why;
+	f->r.cut_fails = true;
+	log_seal(&f->s.log, 1, 1, 1);
+	while (state_of(&f->r) == WALRECEIVER_STREAMING)
+		step(f);
+	return f;
+}
+
+UNIT_TEST(a_record_that_was_neither_applied_nor_cut_is_not_acknowledged)
+{
+	static const enum db_err reasons[] = {DB_DIVERGED, DB_FULL};
+
+	for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+		struct fixture *f = with_unapplied_record(reasons[i]);
+
+		run_for(f, 3000);
+		UNIT_EQ(f->s.committed_lsn, f->s.log.last_lsn - 1);
+		f->r.apply_fails = DB_OK;
+		run_for(f, 2000);
+		UNIT_EQ(f->r.visible_lsn, f->s.log.last_lsn);
+		check_equal(f);
+		fixture_free(f);
+	}
+}
+
+UNIT_TEST(a_late_start_behind_a_record_that_was_cut_since_costs_no_snapshot)
+{
+	struct fixture *f = with_unapplied_record(DB_FULL);
+	struct wire_msg late;
+
+	f->r.cut_fails = false;
+	step_slowly(f);
+	step_slowly(f);
+	CU_ASSERT_FATAL(f->r.reply_count == 2 && f->r.replies[1].head.type == WIRE_POSITION);
+	late = f->r.replies[--f->r.reply_count];
+	deliver_replies(f);
+	while (f->r.log.last_lsn == f->s.log.last_lsn && state_of(&f->r) != WALRECEIVER_STREAMING)
+		step_slowly(f);
+	step_slowly(f);
+	UNIT_EQ(state_of(&f->r), WALRECEIVER_POSITIONED);
+	walsender_on_position(f->s.walsender, &late.body.position, f->minor);
+	step_slowly(f);
+	UNIT_EQ(f->msg.head.type, WIRE_START);
+
+	f->r.apply_fails = DB_OK;
+	run_for(f, 2000);
+	UNIT_EQ(f->s.snapshots, 0);
+	check_equal(f);
+	fixture_free(f);
+}
+
 static void test_a_hello_of_an_earlier_connection_is_ignored(void)
 {
 	struct fixture *f = fixture_create(1);
@@ -1672,6 +1734,45 @@ static void test_random_accidents_never_lose_or_fork_what_was_committed(void)
 		walsender_on_connected(f->s.walsender, false, f->now_ms);
 		connect_line(f);
 		run(f);
+		check_equal(f);
+		fixture_free(f);
+	}
+}
+
+/* The master hears the replica's oldest reply. */
+static void deliver_oldest_reply(struct fixture *f)
+{
+	const size_t left = f->r.reply_count - 1;
+
+	f->r.reply_count = 1;
+	deliver_replies(f);
+	memmove(f->r.replies, f->r.replies + 1, left * sizeof(f->r.replies[0]));
+	f->r.reply_count = left;
+}
+
+/* The replica repeats its position, so that many a START answers an earlier one. */
+UNIT_TEST(a_slow_link_and_a_disk_that_fills_at_random_lose_no_acknowledged_record)
+{
+	for (unsigned seed = 1; seed <= 200; seed++) {
+		struct fixture *f = in_step(WIRE_MINOR);
+		bool holds_all = true;
+
+		srand(seed);
+		for (int i = 0; i < 200; i++) {
+			f->r.append_fails = rand() % 4 == 0 ? DB_FULL : DB_OK;
+			f->r.apply_fails = rand() % 3 == 0 ? DB_FULL : DB_OK;
+			f->r.cut_fails = rand() % 2 == 0;
+			if (rand() % 3 == 0)
+				log_seal(&f->s.log, 1, 1, i);
+			step_slowly(f);
+			while (f->r.reply_count > 0 && rand() % 2 == 0)
+				deliver_oldest_reply(f);
+			holds_all = holds_all && f->s.committed_lsn <= receiving_applied(&f->r, NULL);
+		}
+		CU_ASSERT(holds_all);
+		f->r.append_fails = f->r.apply_fails = DB_OK;
+		run_for(f, 3000);
+		UNIT_EQ(f->s.snapshots, 0);
 		check_equal(f);
 		fixture_free(f);
 	}
