@@ -207,6 +207,12 @@ static void fail(struct sink *s, const char *error)
 	set_state(s, SINK_RETRYING, error);
 }
 
+/* An NNG receiver acknowledges only a snapshot's last batch, so any failure may have lost the earlier ones. */
+static bool confirms_late(const struct sink *s)
+{
+	return json_get(s->config, "ack_url") != NULL;
+}
+
 static void fail_batch(struct sink *s, enum sink_failure failure, const char *error)
 {
 	const bool is_one_line = memchr(s->batch.data, '\n', s->batch.len - 2) == NULL;
@@ -223,7 +229,7 @@ static void fail_batch(struct sink *s, enum sink_failure failure, const char *er
 	s->idle_lsn = NO_LSN;
 	if (failure == SINK_TOO_LARGE && !is_one_line)
 		log_debug("sink %s halves its batch: %s", sink_name(s), error);
-	else if (!s->snapshot.has_progress || sink_snapshot_starts_over(&s->failures, failure))
+	else if (!s->snapshot.has_progress || confirms_late(s) || sink_snapshot_starts_over(&s->failures, failure))
 		fail(s, error);
 	else
 		set_state(s, SINK_RETRYING, error);

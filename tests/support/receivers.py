@@ -58,6 +58,10 @@ class PullPeer(Listener):
         super().__init__()
         self.url, self.ack_url = "nng+tcp://" + self.address, "nng+tcp://" + self.ack_listener.address
 
+    def dies_with(self, batch):
+        """Whether the connection ends before this batch is processed."""
+        return False
+
     def serve(self, s):
         peer, acks = sp.Peer.accepted(s, sp.PULL, timeout_s=None), None
         while True:
@@ -65,6 +69,9 @@ class PullPeer(Listener):
             # After a disconnect, libnng may dial again without sending. That must not take the next sender's ack peer.
             self.acks = acks = acks or self.ack_peers.get()
             self.connection = s
+            if self.dies_with(batch):
+                self.disconnect()
+                return
             (self.batches if acknowledges else self.dropped).append(batch)
             ids = [event["id"] for event in events_of([batch]) if "id" in event]
             if ids and acknowledges:

@@ -13,7 +13,7 @@ from support.feed_copy import Copy
 from support.harness import scenario
 from support.keyed_copies import assert_rows_by_key, assert_topic
 from support.metrics import metrics
-from support.receivers import MockKafka, Webhook, events_of
+from support.receivers import MockKafka, PullPeer, Webhook, events_of
 from support.recovery import lost_writes, recover
 
 SNAPSHOT = {"from": "snapshot"}
@@ -327,6 +327,29 @@ def refusals_delay_a_sink_but_do_not_stop_it(ctx):
     reload(c, sink(hook, **{"from": event["id"]}))
     wait_caught_up(c)
     assert events_of(hook.batches[-1:])[0]["seq"] == event["seq"] + 1
+
+
+class DyingPeer(PullPeer):
+    """Dies three times in a snapshot, each time with a batch that it has received but not processed."""
+    deaths = 0
+
+    def dies_with(self, batch):
+        dies = self.deaths < 3 and b'"op":"snapshot"' not in batch
+        self.deaths += dies
+        return dies
+
+
+@scenario(start=False, timeout_s=120)
+def an_nng_snapshot_starts_over_whenever_its_receiver_dies(ctx):
+    peer = DyingPeer()
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 400, 10000))
+    reload(c, dict(SNAPSHOT, name="nng", url=peer.url, ack_url=peer.ack_url))
+    wait_caught_up(c)
+    lines = events_of(peer.batches)
+    lines = lines[max(i for i, line in enumerate(lines) if line["op"] == "snapshot"):]
+    assert peer.deaths == 3
+    assert len({line["rowid"] for line in lines if line.get("table") == "t"}) == 409
 
 
 @scenario(start=False, timeout_s=120)
