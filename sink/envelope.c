@@ -134,7 +134,17 @@ static struct envelope_part put_change(struct translation *t, char op)
 
 static void add_keyed(struct translation *t, size_t topic_at, struct envelope_part key, struct envelope_part value)
 {
-	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, key, value});
+	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .value = value});
+}
+
+/* Without the id, a consumer that drops the repeat of a later create would still apply a repeated tombstone. */
+static void add_tombstone(struct translation *t, size_t topic_at, struct envelope_part key)
+{
+	const char *id = line_text(&t->line, "id");
+	const size_t at = t->b->len;
+
+	buf_puts(t->b, id != NULL ? id : "");
+	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .id = part_since(t->b, at)});
 }
 
 static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
@@ -155,7 +165,7 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 	if (has_new)
 		add_keyed(t, topic_at, new_key, put_change(t, line_find(&t->line.members, "seq") != NULL ? 'c' : 'r'));
 	if (has_old) {
-		add_keyed(t, topic_at, old_key, null);
+		add_tombstone(t, topic_at, old_key);
 		add_keyed(t, topic_at, old_key, put_change(t, 'd'));
 	}
 	return true;

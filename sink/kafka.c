@@ -157,10 +157,16 @@ static void produce(struct kafka *k, uint8_t *bytes, const struct envelope *e, i
 {
 	const char *topic = (const char *)bytes + e->topic_at;
 	uint8_t *key = bytes + e->key.at, *value = e->value.len > 0 ? bytes + e->value.at : NULL;
-	rd_kafka_resp_err_t code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
-					       RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_VALUE(value, e->value.len),
-					       RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END);
+	rd_kafka_resp_err_t code;
 
+	if (e->id.len > 0)
+		code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
+				   RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+				   RD_KAFKA_V_HEADER("id", &bytes[e->id.at], e->id.len), RD_KAFKA_V_END);
+	else
+		code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
+				   RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_VALUE(value, e->value.len),
+				   RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END);
 	note_failure(k, topic, e->key.len + e->value.len, code);
 }
 

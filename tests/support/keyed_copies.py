@@ -36,14 +36,13 @@ def assert_rows_by_key(c, lines, tables):
 
 def assert_topic(c, kafka, table):
     """The topic, compacted by the text of its keys, has exactly the table's keys and rows. It needs no truncate."""
-    live, seen = {}, set()
-    for _, key, value in kafka.read("db." + table):
+    live = {}
+    for _, key, value in kafka.read_without_repeats("db." + table):
         assert key != {}, "the topic has a truncate: %r" % value
-        if value is None:
-            live.pop(json.dumps(key), None)
-        elif (json.dumps(key), value["source"]["seq"]) not in seen and value["after"]:  # as the manual drops repeats
+        if value and value["after"]:
             live[json.dumps(key)] = texts(value["after"].values())
-        seen.add((json.dumps(key), value and value["source"]["seq"]))
+        else:
+            live.pop(json.dumps(key), None)
     columns = c.query("SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk", [table]).rows
     names = [name for name, in columns] or ["rowid"]
     rows = c.query("SELECT %s, * FROM %s" % (", ".join(names), table)).rows

@@ -108,8 +108,22 @@ class MockKafka:
 
     def read(self, topic):
         """[(partition, key, value)], with the JSON parsed; the order holds within each partition."""
+        return [message[:3] for message in self.read_with_headers(topic)]
+
+    def read_without_repeats(self, topic):
+        """The same without the messages that the manual tells a consumer to drop, in a topic without a truncate."""
+        messages, seen = [], set()
+        for partition, key, value, headers in self.read_with_headers(topic):
+            event_id = value["source"]["id"] if value else headers.get("id")
+            if event_id is None or (partition, json.dumps(key), event_id) not in seen:
+                messages.append((partition, key, value))
+            seen.add((partition, json.dumps(key), event_id))
+        return messages
+
+    def read_with_headers(self, topic):
         done = subprocess.run(["kcat", "-C", "-b", self.address, "-t", topic, "-e", "-q", "-J",
                                "-X", "fetch.wait.max.ms=10"], capture_output=True, timeout=30, check=False)
         assert done.returncode == 0 or b"Unknown topic" in done.stderr, done.stderr
-        return [(m["partition"], *(m[part] and json.loads(m[part]) for part in ("key", "payload")))
+        return [(m["partition"], *(m[part] and json.loads(m[part]) for part in ("key", "payload")),
+                 dict(zip(m.get("headers", [])[::2], m.get("headers", [])[1::2])))
                 for m in events_of([done.stdout])]

@@ -195,6 +195,17 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
     assert once(ctx, url, LD_LIBRARY_PATH=ctx.directory).startswith("Kafka needs the package librdkafka1: ")
 
 
+@scenario(start=False)
+def a_repeated_tombstone_is_dropped_like_its_delete(ctx):
+    kafka, row = MockKafka(ctx), {"id": 1, "v": "x"}
+    batch = (insert(1) + event("delete", 2, table="t", key=["id"], rowid=1, old=row) + insert(3) +
+             event("update", 4, table="t", key=["id"], rowid=2, old=row, new=dict(row, id=2)) + insert(5))
+    with Sink(ctx, "kafka://%s/db" % kafka.address) as sink:
+        assert [sink(batch), sink(batch)] == ["ok", "ok"]
+    assert [value and value["op"] for _, key, value in kafka.read_without_repeats("db.t")
+            if key == {"id": 1}] == ["c", "d", "c", "d", "c"]
+
+
 @scenario(start=False, timeout_s=120)
 def every_kind_gets_all_events_in_order_over_a_failover(ctx):
     hook, peer, kafka = Webhook(), PullPeer(), MockKafka(ctx)
