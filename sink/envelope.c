@@ -147,6 +147,17 @@ static void add_tombstone(struct translation *t, size_t topic_at, struct envelop
 	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .id = part_since(t->b, at)});
 }
 
+static bool has_null_in_key(const struct line *l, const struct line_fields *row)
+{
+	for (size_t i = 0; i < l->key.count; i++) {
+		const struct line_field *f = line_find(row, l->key.items[i].text);
+
+		if (f->json_len == strlen("null") && memcmp(f->json, "null", f->json_len) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 {
 	const struct envelope_part null = {0};
@@ -158,6 +169,8 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 	if (table == NULL || (has_old && old_key.len == 0) || (has_new && new_key.len == 0))
 		return false;
 	topic_at = put_topic(t, table);
+	if (has_new && has_null_in_key(&t->line, &t->line.new_row))
+		t->out->null_key_topic_at = topic_at;
 	if (old_key.len == new_key.len && memcmp(t->b->data + old_key.at, t->b->data + new_key.at, new_key.len) == 0) {
 		add_keyed(t, topic_at, new_key, put_change(t, 'u'));
 		return true;

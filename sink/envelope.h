@@ -29,6 +29,7 @@ struct envelopes {
 	struct envelope *items; /* in the order in which they must be sent */
 	size_t count, capacity;
 	struct buf bytes;
+	size_t null_key_topic_at; /* of a topic with NULL in a row's key, which several rows may share; 0: none */
 };
 
 /* An event's ts_ms is the time of its commit if the batch has that line, and otherwise now_ms. DB_INVALID, DB_NOMEM. */

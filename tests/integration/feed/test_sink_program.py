@@ -206,6 +206,17 @@ def a_repeated_tombstone_is_dropped_like_its_delete(ctx):
             if key == {"id": 1}] == ["c", "d", "c", "d", "c"]
 
 
+@scenario(start=False)
+def null_in_a_kafka_key_causes_one_warning(ctx):
+    kafka = MockKafka(ctx)
+    with Sink(ctx, "kafka://%s/db" % kafka.address) as sink:
+        for seq, (table, key) in enumerate((("t", "null"), ("u", None), ("u", None)), 1):
+            assert sink(event("insert", seq, table=table, key=["k"], rowid=seq, new={"k": key, "v": None})) == "ok"
+    assert [key for _, key, _ in kafka.read("db.u")] == [{"k": None}] * 2
+    warning, = pathlib.Path(ctx.directory, "sink.out").read_text(encoding="utf-8").splitlines()
+    assert "may share a key in the topic db.u," in warning
+
+
 @scenario(start=False, timeout_s=120)
 def every_kind_gets_all_events_in_order_over_a_failover(ctx):
     hook, peer, kafka = Webhook(), PullPeer(), MockKafka(ctx)
