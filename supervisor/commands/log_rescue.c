@@ -32,6 +32,7 @@ struct chain {
 	uint64_t goal_lsn;  /* no later record is taken */
 	struct wal_pos own; /* of struct log_catch_up */
 	bool has_own;       /* the chain includes that record */
+	bool has_new_dir;   /* the directory of `out` was made */
 };
 
 static enum db_err chain_init(struct chain *c, const char *dir, const struct cluster_config *config, struct errmsg *em)
@@ -280,17 +281,23 @@ static enum db_err begin_new_log(struct chain *c, const char *aside, struct errm
 {
 	if (mkdir(aside, 0700) != 0)
 		return errmsg_errno(em, errno, "cannot create \"%s\"", aside);
+	c->has_new_dir = true;
 	return open_log(&c->out, c, aside, em);
 }
 
-/* Unless err is an error, the new log changes places with the node's. */
+/* Unless err is an error, the new log changes places with the node's. An incomplete one is removed, because it
+ * would pass for the former log, and take the space that another attempt needs. */
 static enum db_err end_new_log(struct chain *c, const char *aside, enum db_err err, struct errmsg *em)
 {
+	struct errmsg why = {0};
+
 	if (err == DB_OK)
 		err = wal_sync(c->out, NULL, em);
 	wal_close(c->out);
 	if (err == DB_OK)
 		err = dirs_exchange(aside, c->wal_dir, em);
+	else if (c->has_new_dir && dirs_remove(aside, &why) != DB_OK)
+		fprintf(stderr, "grizzly-supervisor: %s\n", why.text);
 	return err == DB_OK ? dirs_sync(".", em) : err;
 }
 

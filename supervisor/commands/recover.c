@@ -183,8 +183,8 @@ static enum db_err accept_loss(const struct survey *s, const struct cluster_conf
 	char dir[16];
 
 	snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, s->best));
-	/* This comes first, so that a failure of the archive leaves the cluster as it was. */
-	err = s->catch_up.is_needed ? replace_log(s, dir, config, em) : DB_OK;
+	/* This comes first, because a start that finds the order would continue without the records of the new log. */
+	err = s->catch_up.is_needed || s->rescue.is_needed ? replace_log(s, dir, config, em) : DB_OK;
 	if (err == DB_OK)
 		err = raise_term(s, &term, em);
 	if (err == DB_OK)
@@ -197,8 +197,6 @@ static enum db_err accept_loss(const struct survey *s, const struct cluster_conf
 		err = remove_other_hosts(s, em);
 	else if (err == DB_OK && members_present(state) && !members_votes(state))
 		err = make_best_a_voter(s, em);
-	if (err == DB_OK && s->rescue.is_needed)
-		err = replace_log(s, dir, config, em);
 	if (err != DB_OK)
 		return err;
 	note(s, term);

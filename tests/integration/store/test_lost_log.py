@@ -2,9 +2,12 @@
 import pathlib
 import shutil
 
+from support.buckets import Archive, write_archived
 from support.group import Group
 from support.harness import scenario
+from support.host_checks import fails
 from support.hosts import Hosts
+from support.s3_mock import S3Mock
 
 ROWS = 12
 COUNT = "SELECT count(*) FROM t"
@@ -128,6 +131,23 @@ def recover_takes_the_records_from_the_archive(ctx):
     start_refusing(c)
     assert "The archive supplies" in recover(c)
     assert c.query(COUNT).value == ROWS
+
+
+@scenario(start=False)
+def a_recovery_that_cannot_copy_the_records_changes_nothing(ctx):
+    store = S3Mock(ctx)
+    c = Archive(ctx, store).started()
+    c.stop()
+    write_archived(c.start(), "INSERT INTO t VALUES (1, 1)")
+    c.kill_all()
+    delete(c)
+    store.fail(403, kind="GET", key=max(store.names("/log/")), skip=1)  # The plan reads it first.
+    fails(c.command("recover", "--accept-loss"), 1, "403")
+    store.heal()
+    start_refusing(c)
+    assert not list(pathlib.Path(c.data_dir).glob("*.lost-*"))
+    assert "The archive supplies" in recover(c)
+    assert c.query(COUNT).value == 1
 
 
 @scenario(settings={**SMALL_FILES, "durability": "async"})
