@@ -282,6 +282,7 @@ enum exit_code command_recover(const struct arguments *a)
 	if (err == DB_OK)
 		err = survey_take(s, &config, &em);
 	if (err == DB_OK) {
+		survey_plan_catch_up(s, &config);
 		survey_print(s);
 		fflush(stdout);
 		err = decide(s, &config, a->accept_loss, &em);

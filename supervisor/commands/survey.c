@@ -210,7 +210,6 @@ static bool has_other_hosts(const struct survey *s)
 	return false;
 }
 
-/* The lost hosts may have archived records that never reached this one. */
 static void plan_catch_up(struct survey *s, const struct cluster_config *config)
 {
 	const unsigned number = members_number(&s->members, s->best);
@@ -262,10 +261,14 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	s->lacked_lsn = ledger_lacked_lsn(s->best < s->node_count ? s->nodes[s->best].last : (struct wal_pos){0});
 	if (s->lacked_lsn > 0 && !s->rescue.is_needed)
 		err = plan_best_rescue(s, config, em);
-	if (err == DB_OK && s->best < s->node_count && !s->rescue.is_needed && has_other_hosts(s))
-		plan_catch_up(s, config);
 	s->rescue.highest_lsn = MAX(s->rescue.highest_lsn, s->lacked_lsn);
 	return err;
+}
+
+void survey_plan_catch_up(struct survey *s, const struct cluster_config *config)
+{
+	if (s->best < s->node_count && !s->rescue.is_needed && has_other_hosts(s))
+		plan_catch_up(s, config);
 }
 
 /* ---- the report */

@@ -46,6 +46,9 @@ struct survey {
 
 /* DB_BUSY: a node still has its store open. DB_IO, DB_NOMEM, DB_CORRUPT (of the supervisor's own files). */
 enum db_err survey_take(struct survey *out, const struct cluster_config *config, struct errmsg *em);
+/* For a recovery: the lost hosts may have archived records that never reached this one. Afterwards the best node's
+ * `last` can lie beyond its files. */
+void survey_plan_catch_up(struct survey *s, const struct cluster_config *config);
 /* For people, to stdout: the nodes, what survives, what may be missing. */
 void survey_print(const struct survey *s);
 

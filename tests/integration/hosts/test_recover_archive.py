@@ -3,6 +3,7 @@ import json
 import pathlib
 import re
 import secrets
+import shutil
 import sys
 
 from support import network
@@ -12,6 +13,7 @@ from support.harness import scenario
 from support.host_checks import fails, succeeds
 from support.hosts import Hosts
 from support.s3_mock import S3Mock
+from support.snapshots import standing
 
 APPEND = ("import sys\nf = open(sys.argv[1], 'a', buffering=1)\n"
           "for line in sys.stdin: f.write(line) if line.strip() else print('ok', flush=True)")
@@ -137,3 +139,26 @@ def the_bucket_replaces_a_deposed_masters_uncommitted_records(ctx):
     succeeds(done, "They replace the node's last records")
     assert "archive" not in done.stderr
     check_recovered(last, archive, [1, 2])
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def the_archive_does_not_make_an_older_copy_fit_to_be_reinstated(ctx):
+    hosts, _, _, _ = start(ctx)
+    master = hosts.master()
+    host = hosts.others(master)[0]
+    node = host.own_node()
+    files = pathlib.Path(host.data_dir, node)
+    host.stop()
+    older = shutil.copytree(files, pathlib.Path(ctx.directory, "older"))
+    host.start_supervisor()
+    lsn = insert(master, 2)
+    host.wait(lambda: (host.node(node)["durable_lsn"] or 0) >= lsn, 30, "the node's heartbeat")
+    host.stop()
+    shutil.rmtree(files)
+    host.start_supervisor()
+    host.wait(lambda: standing(host, node) == "rebuild", 30, "the node to miss its files")
+    host.kill_all()
+    shutil.rmtree(files, ignore_errors=True)  # The node may not have made it yet.
+    shutil.move(older, files)
+    fails(host.command("reinstate", node), 1, "could lose acknowledged writes")
+    assert standing(host, node) == "rebuild"
