@@ -8,6 +8,8 @@
 #include "config.h"
 #endif
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -465,10 +467,21 @@ static int run_temporary(int argc, char **argv)
 	return command_temporary(&source, own < argc ? argv + own + 1 : NULL);
 }
 
+/* If the caller has closed a standard stream, the next file that is opened would take its place, and get its text. */
+static bool fill_closed_streams(void)
+{
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+			return false;
+	return true;
+}
+
 int command_line(int argc, char **argv)
 {
 	const struct command *c;
 
+	if (!fill_closed_streams())
+		return (int)command_error(EXIT_FAILED, "cannot open /dev/null: %s", strerror(errno));
 	if (argc < 2)
 		return (int)options_error("a command is missing", NULL);
 	if (strcmp(argv[1], "help") == 0 || asks_for(2, argv, "--help") || asks_for(2, argv, "-h"))

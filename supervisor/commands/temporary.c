@@ -9,7 +9,6 @@
  * has only the line of JSON.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -245,21 +244,10 @@ static enum db_err await_end_of_input(const struct temporary *t, struct errmsg *
 
 /* ---- the run */
 
-/* If the caller has closed a standard stream, the next descriptor that is opened would take its place. */
-static enum db_err fill_closed_streams(struct errmsg *em)
-{
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
-			return errmsg_errno(em, errno, "cannot open /dev/null");
-	return DB_OK;
-}
-
 static enum db_err run(struct temporary *t, char **words, struct errmsg *em)
 {
-	enum db_err err = fill_closed_streams(em);
+	enum db_err err = temporary_signals_init(&t->signals, em);
 
-	if (err == DB_OK)
-		err = temporary_signals_init(&t->signals, em);
 	if (err == DB_OK)
 		err = prepare(t, em);
 	if (err == DB_OK)

@@ -87,3 +87,14 @@ def a_running_cluster_reports_ignored_options_and_a_changed_id(ctx):
     for command in ("reload", "restart all"):
         assert '"cluster" has changed' in shell(c, "grizzly-supervisor " + command, 1).stderr
     config.write_text(original)
+
+
+@scenario(start=False)
+def no_file_takes_the_place_of_a_closed_stream(ctx):
+    c = single_node(ctx)
+    shell(c, "grizzly-supervisor run --data-dir data --daemon <&- >&- && grizzly-supervisor stop --data-dir data")
+    c.supervisor = subprocess.Popen(["sh", "-c", "exec grizzly-supervisor run --data-dir data <&- >&- 2>&-"],
+                                    cwd=ctx.directory, env=c.environment(), start_new_session=True)
+    c.wait_ready()
+    assert {os.readlink("/proc/%d/fd/%d" % (c.supervisor.pid, fd)) for fd in range(3)} == {"/dev/null"}
+    shell(c, "grizzly-supervisor stop --data-dir data")
