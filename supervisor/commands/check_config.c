@@ -27,6 +27,7 @@
 #include "common/config/config_show.h"
 #include "common/auth/token.h"
 #include "common/file/program.h"
+#include "supervisor/process/procfs.h"
 
 #define NODE_DESCRIPTORS 512u /* of a node beside its clients: about what the default settings need */
 
@@ -220,7 +221,7 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	check_tokens(&errors, c, in_data_dir);
 	check_archive(&errors, c, in_data_dir);
 	check_sinks(&errors, c);
-	if (!in_data_dir || datadir_lock_holder() == 0)
+	if (!in_data_dir || (datadir_lock_holder() == 0 && !resident_any_node()))
 		check_address(&errors, c);
 	if (in_data_dir)
 		check_disk(c);

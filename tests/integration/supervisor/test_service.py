@@ -138,6 +138,13 @@ def check_config_says_what_is_wrong(ctx, text, culprit):
     assert sorted(os.listdir(c.data_dir)) == before, "it only looks"
 
 
+@scenario(replicas=0)
+def check_config_accepts_the_port_of_nodes_without_a_supervisor(c):
+    c.kill("supervisor")
+    done = c.command("check-config")
+    assert done.returncode == 0, done.stderr
+
+
 def program(ctx, name):
     found = shutil.which(name)
     if found is None:
