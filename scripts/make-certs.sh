@@ -150,6 +150,8 @@ if [ "$renew" -eq 1 ] && [ ${#hosts[@]} -eq 0 ] && [ ${#members[@]} -eq 0 ]; the
 	done
 fi
 if [ ! -e "$dir/ca.pem" ]; then
+	[[ ! -e $dir/ca.key || ! -e $dir/node.pem ]] ||
+		die "$dir/ca.pem is missing: copy it from a host. For a new CA, delete $dir/ca.key, and give --renew"
 	[ "$renew" -eq 0 ] || warn "$dir has no CA to renew with; no existing host or client trusts the new one"
 	new_key "$work/ca.key"
 	quietly openssl req -x509 -new -key "$work/ca.key" -sha256 -days 3650 -subj "/CN=Grizzly CA" \

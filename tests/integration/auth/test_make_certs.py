@@ -44,3 +44,16 @@ def a_missing_name_gets_a_warning(ctx):
     assert "no longer valid for db-1.example.org" in warning
     pathlib.Path(ctx.directory, "certs", "node.pem").write_text("damaged")
     assert "give each with --host" in run_script(ctx, "--renew", code=1)[-1]
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def the_key_of_a_ca_that_has_signed_is_never_replaced(ctx):
+    certs = pathlib.Path(ctx.directory, "certs")
+    certs.mkdir()
+    (certs / "ca.key").write_text("left by an interrupted first run")
+    assert run_script(ctx) == []
+    key = (certs / "ca.key").read_text()
+    (certs / "ca.pem").unlink()
+    for options in (), ("--renew",):
+        assert "ca.pem is missing" in run_script(ctx, *options, code=1)[-1]
+    assert (certs / "ca.key").read_text() == key
