@@ -5,6 +5,7 @@
 # exit 1 through die(); nothing is installed, configured or compiled that is there already.
 # GRIZZLY_BUILD_DIR names a build to use as it is, instead of building in <top>/build.
 
+unset CDPATH # With it, cd prints the directory, and may choose another one.
 top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 sqlite_option=
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev

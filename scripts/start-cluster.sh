@@ -213,12 +213,13 @@ print_cluster() {
 }
 
 run_sql() {
-	"$programs_dir/grizzly" --data-dir "$data_dir" --list --no-header "$1"
+	"$programs_dir/grizzly" --data-dir "$data_dir" --token-file "$data_dir/token" --list --no-header "$1"
 }
 
 # start_partition DIRECTORY OPTION…: starts it with this script, and prints its address.
 start_partition() {
-	GRIZZLY_BUILD_DIR=$programs_dir "$0" --data-dir "$@" | sed -n 's|^endpoint: .*://||p'
+	GRIZZLY_BUILD_DIR=$programs_dir "$top_dir/scripts/start-cluster.sh" --data-dir "$@" |
+		sed -n 's|^endpoint: .*://||p'
 }
 
 # Starts every DIR/partitionK, all at once, and then adds those that --partitions asks for.

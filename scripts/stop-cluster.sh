@@ -57,12 +57,15 @@ running_pids() {
 }
 
 if [ ! -d "$data_dir" ]; then
+	code=0
+	! find_programs || said=$("$programs_dir/grizzly-supervisor" stop --data-dir "$data_dir" 2>&1) || code=$?
+	[ "$code" -ne 1 ] || die "$said" # Processes have outlived their directory.
 	say "no cluster runs in $data_dir"
 	exit 0
 fi
 failed=0
 for dir in $(partition_dirs "$data_dir"); do
-	"$0" --data-dir "$data_dir/$dir" "${stop_options[@]}" || failed=1
+	"$top_dir/scripts/stop-cluster.sh" --data-dir "$data_dir/$dir" "${stop_options[@]}" || failed=1
 done
 if ! find_programs; then
 	still=$(running_pids)

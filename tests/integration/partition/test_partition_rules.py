@@ -134,11 +134,12 @@ def the_console_and_status_name_a_partition_that_is_away(ctx):
 @scenario(start=False, timeout_s=120)
 def the_scripts_start_and_stop_every_partition(ctx):
     c = ctx.cluster(replicas=0)  # for its ports and its directory
+    variables = dict(c.environment(), GRIZZLY_BUILD_DIR=os.path.abspath(ctx.build_dir))
 
     def script(name, *options):
-        done = subprocess.run([os.path.join(ctx.source_dir, "scripts", name), "--data-dir", c.data_dir + "-group",
-                               *options], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=100,
-                              env=dict(c.environment(), GRIZZLY_BUILD_DIR=os.path.abspath(ctx.build_dir)), check=False)
+        done = subprocess.run(["bash", name, "--data-dir", c.data_dir + "-group", *options], stdin=subprocess.DEVNULL,
+                              cwd=os.path.join(ctx.source_dir, "scripts"), env=variables, capture_output=True,
+                              text=True, timeout=100, check=False)
         assert done.returncode == 0 and "run REBALANCE" not in done.stdout + done.stderr, done
         return done.stdout
     config = save(c, json.dumps({"replicas": 0, "http_port": c.port}), "first.json")
@@ -146,6 +147,9 @@ def the_scripts_start_and_stop_every_partition(ctx):
     assert second in script("start-cluster.sh", "--partitions", "2", "--config", config)
     assert script("stop-cluster.sh").count("is stopped") == 2
     assert second in script("start-cluster.sh")
+    variables["GRIZZLY_TOKEN"] = "the-token-of-another-cluster"
+    assert second in script("start-cluster.sh")
+    del variables["GRIZZLY_TOKEN"]
     token = pathlib.Path(c.data_dir + "-group", "token").read_text().strip()
     first, removed = (Client(c.address, c.port + offset, token, 30 * ctx.slow) for offset in (0, 10))
     first.query("REMOVE PARTITION 2").must()

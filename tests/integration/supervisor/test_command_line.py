@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
 from support.harness import scenario
@@ -98,3 +99,20 @@ def no_file_takes_the_place_of_a_closed_stream(ctx):
     c.wait_ready()
     assert {os.readlink("/proc/%d/fd/%d" % (c.supervisor.pid, fd)) for fd in range(3)} == {"/dev/null"}
     shell(c, "grizzly-supervisor stop --data-dir data")
+
+
+@scenario(start=False)
+def the_stop_script_reports_a_cluster_whose_directory_was_removed(ctx):
+    c = single_node(ctx).start()
+    stop = "cd %s/scripts && bash stop-cluster.sh --data-dir %s" % (ctx.source_dir, c.data_dir)
+    assert "no cluster runs" in shell(c, stop + "-other").stdout
+    c.freeze("supervisor")  # It would write new files meanwhile.
+    c.freeze_pid(c.last_pids["node1"])
+    shutil.rmtree(c.data_dir)
+    assert "still runs" in shell(c, stop, 1).stderr
+    c.kill_all()
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def the_scripts_ignore_cdpath(ctx):
+    shell(single_node(ctx), "cd %s && CDPATH=. scripts/make-certs.sh --help" % ctx.source_dir)
