@@ -116,3 +116,19 @@ def a_port_collision_advises_another_port_first(c: Cluster) -> None:
           "listens there; grizzly-supervisor stop --data-dir %s ends it" % c.data_dir)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         fails(start_at(taken.getsockname()[1]), 1, advice + "process %d" % os.getpid())
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def a_purge_copes_with_mounted_disks(ctx: Context) -> None:
+    if run(ctx, "unshare", "--mount", "true").returncode != 0:
+        ctx.skip("needs root, to mount file systems")
+    top = pathlib.Path(ctx.directory)
+    text = pathlib.Path(ctx.source_dir, "packaging", "debian", "grizzly.postrm").read_text()
+    (top / "postrm").write_text(replaced(text, {"/var/": "var/", "/etc/": "etc/", "userdel": ":", "groupdel": ":"}))
+    data = top / "var/lib/grizzly"
+    for directory in data / "node1", data / "archive", top / "var/log/grizzly":
+        directory.mkdir(parents=True)
+    steps = """cd "$0"; data=var/lib/grizzly; mount --bind $data $data; mount -t tmpfs backups $data/archive
+        touch $data/archive/backup; sh postrm purge; ls $data/archive"""
+    assert succeeds(run(ctx, "unshare", "--mount", "sh", "-ec", steps, ctx.directory)).endswith("backup\n")
+    assert os.listdir(data) == ["archive"] and not os.listdir(top / "var/log")
