@@ -176,6 +176,21 @@ static enum db_err open_replicated_store(struct own_store *o, bool unreadable, s
 	return err == DB_OK && own_store_stands_in(o) ? open_at(o, blank, &o->store, em) : err;
 }
 
+/* Replicas can be added while this process runs. Without the file, the next one would vote with an emptied directory.
+ * A full disk must not keep the only node from starting. */
+static enum db_err open_only_store(struct own_store *o, struct errmsg *em)
+{
+	enum db_err err = open_own(o, em);
+	struct errmsg why = {0};
+	enum standing stored;
+
+	if (err == DB_OK && standing_read(o->env->options.id, &stored, &why) == DB_OK && stored == STANDING_NEW)
+		own_store_set_standing(o, STANDING_WHOLE, &why);
+	if (why.err != DB_OK)
+		log_warn("restart this node before you add replicas: %s", why.text);
+	return err;
+}
+
 enum db_err own_store_open(struct own_store *o, struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = standing_finish_exchange(env->options.id, em);
@@ -189,7 +204,7 @@ enum db_err own_store_open(struct own_store *o, struct node_env *env, struct err
 	if (o->doubted)
 		log_warn("reads all of %s, because the previous process ended so: %s", env->options.id, why);
 	unreadable = o->doubted && is_unreadable(o);
-	err = env->members <= 1 ? open_own(o, em) : open_replicated_store(o, unreadable, em);
+	err = env->members <= 1 ? open_only_store(o, em) : open_replicated_store(o, unreadable, em);
 	if (err == DB_CORRUPT && env->members <= 1)
 		return errmsg_context(em, "no other node can repair it, so restore a backup, or for a damaged log run "
 					  "recover --accept-loss");

@@ -24,7 +24,7 @@ struct node_env;
 struct own_store {
 	struct node_env *env;
 	struct store *store;            /* the node's, or the stand-in */
-	enum standing standing;         /* of several nodes' cluster only */
+	enum standing standing;         /* a node that starts alone ignores a stored one */
 	bool doubted;                   /* the disk did not deliver a page to the process before */
 	char why_kept[ERRMSG_TEXT_MAX]; /* why the node runs on the stand-in; "": it does not. Constant after open */
 	bool may_recover;               /* other nodes may yet help to open the files */

@@ -1,6 +1,8 @@
 """Members are added and removed while the cluster works: on every road, under load, and whatever dies in between."""
 import json
 import os
+import pathlib
+import shutil
 import signal
 import threading
 import time
@@ -170,6 +172,34 @@ def the_last_voter_stays_and_one_node_becomes_three(c):
     assert c.query("SELECT sum(v) FROM t").value == 1
     c.query("UPDATE _grizzly_members SET state = 'voter'").must_fail(403, "FORBIDDEN")
     settled(c, ["node1", "node2", "node3"])
+
+
+@scenario(timeout_s=60, replicas=0)
+def a_node_that_started_alone_does_not_vote_with_an_empty_directory(c):
+    c.ok("CREATE TABLE t(v)")
+    add(c, 2)
+    add(c, 3)
+    settled(c)
+    c.wait_converged()
+    pids = c.pids()
+    c.kill("supervisor")
+    os.kill(pids["node3"], signal.SIGKILL)
+    c.wait(lambda: not alive(pids["node3"]), 10, "node3 to end")
+    c.ok("INSERT INTO t VALUES (1)")
+    os.kill(pids["node2"], signal.SIGKILL)  # It has the row, but may not yet know that the row is committed.
+    c.kill_all()
+    shutil.rmtree(os.path.join(c.data_dir, "node1"))
+    term = pathlib.Path(c.data_dir, "node2", "term")  # The only node with the row cannot start without this file.
+    saved = term.rename(term.with_name("saved"))
+    term.mkdir()
+    c.start_supervisor()
+    c.wait(lambda: c.status()["master"] or c.node("node1")["state"] == "diverged", 20, "a verdict on node1")
+    assert not c.status()["master"], c.query("SELECT count(*) FROM t").text
+    c.kill_all()
+    term.rmdir()
+    saved.rename(term)
+    c.start()
+    assert c.query("SELECT count(*) FROM t").value == 1
 
 
 @scenario(timeout_s=60, replicas=1)
