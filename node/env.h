@@ -27,7 +27,7 @@ struct node_env {
 	struct cluster_config config;
 	_Atomic int64_t setting_hashes[CONFIG_KEYS_MAX]; /* config_private_hashes() of the settings in force */
 	struct members_entry entry; /* our ports */
-	unsigned members;           /* of the cluster, when we were started */
+	atomic_uint members;        /* of the cluster at our start, or the most that we have led since */
 	uint64_t started_ms;
 	struct feed_settings feed; /* as last reloaded */
 	struct txn_gate gate;

@@ -38,6 +38,8 @@ void roles_lead(void *arg, const struct members *members)
 {
 	struct roles *r = arg;
 
+	if (members_count(members) > r->env->members)
+		r->env->members = members_count(members);
 	lease_links_lead(r->lease, members);
 	if (!members_name_hosts(members))
 		return;

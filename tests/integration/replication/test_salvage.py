@@ -8,13 +8,14 @@ import socket
 from support.cluster import alive, wait_until
 from support.disk_space import mount_volume
 from support.harness import scenario
+from support.members import address
 from support.metrics import metrics
 from support.snapshots import SMALL_LOG, fill, trim
 
 SETTINGS = {"commit_timeout_ms": 2000}
 
 
-def depose_with_a_tail(c, write):
+def depose_with_a_tail(c, write, ending=signal.SIGKILL):
     """Leaves the master's log with records nobody else has: its replicas die before write() and the supervisor sees
     nothing of it. Returns the old master's id and the socket that keeps it from coming back."""
     c.wait_all_up()
@@ -25,7 +26,7 @@ def depose_with_a_tail(c, write):
         os.kill(pids[node], signal.SIGKILL)
         wait_until(lambda pid=pids[node]: not alive(pid), 10, "%s to end" % node)
     write(old)
-    os.kill(pids[old], signal.SIGKILL)
+    os.kill(pids[old], ending)
     wait_until(lambda: not alive(pids[old]), 10, "the master to end")
     blocker = socket.socket()
     blocker.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -107,6 +108,20 @@ def rows_of_a_deposed_master_are_kept_readable(c):
     os.unlink(os.path.join(c.data_dir, entry["changes"]))
     os.unlink(os.path.join(c.data_dir, entry["records"]))
     assert c.node(old)["salvage"] == [] and salvaged(c) == []
+
+
+@scenario(timeout_s=60, replicas=0, settings={**SETTINGS, "durability": "async"})
+def a_stopped_master_that_started_alone_salvages_its_acknowledged_rows(c):
+    c.ok("CREATE TABLE t(v)")
+    for number in 2, 3:
+        c.ok("ADD REPLICA " + address(c, number))
+        c.replica_count += 1
+    _, blocker = depose_with_a_tail(c, lambda old: c.ok("INSERT INTO t VALUES (1)", node=old), signal.SIGTERM)
+    blocker.close()
+    c.wait_all_up(30)
+    c.wait_converged()
+    assert [changes_of(c, entry)[1] for entry in salvaged(c)] == [
+        [{"op": "insert", "table": "t", "rowid": 1, "new": {"v": 1}}]], os.listdir(c.data_dir)
 
 
 def events(c):
