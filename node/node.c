@@ -46,6 +46,16 @@
 
 /* ---- starting */
 
+/* The node is started with SIGHUP ignored. A reload that comes once the settings are read must wait for the loop. */
+static void hold_reloads(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGHUP);
+	pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
 static enum db_err open_events(struct node_env *env, struct errmsg *em)
 {
 	sigset_t set;
@@ -228,6 +238,7 @@ int node_run(enum node_program program, int argc, char **argv)
 	/* libevent then avoids calloc(), which bypasses the thread's cache of free blocks in glibc before 2.41. */
 	event_set_mem_functions(malloc, realloc, free);
 	log_init(env.options.id, LOG_LEVEL_INFO);
+	hold_reloads();
 	err = settings_load(&env, &em);
 	is_configured = err == DB_OK;
 	if (is_configured)

@@ -101,6 +101,20 @@ def sighup_to_everything_ends_nothing(c):
     assert c.pids() == pids
 
 
+@scenario(timeout_s=60, replicas=0)
+def a_node_that_is_starting_misses_no_reload(c):
+    """The node reads the tokens after its settings, so a FIFO in their place holds it there."""
+    old, tokens = c.pid("node1"), os.path.join(c.data_dir, "tokens")
+    c.freeze_pid(old)
+    os.mkfifo(tokens)
+    os.kill(old, signal.SIGKILL)
+    with open(tokens, "w"):
+        os.unlink(tokens)
+        with_config(c, logging={"slow_query_ms": 1234})
+        c.signal("node1", signal.SIGHUP)
+    c.wait(lambda: c.client().request("GET", "/slow").json.get("slow_query_ms") == 1234, 10, "the new setting")
+
+
 @scenario(timeout_s=60, replicas=1)
 def check_config_prints_what_takes_effect(c):
     done = c.command("check-config")
