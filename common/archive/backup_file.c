@@ -147,25 +147,42 @@ static enum db_err write_info(const char *path, const char *dir, const struct ba
 /* SQLite applies a journal that it finds beside a file, even if it belongs to an earlier file of that name. */
 static const char *const journals[] = {"-journal", "-wal"};
 
-enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em)
+static enum db_err check_free(const char *path, struct errmsg *em)
 {
-	const struct dirs_path partial = dirs_path("%s.partial", path);
 	struct stat st;
-	int fd;
 
-	*out = NULL;
-	if (!force && lstat(path, &st) == 0)
+	if (lstat(path, &st) == 0)
 		return errmsg_set(em, DB_EXISTS, "\"%s\" is there already; --force replaces it", path);
-	for (size_t i = 0; i < sizeof(journals) / sizeof(*journals) && !force; i++)
+	for (size_t i = 0; i < sizeof(journals) / sizeof(*journals); i++)
 		if (lstat(dirs_path("%s%s", path, journals[i]).text, &st) == 0 && st.st_size > 0)
 			return errmsg_set(em, DB_EXISTS, "\"%s%s\" would damage the backup; --force removes it", path,
 					  journals[i]);
+	return DB_OK;
+}
+
+/* Until the lock is taken, another writer may still rename the file to FILE, or remove it. */
+static bool lock_partial(int fd, const char *partial)
+{
+	struct stat opened, named;
+
+	return flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &opened) == 0 && stat(partial, &named) == 0 &&
+	       opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
+enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em)
+{
+	const struct dirs_path partial = dirs_path("%s.partial", path);
+	int fd;
+
+	*out = NULL;
+	if (!force && check_free(path, em) != DB_OK)
+		return DB_EXISTS;
 	if (path[0] == '\0' || strlen(path) >= PATH_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not a valid file name", path);
 	fd = open(partial.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return errmsg_errno(em, errno, "cannot create \"%s\"", partial.text);
-	if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+	if (!lock_partial(fd, partial.text)) {
 		close(fd); /* the file is not ours to remove */
 		return errmsg_set(em, DB_BUSY, "\"%s\" is being written by another process", partial.text);
 	}
@@ -177,6 +194,8 @@ enum db_err backup_writer_create(struct backup_writer **out, const char *path, b
 	**out = (struct backup_writer){.partial = partial, .force = force, .fd = fd};
 	(*out)->partial_info = dirs_path("%s.json.partial", path);
 	strcpy((*out)->path, path);
+	if (!force && check_free(path, em) != DB_OK) /* another writer may have finished since the first check */
+		return DB_EXISTS;
 	return backup_writer_restart(*out, em);
 }
 

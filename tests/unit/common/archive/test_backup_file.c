@@ -3,6 +3,9 @@
  */
 #include "common/archive/backup_file.h"
 
+#include <sys/file.h>
+#include <sys/syscall.h>
+
 #include "common/store/checksum.h"
 #include "common/wal/retention.h"
 #include "common/base/time_text.h"
@@ -142,6 +145,39 @@ static void test_what_was_written_is_described(void)
 	CU_ASSERT_EQUAL(count_files(p.dir, "partial"), 0);
 }
 
+static struct backup_writer *rival; /* finishes and ends just before the next flock() */
+
+int flock(int fd, int operation)
+{
+	struct errmsg em = {0};
+
+	if (rival != NULL)
+		UNIT_OK(backup_writer_finish(rival, &em), &em);
+	backup_writer_free(rival);
+	rival = NULL;
+	return (int)syscall(SYS_flock, fd, operation);
+}
+
+static void test_a_second_writer_leaves_a_finished_backup_alone(void)
+{
+	const struct backup_info info = info_of_pages();
+	struct backup_writer *w = NULL;
+	struct errmsg em = {0};
+	struct place p;
+	struct stat st;
+
+	place_make(&p);
+	for (int force = 0; force <= 1; force++) {
+		UNIT_OK(backup_writer_create(&w, p.path, force, &em), &em);
+		put_all(w);
+		UNIT_OK(backup_writer_prepare(w, &info, &em), &em);
+		rival = w;
+		CU_ASSERT_EQUAL(backup_writer_create(&w, p.path, force, &em), DB_BUSY);
+		backup_writer_free(w);
+		CU_ASSERT(stat(p.path, &st) == 0 && (uint64_t)st.st_size == info.size_bytes);
+	}
+}
+
 static void test_what_is_not_as_announced_never_gets_its_name(void)
 {
 	struct backup_info info = info_of_pages();
@@ -277,6 +313,7 @@ int main(void)
 	static const struct unit_test tests[] = {
 	    {"times are read as they are meant", test_times_are_read_as_they_are_meant},
 	    {"what was written is described", test_what_was_written_is_described},
+	    {"a second writer leaves a finished backup alone", test_a_second_writer_leaves_a_finished_backup_alone},
 	    {"what is not as announced never gets its name", test_what_is_not_as_announced_never_gets_its_name},
 	    {"descriptions that make no sense are refused", test_descriptions_that_make_no_sense_are_refused},
 	    {"log is kept for who needs it, up to the cap", test_log_is_kept_for_who_needs_it_up_to_the_cap},
