@@ -248,6 +248,7 @@ static enum db_err find_start(struct catalog *c, struct errmsg *em)
 	struct archive_entry first;
 	enum db_err err = list_folder(c, "log", 1, &listing, em);
 
+	c->has_log = listing.count > 0;
 	c->from_lsn = c->backups.count > 0 ? c->backups.items[0].info.pos.lsn : 0;
 	if (listing.count > 0 && log_object_parse(listing.entries[0].name, &first) && first.first_lsn == 1)
 		c->from_lsn = 1;

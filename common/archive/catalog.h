@@ -55,6 +55,7 @@ struct catalog {
 	uint64_t last_lsn; /* the highest LSN in any object; above to_lsn if the log has a gap */
 	uint64_t last_term;
 	bool has_gap; /* after the last usable backup */
+	bool has_log; /* false where only `backup --all-partitions` writes */
 };
 
 /* ---- pure */

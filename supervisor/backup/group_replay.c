@@ -58,6 +58,9 @@ static enum db_err download(struct group_replay *g, unsigned p, struct bucket_so
 		err = bucket_source_restore(from, goal, g->scratch_dir, &r->state, &r->origin, em);
 	if (err == DB_OK && goal == &g->goal)
 		r->goal = r->state;
+	for (size_t i = 0; i < from->count && err == DB_OK; i++)
+		if (memcmp(from->clusters[i].cluster_id, r->origin.cluster_id, sizeof(r->origin.cluster_id)) == 0)
+			r->has_log = from->clusters[i].has_log;
 	return err == DB_OK ? partition_file_read(&r->file, r->state.fd, em) : err;
 }
 
@@ -206,6 +209,42 @@ static enum db_err compute_cut(struct group_replay *g, struct errmsg *em)
 	return err;
 }
 
+static bool is_at(const struct group_replay *g, const struct cut_record *cut)
+{
+	for (const struct cut_part *p = cut->parts; p < cut->parts + cut->count; p++)
+		if (!has_loaded(g, p->number, p->cluster_id) || g->parts[p->number]->state.pos.lsn != p->lsn)
+			return false;
+	return true;
+}
+
+/* Without a log, each partition is at one of its backups, and only a record shows that they were taken together. That
+ * record is later than the goal if the group was idle in between. */
+static enum db_err check_one_backup(const struct group_replay *g, struct errmsg *em)
+{
+	const uint64_t goal_us = g->goal.until == REPLAY_TO_TIME ? g->goal.time_us : UINT64_MAX;
+	const struct replayed *first = g->parts[1];
+	enum db_err err = DB_OK;
+	bool differs = true;
+
+	for (unsigned p = 0; (p = partition_set_next(first->file.members, p)) != 0;)
+		if (g->parts[p]->has_log)
+			return DB_OK;
+	for (uint64_t time_us = UINT64_MAX; differs && err == DB_OK; time_us--) {
+		struct cut_record cut = {0};
+
+		err = group_store_get(g->from->bucket, first->origin.cluster_id, time_us, &cut, em);
+		differs = err == DB_OK && cut.count > 1 && !is_at(g, &cut);
+		time_us = MIN(time_us, cut.time_us);
+		if (differs && time_us <= goal_us)
+			err = errmsg_set(em, NEEDS_RECORDED_CUT, "the partitions' backups were not taken together");
+		cut_record_fini(&cut);
+	}
+	if (!catalog_is_damage(err))
+		return err;
+	log_warn("the partitions' backups may not have been taken together: %s", em->text);
+	return DB_OK;
+}
+
 static enum db_err use_recorded_cut(struct group_replay *g, struct cut_record *cut, struct errmsg *em)
 {
 	const struct errmsg why = *em;
@@ -267,6 +306,8 @@ enum db_err group_replay_run(struct group_replay *g, struct cut_record *cut, str
 		if ((err = load_origin(g, em)) == DB_OK)
 			err = compute_cut(g, em);
 	}
+	if (err == DB_OK && !g->is_single && first->file.has_others)
+		err = check_one_backup(g, em);
 	if (err == DB_OK)
 		describe_cut(g, !g->is_single && first->file.has_others ? first->file.members : partition_set_of(1),
 			     cut);

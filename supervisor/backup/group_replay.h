@@ -21,6 +21,7 @@ struct replayed {
 	struct sqlite_file sqlite; /* open if from->strict */
 	uint64_t undone_us;        /* if its archive is short: the longest span of records undone elsewhere */
 	unsigned folder;           /* as in struct cut_part */
+	bool has_log;              /* as in struct catalog */
 };
 
 /* The caller sets the first part, and zeroes the rest. */

@@ -188,3 +188,35 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
 
     del s3.objects[s3.names("elsewhere/partition5/")[-1]]
     assert "partition 2" in a.refusal(url=s3.url("elsewhere"))
+
+
+@scenario(start=False)
+def a_backup_that_failed_in_one_partition_is_not_restored_in_the_other(ctx):
+    s3 = S3Mock(ctx)
+    a, g = Archive(ctx, s3), Group(ctx)
+    open_bank(g, is_partitioned=True)
+    keys = [g.keys_of(number, "bank", "id")[0] for number in (2, 1)]
+
+    def write_and_back_up(balance, code=0):
+        for key in keys:
+            g.ok("REPLACE INTO bank VALUES (?, ?, NULL)", [key, balance])
+        g.wait_unlocked()
+        written = time.time()
+        a.run("backup", "--data-dir", g[1].data_dir, "--all-partitions", "--to", a.url, url="", code=code)
+        return written
+
+    def balances(*options):
+        a.restore(*options)
+        return [look_into(os.path.join(a.directory, folder, "node1", "main.db"),
+                          "SELECT balance FROM bank WHERE id = %d" % key)[0][0]
+                for folder, key in zip(("partition2", ""), keys)]
+
+    write_and_back_up(1)
+    assert balances() == [1, 1]
+    s3.fail(403, kind="PUT", key="partition2/")
+    write_and_back_up(2, code=1)
+    assert balances() == balances("--to-time", time.time()) == [1, 1]
+    s3.heal()
+    written = write_and_back_up(3)
+    write_and_back_up(4)
+    assert balances() == [4, 4] and balances("--to-time", written) == [3, 3]
