@@ -75,6 +75,13 @@ static void note_error(struct archiver *a, const char *text)
 		log_error("archive: %s", text);
 }
 
+static void set_hole(struct archiver *a, uint64_t first_lsn)
+{
+	pthread_mutex_lock(&a->mutex);
+	a->status.hole_lsn = first_lsn;
+	pthread_mutex_unlock(&a->mutex);
+}
+
 static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_lsn)
 {
 	if (a->status.hole_lsn == first_lsn)
@@ -82,9 +89,7 @@ static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_
 	log_error("archive: the records %" PRIu64 " to %" PRIu64
 		  " are missing for good, because the log no longer has them: %s",
 		  archived_lsn + 1, first_lsn - 1, has_bucket(a) ? "a new backup follows" : "take a new backup");
-	pthread_mutex_lock(&a->mutex);
-	a->status.hole_lsn = first_lsn;
-	pthread_mutex_unlock(&a->mutex);
+	set_hole(a, first_lsn);
 }
 
 static void note_file(struct archiver *a, const struct archive_entry *entry)
@@ -185,15 +190,35 @@ static enum db_err find_end(struct archiver *a, struct archive_end *end, struct 
 	return err;
 }
 
+/* The process that has left a hole in a directory may have ended before anybody took a backup. */
+static enum db_err find_earlier_hole(struct archiver *a, struct errmsg *em)
+{
+	struct archive_list list = {0};
+	const enum db_err err = archive_target_list(&a->target, 0, &list, em);
+	uint64_t reached_lsn = 0;
+
+	for (size_t i = 0; i < list.count; i++) {
+		const struct archive_entry *e = &list.entries[i];
+
+		if (reached_lsn != 0 && e->first_lsn > MAX(reached_lsn + 1, a->status.hole_lsn))
+			set_hole(a, e->first_lsn);
+		reached_lsn = MAX(reached_lsn, e->last_lsn);
+	}
+	archive_list_fini(&list);
+	return err;
+}
+
 /* Finds the end of the archive, and moves past a hole. If a bucket has lost its last objects, they are sent again. */
 static enum db_err begin(struct archiver *a, struct errmsg *em)
 {
 	struct store *store = a->env->own.store;
 	const uint64_t known_lsn = atomic_load(&a->env->archived_lsn);
 	struct archive_end end = {0};
-	const enum db_err err = find_end(a, &end, em);
+	enum db_err err = find_end(a, &end, em);
 	uint64_t end_lsn = end.lsn, first_lsn;
 
+	if (err == DB_OK && !a->began && !has_bucket(a))
+		err = find_earlier_hole(a, em);
 	if (err != DB_OK)
 		return err;
 	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */

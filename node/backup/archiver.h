@@ -46,7 +46,7 @@ struct archiver_status {
 	bool on; /* the log is archived */
 	uint64_t archived_lsn;
 	uint64_t lag_ms;      /* how long the oldest commit has waited that is not archived; 0 on a replica */
-	uint64_t hole_lsn;    /* the last record before which records are missing; 0: none since the process began */
+	uint64_t hole_lsn;    /* the last record before which records are missing; 0: none is known */
 	uint64_t files_total; /* written by this process */
 	uint64_t bytes_total; /* of the records in these files, uncompressed */
 	char error[ERRMSG_TEXT_MAX]; /* why it does not get on; "": it does */
