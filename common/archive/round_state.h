@@ -2,7 +2,8 @@
  * round_state.h - the result of the last `archive backup` on this host, in a JSON file in the data directory.
  *
  * The supervisor schedules the next backup by it, and the nodes report it in /status and /metrics. The bucket has the
- * same facts, so the file may be lost. Any thread may read it; the holder of the command's lock writes it.
+ * same facts, so the file may be lost. Any thread may read it; the holder of the command's lock writes it, and the
+ * supervisor adds the error of a command that could not.
  */
 #ifndef GRIZZLY_COMMON_ARCHIVE_ROUND_STATE_H
 #define GRIZZLY_COMMON_ARCHIVE_ROUND_STATE_H

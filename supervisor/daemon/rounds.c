@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -20,6 +21,21 @@
 #define CUT_EVERY_MS 3600000
 #define CUT_SOON_MS  60000 /* after a failure, and after a backup, which may have come just before ADD PARTITION */
 
+/* A child that is killed, or fails before it has its lock, cannot leave an error for `status` itself. */
+static void store_error(const char *why)
+{
+	struct round_state state;
+	struct errmsg em = {0};
+
+	round_state_read(&state);
+	if (state.error[0] != '\0')
+		return;
+	state.done = false;
+	snprintf(state.error, sizeof(state.error), "%s", why);
+	if (round_state_write(&state, &em) != DB_OK)
+		log_error("%s", em.text);
+}
+
 /* The pause doubles with each failure, because every attempt may transfer the whole database. */
 static void fail(struct rounds *r, const struct cluster_config *config, const char *why, uint64_t now_ms)
 {
@@ -28,6 +44,8 @@ static void fail(struct rounds *r, const struct cluster_config *config, const ch
 	log_error("the backup to %s failed: %s", config->archive.url, why);
 	r->failures++;
 	r->retry_ms = now_ms + MIN(pause_ms, config->archive.backup_interval_ms);
+	if (r->failures > 1) /* a single kill may be part of a shutdown */
+		store_error(why);
 }
 
 static void collect(struct rounds *r, const struct cluster_config *config, uint64_t now_ms)
@@ -46,7 +64,9 @@ static void collect(struct rounds *r, const struct cluster_config *config, uint6
 	}
 	r->checked_term = code >= 0 && state.done ? r->child_term : 0;
 	if (code != 0) {
-		fail(r, config, code > 0 && state.error[0] != '\0' ? state.error : "see " LOG_PATH, now_ms);
+		if (signal != 0)
+			snprintf(state.error, sizeof(state.error), "`archive backup` was killed by signal %d", signal);
+		fail(r, config, state.error[0] != '\0' ? state.error : "see " LOG_PATH, now_ms);
 		return;
 	}
 	r->failures = 0;

@@ -1,6 +1,8 @@
 """Backups in a bucket: they are made, verified and deleted without a command, and restore to any moment."""
+import glob
 import gzip
 import os
+import pathlib
 import secrets
 import shutil
 import signal
@@ -239,3 +241,27 @@ def a_backup_to_another_bucket_needs_no_permission_to_read(c):
         a.run("backup", "--data-dir", c.data_dir, "--all-partitions", "--to", a.url, url=s3.url("archive"))
     s3.heal()
     assert a.rows() == [1, 2]
+
+
+@scenario(start=False)
+def rounds_that_are_always_killed_are_reported(ctx):
+    """The kernel does that to a round for which memory is short."""
+    s3 = S3Mock(ctx)
+    c = Archive(ctx, s3, backup_interval_ms=1000).started()
+
+    def kill_round(_, kind, key):
+        if kind == "PUT" and "/backups/" in key:
+            for children in glob.glob("/proc/%d/task/*/children" % c.supervisor.pid):
+                for pid in pathlib.Path(children).read_text().split():
+                    if b"\0archive\0" in pathlib.Path("/proc", pid, "cmdline").read_bytes():
+                        os.kill(int(pid), signal.SIGKILL)
+
+    def problems():
+        return [p["message"] for p in c.status()["problems"] if p["code"] == "backup_failing"]
+
+    s3.hook = kill_round
+    lsn = insert(c, 1)
+    assert "signal 9" in c.wait(problems, 30, "the problem")[0]
+    s3.hook = None
+    await_backup(c, lsn)
+    c.wait(lambda: not problems(), 30, "the problem to end")
