@@ -7,7 +7,6 @@
 
 #include "common/archive/pieces.h"
 #include "common/base/clock.h"
-#include "supervisor/datadir/datadir.h"
 
 #define STALL_MS 30000u /* a node may abort GET /backup if its client reads nothing for so long */
 
@@ -37,15 +36,6 @@ static enum db_err take_bytes(void *arg, const void *bytes, size_t len, struct e
 	ms = clock_mono_ms() - began_ms;
 	u->stalled_ms = MAX(u->stalled_ms, ms);
 	return err;
-}
-
-void bucket_upload_read_origin(struct catalog_origin *origin)
-{
-	struct json *json = NULL;
-
-	if (json_load(&json, DATADIR_ORIGIN, NULL) == DB_OK)
-		catalog_origin_parse(origin, json);
-	json_free(json);
 }
 
 /* A damaged description must not prevent new backups. One that the store withholds must, because later backups would

@@ -10,8 +10,6 @@
 enum db_err bucket_upload(struct catalog *c, bool is_archive, const struct object_keys *keys,
 			  const struct online *nodes, const struct online_source *from, struct catalog_backup *made,
 			  struct errmsg *em);
-/* Reads the origin of the cluster in the current directory. Only the host that was restored has one. */
-void bucket_upload_read_origin(struct catalog_origin *origin);
 /* Stores text as one of the objects of b. */
 enum db_err bucket_upload_text(const struct catalog *c, const struct catalog_backup *b, const char *ending,
 			       const struct buf *text, struct errmsg *em);

@@ -25,6 +25,7 @@
 #include "common/file/textfile.h"
 #include "supervisor/backup/bucket_upload.h"
 #include "supervisor/commands/fetch.h"
+#include "supervisor/datadir/origin_file.h"
 
 #define POLL_MS         10
 #define ARCHIVE_WAIT_MS 60000u /* in addition to archive.interval_ms */
@@ -187,7 +188,7 @@ static enum db_err back_up_to_bucket(struct group *g, const struct group_target 
 			return errmsg_set(em, DB_DIVERGED, "%s", g->nodes.sources[i].archive_error);
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count; t++)
 		if (memcmp(t->part->cluster_id, g->config.cluster_id, sizeof(g->config.cluster_id)) == 0)
-			bucket_upload_read_origin(&t->made.origin);
+			origin_file_read(&t->made.origin);
 	if (err == DB_OK)
 		err = open_archives(g, to->root, em);
 	if (err == DB_OK)

@@ -9,10 +9,10 @@
 
 #include "common/base/clock.h"
 #include "common/file/dirs.h"
-#include "common/file/textfile.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/standing.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/origin_file.h"
 #include "supervisor/datadir/term_file.h"
 
 #define FIRST_TERM 1u
@@ -63,19 +63,6 @@ static enum db_err make_node(const struct restore_source *source, const uint8_t 
 	return err == DB_OK ? standing_write(name, STANDING_WHOLE, em) : err;
 }
 
-static enum db_err write_origin(const struct catalog_origin *origin, struct errmsg *em)
-{
-	struct json *json = catalog_origin_to_json(origin);
-	struct buf text = {0};
-	enum db_err err;
-
-	json_write(&text, json);
-	json_free(json);
-	err = textfile_write(DATADIR_ORIGIN, &text, NULL, em);
-	buf_fini(&text);
-	return err;
-}
-
 /* The term is used up, so that the first election takes the next one. */
 static enum db_err write_term(const struct cluster_config *config, struct errmsg *em)
 {
@@ -95,7 +82,7 @@ static enum db_err write_term(const struct cluster_config *config, struct errmsg
 enum db_err restore_nodes(struct restore_source *source, const struct cluster_config *config, struct errmsg *em)
 {
 	uint64_t now_us = clock_wall_us();
-	enum db_err err = source->origin.lsn > 0 ? write_origin(&source->origin, em) : DB_OK;
+	enum db_err err = source->origin.lsn > 0 ? origin_file_write(&source->origin, em) : DB_OK;
 
 	source->info.pos = (struct wal_pos){.term = FIRST_TERM, .lsn = MAX(source->info.pos.lsn, 1)};
 	source->info.time_us = MIN(source->info.time_us, now_us); /* the clock may have been ahead */

@@ -33,6 +33,7 @@
 #include "supervisor/backup/bucket_upload.h"
 #include "supervisor/backup/group_backup.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/datadir/origin_file.h"
 
 #define LOCK_PATH    "run/backups.lock"
 #define NICENESS     10
@@ -187,7 +188,7 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 		return DB_OK;
 	}
 	if (err == DB_OK && b == NULL) {
-		bucket_upload_read_origin(&r->made.origin);
+		origin_file_read(&r->made.origin);
 		err = bucket_upload(&r->catalog, true, &r->keys, &r->online, r->check.master, &r->made, em);
 		b = find_made(r);
 	}

@@ -13,6 +13,7 @@
 #include "common/base/hex.h"
 #include "common/base/thread.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/origin_file.h"
 
 #define TICK_MS       1000u
 #define INTERVAL_MS   86400000u
@@ -111,16 +112,6 @@ static void close_place(struct place *p)
 
 /* ---- searching */
 
-/* Only the host that has restored has the file. The others read the origin from the cluster's backups. */
-static void read_origin_file(struct restore_watch *w)
-{
-	struct json *json = NULL;
-
-	if (!w->knows_origin && json_load(&json, DATADIR_ORIGIN, NULL) == DB_OK)
-		w->knows_origin = catalog_origin_parse(&w->origin, json);
-	json_free(json);
-}
-
 static enum db_err search_others(struct restore_watch *w, const struct place *archive, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
@@ -163,7 +154,8 @@ static void check_last_restore(struct restore_watch *w)
 	bool is_listed = false;
 	enum db_err err = DB_OK;
 
-	read_origin_file(w);
+	if (!w->knows_origin) /* a host that has joined under an older release reads it from the backups instead */
+		w->knows_origin = origin_file_read(&w->origin);
 	if (w->config.archive.dir[0] != '\0' && w->knows_origin) {
 		err = later_writes_check_dir(&w->origin, w->config.archive.dir, &em);
 	} else if (w->config.archive.url[0] != '\0') {
