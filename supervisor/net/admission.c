@@ -16,6 +16,7 @@
 #include "supervisor/net/addresses.h"
 #include "supervisor/datadir/term_file.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/origin_file.h"
 #include "supervisor/datadir/positions_file.h"
 #include "supervisor/net/host_message.h"
 
@@ -125,6 +126,7 @@ enum db_err admission_welcome(struct json **out, const struct cluster_config *co
 			      const char *key, struct errmsg *em)
 {
 	struct buf tokens = {0};
+	struct catalog_origin origin;
 	enum db_err err = token_share_export(&tokens, config->cluster_id, false, em);
 
 	if (err == DB_OK) {
@@ -133,6 +135,8 @@ enum db_err admission_welcome(struct json **out, const struct cluster_config *co
 		admission_add_members(*out, m);
 		json_add_string(*out, "key", key);
 		json_add_string(*out, "tokens", (const char *)tokens.data);
+		if (origin_file_read(&origin))
+			json_add(*out, "origin", catalog_origin_to_json(&origin));
 	}
 	buf_fini(&tokens);
 	return err;
@@ -184,13 +188,14 @@ static enum db_err leave_other_cluster(struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "the data directory has files of another cluster: use an empty one");
 	if (unlink(LEDGER_PATH) != 0 && errno != ENOENT)
 		return errmsg_errno(em, errno, "cannot remove \"%s\"", LEDGER_PATH);
-	return DB_OK;
+	return dirs_remove(DATADIR_ORIGIN, em);
 }
 
 enum db_err admission_take_welcome(const struct json *welcome, const struct cluster_config *own, const char *host,
 				   struct errmsg *em)
 {
 	struct cluster_config config = *own;
+	struct catalog_origin origin;
 	struct members members;
 	enum db_err err;
 
@@ -199,6 +204,8 @@ enum db_err admission_take_welcome(const struct json *welcome, const struct clus
 	err = config_take_over(&config, json_get(welcome, "settings"), em);
 	if (err == DB_OK && memcmp(config.cluster_id, own->cluster_id, 16) != 0)
 		err = leave_other_cluster(em);
+	if (err == DB_OK && catalog_origin_parse(&origin, json_get(welcome, "origin")))
+		err = origin_file_write(&origin, em);
 	if (err == DB_OK)
 		err = datadir_renew_hosts_key(json_get_string_or(welcome, "key", ""), em);
 	if (err == DB_OK)

@@ -307,13 +307,16 @@ def every_host_reports_later_writes_without_the_one_that_restored(ctx):
     original, = (c["cluster"] for c in new.clusters())
 
     hosts.wipe(*hosts)
+    s3.fail(403, kind="PUT", key="/backups/")
     start_all(new, old)
     assert rows(hosts[3]) == [1]
     for host in hosts:
         await_findings(host, LATER, OUTDATED, OUTDATED, OUTDATED)
-    hosts.wait(lambda: [bool(c["backups"]) for c in new.clusters()] == [True, True], 30, "the first backup")
-    restorer, = (host for host in hosts if os.path.exists(os.path.join(host.data_dir, "origin")))
+    restorer, = (host for host in hosts if os.path.exists(os.path.join(host.data_dir, "node1")))
     restorer.kill_all()
+    s3.heal()
+    hosts.wait(lambda: [bool(c["backups"]) for c in new.clusters()] == [True, True], 30, "the first backup")
+    assert [c["origin"]["cluster"] for c in new.clusters() if c["origin"]] == [original]
     for host in hosts.others(restorer):
         await_findings(host, LATER, OUTDATED, OUTDATED)
 
