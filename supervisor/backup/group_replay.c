@@ -59,8 +59,10 @@ static enum db_err download(struct group_replay *g, unsigned p, struct bucket_so
 	if (err == DB_OK && goal == &g->goal)
 		r->goal = r->state;
 	for (size_t i = 0; i < from->count && err == DB_OK; i++)
-		if (memcmp(from->clusters[i].cluster_id, r->origin.cluster_id, sizeof(r->origin.cluster_id)) == 0)
+		if (memcmp(from->clusters[i].cluster_id, r->origin.cluster_id, sizeof(r->origin.cluster_id)) == 0) {
+			r->from_lsn = from->clusters[i].from_lsn;
 			r->has_log = from->clusters[i].has_log;
+		}
 	return err == DB_OK ? partition_file_read(&r->file, r->state.fd, em) : err;
 }
 
@@ -179,7 +181,7 @@ static enum db_err undo_dependents(struct group_replay *g, unsigned p, unsigned 
 	}
 	if (err == DB_OK)
 		err = r->state.pos.lsn < lsn ? partition_file_read(&r->file, r->state.fd, em) : load_earlier(g, p, em);
-	if (err != DB_GAP && err != DB_INVALID)
+	if (err != DB_GAP && (err != DB_INVALID || lsn > r->from_lsn)) /* A store's refusal is DB_INVALID too. */
 		return err;
 	return errmsg_set(em, NEEDS_RECORDED_CUT,
 			  "the archive of partition %u is short, and that of partition %u has nothing as old", q, p);

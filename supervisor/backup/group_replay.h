@@ -21,7 +21,8 @@ struct replayed {
 	struct sqlite_file sqlite; /* open if from->strict */
 	uint64_t undone_us;        /* if its archive is short: the longest span of records undone elsewhere */
 	unsigned folder;           /* as in struct cut_part */
-	bool has_log;              /* as in struct catalog */
+	uint64_t from_lsn;         /* as in struct catalog */
+	bool has_log;              /* likewise */
 };
 
 /* The caller sets the first part, and zeroes the rest. */

@@ -100,6 +100,8 @@ def a_group_is_restored_to_any_moment(ctx):
         backup.kill()
     await_archives(g[1])
     assert "partition 2 is short" in a.refusal("--to-time", time.time())
+    s3.fail(403, "LIST", "/cuts/", times=2)
+    assert "HTTP 403" in a.refusal(code=2)  # It must not make the restore step back to a recorded cut.
     assert "partition 2 is short" in a.restore()
     for c in g.clusters.values():
         c.kill_all()
