@@ -2,10 +2,13 @@
 #include "common/sql/result_names.h"
 
 #include <ctype.h>
+#include <string.h>
 
 #include "common/sql/literal.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/outline.h"
+
+#define DEPTH_MAX 8 /* of subqueries in result columns; each level repeats the text of those below */
 
 struct naming {
 	struct buf *out;
@@ -13,6 +16,7 @@ struct naming {
 	struct sql_lexer plain; /* the same with spaces in place of its clauses */
 	size_t copied;          /* bytes of the statement */
 	sql_column_test *needs_name;
+	const char *keywords; /* that begin the lists of columns */
 };
 
 /* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
@@ -44,6 +48,29 @@ static bool may_be_rewritten(const char *column, const char *end)
 	return sql_has_token(column, end, "SELECT") && sql_has_token(column, end, "LIMIT FOR");
 }
 
+static bool has_parameter(const char *column, const char *end)
+{
+	struct sql_lexer l = {column, end};
+
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		if (t.kind == SQL_TOKEN_VARIABLE)
+			return true;
+	return false;
+}
+
+/* Whether the text may itself use the name of a column that has a parameter, a call or a subquery. */
+static bool may_use_names(struct sql_lexer l)
+{
+	for (struct sql_token t; sql_token_next(&l, &t);) {
+		if (sql_token_is_word(&t, "NATURAL"))
+			return true;
+		for (const char *p = t.start; t.kind == SQL_TOKEN_QUOTED && *t.start != '\'' && p < t.end; p++)
+			if (strchr("?:@$(", *p) != NULL)
+				return true;
+	}
+	return false;
+}
+
 /* SQLite's name includes the comments before the next token. */
 static void name_column(struct naming *n, struct sql_lexer column)
 {
@@ -60,38 +87,54 @@ static void name_column(struct naming *n, struct sql_lexer column)
 	n->copied = end;
 }
 
-/* The names inside a column are not visible, but those of a CTE and of a subquery in FROM are. */
-static void name_columns(struct naming *n)
+/* The names inside a column are visible only there, but those of a CTE and of a subquery in FROM are outside too. */
+static void name_columns(struct naming *n, struct sql_lexer l, unsigned depth)
 {
-	struct sql_lexer l = n->plain;
-
 	for (struct sql_token t; sql_token_next(&l, &t);) {
 		struct sql_lexer list, column;
 
-		if (!sql_token_is_any(&t, "SELECT RETURNING"))
+		if (!sql_token_is_any(&t, n->keywords))
 			continue;
 		if (!sql_take_keyword(&l, "DISTINCT"))
 			sql_take_keyword(&l, "ALL");
 		list = sql_take_until(&l, STOP_AT_ANY_CLAUSE);
-		while (sql_take_item(&list, &column))
+		while (sql_take_item(&list, &column)) {
+			if (depth < DEPTH_MAX && may_use_names(column))
+				name_columns(n, column, depth + 1);
 			name_column(n, column);
+		}
 	}
 }
 
-void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name)
+/* Without keywords, it only copies the statement. */
+static void put_named(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name, const char *keywords)
 {
-	struct naming n = {.out = out, .given = statement.p, .needs_name = needs_name};
+	struct naming n = {.out = out, .given = statement.p, .needs_name = needs_name, .keywords = keywords};
 	struct buf plain = {0};
 
-	if (memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL) /* else it has no subquery */
+	if (keywords != NULL)
 		sql_put_without_locks(&plain, statement.p, statement.end);
 	if (plain.len > 0 && !plain.failed) {
 		n.plain = (struct sql_lexer){(const char *)plain.data, (const char *)plain.data + plain.len};
-		name_columns(&n);
+		name_columns(&n, n.plain, 0);
 	}
 	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);
 	out->failed |= plain.failed;
 	buf_fini(&plain);
+}
+
+void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name)
+{
+	const bool may_have_subquery = memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL;
+
+	put_named(out, statement, needs_name, may_have_subquery ? "SELECT RETURNING" : NULL);
+}
+
+void sql_put_with_parameter_names(struct buf *out, struct sql_lexer statement)
+{
+	const char *keywords = sql_has_word(statement.p, statement.end, "RETURNING") ? "RETURNING" : NULL;
+
+	put_named(out, statement, has_parameter, may_use_names(statement) ? "SELECT RETURNING" : keywords);
 }
 
 void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)

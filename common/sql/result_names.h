@@ -18,4 +18,8 @@ void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);
 typedef bool sql_column_test(const char *column, const char *end);
 void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name);
 
+/* The same for a statement whose parameters are about to be renamed. It names the columns with a parameter in
+ * RETURNING, and those of a SELECT only if the statement itself may use their names. */
+void sql_put_with_parameter_names(struct buf *out, struct sql_lexer statement);
+
 #endif
