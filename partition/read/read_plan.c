@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/sql/result_names.h"
 #include "engine/probe/parameters.h"
 #include "engine/rows/rows_reader.h"
 #include "federation/rewrite.h"
@@ -200,12 +201,25 @@ static bool split_whole(struct reading *r, struct read_statement *s)
 	return s->way == WAY_SPLIT;
 }
 
+static void put_numbered(struct buf *out, const struct read_statement *s)
+{
+	const struct query_statement *text = &s->plan->statement;
+	struct buf named = {0};
+
+	sql_put_with_parameter_names(&named, (struct sql_lexer){text->sql, text->sql + text->sql_len});
+	if (named.failed)
+		out->failed = true;
+	else
+		parameters_number(out, s->stmt, (const char *)named.data, named.len);
+	buf_fini(&named);
+}
+
 static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
 {
 	struct buf sql = {0};
 
 	s->numbered = s->plan->statement;
-	parameters_number(&sql, s->stmt, s->numbered.sql, s->numbered.sql_len);
+	put_numbered(&sql, s);
 	sql.len -= !sql.failed; /* its NUL */
 	if (!remote_statement_take(&s->numbered, &sql))
 		return query_error_set_memory(error);

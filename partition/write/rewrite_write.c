@@ -9,6 +9,7 @@
 #include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
+#include "common/sql/result_names.h"
 #include "engine/query/ddl/child_tables.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "engine/query/typed_rows.h"
@@ -636,7 +637,9 @@ static bool rewrite_create(struct rewrite *r)
 		return true;
 	draft_put(&d, r, r->form.head);
 	buf_puts(&d.sql, " AS SELECT * FROM (");
-	draft_put(&d, r, r->form.source);
+	/* The parameters keep their text, because it can be part of a column's name. */
+	buf_put(&d.sql, r->form.source.p, (size_t)(r->form.source.end - r->form.source.p));
+	buf_put(&d.params, r->plan->statement.params, r->plan->statement.param_count * sizeof(struct query_param));
 	buf_puts(&d.sql, ") LIMIT 0");
 	ok = draft_end(r, &d, &create.statement) && emit_to(r, 0, &create, NULL);
 	draft_fini(&d);
@@ -695,13 +698,29 @@ static bool rewrite(struct rewrite *r)
 	       (r->emit == NULL || rewrite_send_rows(r)) && (!r->imports_ids || rewrite_check_ids(r));
 }
 
+/* draft_put() renames the parameters, which would rename the result columns that have them. */
+static bool keep_column_names(struct rewrite *r, struct query_statement *s, struct buf *text)
+{
+	if (s->param_count == 0)
+		return true;
+	sql_put_with_parameter_names(text, (struct sql_lexer){s->sql, s->sql + s->sql_len});
+	buf_put_u8(text, '\0');
+	if (text->failed)
+		return rewrite_check(r, SQLITE_NOMEM);
+	s->sql = (const char *)text->data;
+	s->sql_len = text->len - 1;
+	return true;
+}
+
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
 			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
 			      uint64_t *read_hash, struct query_error *error)
 {
 	struct catalog *catalog = catalog_ref(planner_catalog(reader->planner));
+	struct statement_plan named = *plan;
+	struct buf text = {0};
 	struct rewrite r = {.reader = reader,
-			    .plan = plan,
+			    .plan = &named,
 			    .role = role,
 			    .limits = limits,
 			    .emit = emit,
@@ -713,7 +732,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			    .id = -1,
 			    .ordered_from = SIZE_MAX,
 			    .keys_are_fixed = true};
-	bool ok = rewrite(&r);
+	bool ok = keep_column_names(&r, &named.statement, &text) && rewrite(&r);
 
 	*read_hash = r.has_asked ? r.selected.hash | REWRITE_HASH_OF_NO_ROWS : 0;
 	selection_fini(&r.selected);
@@ -725,6 +744,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	buf_fini(&r.variables);
 	buf_fini(&r.packed);
 	buf_fini(&r.added);
+	buf_fini(&text);
 	sqlite3_free(r.name);
 	catalog_unref(catalog);
 	return ok ? QUERY_OK : error->code;

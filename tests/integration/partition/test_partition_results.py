@@ -347,7 +347,27 @@ def a_column_without_an_alias_keeps_its_name(ctx):
     for column in columns:
         run('SELECT k, "%s" FROM named' % column)
         run('SELECT k, "%s" FROM (SELECT k, %s FROM t)' % (column, column))
+        run('SELECT (SELECT max("%s") FROM (SELECT %s FROM t))' % (column, column))
     run('SELECT k, "{0}" FROM t, (SELECT {0} FROM f WHERE f MATCH \'b\' LIMIT 9)'.format("highlight(f, 0, '[', ']')"))
+
+
+@scenario(start=False)
+def a_column_with_a_parameter_keeps_its_name(ctx):
+    g, model = Group(ctx), sqlite3.connect(":memory:")
+    schema = "CREATE TABLE t(k INT PRIMARY KEY, v); CREATE TABLE plain(i); INSERT INTO plain VALUES (2), (3);"
+    g.ok(schema + "ALTER TABLE t PARTITION BY (k)")
+    model.executescript(schema)
+    for sql in ("INSERT INTO t VALUES (1, :a), (2, :a), (3, :a), (4, :a), (5, :a), (6, :a) RETURNING k + :a, :a",
+                'SELECT "k + :a" FROM (SELECT k + :a FROM t)',
+                "SELECT (SELECT sum([:a + k]) FROM (SELECT :a + k FROM t)), :a",
+                "SELECT * FROM (SELECT k + :a FROM t) NATURAL JOIN (SELECT k + :a FROM t WHERE k > 3)",
+                'UPDATE t SET v = (SELECT max("i + :a") FROM (SELECT i + :a FROM plain)) RETURNING v + :a',
+                'INSERT INTO plain SELECT "k + :a" FROM (SELECT k + :a FROM t) RETURNING i',
+                "CREATE TABLE one AS SELECT k + :a FROM t", "SELECT * FROM one WHERE :a",
+                'CREATE TABLE two AS SELECT "k + :a" FROM (SELECT k + :a FROM t)', "SELECT * FROM two WHERE :a"):
+        ours, theirs = g.ok(sql, {"a": 1}), model.execute(sql, {"a": 1})
+        assert ours.get("columns", []) == [column[0] for column in theirs.description or []], sql
+        assert sorted(ours.get("rows", [])) == sorted(map(list, theirs)), sql
 
 
 @scenario(start=False)
