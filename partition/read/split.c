@@ -581,6 +581,27 @@ static void choose(struct splitting *s)
 		    !scope_is_column(&s->rooted.scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
+/* Many extensions do not declare their functions deterministic, so a call outside the subqueries does not count. */
+static bool has_volatile_subquery(const struct splitting *s)
+{
+	const struct select_form *f = &s->rooted.scope.f;
+
+	if (!extensions_have_volatile(s->rooted.context.extensions, NULL))
+		return false;
+	for (size_t i = 0; i < f->count; i++) {
+		struct token_range part = {i, f->tokens[i].next};
+
+		if (select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '('))
+			part.to = f->count;
+		else if (!select_subquery_at(f, i))
+			continue;
+		if (part_calls(&s->rooted.context, select_span(f, part), CALLS_VOLATILE))
+			return true;
+		i = part.to - 1;
+	}
+	return false;
+}
+
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
@@ -713,7 +734,7 @@ bool split_select(struct split *out, const struct select_context *context, struc
 	*out = (struct split){.gathered = remote_schema_create("", gathered_name)};
 	is_split = out->gathered != NULL && rooted_read(&s.rooted, context, select) &&
 		   strcasestr((const char *)s.rooted.text.data, OWN_PREFIX) == NULL && !has_random_subquery(&s) &&
-		   has_movable_subqueries(&s) && compose(&s);
+		   !has_volatile_subquery(&s) && has_movable_subqueries(&s) && compose(&s);
 	rooted_fini(&s.rooted);
 	buf_fini(&s.special);
 	buf_fini(&s.groups);

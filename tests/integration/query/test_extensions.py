@@ -218,13 +218,44 @@ int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines
 }"""
 
 
-@scenario(start=False)
-def a_group_calls_the_aggregate_that_replaces_sqlites(ctx):
-    source, library = [os.path.join(ctx.directory, "avg" + suffix) for suffix in (".c", ".so")]
+def group_with_extension(ctx, code):
+    source, library = [os.path.join(ctx.directory, "extension" + suffix) for suffix in (".c", ".so")]
     with open(source, "w") as f:
-        f.write(WHOLE_AVG)
+        f.write(code)
     build_preloaded(source, library)
     g = Group(ctx, settings={"sql": {"extensions": [library]}})
     g.ok("CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k);"
          "INSERT INTO t SELECT value FROM generate_series(1, 12)")
-    assert g.query("SELECT avg(k) FROM t").value == 6
+    return g
+
+
+@scenario(start=False)
+def a_group_calls_the_aggregate_that_replaces_sqlites(ctx):
+    assert group_with_extension(ctx, WHOLE_AVG).query("SELECT avg(k) FROM t").value == 6
+
+
+DRAW = """#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+static void draw(sqlite3_context *c, int argc, sqlite3_value **argv)
+{
+    long long value;
+    sqlite3_randomness(sizeof(value), &value);
+    sqlite3_result_int64(c, value);
+}
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    SQLITE_EXTENSION_INIT2(api);
+    return sqlite3_create_function(db, "draw", 0, SQLITE_UTF8 | SQLITE_INNOCUOUS, 0, draw, 0, 0);
+}"""
+
+
+@scenario(start=False)
+def a_group_evaluates_a_volatile_subquery_once(ctx):
+    g = group_with_extension(ctx, DRAW)
+    g.ok("CREATE TABLE ref(i INTEGER PRIMARY KEY); ALTER TABLE ref COPY TO ALL PARTITIONS;"
+         "INSERT INTO ref SELECT k FROM t; CREATE VIEW pick(i) AS SELECT i FROM ref ORDER BY draw() LIMIT 1")
+    assert g.query("SELECT count(DISTINCT d) FROM (SELECT (SELECT draw()) AS d, k FROM t GROUP BY k)").value == 1
+    for _ in range(20):
+        for pick in "= (SELECT i FROM ref ORDER BY draw() LIMIT 1)", "IN (SELECT i FROM pick)", "IN pick":
+            assert g.query("SELECT count(*) FROM t WHERE k " + pick).value == 1, pick
+    assert g.explain("SELECT count(*) FROM t WHERE draw() AND k IN (SELECT i FROM ref)")[0][0] == "split"
