@@ -225,12 +225,14 @@ static bool may_lose_order(const struct choice *c, int i)
 	       sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK;
 }
 
-/* SQLite also offers each side of the OR by itself, and then shows its collation; but not in a RIGHT JOIN. */
+/* SQLite also offers each side of the OR by itself, and then shows its collation; but not in a RIGHT JOIN, and not
+ * after is_misleading() has refused one side. */
 bool remote_list_may_hide_collation(const struct remote_table *table, int column)
 {
 	const struct remote_traits *traits = &table->query->traits;
 
-	if (traits->rowids && column >= 0 && (traits->outer_joins || (table->recollated & bit_of((size_t)column)) != 0))
+	if (traits->rowids && column >= 0 &&
+	    (traits->outer_joins || traits->row_lists || (table->recollated & bit_of((size_t)column)) != 0))
 		return true;
 	return traits->collates;
 }

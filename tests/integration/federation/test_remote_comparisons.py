@@ -37,6 +37,7 @@ def alternatives_compare_by_their_left_sides(ctx: Any) -> None:
     for condition in ("g.mail = l.mail OR g.name = l.mail", "g.padded = l.mail OR l.mail = 'bob'",
                       "g.padded = l.name OR g.name = l.name"):
         d.check(join + condition, requests=5)
+        d.check(join + condition + " WHERE (g.id, 0) NOT IN (SELECT 0, 1)")
     d.check(join.replace("LEFT", "FULL") + "g.mail = l.mail OR l.mail = 'cy'")
 
 
