@@ -1,4 +1,5 @@
 """Tells Grizzly's faults from those of SQLite."""
+import copy
 import dataclasses
 
 from generated import reference, sqlite_faults
@@ -30,6 +31,15 @@ def listed_fault(checker, case, finding, image, planner):
     return None
 
 
+def without_other_sorted_reads(executed, finding):
+    """Omits the reads, except the finding's, that rely on a subquery's order. Another plan may lose that order."""
+    def keeps(s):
+        return finding.statement in (None, s) or not s.relies_on_inner_order or s.written_table
+
+    return [e._replace(script=dataclasses.replace(e.script, statements=tuple(filter(keeps, e.script.statements))),
+                       outcomes=[o for s, o in zip(e.script.statements, e.outcomes) if keeps(s)]) for e in executed]
+
+
 def agrees(checker, case, image, planner):
     try:
         checker.serial_result(case.schema, image, planner)
@@ -40,6 +50,8 @@ def agrees(checker, case, image, planner):
 
 def fault_of_sqlite(checker, case, finding):
     """A listed fault by which plain SQLite, with some plan, gives the same results as Grizzly."""
+    checker = copy.copy(checker)
+    checker.executed = without_other_sorted_reads(checker.executed, finding)
     for image, planner in sqlite_faults.other_plans(case.schema, checker.sites.statistics(case.schema)):
         if not agrees(checker, case, image, planner):
             continue
@@ -53,9 +65,7 @@ def fault_of_sqlite(checker, case, finding):
 
 def loses_inner_order(checker, case, finding):
     """Whether plain SQLite's indexes change a result that relies on a subquery's order. Other reads do not count."""
-    executed = [(dataclasses.replace(script, statements=tuple(
-        s for s in script.statements if finding.statement in (None, s) or not s.relies_on_inner_order or s.written_table
-    )), outcomes) for script, outcomes in checker.executed]
+    executed = without_other_sorted_reads(checker.executed, finding)
     if not any(s.relies_on_inner_order for script, _ in executed for s in script.statements):
         return False
     expected = results(executed, case.schema, checker.image, reference.SIMPLE)
