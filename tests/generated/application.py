@@ -53,7 +53,7 @@ def draw_names(rng, are_keywords):
 class Application:
     """schema is for the databases; tables and views are the same objects for the grammar."""
 
-    def __init__(self, rng, layout, has_nocase, **surroundings):
+    def __init__(self, rng, layout, has_nocase, has_outer_keys=False, **surroundings):
         home, places, self.cases = layout
         self.rng = rng
         self.collation = " COLLATE NOCASE" if has_nocase else " COLLATE RTRIM"
@@ -62,6 +62,8 @@ class Application:
         styles = [style for style in (QUOTES, COMMENTS, NO_SPACES) if rng.random() < 0.3]
         self.speller = Speller(rng, styles, self.schema.names)
         self.tables, self.views = [], []
+        # Most tables get the same one, so that their joins are split.
+        self.outer_keys = [rng.choice("psu")] * 6 + [*"psu", None] if has_outer_keys and PARTITIONED in places else []
         home_places = [place for place in places if place not in (REMOTE, REMOTE_GROUP)]
         places = rng.sample(places, len(places))
         places.insert(0, places.pop(places.index(rng.choice(home_places))))  # t0 is never remote.
@@ -90,6 +92,8 @@ class Application:
     def add_table(self, name, place):
         rng = self.rng
         key = (rng.choice("ppsu"), "id") if rng.random() < (0.35 if place == PARTITIONED else 0.1) else ("id",)
+        outer_key = rng.choice(self.outer_keys) if self.outer_keys and place == PARTITIONED else None
+        key = ("id",) if outer_key else key
         required = {column for column in KINDS if column in key or rng.random() < 0.2}
         declarations = {"id": rng.choice(("INTEGER",) * 4 + ("INT",)) + " NOT NULL"}
         columns = [Column("@id", "int")]
@@ -104,9 +108,12 @@ class Application:
             columns.append(Column("@g", "int"))
         table = Table(name, place, declarations, key, " WITHOUT ROWID" * (rng.random() < 0.2), self.draw_rows(required),
                       rng.choice((0, 0, 0, 400, 2000, 2000)), self.draw_filler(required))
-        self.add(self.with_parent(table) if rng.random() < 0.2 else table)
+        if outer_key:
+            table = dataclasses.replace(table, columns=declarations | {"id": "INTEGER NOT NULL"}, options="",
+                                        outer_key=outer_key)
+        self.add(self.with_parent(table) if rng.random() < 0.2 and not self.outer_keys else table)
         self.tables.append(Relation(name, columns, [self.add_index(table, columns) for _ in range(rng.randint(0, 5))],
-                                    key))
+                                    key, outer_key))
         if rng.random() < 0.2:
             self.define("r" + name, "CREATE TRIGGER r{0} AFTER UPDATE OF q ON {0} BEGIN UPDATE {0} SET r = r + 1 "
                         "WHERE {1}; END".format(name, " AND ".join("{0} = NEW.{0}".format(column) for column in key)))
@@ -151,7 +158,7 @@ class Application:
             condition = rng.choice(("@n = 1", "@q IS NULL", "@p IS NOT NULL", "@n > 1", "@s = 'a'", "@q IN (1, 2)"))
         name = "i%d" % len(self.schema.definitions)
         self.define(name, ("CREATE %sINDEX %s ON %s(%s)%s" % (
-            "UNIQUE " * (columns[0] in keys and table.key == ("id",)), name, table.name,
+            "UNIQUE " * (columns[0] in keys and table.key == ("id",) and not table.outer_key), name, table.name,
             ", ".join(key.sql + " DESC" * (rng.random() < 0.2) for key in keys),
             " WHERE " + condition if condition else "")).replace("@", ""))
         return Index(keys, condition)

@@ -16,7 +16,8 @@ ALL_COLUMNS = 1000
 
 # The SQL of columns, keys and conditions has "@" in the place of the table's alias and its dot.
 Index = collections.namedtuple("Index", "keys condition")
-Relation = collections.namedtuple("Relation", "name columns indexes key", defaults=((),))  # Only tables have a key.
+# Only tables have keys, which are those of schema.Table.
+Relation = collections.namedtuple("Relation", "name columns indexes key outer_key", defaults=((), None))
 
 
 class Source:
@@ -32,7 +33,8 @@ class Source:
         self.columns = [named(column) for column in relation.columns]
         self.primary_key = [named(column) for name in relation.key for column in relation.columns
                             if column.sql == "@" + name]
-        self.partition_key = (self.primary_key or self.columns)[0]
+        outer_key = [named(column) for column in relation.columns if column.sql[1:] == relation.outer_key]
+        self.partition_key = (outer_key or self.primary_key or self.columns)[0]
         self.keys = [named(key) for key in index.keys] if index else [self.partition_key]
         self.condition = index.condition.replace("@", self.alias + ".") if index and index.condition else None
 

@@ -29,7 +29,7 @@ def draw_application(seed, layouts=LAYOUTS):
     if layout in MIGRATION_LAYOUTS:
         return MigratedApplication(rng, layout, has_extension=seed % 3 > 0, **surroundings)
     return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
-                       **surroundings)
+                       has_outer_keys=cycle % 2 == 1, **surroundings)
 
 
 class Rounds:

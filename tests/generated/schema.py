@@ -27,6 +27,7 @@ class Table:
     filler: dict = None  # the expression for each column
     module: str = None  # of a virtual table
     generated_key: str = None  # "" or " AUTOINCREMENT" if the database chooses each id, which is then not compared
+    outer_key: str = None  # a partition key outside the primary key, which can be NULL. Only a dump may choose its ids.
 
     @property
     def stored_columns(self):
@@ -97,12 +98,16 @@ class Schema:
 
     def placement(self, table):
         return "ALTER TABLE %s %s" % (self.spelled(table.name), "COPY TO ALL PARTITIONS" if table.place == REFERENCE
-                                      else "PARTITION BY (%s)" % self.spelled(table.key[0]))
+                                      else "PARTITION BY (%s)" % self.spelled(table.outer_key or table.key[0]))
 
     def insert_rows(self, table):
         rows = ("(%s)" % ", ".join(literal(row[name]) for name in table.stored_columns) for row in table.rows)
         return "INSERT INTO %s(%s) VALUES %s" % (self.spelled(table.name), self.spelled(*table.stored_columns),
                                                  ", ".join(rows))
+
+    def with_chosen_ids(self, inserts):
+        pragma = ["PRAGMA ignore_check_constraints = %s"] * any(table.outer_key for table in self.tables)
+        return [*(sql % "ON" for sql in pragma), *inserts, *(sql % "OFF" for sql in pragma)]
 
     def select_rows(self, table):
         return "SELECT %s FROM %s" % (self.spelled(*table.stored_columns), self.spelled(table.name))
@@ -112,7 +117,7 @@ class Schema:
         # With id first, SQLite rarely searches the other column of a composite key, which could expose its faults.
         tables = self.tables if has_indexes else [dataclasses.replace(t, key=t.key[::-1]) for t in self.tables]
         return [*map(self.create_table, tables), *map(self.placement, placed),
-                *(self.insert_rows(table) for table in self.tables if table.rows),
+                *self.with_chosen_ids(self.insert_rows(table) for table in self.tables if table.rows),
                 *(d.statement.for_sqlite[0] for d in self.definitions if has_indexes or d.name[0] != "i")]
 
     def requests(self):
@@ -130,7 +135,7 @@ class Schema:
                 for table in self.tables if table.filler_count]
 
     def analyze(self):
-        return [*self.fill(), "ANALYZE", *self.trim()] if self.has_statistics else []
+        return [*self.with_chosen_ids(self.fill()), "ANALYZE", *self.trim()] if self.has_statistics else []
 
     def drop(self):
         return [*("DROP VIEW " + self.spelled(d.name) for d in reversed(self.definitions) if d.name[0] == "v"),

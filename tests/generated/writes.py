@@ -40,6 +40,8 @@ def selected_rows(queries, table, origin):
 
 
 def insert(queries, table):
+    if table.outer_key:
+        return update(queries, table)
     verb = queries.rng.choice(VERBS)
     names = "(%s)" % ", ".join(stored_columns(table)) if queries.chance(0.5) else ""
     if queries.chance(0.5):
@@ -58,6 +60,8 @@ def insert_or_stop(queries, table):
 
 def overwrite(queries, table):
     """It stores what it computes from the same rows, so concurrent ones show a lost update."""
+    if table.outer_key:
+        return update(queries, table)
     form = queries.rng.choice(("REPLACE INTO %s %s", "INSERT INTO %s %s ON CONFLICT DO UPDATE SET n = excluded.n"))
     return finished(queries, form % (table.name, selected_rows(queries, table, table)), table)
 
@@ -71,7 +75,7 @@ def update(queries, table):
     rng = queries.rng
     target, where = target_and_condition(queries, table)
     assignments = ["n = @n + 1", "q = «2»", "n = @n - 1, q = «1»", "t = «'b'»", "(q, n) = (@n, @q)"]
-    assignments += [text for text in ("p = @p + 1", "s = upper(@s)") if text[0] not in table.key]
+    assignments += [text for text in ("p = @p + 1", "s = upper(@s)") if text[0] not in (*table.key, table.outer_key)]
     assignment = rng.choice(assignments).replace("@", target.alias + ".")
     others = [other for other in queries.tables if other is not table]
     if others and queries.chance(0.15):  # SQLite would show such a subquery the rows that are already changed.
