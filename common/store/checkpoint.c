@@ -14,8 +14,9 @@
  * Crash safety: meta says the intent before the first write and the new checkpoint after the sync; in between, the log
  * still holds every record after the old checkpoint, and recovery starts at the intent (meta.h). If anything fails here
  * the old checkpoint stands and the next attempt writes at least the same pages again. main.sums is written between the
- * base file and meta. A damaged version is repaired first; if that fails it is written as it is, under the checksum that
- * it should have, and stays a damaged page.
+ * base file and meta. A damaged version that this node cannot make again is written as it is, under the checksum that
+ * it should have, and stays a damaged page. No other node is asked, because they may have overwritten that version, and
+ * the waits would keep the scrubber from fetching the newer one.
  */
 #include "common/store/store_internal.h"
 
@@ -72,9 +73,7 @@ static void find_changes(struct checkpoint *cp)
 
 static void add_write(struct checkpoint *cp, const struct version *v)
 {
-	uint8_t page[WAL_PAGE_SIZE];
-
-	if (!store_page_is_intact(cp->s, v->pgno, v, v->data) && !store_repair_page(cp->s, v->pgno, v, page))
+	if (!store_page_is_intact(cp->s, v->pgno, v, v->data) && !store_repair_locally(cp->s, v))
 		log_debug("store: checkpoints the damaged page %u", v->pgno);
 	cp->writes[cp->write_count++] = (struct base_write){.pgno = v->pgno, .data = v->data};
 }

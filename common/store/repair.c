@@ -219,6 +219,14 @@ bool store_replace_page(struct store *s, uint32_t pgno, const struct version *v)
 	return find_copy(s, pgno, store_page_hash(s, pgno, v), COPY_NEXT, page) && write_in_place(s, pgno, v, page);
 }
 
+bool store_repair_locally(struct store *s, const struct version *v)
+{
+	uint8_t page[WAL_PAGE_SIZE];
+
+	store_mark_damaged(s, v->pgno, v);
+	return store_copy_page(s, v->pgno, v->hash, page) && write_in_place(s, v->pgno, v, page);
+}
+
 static bool is_lost(struct store *s, uint32_t pgno)
 {
 	return (atomic_load(SUMS_AT(s->sums, damage, pgno)) & DAMAGE_LOST) != 0;

@@ -177,6 +177,8 @@ bool store_read_page(struct store *s, uint32_t pgno, const struct version *v, ui
 bool store_repair_page(struct store *s, uint32_t pgno, const struct version *v, uint8_t *out);
 /* Asks each node once, and writes the page in place. Leaves the mark. */
 bool store_replace_page(struct store *s, uint32_t pgno, const struct version *v);
+/* Marks the page, and repairs it from this node's own files. Leaves the mark. */
+bool store_repair_locally(struct store *s, const struct version *v);
 /* Owner: for an image that it has just made from a damaged page. If that fails, v is a damaged page like any other. */
 void store_repair_image(struct store *s, const struct version *v);
 void store_mark_damaged(struct store *s, uint32_t pgno, const struct version *v);

@@ -16,7 +16,7 @@ struct node {
 	struct fixture f;
 	struct trio *trio;
 	bool away;
-	unsigned repairs;
+	unsigned repairs, requests;
 };
 
 struct trio {
@@ -30,6 +30,7 @@ static bool ask(void *arg, const struct copy_request *request, uint32_t nodes, c
 	bool enough = false;
 	unsigned i;
 
+	self->requests++;
 	for (i = 0; i < NODES && !enough; i++) {
 		struct node *other = &self->trio->n[i];
 		struct buf copy = {0};
@@ -269,6 +270,25 @@ static void test_a_page_that_no_node_has_fails_only_its_requests(void)
 	trio_close(&t);
 }
 
+/* The other nodes may have overwritten its versions long ago, and each request for one would take its whole time. */
+static void test_a_checkpoint_waits_for_no_other_node(void)
+{
+	struct trio t;
+
+	trio_new(&t, true);
+	flip(&t.n[1], "main.db", 700);
+	t.n[0].away = t.n[2].away = true;
+	write_all(&t, "update a set note = 'x' || substr(note, 2) where id = 700");
+	t.n[1].requests = 0;
+	fixture_checkpoint(&t.n[1].f);
+	CU_ASSERT_EQUAL(t.n[1].requests, 0);
+	t.n[0].away = false;
+	check_all_right(&t.n[1]);
+	CU_ASSERT_EQUAL(scrub(&t.n[1]), 0);
+	CU_ASSERT(fixture_verifies(t.n[1].f.s));
+	trio_close(&t);
+}
+
 static void test_a_file_that_is_cut_short_is_filled_again(void)
 {
 	char path[PATH_LEN];
@@ -475,6 +495,7 @@ int main(void)
 	    {"a check holds for one round only", test_a_check_holds_for_one_round_only},
 	    {"no record builds on a damaged page", test_no_record_builds_on_a_damaged_page},
 	    {"a page that no node has fails only its requests", test_a_page_that_no_node_has_fails_only_its_requests},
+	    {"a checkpoint waits for no other node", test_a_checkpoint_waits_for_no_other_node},
 	    {"a file that is cut short is filled again", test_a_file_that_is_cut_short_is_filled_again},
 	    {"damage is found without checksums on all nodes", test_damage_is_found_without_checksums_on_all_nodes},
 	    {"errors in main.sums do not cancel out", test_errors_in_main_sums_do_not_cancel_out},
