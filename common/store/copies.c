@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "common/file/mapped.h"
 #include "common/store/store_internal.h"
 #include "common/wal/page_delta.h"
 
@@ -20,8 +21,7 @@ static void redo(uint8_t *page, const struct version *v)
 		checksum_copy(page, v->data);
 		return;
 	}
-	memcpy(delta, v->delta, v->delta_len);
-	if (page_delta_is_valid(delta, v->delta_len))
+	if (mapped_copy(delta, v->delta, v->delta_len) && page_delta_is_valid(delta, v->delta_len))
 		page_delta_apply(page, delta, v->delta_len);
 }
 

@@ -229,7 +229,7 @@ static enum db_err take_over(struct snapshot_target *t, uint32_t pgno, uint64_t 
 	uint8_t copy[WAL_PAGE_SIZE];
 	enum db_err err = DB_OK;
 
-	if (t->fresh || checksum_page(pgno, base_file_page(&t->base, pgno)) != hash) {
+	if (t->fresh || !checksum_verify(pgno, base_file_page(&t->base, pgno), hash)) {
 		if (t->old == NULL || !snapshot_source_copy(t->old, pgno, hash, copy))
 			return DB_OK;
 		err = base_file_write(&t->base, &(struct base_write){.pgno = pgno, .data = copy}, 1, em);

@@ -1,8 +1,10 @@
 /* test_store_damage.c - page checksums, repair and scrubbing, with three stores that ask each other directly. */
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <unistd.h>
 
+#include "common/file/mapped.h"
 #include "common/store/integrity.h"
 #include "common/store/snapshot_copy.h"
 #include "tests/unit/common/store/store_fixture.h"
@@ -289,6 +291,45 @@ static void test_a_checkpoint_waits_for_no_other_node(void)
 	trio_close(&t);
 }
 
+static void on_bus_error(int number)
+{
+	mapped_on_bus_error();
+	signal(number, SIG_DFL);
+}
+
+static void test_copies_survive_pages_that_the_disk_does_not_deliver(void)
+{
+	static const uint8_t id[16] = {7};
+	struct snapshot_source *source;
+	struct snapshot_target *target;
+	uint8_t hash[8], want = 0;
+	struct errmsg em = {0};
+	struct buf copy = {0};
+	char path[PATH_LEN];
+	struct trio t;
+
+	trio_new(&t, true);
+	write_all(&t, "update a set note = 'x' where id = 700");
+	signal(SIGBUS, on_bus_error);
+	UNIT_OK(snapshot_source_open(&source, t.n[0].f.s, &em), &em);
+	path_of(&t.n[1], "copy", path);
+	UNIT_OK(snapshot_target_create(&target, path, snapshot_source_header(source), id, NULL, &em), &em);
+	snapshot_target_free(target); /* The next attempt looks at the pages of this one. */
+	UNIT_OK(snapshot_target_create(&target, path, snapshot_source_header(source), id, NULL, &em), &em);
+	CU_ASSERT_EQUAL(truncate(path_of(&t.n[1], "copy.incoming/main.db", path), 0), 0);
+	store_u64le(hash, snapshot_source_hash(source, 1));
+	UNIT_OK(snapshot_target_compare(target, 1, 1, hash, &want, &em), &em);
+	CU_ASSERT_EQUAL(want, 1);
+	snapshot_target_free(target);
+	snapshot_source_close(source);
+
+	CU_ASSERT_EQUAL(truncate(path_of(&t.n[2], LOG, path), WAL_PAGE_SIZE), 0);
+	store_copy(t.n[2].f.s, &(struct copy_request){COPY_PAGE, 1, 1}, &copy);
+	CU_ASSERT_EQUAL(copy.len, 0);
+	signal(SIGBUS, SIG_DFL);
+	trio_close(&t);
+}
+
 static void test_a_file_that_is_cut_short_is_filled_again(void)
 {
 	char path[PATH_LEN];
@@ -496,6 +537,8 @@ int main(void)
 	    {"no record builds on a damaged page", test_no_record_builds_on_a_damaged_page},
 	    {"a page that no node has fails only its requests", test_a_page_that_no_node_has_fails_only_its_requests},
 	    {"a checkpoint waits for no other node", test_a_checkpoint_waits_for_no_other_node},
+	    {"copies survive pages that the disk does not deliver",
+	     test_copies_survive_pages_that_the_disk_does_not_deliver},
 	    {"a file that is cut short is filled again", test_a_file_that_is_cut_short_is_filled_again},
 	    {"damage is found without checksums on all nodes", test_damage_is_found_without_checksums_on_all_nodes},
 	    {"errors in main.sums do not cancel out", test_errors_in_main_sums_do_not_cancel_out},
