@@ -10,6 +10,7 @@
 
 #include "common/base/log.h"
 #include "common/file/dirs.h"
+#include "common/file/slotfile.h"
 #include "common/file/textfile.h"
 
 #define TEXT_MAX 16
@@ -62,11 +63,20 @@ static bool has_files(const char *path)
 	return found;
 }
 
+/* Damage can make the file look as if it had never been written. If it cannot be read, store_open() says why. */
+static bool has_meta(const char *path)
+{
+	uint8_t bytes[SLOTFILE_DATA_MAX];
+	size_t len;
+
+	return access(path, F_OK) == 0 && (slotfile_peek(path, bytes, sizeof(bytes), &len, NULL) != DB_OK || len > 0);
+}
+
 enum standing_store standing_look(const char *dir)
 {
 	struct stat st;
 
-	if (stat(dirs_path("%s/store.meta", dir).text, &st) == 0 && st.st_size > 0)
+	if (has_meta(dirs_path("%s/store.meta", dir).text))
 		return STANDING_STORE_THERE;
 	if (stat(dirs_path("%s/main.db", dir).text, &st) == 0 && st.st_size > 0)
 		return STANDING_STORE_NO_META;

@@ -40,7 +40,7 @@ enum standing standing_after_snapshot(enum standing standing, uint64_t last_lsn,
 enum standing_store {
 	STANDING_STORE_NONE,    /* nothing */
 	STANDING_STORE_THERE,   /* store.meta is there, whatever it is worth */
-	STANDING_STORE_NO_META, /* a database or a log, but store.meta is gone */
+	STANDING_STORE_NO_META, /* a database or a log, but store.meta is gone or blank */
 };
 enum standing_store standing_look(const char *dir);
 

@@ -275,6 +275,17 @@ def files_that_cannot_be_opened_stay_until_another_node_helps(ctx):
     assert not os.path.exists(place(c, "node3.damaged")) and not os.path.exists(place(c, "node3.blank"))
 
 
+@scenario(start=False, cases={"zeros": (8192,), "cut": (50,)}, quick=["zeros"])
+def a_node_whose_store_meta_looks_unwritten_is_rebuilt(ctx, size):
+    c = start(ctx)
+    c.stop()
+    os.truncate(place(c, "node3", "store.meta"), size % PAGE)
+    os.truncate(place(c, "node3", "store.meta"), size)
+    restart(c)
+    assert read(c, "node3", 700).value == text_of(700)
+    assert os.path.exists(place(c, "node3.damaged", "main.db"))
+
+
 @scenario(start=False, cases={"with_sums": (False,), "without_sums": (True,)})
 def a_first_page_that_no_node_has_any_more(ctx, lose_sums):
     """SQLite opens no connection without that page."""

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/file/dirs.h"
+#include "common/file/slotfile.h"
 #include "tests/unit/unit.h"
 
 static int exchange_errno; /* 0: the file system can exchange two directories in one step */
@@ -115,8 +116,11 @@ static void test_a_file_without_sense_does_not_count_as_whole(void)
 
 static void test_a_store_that_lost_its_meta_is_told_from_an_empty_place(void)
 {
+	struct errmsg em = {0};
+	struct slotfile meta;
 	struct place p;
 	char path[256];
+	size_t len;
 
 	place_make(&p);
 	CU_ASSERT_EQUAL(standing_look(p.dir), STANDING_STORE_NONE);
@@ -130,7 +134,11 @@ static void test_a_store_that_lost_its_meta_is_told_from_an_empty_place(void)
 	CU_ASSERT_EQUAL(standing_look(p.dir), STANDING_STORE_NO_META);
 	put(&p, "/store.meta", "");
 	CU_ASSERT_EQUAL(standing_look(p.dir), STANDING_STORE_NO_META);
-	put(&p, "/store.meta", "meta");
+	put(&p, "/store.meta", "GzS1"); /* cut short */
+	CU_ASSERT_EQUAL(standing_look(p.dir), STANDING_STORE_NO_META);
+	UNIT_OK(slotfile_open(&meta, dirs_path("%s/store.meta", p.dir).text, NULL, 0, &len, &em), &em);
+	UNIT_OK(slotfile_write(&meta, "meta", 4, &em), &em);
+	slotfile_close(&meta);
 	CU_ASSERT_EQUAL(standing_look(p.dir), STANDING_STORE_THERE);
 	place_remove(&p);
 }
