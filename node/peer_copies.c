@@ -203,6 +203,8 @@ bool peer_copies_answer(struct peer_copies *p, const void *bytes, size_t len, st
 		later = !p->opened;
 		if (p->store != NULL)
 			store_copy(p->store, &request, &copy);
+		else if (p->opened)
+			store_copy_unopened(p->env->options.id, &request, &copy);
 		pthread_mutex_unlock(&p->serve_mutex);
 	}
 	msg.body.copy = (struct wire_copy){later || copy.failed, copy.data, copy.len};

@@ -6,8 +6,11 @@
  */
 #include "common/store/integrity.h"
 
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/file/dirs.h"
 #include "common/file/mapped.h"
 #include "common/store/store_internal.h"
 #include "common/wal/page_delta.h"
@@ -85,4 +88,19 @@ void store_copy(struct store *s, const struct copy_request *request, struct buf 
 		buf_put(out, page, sizeof(page));
 	else if (request->kind == COPY_SUMS && atomic_load(&s->sums_state) != STORE_SUMS_MISSING)
 		copy_sums(s, pgno, request->detail, out);
+}
+
+void store_copy_unopened(const char *dir, const struct copy_request *request, struct buf *out)
+{
+	const uint32_t pgno = (uint32_t)request->number;
+	uint8_t page[WAL_PAGE_SIZE];
+	int fd;
+
+	if (request->kind != COPY_PAGE || pgno != request->number || pgno == 0 ||
+	    (fd = open(dirs_path("%s/main.db", dir).text, O_RDONLY | O_CLOEXEC)) < 0)
+		return;
+	if (pread(fd, page, sizeof(page), (off_t)(pgno - 1) * WAL_PAGE_SIZE) == WAL_PAGE_SIZE &&
+	    checksum_page(pgno, page) == request->detail)
+		buf_put(out, page, sizeof(page));
+	close(fd);
 }

@@ -56,5 +56,7 @@ bool store_repair_next(struct store *s, uint32_t *pgno);
 
 /* Answers COPY_PAGE and COPY_SUMS. Appends nothing if this store has no such copy. Waits for no other node. */
 void store_copy(struct store *s, const struct copy_request *request, struct buf *out);
+/* The same for a store in dir that cannot be opened. It has only the pages of main.db. */
+void store_copy_unopened(const char *dir, const struct copy_request *request, struct buf *out);
 
 #endif

@@ -286,6 +286,19 @@ def a_node_whose_store_meta_looks_unwritten_is_rebuilt(ctx, size):
     assert os.path.exists(place(c, "node3.damaged", "main.db"))
 
 
+@scenario(start=False)
+def files_that_cannot_be_opened_supply_their_pages(ctx):
+    c = start(ctx)
+    c.stop()
+    flip_one(c, "node1")
+    flip_one(c, "node2")
+    os.unlink(place(c, "node3", "store.meta"))
+    restart(c)
+    for node in NODES:
+        c.wait(lambda: read(c, node, 700).ok, 20, "the page to be repaired")
+        assert read(c, node, 700).value == text_of(700)
+
+
 @scenario(start=False, cases={"with_sums": (False,), "without_sums": (True,)})
 def a_first_page_that_no_node_has_any_more(ctx, lose_sums):
     """SQLite opens no connection without that page."""
