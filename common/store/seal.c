@@ -76,11 +76,16 @@ static enum db_err collect_pages(struct seal *seal, struct errmsg *em)
 	return DB_OK;
 }
 
-static bool is_unchanged(struct store *s, const struct sealed_page *p)
+static bool is_unchanged(struct store *s, uint32_t pgno, const uint8_t *image)
 {
-	const uint8_t *old = p->pgno <= s->applied.db_size_pages ? store_page_before(s, p->pgno) : NULL;
+	const uint8_t *old = pgno <= s->applied.db_size_pages ? store_page_before(s, pgno) : NULL;
 
-	return old != NULL && memcmp(old, p->image, WAL_PAGE_SIZE) == 0;
+	return old != NULL && memcmp(old, image, WAL_PAGE_SIZE) == 0;
+}
+
+bool store_tip_has_page(struct store *s, uint32_t pgno, const uint8_t *image)
+{
+	return checksum_page(pgno, image) == store_hash_before(s, pgno) && is_unchanged(s, pgno, image);
 }
 
 /* Hashes every page, drops those whose content is what the database has anyway, and derives the new checksum: (2). */
@@ -96,7 +101,7 @@ static void update_checksum(struct seal *seal)
 		p = &seal->pages[i];
 		p->hash = checksum_page(p->pgno, p->image);
 		old_hash = store_hash_before(s, p->pgno);
-		if (old_hash == p->hash && is_unchanged(s, p))
+		if (old_hash == p->hash && is_unchanged(s, p->pgno, p->image))
 			continue;
 		seal->db_checksum ^= old_hash ^ p->hash;
 		seal->pages[n++] = *p;

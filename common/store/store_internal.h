@@ -227,6 +227,7 @@ uint64_t limbo_min_lsn(const struct store *s); /* oldest LSN that limbo still re
 /* seal.c: turns the overlay into one record. Owner, pinned. On DB_OK the overlay is empty. On an error it is unchanged
  * and s->seal_error says why. */
 enum db_err store_seal(struct store *s);
+bool store_tip_has_page(struct store *s, uint32_t pgno, const uint8_t *image); /* with these bytes. Owner, pinned */
 
 /* apply.c: what a record must fulfil beside its own checksum to be put on a database of size_pages. DB_CORRUPT. */
 enum db_err store_check_record(const struct wal_record *r, uint32_t size_pages, struct errmsg *em);

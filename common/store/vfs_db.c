@@ -267,6 +267,10 @@ static int db_write(sqlite3_file *file, const void *bytes, int len, sqlite3_int6
 	}
 	assert(f->lock >= SQLITE_LOCK_RESERVED);
 	begin_overlay(f);
+	/* SQLite also writes the pages that a rollback to a savepoint has restored. They may be those of another job in
+	 * the batch, and must not count against the limit. */
+	if (writes_tip(f) && own_page(f, pgno) == NULL && store_tip_has_page(f->store, pgno, bytes))
+		return SQLITE_OK;
 	if ((uint64_t)o->page_count * WAL_PAGE_SIZE >= f->store->transaction_bytes_max &&
 	    !atomic_load(&f->store->limit_is_lifted) && overlay_find(o, pgno) == NULL) {
 		errmsg_set(f->error, DB_TOO_LARGE,

@@ -209,6 +209,17 @@ def errors_undo_the_statement_or_everything(c, begin):
     assert s.rows("SELECT n FROM a") == [(1,), (0,), (0,)]
 
 
+@scenario(replicas=0, settings={**PATIENT, "store": {"transaction_bytes_max": 65536}})
+def the_holders_pages_do_not_make_another_write_too_large(c):
+    """The check against the holder repeats its statements in the other write's batch, and undoes them."""
+    c.ok("CREATE TABLE held(v); CREATE TABLE other(v)")
+    for table in ("held", "other"):
+        c.ok("INSERT INTO %s VALUES (zeroblob(40000))" % table)
+    s = open_stream(c).run("BEGIN IMMEDIATE", "UPDATE held SET v = CAST(printf('%.40000c', 'h') AS BLOB)")
+    c.ok("UPDATE other SET v = randomblob(40000)")
+    s.run("COMMIT")
+
+
 @scenario(shared=True)
 def settings_counters_and_temporary_tables_are_one_streams(c):
     fresh(c)
