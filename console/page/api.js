@@ -22,7 +22,11 @@ export async function request(path, {headers, byUser, ...options}) {
     .catch(() => Promise.reject(new ApiError(unreachable)));
   if (response.ok) return response;
   if (response.status === 401 && token === sessionStorage.getItem('token')) dispatchEvent(new Event('unauthorized'));
-  throw new ApiError(await response.json().catch(() => unreachable));
+  const error = await response.json().catch(() => unreachable);
+  // Only a node's refusal of the request itself is final. A proxy may have forwarded the request before its own error,
+  // and a node's own failure may concern only the copy that a browser sends after a connection broke.
+  const isFinal = error?.status === 'error' && response.status < 500 && error.code !== 'OVERLOADED';
+  throw new ApiError({message: `HTTP status ${response.status}`, ...error, ...!isFinal && {outcome: 'unknown'}});
 }
 
 // The node's status, with the role of the token as tokenRole. A node of release 0.4.0 does not name the role.

@@ -14,7 +14,6 @@ const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'C
 // The record of a write to host:port@table is in that cluster, so a revocation here would prove nothing.
 const KEEPS_NO_RECORD = /:\d+@|^ALTER\s+PARTITION\b/i;
 const OUTCOME_UNKNOWN = 'It is not known whether the write was done; look at the data before you repeat it.';
-const CLUSTER_CODES = ['REMOTE_ERROR', 'NO_QUORUM', 'TIMEOUT'];
 
 const readHistory = () => JSON.parse(sessionStorage.getItem('history') ?? '[]');
 
@@ -206,7 +205,6 @@ class QueryPage {
     else this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
     const settle = () => KEEPS_NO_RECORD.test(sql) ? OUTCOME_UNKNOWN : outcomeOf(requestId);
     if (requestId && isInDoubt(error)) this.state.append(` ${await settle()}`);
-    else if (requestId && CLUSTER_CODES.includes(error.code)) this.state.append(' Nothing was written.');
   }
 
   begin(sql) {

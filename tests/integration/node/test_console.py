@@ -16,6 +16,7 @@ from support.buckets import Archive, await_backup, insert
 from support.console import MARKUP, check_page, fill, open_table, start_browser, token_command
 from support.group import Group
 from support.harness import scenario
+from support.proxy import OWN_ERRORS, Proxy, response
 from support.s3_mock import S3Mock
 from support.tokens import metric
 
@@ -450,3 +451,25 @@ def a_write_in_doubt_is_revoked_before_it_is_reported(c):
         assert b.run("return deliver()") == 400
         run_sql(b, "INSERT INTO 127.0.0.1:%d@t VALUES ('remote')" % c.port, "not known whether")
     assert c.query("SELECT a FROM t").rows == [["arrives"]]
+
+
+@scenario(replicas=0, timeout_s=120)
+def an_error_after_a_commit_does_not_hide_the_write(c):
+    def fail_for_the_repeated_copy(request):
+        request.forward()
+        proxy.intercept(b"INSERT", lambda _: response(503, b'{"status":"error","code":"NO_QUORUM","message":"x"}'))
+
+    def fail_with(name):
+        return lambda request: request.forward() and OWN_ERRORS[name]
+
+    c.ok("CREATE TABLE t(a)")
+    proxy = Proxy((c.address, c.port))
+    with start_browser(c) as b:
+        b.sign_in(proxy.address, c.token)
+        b.press("Query")
+        b.type("#allow-writes", " ")
+        for count, handle in enumerate([fail_for_the_repeated_copy, *map(fail_with, ("400", "504 in our format"))], 1):
+            run_sql(b, "SELECT 1", "Done in")
+            proxy.intercept(b"INSERT", handle)
+            run_sql(b, "INSERT INTO t VALUES (1)", "The write was committed.")
+            assert c.query("SELECT count(*) FROM t").value == count
