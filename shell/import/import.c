@@ -91,6 +91,9 @@ static enum shell_status run(struct job *job)
 	}
 	if (check_usage(job) != SHELL_OK)
 		return SHELL_USAGE;
+	if (job->input.has_gzip_tail)
+		notes_add(&job->notes, NULL, NULL,
+			  "the bytes after the gzip data are left out; they may be appended rows, or a damaged part");
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
 		file_format_split_name(o->table = job->default_table, o->path);
 	follow_session(job, &em);

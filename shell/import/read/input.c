@@ -13,6 +13,7 @@
 #include "shell/base/status.h"
 #include "shell/import/read/csv_split.h"
 #include "shell/import/read/foreign.h"
+#include "shell/import/read/gunzip.h"
 #include "shell/import/read/statements.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
@@ -103,64 +104,64 @@ static enum db_err begin_reading(sqlite3 *db, struct errmsg *em)
 	return errmsg_set(em, DB_CORRUPT, "SQLite cannot read it: %s", sqlite3_errmsg(db));
 }
 
-/* chunk has the first len bytes. */
-static enum db_err copy_rest(struct input *in, gzFile from, char *chunk, int len, struct errmsg *em)
+/* Reads to the end, and writes a copy unless copy_fd is -1. chunk has the first len bytes. */
+static enum db_err read_rest(struct input *in, struct gunzip *from, int copy_fd, char *chunk, size_t len,
+			     struct errmsg *em)
 {
-	unsigned long crc = 0;
-	int code;
+	unsigned long crc = 0, total = 0;
 
-	for (; len > 0; len = gzread(from, chunk, COPY_BYTES)) {
+	for (; len > 0; len = gunzip_read(from, chunk, COPY_BYTES, em)) {
 		if (interrupt_pending())
 			return errmsg_set(em, DB_CLOSED, "interrupted");
-		crc = crc32(crc, (const Bytef *)chunk, len);
-		if (!write_all(in->fd, chunk, (size_t)len))
+		crc = crc32_z(crc, (const Bytef *)chunk, len);
+		total += len;
+		if (copy_fd >= 0 && !write_all(copy_fd, chunk, len))
 			return errmsg_errno(em, errno, "cannot write a temporary copy (TMPDIR names the directory)");
 	}
 	if (in->identity[0] == '\0')
-		snprintf(in->identity, sizeof(in->identity), INPUT_PIPE_PREFIX "%ld:%08lx", (long)gztell(from), crc);
-	gzerror(from, &code);
-	if (code == Z_ERRNO)
-		return errmsg_errno(em, errno, "cannot be read");
-	return code == Z_OK ? DB_OK : errmsg_set(em, DB_CORRUPT, "the gzip data is damaged or cut off");
+		snprintf(in->identity, sizeof(in->identity), INPUT_PIPE_PREFIX "%lu:%08lx", total, crc);
+	in->has_gzip_tail = from->has_tail;
+	return em->err;
 }
 
 /* Replaces in->fd by a copy without a name. SQLite needs the name until it has opened the copy. */
-static enum db_err make_copy(struct input *in, gzFile from, char *chunk, int len, struct errmsg *em)
+static enum db_err make_copy(struct input *in, struct gunzip *from, char *chunk, size_t len, struct errmsg *em)
 {
 	const char *dir = getenv("TMPDIR");
 	char path[PATH_MAX];
+	int fd;
 
 	snprintf(path, sizeof(path), "%s/grizzly-import-XXXXXX", dir != NULL && dir[0] != '\0' ? dir : "/var/tmp");
-	close(in->fd);
-	in->fd = mkostemp(path, O_CLOEXEC);
-	if (in->fd < 0)
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0)
 		return errmsg_errno(em, errno, "cannot create %s (TMPDIR names the directory)", path);
-	if (in->format != FILE_SQLITE) {
+	if (in->format != FILE_SQLITE)
 		unlink(path);
-		return copy_rest(in, from, chunk, len, em);
-	}
-	if (copy_rest(in, from, chunk, len, em) == DB_OK)
+	if (read_rest(in, from, fd, chunk, len, em) == DB_OK && in->format == FILE_SQLITE)
 		open_database(in, path, true, em);
-	unlink(path);
+	if (in->format == FILE_SQLITE)
+		unlink(path);
+	close(in->fd);
+	in->fd = fd;
 	return em->err;
 }
 
 /* Looks at the first bytes, and copies the file if it cannot be read where it is. */
 static enum db_err examine(struct input *in, struct errmsg *em)
 {
-	gzFile from = gzdopen(dup(in->fd), "rb");
 	char chunk[COPY_BYTES] = {0};
-	int len;
+	struct gunzip from;
+	size_t len = gunzip_open(&from, in->fd, em) == DB_OK ? gunzip_read(&from, chunk, sizeof(chunk), em) : 0;
 
-	if (from == NULL)
-		return errmsg_errno(em, errno, "cannot be read");
-	len = gzread(from, chunk, sizeof(chunk));
 	if (memcmp(chunk, SQLITE_MAGIC, sizeof(SQLITE_MAGIC)) == 0)
 		in->format = FILE_SQLITE;
-	if (foreign_refuse_binary(chunk, chunk + (len > 0 ? len : 0), em) == DB_OK &&
-	    (in->identity[0] == '\0' || (in->format == FILE_SQLITE && !gzdirect(from))))
-		make_copy(in, from, chunk, len, em);
-	gzclose(from);
+	if (em->err == DB_OK && foreign_refuse_binary(chunk, chunk + len, em) == DB_OK) {
+		if (in->identity[0] == '\0' || (in->format == FILE_SQLITE && from.is_gzip))
+			make_copy(in, &from, chunk, len, em);
+		else if (from.is_gzip)
+			read_rest(in, &from, -1, chunk, len, em);
+	}
+	gunzip_close(&from);
 	return em->err;
 }
 

@@ -21,6 +21,7 @@ struct input {
 	char identity[PATH_MAX]; /* the absolute path; of a pipe INPUT_PIPE_PREFIX and a hash of its bytes */
 	struct text_stream text; /* unless FILE_SQLITE */
 	sqlite3 *db;             /* FILE_SQLITE: within a read transaction */
+	bool has_gzip_tail;      /* the bytes after the compressed data are not read */
 	/* The rest is private. */
 	int fd;
 	struct stat opened;

@@ -88,6 +88,12 @@ FILES = {
         stops(LINES.encode() + b"\xc3", "line 3", "--encoding cp1252"),
         reads(CSV.encode("cp1252"), ROWS, options="--encoding cp1252")],
     "gzip": [reads(gzip.compress(CSV.encode("utf-16")), ROWS), stops(gzip.compress(CSV.encode())[:-6], "cut off")],
+    "gzip_members": [
+        reads(gzip.compress(CSV.encode()) + gzip.compress(b"3,x\n") + bytes(70000) + b"\n", ROWS + [[3, "x"]]),
+        *(reads(gzip.compress(CSV.encode()) + tail, ROWS, note="after the gzip data")
+          for tail in (b"3,x\n", b"\x1f", b"\0" + gzip.compress(b"3,x\n")[1:])),
+        lambda c: grizzly(c, "import", "-", fresh_name(), "--strict", stdin=gzip.compress(CSV.encode()) + b"3,x\n",
+                          code=1, says=["after the gzip data"])],
     "line_ends": [
         reads("\na,b\r1,Åse\r\n  \n,\n2,Bo", ROWS), reads(CSV + ",\n\n\x1a", ROWS),
         reads(LINES.replace("\n", "\r\r\n \n").strip(), ROWS)],
