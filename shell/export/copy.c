@@ -167,10 +167,8 @@ static enum db_err finish(struct copy *c)
 
 /* ---- tables */
 
-static bool keep_step(void *arg, const struct query_value *values, size_t count)
+static bool keep_step(struct buf *steps, const struct query_value *values, size_t count)
 {
-	struct buf *steps = arg;
-
 	for (size_t i = 0; i < STEP_COLUMN_COUNT; i++) {
 		if (i < count && values[i].type == QUERY_TEXT && values[i].data.len > 0)
 			buf_put(steps, values[i].data.bytes, strnlen(values[i].data.bytes, values[i].data.len));
@@ -218,12 +216,21 @@ static bool on_table_columns(void *arg, const char *const *names, size_t count)
 	return !c->has_begun || run_to_rows(c, count);
 }
 
-static bool keep_versions(void *arg, const struct query_value *values, size_t count)
+static void take_versions(int64_t versions[COPY_VERSIONS], const struct query_value *values, size_t count)
 {
-	int64_t *versions = arg;
-
 	for (size_t i = 0; i < MIN(count, COPY_VERSIONS); i++)
 		versions[i] = values[i].integer;
+}
+
+/* The steps follow their versions in one response, because two stale reads may go to different replicas. */
+static bool on_step_row(void *arg, const struct query_value *values, size_t count)
+{
+	struct copy *c = arg;
+
+	if (c->has_versions)
+		return keep_step(&c->steps, values, count);
+	take_versions(c->versions, values, count);
+	c->has_versions = true;
 	return true;
 }
 
@@ -235,7 +242,7 @@ static bool on_table_row(void *arg, const struct query_value *values, size_t cou
 
 	if (c->table != NULL)
 		return put_row(c, values, count);
-	keep_versions(versions, values, count);
+	take_versions(versions, values, count);
 	if (memcmp(versions, c->versions, sizeof(versions)) == 0)
 		return begin(c);
 	errmsg_set(c->em, DB_BUSY, "the schema changed meanwhile; try again");
@@ -276,10 +283,8 @@ enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 		if (strchr(tables[i], '%') == NULL && !remote_exists(c->client, tables[i], c->em) &&
 		    c->em->err == DB_OK)
 			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
-	remote_query(c->client, &(struct result_sink){.row = keep_versions, .arg = c->versions}, c->em, "%s",
-		     c->version_sql);
-	if (remote_query(c->client, &(struct result_sink){.row = keep_step, .arg = &c->steps}, c->em, "%s", query) ==
-	    DB_OK)
+	if (remote_query(c->client, &(struct result_sink){.row = on_step_row, .arg = c}, c->em, "%s;\n%s",
+			 c->version_sql, query) == DB_OK)
 		read_rows(c);
 	sqlite3_free(query);
 	return finish(c);

@@ -25,7 +25,7 @@ struct copy {
 	size_t next_step;                /* in steps */
 	int64_t versions[COPY_VERSIONS]; /* when the steps were read; the first is the schema's */
 	const char *version_sql;         /* which selects them */
-	bool has_begun;
+	bool has_versions, has_begun;
 	const char *table;    /* that is being filled */
 	struct buf sql;       /* the INSERT for it */
 	size_t insert_len;    /* of sql, up to its values */

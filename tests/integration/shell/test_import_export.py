@@ -187,6 +187,23 @@ def a_dump_has_the_user_version_of_its_rows_in_a(ctx, partitions):
         assert caught and db.execute("SELECT * FROM t, pragma_user_version").fetchall() == [(100, 2)]
 
 
+@scenario(replicas=0)
+def a_stale_dump_has_the_schema_of_its_rows(c):
+    """The proxy's old response stands for that of a replica that lags."""
+    def keep(request):
+        old.append(request.forward())
+        return old[0]
+
+    old, proxy = [], Proxy((c.address, c.port))
+    dump = ["--url", proxy.url, "--consistency", "stale", "dump", "-o", os.path.join(c.ctx.directory, "dump.sql")]
+    c.ok("CREATE TABLE t(a); INSERT INTO t VALUES (1)")
+    proxy.intercept(b"sqlite_sequence", keep)
+    grizzly(c, *dump)
+    c.ok("CREATE TABLE moved AS SELECT * FROM t; DELETE FROM t")
+    caught = proxy.intercept(b"sqlite_sequence", lambda _: old[0])
+    assert "exported 1 row " in grizzly(c, *dump).stderr and caught
+
+
 @scenario(shared=True)
 def two_imports_at_once_double_nothing(c):
     table, path = table_with_small_batches(c), save(c, "n,v\n" + numbered(3000))
