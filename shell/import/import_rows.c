@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
+#include "shell/base/screen_text.h"
 #include "shell/import/job.h"
 #include "shell/import/load/dependents.h"
 
@@ -173,6 +174,18 @@ static const char *find_obstacle(struct rows_job *r, const struct dependents *d,
 			  : "an update is refused (it needs the rights select and update, and working UPDATE triggers)";
 }
 
+/* The names of tables may have control characters. */
+static void print_harm(const struct buf *harm)
+{
+	struct buf shown = {0};
+
+	screen_put_escaped(&shown, (const char *)harm->data, harm->len);
+	buf_put_u8(&shown, '\0');
+	fprintf(stderr, "if a row cannot be updated, %s\n",
+		shown.failed ? "(out of memory)" : (const char *)shown.data);
+	buf_fini(&shown);
+}
+
 /* Where REPLACE would harm other tables, gives the target an update, or else warns. */
 static void choose_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
 {
@@ -199,7 +212,7 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	target->update = (const char *)r->update.data;
 	job_preview(job, "-- on a conflict, set ", target->update, strlen(target->update), "");
 	if (job->options.dry_run)
-		fprintf(stderr, "if a row cannot be updated, %.*s\n", (int)harm->len, (const char *)harm->data);
+		print_harm(harm);
 	if (d->unupdated.len > 0)
 		notes_add(&uncounted, NULL, NULL,
 			  "old rows are updated, but only INSERT triggers write %.*s (advice only)",

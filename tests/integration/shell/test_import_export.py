@@ -204,6 +204,13 @@ def a_stale_dump_has_the_schema_of_its_rows(c):
     assert "exported 1 row " in grizzly(c, *dump).stderr and caught
 
 
+@scenario(replicas=0)
+def a_dry_run_escapes_the_names_of_child_tables(c):
+    c.ok('CREATE TABLE t(a PRIMARY KEY); CREATE TABLE "x\x1b[2J"(a REFERENCES t ON DELETE CASCADE)')
+    done = grizzly(c, "import", save(c, "a\n1\n"), "t", "--on-conflict", "replace", "--dry-run", says=["x\\x1b[2J"])
+    assert "\x1b" not in done.stderr
+
+
 @scenario(shared=True)
 def two_imports_at_once_double_nothing(c):
     table, path = table_with_small_batches(c), save(c, "n,v\n" + numbered(3000))
