@@ -1,4 +1,6 @@
 /* main.c - the program `grizzly`: the SQL shell and its subcommands. */
+#include <errno.h>
+#include <fcntl.h>
 #include <langinfo.h>
 #include <locale.h>
 #include <unistd.h>
@@ -24,6 +26,16 @@ static void use_utf8(void)
 {
 	if (setlocale(LC_CTYPE, "") == NULL || strcmp(nl_langinfo(CODESET), "UTF-8") != 0)
 		setlocale(LC_CTYPE, "C.UTF-8");
+}
+
+/* A file or socket must not get the number of a closed standard stream, or it would get that stream's text. The
+ * placeholder is opened in the wrong direction, so using the stream still fails. */
+static bool reserve_standard_streams(void)
+{
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) != fd)
+			return false;
+	return true;
 }
 
 static enum shell_status run_arguments(struct session *s, char **words)
@@ -80,6 +92,8 @@ int main(int argc, char **argv)
 
 	if (status != SHELL_OK)
 		return status;
+	if (!reserve_standard_streams())
+		return shell_report(SHELL_FAILED, "cannot open /dev/null: %s", strerror(errno));
 	if (optimizations_install() != SQLITE_OK)
 		return shell_report(SHELL_FAILED, "SQLite cannot be initialized");
 	use_utf8();
@@ -92,5 +106,5 @@ int main(int argc, char **argv)
 		puts("grizzly " PACKAGE_VERSION);
 	else
 		status = run(&o);
-	return status;
+	return shell_flush_stdout(status);
 }

@@ -1,9 +1,11 @@
 /* status.c - see status.h. */
 #include "shell/base/status.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -30,6 +32,14 @@ enum shell_status shell_report(enum shell_status status, const char *fmt, ...)
 	fprintf(stderr, "grizzly: %s\n", shown.failed ? "out of memory" : (const char *)shown.data);
 	buf_fini(&shown);
 	return status;
+}
+
+enum shell_status shell_flush_stdout(enum shell_status status)
+{
+	const bool is_lost = fflush(stdout) != 0 && errno != EPIPE;
+
+	clearerr(stdout);
+	return is_lost && status == SHELL_OK ? shell_report(SHELL_FAILED, "cannot write: %s", strerror(errno)) : status;
 }
 
 static void on_signal(int number)

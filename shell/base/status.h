@@ -18,6 +18,9 @@ enum shell_status {
 
 /* Prints "grizzly: " and the message on stderr, with control characters escaped on a terminal. Returns status. */
 enum shell_status shell_report(enum shell_status status, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Ends a command's output. Returns status, unless that is SHELL_OK and the output is lost, which it then reports. A
+ * pipe whose reader has left is no failure. */
+enum shell_status shell_flush_stdout(enum shell_status status);
 
 /* From now on SIGINT only sets a flag and ends blocking calls with EINTR, and SIGPIPE gives EPIPE. */
 void interrupt_install(void);

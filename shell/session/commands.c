@@ -337,9 +337,9 @@ enum shell_status commands_run(struct session *s, const char *line, size_t len)
 	typed = strndup(line, len);
 	copy = strndup(line, len);
 	status = typed != NULL && copy != NULL ? dispatch(s, typed, copy) : shell_report(SHELL_FAILED, "out of memory");
+	status = shell_flush_stdout(status);
 	if (status != SHELL_OK)
 		statements_abort(s);
-	fflush(stdout);
 	free(typed);
 	free(copy);
 	return status;

@@ -101,7 +101,13 @@ def errors_have_their_exit_code_and_line(c):
     assert "usage: .mode" in fail(c, 1, ".mode round")
     assert "not UTF-8" in fail(c, 1, script=b"SELECT 'caf\xe9';")
     with open("/dev/full", "w") as full:
-        assert "No space left" in fail(c, 1, "SELECT 1", stdout=full)
+        for words in "SELECT 1", "--version", "--help", ".mode":
+            assert "No space left" in fail(c, 1, words, stdout=full)
+    for words in ["SELECT 1"], ["dump"]:
+        assert "cannot write" in fail(c, 1, *words, preexec_fn=lambda: os.close(1))
+    saved = scratch(c) / "saved"
+    fail(c, 1, "--keep-going", ".output %s" % saved, "nonsense", "SELECT 1", preexec_fn=lambda: os.close(2))
+    assert saved.read_text() == "1\n"
     loop = scratch(c) / "loop.sql"
     loop.write_text(".read %s\n" % loop * 2)
     assert "nested" in fail(c, 1, "--keep-going", "-f", loop)
