@@ -57,12 +57,18 @@ static bool is_number(enum query_value_type type)
 
 /* ---- measuring */
 
+/* Of a link or an image in Markdown. Brackets alone stay as they are, because JSON has many. */
+static bool begins_link_target(const struct buf *text, size_t at)
+{
+	return at > 0 && text->data[at - 1] == ']' && text->data[at] == '(';
+}
+
 static void put_cell_text(struct grid *g, const struct buf *text)
 {
 	for (size_t i = 0; i < text->len; i++) {
 		uint8_t c = text->data[i];
 
-		if (g->mode == OUTPUT_MARKDOWN && (c == '|' || c == '\\' || c == '<'))
+		if (g->mode == OUTPUT_MARKDOWN && (c == '|' || c == '\\' || c == '<' || begins_link_target(text, i)))
 			buf_put_u8(&g->texts, '\\');
 		if (g->mode == OUTPUT_MARKDOWN && (c == '\n' || c == '\r'))
 			buf_puts(&g->texts, c == '\n' ? "<br>" : "&#13;");

@@ -86,6 +86,7 @@ def every_mode_writes_exact_values(c):
     assert run(c, "--json", "SELECT 1 WHERE 0") == "[]\n"
     assert run(c, "--header", "--null", "-", "SELECT NULL AS a, char(27) AS b") == "a|b\n-|\x1b\n"
     assert run(c, "--markdown", "SELECT 'a|b' || char(10) AS t") == "| t        |\n|----------|\n| a\\|b<br> |\n"
+    assert "| ![a]\\(b) [1] (c) |" in run(c, "--markdown", "SELECT '![a](b) [1] (c)' AS t")
     assert run(c, "--box", "SELECT '熊' AS a, NULL AS b UNION ALL SELECT 'x', 7").splitlines() == [
         "┌────┬──────┐", "│ a  │ b    │", "├────┼──────┤", "│ 熊 │ NULL │", "│ x  │    7 │", "└────┴──────┘"]
 
