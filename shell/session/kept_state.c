@@ -37,6 +37,14 @@ bool kept_pragmas_set(struct kept_pragmas *p, const struct statement_facts *fact
 	return false;
 }
 
+void kept_pragmas_reset(struct kept_pragmas *p, const struct statement_facts *facts)
+{
+	int i = find(facts);
+
+	if (i >= 0 && facts->value.kind != SQL_TOKEN_END)
+		p->changed[i] = false;
+}
+
 /* SQLite ignores foreign_keys inside a transaction, and resets defer_foreign_keys at its end. */
 bool kept_pragmas_outlive_transaction(const struct statement_facts *facts)
 {

@@ -21,6 +21,8 @@ struct kept_pragmas {
 
 /* False: the statement does not set one of them. */
 bool kept_pragmas_set(struct kept_pragmas *p, const struct statement_facts *facts);
+/* If the statement sets one of them to any value, gives that one its default. */
+void kept_pragmas_reset(struct kept_pragmas *p, const struct statement_facts *facts);
 /* Whether the statement names one that keeps its value if it is set inside a transaction. */
 bool kept_pragmas_outlive_transaction(const struct statement_facts *facts);
 /* If the statement asks for one of them, appends a SELECT of its value and returns true. */

@@ -208,6 +208,8 @@ static enum shell_status run_alone(struct session *s, const struct statement_fac
 	what.sql = (const char *)text.data;
 	what.len = text.len;
 	status = text.failed ? session_report(s, SHELL_FAILED, "out of memory") : submit(s, &what);
+	if (status == SHELL_OK) /* Without a write, the server accepts only spellings of the default, such as +1. */
+		kept_pragmas_reset(&s->pragmas, facts);
 	buf_fini(&text);
 	return status;
 }

@@ -231,6 +231,8 @@ def transaction_of_a_script_is_one_request(c):
 
 @scenario(shared=True)
 def session_keeps_counters_and_pragmas_between_requests(c):
+    assert run(c, "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=+1; PRAGMA foreign_keys") == "1\n"
+    assert "lasts only until" in fail(c, 1, "PRAGMA foreign_keys=00")
     script = """CREATE TABLE counted(id INTEGER PRIMARY KEY, of); INSERT INTO counted VALUES (6, 0), (7, 0);
         SELECT last_insert_rowid(), changes(), 'changes()' AS text ORDER BY 1, changes();
         BEGIN; INSERT INTO counted(of) VALUES (last_insert_rowid()); SELECT changes(); COMMIT;
