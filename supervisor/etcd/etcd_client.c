@@ -12,7 +12,7 @@
 #include "common/client/http_blocking.h"
 
 /* A member that has just lost its leader holds a request for seconds, so it is given up early and asked again. The time
- * doubles when all members exceed it, for an etcd that is merely slow, and falls back after a while. */
+ * doubles when a member exceeds it and none answers, for an etcd that is merely slow, and falls back after a while. */
 #define TIMEOUT_MIN_MS     300u
 #define TIMEOUT_MAX_MS     2400u
 #define SLOW_FOR_MS        60000u
@@ -210,23 +210,23 @@ enum db_err etcd_call(struct etcd_client *c, const char *path, struct json *requ
 	enum db_err err = DB_UNAVAILABLE;
 	struct errmsg refusal = {0};
 	struct reply r = {0};
-	size_t tries;
+	bool timed_out = false;
 
 	if (begun_ms >= c->slow_until_ms)
 		c->timeout_ms = TIMEOUT_MIN_MS;
-	for (tries = 0; tries < c->settings.etcd.count; tries++) {
+	for (size_t tries = 0; tries < c->settings.etcd.count; tries++) {
 		err = ask_member(c, path, body, &r, em);
 		if (err != DB_UNAVAILABLE && err != DB_INVALID)
 			break;
 		if (err == DB_INVALID)
 			refusal = *em;
+		timed_out |= clock_mono_ms() >= c->deadline_ms;
 		c->member = (c->member + 1) % c->settings.etcd.count;
 	}
 	free(body);
 	if (err == DB_UNAVAILABLE && refusal.text[0] != '\0') /* it says more than a member that is down */
 		err = errmsg_set(em, DB_INVALID, "%s", refusal.text);
-	if (err == DB_UNAVAILABLE && clock_mono_ms() - begun_ms >= tries * c->timeout_ms &&
-	    c->timeout_ms < TIMEOUT_MAX_MS) {
+	if ((err == DB_UNAVAILABLE || err == DB_INVALID) && timed_out && c->timeout_ms < TIMEOUT_MAX_MS) {
 		c->timeout_ms *= 2;
 		c->slow_until_ms = begun_ms + SLOW_FOR_MS;
 	}

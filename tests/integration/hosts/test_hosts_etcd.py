@@ -1,12 +1,14 @@
 """A cluster with coordinator.etcd, against a real etcd on the same test hosts."""
 import pathlib
+import select
 import shutil
 import socket
 import time
 
 from support import certs
-from support.etcd import Etcd, encoded
-from support.fakes import FakeNode
+from support import network
+from support.etcd import PORT as ETCD_PORT, Etcd, encoded
+from support.fakes import FakeNode, Listener
 from support.harness import scenario
 from support.hosts import PORT, Hosts
 
@@ -125,6 +127,37 @@ def a_refusing_member_is_skipped_and_deleted_keys_return(ctx, message):
     for key in keys:
         assert etcd.call("kv/deleterange", key=encoded(prefix(hosts) + key))["deleted"] == "1"
         hosts.wait(lambda: etcd.below(prefix(hosts)) == keys, 10, key + " to be written again")
+
+
+class SlowMember(Listener):
+    """Passes each connection on to a member of etcd, and delays its responses beyond the client's first time limit."""
+
+    def __init__(self, address):
+        self.member = address
+        super().__init__(socket.create_server((network.address(network.CLIENTS), 0)))
+
+    def serve(self, near):
+        with near, socket.create_connection(self.member) as far:
+            while True:
+                source = select.select([near, far], [], [])[0][0]
+                data = source.recv(1 << 16)
+                if not data:
+                    return
+                if data.startswith(b"HTTP/"):
+                    time.sleep(0.45)
+                (far if source is near else near).sendall(data)
+
+
+@scenario(start=False)
+def a_slow_etcd_is_waited_for_while_one_member_is_down(ctx):
+    hosts = Hosts(ctx, count=1)
+    etcd = Etcd(hosts)
+    slow = SlowMember((hosts[1].address, ETCD_PORT))
+    urls = ["http://%s:9" % hosts[1].address, "http://%s:%d" % slow.listener.getsockname()]
+    hosts[1].config["coordinator"] = {"etcd": urls}
+    hosts[1].write_config()
+    hosts.start()
+    wait_published(hosts, etcd)
 
 
 def make_client_certificate(directory):
