@@ -98,6 +98,7 @@ void election_on_claimed(struct cluster *c, const struct cluster_event *ev, uint
 		return;
 	}
 	c->claiming = false;
+	c->watch.election_ms += now_ms - c->phase_ms; /* The nodes are asked only now. */
 	c->phase_ms = now_ms;
 	for (n = 0; n < c->count; n++)
 		member_ask_now(&c->members[n], now_ms);

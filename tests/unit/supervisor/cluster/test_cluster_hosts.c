@@ -238,6 +238,19 @@ static void serve(const char *layout, char our_host)
 	CU_ASSERT(master() == 0 && s.set_terms == 0);
 }
 
+static void serve_with_coordinator(void)
+{
+	prepare("abc", 'b');
+	s.options.claims = true;
+	begin(2);
+	run(1000);
+}
+
+static void answer_claim(uint64_t taken_term)
+{
+	step((struct cluster_event){.type = CLUSTER_CLAIMED, .u.claimed = {s.claimed_term, taken_term}});
+}
+
 static void end_leases(void)
 {
 	unsigned n;
@@ -491,6 +504,19 @@ static void the_time_to_store_a_term_does_not_count_against_its_election(void)
 	run(200);
 	CU_ASSERT_EQUAL(master(), 1);
 	CU_ASSERT_EQUAL(cluster_view(s.c).term, TERM + 1);
+}
+
+static void the_time_to_claim_a_term_does_not_count_against_its_election(void)
+{
+	serve_with_coordinator();
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = 2});
+	run(LEASE_MS + 400);
+	s.nodes[2].silent = true;
+	answer_claim(0);
+	run(400);
+	s.nodes[2].silent = false;
+	run(100);
+	CU_ASSERT(master() == 2 && s.switchovers == 1 && s.claimed_term == TERM + 1);
 }
 
 static void the_drain_of_another_supervisor_is_left_alone(void)
@@ -994,6 +1020,7 @@ static const struct unit_test tests[] = {
     TEST(an_outdated_host_refuses_a_switchover_and_stops),
     TEST(a_host_that_turns_out_outdated_in_its_handover_stops),
     TEST(the_time_to_store_a_term_does_not_count_against_its_election),
+    TEST(the_time_to_claim_a_term_does_not_count_against_its_election),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
