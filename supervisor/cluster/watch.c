@@ -136,13 +136,15 @@ static void on_promise(struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	const struct wire_node_status *s = &c->members[n].status;
 	bool overtaken = c->phase == PHASE_ELECTING || (n == c->master && s->role != WIRE_ROLE_MASTER);
+	/* We have asked no node yet, so even a lower term goes first. Ours would only depose its master. */
+	bool gives_way = c->claiming && s->promised_term > c->watch.promised_term;
 
 	if (s->promised_term > c->watch.promised_term) {
 		c->watch.promised_term = s->promised_term;
 		if (s->promised_term != c->watch.election_term)
 			watch_on_election(c, s->promised_term, now_ms);
 	}
-	if (s->promised_term <= c->term || !overtaken)
+	if (!gives_way && (s->promised_term <= c->term || !overtaken))
 		return;
 	watch_look_for_master(c, now_ms);
 	cluster_set_reason(c, "another host holds an election for term %" PRIu64, s->promised_term);

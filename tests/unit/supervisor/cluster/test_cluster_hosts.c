@@ -519,6 +519,22 @@ static void the_time_to_claim_a_term_does_not_count_against_its_election(void)
 	CU_ASSERT(master() == 2 && s.switchovers == 1 && s.claimed_term == TERM + 1);
 }
 
+static void a_late_claim_does_not_depose_the_master_that_another_host_has_elected(void)
+{
+	prepare("abc", 'c');
+	s.options.claims = true;
+	begin(4);
+	run(1000);
+	end_leases();
+	run(300);
+	CU_ASSERT(s.claimed_term == TERM + 2);
+	make_master(1, TERM + 1);
+	run(200);
+	answer_claim(0);
+	run(200);
+	CU_ASSERT(master() == 1 && s.set_terms == 0);
+}
+
 static void the_drain_of_another_supervisor_is_left_alone(void)
 {
 	serve("abc", 'a');
@@ -1021,6 +1037,7 @@ static const struct unit_test tests[] = {
     TEST(a_host_that_turns_out_outdated_in_its_handover_stops),
     TEST(the_time_to_store_a_term_does_not_count_against_its_election),
     TEST(the_time_to_claim_a_term_does_not_count_against_its_election),
+    TEST(a_late_claim_does_not_depose_the_master_that_another_host_has_elected),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
