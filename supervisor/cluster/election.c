@@ -92,6 +92,11 @@ void election_on_claimed(struct cluster *c, const struct cluster_event *ev, uint
 	if (taken_term != 0) {
 		if (taken_term > c->seen_term && taken_term <= CLUSTER_TERM_MAX)
 			c->seen_term = taken_term;
+		/* An election that was given up leaves its claim behind, and nothing would repeat a switchover. */
+		if (c->switchover.stage == SWITCHOVER_ELECT && taken_term <= c->seen_term) {
+			election_start(c, ELECTION_SWITCHOVER, now_ms, "the coordinator has a later term");
+			return;
+		}
 		cluster_set_reason(c, "another host has claimed term %" PRIu64 " from the coordinator", taken_term);
 		c->watch.election_ms = 0;
 		election_hold(c, REFUSED_RETRY_MS, now_ms);

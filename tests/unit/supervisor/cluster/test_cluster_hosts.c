@@ -535,6 +535,19 @@ static void a_late_claim_does_not_depose_the_master_that_another_host_has_electe
 	CU_ASSERT(master() == 1 && s.set_terms == 0);
 }
 
+static void a_switchover_passes_a_term_that_was_claimed_and_never_used(void)
+{
+	serve_with_coordinator();
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = 2});
+	run(20);
+	answer_claim(99);
+	run(20);
+	CU_ASSERT(s.claimed_term == 130 && s.set_terms == 0);
+	answer_claim(0);
+	run(50);
+	CU_ASSERT(master() == 2 && s.switchovers == 1);
+}
+
 static void the_drain_of_another_supervisor_is_left_alone(void)
 {
 	serve("abc", 'a');
@@ -1038,6 +1051,7 @@ static const struct unit_test tests[] = {
     TEST(the_time_to_store_a_term_does_not_count_against_its_election),
     TEST(the_time_to_claim_a_term_does_not_count_against_its_election),
     TEST(a_late_claim_does_not_depose_the_master_that_another_host_has_elected),
+    TEST(a_switchover_passes_a_term_that_was_claimed_and_never_used),
     TEST(the_drain_of_another_supervisor_is_left_alone),
     TEST(stop_hands_over_to_another_host_and_ends_only_our_nodes),
     TEST(a_draining_host_hands_over_and_keeps_its_nodes),
