@@ -146,9 +146,26 @@ void election_start(struct cluster *c, enum election_cause cause, uint64_t now_m
 	}
 }
 
+/* No node has heard of a later term than c->term, so its master can serve on. False: it has none. */
+static bool keep_master(struct cluster *c, uint64_t now_ms)
+{
+	for (unsigned n = 0; n < c->count; n++) {
+		const struct member *m = &c->members[n];
+
+		if (member_usable(m) && m->status.role == WIRE_ROLE_MASTER && m->status.promised_term == c->term) {
+			c->outage.open = false;
+			election_adopt(c, n, now_ms);
+			return true;
+		}
+	}
+	return false;
+}
+
 /* The caller could not store the term, and dropped the messages that announce it. */
 void election_persist_failed(struct cluster *c, uint64_t now_ms)
 {
+	static const char why[] = "the new term cannot be stored in the data directory; see the supervisor's log";
+
 	if (!c->term_unsure)
 		return;
 	c->term_unsure = false;
@@ -157,6 +174,11 @@ void election_persist_failed(struct cluster *c, uint64_t now_ms)
 	if (c->phase != PHASE_ELECTING && c->phase != PHASE_PROMOTING && c->phase != PHASE_SERVING)
 		return;
 	c->term = c->durable_term;
+	if (c->switchover.stage == SWITCHOVER_ELECT) {
+		switchover_cancel(c, now_ms, why);
+		if (!c->hosts && keep_master(c, now_ms))
+			return;
+	}
 	if (c->phase == PHASE_ELECTING || c->hosts) {
 		election_hold(c, PERSIST_RETRY_MS, now_ms);
 	} else { /* the term was that of a master to be adopted, which serves meanwhile */
@@ -165,7 +187,7 @@ void election_persist_failed(struct cluster *c, uint64_t now_ms)
 		c->retry_ms = now_ms + PERSIST_RETRY_MS;
 		cluster_set_phase(c, PHASE_GATHERING, now_ms);
 	}
-	cluster_set_reason(c, "the new term cannot be stored in the data directory; see the supervisor's log");
+	cluster_set_reason(c, "%s", why);
 }
 
 /* An outage begins. Whatever else goes wrong, it lasts until the next master is ready. */

@@ -1214,6 +1214,23 @@ static void a_master_that_dies_while_draining_is_an_ordinary_failover(void)
 	rig_fini(&r);
 }
 
+static void a_switchover_whose_term_cannot_be_stored_leaves_the_master(void)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	r.persist_fails = true;
+	rig_switchover(&r, 1);
+	rig_run(&r, 200);
+	CU_ASSERT(r.switchover_done && !r.switchover_ok && strstr(r.switchover_text, "cannot be stored") != NULL);
+	CU_ASSERT(rig_master(&r) == 0 && !r.nodes[0].draining);
+	r.persist_fails = false;
+	rig_switchover(&r, 1);
+	rig_run(&r, 200);
+	CU_ASSERT(r.switchover_ok && rig_master(&r) == 1 && r.failovers == 0);
+	rig_fini(&r);
+}
+
 static void a_second_switchover_is_refused_meanwhile(void)
 {
 	struct rig r;
@@ -1407,6 +1424,7 @@ static const struct unit_test tests[] = {
     TEST(a_drain_that_does_not_end_is_undone),
     TEST(a_target_that_dies_ends_the_switchover),
     TEST(a_master_that_dies_while_draining_is_an_ordinary_failover),
+    TEST(a_switchover_whose_term_cannot_be_stored_leaves_the_master),
     TEST(a_second_switchover_is_refused_meanwhile),
     TEST(a_target_that_fails_after_the_drain_leaves_a_master),
     TEST(stop_ends_the_master_first_and_then_the_rest),
