@@ -271,7 +271,9 @@ void health_notice_pause(struct cluster *c, uint64_t now_ms)
 		else if (m->local || !member_silent(c, m, c->wake_ms))
 			member_heard(m, now_ms);
 	}
-	c->switchover.deadline_ms += late_ms;
+	/* The master ends its drain by its own clock, and then takes writes again. */
+	if (c->switchover.stage != SWITCHOVER_DRAIN && c->switchover.stage != SWITCHOVER_CATCH_UP)
+		c->switchover.deadline_ms += late_ms;
 	if (c->hosts && c->phase == PHASE_ELECTING) /* A slow disk has delayed the requests that followed the term. */
 		c->watch.election_ms += late_ms;
 }

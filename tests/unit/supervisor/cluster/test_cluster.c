@@ -1231,6 +1231,25 @@ static void a_switchover_whose_term_cannot_be_stored_leaves_the_master(void)
 	rig_fini(&r);
 }
 
+static void a_pause_that_outlasts_the_drain_ends_the_switchover(void)
+{
+	struct rig r;
+
+	rig_serve(&r, 3);
+	r.nodes[1].last.lsn--;
+	rig_run(&r, 200);
+	rig_switchover(&r, 1);
+	rig_run(&r, 50);
+	r.now_ms += CLUSTER_SWITCHOVER_MS;
+	r.nodes[0].draining = false;
+	r.nodes[1].last.lsn++;
+	rig_tick(&r);
+	rig_run(&r, 200);
+	CU_ASSERT(r.switchover_done && !r.switchover_ok);
+	CU_ASSERT(rig_master(&r) == 0 && r.persisted_term == 1);
+	rig_fini(&r);
+}
+
 static void a_second_switchover_is_refused_meanwhile(void)
 {
 	struct rig r;
@@ -1425,6 +1444,7 @@ static const struct unit_test tests[] = {
     TEST(a_target_that_dies_ends_the_switchover),
     TEST(a_master_that_dies_while_draining_is_an_ordinary_failover),
     TEST(a_switchover_whose_term_cannot_be_stored_leaves_the_master),
+    TEST(a_pause_that_outlasts_the_drain_ends_the_switchover),
     TEST(a_second_switchover_is_refused_meanwhile),
     TEST(a_target_that_fails_after_the_drain_leaves_a_master),
     TEST(stop_ends_the_master_first_and_then_the_rest),
