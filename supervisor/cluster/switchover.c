@@ -151,7 +151,18 @@ static bool master_is_known(const struct cluster *c)
 	return c->phase == PHASE_SERVING && (!c->hosts || c->members[c->master].status_ms >= c->switchover.begun_ms);
 }
 
-static void refuse(struct cluster *c)
+/* A master that lacks these voters still serves reads, but its successor would serve nothing. */
+static bool has_quorum(const struct cluster *c, uint64_t now_ms)
+{
+	uint32_t up = 0;
+
+	for (unsigned n = 0; n < c->count; n++)
+		up |= (uint32_t)(member_usable(&c->members[n]) && !member_silent(c, &c->members[n], now_ms)) << n;
+	up |= 1u << c->master;
+	return quorum_elects(c, up) && quorum_acknowledges(c, up);
+}
+
+static void refuse(struct cluster *c, uint64_t now_ms)
 {
 	unsigned target = c->switchover.target;
 	char why[CLUSTER_TEXT_MAX];
@@ -159,6 +170,8 @@ static void refuse(struct cluster *c)
 	if (!master_is_known(c))
 		snprintf(why, sizeof(why), "there is no master to hand over from: %.180s",
 			 c->phase == PHASE_SERVING ? "it does not answer" : c->reason);
+	else if (best_target(c, now_ms) != CLUSTER_NOBODY)
+		snprintf(why, sizeof(why), "too few voters are up for a new master to be elected and to commit");
 	else if (target >= c->count)
 		snprintf(why, sizeof(why), "there is no replica that is up");
 	else
@@ -211,17 +224,17 @@ static void await_archive(struct cluster *c, unsigned target, uint64_t now_ms)
 
 static void choose_progress(struct cluster *c, uint64_t now_ms)
 {
-	unsigned target = best_target(c, now_ms);
 	bool known = master_is_known(c);
+	unsigned target = known && has_quorum(c, now_ms) ? best_target(c, now_ms) : CLUSTER_NOBODY;
 
 	if (known && c->switchover.target == c->master)
 		finish(c, true, NODE_NAME_FMT " is already the master", NODE_NAME(c->master));
-	else if (known && target != CLUSTER_NOBODY && would_leave_gap(c, target))
+	else if (target != CLUSTER_NOBODY && would_leave_gap(c, target))
 		await_archive(c, target, now_ms);
-	else if (known && target != CLUSTER_NOBODY)
+	else if (target != CLUSTER_NOBODY)
 		begin_drain(c, target, now_ms);
 	else if (now_ms >= c->switchover.deadline_ms || (known && !has_running_candidate(c)))
-		refuse(c);
+		refuse(c, now_ms);
 }
 
 void switchover_begin(struct cluster *c, unsigned target, enum switchover_cause cause, uint64_t now_ms)
@@ -242,7 +255,7 @@ void switchover_begin(struct cluster *c, unsigned target, enum switchover_cause 
 	c->switchover.target = target;
 	c->switchover.begun_ms = now_ms;
 	if (c->phase != PHASE_SERVING && (!c->hosts || c->outdated || c->phase == PHASE_STOPPING)) {
-		refuse(c);
+		refuse(c, now_ms);
 		return;
 	}
 	c->switchover.stage = SWITCHOVER_CHOOSE;

@@ -1250,6 +1250,30 @@ static void a_pause_that_outlasts_the_drain_ends_the_switchover(void)
 	rig_fini(&r);
 }
 
+static void a_switchover_without_a_quorum_leaves_the_master(void)
+{
+	for (unsigned needs_all = 0; needs_all < 2; needs_all++) {
+		struct rig r;
+
+		rig_init(&r, 5);
+		r.opt.all = needs_all;
+		r.opt.async = !needs_all;
+		r.opt.ack_nodes = needs_all ? 5 : 1;
+		rig_new_core(&r);
+		rig_begin(&r, true);
+		rig_run(&r, 500);
+		rig_write(&r, 0, 10);
+		for (unsigned n = needs_all ? 4 : 2; n < 5; n++)
+			r.nodes[n].state = WIRE_STATE_DIVERGED;
+		rig_run(&r, 200);
+		rig_switchover(&r, 1);
+		rig_run(&r, CLUSTER_CHOOSE_MS + 100);
+		CU_ASSERT(r.switchover_done && !r.switchover_ok && strstr(r.switchover_text, "too few voters") != NULL);
+		CU_ASSERT(rig_master(&r) == 0 && r.persisted_term == 1);
+		rig_fini(&r);
+	}
+}
+
 static void a_second_switchover_is_refused_meanwhile(void)
 {
 	struct rig r;
@@ -1445,6 +1469,7 @@ static const struct unit_test tests[] = {
     TEST(a_master_that_dies_while_draining_is_an_ordinary_failover),
     TEST(a_switchover_whose_term_cannot_be_stored_leaves_the_master),
     TEST(a_pause_that_outlasts_the_drain_ends_the_switchover),
+    TEST(a_switchover_without_a_quorum_leaves_the_master),
     TEST(a_second_switchover_is_refused_meanwhile),
     TEST(a_target_that_fails_after_the_drain_leaves_a_master),
     TEST(stop_ends_the_master_first_and_then_the_rest),
