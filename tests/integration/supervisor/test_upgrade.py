@@ -9,7 +9,9 @@ and Django's functions in a schema.
 The last scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
 """
 import fcntl
+import json
 import os
+import pathlib
 import shutil
 import subprocess
 import time
@@ -305,3 +307,29 @@ def upgrade_from_an_older_commit(ctx):
     must_restart(c, "all")
     check_load(c, load)
     c.stop()
+
+
+@scenario(replicas=0, timeout_s=60)
+def restart_ends_no_process_that_a_wrong_file_would_keep_down(c):
+    def with_setting(**settings):
+        return json.dumps({**c.config, **settings})
+
+    c.ok("CREATE TABLE t(n)")
+    pids, certificates = c.pids(), with_setting(tls={"cert_file": "lost.pem", "key_file": "lost.key"})
+    for what, name, text, words in (
+            ("all", "cluster.json", "{", "cluster.json"), ("node1", "cluster.json", certificates, "lost.pem"),
+            ("all", "token", "short", "token"), ("supervisor", "cluster.json", certificates, "lost.pem"),
+            ("supervisor", "cluster.json", with_setting(archive={"dir": "a", "key_file": "lost.key"}), "lost.key"),
+            ("supervisor", "cluster.json", with_setting(bind="0.0.0.0", insecure=False), "insecure"),
+            ("supervisor", "tokens", "damaged", "tokens")):
+        path = pathlib.Path(c.data_dir, name)
+        before = path.read_text() if path.exists() else None
+        path.write_text(text)
+        code, _, said = restart(c, what)
+        assert code == 1 and " is not re" in said and words in said, (what, text, said)
+        if before is None:
+            path.unlink()
+        else:
+            path.write_text(before)
+    assert c.pids() == pids
+    must_restart(c, "all")
