@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/archive/log_objects.h"
+#include "common/archive/marks.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/file/dirs.h"
@@ -315,6 +316,8 @@ enum db_err log_rescue_run(const struct log_rescue *plan, const char *dir, const
 		err = take_archive(&c, em);
 	if (err == DB_OK && c.found.last.lsn < plan->last.lsn)
 		err = errmsg_set(em, DB_IO, "record %" PRIu64 " cannot be read a second time", c.found.last.lsn + 1);
+	if (err == DB_OK && plan->highest_term > 0)
+		err = archive_mark_write(ARCHIVE_MARK_RECOVERED, (struct wal_pos){plan->highest_term, WAL_LSN_MAX}, em);
 	return end_new_log(&c, aside, err, em);
 }
 

@@ -17,13 +17,15 @@ struct log_rescue {
 	uint64_t time_us;      /* in that record; 0: there is none */
 	uint64_t highest_lsn;  /* the log is known to have reached this LSN */
 	uint64_t from_archive; /* the number of records that the archive supplies */
+	uint64_t highest_term; /* in which the lost records can have been written; the caller sets it, or leaves 0 */
 };
 
 /* Examines the node in dir, whose log has reached known_lsn. A damaged log is not changed. With one, it fails if the
  * archive cannot be read, or if the records that can be saved give no consistent database. */
 enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struct cluster_config *config,
 			    uint64_t known_lsn, struct errmsg *em);
-/* Carries out the plan. The damaged log becomes the directory `aside`. */
+/* Carries out the plan. The damaged log becomes the directory `aside`. The new log may let the node start even if the
+ * recovery gets no further, so the sinks' positions are given up before it takes effect. */
 enum db_err log_rescue_run(const struct log_rescue *plan, const char *dir, const struct cluster_config *config,
 			   const char *aside, struct errmsg *em);
 

@@ -262,6 +262,7 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	if (s->lacked_lsn > 0 && !s->rescue.is_needed)
 		err = plan_best_rescue(s, config, em);
 	s->rescue.highest_lsn = MAX(s->rescue.highest_lsn, s->lacked_lsn);
+	s->rescue.highest_term = s->term;
 	return err;
 }
 

@@ -231,3 +231,23 @@ def ids_tell_new_events_from_those_that_an_async_failover_has_lost(ctx):
     insert(c.start(), 11)
     await_rows(c, hook, [1, 3, 11], "id")
     assert "drop repeated events by id" in log_of(c, c.master())
+
+
+@scenario(start=False, timeout_s=120)
+def a_recovery_that_fails_after_it_has_replaced_the_log_gives_up_the_sinks(ctx):
+    hook, faults = Webhook(), Faults(ctx)
+    c = faults.prepare(ctx.cluster(replicas=0, settings={
+        "durability": "async", "store": {"segment_size_bytes": 65536},
+        "feed": {"sinks": [sink("events", hook, "oldest")]}})).start()
+    c.ok("START FEED")
+    c.ok("CREATE TABLE t(v)")
+    for _ in range(8):
+        c.ok("INSERT INTO t VALUES (randomblob(20000))")
+    await_sinks(c, events="ok")
+    c.kill_all()
+    sorted(pathlib.Path(c.data_dir).glob("node1/wal/*.wal"))[-2].unlink()
+    faults.fail("write", os.path.realpath(c.data_dir) + "/supervisor.term")
+    done = c.command("recover", "--accept-loss")
+    assert done.returncode == 1 and "the damaged log" in done.stdout, done
+    faults.off("write")
+    await_gone(c.start(), "events")
