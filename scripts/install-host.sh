@@ -7,6 +7,7 @@
 set -euo pipefail
 shopt -s nullglob
 export LC_ALL=C
+unset CDPATH # With it, cd prints the directory, and may choose another one.
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 etc=/etc/grizzly
@@ -138,9 +139,11 @@ check_directory() {
 	done
 }
 
+# Clusters can share a CA. So files with another token, as before its rotation, must at least list this host.
 check_cluster() {
 	has_cluster || return 0
-	if has_same_token "$data/token" "$here/token" || has_same_token "$data/token" "$etc/token"; then
+	if has_same_token "$data/token" "$here/token" ||
+		{ has_same_token "$data/token" "$etc/token" && [ -n "$(joined_name)" ]; }; then
 		! grep -qsF "\"$etc/ca.pem\"" "$data/cluster.json" || return 0
 	fi
 	die "$data has another cluster, such as the one that the package starts by itself. Nothing was changed." \

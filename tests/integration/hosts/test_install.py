@@ -279,3 +279,14 @@ def a_mistyped_list_is_corrected_and_a_restart_waits_for_a_host_that_is_off(ctx)
     start_service(off)
     hosts.wait_voters(*hosts)
     assert "restarting this host's processes for query.statements_max\n" in type_on(replica, INSTALL).replace('"', "")
+
+
+@scenario(start=False, timeout_s=60)
+def the_files_of_another_cluster_with_the_same_ca_are_refused(ctx):
+    (host,), _ = set_up(ctx)
+    type_on(host, "CDPATH=. " + INSTALL)
+    type_here(ctx, "mkdir -p staging/certs; cp shop/certs/ca.* staging/certs\n"
+                   "scripts/make-setup.sh --peers staging.example.org staging")
+    shutil.rmtree(home(host) / "host")
+    copy_setup(host, "staging/host")
+    refuses(host, "has another cluster")
