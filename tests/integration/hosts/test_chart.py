@@ -241,3 +241,19 @@ def the_notes_of_a_group_without_claims_advise_them(ctx: Context) -> None:
         done = helm(ctx, "template", str(copy), values={**REQUIRED, "partitions": partitions, "settings": settings})
         assert done.returncode == 0, done.stderr
         assert ("A new group should have" in done.stdout) == is_advised, (partitions, settings)
+
+
+@scenario(start=False, no_asan="runs none of our programs", cases={"add": ("add", 1, 2), "remove": ("remove", 2, 1)})
+def the_job_ends_although_a_timeout_hides_the_success_of(ctx, action, before, after):
+    hosts = ["db-0.db-hosts.shop.svc:8080", "db-p2-0.db-p2-hosts.shop.svc:8080"]
+    rows = ["%d|%s|up|2048|0\n" % row for row in enumerate(hosts, 1)]
+    for name, count in ("shown", before), ("changed", after):
+        pathlib.Path(ctx.directory, name).write_text("".join(rows[:count]))
+    stubs = """sleep() { :; }
+        grizzly() { case $* in *"SHOW PARTITIONS") cat shown ;; *) mv changed shown || kill $$; false ;; esac; }
+    """
+    script = pathlib.Path(chart(ctx), "files", "partitions.sh").read_text()
+    subprocess.run(["env", "ACTION=" + action, "WANTED=" + " ".join(hosts[:after]), "PREVIOUS=%d" % before, "URLS=",
+                    "SETTINGS=", "TOKEN_FILE=", "sh", "-c", stubs + script], cwd=ctx.directory, capture_output=True,
+                   check=True)
+    assert not os.path.exists(os.path.join(ctx.directory, "changed"))

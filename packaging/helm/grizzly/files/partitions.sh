@@ -18,9 +18,14 @@ if [ "$ACTION" = remove ] && [ "${PREVIOUS:-1}" -le "$(echo "$WANTED" | wc -w)" 
 fi
 printf '%s\n' "$SETTINGS" >cluster.json
 
-# The pods may still be starting, so a statement is repeated until the Job's deadline.
+ask() {
+	grizzly --data-dir . --url "$URLS" --token-file "$TOKEN_FILE" --list --no-header "$1"
+}
+
+# The pods may still be starting, so a statement is repeated until the Job's deadline. That does not suit ADD and
+# REMOVE, which can take effect after a failure, and are then refused.
 query() {
-	until grizzly --data-dir . --url "$URLS" --token-file "$TOKEN_FILE" --list --no-header "$1"; do
+	until ask "$1"; do
 		sleep 2
 	done
 }
@@ -28,6 +33,11 @@ query() {
 # A partition is identified by its headless service, whatever its number of hosts.
 service_of() {
 	echo "$1" | sed 's/^[^.]*\(\.[^.]*\.\).*/\1/'
+}
+
+# Prints the number and the addresses of the partition with these hosts, and fails if the group has none.
+row_of() {
+	query "SHOW PARTITIONS" | cut -d '|' -f 1,2 | tr -d ' ' | grep -F "$(service_of "$1")"
 }
 
 await_moves() {
@@ -41,7 +51,7 @@ if [ "$ACTION" = remove ]; then
 		case $WANTED in *"$(service_of "$row")"*) continue ;; esac
 		await_moves
 		while query "SHOW PARTITIONS" | grep "^${row%%|*}|"; do
-			query "REMOVE PARTITION ${row%%|*}"
+			ask "REMOVE PARTITION ${row%%|*}" || sleep 2
 			await_moves
 		done
 		echo "removed partition $row"
@@ -50,12 +60,14 @@ if [ "$ACTION" = remove ]; then
 fi
 
 for hosts in $WANTED; do
-	row=$(query "SHOW PARTITIONS" | cut -d '|' -f 1,2 | tr -d ' ' | grep -F "$(service_of "$hosts")") || row=
+	row=$(row_of "$hosts") || row=
 	if [ -n "$row" ] && [ "${row#*|}" != "$hosts" ]; then
 		query "ALTER PARTITION ${row%%|*} ADDRESS $hosts"
 	elif [ -z "$row" ] && [ "$hosts" != "${WANTED%% *}" ]; then
 		await_moves
-		query "ADD PARTITION $hosts"
+		until ask "ADD PARTITION $hosts" || row_of "$hosts"; do
+			sleep 2
+		done
 		echo "added $hosts"
 	fi
 done
