@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -14,8 +15,10 @@
 #include "common/base/clock.h"
 #include "common/file/dirs.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/process/procfs.h"
 
 #define CALL_TIMEOUT_MS 2000u
+#define KILL_TIMEOUT_MS 10000u
 
 /* The endpoints lie above Linux's default range for outgoing connections, where services rarely listen. */
 #define PORT_FIRST 61000u
@@ -156,4 +159,24 @@ enum db_err scratch_cluster_end(struct scratch_cluster *c, int signal, uint64_t 
 	process_collect(&c->supervisor, &code, &by);
 	process_close(&c->supervisor);
 	return DB_OK;
+}
+
+enum db_err scratch_cluster_kill_all(const char *data_dir, struct errmsg *em)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + KILL_TIMEOUT_MS;
+	enum db_err err = DB_OK;
+	struct process p;
+	pid_t pid;
+
+	while (err == DB_OK && (pid = resident_find_in(data_dir)) != 0) {
+		err = process_adopt(&p, pid, 0, em);
+		if (err == DB_OK)
+			err = process_signal(&p, SIGKILL, em);
+		if (err == DB_NOTFOUND)
+			err = DB_OK;
+		if (err == DB_OK && (!process_await(&p, deadline_ms) || clock_mono_ms() >= deadline_ms))
+			err = errmsg_set(em, DB_TIMEOUT, "process %d in \"%s\" does not end", (int)pid, data_dir);
+		process_close(&p);
+	}
+	return err;
 }

@@ -51,5 +51,7 @@ enum db_err scratch_cluster_start(struct scratch_cluster *c, struct errmsg *em);
 bool scratch_cluster_is_whole(const struct scratch_cluster *c, struct scratch_view *view);
 /* Sends the supervisor a signal, and waits for its end. DB_TIMEOUT: it still runs. */
 enum db_err scratch_cluster_end(struct scratch_cluster *c, int signal, uint64_t timeout_ms, struct errmsg *em);
+/* Kills the supervisors and nodes that work in data_dir, an absolute path without links, and waits for their end. */
+enum db_err scratch_cluster_kill_all(const char *data_dir, struct errmsg *em);
 
 #endif

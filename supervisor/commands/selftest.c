@@ -384,6 +384,9 @@ static enum db_err run_in_scratch(struct selftest *t, struct errmsg *em)
 	load_free(t->load);
 	if (!process_gone(&t->cluster.supervisor))
 		end_err = scratch_cluster_end(&t->cluster, SIGTERM, UP_TIMEOUT_MS, &end_em);
+	/* Nodes outlive a supervisor that has crashed or hangs. */
+	if (scratch_cluster_kill_all(t->scratch, &end_em) != DB_OK)
+		end_err = end_em.err;
 	if (err == DB_OK && end_err != DB_OK)
 		*em = end_em;
 	return err == DB_OK ? end_err : err;

@@ -5,7 +5,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,16 +13,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/file/dirs.h"
-#include "supervisor/process/launcher.h"
-#include "supervisor/process/procfs.h"
+#include "supervisor/commands/scratch_cluster.h"
 
 #define PREFIX           "grizzly-temporary-"
 #define ID_BYTES         8
 #define CREATE_TRIES_MAX 100
-#define KILL_TIMEOUT_MS  10000u
 
 static bool is_own_name(const char *name)
 {
@@ -64,33 +60,13 @@ static enum db_err lock(struct temporary_dir *dir, struct errmsg *em)
 
 /* ---- removing */
 
-/* The run's own processes end with it, but its command may have started the cluster again. */
-static enum db_err kill_residents(const char *data_dir, struct errmsg *em)
-{
-	const uint64_t deadline_ms = clock_mono_ms() + KILL_TIMEOUT_MS;
-	enum db_err err = DB_OK;
-	struct process p;
-	pid_t pid;
-
-	while (err == DB_OK && (pid = resident_find_in(data_dir)) != 0) {
-		err = process_adopt(&p, pid, 0, em);
-		if (err == DB_OK)
-			err = process_signal(&p, SIGKILL, em);
-		if (err == DB_NOTFOUND)
-			err = DB_OK;
-		if (err == DB_OK && (!process_await(&p, deadline_ms) || clock_mono_ms() >= deadline_ms))
-			err = errmsg_set(em, DB_TIMEOUT, "process %d in \"%s\" does not end", (int)pid, data_dir);
-		process_close(&p);
-	}
-	return err;
-}
-
 enum db_err temporary_dir_remove(struct temporary_dir *dir, struct errmsg *em)
 {
 	enum db_err err;
 
 	assert(dir->lock_fd >= 0); /* (2) */
-	err = kill_residents(dirs_path("%s/" TEMPORARY_DIR_DATA, dir->path).text, em);
+	/* The run's own processes end with it, but its command may have started the cluster again. */
+	err = scratch_cluster_kill_all(dirs_path("%s/" TEMPORARY_DIR_DATA, dir->path).text, em);
 	if (err == DB_OK)
 		err = dirs_remove(dir->path, em);
 	close(dir->lock_fd);

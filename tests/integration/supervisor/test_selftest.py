@@ -1,7 +1,9 @@
 """grizzly-supervisor selftest: good where all is well, and it notices when it is not."""
+import contextlib
 import glob
 import json
 import os
+import pathlib
 import signal
 import subprocess
 
@@ -82,3 +84,19 @@ def selftest_that_is_interrupted_cleans_up(ctx):
     assert verdict[0] == "verdict" and (verdict[1] == "good" or verdict[1].startswith("none: interrupted")), out + err
     assert "kept" not in err, err
     assert os.listdir(directory) == [] and not tagged_pids(ctx.directory), (out, err)
+
+
+@scenario(start=False, timeout_s=90)
+def selftest_leaves_no_node_of_a_supervisor_that_has_died(ctx):
+    directory, process = start(ctx, "--seconds", "600", "--replicas", "0")
+    scratch_client(ctx, directory)
+    (lock,) = pathlib.Path(directory).glob("selftest-*/run/supervisor.lock")
+
+    def has_ended():
+        """The selftest replaces a supervisor that it kills itself."""
+        for pid in set(tagged_pids(ctx.directory)) & {int(word) for word in lock.read_text().split()}:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        return process.poll() is not None
+    wait_until(has_ended, 60 * ctx.slow, "the selftest to end")
+    assert "the supervisor has ended" in process.communicate()[1] and not tagged_pids(ctx.directory)
