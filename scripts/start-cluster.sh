@@ -309,6 +309,11 @@ leave_if_node_is_refused() {
 	fi
 }
 
+# ask_ready OPTION…: the endpoint is on this host, where the environment's proxy may not reach it.
+ask_ready() {
+	curl -s -m 5 --noproxy '*' "${curl_options[@]}" "$@" "$scheme://$endpoint/ready"
+}
+
 # Waits for GET /ready to say 200, and for `status` to know it, for as long as a supervisor runs.
 wait_until_ready() {
 	local give_up=$((SECONDS + ready_timeout_s)) begun=$SECONDS seen=$SECONDS answer=000
@@ -317,16 +322,14 @@ wait_until_ready() {
 			seen=$SECONDS
 			if has_master; then
 				find_endpoint
-				answer=$(curl -sS -o /dev/null -m 5 -w '%{http_code}' "${curl_options[@]}" "$scheme://$endpoint/ready" 2>/dev/null) || true
+				answer=$(ask_ready -o /dev/null -w '%{http_code}') || true
 				[ "$answer" != 200 ] || return 0
 				leave_if_status 1 'this host has no node'
-				if curl -s -m 5 "${curl_options[@]}" "$scheme://$endpoint/ready" |
-					grep -q 'has been removed from its group'; then
+				if ask_ready | grep -q 'has been removed from its group'; then
 					printf 'warning: %s was removed from its group; stop it, and delete it\n' "$data_dir" >&2
 					return 0
 				fi
-				if curl -s -m 5 "${curl_options[@]}" "$scheme://$endpoint/ready" |
-					grep -o 'partition [0-9]* has outdated data[^"]*' >&2; then
+				if ask_ready | grep -o 'partition [0-9]* has outdated data[^"]*' >&2; then
 					start_partitions # the remedies need them
 					exit 1
 				fi

@@ -59,7 +59,8 @@ running_pids() {
 if [ ! -d "$data_dir" ]; then
 	code=0
 	! find_programs || said=$("$programs_dir/grizzly-supervisor" stop --data-dir "$data_dir" 2>&1) || code=$?
-	[ "$code" -ne 1 ] || die "$said" # Processes have outlived their directory.
+	# Processes may have outlived their directory, or this user may not see it.
+	[[ $code -ne 1 && ${said:-} != *"no permission"* ]] || die "$said"
 	say "no cluster runs in $data_dir"
 	exit 0
 fi

@@ -467,20 +467,23 @@ static int run_temporary(int argc, char **argv)
 	return command_temporary(&source, own < argc ? argv + own + 1 : NULL);
 }
 
-/* If the caller has closed a standard stream, the next file that is opened would take its place, and get its text. */
-static bool fill_closed_streams(void)
+/* If the caller has closed a standard stream, the next file that is opened would take its place, and get its text.
+ * A new token is shown only once, so writing it must still fail. */
+static bool fill_closed_streams(const struct command *c)
 {
+	const int mode = c != NULL && c->run == command_token_add ? O_RDONLY : O_RDWR;
+
 	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+		if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", mode) != fd)
 			return false;
 	return true;
 }
 
 int command_line(int argc, char **argv)
 {
-	const struct command *c;
+	const struct command *c = argc > 1 ? find_command(argv + 1) : NULL;
 
-	if (!fill_closed_streams())
+	if (!fill_closed_streams(c))
 		return (int)command_error(EXIT_FAILED, "cannot open /dev/null: %s", strerror(errno));
 	if (argc < 2)
 		return (int)options_error("a command is missing", NULL);
@@ -496,7 +499,6 @@ int command_line(int argc, char **argv)
 		fputs("grizzly-supervisor: SQLite cannot be initialized\n", stderr);
 		return EXIT_FAILED;
 	}
-	c = find_command(argv + 1);
 	if (c != NULL && c->run == NULL)
 		return run_temporary(argc, argv);
 	return (int)(c != NULL ? run_one(c, argc, argv) : options_error("unknown command", argv[1]));

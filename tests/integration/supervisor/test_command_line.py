@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import shutil
+import socket
 import subprocess
 
 from support.harness import scenario
@@ -98,6 +99,7 @@ def no_file_takes_the_place_of_a_closed_stream(ctx):
                                     cwd=ctx.directory, env=c.environment(), start_new_session=True)
     c.wait_ready()
     assert {os.readlink("/proc/%d/fd/%d" % (c.supervisor.pid, fd)) for fd in range(3)} == {"/dev/null"}
+    assert "could not be written" in shell(c, "grizzly-supervisor token add bo --role read >&-", 1).stderr
     shell(c, "grizzly-supervisor stop --data-dir data")
 
 
@@ -116,3 +118,18 @@ def the_stop_script_reports_a_cluster_whose_directory_was_removed(ctx):
 @scenario(start=False, no_asan="runs none of our programs")
 def the_scripts_ignore_cdpath(ctx):
     shell(single_node(ctx), "cd %s && CDPATH=. scripts/make-certs.sh --help" % ctx.source_dir)
+
+
+@scenario(start=False)
+def the_stop_script_fails_if_it_may_not_see_the_directory(ctx):
+    stop = "mkdir -p hidden/data && chmod 0 hidden && %s/scripts/stop-cluster.sh --data-dir hidden/data"
+    assert "no permission" in shell(single_node(ctx), stop % ctx.source_dir, 1).stderr
+
+
+@scenario(replicas=0)
+def the_start_script_uses_no_proxy(c):
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        variables = "no_proxy= NO_PROXY= http_proxy=http://127.0.0.1:%d" % refusing.getsockname()[1]
+        done = shell(c, "%s %s/scripts/start-cluster.sh --data-dir %s" % (variables, c.ctx.source_dir, c.data_dir))
+    assert "is running already" in done.stdout
