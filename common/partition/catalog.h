@@ -27,7 +27,7 @@
 #define CATALOG_FORMAT 1
 
 /* The tables that release 0.3.0 lacks and ignores. A master adds them to an older catalog; the SQL is idempotent. */
-#define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL FORMER_TABLES_SQL
+#define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL FORMER_TABLES_SQL RECEIPT_COPIES_SQL
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
  * 'copied'; ordinary tables have no row. _grizzly_indexes has the CREATE INDEX that this partition has yet to run. */
@@ -72,6 +72,13 @@ enum former_state {
 #define FORMER_COPIES_SQL                                                                                              \
 	"CREATE TABLE IF NOT EXISTS " FORMER_COPIES "(name TEXT COLLATE NOCASE, copy TEXT COLLATE NOCASE, key TEXT, "  \
 	"PRIMARY KEY (name, copy)) WITHOUT ROWID"
+
+/* Copies of other partitions' idempotency records (partition/transaction/record_copies.h), with the time of the copy.
+ * Releases up to 0.7.0 ignore the table. */
+#define RECEIPT_COPIES "_grizzly_receipt_copies"
+#define RECEIPT_COPIES_SQL                                                                                             \
+	"CREATE TABLE IF NOT EXISTS " RECEIPT_COPIES "(seq INTEGER PRIMARY KEY, source, source_seq, time_ms, "         \
+	"request_id TEXT, lsn, fingerprint, answer, UNIQUE (source, source_seq), UNIQUE (request_id, source));"
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/partition/catalog.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/ddl/listings.h"
 #include "engine/query/functions/django/django_functions.h"
@@ -235,7 +236,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
 			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
 		/* A pipeline's stored response may have results that only an admin may see. They read as NULL. */
-		if (sqlite3_stricmp(name, RECEIPTS_KEYS_TABLE) == 0 && sqlite3_stricmp(detail, "answer") == 0)
+		if ((sqlite3_stricmp(name, RECEIPTS_KEYS_TABLE) == 0 || sqlite3_stricmp(name, RECEIPT_COPIES) == 0) &&
+		    sqlite3_stricmp(detail, "answer") == 0)
 			return SQLITE_IGNORE;
 		return SQLITE_OK;
 	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */

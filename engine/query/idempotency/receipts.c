@@ -21,6 +21,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/known_texts.h"
+#include "common/sql/table.h"
 #include "engine/query/conn.h"
 #include "engine/query/idempotency/keys.h"
 #include "engine/query/partition_rules/group.h"
@@ -109,6 +110,8 @@ void receipts_fini(struct receipts *r)
 {
 	forget_statements(&r->of_ids);
 	forget_statements(&r->of_keys);
+	sqlite3_finalize(r->find_copy); /* as in forget_statements() */
+	r->find_copy = NULL;
 }
 
 static struct receipt_table *table_of(struct query_conn *c, const char *id)
@@ -176,7 +179,7 @@ bool receipts_is_revocation(const struct query_request *request)
 enum id_state { ID_UNUSED, ID_COMMITTED, ID_REVOKED, ID_DISCARDED };
 
 /* Opens a cursor like seek(). */
-static enum id_state seek_state(struct query_conn *c, const char *id, struct sql_cursor *q)
+static enum id_state seek_own_state(struct query_conn *c, const char *id, struct sql_cursor *q)
 {
 	const uint8_t *kept;
 
@@ -188,6 +191,26 @@ static enum id_state seek_state(struct query_conn *c, const char *id, struct sql
 	return is_fingerprint(kept, discarded_fingerprint) ? ID_DISCARDED : ID_COMMITTED;
 }
 
+/* Likewise, but it also finds the copy of another partition's receipt, which overrules a tombstone. */
+static enum id_state seek_state(struct query_conn *c, const char *id, struct sql_cursor *q)
+{
+	const enum id_state state = seek_own_state(c, id, q);
+	struct sql_cursor copy;
+
+	if (state == ID_COMMITTED || q->rc != SQLITE_OK || !sql_table_exists(c->db, "main", RECEIPT_COPIES))
+		return state;
+	copy = sql_open_cached(c->db, &c->receipts.find_copy,
+			       "SELECT lsn, fingerprint, answer FROM " RECEIPT_COPIES " WHERE request_id = ?1");
+	sql_bind_text(&copy, id);
+	if (!sql_next(&copy)) {
+		sql_check(q, sql_close(&copy));
+		return state;
+	}
+	sql_check(&copy, sql_close(q));
+	*q = copy;
+	return ID_COMMITTED;
+}
+
 enum query_code receipts_refuse_reused_key(struct query_error *error)
 {
 	query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
@@ -195,10 +218,9 @@ enum query_code receipts_refuse_reused_key(struct query_error *error)
 	return error->code;
 }
 
-static enum query_code take_answer(struct query_conn *c, const struct query_request *request, struct buf *out,
-				   uint64_t *lsn, struct query_error *error)
+static enum query_code take_answer(struct query_conn *c, const struct query_request *request, sqlite3_stmt *stmt,
+				   struct buf *out, uint64_t *lsn, struct query_error *error)
 {
-	sqlite3_stmt *stmt = table_of(c, request->request_id)->statements[RECEIPTS_FIND];
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
 	const void *kept = sqlite3_column_blob(stmt, 1), *answer;
 	bool is_same;
@@ -307,7 +329,7 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
 	state = seek_state(c, request->request_id, &q);
 	*found = state == ID_COMMITTED;
 	if (*found)
-		code = take_answer(c, request, out, lsn, error);
+		code = take_answer(c, request, q.stmt, out, lsn, error);
 	if (end_seek(c, request->request_id, state, &q, error) != QUERY_OK)
 		return error->code;
 	return state == ID_REVOKED ? refuse_if_decider(c, request, lookup, error) : code;
@@ -556,7 +578,7 @@ enum query_code receipts_adopt(struct query_conn *c, const struct query_request 
 {
 	const char *id = request->request_id;
 	struct sql_cursor q;
-	const enum id_state state = seek_state(c, id, &q);
+	const enum id_state state = seek_own_state(c, id, &q);
 	const bool replaces = state == ID_REVOKED && !receipts_is_revocation(request);
 	int rc = sql_close(&q);
 

@@ -96,6 +96,7 @@ struct receipts {
 		sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
 		struct receipt_ages ages;
 	} of_ids, of_keys;
+	sqlite3_stmt *find_copy;           /* in RECEIPT_COPIES */
 	struct deferred_receipt *deferred; /* if set, receipts_find() finds nothing, and receipts_keep() fills this */
 };
 void receipts_init(struct receipts *r, uint64_t age_max_ms);
