@@ -100,7 +100,7 @@ static enum query_code reset(struct intake *in, unsigned number)
 	    "DELETE FROM _grizzly_layout; DELETE FROM _grizzly_intake;"
 	    "DELETE FROM _grizzly_partitions; INSERT INTO _grizzly_partitions VALUES (1, '', zeroblob(16), 0);"
 	    "INSERT INTO _grizzly_intake(rowid, term) VALUES (0, %lld);" CATALOG_ADDITIONS_SQL MARKS_RESET_SQL
-	    "DELETE FROM " FORMER_TABLES "; DROP TABLE IF EXISTS " FORMER_COPIES ";"
+	    "DELETE FROM " FORMER_TABLES "; DROP TABLE IF EXISTS " FORMER_COPIES "; DELETE FROM " RECEIPT_COPIES ";"
 	    "UPDATE _grizzly_group SET self = %u, owners = CAST(replace(hex(zeroblob(%d)), '0', char(1)) AS BLOB)",
 	    (long long)in->step->id.time_us, number, PARTITION_BUCKETS / 2);
 }

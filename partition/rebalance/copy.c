@@ -105,8 +105,10 @@ static int put_receipts(struct slice *s, const char *table, int64_t *last, struc
 static enum query_code add_receipts(struct slice *s)
 {
 	struct buf receipts = {0};
-	int rc = put_receipts(s, RECEIPTS_TABLE, &s->copy->receipt, &receipts);
+	int rc = put_receipts(s, RECEIPT_COPIES, &s->copy->copied_receipt, &receipts);
 
+	if (rc == SQLITE_OK)
+		rc = put_receipts(s, RECEIPTS_TABLE, &s->copy->receipt, &receipts);
 	if (rc == SQLITE_OK)
 		rc = put_receipts(s, RECEIPTS_KEYS_TABLE, &s->copy->key_receipt, &receipts);
 	for (unsigned p = 0; (p = partition_set_next(s->copy->targets, p)) != 0;) {

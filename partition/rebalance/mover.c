@@ -14,6 +14,7 @@
 #include "common/partition/shares.h"
 #include "engine/query/feed/feed_state.h"
 #include "engine/query/partition_rules/group.h"
+#include "partition/transaction/record_copies.h"
 
 #define POLL_MS      1000 /* in a group: for a move whose beginning this master has missed */
 #define RETRY_MS     250
@@ -253,6 +254,8 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 		code = stop_private_feed(m);
 	if (code == QUERY_OK && !has_advanced)
 		code = notice_removal(m, catalog);
+	if (code == QUERY_OK && !has_advanced)
+		code = record_copies_expire(m->io);
 	catalog_unref(catalog);
 	*wait_ms = has_advanced ? 0 : POLL_MS;
 	return code;

@@ -53,7 +53,7 @@ struct copy {
 	/* The progress: the next event of the feed, the last receipt, and the scan of the tables. */
 	uint64_t event;
 	int64_t receipt;
-	int64_t key_receipt; /* It is not stored: a new master sends those of idempotency keys again. */
+	int64_t key_receipt, copied_receipt; /* These are not stored, so a new master sends their tables again. */
 	struct buf position;
 	uint64_t scanned;
 

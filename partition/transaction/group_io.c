@@ -114,6 +114,8 @@ enum query_code group_io_send_step(struct group_io *io, const struct catalog *ca
 	r->deadline_ms =
 	    clock_mono_ms() +
 	    (step->kind == STEP_KIND_INTAKE || step->kind == STEP_KIND_FEED || io->repairs ? WRITE_MS : DESCRIBE_MS);
+	if (io->deadline_ms != 0)
+		r->deadline_ms = io->deadline_ms;
 	r->done = on_round;
 	if (call_worker(io, start_round) != QUERY_OK || (failed = round_failed(r)) == 0)
 		return io->worker == NULL ? io->error.code : QUERY_OK;

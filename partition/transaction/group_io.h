@@ -23,6 +23,7 @@ struct group_io {
 	/* The caller may set these for the next steps. */
 	bool repairs;             /* they may reach a partition that has yet to rejoin */
 	bool spares_others;       /* see group_txn_spare_others() */
+	uint64_t deadline_ms;     /* 0: each step has its usual time */
 	struct stranger stranger; /* the addresses in a client's statement */
 
 	/* Private. */

@@ -608,11 +608,14 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 	if (txn_awaits_row_locks(t))
 		return TXN_NEEDS_OPEN;
 	if (txn_is_dump(t)) {
-		need = plan_statements(t, own);
+		if ((need = plan_statements(t, own)) == TXN_NEEDS_NOTHING)
+			need = txn_guard_retries(t, own);
 		return need == TXN_NEEDS_NOTHING ? txn_finish_dump(t) : need;
 	}
 	if (lacks_locks(t))
 		return TXN_NEEDS_LOCKS;
 	need = txn_relies_on_claims(t) ? txn_verify_before_commit(t, c) : txn_verify_sources(t, own);
-	return need == TXN_NEEDS_NOTHING && t->op.request != NULL ? plan_statements(t, own) : need;
+	if (need == TXN_NEEDS_NOTHING && t->op.request != NULL)
+		need = plan_statements(t, own);
+	return need == TXN_NEEDS_NOTHING ? txn_guard_retries(t, own) : need;
 }

@@ -152,6 +152,7 @@ struct txn_operation {
 	struct counter_values running; /* after the entries before `counted` */
 	size_t counted;
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
+	enum { RECORDS_UNKNOWN, RECORDS_TO_SPREAD, RECORDS_IN_PLACE } records; /* see txn_guard_retries() */
 
 	/* The operation keeps these fields across attempts. */
 	struct txn_locks locks;
@@ -434,6 +435,11 @@ enum txn_need txn_prepare_dump_statement(struct group_txn *t, struct planner *pl
 void txn_note_dump_pragma(struct group_txn *t, const struct statement_plan *plan); /* once the plan is in the log */
 /* Adds the statement that fails if any row lacks its parent. */
 enum txn_need txn_finish_dump(struct group_txn *t);
+
+/* ---- transaction_placement.c */
+
+/* Once all statements are in the log: lets retries find their idempotency records after the commit of its DDL. */
+enum txn_need txn_guard_retries(struct group_txn *t, struct planner *own);
 
 /* ---- transaction_sources.c */
 

@@ -3,8 +3,11 @@ import concurrent.futures
 import contextlib
 import threading
 
+from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
+from support.held_moves import own_file
+from support.hrana import open_stream
 
 SCHEMA = """
 CREATE TABLE accounts(id INTEGER PRIMARY KEY, balance INTEGER CHECK (balance >= 0), note TEXT);
@@ -141,6 +144,70 @@ def responses_and_errors_are_those_of_one_cluster(ctx):
     answer = g.ok("INSERT INTO log(k) VALUES (?1), (?1); INSERT INTO log(k) VALUES (?1)", [keys[1]] * 2)
     assert [r["requests"] for r in answer["remote"]] == [1]
     g.wait_unlocked()
+
+
+def retries_after(g, writes, ddl, state):
+    """No write runs again after the DDL, which is a text or a function."""
+    first = [g.query(sql, request_id=sql[-64:]) for sql in writes]
+    ddl() if callable(ddl) else g.ok(ddl, at=2)
+    before = g.ok(state)["rows"]
+    for at in g.clusters:
+        for sql, response in zip(writes, first):
+            again = g.query(sql, request_id=sql[-64:], at=at)
+            assert essence(again) == (200, essence(response)[1] + ',"repeated":true')
+    assert g.ok(state)["rows"] == before
+
+
+@scenario(start=False)
+def a_request_id_outlasts_ddl_that_changes_its_partitions(ctx):
+    g = Group(ctx, 3)
+    columns = "(k INTEGER, j INTEGER, n DEFAULT 0, PRIMARY KEY (k, j))"
+    rebuild = "CREATE TABLE c%s; ALTER TABLE c %%s; INSERT INTO c SELECT * FROM t; DROP TABLE t;" \
+              "ALTER TABLE c RENAME TO t" % columns
+    g.ok("CREATE TABLE t%s; INSERT INTO t(k, j) SELECT value, 20 - value FROM generate_series(1, 9)" % columns)
+
+    def check(name, ddl, where="k = {0} AND j = 20 - {0}"):
+        writes = ["UPDATE t SET n = n + 1 WHERE %s RETURNING n, '%s'" % (where.format(k), name) for k in range(1, 10)]
+        retries_after(g, writes, ddl, "SELECT * FROM t ORDER BY k")
+
+    def in_transaction(script):
+        open_stream(g[3]).run("BEGIN", *script.split(";"), "COMMIT")
+
+    def one_by_one(script):
+        for sql in script.split(";"):
+            g.ok(sql)
+
+    check("partitioned", rebuild % "PARTITION BY (k)")
+    check("other key", lambda: in_transaction(rebuild % "PARTITION BY (j)"))
+    check("first key", lambda: one_by_one(rebuild % "PARTITION BY (k)"))
+    check("swapped", "ALTER TABLE t RENAME k TO x; ALTER TABLE t RENAME j TO k; ALTER TABLE t RENAME x TO j")
+    g.ok("CREATE TABLE log(n); CREATE VIEW v AS SELECT count(*) AS n FROM t WHERE j = %d" % g.keys_of(2, "t", "j")[0])
+    retries_after(g, ["INSERT INTO log SELECT n FROM v"], "DROP VIEW v; CREATE VIEW v AS SELECT 1 AS n",
+                  "SELECT * FROM log")
+
+    g.ok("CREATE TABLE e(k INTEGER PRIMARY KEY)")
+    writes = ["INSERT INTO e VALUES (%d)" % k for k in range(1, 20)]
+    retries_after(g, writes, "DELETE FROM e; ALTER TABLE e PARTITION BY (k)", "SELECT * FROM e")
+
+
+@scenario(start=False)
+def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
+    faults = Faults(ctx)
+    g, (a, b) = bank(ctx, 2, first=faults.prepare(ctx.cluster(replicas=0)).start())
+
+    def copies():
+        with own_file(g[1]) as db:
+            return db.execute("SELECT count(*) FROM _grizzly_receipt_copies").fetchone()[0]
+
+    for i in range(3):  # They need several pages.
+        g.ok("UPDATE accounts SET balance = 1 WHERE id = ? RETURNING zeroblob(300000)", [b], request_id=str(i))
+    g.ok("ALTER TABLE accounts ADD more; CREATE VIEW v AS SELECT 1; CREATE TABLE c(name TEXT PRIMARY KEY, value);"
+         "ALTER TABLE c COPY TO ALL PARTITIONS; DROP TABLE rates; ALTER TABLE c RENAME TO rates")
+    assert copies() == 0
+    g.ok("DROP VIEW v")
+    assert copies() == 3 and g.query("SELECT answer FROM _grizzly_receipt_copies").rows == [[None]] * 3
+    faults.wall(2 * 86400)
+    g[1].wait(lambda: copies() == 0, 20, "the copies to expire")
 
 
 @scenario(start=False)
