@@ -357,6 +357,15 @@ static enum query_code compare_counter(struct verification *v, struct partition_
 	return send_sql(v, wrong, &sql, true);
 }
 
+/* Only a commit proves that the locks were never lost. A client's write in between would look like a difference, and a
+ * repair would undo it in some partitions. After CONFLICT the statement begins again. */
+static enum query_code confirm_locks(struct verification *v)
+{
+	const struct buf nothing = {(uint8_t[]){"SELECT 1"}, .len = sizeof("SELECT 1")};
+
+	return group_io_unlock(v->m->io, v->catalog, &nothing);
+}
+
 static enum query_code compare_copies(struct verification *v)
 {
 	struct partition_set different = {0};
@@ -364,13 +373,19 @@ static enum query_code compare_copies(struct verification *v)
 	uint64_t began_ms;
 
 	do {
+		struct partition_set wrong = {0};
+
 		began_ms = clock_mono_ms();
 		if ((code = group_io_lock(v->m->io, v->catalog, LOCK_MS)) != QUERY_OK)
 			break;
-		code = compare_page(v, &different);
+		code = compare_page(v, &wrong);
 		if (code == QUERY_OK && v->t.rowid_cid >= 0 && v->up_to.len == 0) /* the last page */
-			code = compare_counter(v, &different);
-		group_io_unlock(v->m->io, v->catalog, NULL); /* an abort cannot fail */
+			code = compare_counter(v, &wrong);
+		if (code == QUERY_OK && partition_set_count(wrong) > 0)
+			code = confirm_locks(v);
+		else
+			group_io_unlock(v->m->io, v->catalog, NULL); /* an abort cannot fail */
+		different = partition_set_union(different, wrong);
 	} while (code == QUERY_OK && (code = mover_pace(v->m, began_ms)) == QUERY_OK && turn_page(v));
 	for (unsigned p = 0; (p = partition_set_next(different, p)) != 0;)
 		note_finding(v, p, "differs from partition 1 in");

@@ -1,5 +1,6 @@
 """A move leaves no old copy of a row behind, and REBALANCE PARTITIONS CHECK and REPAIR handle what 0.7.0 has left."""
 import os
+import threading
 import uuid
 
 from support.fakes import typed_number
@@ -7,6 +8,7 @@ from support.group import Group
 from support.harness import scenario
 from support.held_moves import HeldGroup, own_file
 from support.hrana import CLOSE, open_stream
+from support.proxy import Proxy
 from support.releases import release, start_build, take
 
 RELEASE_0_7_0 = "f2fd0efb"
@@ -244,6 +246,23 @@ def copies_that_0_7_0_has_let_diverge_stay_writable_and_are_repaired(ctx):
     first = [stored(g, "SELECT rowid, * FROM " + table)[0] for table in ("link", "other")]
     g.ok(REPAIR)
     assert [stored(g, "SELECT rowid, * FROM " + table) for table in ("link", "other")] == [[rows] * 2 for rows in first]
+
+
+@scenario(start=False)
+def a_repair_that_has_lost_its_locks_undoes_no_write(ctx):
+    g, has_written = Group(ctx, 2, settings={"query": {"turn_ms": 300}}), threading.Event()
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t COPY TO ALL PARTITIONS; INSERT INTO t VALUES (1, 0)")
+    damage(g[2], "UPDATE t SET n = 'wrong'")
+
+    def handle(request):
+        if b"REPLACE INTO main" in request.body and not has_written.is_set():
+            has_written.set()
+            g.ok("UPDATE t SET n = 'new'")
+        return request.forward()
+
+    g.ok("ALTER PARTITION 2 ADDRESS " + Proxy((g[2].address, g[2].port), handle).address)
+    g.ok(REPAIR)
+    assert stored(g, "SELECT n FROM t") == [[("new",)]] * 2
 
 
 @scenario(start=False)
