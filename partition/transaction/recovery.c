@@ -92,13 +92,17 @@ static void rest(struct inquiry *q)
 
 static void ask(struct inquiry *q, unsigned partition, enum step_kind kind, uint64_t stamp)
 {
+	const struct catalog *catalog = q->recovery->catalog;
+	/* A cluster that is being added has no address in its own catalog until that very transaction commits. */
+	const bool lacks_address = partition == catalog->self && !partition_set_has(catalog->members, partition);
 	const struct step step = {
 	    .kind = kind, .id = q->holder.id, .decider = q->holder.decider, .commits = stamp != 0, .stamp = stamp};
 	const struct step_sending sending = {
 	    .worker = q->recovery->worker,
-	    .catalog = q->recovery->catalog,
+	    .catalog = catalog,
 	    .partition = partition,
 	    .step = &step,
+	    .addresses = lacks_address ? "" : NULL,
 	    .deadline_ms = clock_mono_ms() + (kind == STEP_KIND_STATUS ? SILENCE_MS(q->holder.prepared) : STEP_MS),
 	    .done = on_reply,
 	    .arg = q};

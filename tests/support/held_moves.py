@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from .fakes import Listener
 from .group import Group
 
-OPEN, INTAKE, DESCRIBE = 0, 5, 11  # enum step_kind
-SCRIPT, ROWS, SWEEP = 3, 4, 5      # enum intake_op
+OPEN, PREPARE, FINISH, INTAKE, DESCRIBE = 0, 1, 3, 5, 11  # enum step_kind
+SCRIPT, ROWS, SWEEP = 3, 4, 5  # enum intake_op
 
 Step = collections.namedtuple("Step", "kind op payload_bytes")
 # stage: greeting, sweep, further sweep, rows, handover (all partitions are locked), old copies (their

@@ -14,7 +14,7 @@ from support.feed import events, show_feed
 from support.faults import Faults
 from support.group import Group, address
 from support.harness import scenario
-from support.held_moves import DESCRIBE, INTAKE, ROWS as SLICE, decode_step
+from support.held_moves import DESCRIBE, FINISH, INTAKE, PREPARE, ROWS as SLICE, decode_step
 from support.metrics import metrics
 from support.proxy import Proxy
 from support.snapshots import log_of
@@ -176,6 +176,24 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
     ops = [e["op"] for e in events(third.client(), after="oldest") if e.get("table") == "users"]
     assert ops.count("insert") == ops.count("delete") >= counts[2]
     assert g.add(g.start_empty()[0]) == 4
+
+
+@scenario(start=False)
+def a_new_partition_ends_its_add_without_the_router(ctx):
+    """No `finish` reaches it: neither that of a failed ADD, nor that of the next."""
+    g, lost = Group(ctx, 1), {PREPARE, FINISH}
+    g.ok("CREATE TABLE t(n); ALTER TABLE t COPY TO ALL PARTITIONS")
+    new, = g.start_empty()
+
+    def handle(request):
+        return None if request.body[:6] == b"GzStep" and decode_step(request.body).kind in lost else request.forward()
+
+    add = "ADD PARTITION " + Proxy((new.address, new.port), handle).address
+    assert not g.query(add).ok
+    lost.remove(PREPARE)
+    g[1].wait(lambda: g.query(add).ok, 10, "a second ADD")
+    g.ok("INSERT INTO t VALUES (1)", timeout_ms=15000)
+    assert new.query("SELECT n FROM t").rows == [[1]]
 
 
 @scenario(start=False)
