@@ -217,7 +217,8 @@ static enum query_code stop_private_feed(struct mover *m)
 	return feed.is_private ? group_io_write(m->io, NULL, FEED_SWITCH_PRIVATE_OFF) : QUERY_OK;
 }
 
-/* A partition without buckets may have been removed while it was away. Its copied tables are then out of date. */
+/* A partition without buckets may have been removed while it was away, or may have missed the outcome of its own
+ * removal. Its copied tables are then out of date. */
 static enum query_code notice_removal(struct mover *m, const struct catalog *catalog)
 {
 	static const char leave[] = "DELETE FROM _grizzly_partitions WHERE number = (SELECT self FROM _grizzly_group);"
@@ -249,11 +250,11 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 	if (cached == NULL)
 		return QUERY_OK;
 	catalog = catalog_ref(cached);
-	code = move_advance(m, catalog, &has_advanced);
+	code = notice_removal(m, catalog); /* first, because the move of a removed partition fails */
+	if (code == QUERY_OK)
+		code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);
-	if (code == QUERY_OK && !has_advanced)
-		code = notice_removal(m, catalog);
 	if (code == QUERY_OK && !has_advanced)
 		code = record_copies_expire(m->io);
 	catalog_unref(catalog);

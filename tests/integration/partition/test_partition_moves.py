@@ -197,6 +197,31 @@ def a_new_partition_ends_its_add_without_the_router(ctx):
 
 
 @scenario(start=False)
+def a_partition_that_has_missed_its_removal_stops_serving(ctx):
+    """It is cut off before it learns the outcome, and partition 1 then drops that."""
+    faults, has_left, is_back = Faults(ctx), threading.Event(), threading.Event()
+    g = Group(ctx, 2, first=faults.prepare(ctx.cluster(replicas=0)).start())
+    g.ok("CREATE TABLE t(n); ALTER TABLE t COPY TO ALL PARTITIONS")
+
+    def handle(request):
+        if has_left.is_set() and not is_back.is_set():
+            return None
+        if b"WHERE number NOT IN (0, 1)" in request.body:
+            has_left.set()
+            request.forward()
+            return None
+        return request.forward()
+
+    g.ok("ALTER PARTITION 1 ADDRESS " + Proxy((g[1].address, g[1].port), handle).address)
+    g.ok("REMOVE PARTITION 2")
+    g[1].wait(lambda: g.query("SELECT count(*) FROM _grizzly_partitions").rows == [[1]], 30, "the removal")
+    faults.wall(100)
+    g[1].wait(lambda: g.query("SELECT count(*) FROM _grizzly_outcomes").rows == [[0]], 20, "the outcomes to go")
+    is_back.set()
+    g[2].wait(lambda: g.query("SELECT * FROM t", at=2).json.get("code") == "FORBIDDEN", 10, "a refusal")
+
+
+@scenario(start=False)
 def a_former_master_hands_no_buckets_over(ctx):
     """Its mover is delayed just before it locks the group, and its database then lacks a write of the new master."""
     faults, g = Faults(ctx), Group(ctx, 1)
