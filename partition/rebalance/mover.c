@@ -255,8 +255,8 @@ static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 		code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);
-	if (code == QUERY_OK && !has_advanced)
-		code = record_copies_expire(m->io);
+	if (code == QUERY_OK && !has_advanced && record_copies_expire(m->io) != QUERY_OK)
+		log_debug("partitions: cannot delete old idempotency records yet: %s", m->io->error.message);
 	catalog_unref(catalog);
 	*wait_ms = has_advanced ? 0 : POLL_MS;
 	return code;
