@@ -159,6 +159,18 @@ static enum db_err find_readable(const struct restore_source *s, char path[PATH_
 	return err;
 }
 
+/* The pages are read without SQLite, so a reader's lock must keep other programs from writing uncommitted ones. Unlike
+ * a lock of the process, this one survives when SQLite closes the file. */
+static enum db_err lock_until_closed(const struct restore_source *s, struct errmsg *em)
+{
+	struct flock reader = {
+	    .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = READERS_FIRST, .l_len = READERS_COUNT};
+
+	if (fcntl(s->fd, F_OFD_SETLK, &reader) == 0 || (errno != EAGAIN && errno != EACCES))
+		return DB_OK; /* SQLite's check decides about a file system without these locks */
+	return errmsg_set(em, DB_CORRUPT, "database is locked: another program is writing to it");
+}
+
 /* Has SQLite check the file, and rewrite it if its form does not fit: s->fd is then that of the new file. */
 static enum db_err take_foreign(struct restore_source *s, bool fits, struct errmsg *em)
 {
@@ -167,6 +179,9 @@ static enum db_err take_foreign(struct restore_source *s, bool fits, struct errm
 	bool copied = false;
 	enum db_err err = find_readable(s, path, &copied, em);
 
+	fits = fits && !copied; /* a journal may have appeared meanwhile */
+	if (err == DB_OK && fits)
+		err = lock_until_closed(s, em);
 	if (err == DB_OK)
 		err = sqlite_file_open(&file, path, copied, s->extensions, em);
 	if (err == DB_OK)

@@ -1,10 +1,12 @@
 """A backup, or any SQLite file, becomes a cluster of its own; with archived log, at any point that was archived."""
 import concurrent.futures
+import contextlib
 import errno
 import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import sys
 import time
@@ -115,6 +117,26 @@ def file_whose_writer_died_is_read_with_its_journal(ctx):
                          "SELECT count(*), sum(v LIKE 'whole%') FROM t") == [(2000, 2000)], mode
         assert not os.path.exists(os.path.join(c.data_dir, "source"))
         assert {n: open(os.path.join(place, n), "rb").read() for n in os.listdir(place)} == before
+
+
+@scenario(start=False)
+def file_in_use_stays_locked_until_it_is_copied(ctx):
+    """A transaction that outgrows its cache writes uncommitted pages into the file, unless a reader holds it."""
+    faults = Faults(ctx)
+    c = faults.prepare(ctx.cluster(replicas=0))
+    path = file_in(c, "used.db", "CREATE TABLE t(v, pad)", "INSERT INTO t WITH RECURSIVE n(i) AS "
+                   "(SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) SELECT 'whole', zeroblob(3000) FROM n")
+    faults.hang("write", os.path.join(c.data_dir + ".restoring", "node1.incoming"))
+    with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.closing(sqlite3.connect(path, timeout=0)) as db:
+        try:
+            restoring = pool.submit(restore, c, path)
+            faults.wait_hit("write")
+            db.execute("PRAGMA cache_size=5")
+            db.execute("UPDATE t SET v = 'half'")
+        finally:
+            faults.off("write")
+        assert restoring.result().returncode == 0, restoring.result().stderr
+    assert look_into(os.path.join(c.data_dir, "node1", "main.db"), "SELECT DISTINCT v FROM t") == [("whole",)]
 
 
 @scenario(start=False, timeout_s=60)
