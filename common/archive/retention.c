@@ -1,6 +1,7 @@
 /* retention.c - see retention.h. */
 #include "common/archive/retention.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -74,6 +75,21 @@ static enum db_err delete_log(struct retention *r, uint64_t lsn, struct errmsg *
 	return err;
 }
 
+/* Whether a restore can begin at b. DB_DIVERGED: a failover may have discarded its last records. */
+static enum db_err check_kept(const struct retention *r, const struct object_keys *keys, const struct backup_info *b,
+			      struct errmsg *em)
+{
+	struct archive_list log = {0};
+	enum db_err err = pieces_check(r->catalog->bucket, keys, b, 0, em);
+
+	if (err == DB_OK && b->pos.term < r->term)
+		err = log_objects_list(&log, r->catalog->bucket, r->catalog->cluster_id, b->pos.lsn - 1, em);
+	if (err == DB_OK && log_objects_supersede(&log, b->pos))
+		err = errmsg_set(em, DB_DIVERGED, "a later term overrides the backup at LSN %" PRIu64, b->pos.lsn);
+	archive_list_fini(&log);
+	return err;
+}
+
 enum db_err retention_apply(struct catalog *c, const struct object_keys *keys, const struct catalog_backup *newest,
 			    uint64_t keep_ms, uint64_t now_us, size_t *deleted, struct errmsg *em)
 {
@@ -90,7 +106,7 @@ enum db_err retention_apply(struct catalog *c, const struct object_keys *keys, c
 		if ((err = catalog_load(c, &backups[i], em)) != DB_OK || backups[i].info.pos.term > r.term)
 			return err;
 	kept = plan_oldest_kept(&counted, keep_ms, now_us);
-	if (kept != NULL && catalog_is_damage(err = pieces_check(c->bucket, keys, &kept->info, 0, em))) {
+	if (kept != NULL && catalog_is_damage(err = check_kept(&r, keys, &kept->info, em))) {
 		kept = NULL; /* a restore needs the objects before it, until the next backup expires */
 		err = DB_OK;
 	}

@@ -9,6 +9,7 @@ import signal
 import time
 
 from support.buckets import Archive, await_backup, insert, last_round
+from support.faults import Faults
 from support.harness import scenario
 from support.metrics import metrics
 from support.minio import Minio
@@ -229,6 +230,34 @@ def backups_of_discarded_writes_are_not_used(ctx, expires):
     assert a.rows() == [0, 1]
     listed, = a.clusters()
     assert listed["to_lsn"] == lsn < discarded and listed["backups"][-1]["superseded"], listed
+
+
+@scenario(start=False)
+def retention_does_not_rely_on_a_backup_of_discarded_writes(ctx):
+    a, faults = Archive(ctx, S3Mock(ctx)), Faults(ctx)
+    faults.wall(-600)
+    c = faults.prepare(a.cluster(durability="async")).start()
+    await_backup(c, 1)
+    c.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
+    insert(c, 0)
+    c.stop()
+    node, older = os.path.join(c.data_dir, "node1"), os.path.join(ctx.directory, "older")
+    shutil.copytree(node, older)
+    c.start()
+    for n in range(100, 105):
+        discarded = insert(c, n)
+    a.back_up(c)
+    c.stop()
+    shutil.rmtree(node)
+    os.rename(older, node)
+    c.start()
+    c.wait(lambda: last_round(c)["lsn"] < discarded and last_round(c)["done"], 30, "a check of the bucket")
+    faults.off("wall")
+    for n in range(1, 10):
+        lsn = insert(c, n)
+    insert(c, 10)
+    a.back_up(c, keep_ms=300000)
+    assert a.rows("--to-lsn", lsn) == list(range(10))
 
 
 @scenario(replicas=0)
