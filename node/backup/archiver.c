@@ -50,6 +50,7 @@ struct archiver {
 	atomic_bool has_conflict;              /* the archive has another history */
 	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
+	atomic_uint_fast64_t backup_lsn;       /* of a backup that cover_gap() has not seen yet; 0: none */
 	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
 	pthread_mutex_t mutex;
 	struct archiver_status status; /* archived_lsn and lag_ms are filled in when asked for */
@@ -190,24 +191,6 @@ static enum db_err find_end(struct archiver *a, struct archive_end *end, struct 
 	return err;
 }
 
-/* The process that has left a hole in a directory may have ended before anybody took a backup. */
-static enum db_err find_earlier_hole(struct archiver *a, struct errmsg *em)
-{
-	struct archive_list list = {0};
-	const enum db_err err = archive_target_list(&a->target, 0, &list, em);
-	uint64_t reached_lsn = 0;
-
-	for (size_t i = 0; i < list.count; i++) {
-		const struct archive_entry *e = &list.entries[i];
-
-		if (reached_lsn != 0 && e->first_lsn > MAX(reached_lsn + 1, a->status.hole_lsn))
-			set_hole(a, e->first_lsn);
-		reached_lsn = MAX(reached_lsn, e->last_lsn);
-	}
-	archive_list_fini(&list);
-	return err;
-}
-
 /* Finds the end of the archive, and moves past a hole. If a bucket has lost its last objects, they are sent again. */
 static enum db_err begin(struct archiver *a, struct errmsg *em)
 {
@@ -217,10 +200,10 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 	enum db_err err = find_end(a, &end, em);
 	uint64_t end_lsn = end.lsn, first_lsn;
 
-	if (err == DB_OK && !a->began && !has_bucket(a))
-		err = find_earlier_hole(a, em);
 	if (err != DB_OK)
 		return err;
+	if (!a->began && !has_bucket(a)) /* an earlier master may have left a hole that no backup follows */
+		set_hole(a, MAX(a->status.hole_lsn, archive_gap_read(a->target.path)));
 	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */
 		end_lsn = known_lsn;
 	if (end.discards || (a->began && end_lsn < known_lsn))
@@ -228,8 +211,11 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 	first_lsn = wal_first_lsn(store_wal(store));
 	if (end_lsn + 1 < first_lsn) {
 		/* An empty archive begins with the log, unless the log was trimmed while the first file failed. */
-		if (end_lsn != 0 || (a->began && known_lsn + 1 < first_lsn))
+		if (end_lsn != 0 || (a->began && known_lsn + 1 < first_lsn)) {
 			note_hole(a, end_lsn != 0 ? end_lsn : known_lsn, first_lsn);
+			if (!has_bucket(a) && (err = archive_gap_write(a->target.path, first_lsn, em)) != DB_OK)
+				return err;
+		}
 		end_lsn = first_lsn - 1;
 	}
 	if (!a->began || end_lsn != known_lsn)
@@ -391,6 +377,19 @@ static void change_term(struct archiver *a, uint64_t term)
 			     0); /* the old master may have archived records that this one lacks */
 }
 
+/* The backup's own thread does not do this, because backups must work while the directory hangs. */
+static void cover_gap(struct archiver *a)
+{
+	const uint64_t lsn = atomic_exchange(&a->backup_lsn, 0);
+	struct errmsg em = {0};
+
+	if (lsn == 0 || has_bucket(a))
+		return;
+	if (archive_target_open(&a->target, false, &em) != DB_OK ||
+	    archive_gap_cover(a->target.path, lsn, &em) != DB_OK)
+		log_warn("archive: %s", em.text);
+}
+
 static void work(struct archiver *a, bool last_time)
 {
 	const uint64_t term = master_term(a);
@@ -401,6 +400,7 @@ static void work(struct archiver *a, bool last_time)
 		work_as_master(a, last_time);
 	else
 		work_as_replica(a);
+	cover_gap(a);
 }
 
 static uint64_t look_ms(const struct archiver *a)
@@ -456,6 +456,11 @@ void archiver_on_backup(struct archiver *a, uint64_t lsn)
 	atomic_store(&a->urgent_lsn, lsn);
 	atomic_store(&a->listing_wanted, true);
 	thread_wake(&a->thread);
+}
+
+void archiver_on_backup_sent(struct archiver *a, uint64_t lsn)
+{
+	atomic_store(&a->backup_lsn, lsn);
 }
 
 enum db_err archiver_create(struct archiver **out, struct node_env *env, archiver_fence *fence, struct errmsg *em)

@@ -483,8 +483,8 @@ def full_archive_holds_up_no_write_and_is_caught_up_with(ctx):
     history.check(must_restore(c, path, "caught-up", "--to-lsn", max(history.at_lsn)), max(history.at_lsn))
 
 
-@scenario(start=False, timeout_s=90)
-def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx):
+@scenario(start=False, timeout_s=90, cases={"online": (False,), "offline": (True,)})
+def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, offline):
     c = archiving(ctx, replicas=1, settings={
         "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20},
         "log": {"keep_bytes": 2 << 20, "max_bytes": 64 << 20}})
@@ -514,14 +514,20 @@ def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx):
     c.stop()
     c.start()
     c.wait(lambda: [p["code"] for p in c.status()["problems"]] == ["archive_gap"], 20, "the gap to be found again")
-    back_up(c, path + "2")
-    c.wait(lambda: c.status()["problems"] == [], 20, "the backup to end the problem")
-    c.stop()
+    if offline:
+        c.stop()
+        back_up(c, path + "2", "--offline")
+    else:
+        back_up(c, path + "2")
+        c.wait(lambda: c.status()["problems"] == [], 20, "the backup to end the problem")
+        c.stop()
+    shutil.rmtree(os.path.join(c.data_dir, "run"))  # The nodes forget the backups that they have sent.
     c.start()
-    c.wait(lambda: "hole_before_lsn" in str(status := c.status()) and status["problems"] == [], 20, "the same state")
     history.write(4)
     last = max(history.at_lsn)
     wait_archived(c, last)
+    assert "hole_before_lsn" not in c.node_status(c.master())["archive"]
+    c.wait(lambda: c.status()["problems"] == [], 20, "no problem")
     said = must_fail(c, path, "--to-lsn", last)
     assert "lacks the records %d to" % (max(p[1] for p in pieces(c) if p[1] < behind) + 1) in said, said
     history.check(must_restore(c, path, "before-the-hole", "--to-lsn", before), before)
