@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "engine/query/functions/sql_functions.h"
 #include "engine/query/functions/vector_index.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "partition/plan/random_calls.h"
+#include "partition/plan/random_searches.h"
 
 #define PLAIN_DIGITS_MAX 18 /* an integer of so many digits cannot overflow */
 
@@ -300,13 +302,32 @@ static struct random_calls find_random_calls(struct keying *k)
 	return calls;
 }
 
+/* A random call that is not in the text belongs to a view of FROM, which may search for its value. */
+static bool has_common_random_value(struct keying *k)
+{
+	const struct query_statement *s = &k->plan->statement;
+	const struct sql_lexer sql = {s->sql, s->sql + s->sql_len};
+	const struct random_calls calls = find_random_calls(k);
+	struct buf text = {0};
+	bool found;
+
+	if (calls.for_all_rows || k->error->code != QUERY_OK)
+		return calls.for_all_rows;
+	if (!sql_text_calls(sql, CALLS_RANDOM))
+		return calls.in_statement && (k->plan->calls & CALLS_RANDOM) && !clause_is_empty(k->f->form.from);
+	random_searches_rewrite(&text, k->p->conn, sql, k->error);
+	found = text.len > 0;
+	buf_fini(&text);
+	return found;
+}
+
 /* Whether each partition would compute its own result where one cluster computes one for all rows. */
 static bool needs_common_value(struct keying *k)
 {
 	const bool may_be_random =
 	    (k->plan->calls & CALLS_RANDOM) || extensions_have_volatile(k->p->conn->options.extensions, NULL);
 
-	return combines_rows(k) || (may_be_random && k->error->code == QUERY_OK && find_random_calls(k).for_all_rows);
+	return combines_rows(k) || (may_be_random && k->error->code == QUERY_OK && has_common_random_value(k));
 }
 
 static enum plan_action plan_change(struct keying *k)

@@ -15,6 +15,7 @@
 #include "partition/plan/checks.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
+#include "partition/plan/random_searches.h"
 #include "partition/plan/temporaries.h"
 #include "partition/plan/write_form.h"
 #include "partition/read/sorted_search.h"
@@ -401,10 +402,33 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 	return code;
 }
 
+/* The definition begins with the view's name. */
+static enum query_code put_view(struct general *g, const char *definition, struct buf *out)
+{
+	struct query_statement text = {definition, strlen(definition), NULL, 0};
+	struct sql_lexer select = {definition, definition + text.sql_len};
+	struct buf shared = {0}, whole = {0};
+	enum query_code code;
+
+	sql_token_take(&select);
+	sql_take_parentheses(&select);
+	sql_take(&select, "AS");
+	code = random_searches_rewrite(&shared, g->schema, select, g->error);
+	if (code == QUERY_OK && shared.len > 0) {
+		buf_put(&whole, definition, (size_t)(select.p - definition));
+		buf_put(&whole, shared.data, shared.len);
+		text = (struct query_statement){(const char *)whole.data, whole.len - 1, NULL, 0};
+	}
+	if (code == QUERY_OK)
+		code = whole.failed ? query_error_set_memory(g->error) : put_select(g, &text, true, out);
+	buf_fini(&shared);
+	buf_fini(&whole);
+	return code;
+}
+
 /* It exists already if the request has begun again. */
 static enum query_code create_view(struct general *g, struct general_view *view)
 {
-	const char *rest = view->sql + strlen(VIEW_BEGIN);
 	enum query_code code;
 	struct buf sql = {0};
 	int64_t nothing;
@@ -412,7 +436,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	view->state = VIEW_CREATED;
 	g->has_created_view = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
-	code = put_select(g, &(struct query_statement){rest, strlen(rest), NULL, 0}, true, &sql);
+	code = put_view(g, view->sql + strlen(VIEW_BEGIN), &sql);
 	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
 		code = sql.failed ? query_error_set_memory(g->error)

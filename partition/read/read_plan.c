@@ -15,6 +15,7 @@
 #include "engine/rows/rows_reader.h"
 #include "federation/rewrite.h"
 #include "partition/plan/planner.h"
+#include "partition/plan/random_searches.h"
 #include "partition/read/limited_join.h"
 #include "partition/read/scalar_values.h"
 #include "partition/read/subqueries.h"
@@ -214,6 +215,20 @@ static void put_numbered(struct buf *out, const struct read_statement *s)
 	buf_fini(&named);
 }
 
+static enum query_code share_random_values(struct reading *r, struct read_statement *s, struct query_error *error)
+{
+	const struct sql_lexer text = {s->numbered.sql, s->numbered.sql + s->numbered.sql_len};
+	struct buf sql = {0};
+	const enum query_code code = random_searches_rewrite(&sql, planner_conn(r->planner), text, error);
+
+	if (code != QUERY_OK || sql.len == 0) {
+		buf_fini(&sql);
+		return code;
+	}
+	sql.len--; /* its NUL */
+	return replace_text(s, &sql) ? QUERY_OK : query_error_set_memory(error);
+}
+
 static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
 {
 	struct buf sql = {0};
@@ -223,6 +238,8 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 	sql.len -= !sql.failed; /* its NUL */
 	if (!remote_statement_take(&s->numbered, &sql))
 		return query_error_set_memory(error);
+	if ((s->plan->calls & CALLS_RANDOM) && share_random_values(r, s, error) != QUERY_OK)
+		return error->code;
 	if (s->plan->action != PLAN_READ || (s->plan->calls & CALLS_COUNTER) || split_whole(r, s))
 		return QUERY_OK;
 	if (s->plan->is_volatile || !sql_has_word(s->numbered.sql, s->numbered.sql + s->numbered.sql_len, "LIMIT"))

@@ -17,6 +17,7 @@
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/random_calls.h"
+#include "partition/plan/random_searches.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)
@@ -712,13 +713,29 @@ static bool keep_column_names(struct rewrite *r, struct query_statement *s, stru
 	return true;
 }
 
+/* The SELECT of an UPDATE may join its tables in another order, in which it would repeat such a call. */
+static bool share_random_values(struct rewrite *r, struct query_statement *s, struct buf *text)
+{
+	const struct sql_lexer sql = {s->sql, s->sql + s->sql_len};
+
+	if (!(r->plan->calls & CALLS_RANDOM) || sql_outline_head(sql.p, sql.end).verb != VERB_UPDATE)
+		return true;
+	if (random_searches_rewrite(text, r->conn, sql, r->error) != QUERY_OK)
+		return false;
+	if (text->len > 0) {
+		s->sql = (const char *)text->data;
+		s->sql_len = text->len - 1;
+	}
+	return true;
+}
+
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
 			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
 			      uint64_t *read_hash, struct query_error *error)
 {
 	struct catalog *catalog = catalog_ref(planner_catalog(reader->planner));
 	struct statement_plan named = *plan;
-	struct buf text = {0};
+	struct buf text = {0}, shared = {0};
 	struct rewrite r = {.reader = reader,
 			    .plan = &named,
 			    .role = role,
@@ -732,7 +749,8 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			    .id = -1,
 			    .ordered_from = SIZE_MAX,
 			    .keys_are_fixed = true};
-	bool ok = keep_column_names(&r, &named.statement, &text) && rewrite(&r);
+	bool ok = keep_column_names(&r, &named.statement, &text) &&
+		  share_random_values(&r, &named.statement, &shared) && rewrite(&r);
 
 	*read_hash = r.has_asked ? r.selected.hash | REWRITE_HASH_OF_NO_ROWS : 0;
 	selection_fini(&r.selected);
@@ -745,6 +763,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	buf_fini(&r.packed);
 	buf_fini(&r.added);
 	buf_fini(&text);
+	buf_fini(&shared);
 	sqlite3_free(r.name);
 	catalog_unref(catalog);
 	return ok ? QUERY_OK : error->code;

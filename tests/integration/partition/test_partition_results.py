@@ -93,6 +93,42 @@ def a_value_for_all_rows_is_computed_once(ctx):
 
 
 @scenario(start=False)
+def a_search_for_a_random_value_finds_one_row(ctx):
+    g = Group(ctx)
+    any_id = "abs(random() % 20) + 1"
+    g.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, v); CREATE INDEX t_name ON t(name);
+            CREATE TABLE plain(x INTEGER PRIMARY KEY, v); CREATE TABLE ref(x INTEGER PRIMARY KEY);
+            ALTER TABLE t PARTITION BY (id); ALTER TABLE ref COPY TO ALL PARTITIONS;
+            CREATE VIEW pick(n) AS SELECT id FROM t WHERE id = {0};
+            CREATE VIEW any_ref AS SELECT x FROM ref WHERE x = {0};""".format(any_id)
+         + series(20) + "INSERT INTO t SELECT i, 'n' || i, 0 FROM n;"
+         "INSERT INTO plain SELECT id, 0 FROM t; INSERT INTO ref SELECT id FROM t")
+    for sql in ["SELECT id FROM t WHERE id = {0}",
+                "SELECT id FROM t WHERE name = 'n' || ({0})",
+                "SELECT id FROM t WHERE id IN ({0}, 100)",
+                "SELECT id FROM t WHERE id = abs(random() % (SELECT max(id) FROM t)) + 1",
+                "SELECT id FROM t WHERE id = instr('0123456789ABCDEF', substr(hex(randomblob(1)), 2))",
+                "SELECT x FROM plain WHERE x = (SELECT id FROM t WHERE id = {0})",
+                "SELECT n FROM pick",
+                "UPDATE t SET v = v + 1 WHERE id = {0} RETURNING id",
+                "UPDATE t SET v = 0 FROM json_each(json_array({0})) j WHERE t.id = j.value RETURNING t.id",
+                "UPDATE plain SET v = (SELECT name FROM t WHERE id = x) WHERE x = {0} RETURNING x",
+                "INSERT INTO plain(v) SELECT name FROM t WHERE id = {0} RETURNING v",
+                "BEGIN; DELETE FROM t WHERE id = {0} RETURNING id; ROLLBACK"]:
+        for i in range(12):
+            answer = g.ok(sql.format(any_id), at=1 + i % 2)
+            assert len((answer["results"][1] if "BEGIN" in sql else answer)["rows"]) == 1, sql
+    assert g.explain("UPDATE t SET v = x FROM any_ref") == [("general", "1,2")]
+
+    # SQLite draws a value for each row here.
+    for sql in ["SELECT id FROM t WHERE random() % 2", "DELETE FROM t WHERE id IN (1, 2, 3, 4, 5) AND random() % 2",
+                "UPDATE t SET v = random() WHERE name = 'n1'"]:
+        assert g.explain(sql)[0][0] == "split", sql
+    for source in "t a, t b", "(SELECT a.id FROM t a, t b GROUP BY a.id, b.id)", "(SELECT 1 FROM t a, t b LIMIT 400)":
+        assert 0 < g.query("SELECT count(*) FROM %s WHERE random() %% 2" % source).value < 400, source
+
+
+@scenario(start=False)
 def only_a_dump_runs_again_without_foreign_keys(ctx):
     g, one = Group(ctx), ctx.cluster(replicas=0).start()
     schema = "CREATE TABLE p(k INT PRIMARY KEY); CREATE TABLE c(k INT PRIMARY KEY REFERENCES p ON DELETE RESTRICT);"
