@@ -349,7 +349,8 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 
 struct misuse {
 	uint64_t name_hash; /* of an index, a trigger, or either table of a foreign key */
-	bool is_dropped;
+	uint64_t used_hash; /* of the table that a trigger must not use */
+	bool is_trigger, is_dropped;
 	struct query_error refusal;
 };
 
@@ -395,9 +396,9 @@ static bool has_table(const struct buf *list, const char *table)
 }
 
 /* Takes a refusal out of *error. */
-static void note_misuse(struct query_conn *c, const char *name, struct query_error *error)
+static void note_misuse(struct query_conn *c, const char *name, bool is_trigger, struct query_error *error)
 {
-	struct misuse m = {.name_hash = hash_folded(name), .refusal = *error};
+	const struct misuse m = {hash_folded(name), hash_folded(c->group->refused.other), is_trigger, false, *error};
 
 	if (error->code != QUERY_FORBIDDEN)
 		return;
@@ -410,7 +411,7 @@ static void check_used_index(struct query_conn *c, const char *const *row, struc
 	if (!has_table(&c->group->written, row[0]))
 		return;
 	refuse_table(c, row, error);
-	note_misuse(c, row[2], error);
+	note_misuse(c, row[2], false, error);
 }
 
 static void check_used_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
@@ -422,7 +423,7 @@ static void check_used_trigger(struct query_conn *c, const char *const *row, str
 	check_trigger(c, row, error);
 	if (error->code == QUERY_OK && g->hooks.check_triggers != NULL && kind_of(c, row[1]) == TABLE_PARTITIONED)
 		g->hooks.check_triggers(c, g->catalog, row[0], error);
-	note_misuse(c, row[0], error);
+	note_misuse(c, row[0], true, error);
 }
 
 /* The partition of a parent row may not have seen its children. Other uses of such a foreign key fail, or are right. */
@@ -430,7 +431,7 @@ static void check_used_foreign_key(struct query_conn *c, const char *const *row,
 {
 	for (size_t i = 0; i < 2 && has_table(&c->group->changed, row[1]); i++) {
 		check_foreign_key(c, row, error);
-		note_misuse(c, row[i], error);
+		note_misuse(c, row[i], false, error);
 	}
 }
 
@@ -443,17 +444,26 @@ static bool may_hide_foreign_key(struct sql_lexer l)
 	       (sql_take(&l, "RENAME TO") || sql_take(&l, "DROP") || sql_take(&l, "ALTER"));
 }
 
+/* A trigger also seems to keep the rules once its forbidden table is gone, or a view through which it has used that. */
+static bool hides(const struct misuse *m, const char *name, bool is_of_view)
+{
+	const uint64_t hash = hash_folded(name);
+
+	return m->name_hash == hash || (m->is_trigger && (is_of_view || m->used_hash == hash));
+}
+
 /* A table or a view that is dropped takes its indexes and triggers along. */
 static void note_drop(struct query_conn *c, const struct sql_token *object, bool drops, struct query_error *error)
 {
 	const struct buf *list = &c->group->misuses;
-	struct sql_cursor q = conn_open_cursor(c, "SELECT name, tbl_name FROM main.sqlite_schema");
+	struct sql_cursor q = conn_open_cursor(c, "SELECT name, tbl_name, tbl_name COLLATE NOCASE IN (SELECT name FROM "
+						  "main.sqlite_schema WHERE type = 'view') FROM main.sqlite_schema");
 
 	while (sql_next(&q))
 		if (sql_token_is_named(object, sql_text(&q, 0)) ||
 		    (drops && sql_token_is_named(object, sql_text(&q, 1))))
 			for (struct misuse *m = (struct misuse *)list->data; (uint8_t *)m < list->data + list->len; m++)
-				m->is_dropped |= m->name_hash == hash_folded(sql_text(&q, 0));
+				m->is_dropped |= hides(m, sql_text(&q, 0), sql_int(&q, 2));
 	conn_close_cursor(c, &q, error);
 }
 

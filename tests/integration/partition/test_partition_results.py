@@ -208,6 +208,25 @@ def the_rules_hold_for_objects_that_are_dropped_again(ctx):
 
 
 @scenario(start=False)
+def the_rules_hold_for_a_trigger_whose_tables_are_replaced(ctx):
+    g = Group(ctx)
+    g.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k);
+            CREATE TABLE plain(x); INSERT INTO plain VALUES (1);
+            CREATE VIEW v AS SELECT * FROM plain; CREATE VIEW keys AS SELECT k FROM t;
+            CREATE VIEW guard AS SELECT 0 AS k;
+            CREATE TRIGGER g INSTEAD OF INSERT ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM plain WHERE x = 2; END""")
+    use = "CREATE TRIGGER o BEFORE INSERT ON t BEGIN %s; END;" + series(9) + "INSERT INTO t SELECT i FROM n; %s"
+    skip = "SELECT RAISE(IGNORE) FROM "
+    for body, replace in [(skip + "v", "DROP VIEW v; CREATE VIEW v AS SELECT 1"),
+                          (skip + "keys", "DROP VIEW keys; CREATE VIEW keys AS SELECT 1"),
+                          (skip + "plain", "DROP TABLE plain; CREATE VIEW plain AS SELECT 1"),
+                          (skip + "plain", "ALTER TABLE plain RENAME TO p; DROP TABLE p"),
+                          ("INSERT INTO guard VALUES (1)", "DROP TRIGGER g")]:
+        refused(g.query(use % (body, replace)), 'trigger "o"')
+    g.ok("CREATE TABLE empty(x);" + use % (skip + "empty", "ALTER TABLE empty COPY TO ALL PARTITIONS"))
+
+
+@scenario(start=False)
 def a_foreign_key_that_is_dropped_again_misses_no_child(ctx):
     g = Group(ctx)
     g.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE plain(x PRIMARY KEY);
