@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/config/bind.h"
+#include "common/file/reserve.h"
 
 #define LISTEN_QUEUE 128
 
@@ -83,6 +85,20 @@ static void remove_stale(const struct endpoint *e)
 	close(fd);
 }
 
+/* Only the processes of a data directory, which is their current one, have sockets in "run". */
+bool endpoint_release_space(const char *path)
+{
+	return strncmp(path, "run/", strlen("run/")) == 0 && reserve_release(AT_FDCWD, ".");
+}
+
+int endpoint_bind(int fd, const struct sockaddr *at, socklen_t len)
+{
+	while (bind(fd, at, len) != 0)
+		if (at->sa_family != AF_UNIX || !endpoint_release_space(((const struct sockaddr_un *)at)->sun_path))
+			return -1;
+	return 0;
+}
+
 enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name, struct errmsg *em)
 {
 	int rc;
@@ -97,7 +113,7 @@ enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name,
 	else
 		rc = bind_set_options(*fd, e->at.ss_family);
 	if (rc == 0)
-		rc = bind(*fd, (const struct sockaddr *)&e->at, e->len);
+		rc = endpoint_bind(*fd, (const struct sockaddr *)&e->at, e->len);
 	if (rc == 0)
 		rc = listen(*fd, LISTEN_QUEUE);
 	if (rc == 0)

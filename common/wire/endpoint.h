@@ -32,4 +32,8 @@ enum db_err endpoint_of_url(struct endpoint *out, const char *url, bool passive,
 enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name, struct errmsg *em) MUST_CHECK;
 uint16_t endpoint_port(int fd); /* the TCP port that is bound; 0: none */
 
+/* reserve_release() (common/file/reserve.h) for a socket's file, without which a node cannot start on a full disk. */
+bool endpoint_release_space(const char *path);
+int endpoint_bind(int fd, const struct sockaddr *at, socklen_t len); /* bind(), repeated while that releases space */
+
 #endif

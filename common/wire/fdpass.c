@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/wire/endpoint.h"
 
 #define FDPASS_BACKLOG          8
 #define FDPASS_BYTE             'F'
@@ -51,8 +52,8 @@ enum db_err fdpass_listen(const char *path, int *listen_fd, struct errmsg *em)
 
 	if (err == DB_OK && unlink(path) != 0 && errno != ENOENT)
 		err = errmsg_errno(em, errno, "cannot replace \"%s\"", path);
-	if (err == DB_OK && (bind(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0 || chmod(path, 0600) != 0 ||
-			     listen(sock, FDPASS_BACKLOG) != 0))
+	if (err == DB_OK && (endpoint_bind(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0 ||
+			     chmod(path, 0600) != 0 || listen(sock, FDPASS_BACKLOG) != 0))
 		err = errmsg_errno(em, errno, "cannot listen at \"%s\"", path);
 	if (err != DB_OK && sock >= 0)
 		close(sock);

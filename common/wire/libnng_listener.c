@@ -17,6 +17,7 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/wire/endpoint.h"
 #include "common/wire/link_priv.h"
 
 #define CHECK_MS      50 /* after a connection has begun or ended, as in a failover */
@@ -51,6 +52,17 @@ static int listen_at(nng_socket sock, const char *url, nng_listener *out)
 		*out = listener;
 	else
 		nng_listener_close(listener);
+	return rv;
+}
+
+static int listen_first(struct libnng_listener *l)
+{
+	int rv;
+
+	do {
+		rv = listen_at(l->sock, l->url, &l->listener);
+		errno = rv == NNG_ENOSPC ? ENOSPC : rv == (NNG_ESYSERR | EDQUOT) ? EDQUOT : 0;
+	} while (rv != 0 && endpoint_release_space(link_url_path(l->url)));
 	return rv;
 }
 
@@ -147,7 +159,7 @@ enum db_err libnng_listener_create(struct libnng_listener **out, int (*open_sock
 	for (int event = 0; event < NNG_PIPE_EV_NUM && rv == 0; event++)
 		rv = nng_pipe_notify(l->sock, (nng_pipe_ev)event, on_pipe_event, &l->watcher);
 	if (rv == 0)
-		rv = listen_at(l->sock, l->url, &l->listener);
+		rv = listen_first(l);
 	if (rv != 0) {
 		err = link_error(em, rv, "cannot listen at", l->url);
 		goto close_socket;

@@ -1,11 +1,12 @@
 """File systems on which overwriting needs space, fallocate() occupies none, or statvfs() does not show the limit."""
 import errno
+import itertools
 import os
 import pathlib
 import shutil
 import subprocess
 
-from support.disk_space import btrfs_disk, small_disk
+from support.disk_space import btrfs_disk, mount_volume, small_disk
 from support.faults import Faults, place
 from support.harness import scenario
 
@@ -59,6 +60,31 @@ def masters_are_elected_on_a_full_btrfs_with(ctx, attribute):
     c.wait(lambda: c.ok(UPDATE), 30, "a write")
     c.wait_converged(30)
     wait_for_reserves(c)
+
+
+@scenario(start=False)
+def a_restarted_node_takes_the_space_for_its_sockets_from_the_reserve(ctx):
+    """A btrfs refuses a new file only at times, but a tmpfs without inodes always does."""
+    c = ctx.cluster(replicas=0)
+    mount_volume(ctx, c.data_dir, 256)
+    run("mount", "-o", "remount,nr_inodes=200", c.data_dir)
+    c.write_config()
+    c.start().ok(TABLE)
+    data = pathlib.Path(c.data_dir)
+    (data / "reserve").mkdir()
+    for number in range(16):
+        (data / "reserve" / str(number)).touch()
+    pid = c.pid("node1")
+    for path in data.glob("run/node1.*"):
+        if path.is_socket():
+            path.rename(path.with_name("old-" + path.name))
+    try:
+        for number in itertools.count():
+            (data / ("ballast%d" % number)).touch()
+    except OSError as e:
+        assert e.errno == errno.ENOSPC
+    c.kill("node1")
+    c.wait(lambda: c.pid("node1") != pid and c.query("SELECT count(*) FROM t").value == 100, 20, "the node to serve")
 
 
 @scenario(replicas=0)
