@@ -18,6 +18,7 @@ struct schema_watch {
 	struct store *store;
 	struct query_conn *conn; /* the thread's */
 	uint64_t seen_lsn;       /* the thread's: visible at the last look */
+	bool lacks_mark;         /* the thread's: mark_if_partition() has failed, and has logged that */
 	struct thread thread;
 	pthread_mutex_t mutex;         /* guards what follows */
 	char failure[ERRMSG_TEXT_MAX]; /* empty: none */
@@ -32,9 +33,11 @@ static void mark_if_partition(struct schema_watch *w)
 
 	if (group_catalog(w->conn, &catalog, &error) != QUERY_OK)
 		errmsg_set(&em, DB_IO, "%s", error.message);
-	else if (catalog == NULL || store_mark_partition(w->store, &em) == DB_OK)
-		return;
-	log_warn("cannot note in store.meta whether this node belongs to a partition: %s", em.text);
+	else if (catalog != NULL)
+		em.err = store_mark_partition(w->store, &em);
+	if (em.err != DB_OK && !w->lacks_mark)
+		log_warn("cannot note in store.meta whether this node belongs to a partition: %s", em.text);
+	w->lacks_mark = em.err != DB_OK;
 }
 
 static void look(struct schema_watch *w)
@@ -44,7 +47,7 @@ static void look(struct schema_watch *w)
 	char failure[ERRMSG_TEXT_MAX] = "";
 	bool changed;
 
-	if (lsn == w->seen_lsn)
+	if (lsn == w->seen_lsn && !w->lacks_mark)
 		return;
 	w->seen_lsn = lsn;
 	if (statement_cache_forget_old_schema(w->conn->cache) != SQLITE_OK) {

@@ -99,6 +99,19 @@ def a_node_survives_a_failed_store_to_its_commit_mark(c):
     assert lsn.to_bytes(8, "little") in mark.read_bytes() and c.pid("node1") == pid
 
 
+@scenario(start=False)
+def a_partition_is_marked_once_its_disk_has_room_again(ctx):
+    faults = Faults(ctx)
+    c = faults.prepare(ctx.cluster(replicas=0)).start()
+    meta = pathlib.Path(place(c, "node1/store.meta"))
+    c.ok("CREATE TABLE t(k INTEGER PRIMARY KEY)")
+    faults.fail("write", str(meta), errno.ENOSPC)
+    c.ok("ALTER TABLE t PARTITION BY (k)")
+    faults.wait_hit("write", 8)  # more attempts than the partition's own first writes cause
+    faults.off("write")
+    c.wait(lambda: b"GzM1\2\0" in meta.read_bytes(), 20, "the format of a partition")
+
+
 @scenario(start=False, timeout_s=180, long=True)
 def old_log_gives_way_under_a_quota(ctx):
     c = ctx.cluster(settings=SMALL)
