@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -32,8 +33,9 @@ struct scrubber {
 	struct store *store;
 	char path[64]; /* of the progress: completed_us u64, pass.pages u32 */
 	struct thread thread;
-	struct pass pass; /* in the background; the thread's, like the next three */
-	uint64_t step_due_us, saved_ms;
+	struct pass pass; /* in the background; the thread's, like the next four */
+	uint64_t waited_us; /* for the next step, whose share of the interval changes with the database's size */
+	uint64_t looked_us, saved_ms;
 	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */
 	_Atomic uint64_t asked, done, completed_us, damaged_since_ms, trim_lsn;
 	_Atomic uint64_t doubtful_lsn; /* the log's end when that damage was found */
@@ -180,15 +182,16 @@ static uint64_t step_us(struct scrubber *s)
 /* The log, whose size is bounded, takes a tick for each segment. */
 static void scrub_in_background(struct scrubber *s)
 {
-	uint64_t now_us = clock_mono_us();
+	const uint64_t now_us = clock_mono_us(), share_us = step_us(s) + 1;
 
-	if (s->step_due_us + TICK_MS * 1000 < now_us)
-		s->step_due_us = now_us - TICK_MS * 1000; /* it does not make up for lost time in a burst */
-	while (s->step_due_us <= now_us && !s->thread.stopping) {
+	/* The limit keeps the scrub from making up for lost time in a burst. */
+	s->waited_us = MIN(s->waited_us + (now_us - s->looked_us), share_us + TICK_MS * 1000);
+	s->looked_us = now_us;
+	while (s->waited_us >= share_us && !s->thread.stopping) {
 		scrub_step(s, &s->pass);
 		if (s->pass.lsn != 0)
 			break;
-		s->step_due_us += step_us(s) + 1;
+		s->waited_us -= share_us;
 	}
 	if (clock_mono_ms() >= s->saved_ms + SAVE_MS)
 		save_progress(s);
@@ -220,9 +223,9 @@ static void retry_own_files(struct scrubber *s)
 	}
 }
 
-static bool has_step_soon(const struct scrubber *s)
+static bool has_step_soon(struct scrubber *s)
 {
-	return s->env->config.store.scrub_interval_ms > 0 && s->step_due_us < clock_mono_us() + RETRY_MS * 1000;
+	return s->env->config.store.scrub_interval_ms > 0 && s->waited_us + RETRY_MS * 1000 > step_us(s);
 }
 
 static void run(void *arg)
@@ -298,7 +301,6 @@ void scrubber_get_status(struct scrubber *s, struct scrubber_status *out)
 
 static void load_progress(struct scrubber *s)
 {
-	uint64_t interval_us = s->env->config.store.scrub_interval_ms * 1000;
 	uint8_t bytes[12];
 	size_t len;
 
@@ -308,7 +310,8 @@ static void load_progress(struct scrubber *s)
 		s->pass.pages = load_u32le(bytes + 8);
 	}
 	s->saved_ms = clock_mono_ms();
-	s->step_due_us = clock_mono_us() + (age_us(s) < interval_us ? step_us(s) : 0);
+	s->looked_us = clock_mono_us();
+	s->waited_us = age_us(s);
 }
 
 enum db_err scrubber_create(struct scrubber **out, struct node_env *env, struct errmsg *em)

@@ -247,6 +247,16 @@ def background_scrub_repairs_a_page_that_is_never_read(ctx):
     check_repaired_in_place(c, pids)
 
 
+@scenario(replicas=0, settings={"store": {"scrub_interval_ms": 90000, "checkpoint_bytes": 65536}})
+def background_scrub_speeds_up_when_the_database_grows(c):
+    """The empty database needed one step in the whole interval."""
+    lsn = c.ok("CREATE TABLE a(v); INSERT INTO a SELECT zeroblob(4000) FROM generate_series(1, 10000)")["lsn"]
+    c.wait(lambda: c.node_status("node1")["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
+    for page in range(200, 10000, 256):  # one for each step, because some may have run
+        flip_bit(place(c, "node1", "main.db"), page * PAGE + 2000)
+    c.wait(lambda: count(c, "node1", "damaged") > 0, 20, "the scrub to find a page")
+
+
 @scenario(start=False)
 def an_old_record_that_no_node_has_is_trimmed(ctx):
     c = start(ctx, segment_size_bytes=1 << 20)
