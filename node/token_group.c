@@ -65,6 +65,8 @@ static enum db_err merge(struct node_env *env, struct buf *sealed, const struct 
 		err = token_share_merge_group(&share, env->config.cluster_id, &theirs, em);
 	if (err == DB_OK)
 		partition_contacts_set_token(remote_access_contacts(env->access), share.partition_token, 0);
+	else if (err != DB_BUSY)
+		tokens_withdraw(env->tokens, &theirs); /* which is empty unless the key has opened it */
 	if (err == DB_OK && reply != NULL)
 		err = token_seal(reply, &share.set, key, em);
 	tokens_look(env->tokens);

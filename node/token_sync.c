@@ -102,8 +102,8 @@ static enum db_err merge_files(struct token_sync *t, struct token_share *host, s
 	pthread_mutex_unlock(&t->mutex);
 	if (err == DB_OK)
 		err = token_set_merge(&others, logged, em);
-	if (err == DB_OK)
-		err = token_share_update(host, &others, em);
+	if (err == DB_OK && (err = token_share_update(host, &others, em)) != DB_OK)
+		tokens_withdraw(t->env->tokens, &others);
 	token_set_fini(&others);
 	return err;
 }

@@ -18,6 +18,7 @@ struct tokens {
 	uint8_t cluster_id[16];
 	pthread_mutex_t mutex; /* guards what follows */
 	struct file_stamp token, file;
+	struct token_set withdrawn; /* has only revocations */
 	uint64_t failures_total, changes_total;
 };
 
@@ -38,15 +39,27 @@ static enum db_err load_first(struct tokens *t, struct errmsg *em)
 	return err;
 }
 
+static void drop_withdrawn(const struct tokens *t, struct token_file *f)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < f->count; i++)
+		if (!token_set_lists_as_revoked(&t->withdrawn, f->entries[i].id))
+			f->entries[kept++] = f->entries[i];
+	f->count = kept;
+}
+
 static enum db_err load_file(struct tokens *t, struct errmsg *em)
 {
 	struct token_file f;
 	enum db_err err = token_file_load(&f, TOKENS_PATH, t->cluster_id, em);
-	size_t count = f.count - token_file_count_partitions(&f);
+	size_t count;
 
 	t->changes_total++;
 	if (err != DB_OK && err != DB_NOTFOUND)
 		return err;
+	drop_withdrawn(t, &f);
+	count = f.count - token_file_count_partitions(&f);
 	auth_set_file(t->auth, &f); /* none: nobody but who has the first token */
 	log_info("tokens: %zu besides the first are accepted", count);
 	return DB_OK;
@@ -89,6 +102,24 @@ enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *e
 	return err;
 }
 
+void tokens_withdraw(struct tokens *t, const struct token_set *set)
+{
+	const struct token_set revocations = {.revoked = set->revoked, .revoked_count = set->revoked_count};
+	struct token_set before = {0};
+	struct errmsg em = {0};
+	enum db_err err;
+
+	pthread_mutex_lock(&t->mutex);
+	err = token_set_merge(&before, &t->withdrawn, &em);
+	if (err == DB_OK)
+		err = token_set_merge(&t->withdrawn, &revocations, &em);
+	if (err == DB_OK && !token_set_equal(&before, &t->withdrawn))
+		err = load_file(t, &em);
+	note_result(t, &t->file, err, &em);
+	pthread_mutex_unlock(&t->mutex);
+	token_set_fini(&before);
+}
+
 enum db_err tokens_create(struct tokens **out, const uint8_t cluster_id[16], const char *token_path, struct errmsg *em)
 {
 	struct tokens *t = calloc(1, sizeof(*t));
@@ -115,6 +146,7 @@ void tokens_free(struct tokens *t)
 	if (t == NULL)
 		return;
 	auth_free(t->auth);
+	token_set_fini(&t->withdrawn);
 	pthread_mutex_destroy(&t->mutex);
 	free(t);
 }

@@ -14,6 +14,7 @@
 #include <stdint.h>
 
 #include "common/auth/auth.h"
+#include "common/auth/token_set.h"
 
 #define TOKENS_LOOK_MS 500
 
@@ -28,6 +29,9 @@ struct auth *tokens_auth(struct tokens *t);
 void tokens_look(struct tokens *t);
 /* Loads the tokens file now; *checksum names the version that is in force. Any thread. */
 enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *em);
+/* For a set that cannot be merged into the files, as on a full disk: this process refuses the tokens that it has
+ * revoked, whatever the tokens file says. Any thread. */
+void tokens_withdraw(struct tokens *t, const struct token_set *set);
 
 struct tokens_counters {
 	size_t tokens;           /* of the tokens file, in force */

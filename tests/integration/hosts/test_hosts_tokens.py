@@ -1,8 +1,10 @@
 """Tokens on several hosts: made, revoked or replaced on any of them, in force on all."""
+import errno
 import json
 import os
 import pathlib
 
+from support.faults import Faults, place
 from support.harness import scenario
 from support.hosts import Hosts
 
@@ -115,3 +117,23 @@ def host_that_was_away_gets_changes_and_brings_its_own(ctx):
     away.power_on()
     wait_in_force(hosts, [kept, REPLACEMENT], [revoked_here, revoked_there, first])
     away.wait_writable()
+
+
+def start_with_faults(ctx):
+    """Returns the hosts, their faults and a token named "app"."""
+    faults, hosts = Faults(ctx), Hosts(ctx)
+    for host in hosts:
+        faults.prepare(host)
+    token = add(hosts.start().master(), "app")
+    wait_in_force(hosts, [token])
+    return hosts, faults, token
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_host_that_cannot_store_a_revocation_applies_it(ctx):
+    hosts, faults, token = start_with_faults(ctx)
+    master = hosts.master()
+    faults.fail("write", place(hosts.others(master)[0], "tokens.new"), errno.ENOSPC)
+    assert "is revoked" in master.run(master.supervisor_bin, "token", "revoke", "app", "--data-dir",
+                                      master.data_dir).stderr
+    wait_in_force(hosts, [master.token], [token])

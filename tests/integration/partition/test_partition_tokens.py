@@ -1,10 +1,12 @@
 """A group has one set of tokens."""
 import contextlib
+import errno
 import json
 import os
 import time
 
 from support import feed, tokens
+from support.faults import Faults, place
 from support.group import Group
 from support.harness import scenario
 
@@ -84,6 +86,20 @@ def a_partition_that_was_down_gets_the_changes(ctx):
     g[1].wait(lambda: accepts(g[1], added) and accepts(g[2], g[1].token), 20, "the exchange")
     g[2].wait(lambda: not any(accepts(g[2], token) for token in old), 20, "the end of the old tokens")
     g[1].wait(lambda: g.query("CREATE TABLE IF NOT EXISTS t(x)", at=2).ok, 20, "a write in both partitions")
+
+
+@scenario(start=False)
+def a_partition_with_a_full_disk_refuses_a_revoked_token(ctx):
+    faults = Faults(ctx)
+    g = Group(ctx, first=faults.prepare(ctx.cluster(replicas=0)).start())
+    revoked, kept = (tokens.add(g[2], name, "read") for name in ("revoked", "kept"))
+    faults.fail("write", place(g[1], "tokens.new"), errno.ENOSPC)
+    assert "partition 1 has not confirmed" in tokens.token_command(g[2], "revoke", "revoked").stderr
+    g[1].wait(lambda: not accepts(g[1], revoked), 20, "the revocation")
+    assert accepts(g[1], kept)
+    faults.off("write")
+    g[1].wait(lambda: len(json.loads(tokens.token_command(g[1], "list", "--json").stdout)) == 1, 20, "the file")
+    assert accepts(g[1], kept) and not accepts(g[1], revoked)
 
 
 @scenario(start=False)
