@@ -174,6 +174,7 @@ static enum db_err write_row(struct token_sync *t, const struct buf *sealed, str
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	t->job = (struct write_job){.request = &no_request,
 				    .trusted_sql = (const char *)t->job_sql.data,
+				    .uses_reserve = true, /* a lack of space must not hold up a revocation */
 				    .deadline_ms = clock_mono_ms() + t->env->config.commit_timeout_ms,
 				    .done = on_written};
 	atomic_store(&t->writing, true);

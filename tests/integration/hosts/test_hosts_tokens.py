@@ -137,3 +137,13 @@ def a_host_that_cannot_store_a_revocation_applies_it(ctx):
     assert "is revoked" in master.run(master.supervisor_bin, "token", "revoke", "app", "--data-dir",
                                       master.data_dir).stderr
     wait_in_force(hosts, [master.token], [token])
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_revocation_spreads_below_the_low_space_mark(ctx):
+    hosts, faults, token = start_with_faults(ctx)
+    faults.space(os.path.realpath(ctx.directory), 32 << 20)
+    for host in hosts:
+        host.wait(lambda: host.node_status(host.own_node())["low_space"], 20, "low space")
+    token_command(hosts[2], "revoke", "app")
+    wait_in_force(hosts, [hosts[2].token], [token])
