@@ -293,6 +293,15 @@ static enum db_err salvage_tail(struct replica *r, uint64_t keep_lsn, bool certa
 	return DB_OK;
 }
 
+/* The replica follows its master without the cut that it was waiting for, as when a new master has those records. */
+static void end_salvage_wait(struct replica *r)
+{
+	if (r->salvage_failed_ms == 0)
+		return;
+	r->salvage_failed_ms = 0;
+	r->salvage_note[0] = '\0';
+}
+
 static enum db_err io_cut(void *arg, uint64_t keep_lsn, struct errmsg *em)
 {
 	struct replica *r = arg;
@@ -481,6 +490,8 @@ static void publish_status(struct replica *r)
 	/* A snapshot that outlived its state would be mixed with the pages of the next one. */
 	assert((r->snapshot != NULL) == (r->status.state == WALRECEIVER_SNAPSHOT));
 	note_catch_up(r);
+	if (r->status.state == WALRECEIVER_STREAMING)
+		end_salvage_wait(r);
 	if (r->status.reason[0] == '\0')
 		memcpy(r->status.reason, r->salvage_note, sizeof(r->status.reason));
 	pthread_mutex_unlock(&r->status_mutex);

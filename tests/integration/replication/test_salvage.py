@@ -5,7 +5,8 @@ import shutil
 import signal
 import socket
 
-from support.cluster import alive, wait_until
+from support import damage, sp
+from support.cluster import ByHand, alive, wait_until
 from support.disk_space import mount_volume
 from support.harness import scenario
 from support.members import address
@@ -168,6 +169,33 @@ def salvage_that_cannot_be_written_delays_the_return_but_does_not_prevent_it(c):
     entry, = salvaged(c)
     _, changes = changes_of(c, entry)
     assert {"op": "insert", "table": "b", "rowid": 2, "new": {"v": 2}} in changes, changes
+
+
+@scenario()
+def a_node_stops_waiting_for_a_salvage_that_its_next_master_does_not_need(c):
+    """The test plays both masters. After a restart, the replica does not know that its records are committed."""
+    c.ok("CREATE TABLE b(v)")
+    c.wait_converged()
+    node, term, cluster = c.replicas()[0], c.status()["term"], bytes.fromhex(c.config["cluster"])
+    c.kill_all()
+    with open(os.path.join(c.data_dir, node + ".salvage"), "w"):
+        pass
+    last_lsn, _, _, frame = damage.records(os.path.join(c.data_dir, node))[-1]
+    last_checksum = frame[damage.FRAME + 64:damage.FRAME + 72]
+
+    def start_stream(new_term, lsn, checksum):
+        peer.send(sp.hello(cluster, new_term, 1, "127.0.0.1:%d" % acks.getsockname()[1]))
+        peer.send(sp.message(sp.START, cluster, new_term, sp.u64(1, term, lsn) + checksum))
+
+    def is_waiting():
+        return "cannot be kept" in c.node_status(node).get("reason", "")
+    with ByHand(c, "grizzly-replica", node), socket.create_server(("127.0.0.1", 0)) as acks:
+        peer = c.wait(lambda: sp.Peer(c.node_port(node) + 100), 10, "its replication port")
+        start_stream(term + 1, 0, bytes(8))
+        c.wait(is_waiting, 10, "the salvage to fail")
+        start_stream(term + 2, last_lsn, last_checksum)
+        c.wait(lambda: not is_waiting(), 10, "the wait to end")
+        peer.close()
 
 
 @scenario(start=False, timeout_s=90)
