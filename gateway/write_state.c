@@ -31,7 +31,8 @@ struct ask {
 	struct front_request *req;
 	char id[QUERY_REQUEST_ID_MAX + 1];
 	struct members members;
-	unsigned node; /* the seat being asked, from 1 */
+	unsigned node;          /* the seat being asked, from 1 */
+	uint64_t forgotten_lsn; /* see query_find_forgotten() */
 	int status;
 	struct buf body;
 	struct partition_search search;
@@ -75,6 +76,12 @@ static void reply_state(struct front_request *req, const char *id, const char *s
 	front_request_free(req);
 }
 
+/* A lost write may have been sent again and committed. Only an idempotency record would show that. */
+static bool is_still_lost(uint64_t lost_lsn, uint64_t forgotten_lsn)
+{
+	return lost_lsn > forgotten_lsn;
+}
+
 /* ---- asking the other nodes */
 
 static void ask_next(struct ask *a);
@@ -91,10 +98,11 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	struct ask *a = arg;
 	bool has_answer = err == DB_OK && a->status == 200 && !a->body.failed && a->body.len > 0;
 	struct json *answer = has_answer ? json_parse(a->body.data, a->body.len, NULL) : NULL;
+	const uint64_t lsn = (uint64_t)json_get_int(answer, "lsn");
 
 	(void)em; /* a node that is gone cannot say; that is no error of the question */
-	if (json_string_is(answer, "state", "lost"))
-		ask_end(a, "lost", (uint64_t)json_get_int(answer, "lsn"));
+	if (json_string_is(answer, "state", "lost") && is_still_lost(lsn, a->forgotten_lsn))
+		ask_end(a, "lost", lsn);
 	else
 		ask_next(a);
 	json_free(answer);
@@ -154,7 +162,7 @@ static void on_searched(struct partition_search *search)
 }
 
 /* In a group, any partition may have the receipt. */
-static void ask_others(struct front_request *req, const char *id, const struct catalog *catalog)
+static void ask_others(struct front_request *req, const char *id, uint64_t forgotten_lsn, const struct catalog *catalog)
 {
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct ask *a = calloc(1, sizeof(*a));
@@ -164,6 +172,7 @@ static void ask_others(struct front_request *req, const char *id, const struct c
 		return;
 	}
 	a->req = req;
+	a->forgotten_lsn = forgotten_lsn;
 	memcpy(a->id, id, sizeof(a->id));
 	role->get_members(role->roles, &a->members);
 	a->search.done = on_searched;
@@ -184,12 +193,13 @@ void write_state_answer(struct front_request *req)
 	const struct catalog *catalog;
 	enum writer_knowledge under_way;
 	char id[QUERY_REQUEST_ID_MAX + 1];
-	uint64_t lsn = 0;
+	uint64_t lsn = 0, forgotten_lsn = 0;
 	bool found;
 
 	decode_id(id, req->http); /* it was good when it came */
 	under_way = role->find_write(role->roles, id);
 	if (query_find_write(req->worker->conn, id, &found, &lsn, &error) != QUERY_OK ||
+	    query_find_forgotten(req->worker->conn, &forgotten_lsn, &error) != QUERY_OK ||
 	    group_catalog(req->worker->conn, &catalog, &error) != QUERY_OK)
 		front_request_fail(req, error.code, error.message);
 	else if (found)
@@ -200,10 +210,11 @@ void write_state_answer(struct front_request *req)
 		front_request_fail_unknown(req, QUERY_NO_QUORUM,
 					   "writes are not confirmed by enough replicas; this one may be among them "
 					   "and may still be committed: ask again");
-	else if (lost_writes_find(req->worker->frontend->options.lost_writes, id, &lsn))
+	else if (lost_writes_find(req->worker->frontend->options.lost_writes, id, &lsn) &&
+		 is_still_lost(lsn, forgotten_lsn))
 		reply_state(req, id, "lost", lsn);
 	else
-		ask_others(req, id, catalog);
+		ask_others(req, id, forgotten_lsn, catalog);
 }
 
 /* ---- entry */

@@ -157,5 +157,7 @@ enum query_code query_write_trusted(struct query_conn *c, const char *sql, struc
 /* Whether the snapshot that c sees has the write of request_id (NUL-terminated), and at which LSN. */
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,
 				 struct query_error *error);
+/* The idempotency records of writes up to *lsn may have been deleted. 0: none was. */
+enum query_code query_find_forgotten(struct query_conn *c, uint64_t *lsn, struct query_error *error);
 
 #endif

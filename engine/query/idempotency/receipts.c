@@ -354,6 +354,19 @@ enum query_code query_find_write(struct query_conn *c, const char *request_id, b
 	return finish(c, sql_close(&q), error);
 }
 
+enum query_code query_find_forgotten(struct query_conn *c, uint64_t *lsn, struct query_error *error)
+{
+	int rc = SQLITE_OK;
+
+	*lsn = 0;
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (has_table(c->db, RECEIPTS_TABLE, &rc))
+		*lsn = (uint64_t)sql_query_int(c->db, &rc,
+					       "SELECT CASE seq WHEN 1 THEN 0 ELSE lsn END FROM " RECEIPTS_TABLE
+					       " ORDER BY seq LIMIT 1");
+	return finish(c, rc, error);
+}
+
 /* ---- keeping */
 
 static int64_t row_bytes(const char *id, size_t answer_len)

@@ -255,7 +255,7 @@ def retries_while_the_master_is_killed_write_exactly_once(c):
     c.wait_converged()
 
 
-@scenario(replicas=2, timeout_s=90, settings={"commit_timeout_ms": 1500})
+@scenario(replicas=2, timeout_s=90, settings={"commit_timeout_ms": 1500, "retries": {"count_max": 100}})
 def a_write_that_a_deposed_master_cut_is_lost_until_it_is_sent_again(c):
     table(c, "cut", "k TEXT")
     c.ok("INSERT INTO cut VALUES ('kept')", request_id="kept")
@@ -301,6 +301,11 @@ def a_write_that_a_deposed_master_cut_is_lost_until_it_is_sent_again(c):
     local = c.client(old).request("GET", "/writes/lost", headers={"Grizzly-Local": "1"}).must()
     assert local["state"] == "lost", local
     assert c.query("SELECT count(*) FROM cut").value == 2
+    for n in range(100):  # They delete the record that shows the commit.
+        c.ok("UPDATE cut SET k = k", request_id="later-%d" % n)
+    assert state(c, "lost")["state"] == "unknown"
+    assert c.command("switchover", "--to", old).returncode == 0
+    assert state(c, "lost")["state"] == "unknown"
 
 
 @scenario(replicas=2, timeout_s=60, settings={"durability": "all", "commit_timeout_ms": 40000})
