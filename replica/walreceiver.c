@@ -31,6 +31,9 @@
 #define AWAITING_BYTES_MIN ((size_t)16 << 10)
 #define AWAITING_BYTES_MAX ((size_t)256 << 10)
 
+#define REFUSED_TEXT                                                                                                   \
+	"it has committed records that the master lacks: see \"A replica is refused\" in recovery-data.md"
+
 struct walreceiver {
 	struct walreceiver_io io;
 	struct wire_head head; /* cluster and sender of our messages */
@@ -96,6 +99,7 @@ static void set_state(struct walreceiver *w, enum walreceiver_state state, const
 	if (state == WALRECEIVER_FAILED || (state == WALRECEIVER_DIVERGED && !w->status.diverged))
 		snprintf(w->status.reason, sizeof(w->status.reason), "%s", why);
 	w->status.diverged = w->status.diverged || state == WALRECEIVER_DIVERGED;
+	w->status.is_refused = w->status.is_refused && state != WALRECEIVER_STREAMING;
 	if (state == WALRECEIVER_STREAMING && !w->status.diverged && !w->refuses && !w->status.lacks_space)
 		w->status.reason[0] = '\0';
 }
@@ -295,6 +299,9 @@ static void on_hello(struct walreceiver *w, const struct wire_msg *msg, uint64_t
 	w->stream_ms = now_ms;
 	w->status.master_tells_time = msg->head.minor >= WIRE_MINOR_LAG && !PLANTED(BUG_LAG_FROM_RECEIPT);
 	w->status.hello_lsn = w->status.master_lsn = msg->body.hello.last_lsn;
+	w->status.is_refused = w->status.is_refused || msg->body.hello.refuses;
+	if (msg->body.hello.refuses && w->status.reason[0] == '\0')
+		snprintf(w->status.reason, sizeof(w->status.reason), "%s", REFUSED_TEXT);
 	w->io.set_master(w->io.arg, msg->head.sender, &msg->body.hello);
 	if (w->status.state != WALRECEIVER_FAILED && now_ms >= w->quiet_ms)
 		send_position(w, "hello");

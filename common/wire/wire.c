@@ -171,6 +171,8 @@ static void code_hello(struct codec *c, struct wire_msg *msg)
 	code_u64(c, &m->last_lsn);
 	since(c, WIRE_MINOR_UNFIT);
 	code_u64(c, &m->members_version);
+	since(c, WIRE_MINOR_LAG);
+	code_bool(c, &m->refuses);
 }
 
 static void code_start(struct codec *c, struct wire_msg *msg)

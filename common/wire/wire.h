@@ -115,6 +115,7 @@ struct wire_hello {
 	char http_address[WIRE_NAME_MAX]; /* host:port for forwarded requests */
 	uint64_t last_lsn;
 	uint64_t members_version; /* in force at the master; 0: they name no hosts */
+	bool refuses;             /* by its last POSITION, the replica has committed records that the master lacks */
 };
 
 struct wire_start {

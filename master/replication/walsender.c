@@ -308,6 +308,7 @@ static void fill_hello(struct walsender *w, struct wire_msg *msg)
 
 	msg->head.type = WIRE_HELLO;
 	*hello = (struct wire_hello){.last_lsn = w->io.last_lsn(w->io.arg)};
+	hello->refuses = w->state == WALSENDER_REFUSED;
 	memcpy(hello->ack_address, w->identity.ack_address, sizeof(hello->ack_address));
 	memcpy(hello->http_address, w->identity.http_address, sizeof(hello->http_address));
 }

@@ -79,7 +79,7 @@ static struct wire_msg *sample(enum wire_type type)
 	strcpy(msg.head.sender, "node1");
 	switch (type) {
 	case WIRE_HELLO:
-		msg.body.hello = (struct wire_hello){.stream_id = 11, .last_lsn = 12};
+		msg.body.hello = (struct wire_hello){.stream_id = 11, .last_lsn = 12, .refuses = true};
 		strcpy(msg.body.hello.ack_address, "host-a:8281");
 		strcpy(msg.body.hello.http_address, "host-a:8081");
 		break;
