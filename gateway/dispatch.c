@@ -67,6 +67,8 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->rank = front_request_rank(req);
 	f->consistency = consistency_of(req, view);
 	f->min_lsn = query->min_lsn;
+	if (view->is_refused && query->min_lsn != 0) /* Its LSN does not show that it has the client's write. */
+		f->lag_ms = UINT64_MAX;
 	f->max_lag_ms = query->max_lag_ms;
 	f->names_snapshot = req->snapshot_header != NULL;
 	f->has_request_id = query->request_id != NULL;

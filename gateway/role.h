@@ -33,6 +33,7 @@ struct roles_view {
 	uint64_t term;                   /* promised */
 	uint64_t lag_ms;                 /* replica; UINT64_MAX: it is being rebuilt, nothing shall be read here */
 	bool lag_known;                  /* replica: it has had all that its master had; else it may lag any time */
+	bool is_refused;                 /* replica: it has commits that the master lacks, under the same LSNs */
 	char master_http[WIRE_NAME_MAX]; /* replica: where to forward to; "" unknown */
 	bool awaits_hosts;               /* the members have `awaited` */
 	bool has_hosts;                  /* the cluster has several hosts */

@@ -46,6 +46,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		replica_get_status(r->replica, &status);
 		out->ready = status.state == WALRECEIVER_STREAMING;
 		out->lag_known = status.caught_up;
+		out->is_refused = status.is_refused;
 		out->lag_ms = lag_ms_of(r, &status);
 		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store) ||
 		    store_lacks_commits(r->env->own.store))

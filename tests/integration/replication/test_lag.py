@@ -121,6 +121,24 @@ def the_backup_of_a_deposed_async_master_warns_despite_its_higher_lsn(ctx):
     assert MAY_LACK in back_up(master, os.path.join(ctx.directory, "old.db"), "--node", "node1").stderr
 
 
+@scenario(start=False, timeout_s=120)
+def a_refused_replica_says_so_and_does_not_take_its_lsn_for_the_masters(ctx):
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 3000}).start()
+    old = hosts.master()
+    node = old.own_node()
+    old.ok("CREATE TABLE t(v)")
+    old.wait_converged()
+    hosts.isolate(old)
+    for _ in range(5):
+        old.ok("INSERT INTO t VALUES ('undone')")
+    lsn = hosts.master(among=hosts.others(old)).ok("INSERT INTO t VALUES ('kept')")["lsn"]
+    hosts.net.heal()
+    hosts.wait(lambda: "A replica is refused" in old.command("status").stdout, 30, "status to name the refusal")
+    answer = hosts.wait(lambda: old.ok("SELECT v FROM t", node=node, consistency="session", min_lsn=lsn), 20, "a read")
+    assert answer["rows"] == [["kept"]], answer
+    assert old.query("SELECT DISTINCT v FROM t", node=node, consistency="stale").rows == [["undone"]]
+
+
 @scenario(start=False, timeout_s=120, long=True)
 def a_distant_standby_is_up_and_the_source_of_its_own_backups(ctx):
     hosts = Hosts(ctx, 2).start(1)
