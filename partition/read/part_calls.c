@@ -51,8 +51,8 @@ static bool has_volatile_call(const struct extensions *extensions, struct sql_le
 bool part_calls(const struct select_context *context, struct sql_lexer part, unsigned kinds)
 {
 	struct table_walk walk = {.lexer = part};
-	bool found = sql_text_calls(part, kinds) ||
-		     ((kinds & CALLS_VOLATILE) && has_volatile_call(context->extensions, part));
+	bool found =
+	    sql_text_calls(part, kinds) || ((kinds & CALLS_VOLATILE) && has_volatile_call(context->extensions, part));
 
 	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
 		found = source_calls(context, &name) & kinds;

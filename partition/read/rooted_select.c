@@ -191,7 +191,7 @@ static void read_semijoins(struct rooted_select *s)
 	const struct select_form *f = &s->scope.f;
 	const struct token_range where = f->clauses[CLAUSE_WHERE];
 	size_t betweens = 0, operand = where.from; /* the AND of a BETWEEN begins no condition */
-	size_t tested_to = 0; /* the end of the parentheses whose value an operator takes */
+	size_t tested_to = 0;                      /* the end of the parentheses whose value an operator takes */
 	struct column_ref ref;
 
 	for (size_t i = where.from; i < where.to && s->root_count < SCOPE_ROOTS_MAX; i++) {

@@ -133,9 +133,9 @@ static void run_transfer(void *arg)
 		if (len > 0)
 			snprintf(from.address, sizeof(from.address), "%.*s", (int)len, next);
 		next += len + (next[len] == ',');
-		t->err = t->writer != NULL ? online_fetch(&nodes, &from, &t->made.info, take_piece, t, &t->em)
-					   : bucket_upload(&t->catalog, g->is_to_archive, &g->keys, &nodes, &from,
-							   &t->made, &t->em);
+		t->err = t->writer != NULL
+			     ? online_fetch(&nodes, &from, &t->made.info, take_piece, t, &t->em)
+			     : bucket_upload(&t->catalog, g->is_to_archive, &g->keys, &nodes, &from, &t->made, &t->em);
 	} while (t->err != DB_OK && t->made.info.size_bytes == 0 && *next != '\0');
 	t->part->lsn = t->made.info.pos.lsn;
 	t->done = t->total = t->made.info.size_bytes;

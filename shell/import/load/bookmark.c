@@ -65,8 +65,8 @@ bool bookmark_move(struct bookmark *b, struct place to, enum import_state state,
 	    sqlite3_mprintf("INSERT INTO " BOOKMARK_TABLE " VALUES (%Q, %Q, %lld, %lld, %d) "
 			    "ON CONFLICT DO UPDATE SET source = %Q, place = iif(place = %lld, excluded.place, NULL), "
 			    "checksum = excluded.checksum, finished = excluded.finished",
-			    b->stored_source, b->target, (long long)to.count, (long long)to.checksum, state,
-			    b->source, (long long)b->place.count);
+			    b->stored_source, b->target, (long long)to.count, (long long)to.checksum, state, b->source,
+			    (long long)b->place.count);
 
 	if (sql == NULL || (b->has_tombstones && !void_tombstones(b, out))) {
 		sqlite3_free(sql);
