@@ -282,6 +282,9 @@ static void serve_program(struct sink *s, const struct pollfd fds[SINK_FD_COUNT]
 		sink_process_kill(&s->process, NULL);
 		fail_batch(s, SINK_IN_DOUBT, "the program did not reply within 30 s");
 	}
+	/* A new program would not know whether the old one's connection has lost batches. */
+	if (s->process.pid == 0 && s->snapshot.has_progress && confirms_late(s))
+		fail(s, "the program has ended during a snapshot");
 }
 
 static void send_batch(struct sink *s)

@@ -4,10 +4,13 @@ import itertools
 import os
 import pathlib
 import re
+import select
 import shutil
+import signal
 import socket
 
 from support import backups, feed, hrana
+from support.cluster import alive, process_stat, tagged_pids
 from support.feed_by_key import RowsByKey
 from support.feed_copy import Copy
 from support.harness import scenario
@@ -350,6 +353,41 @@ def an_nng_snapshot_starts_over_whenever_its_receiver_dies(ctx):
     lines = lines[max(i for i, line in enumerate(lines) if line["op"] == "snapshot"):]
     assert peer.deaths == 3
     assert len({line["rowid"] for line in lines if line.get("table") == "t"}) == 409
+
+
+class PeerThatDiesWithTheProgram(PullPeer):
+    """Dies with the second batch, which must exceed the sockets' buffers. The master is paused meanwhile, so that
+    grizzly-sink is killed after its reply, and before it gets the third batch."""
+
+    def __init__(self, c):
+        self.cluster, self.master, self.count = c, c.pid("node1"), 0
+        super().__init__()
+
+    def dies_with(self, batch):
+        self.count += 1
+        if self.count == 1:
+            self.connection.recv(1, socket.MSG_PEEK)  # The program has begun to send the second batch.
+            self.cluster.freeze_pid(self.master)
+        elif self.count == 2:
+            program, = [pid for pid in tagged_pids(self.cluster.ctx.directory)
+                        if (stat := process_stat(pid)) and int(stat[1]) == self.master]
+            with open("/proc/%d/fd/1" % program, "rb") as reply:
+                select.select([reply], [], [], 20)
+            os.kill(program, signal.SIGKILL)
+            self.cluster.wait(lambda: not alive(program), 20, "the program to end")
+            self.cluster.thaw(self.master)
+        return self.count == 2
+
+
+@scenario(start=False, timeout_s=120)
+def an_nng_snapshot_starts_over_if_the_program_dies_between_batches(ctx):
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 1, 8 << 20))
+    peer = PeerThatDiesWithTheProgram(c)
+    reload(c, dict(SNAPSHOT, name="nng", url=peer.url, ack_url=peer.ack_url))
+    wait_caught_up(c)
+    assert count_snapshots(peer) == 2
+    assert len(RowsByKey(events_of(peer.batches)).rows("t")) == 10
 
 
 @scenario(start=False, timeout_s=120)
