@@ -1,6 +1,7 @@
 /* job.c - see job.h. */
 #include "shell/import/job.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "shell/base/screen_text.h"
@@ -18,6 +19,8 @@ enum db_err job_checked(struct job *job, uint64_t count, struct errmsg *em)
 bool job_may_write(struct job *job, struct errmsg *em)
 {
 	progress_clear(&job->checking);
+	if (em->err == DB_OK && job->preview_errno != 0)
+		errmsg_errno(em, job->preview_errno, "cannot write the preview");
 	if (em->err == DB_OK && job->options.strict && job->notes.count > 0)
 		errmsg_set(em, DB_INVALID, "--strict stops at the notes above");
 	return em->err == DB_OK && input_check_unchanged(&job->input, em) == DB_OK && !job->options.dry_run;
@@ -53,8 +56,10 @@ void job_preview(struct job *job, const char *before, const void *text, size_t l
 	progress_clear(&job->checking);
 	screen_put_escaped(&shown, text, len);
 	buf_put_u8(&shown, '\0');
-	printf("%s%s%s\n", before, shown.failed ? "(out of memory)" : (const char *)shown.data, after);
-	fflush(stdout);
+	if ((printf("%s%s%s\n", before, shown.failed ? "(out of memory)" : (const char *)shown.data, after) < 0 ||
+	     fflush(stdout) != 0) &&
+	    errno != EPIPE && job->preview_errno == 0)
+		job->preview_errno = errno;
 	buf_fini(&shown);
 }
 

@@ -18,6 +18,7 @@ struct job {
 	struct notes notes;
 	struct loader loader;
 	struct progress checking;
+	int preview_errno; /* of the first write of a dry run that failed; 0: none */
 };
 
 enum db_err import_rows(struct job *job, struct errmsg *em);     /* CSV and JSON */

@@ -104,6 +104,8 @@ def errors_have_their_exit_code_and_line(c):
     with open("/dev/full", "w") as full:
         for words in "SELECT 1", "--version", "--help", ".mode":
             assert "No space left" in fail(c, 1, words, stdout=full)
+        for table, script in (["previewed"], "a,b\n1,2\n"), ([], "CREATE TABLE previewed(a);\n"):
+            assert "No space left" in fail(c, 1, "import", "--dry-run", "-", *table, script=script, stdout=full)
     for words in ["SELECT 1"], ["dump"]:
         assert "cannot write" in fail(c, 1, *words, preexec_fn=lambda: os.close(1))
     saved = scratch(c) / "saved"
