@@ -78,11 +78,12 @@ char *copy_steps_query(char *const *tables, size_t count, unsigned options)
 {
 	sqlite3_str *sql = sqlite3_str_new(NULL);
 	bool at_once = (options & COPY_AT_ONCE) != 0;
+	bool has_patterns = !at_once && (options & COPY_NO_PATTERNS) == 0;
 
 	sqlite3_str_appendf(sql, "WITH wanted AS (SELECT name FROM sqlite_schema WHERE %d", count == 0);
 	for (size_t i = 0; i < count; i++)
 		sqlite3_str_appendf(sql, " OR name %s %Q COLLATE NOCASE",
-				    !at_once && strchr(tables[i], '%') != NULL ? "LIKE" : "=", tables[i]);
+				    has_patterns && strchr(tables[i], '%') != NULL ? "LIKE" : "=", tables[i]);
 	sqlite3_str_appendf(sql,
 			    "), spread(name, key) AS (%s), "
 			    "settings(keep_rowids, at_once, is_whole, partitions, with_statistics) AS (VALUES (%d, %d, "

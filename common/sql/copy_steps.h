@@ -43,6 +43,7 @@ enum copy_option {
 	COPY_FROM_GROUP = 4,   /* the original has a catalog of partitions */
 	COPY_PARTITIONING = 8, /* with that: the copy gets the same, so it must be a cluster */
 	COPY_NO_STATISTICS = 16,
+	COPY_NO_PATTERNS = 32,
 };
 
 /* tables: their names, or LIKE patterns with a %; none: the whole database. options: of enum copy_option, or-ed. For

@@ -270,7 +270,8 @@ enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 {
 	const bool is_group = remote_integer(c->client, c->em, COPY_FIND_CATALOG) != 0;
 	const unsigned options = c->db != NULL ? COPY_ROWIDS : is_group ? COPY_PARTITIONING : 0;
-	char *query = copy_steps_query(tables, count, options | (is_group ? COPY_FROM_GROUP : 0));
+	const unsigned names = c->has_patterns ? 0 : COPY_NO_PATTERNS;
+	char *query = copy_steps_query(tables, count, options | names | (is_group ? COPY_FROM_GROUP : 0));
 
 	/* Each partition has its own schema_version. */
 	c->version_sql = is_group ? "SELECT version FROM _grizzly_group" : "PRAGMA schema_version";

@@ -13,12 +13,13 @@
 
 #define COPY_VERSIONS 3
 
-/* Set client, em, and one of text and db; all else is zero. */
+/* Set client, em, has_patterns, and one of text and db; all else is zero. */
 struct copy {
 	struct client *client;
 	struct whole_file *text;
 	sqlite3 *db;
 	struct errmsg *em;
+	bool has_patterns;         /* a table's name with % is a pattern */
 	uint64_t rows, large_rows; /* the latter: beyond ROW_BYTES_MAX, in db */
 	/* The rest is private. */
 	struct buf steps;                /* their texts, each with a NUL */

@@ -177,7 +177,7 @@ static enum db_err open_database(sqlite3 **db, const struct whole_file *file, st
 
 static void write_copy(struct export_job *e, struct whole_file *file, struct errmsg *em)
 {
-	struct copy copy = {.client = e->client, .text = file, .em = em};
+	struct copy copy = {.client = e->client, .text = file, .em = em, .has_patterns = e->is_dump};
 
 	if (e->style.format == FILE_SQL || open_database(&copy.db, file, em) == DB_OK) {
 		if (e->query != NULL)

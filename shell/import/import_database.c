@@ -176,10 +176,20 @@ static enum db_err claim_tables(struct database_job *d, struct errmsg *em)
 	return em->err;
 }
 
+/* A name with % is a pattern only if the file has no such table. The steps meet an error of this query again. */
+static unsigned options_for(sqlite3 *file, const char *table)
+{
+	int rc = SQLITE_OK;
+	const bool exists =
+	    sql_query_int(file, &rc, "SELECT 1 FROM sqlite_schema WHERE name = %Q COLLATE NOCASE", table) != 0;
+
+	return COPY_ROWIDS | (exists ? COPY_NO_PATTERNS : 0);
+}
+
 enum db_err import_database(struct job *job, struct errmsg *em)
 {
 	struct database_job d = {.job = job, .file = job->input.db, .is_checking = true};
-	char *table = job->options.table, *query = copy_steps_query(&table, table != NULL, COPY_ROWIDS);
+	char *table = job->options.table, *query = copy_steps_query(&table, table != NULL, options_for(d.file, table));
 
 	job->loader.sender.line_word = "row";
 	if (query == NULL || sqlite3_open(":memory:", &d.trial) != SQLITE_OK)

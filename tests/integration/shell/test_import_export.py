@@ -454,6 +454,18 @@ def an_export_is_one_snapshot_across_a_failover(c):
 
 
 @scenario(shared=True)
+def a_table_with_a_percent_sign_is_no_pattern(c):
+    t, path = fresh_name(), save(c, "", fresh_name() + ".db")
+    c.ok('CREATE TABLE "{0}%"(a); CREATE TABLE {0}q(a)'.format(t))
+    exported = grizzly(c, "export", t + "%", "--sql").stdout.decode()
+    assert t + "%" in exported and t + "q" not in exported, exported
+    grizzly(c, "dump", t + "%", "-o", path)
+    c.ok('DROP TABLE "{0}%"; DROP TABLE {0}q'.format(t))
+    grizzly(c, "import", path, t + "%")
+    grizzly(c, "import", path, t + "q")  # It would fail if the table had come with the other one.
+
+
+@scenario(shared=True)
 def a_query_is_exported(c):
     assert grizzly(c, "export", "SELECT 1 AS a, '' AS b", "--bom").stdout == b'\xef\xbb\xbfa,b\n1,""\n'
     grizzly(c, "import", "-", stdin=grizzly(c, "export", "SELECT 1.0 AS a", "--sql", "--table", "ones").stdout)
