@@ -284,8 +284,13 @@ enum db_err copy_tables(struct copy *c, char *const *tables, size_t count)
 		if (strchr(tables[i], '%') == NULL && !remote_exists(c->client, tables[i], c->em) &&
 		    c->em->err == DB_OK)
 			errmsg_set(c->em, DB_NOTFOUND, "no such table: %s", tables[i]);
-	if (remote_query(c->client, &(struct result_sink){.row = on_step_row, .arg = c}, c->em, "%s;\n%s",
-			 c->version_sql, query) == DB_OK)
+	remote_query(c->client, &(struct result_sink){.row = on_step_row, .arg = c}, c->em, "%s;\n%s", c->version_sql,
+		     query);
+	if (c->em->err == DB_OK && count > 0 && c->steps.len == 0 && strchr(tables[0], '%') == NULL)
+		errmsg_set(c->em, DB_INVALID,
+			   "%s is an index or a system table; name the table that it belongs to, or export it as CSV",
+			   tables[0]);
+	if (c->em->err == DB_OK)
 		read_rows(c);
 	sqlite3_free(query);
 	return finish(c);

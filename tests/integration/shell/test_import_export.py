@@ -466,6 +466,15 @@ def a_table_with_a_percent_sign_is_no_pattern(c):
 
 
 @scenario(shared=True)
+def an_index_or_a_system_table_gives_no_empty_dump(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE {0}(id INTEGER PRIMARY KEY AUTOINCREMENT, a); CREATE INDEX {0}_a ON {0}(a)".format(t))
+    for words in ("dump", t + "_a"), ("dump", "sqlite_sequence"), ("export", "sqlite_sequence", "--sql"):
+        grizzly(c, *words, code=1, says=["an index or a system table"])
+    assert b"CREATE INDEX" in grizzly(c, "dump", t + "_a", "sqlite_sequence", t).stdout
+
+
+@scenario(shared=True)
 def a_query_is_exported(c):
     assert grizzly(c, "export", "SELECT 1 AS a, '' AS b", "--bom").stdout == b'\xef\xbb\xbfa,b\n1,""\n'
     grizzly(c, "import", "-", stdin=grizzly(c, "export", "SELECT 1.0 AS a", "--sql", "--table", "ones").stdout)
