@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "common/base/integer.h"
 #include "common/file/dirs.h"
 #include "shell/base/screen_text.h"
 
@@ -68,7 +69,21 @@ static FILE *open_stream(int fd, bool compress)
 	return stream;
 }
 
-enum db_err whole_file_open(struct whole_file *f, const char *path, struct errmsg *em)
+/* The open descriptor that a path such as /dev/fd/3 names, or -1. */
+static int descriptor_named(const char *path)
+{
+	static const char *const folders[] = {"/dev/fd/", "/proc/self/fd/"};
+	uint64_t number;
+
+	for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++)
+		if (strncmp(path, folders[i], strlen(folders[i])) == 0 &&
+		    integer_parse(path + strlen(folders[i]), 0, INT_MAX, &number))
+			return (int)number;
+	return strcmp(path, "/dev/stderr") == 0 ? STDERR_FILENO : -1;
+}
+
+/* descriptor: the one that path names, to write at its position and leave its file in place; or -1. */
+static enum db_err open_file(struct whole_file *f, const char *path, int descriptor, struct errmsg *em)
 {
 	struct stat old = {.st_mode = S_IFREG | 0666};
 
@@ -77,7 +92,9 @@ enum db_err whole_file_open(struct whole_file *f, const char *path, struct errms
 		return DB_OK;
 	if (stat(path, &old) != 0 || realpath(path, f->path) == NULL)
 		snprintf(f->path, sizeof(f->path), "%s", path);
-	if (S_ISREG(old.st_mode)) {
+	if (S_ISREG(old.st_mode) && descriptor >= 0) {
+		f->fd = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+	} else if (S_ISREG(old.st_mode)) {
 		snprintf(f->temporary, sizeof(f->temporary), "%s.part-%08x", f->path, arc4random());
 		remove_at_signals(f->temporary);
 		f->fd = open(f->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, old.st_mode & 0666);
@@ -89,6 +106,11 @@ enum db_err whole_file_open(struct whole_file *f, const char *path, struct errms
 	return f->stream != NULL ? DB_OK : errmsg_errno(em, errno, "cannot create %s", path);
 }
 
+enum db_err whole_file_open(struct whole_file *f, const char *path, struct errmsg *em)
+{
+	return open_file(f, path, path != NULL ? descriptor_named(path) : -1, em);
+}
+
 /* A journal lies beside the file itself, not beside a link to it. */
 static bool has_journal(const struct whole_file *f, const char *suffix)
 {
@@ -97,7 +119,7 @@ static bool has_journal(const struct whole_file *f, const char *suffix)
 
 enum db_err whole_file_open_database(struct whole_file *f, const char *path, struct errmsg *em)
 {
-	if (whole_file_open(f, path, em) == DB_OK && (has_journal(f, "-wal") || has_journal(f, "-journal")))
+	if (open_file(f, path, -1, em) == DB_OK && (has_journal(f, "-wal") || has_journal(f, "-journal")))
 		errmsg_set(em, DB_EXISTS, "%s has a journal and may be in use; choose another name", path);
 	return em->err;
 }

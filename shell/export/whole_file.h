@@ -14,7 +14,7 @@
 
 struct whole_file {
 	FILE *stream;
-	char temporary[PATH_MAX + 16]; /* its name until then; "": it is stdout, a pipe or a device */
+	char temporary[PATH_MAX + 16]; /* its name until then; "": it is an open descriptor, a pipe or a device */
 	bool is_terminal;
 	/* The rest is private. */
 	char path[PATH_MAX];

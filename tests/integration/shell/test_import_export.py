@@ -475,6 +475,16 @@ def an_index_or_a_system_table_gives_no_empty_dump(c):
 
 
 @scenario(shared=True)
+def an_export_to_an_open_descriptor_keeps_its_file(c):
+    for name, stream in ("/dev/fd/1", "stdout"), ("/proc/self/fd/1", "stdout"), ("/dev/stderr", "stderr"):
+        with open(path := save(c, "old\n"), "a") as log:
+            subprocess.run(command(c, "export", "SELECT 1 AS a", "-o", name), env=c.environment(), check=True,
+                           **{"stderr": subprocess.DEVNULL, stream: log})
+        with open(path) as log:
+            assert log.read().startswith("old\na\n1\n"), name
+
+
+@scenario(shared=True)
 def a_query_is_exported(c):
     assert grizzly(c, "export", "SELECT 1 AS a, '' AS b", "--bom").stdout == b'\xef\xbb\xbfa,b\n1,""\n'
     grizzly(c, "import", "-", stdin=grizzly(c, "export", "SELECT 1.0 AS a", "--sql", "--table", "ones").stdout)
