@@ -79,9 +79,11 @@ size_t kept_pragmas_put(const struct kept_pragmas *p, struct buf *out)
 /* If the current token and the next ones are "name()", moves behind them. */
 static bool take_call(struct table_walk *w, const char *name)
 {
+	const bool is_name = w->token.kind == SQL_TOKEN_QUOTED ? sql_token_is_named(&w->token, name)
+							       : sql_token_is_word(&w->token, name);
 	struct sql_lexer ahead = w->lexer;
 
-	if (!sql_token_is_word(&w->token, name) || !sql_take_mark(&ahead, '(') || !sql_take_mark(&ahead, ')'))
+	if (!is_name || !sql_take_mark(&ahead, '(') || !sql_take_mark(&ahead, ')'))
 		return false;
 	w->lexer = ahead;
 	return true;
@@ -103,7 +105,8 @@ static void put_alias(struct buf *out, const struct table_walk *w)
 	}
 }
 
-bool kept_counters_put(int64_t last_rowid, int64_t changes, const char *sql, size_t len, struct buf *out)
+bool kept_counters_put(int64_t last_rowid, int64_t changes, bool in_transaction, const char *sql, size_t len,
+		       struct buf *out)
 {
 	struct table_walk w = {.lexer = {sql, sql + len}};
 	bool all_known = true;
@@ -112,6 +115,8 @@ bool kept_counters_put(int64_t last_rowid, int64_t changes, const char *sql, siz
 		bool is_rowid = take_call(&w, "last_insert_rowid"), is_changes = take_call(&w, "changes");
 
 		if (take_call(&w, "total_changes") || (is_changes && changes == CHANGES_UNKNOWN)) {
+			all_known &= in_transaction;
+		} else if (is_changes && changes == CHANGES_LOST) {
 			all_known = false;
 		} else if (is_rowid || is_changes) {
 			buf_put(out, sql, (size_t)(w.token.start - sql));

@@ -11,6 +11,7 @@
 #include "shell/session/statement_facts.h"
 
 #define CHANGES_UNKNOWN (-1) /* the last change was part of a script's transaction */
+#define CHANGES_LOST    (-2) /* and that transaction has ended, so the server does not know it either */
 
 enum { KEPT_FOREIGN_KEYS, KEPT_DEFER_FOREIGN_KEYS, KEPT_PRAGMA_COUNT = 5 };
 
@@ -30,8 +31,9 @@ bool kept_pragmas_put_query(const struct kept_pragmas *p, const struct statement
 /* Appends a statement for each that is not at its default, and returns their number. */
 size_t kept_pragmas_put(const struct kept_pragmas *p, struct buf *out);
 
-/* Appends the statement with these values in it. False: it calls total_changes(), or changes() while that is unknown;
- * such a call is copied as it is. */
-bool kept_counters_put(int64_t last_rowid, int64_t changes, const char *sql, size_t len, struct buf *out);
+/* Appends the statement with these values in it. False: it calls total_changes() or changes(), and neither the shell
+ * nor the server knows the value. */
+bool kept_counters_put(int64_t last_rowid, int64_t changes, bool in_transaction, const char *sql, size_t len,
+		       struct buf *out);
 
 #endif

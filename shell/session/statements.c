@@ -214,10 +214,17 @@ static enum shell_status run_alone(struct session *s, const struct statement_fac
 	return status;
 }
 
+static bool is_in_transaction(const struct session *s)
+{
+	return s->batch.open || transaction_is_open(&s->transaction);
+}
+
 static enum shell_status route(struct session *s, const struct statement_facts *facts, const char *sql, size_t len)
 {
 	bool is_open = transaction_is_open(&s->transaction);
 
+	if (s->changes == CHANGES_UNKNOWN && !is_in_transaction(s))
+		s->changes = CHANGES_LOST;
 	if (s->batch.open || (begins_transaction(facts) && !s->at_prompt && !is_open))
 		return collect(s, facts, sql, len);
 	return is_open ? run_step(s, facts, sql, len) : run_alone(s, facts, sql, len);
@@ -226,11 +233,13 @@ static enum shell_status route(struct session *s, const struct statement_facts *
 static enum shell_status route_with_counters(struct session *s, const struct statement_facts *facts, const char *sql,
 					     size_t len)
 {
+	const bool is_skipped = s->batch.open && s->batch.failed;
 	struct buf text = {0};
 	enum shell_status status;
 
-	if (!kept_counters_put(s->client->last_rowid, s->changes, sql, len, &text) && !s->batch.open &&
-	    !transaction_is_open(&s->transaction)) {
+	if (!kept_counters_put(s->client->last_rowid, s->changes, is_in_transaction(s), sql, len, &text) &&
+	    !is_skipped) {
+		statements_abort(s);
 		status = session_report(
 		    s, SHELL_FAILED,
 		    "this count of changes is known only inside its transaction: ask for it between BEGIN and COMMIT");

@@ -241,6 +241,12 @@ def session_keeps_counters_and_pragmas_between_requests(c):
         PRAGMA foreign_keys = off; BEGIN; SELECT * FROM counted WHERE id = last_insert_rowid(); COMMIT"""
     assert run(c, "--csv", script) == "last_insert_rowid(),changes(),text\n7,2,changes()\nchanges()\n1\nid,of\n8,7\n"
     assert "between BEGIN and COMMIT" in fail(c, 1, "BEGIN; DELETE FROM counted; COMMIT; SELECT changes()")
+    for begin in "BEGIN", "BEGIN CONCURRENT":
+        script = "BEGIN; DELETE FROM counted; COMMIT; %s; INSERT INTO counted(of) VALUES (changes());" \
+                 "INSERT INTO counted(of) VALUES (1); COMMIT; SELECT count(*) FROM counted" % begin
+        out, err = finish(start(c, "--keep-going", script), code=1)
+        assert out == "0\n" and "between BEGIN and COMMIT" in err
+    assert run(c, 'INSERT INTO counted(id) VALUES (4); SELECT "changes"(), [last_insert_rowid]()') == "1|4\n"
     assert run(c, "INSERT INTO counted(id) VALUES (5); BEGIN; CREATE TEMP TABLE v AS SELECT last_insert_rowid();"
                   "SELECT * FROM v; COMMIT; CREATE TABLE last AS SELECT last_insert_rowid() AS id; SELECT id FROM last;"
                   "CREATE VIEW latest AS SELECT last_insert_rowid(); DROP TABLE last") == "5\n5\n"
