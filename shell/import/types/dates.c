@@ -213,6 +213,20 @@ bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date
 	       plain_to_iso(out, plain, strlen(plain), format.form, format.first_year);
 }
 
+bool date_is_rounded(const char *text, size_t len, enum date_form form)
+{
+	size_t at = len > 0 && text[0] == '-';
+
+	while (at < len && text[at] >= '0' && text[at] <= '9')
+		at++;
+	if ((form != DATE_EPOCH && form != DATE_EPOCH_MS) || at == len || (text[at] != '.' && text[at] != ','))
+		return false;
+	for (at += form == DATE_EPOCH ? strlen(".000") : strlen("."); at < len; at++)
+		if (text[at] != '0')
+			return true;
+	return false;
+}
+
 unsigned date_forms_of(const char *text, size_t len)
 {
 	char copy[DATE_TEXT_MAX + 1] = {0};

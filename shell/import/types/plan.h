@@ -49,6 +49,7 @@ struct planned_column {
 	bool is_left_out;
 	struct conversion conversion;
 	struct tally kept_numbers; /* formatted ones that stay text */
+	struct tally rounded_dates;
 };
 
 /* A note that recommends --type, if all values of the column survive that. */
@@ -84,7 +85,7 @@ void plan_fini(struct plan *p);
 enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *em);
 
 /* For the columns that take every type, such as MONEY: counts the formatted numbers of the current row that stay text,
- * and, after the last row, notes them. */
+ * and, after the last row, notes them. The same goes for the numbers that --date rounds. */
 void plan_count_kept_numbers(struct plan *p);
 void plan_note_kept_numbers(const struct plan *p);
 /* Sets whether --decimal applies to these columns, as it does at first. False: that makes no difference. */

@@ -365,6 +365,9 @@ void plan_count_kept_numbers(struct plan *p)
 
 		if (may_note_numbers(c) && cell_stays_formatted_number(cell, &c->conversion))
 			tally_add(&c->kept_numbers, p->records->line, cell->text, cell->len);
+		if (!c->is_left_out && c->conversion.date.form != DATE_NONE &&
+		    date_is_rounded(cell->text, cell->len, c->conversion.date.form))
+			tally_add(&c->rounded_dates, p->records->line, cell->text, cell->len);
 	}
 }
 
@@ -395,9 +398,13 @@ static void note_kept_numbers(const struct plan *p, const struct planned_column 
 
 void plan_note_kept_numbers(const struct plan *p)
 {
-	for (size_t i = 0; i < p->column_count; i++)
+	for (size_t i = 0; i < p->column_count; i++) {
 		if (may_note_numbers(&p->columns[i]))
 			note_kept_numbers(p, &p->columns[i], &p->survey->columns[i]);
+		/* Scripts rely on --strict accepting these columns. */
+		notes_add(&(struct notes){.to = p->notes->to}, p->columns[i].name, &p->columns[i].rounded_dates,
+			  "--date keeps only milliseconds; without it, the column keeps the number (advice only)");
+	}
 }
 
 bool plan_apply_mark_to_any_type(struct plan *p, bool applies)

@@ -176,6 +176,14 @@ def a_rebuild_or_an_update_is_no_reload(c):
 
 
 @scenario(shared=True)
+def a_rounded_epoch_gets_a_note(c):
+    for form, exact, rounded in (("epoch", "1700000000.123000", "1700000000.1234"), ("epoch-ms", "-5.0", "-5.5")):
+        path = save(c, "at\n%s\n2024-01-31 09:00:00.123456\n%s\n" % (exact, rounded))
+        grizzly(c, "import", path, "--date", "at=" + form, "--strict",
+                says=['line 4 ("%s"), 1 time: --date keeps only milliseconds' % rounded])
+
+
+@scenario(shared=True)
 def decimal_applies_to_columns_of_any_type(c):
     t = fresh_name()
     c.ok("CREATE TABLE %s(price MONEY, bare, host)" % t)
