@@ -19,6 +19,7 @@ struct script {
 	uint64_t count, bytes, request_bytes, transaction_marks;
 	uint64_t open_begin_line;
 	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_state;
+	bool has_new_write, has_new_insert; /* behind the statements of an earlier run */
 	bool is_for_sqlite;            /* beyond doubt */
 	struct errmsg against_batches; /* the first reason why the file cannot go in batches */
 	struct errmsg fault;           /* the first one; in a single request the server reports it */
@@ -69,6 +70,23 @@ static void check_for_batches(struct script *s, const struct file_statement *st)
 		check_syntax(s->parser, st, em);
 }
 
+/* The counters begin anew with each request, so they know nothing of the statements that an earlier run has sent. */
+static void check_counters(struct script *s, const struct file_statement *st, struct errmsg *em)
+{
+	const struct sql_lexer l = {st->sql, st->sql + st->len};
+	const uint64_t earlier = s->job->loader.start.count;
+
+	if (earlier == 0 || s->count < earlier || (st->kind != SQL_DML && st->kind != SQL_WITH))
+		return;
+	if (st->effect == EFFECT_STATEFUL &&
+	    !(sql_has_token(l.p, l.end, "last_insert_rowid") ? s->has_new_insert : s->has_new_write))
+		stop_at_line(em, st->line,
+			     "last_insert_rowid() and changes() cannot refer to a statement that was imported before; "
+			     "write the value instead");
+	s->has_new_write = true;
+	s->has_new_insert |= !sql_comes_next(l, "UPDATE") && !sql_comes_next(l, "DELETE");
+}
+
 static void check_statement(struct script *s, const struct file_statement *st, struct errmsg *em)
 {
 	/* The sum matters only while the file may still be one request. */
@@ -79,6 +97,7 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 	if (request_bytes > BATCH_ITEM_BYTES_MAX)
 		stop_at_line(em, st->line, "the statement is too long for a request; import the SQLite file instead");
 	check_dialect(s, st);
+	check_counters(s, st, em);
 	if (!s->has_listed_tables)
 		script_tables_add(&s->tables, st, false);
 	if (s->count++ < DRY_RUN_ROWS || st->effect == EFFECT_CREATE_TABLE)

@@ -184,6 +184,18 @@ def a_rounded_epoch_gets_a_note(c):
 
 
 @scenario(shared=True)
+def an_appended_statement_does_not_take_the_id_of_an_earlier_run_for_0(c):
+    t = fresh_name()
+    first = "CREATE TABLE {0}(id INTEGER PRIMARY KEY, parent);\nINSERT INTO {0} VALUES (7, NULL);\n"
+    child = "INSERT INTO {0}(parent) VALUES (last_insert_rowid());\n"
+    grizzly(c, "import", save(c, (first + child).format(t), t))
+    for more in child, "UPDATE {0} SET id = id;\n" + child, "INSERT INTO {0}(parent) VALUES (changes());\n":
+        grizzly(c, "import", save(c, (first + child + more).format(t), t), code=1, says=["imported before"])
+    grizzly(c, "import", save(c, (first + child + "INSERT INTO {0} VALUES (20, NULL);\n" + child).format(t), t))
+    assert rows_of(c, t) == [[7, None], [8, 7], [20, None], [21, 20]]
+
+
+@scenario(shared=True)
 def decimal_applies_to_columns_of_any_type(c):
     t = fresh_name()
     c.ok("CREATE TABLE %s(price MONEY, bare, host)" % t)
