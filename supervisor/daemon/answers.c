@@ -2,12 +2,9 @@
 #include "supervisor/daemon/answers.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/auth/tls_members.h"
-#include "common/auth/token.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
 #include "common/config/bind.h"
@@ -15,8 +12,8 @@
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/daemon/nodes.h"
+#include "supervisor/daemon/restart_check.h"
 #include "supervisor/daemon/status_json.h"
-#include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/peers.h"
 #include "supervisor/net/placement_report.h"
@@ -251,21 +248,6 @@ static const char *objection(const struct answers *a, unsigned node)
 	return NULL;
 }
 
-/* Loads the files without which a node does not start. The command cannot, because it may have other permissions. */
-static enum db_err check_nodes_files(struct errmsg *em)
-{
-	struct cluster_config config;
-	char *token = NULL;
-	enum db_err err = config_load(&config, DATADIR_CONFIG, em);
-
-	if (err == DB_OK && config_has_tls(&config))
-		err = tls_check(&config, em);
-	if (err == DB_OK)
-		err = token_load(&token, DATADIR_TOKEN, em);
-	free(token);
-	return err;
-}
-
 static struct json *answer_restart(struct answers *a, const char *address)
 {
 	const struct addresses addresses = addresses_of(a, NULL);
@@ -279,8 +261,7 @@ static struct json *answer_restart(struct answers *a, const char *address)
 		errmsg_set(&em, DB_BUSY, "node%u is not restarted: %s", cluster_number(a->env->cluster, node), why);
 		return answers_result("NOT_NOW", em.text);
 	}
-	/* This master is the only voter, so no other node would serve if it stayed down. */
-	if (cluster_view(a->env->cluster).master == node && check_nodes_files(&em) != DB_OK) {
+	if (restart_check_node(a->env, node, &em) != DB_OK) {
 		errmsg_context(&em, "node%u is not restarted", cluster_number(a->env->cluster, node));
 		return answers_result("FAILED", em.text);
 	}

@@ -53,8 +53,7 @@ static bool same_address(const struct sockaddr_storage *have, const struct socka
 	return false;
 }
 
-/* Is it what bind_endpoint() would have made? */
-static enum db_err check_socket(int fd, const struct cluster_config *config, struct errmsg *em)
+enum db_err endpoint_check(int fd, const struct cluster_config *config, struct errmsg *em)
 {
 	char address[CONFIG_ADDRESS_MAX];
 	struct sockaddr_storage have;
@@ -109,7 +108,7 @@ static enum db_err fetch(int *fd, const struct cluster_config *config, const str
 			continue;
 		err = fetch_from(fd, &nodes[i], members_number(members, i), em);
 		if (err == DB_OK)
-			err = check_socket(*fd, config, em);
+			err = endpoint_check(*fd, config, em);
 		if (err == DB_OK)
 			return DB_OK;
 		if (*fd >= 0)

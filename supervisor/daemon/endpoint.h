@@ -1,7 +1,7 @@
 /*
  * endpoint.h - the cluster's listening socket: bound once and inherited by every node.
  *
- * Called by the supervisor's main thread at its start.
+ * Called by the supervisor's main thread.
  */
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ENDPOINT_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ENDPOINT_H
@@ -17,5 +17,7 @@
  * settings to change. */
 enum db_err endpoint_open(int *fd, const struct cluster_config *config, const struct members *members,
 			  struct process nodes[CONFIG_NODES_MAX], struct errmsg *em);
+/* DB_INVALID: fd is not a socket that listens at bind:http_port. */
+enum db_err endpoint_check(int fd, const struct cluster_config *config, struct errmsg *em);
 
 #endif

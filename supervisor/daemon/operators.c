@@ -6,9 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/archive/target.h"
 #include "common/auth/tls_members.h"
-#include "common/auth/token_file.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
 #include "common/config/config_overrides.h"
@@ -17,6 +15,7 @@
 #include "common/wire/drain_mark.h"
 #include "supervisor/daemon/nodes.h"
 #include "supervisor/daemon/placement_io.h"
+#include "supervisor/daemon/restart_check.h"
 #include "supervisor/daemon/status_json.h"
 #include "supervisor/net/control.h"
 #include "supervisor/datadir/config_watch.h"
@@ -260,26 +259,6 @@ static void on_replace_due(void *arg)
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 
-/* A successor that refuses a file ends with exit code 2, after which the service manager starts no other one. */
-static enum db_err check_successors_files(const struct cluster_config *running, struct errmsg *em)
-{
-	struct cluster_config fresh;
-	struct token_file tokens;
-	enum db_err err = datadir_reread_config(&fresh, running, em);
-
-	if (err == DB_OK)
-		err = config_check_exposure(&fresh, DATADIR_CONFIG, em);
-	if (err == DB_OK && config_has_tls(&fresh))
-		err = tls_check(&fresh, em);
-	if (err == DB_OK)
-		err = archive_target_check(&fresh, em);
-	if (err != DB_OK)
-		return err;
-	err = token_file_load(&tokens, DATADIR_TOKENS, fresh.cluster_id, em);
-	token_file_fini(&tokens);
-	return err == DB_NOTFOUND ? DB_OK : err;
-}
-
 static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 {
 	struct operators *o = arg;
@@ -287,7 +266,7 @@ static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 
 	if (err != DB_OK)
 		return err;
-	if (check_successors_files(&o->env->config, em) != DB_OK)
+	if (restart_check_supervisor(o->env, em) != DB_OK)
 		return errmsg_context(em, "the supervisor is not replaced");
 	snprintf(o->successor, sizeof(o->successor), "%s", program);
 	return loop_event_add(&o->replace_event, REPLACE_DELAY_MS, em);

@@ -136,6 +136,18 @@ def token_files_are_checked_before_a_start_needs_them(ctx):
     await_findings(hosts)
 
 
+@scenario(start=False, timeout_s=90)
+def a_supervisor_stays_if_its_successor_would_refuse_the_hosts_files(ctx):
+    host = Hosts(ctx, count=2).start()[2]
+    renamed = Path(host.data_dir, "cluster.json").read_text().replace("{", '{"name": "other",', 1)
+    for name, text, words in (("hosts.key", "short", "hosts.key"), ("tokens.shared", "damaged", "tokens.shared"),
+                              ("cluster.json", renamed, "knows node")):
+        with replaced(host, {name: text}):
+            fails(host.command("restart", "supervisor"), 1, "is not replaced", words)
+    write(host, "tokens", "damaged")  # It is restored from tokens.shared.
+    succeeds(host.command("restart", "supervisor"))
+
+
 @scenario(start=False, timeout_s=120, long=True)
 def a_wrong_renewal_of_certificates_is_named(ctx):
     def issue(name, *options):

@@ -321,6 +321,9 @@ def restart_ends_no_process_that_a_wrong_file_would_keep_down(c):
             ("all", "token", "short", "token"), ("supervisor", "cluster.json", certificates, "lost.pem"),
             ("supervisor", "cluster.json", with_setting(archive={"dir": "a", "key_file": "lost.key"}), "lost.key"),
             ("supervisor", "cluster.json", with_setting(bind="0.0.0.0", insecure=False), "insecure"),
+            ("supervisor", "cluster.json", with_setting(bind="127.0.0.2"), "stop them first"),
+            ("supervisor", "cluster.json", with_setting(http_port=c.config["http_port"] + 5), "stop them first"),
+            ("supervisor", "cluster.json", with_setting(replicas=2), "add-replica"),
             ("supervisor", "tokens", "damaged", "tokens")):
         path = pathlib.Path(c.data_dir, name)
         before = path.read_text() if path.exists() else None
@@ -333,3 +336,17 @@ def restart_ends_no_process_that_a_wrong_file_would_keep_down(c):
             path.write_text(before)
     assert c.pids() == pids
     must_restart(c, "all")
+
+
+@scenario(start=False, timeout_s=60)
+def a_wrong_file_stops_the_restart_of_a_replica_that_commits_need(ctx):
+    for replicas, durability in (1, "quorum"), (2, "all"):
+        c = ctx.cluster(replicas=replicas, settings={"durability": durability}).start()
+        c.config["typo"] = 1
+        c.write_config()
+        code, _, said = restart(c, "all")
+        assert code == 1 and " is not restarted" in said and "typo" in said, said
+        c.ok("CREATE TABLE t(n)")
+        del c.config["typo"]
+        c.write_config()
+        c.stop()
