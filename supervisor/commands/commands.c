@@ -95,6 +95,18 @@ enum exit_code command_report(enum db_err err, const struct errmsg *em)
 	return err == DB_OK ? EXIT_OK : command_error(err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED, "%s", em->text);
 }
 
+struct dirs_path command_aside_name(const char *node, const char *kind)
+{
+	struct dirs_path name;
+	char stamp[32];
+
+	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
+	name = dirs_path("%s.%s-%s", node, kind, stamp);
+	for (unsigned i = 2; access(name.text, F_OK) == 0; i++)
+		name = dirs_path("%s.%s-%s.%u", node, kind, stamp, i);
+	return name;
+}
+
 enum exit_code command_enter(const char *data_dir)
 {
 	struct errmsg em = {0};

@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "common/json/json.h"
+#include "common/file/dirs.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/commands/options.h"
 
@@ -95,6 +96,8 @@ enum exit_code command_archive_backup(const struct archive_options *o);
 enum exit_code command_report(enum db_err err,
 			      const struct errmsg *em); /* prints an error; DB_INVALID is exit code 2 */
 enum exit_code command_error(enum exit_code code, const char *fmt, ...) PRINTF_LIKE(2, 3); /* returns code */
+/* In the data directory: NODE.KIND-TIME, with a number after it if a file has that name. */
+struct dirs_path command_aside_name(const char *node, const char *kind);
 enum exit_code command_status(const struct arguments *a);
 enum exit_code command_switchover(const struct arguments *a);
 enum exit_code command_add_replica(const struct arguments *a);

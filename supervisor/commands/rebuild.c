@@ -208,13 +208,8 @@ static enum db_err read_files(struct rebuild *r, struct errmsg *em)
 static enum db_err keep_copy(const char *id, const char *what, struct errmsg *em)
 {
 	const struct dirs_path from = dirs_path("%s.damaged", id);
-	struct dirs_path to;
-	char stamp[32];
+	const struct dirs_path to = command_aside_name(id, "old");
 
-	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
-	to = dirs_path("%s.old-%s", id, stamp);
-	for (unsigned i = 2; access(to.text, F_OK) == 0; i++)
-		to = dirs_path("%s.old-%s.%u", id, stamp, i);
 	if (rename(from.text, to.text) != 0)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot rename \"%s\"", from.text);
 	printf("%s are kept in \"%s\"\n", what, to.text);

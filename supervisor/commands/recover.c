@@ -20,7 +20,6 @@
 
 #include "common/file/audit.h"
 #include "common/config/config_overrides.h"
-#include "common/base/clock.h"
 #include "common/file/dirs.h"
 #include "common/store/standing.h"
 #include "supervisor/commands/offline.h"
@@ -39,15 +38,12 @@
 
 /* ---- carrying it out */
 
-static enum db_err rename_aside(unsigned number, const char *stamp, struct errmsg *em)
+static enum db_err rename_aside(const char *dir, struct errmsg *em)
 {
-	char dir[16];
-	char aside[64];
+	const struct dirs_path aside = command_aside_name(dir, "lost");
 
-	snprintf(dir, sizeof(dir), "node%u", number);
-	snprintf(aside, sizeof(aside), "node%u.lost-%s", number, stamp);
-	if (rename(dir, aside) == 0) {
-		printf("\"%s\" is now \"%s\"\n", dir, aside);
+	if (rename(dir, aside.text) == 0) {
+		printf("\"%s\" is now \"%s\"\n", dir, aside.text);
 		return dirs_sync(".", em);
 	}
 	return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot rename \"%s\"", dir);
@@ -57,16 +53,16 @@ static enum db_err rename_aside(unsigned number, const char *stamp, struct errms
 static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	char stamp[32];
 	unsigned n;
 
-	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
+		const struct dirs_path dir = dirs_path("node%u", members_number(&s->members, n));
+
 		if (n == s->best || s->nodes[n].state >= SURVEY_ELSEWHERE)
 			continue;
-		err = standing_write(dirs_path("node%u", members_number(&s->members, n)).text, STANDING_REBUILD, em);
+		err = standing_write(dir.text, STANDING_REBUILD, em);
 		if (err == DB_OK)
-			err = rename_aside(members_number(&s->members, n), stamp, em);
+			err = rename_aside(dir.text, em);
 	}
 	return err;
 }
@@ -74,11 +70,10 @@ static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 static enum db_err replace_log(const struct survey *s, const char *dir, const struct cluster_config *config,
 			       struct errmsg *em)
 {
-	char stamp[32], aside[64];
+	const struct dirs_path name = command_aside_name(dir, "lost");
+	const char *aside = name.text;
 	enum db_err err;
 
-	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
-	snprintf(aside, sizeof(aside), "%s.lost-%s", dir, stamp);
 	if (s->rescue.is_needed)
 		err = log_rescue_run(&s->rescue, dir, config, aside, em);
 	else

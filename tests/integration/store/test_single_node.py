@@ -2,6 +2,7 @@
 import glob
 import os
 import pathlib
+import time
 
 from support.buckets import Archive, insert
 from support.damage import FRAME, RECORD_HEADER, flip_bit, records
@@ -51,6 +52,18 @@ def recover_keeps_what_precedes_the_damaged(ctx, row, damage, kept):
     damage(*locate(c, lsns[row]))
     recover(c, kept, "Records %d to %d are lost" % (lsns[kept], lsns[-1]) if kept < ROWS else "If there were")
     c.ok("INSERT INTO t VALUES (99, 0)")
+
+
+@scenario(replicas=0)
+def recover_can_be_repeated_in_the_second_in_which_it_was_killed(c):
+    c.ok(TABLE)
+    lsns = write_rows(c)
+    c.kill_all()
+    flip(BODY)(*locate(c, lsns[3]))
+    now = int(time.time())
+    for second in range(now, now + 60):
+        os.mkdir(c.data_dir + time.strftime("/node1.lost-%Y%m%dT%H%M%SZ", time.gmtime(second)))
+    recover(c, 3, "are lost")
 
 
 @scenario(replicas=0, settings={"store": {"checkpoint_bytes": 1 << 20}})
