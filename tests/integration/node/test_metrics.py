@@ -46,6 +46,33 @@ def rules_are_right_and_alert_when_they_should(ctx):
         assert done.returncode == 0, done.stdout + done.stderr
 
 
+@scenario(start=False, no_asan="runs none of our programs")
+def the_dashboard_lets_nothing_healthy_hide_a_failure(ctx):
+    def series(name, cluster, instance, value, more=""):
+        return {"series": 'grizzly_%s{cluster="%s",instance="%s"%s}' % (name, cluster, instance, more), "values": value}
+
+    def shows(title, cluster, value):
+        return {"expr": panels[title].replace("$cluster", cluster), "eval_time": "2m",
+                "exp_samples": [{"labels": "{}", "value": value}]}
+
+    tool = promtool(ctx)
+    with open(os.path.join(ctx.source_dir, "packaging", "monitoring", "dashboard.json")) as f:
+        panels = {p["title"]: p["targets"][0]["expr"] for p in json.load(f)["panels"]}
+    given = []
+    for host, is_master, seen, member_up in ((("well", "a"), 1, "0+60x2", 1), (("ill", "b"), 0, "0+60x2", 0),
+                                             (("ill", "c"), 0, "0x2", 1)):  # The supervisor of c has died.
+        given += [series("is_master", *host, "%dx2" % is_master), series("ready", *host, "1x2"),
+                  series("supervisor_seen_timestamp_seconds", *host, seen),
+                  series("supervisor_node_up", *host, "%dx2" % member_up, ',member="node1"')]
+    path = os.path.join(ctx.directory, "dashboard_test.yml")
+    with open(path, "w") as f:
+        json.dump({"tests": [{"interval": "1m", "input_series": given, "promql_expr_test": [
+            shows("Master", ".*", 0), shows("Master", "well", 1), shows("Members up", "ill", 0),
+            shows("Supervisor seen", "ill", 120)]}]}, f)
+    done = subprocess.run([tool, "test", "rules", path], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 @scenario(shared=True)
 def rules_and_dashboard_ask_for_what_there_is(c):
     c.ok("CREATE TABLE IF NOT EXISTS p(a)")
