@@ -36,6 +36,7 @@
 #define CHANGE_COUNTER_OFFSET 24 /* in page 1; what SQLite compares to learn whether its cache is current */
 /* A trial's cache is empty after each commit. It copies its first pages from the mapping, without a system call. */
 #define TRIAL_MAPPED_PAGES 256
+#define UNCHECKED_SHARE    16 /* Unchanged pages may take one part in this many of transaction_bytes_max. */
 
 /* Whether what f commits becomes a record. */
 static bool writes_tip(const struct db_file *f)
@@ -252,6 +253,14 @@ static void begin_overlay(struct db_file *f)
 		overlay_begin(f->overlay, size_below(f));
 }
 
+/* SQLite also writes the pages that a rollback to a savepoint has restored. They may be those of another job in the
+ * batch, and must not use up the limit. A small overlay takes them unchecked, because the seal drops them. */
+static bool may_skip_write(const struct db_file *f, uint32_t pgno, const uint8_t *page)
+{
+	return (uint64_t)f->overlay->page_count * WAL_PAGE_SIZE >= f->store->transaction_bytes_max / UNCHECKED_SHARE &&
+	       writes_tip(f) && own_page(f, pgno) == NULL && store_tip_has_page(f->store, pgno, page);
+}
+
 static int db_write(sqlite3_file *file, const void *bytes, int len, sqlite3_int64 at)
 {
 	struct db_file *f = (struct db_file *)file;
@@ -267,9 +276,7 @@ static int db_write(sqlite3_file *file, const void *bytes, int len, sqlite3_int6
 	}
 	assert(f->lock >= SQLITE_LOCK_RESERVED);
 	begin_overlay(f);
-	/* SQLite also writes the pages that a rollback to a savepoint has restored. They may be those of another job in
-	 * the batch, and must not count against the limit. */
-	if (writes_tip(f) && own_page(f, pgno) == NULL && store_tip_has_page(f->store, pgno, bytes))
+	if (may_skip_write(f, pgno, bytes))
 		return SQLITE_OK;
 	if ((uint64_t)o->page_count * WAL_PAGE_SIZE >= f->store->transaction_bytes_max &&
 	    !atomic_load(&f->store->limit_is_lifted) && overlay_find(o, pgno) == NULL) {
