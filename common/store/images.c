@@ -48,6 +48,7 @@ struct images {
 	uint32_t memory_chunks; /* chunks in memory, the empty ones included */
 	uint32_t empty_chunks;  /* of them without a place that is held */
 	uint64_t free_places;   /* in all chunks */
+	bool may_exceed_memory;
 };
 
 struct images *images_create(const char *dir)
@@ -141,6 +142,13 @@ static bool has_room(const struct chunk *c)
 	return c->bytes != NULL && (c->free != NULL || c->fresh < c->pages);
 }
 
+static enum db_err map_chunk(const struct images *im, struct chunk *c, bool in_file, struct errmsg *em)
+{
+	c->in_file = in_file;
+	c->pages = in_file ? FILE_PAGES : MEMORY_PAGES;
+	return in_file ? map_file(im, c, em) : map_memory(im, c, em);
+}
+
 static enum db_err add_chunk(struct images *im, struct chunk **out, struct errmsg *em)
 {
 	struct chunk *c = free_entry(im);
@@ -148,9 +156,9 @@ static enum db_err add_chunk(struct images *im, struct chunk **out, struct errms
 
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for page images");
-	c->in_file = im->memory_chunks >= MEMORY_CHUNKS_MAX;
-	c->pages = c->in_file ? FILE_PAGES : MEMORY_PAGES;
-	err = c->in_file ? map_file(im, c, em) : map_memory(im, c, em);
+	err = map_chunk(im, c, im->memory_chunks >= MEMORY_CHUNKS_MAX, im->may_exceed_memory ? NULL : em);
+	if (err != DB_OK && im->may_exceed_memory)
+		err = map_chunk(im, c, false, em);
 	if (err != DB_OK)
 		return err;
 	im->memory_chunks += !c->in_file;
@@ -169,6 +177,13 @@ static struct chunk *find_room(struct images *im)
 		if (has_room(&im->chunks[i]))
 			return &im->chunks[i];
 	return NULL;
+}
+
+void images_exceed_memory(struct images *im, bool is_allowed)
+{
+	pthread_mutex_lock(&im->lock);
+	im->may_exceed_memory = is_allowed;
+	pthread_mutex_unlock(&im->lock);
 }
 
 enum db_err images_take(struct images *im, uint8_t **place, uint32_t *chunk, struct errmsg *em)

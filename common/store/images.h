@@ -11,6 +11,7 @@
 #ifndef GRIZZLY_COMMON_STORE_IMAGES_H
 #define GRIZZLY_COMMON_STORE_IMAGES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/err.h"
@@ -21,6 +22,9 @@ struct images;
 
 struct images *images_create(const char *dir); /* where scratch files go; borrowed. NULL: out of memory */
 void images_free(struct images *im);           /* NULL is fine; every place must have been given back */
+
+/* While this is allowed, a place for which the disk has no room lies in memory, even beyond IMAGES_MEMORY_MAX. */
+void images_exceed_memory(struct images *im, bool is_allowed);
 
 /* A place of WAL_PAGE_SIZE bytes, whatever is in them. *chunk, never 0, is what to give back. DB_FULL, DB_IO, DB_NOMEM.
  */

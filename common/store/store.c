@@ -311,8 +311,10 @@ enum db_err store_open(struct store **out, const struct store_options *options, 
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to open \"%s\"", options->dir);
 	err = open_files(s, options, em);
+	images_exceed_memory(s->images, true); /* A store must open on a full disk, to serve reads and trim its log. */
 	if (err == DB_OK)
 		err = recover(s, em);
+	images_exceed_memory(s->images, false);
 	if (err == DB_OK)
 		err = vfs_create(&s->vfs, s, em);
 	if (err != DB_OK) {

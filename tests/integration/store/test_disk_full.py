@@ -36,6 +36,20 @@ def full_disk_of_a_single_node_refuses_writes_and_recovers(ctx):
     assert c.query("SELECT count(*) FROM f").value == written
 
 
+@scenario(start=False, timeout_s=60)
+def a_node_starts_without_room_for_the_page_images_of_its_log(ctx):
+    """Recovery makes an image of each delta since the checkpoint. These take more than the 96 MiB in memory."""
+    c = ctx.cluster(replicas=0, settings={"store": {"checkpoint_bytes": 256 << 20}})
+    small_disk(ctx, c, "node1/tmp", 8)
+    c.start()
+    c.ok("CREATE TABLE t(n, v); INSERT INTO t SELECT 2, zeroblob(3000) FROM generate_series(1, 900)")
+    for _ in range(30):
+        c.ok("UPDATE t SET n = n + 1")
+    c.kill("node1")
+    c.wait(lambda: c.query("SELECT min(n), max(n) FROM t").ok, 20, "the node to return")
+    assert c.query("SELECT min(n), max(n) FROM t").rows == [[32, 32]]
+
+
 @scenario(start=False, timeout_s=90)
 def full_disk_of_a_replica_holds_up_nobody_and_recovers(ctx):
     c = ctx.cluster(replicas=2, settings=STORE)
