@@ -16,6 +16,7 @@
 #include <xxhash.h>
 
 #include "common/base/buf.h"
+#include "common/base/log.h"
 #include "common/file/dirs.h"
 #include "common/file/reserve.h"
 #include "common/file/space.h"
@@ -180,6 +181,16 @@ enum db_err slotfile_peek(const char *path, void *data, size_t size, size_t *len
 	return err;
 }
 
+static void fill_slot(uint8_t slot[SLOT_BYTES_MAX], uint64_t sequence, const void *data, size_t len)
+{
+	memset(slot, 0, SLOT_BYTES_MAX);
+	store_u32le(slot, SLOT_MAGIC);
+	store_u32le(slot + 4, (uint32_t)len);
+	store_u64le(slot + 8, sequence);
+	memcpy(slot + SLOT_HEADER_SIZE, data, len);
+	store_u64le(slot + 16, slot_checksum(slot, len));
+}
+
 enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, struct errmsg *em)
 {
 	uint8_t slot[SLOT_BYTES_MAX];
@@ -188,16 +199,28 @@ enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, str
 
 	if (len > SLOTFILE_DATA_MAX)
 		return errmsg_set(em, DB_TOO_LARGE, "\"%s\": %zu bytes do not fit a slot", f->path, len);
-	memset(slot, 0, sizeof(slot));
-	store_u32le(slot, SLOT_MAGIC);
-	store_u32le(slot + 4, (uint32_t)len);
-	store_u64le(slot + 8, sequence);
-	memcpy(slot + SLOT_HEADER_SIZE, data, len);
-	store_u64le(slot + 16, slot_checksum(slot, len));
+	fill_slot(slot, sequence, data, len);
 	err = write_slot(f, slot, sequence % 2 == 0, em);
 	if (err == DB_OK)
 		f->sequence = sequence;
 	return err;
+}
+
+/* The copy keeps the older sequence number. So the next write replaces it, and never the slot that was synced. */
+enum db_err slotfile_write_mirrored(struct slotfile *f, const void *data, size_t len, struct errmsg *em)
+{
+	const enum db_err err = slotfile_write(f, data, len, em);
+	const int index = f->sequence % 2 != 0;
+	uint8_t slot[SLOT_BYTES_MAX];
+
+	if (err != DB_OK)
+		return err;
+	fill_slot(slot, f->sequence - 1, data, len);
+	if ((overflows(slot) &&
+	     !write_all_at(f->fd, slot + SLOTFILE_SLOT_SIZE, SLOTFILE_OVERFLOW_SIZE, overflow_offset(index))) ||
+	    !write_all_at(f->fd, slot, SLOTFILE_SLOT_SIZE, (off_t)index * SLOTFILE_SLOT_SIZE))
+		log_warn("cannot write the second copy in \"%s\": %s", f->path, strerror(errno));
+	return DB_OK;
 }
 
 void slotfile_close(struct slotfile *f)

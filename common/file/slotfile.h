@@ -38,6 +38,9 @@ enum db_err slotfile_open(struct slotfile *f, const char *path, void *data, size
 enum db_err slotfile_peek(const char *path, void *data, size_t size, size_t *len, struct errmsg *em);
 /* Durable when it returns DB_OK; on an error the blob written before still stands. len <= SLOTFILE_DATA_MAX. */
 enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, struct errmsg *em);
+/* The same for a blob that must never go back, such as a term. It also overwrites the older slot, without a further
+ * sync, so that later damage to one slot loses nothing. */
+enum db_err slotfile_write_mirrored(struct slotfile *f, const void *data, size_t len, struct errmsg *em);
 void slotfile_close(struct slotfile *f);
 
 #endif

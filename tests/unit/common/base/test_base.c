@@ -410,6 +410,27 @@ UNIT_TEST(a_torn_overflow_leaves_the_blob_before)
 	CU_ASSERT(x.len == sizeof(blobs[0]) && memcmp(x.data, blobs[0], x.len) == 0);
 }
 
+UNIT_TEST(a_mirrored_blob_survives_damage_to_either_slot)
+{
+	static char blob[9000];
+	struct slot_fixture x;
+
+	for (int writes = 1; writes <= 3; writes++) {
+		for (off_t slot = 0; slot < 2; slot++) {
+			slot_begin(&x);
+			UNIT_OK(slot_reopen(&x), &x.em);
+			for (int i = 0; i < writes; i++) {
+				memset(blob, 'a' + i, sizeof(blob));
+				UNIT_OK(slotfile_write_mirrored(&x.f, blob, sizeof(blob), &x.em), &x.em);
+			}
+			UNIT_EQ(pwrite(x.f.fd, "?", 1, slot * SLOTFILE_SLOT_SIZE + 100), 1);
+			slotfile_close(&x.f);
+			UNIT_OK(slotfile_peek(x.path, x.data, sizeof(x.data), &x.len, &x.em), &x.em);
+			CU_ASSERT(x.len == sizeof(blob) && memcmp(x.data, blob, x.len) == 0);
+		}
+	}
+}
+
 static void sizes_are_checked_both_ways(void)
 {
 	struct slot_fixture x;
