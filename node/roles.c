@@ -47,7 +47,7 @@ static enum db_err keep_promise(void *arg, uint64_t term, struct errmsg *em)
 	enum db_err err;
 
 	store_u64le(bytes, term);
-	err = slotfile_write(&r->promise_file, bytes, sizeof(bytes), em);
+	err = slotfile_write_mirrored(&r->promise_file, bytes, sizeof(bytes), em);
 	if (err != DB_OK)
 		return err;
 	atomic_store(&r->promised_term, term);

@@ -34,7 +34,7 @@ enum db_err coordinator_store(struct coordinator *k, const struct coordinator_st
 	buf_put_u64le(&b, state->nodes);
 	members_put(&b, &state->members);
 	err = b.failed ? errmsg_set(em, DB_NOMEM, "no memory to store the term")
-		       : slotfile_write(&k->file, b.data, b.len, em);
+		       : slotfile_write_mirrored(&k->file, b.data, b.len, em);
 	buf_fini(&b);
 	return err;
 }

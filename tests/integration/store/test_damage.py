@@ -192,6 +192,18 @@ def a_page_that_no_node_has_fails_only_its_requests(ctx):
     check_repaired_in_place(c, pids)
 
 
+@scenario(start=False, cases={"first": (0,), "second": (1,)})
+def a_damaged_slot_does_not_take_a_promise_back(ctx, slot):
+    c = start(ctx)
+    make_master(c, "node2")
+    term = c.status()["term"]
+    c.wait(lambda: c.node_status("node3")["term"] == term, 20, "the promise")
+    c.stop()
+    flip_bit(place(c, "node3", "term"), slot * PAGE + 24)
+    with ByHand(c, "grizzly-replica", "node3"):
+        assert c.node_status("node3")["term"] >= term
+
+
 def backup_by_command(c, path):
     done = c.command("backup", "--node", "node2", "--to", path)
     assert done.returncode == 0, done.stderr
