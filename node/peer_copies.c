@@ -19,6 +19,8 @@
 
 #define ASK_MS     1500u /* TCP, TLS and a request between regions fit; heartbeat.stall_ms is twice that */
 #define AGAIN_MS   20u
+#define OVERDUE_MS 10000u  /* so long a node that has let a request time out does not get the whole ASK_MS again */
+#define SILENT_MS  20u     /* what it gets meanwhile if it does not respond at all */
 #define TOLD_MS    600000u /* so long status names a repair */
 #define LOGGED_MAX 100u    /* repairs in a row that get a line in the log */
 
@@ -27,6 +29,9 @@ struct peer {
 	struct mesh_way *way; /* its tunnel; NULL: none */
 	bool waited_for;
 	uint64_t send_ms; /* when the request is to be sent; 0: it is under way */
+	uint64_t overdue_until_ms;
+	bool has_responded; /* to the present request */
+	bool is_silent;     /* it has not responded since a request timed out */
 };
 
 struct peer_copies {
@@ -88,8 +93,26 @@ struct asking {
 	struct buf request;
 	copy_take_fn take;
 	void *arg;
+	uint64_t began_ms;
 	bool enough;
 };
+
+/* Threads that serve clients wait here, one after the other. If each lost page took ASK_MS, no thread would be left for
+ * other requests. So an overdue node is still asked, but it is not given the time to catch up or to return. */
+static bool is_worth_waiting(const struct peer *peer, const struct asking *a)
+{
+	if (a->began_ms >= peer->overdue_until_ms)
+		return true;
+	return !peer->has_responded && (!peer->is_silent || clock_mono_ms() < a->began_ms + SILENT_MS);
+}
+
+static void note_timeout(struct peer *peer, const struct asking *a)
+{
+	if (!peer->waited_for || !is_worth_waiting(peer, a))
+		return;
+	peer->overdue_until_ms = clock_mono_ms() + OVERDUE_MS;
+	peer->is_silent = !peer->has_responded;
+}
 
 /* False: the connection is of no more use. */
 static bool take_replies(struct peer_copies *p, unsigned n, struct asking *a)
@@ -112,7 +135,9 @@ static bool take_replies(struct peer_copies *p, unsigned n, struct asking *a)
 			return false;
 		verdict = copy->later ? COPY_AGAIN : a->take(a->arg, n, copy->bytes, copy->len);
 		a->enough = verdict == COPY_ENOUGH;
-		peer->waited_for = verdict == COPY_AGAIN;
+		peer->has_responded |= !copy->later;
+		peer->is_silent &= copy->later;
+		peer->waited_for = verdict == COPY_AGAIN && is_worth_waiting(peer, a);
 		peer->send_ms = clock_mono_ms() + AGAIN_MS;
 	}
 	return next == PIPELINE_MORE;
@@ -148,6 +173,7 @@ static void choose_peers(struct peer_copies *p, uint32_t nodes)
 		p->peers[n].waited_for = (nodes >> n & 1) != 0 && n != members_seat(p->env->options.node) &&
 					 members_present(p->members.entries[n].state);
 		p->peers[n].send_ms = 1;
+		p->peers[n].has_responded = false;
 	}
 }
 
@@ -165,16 +191,19 @@ static bool ask(void *arg, const struct copy_request *request, uint32_t nodes, c
 	msg.head = node_message_head(p->env, WIRE_COPY_REQUEST, 0);
 	wire_encode(&a.request, &msg);
 	pthread_mutex_lock(&p->ask_mutex);
-	until_ms = clock_mono_ms() + ASK_MS;
+	a.began_ms = clock_mono_ms();
+	until_ms = a.began_ms + ASK_MS;
 	p->id = (p->id + 1) | RPC_ID_MARK;
 	choose_peers(p, a.request.failed ? 0 : nodes);
 	do {
 		for (n = 0, waits = false; n < MEMBERS_MAX && !a.enough; n++) {
 			fds[n] = p->peers[n].waited_for ? step(p, n, &a, fds[n].revents) : (struct pollfd){.fd = -1};
-			waits = waits || p->peers[n].waited_for;
+			waits = waits || (p->peers[n].waited_for && is_worth_waiting(&p->peers[n], &a));
 		}
 	} while (waits && !a.enough && clock_mono_ms() < until_ms &&
 		 (poll(fds, MEMBERS_MAX, AGAIN_MS) >= 0 || errno == EINTR));
+	for (n = 0; n < MEMBERS_MAX && !a.enough; n++)
+		note_timeout(&p->peers[n], &a);
 	for (n = 0; n < MEMBERS_MAX; n++) /* TCP would retry a dead host ever more seldom */
 		if (p->peers[n].waited_for && (!a.enough || p->peers[n].conn.out.len > COPY_BYTES_MAX))
 			hang_up(&p->peers[n]);

@@ -18,6 +18,7 @@
 
 #define TICK_MS     100u
 #define RETRY_MS    500u
+#define REPAIR_MS   10u /* of repairs between two pauses */
 #define UNFIT_MS    1000u
 #define SNAPSHOT_MS 5000u  /* so long other nodes may take to help in another way */
 #define SAVE_MS     60000u /* of the progress */
@@ -54,8 +55,12 @@ static void repair_pages(struct scrubber *s)
 	store_get_damage(s->store, &damage);
 	if (damage.text[0] != '\0' && s->damaged_since_ms == 0)
 		s->damaged_since_ms = clock_mono_ms();
-	while (!s->thread.stopping && store_repair_next(s->store, &pgno))
-		;
+	for (uint64_t paused_ms = clock_mono_ms(); !s->thread.stopping && store_repair_next(s->store, &pgno);) {
+		if (clock_mono_ms() < paused_ms + REPAIR_MS)
+			continue;
+		thread_wait(&s->thread, 1); /* Mutexes are not fair, so checkpoints and requests need a pause. */
+		paused_ms = clock_mono_ms();
+	}
 	store_get_damage(s->store, &damage);
 	if (damage.text[0] == '\0')
 		s->damaged_since_ms = 0;

@@ -1,4 +1,5 @@
 """Damaged files: no wrong row is returned, and a page is repaired in place from any node that has it."""
+import concurrent.futures
 import glob
 import os
 import shutil
@@ -190,6 +191,29 @@ def a_page_that_no_node_has_fails_only_its_requests(ctx):
     flip_bit(place(c, "node3", "main.db"), at)
     c.wait(lambda: all(read(c, node, 700).ok for node in NODES), 20, "the page to be repaired")
     check_repaired_in_place(c, pids)
+
+
+@scenario(start=False, cases={"all_up": (False,), "one_paused": (True,)})
+def reads_of_many_lost_pages_leave_threads_for_other_requests(ctx, pauses):
+    """If each read waited 1.5 s for a copy, they would outlast the clients' patience, and the write's."""
+    c = start(ctx)
+    c.ok("CREATE TABLE other(v)")
+    make_master(c, "node2")
+    rows = range(200, ROWS, 45)
+    paused = [c.pid("node3")] if pauses else []
+    for pid in paused:
+        os.kill(pid, signal.SIGSTOP)
+    for node in NODES:
+        for row in rows:
+            flip_in_base(c, node, row)
+    with concurrent.futures.ThreadPoolExecutor(len(rows)) as pool:
+        reads = [pool.submit(read, c, "node2", row) for row in rows]
+        concurrent.futures.wait(reads, return_when=concurrent.futures.FIRST_COMPLETED)
+        lsn = c.ok("INSERT INTO other VALUES (randomblob(100000))")["lsn"]
+        assert all("damaged" in r.result().text for r in reads)
+    c.wait(lambda: c.node_status("node2")["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
+    for pid in paused:
+        os.kill(pid, signal.SIGCONT)
 
 
 @scenario(start=False, cases={"first": (0,), "second": (1,)})
