@@ -18,7 +18,8 @@ static enum instruction_kind kind_of(const char *opcode)
 	    {"Gosub", INSTRUCTION_CALL},         {"Return", INSTRUCTION_RETURN},   {"OpenRead", INSTRUCTION_OPEN},
 	    {"Rewind", INSTRUCTION_REWIND},      {"Last", INSTRUCTION_REWIND},     {"DecrJumpZero", INSTRUCTION_LIMIT},
 	    {"OffsetLimit", INSTRUCTION_OFFSET}, {"Integer", INSTRUCTION_INTEGER}, {"Variable", INSTRUCTION_VARIABLE},
-	    {"Rowid", INSTRUCTION_ROWID},        {"AggStep", INSTRUCTION_GATHER},
+	    {"Rowid", INSTRUCTION_ROWID},        {"AggStep", INSTRUCTION_GATHER},  {"VOpen", INSTRUCTION_CURSOR},
+	    {"Once", INSTRUCTION_ONCE},
 	};
 
 	for (size_t i = 0; opcode != NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++)
@@ -27,14 +28,35 @@ static enum instruction_kind kind_of(const char *opcode)
 	return INSTRUCTION_OTHER;
 }
 
+#define JUMPS                                                                                                          \
+	" If IfNot Eq Ne Lt Le Gt Ge IsNull NotNull Found NotFound Goto Rewind Last Yield VFilter SeekRowid SeekGE "   \
+	"SeekGT SeekLE SeekLT "
+#define SETTERS_OF_P2 " Integer Int64 Real String8 Blob Null Variable Rowid Copy SCopy Not BitNot ZeroOrNull VInitIn "
+
+/* Each word of the list stands between spaces. */
+static bool is_among(const char *word, const char *list)
+{
+	const size_t len = word != NULL ? strlen(word) : 0;
+
+	for (const char *at = list + 1; len > 0 && (at = strstr(at, word)) != NULL; at++)
+		if (at[-1] == ' ' && at[len] == ' ')
+			return true;
+	return false;
+}
+
 bool bytecode_add(struct bytecode *b, sqlite3_stmt *explain)
 {
 	const char *p4 = (const char *)sqlite3_column_text(explain, 5);
-	struct instruction in = {.kind = kind_of((const char *)sqlite3_column_text(explain, 1)),
+	const char *opcode = (const char *)sqlite3_column_text(explain, 1);
+	struct instruction in = {.kind = kind_of(opcode),
 				 .p1 = sqlite3_column_int(explain, 2),
 				 .p2 = sqlite3_column_int(explain, 3),
-				 .p3 = sqlite3_column_int(explain, 4)};
+				 .p3 = sqlite3_column_int(explain, 4),
+				 .may_jump = is_among(opcode, JUMPS)};
 
+	in.target = is_among(opcode, SETTERS_OF_P2) ? in.p2 : in.p3;
+	if (is_among(opcode, " Function ") && is_among(p4, " random(0) randomblob(1) "))
+		in.kind = INSTRUCTION_RANDOM;
 	if (in.kind == INSTRUCTION_SCAN && p4 != NULL && p4[0] == '#')
 		in.scan = strtoul(p4 + 1, NULL, 10);
 	else if (in.kind == INSTRUCTION_SCAN)
@@ -156,4 +178,38 @@ bool bytecode_reads_rowid(const struct bytecode *b, size_t at)
 		if (b->all[i].kind == INSTRUCTION_ROWID && b->all[i].p1 == b->all[at].p1)
 			return true;
 	return false;
+}
+
+/* ---- random values */
+
+/* The arguments of a scan are computed after its cursor is opened, and after the last test that may skip it. */
+static size_t start_of_arguments(const struct bytecode *b, size_t at)
+{
+	for (size_t i = at; i > 0; i--) {
+		const struct instruction *in = &b->all[i - 1];
+
+		if ((in->may_jump && (size_t)in->p2 > at) || (in->kind == INSTRUCTION_CURSOR && in->p1 == b->all[at].p1))
+			return i;
+	}
+	return at;
+}
+
+uint64_t bytecode_random_arguments(const struct bytecode *b, size_t at, size_t count)
+{
+	const int first = b->all[at].p3 + 2; /* The registers before it have idxNum and the number of arguments. */
+	bool has_drawn = false;
+	uint64_t found = 0;
+
+	for (size_t i = start_of_arguments(b, at); i < at; i++) {
+		const struct instruction *in = &b->all[i];
+
+		if (in->kind == INSTRUCTION_ONCE && (size_t)in->p2 > i)
+			i = (size_t)in->p2 - 1;
+		has_drawn |= in->kind == INSTRUCTION_RANDOM;
+		if (has_drawn && in->target >= first && (size_t)(in->target - first) < MIN(count, 64)) {
+			found |= (uint64_t)1 << (in->target - first);
+			has_drawn = false;
+		}
+	}
+	return found;
 }

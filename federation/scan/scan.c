@@ -17,6 +17,7 @@
 
 #include "common/base/array.h"
 #include "federation/scan/key_store.h"
+#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan_result.h"
 
 #define COST_REQUEST  1000.0
@@ -694,6 +695,16 @@ static bool make_room(struct choice *c)
 	return c->shape.columns != NULL && c->shape.conditions != NULL && c->shape.orders != NULL;
 }
 
+static void omit_random_searches(const struct remote_scan *scan, sqlite3_index_info *info)
+{
+	for (int i = 0; i < info->nConstraint; i++) {
+		struct sqlite3_index_constraint_usage *usage = &info->aConstraintUsage[i];
+
+		if (usage->argvIndex > 0 && random_condition_is_search(scan, (size_t)usage->argvIndex - 1))
+			usage->omit = 1;
+	}
+}
+
 int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 {
 	struct choice c = {.table = table,
@@ -736,6 +747,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	free_shape(&c.shape);
 	if (scan == NULL)
 		return SQLITE_NOMEM;
+	omit_random_searches(scan, info);
 	/* Other queries update the table's size, but only the first plan finds the rows that were fetched for it. */
 	if (scan->cost == 0 || !c.q->keeps_rows) {
 		scan->cost = info->estimatedCost;

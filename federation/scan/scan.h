@@ -46,6 +46,9 @@ struct remote_scan {
 	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */
 	bool seeks_extreme; /* min() or max() ends them after one */
 
+	/* random_conditions.c, with a bit for each condition: */
+	unsigned random_conditions, random_searches;
+
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */
 		struct remote_result *rows;                /* one of the results; NULL: not asked for */

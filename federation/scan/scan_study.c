@@ -6,6 +6,7 @@
 
 #include "federation/scan/bytecode.h"
 #include "federation/scan/key_store.h"
+#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan.h"
 
 static void note_root(struct remote_query *q, const struct bytecode *p, size_t at)
@@ -59,6 +60,8 @@ static void judge(struct remote_query *q, const struct bytecode *p, bool is_repe
 		if (!is_repeated || !scan->chosen || (!scan->in_loop && bytecode_repeats(p, i)))
 			note_use(scan, p, i);
 		note_positions(scan, p, i);
+		if (!is_repeated) /* A replay must draw as many values as the first execution. */
+			random_conditions_note(scan, bytecode_random_arguments(p, i, scan->shape.condition_count));
 	}
 }
 
@@ -135,5 +138,8 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		}
 		script_walk_end(&walk);
 	}
+	for (i = 0; i < q->scan_count; i++)
+		if (q->scans[i]->random_searches != 0)
+			statement_cache_clear(c->cache);
 	return code;
 }

@@ -11,6 +11,7 @@
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "federation/scan/missing_collations.h"
+#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_range.h"
@@ -36,6 +37,8 @@ struct remote_cursor {
 	const struct query_value *values; /* of the current row, when they are known */
 	struct query_value *room;         /* for them; owned */
 	size_t room_len;
+	struct remote_argument *searched; /* see keep_searched(); owned; NULL: the scan has no random search */
+	size_t searched_count;
 };
 
 static struct remote_table *table_of(sqlite3_vtab *base)
@@ -234,11 +237,25 @@ static int table_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
 	return SQLITE_OK;
 }
 
+static void free_arguments(struct remote_argument *arguments, size_t count)
+{
+	size_t i, j;
+
+	for (i = 0; arguments != NULL && i < count; i++) {
+		for (j = 0; j < arguments[i].list_len; j++)
+			if (arguments[i].list[j].type == QUERY_TEXT || arguments[i].list[j].type == QUERY_BLOB)
+				free((char *)arguments[i].list[j].data.bytes);
+		free((struct query_value *)arguments[i].list);
+	}
+	free(arguments);
+}
+
 static int cursor_close(sqlite3_vtab_cursor *base)
 {
 	struct remote_cursor *c = cursor_of(base);
 
 	remote_cursor_clear(c);
+	free_arguments(c->searched, c->searched_count);
 	free(c->room);
 	free(c);
 	return SQLITE_OK;
@@ -264,49 +281,66 @@ static void make_numeric(sqlite3_value *from, struct query_value *to)
 		query_value_from_sqlite(to, from); /* a number needs no memory */
 }
 
-/* Copies the values of an IN, for each is gone when the next is asked for. */
-static int take_list(struct remote_scan *scan, const struct remote_condition *condition, sqlite3_value *from,
-		     struct remote_argument *to)
+/* Gives a value of a random search the column's affinity, as SQLite would. False: memory is short. */
+static bool apply_affinity(const struct remote_scan *scan, size_t i, sqlite3_value *from, struct query_value *to)
 {
-	struct query_value *list = NULL, v;
+	const int column = scan->shape.conditions[i].column;
+
+	if (column < 0 || scan->shape.schema->columns[column].affinity == REMOTE_NUMERIC) {
+		make_numeric(from, to);
+	} else if (scan->shape.schema->columns[column].affinity == REMOTE_TEXT &&
+		   (to->type == QUERY_INTEGER || to->type == QUERY_REAL)) {
+		to->type = QUERY_TEXT;
+		to->data.bytes = (const char *)sqlite3_value_text(from);
+		to->data.len = (size_t)sqlite3_value_bytes(from);
+		return to->data.bytes != NULL;
+	}
+	return true;
+}
+
+/* Adds a copy of the value to the argument's list. */
+static bool add_to_list(struct remote_argument *to, size_t *room, struct query_value v)
+{
+	struct query_value *list = (struct query_value *)to->list;
+
+	if (!ARRAY_RESERVE(list, *room, to->list_len + 1))
+		return false;
+	to->list = list;
+	if (v.type == QUERY_TEXT || v.type == QUERY_BLOB) {
+		char *copy = malloc(v.data.len + 1);
+
+		if (copy == NULL)
+			return false;
+		v.data.bytes = v.data.len > 0 ? memcpy(copy, v.data.bytes, v.data.len) : copy;
+	}
+	list[to->list_len++] = v;
+	return true;
+}
+
+/* Copies the values of an IN, for each is gone when the next is asked for. */
+static int take_list(struct remote_scan *scan, size_t i, sqlite3_value *from, struct remote_argument *to)
+{
+	const struct remote_condition *condition = &scan->shape.conditions[i];
+	struct query_value v;
 	sqlite3_value *item;
 	size_t room = 0;
 	int rc;
 
 	for (rc = sqlite3_vtab_in_first(from, &item); rc == SQLITE_OK && item != NULL;
 	     rc = sqlite3_vtab_in_next(from, &item)) {
-		if (!query_value_from_sqlite(&v, item) || !ARRAY_RESERVE(list, room, to->list_len + 1))
+		if (!query_value_from_sqlite(&v, item) ||
+		    (random_condition_is_search(scan, i) && !apply_affinity(scan, i, item, &v)))
 			return SQLITE_NOMEM;
-		to->list = list;
 		if (v.type == QUERY_NULL)
 			continue;
 		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
 		    (v.type == QUERY_TEXT && condition->collation == NULL &&
 		     remote_list_may_hide_collation(scan->table, condition->column)))
 			to->skip = true;
-		if (v.type == QUERY_TEXT || v.type == QUERY_BLOB) {
-			char *copy = malloc(v.data.len + 1);
-
-			if (copy == NULL)
-				return SQLITE_NOMEM;
-			v.data.bytes = v.data.len > 0 ? memcpy(copy, v.data.bytes, v.data.len) : copy;
-		}
-		list[to->list_len++] = v;
+		if (!add_to_list(to, &room, v))
+			return SQLITE_NOMEM;
 	}
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
-static void free_arguments(struct remote_argument *arguments, size_t count)
-{
-	size_t i, j;
-
-	for (i = 0; arguments != NULL && i < count; i++) {
-		for (j = 0; j < arguments[i].list_len; j++)
-			if (arguments[i].list[j].type == QUERY_TEXT || arguments[i].list[j].type == QUERY_BLOB)
-				free((char *)arguments[i].list[j].data.bytes);
-		free((struct query_value *)arguments[i].list);
-	}
-	free(arguments);
 }
 
 /* A list that is a good part of the table is no condition worth sending. */
@@ -340,8 +374,12 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 		bool numeric =
 		    condition->column < 0 || shape->schema->columns[condition->column].affinity == REMOTE_NUMERIC;
 
+		if (random_condition_is_filter(scan, i)) {
+			*a = (struct remote_argument){.value.type = QUERY_NULL, .skip = true};
+			continue;
+		}
 		if (condition->is_in) {
-			rc = take_list(scan, condition, argv[i], a);
+			rc = take_list(scan, i, argv[i], a);
 			if (rc != SQLITE_OK)
 				return rc;
 			*empty = *empty || a->list_len == 0;
@@ -350,7 +388,8 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 		}
 		if (remote_condition_is_unary(condition))
 			continue;
-		if (!query_value_from_sqlite(&a->value, argv[i]))
+		if (!query_value_from_sqlite(&a->value, argv[i]) ||
+		    (random_condition_is_search(scan, i) && !apply_affinity(scan, i, argv[i], &a->value)))
 			return SQLITE_NOMEM;
 		if ((a->value.type == QUERY_TEXT || a->value.type == QUERY_BLOB) && a->value.data.bytes == NULL)
 			a->value.data.bytes = "";
@@ -372,6 +411,50 @@ static uint64_t take_limit(const struct remote_shape *shape, sqlite3_value **arg
 	return limit < 0 ? UINT64_MAX : (uint64_t)limit + (uint64_t)(offset > 0 ? offset : 0);
 }
 
+static enum query_code advance(struct remote_cursor *c)
+{
+	follow_store(c);
+	c->values = NULL;
+	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
+		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
+	if (c->row == c->end)
+		c->row = NULL;
+	return c->result != NULL ? step_rows(c) : QUERY_OK;
+}
+
+/* A table that was fetched whole also yields rows that the scan has not asked for. */
+static enum query_code skip_mismatches(struct remote_cursor *c)
+{
+	enum query_code code = QUERY_OK;
+
+	while (c->searched != NULL && code == QUERY_OK && remote_cursor_values(c) != NULL &&
+	       !random_conditions_match(c->scan, c->searched, c->values))
+		code = advance(c);
+	return code;
+}
+
+/* Gives the cursor the values of the random searches, each as a list, since SQLite's own are gone after xFilter. */
+static bool keep_searched(struct remote_cursor *c, const struct remote_scan *scan,
+			  const struct remote_argument *arguments)
+{
+	free_arguments(c->searched, c->searched_count);
+	c->searched = NULL;
+	c->searched_count = scan->shape.condition_count;
+	if (scan->random_searches == 0)
+		return true;
+	if ((c->searched = calloc(c->searched_count, sizeof(*c->searched))) == NULL)
+		return false;
+	for (size_t i = 0; i < c->searched_count; i++) {
+		const bool is_in = scan->shape.conditions[i].is_in;
+		size_t room = 0;
+
+		for (size_t k = 0; random_condition_is_search(scan, i) && k < (is_in ? arguments[i].list_len : 1); k++)
+			if (!add_to_list(&c->searched[i], &room, is_in ? arguments[i].list[k] : arguments[i].value))
+				return false;
+	}
+	return true;
+}
+
 static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, int argc, sqlite3_value **argv)
 {
 	struct remote_cursor *c = cursor_of(base);
@@ -385,25 +468,22 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, i
 	(void)label;
 	(void)argc;
 	rc = arguments != NULL ? take_arguments(scan, argv, arguments, &empty) : SQLITE_NOMEM;
+	if (rc == SQLITE_OK && !keep_searched(c, scan, arguments))
+		rc = SQLITE_NOMEM;
 	if (rc == SQLITE_OK && empty)
 		remote_cursor_clear(c);
 	else if (rc == SQLITE_OK)
 		code = remote_cursor_filter(c, scan, arguments, take_limit(&scan->shape, argv));
 	free_arguments(arguments, scan->shape.condition_count);
-	return rc != SQLITE_OK ? rc : step_result(base, code);
+	return rc != SQLITE_OK ? rc : step_result(base, code == QUERY_OK ? skip_mismatches(c) : code);
 }
 
 static int cursor_next(sqlite3_vtab_cursor *base)
 {
 	struct remote_cursor *c = cursor_of(base);
+	const enum query_code code = advance(c);
 
-	follow_store(c);
-	c->values = NULL;
-	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
-		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
-	if (c->row == c->end)
-		c->row = NULL;
-	return step_result(base, c->result != NULL ? step_rows(c) : QUERY_OK);
+	return step_result(base, code == QUERY_OK ? skip_mismatches(c) : code);
 }
 
 static int cursor_eof(sqlite3_vtab_cursor *base)

@@ -55,3 +55,43 @@ def a_write_draws_once_from_many_rows(ctx: Any) -> None:
                      "WHERE a.id <= 67 ORDER BY -a.id, random() LIMIT 5) t LEFT JOIN ~prize p ON p.id = t.id")
     assert response["rows_affected"] == 5
     assert response["remote"][0]["rows"] <= 10, response["remote"]
+
+
+PEOPLE = ("CREATE TABLE a(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, code TEXT, v INT);"
+          "CREATE INDEX by_name ON a(name); CREATE INDEX by_code ON a(code);")
+OUTER = "CREATE TABLE p(id INTEGER PRIMARY KEY, x);" + NUMBERS % 30 + "INSERT INTO p(id) SELECT i FROM n;"
+FILL = NUMBERS % 3000 + "INSERT INTO a SELECT i, 'n' || i, i, i FROM n;"
+
+
+def check_random_lookups(run: Any) -> None:
+    for count in 30, 3000:
+        any_id = "(abs(random() %% %d) + 1)" % count
+        for on in ["a.id = {0}", "{0} = a.rowid", "a.id IS {0} || ''", "a.name = 'N' || {0}", "a.code = {0}",
+                   "a.id IN ({0}, -1)", "a.v = {0}", "a.v > 0 AND a.id = p.id * 0 + {0} AND a.code <> 'x'",
+                   "a.id = abs(random() % (SELECT max(id) FROM p)) + 1",
+                   "a.id = (SELECT q.id FROM p q WHERE q.id <> p.id ORDER BY random() LIMIT 1)"]:
+            for sql in ["SELECT a.id FROM p CROSS JOIN ~a a ON %s", "SELECT a.id FROM p LEFT JOIN ~a a ON %s",
+                        "SELECT (SELECT a.id FROM ~a a WHERE %s AND p.id) FROM p",
+                        "UPDATE p SET x = (SELECT a.id FROM ~a a WHERE %s AND p.id) RETURNING x"]:
+                ids = [row[0] for row in run(sql % on.format(any_id))["rows"]]
+                assert len(ids) == 30 and None not in ids and len(set(ids)) > 3, (sql, on, ids)
+    assert len(run("SELECT id FROM ~a WHERE id = abs(random() % 3000) + 1")["rows"]) == 1
+
+    # An index is searched for one bound. Without an index, each row gets its own.
+    for bound in "> 2900 + random() % 50", "BETWEEN 2900 + random() % 50 AND 3000":
+        assert run("SELECT min(n) FROM (SELECT (SELECT count(*) = 3001 - min(id) FROM ~a a "
+                   "WHERE a.id %s AND p.id) AS n FROM p)" % bound)["rows"] == [[1]], bound
+    assert 1300 < run("SELECT count(*) FROM (SELECT 1 UNION ALL SELECT v FROM ~a "
+                      "WHERE v > abs(random() % 2) * 3000)")["rows"][0][0] < 1700
+
+
+@scenario(start=False)
+def a_random_lookup_in_a_remote_table_finds_its_row(ctx: Any) -> None:
+    check_random_lookups(Compared(ctx, OUTER, PEOPLE + FILL).run)
+
+
+@scenario(start=False)
+def a_random_lookup_in_a_group_finds_its_row(ctx: Any) -> None:
+    g = Group(ctx)
+    g.ok(PEOPLE + "ALTER TABLE a PARTITION BY (id);" + FILL + OUTER)
+    check_random_lookups(lambda sql: g.ok(sql.replace("~", "")))
