@@ -350,7 +350,7 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 struct misuse {
 	uint64_t name_hash; /* of an index, a trigger, or either table of a foreign key */
 	uint64_t used_hash; /* of the table that a trigger must not use */
-	bool is_trigger, is_dropped;
+	bool is_forbidden_trigger, is_dropped;
 	struct query_error refusal;
 };
 
@@ -414,16 +414,36 @@ static void check_used_index(struct query_conn *c, const char *const *row, struc
 	note_misuse(c, row[2], false, error);
 }
 
-static void check_used_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+static void check_one_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
 {
 	const struct conn_group *g = c->group;
 
-	if (!has_table(&g->written, row[1]))
-		return;
 	check_trigger(c, row, error);
 	if (error->code == QUERY_OK && g->hooks.check_triggers != NULL && kind_of(c, row[1]) == TABLE_PARTITIONED)
 		g->hooks.check_triggers(c, g->catalog, row[0], error);
+}
+
+static void check_used_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	if (!has_table(&c->group->written, row[1]))
+		return;
+	check_one_trigger(c, row, error);
 	note_misuse(c, row[0], true, error);
+}
+
+/* If a trigger keeps the rules by now, dropping another object hides nothing from them. */
+static void recheck_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	const struct buf *list = &c->group->misuses;
+
+	for (struct misuse *m = (struct misuse *)list->data; (uint8_t *)m < list->data + list->len; m++) {
+		if (!m->is_forbidden_trigger || m->name_hash != hash_folded(row[0]) || error->code != QUERY_OK)
+			continue;
+		check_one_trigger(c, row, error);
+		m->is_forbidden_trigger = error->code != QUERY_OK;
+		if (error->code == QUERY_FORBIDDEN)
+			error->code = QUERY_OK;
+	}
 }
 
 /* The partition of a parent row may not have seen its children. Other uses of such a foreign key fail, or are right. */
@@ -449,7 +469,7 @@ static bool hides(const struct misuse *m, const char *name, bool is_of_view)
 {
 	const uint64_t hash = hash_folded(name);
 
-	return m->name_hash == hash || (m->is_trigger && (is_of_view || m->used_hash == hash));
+	return m->name_hash == hash || (m->is_forbidden_trigger && (is_of_view || m->used_hash == hash));
 }
 
 /* A table or a view that is dropped takes its indexes and triggers along. */
@@ -486,7 +506,10 @@ void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *e
 		return;
 	buf_clear(&g->written);
 	buf_clear(&g->changed);
-	if (g->misuses.len > 0 && (drops || may_hide_foreign_key((struct sql_lexer){sql, sql + strlen(sql)})))
+	if (g->misuses.len == 0 || !(drops || may_hide_foreign_key((struct sql_lexer){sql, sql + strlen(sql)})))
+		return;
+	check_rows(c, triggers, recheck_trigger, error);
+	if (error->code == QUERY_OK)
 		note_drop(c, &head.name, drops, error);
 }
 
