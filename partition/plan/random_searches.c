@@ -1,6 +1,7 @@
 /* random_searches.c - see random_searches.h. A string after each call identifies that call in the bytecode. */
 #include "partition/plan/random_searches.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "common/sql/table_walk.h"
@@ -15,6 +16,8 @@
 struct calls {
 	struct sql_lexer spans[CALLS_MAX];
 	unsigned count;
+	struct buf *values; /* of random_searches_bind(); may be NULL */
+	size_t param_count;
 };
 
 static bool is_in_search(const struct table_walk *w)
@@ -46,19 +49,36 @@ static bool find_calls(struct calls *calls, struct sql_lexer text)
 	return ok;
 }
 
+/* Whether it is random(), or randomblob() of less than 1000 bytes. */
+static bool is_plain(struct sql_lexer call)
+{
+	sql_token_take(&call);
+	sql_take_mark(&call, '(');
+	for (int digits = 0; digits < 3 && isdigit((unsigned char)*call.p); digits++)
+		call.p++;
+	return sql_take_mark(&call, ')');
+}
+
 /* `chosen` has a bit for each call. */
 static void put_text(struct buf *out, struct sql_lexer text, const struct calls *calls, uint64_t chosen, bool marks)
 {
+	size_t number = calls->param_count;
+
 	for (unsigned i = 0; i < calls->count; i++) {
 		const struct sql_lexer call = calls->spans[i];
 
 		if ((chosen >> i & 1) == 0)
 			continue;
 		buf_put(out, text.p, (size_t)(call.p - text.p));
-		if (marks)
+		if (marks) {
 			buf_printf(out, " coalesce(%.*s, '" MARK_FORMAT "')", (int)(call.end - call.p), call.p, i);
-		else
+		} else if (calls->values != NULL && is_plain(call)) {
+			buf_puts(calls->values, number == calls->param_count ? "SELECT " : ", ");
+			buf_put(calls->values, call.p, (size_t)(call.end - call.p));
+			buf_printf(out, " ?%zu ", ++number);
+		} else {
 			buf_printf(out, "(SELECT %.*s)", (int)(call.end - call.p), call.p);
+		}
 		text.p = call.end;
 	}
 	buf_put(out, text.p, (size_t)(text.end - text.p));
@@ -143,12 +163,12 @@ static uint64_t find_single_calls(const struct buf *program)
 	return found & ~repeated;
 }
 
-enum query_code random_searches_rewrite(struct buf *out, struct query_conn *c, struct sql_lexer text,
-					struct query_error *error)
+enum query_code random_searches_bind(struct buf *out, struct buf *values, size_t param_count, struct query_conn *c,
+				     struct sql_lexer text, struct query_error *error)
 {
 	struct query_error failure = {.statement = -1};
 	struct buf marked = {0}, program = {0};
-	struct calls calls = {0};
+	struct calls calls = {.param_count = param_count};
 	uint64_t single = 0;
 
 	if (sql_text_calls(text, CALLS_RANDOM) && !find_calls(&calls, text))
@@ -167,7 +187,15 @@ enum query_code random_searches_rewrite(struct buf *out, struct query_conn *c, s
 		*error = failure;
 		return error->code;
 	}
+	if (param_count + CALLS_MAX <= (size_t)sqlite3_limit(c->db, SQLITE_LIMIT_VARIABLE_NUMBER, -1))
+		calls.values = values;
 	if (single != 0)
 		put_text(out, text, &calls, single, false);
-	return out->failed ? query_error_set_memory(error) : QUERY_OK;
+	return out->failed || (values != NULL && values->failed) ? query_error_set_memory(error) : QUERY_OK;
+}
+
+enum query_code random_searches_rewrite(struct buf *out, struct query_conn *c, struct sql_lexer text,
+					struct query_error *error)
+{
+	return random_searches_bind(out, NULL, 0, c, text, error);
 }

@@ -15,5 +15,9 @@
  * once is a subquery. The buffer stays empty if there is no such call, or if SQLite rejects the text. */
 enum query_code random_searches_rewrite(struct buf *out, struct query_conn *c, struct sql_lexer text,
 					struct query_error *error);
+/* Likewise, but a call that needs no column becomes one of the parameters after the text's param_count own. So each
+ * partition can apply the condition, and a LIMIT. `values` gets the SELECT of these calls, without a NUL. */
+enum query_code random_searches_bind(struct buf *out, struct buf *values, size_t param_count, struct query_conn *c,
+				     struct sql_lexer text, struct query_error *error);
 
 #endif

@@ -215,12 +215,22 @@ static void put_numbered(struct buf *out, const struct read_statement *s)
 	buf_fini(&named);
 }
 
+static enum query_code draw_values(struct reading *r, struct read_statement *s, struct query_error *error)
+{
+	if (r->reader != NULL && read_values(r, s, error) != QUERY_OK)
+		return error->code;
+	return (r->reader == NULL || s->values != NULL) && bind_values(s) ? QUERY_OK : query_error_set_memory(error);
+}
+
 static enum query_code share_random_values(struct reading *r, struct read_statement *s, struct query_error *error)
 {
 	const struct sql_lexer text = {s->numbered.sql, s->numbered.sql + s->numbered.sql_len};
 	struct buf sql = {0};
-	const enum query_code code = random_searches_rewrite(&sql, planner_conn(r->planner), text, error);
+	enum query_code code =
+	    random_searches_bind(&sql, &s->values_sql, s->numbered.param_count, planner_conn(r->planner), text, error);
 
+	if (code == QUERY_OK && s->values_sql.len > 0)
+		code = draw_values(r, s, error);
 	if (code != QUERY_OK || sql.len == 0) {
 		buf_fini(&sql);
 		return code;
@@ -244,6 +254,8 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 		return QUERY_OK;
 	if (s->plan->is_volatile || !sql_has_word(s->numbered.sql, s->numbered.sql + s->numbered.sql_len, "LIMIT"))
 		return QUERY_OK;
+	if (s->values_sql.len > 0) /* The random values have taken the place of those of subqueries. */
+		return limit_join(r, s, error);
 	if (replace_subqueries(r, s, error) != QUERY_OK)
 		return error->code;
 	return s->values_sql.len > 0 && split_whole(r, s) ? QUERY_OK : limit_join(r, s, error);

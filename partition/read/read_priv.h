@@ -22,7 +22,7 @@ struct read_statement {
 	struct split split;              /* of WAY_SPLIT */
 	char gathered[40];               /* the name of the table that has the partitions' rows */
 
-	/* If scalar_values.h has replaced subqueries: */
+	/* If scalar_values.h has replaced subqueries, or random_searches.h calls: */
 	struct buf values_sql;
 	struct rows_reader *values; /* is at their row */
 	struct query_param *params; /* those of `numbered`, which end with the values */

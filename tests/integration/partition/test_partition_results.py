@@ -120,6 +120,15 @@ def a_search_for_a_random_value_finds_one_row(ctx):
             assert len((answer["results"][1] if "BEGIN" in sql else answer)["rows"]) == 1, sql
     assert g.explain("UPDATE t SET v = x FROM any_ref") == [("general", "1,2")]
 
+    # The partitions apply the LIMIT to one bound.
+    for where in "id >= abs(random() % :n)", "id >= :n - instr('0123456789ABCDEF', substr(hex(randomblob(1)), 2))":
+        sql = "SELECT id FROM t WHERE %s ORDER BY id LIMIT 3" % where
+        answers = [g.ok(sql, {"n": 16}, at=1 + i % 2) for i in range(30)]
+        for answer in answers:
+            first = answer["rows"][0][0]
+            assert answer["rows"] == [[first], [first + 1], [first + 2]] and answer["remote"][0]["rows"] <= 3, answer
+        assert len({answer["rows"][0][0] for answer in answers}) > 3
+
     # SQLite draws a value for each row here.
     for sql in ["SELECT id FROM t WHERE random() % 2", "DELETE FROM t WHERE id IN (1, 2, 3, 4, 5) AND random() % 2",
                 "UPDATE t SET v = random() WHERE name = 'n1'"]:
@@ -223,7 +232,7 @@ def the_rules_hold_for_a_trigger_whose_tables_are_replaced(ctx):
                           (skip + "plain", "ALTER TABLE plain RENAME TO p; DROP TABLE p"),
                           ("INSERT INTO guard VALUES (1)", "DROP TRIGGER g")]:
         refused(g.query(use % (body, replace)), 'trigger "o"')
-    g.ok("CREATE TABLE empty(x);" + use % (skip + "empty", "ALTER TABLE empty COPY TO ALL PARTITIONS"))
+    g.ok("CREATE TABLE empty(x);" + use % (skip + "empty", "ALTER TABLE empty COPY TO ALL PARTITIONS; DROP VIEW v"))
 
 
 @scenario(start=False)
