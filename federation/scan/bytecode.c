@@ -188,7 +188,8 @@ static size_t start_of_arguments(const struct bytecode *b, size_t at)
 	for (size_t i = at; i > 0; i--) {
 		const struct instruction *in = &b->all[i - 1];
 
-		if ((in->may_jump && (size_t)in->p2 > at) || (in->kind == INSTRUCTION_CURSOR && in->p1 == b->all[at].p1))
+		if ((in->may_jump && (size_t)in->p2 > at) ||
+		    (in->kind == INSTRUCTION_CURSOR && in->p1 == b->all[at].p1))
 			return i;
 	}
 	return at;
