@@ -205,14 +205,18 @@ static void store(struct heartbeat *h, const struct catalog *c, const struct ste
 	h->is_storing = step_send(&sending, &(struct query_error){0}) == QUERY_OK;
 }
 
+/* CONFIRM may reach the writer first. It has then begun a generation, and has voided the witness. */
 static void store_start(struct heartbeat *h, const struct catalog *c)
 {
-	static const char sql[] = CATALOG_ADDITIONS_SQL MARKS_START_SQL("?1", "?2", "?3");
+	static const char sql[] = CATALOG_ADDITIONS_SQL MARKS_START_SQL("?1", "?2", "?3")
+	    "DELETE FROM _grizzly_starts WHERE generation = (SELECT max(generation) FROM _grizzly_starts) "
+	    "AND ?4 NOT IN (0, (SELECT min(generation) FROM _grizzly_starts))";
 	const struct frontend *f = h->worker->frontend;
 	const struct query_param params[] = {{.value = {QUERY_INTEGER, .integer = (int64_t)f->fence.lost_generation}},
 					     {.value = {QUERY_INTEGER, .integer = (int64_t)lsn_before_term(f)}},
-					     {.value = {QUERY_INTEGER, .integer = f->fence.witness}}};
-	const struct step_statement start = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
+					     {.value = {QUERY_INTEGER, .integer = f->fence.witness}},
+					     {.value = {QUERY_INTEGER, .integer = (int64_t)c->first_generation}}};
+	const struct step_statement start = {{sql, sizeof(sql) - 1, params, 4}, .is_trusted = true};
 
 	store(h, c, &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &start, .statement_count = 1});
 }

@@ -1,4 +1,5 @@
 """A group is restored from its bucket to any moment, and a lost partition is restored alone and rejoins."""
+import contextlib
 import glob
 import json
 import os
@@ -10,6 +11,7 @@ from support.backups import ACCOUNTS, EACH, Transfers, back_up, look_into, open_
 from support.buckets import Archive, await_backup
 from support.group import Group
 from support.harness import scenario
+from support.held_moves import HeldGroup
 from support.s3_mock import S3Mock
 
 TOTAL = "SELECT sum(balance), count(*) FROM bank"
@@ -226,3 +228,32 @@ def an_old_disk_rejoins_after_confirm(ctx, moves):
     assert g.query(alter).code == "CONFLICT"
     g.ok(alter + " CONFIRM")
     assert g.query("UPDATE rates SET n = n + 1 RETURNING n", at=2).rows == [[2]]
+
+
+@scenario(start=False)
+def an_old_disk_rejoins_although_it_restarts_before_the_last_message(ctx):
+    victims = []
+
+    class Restarting(HeldGroup):
+        def hold(self, stage, is_reply, message):
+            if b"DELETE FROM _grizzly_starts" in message and victims:
+                victims.pop().kill("node1")
+
+    plain = Group(ctx, 1)
+    with contextlib.closing(Restarting(ctx, plain[1], *plain.start_empty())) as g:
+        g.ok("CREATE TABLE rates(n); ALTER TABLE rates COPY TO ALL PARTITIONS")
+        for n in range(4):  # The message competes with the new master's first write.
+            g[2].stop()
+            old = shutil.copytree(g[2].data_dir, g[2].data_dir + ".old", ignore=shutil.ignore_patterns("run"))
+            g[2].start()
+            g.ok("INSERT INTO rates VALUES (?)", [n])
+            g.wait_unlocked()
+            g[2].stop()
+            shutil.rmtree(g[2].data_dir)
+            os.rename(old, g[2].data_dir)
+            g[2].start_supervisor()
+            g[1].wait(lambda: g.show()[1]["state"] == "outdated", 30, "the old disk to be recognised")
+            victims.append(g[2])
+            g.ok("ALTER PARTITION 2 ADDRESS %s CONFIRM" % g.relay_to(g[2]))
+            assert not victims
+            assert g[2].wait(lambda: g[2].ok("SELECT max(n) FROM rates"), 10, "the partition")["rows"] == [[n]]
