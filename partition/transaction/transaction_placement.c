@@ -1,80 +1,135 @@
 /*
  * transaction_placement.c - spreads the idempotency records before DDL that may send a retry to other partitions.
  *
- * A name's placement is what a plan takes from it: a table's kind and key, or a view's text and triggers. A name that
- * is dropped loses its placement, so the DDL that reuses it has nothing to do. A rebuild usually keeps it.
+ * A name's placement is what a plan takes from it: a table's kind and key, or the text and triggers of a view of a
+ * partitioned table. No retry can use a name that is gone, so only the DDL that reuses the name has something to do. A
+ * rebuild usually keeps the placement.
  */
 #include <string.h>
+#include <sys/param.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/conn.h"
+#include "engine/query/ddl/schema_edit.h"
 #include "partition/transaction/record_copies.h"
 #include "partition/transaction/transaction_priv.h"
 
+#define SPREAD_MS 1000 /* at most, because all writers wait meanwhile */
+
+/* Each name with its placement, which is empty if only partition 1 is concerned. */
 #define PLACEMENTS_SQL                                                                                                 \
-	"SELECT format('%Q %Q %Q', lower(s.name), t.kind, CASE WHEN s.type = 'view' THEN s.sql || ifnull((SELECT "     \
+	"SELECT lower(s.name), ifnull(t.kind, '') || CASE WHEN s.type = 'view' AND EXISTS (SELECT 1 FROM "             \
+	"_grizzly_tables p WHERE p.key NOT NULL AND instr(lower(s.sql), lower(p.name))) THEN s.sql || ifnull((SELECT " \
 	"group_concat(sql) FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = s.name COLLATE NOCASE), '') " \
 	"WHEN t.key NOT NULL THEN (SELECT format('%Q %d %Q %Q %d', name, n, type, dflt_value, pk) FROM (SELECT *, "    \
 	"sum(hidden = 0) OVER (ORDER BY cid) AS n FROM pragma_table_xinfo(s.name, 'main')) "                           \
-	"WHERE name = t.key COLLATE NOCASE) END) FROM main.sqlite_schema s "                                           \
-	"LEFT JOIN _grizzly_tables t ON t.name = s.name "                                                              \
-	"WHERE s.type IN ('table', 'view') AND s.name NOT GLOB '_grizzly_*' AND s.name NOT GLOB 'sqlite_*' ORDER BY 1"
+	"WHERE name = t.key COLLATE NOCASE) ELSE '' END, s.type = 'view' FROM main.sqlite_schema s "                   \
+	"LEFT JOIN _grizzly_tables t ON t.name = s.name WHERE s.type IN ('table', 'view') "
+#define VACANT_NAMES_SQL                                                                                               \
+	"UNION ALL SELECT lower(name), 'unknown', 0 FROM " FORMER_TABLES " WHERE lower(name) NOT IN "                  \
+	"(SELECT lower(name) FROM main.sqlite_schema WHERE type IN ('table', 'view')) "
+enum { PLACEMENT_NAME, PLACEMENT_TEXT, PLACEMENT_IS_VIEW };
 
-/* This only saves the work of keeps_placements() for the commonest DDL. */
-static bool may_change_placement(const struct group_txn *t, const struct log_entry *e)
+/* Whether a partitioned or reference table has had the name. After an error the answer is yes. */
+static bool takes_former_name(struct query_conn *c, const struct sql_outline *head)
 {
-	const char *sql = e->s.statement.sql, *end = sql + e->s.statement.sql_len;
-	enum sql_verb verb;
+	char *name = sql_token_name(head->verb == VERB_RENAME_TABLE ? &head->new_name : &head->name);
+	struct query_error error = {0};
+	const bool is_former =
+	    name == NULL || schema_has(c, &error, "SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q", name);
 
-	if (!e->needs_fork || e->is_control || sql_kind_of(sql, end) == SQL_INDEX)
-		return false;
-	verb = sql_outline_head(sql, end).verb;
-	return verb == VERB_DROP_TABLE || verb == VERB_RENAME_TABLE || !catalog_is_ordinary_ddl(t->catalog, sql, end);
+	sqlite3_free(name);
+	return is_former || error.code != QUERY_OK;
 }
 
-static bool has_all_placements(struct query_conn *before, struct query_conn *after)
+/* This only saves the work of find_sources() for the commonest DDL. */
+static bool may_change_placement(const struct group_txn *t, struct query_conn *c)
 {
-	struct sql_cursor old = conn_open_cursor(before, "%s", PLACEMENTS_SQL);
-	struct sql_cursor new = conn_open_cursor(after, "%s", PLACEMENTS_SQL);
-	struct query_error error = {0};
-	bool has_all = true;
+	bool has_freed_name = false;
 
-	while (has_all && sql_next(&old))
-		while ((has_all = sql_next(&new)) && strcmp(sql_text(&old, 0), sql_text(&new, 0)) != 0)
+	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++) {
+		const char *sql = e->s.statement.sql, *end = sql + e->s.statement.sql_len;
+		struct sql_outline head;
+		bool is_ordinary;
+
+		if (!e->needs_fork || e->is_control || sql_kind_of(sql, end) == SQL_INDEX)
 			continue;
+		head = sql_outline_head(sql, end);
+		is_ordinary = catalog_is_ordinary_ddl(t->catalog, sql, end);
+		if (head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER)
+			has_freed_name |= !is_ordinary;
+		else if (!is_ordinary && (head.verb == VERB_ALTER_OTHER || head.verb == VERB_RENAME_TABLE))
+			return true;
+		else if (head.verb >= VERB_CREATE_TABLE && (has_freed_name || takes_former_name(c, &head)))
+			return true;
+	}
+	return false;
+}
+
+/* A name that is new to a table may have been that of an ordinary one, whose records are in partition 1. */
+static struct partition_set compare_placements(struct query_conn *before, struct query_conn *after,
+					       struct partition_set all)
+{
+	struct sql_cursor old = conn_open_cursor(before, "%s", PLACEMENTS_SQL VACANT_NAMES_SQL "ORDER BY 1");
+	struct sql_cursor new = conn_open_cursor(after, "%s", PLACEMENTS_SQL "ORDER BY 1");
+	struct partition_set sources = {0};
+	struct query_error error = {0};
+
+	for (bool has_old = sql_next(&old); sql_next(&new);) {
+		const char *name = sql_text(&new, PLACEMENT_NAME), *placement = sql_text(&new, PLACEMENT_TEXT);
+		const char *old_placement = "";
+
+		while (has_old && strcmp(sql_text(&old, PLACEMENT_NAME), name) < 0)
+			has_old = sql_next(&old);
+		if (has_old && strcmp(sql_text(&old, PLACEMENT_NAME), name) == 0)
+			old_placement = sql_text(&old, PLACEMENT_TEXT);
+		else if (sql_int(&new, PLACEMENT_IS_VIEW))
+			continue;
+		if (strcmp(old_placement, placement) != 0)
+			sources = partition_set_union(sources, old_placement[0] != '\0' ? all : partition_set_of(1));
+	}
 	conn_close_cursor(before, &old, &error);
 	conn_close_cursor(after, &new, &error);
-	if (error.code != QUERY_OK)
-		log_warn("cannot tell whether DDL changes the partitions of a table: %s", error.message);
-	return has_all && error.code == QUERY_OK;
+	if (error.code == QUERY_OK)
+		return sources;
+	log_warn("cannot tell whether DDL changes the partitions of a table: %s", error.message);
+	return all;
 }
 
-/* If the DDL fails on the fork, the answer is no, and the partitions report their own error. */
-static bool keeps_placements(struct group_txn *t, struct planner *own)
+/* The partitions whose records a retry may miss. If the DDL fails on the fork, the partitions report their own error. */
+static struct partition_set find_sources(struct group_txn *t, struct planner *own)
 {
 	struct planner *fork;
 
 	if (txn_planner_at(t, own, t->count, &fork) == QUERY_OK)
-		return fork == own || has_all_placements(planner_conn(own), planner_conn(fork));
+		return fork == own ? (struct partition_set){0}
+				   : compare_placements(planner_conn(own), planner_conn(fork), t->catalog->members);
 	t->applied = SIZE_MAX; /* The next use makes a new fork. */
 	t->op.error = (struct query_error){.statement = -1};
-	return false;
+	return t->catalog->members;
 }
 
+/* The DDL matters more than the copies. So it goes on without them, and keeps most of its time: a writer that has
+ * waited for query.turn_ms would abort it. */
 static enum txn_need spread_records(struct group_txn *t)
 {
+	const uint64_t now_ms = clock_mono_ms(), left_ms = MAX(t->op.call->deadline_ms, now_ms) - now_ms;
+	const uint64_t turn_ms = t->frontend->options.config->query.turn_ms;
 	struct group_io *io = group_io_create(t->frontend, NULL);
-	enum query_code code;
 
 	if (io == NULL)
 		return txn_fail_for_memory(t);
-	io->deadline_ms = t->op.call->deadline_ms;
-	if ((code = record_copies_spread(io, t->catalog)) != QUERY_OK)
-		t->op.error = io->error;
+	io->deadline_ms = now_ms + MIN(MIN(left_ms, turn_ms) / 4, SPREAD_MS);
+	if (record_copies_spread(io, t->catalog, t->op.record_sources) != QUERY_OK)
+		log_warn("partition: a write that is retried after this DDL may run again, because not all idempotency "
+			 "records were copied: %s",
+			 io->error.message);
 	group_io_free(io);
-	return code == QUERY_OK ? TXN_NEEDS_NOTHING : TXN_NEEDS_TO_FAIL;
+	t->op.record_sources = (struct partition_set){0};
+	return TXN_NEEDS_NOTHING;
 }
 
 /* No record can follow the copies, because an attempt that has lost a lock cannot commit. */
@@ -84,25 +139,15 @@ enum txn_need txn_guard_retries(struct group_txn *t, struct planner *own)
 
 	if (!txn_commits(t) || !t->claims.changes_schema || !catalog_has_others(t->catalog))
 		return TXN_NEEDS_NOTHING;
-	if (t->op.records == RECORDS_UNKNOWN) {
-		size_t i = 0;
-
-		while (i < t->count && !may_change_placement(t, &t->entries[i]))
-			i++;
-		if (i < t->count && !is_slow)
+	if (!t->op.knows_record_sources && may_change_placement(t, planner_conn(own))) {
+		if (!is_slow)
 			return TXN_NEEDS_THREAD;
-		t->op.records = i == t->count || keeps_placements(t, own) ? RECORDS_IN_PLACE : RECORDS_TO_SPREAD;
-		/* If possible, most records are copied before clients have to wait for the locks. */
-		if (t->op.records == RECORDS_TO_SPREAD && partition_set_count(t->commit.held) == 0 &&
-		    spread_records(t) != TXN_NEEDS_NOTHING)
-			return TXN_NEEDS_TO_FAIL;
+		t->op.record_sources = find_sources(t, own);
 	}
-	if (t->op.records == RECORDS_IN_PLACE)
+	t->op.knows_record_sources = true;
+	if (partition_set_count(t->op.record_sources) == 0)
 		return TXN_NEEDS_NOTHING;
 	if (partition_set_count(t->locked) < partition_set_count(t->parts))
 		return TXN_NEEDS_OPEN;
-	if (!is_slow)
-		return TXN_NEEDS_THREAD;
-	t->op.records = RECORDS_IN_PLACE;
-	return spread_records(t);
+	return is_slow ? spread_records(t) : TXN_NEEDS_THREAD;
 }

@@ -6,7 +6,7 @@ import threading
 from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
-from support.held_moves import own_file
+from support.held_moves import HeldGroup, own_file
 from support.hrana import open_stream
 
 SCHEMA = """
@@ -185,6 +185,13 @@ def a_request_id_outlasts_ddl_that_changes_its_partitions(ctx):
     retries_after(g, ["INSERT INTO log SELECT n FROM v"], "DROP VIEW v; CREATE VIEW v AS SELECT 1 AS n",
                   "SELECT * FROM log")
 
+    g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY)")
+    retries_after(g, ["INSERT INTO f VALUES (%d)" % k for k in range(1, 20)], lambda: (
+        g.ok("DROP TABLE f"), g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY); ALTER TABLE f PARTITION BY (k)")),
+        "SELECT * FROM f")
+    retries_after(g, ["INSERT INTO f VALUES (%d)" % k for k in range(20, 40)],
+                  lambda: one_by_one("ALTER TABLE f RENAME TO old; CREATE TABLE f(k)"), "SELECT * FROM f")
+
     g.ok("CREATE TABLE e(k INTEGER PRIMARY KEY)")
     writes = ["INSERT INTO e VALUES (%d)" % k for k in range(1, 20)]
     retries_after(g, writes, "DELETE FROM e; ALTER TABLE e PARTITION BY (k)", "SELECT * FROM e")
@@ -199,15 +206,41 @@ def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
         with own_file(g[1]) as db:
             return db.execute("SELECT count(*) FROM _grizzly_receipt_copies").fetchone()[0]
 
-    for i in range(3):  # They need several pages.
-        g.ok("UPDATE accounts SET balance = 1 WHERE id = ? RETURNING zeroblob(300000)", [b], request_id=str(i))
+    for i in range(6):  # Only the last three are recent enough, and they need several pages.
+        g.ok("UPDATE accounts SET note = printf('%.*c', 400000, 'x') WHERE id = ? RETURNING note", [b],
+             request_id=str(i))
     g.ok("ALTER TABLE accounts ADD more; CREATE VIEW v AS SELECT 1; CREATE TABLE c(name TEXT PRIMARY KEY, value);"
          "ALTER TABLE c COPY TO ALL PARTITIONS; DROP TABLE rates; ALTER TABLE c RENAME TO rates")
     assert copies() == 0
-    g.ok("DROP VIEW v")
+    for sql in ("ALTER TABLE plain RENAME TO p", "DROP TABLE p", "DROP VIEW v", "CREATE VIEW v AS SELECT * FROM cards",
+                "DROP VIEW v", "DROP TABLE cards"):
+        g.ok(sql)
+    g.ok("CREATE TABLE d(k INTEGER PRIMARY KEY); ALTER TABLE d PARTITION BY (k)")  # Only partition 1 sends records.
+    assert copies() == 0
+    g.ok("CREATE TABLE cards(n)")
     assert copies() == 3 and g.query("SELECT answer FROM _grizzly_receipt_copies").rows == [[None]] * 3
     faults.wall(2 * 86400)
     g[1].wait(lambda: copies() == 0, 20, "the copies to expire")
+
+
+@scenario(start=False)
+def ddl_does_not_wait_long_for_copies_of_idempotency_records(ctx):
+    is_held, has_ended = threading.Event(), threading.Event()
+
+    class SlowCopies(HeldGroup):
+        def hold(self, stage, is_reply, message):
+            if b"INTO _grizzly_receipt_copies" in message:
+                is_held.set()
+                has_ended.wait()
+
+    plain = Group(ctx, 1)
+    with contextlib.closing(SlowCopies(ctx, plain[1], *plain.start_empty())) as g:
+        g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY)", request_id="1")
+        try:
+            g.ok("ALTER TABLE t PARTITION BY (k)", timeout_ms=10000)
+            g[1].wait(is_held.is_set, 20, "the copies to be sent")
+        finally:
+            has_ended.set()
 
 
 @scenario(start=False)
