@@ -168,8 +168,6 @@ static void rewind_operation(struct group_txn *t)
 	t->op.index = t->next_index;
 	t->op.running = t->counters;
 	t->op.counted = t->op.start;
-	t->op.knows_record_sources = false;
-	t->op.record_sources = (struct partition_set){0};
 	t->op.call->has_deferred_cut = false;
 	t->op.is_planned = t->op.is_broken = false;
 	buf_clear(&t->op.results);

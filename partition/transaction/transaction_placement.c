@@ -17,7 +17,7 @@
 #include "partition/transaction/record_copies.h"
 #include "partition/transaction/transaction_priv.h"
 
-#define SPREAD_MS 1000 /* at most, because all writers wait meanwhile */
+#define SPREAD_MS 1000 /* at most, because the DDL may have locked all partitions */
 
 /* Each name with its placement, which is empty if only partition 1 is concerned. */
 #define PLACEMENTS_SQL                                                                                                 \
@@ -114,7 +114,7 @@ static struct partition_set find_sources(struct group_txn *t, struct planner *ow
 
 /* The DDL matters more than the copies. So it goes on without them, and keeps most of its time: a writer that has
  * waited for query.turn_ms would abort it. */
-static enum txn_need spread_records(struct group_txn *t)
+static enum txn_need spread_records(struct group_txn *t, struct partition_set sources)
 {
 	const uint64_t now_ms = clock_mono_ms(), left_ms = MAX(t->op.call->deadline_ms, now_ms) - now_ms;
 	const uint64_t turn_ms = t->frontend->options.config->query.turn_ms;
@@ -123,31 +123,26 @@ static enum txn_need spread_records(struct group_txn *t)
 	if (io == NULL)
 		return txn_fail_for_memory(t);
 	io->deadline_ms = now_ms + MIN(MIN(left_ms, turn_ms) / 4, SPREAD_MS);
-	if (record_copies_spread(io, t->catalog, t->op.record_sources) != QUERY_OK)
+	if (record_copies_spread(io, t->catalog, sources) != QUERY_OK)
 		log_warn("partition: a write that is retried after this DDL may run again, because not all idempotency "
 			 "records were copied: %s",
 			 io->error.message);
 	group_io_free(io);
-	t->op.record_sources = (struct partition_set){0};
 	return TXN_NEEDS_NOTHING;
 }
 
-/* No record can follow the copies, because an attempt that has lost a lock cannot commit. */
+/* If the DDL has its locks, no record can follow the copies. A request may take them only in its commit, and an `open`
+ * before that would run all its statements once more. */
 enum txn_need txn_guard_retries(struct group_txn *t, struct planner *own)
 {
-	const bool is_slow = t->state == ROUTER_PLANNING_SLOWLY;
+	struct partition_set sources;
 
 	if (!txn_commits(t) || !t->claims.changes_schema || !catalog_has_others(t->catalog))
 		return TXN_NEEDS_NOTHING;
-	if (!t->op.knows_record_sources && may_change_placement(t, planner_conn(own))) {
-		if (!is_slow)
-			return TXN_NEEDS_THREAD;
-		t->op.record_sources = find_sources(t, own);
-	}
-	t->op.knows_record_sources = true;
-	if (partition_set_count(t->op.record_sources) == 0)
+	if (!may_change_placement(t, planner_conn(own)))
 		return TXN_NEEDS_NOTHING;
-	if (partition_set_count(t->locked) < partition_set_count(t->parts))
-		return TXN_NEEDS_OPEN;
-	return is_slow ? spread_records(t) : TXN_NEEDS_THREAD;
+	if (t->state != ROUTER_PLANNING_SLOWLY)
+		return TXN_NEEDS_THREAD;
+	sources = find_sources(t, own);
+	return partition_set_count(sources) > 0 ? spread_records(t, sources) : TXN_NEEDS_NOTHING;
 }

@@ -152,8 +152,6 @@ struct txn_operation {
 	struct counter_values running; /* after the entries before `counted` */
 	size_t counted;
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
-	bool knows_record_sources;
-	struct partition_set record_sources; /* whose idempotency records txn_guard_retries() has yet to copy */
 
 	/* The operation keeps these fields across attempts. */
 	struct txn_locks locks;

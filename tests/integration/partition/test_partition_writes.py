@@ -6,7 +6,7 @@ import threading
 from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
-from support.held_moves import HeldGroup, own_file
+from support.held_moves import OPEN, HeldGroup, decode_step, own_file
 from support.hrana import open_stream
 
 SCHEMA = """
@@ -225,10 +225,12 @@ def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
 
 @scenario(start=False)
 def ddl_does_not_wait_long_for_copies_of_idempotency_records(ctx):
-    is_held, has_ended = threading.Event(), threading.Event()
+    is_held, has_ended, kinds = threading.Event(), threading.Event(), set()
 
     class SlowCopies(HeldGroup):
         def hold(self, stage, is_reply, message):
+            if b"PARTITION BY (k)" in message:
+                kinds.add(decode_step(message).kind)
             if b"INTO _grizzly_receipt_copies" in message:
                 is_held.set()
                 has_ended.wait()
@@ -241,6 +243,7 @@ def ddl_does_not_wait_long_for_copies_of_idempotency_records(ctx):
             g[1].wait(is_held.is_set, 20, "the copies to be sent")
         finally:
             has_ended.set()
+        assert kinds and OPEN not in kinds  # A long request would take twice its time.
 
 
 @scenario(start=False)
