@@ -17,7 +17,7 @@
 #include "partition/transaction/record_copies.h"
 #include "partition/transaction/transaction_priv.h"
 
-#define SPREAD_MS 1000 /* at most, because the DDL may have locked all partitions */
+#define TIME_SHARE 4 /* the copies get this fraction of the request's time, and of query.turn_ms */
 
 /* Each name with its placement, which is empty if only partition 1 is concerned. */
 #define PLACEMENTS_SQL                                                                                                 \
@@ -99,7 +99,7 @@ static struct partition_set compare_placements(struct query_conn *before, struct
 	return all;
 }
 
-/* The partitions whose records a retry may miss. If the DDL fails on the fork, the partitions report their own error. */
+/* The partitions whose records a retry may miss. If the fork fails, the partitions report their own error. */
 static struct partition_set find_sources(struct group_txn *t, struct planner *own)
 {
 	struct planner *fork;
@@ -122,7 +122,7 @@ static enum txn_need spread_records(struct group_txn *t, struct partition_set so
 
 	if (io == NULL)
 		return txn_fail_for_memory(t);
-	io->deadline_ms = now_ms + MIN(MIN(left_ms, turn_ms) / 4, SPREAD_MS);
+	io->deadline_ms = now_ms + MIN(left_ms, turn_ms) / TIME_SHARE;
 	if (record_copies_spread(io, t->catalog, sources) != QUERY_OK)
 		log_warn("partition: a write that is retried after this DDL may run again, because not all idempotency "
 			 "records were copied: %s",

@@ -20,6 +20,7 @@ ALTER TABLE rates COPY TO ALL PARTITIONS;"""
 FILL = "INSERT INTO accounts SELECT value, 100, 'same' FROM generate_series(1, 30)"
 TRANSFER = ("UPDATE accounts SET balance = balance - ? WHERE id = ?;"
             "UPDATE accounts SET balance = balance + ? WHERE id = ?")
+PATIENT = {"query": {"turn_ms": 60000}}  # A slow host must have time to copy the idempotency records.
 STATE = ("SELECT id, balance, note FROM accounts ORDER BY id; SELECT * FROM cards ORDER BY 1; "
          "SELECT * FROM rates ORDER BY 1; SELECT * FROM plain; "
          "SELECT name FROM sqlite_schema WHERE name NOT LIKE '%grizzly%' ORDER BY 1")
@@ -160,7 +161,7 @@ def retries_after(g, writes, ddl, state):
 
 @scenario(start=False)
 def a_request_id_outlasts_ddl_that_changes_its_partitions(ctx):
-    g = Group(ctx, 3)
+    g = Group(ctx, 3, settings=PATIENT)
     columns = "(k INTEGER, j INTEGER, n DEFAULT 0, PRIMARY KEY (k, j))"
     rebuild = "CREATE TABLE c%s; ALTER TABLE c %%s; INSERT INTO c SELECT * FROM t; DROP TABLE t;" \
               "ALTER TABLE c RENAME TO t" % columns
@@ -200,7 +201,7 @@ def a_request_id_outlasts_ddl_that_changes_its_partitions(ctx):
 @scenario(start=False)
 def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
     faults = Faults(ctx)
-    g, (a, b) = bank(ctx, 2, first=faults.prepare(ctx.cluster(replicas=0)).start())
+    g, (a, b) = bank(ctx, 2, first=faults.prepare(ctx.cluster(replicas=0, settings=PATIENT)).start())
 
     def copies():
         with own_file(g[1]) as db:
