@@ -285,6 +285,7 @@ static bool may_use_rowids(const char *sql, size_t len)
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	note_row_lists(traits, sql, len);
+	traits->subquery_lists = traits->subquery_lists || has_subquery_list((struct sql_lexer){sql, sql + len});
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
 	traits->rowids = traits->rowids || may_use_rowids(sql, len);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
@@ -308,7 +309,6 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 	for (i = 0; i < text->ref_count; i++)
 		memset(plain + text->refs[i].hint, ' ', text->refs[i].hint_end - text->refs[i].hint);
 	remote_note_traits(&w->q->traits, w->from->sql, len);
-	w->q->traits.subquery_lists |= has_subquery_list((struct sql_lexer){plain, plain + len});
 	w->plain = plain;
 	for (i = 0; i < text->statement_count && w->code == QUERY_OK; i++) {
 		buf_put(&w->out, plain + at, text->statements[i].body - at);

@@ -19,7 +19,7 @@ static enum instruction_kind kind_of(const char *opcode)
 	    {"Rewind", INSTRUCTION_REWIND},      {"Last", INSTRUCTION_REWIND},     {"DecrJumpZero", INSTRUCTION_LIMIT},
 	    {"OffsetLimit", INSTRUCTION_OFFSET}, {"Integer", INSTRUCTION_INTEGER}, {"Variable", INSTRUCTION_VARIABLE},
 	    {"Rowid", INSTRUCTION_ROWID},        {"AggStep", INSTRUCTION_GATHER},  {"VOpen", INSTRUCTION_CURSOR},
-	    {"Once", INSTRUCTION_ONCE},
+	    {"Once", INSTRUCTION_ONCE},          {"Column", INSTRUCTION_COLUMN},   {"VColumn", INSTRUCTION_COLUMN},
 	};
 
 	for (size_t i = 0; opcode != NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++)
@@ -44,6 +44,14 @@ static bool is_among(const char *word, const char *list)
 	return false;
 }
 
+/* P5 has the affinity: 'A' is BLOB, 'B' is TEXT, and the numeric ones follow. */
+static enum conversion conversion_of(int p5)
+{
+	const int affinity = p5 & 0x47;
+
+	return affinity < 'B' ? CONVERTS_NOTHING : affinity == 'B' ? CONVERTS_TO_TEXT : CONVERTS_TO_NUMBER;
+}
+
 bool bytecode_add(struct bytecode *b, sqlite3_stmt *explain)
 {
 	const char *p4 = (const char *)sqlite3_column_text(explain, 5);
@@ -57,6 +65,8 @@ bool bytecode_add(struct bytecode *b, sqlite3_stmt *explain)
 	in.target = is_among(opcode, SETTERS_OF_P2) ? in.p2 : in.p3;
 	if (is_among(opcode, " Function ") && is_among(p4, " random(0) randomblob(1) "))
 		in.kind = INSTRUCTION_RANDOM;
+	if (is_among(opcode, " Eq Ne Lt Le Gt Ge "))
+		in.conversion = conversion_of(sqlite3_column_int(explain, 6));
 	if (in.kind == INSTRUCTION_SCAN && p4 != NULL && p4[0] == '#')
 		in.scan = strtoul(p4 + 1, NULL, 10);
 	else if (in.kind == INSTRUCTION_SCAN)
@@ -212,5 +222,39 @@ uint64_t bytecode_random_arguments(const struct bytecode *b, size_t at, size_t c
 			has_drawn = false;
 		}
 	}
+	return found;
+}
+
+/* That of the first comparison with the column that the instruction at `at` reads; 0: there is none. */
+static unsigned first_conversion(const struct bytecode *b, size_t at)
+{
+	const int value = b->all[at].target;
+
+	for (const struct instruction *in = &b->all[at + 1]; in < b->all + b->count; in++) {
+		if (in->conversion != 0 && (in->p1 == value || in->p3 == value))
+			return in->conversion;
+		if ((in->kind == INSTRUCTION_COLUMN || in->kind == INSTRUCTION_ROWID) && in->target == value)
+			break;
+	}
+	return 0;
+}
+
+/* Such a loop belongs to a later table of the join, or to a subquery. */
+static bool is_in_inner_loop(const struct bytecode *b, size_t scan, size_t at)
+{
+	for (size_t i = at; i < b->count; i++)
+		if (b->all[i].kind == INSTRUCTION_LOOP && (size_t)b->all[i].p2 > scan + 1 && (size_t)b->all[i].p2 <= at)
+			return true;
+	return false;
+}
+
+unsigned bytecode_conversions(const struct bytecode *b, size_t at, int column)
+{
+	unsigned found = 0;
+
+	for (size_t i = at; i < b->count; i++)
+		if (b->all[i].kind == INSTRUCTION_COLUMN && b->all[i].p1 == b->all[at].p1 && b->all[i].p2 == column &&
+		    !is_in_inner_loop(b, at, i))
+			found |= first_conversion(b, i);
 	return found;
 }

@@ -29,7 +29,11 @@ enum instruction_kind {
 	INSTRUCTION_CURSOR,   /* opens cursor p1 on a virtual table */
 	INSTRUCTION_ONCE,     /* jumps to p2, except the first time */
 	INSTRUCTION_RANDOM,   /* calls random() or randomblob() */
+	INSTRUCTION_COLUMN,   /* reads column p2 of cursor p1 */
 };
+
+/* What a comparison does to its operands. */
+enum conversion { CONVERTS_NOTHING = 1, CONVERTS_TO_TEXT = 2, CONVERTS_TO_NUMBER = 4 };
 
 struct instruction {
 	enum instruction_kind kind;
@@ -37,6 +41,7 @@ struct instruction {
 	bool may_jump; /* to p2, as a test or the start of a loop does */
 	int target;    /* the register that it sets, if it sets one */
 	size_t scan;   /* the id, for INSTRUCTION_SCAN */
+	enum conversion conversion; /* if it compares registers p1 and p3; otherwise 0 */
 };
 
 struct bytecode {
@@ -61,5 +66,7 @@ bool bytecode_scans_all(const struct bytecode *b, size_t at);
 bool bytecode_reads_rowid(const struct bytecode *b, size_t at);
 /* A bit for each of the first `count` arguments of this INSTRUCTION_SCAN that draws a random value for each scan. */
 uint64_t bytecode_random_arguments(const struct bytecode *b, size_t at, size_t count);
+/* The conversions of the comparisons with that column in the loop of this INSTRUCTION_SCAN. */
+unsigned bytecode_conversions(const struct bytecode *b, size_t at, int column);
 
 #endif

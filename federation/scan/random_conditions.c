@@ -41,15 +41,48 @@ static void add_bounds(struct remote_scan *scan, int column)
 	}
 }
 
-void random_conditions_note(struct remote_scan *scan, uint64_t found)
+void random_conditions_note(struct remote_scan *scan, const struct bytecode *b, size_t at)
+{
+	const size_t count = MIN(scan->shape.condition_count, CONDITIONS_MAX);
+	const unsigned drawn = (unsigned)bytecode_random_arguments(b, at, count);
+
+	for (size_t i = 0; i < count; i++) {
+		const struct remote_condition *c = &scan->shape.conditions[i];
+		const unsigned found = c->is_in ? CONVERTS_TO_TEXT : bytecode_conversions(b, at, c->column);
+		const unsigned bit = 1u << i;
+
+		scan->random_conditions |= c->op != SQLITE_INDEX_CONSTRAINT_MATCH ? drawn & bit : 0;
+		scan->compared_as_is |= found & CONVERTS_NOTHING ? bit : 0;
+		scan->compared_as_text |= found & CONVERTS_TO_TEXT ? bit : 0;
+		scan->compared_as_number |= found == 0 || (found & CONVERTS_TO_NUMBER) ? bit : 0;
+	}
+}
+
+/* Lookups of the same shape share a scan, and the cursor would decide them all. Unless the column is numeric, the
+ * affinity of each value matters: '07' equals the 7 of an INTEGER column, and '7' differs from a BLOB column's 7. */
+static bool has_one_meaning(const struct remote_scan *scan, size_t i, bool knows_all_uses)
+{
+	const struct remote_condition *c = &scan->shape.conditions[i];
+	const struct remote_schema *schema = scan->shape.schema;
+
+	if (c->column < 0 || c->column == schema->rowid_column)
+		return true;
+	if (c->is_in && remote_list_may_hide_collation(scan->table, c->column))
+		return false;
+	if (schema->columns[c->column].affinity == REMOTE_NUMERIC)
+		return true;
+	if (!knows_all_uses || (c->is_in && scan->query->traits.subquery_lists))
+		return false;
+	return ((scan->compared_as_number | (scan->compared_as_is & scan->compared_as_text)) >> i & 1) == 0;
+}
+
+void random_conditions_choose(struct remote_scan *scan, bool knows_all_uses)
 {
 	for (size_t i = 0; i < MIN(scan->shape.condition_count, CONDITIONS_MAX); i++) {
 		const struct remote_condition *c = &scan->shape.conditions[i];
 
-		if ((found >> i & 1) == 0 || c->op == SQLITE_INDEX_CONSTRAINT_MATCH)
-			continue;
-		scan->random_conditions |= 1u << i;
-		if (!can_search(scan, c))
+		if ((scan->random_conditions >> i & 1) == 0 || !can_search(scan, c) ||
+		    !has_one_meaning(scan, i, knows_all_uses))
 			continue;
 		scan->random_searches |= 1u << i;
 		if (remote_condition_is_range(c))

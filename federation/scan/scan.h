@@ -48,6 +48,7 @@ struct remote_scan {
 
 	/* random_conditions.c, with a bit for each condition: */
 	unsigned random_conditions, random_searches;
+	unsigned compared_as_is, compared_as_text, compared_as_number; /* by any of the scan's uses */
 
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */

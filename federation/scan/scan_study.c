@@ -61,7 +61,7 @@ static void judge(struct remote_query *q, const struct bytecode *p, bool is_repe
 			note_use(scan, p, i);
 		note_positions(scan, p, i);
 		if (!is_repeated) /* A replay must draw as many values as the first execution. */
-			random_conditions_note(scan, bytecode_random_arguments(p, i, scan->shape.condition_count));
+			random_conditions_note(scan, p, i);
 	}
 }
 
@@ -116,11 +116,14 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 	struct script_walk walk;
 	struct statement *s;
 	size_t i, index = 0;
+	bool knows_all_uses = true;
+	int rc = SQLITE_OK;
 
 	for (i = 0; i < q->scan_count; i++) { /* those of an earlier study */
 		q->scans[i]->chosen = false;
 		q->scans[i]->uses = 0;
 		q->scans[i]->in_loop = true;
+		q->scans[i]->random_searches = 0;
 	}
 	q->has_keyed = q->holds_output;
 	q->reads_local_rows = false;
@@ -130,16 +133,19 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		if (script_walk_begin(&walk, c->cache, request->statements[i].sql, request->statements[i].sql_len) !=
 		    SQLITE_OK)
 			return query_error_set(error, QUERY_INTERNAL, "out of memory");
-		while (code == QUERY_OK && script_walk_next(&walk, &s) == SQLITE_OK && s != NULL) {
+		while (code == QUERY_OK && (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL) {
 			code = study_statement(q, c, s, &request->statements[i], false, error);
 			if (code != QUERY_OK && (request->from_statements || !s->last || index > 0))
 				error->statement = (int)index;
 			index++;
 		}
+		knows_all_uses = knows_all_uses && rc == SQLITE_OK;
 		script_walk_end(&walk);
 	}
-	for (i = 0; i < q->scan_count; i++)
+	for (i = 0; i < q->scan_count; i++) {
+		random_conditions_choose(q->scans[i], knows_all_uses);
 		if (q->scans[i]->random_searches != 0)
 			statement_cache_clear(c->cache);
+	}
 	return code;
 }

@@ -288,7 +288,7 @@ static bool apply_affinity(const struct remote_scan *scan, size_t i, sqlite3_val
 
 	if (column < 0 || scan->shape.schema->columns[column].affinity == REMOTE_NUMERIC) {
 		make_numeric(from, to);
-	} else if (scan->shape.schema->columns[column].affinity == REMOTE_TEXT &&
+	} else if (scan->shape.schema->columns[column].affinity == REMOTE_TEXT && (scan->compared_as_text >> i & 1) &&
 		   (to->type == QUERY_INTEGER || to->type == QUERY_REAL)) {
 		to->type = QUERY_TEXT;
 		to->data.bytes = (const char *)sqlite3_value_text(from);

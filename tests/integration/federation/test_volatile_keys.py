@@ -76,6 +76,8 @@ def check_random_lookups(run: Any) -> None:
                 ids = [row[0] for row in run(sql % on.format(any_id))["rows"]]
                 assert len(ids) == 30 and None not in ids and len(set(ids)) > 3, (sql, on, ids)
     assert len(run("SELECT id FROM ~a WHERE id = abs(random() % 3000) + 1")["rows"]) == 1
+    assert run("SELECT count(b.v), count(DISTINCT p.id) FROM p CROSS JOIN ~a a ON a.code = abs(random() % 30) + 1 "
+               "CROSS JOIN ~a b ON b.code = a.code")["rows"] == [[30, 30]]
 
     # An index is searched for one bound. Without an index, each row gets its own.
     for bound in "> 2900 + random() % 50", "BETWEEN 2900 + random() % 50 AND 3000":
@@ -95,3 +97,39 @@ def a_random_lookup_in_a_group_finds_its_row(ctx: Any) -> None:
     g = Group(ctx)
     g.ok(PEOPLE + "ALTER TABLE a PARTITION BY (id);" + FILL + OUTER)
     check_random_lookups(lambda sql: g.ok(sql.replace("~", "")))
+
+
+CODES = "CREATE TABLE a(id INTEGER PRIMARY KEY, code TEXT); CREATE INDEX by_code ON a(code);"
+FILL_CODES = "INSERT INTO a VALUES (1, '7'), (2, '07'), (3, 'x'), (4, 'X');"
+SEVEN = "CREATE TABLE p(n INT, b, name TEXT COLLATE NOCASE); INSERT INTO p VALUES (7, 7, 'x');"
+JOIN = "SELECT a.id FROM p CROSS JOIN ~a a ON "
+DRAWN = "p.n + 0 * random()"
+
+
+def check_comparisons(run: Any) -> None:
+    """Lookups of the same shape share a scan."""
+    equal, listed = "a.code = " + DRAWN, "a.code IN (%s, -1)" % DRAWN
+    for conditions, ids in [([equal, "a.code = p.n"], [1, 1, 2]), ([equal, "a.code = p.b"], [1]),
+                            (["a.code > " + DRAWN, "a.code > p.n - 1", "a.code > p.n"], [1, 3, 3, 3, 4, 4, 4]),
+                            ([listed, "a.code IN (SELECT n FROM p)"], [1, 1, 2]),
+                            ([listed, "p.name = a.code OR p.name = a.code"], [1, 3, 4]),
+                            (["a.code = CAST(%s AS INT)" % DRAWN], [1, 2]),
+                            (["a.code = (SELECT q.b FROM p q WHERE p.n ORDER BY random())"], [])]:
+        sql = " UNION ALL ".join(JOIN + condition for condition in conditions)
+        assert sorted(row[0] for row in run(sql)["rows"]) == ids, sql
+
+
+@scenario(start=False)
+def a_random_lookup_in_a_remote_table_changes_no_comparison(ctx: Any) -> None:
+    d = Compared(ctx, SEVEN + "CREATE TABLE early(id);", CODES + FILL_CODES)
+    check_comparisons(d.run)
+    d.run("INSERT INTO early {0} a.code = {1}; CREATE TABLE late(id); INSERT INTO late {0} a.code = p.n"
+          .format(JOIN, DRAWN))
+    assert d.run("SELECT id FROM late ORDER BY id")["rows"] == [[1], [2]]
+
+
+@scenario(start=False)
+def a_random_lookup_in_a_group_changes_no_comparison(ctx: Any) -> None:
+    g = Group(ctx)
+    g.ok(CODES + "ALTER TABLE a PARTITION BY (id);" + FILL_CODES + SEVEN)
+    check_comparisons(lambda sql: g.ok(sql.replace("~", "")))
