@@ -145,6 +145,7 @@ struct write_job {
 	unsigned yields;        /* how often other jobs ran while the disk read a page for it */
 	uint32_t awaited_pgno;  /* the last of these pages */
 	bool in_one_piece;      /* its index cannot be built concurrently (index_build.h) */
+	bool has_tried_removal; /* of an unfinished index that was in its way */
 	uint64_t blocker;       /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
 	unsigned decider;       /* of that holder; 0: it is not prepared */
 	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */

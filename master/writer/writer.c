@@ -296,6 +296,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 	if (job->lock_holder == 0) /* The holder of the write lock gets no time slice. */
 		job->sql_hash = job_hash_sql(job, now_us < w->forms_until_us);
 	job->in_one_piece = job->stream != NULL || job->step != NULL;
+	job->has_tried_removal = false;
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)
 		err = DB_CLOSED;

@@ -183,6 +183,19 @@ static bool drop_index(struct writer *w, struct write_job *job)
 	return ok;
 }
 
+/* A removal that has failed, as on a full disk, leaves the name that job needs. True: job waits for another attempt. */
+static bool retry_removal(struct writer *w, struct write_job *job)
+{
+	if (job->has_tried_removal)
+		return false;
+	writer_find_left_index(w);
+	if (w->build == NULL)
+		return false;
+	job->has_tried_removal = true;
+	writer_move(w, job, JOB_AWAITS_INDEX);
+	return true;
+}
+
 static void begin_build(struct writer *w)
 {
 	const struct index_build_options options = options_of(w);
@@ -194,7 +207,7 @@ static void begin_build(struct writer *w)
 	struct write_job *job = writer_take(w, JOB_AWAITS_INDEX, JOB_EXECUTING);
 
 	assert(w->build == NULL);
-	if (job == NULL || drop_index(w, job))
+	if (job == NULL || retry_removal(w, job) || drop_index(w, job))
 		return;
 	/* The unfinished index would call the function too. In one piece, the statement gets the error. */
 	if (newer_functions_check(w->conn, job->request->statements->sql, job->request->statements->sql_len,
@@ -255,7 +268,7 @@ static void fail_build(struct writer *w, const struct errmsg *why)
 	struct write_job *job = writer_take(w, JOB_INDEXING, JOB_EXECUTING);
 
 	log_warn("writer: an index cannot be built beside other writes: %s", why->text);
-	if (index_build_is_ending(w->build)) { /* the next master tries again to remove it */
+	if (index_build_is_ending(w->build)) { /* the next build or master tries again to remove it */
 		assert(job == NULL);
 		index_build_free(w->build);
 		set_build(w, NULL);

@@ -1,7 +1,9 @@
 """An index that is built beside other writes has the entries that SQLite would give it."""
 import concurrent.futures
+import errno
 import os
 
+from support.faults import Faults, place
 from support.harness import build_preloaded, scenario
 from support.snapshots import log_of
 from support.statements import refused
@@ -72,6 +74,30 @@ def a_condition_cannot_read_the_clock_for_the_last_rows(c):
             timeout_ms=60000)
     await_removal(c)
     c.ok("DELETE FROM t WHERE id = 300")
+
+
+@scenario(start=False)
+def the_next_build_removes_what_a_full_disk_has_left(ctx):
+    faults = Faults(ctx)
+    c = faults.prepare(ctx.cluster(replicas=0)).start()
+    wal = place(c, "node1/wal")
+    fill(c)
+    faults.hang("sync", wal)  # The build goes on only when its first record is committed.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        try:
+            created = pool.submit(c.query, "CREATE INDEX i ON t(name) WHERE " + SLOW, timeout_ms=60000)
+            c.wait(lambda: "is built beside" in log_of(c, "node1"), 10, "the first record")
+            faults.fail("write", wal, errno.ENOSPC)
+        finally:
+            faults.off("sync")
+        assert not created.result().ok
+    c.wait(lambda: log_of(c, "node1").count("cannot be built beside") >= 2, 20, "the build and its removal to fail")
+    faults.off("write")
+    c.wait(lambda: c.ok("INSERT INTO t(name) VALUES ('new')"), 20, "a write")
+    c.ok("CREATE INDEX j ON t(at) WHERE " + SLOW, timeout_ms=60000)
+    await_removal(c)
+    c.wait(lambda: log_of(c, "node1").count("is built beside") == 2, 10, "the log line of a second online build")
+    assert c.query("PRAGMA integrity_check").rows == [["ok"]]
 
 
 @scenario(replicas=0, settings=SMALL_LOG, tsan=True)
