@@ -200,9 +200,9 @@ def reads_of_many_lost_pages_leave_threads_for_other_requests(ctx, pauses):
     c.ok("CREATE TABLE other(v)")
     make_master(c, "node2")
     rows = range(200, ROWS, 45)
-    paused = [c.pid("node3")] if pauses else []
+    paused = [c.supervisor.pid, c.pid("node3")] if pauses else []  # The supervisor would kill the node after 3 s.
     for pid in paused:
-        os.kill(pid, signal.SIGSTOP)
+        c.freeze_pid(pid)
     for node in NODES:
         for row in rows:
             flip_in_base(c, node, row)
@@ -212,8 +212,8 @@ def reads_of_many_lost_pages_leave_threads_for_other_requests(ctx, pauses):
         lsn = c.ok("INSERT INTO other VALUES (randomblob(100000))")["lsn"]
         assert all("damaged" in r.result().text for r in reads)
     c.wait(lambda: c.node_status("node2")["checkpoint_lsn"] >= lsn, 20, "a checkpoint")
-    for pid in paused:
-        os.kill(pid, signal.SIGCONT)
+    for pid in reversed(paused):
+        c.thaw(pid)
 
 
 @scenario(start=False, cases={"first": (0,), "second": (1,)})
