@@ -123,7 +123,7 @@ def the_backup_of_a_deposed_async_master_warns_despite_its_higher_lsn(ctx):
 
 @scenario(start=False, timeout_s=120)
 def a_refused_replica_says_so_and_does_not_take_its_lsn_for_the_masters(ctx):
-    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 3000}).start()
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000}).start()
     old = hosts.master()
     node = old.own_node()
     old.ok("CREATE TABLE t(v)")
