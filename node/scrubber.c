@@ -34,7 +34,7 @@ struct scrubber {
 	struct store *store;
 	char path[64]; /* of the progress: completed_us u64, pass.pages u32 */
 	struct thread thread;
-	struct pass pass; /* in the background; the thread's, like the next four */
+	struct pass pass;   /* in the background; the thread's, like the next four */
 	uint64_t waited_us; /* for the next step, whose share of the interval changes with the database's size */
 	uint64_t looked_us, saved_ms;
 	uint64_t damaged_lsn; /* in the segment that log_damage names; 0: none */

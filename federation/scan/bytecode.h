@@ -38,9 +38,9 @@ enum conversion { CONVERTS_NOTHING = 1, CONVERTS_TO_TEXT = 2, CONVERTS_TO_NUMBER
 struct instruction {
 	enum instruction_kind kind;
 	int p1, p2, p3;
-	bool may_jump; /* to p2, as a test or the start of a loop does */
-	int target;    /* the register that it sets, if it sets one */
-	size_t scan;   /* the id, for INSTRUCTION_SCAN */
+	bool may_jump;              /* to p2, as a test or the start of a loop does */
+	int target;                 /* the register that it sets, if it sets one */
+	size_t scan;                /* the id, for INSTRUCTION_SCAN */
 	enum conversion conversion; /* if it compares registers p1 and p3; otherwise 0 */
 };
 

@@ -208,9 +208,10 @@ static void store(struct heartbeat *h, const struct catalog *c, const struct ste
 /* CONFIRM may reach the writer first. It has then begun a generation, and has voided the witness. */
 static void store_start(struct heartbeat *h, const struct catalog *c)
 {
-	static const char sql[] = CATALOG_ADDITIONS_SQL MARKS_START_SQL("?1", "?2", "?3")
-	    "DELETE FROM _grizzly_starts WHERE generation = (SELECT max(generation) FROM _grizzly_starts) "
-	    "AND ?4 NOT IN (0, (SELECT min(generation) FROM _grizzly_starts))";
+	static const char sql[] = CATALOG_ADDITIONS_SQL MARKS_START_SQL(
+	    "?1", "?2",
+	    "?3") "DELETE FROM _grizzly_starts WHERE generation = (SELECT max(generation) FROM _grizzly_starts) "
+		  "AND ?4 NOT IN (0, (SELECT min(generation) FROM _grizzly_starts))";
 	const struct frontend *f = h->worker->frontend;
 	const struct query_param params[] = {{.value = {QUERY_INTEGER, .integer = (int64_t)f->fence.lost_generation}},
 					     {.value = {QUERY_INTEGER, .integer = (int64_t)lsn_before_term(f)}},

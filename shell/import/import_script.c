@@ -20,9 +20,9 @@ struct script {
 	uint64_t open_begin_line;
 	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_state;
 	bool has_new_write, has_new_insert; /* behind the statements of an earlier run */
-	bool is_for_sqlite;            /* beyond doubt */
-	struct errmsg against_batches; /* the first reason why the file cannot go in batches */
-	struct errmsg fault;           /* the first one; in a single request the server reports it */
+	bool is_for_sqlite;                 /* beyond doubt */
+	struct errmsg against_batches;      /* the first reason why the file cannot go in batches */
+	struct errmsg fault;                /* the first one; in a single request the server reports it */
 	struct tally vacuums, unended, mysql_values, auto_increments;
 	struct batch virtual_tables; /* not yet registered */
 	struct script_tables tables;
