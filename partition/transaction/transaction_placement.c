@@ -104,12 +104,14 @@ static struct partition_set find_sources(struct group_txn *t, struct planner *ow
 {
 	struct planner *fork;
 
-	if (txn_planner_at(t, own, t->count, &fork) == QUERY_OK)
-		return fork == own ? (struct partition_set){0}
-				   : compare_placements(planner_conn(own), planner_conn(fork), t->catalog->members);
-	t->applied = SIZE_MAX; /* The next use makes a new fork. */
-	t->op.error = (struct query_error){.statement = -1};
-	return t->catalog->members;
+	if (txn_planner_at(t, own, t->count, &fork) != QUERY_OK) {
+		t->applied = SIZE_MAX; /* The next use makes a new fork. */
+		t->op.error = (struct query_error){.statement = -1};
+		return t->catalog->members;
+	}
+	if (fork == own)
+		return (struct partition_set){0};
+	return compare_placements(planner_conn(own), planner_conn(fork), t->catalog->members);
 }
 
 /* The DDL matters more than the copies. So it goes on without them, and keeps most of its time: a writer that has
