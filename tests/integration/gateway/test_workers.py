@@ -139,7 +139,7 @@ def busy_workers_get_a_notice(ctx: Context) -> None:
     faults = Faults(ctx)
     c = faults.prepare(with_cores(ctx.cluster(replicas=0, settings={"http": {"workers": 2}}), 16)).start()
     assert [n for n in c.status()["notices"] if n["code"] == "workers_busy"] == []
-    assert 0 < max(metrics(c)["grizzly_http_worker_cpu_seconds_total"].values()) < 60
+    assert c.wait(lambda: max(metrics(c)["grizzly_http_worker_cpu_seconds_total"].values()), 10, "CPU time") < 60
     faults.busy()
     notice, = c.wait(lambda: [n for n in c.status()["notices"] if n["code"] == "workers_busy"], 30, "the notice")
     assert "node1 have been busy: it has 2," in notice["message"] and "http.workers" in notice["remedy"]

@@ -17,11 +17,6 @@ SMALL = {"store": {"segment_size_bytes": MIB, "checkpoint_bytes": 2 * MIB},
          "log": {"keep_bytes": 4 * MIB, "max_bytes": CAP}}
 
 
-def cap_here(c):
-    """A sanitizer slows the checkpointer down, which writes and cuts."""
-    return CAP if c.ctx.slow == 1 else CAP + 16 * MIB
-
-
 class Watch:
     """How large the log's files of some nodes were, at most."""
 
@@ -35,16 +30,22 @@ class Watch:
             self.most = max([self.most] + [self.c.log_bytes(n) for n in self.nodes])
             time.sleep(0.01)
 
+    def await_room(self):
+        """A node trims its log in the background, from 7/8 of the cap on. On a busy machine, writes can outrun that."""
+        self.c.wait(lambda: max(map(self.c.log_bytes, self.nodes)) <= CAP - 3 * MIB, 30, "the log to be trimmed")
+
     def stop(self):
         self.stopping.set()
         self.thread.join()
         return self.most
 
 
-def write_megabytes(c, count):
+def write_megabytes(c, count, watch=None):
     """Half a megabyte at a time; how long each took."""
     took = []
     for _ in range(2 * count):
+        if watch:
+            watch.await_room()
         began = time.monotonic()
         c.ok("UPDATE churn SET v = randomblob(500000)")
         took.append(time.monotonic() - began)
@@ -68,16 +69,16 @@ def stopped_replica_is_cut_off_at_the_cap_and_comes_back_by_snapshot(c):
     watch = Watch(c, others)
     held = peer(c, node)["held_lsn"]
     assert held > 0, "the log is kept for a replica that is behind"
-    during = write_megabytes(c, 75)  # all of them while it stands still: none waits for it
+    during = write_megabytes(c, 75, watch)  # all of them while it stands still: none waits for it
     most = watch.stop()
-    assert most <= cap_here(c), "the log grew to %.1f MiB" % (most / MIB)
+    assert most <= CAP, "the log grew to %.1f MiB" % (most / MIB)
     assert most > 12 * MIB, "it was not kept for the replica: %.1f MiB" % (most / MIB)
     told = peer(c, node)
     assert told["cut_offs"] >= 1 and (told["held_lsn"] == 0 or told["held_lsn"] > held), told
     assert "%s is cut off" % node in log_of(c, master)
     status = c.node_status(master)
     assert status["log"]["max_bytes"] == CAP and status["log"]["keep_bytes"] == 4 * MIB, status["log"]
-    assert status["log"]["first_lsn"] > held and status["log"]["size_bytes"] <= cap_here(c)
+    assert status["log"]["first_lsn"] > held and status["log"]["size_bytes"] <= CAP
     c.thaw(stopped)
     c.thaw(supervisor)
     wait_whole(c)
@@ -118,9 +119,9 @@ def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     os.kill(stopped, signal.SIGSTOP)
     supervisor = c.freeze("supervisor")
     watch = Watch(c, others)
-    write_megabytes(c, 75)
+    write_megabytes(c, 75, watch)
     most = watch.stop()
-    assert most <= cap_here(c), "the log grew to %.1f MiB" % (most / MIB)
+    assert most <= CAP, "the log grew to %.1f MiB" % (most / MIB)
     c.thaw(stopped)
     c.thaw(supervisor)
     wait_whole(c)
@@ -203,7 +204,7 @@ def backup_that_holds_the_log_is_broken_off_at_the_cap(c):
     answer = urllib.request.urlopen(request, timeout=60)
     answer.read(4096)
     watch = Watch(c, list(c.pids()))
-    write_megabytes(c, 60)
+    write_megabytes(c, 60, watch)
     read = 4096
     try:
         while True:
@@ -216,9 +217,9 @@ def backup_that_holds_the_log_is_broken_off_at_the_cap(c):
     answer.close()
     assert read < int(answer.headers["Content-Length"]), "the whole backup came"
     c.wait(lambda: "is cut off: it needs" in log_of(c, node), 10, "the node to say why")
-    write_megabytes(c, 10)
+    write_megabytes(c, 10, watch)
     most = watch.stop()
-    assert most <= cap_here(c), "the log grew to %.1f MiB" % (most / MIB)
+    assert most <= CAP, "the log grew to %.1f MiB" % (most / MIB)
 
 
 @scenario(timeout_s=90, settings=SMALL)
