@@ -136,7 +136,11 @@ class MoveRound:
                 self.g.begin(STOP, at)
                 self.history.append(STOP)
                 self.counts["cancelled moves"] += 1
-        self.g.statement.result().must()
+                sql = STOP
+        response = self.g.statement.result()
+        # The move changes the catalog too, and goes on if STOP has given up after a few such conflicts.
+        if not (sql == STOP and response.json.get("code") == "CONFLICT" and "meanwhile" in response.json["message"]):
+            response.must()
 
     def move(self):
         g, self.history = self.g, []
