@@ -35,7 +35,11 @@ static struct envelope_part part_since(const struct buf *b, size_t at)
 static void add(struct translation *t, struct envelope message)
 {
 	struct envelopes *out = t->out;
+	const char *id = line_text(&t->line, "id");
+	const size_t at = t->b->len;
 
+	buf_puts(t->b, id != NULL ? id : "");
+	message.id = part_since(t->b, at);
 	if (ARRAY_RESERVE(out->items, out->capacity, out->count + 1))
 		out->items[out->count++] = message;
 	else
@@ -113,7 +117,6 @@ static struct envelope_part put_source(struct translation *t, size_t at, const c
 	put_member(t->b, ',', "table", line_find(&t->line.members, table_member));
 	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
-	put_member(t->b, ',', "id", line_find(&t->line.members, "id"));
 	put_if_present(t, "partition");
 	put_if_present(t, "renamed");
 	buf_puts(t->b, "}}");
@@ -135,16 +138,6 @@ static struct envelope_part put_change(struct translation *t, char op)
 static void add_keyed(struct translation *t, size_t topic_at, struct envelope_part key, struct envelope_part value)
 {
 	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .value = value});
-}
-
-/* Without the id, a consumer that drops the repeat of a later create would still apply a repeated tombstone. */
-static void add_tombstone(struct translation *t, size_t topic_at, struct envelope_part key)
-{
-	const char *id = line_text(&t->line, "id");
-	const size_t at = t->b->len;
-
-	buf_puts(t->b, id != NULL ? id : "");
-	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .id = part_since(t->b, at)});
 }
 
 static bool has_null_in_key(const struct line *l, const struct line_fields *row)
@@ -178,7 +171,7 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 	if (has_new)
 		add_keyed(t, topic_at, new_key, put_change(t, line_find(&t->line.members, "seq") != NULL ? 'c' : 'r'));
 	if (has_old) {
-		add_tombstone(t, topic_at, old_key);
+		add_keyed(t, topic_at, old_key, null); /* the tombstone */
 		add_keyed(t, topic_at, old_key, put_change(t, 'd'));
 	}
 	return true;

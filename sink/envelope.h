@@ -21,7 +21,7 @@ struct envelope {
 	enum envelope_route route;
 	struct envelope_part key;   /* never null, which a compacted topic would refuse */
 	struct envelope_part value; /* null for a tombstone */
-	struct envelope_part id;    /* the event's, for the header of a tombstone; otherwise null */
+	struct envelope_part id;    /* the event's, for a header; null in a snapshot */
 };
 
 /* Zero-initialise it. */

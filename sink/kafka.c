@@ -163,7 +163,8 @@ static void produce(struct kafka *k, uint8_t *bytes, const struct envelope *e, i
 
 	if (e->id.len > 0)
 		code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),
-				   RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+				   RD_KAFKA_V_KEY(key, e->key.len), RD_KAFKA_V_VALUE(value, e->value.len),
+				   RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
 				   RD_KAFKA_V_HEADER("id", &bytes[e->id.at], e->id.len), RD_KAFKA_V_END);
 	else
 		code = k->producev(k->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(partition),

@@ -114,7 +114,7 @@ class MockKafka:
         """The same without the messages that the manual tells a consumer to drop, in a topic without a truncate."""
         messages, seen = [], set()
         for partition, key, value, headers in self.read_with_headers(topic):
-            event_id = value["source"]["id"] if value else headers.get("id")
+            event_id = headers.get("id")
             if event_id is None or (partition, json.dumps(key), event_id) not in seen:
                 messages.append((partition, key, value))
             seen.add((partition, json.dumps(key), event_id))

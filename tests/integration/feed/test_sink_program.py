@@ -182,7 +182,7 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
 
     def source(table, seq):
         return {"ts_ms": 1798185600123, "source": {"connector": "grizzly", "ts_ms": 1798185600123, "db": "db",
-                                                   "table": table, "lsn": 7, "seq": seq, "id": "%d-5be0c11d" % seq}}
+                                                   "table": table, "lsn": 7, "seq": seq}}
 
     assert kafka.read("db") == [(0, {"databaseName": "db"}, {"ddl": "CREATE TABLE u(a)", **source(None, 1)})]
     messages = kafka.read("db.t")
@@ -191,6 +191,8 @@ def kafka_gets_envelopes_and_reports_failures(ctx):
     assert values == [{"before": None, "after": row, "op": "c", **source("t", 2)},
                       {"before": row, "after": None, "op": "d", **source("t", 3)}, None]
     assert len(large["after"]["v"]) == 1_500_000
+    assert sorted(headers.get("id", "none") for topic in ("db", "db.t") for *_, headers in
+                  kafka.read_with_headers(topic)) == ["%d-5be0c11d" % seq for seq in (1, 2, 3, 3, 5)] + ["none"]
     write(ctx, "librdkafka.so.1", "")
     assert once(ctx, url, LD_LIBRARY_PATH=ctx.directory).startswith("Kafka needs the package librdkafka1: ")
 

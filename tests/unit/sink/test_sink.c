@@ -8,10 +8,9 @@
 /* In these texts an apostrophe stands for a quotation mark. */
 #define BEAR(op, seq) "{'op':'" op "','seq':" #seq ",'id':'" #seq "-5be0c11d','lsn':78,'table':'bear',"
 #define COMMIT(time)  "{'op':'commit','seq':9,'id':'9-5be0c11d','lsn':78,'time':'1970-01-01T00:00:" time "Z'}\n"
-#define SOURCE_WITH_ID(ts_ms, table, seq, id)                                                                          \
+#define SOURCE(ts_ms, table, seq)                                                                                      \
 	",'ts_ms':" #ts_ms ",'source':{'connector':'grizzly','ts_ms':" #ts_ms ",'db':'db','table':" table              \
-	",'lsn':78,'seq':" #seq ",'id':" id "}}\n"
-#define SOURCE(ts_ms, table, seq) SOURCE_WITH_ID(ts_ms, table, seq, "'" #seq "-5be0c11d'")
+	",'lsn':78,'seq':" #seq "}}\n"
 
 static struct buf quoted(const char *text)
 {
@@ -77,7 +76,7 @@ UNIT_TEST(the_rows_of_a_renamed_table_are_marked)
 {
 	expect(BEAR("insert", 1) "'renamed':true,'key':['id'],'new':{'id':1}}\n",
 	       "db.bear {'id':1} {'before':null,'after':{'id':1},'op':'c','ts_ms':7,'source':{'connector':'grizzly',"
-	       "'ts_ms':7,'db':'db','table':'bear','lsn':78,'seq':1,'id':'1-5be0c11d','renamed':true}}\n");
+	       "'ts_ms':7,'db':'db','table':'bear','lsn':78,'seq':1,'renamed':true}}\n");
 }
 
 UNIT_TEST(values_stay_exact)
@@ -96,7 +95,7 @@ UNIT_TEST(each_event_has_the_time_of_its_own_commit)
 	       "{'op':'schema','seq':1,'id':'1-5be0c11d','lsn':78,'sql':'A'}\n" COMMIT("01")
 	       "{'op':'schema','seq':3,'id':'3-5be0c11d','lsn':78,'sql':'B'}\n" COMMIT("02")
 	       "{'op':'schema','seq':5,'id':'5-5be0c11d','lsn':78,'sql':'C'}\n",
-	       "db.t {'rowid':1} {'before':null,'after':{'a':1},'op':'r'" SOURCE_WITH_ID(7, "'t'", null, "null")
+	       "db.t {'rowid':1} {'before':null,'after':{'a':1},'op':'r'" SOURCE(7, "'t'", null)
 	       "db {'databaseName':'db'} {'ddl':'A'" SOURCE(1000, "null", 1)
 	       "db {'databaseName':'db'} {'ddl':'B'" SOURCE(2000, "null", 3)
 	       "db {'databaseName':'db'} {'ddl':'C'" SOURCE(7, "null", 5));
