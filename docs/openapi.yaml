@@ -542,6 +542,7 @@ paths:
   /slow:
     parameters:
       - $ref: "#/components/parameters/Last"
+      - {name: depths, in: query, description: Adds `plan_depths`., schema: {type: integer, const: 1}}
     get:
       operationId: getSlowStatements
       tags: [Monitoring]
@@ -1647,5 +1648,8 @@ components:
         elapsed_us: {type: integer, format: int64}
         sql: {type: string, description: The statement without its literal values.}
         plan: {type: [string, "null"], description: The query plan.}
-        plan_depths: {type: array, items: {type: integer}, description: How deep each step of the plan is nested.}
+        plan_depths:
+          type: array
+          items: {type: integer}
+          description: With `depths=1`, how deep each step of the plan is nested.
         hint: {type: string, description: "Advice, if its tables have several indexes and no statistics."}

@@ -20,9 +20,15 @@ struct json *json_log_entry(uint64_t wall_us, const char *node);
 enum db_err json_log_append(const char *path, int *kept_fd, struct json *entry, struct errmsg *em);
 /* Appends to a file that is never rotated, and frees entry. If root writes, the owner of owner_dir gets the file. */
 enum db_err json_log_append_unrotated(const char *path, const char *owner_dir, struct json *entry, struct errmsg *em);
-/* Appends the newest entries to out as a JSON array, oldest first: at most count_max, and none before since_wall_us. A
- * file that is missing has no entries. */
-enum db_err json_log_put_newest(struct buf *out, const char *path, size_t count_max, uint64_t since_wall_us,
+
+struct json_log_selection {
+	size_t count_max;
+	uint64_t since_wall_us;
+	const char *omitted_key; /* of each entry; may be NULL */
+};
+
+/* Appends the newest of the selected entries to out as a JSON array, oldest first. A missing file has no entries. */
+enum db_err json_log_put_newest(struct buf *out, const char *path, const struct json_log_selection *selection,
 				struct errmsg *em);
 
 #endif

@@ -33,12 +33,16 @@ function explanation(thresholdMs, count) {
     '`SCAN` in a plan reads a whole table: an index may help.';
 }
 
+// A partition of an earlier release refuses the option.
+const getStatements = path => get(`${path}?depths=1`)
+  .catch(error => error.message.includes('(status 400)') ? get(path) : Promise.reject(error));
+
 export function create(partition) {
   const list = new ClampedList();
   const search = statementSearch(() => list.render && list.show(list.render));
 
   async function refresh() {
-    const {statements, slow_query_ms: thresholdMs} = await get(`${prefixOf(partition)}/slow`);
+    const {statements, slow_query_ms: thresholdMs} = await getStatements(`${prefixOf(partition)}/slow`);
     list.show(() => {
       const rows = rowsOf(statements.filter(search.matches), list);
       return [html('p', {}, withCode(explanation(thresholdMs, statements.length))), rows.length > 0 ?

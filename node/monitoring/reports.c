@@ -45,6 +45,7 @@
 #define RELAY_PREFIX          "/partitions/"
 #define RELAY_TIMEOUT_MS      7000 /* an endpoint without a master says why after 5 s */
 #define RELAY_PAUSE_MS        100
+#define DEPTHS_OPTION         "depths=1"
 
 struct job {
 	struct reports *reports;
@@ -54,6 +55,7 @@ struct job {
 	const struct report *report;
 	uint64_t deadline_ms;
 	size_t last;             /* how many entries */
+	bool with_depths;        /* of the plans in /slow */
 	struct catalog *catalog; /* set if the request is relayed, as are the following */
 	unsigned partition;
 	struct buf path;
@@ -131,13 +133,13 @@ static enum db_err put_cluster(struct reports *r, struct job *job)
 }
 
 /* Ends the answer's object with the array of entries. */
-static enum db_err put_entries(struct reports *r, struct job *job, const char *path, size_t count_max,
-			       uint64_t since_us)
+static enum db_err put_entries(struct reports *r, struct job *job, const char *path,
+			       const struct json_log_selection *selection)
 {
 	enum db_err err;
 
 	pthread_mutex_lock(&r->host_mutex);
-	err = json_log_put_newest(&job->body, path, count_max, since_us, &job->em);
+	err = json_log_put_newest(&job->body, path, selection, &job->em);
 	pthread_mutex_unlock(&r->host_mutex);
 	buf_puts(&job->body, "}\n");
 	return err;
@@ -146,7 +148,7 @@ static enum db_err put_entries(struct reports *r, struct job *job, const char *p
 static enum db_err put_events(struct reports *r, struct job *job)
 {
 	buf_puts(&job->body, "{\"status\":\"ok\",\"events\":");
-	return put_entries(r, job, EVENTS_PATH, job->last, 0);
+	return put_entries(r, job, EVENTS_PATH, &(struct json_log_selection){.count_max = job->last});
 }
 
 static enum db_err put_history(struct reports *r, struct job *job)
@@ -156,14 +158,18 @@ static enum db_err put_history(struct reports *r, struct job *job)
 	buf_printf(&job->body,
 		   "{\"status\":\"ok\",\"now_ms\":%" PRIu64 ",\"interval_ms\":%" PRIu64 ",\"samples\":", now_us / 1000,
 		   SAMPLE_US / 1000);
-	return put_entries(r, job, LOAD_PATH, SIZE_MAX, now_us - HISTORY_US);
+	return put_entries(r, job, LOAD_PATH,
+			   &(struct json_log_selection){SIZE_MAX, .since_wall_us = now_us - HISTORY_US});
 }
 
+/* A client that validates the response against the schema of 0.7.0 would reject plan_depths. */
 static enum db_err put_slow(struct reports *r, struct job *job)
 {
+	const struct json_log_selection selection = {job->last, .omitted_key = job->with_depths ? NULL : "plan_depths"};
+
 	buf_printf(&job->body, "{\"status\":\"ok\",\"slow_query_ms\":%" PRIu64 ",\"statements\":",
 		   (uint64_t)r->env->slow_log.threshold_us / 1000);
-	return put_entries(r, job, SLOW_LOG_PATH, job->last, 0);
+	return put_entries(r, job, SLOW_LOG_PATH, &selection);
 }
 
 static bool is_cancelled(void *arg)
@@ -378,12 +384,24 @@ static bool find_report(struct job *job, const char *path)
 	return job->report != NULL;
 }
 
+static bool parse_option(struct job *job, const char *option, size_t len)
+{
+	const size_t key_len = strlen("last=");
+	int64_t last;
+
+	if (job->report->put == put_slow && len == strlen(DEPTHS_OPTION) && memcmp(option, DEPTHS_OPTION, len) == 0) {
+		job->with_depths = true;
+		return true;
+	}
+	if (strncmp(option, "last=", key_len) != 0 || !json_parse_int(option + key_len, len - key_len, &last))
+		return false;
+	job->last = (size_t)last;
+	return last >= 1 && last <= ENTRIES_MAX;
+}
+
 /* Also makes the path for a relay. /size becomes a query, which partitions of older releases understand too. */
 static bool parse_options(struct job *job, const char *options)
 {
-	const size_t key_len = strlen("last=");
-	int64_t last = ENTRIES_DEFAULT;
-
 	if (strcmp(job->report->path, "/size") == 0 && options != NULL) {
 		buf_printf(&job->path,
 			   "/db/query?db_timeout=5s&q=SELECT+total((SELECT+pgsize+FROM+dbstat('main',1)+WHERE+name%%3D"
@@ -391,12 +409,17 @@ static bool parse_options(struct job *job, const char *options)
 			   options, 0);
 		return hex_is_digits(options, strlen(options));
 	}
-	if (options != NULL && (strncmp(options, "last=", key_len) != 0 ||
-				!json_parse_int(options + key_len, strlen(options) - key_len, &last)))
-		return false;
-	job->last = (size_t)last;
-	buf_printf(&job->path, "%s?last=%zu%c", job->report->path, job->last, 0);
-	return last >= 1 && last <= ENTRIES_MAX;
+	job->last = ENTRIES_DEFAULT;
+	while (options != NULL) {
+		const char *end = strchrnul(options, '&');
+
+		if (!parse_option(job, options, (size_t)(end - options)))
+			return false;
+		options = *end != '\0' ? end + 1 : NULL;
+	}
+	buf_printf(&job->path, "%s?last=%zu%s%c", job->report->path, job->last,
+		   job->with_depths ? "&" DEPTHS_OPTION : "", 0);
+	return true;
 }
 
 static bool start_job(struct reports *r, struct job *job)
@@ -427,7 +450,8 @@ void reports_on_request(void *env, struct http_request *req)
 	else if (job->report->put == put_archive && !http_request_may(req, AUTH_ADMIN, ROLE_BACKUP))
 		http_refuse_token(req, AUTH_ADMIN, ROLE_BACKUP);
 	else if (!parse_options(job, http_request_options(req)))
-		http_reply_errorf(req, QUERY_BAD_REQUEST, "the only option is last=N, with N from 1 to 10000");
+		http_reply_errorf(req, QUERY_BAD_REQUEST,
+				  "the only option is last=N, with N from 1 to 10000; /slow also takes " DEPTHS_OPTION);
 	else if (!start_job(r, job))
 		http_reply_errorf(req, QUERY_OVERLOADED, "too many requests for reports wait, or the node is stopping");
 	else

@@ -39,7 +39,7 @@ def reports_need_a_token_and_outlive_a_failover(c):
     c.client().request("GET", "/archive", token=token).must_fail(403, "FORBIDDEN")
     assert c.client().request("GET", "/status", token=token).headers["grizzly-role"] == "read"
     assert get(c, "/status").headers["grizzly-role"] == "admin"
-    for options in ("last=0", "last=10001", "last=", "x"):
+    for options in ("last=0", "last=10001", "last=", "x", "depths=1", "last=1&"):
         get(c, "/events?" + options).must_fail(400, "BAD_REQUEST")
     c.ok("CREATE TABLE t(a)")
     c.ok(SLOW)
@@ -52,6 +52,9 @@ def reports_need_a_token_and_outlive_a_failover(c):
     c.wait_writable()
     assert sample in get(c, "/history").json["samples"] and slow[0] in get(c, "/slow").json["statements"]
     assert "SCAN" in slow[0]["plan"] and "private" not in slow[0]["sql"], slow
+    nested, = [s for s in get(c, "/slow?depths=1&last=100").json["statements"] if s["time"] == slow[0]["time"]]
+    depths = nested.pop("plan_depths")
+    assert nested == slow[0] and len(depths) == len(nested["plan"].split("; ")) and max(depths) > 0, (nested, depths)
     events = get(c, "/events").json["events"]
     assert events and events == [json.loads(line)
                                  for line in c.command("events", "--json").stdout.splitlines()][:len(events)]
