@@ -19,6 +19,10 @@
 
 #define ATTEMPTS_MAX 4 /* when the schema or the partitions change meanwhile */
 
+/* A move changes the catalog at each handover, and this partition may commit that change later than the others. */
+#define CANCEL_ATTEMPTS_MAX   9
+#define CANCEL_FIRST_PAUSE_MS 10
+
 #define COPIED_TABLES "SELECT name FROM _grizzly_tables WHERE kind = 'copied'"
 
 /* A statement that is being executed. */
@@ -28,7 +32,7 @@ struct change {
 	unsigned number;
 	const char *addresses;
 	struct catalog *catalog; /* its own copy; for a plain cluster, that of the group that it would found */
-	bool is_plain, is_confirmed;
+	bool is_plain, is_confirmed, cancels_moves;
 	char *message;
 };
 
@@ -365,6 +369,7 @@ static enum query_code rebalance(struct change *c)
 		return m->io->error.code;
 	partition_set_remove(&staying, c->number);
 	if (c->kind == ADMIN_STOP_REBALANCE || (is_empty && catalog_is_moving(&next))) {
+		c->cancels_moves = true;
 		cancel_moves(&next, c->number);
 	} else if (catalog_is_moving(&next)) {
 		snprintf(c->message, ERRMSG_TEXT_MAX, "buckets are already moving; see SHOW PARTITIONS");
@@ -408,8 +413,11 @@ enum query_code membership_execute(struct mover *m, const struct admin_statement
 	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->io->error.code;
 
 	assert(m->has_statement && !m->io->repairs);
-	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
-	     attempt++) {
+	for (unsigned attempt = 0; code == QUERY_CONFLICT || code == QUERY_GONE; attempt++) {
+		if (attempt >= (c.cancels_moves ? CANCEL_ATTEMPTS_MAX : ATTEMPTS_MAX))
+			break;
+		if (c.cancels_moves && mover_pause(m, CANCEL_FIRST_PAUSE_MS << (attempt - 1)) != QUERY_OK)
+			return m->io->error.code;
 		code = read_catalog(&c);
 		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->io->f->fence.is_at_address)
 			code = check_number(&c) == QUERY_OK ? relocate(m, c.catalog, number, addresses, message)

@@ -136,11 +136,7 @@ class MoveRound:
                 self.g.begin(STOP, at)
                 self.history.append(STOP)
                 self.counts["cancelled moves"] += 1
-                sql = STOP
-        response = self.g.statement.result()
-        # The move changes the catalog too, and goes on if STOP has given up after a few such conflicts.
-        if not (sql == STOP and response.json.get("code") == "CONFLICT" and "meanwhile" in response.json["message"]):
-            response.must()
+        self.g.statement.result().must()
 
     def move(self):
         g, self.history = self.g, []
