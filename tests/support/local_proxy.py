@@ -11,11 +11,12 @@ from support.driver import url_of
 from support.metrics import metrics
 
 
-def spawn(ctx, words, listener, **options):
+def spawn(ctx, words, listener, build=None, **options):
     """Passes a listener on as systemd does for a socket unit."""
     activate = ["sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=${LISTEN_FDS:-1} exec "$@" 3<&0 </dev/null', "sh"]
-    return subprocess.Popen([*(activate if listener else []), os.path.join(ctx.build_dir, "grizzly-proxy"), *words],
-                            stdin=listener or subprocess.DEVNULL, **options)
+    program = os.path.join(build or ctx.build_dir, "grizzly-proxy")
+    return subprocess.Popen([*(activate if listener else []), program, *words], stdin=listener or subprocess.DEVNULL,
+                            **options)
 
 
 class LocalProxy:
@@ -23,8 +24,8 @@ class LocalProxy:
 
     address, tls = "127.0.0.1", None
 
-    def __init__(self, c, *words, urls=None, ready=True, environment=None, inherits_socket=False):
-        self.c, self.ctx, self.token = c, c.ctx, c.token
+    def __init__(self, c, *words, urls=None, ready=True, environment=None, inherits_socket=False, build=None):
+        self.c, self.ctx, self.token, self.build = c, c.ctx, c.token, build
         self.environment = environment or c.ctx.environment
         self.ports = Ports(0)
         self.port = self.ports.base
@@ -39,7 +40,8 @@ class LocalProxy:
 
     def start(self, ready=True):
         with open(self.log_path, "ab") as out:
-            self.process = spawn(self.ctx, self.words, self.listener, stdout=out, stderr=out, env=self.environment())
+            self.process = spawn(self.ctx, self.words, self.listener, self.build, stdout=out, stderr=out,
+                                 env=self.environment())
         self.await_status("/ready" if ready else "/health", 200)
 
     def set_urls(self, urls):

@@ -18,8 +18,8 @@ def run(words, directory, **more):
     return done.stdout
 
 
-def make(build, *assignments):
-    run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), *assignments, *PROGRAMS], build)
+def make(build, *assignments, programs=PROGRAMS):
+    run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), *assignments, *programs], build)
 
 
 def take(build, place, programs=PROGRAMS):
@@ -63,6 +63,13 @@ def export_tree(top, commit, directory):
     os.unlink(os.path.join(directory, "tree.tar"))
 
 
+def old_driver(ctx, revision=None):
+    """Returns a PYTHONPATH with the package grizzlydb of release_commit()."""
+    package = os.path.join(ctx.directory, "old-driver.zip")
+    git(ctx.source_dir, "archive", "-o", package, release_commit(ctx.source_dir, revision) + ":clients/python")
+    return package
+
+
 def last_release(ctx):
     return release(ctx, None)
 
@@ -72,14 +79,16 @@ def release(ctx, revision):
     commit = release_commit(ctx.source_dir, revision)
     place = pathlib.Path(ctx.source_dir, "build-tools", "release-" + commit[:8])
     place.mkdir(parents=True, exist_ok=True)
+    has_proxy = git(ctx.source_dir, "ls-tree", commit, "proxy")
+    programs = (*PROGRAMS, "grizzly-proxy") if has_proxy else PROGRAMS
     with open(place / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (place / PROGRAMS[-1]).exists():
+        if not (place / programs[-1]).exists():
             source = os.path.join(ctx.directory, "release")
             export_tree(ctx.source_dir, commit, source)
             run(["autoreconf", "-fi"], source)
             # Without -MD, ccache preprocesses each file a second time.
             run(["./configure", "--disable-dependency-tracking", "CFLAGS=-O0 -MD"], source)
-            make(source)
-            take(source, place)
+            make(source, programs=programs)
+            take(source, place, programs)
     return str(place)

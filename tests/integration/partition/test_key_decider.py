@@ -22,7 +22,7 @@ from support.hrana import Stream, execute, fails as request_fails, open_stream, 
 from support.local_proxy import LocalProxy
 from support.lock_replays import kill_master
 from support.proxy import NO_ROUTE, Proxy, Request, response
-from support.releases import git, release, release_commit, start_build, take
+from support.releases import old_driver, release, start_build, take
 
 OLD_RELEASE = "f2fd0efb"  # 0.7.0, the last that knows no buckets
 BUCKET = ";decided-by-owner-of-bucket="
@@ -600,8 +600,7 @@ def an_old_partition_decides_for_a_new_router(ctx: Any) -> None:
 def the_old_driver_commits_once_through_partition_1(ctx: Any) -> None:
     g = Group(ctx)
     account, relay = Account(g), Proxy((g[2].address, g[2].port))
-    package = os.path.join(ctx.directory, "old.zip")
-    git(ctx.source_dir, "archive", "-o", package, release_commit(ctx.source_dir, OLD_RELEASE) + ":clients/python")
+    package = old_driver(ctx, OLD_RELEASE)
     program = "import sys, grizzlydb; db = grizzlydb.connect(); db.execute(sys.argv[1]); db.commit()"
     for count, is_delivered in enumerate((True, False), 1):
         caught = disturb_commit(relay, is_delivered, lambda: kill_master(g[2]))
