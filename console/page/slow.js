@@ -33,9 +33,9 @@ function explanation(thresholdMs, count) {
     '`SCAN` in a plan reads a whole table: an index may help.';
 }
 
-// A partition of an earlier release refuses the option.
-const getStatements = path => get(`${path}?depths=1`)
-  .catch(error => error.message.includes('(status 400)') ? get(path) : Promise.reject(error));
+// A node of an earlier release refuses the option. If it belongs to another partition, the relay quotes its status.
+const isRefusal = ({code, message}) => code === 'BAD_REQUEST' || message.includes('(status 400)');
+const getStatements = path => get(`${path}?depths=1`).catch(error => isRefusal(error) ? get(path) : Promise.reject(error));
 
 export function create(partition) {
   const list = new ClampedList();

@@ -261,6 +261,9 @@ def watch_a_failover(c, b):
         b.wait_for(text % ready)
         check_page(c, b)
     b.wait_for("\n      RECURSIVE STEP\n         SCAN n")
+    # Release 0.7.0 knows no depths, and refuses them as this one refuses any unknown option.
+    b.run("const send = fetch; window.fetch = (path, options) => send(path.replace('?depths=', '?unknown='), options)")
+    b.wait_for("\nRECURSIVE STEP\nSCAN n")
     for words, shown in (("absent", "No statement matches."), ("GUESSED max", "SCAN")):
         fill(b, {"Search statements": words})
         b.wait_for(shown)
