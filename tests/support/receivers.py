@@ -114,10 +114,10 @@ class MockKafka:
         """The same without the messages that the manual tells a consumer to drop, in a topic without a truncate."""
         messages, seen = [], set()
         for partition, key, value, headers in self.read_with_headers(topic):
-            event_id = headers.get("id")
-            if event_id is None or (partition, json.dumps(key), event_id) not in seen:
+            identity = partition, json.dumps(key), headers.get("id"), value and value.get("op")
+            if "id" not in headers or identity not in seen:
                 messages.append((partition, key, value))
-            seen.add((partition, json.dumps(key), event_id))
+            seen.add(identity)
         return messages
 
     def read_with_headers(self, topic):

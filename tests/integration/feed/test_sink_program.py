@@ -205,7 +205,7 @@ def a_repeated_tombstone_is_dropped_like_its_delete(ctx):
     with Sink(ctx, "kafka://%s/db" % kafka.address) as sink:
         assert [sink(batch), sink(batch)] == ["ok", "ok"]
     assert [value and value["op"] for _, key, value in kafka.read_without_repeats("db.t")
-            if key == {"id": 1}] == ["c", "d", "c", "d", "c"]
+            if key == {"id": 1}] == ["c", "d", None, "c", "d", None, "c"]
 
 
 @scenario(start=False)
