@@ -50,4 +50,5 @@ def it_waits_for_a_handover_that_its_partition_has_yet_to_commit(ctx):
     finally:
         commit.may_pass.set()
     g.statement.result().must()
+    assert greetings.count >= 6
     assert g.query("SELECT count(*), sum(id) FROM t", at=2).rows == [[200, 20100]]
