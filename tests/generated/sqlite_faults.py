@@ -13,6 +13,7 @@ ORDINARY = Planner(FAULTY_OPTIMIZATIONS, "")
 REVERSED = Planner(FAULTY_OPTIMIZATIONS, reference.SIMPLE.pragmas + "; PRAGMA reverse_unordered_selects = ON")
 # With `j = 'a'` in WHERE, SQLite may evaluate json_extract(j, …) for that constant, although no row has it.
 WITHOUT_CONSTANT_PROPAGATION = Planner(FAULTY_OPTIMIZATIONS | 0x8000, reference.SIMPLE.pragmas)
+WITHOUT_LIKE_SEARCHES = reference.SIMPLE._replace(like_searches=False)  # The reference keeps its primary keys' indexes.
 
 
 def local_plans(schema, statistics):
@@ -27,7 +28,8 @@ def local_plans(schema, statistics):
 def other_plans(schema, statistics):
     yield from local_plans(schema, statistics)
     # Here the reference itself has the fault, and Grizzly does not.
-    yield reference.image_of(schema, schema.create(has_places=False, has_indexes=False)), WITHOUT_CONSTANT_PROPAGATION
+    for planner in WITHOUT_CONSTANT_PROPAGATION, WITHOUT_LIKE_SEARCHES:
+        yield reference.image_of(schema, schema.create(has_places=False, has_indexes=False)), planner
     if any(table.place != LOCAL for table in schema.tables):  # Such a table has other costs, and so other join orders.
         for table, rows in itertools.product(schema.tables, (1, 100, 10 ** 9)):
             size = "INSERT INTO sqlite_stat1 VALUES (%s, NULL, '%d')" % (literal(schema.names[table.name]), rows)
