@@ -415,6 +415,7 @@ void hrana_start(struct front_request *req, uint64_t term)
 	if (h->baton.id != NULL && !take_stream(h, token, term))
 		return;
 	if (h->stream == NULL) {
+		h->may_repeat_lost_commit |= hrana_may_repeat_commit(h);
 		h->baton.id = NULL;
 		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
 	}

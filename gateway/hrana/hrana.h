@@ -39,6 +39,7 @@ struct hrana {
 
 	bool has_started;             /* hrana_start() was called */
 	bool has_taken_stream;        /* the baton was current, so no copy of the request has run */
+	bool may_repeat_lost_commit;  /* hrana_may_repeat_commit(), from before baton.id was cleared */
 	bool is_refused;              /* the run only reports h->loss */
 	bool is_in_gate;              /* it is counted in txn_gate.open */
 	struct client_stream *stream; /* NULL: the run has not begun */

@@ -53,13 +53,21 @@ static bool needs_baton(const struct hrana *h)
 	return h->drops_baton && (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
 }
 
+/* Whether an earlier copy may have committed the transaction. BAD_REQUEST comes from the key's record, which says that it
+ * has not. */
+static bool leaves_doubt(const struct hrana *h, const struct query_error *error)
+{
+	return baton_has_transaction(&h->baton) &&
+	       (hrana_may_repeat_commit(h) || (h->may_repeat_lost_commit && error->code != QUERY_BAD_REQUEST));
+}
+
 /* code: what the client gets. is_verified: the master has sent the error, so its outcome stands. */
 static void report(struct hrana *h, const struct query_error *error, enum query_code code, bool is_verified)
 {
 	h->loss.error = *error;
 	h->loss.error.code = code;
 	activity_end(h->req->query->activity, error);
-	if (!is_verified && !error->outcome_unknown && baton_has_transaction(&h->baton) && hrana_may_repeat_commit(h)) {
+	if (!is_verified && !error->outcome_unknown && leaves_doubt(h, error)) {
 		query_error_set(&h->loss.error, code, HRANA_IN_DOUBT ": %.200s", error->message);
 		h->loss.error.outcome_unknown = true;
 		h->loss.error.reason = error->reason;
