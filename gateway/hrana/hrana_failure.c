@@ -53,8 +53,8 @@ static bool needs_baton(const struct hrana *h)
 	return h->drops_baton && (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
 }
 
-/* Whether an earlier copy may have committed the transaction. BAD_REQUEST comes from the key's record, which says that it
- * has not. */
+/* Whether an earlier copy may have committed the transaction. BAD_REQUEST means that the key is revoked, or that
+ * another request has used it. */
 static bool leaves_doubt(const struct hrana *h, const struct query_error *error)
 {
 	return baton_has_transaction(&h->baton) &&
