@@ -97,14 +97,24 @@ bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_
 	return is_outdated;
 }
 
-bool claimant_bypass_snapshot(struct claimant *c, const struct claim_set *reads)
+bool claimant_may_bypass_snapshot(const struct claimant *c, const struct claim_set *reads)
 {
 	bool is_allowed;
 
 	pthread_mutex_lock(&c->all->mutex);
-	is_allowed = scheduler_bypass_snapshot(c->all->scheduler, &c->owner, reads);
+	is_allowed = scheduler_may_bypass_snapshot(c->all->scheduler, &c->owner, reads);
 	pthread_mutex_unlock(&c->all->mutex);
 	return is_allowed;
+}
+
+void claims_note_unclaimed_commit(struct claims *all, uint64_t lsn)
+{
+	all->unclaimed_lsn = lsn;
+}
+
+bool claims_have_unclaimed_commit(const struct claims *all, uint64_t after_lsn)
+{
+	return all->unclaimed_lsn > after_lsn;
 }
 
 bool claimant_begin_write(struct claimant *c, uint64_t label)

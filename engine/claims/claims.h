@@ -66,8 +66,12 @@ struct intent claims_get_intent(struct claims *all, uint64_t form);
 
 /* Before a parallel transaction takes a snapshot. */
 bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
-bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_set *set); /* for these claims */
-bool claimant_bypass_snapshot(struct claimant *c, const struct claim_set *reads);          /* see scheduler.h */
+bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_set *set);  /* for these claims */
+bool claimant_may_bypass_snapshot(const struct claimant *c, const struct claim_set *reads); /* see scheduler.h */
+/* The record at this LSN may have changes without row claims, so every earlier snapshot counts as outdated. The writer
+ * calls this before the record can become visible. */
+void claims_note_unclaimed_commit(struct claims *all, uint64_t lsn);
+bool claims_have_unclaimed_commit(const struct claims *all, uint64_t after_lsn);
 /* Before a job goes to the writer. Returns whether the job must claim its writes. */
 bool claimant_begin_write(struct claimant *c, uint64_t label);
 /* A counted write must claim its writes after all. It will take long, and transactions should not wait for it. */

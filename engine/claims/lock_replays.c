@@ -50,6 +50,7 @@ static void expect_replays(struct claims *all, uint64_t for_ms)
 void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term)
 {
 	pthread_mutex_lock(&all->mutex);
+	all->unclaimed_lsn = 0; /* That record may have been truncated. */
 	lock_grants_begin_term(all->grants, term, previous_term, clock_wall_us());
 	if (previous_term != 0)
 		expect_replays(all, NEW_TERM_MS);

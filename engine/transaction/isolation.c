@@ -106,19 +106,28 @@ static bool reads_schema(const struct query_statement *s, enum sql_kind kind)
 				    sql_has_word(s->sql, end, "sqlite_schema") || sql_has_word(s->sql, end, "pragma_"));
 }
 
+/* The finder compares a statement's reads only with the row claims of later commits. */
+static bool misses_unclaimed_commit(const struct segment *g, const struct statement_text *text)
+{
+	const struct stream *s = g->run->stream;
+
+	return claimant_is_transaction(&s->claimant) && takes_claims(g, text) &&
+	       claims_have_unclaimed_commit(s->claimant.all, s->snapshot.snapshot.lsn);
+}
+
 /* A transaction that has given the write lock back uses only its new tables and the schema. */
 bool isolation_needs_new_snapshot(const struct segment *g, const struct query_statement *statement,
 				  const struct statement_text *text)
 {
 	const bool describes = run_current(g->run)->kind == STEP_DESCRIBE;
 
-	if (!describes && !g->log->has_left_lock)
-		return false;
 	if (g->place != PLACE_PRIVATE || !is_read_committed(g->run) || sql_is_control(text->kind) ||
 	    !has_old_snapshot(g->run))
 		return false;
 	if (describes)
 		return old_schema_may_have_changed(g);
+	if (!g->log->has_left_lock)
+		return misses_unclaimed_commit(g, text);
 	if (g->log->new_tables.may_be_old)
 		return text->kind != SQL_DML; /* COMMIT checks a write. */
 	return reads_schema(statement, text->kind) && old_schema_may_have_changed(g);

@@ -11,7 +11,7 @@ void isolation_join_group(struct stream_state *state); /* A group serves /read-c
 
 /* Whether the segment must end, so that the statement gets a new snapshot. */
 bool isolation_needs_new_segment(const struct segment *g, const struct statement_text *text);
-/* Whether a statement that gets no finder needs a newer snapshot than its private connection has. */
+/* Whether a statement needs a newer snapshot than its private connection has, for a reason that no finder sees. */
 bool isolation_needs_new_snapshot(const struct segment *g, const struct query_statement *statement,
 				  const struct statement_text *text);
 /* Has the connection read the transaction's snapshot, which its first statement that needs one takes. False: the

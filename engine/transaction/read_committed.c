@@ -96,7 +96,7 @@ static bool can_bypass(const struct statement_run *r, const struct execution *x,
 		return false;
 	if (!level->facts.has_fixed_reads || level->facts.has_inexact_reads)
 		reads = claim_finder_possible_reads(x->finder);
-	return claimant_bypass_snapshot(x->claimant, reads);
+	return claimant_may_bypass_snapshot(x->claimant, reads);
 }
 
 static enum execution_end run_read(struct statement_run *r, struct execution *x)

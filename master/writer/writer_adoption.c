@@ -210,6 +210,7 @@ static void seal(struct writer *w, struct write_job *job, struct private_result 
 	writer_count_adoption(w, ADOPTION_OK, NULL);
 	writer_note_change(w, job, w->conn->ids.key_count);
 	writer_note_written_tables(w, &r->written_rows);
+	writer_note_if_unclaimed(w, job);
 	job->answer = r->answer;
 	r->answer = (struct buf){0};
 	drop_result(job); /* Its snapshot would keep log segments whose space the record may need. */

@@ -61,6 +61,14 @@ struct claim_finder *job_begin_claims(const struct write_job *job, struct query_
 	return finder;
 }
 
+void writer_note_if_unclaimed(const struct writer *w, const struct write_job *job)
+{
+	const struct claimant *claimant = job_claimant(job);
+
+	if (claimant != NULL && (job->claimant == NULL || claimant_is_counted(claimant) || w->stand_in != NULL))
+		claims_note_unclaimed_commit(claimant->all, w->open_lsn);
+}
+
 /* The job may still be executing, or have ended. */
 static void wake(void *arg)
 {

@@ -382,6 +382,8 @@ void job_extend_turn(struct write_job *job);
 bool job_needs_no_watch(const struct write_job *job);
 /* Begins to collect the claims of the job's writes. NULL: it needs none, or memory is short. */
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
+/* Before a job's changes are committed. Those of an online index or under the write lock have no row claims. */
+void writer_note_if_unclaimed(const struct writer *w, const struct write_job *job);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);
 /* Passes the claims of an ended job to job->heir, and that to the job's batch. Takes the mutex. */

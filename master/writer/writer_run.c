@@ -432,6 +432,7 @@ static void run_alone(struct writer *w, struct write_job *job)
 	bool moves_rows = job->feed == FEED_SWITCH_NONE && !job->is_empty_record;
 
 	w->open_lsn = store_tip_lsn(w->options.store) + 1;
+	writer_note_if_unclaimed(w, job);
 	if (batch == NULL || !may_run)
 		query_error_set(&job->error, QUERY_INTERNAL, "cannot begin a transaction");
 	else
@@ -561,6 +562,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 	}
 	if (writer_has_table_claims(w))
 		writer_require_claims(w, job); /* They show which tables it writes. */
+	writer_note_if_unclaimed(w, job);
 	if (!w->txn.checks_each && job->claimant == NULL)
 		execute_with_locker(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))

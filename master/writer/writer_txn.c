@@ -159,6 +159,8 @@ static void finish(struct writer *w, struct write_job *job, enum lock_need need)
 		roll_back(w);
 		if (!begin_batch(w, job))
 			return;
+	} else {
+		writer_note_if_unclaimed(w, job);
 	}
 	conn_state_reset(w->conn);
 	writer_move(w, job, JOB_EXECUTED);

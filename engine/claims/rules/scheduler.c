@@ -381,7 +381,6 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 		TAILQ_REMOVE(&s->by_snapshot, o, by_snapshot);
 	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
 	o->has_snapshot = true;
-	o->has_bypassed = false;
 	o->snapshot = s->history.last_commit;
 	o->snapshot_locks = o->verdict < CLAIMS_WAIT ? o->request.lock_hash : 0;
 }

@@ -98,7 +98,7 @@ struct claim_owner {
 	uint64_t lock_ticket;     /* of its last step that got a lock */
 	uint64_t snapshot_locks;  /* the lock_hash that its current step had been granted before the snapshot */
 	enum claim_step step;
-	bool has_snapshot, has_bypassed, has_written, has_dropped_claim;
+	bool has_snapshot, has_written, has_dropped_claim;
 	bool has_wide_writes; /* which stand for several rows each */
 	bool has_moved; /* with claims_tables or is_read_committed: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
@@ -169,10 +169,12 @@ void scheduler_keep_request(struct claim_owner *o);
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
-/* Whether a commit after the owner's snapshot has changed the schema, or rows that these claims read or lock. */
+/* Whether a commit after the owner's snapshot has changed the schema, or rows that these claims read or lock. For the
+ * schema and for reads, a commit counts as soon as the step COMMIT is granted. */
 bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set);
 /* Whether a plain read may run on the latest commit instead, because it needs none of the owner's writes. */
-bool scheduler_bypass_snapshot(const struct scheduler *s, struct claim_owner *o, const struct claim_set *reads);
+bool scheduler_may_bypass_snapshot(const struct scheduler *s, const struct claim_owner *o,
+				   const struct claim_set *reads);
 
 /* set is NULL for the step BEGIN, and optional for LOCK. An owner that has the write lock repeats that step with the
  * writes and locks of a statement, and then waits only for the locks of others. */

@@ -7,14 +7,19 @@
 
 struct write_search {
 	struct claim_search search;
-	const struct claim_owner *writer; /* NULL: any that is committing */
+	const struct claim_owner *writer; /* NULL: any whose commit has been granted its claims */
 };
+
+static bool has_claimed_commit(const struct claim_owner *o)
+{
+	return o->step == STEP_CLAIMS_COMMIT && owner_is_committing(o);
+}
 
 static enum claim_visit visit_write(struct claim_search *search, const struct claim_entry *e)
 {
 	const struct claim_owner *writer = CONTAINER_OF(search, struct write_search, search)->writer;
 
-	if (writer != NULL ? e->owner != writer : !owner_is_committing(e->owner))
+	if (writer != NULL ? e->owner != writer : !has_claimed_commit(e->owner))
 		return VISIT_NEXT;
 	return row_claims_conflict(search->claim, e->claim) ? VISIT_FOUND : VISIT_NEXT;
 }
@@ -26,20 +31,15 @@ static bool meets_held_write(const struct scheduler *s, const struct row_claim *
 	return claim_index_find(&s->held, &w.search) != NULL;
 }
 
-/* A commit is visible a moment before it enters the history, and a read outside the snapshot may have seen it. */
-static bool may_be_seen_early(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
-{
-	return o->has_bypassed && c->shape.kind == CLAIM_READ && meets_held_write(s, c, NULL);
-}
-
-bool scheduler_bypass_snapshot(const struct scheduler *s, struct claim_owner *o, const struct claim_set *reads)
+bool scheduler_may_bypass_snapshot(const struct scheduler *s, const struct claim_owner *o,
+				   const struct claim_set *reads)
 {
 	if (o->has_dropped_claim || reads->bytes.failed || o->snapshot < s->history.last_forgotten)
 		return false;
 	for (const struct row_claim *c = NULL; (c = claim_set_next(reads, c)) != NULL;)
 		if (c->shape.kind != CLAIM_READ || meets_held_write(s, c, o))
 			return false;
-	return o->has_bypassed = true;
+	return true;
 }
 
 static bool is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
@@ -55,12 +55,17 @@ static bool is_outdated(const struct scheduler *s, const struct claim_owner *o, 
 	return write_history_outdates(&s->history, o->snapshot, read);
 }
 
+/* A commit enters the history when its owner leaves. It may be visible and acknowledged before that. */
 bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set)
 {
+	union claim_buffer buffer;
+
 	assert(o->has_snapshot);
 	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
-		if (is_outdated(s, o, c) || may_be_seen_early(s, o, c))
+		if (is_outdated(s, o, c) || (c->shape.kind == CLAIM_READ && meets_held_write(s, c, NULL)))
 			return true;
+	if (meets_held_write(s, row_claim_init(&buffer, CLAIM_READ, SCHEMA_TABLE, ALL_COLUMNS), NULL))
+		return true;
 	return set->bytes.failed || o->snapshot < s->history.last_forgotten;
 }
 

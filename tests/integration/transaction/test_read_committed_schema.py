@@ -1,11 +1,16 @@
-"""At READ COMMITTED, the latest commit also counts for descriptions, and after the transaction's own DDL."""
+"""At READ COMMITTED, the latest commit also counts for descriptions, online indexes, and after one's own DDL."""
 from support.claims import begin
 from support.cluster import Cluster
 from support.harness import scenario
-from support.hrana import Stream, execute
+from support.hrana import Stream, execute, fails
 from support.metrics import metrics
+from support.snapshots import log_of
 
 SHARED = {"replicas": 0, "settings": {"query": {"turn_ms": 50, "auto_analyze": False}}}
+# The condition is true, and so slow that the index is built online.
+ONLINE_INDEX = "CREATE UNIQUE INDEX by_k ON item(k) WHERE length(hex(zeroblob(200000 + id))) > 0"
+ITEMS = """CREATE TABLE log(n); CREATE TABLE item(id INTEGER PRIMARY KEY, k INT);
+INSERT INTO item SELECT value, value FROM generate_series(1, 300)"""
 
 
 def described(s: Stream, sql: str) -> list[str]:
@@ -28,6 +33,27 @@ def a_description_has_the_latest_schema(c: Cluster) -> None:
     c.ok("ALTER TABLE item ADD b")
     assert described(s, "SELECT * FROM item") == ["a", "b"]
     assert s.run("COMMIT").rows("SELECT n FROM log") == [(1,)]
+
+
+@scenario(**SHARED)
+def an_index_that_is_built_online_counts_at_once(c: Cluster) -> None:
+    c.ok(ITEMS)
+    s = begin(c, "INSERT INTO log VALUES (1)")
+    c.ok(ONLINE_INDEX, timeout_ms=60000)
+    c.wait(lambda: "is built beside other writes" in log_of(c, "node1"), 10, "the log line of an online build")
+    with fails("SQLITE_CONSTRAINT", "UNIQUE"):
+        s.run("INSERT INTO item VALUES (NULL, 5)")
+    assert s.run("COMMIT").rows("SELECT n FROM log") == [(1,)]
+
+
+@scenario(**SHARED)
+def an_index_that_is_dropped_online_skips_no_row(c: Cluster) -> None:
+    c.ok(ITEMS + "; CREATE UNIQUE INDEX by_k ON item(k)")
+    c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)")
+    s = begin(c, "INSERT INTO log VALUES (1)")
+    c.ok("DROP INDEX by_k")
+    s.run("INSERT OR IGNORE INTO item VALUES (NULL, 5)", "COMMIT")
+    assert s.value("SELECT count(*) FROM item WHERE k = 5") == 2
 
 
 @scenario(**SHARED)

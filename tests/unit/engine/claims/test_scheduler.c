@@ -348,6 +348,63 @@ UNIT_TEST(the_history_is_bounded_and_a_forgotten_commit_outdates_a_snapshot)
 	scheduler_free(s);
 }
 
+static bool is_read_outdated(const struct scheduler *s, const struct claim_owner *o, int row)
+{
+	struct claim_set set = {0};
+	bool is_outdated;
+
+	add_claim(&set, CLAIM_READ, row);
+	is_outdated = scheduler_is_outdated(s, o, &set);
+	buf_fini(&set.bytes);
+	return is_outdated;
+}
+
+/* A retry with the commit's idempotency key may have succeeded by then. */
+UNIT_TEST(a_commit_outdates_a_plain_read_before_its_owner_leaves)
+{
+	struct scheduler *s = scheduler_create();
+	struct claim_owner reader, writer;
+
+	scheduler_join(s, &reader, 1);
+	scheduler_note_snapshot(s, &reader);
+	scheduler_join(s, &writer, 2);
+	UNIT_EQ(ask(s, &writer, STEP_CLAIMS_STATEMENT, CLAIM_WRITE, 1), CLAIMS_GRANTED);
+	CU_ASSERT_FALSE(is_read_outdated(s, &reader, 1));
+	UNIT_EQ(ask(s, &writer, STEP_CLAIMS_COMMIT, CLAIM_WRITE, 1), CLAIMS_GRANTED);
+	CU_ASSERT(is_read_outdated(s, &reader, 1));
+	CU_ASSERT_FALSE(is_read_outdated(s, &reader, 2));
+	scheduler_leave(s, &writer);
+	CU_ASSERT(is_read_outdated(s, &reader, 1));
+	CU_ASSERT_FALSE(is_read_outdated(s, &reader, 2));
+	scheduler_leave(s, &reader);
+	scheduler_free(s);
+}
+
+UNIT_TEST(ddl_outdates_every_plain_read_from_its_commit_on_and_an_open_write_lock_none)
+{
+	struct scheduler *s = scheduler_create();
+	struct claim_owner reader, holder, ddl;
+	struct claim_set schema = {0};
+	union claim_buffer buffer;
+
+	scheduler_join(s, &reader, 1);
+	scheduler_note_snapshot(s, &reader);
+	scheduler_join(s, &holder, 2);
+	UNIT_EQ(ask(s, &holder, STEP_CLAIMS_LOCK, CLAIM_WRITE, 1), CLAIMS_GRANTED);
+	CU_ASSERT_FALSE(is_read_outdated(s, &reader, 1));
+	scheduler_leave(s, &holder);
+	scheduler_note_snapshot(s, &reader);
+	scheduler_join(s, &ddl, 3);
+	claim_set_add(&schema, row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS));
+	CU_ASSERT_FALSE(is_read_outdated(s, &reader, 1));
+	UNIT_EQ(scheduler_request(s, &ddl, STEP_CLAIMS_COMMIT, &schema, 1), CLAIMS_GRANTED);
+	CU_ASSERT(is_read_outdated(s, &reader, 1));
+	buf_fini(&schema.bytes);
+	scheduler_leave(s, &ddl);
+	scheduler_leave(s, &reader);
+	scheduler_free(s);
+}
+
 UNIT_TEST(too_many_claims_become_one_for_the_table)
 {
 	enum { OWNERS = 16384, ROWS_EACH = 12 };
