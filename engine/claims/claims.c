@@ -201,11 +201,10 @@ bool claimant_blocks_others(const struct claimant *c)
 	return blocks;
 }
 
-/* Mutex held. Locks and the commits that they exclude are never dropped. */
+/* Mutex held. The claims of a commit are never dropped, because a lock may be requested before it is visible. */
 static bool is_dropped(struct claims *all, enum claim_step step)
 {
-	return (uint64_t)rand_r(&all->drop_seed) % 100 < all->drop_percent &&
-	       (step == STEP_CLAIMS_STATEMENT || !scheduler_has_seen_locks(all->scheduler));
+	return step == STEP_CLAIMS_STATEMENT && (uint64_t)rand_r(&all->drop_seed) % 100 < all->drop_percent;
 }
 
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)

@@ -10,7 +10,7 @@ GAUGES = "grizzly_claim_waiters", "grizzly_claim_bytes", "grizzly_partition_lock
 def add_options(parser):
     parser.add_argument("--parallel", action="store_true", help="send most transactions to /parallel/")
     parser.add_argument("--drop-claims", type=int, choices=range(1, 76), metavar="PERCENT",
-                        help="the nodes ignore this share of the requests for claims, from 1 to 75; implies --parallel")
+                        help="the nodes ignore this share of the statements' claims, from 1 to 75; implies --parallel")
 
 
 def apply_options(options):
