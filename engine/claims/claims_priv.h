@@ -8,7 +8,7 @@
 
 struct claims {
 	uint64_t wait_ms, drop_percent;
-	_Atomic uint64_t unclaimed_lsn; /* of the last such commit in this term */
+	_Atomic uint64_t unclaimed_lsn; /* of this term's last commit without row claims */
 
 	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
 	struct scheduler *scheduler;

@@ -195,7 +195,7 @@ void isolation_begin_statement(const struct segment *g, struct execution *x, con
 }
 
 /* Runs a plain read on the thread's own connection, with the private one's settings and budget. */
-static enum execution_end bypass_snapshot(const struct segment *g, struct executor on, struct execution *x)
+static enum execution_end run_on_reader(const struct segment *g, struct executor on, struct execution *x)
 {
 	struct guard *own = guard_suspend();
 	enum execution_end end = EXECUTION_FATAL;
@@ -215,6 +215,23 @@ static enum execution_end bypass_snapshot(const struct segment *g, struct execut
 	if (end == EXECUTION_OVER_BUDGET) /* The budget may have ended while the schema was read. */
 		statement_cache_forget_old_schema(on.conn->cache);
 	guard_resume(own);
+	return end;
+}
+
+/* With another schema than the finder has seen, the read might need the transaction's writes after all. */
+static enum execution_end bypass_snapshot(const struct segment *g, struct executor on, struct execution *x)
+{
+	struct store_holds *holds = g->run->stream->holds;
+	enum execution_end end = EXECUTION_WAITS;
+	struct store_hold latest = {0};
+
+	store_hold(holds, &latest);
+	if (!old_schema_may_have_changed(g)) {
+		store_read_at(g->reader->db, &latest);
+		end = run_on_reader(g, on, x);
+		store_read_at(g->reader->db, NULL);
+	}
+	store_release(holds, &latest);
 	return end;
 }
 

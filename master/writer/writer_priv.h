@@ -382,7 +382,7 @@ void job_extend_turn(struct write_job *job);
 bool job_needs_no_watch(const struct write_job *job);
 /* Begins to collect the claims of the job's writes. NULL: it needs none, or memory is short. */
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
-/* Before a job's changes are committed. Those of an online index or under the write lock have no row claims. */
+/* Outdates the snapshots at READ COMMITTED if a client's job has no row claims. Call it before the job's commit. */
 void writer_note_if_unclaimed(const struct writer *w, const struct write_job *job);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);

@@ -55,7 +55,7 @@ static bool is_outdated(const struct scheduler *s, const struct claim_owner *o, 
 	return write_history_outdates(&s->history, o->snapshot, read);
 }
 
-/* A commit enters the history when its owner leaves. It may be visible and acknowledged before that. */
+/* A commit enters the history when its owner leaves. Before that, it may be visible, and a retry may succeed. */
 bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set)
 {
 	union claim_buffer buffer;

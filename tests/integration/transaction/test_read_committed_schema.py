@@ -1,4 +1,6 @@
 """At READ COMMITTED, the latest commit also counts for descriptions, online indexes, and after one's own DDL."""
+import concurrent.futures
+
 from support.claims import begin
 from support.cluster import Cluster
 from support.harness import scenario
@@ -54,6 +56,23 @@ def an_index_that_is_dropped_online_skips_no_row(c: Cluster) -> None:
     c.ok("DROP INDEX by_k")
     s.run("INSERT OR IGNORE INTO item VALUES (NULL, 5)", "COMMIT")
     assert s.value("SELECT count(*) FROM item WHERE k = 5") == 2
+
+
+@scenario(**SHARED)
+def a_read_of_a_view_that_is_being_replaced_has_the_transactions_writes(c: Cluster) -> None:
+    """After 64 writes, a read that seems to need none of them runs outside the transaction."""
+    c.ok("CREATE TABLE log(n); CREATE TABLE other(n); INSERT INTO other VALUES (1); CREATE VIEW v AS SELECT 1")
+    replace = "DROP VIEW v; CREATE VIEW v AS SELECT n FROM "
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for _ in range(30):
+            c.ok(replace + "other")
+            s = begin(c, *["INSERT INTO log VALUES (1)"] * 70)
+            replaced = pool.submit(c.ok, replace + "log")
+            while not replaced.done():
+                assert s.value("SELECT count(*) FROM v") in (1, 70)
+            replaced.result()
+            assert s.value("SELECT count(*) FROM v") == 70
+            s.run("ROLLBACK")
 
 
 @scenario(**SHARED)
