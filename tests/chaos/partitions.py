@@ -40,6 +40,7 @@ import group_locks  # noqa: E402
 import history  # noqa: E402
 import programs  # noqa: E402
 import proxy_clients  # noqa: E402
+import relay  # noqa: E402
 import transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
@@ -348,7 +349,9 @@ class Run:
 
     def until_done(self, sql, is_done):
         """An admin repeats a statement that a fault has interrupted. After each fault, the mover begins again with
-        brief waits for the locks. So the faults pause for a late move, which must then end beside the clients."""
+        brief waits for the locks. So the faults pause for a late move, which must then end beside the clients.
+        That includes the relays' faults: a proxy leaves a partition after a failed probe, and its locks there remain
+        until they expire."""
         def attempt():
             self.await_masters()
             if not is_done(self.group.show()):
@@ -358,7 +361,7 @@ class Run:
         with contextlib.suppress(MissedDeadline):
             self.group[1].wait(attempt, 8, sql, interval_s=0.3)
             return
-        with self.members:
+        with self.members, relay.faults_paused():
             self.counts["pauses for a move"] += 1
             self.group[1].wait(attempt, 100, sql, interval_s=0.3)
 

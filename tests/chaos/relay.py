@@ -2,12 +2,14 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import random
 import re
 import ssl
 import sys
 import threading
 import time
+from collections.abc import Iterator
 
 import transactions
 from support.proxy import INTERIM, OWN_ERRORS, Proxy, Request, without_date
@@ -22,6 +24,16 @@ CLOCK_PERIOD_S = 3
 BEGIN = re.compile(rb'"sql": ?"BEGIN')
 
 done: collections.Counter[str] = collections.Counter()  # of all relays, for the report
+is_paused = threading.Event()
+
+
+@contextlib.contextmanager
+def faults_paused() -> Iterator[None]:
+    is_paused.set()
+    try:
+        yield
+    finally:
+        is_paused.clear()
 
 
 class JumpingClock:
@@ -78,6 +90,8 @@ class Relay:
                     threading.Thread(target=held.popleft().forward, daemon=True).start()
 
     def draw_fault(self, request: Request) -> str | None:
+        if is_paused.is_set():
+            return None
         # The driver does not cancel such a request if its response is lost, and all writes would wait for its lock.
         if b"BEGIN EXCLUSIVE" in request.body:
             return None
