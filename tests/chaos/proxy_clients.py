@@ -34,7 +34,10 @@ COUNTERS = "retries", "replays", "failed_replays", "lost_transactions", "unknown
 
 
 class WatchedRelay(relay.Relay):
-    """Disturbs the requests of one client, and notes what driver_clients.WatchedTransport does."""
+    """Disturbs the requests of one client, and counts their BEGINs like driver_clients.WatchedTransport.
+
+    It cannot tell whether the proxy was told of a cancel, because a failed probe makes the proxy abandon its requests.
+    """
     begins, was_told_of_cancel = 0, False
 
     def __init__(self, seed):
@@ -42,9 +45,7 @@ class WatchedRelay(relay.Relay):
 
     def handle(self, request):
         self.begins += bool(relay.BEGIN.search(request.body))
-        message = super().handle(request)
-        self.was_told_of_cancel |= b'"CANCELLED"' in (message or b"")
-        return message
+        return super().handle(request)
 
 
 class Client(driver_clients.Connection):

@@ -10,7 +10,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement
 from support.local_proxy import LocalProxy
-from support.lock_replays import kill_master, open_transactions
+from support.lock_replays import cancel_all, kill_master, open_transactions
 from support.proxy import Proxy, Request
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)"
@@ -187,6 +187,21 @@ def a_transaction_that_has_expired_is_not_replayed(c):
         with fails("STREAM_EXPIRED", "idle for too long"):
             s.run("COMMIT")
         assert values(c)[0] == 0 and proxy.count("replays_total") == 0
+
+
+@scenario(settings={"query": PATIENT})
+def a_transaction_that_was_told_of_its_cancel_is_not_replayed(c):
+    c.ok(TABLE)
+    with LocalProxy(c) as proxy:
+        s = stream(proxy)
+        all_ok(s.pipeline(execute("BEGIN"), execute(ADD % 1)))
+        cancel_all(c)
+        with fails("CANCELLED"):
+            s.run(ADD % 2)
+        kill_master(c)
+        with fails("STREAM_EXPIRED"):
+            s.run("COMMIT")
+        assert values(c) == [0] * 4 and proxy.count("replays_total") == 0
 
 
 @scenario(settings={"query": PATIENT})
