@@ -57,6 +57,7 @@ class WatchedTransport(grizzlydb.Transport):
 class Connection:
     """What the workloads do with a connection in autocommit mode. A subclass has run(), rollback() and close(), and
     raises the tests' HranaError. Its `watch` has the two members of WatchedTransport."""
+    serializes_immediate = False  # whether BEGIN IMMEDIATE is serializable at /read-committed/
 
     def rows(self, sql, *args):
         return self.run(sql, args)["rows"]
@@ -105,6 +106,7 @@ class Connection:
 
 class Client(Connection):
     """The driver's connection to several addresses of a cluster."""
+    serializes_immediate = True
 
     def __init__(self, dice, c, addresses, prefix=transactions.PARALLEL):
         timeout_s, tls, self.relay = TIMEOUT_S * c.ctx.slow, c.tls, None

@@ -90,49 +90,54 @@ class ReadCommitted(PathWorkload):
                                      url=transactions.PARALLEL if program == self.overwrite else None)
 
     def run(self, client, dice, number, program):
+        begin = dice.choice(("BEGIN", "BEGIN IMMEDIATE"))
+        is_serializable = begin == "BEGIN IMMEDIATE" and client.serializes_immediate
+        acknowledged = dict(self.acknowledged) if is_serializable else self.acknowledged
+
         def steps():
-            entries = program(client.rows, dice)
+            entries = program(client.rows, dice, acknowledged)
             for entry in entries:
                 client.rows("INSERT INTO ledger VALUES (NULL, ?, ?, ?, ?)", number, *entry)
             return entries
 
-        committed = client.transact(dice.choice(("BEGIN", "BEGIN IMMEDIATE")), steps)
+        committed = client.transact(begin, steps)
         self.acknowledged.update({key: n for kind, key, n in committed if kind == "count"})
         return committed
 
-    def read_changing_rows(self, execute, dice):
-        """A plain read sees one snapshot, with all acknowledged commits."""
+    def read_changing_rows(self, execute, dice, acknowledged):
+        """A plain read sees one snapshot, with all commits that were acknowledged before it. In a serializable
+        transaction, that holds only for those before its BEGIN."""
         time.sleep(dice.choice(PAUSES_S))
         key = dice.randint(1, COUNTERS)
-        at_least = self.acknowledged.get(key, 0)
+        at_least = acknowledged.get(key, 0)
         (n, total), = execute("SELECT (%s), sum(n) FROM balance" % READ_COUNTER, key)
         if n < at_least or total != 0:
             self.wrong_reads.append("a read saw counter %d at %d after %d, and the sum %d" % (key, n, at_least, total))
 
-    def count(self, execute, dice):
+    def count(self, execute, dice, acknowledged):
         key = dice.randint(1, COUNTERS)
         execute(dice.choice(INCREMENTS), key)
         (n,), = execute(READ_COUNTER, key)
         for _ in range(3):  # Only a replay that follows the read can lose the update.
-            self.read_changing_rows(execute, dice)
+            self.read_changing_rows(execute, dice, acknowledged)
         return [["count", key, n]]
 
-    def overwrite(self, execute, dice):
+    def overwrite(self, execute, dice, _):
         key = dice.randint(1, COUNTERS)
         (n,), = execute(READ_COUNTER, key)
         execute("UPDATE counter SET n = ? WHERE id = ?", n + 1, key)
         return [["count", key, n + 1]]
 
-    def transfer(self, execute, dice):
+    def transfer(self, execute, dice, acknowledged):
         keys, amount = dice.sample(range(1, ACCOUNTS + 1), 2), dice.randint(1, 99)
         before = {key: execute("SELECT n FROM balance WHERE id = ? FOR UPDATE", key)[0][0] for key in keys}
         entries = [["transfer", keys[0], -amount], ["transfer", keys[1], amount]]
         for _, key, change in entries:
             execute("UPDATE balance SET n = ? WHERE id = ?", before[key] + change, key)
-        self.read_changing_rows(execute, dice)
+        self.read_changing_rows(execute, dice, acknowledged)
         return entries
 
-    def run_job(self, execute, dice):
+    def run_job(self, execute, dice, acknowledged):
         if dice.random() < 0.5:
             jobs = execute(NEXT_TASK + " FOR UPDATE SKIP LOCKED")
         else:
@@ -140,7 +145,7 @@ class ReadCommitted(PathWorkload):
         if not jobs:
             return []
         (job,), = jobs
-        self.read_changing_rows(execute, dice)
+        self.read_changing_rows(execute, dice, acknowledged)
         execute("UPDATE task SET runs = runs + 1 WHERE id = ?", job)
         execute("INSERT OR IGNORE INTO task VALUES (?, 0)", job + OPEN_JOBS)
         return [["job", job, execute("SELECT runs FROM task WHERE id = ?", job)[0][0]]]
