@@ -59,6 +59,7 @@ def a_waiter_for_the_write_lock_stops_nobody(db):
         grizzlydb.connect().executescript("BEGIN EXCLUSIVE; COMMIT")
 
     with db.atomic() as t:
+        t.execute("PRAGMA grizzly_turn_ms = 20000")  # Otherwise the worker would soon stop waiting.
         t.set(1, t.lock(1) + 1)
         worker = waiting(db.run, poll)
         assert start(db.run, increment, db, 2).result() == 1 and not worker.done()

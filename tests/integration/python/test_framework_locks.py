@@ -11,8 +11,8 @@ SHORT_TURN = {"query": {"turn_ms": 300}}
 READ_COMMITTED = "READ COMMITTED"
 
 EVERY_LEVEL = ("an_order_is_charged_once", "sixteen_threads_count_in_order", "a_row_is_a_mutex_without_a_write",
-               "a_waiter_for_the_write_lock_stops_nobody", "a_lock_is_refused_only_with_a_level",
-               "only_a_level_changes_the_framework", "each_form_locks_its_rows")
+               "a_lock_is_refused_only_with_a_level", "only_a_level_changes_the_framework", "each_form_locks_its_rows")
+WRITE_LOCK_WAITER = "a_waiter_for_the_write_lock_stops_nobody"
 ADVISORY_LOCKS = ("nowait_and_skip_locked_still_wait", "a_writer_passes_an_advisory_lock",
                   "unusual_forms_are_not_refused")
 FULL_LOCKS = ("four_workers_share_eight_jobs", "nowait_fails_only_its_statement", "a_writer_waits_for_the_lock")
@@ -35,8 +35,8 @@ def check(c, framework, level, *names, **variables):
                **variables)
 
 
-def check_all(c, framework, level, **variables):
-    check(c, framework, level,
+def check_all(c, framework, level, *names, **variables):
+    check(c, framework, level, *names,
           *(LATE_BEGIN if level == READ_COMMITTED else ["plain_reads_are_serializable"]),
           *(FULL_LOCKS if level else ADVISORY_LOCKS),
           *(DJANGO if framework == "django" else SQLALCHEMY),
@@ -49,14 +49,14 @@ def all_cases_but(*names):
 
 @scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, cases=CASES)
 def a_lock_has_one_holder_in(c, framework, level):
-    check_all(c, framework, level)
+    check_all(c, framework, level, WRITE_LOCK_WAITER)
 
 
 @scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, long=["sqlalchemy"], cases={
     "django": ("django", "/read-committed/"), "sqlalchemy": ("sqlalchemy", "/read-committed/"),
     "asyncio": ("asyncio", "/read-committed")})
 def the_path_implies_the_level_in(c, framework, path):
-    check(c, framework, path, "the_path_sets_the_level", *LATE_BEGIN, *FULL_LOCKS, *EVERY_LEVEL,
+    check(c, framework, path, "the_path_sets_the_level", *LATE_BEGIN, *FULL_LOCKS, *EVERY_LEVEL, WRITE_LOCK_WAITER,
           READ_TOKEN=tokens.add(c, "reader", "read"))
 
 
@@ -65,6 +65,14 @@ def a_group_with_claims_does_the_same_in(ctx, framework, level):
     need_python(ctx)
     g = Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": True}})
     check_all(g[2 if level == READ_COMMITTED else 1], framework, level, ROWS_URL=url_of(g[1]))
+
+
+@scenario(timeout_s=120, start=False)
+def in_a_group_a_waiter_for_the_write_lock_stops_no_advisory_lock(ctx):
+    """A group ignores PRAGMA grizzly_turn_ms, so it needs the setting. Full locks do queue behind the waiter."""
+    need_python(ctx)
+    g = Group(ctx, settings={"query": {"turn_ms": 20000, "group_claims": True}})
+    check(g[2], "django", "", WRITE_LOCK_WAITER, ROWS_URL=url_of(g[1]))
 
 
 @scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("sqlalchemy"))
