@@ -164,7 +164,9 @@ def threads_gevent_and_asyncio_outlast_isolation_and_power_loss_with_tls(ctx):
             print(line, file=program.stdin, flush=True)
         for program in programs:
             answer = await_result(c, in_background(program.stdout.readline))
-            assert answer == expected + "\n", answer + program.communicate()[0]
+            if answer != expected + "\n":
+                program.stdin.close()
+                raise AssertionError(answer + program.stdout.read())
 
     names = "asyncio", "gevent", "threads"
     tls = dict(certs.FILES, **certs.CLIENTS, client_certificates="required")
