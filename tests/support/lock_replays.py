@@ -1,5 +1,7 @@
 """Transactions with row locks, which a scenario makes the driver or a plain stream replay."""
-from support.driver import connect, grizzlydb, raises, url_of
+import concurrent.futures
+
+from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.hrana import execute, open_stream
 
 TABLES = """CREATE TABLE job(id INTEGER PRIMARY KEY, n); INSERT INTO job SELECT value, 0 FROM generate_series(1, 9);
@@ -9,6 +11,7 @@ ADVISORY = "SELECT n FROM job WHERE id = %d /*grizzly FOR UPDATE*/"
 NEXT_JOB = "SELECT id FROM job WHERE id <= ? ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 ADD = "UPDATE job SET n = n + 1 WHERE id = 1 RETURNING n"
 LOST = "another client may have had"
+FAILOVERS_MAX = 5
 
 
 def kill_master(c):
@@ -52,3 +55,35 @@ def take(c, sql, value=True, lease_ms=None):
     stream.run("BEGIN").fields.update(lease_ms=lease_ms)
     request["stmt"]["replay"] = value
     return stream, stream.ask(request)["result"]["replay"]
+
+
+def lock_and_roll_back(db):
+    found = rows(db, LOCK % 1)
+    db.rollback()
+    return found
+
+
+def holder_precedes_waiter(c, victim, count_waiters, new_key):
+    """Kills the victim's master while one transaction waits for the lock of another. False: the waiter got it first."""
+    holder = begin(c, LOCK % 1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(lock_and_roll_back, begin(c, "SELECT 1"))
+        c.wait(count_waiters, 10, "the wait for the lock")
+        kill_master(victim)
+        begin(c, "INSERT INTO trial VALUES (%d)" % new_key).commit()  # It outlasts the head start for ordinary claims.
+        try:
+            holder.execute(ADD)
+            holder.commit()
+        except grizzlydb.TransactionLost as error:
+            assert (error.error_reason, waiter.result()) == ("lock_lost", [(0,)])
+            holder.rollback()
+            return False
+        assert waiter.result() == [(1,)]
+    return True
+
+
+def check_head_start_for_locks(c, victim, count_waiters):
+    """An overloaded master can read a heartbeat after the head start has ended, so one overtaking proves no fault."""
+    begin(c, "INSERT INTO trial VALUES (0)").commit()  # The first idempotency key changes the schema.
+    assert any(holder_precedes_waiter(c, victim, count_waiters, key) for key in range(1, FAILOVERS_MAX + 1)), (
+        "the waiter overtook the holder in all %d failovers" % FAILOVERS_MAX)

@@ -1,11 +1,9 @@
 """A transaction that has lost its locks goes on exactly if nobody else has had them."""
-import concurrent.futures
-
 from support.driver import connect, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
-from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, commit_fails, kill_master,
-                                  lock_briefly, open_transactions, take)
+from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, check_head_start_for_locks,
+                                  commit_fails, kill_master, lock_briefly, open_transactions, take)
 from support.metrics import metrics
 
 
@@ -105,16 +103,7 @@ def total(c, name):
 @scenario()
 def a_waiter_does_not_overtake_a_working_holder(c):
     c.ok(TABLES)
-    begin(c, "INSERT INTO trial VALUES (0)").commit()  # The first idempotency key changes the schema.
-    holder = begin(c, LOCK % 1)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        waiter = pool.submit(rows, begin(c, "SELECT 1"), LOCK % 1)
-        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the lock")
-        kill_master(c)
-        begin(c, "INSERT INTO trial VALUES (1)").commit()  # It outlasts the head start for ordinary claims.
-        holder.execute(ADD)
-        holder.commit()
-        assert waiter.result() == [(1,)]
+    check_head_start_for_locks(c, c, lambda: total(c, "grizzly_claim_waiters"))
 
 
 @scenario()

@@ -2,16 +2,14 @@
 
 Partition 1 has the rows. The cases differ in the client's partition, and in the one whose master fails.
 """
-import concurrent.futures
-
 from support.claims import claim_metric, parallel
 from support.driver import connect, grizzlydb, raises, rows
 from support.driver_load import DriverLoad, count_errors
 from support.group import Group
 from support.harness import scenario
 from support.hrana import fails, open_stream
-from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, NEXT_JOB, TABLES, begin, cancel_all, commit_fails,
-                                  kill_master, lock_briefly, take)
+from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, NEXT_JOB, TABLES, begin, cancel_all,
+                                  check_head_start_for_locks, commit_fails, kill_master, lock_briefly, take)
 
 FAULTS = {"own": (1, 1), "of_the_rows": (2, 1), "of_the_router": (2, 2)}
 ORDERS = """CREATE TABLE customer(id INTEGER PRIMARY KEY); ALTER TABLE customer PARTITION BY (id);
@@ -106,17 +104,7 @@ def the_locks_of_a_failed_router_stay_lost_after_a_second_failover(ctx):
 @scenario(start=False, cases=FAULTS, long=["of_the_router"])
 def a_waiter_does_not_overtake_a_working_holder(ctx, router, victim):
     g = start(ctx)
-    c = g[router]
-    begin(c, "INSERT INTO trial VALUES (0)").commit()  # The first idempotency key changes the schema.
-    holder = begin(c, LOCK % 1)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        waiter = pool.submit(rows, begin(c, "SELECT 1"), LOCK % 1)
-        c.wait(lambda: claim_metric(g[1], "waiters"), 10, "the wait for the lock")
-        kill_master(g[victim])
-        begin(c, "INSERT INTO trial VALUES (1)").commit()  # It outlasts the head start for ordinary claims.
-        holder.execute(ADD)
-        holder.commit()
-        assert waiter.result() == [(1,)]
+    check_head_start_for_locks(g[router], g[victim], lambda: claim_metric(g[1], "waiters"))
 
 
 @scenario(start=False)
