@@ -197,13 +197,19 @@ def a_backup_that_failed_in_one_partition_is_not_restored_in_the_other(ctx):
     open_bank(g, is_partitioned=True)
     keys = [g.keys_of(number, "bank", "id")[0] for number in (2, 1)]
 
-    def write_and_back_up(balance, code=0):
+    def write(balance):
         for key in keys:
             g.ok("REPLACE INTO bank VALUES (?, ?, NULL)", [key, balance])
         g.wait_unlocked()
-        written = time.time()
+
+    def lsns():
+        return [c.node_status(c.master())["durable_lsn"] for c in g.clusters.values()]
+
+    def back_up_group(code=0):
+        """Returns when it began, or None if the group was not idle: some time after a write, it stores marks."""
+        before, began = lsns(), time.time()
         a.run("backup", "--data-dir", g[1].data_dir, "--all-partitions", "--to", a.url, url="", code=code)
-        return written
+        return began if lsns() == before else None
 
     def balances(*options):
         a.restore(*options)
@@ -211,12 +217,16 @@ def a_backup_that_failed_in_one_partition_is_not_restored_in_the_other(ctx):
                           "SELECT balance FROM bank WHERE id = %d" % key)[0][0]
                 for folder, key in zip(("partition2", ""), keys)]
 
-    write_and_back_up(1)
+    write(1)
+    back_up_group()
     assert balances() == [1, 1]
     s3.fail(403, kind="PUT", key="partition2/")
-    write_and_back_up(2, code=1)
+    write(2)
+    back_up_group(code=1)
     assert balances() == balances("--to-time", time.time()) == [1, 1]
     s3.heal()
-    written = write_and_back_up(3)
-    write_and_back_up(4)
+    write(3)
+    written = g[1].wait(back_up_group, 30, "a backup of the idle group")
+    write(4)
+    back_up_group()
     assert balances() == [4, 4] and balances("--to-time", written) == [3, 3]
