@@ -94,11 +94,12 @@ DOCUMENTED = [
     ("group Hrana .* (pipeline|batch|cursor) after BEGIN", "ddl", "types"),  # likewise: the request drops the table
 ]
 SAMPLE_STEP = 9  # has no factor in common with the number of paths, so the cases use different ones
+KEEPS_CONNECTIONS = {"idle_timeout_ms": 3600000}  # One partition's client is idle during the other's runs.
 
 
 def start(ctx, layout, **limits):
     """Returns the cluster, or both partitions of a group."""
-    g = Group(ctx, 1, settings={"mcp": True, "query": limits})
+    g = Group(ctx, 1, settings={"mcp": True, "query": limits, "http": KEEPS_CONNECTIONS})
     g.ok(SCHEMA + "".join(LAYOUTS[layout].format(table) for table in TABLES))
     if layout != "cluster":
         g.add(*g.start_empty())
