@@ -126,7 +126,7 @@ def tagged_pids(directory):
 def kill_tagged(directory):
     """Ends every process of directory; those that the first sweep's victims were just starting too. One that has lost its
     memory, and its tag with it, may still have its sockets: it is waited for until it has ended. False: some have not."""
-    give_up, seen = time.monotonic() + 10, set()
+    give_up, seen = time.monotonic() + 60, set()
     while time.monotonic() < give_up:
         pids = tagged_pids(directory)
         seen.update(pids)
