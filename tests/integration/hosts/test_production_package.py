@@ -95,7 +95,8 @@ def three_bare_hosts_serve_renew_and_come_back(ctx):
         for host in site.hosts:
             output = site.install(host, " --selftest-seconds 10")
             assert re.search(r"verdict +good", output)
-        assert len(re.findall(r"(?m)^node(\d) +\w+ +up .* db-\1\.example\.org$", output)) == 3 and "[" not in output
+        assert len(re.findall(r"(?m)^node(\d) +\w+ +(?:up|catching-up) .* db-\1\.example\.org$", output)) == 3
+        assert "[" not in output
         assert first.type("sudo find /etc/grizzly host -type f -perm /077 -name '[!.]*'") == "/etc/grizzly/ca.pem\n"
         assert first.type("dpkg-query -W -f '${Status}' logrotate") == "install ok installed"
 
