@@ -13,5 +13,5 @@ def address(c, number, offset=0):
 
 def use_up_first_numbers(c, host=None):
     """The next number is above all used ones, so one node at the last standard port is enough."""
-    c.ok("ADD REPLICA '%s:%d' READONLY" % (host or c.address, c.port + 31))
+    c.wait(lambda: c.ok("ADD REPLICA '%s:%d' READONLY" % (host or c.address, c.port + 31)), 20, "node31")
     c.wait(lambda: c.ok("REMOVE REPLICA node31"), 20, "the removal of node31")
