@@ -344,6 +344,10 @@ static enum query_code put_reply(struct work *w, struct query_error *error)
 		reply->error.code = QUERY_OK; /* a repeated step may have met a newer catalog */
 	else
 		reply->generation = 0;
+	/* With a generation the LSN is a mark, and that of a receipt may come from another log. 0 stands for the LSN of
+	 * this step's record (step_reply_set_lsn()). */
+	if (reply->generation != 0 && reply->lsn >= w->run->lsn)
+		reply->lsn = 0;
 	reply->stamp = w->verdict.stamp;
 	reply->horizon_us = w->facts.txn.horizon_us;
 	exact_hash_put_in_reply(reply, w->exact_hash);

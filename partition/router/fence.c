@@ -143,11 +143,12 @@ void fence_leave(struct frontend *f, uint64_t wait_ms)
 		log_warn("partition: the last exchange of marks has not ended in time");
 }
 
+/* job->lsn would not do: a repeated write has that of its idempotency record, which may come from another log. */
 void fence_note_write(struct frontend *f, const struct write_job *job)
 {
 	uint64_t lsn = f->fence.written_lsn;
 
-	while ((job->step == NULL || job->step->kind == STEP_KIND_DECIDE) && lsn < job->lsn &&
-	       !atomic_compare_exchange_weak(&f->fence.written_lsn, &lsn, job->lsn))
+	while ((job->step == NULL || job->step->kind == STEP_KIND_DECIDE) && lsn < job->record_lsn &&
+	       !atomic_compare_exchange_weak(&f->fence.written_lsn, &lsn, job->record_lsn))
 		continue;
 }

@@ -35,10 +35,12 @@ class Attempt:
         self.clusters = dict(g.query("SELECT number, hex(cluster_id) FROM _grizzly_partitions").rows)
         self.version = g.query("SELECT version FROM _grizzly_group").value
 
-    def encode(self, at, kind, sql=None, stamp=0, version=None):
+    def encode(self, at, kind, sql=None, stamp=0, version=None, request_id=None):
         step = b"GzStep\0\1" + number(sql is not None, 0, 0, kind) + bytes.fromhex(self.clusters[at]) + self.id
         step += number(1, 1, 6, 0, 3, 1 | 8 * (kind == FINISH and stamp > 0), 0, stamp, 0, 0, 0)
-        step += number(version or self.version, 0, 0)
+        step += number(version or self.version)
+        step += number(len(request_id) + 1) + request_id + b"\0" + bytes(16) if request_id else number(0)
+        step += number(0)
         if sql is not None:
             step += number(len(sql) + 1) + sql.encode() + b"\0" + number(0, 0, 4) + bytes(16) + number(0, 0, 0, 0, 0)
         return step
@@ -280,3 +282,21 @@ def a_finish_that_fails_is_a_problem(ctx):
     set_balance(100)
     assert balance(g, keys, 2) == 99
     g[2].wait(lambda: not is_reported(), 20, "the problem to end")
+
+
+@scenario(start=False)
+def the_mark_in_a_reply_is_never_beyond_the_log(ctx):
+    g, keys = open_bank(ctx, 2, settings={"query": {"turn_ms": 60000}})
+    g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY)")
+    for k in range(200):
+        foreign_lsn = g.ok("INSERT INTO f VALUES (?)", [k], request_id=str(k))["lsn"]
+    g.ok("DROP TABLE f")
+    g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY); ALTER TABLE f PARTITION BY (k)")
+    assert g.query("SELECT lsn FROM _grizzly_receipt_copies WHERE request_id = '199'", at=2).value == foreign_lsn
+
+    t, add = Attempt(g), "UPDATE a SET n = n + 1 WHERE id = %d" % keys[2]
+    before = g.ok(add, at=2)["lsn"]
+    assert t.send(2, DECIDE, add)[0] == COMMITTED
+    reply = g[2].client().request("POST", "/partition", t.encode(2, RESOLVE, request_id=b"199")).body
+    assert reply[24] == COMMITTED
+    assert before < struct.unpack_from("<Q", reply, 16)[0] <= g.ok(add, at=2)["lsn"] < foreign_lsn
