@@ -182,7 +182,7 @@ def long_writes_are_adopted_beside_writers_of(c: Any, sql: str, refusals: set[st
 
 @scenario(replicas=0, settings=SETTINGS,
           cases={"rows": [[SHORT]], "schema": [["CREATE TABLE brief(a)", "DROP TABLE brief"]]})
-def holders_of_the_write_lock_spoil_only_one_run_with_their(c: Any, sqls: list[str]) -> None:
+def holders_of_the_write_lock_do_not_keep_spoiling_runs_with_their(c: Any, sqls: list[str]) -> None:
     c.ok(SCHEMA)
     with repeating(c, lambda: open_stream(c).run("BEGIN IMMEDIATE", *sqls, "COMMIT")):
         add_until_none_is_spoiled(c)
