@@ -84,7 +84,10 @@ enum db_err restore_nodes(struct restore_source *source, const struct cluster_co
 	uint64_t now_us = clock_wall_us();
 	enum db_err err = source->origin.lsn > 0 ? origin_file_write(&source->origin, em) : DB_OK;
 
-	source->info.pos = (struct wal_pos){.term = FIRST_TERM, .lsn = MAX(source->info.pos.lsn, 1)};
+	/* A receipt with an LSN beyond the log would pass for that of a later record (receipts_after()). And a log that
+	 * began at the feed's last LSN would vouch for the feed of a file that may have been edited (writer_feed.c). */
+	source->info.pos =
+	    (struct wal_pos){.term = FIRST_TERM, .lsn = MAX(source->info.pos.lsn, source->stored_lsn + 1)};
 	source->info.time_us = MIN(source->info.time_us, now_us); /* the clock may have been ahead */
 	for (unsigned node = 1; node <= config_node_count(config) && err == DB_OK; node++)
 		err = make_node(source, config->cluster_id, node, em);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,7 +17,9 @@
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "common/file/write_all.h"
+#include "common/sql/cursor.h"
 #include "common/store/checksum.h"
+#include "engine/query/idempotency/receipts.h"
 #include "supervisor/backup/online.h"
 #include "supervisor/backup/sqlite_check.h"
 
@@ -24,6 +27,8 @@
 #define WORK_DIR       "source"       /* the file with its journal, for SQLite to roll back */
 #define PIECE_PAGES    256u
 #define DB_HEADER_SIZE 100
+#define REAL_LSN_MAX   (1ll << 52) /* no log gets this long */
+#define STORED_LSN_SQL "SELECT max(lsn) FROM %s WHERE typeof(lsn) = 'integer' AND lsn BETWEEN 1 AND %lld"
 
 /* The bytes that SQLite's connections lock, by its file format: pending, reserved, and 510 for readers. */
 #define LOCKS_FIRST   0x40000000
@@ -171,6 +176,26 @@ static enum db_err lock_until_closed(const struct restore_source *s, struct errm
 	return errmsg_set(em, DB_CORRUPT, "database is locked: another program is writing to it");
 }
 
+/* Finds the highest LSN in Grizzly's own tables, which the file has if it is a backup without its .json. */
+static enum db_err read_stored_lsn(struct restore_source *s, sqlite3 *db, struct errmsg *em)
+{
+	static const char *const tables[] = {RECEIPTS_TABLE, RECEIPTS_KEYS_TABLE, "_grizzly_feed", "_grizzly_changes"};
+	int rc = SQLITE_OK;
+
+	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+		int64_t lsn;
+
+		if (sqlite3_table_column_metadata(db, "main", tables[i], "lsn", NULL, NULL, NULL, NULL, NULL) !=
+		    SQLITE_OK)
+			continue;
+		lsn = sql_query_int(db, &rc, STORED_LSN_SQL, tables[i], REAL_LSN_MAX);
+		s->stored_lsn = MAX(s->stored_lsn, (uint64_t)lsn);
+	}
+	if (rc == SQLITE_OK)
+		return DB_OK;
+	return errmsg_set(em, DB_CORRUPT, "cannot read its idempotency records or its feed: %s", sqlite3_errstr(rc));
+}
+
 /* Has SQLite check the file, and rewrite it if its form does not fit: s->fd is then that of the new file. */
 static enum db_err take_foreign(struct restore_source *s, bool fits, struct errmsg *em)
 {
@@ -186,6 +211,8 @@ static enum db_err take_foreign(struct restore_source *s, bool fits, struct errm
 		err = sqlite_file_open(&file, path, copied, s->extensions, em);
 	if (err == DB_OK)
 		err = sqlite_check(file.db, false, em);
+	if (err == DB_OK)
+		err = read_stored_lsn(s, file.db, em);
 	if (err == DB_OK && !fits) { /* without the collations that stood in for the check */
 		sqlite_file_close(&file);
 		err = sqlite_file_open(&file, path, copied, s->extensions, em);

@@ -21,6 +21,7 @@ struct restore_source {
 	const struct config_extensions *extensions; /* of the new cluster */
 	bool is_backup;
 	struct backup_info info; /* zero where it is no backup */
+	uint64_t stored_lsn;     /* if it is no backup: the highest LSN in its idempotency records and feed, or 0 */
 	uint32_t db_size_pages;
 	uint64_t db_checksum;
 	struct catalog_origin origin; /* if it comes from a bucket, or is one partition */

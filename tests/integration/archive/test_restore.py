@@ -76,6 +76,25 @@ def nodes_of_the_old_cluster_do_not_fit_the_new_one(c):
     fresh.stop()
 
 
+@scenario(replicas=0)
+def a_backup_without_its_json_continues_after_its_idempotency_records(c):
+    c.ok("CREATE TABLE t(a)")
+    for i in range(30):
+        lsn = c.ok("INSERT INTO t VALUES (1)", request_id=str(i))["lsn"]
+    path = os.path.join(c.ctx.directory, "backup.db")
+    back_up(c, path)
+    os.remove(path + ".json")
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
+        db.execute("UPDATE _grizzly_receipts SET lsn = ? WHERE request_id = '0'", [2 ** 63 - 1])  # of no real log
+        db.execute("CREATE TABLE _grizzly_keys(no_lsn)")
+    fresh, said = restored(c, path, replicas=1)
+    assert "lsn=%d time=unknown" % (lsn + 1) in said, said
+    again = fresh.ok("INSERT INTO t VALUES (1)", request_id="29")
+    assert again["repeated"] and again["lsn"] == lsn
+    assert fresh.query("SELECT count(*) FROM t", node="node2", consistency="session", min_lsn=lsn).value == 30
+    assert fresh.ok("INSERT INTO t VALUES (2)")["lsn"] > lsn
+
+
 @scenario(start=False, timeout_s=90)
 def ordinary_sqlite_files_are_taken(ctx):
     c = ctx.cluster(replicas=0)

@@ -179,7 +179,7 @@ def restores_and_loads_end_the_positions_that_they_lose(ctx):
                             (moment, ["kept", "new"])):
         assert values(again, after=after) == expected, after
 
-    os.remove(path + ".json")  # a plain SQLite file, whose LSNs begin anew
+    os.remove(path + ".json")  # a plain SQLite file
     plain, _ = restored(c, path, replicas=0)
     lsn = insert(plain, "one")
     insert(plain, "two")
@@ -203,3 +203,18 @@ def restores_and_loads_end_the_positions_that_they_lose(ctx):
     with open(path, "rb") as f:
         assert c.client().request("POST", "/db/load", f.read()).http == 200
     assert show_feed(c) == OFF
+
+
+@scenario(replicas=0, cases={"last": [0], "last_but_one": [1]})
+def an_edited_backup_loses_its_feed_although_a_request_id_has_its_write(c, later_writes):
+    c.ok("CREATE TABLE t(a)")
+    c.ok("START FEED")
+    c.ok("INSERT INTO t VALUES (1)", request_id="once")
+    for _ in range(later_writes):
+        c.ok("INSERT INTO t VALUES (2)")
+    newest, path = show_feed(c)["newest"], os.path.join(c.ctx.directory, "backup.db")
+    back_up(c, path)
+    os.remove(path + ".json")
+    edited, _ = restored(c, file_in(c, path, "UPDATE t SET a = 'unseen'"), replicas=0)
+    edited.ok("INSERT INTO t VALUES (3)")
+    assert_gone(edited, newest)

@@ -105,45 +105,23 @@ def an_old_disk_cannot_catch_up_by_writing(ctx):
     wait_refused(g[1], "partition 1 has outdated data", READ % one)
 
 
-def check_repeat_is_no_mark(g, number, sql, lsn):
-    """`sql` was committed at an LSN of another log, which this partition's log has not reached."""
-    other, key = g[3 - number], g.keys_of(number, "a", "id")[0]
-    again = g.ok(sql, request_id="once", at=number)
-    assert again["repeated"] and again["lsn"] == lsn
-    written = g.ok("INSERT INTO a VALUES (?, 0)", [key], at=number)["lsn"]
-    query = "SELECT max(lsn) FROM _grizzly_marks WHERE number = %d" % number
-    other.wait(lambda: (other.query(query).value or 0) >= written, 30, "the mark")
-    assert other.query(query).value <= g.ok(ADD % (1, key), at=number)["lsn"] < lsn
-
-
-def write_at_high_lsn(c, sql):
-    c.ok("CREATE TABLE f(k INTEGER PRIMARY KEY); CREATE TABLE filler(n)")
-    for _ in range(200):
-        c.ok("INSERT INTO filler VALUES (1)")
-    return c.ok(sql, request_id="once")["lsn"]
-
-
 @scenario(start=False)
 def a_repeat_from_another_partitions_record_fences_nothing(ctx):
-    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000}})
-    g.ok(PARTITIONED)
-    sql = "INSERT INTO f VALUES (%d)" % g.keys_of(2, "a", "id")[0]
-    lsn = write_at_high_lsn(g[1], sql)
+    g, _, two = start(ctx, settings={"query": {"turn_ms": 60000}})
+    g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY)")
+    for k in range(1, 200):
+        g.ok("INSERT INTO f VALUES (?)", [-k])
+    sql = "INSERT INTO f VALUES (%d)" % two
+    foreign_lsn = g.ok(sql, request_id="once")["lsn"]
     g.ok("DROP TABLE f")
     g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY); ALTER TABLE f PARTITION BY (k)")
-    check_repeat_is_no_mark(g, 2, sql, lsn)
+    again = g.ok(sql, request_id="once", at=2)
+    assert again["repeated"] and again["lsn"] == foreign_lsn
 
-
-@scenario(replicas=0)
-def a_repeat_from_before_a_restore_fences_nothing(c):
-    ctx = c.ctx
-    sql, backup = "INSERT INTO f VALUES (1)", pathlib.Path(ctx.directory, "backup.db")
-    lsn = write_at_high_lsn(c, sql)
-    back_up(c, str(backup))
-    backup.with_suffix(".db.json").unlink()  # so the new log begins at LSN 1
-    g = Group(ctx, 2, first=restored(c, str(backup), replicas=0)[0])
-    g.ok(PARTITIONED)
-    check_repeat_is_no_mark(g, 1, sql, lsn)
+    written = g.ok(ADD % (1, two), at=2)["lsn"]
+    mark = "SELECT coalesce(max(lsn), 0) FROM _grizzly_marks WHERE number = 2"
+    g[1].wait(lambda: g.query(mark).value >= written, 30, "the mark")
+    assert g.query(mark).value <= g.ok(ADD % (1, two), at=2)["lsn"] < foreign_lsn
 
 
 @scenario(start=False, timeout_s=180)

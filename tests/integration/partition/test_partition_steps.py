@@ -300,3 +300,8 @@ def the_mark_in_a_reply_is_never_beyond_the_log(ctx):
     reply = g[2].client().request("POST", "/partition", t.encode(2, RESOLVE, request_id=b"199")).body
     assert reply[24] == COMMITTED
     assert before < struct.unpack_from("<Q", reply, 16)[0] <= g.ok(add, at=2)["lsn"] < foreign_lsn
+
+    own_lsn = g.ok(add, request_id="own", at=2)["lsn"]
+    g.ok(add, at=2)
+    reply = g[2].client().request("POST", "/partition", t.encode(2, RESOLVE, request_id=b"own")).body
+    assert reply[24] == COMMITTED and struct.unpack_from("<Q", reply, 16)[0] == own_lsn
