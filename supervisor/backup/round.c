@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -39,6 +40,9 @@
 #define NICENESS     10
 #define REPLAY_BYTES ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
 
+#define MASTER_WAIT_MS 10000u
+#define MASTER_POLL_MS 100
+
 struct round {
 	struct cluster_config config;
 	struct object_keys keys;
@@ -49,14 +53,33 @@ struct round {
 	struct round_state state;
 };
 
-static enum db_err find_master(struct round *r, struct errmsg *em)
+/* r->check.master stays NULL if only other nodes respond. */
+static enum db_err look_for_master(struct round *r, struct errmsg *em)
 {
-	enum db_err err = online_find(&r->online, &r->config, NULL, em);
+	enum db_err err;
 
+	online_fini(&r->online);
+	r->online = (struct online){0};
+	err = online_find(&r->online, &r->config, NULL, em);
 	for (unsigned i = 0; i < r->online.count && r->check.master == NULL; i++)
 		if (r->online.sources[i].whole && !r->online.sources[i].replica)
 			r->check =
 			    (struct bucket_check){&r->config, &r->keys, &r->catalog, &r->online, &r->online.sources[i]};
+	return err;
+}
+
+/* A failover may be under way. And on a busy host, this process may run too slowly to get the master's status. */
+static enum db_err find_master(struct round *r, struct errmsg *em)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + MASTER_WAIT_MS;
+	enum db_err err = look_for_master(r, em);
+
+	if (err == DB_OK && r->check.master == NULL)
+		log_warn("no master responds; waiting up to %u s for one", MASTER_WAIT_MS / 1000);
+	while (err == DB_OK && r->check.master == NULL && clock_mono_ms() < deadline_ms) {
+		poll(NULL, 0, MASTER_POLL_MS);
+		err = look_for_master(r, em);
+	}
 	return err == DB_OK && r->check.master == NULL ? errmsg_set(em, DB_UNAVAILABLE, "the cluster has no master")
 						       : err;
 }

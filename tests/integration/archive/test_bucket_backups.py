@@ -294,3 +294,19 @@ def rounds_that_are_always_killed_are_reported(ctx):
     s3.hook = None
     await_backup(c, lsn)
     c.wait(lambda: not problems(), 30, "the problem to end")
+
+
+@scenario(start=False)
+def a_backup_waits_for_the_next_master(ctx):
+    a = Archive(ctx, S3Mock(ctx))
+    c = ctx.cluster(replicas=2, settings={"archive": a.settings}).start()
+    await_backup(c, 1)
+    lsn, master = c.ok("CREATE TABLE t(n)")["lsn"], c.pid(c.master())
+    supervisor = c.freeze("supervisor")
+    os.kill(master, signal.SIGKILL)
+    with a.popen("archive", "backup", "--data-dir", c.data_dir) as backup:
+        assert "no master responds" in backup.stdout.readline()
+        c.thaw(supervisor)
+        output = backup.stdout.read()
+    assert backup.returncode == 0 and ", proved" in output, output
+    assert a.clusters()[0]["backups"][-1]["lsn"] >= lsn
