@@ -189,7 +189,7 @@ static enum query_code check_sinks(struct writer *w, struct query_error *error)
 }
 
 /* A backup from before START FEED has no signature. But a restore starts the log's chain of checksums with the new
- * cluster's id. A plain SQLite file, which is no cluster's backup, gets LSN 1. */
+ * cluster's id. A file without a .json, idempotency records or a feed gets LSN 1. */
 static bool is_unwritten_restore(struct writer *w)
 {
 	struct wal *wal = store_wal(w->options.store);
