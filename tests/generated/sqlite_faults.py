@@ -31,9 +31,9 @@ def other_plans(schema, statistics):
     for planner in WITHOUT_CONSTANT_PROPAGATION, WITHOUT_LIKE_SEARCHES:
         yield reference.image_of(schema, schema.create(has_places=False, has_indexes=False)), planner
     if any(table.place != LOCAL for table in schema.tables):  # Such a table has other costs, and so other join orders.
-        for table, rows in itertools.product(schema.tables, (1, 100, 10 ** 9)):
+        for has_indexes, table, rows in itertools.product((False, True), schema.tables, (1, 100, 10 ** 9)):
             size = "INSERT INTO sqlite_stat1 VALUES (%s, NULL, '%d')" % (literal(schema.names[table.name]), rows)
-            create = schema.create(has_places=False, has_indexes=False)
+            create = schema.create(has_places=False, has_indexes=has_indexes)
             yield reference.image_of(schema, [*create, "ANALYZE sqlite_schema", size]), ORDINARY
 
 
