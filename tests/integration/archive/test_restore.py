@@ -84,9 +84,8 @@ def a_backup_without_its_json_continues_after_its_idempotency_records(c):
     path = os.path.join(c.ctx.directory, "backup.db")
     back_up(c, path)
     os.remove(path + ".json")
-    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
-        db.execute("UPDATE _grizzly_receipts SET lsn = ? WHERE request_id = '0'", [2 ** 63 - 1])  # of no real log
-        db.execute("CREATE TABLE _grizzly_keys(no_lsn)")
+    file_in(c, path, "UPDATE _grizzly_receipts SET lsn = %d WHERE request_id = '0'" % (2 ** 63 - 1),  # of no real log
+            "CREATE TABLE _grizzly_keys(no_lsn)")
     fresh, said = restored(c, path, replicas=1)
     assert "lsn=%d time=unknown" % (lsn + 1) in said, said
     again = fresh.ok("INSERT INTO t VALUES (1)", request_id="29")
