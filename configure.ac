@@ -1,6 +1,6 @@
 # Grizzly: a replicated SQL database. Run `autoreconf -fi` first in a git checkout (scripts/ do it for you).
 AC_PREREQ([2.69])
-AC_INIT([grizzly], [0.8.0])
+AC_INIT([grizzly], [0.9.0])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_SRCDIR([common/wal/record.h])
 AC_CONFIG_HEADERS([config.h])

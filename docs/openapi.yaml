@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: Grizzly
-  version: 0.8.0
+  version: 0.9.0
   summary: The HTTP API of Grizzly, a replicated SQL database.
   description: |
     Send SQL to `POST /query`, either at the cluster's endpoint or at the HTTP port of any node. A replica forwards

@@ -2,4 +2,4 @@ apiVersion: v2
 name: grizzly
 description: A replicated SQL database with SQLite's SQL, over HTTP
 type: application
-version: 0.8.0
+version: 0.9.0
