@@ -22,11 +22,11 @@ export PATH=/usr/lib/ccache:$PATH CCACHE_BASEDIR=$top_dir CCACHE_NOHASHDIR=1 CCA
 
 print_help() {
 	cat <<-END
-	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --PART] [--step NAME] [--seed N] [--filter PATTERN]
-	                            [--release NAME] [--with-sqlite PREFIX]
+	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --PART | --compatibility] [--step NAME] [--seed N]
+	                            [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
-	  build-plain  warnings are errors; unit tests, every scenario, chaos, the last release's scenarios
+	  build-plain  warnings are errors; unit tests, every scenario, chaos
 	  build-asan   AddressSanitizer and UBSan; unit tests, scenarios, chaos
 	  build-tsan   ThreadSanitizer; unit tests, a few scenarios, chaos
 
@@ -34,10 +34,11 @@ print_help() {
 	  --gate            what .ci/run adds to --quick: most scenarios, in one of the first two builds,
 	                    and unit tests and chaos under AddressSanitizer
 	  --rest            everything that --quick leaves out
-	  --PART            a part of the whole: --plain, --compatibility (the last release's scenarios), --asan,
-	                    --asan-long (chaos and the scenarios marked long) or --tsan
-	  --step NAME       one step only, after the builds that it needs: BUILD:units, BUILD:scenarios, BUILD:chaos
-	                    or plain:compatibility, where BUILD is plain, asan or tsan
+	  --PART            a part of the whole: --plain, --asan, --asan-long (chaos and the scenarios marked long)
+	                    or --tsan
+	  --compatibility   no part of the whole, but a report: the last release's scenarios, against the first build
+	  --step NAME       one step only, after the builds that it needs: BUILD:units, BUILD:scenarios or BUILD:chaos,
+	                    where BUILD is plain, asan or tsan
 	  --seed N          the seed of chaos, the simulator and the gate's selection; by default --gate derives it
 	                    from the commit, and other runs draw one
 	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN; with --quick, any scenario
@@ -101,7 +102,7 @@ compatibility) steps=(plain:compatibility) ;;
 asan) steps=(asan:{units,scenarios}) ;;
 asan-long) steps=(asan:{scenarios,chaos}) ;;
 tsan) steps=(plain:units tsan:{units,scenarios,chaos}) ;;
-*) steps=(plain:{units,scenarios,chaos,compatibility} {asan,tsan}:{units,scenarios,chaos}) ;;
+*) steps=(plain:{units,scenarios,chaos} {asan,tsan}:{units,scenarios,chaos}) ;;
 esac
 
 has_step() {

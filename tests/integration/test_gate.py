@@ -59,7 +59,6 @@ class Repository:
         run(["cp", "-r", "--parents", "scripts", "tests/runner", "tests/support", "tests/integration/run.py",
              str(self.top)], ctx.source_dir)
         run(["chmod", "-R", "u+w", "."], self.top)
-        self.excuse("")
         self.write_scenarios(**bodies)
         self.build("plain")
 
@@ -67,9 +66,6 @@ class Repository:
         form = "\n@scenario(start=False, %s)\ndef %s(ctx):\n%s\n"
         (self.top / "tests/integration/test_bear.py").write_text(HEADER + "".join(
             form % (options, name, textwrap.indent(body, "    ")) for name, body in bodies.items()))
-
-    def excuse(self, line):
-        (self.top / "tests/runner/excused.txt").write_text(line)
 
     def build(self, name, *flags, status=0):
         directory = self.top / ("build-" + name)
@@ -238,10 +234,7 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios_and_variants(ct
 def a_changed_status_fails_the_scenario_of_the_last_release(ctx):
     r, command = Repository(ctx, status="assert program(ctx) == 0", other="pass"), "tests/runner/compatibility.py"
     r.release()
-    r.excuse("bear/status | program(ctx) = 4 | the old status was wrong")
-    assert "FAIL bear/status: unused excuse" in r.call(command, 1)
-    r.build("plain", status=4)
-    assert "EXCUSED bear/status: the old status was wrong\n1 passed, 0 failed" in r.call(command)
+    assert r.call(command).endswith("\n2 passed, 0 failed\n")
     r.build("plain", status=5)
     r.write_scenarios(status="assert program(ctx) == 5")
     r.commit()

@@ -2,10 +2,10 @@
 """Runs the last release's scenarios of routes, commands and clients against this tree's programs.
 
 The scenarios, their runner and the manual that they quote all come from the release's commit, so a change cannot adapt
-them. GRIZZLY_OLD_COMMIT selects another release. excused.txt lists the accepted differences.
+them. They pin whatever they happened to see, so this is a report for a release, and no part of the full run. Mend each
+difference from documented behaviour, or name it in the changelog. GRIZZLY_OLD_COMMIT selects another release.
 """
 import argparse
-import dataclasses
 import fnmatch
 import os
 import pathlib
@@ -44,42 +44,11 @@ OMITTED = {
 }
 
 
-@dataclasses.dataclass(frozen=True)
-class Excuse:
-    pattern: str  # of scenarios' names
-    text: str     # a part of the failure's output
-    reason: str
-
-
-def parse_excuses(text: str) -> list[Excuse]:
-    excuses = []
-    for line in text.splitlines():
-        if line.strip() and not line.startswith("#"):
-            fields = [field.strip() for field in line.split(" | ")]
-            if len(fields) != 3 or not all(fields):
-                raise ValueError("excused.txt: expected SCENARIO | TEXT | REASON, found: " + line)
-            excuses.append(Excuse(*fields))
-    return excuses
-
-
 def parse_reports(output: str) -> list[Report]:
-    """Every release's runner prints a result and a name, and indents the details of a failure with a tab."""
+    """The release's runner prints a result and a name, and indents the details of a failure with a tab."""
     form = r"^(ok|FAIL|SKIP|FLAKY) +(\w+/(?:\([^)\n]*\)|[^\s:]+))(.*)\n((?:\t.*\n)*)"
     return [Report(result, details[1:].replace("\n\t", "\n") or rest.strip(), name=name)
             for result, name, rest, details in re.findall(form, output, re.M)]
-
-
-def judge(report: Report, excuses: list[Excuse]) -> Report:
-    """An excuse covers one particular failure. If the scenario passes, the excuse has to be removed."""
-    own = [excuse for excuse in excuses if fnmatch.fnmatchcase(report.name, excuse.pattern)]
-    if report.result == PASS and own:
-        return Report(FAIL, "it passes, so remove it from tests/runner/excused.txt", "unused excuse", report.name)
-    if report.result != FAIL:
-        return report
-    for excuse in own:
-        if excuse.text in report.text:
-            return Report("EXCUSED", excuse.reason, name=report.name)
-    return dataclasses.replace(report, kind="the last release's scenario fails")
 
 
 def prepare(commit: str, build_dir: str, place: pathlib.Path) -> None:
@@ -95,7 +64,6 @@ def prepare(commit: str, build_dir: str, place: pathlib.Path) -> None:
     shutil.copytree(os.path.join(SOURCE_DIR, "scripts"), tree / "scripts", dirs_exist_ok=True)
     (tree / "build-tools").symlink_to(os.path.join(SOURCE_DIR, "build-tools"))
     use_test_tools()
-    os.environ.setdefault("GRIZZLY_TEST_CORES", "2")  # as our harness does
     if git(SOURCE_DIR, "diff", "--name-only", commit, "--", "tests/clients/package-lock.json"):
         os.environ["GRIZZLY_TESTS_NPM"] = str(place / "build-npm")
 
@@ -128,7 +96,6 @@ def main() -> int:
     parser.add_argument("--filter", action="append", metavar="PATTERN", help="only the names that contain it")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
-    excuses = parse_excuses(pathlib.Path(__file__).with_name("excused.txt").read_text(encoding="utf-8"))
     require_build(options.build_dir)
     try:
         commit = release_commit(SOURCE_DIR)
@@ -141,9 +108,10 @@ def main() -> int:
     names = [name for name in public_scenarios(runner) if matches(name, options.filter or [""])]
     if not names:
         sys.exit("no scenario matches the filter")
-    reports = [judge(report, excuses) for report in run_release(runner, place, names, options.jobs)]
+    reports = run_release(runner, place, names, options.jobs)
     for report in reports:
         if report.result == FAIL:
+            report.kind = "the last release's scenario fails"
             report.command = repeat_command(__file__, options.build_dir, ["--filter", report.name.partition("(")[0]])
             report.evidence = str(place / "integration-failures")
             print_report(report)
