@@ -201,7 +201,7 @@ class Run:
         if self.old_nodes:
             other_release.install_for_nodes(self.cluster, self.options.beside, self.old_nodes)
         self.disks.prepare(self.cluster).start()
-        self.guest, self.new_hosts = newcomers.GuestNode(self.cluster), [self.cluster]
+        self.guest = newcomers.GuestNode(self.cluster)
         return Breaker(self.cluster, faults, self.seed, self.disk_is_ours, self.findings)
 
     def equip(self, breaker):
@@ -246,7 +246,7 @@ class Run:
             chosen.append(locks.Locks(self.seed))
         if self.options.path:
             chosen.insert(0, paths.BY_PATH[self.options.path](self.seed))
-        ticks = staleness.Ticks(self.seed, self.old_nodes)
+        ticks = staleness.Ticks(self.seed)
         for w in [*chosen, ticks, self.large]:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()
@@ -375,8 +375,7 @@ class Run:
             outages = stalls.outages(ops)
             print("\tlongest time without a write: %.1f s" % max((last - first for first, last in outages), default=0))
             for watcher in self.watchers:
-                if watcher.host in self.new_hosts:
-                    self.findings.add(VIOLATION, *stalls.check(outages, watcher.samples, stalls.LIMIT_S * self.slow))
+                self.findings.add(VIOLATION, *stalls.check(outages, watcher.samples, stalls.LIMIT_S * self.slow))
         for w in chosen:
             tables = end_state.final_rows(self.cluster, w.name, w.final_queries, self.findings)
             with self.findings.during("judging " + w.name):

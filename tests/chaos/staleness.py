@@ -11,28 +11,24 @@ MAX_LAGS_MS = (0, 100, 100, 300, 1000)
 WRITER_PAUSE_S, READER_PAUSE_S = 0.03, 0.06
 
 
-def served_reads(ops, old_nodes):
-    return [op for op in ops if op.f == "last tick" and op.outcome == "ok" and op.result["node"] not in old_nodes]
+def served_reads(ops):
+    return [op for op in ops if op.f == "last tick" and op.outcome == "ok"]
 
 
-def check(ops, old_nodes=()):
-    """A read must have each tick that was acknowledged more than its limit before it began. Names each node's worst.
-
-    A node of an older release is not judged, nor is a replica that may still follow one: such a master does not tell
-    how far it is. That covers a read if an old node has acknowledged the tick that it has, or one that it lacks."""
+def check(ops):
+    """A read must have each tick that was acknowledged more than its limit before it began. Names each node's worst."""
     ticks = sorted((op for op in ops if op.f == "tick" and op.outcome == "ok"), key=lambda op: op.seen)
     values = [op.seen for op in ticks]
     # For each place, the tick from there on that was acknowledged first.
     earliest = list(itertools.accumulate(reversed(ticks), lambda a, b: min(a, b, key=lambda op: op.end)))[::-1]
     late = {}
-    for read in served_reads(ops, old_nodes):
+    for read in served_reads(ops):
         place = bisect.bisect_right(values, read.seen)
         if place == len(ticks):
             continue
         missing = earliest[place]
         age_ms = (read.start - missing.end) * 1000
-        around = ticks[max(place - 1, 0):bisect.bisect_right(values, missing.seen)]
-        if age_ms > max(read.value, GRACE_MS) and not any(op.result["node"] in old_nodes for op in around):
+        if age_ms > max(read.value, GRACE_MS):
             late.setdefault(read.result["node"], []).append((age_ms, read, missing))
     return [describe(node, len(found), *max(found, key=lambda one: one[0])) for node, found in sorted(late.items())]
 
@@ -78,10 +74,6 @@ class Ticks(workloads.Workload):
     name = "ticks"
     final_queries = ["SELECT n FROM tick"]
 
-    def __init__(self, seed, old_nodes):
-        super().__init__(seed)
-        self.old_nodes = old_nodes
-
     def tables(self):
         return ["CREATE TABLE tick(id INTEGER PRIMARY KEY, n INTEGER NOT NULL)", "INSERT INTO tick VALUES (1, 0)"]
 
@@ -120,5 +112,5 @@ class Ticks(workloads.Workload):
         return found
 
     def check_without_rows(self, ops):
-        print("\tstale reads with max_lag_ms: %d" % len(served_reads(ops, self.old_nodes)))
-        return check(ops, self.old_nodes)
+        print("\tstale reads with max_lag_ms: %d" % len(served_reads(ops)))
+        return check(ops)

@@ -11,13 +11,13 @@ import staleness  # noqa: E402
 from test_checks import Made  # noqa: E402
 
 
-def judge(t, seen, max_lag_ms, masters=("node1",) * 3, node="node2", old_nodes=(), last_outcome="ok"):
+def judge(t, seen, max_lag_ms, last_outcome="ok"):
     """The ticks 1, 2 and 3 are acknowledged at 1, 2 and 3 s. The read begins at t, and takes long."""
     made = Made()
-    for n, master in enumerate(masters, 1):
-        made.add(n - 1, "tick", last_outcome if n == 3 else "ok", v=n, node=master)
-    made.add(t, "last tick", value=max_lag_ms, mode="stale", seconds=5, v=seen, node=node)
-    return staleness.check(made.ops, old_nodes)
+    for n in 1, 2, 3:
+        made.add(n - 1, "tick", last_outcome if n == 3 else "ok", v=n, node="node1")
+    made.add(t, "last tick", value=max_lag_ms, mode="stale", seconds=5, v=seen, node="node2")
+    return staleness.check(made.ops)
 
 
 class Age(unittest.TestCase):
@@ -42,20 +42,6 @@ class Age(unittest.TestCase):
         made = Made().add(0, "tick", seconds=9, v=1, node="node1").add(0, "tick", v=2, node="node1")
         made.add(2, "last tick", value=100, mode="stale", v=0, node="node2")
         self.assertEqual(1, len(staleness.check(made.ops)))
-
-
-class OlderRelease(unittest.TestCase):
-    def test_its_nodes_are_not_judged(self):
-        self.assertEqual([], judge(60, 1, 100, old_nodes=["node2"]))
-        self.assertEqual(1, len(judge(60, 1, 100, old_nodes=["node3"])))
-
-    def test_nor_is_a_replica_that_may_follow_one(self):
-        self.assertEqual([], judge(60, 1, 100, ("node3", "node1", "node1"), old_nodes=["node3"]))
-        self.assertEqual([], judge(60, 1, 100, ("node1", "node3", "node1"), old_nodes=["node3"]))
-
-    def test_an_earlier_or_later_old_master_is_no_excuse(self):
-        self.assertEqual(1, len(judge(60, 2, 100, ("node3", "node1", "node1"), old_nodes=["node3"])))
-        self.assertEqual(1, len(judge(60, 1, 100, ("node1", "node1", "node3"), old_nodes=["node3"])))
 
 
 if __name__ == "__main__":

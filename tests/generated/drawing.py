@@ -24,8 +24,6 @@ INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FRO
 
 
 class Drawing:
-    federated_grammar = CollatedQueries
-
     def __init__(self, rng, application):
         self.rng, self.application, self.schema = rng, application, application.schema
         self.remote_sites = self.schema.remote_sites()
@@ -77,7 +75,7 @@ class Drawing:
         tables, views = ([r for r in relations if self.schema.places_of([r.name]) <= places and r.name != hidden]
                          for relations in (self.application.tables, self.application.views))
         if any(table.name in self.remote_sites for table in tables):
-            return self.federated_grammar(self.rng, tables, views, self.remote_sites)
+            return CollatedQueries(self.rng, tables, views, self.remote_sites)
         return Queries(self.rng, tables or self.application.tables[:1], views)
 
     def home_tables(self, queries):

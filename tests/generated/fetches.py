@@ -10,7 +10,6 @@ from generated import reference
 from generated.application import Application, Layout
 from generated.case import QUERY, REQUEST, Script
 from generated.drawing import FederatedDrawing
-from generated.federated_queries import FederatedQueries
 from generated.schema import CLUSTER, LOCAL, REMOTE
 from generated.sites import SETTINGS, Site
 from generated.spelling import LITERALS
@@ -24,10 +23,6 @@ ROWS_PER_REQUEST = 50  # Smaller counts are rounded up to this, and a request ta
 REPEATS = 12
 TIMEOUT_MS = 5000
 COMPARED = "statements whose fetches were compared"
-
-
-class ComparableDrawing(FederatedDrawing):
-    federated_grammar = FederatedQueries  # With hidden collations, release 0.7.0 fetches too few rows.
 
 
 class Fetched(collections.namedtuple("Fetched", "rows requests")):
@@ -89,7 +84,7 @@ class Fetches:
             site.run(part.drop())
 
     def cheap_reads(self, application, schema):
-        drawing, script = ComparableDrawing(application.rng, application), Script(QUERY, REQUEST, spelling=(LITERALS,))
+        drawing, script = FederatedDrawing(application.rng, application), Script(QUERY, REQUEST, spelling=(LITERALS,))
         with reference.connect(reference.image_of(schema, schema.create() + schema.fill()), ORDINARY) as db:
             db.set_progress_handler(lambda: True, 10 * reference.STEPS_MAX)
             for _ in range(application.cases):
