@@ -1,5 +1,4 @@
 """A move leaves no old copy of a row behind, and REBALANCE PARTITIONS CHECK and REPAIR handle what 0.7.0 has left."""
-import os
 import threading
 import uuid
 
@@ -7,11 +6,10 @@ from support.fakes import typed_number
 from support.group import Group
 from support.harness import scenario
 from support.held_moves import HeldGroup, own_file
-from support.hrana import CLOSE, open_stream
 from support.proxy import Proxy
-from support.releases import release, start_build, take
+from support.released_data import enter, group_in
+from support.releases import last_release, start_build
 
-RELEASE_0_7_0 = "f2fd0efb"
 STEP_KIND_RUN, ROLE_ADMIN, IS_TRUSTED = 6, 3, 2
 
 ORDERS = """
@@ -40,20 +38,10 @@ OWN_NUMBER = "(SELECT self FROM _grizzly_group)"
 CHECK, REPAIR = "REBALANCE PARTITIONS CHECK", "REBALANCE PARTITIONS REPAIR"
 
 
-def start(ctx, schema, builds):
-    first = start_build(ctx, builds[0], replicas=0)
+def start(ctx, schema):
+    first = start_build(ctx, ctx.build_dir, replicas=0)
     first.ok(schema)
-    return HeldGroup(ctx, first, start_build(ctx, builds[1], first, replicas=0))
-
-
-def builds_of(ctx, *names):
-    return [release(ctx, RELEASE_0_7_0) if name == "old" else ctx.build_dir for name in names]
-
-
-def upgrade(ctx, c):
-    c.stop()
-    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
-    c.start()
+    return HeldGroup(ctx, first, start_build(ctx, ctx.build_dir, first, replicas=0))
 
 
 def stored(g, sql):
@@ -65,37 +53,19 @@ def stored(g, sql):
     return rows
 
 
-def upgrade_when_rows_are_sent(ctx, g, number):
-    """An open transaction delays the handover, until the restarted move has stored its progress."""
-    progress, stream = "SELECT epoch FROM _grizzly_progress", open_stream(g[1])
-    before = stored(g, progress)[0]
-    stream.run("BEGIN IMMEDIATE", "UPDATE orders SET customer = customer WHERE customer = 200")
-    g.stop_holding()
-    g[1].wait(lambda: stream.rows("SELECT 1") and stored(g, progress)[0] not in (before, []), 60, "new progress")
-    upgrade(ctx, g[number])
-    if number != 1:
-        stream.pipeline(CLOSE)
-
-
-def check_import_during_move(ctx, builds, upgraded=None):
-    g, has_imported = start(ctx, ORDERS, builds_of(ctx, *builds)), False
+@scenario(start=False)
+def an_import_during_a_move_brings_no_rows_back(ctx):
+    g, has_imported = start(ctx, ORDERS), False
     for hold in g.holds("REBALANCE PARTITIONS"):
         if hold.stage == "rows" and not has_imported and stored(g, "SELECT * FROM orders")[1]:
             has_imported = g.ok(ARCHIVING)
-            if upgraded:
-                upgrade_when_rows_are_sent(ctx, g, upgraded)
     assert has_imported
     assert sorted(sum(stored(g, "SELECT id FROM orders"), [])) == [(i,) for i in range(101, 201)]
 
 
 @scenario(start=False)
-def an_import_during_a_move_brings_no_rows_back(ctx):
-    check_import_during_move(ctx, ("new", "new"))
-
-
-@scenario(start=False)
 def an_import_takes_no_old_copy_for_a_duplicate(ctx):
-    g, answers = start(ctx, ORDERS, builds_of(ctx, "new", "new")), []
+    g, answers = start(ctx, ORDERS), []
     for hold in g.holds("REBALANCE PARTITIONS"):
         if hold.stage == "old copies" and not answers:
             (moved,), (kept,) = g.keys_of(2, "orders", "customer"), g.keys_of(1, "orders", "customer")
@@ -110,7 +80,7 @@ def an_import_takes_no_old_copy_for_a_duplicate(ctx):
 @scenario(start=False)
 def a_deleted_row_whose_id_has_another_key_does_not_stop_a_move(ctx):
     """The import does not restart the move, because no partition generates that id."""
-    g, stages = start(ctx, ORDERS, builds_of(ctx, "new", "new")), []
+    g, stages = start(ctx, ORDERS), []
     g.rebalance()
     moved, (kept,) = g.keys_of(2, "orders", "customer", 3)[-1], g.keys_of(1, "orders", "customer")
     g.leaving = 2
@@ -124,17 +94,22 @@ def a_deleted_row_whose_id_has_another_key_does_not_stop_a_move(ctx):
     assert g.query("SELECT * FROM orders ORDER BY id").rows == [[i, kept if i == moved else i] for i in range(1, 201)]
 
 
-@scenario(start=False, timeout_s=900, long=True, cases={
-    "to_it": (("new", "old"), None), "from_it": (("old", "new"), None),
-    "whose_source_is_upgraded": (("old", "old"), 1), "whose_target_is_upgraded": (("old", "old"), 2)})
-def a_move_of_0_7_0_brings_no_rows_back(ctx, builds, upgraded):
-    check_import_during_move(ctx, builds, upgraded)
+@scenario(start=False)
+def a_move_of_0_7_0_brings_no_rows_back(ctx):
+    """0.7.0 has run ORDERS and REBALANCE PARTITIONS, and ARCHIVING once partition 2 had rows. That restarted the move,
+    which sent all rows again, stored its progress, and was killed before the handover. Partition 2 still has 45 of
+    the deleted orders."""
+    g = group_in(ctx, enter(ctx, "0.7.0-unfinished-move") / "group")
+    g.wait_balanced()
+    g[1].wait(lambda: stored(g, "SELECT max(moving) FROM _grizzly_partitions") == [[(0,)]] * 2, 30, "the move's end")
+    assert sorted(sum(stored(g, "SELECT id FROM orders"), [])) == [(i,) for i in range(101, 201)]
+    assert sorted(sum(stored(g, "SELECT id FROM archive"), [])) == [(i,) for i in range(1, 101)]
 
 
 @scenario(start=False, long=True)
 def a_cascade_puts_no_copy_behind_a_sweep(ctx):
     """The target's sweep is that of a source, but its steps can be held."""
-    g, done = start(ctx, STOCK, builds_of(ctx, "new", "new")), []
+    g, done = start(ctx, STOCK), []
     for hold in g.holds("REBALANCE PARTITIONS"):
         if hold.stage == "rows" and not done and stored(g, "SELECT 1 FROM stock WHERE sku = 'z'")[1]:
             done.append(g.ok("UPDATE kinds SET sku = 'y' WHERE sku = 'z'"))  # restarts the move
@@ -172,8 +147,10 @@ def the_copies_of_a_reference_table_stay_equal(ctx):
 
 
 @scenario(start=False, timeout_s=900, long=True)
-def a_partition_of_0_7_0_gets_the_statistics_and_decides_writes(ctx):
-    g = start(ctx, LINKS + "; ANALYZE", builds_of(ctx, "new", "old"))
+def a_partition_of_the_last_release_gets_the_statistics_and_decides_writes(ctx):
+    g = Group(ctx, 1)
+    g.ok(LINKS + "; ANALYZE")
+    g.add(start_build(ctx, last_release(ctx), g[1], replicas=0))
     g.rebalance()
     assert g.query(FIRST_LINK, at=1).value == g.query(FIRST_LINK, at=2).value
     g.ok("START FEED ON ALL PARTITIONS")
@@ -228,20 +205,20 @@ def misplaced_rows_and_different_copies_are_found_and_repaired(ctx):
     assert "are equal" in g.ok(CHECK)["message"]
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False)
 def copies_that_0_7_0_has_let_diverge_stay_writable_and_are_repaired(ctx):
-    g = start(ctx, LINKS, builds_of(ctx, "old", "old"))
-    g.rebalance()
-    g.ok("INSERT INTO other SELECT a FROM link ORDER BY a * (3 - 2 * %s)" % OWN_NUMBER)
-    g.ok("DELETE FROM other WHERE a = 1; DELETE FROM link WHERE a = 10 + " + OWN_NUMBER)
+    """0.7.0 has run LINKS, added a partition, and accepted these writes:
+
+    INSERT INTO other SELECT a FROM link ORDER BY a * (3 - 2 * OWN_NUMBER);
+    DELETE FROM other WHERE a = 1; DELETE FROM link WHERE a = 10 + OWN_NUMBER
+    """
+    g = group_in(ctx, enter(ctx, "0.7.0-diverged-copies") / "group")
     for number in 2, 1:
-        upgrade(ctx, g[number])
-        g[1].wait(lambda: all(p["state"] == "up" for p in g.show()), 30, "both partitions")
         for at in g.clusters:
             for sql in ("UPDATE other SET a = -a WHERE a = {0}", "DELETE FROM other WHERE a = 100 + {0}",
                         "INSERT INTO other VALUES (0), (-1)", "UPDATE link SET b = b + 1 WHERE a = 3"):
                 assert g.ok(sql.format(at + 2 * number), at=at, request_id=uuid.uuid4().hex)["rows_affected"] > 0
-        message = g.query(CHECK, at=2).must_fail(409, "CONSTRAINT")["message"]
+        message = g.query(CHECK, at=number).must_fail(409, "CONSTRAINT")["message"]
         assert message.startswith('"link" differs from partition 1 in partition 2, "other" differs'), message
     first = [stored(g, "SELECT rowid, * FROM " + table)[0] for table in ("link", "other")]
     g.ok(REPAIR)
@@ -284,7 +261,7 @@ def a_check_reads_each_row_once_and_in_small_pages(ctx):
         INSERT INTO m SELECT iif(value % 2, 5, '1' || char(13, 10)), char(97 + value % 3 - value % 5 % 2 * 32), value,
           zeroblob(2000) FROM generate_series(1, 2000);
         CREATE TABLE p(k INT, at, PRIMARY KEY (k, at DESC)) WITHOUT ROWID; ALTER TABLE p PARTITION BY (k);
-        ALTER TABLE doc COPY TO ALL PARTITIONS; ALTER TABLE m COPY TO ALL PARTITIONS""", builds_of(ctx, "new", "new"))
+        ALTER TABLE doc COPY TO ALL PARTITIONS; ALTER TABLE m COPY TO ALL PARTITIONS""")
     g.rebalance()
     before, sizes = stored(g, "SELECT * FROM m"), g.relays[g[2]].response_sizes
     sizes.clear()

@@ -1,11 +1,10 @@
 """Writes whose result could depend on how their rows are spread: a group does what SQLite does, or refuses."""
-import os
 import sqlite3
 
 from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, fails, open_stream
-from support.releases import release, start_build, take
+from support.released_data import cluster_in, enter
 
 
 def check_placed(g, table, key):
@@ -273,15 +272,14 @@ def a_trigger_uses_the_tables_of_its_views_triggers(ctx):
 
 @scenario(start=False)
 def a_trigger_that_0_7_0_has_accepted_blocks_nothing_else(ctx):
-    c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0)
+    """0.7.0 has run these statements, and then created the trigger `old`:
+
+    CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE banned(k);
+    CREATE VIEW guard AS SELECT 0 AS k;
+    CREATE TRIGGER g INSTEAD OF INSERT ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM banned; END
+    """
+    c = cluster_in(ctx, enter(ctx, "0.7.0-refused-trigger") / "data", replicas=0).start()
     trigger = "CREATE TRIGGER %s BEFORE INSERT ON t BEGIN INSERT INTO guard VALUES (NEW.k); END;"
-    c.ok("""CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k); CREATE TABLE banned(k);
-            CREATE VIEW guard AS SELECT 0 AS k;
-            CREATE TRIGGER g INSTEAD OF INSERT ON guard BEGIN SELECT RAISE(ABORT, 'no') FROM banned; END;"""
-         + trigger % "old")
-    c.stop()
-    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
-    c.start()
     c.ok("ALTER TABLE t ADD v")
     open_stream(c).run("BEGIN", "CREATE TABLE plain(x)", "INSERT INTO plain VALUES (1)", "COMMIT", "DROP TABLE plain")
     g = Group(ctx, first=c)

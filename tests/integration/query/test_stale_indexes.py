@@ -15,7 +15,8 @@ from support.harness import build_preloaded, scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
 from support.other_sqlite import other_sqlite, restart
-from support.releases import last_release, release
+from support.released_data import cluster_in, enter
+from support.releases import last_release
 from support.s3_mock import S3Mock
 
 KEY = "round(x, 2) || ' ' || (x / 7)"
@@ -79,7 +80,9 @@ def equal_libraries_cost_no_rebuild_and_no_record(c):
     assert rebuilds(c) == 0
 
 
-def check_writes_of_release(ctx, other, old):
+@scenario(start=False, timeout_s=900, long=True)
+def the_last_release_may_write_before_and_in_between(ctx):
+    other, old = other_sqlite(ctx), last_release(ctx)
     c = filled(restart(ctx.cluster(replicas=0), {}, old))
     check_reads(restart(c, other))
     restart(c, {}, old).ok("REINDEX")
@@ -87,15 +90,14 @@ def check_writes_of_release(ctx, other, old):
     c.check_integrity()
 
 
-@scenario(start=False, timeout_s=900, long=True)
-def the_last_release_may_write_before_and_in_between(ctx):
-    check_writes_of_release(ctx, other_sqlite(ctx), last_release(ctx))
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def release_0_3_0_may_write_before_and_in_between(ctx):
-    """That release changes the indexes without updating _grizzly_libraries."""
-    check_writes_of_release(ctx, other_sqlite(ctx), release(ctx, "1f67c486"))
+@scenario(start=False, cases={"before": ("before",), "in_between": ("between",)})
+def release_0_3_0_may_have_written(ctx, directory):
+    """That release does not maintain _grizzly_libraries. With the second SQLite, it has run filled() in `before`.
+    In `between` it has run REINDEX, after 0.8.0 had run filled() with the SQLite of Debian 12."""
+    c = cluster_in(ctx, enter(ctx, "0.3.0-indexes") / directory, replicas=0).start()
+    check_reads(c)
+    assert rebuilds(c) == 3
+    c.check_integrity()
 
 
 @scenario(start=False)
@@ -206,14 +208,15 @@ def each_change_of_the_architecture_costs_one_rebuild(c):
     check_reads(c)
 
 
-@scenario(start=False, timeout_s=900, long=True, no_asan="it preloads a library",
-          full_only="builds a second old release")
-def an_upgrade_records_the_architecture_and_rebuilds_nothing(ctx):
-    old = release(ctx, "6eaf2ae7")  # the last one that records no architecture
-    c = filled(restart(ctx.cluster(replicas=0), {}, old), 10)
-    assert rebuilds_after_a_write(restart(c, {})) == 0
-    assert rebuilds_after_a_write(restart(c, {}, old)) == 0
-    restart(c, {}).ok("SELECT 1")
+@scenario(start=False, no_asan="it preloads a library", cases={
+    "a_read": ("SELECT 1",), "a_write": ("INSERT INTO t(x) VALUES (0)",)})
+def an_upgrade_records_the_architecture_and_rebuilds_nothing_for(ctx, sql):
+    """0.6.0, the last release that records no architecture, has run filled(c, 10) on Debian 12."""
+    c = cluster_in(ctx, enter(ctx, "0.6.0-no-architecture") / "data", replicas=0).start()
+    if c.query("SELECT sqlite_version()").value != "3.40.1":
+        ctx.skip("needs the libraries of Debian 12, because others cause a rebuild")
+    c.ok(sql)
+    check_reads(c)
     assert rebuilds(c) == 0
     assert rebuilds_after_a_write(restart(c, other_architecture(ctx))) == 3
 

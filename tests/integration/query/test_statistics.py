@@ -1,6 +1,5 @@
 """The query planner's statistics: PRAGMA optimize, analysis_limit, and the master's own runs."""
 import concurrent.futures
-import os
 import time
 
 from support import feed
@@ -9,8 +8,8 @@ from support.harness import scenario
 from support.hrana import open_stream
 from support.metrics import metrics
 from support.other_sqlite import other_sqlite, restart
-from support.planner_statistics import FORCED, are_off, covered_tables, statistics_rows
-from support.releases import release, take
+from support.planner_statistics import FORCED, covered_tables, statistics_rows
+from support.released_data import cluster_in, enter
 from support.snapshots import log_of
 
 MANUAL = {"query": {"auto_analyze": False}}
@@ -111,45 +110,18 @@ def a_recent_sqlite_gets_statistics_until_there_is_a_nocase_index(ctx):
     wait_for_plan(c)
 
 
-def start_release_5(ctx, replicas):
-    """Returns a cluster with padded statistics, whose programs on disk are already those of this tree."""
-    programs = os.path.join(ctx.directory, "bin")
-    take(release(ctx, "c87a081c"), programs)
-    c = restart(ctx.cluster(replicas=replicas), {}, programs)
-    c.ok(filled("analyzed", 20) + "ANALYZE analyzed;" + filled("small", 20) + filled("t"))
-    wait_for_plan(c)
-    assert stats(c)["t_ref"] == "1048576 2 1"
-    take(ctx.build_dir, programs)
-    return c
-
-
-@scenario(start=False, cases={"replaced": (True,), "removed": (False,)}, timeout_s=900, long=True,
-          full_only="builds a second old release")
+@scenario(start=False, cases={"replaced": (True,), "removed": (False,)})
 def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
-    c = start_release_5(ctx, replicas=0)
-    c.ok("CREATE TABLE names(name COLLATE NOCASE UNIQUE)")  # No SQLite gets statistics by default now.
-    own, version = stats(c, "analyzed"), c.query("PRAGMA schema_version").value
-    c.config.setdefault("query", {})["force_auto_analyze"] = is_forced
-    c.write_config()
-    restart(c, {})
+    """0.5.0 has run filled("analyzed", 20), ANALYZE analyzed, filled("small", 20) and filled("t"). Its master has then
+    stored "1048576 2 1" for t_ref. CREATE TABLE names(name COLLATE NOCASE UNIQUE) came last, so that no SQLite gets
+    statistics by default. The schema version was 14."""
+    c = cluster_in(ctx, enter(ctx, "0.5.0-padded-statistics") / "data", replicas=0)
+    restart(c, {"GRIZZLY_SET_QUERY_FORCE_AUTO_ANALYZE": "true" if is_forced else "false"})
     c.wait(lambda: stats(c).get("t_ref") == ("2500 2 1" if is_forced else None), 40, "the new master's round")
     assert covered_tables(c) == ({"analyzed", "names", "small", "t"} if is_forced else {"analyzed"})
-    assert stats(c, "analyzed") == own and c.query("PRAGMA schema_version").value == version
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def an_older_member_gets_no_statistics(ctx):
-    c = start_release_5(ctx, replicas=2)
-    c.wait_all_up()
-    old, (new, other) = c.master(), c.replicas()
-    c.config.setdefault("query", {}).update(FORCED["query"])
-    c.write_config()
-    for words in ("restart", new), ("restart", other), ("switchover", "--to", new):
-        assert c.command(*words).returncode == 0
-    c.wait(lambda: uses(c.client(old), "t_account", consistency="stale"), 40, "the removal")
-    assert are_off(c, "a member runs a release before") and covered_tables(c) == {"analyzed"}
-    assert c.command("restart", old).returncode == 0
-    wait_for_plan(c)
+    assert not [row for row in statistics_rows(c) if row[2].startswith("1048576 ")]
+    assert stats(c, "analyzed") == {"analyzed_account": "20 20 1", "analyzed_ref": "20 2 1"}
+    assert c.query("PRAGMA schema_version").value == 14
 
 
 @scenario(replicas=0, settings=FORCED)

@@ -1,7 +1,7 @@
 """Opens the data directories, backups and buckets that earlier releases have written.
 
-Each archive in this folder holds what a release left when all its processes were killed at once. The tokens and keys
-in it are made up. The ports are part of the data, so each scenario runs in a private network.
+An archive that is named after a release holds what it left when all its processes were killed at once. The archives
+with longer names each hold one special state, which the scenario that opens them describes.
 The feeds keep their events for ten years from their release's date, which is the maximum of feed.keep_s.
 """
 import json
@@ -9,13 +9,14 @@ import pathlib
 import shutil
 import subprocess
 
-from support import certs, feed, network, tokens
+from support import certs, feed, tokens
 from support.backups import back_up, look_into
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
 from support.other_sqlite import restart
-from support.s3_mock import S3Mock
+from support.released_data import cluster_in, enter, group_in, start_group, unpack
+from support.transfer import grizzly
 
 BEARS = ("SELECT count(*), sum(length(photo)), sum(kg), (SELECT count(*) FROM sight), (SELECT count(*) FROM heavy), "
          "(SELECT count(*) FROM bear_text WHERE bear_text MATCH 'polar'), "
@@ -24,31 +25,6 @@ ORDERS = "SELECT count(*), sum(id), sum(amount) FROM orders"
 INSERT_ORDERS = "INSERT INTO orders(customer,amount) VALUES (2,7),(1,7) RETURNING id"
 INSERT_TICKET = "INSERT INTO ticket(n) VALUES (random() % 1000) RETURNING id, n"
 NOTES = "SELECT t FROM note ORDER BY rowid"
-
-
-def unpack(ctx, name, *options):
-    subprocess.run(["tar", "--no-same-owner", "-xf", pathlib.Path(__file__).with_name(name + ".tar.xz"), *options],
-                   cwd=ctx.directory, check=True)
-    return pathlib.Path(ctx.directory)
-
-
-def enter(ctx, name):
-    try:
-        network.Network()
-    except network.Unavailable as e:
-        ctx.skip(str(e))
-    top = unpack(ctx, name)
-    if (top / "bucket").exists():
-        S3Mock(port=19599, directory=str(top / "bucket"))
-    return top
-
-
-def cluster_in(ctx, directory, port=19480, replicas=2):
-    """Keeps the directory's own cluster.json."""
-    settings = (directory / "cluster.json").read_text()
-    c = ctx.cluster(replicas=replicas, data_dir=str(directory), port=port)
-    (directory / "cluster.json").write_text(settings)
-    return c
 
 
 def supervisor(ctx, *words, **archive):
@@ -160,14 +136,6 @@ def cluster_feed_and_bucket_of_0_3_0(ctx):
     assert count(restore(ctx, "late", "s3://bucket/shop", "--to-lsn", "94"), "sight") == 80
 
 
-def start_group(ctx, directory, second_port):
-    second = cluster_in(ctx, directory / "partition2", second_port, 0)
-    second.start_supervisor()
-    first = cluster_in(ctx, directory, 19500, 0).start()
-    second.wait_ready()
-    return first, second
-
-
 def restore_group(ctx, source, *options):
     """Starts the restored group, and returns its first partition."""
     restored = restore(ctx, "restored", source, "--http-port", "19500", *options)
@@ -201,6 +169,32 @@ def group_of_0_3_0_with_prepared_transactions(ctx):
 def group_of_0_3_0_is_restored_from(ctx, source, orders):
     enter(ctx, "0.3.0")
     assert restore_group(ctx, source).query(ORDERS).rows == [orders]
+
+
+@scenario(start=False, cases={"first": (1, 2), "second": (2, 1)})
+def group_of_0_3_0_shares_tokens_continues_feeds_and_recognises_an_old_disk_of_the(ctx, outdated, other):
+    """0.3.0 has partitioned a(id INTEGER PRIMARY KEY, n), with 20 rows. Each partition then got its own token `app`,
+    which apps.json lists, and its own START FEED. UPDATE a SET n = 1 came last."""
+    top = enter(ctx, "0.3.0-tokens-and-feeds")
+    g, apps = group_in(ctx, top / "group"), json.loads((top / "apps.json").read_text())
+    g[1].wait(lambda: all(tokens.ask(g[n], app, "SELECT 1").ok for n in (1, 2) for app in apps), 20, "shared tokens")
+    g.ok("UPDATE a SET n = 2")
+    g.wait_unlocked()
+    updates = [(e["new"]["id"], e["new"]["n"]) for n in (1, 2) for e in feed.events(g[n].client(), after="oldest")
+               if e["op"] == "update"]
+    assert sorted(updates) == [(key, n) for key in range(20) for n in (1, 2)]
+
+    c = g[outdated]
+    c.stop()
+    node, copy = pathlib.Path(c.data_dir), top / "old-disk"
+    shutil.copytree(node, copy, ignore=shutil.ignore_patterns("run", "partition2"))
+    c.start().wait(lambda: c.ok("UPDATE a SET n = 0"), 20, "a write")
+    g.wait_unlocked()
+    c.stop()
+    shutil.rmtree(node / "node1")
+    shutil.copytree(copy, node, dirs_exist_ok=True)
+    c.start_supervisor()
+    c.wait(lambda: g.show(at=other)[outdated - 1]["state"] == "outdated", 20, "the old disk to be recognised")
 
 
 @scenario(start=False)
@@ -541,3 +535,113 @@ def hosts_of_0_7_0_remember_suspended_moves_and_the_names_of_their_certificate(c
     hosts[3].start_supervisor()
     hosts.wait(lambda: any(p["code"] == "certificate_name_lost" and "10.77.0.3" in p["message"]
                            for p in hosts[1].status()["problems"]), 20, "the lost name in status")
+
+
+@scenario(start=False)
+def cluster_keys_and_indexed_functions_of_0_8_0(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.8.0") / "data").start()
+    assert c.query(BEARS).rows == [[301, 5672, 75060.5, 80, 188, 42, 33]]
+    assert keyed(c, "01a2e72b-7a15-7000-8000-000000000001", prefix="/v3").rows(INSERT_TICKET) == [(1, -51)]
+    for index, condition in (("visit_day", "strftime('%F',at) = '2026-01-31'"),
+                             ("visit_line", "(note REGEXP '(?m)b$') = 0")):
+        for access in "INDEXED BY " + index, "NOT INDEXED":
+            assert c.query("SELECT count(*) FROM visit %s WHERE %s" % (access, condition)).value == 2
+    check_receipt_and_tokens(c, 4, ("reader", "read"))
+
+
+@scenario(start=False)
+def feed_sink_and_archive_of_0_8_0(ctx):
+    top = enter(ctx, "0.8.0")
+    for name, goal, sights in ("early", ["--to-lsn", "13"], 40), ("late", ["--to-end"], 80):
+        assert count(restore(ctx, name, "backup.db", "--archive", "data/archive", *goal), "sight") == sights
+    c = cluster_in(ctx, top / "data").start()
+    events = events_in(top / "events.jsonl")
+    assert events[-1]["seq"] == 95 and feed.events(c.client(), after="oldest") == events
+    c.wait(lambda: events[-1] in events_in(top / "copy.out"), 20, "the sink to continue")
+    assert events_in(top / "copy.out") == [e for e in events if e["seq"] >= 43]
+
+
+@scenario(start=False)
+def imports_of_0_8_0_are_continued(ctx):
+    top = enter(ctx, "0.8.0")
+    c = cluster_in(ctx, top / "data").start()
+    # The bookmarks and their tombstones name the files by the paths that they had.
+    path = c.query("SELECT source FROM grizzly_import WHERE source GLOB '/*/cubs-?.csv'").rows[0][0]
+    c.ok("UPDATE grizzly_import SET source = replace(source, ?, ?)",
+         [str(pathlib.Path(path).parent), str(top.resolve())])
+    for name in "cubs-a.csv", "cubs-b.csv":
+        grizzly(c, "import", str(top / name), "cub")
+    assert c.query("SELECT id FROM cub ORDER BY id").rows == [[1], [2], [3]]
+
+
+@scenario(start=False)
+def node_of_0_8_0_with_tls_reports_its_wrong_index_until_it_is_rebuilt(ctx):
+    top = enter(ctx, "0.8.0")
+    c = cluster_in(ctx, top / "secure", 19560, 0)
+    c.tls = certs.trusting(str(top / "shop" / "host"))
+    assert c.start().query(NOTES).rows == [["kept"], ["too"], ["new"]]
+    wait_reported(c, "problems", "index_wrong")
+    c.ok("REINDEX note_t")
+    c.wait(lambda: "index_wrong" not in [p["code"] for p in c.status()["problems"]], 20, "the problem to end")
+    c.check_integrity()
+
+
+@scenario(start=False)
+def setup_of_0_8_0_is_renewed_with_its_keys(ctx):
+    top = enter(ctx, "0.8.0")
+    kept = [top / "shop" / name for name in (
+        "certs/ca.key", "certs/ca.pem", "host/ca.pem", "host/token", "host/archive.key", "host/s3-credentials")]
+    certificate = top / "shop/host/node.pem"
+    contents, old_certificate = [path.read_bytes() for path in kept], certificate.read_bytes()
+    c = cluster_in(ctx, top / "secure", 19560, 0)
+    c.tls = certs.trusting(str(top / "shop" / "host"))
+    done = subprocess.run([pathlib.Path(ctx.source_dir, "scripts/make-setup.sh"), "--renew", "--no-package", "shop"],
+                          cwd=top, env=ctx.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    assert done.returncode == 0, done
+    assert [path.read_bytes() for path in kept] == contents and certificate.read_bytes() != old_certificate
+    assert c.start().query("SELECT count(*) FROM note NOT INDEXED").value == 3
+
+
+@scenario(start=False)
+def sink_of_a_cluster_that_0_8_0_has_recovered_stays_gone(ctx):
+    top = enter(ctx, "0.8.0")
+    c = cluster_in(ctx, top / "recovered", 19570).start()
+    assert c.query(NOTES).rows == [["kept"], ["later"]]
+    c.ok("INSERT INTO note(t) VALUES ('new')")
+    c.wait(lambda: [row[:2] for row in c.query("SHOW SINKS").rows] == [["copy", "gone"]], 20, "the sink to stop")
+    assert not (top / "recovered.out").exists()
+
+
+@scenario(start=False)
+def group_of_0_8_0_repeats_its_keyed_writes_and_continues_its_feed(ctx):
+    top = enter(ctx, "0.8.0")
+    key = "01a2e72b-c67d-7000-8000-000000000014;decided-by-owner-of-bucket=2048"
+    baton = "0000000000000000010000000000000002000000000000000091806dba86e7ed0e4a709c5ecc1b0195c6"
+    released = events_in(top / "group-events.jsonl")
+    for c in start_group(ctx, top / "group", 19510):
+        keyed(c, key, baton).run("COMMIT")
+        assert c.query("SELECT id, balance FROM customer WHERE balance <> 100 ORDER BY id").rows == [[1, 110], [2, 90]]
+        assert c.query(ORDERS).rows == [[2, 524547, 14]]
+        answer = c.ok("INSERT INTO visit VALUES (1,random() % 1000) RETURNING n", request_id="released-11")
+        assert answer["repeated"] and answer["rows"] == [[447]]
+        wait_nothing_prepared(c)
+        events = feed.events(c.client(), after="oldest")
+        assert released and events[:len(released)] == released
+        later = [(e["op"], e["table"], e["new"]["id"], e["new"]["balance"])
+                 for e in events[len(released):] if e["op"] != "commit"]
+        assert sorted(later) == [("update", "customer", 1, 110), ("update", "customer", 2, 90)]
+
+
+@scenario(start=False)
+def move_of_0_8_0_ends_and_brings_no_deleted_rows_back(ctx):
+    """Partition 1 still owns all rows. It deletes some before partition 2, which has copies of them, starts."""
+    top = enter(ctx, "0.8.0")
+    first = cluster_in(ctx, top / "moving", 19520, 0).start()
+    assert first.query("SELECT max(moving) FROM _grizzly_partitions").value > 0
+    deleted = list(range(3, 1201, 3))
+    assert first.ok("DELETE FROM sheet WHERE id IN %s" % (tuple(deleted),))["rows_affected"] == 400
+    second = cluster_in(ctx, top / "moving" / "partition2", 19530, 0).start()
+    wait_nothing_prepared(first)
+    for c in first, second:
+        assert c.query("SELECT id FROM sheet ORDER BY id").rows == [[key] for key in range(1, 1201) if key % 3]
+    first.wait(lambda: "are equal" in first.ok("REBALANCE PARTITIONS CHECK")["message"], 20, "the end of the move")
