@@ -30,6 +30,10 @@ def take(build, place, programs=PROGRAMS):
         os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 
 
+def version_of(build):
+    return run([os.path.join(build, "grizzly-supervisor"), "--version"], build).split()[1]
+
+
 def start_build(ctx, build, first=None, **options):
     """Starts a cluster with its own copy of the programs. It has the token of `first`, so it can join that group."""
     c = ctx.cluster(**options)
@@ -63,10 +67,10 @@ def export_tree(top, commit, directory):
     os.unlink(os.path.join(directory, "tree.tar"))
 
 
-def old_driver(ctx, revision=None):
-    """Returns a PYTHONPATH with the package grizzlydb of release_commit()."""
+def old_driver(ctx):
+    """Returns a PYTHONPATH with the package grizzlydb of the last release."""
     package = os.path.join(ctx.directory, "old-driver.zip")
-    git(ctx.source_dir, "archive", "-o", package, release_commit(ctx.source_dir, revision) + ":clients/python")
+    git(ctx.source_dir, "archive", "-o", package, release_commit(ctx.source_dir) + ":clients/python")
     return package
 
 
@@ -79,8 +83,7 @@ def release(ctx, revision):
     commit = release_commit(ctx.source_dir, revision)
     place = pathlib.Path(ctx.source_dir, "build-tools", "release-" + commit[:8])
     place.mkdir(parents=True, exist_ok=True)
-    has_proxy = git(ctx.source_dir, "ls-tree", commit, "proxy")
-    programs = (*PROGRAMS, "grizzly-proxy") if has_proxy else PROGRAMS
+    programs = (*PROGRAMS, "grizzly-proxy")
     with open(place / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (place / programs[-1]).exists():

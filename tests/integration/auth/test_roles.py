@@ -1,6 +1,5 @@
 """The roles monitor, backup and migrate, the routes of every role, and how roles that are not ranked are stored."""
 import json
-import os
 import pathlib
 import re
 
@@ -9,8 +8,7 @@ from support.fakes import Listener
 from support.group import Group, address
 from support.harness import scenario
 from support.hosts import Hosts
-from support.releases import release, start_build, take
-from support.tokens import add, ask, assert_denied, await_token, client_with, get, reload_with, revoke, token_command
+from support.tokens import add, ask, assert_denied, await_token, client_with, get, reload_with, token_command
 
 ROLES = {"viewer": {"select": ["t"]}, "editor": {"select": ["t"], "insert": ["t"]}, "gone": {"select": ["t"]}}
 EVERYBODY = "read write admin monitor backup migrate viewer editor gone"
@@ -182,28 +180,3 @@ def a_host_takes_over_the_roles_and_one_with_other_roles_is_a_problem(ctx):
     for host in hosts:
         hosts.wait(lambda: [hosts[1].address in m and hosts[2].address in m
                             for m in messages_about_roles(host)] == [True], 20, "roles_differ")
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def release_0_5_refuses_the_new_tokens_and_still_revokes_others(ctx):
-    old = release(ctx, "c87a081c")
-    c = start_build(ctx, ctx.build_dir, replicas=1)
-    tokens = {role: add(c, role, role) for role in ("monitor", "backup", "migrate", "read")}
-    older = start_build(ctx, old, c, replicas=0)
-    Group(ctx, 1, first=c).add(older)
-    older.wait(lambda: ask(older, tokens["read"], "SELECT 1").ok, 20, "the group's tokens")
-    for role in "monitor", "backup", "migrate":
-        get(older, tokens[role], "/status").must_fail(401, "UNAUTHORIZED")
-    done = token_command(c, "add", "late", "--role", "monitor")
-    assert done.returncode == 1 and "partition 2 runs an older release" in done.stderr and done.stdout == "", done
-
-    for name in "read", "backup":  # by the older program
-        revoke(older, name)
-        get(older, tokens[name], "/status").must_fail(401, "UNAUTHORIZED")
-        c.wait(lambda: get(c, tokens[name], "/status").http == 401, 20, "the revocation")
-    take(ctx.build_dir, os.path.dirname(older.supervisor_bin))
-    done = token_command(older, "add", "late", "--role", "monitor")
-    assert done.returncode == 1 and "node1 runs an older release" in done.stderr, done
-    assert older.command("restart", "all").returncode == 0
-    older.wait(lambda: ask(older, tokens["migrate"], "CREATE TABLE t(a)").ok, 20, "the token after the upgrade")
-    add(c, "late", "monitor")

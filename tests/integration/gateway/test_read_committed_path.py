@@ -1,12 +1,9 @@
 """The path /read-committed/ at a replica, in a group, and beside nodes that lack it."""
-import os
-
 from support import group_claims
 from support.group_claims import ADD, READ
 from support.harness import scenario
-from support.hrana import execute, fails, open_stream
+from support.hrana import execute, open_stream
 from support.lock_replays import LOCK, TABLES, begin, commit_fails, kill_master, lock_briefly
-from support.releases import release, take
 
 PREFIX = "/read-committed/v3"
 
@@ -59,24 +56,3 @@ def a_group_replays_locks_at_the_path(ctx):
     commit_fails(lost)
     kept.commit()
     assert g.query("SELECT sum(n) FROM job").value == 1
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_node_of_release_0_6_refuses_the_path(ctx):
-    def check_refusal(node, text):
-        with fails("NOT_FOUND", text, http=404):
-            open_stream(c, node, PREFIX).run("INSERT INTO trial VALUES (1)")
-
-    c, programs = ctx.cluster(settings={"heartbeat": {"misses": 100}}), os.path.join(ctx.directory, "bin")
-    c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")
-    take(release(ctx, "6eaf2ae7"), programs)
-    new, old = c.start().replicas()
-    c.ok(TABLES)
-    take(ctx.build_dir, programs)
-    c.command("restart", new).check_returncode()
-    check_refusal(c.master(), "/read-committed/")
-    check_refusal(new, "before 0.7.0, which has no /read-committed/")
-    c.wait_all_up()
-    c.command("switchover", "--to", new).check_returncode()
-    check_refusal(old, "/read-committed/")
-    assert open_stream(c, new, PREFIX).value("SELECT count(*) FROM trial") == 0

@@ -16,7 +16,7 @@ from support.host_checks import empty
 from support.hosts import Hosts
 from support.load import Load
 from support.metrics import metrics
-from support.releases import last_release, release, start_build, take
+from support.releases import last_release, start_build, take
 from support.snapshots import log_of
 
 CORES = "GRIZZLY_TEST_CORES"
@@ -150,15 +150,16 @@ def busy_workers_get_a_notice(ctx: Context) -> None:
 def hosts_with_other_cores_or_the_last_release_agree(ctx: Context) -> None:
     ctx.need_open_files(8192)
     hosts = Hosts(ctx)
-    hosts[1].variables[CORES], hosts[2].variables[CORES] = "2", "6"
+    for host, cores in zip(hosts, ("2", "6", "2")):
+        host.variables[CORES] = cores
     hosts[3].supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
     hosts.start()
-    assert [decision(host, host.own_node())[0] for host in (hosts[1], hosts[2])] == [2, 3]
+    assert [decision(host, host.own_node())[0] for host in hosts] == [2, 3, 2]
     load = Load(hosts[2])
     load.wait_more(200)
     load.stop()
     load.verify()
-    for host in hosts[1], hosts[2]:
+    for host in hosts:
         status = host.status()
         assert not [p for p in status["problems"] + status["notices"] if "setting" in p["code"]], status
 
@@ -184,7 +185,7 @@ def pending(c: Cluster) -> list[str]:
           cases={"unset": ({},), "two": ({"workers": 2},), "three": ({"workers": 3},)})
 def processes_of_two_releases_ask_for_no_restart_with_workers(ctx: Context, http: dict[str, Any]) -> None:
     for first in "supervisor", "node1":
-        c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0, settings={"http": http})
+        c = start_build(ctx, last_release(ctx), replicas=0, settings={"http": http})
         take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
         assert c.command("restart", first).returncode == 0
         c.wait_writable()

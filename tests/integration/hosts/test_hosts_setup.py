@@ -12,7 +12,7 @@ from support.harness import scenario
 from support.host_checks import fails, succeeds
 from support.hosts import Hosts
 from support.metrics import metrics
-from support.releases import release, start_build, take
+from support.releases import last_release, start_build, take
 from support.s3_mock import SECRET, S3Mock
 
 
@@ -175,29 +175,14 @@ def a_wrong_renewal_of_certificates_is_named(ctx):
     await_findings(hosts, certificate_name_dropped="these names: balancer.example.org")
 
 
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_host_of_release_0_6_is_compared_as_far_as_it_reports(ctx):
-    hosts = Hosts(ctx, count=2, settings={"archive": {"dir": ctx.directory + "/archive"}}, tls=True)
-    new, old = hosts
-    old.supervisor_bin = os.path.join(release(ctx, "6eaf2ae7"), "grizzly-supervisor")
-    hosts.start()
-    await_findings([new])
-    new.config["roles"] = {"app": {"select": ["t"]}}
-    new.write_config()
-    succeeds(new.command("reload"))
-    await_findings([new], roles_differ=old.address)
-    old.wait(lambda: "roles_differ" in str(old.status()["problems"]), 20, "the problem on the old host")
-    assert "host_misconfigured" not in str(old.status()["problems"])
-
-
 LONG_WRITES = {"unset": ({},), "false": ({"parallel_long_writes": False},), "true": ({"parallel_long_writes": True},)}
 
 
 @scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
-def hosts_with_different_defaults_agree_if_the_setting_is(ctx, query):
+def hosts_of_two_releases_agree_if_parallel_long_writes_is(ctx, query):
     hosts = Hosts(ctx, count=2, settings={"query": query}, tls=True)
     new, old = hosts
-    old.supervisor_bin = os.path.join(release(ctx, "f2fd0efb"), "grizzly-supervisor")
+    old.supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
     hosts.start()
     new.config["feed"] = {"keep_s": 77}  # This finding shows that the hosts have compared their settings.
     new.write_config()
@@ -207,9 +192,9 @@ def hosts_with_different_defaults_agree_if_the_setting_is(ctx, query):
 
 
 @scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
-def processes_with_different_defaults_need_no_restart_if_the_setting_is(ctx, query):
+def processes_of_two_releases_need_no_restart_if_parallel_long_writes_is(ctx, query):
     for first in "supervisor", "node1":
-        c = start_build(ctx, release(ctx, "f2fd0efb"), replicas=0, settings={"query": query})
+        c = start_build(ctx, last_release(ctx), replicas=0, settings={"query": query})
         take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
         succeeds(c.command("restart", first))
         c.wait_writable()

@@ -11,7 +11,7 @@ from support.harness import scenario
 from support.hrana import fails, open_stream
 from support.lock_replays import begin, commit_fails, kill_master
 from support.metrics import metrics
-from support.releases import release, start_build
+from support.releases import last_release, start_build
 
 # Partition 2 owns the tenant 1, and partition 1 the tenant 2.
 SCHEMA = """
@@ -180,11 +180,11 @@ def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, claims):
     assert counts == [g.query(LOCK_JOB).value, g.query(LOCK_TASK).value]
 
 
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_partition_of_release_0_6_takes_part(ctx):
+@scenario(start=False, timeout_s=900, long=True)
+def a_partition_of_the_last_release_takes_part(ctx):
     settings = {"query": dict(PATIENT, group_claims=True)}
     g = Group(ctx, 1, settings=settings)
-    g.add(start_build(ctx, release(ctx, "6eaf2ae7"), g[1], replicas=0, settings=settings))
+    g.add(start_build(ctx, last_release(ctx), g[1], replicas=0, settings=settings))
     g.rebalance()
     g.ok(SCHEMA)
     holder = parallel(g[1]).run("BEGIN", LOCK_JOB, EXISTING[0])

@@ -6,7 +6,6 @@ from support.claims import PATIENT, at_once, parallel, waiting
 from support.group import Group
 from support.harness import scenario
 from support.hrana import encode, execute, fails, open_stream, transaction
-from support.releases import release, start_build
 from support.result_names import check_result_names
 
 # Partition 2 owns the tenant 1, and partition 1 the tenant 2. Each row is known by its column n.
@@ -262,22 +261,6 @@ def a_lock_follows_ddl_and_statements_on_the_writers(ctx, claims):
             later = waiting(g[2], g.ok, BY_KEY)
             holder.run("ROLLBACK")
             later.result()
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_partition_without_row_locks_refuses_them(ctx):
-    g = Group(ctx, 1, settings={"query": {"group_claims": True}})
-    g.add(start_build(ctx, release(ctx, "c87a081c"), g[1]))  # 0.5.0
-    g.rebalance()
-    g.ok(SCHEMA)
-    s = begin(g[1], "SELECT * FROM owner FOR UPDATE")
-    for sql in BY_KEY, KEYLESS, NEXT % 1:
-        with fails("SQLITE_ERROR", "0.6.0"):
-            s.run(sql)
-        assert g.query(sql).code == "SQL_ERROR"
-    for sql in BY_KEY, KEYLESS:
-        assert len(s.ask(advisory(sql.replace(" FOR UPDATE", "")))["result"]["rows"]) == 1
-    s.run("COMMIT")
 
 
 @scenario(start=False, cases=SETTINGS)

@@ -14,17 +14,16 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from support.cluster import Cluster
-from support.driver import connect, grizzlydb, raises
-from support.failover_clients import CLIENTS, fails
+from support.driver import connect
+from support.failover_clients import CLIENTS
 from support.group import Group
 from support.harness import scenario
 from support.hrana import Stream, execute, fails as request_fails, open_stream, uuid7
 from support.local_proxy import LocalProxy
 from support.lock_replays import kill_master
-from support.proxy import NO_ROUTE, Proxy, Request, response
-from support.releases import old_driver, release, start_build, take
+from support.proxy import Proxy, Request, response
+from support.releases import last_release, old_driver, start_build, take
 
-OLD_RELEASE = "f2fd0efb"  # 0.7.0, the last that knows no buckets
 BUCKET = ";decided-by-owner-of-bucket="
 EACH_MODE = {"key_locks": (False,), "claims": (True,)}
 EACH_CLIENT = {name: (kind,) for name, kind in CLIENTS.items()}
@@ -434,10 +433,10 @@ def a_split_batch_stops_a_copy_whose_decider_it_has_skipped(ctx: Any) -> None:
     assert batch.account.balance() == 1
 
 
-# ---- beside release 0.7.0
+# ---- beside the last release
 
 def with_old_partition_1(ctx: Any) -> Group:
-    g = Group(ctx, 1, first=start_build(ctx, release(ctx, OLD_RELEASE), replicas=0))
+    g = Group(ctx, 1, first=start_build(ctx, last_release(ctx), replicas=0))
     g.add(*g.start_empty())
     g.rebalance()
     return g
@@ -467,95 +466,7 @@ def a_retry_that_reaches_an_old_router_takes_effect_once(ctx: Any, kind: Any, pa
         lead_to(relay, g[1])
         caught = relay.intercept(b"COMMIT", Request.forward)
         run("BEGIN", account.add, "COMMIT")
-        assert not names_bucket(caught) and account.balance() == 3
-
-
-@scenario(start=False, cases=EACH_CLIENT, long=["proxy_cursors"])
-def a_refusal_hides_no_copy_that_the_client_knows_nothing_of(ctx: Any, kind: Any) -> None:
-    g = with_old_partition_1(ctx)
-    account = Account(g)
-
-    def send_to_both(request: Request) -> bytes:
-        request.forward()
-        lead_to(relay, g[1])
-        return request.forward()
-
-    with client_of(g[2], kind) as (relay, client):
-        run = client.connect()
-        run("BEGIN", account.add)
-        relay.intercept(b"COMMIT", send_to_both)
-        run("COMMIT")
-        assert account.balance() == 1
-
-        lead_to(relay, g[2])
-        relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()
-        run("BEGIN", account.add)
-        relay.intercept(b"COMMIT", send_to_both)
-        with fails(is_unknown=True):
-            run("COMMIT")
-        assert account.balance() == 2
-
-
-@scenario(start=False, cases={"committed": (True, False), "undone": (False, False), "fenced": (False, True)})
-def the_driver_settles_a_changed_replay_at_an_old_router(ctx: Any, is_delivered: bool, is_fenced: bool) -> None:
-    """If the driver cannot revoke its key, it uses the key up. That record must not pass for the COMMIT's."""
-    g = with_old_partition_1(ctx)
-    account, relay = Account(g), Proxy((g[2].address, g[2].port))
-    commits = []
-
-    def handle(request: Request) -> bytes | None:
-        is_at_old_router = relay.far[1] == g[1].port
-        if request.is_revocation and not is_at_old_router:
-            return NO_ROUTE
-        if b'"END"' in request.body:
-            fenced = request.forward()
-            lead_to(relay, g[1])
-            return fenced
-        if b'"COMMIT"' not in request.body:
-            if b"is_replay" in request.body and not is_fenced:
-                lead_to(relay, g[1])
-            return request.forward()
-        commits.append(request)
-        if len(commits) > 1:
-            return request.forward()
-        if is_delivered:
-            request.forward()
-        kill_master(g[2])
-        g.ok("UPDATE account SET n = n + 10")
-        return NO_RECORD_YET if is_delivered else None
-
-    db = connect(g[2], relay.url)
-    db.execute(account.add + " RETURNING n").fetchall()
-    relay.handle = handle
-    failure = grizzlydb.OutcomeUnknown if is_fenced else grizzlydb.TransactionLost
-    with contextlib.nullcontext() if is_delivered else raises(failure, "another result"):
-        db.commit()
-    assert names_bucket(commits) and relay.far[1] == g[1].port and account.balance() == 10 + is_delivered
-
-
-@scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")}, long=["proxy"])
-def an_old_replica_of_a_new_master_causes_no_failure(ctx: Any, kind: Any) -> None:
-    g = Group(ctx, 1)
-    g.add(c := start_build(ctx, ctx.build_dir, g[1], replicas=2))
-    g.rebalance()
-    account, replica = Account(g), c.replicas()[0]
-    take(release(ctx, OLD_RELEASE), os.path.dirname(c.supervisor_bin), ["grizzly-replica"])
-    c.kill(replica)
-    c.wait(lambda: b"0.7.0" in c.client(replica).request("GET", "/version").body, 10, "the old replica")
-    c.wait_all_up()
-
-    def send_through_replica(request: Request) -> bytes:
-        lead_to(relay, c, replica)
-        return request.forward()
-
-    with client_of(c, kind) as (relay, client):
-        run = client.connect()
-        lead_to(relay, c, c.master())
-        for count, has_bucket in (1, True), (2, False):
-            run("BEGIN", account.add)
-            caught = relay.intercept(b"COMMIT", send_through_replica)
-            run("COMMIT")
-            assert names_bucket(caught) == has_bucket and account.balance() == count
+        assert names_bucket(caught) and account.balance() == 3
 
 
 @scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")}, long=["driver"])
@@ -574,7 +485,7 @@ def a_commit_survives_the_downgrade_of_its_decider(ctx: Any, kind: Any) -> None:
         run = client.connect()
         for count, is_delivered in enumerate((True, False), 1):
             run("BEGIN", account.add)
-            caught = disturb_commit(relay, is_delivered, lambda: install(release(ctx, OLD_RELEASE)))
+            caught = disturb_commit(relay, is_delivered, lambda: install(last_release(ctx)))
             run("COMMIT")
             install(ctx.build_dir)
             caught[0].forward()
@@ -584,7 +495,7 @@ def a_commit_survives_the_downgrade_of_its_decider(ctx: Any, kind: Any) -> None:
 @scenario(start=False)
 def an_old_partition_decides_for_a_new_router(ctx: Any) -> None:
     g = Group(ctx, 1)
-    g.add(start_build(ctx, release(ctx, OLD_RELEASE), g[1], replicas=0))
+    g.add(start_build(ctx, last_release(ctx), g[1], replicas=0))
     g.rebalance()
     account, key = Account(g), new_uuid()
     for _ in range(2):
@@ -597,14 +508,14 @@ def an_old_partition_decides_for_a_new_router(ctx: Any) -> None:
 
 
 @scenario(start=False)
-def the_old_driver_commits_once_through_partition_1(ctx: Any) -> None:
+def the_old_driver_commits_once(ctx: Any) -> None:
     g = Group(ctx)
     account, relay = Account(g), Proxy((g[2].address, g[2].port))
-    package = old_driver(ctx, OLD_RELEASE)
+    package = old_driver(ctx)
     program = "import sys, grizzlydb; db = grizzlydb.connect(); db.execute(sys.argv[1]); db.commit()"
     for count, is_delivered in enumerate((True, False), 1):
         caught = disturb_commit(relay, is_delivered, lambda: kill_master(g[2]))
         subprocess.run([sys.executable, "-S", "-c", program, account.add], check=True, cwd=ctx.directory,
                        env={"PYTHONPATH": package, "GRIZZLY_URL": relay.url, "GRIZZLY_TOKEN": g[1].token})
         caught[0].forward()
-        assert caught[0].has_key and not names_bucket(caught) and account.balance() == count
+        assert names_bucket(caught) and account.balance() == count

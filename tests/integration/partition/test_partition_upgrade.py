@@ -1,4 +1,4 @@
-"""A group of an earlier release is upgraded partition by partition, while clients transfer money and read sums."""
+"""A group of the last release is upgraded partition by partition, while clients transfer money and read sums."""
 import itertools
 import os
 import shutil
@@ -10,7 +10,7 @@ from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
-from support.releases import last_release, release, start_build, take
+from support.releases import last_release, start_build, take
 
 KEYS = 20
 ORDERS = {"from_the_first": ((1, 2),), "from_the_last": ((2, 1),)}
@@ -28,14 +28,14 @@ def transfer(g, done, stopping):
 
 
 def migrate(c, table):
-    """A partition of the old release gets this DDL on its private connection, or only with the commit."""
     s = open_stream(c).run("BEGIN", "DROP TABLE IF EXISTS " + table, "CREATE TABLE %s(v)" % table,
                            "ALTER TABLE %s ADD w" % table, "INSERT INTO %s VALUES (1, 2)" % table)
     return s.run("SELECT sum(n) FROM a", "CREATE INDEX %s_w ON %s(w)" % (table, table), "COMMIT")
 
 
-def check_upgrade(ctx, old, order):
-    done, stopping = [], threading.Event()
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only={"from_the_last": "only another order"})
+def a_group_is_upgraded_under_load(ctx, order):
+    old, done, stopping = last_release(ctx), [], threading.Event()
     g = Group(ctx, 1, first=start_build(ctx, old))
     g.add(start_build(ctx, old, g[1]))
     g.rebalance()
@@ -76,34 +76,9 @@ def check_upgrade(ctx, old, order):
 
 
 @scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only={"from_the_last": "only another order"})
-def a_group_is_upgraded_under_load(ctx, order):
-    check_upgrade(ctx, last_release(ctx), order)
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
-def a_group_of_0_3_0_is_upgraded_under_load(ctx, order):
-    """A partition of that release has its own tokens and an older catalog, and knows fewer messages."""
-    check_upgrade(ctx, release(ctx, "1f67c486"), order)
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
-def a_group_of_0_4_0_is_upgraded_under_load(ctx, order):
-    check_upgrade(ctx, release(ctx, "04973fe4"), order)
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
-def a_group_of_0_5_0_is_upgraded_under_load(ctx, order):
-    check_upgrade(ctx, release(ctx, "c87a081c"), order)
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
-def a_group_of_0_6_0_is_upgraded_under_load(ctx, order):
-    check_upgrade(ctx, release(ctx, "6eaf2ae7"), order)
-
-
-def check_table_comes_back(ctx, order, old_build, old_knows_copies):
+def a_table_comes_back_beside_the_last_release(ctx, order):
     new, old = order
-    builds = {new: ctx.build_dir, old: old_build}
+    builds = {new: ctx.build_dir, old: last_release(ctx)}
     g = Group(ctx, 1, first=start_build(ctx, builds[1]))
     g.add(start_build(ctx, builds[2], g[1]))
     g.rebalance()
@@ -120,17 +95,5 @@ def check_table_comes_back(ctx, order, old_build, old_knows_copies):
                 for sql in ("CREATE TABLE {}" + columns, "INSERT INTO {} SELECT * FROM t", "DROP TABLE t", *ending):
                     g.ok(sql.format(copy), at=at)
                 assert g.query(select, at=old).rows == rows
-                comes_back = at == new or old_knows_copies
                 for n in order:
-                    assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == comes_back
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only={"from_the_last": "only another order"})
-def a_table_comes_back_beside_the_last_release(ctx, order):
-    check_table_comes_back(ctx, order, last_release(ctx), True)
-
-
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
-def a_table_comes_back_beside_0_4_0(ctx, order):
-    """Only the router must know of the copy. An older one makes the table ordinary, with all its rows."""
-    check_table_comes_back(ctx, order, release(ctx, "04973fe4"), False)
+                    assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == 1

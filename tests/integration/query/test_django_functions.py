@@ -7,17 +7,14 @@ import time
 import uuid
 
 from support.django_functions import BITWISE, VARIANCES, samples, scalar_cases
-from support.federation import at, knows
 from support.group import Group
 from support.harness import build_preloaded, scenario
-from support.hrana import HranaError, open_stream
+from support.hrana import open_stream
 from support.other_sqlite import restart
-from support.releases import release, take
 from support.statements import refused
 
 SHARED = {"replicas": 1}
 AGGREGATES = ["%s(x)" % name for name in VARIANCES] + ["%s(n)" % name for name in BITWISE]
-WITHOUT_FUNCTIONS = "04973fe4"  # release 0.4.0
 RANDOMS = "rand(), uuidv4(), uuidv7()"
 VALUES = {
     "django_datetime_cast_time('2026-03-29 12:00:00.1234567+09:00', '+0530', 'UTC')": "17:30:00.123456",
@@ -221,73 +218,3 @@ def new_tzdata_rebuilds_only_the_indexes_that_use_a_zone(ctx):
         ["direct"], ["indirect"]]
     assert pathlib.Path(c.data_dir, "log", "node1.log").read_text().count("rebuilding index") == 2
     c.check_integrity()
-
-
-def older_cluster(ctx, replicas):
-    c = ctx.cluster(replicas=replicas)
-    c.supervisor_bin = os.path.join(ctx.directory, "bin", "grizzly-supervisor")
-    take(release(ctx, WITHOUT_FUNCTIONS), os.path.dirname(c.supervisor_bin))
-    return c.start()
-
-
-def error_of(stream, sql):
-    """The statement gets the error if the writer runs it at once. Otherwise the COMMIT does."""
-    try:
-        stream.run(sql, "COMMIT")
-    except HranaError as error:
-        if error.http == 200:
-            stream.ask({"type": "close"})
-        return error.message
-    return ""
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_schema_calls_them_only_after_every_node_is_upgraded(ctx):
-    c = older_cluster(ctx, 1)
-    c.ok("CREATE TABLE t(a); INSERT INTO t SELECT value FROM generate_series(1, 20000)")
-    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
-    new, old = c.replicas()[0], c.master()
-    assert c.command("restart", new).returncode == 0 and c.command("switchover").returncode == 0
-    c.ok("CREATE TABLE repeat(md5 UNIQUE REFERENCES repeat(md5)); CREATE INDEX rand ON repeat(md5);"
-         "INSERT INTO repeat VALUES (NULL * rand()); CREATE TABLE computed AS SELECT md5('a')")
-    c.wait_converged()  # so the master has heard the other node's version
-    changes = ("CREATE INDEX i ON t(md5(a))", "CREATE TABLE u(a DEFAULT (uuidv4()))", "ALTER TABLE t ADD b AS (cot(a))",
-               "CREATE VIEW v AS SELECT var_pop(a) FROM t", "CREATE TRIGGER g DELETE ON t BEGIN SELECT rand(); END")
-    for sql in changes:
-        assert "%s runs an older version without" % old in c.query(sql).must_fail(409, "CONFLICT")["message"]
-    for prefix in ("/v2", "/parallel/v2"):
-        for begin in ("BEGIN", "BEGIN CONCURRENT"):
-            stream = open_stream(c, prefix=prefix).run(begin)
-            assert "runs an older version without md5()" in error_of(stream, changes[0])
-    assert c.command("restart", old).returncode == 0
-    for sql in changes:
-        c.wait(lambda: c.query(sql).ok, 20, "the schema change")
-    c.check_integrity()
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_read_of_an_older_cluster_calls_them_here(ctx):
-    old = older_cluster(ctx, 0)
-    old.ok("CREATE TABLE t(a); INSERT INTO t VALUES ('ab'), ('cd')")
-    c, t = ctx.cluster(replicas=1, settings=knows(old)).start(), at(old, "t")
-    c.ok("CREATE TABLE here(b); INSERT INTO here VALUES (1)")
-    for node in (c.master(), c.replicas()[0]):
-        assert c.query("SELECT REVERSE(a) FROM %s WHERE lpad(a, 3, 'x') = 'xcd'" % t, node=node).rows == [["dc"]]
-        assert c.query("SELECT b, v FROM here, (SELECT var_pop(length(a)) v FROM %s)" % t, node=node).rows == [[1, 0]]
-    for sql in ("UPDATE %s SET a = md5(a)", "EXPLAIN SELECT md5(a) FROM %s", "SELECT md6(a) FROM %s"):
-        refused(c, sql % t, "no such function")
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
-def a_group_stores_a_call_only_after_every_partition_is_upgraded(ctx):
-    g = Group(ctx, first=older_cluster(ctx, 0))
-    changes = ("CREATE TABLE u(a DEFAULT (uuidv4()))", "CREATE VIEW v AS SELECT md5('a')")
-    for sql in changes:
-        refused(g, sql, "no such function", at=2)
-        assert "no such function" in error_of(open_stream(g[2]).run("BEGIN"), sql)
-    take(ctx.build_dir, os.path.dirname(g[1].supervisor_bin))
-    assert g[1].command("restart", "all").returncode == 0
-    g[1].wait_writable()
-    g[2].wait(lambda: g.query(changes[0], at=2).ok, 20, "the schema change")
-    open_stream(g[2]).run("BEGIN", changes[1], "INSERT INTO u DEFAULT VALUES", "COMMIT")
-    assert g.query("SELECT length(a) FROM u, v").value == 32

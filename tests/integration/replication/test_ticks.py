@@ -1,5 +1,4 @@
 """Under load the master ticks less often, unless a replica has readers. The master's debug log shows each change."""
-import os
 from typing import Any
 
 from support.cluster import Cluster
@@ -7,7 +6,6 @@ from support.feed import Stream
 from support.harness import Context, scenario
 from support.load import Load
 from support.metrics import metrics
-from support.releases import last_release, start_build, take
 from support.snapshots import log_of
 
 DEBUG = {"logging": {"level": "debug"}}
@@ -68,17 +66,6 @@ def the_short_tick_lasts_as_long_as_a_consumer(c: Cluster, path: str, options: d
     load.verify()
     c.wait(lambda: c.ok("INSERT INTO t VALUES (1)") and with_readers(c) == [], 30, "the end of the readers", 0.2)
     load_until_long_tick(c).stop()
-
-
-@scenario(start=False, timeout_s=900, long=True)
-def a_replica_of_the_last_release_keeps_the_short_tick(ctx: Context) -> None:
-    c = start_build(ctx, ctx.build_dir, settings=DEBUG)
-    load, old = load_until_long_tick(c), c.replicas()[0]
-    take(last_release(ctx), os.path.dirname(c.supervisor_bin))
-    assert c.command("restart", old).returncode == 0
-    c.wait(lambda: with_readers(c) == [old], 20, "the older replica")
-    assert_short_ticks(c, load)
-    finish(c, load)
 
 
 @scenario(settings=DEBUG, timeout_s=120, tsan=True)

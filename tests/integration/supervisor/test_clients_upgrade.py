@@ -10,7 +10,7 @@ from support.group import Group
 from support.harness import scenario
 from support.local_proxy import LocalProxy
 from support.plain_client import PlainClient
-from support.releases import last_release, old_driver, start_build, take
+from support.releases import last_release, old_driver, start_build, take, version_of
 
 PATHS = ("/", "/parallel/", "/read-committed/")
 ACCOUNTS = 10  # of each client
@@ -84,9 +84,16 @@ class Load:
             future.result()
 
 
+def versions(c):
+    status = c.status()
+    return {status["version"], *(node["version"] for node in status["nodes"])}
+
+
 def check_upgrade(ctx, old, clusters):
     """The clients use the last of the clusters, so they meet an old endpoint beside a new partition."""
     c, package = clusters[-1], old_driver(ctx)
+    old_version, new_version = version_of(old), version_of(ctx.build_dir)
+    assert old_version != new_version
     c.ok("INSERT INTO account(id) SELECT value FROM generate_series(0, ?)", [2 * len(PATHS) * ACCOUNTS - 1])
     with contextlib.ExitStack() as cleanup:
         proxy = cleanup.enter_context(LocalProxy(c, "--path", "/", build=old))
@@ -96,13 +103,18 @@ def check_upgrade(ctx, old, clusters):
             load.add_plain_client(proxy, path)
         load.wait_more()
         for upgraded in clusters:
+            assert versions(upgraded) == {old_version}
             take(ctx.build_dir, os.path.dirname(upgraded.supervisor_bin))
             restart = upgraded.command("restart", "all")
             assert restart.returncode == 0, restart
+            assert versions(upgraded) == {new_version}
             load.wait_more()
         load.stop()
     sums = c.query("SELECT sum(n) FROM account GROUP BY id / ?1 ORDER BY id / ?1", [ACCOUNTS]).rows
     assert sums == [[2 * commits] for commits in load.commits]
+    for upgraded in clusters:
+        upgraded.wait_converged()
+        upgraded.check_integrity()
     ctx.note("%d transactions" % sum(load.commits))
 
 

@@ -3,29 +3,27 @@
 The successor is this build again but for the objects that know versions: it calls itself 99.0, and speaks the next
 minor version of the protocol, that is each of its messages has a field more. Up and down again nothing may be noticed.
 "Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
-must be said and must harm nothing. Both successors regard this build as too old for the change feed, partitions
-and Django's functions in a schema.
+must be said and must harm nothing.
 
-The last scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
+One scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
 """
 import fcntl
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import time
 
 from support.harness import scenario
 from support.load import Load
-from support.members import address, use_up_first_numbers
-from support.releases import PROGRAMS, last_release, make, run, take
+from support.releases import PROGRAMS, last_release, make, take, version_of
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
 SOURCES = ("common", "engine", "master", "node", "replica", "supervisor")
 BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
 OTHERS_VERSION = "99.0"
-SUCCESSOR_MINORS = ["WIRE_MINOR=12u", "WIRE_MINOR_FEED=12u", "WIRE_MINOR_PARTITIONS=12u", "WIRE_MINOR_FUNCTIONS=12u"]
 
 
 def copy_build(ctx, build):
@@ -74,9 +72,11 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, SUCCESSOR_MINORS)
+    wire = pathlib.Path(ctx.source_dir, "common/wire/wire.h").read_text(encoding="utf-8")
+    next_minor = "WIRE_MINOR=%du" % (int(re.search(r"^#define WIRE_MINOR +(\d+)u", wire, re.M)[1]) + 1)
+    remake(ctx, build, [next_minor])
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, [*SUCCESSOR_MINORS, "SEGMENT_VERSION=3u"])
+    remake(ctx, build, [next_minor, "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 
@@ -138,10 +138,6 @@ def check_load(c, load):
     c.wait_converged()
 
 
-def version_of(directory):
-    return run([os.path.join(directory, "grizzly-supervisor"), "--version"], directory).split()[1]
-
-
 def up_and_down(c, ours, other):
     """Each process by itself, as the manual says; then everything back in one go."""
     old, new = version_of(ours), version_of(other)
@@ -159,10 +155,6 @@ def up_and_down(c, ours, other):
     load.wait_more(100)
     assert c.command("switchover").returncode == 0 and c.master() != first
     load.wait_more(100)  # a new master, an old replica
-    assert "node1 runs an older version" in c.query("START FEED").must_fail(409, "CONFLICT")["message"]
-    refused = c.query("CREATE TABLE copied(a); ALTER TABLE copied COPY TO ALL PARTITIONS").must_fail(409, "CONFLICT")
-    assert "node1 runs an older version" in refused["message"]
-    assert "without md5()" in c.query("CREATE VIEW hashed AS SELECT md5('a')").must_fail(409, "CONFLICT")["message"]
     must_restart(c, "node1")
     load.wait_more(100)
     assert versions(c) == [old, new, new, new], versions(c)
@@ -284,10 +276,6 @@ def lose_files(c, load, node):
 @scenario(start=False, timeout_s=900, long=True)
 def upgrade_from_an_older_commit(ctx):
     build = last_release(ctx)
-    with open(os.path.join(build, "grizzly-supervisor"), "rb") as f:
-        program = f.read()
-    if b"restart nodeN" not in program:
-        ctx.skip("that one is from before clusters could be upgraded node by node")
     c = cluster(ctx, build, **SMALL_LOG)
     fill(c, 50)
     trim(c)
@@ -300,10 +288,6 @@ def upgrade_from_an_older_commit(ctx):
     install(c, build)
     lose_files(c, load, c.replicas()[0])  # and the other way round
     install(c, ctx.build_dir)
-    if b"node numbers above 31" not in program:
-        use_up_first_numbers(c)
-        refused = c.command("add-replica", address(c, 31))
-        assert refused.returncode == 1 and "does not support" in refused.stderr, refused
     must_restart(c, "all")
     check_load(c, load)
     c.stop()

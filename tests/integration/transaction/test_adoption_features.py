@@ -9,7 +9,7 @@ from support.compared_writers import Writers, assert_intact
 from support.harness import scenario
 from support.long_writes import has_outcomes, new_cluster, outcomes, start
 from support.metrics import metrics
-from support.releases import release, take
+from support.releases import last_release, take
 
 OLD_ROWS = ("CREATE TABLE old(id INTEGER PRIMARY KEY, pad, UNIQUE (pad, id))",
             "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 60) "
@@ -17,10 +17,9 @@ OLD_ROWS = ("CREATE TABLE old(id INTEGER PRIMARY KEY, pad, UNIQUE (pad, id))",
 LOCK_BYTE_PAGE = (1 << 30) // 4096 + 1
 
 
-@scenario(start=False, timeout_s=600, long=True, cases={"the_last_release": (None,), "0_6_0": ("6eaf2ae7",)},
-          full_only={"0_6_0": "builds a second old release"})
-def adoptions_are_applied_and_taken_over_by_replicas_of(ctx, revision):
-    old, programs = release(ctx, revision), os.path.join(ctx.directory, "bin")
+@scenario(start=False, timeout_s=600, long=True)
+def adoptions_are_applied_and_taken_over_by_replicas_of_the_last_release(ctx):
+    old, programs = last_release(ctx), os.path.join(ctx.directory, "bin")
     c = new_cluster(ctx, percent=75, replicas=2)
     take(ctx.build_dir, programs)
     c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")

@@ -1,13 +1,11 @@
 """A group's claims end with their transactions, and losing them costs at most a conflict."""
 import os
 
-from support.claims import PATIENT, claim_metric, parallel
-from support.group import Group
-from support.group_claims import ADD, READ, TOTAL, fill, in_background, only_waiter, start, wait_until_released, waiting
+from support.claims import claim_metric, parallel
+from support.group_claims import ADD, READ, TOTAL, in_background, only_waiter, start, wait_until_released, waiting
 from support.harness import scenario
 from support.hrana import HranaError, fails
 from support.metrics import metrics
-from support.releases import release, start_build
 
 
 def partition_metric(c, name):
@@ -130,21 +128,3 @@ def a_reload_applies_the_setting_to_the_new_transactions_of_one_router(ctx):
     old.run(ADD % near, "COMMIT")
     new.result()
     assert g.query(READ % near).value == 2
-
-
-@scenario(start=False, timeout_s=600, long=True, full_only="builds a second old release")
-def a_partition_of_release_0_5_gets_key_locks(ctx):
-    old = release(ctx, "c87a081c")
-    g = Group(ctx, 1, settings={"query": {**PATIENT, "group_claims": True}})
-    g.add(start_build(ctx, old, g[1], replicas=0))
-    g.rebalance()
-    near, _, far, _ = fill(g)
-    assert takes_key_locks(g, 1, far) and not takes_key_locks(g, 1, near)
-    holder = parallel(g[1]).run("BEGIN", READ % near)
-    write = waiting(g, lambda: g.ok(ADD % far + ";" + ADD % near, at=2))
-    holder.run(ADD % near, "INSERT INTO copied(item) VALUES (1)", "COMMIT")
-    write.result()
-    for at in (1, 2):
-        parallel(g[at]).run("BEGIN", TOTAL, ADD % near, ADD % far, "COMMIT")
-    assert g.query(TOTAL).value == 9
-    g[1].wait(lambda: claim_metric(g[1], "bytes") == 0, 30, "all claims to end")

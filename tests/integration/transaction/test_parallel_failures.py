@@ -1,6 +1,5 @@
 """At /parallel/, a failed request keeps its stream, and waiters never keep a transaction from ending."""
 import json
-import os
 import resource
 from concurrent.futures import ThreadPoolExecutor
 
@@ -9,7 +8,6 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, Stream, execute, fails, open_stream, transaction
 from support.metrics import metrics
-from support.releases import release, take
 
 V2, V3 = "/parallel/v2", "/parallel/v3"
 PATIENT = {"turn_ms": 300000, "timeout_ms": 300000, "stream_idle_ms": 300000}
@@ -113,22 +111,6 @@ def a_refusal_needs_no_room_for_a_stream(c):
     assert send(s, STORE, execute("BEGIN"), execute(INSERT)) == ["store_sql", "OVERLOADED", "OVERLOADED"]
     other.run("ROLLBACK")
     check_lost(c, s)
-
-
-@scenario(start=False, timeout_s=900, long=True, full_only="builds an old release")
-def a_replica_explains_that_its_master_is_too_old(ctx):
-    c, programs = ctx.cluster(settings={"heartbeat": {"misses": 100}}), os.path.join(ctx.directory, "bin")
-    c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")
-    take(release(ctx, "04973fe4"), programs)
-    replica = c.start().replicas()[0]
-    take(ctx.build_dir, programs)
-    assert c.command("restart", replica).returncode == 0
-    s = open_stream(c, replica, V2)
-    with fails("NOT_FOUND", "finish the upgrade", http=404):
-        s.run("BEGIN")
-    s.baton = open_stream(c, replica).run("SELECT 1").baton
-    with fails("NOT_FOUND", "finish the upgrade"):
-        s.run("BEGIN")
 
 
 def increment(s, n):

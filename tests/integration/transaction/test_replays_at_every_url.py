@@ -1,13 +1,11 @@
 """Idempotency keys and replay values at / and /concurrent/, and under the write lock."""
 import concurrent.futures
 import json
-import os
 import time
 
 from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of, transaction, uuid7
-from support.releases import release, start_build, take
 
 COLUMNS = "(id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT (julianday('now')), secret DEFAULT (randomblob(16)), n)"
 INSERT = "INSERT INTO t(n) VALUES (1) RETURNING *"
@@ -172,27 +170,3 @@ def a_replay_gets_the_write_lock_before_a_new_transaction(ctx, is_group):
         others_key, committed_at = other.result()
     assert committed_at >= earliest_end, "the new transaction has not waited for the head start"
     assert (replayed[1] == first[1]) == (others_key == "2") and ids(c) == [1, 2]
-
-
-def restart(c, node):
-    c.kill(node)
-    c.wait_all_up()
-    c.wait_writable()
-
-
-@scenario(start=False, timeout_s=900, long=True, cases={"old_master": (True,), "old_replica": (False,)},
-          full_only="builds a second old release")
-def release_0_6_fails_the_probe_and_refuses_the_key(ctx, is_master_old):
-    old = release(ctx, "6eaf2ae7")
-    of_master, of_replica = (old, ctx.build_dir) if is_master_old else (ctx.build_dir, old)
-    c = start_build(ctx, of_master)
-    c.ok("CREATE TABLE t" + COLUMNS)
-    replica = c.replicas()[0]
-    take(of_replica, os.path.dirname(c.supervisor_bin))
-    restart(c, replica)
-    with fails("NOT_FOUND", http=404):
-        connect(c, "/read-committed", node=replica).pipeline()
-    for path in PATHS:
-        with fails("BAD_REQUEST", "only for pipelines at /parallel/", 400):
-            connect(c, path, uuid7(), node=replica).run(INSERT)
-    assert ids(c) == []

@@ -12,7 +12,7 @@ from support.harness import scenario
 from support.hrana import fails, open_stream
 from support.protocols import COUNTERS, URLS, pipeline
 from support.proxy import Proxy
-from support.releases import release, start_build, take
+from support.releases import last_release, start_build, take
 
 ORDERS = {"cluster": ((1,),), "group_from_the_first": ((1, 2),), "group_from_the_last": ((2, 1),)}
 SETTINGS = {"heartbeat": {"misses": 100}, "query": {"stream_idle_ms": 600000}}  # Only the test loses transactions.
@@ -20,8 +20,8 @@ KEYS_MAX = 200
 REPLAYERS = {name: (CLIENTS[name],) for name in ("driver", "proxy")}
 
 
-def start(ctx, order, settings=SETTINGS, revision=None):
-    old = release(ctx, revision)
+def start(ctx, order, settings=SETTINGS):
+    old = last_release(ctx)
     g = Group(ctx, 1, first=start_build(ctx, old, settings=settings))
     if len(order) > 1:
         g.add(start_build(ctx, old, g[1], settings=settings))
@@ -36,9 +36,9 @@ def install_and_run(c, build, command):
     c.wait_all_up()
 
 
-def upgrade_steps(g, order, revision=None):
+def upgrade_steps(g, order):
     """Yields (step, the cluster whose master it changes). The old release becomes the master once more on the way."""
-    old, new = release(g.ctx, revision), g.ctx.build_dir
+    old, new = last_release(g.ctx), g.ctx.build_dir
     for c in (g[number] for number in order):
         first, second = c.replicas()
         old_version = c.node(first)["version"]
@@ -200,29 +200,19 @@ def generated_keys_outlast_the_upgrade(ctx, order):
     upgrade_under_load(start(ctx, order, settings), order, generates_keys=True)
 
 
-def check_plain_url(ctx, kind, revision):
-    g = start(ctx, [1], revision=revision)
+@scenario(start=False, timeout_s=900, long=True, cases=REPLAYERS)
+def a_transaction_at_the_plain_url_outlasts_each_step_with_the(ctx, kind):
+    g = start(ctx, [1])
     c, insert = g[1], "INSERT INTO t VALUES (NULL) RETURNING id"
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY)")
     with contextlib.ExitStack() as cleanup:
         runs = [kind(c, Proxy((c.address, c.node_port(node))), cleanup, "/").connect() for node in c.replicas()]
         keys = []
-        for step, _ in upgrade_steps(g, [1], revision):
+        for step, _ in upgrade_steps(g, [1]):
             keys += runs[0]("BEGIN IMMEDIATE", insert)
             step()
             keys += runs[0]("SELECT 1", "COMMIT", insert) + runs[1](insert)
         assert keys == runs[0]("SELECT id FROM t") == [(key,) for key in range(1, 13)]
-
-
-@scenario(start=False, timeout_s=900, long=True, cases=REPLAYERS)
-def a_transaction_at_the_plain_url_outlasts_each_step_with_the(ctx, kind):
-    check_plain_url(ctx, kind, None)
-
-
-@scenario(start=False, timeout_s=900, long=True, cases=REPLAYERS, full_only="builds a second old release")
-def a_transaction_at_the_plain_url_outlasts_each_step_from_0_6_0_with_the(ctx, kind):
-    """That release takes no idempotency key there."""
-    check_plain_url(ctx, kind, "6eaf2ae7")
 
 
 @scenario(start=False, timeout_s=900, long=True, cases=REPLAYERS)
