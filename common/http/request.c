@@ -453,7 +453,7 @@ static bool read_text(struct http_request *req)
 	const void *text = http_request_body(req, &len);
 	enum db_err err;
 
-	if (!text_is_special(text, len))
+	if (text_marked_encoding(text, len) == NULL)
 		return true;
 	before = len;
 	err = text_to_utf8(&text, &len, &converted, &em);

@@ -82,7 +82,18 @@ def stays_text(*words, **more):
 FLOATS, DOUBLES = blob("<2f", 1, 0.1), blob("<2dB", 1, 0.1, 2)
 FILES = {
     "byte_order_marks": [reads(("\ufeff" + text).encode(encoding), ROWS, "a INTEGER, b TEXT") for text, encoding in (
-        (CSV, "utf-8"), (CSV, "utf-16-le"), (CSV, "utf-32-le"), (JSON, "utf-8"), (JSON, "utf-16-be"))],
+        (CSV, "utf-8"), (CSV, "utf-16-le"), (CSV, "utf-32-le"), (JSON, "utf-8"), (JSON, "utf-16-be"),
+        (CSV, "utf-32-be"))],
+    "utf_16_without_a_mark": [
+        *(stops(text.encode(encoding), "--encoding", options=options)
+          for text in (CSV, JSON, LINES, "a\n1\n") for encoding in ("utf-16-le", "utf-16-be")
+          for options in ("", "--exact")),
+        *(stops(text.encode(encoding), "--encoding")
+          for text in ("名前,b\nx一,2\n", "Ж,b\n1,2\n", "語,一\n1,2\n") for encoding in ("utf-16-le", "utf-16-be")),
+        *(script("CREATE TABLE unmarked(a);\n".encode(encoding), "--encoding")
+          for encoding in ("utf-16-le", "utf-16-be")),
+        *(reads(text.encode(encoding), ROWS, options="--encoding " + encoding)
+          for text in (CSV, JSON) for encoding in ("UTF-16LE", "UTF-16BE"))],
     "code_pages": [
         stops(CSV.encode("cp1252"), "line 2", "--encoding cp1252"),
         stops(LINES.encode() + b"\xc3", "line 3", "--encoding cp1252"),

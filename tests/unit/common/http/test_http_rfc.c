@@ -364,6 +364,9 @@ static void test_marks_and_utf_16_are_read(void)
 	expect_echo(&c, "\xff\xfe{\0}\0", 6, 200, "{}");
 	expect_echo(&c, "\xfe\xff\0{\0}", 6, 200, "{}");
 	expect_echo(&c, "\xff\xfe\xe4\0\x3d\xd8\x0a\xde\xac\x20", 10, 200, "\xc3\xa4\xf0\x9f\x98\x8a\xe2\x82\xac");
+	expect_echo(&c, "\xff\xfe\xac\x20\xac\x20\xac\x20", 8, 200, "\xe2\x82\xac\xe2\x82\xac\xe2\x82\xac");
+	expect_echo(&c, "\xff\xfe{\0\x3d\xd8", 6, 400, "UTF-16");
+	expect_echo(&c, "\xff\xfe{\0\x0a\xde", 6, 400, "UTF-16");
 	expect_echo(&c, "\xff\xfe{\0}", 5, 400, "UTF-16");
 	expect_echo(&c, "\xff\xfe\0\xd8{\0", 6, 400, "UTF-16");
 	expect_echo(&c, "\xff\xfe\0\0{\0\0\0", 8, 400, "UTF-32");
