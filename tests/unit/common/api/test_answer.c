@@ -313,6 +313,23 @@ static void test_blobs_go_through_base64_and_back(void)
 	}
 }
 
+static void test_a_blob_of_many_steps_is_padded_only_at_its_end(void)
+{
+	const size_t len = ((size_t)7 << 20) + 1;
+	uint8_t *bytes = malloc(len), *back = malloc(len + 3);
+	struct buf b = {0};
+	size_t back_len = 0;
+
+	for (size_t i = 0; i < len; i++)
+		bytes[i] = (uint8_t)(i % 251);
+	json_put_base64(&b, bytes, len);
+	CU_ASSERT(base64_decode(back, &back_len, (char *)b.data + 1, b.len - 2));
+	CU_ASSERT(back_len == len && memcmp(back, bytes, len) == 0);
+	buf_fini(&b);
+	free(bytes);
+	free(back);
+}
+
 static void test_base64_refuses_what_is_not(void)
 {
 	static const char *const bad[] = {"a",     "ab",   "abc",   "ab=c", "====", "a===", "ab c",
@@ -421,6 +438,7 @@ int main(void)
 	    {"each invalid UTF-8 byte is replaced", test_each_invalid_utf8_byte_is_replaced},
 	    {"random bytes make valid JSON", test_random_bytes_make_valid_json},
 	    {"blobs go through base64 and back", test_blobs_go_through_base64_and_back},
+	    {"a blob of many steps is padded only at its end", test_a_blob_of_many_steps_is_padded_only_at_its_end},
 	    {"base64 refuses what is not", test_base64_refuses_what_is_not},
 	    {"errors have the documented shape", test_errors_have_the_documented_shape},
 	    {"the trailer ends an answer", test_the_trailer_ends_an_answer},
