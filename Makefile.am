@@ -1,6 +1,6 @@
 # One Makefile for the whole tree; each folder lists its own files in its sources.am.
 ACLOCAL_AMFLAGS =
-AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir) $(EVENT_CFLAGS) $(EVENT_OPENSSL_CFLAGS) $(CJSON_CFLAGS) $(SQLITE_CFLAGS) $(PCRE_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) $(SSL_CFLAGS) $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS)
+AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir) $(EVENT_CFLAGS) $(EVENT_OPENSSL_CFLAGS) $(CJSON_CFLAGS) $(SQLITE_CFLAGS) $(PCRE_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) $(SSL_CFLAGS) $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS) $(ISAL_CFLAGS) $(EXPAT_CFLAGS)
 AM_CFLAGS = $(GRIZZLY_CFLAGS)
 AM_LDFLAGS = $(GRIZZLY_LDFLAGS)
 ARFLAGS = cr
@@ -24,7 +24,7 @@ query_libs = librows.a libclient.a $(sql_libs) $(sql_libs) libzone.a
 node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libtransaction.a libfederation.a \
 	libgzarchive.a libbucket.a libclient.a libhttp.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
 	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
-	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(ISAL_LIBS) $(NNG_LIBS)
+	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(ISAL_LIBS) $(EXPAT_LIBS) $(NNG_LIBS)
 
 include common/base/sources.am
 include common/json/sources.am

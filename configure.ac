@@ -100,9 +100,9 @@ dnl SSL_CTX_load_verify_file()
 GRIZZLY_PKG([CRYPTO], [libcrypto], [3.0], [libssl-dev])
 GRIZZLY_PKG([SSL], [libssl], [3.0], [libssl-dev])
 GRIZZLY_PKG([ZLIB], [zlib], [1.2], [zlib1g-dev])
-dnl ISA-L compresses the objects in a bucket three times as fast as zlib, which writes the same format.
-AC_CHECK_LIB([isal], [isal_inflate], [AC_CHECK_HEADERS([isa-l/igzip_lib.h], [ISAL_LIBS=-lisal])])
-AC_SUBST([ISAL_LIBS])
+dnl ISA-L compresses the objects in a bucket three times as fast as zlib. No version before Debian 12's was tested.
+GRIZZLY_PKG([ISAL], [libisal], [2.30], [libisal-dev])
+GRIZZLY_PKG([EXPAT], [expat], [2.0], [libexpat1-dev])
 GRIZZLY_PKG([EDIT], [libedit], [3.1], [libedit-dev])
 GRIZZLY_PKG([CUNIT], [cunit], [2.1], [libcunit1-dev])
 # NNG ships no pkg-config file on Debian 12: the newest function that the code calls is looked for.

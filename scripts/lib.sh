@@ -10,7 +10,7 @@ top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 sqlite_option=
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
 	libcurl4-openssl-dev libedit-dev libpcre2-dev libxxhash-dev libssl-dev zlib1g-dev libisal-dev libcunit1-dev curl
-	openssl librdkafka-dev tzdata)
+	openssl libexpat1-dev librdkafka-dev tzdata)
 # shellcheck disable=SC2034 # build-site.sh and run-tests.sh install them
 site_packages=(mkdocs mkdocs-material graphviz mscgen fonts-liberation)
 

@@ -59,6 +59,9 @@ def configure_tells_old_libraries_from_missing_ones(ctx):
     mocks.update({"apt-get": "exit 1", "dpkg-query": "exit 1"})
     said = run(top, "./configure", "-q", "-C", path=mock_system(ctx, "ubuntu", **mocks), code=1)
     assert "apt-get install libevent-dev\n" in said and "nng" not in said
+    mocks["pkg-config"] = "case $* in *libisal* | *expat*) exit 1 ;; esac"
+    said = run(top, "./configure", "-q", "-C", path=mock_system(ctx, "debian", **mocks), code=1)
+    assert "apt-get install libisal-dev libexpat1-dev\n" in said
     (top / "nng").mkdir()
     (top / "nng/nng.h").write_text("#define NNG_MAJOR_VERSION 2\n")
     assert "nng 1.x is needed" in run(top, "./configure", "-q", "CPPFLAGS=-I.", code=1)
