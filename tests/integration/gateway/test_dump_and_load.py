@@ -212,11 +212,9 @@ def what_is_refused_changes_nothing(c):
 def bodies_come_in_any_form_and_size(c):
     replica = c.replicas()[0]
     large = make_file(c, "CREATE TABLE anything(v)", [bytes([i]) * 20000 for i in range(200)])
-    bare = zlib.compressobj(wbits=-15)
     for body, headers in ((large, None), ((large[i:i + 70001] for i in range(0, len(large), 70001)), None),
                           (gzip.compress(large[:99]) + gzip.compress(large[99:], 1), {"Content-Encoding": "gzip"}),
-                          (gzip.compress(large, 1), None), (zlib.compress(large, 1), {"Content-Encoding": "deflate"}),
-                          (bare.compress(large) + bare.flush(), {"Content-Encoding": "deflate"})):
+                          (gzip.compress(large, 1), None), (zlib.compress(large, 1), {"Content-Encoding": "deflate"})):
         replace(c, body, replica, headers=headers)
         assert c.query("SELECT count(*), sum(length(v)) FROM anything").rows == [[200, 4000000]]
         c.ok("DELETE FROM anything")
@@ -232,6 +230,15 @@ def bodies_come_in_any_form_and_size(c):
                   + b"SELECT 1GET /health HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         answers = read_to_end(s)
     assert answers.count(b"HTTP/1.1 200") == 3 and b'"rows_affected":20000' in answers, answers
+
+
+@scenario(shared=True)
+def a_body_has_the_format_that_its_coding_names(c):
+    for coding, window_bits, why in (("deflate", -15, "send gzip"), ("deflate", 31, "send gzip"),
+                                     ("gzip", 15, "cannot be decompressed")):
+        packer = zlib.compressobj(wbits=window_bits)
+        answer = load(c, packer.compress(b"SELECT 1") + packer.flush(), headers={"Content-Encoding": coding})
+        assert answer.http == 400 and why in answer.text, answer.text
 
 
 @scenario(shared=True)

@@ -271,7 +271,7 @@ static void test_packed_bodies_are_read(void)
 	static const struct {
 		const char *coding;
 		int window_bits;
-	} ways[] = {{"gzip", 31}, {"X-GZip", 31}, {"deflate", 15}, {"deflate", -15}};
+	} ways[] = {{"gzip", 31}, {"X-GZip", 31}, {"deflate", 15}};
 	struct buf packed = {0};
 	struct site site;
 	struct client c;
@@ -298,6 +298,31 @@ static void test_packed_bodies_are_read(void)
 	expect(&c, 200, "hello, world");
 	client_close(&c);
 	buf_fini(&packed);
+	site_close(&site);
+}
+
+static void test_a_body_has_the_format_that_its_coding_names(void)
+{
+	static const struct {
+		const char *coding;
+		int window_bits;
+		const char *why;
+	} ways[] = {
+	    {"deflate", -15, "send gzip"}, {"deflate", 31, "send gzip"}, {"gzip", 15, "Content-Encoding: gzip"}};
+	struct site site;
+
+	site_open(&site, (struct http_options){0});
+	for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++) {
+		struct buf packed = {0};
+		struct client c;
+
+		pack(&packed, "hello, world", 12, ways[i].window_bits);
+		client_open(&c, &site);
+		send_packed(&c, ways[i].coding, &packed);
+		expect(&c, 400, ways[i].why);
+		client_close(&c);
+		buf_fini(&packed);
+	}
 	site_close(&site);
 }
 
@@ -383,6 +408,7 @@ int main(void)
 	    {"extensions and trailers have a limit", test_extensions_and_trailers_have_a_limit},
 	    {"sizes of many chunks may be padded", test_sizes_of_many_chunks_may_be_padded},
 	    {"packed bodies are read", test_packed_bodies_are_read},
+	    {"a body has the format that its coding names", test_a_body_has_the_format_that_its_coding_names},
 	    {"packed body has the limit of any", test_packed_body_has_the_limit_of_any},
 	    {"marks and UTF-16 are read", test_marks_and_utf_16_are_read},
 	    {NULL, NULL},
