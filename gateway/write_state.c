@@ -9,6 +9,7 @@
  *
  * On a worker's thread. An ask holds its front_request until its last fetch has ended.
  */
+#include <event2/http.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,24 +41,24 @@ struct ask {
 
 /* ---- the id */
 
-/* The id in the path, with %XX undone; false when that is malformed or what it says is no request_id. */
-static bool decode_id(char out[QUERY_REQUEST_ID_MAX + 1], const struct http_request *http)
+/* The id in the path, with %XX undone. QUERY_BAD_REQUEST: that is malformed, or what it says is no request_id. */
+static enum query_code decode_id(char out[QUERY_REQUEST_ID_MAX + 1], const struct http_request *http)
 {
 	const char *text = http_request_path(http) + strlen("/writes/");
-	size_t len = 0;
+	size_t len;
+	char *id = evhttp_uridecode(text, false, &len);
+	bool is_valid;
 
-	for (; *text != '\0' && len < QUERY_REQUEST_ID_MAX; text++) {
-		if (*text != '%') {
-			out[len++] = *text;
-			continue;
-		}
-		if (hex_byte(text + 1) < 0)
-			return false;
-		out[len++] = (char)hex_byte(text + 1);
-		text += 2;
-	}
-	out[len] = '\0';
-	return *text == '\0' && query_request_id_ok(out, len);
+	if (id == NULL)
+		return QUERY_INTERNAL;
+	is_valid = query_request_id_ok(id, len);
+	/* libevent keeps a malformed escape as it is, and the response would be about another id. */
+	for (; is_valid && (text = strchr(text, '%')) != NULL; text++)
+		is_valid = hex_byte(text + 1) >= 0;
+	if (is_valid)
+		strcpy(out, id);
+	free(id);
+	return is_valid ? QUERY_OK : QUERY_BAD_REQUEST;
 }
 
 /* ---- answers */
@@ -223,15 +224,17 @@ void frontend_on_writes(void *arg, struct http_request *http)
 {
 	struct front_request *req = calloc(1, sizeof(*req));
 	char id[QUERY_REQUEST_ID_MAX + 1];
+	const enum query_code code = req != NULL ? decode_id(id, http) : QUERY_INTERNAL;
 	uint64_t lsn = 0;
 	bool lost;
 
 	(void)arg;
-	if (req == NULL || !decode_id(id, http)) {
-		http_reply_errorf(http, req == NULL ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s",
-				  req == NULL ? "out of memory"
-					      : "/writes/ must be followed by a request_id, percent-encoded: 1 to 64 "
-						"bytes of UTF-8 without control characters");
+	if (code != QUERY_OK) {
+		http_reply_errorf(http, code, "%s",
+				  code == QUERY_INTERNAL
+				      ? "out of memory"
+				      : "/writes/ must be followed by a request_id, percent-encoded: 1 to 64 "
+					"bytes of UTF-8 without control characters");
 		free(req);
 		return;
 	}

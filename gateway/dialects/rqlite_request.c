@@ -1,10 +1,11 @@
 /* rqlite_request.c - see rqlite_request.h. Unknown options are ignored, as rqlite ignores them. */
 #include "gateway/dialects/rqlite_request.h"
 
+#include <event2/http.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <strings.h>
 
-#include "common/base/hex.h"
 #include "common/base/text.h"
 #include "common/api/request.h"
 #include "gateway/dialects/rqlite_time.h"
@@ -33,18 +34,22 @@ bool rqlite_has_option(const char *options, const char *name)
 bool rqlite_get_option(const char *options, const char *name, struct buf *value)
 {
 	const char *p = find_option(options, name);
+	char *encoded, *decoded;
+	size_t len;
 
 	value->len = 0;
-	if (p == NULL || !buf_reserve(value, strlen(p) + 1))
+	if (p == NULL)
 		return false;
-	while (*p != '\0' && *p != '&') {
-		int escaped = *p == '%' ? hex_byte(p + 1) : -1;
-
-		value->data[value->len++] = (uint8_t)(escaped >= 0 ? escaped : *p == '+' ? ' ' : *p);
-		p += escaped >= 0 ? 3 : 1;
+	encoded = strndup(p, strcspn(p, "&"));
+	decoded = encoded != NULL ? evhttp_uridecode(encoded, true, &len) : NULL;
+	value->failed |= decoded == NULL;
+	if (decoded != NULL && buf_reserve(value, len + 1)) {
+		memcpy(value->data, decoded, len + 1);
+		value->len = len;
 	}
-	value->data[value->len] = '\0';
-	return true;
+	free(encoded);
+	free(decoded);
+	return !value->failed;
 }
 
 /* The options of one request, while they are read. */

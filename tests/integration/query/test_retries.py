@@ -98,13 +98,18 @@ def ids_are_checked(c):
         first = c.ok(insert, [good], request_id=good)
         same(first, c.ok(insert, [good], request_id=good))
         assert state(c, good)["lsn"] == first["lsn"]
+    plus = c.ok(insert, ["+"], request_id="a+b")
+    assert c.client().request("GET", "/writes/a+b").must()["lsn"] == plus["lsn"]
+    in_url = c.client().request("POST", "/query?request_id=a+%2B%26%zz&timeout_ms=9000",
+                                b"INSERT INTO ids VALUES ('url')", {"Content-Type": "application/sql"}).must()
+    assert state(c, "a +&%zz")["lsn"] == in_url["lsn"]
     count = c.query("SELECT count(*) FROM ids").value
     for bad in ("", "x" * 65, "é" * 33, "a\x00b", "a\nb", "\x7f", "\x85", 1, None, ["a"], {}, True, 1.5):
         c.query(insert, ["bad"], request_id=bad).must_fail(400, "BAD_REQUEST")
     body = b'{"sql":"INSERT INTO ids VALUES (1)","request_id":"\xff\xfe"}'
     c.client().request("POST", "/query", body).must_fail(400, "BAD_REQUEST")
     for path in ("/writes/", "/writes/" + "x" * 65, "/writes/%", "/writes/%4", "/writes/%zz", "/writes/%00",
-                 "/writes/a%0ab", "/writes/%ff", "/writes/%c3"):
+                 "/writes/a%00b", "/writes/%41%4g", "/writes/a%0ab", "/writes/%ff", "/writes/%c3"):
         c.client().request("GET", path).must_fail(400, "BAD_REQUEST")
     c.client().request("GET", "/writes/a", token=None).must_fail(401, "UNAUTHORIZED")
     c.client().request("POST", "/writes/a").must_fail(405, "METHOD_NOT_ALLOWED")
@@ -146,7 +151,7 @@ def the_receipts_are_not_the_clients_to_change(c):
         c.query(sql, request_id="hostile").must_fail(403, "FORBIDDEN")
     c.ok("CREATE TABLE IF NOT EXISTS my_grizzly_bears(x); DROP TABLE my_grizzly_bears")
     same(c.ok("INSERT INTO mine VALUES (2)", request_id="mine2"), c.ok("INSERT INTO mine VALUES (2)",
-                                                                        request_id="mine2"))
+                                                                       request_id="mine2"))
 
 
 @scenario(shared=True)
@@ -251,7 +256,7 @@ def retries_while_the_master_is_killed_write_exactly_once(c):
     kept = dict(map(tuple, c.query("SELECT request_id, lsn FROM _grizzly_receipts").rows))
     assert {k: kept.get(k) for k in done} == done, "an answer's lsn is not its write's"
     c.ctx.note("%d rows, %d retries, %d answered as repeats" % (len(done), sum(t.retries for t in clients),
-                                                                 sum(t.repeated for t in clients)))
+                                                                sum(t.repeated for t in clients)))
     c.wait_converged()
 
 
