@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/base/time_text.h"
+#include "common/bucket/xml.h"
 #include "common/json/json.h"
 
 #define RENEW_AHEAD_US (300 * UINT64_C(1000000))
@@ -90,14 +91,21 @@ enum db_err credentials_parse_file(struct credentials *c, const char *text, size
 
 enum db_err credentials_parse_sts(struct credentials *c, const char *text, size_t len, struct errmsg *em)
 {
-	const struct xml in = {text, len};
-	char expiration[TIME_TEXT_MAX];
+	char expiration[TIME_TEXT_MAX] = "";
+	const struct xml_field fields[] = {
+	    {"/AccessKeyId", c->key_id, sizeof(c->key_id), NULL},
+	    {"/SecretAccessKey", c->secret, sizeof(c->secret), NULL},
+	    {"/SessionToken", c->token, sizeof(c->token), NULL},
+	    {"/Expiration", expiration, sizeof(expiration), NULL},
+	    {0},
+	};
+	struct errmsg why = {0};
 
-	if (xml_text(in, "AccessKeyId", c->key_id, sizeof(c->key_id)) &&
-	    xml_text(in, "SecretAccessKey", c->secret, sizeof(c->secret)) &&
-	    xml_text(in, "SessionToken", c->token, sizeof(c->token)) &&
-	    credentials_set(c, c->key_id, c->secret, c->token) &&
-	    xml_text(in, "Expiration", expiration, sizeof(expiration)) && time_text_parse(expiration, &c->expires_us))
+	*c = (struct credentials){0};
+	if (xml_read((struct xml){text, len}, fields, NULL, &why) != DB_OK)
+		return errmsg_set(em, DB_INVALID, "the response has no valid credentials (%s)", why.text);
+	if (c->token[0] != '\0' && credentials_set(c, c->key_id, c->secret, c->token) &&
+	    time_text_parse(expiration, &c->expires_us))
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID, "the response has no valid credentials");
 }

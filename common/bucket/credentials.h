@@ -2,10 +2,11 @@
 #ifndef GRIZZLY_COMMON_BUCKET_CREDENTIALS_H
 #define GRIZZLY_COMMON_BUCKET_CREDENTIALS_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/bucket/xml.h"
 
 #define CREDENTIALS_KEY_MAX   256
 #define CREDENTIALS_TOKEN_MAX 16384

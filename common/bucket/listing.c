@@ -13,6 +13,15 @@
 #define STAGNATION_MAX      2000
 #define STAGNATION_OF_NAMES 100
 
+#define NO_LISTING "the response is not an S3 listing; check archive.endpoint"
+
+/* The texts of a page while it is read; "" stands for a missing one. */
+struct page {
+	struct listing *listing;
+	char key[LOCATION_KEY_MAX + 1], size[20], modified[TIME_TEXT_MAX]; /* of the current entry */
+	char truncated[8], token[LISTING_TOKEN_MAX];
+};
+
 static bool starts_with(const char *text, const char *prefix)
 {
 	return prefix == NULL || strncmp(text, prefix, strlen(prefix)) == 0;
@@ -36,30 +45,53 @@ static enum db_err add(struct listing *l, const char *key, struct bucket_entry e
 	return DB_OK;
 }
 
-static bool read_object(struct xml element, struct bucket_entry *entry)
+static enum db_err add_object(void *arg, struct errmsg *em)
 {
-	char size[20], time[TIME_TEXT_MAX];
+	struct page *p = arg;
+	struct bucket_entry entry = {0};
+	enum db_err err;
 
-	return xml_text(element, "Size", size, sizeof(size)) && integer_parse(size, 0, UINT64_MAX, &entry->size) &&
-	       xml_text(element, "LastModified", time, sizeof(time)) && time_text_parse(time, &entry->modified_us);
+	if (p->key[0] == '\0' || !integer_parse(p->size, 0, UINT64_MAX, &entry.size) ||
+	    !time_text_parse(p->modified, &entry.modified_us))
+		return errmsg_set(em, DB_INVALID, "the store's listing has a malformed <Contents>");
+	err = add(p->listing, p->key, entry, em);
+	p->key[0] = p->size[0] = p->modified[0] = '\0';
+	return err;
 }
 
-static enum db_err add_all(struct listing *l, struct xml rest, bool folders, struct errmsg *em)
+static enum db_err add_folder(void *arg, struct errmsg *em)
 {
-	const char *tag = folders ? "CommonPrefixes" : "Contents";
-	enum db_err err = DB_OK;
-	struct xml element;
+	struct page *p = arg;
+	enum db_err err;
 
-	while (err == DB_OK && xml_next(&rest, tag, &element)) {
-		char key[LOCATION_KEY_MAX + 1];
-		struct bucket_entry entry = {0};
-
-		if (!xml_text(element, folders ? "Prefix" : "Key", key, sizeof(key)) ||
-		    (!folders && !read_object(element, &entry)))
-			return errmsg_set(em, DB_INVALID, "the store's listing has a malformed <%s>", tag);
-		err = add(l, key, entry, em);
-	}
+	if (p->key[0] == '\0')
+		return errmsg_set(em, DB_INVALID, "the store's listing has a malformed <CommonPrefixes>");
+	err = add(p->listing, p->key, (struct bucket_entry){0}, em);
+	p->key[0] = '\0';
 	return err;
+}
+
+static enum db_err read_page(struct page *p, struct xml document, struct errmsg *em)
+{
+	const struct xml_field fields[] = {
+	    {"/Contents/Key", p->key, sizeof(p->key), NULL},
+	    {"/Contents/Size", p->size, sizeof(p->size), NULL},
+	    {"/Contents/LastModified", p->modified, sizeof(p->modified), NULL},
+	    {"/Contents", .on_end = add_object},
+	    {"/CommonPrefixes/Prefix", p->key, sizeof(p->key), NULL},
+	    {"/CommonPrefixes", .on_end = add_folder},
+	    {"/ListBucketResult/IsTruncated", p->truncated, sizeof(p->truncated), NULL},
+	    {"/ListBucketResult/NextContinuationToken", p->token, sizeof(p->token), NULL},
+	    {0},
+	};
+	struct errmsg why = {0};
+	const enum db_err err = xml_read(document, fields, p, &why);
+
+	if (err == DB_CORRUPT)
+		return errmsg_set(em, DB_INVALID, NO_LISTING " (%s)", why.text);
+	if (err != DB_OK)
+		return errmsg_set(em, err, "%s", why.text);
+	return p->truncated[0] != '\0' ? DB_OK : errmsg_set(em, DB_INVALID, NO_LISTING);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -85,31 +117,27 @@ static void finish(struct listing *l)
 
 enum db_err listing_add_page(struct listing *l, struct xml page, struct errmsg *em)
 {
-	char truncated[8], token[LISTING_TOKEN_MAX];
+	struct page p = {.listing = l};
 	size_t count_before = l->out->count;
-	struct xml result;
 	enum db_err err;
 
-	if (!xml_next(&page, "ListBucketResult", &result) ||
-	    !xml_text(result, "IsTruncated", truncated, sizeof(truncated)))
-		return errmsg_set(em, DB_INVALID, "the response is not an S3 listing; check archive.endpoint");
 	l->stagnation++;
-	if ((err = add_all(l, result, false, em)) != DB_OK || (err = add_all(l, result, true, em)) != DB_OK)
+	if ((err = read_page(&p, page, em)) != DB_OK)
 		return err;
-	if (strcmp(truncated, "false") == 0 || (l->query->limit > 0 && l->out->count >= l->query->limit)) {
+	if (strcmp(p.truncated, "false") == 0 || (l->query->limit > 0 && l->out->count >= l->query->limit)) {
 		finish(l);
 		return DB_OK;
 	}
 	if (l->stagnation > 0 && l->out->count > count_before)
 		l->stagnation += STAGNATION_OF_NAMES;
-	if (!xml_text(result, "NextContinuationToken", token, sizeof(token)) || token[0] == '\0')
+	if (p.token[0] == '\0')
 		return errmsg_set(em, DB_INVALID, "the store's listing is incomplete and has no continuation token");
-	if (strcmp(token, l->token) == 0 || l->stagnation > STAGNATION_MAX)
+	if (strcmp(p.token, l->token) == 0 || l->stagnation > STAGNATION_MAX)
 		return errmsg_set(em, DB_INVALID, "the store's listing does not end: its pages bring no new names");
 	if (++l->pages >= PAGES_MAX || l->out->count > BUCKET_LIST_MAX)
 		return errmsg_set(em, DB_TOO_LARGE, "the store's listing does not end after %zu names in %zu pages",
 				  l->out->count, l->pages);
-	strcpy(l->token, token);
+	strcpy(l->token, p.token);
 	return DB_OK;
 }
 

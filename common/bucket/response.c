@@ -60,12 +60,17 @@ enum db_err response_explain(struct response *r, long status, struct errmsg *em)
 	const struct xml body = {(const char *)r->body->data, r->body->len};
 	const struct known_code *known;
 	enum db_err err = DB_INVALID;
-	char message[1024], cause[160] = "";
+	char message[1024] = "", cause[160] = "";
+	const struct xml_field fields[] = {
+	    {"/Code", r->code, sizeof(r->code), NULL},
+	    {"/Message", message, sizeof(message), NULL},
+	    {"/Region", r->region, r->region[0] == '\0' ? sizeof(r->region) : 0, NULL},
+	    {0},
+	};
 
-	xml_text(body, "Code", r->code, sizeof(r->code));
-	xml_text(body, "Message", message, sizeof(message));
-	if (r->region[0] == '\0')
-		xml_text(body, "Region", r->region, sizeof(r->region));
+	/* The body may be empty, cut off, or a proxy's HTML. Without a code, the status decides. */
+	if (xml_read(body, fields, NULL, NULL) == DB_NOMEM)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
 	known = find_code(r->code);
 	if (known != NULL) {
 		r->denied = known->denied;

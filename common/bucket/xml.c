@@ -1,89 +1,99 @@
 /* xml.c - see xml.h. */
 #include "common/bucket/xml.h"
 
-#include <ctype.h>
+#include <assert.h>
+#include <expat.h>
+#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#include "common/base/text.h"
+#include "common/base/buf.h"
 
-#define TAG_MAX    48
-#define ENTITY_MAX 12
+struct reader {
+	XML_Parser parser;
+	const struct xml_field *fields;
+	void *arg;
+	char path[512];  /* of the open element: "/Error/Code" */
+	struct buf text; /* since the last start tag */
+	bool is_leaf;    /* no element has ended since then */
+	enum db_err err; /* expat may call a handler again after it was stopped */
+	struct errmsg *em;
+};
 
-bool xml_next(struct xml *rest, const char *name, struct xml *content)
+static void stop(struct reader *r, enum db_err err)
 {
-	const char *at = rest->text, *end, *close;
-	char tag[TAG_MAX];
-	size_t len = (size_t)snprintf(tag, sizeof(tag), "<%s", name);
-
-	if (rest->len == 0)
-		return false;
-	end = at + rest->len;
-	do {
-		at = memmem(at, (size_t)(end - at), tag, len);
-		if (at == NULL || (at += len) == end)
-			return false;
-	} while (*at != '>' && *at != '/' && !isspace((unsigned char)*at));
-	at = memchr(at, '>', (size_t)(end - at));
-	if (at == NULL)
-		return false;
-	at++;
-	len = at[-2] == '/' ? 0 : (size_t)snprintf(tag, sizeof(tag), "</%s>", name);
-	close = len == 0 ? at : memmem(at, (size_t)(end - at), tag, len);
-	if (close == NULL)
-		return false;
-	*content = (struct xml){at, (size_t)(close - at)};
-	*rest = (struct xml){close + len, (size_t)(end - close) - len};
-	return true;
+	r->err = err;
+	XML_StopParser(r->parser, XML_FALSE);
 }
 
-/* Returns the character that "amp", "#38" or "#x26" stands for, or 0. */
-static uint32_t entity_value(const char *entity)
+static void on_doctype(void *arg, const char *name, const char *system_id, const char *public_id, int has_subset)
 {
-	static const char *const names[] = {"amp", "lt", "gt", "quot", "apos"};
-	unsigned long value;
-	char *end;
+	struct reader *r = arg;
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-		if (strcmp(entity, names[i]) == 0)
-			return (uint32_t)("&<>\"'"[i]);
-	if (entity[0] != '#')
-		return 0;
-	value = entity[1] == 'x' ? strtoul(entity + 2, &end, 16) : strtoul(entity + 1, &end, 10);
-	return *end == '\0' && value <= 0x10ffff ? (uint32_t)value : 0;
+	(void)name, (void)system_id, (void)public_id, (void)has_subset;
+	stop(r, errmsg_set(r->em, DB_CORRUPT, "the XML has a DTD"));
 }
 
-static bool decode(struct xml in, char *out, size_t size)
+static void on_start(void *arg, const char *name, const char **attributes)
 {
-	size_t used = 0;
+	struct reader *r = arg;
+	const char *colon = strchr(name, ':');
+	const size_t len = strlen(r->path), room = sizeof(r->path) - len;
 
-	for (size_t i = 0; i < in.len; i++) {
-		char bytes[TEXT_UTF8_MAX] = {in.text[i]}, entity[ENTITY_MAX] = {0};
-		size_t len = 1;
+	(void)attributes;
+	if ((size_t)snprintf(r->path + len, room, "/%s", colon != NULL ? colon + 1 : name) >= room)
+		stop(r, errmsg_set(r->em, DB_CORRUPT, "the XML is nested too deeply"));
+	r->text.len = 0;
+	r->is_leaf = true;
+}
 
-		if (in.text[i] == '&') {
-			for (size_t n = 0; ++i < in.len && in.text[i] != ';' && n < ENTITY_MAX - 1; n++)
-				entity[n] = in.text[i];
-			if (i == in.len || in.text[i] != ';')
-				return false;
-			len = (size_t)(text_put_utf8(bytes, entity_value(entity)) - bytes);
-		}
-		if (bytes[0] == '\0' || used + len >= size)
-			return false;
-		memcpy(out + used, bytes, len);
-		used += len;
+static void on_text(void *arg, const char *text, int len)
+{
+	struct reader *r = arg;
+
+	buf_put(&r->text, text, (size_t)len);
+	if (r->text.failed)
+		stop(r, errmsg_set(r->em, DB_NOMEM, "out of memory"));
+}
+
+static void on_end(void *arg, const char *name)
+{
+	struct reader *r = arg;
+	const size_t len = strlen(r->path);
+	enum db_err err;
+
+	(void)name;
+	for (const struct xml_field *f = r->fields; f->path != NULL && r->err == DB_OK; f++) {
+		const bool has_text = r->is_leaf && r->text.len > 0 && r->text.len < f->size;
+
+		if (strlen(f->path) > len || strcmp(r->path + len - strlen(f->path), f->path) != 0)
+			continue;
+		snprintf(f->out, f->size, "%.*s", (int)r->text.len, has_text ? (const char *)r->text.data : "");
+		if (f->on_end != NULL && (err = f->on_end(r->arg, r->em)) != DB_OK)
+			stop(r, err);
 	}
-	out[used] = '\0';
-	return true;
+	*strrchr(r->path, '/') = '\0';
+	r->is_leaf = false;
 }
 
-bool xml_text(struct xml in, const char *name, char *out, size_t size)
+enum db_err xml_read(struct xml document, const struct xml_field *fields, void *arg, struct errmsg *em)
 {
-	struct xml content;
+	struct reader r = {.parser = XML_ParserCreate(NULL), .fields = fields, .arg = arg, .em = em};
 
-	if (xml_next(&in, name, &content) && decode(content, out, size))
-		return true;
-	out[0] = '\0';
-	return false;
+	assert(document.len <= INT_MAX);
+	if (r.parser == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	XML_SetUserData(r.parser, &r);
+	XML_SetStartDoctypeDeclHandler(r.parser, on_doctype);
+	XML_SetElementHandler(r.parser, on_start, on_end);
+	XML_SetCharacterDataHandler(r.parser, on_text);
+	/* In one call, because expat scans a token again for each part in which it arrives. */
+	if (XML_Parse(r.parser, document.text, (int)document.len, XML_TRUE) != XML_STATUS_OK && r.err == DB_OK) {
+		const enum XML_Error code = XML_GetErrorCode(r.parser);
+
+		r.err = errmsg_set(em, code == XML_ERROR_NO_MEMORY ? DB_NOMEM : DB_CORRUPT, "cannot read the XML: %s",
+				   XML_ErrorString(code));
+	}
+	XML_ParserFree(r.parser);
+	buf_fini(&r.text);
+	return r.err;
 }

@@ -30,7 +30,7 @@ static void fuzz_listing(struct xml rest)
 		const char *end = memchr(rest.text, '\f', rest.len);
 		size_t len = end != NULL ? (size_t)(end - rest.text) + 1 : rest.len;
 
-		err = listing_add_page(&l, (struct xml){rest.text, len}, &em);
+		err = listing_add_page(&l, (struct xml){rest.text, len - (end != NULL)}, &em);
 		rest = (struct xml){rest.text + len, rest.len - len};
 	} while (err == DB_OK && l.token[0] != '\0');
 	FUZZ_CHECK(err == DB_OK ? query.limit == 0 || out.count <= query.limit : em.text[0] != '\0');

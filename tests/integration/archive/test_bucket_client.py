@@ -62,7 +62,8 @@ def each_failure_names_its_cause(ctx):
     moved = {"Location": elsewhere.endpoint, "x-amz-bucket-region": "eu-north-1"}
     for fault, part in ((Refusal(307, "TemporaryRedirect", headers=moved), "region eu-north-1"),
                         (Refusal(403, "AccessDenied", "You sent " + SECRET), "403 AccessDenied"),
-                        (Refusal(400, "Odd", "one\n\x1b[2Jline"), "one??[2Jline"),
+                        (Refusal(400, "Odd", "one\n\tline"), "one??line"),
+                        (Refusal(400, "Odd", "one\n\x1b[2Jline"), "(HTTP 400 Odd)"),  # XML does not allow ESC.
                         (b"<html>Welcome</html>", "not an S3 listing"),
                         (b" " * (9 << 20), "larger than")):
         s3.fail(fault)

@@ -7,6 +7,8 @@
 #include "tests/unit/unit.h"
 
 #define SECOND_US UINT64_C(1000000)
+#define LAST_PAGE(entries) "<ListBucketResult><IsTruncated>false</IsTruncated>" entries "</ListBucketResult>"
+#define FAULT(elements)    "<Error>" elements "</Error>"
 #define OBJECT(key)                                                                                                    \
 	"<Contents><Key>" key "</Key><LastModified>1970-01-01T00:00:02.000Z</LastModified><Size>7</Size></Contents>"
 
@@ -130,6 +132,64 @@ UNIT_TEST(a_listing_is_sorted_and_has_only_the_requested_names)
 	bucket_listing_fini(&out);
 }
 
+UNIT_TEST(a_listing_may_have_cdata_comments_references_and_prefixes)
+{
+	static const char page[] =
+	    "<s3:ListBucketResult xmlns:s3='x'><s3:Prefix>top</s3:Prefix><s3:IsTruncated>false</s3:IsTruncated>"
+	    "<s3:CommonPrefixes><s3:Prefix>d/</s3:Prefix></s3:CommonPrefixes></s3:ListBucketResult>";
+	static const struct {
+		const char *entries, *name;
+	} cases[] = {
+	    {OBJECT("<![CDATA[a</Key>&amp;]]>"), "a</Key>&amp;"},
+	    {"<!-- " OBJECT("hidden") " -->" OBJECT("a<!-- comment -->b"), "ab"},
+	    {OBJECT("&#0000000000065;&#x000000000001F43B;"), "A\xf0\x9f\x90\xbb"},
+	};
+	struct bucket_listing out = {0};
+	struct listing l = {.prefix = "", .query = &(struct bucket_query){0}, .out = &out};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+		UNIT_EQ(add_page(&l, cases[i].entries, NULL), DB_OK);
+		UNIT_EQ(out.count, 1);
+		UNIT_STR_EQ(out.count > 0 ? out.entries[0].name : "", cases[i].name);
+		bucket_listing_fini(&out);
+		l.greatest = NULL;
+	}
+	UNIT_EQ(listing_add_page(&l, (struct xml){page, strlen(page)}, NULL), DB_OK);
+	CU_ASSERT(out.count == 1 && strcmp(out.entries[0].name, "d/") == 0);
+	bucket_listing_fini(&out);
+}
+
+static void expect_refusal(const char *page, const char *why)
+{
+	struct bucket_listing out = {0};
+	struct listing l = {.prefix = "", .query = &(struct bucket_query){0}, .out = &out};
+	struct errmsg em = {0};
+
+	UNIT_EQ(listing_add_page(&l, (struct xml){page, strlen(page)}, &em), DB_INVALID);
+	UNIT_CONTAINS(em.text, why);
+	bucket_listing_fini(&out);
+}
+
+UNIT_TEST(a_listing_with_a_dtd_or_deep_or_broken_xml_is_refused)
+{
+	struct buf deep = {0};
+
+	expect_refusal("<!DOCTYPE ListBucketResult [<!ENTITY e 'x'>]>" LAST_PAGE(""), "DTD");
+	expect_refusal("<!DOCTYPE ListBucketResult SYSTEM 'listing.dtd'>" LAST_PAGE(""), "DTD");
+	expect_refusal(LAST_PAGE("<Name>&e;</Name>"), "undefined entity");
+	expect_refusal(LAST_PAGE(OBJECT("a") "<Contents><Key>b</Key>"), "mismatched tag");
+	expect_refusal(LAST_PAGE(OBJECT("a<b/>c")), "malformed <Contents>");
+	expect_refusal(LAST_PAGE(OBJECT("a") "<Contents><Key>b</Key></Contents>"), "malformed <Contents>");
+	expect_refusal(LAST_PAGE("<Prefix>a</Prefix><CommonPrefixes/>"), "malformed <CommonPrefixes>");
+	expect_refusal("<Other><IsTruncated>false</IsTruncated></Other>", "not an S3 listing");
+	expect_refusal("", "not an S3 listing");
+	for (int i = 0; i < 1000; i++)
+		buf_puts(&deep, "<a>");
+	buf_put_u8(&deep, '\0');
+	expect_refusal((const char *)deep.data, "nested too deeply");
+	buf_fini(&deep);
+}
+
 /* Repeats a page with a new token each time, and returns how many were accepted. */
 static unsigned count_pages_until_error(const char *entries, const char *fixed_token)
 {
@@ -164,15 +224,21 @@ UNIT_TEST(an_error_response_is_classified_and_shows_no_secret)
 		bool denied;
 		const char *text;
 	} cases[] = {
-	    {404, "<Code>NoSuchKey</Code>", DB_NOTFOUND, false, "the object is missing (HTTP 404 NoSuchKey)"},
-	    {404, "<Code>NoSuchBucket</Code>", DB_INVALID, false, "the bucket does not exist"},
-	    {400, "<Code>ExpiredToken</Code>", DB_INVALID, true, "expired"},
-	    {400, "<Code>RequestTimeout</Code>", DB_UNAVAILABLE, false, "RequestTimeout"},
+	    {404, FAULT("<Code>NoSuchKey</Code>"), DB_NOTFOUND, false, "the object is missing (HTTP 404 NoSuchKey)"},
+	    {404, FAULT("<Code>NoSuchBucket</Code>"), DB_INVALID, false, "the bucket does not exist"},
+	    {400, FAULT("<Code>ExpiredToken</Code>"), DB_INVALID, true, "expired"},
+	    {400, FAULT("<Code>RequestTimeout</Code>"), DB_UNAVAILABLE, false, "RequestTimeout"},
 	    {429, "", DB_UNAVAILABLE, false, "(HTTP 429)"},
-	    {503, "<Code>SlowDown</Code><Message>Wait.</Message>", DB_UNAVAILABLE, false, "(HTTP 503 SlowDown: Wait.)"},
-	    {403, "<Code>AccessDenied</Code><Message>x%2Fa-long-s</Message>", DB_INVALID, true, "403 AccessDenied)"},
-	    {400, "<Code>x/a-long-secret</Code>", DB_INVALID, false, "(HTTP 400)"},
-	    {301, "<Region>eu-west-1</Region>", DB_INVALID, false, "region eu-west-1"},
+	    {503, FAULT("<Code>SlowDown</Code><Message>Wait.</Message>"), DB_UNAVAILABLE, false,
+	     "(HTTP 503 SlowDown: Wait.)"},
+	    {403, FAULT("<Code>AccessDenied</Code><Message>x%2Fa-long-s</Message>"), DB_INVALID, true,
+	     "403 AccessDenied)"},
+	    {400, FAULT("<Code>x/a-long-secret</Code>"), DB_INVALID, false, "(HTTP 400)"},
+	    {301, FAULT("<Region>eu-west-1</Region>"), DB_INVALID, false, "region eu-west-1"},
+	    {404, FAULT("<!-- <Code>x</Code> --><Code><![CDATA[NoSuchBucket]]></Code>"), DB_INVALID, false,
+	     "bucket does not"},
+	    {400, "<Error><Code>ExpiredToken</Code><Message>It bre", DB_INVALID, true, "expired"},
+	    {502, "<!DOCTYPE html><html><hr>Bad Gateway</html>", DB_UNAVAILABLE, false, "(HTTP 502)"},
 	    {307, "", DB_INVALID, false, "redirects are not followed"},
 	};
 
@@ -206,6 +272,23 @@ UNIT_TEST(only_the_default_profile_of_a_credentials_file_counts)
 	UNIT_STR_EQ(c.token, "t");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
 		UNIT_EQ(credentials_parse_file(&c, bad[i], strlen(bad[i]), NULL), DB_INVALID);
+}
+
+UNIT_TEST(the_credentials_of_sts_may_have_cdata_and_prefixes)
+{
+	static const char xml[] =
+	    "<s:Response xmlns:s='x'><s:Credentials><s:AccessKeyId>id</s:AccessKeyId>"
+	    "<s:SecretAccessKey><![CDATA[a&b]]></s:SecretAccessKey><s:SessionToken>\n t\n</s:SessionToken>"
+	    "<s:Expiration>1970-01-01T00:00:02Z</s:Expiration></s:Credentials></s:Response>";
+	struct credentials c = {.key_id = "old"};
+
+	UNIT_EQ(credentials_parse_sts(&c, xml, strlen(xml), NULL), DB_OK);
+	UNIT_STR_EQ(c.key_id, "id");
+	UNIT_STR_EQ(c.secret, "a&b");
+	UNIT_STR_EQ(c.token, "t");
+	UNIT_EQ(c.expires_us, 2 * SECOND_US);
+	UNIT_EQ(credentials_parse_sts(&c, xml, strlen(xml) - 1, NULL), DB_INVALID);
+	UNIT_EQ(credentials_parse_sts(&c, "<Credentials/>", strlen("<Credentials/>"), NULL), DB_INVALID);
 }
 
 UNIT_TEST(temporary_credentials_are_renewed_before_they_expire)
