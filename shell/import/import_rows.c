@@ -285,36 +285,6 @@ static void check_rows(struct rows_job *r, struct errmsg *em)
 		plan_note_kept_numbers(&r->plan);
 }
 
-/* The checksum of the rows that an earlier run has written. */
-static uint64_t sum_earlier_rows(struct rows_job *r, struct errmsg *em)
-{
-	uint64_t sum = 0;
-
-	r->records->rewind(r->records, em);
-	for (uint64_t count = 0; count < r->job->loader.start.count && next_row(r, em); count++)
-		sum = loader_add_to_checksum(sum, r->row.data, r->row.len);
-	return sum;
-}
-
-/* Up to release 0.7.0, --decimal did not apply to columns that take every type. Such an import must continue. */
-static void accept_former_reading(struct rows_job *r, struct errmsg *em)
-{
-	struct place *start = &r->job->loader.start;
-	uint64_t former, present;
-
-	if (em->err != DB_OK || start->count == 0 || !plan_apply_mark_to_any_type(&r->plan, false))
-		return;
-	former = sum_earlier_rows(r, em);
-	plan_apply_mark_to_any_type(&r->plan, true);
-	if (former != start->checksum || (present = sum_earlier_rows(r, em)) == former)
-		return;
-	start->checksum = present;
-	notes_add(
-	    &(struct notes){.to = r->job->notes.to}, NULL, NULL,
-	    "an earlier release has imported the first rows, and ignored --decimal in columns without a number type; "
-	    "check their values (advice only)");
-}
-
 /* Begins anew if the rows of an earlier run have gone, and notes if some may have. */
 static void check_earlier_run(struct rows_job *r, struct errmsg *em)
 {
@@ -346,7 +316,6 @@ static void run(struct rows_job *r, struct errmsg *em)
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)
 		check_rows(r, em);
-	accept_former_reading(r, em);
 	if (r->job->options.no_foreign_keys)
 		loader_ignore_foreign_keys(&r->job->loader, em);
 	if (em->err == DB_OK && r->job->options.dry_run && r->table.column_count > 0)

@@ -48,7 +48,7 @@ void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t 
 	add(b, sql, len, line, false);
 }
 
-/* Long blobs go as parameters. That is shorter, and a server of version 0.2.0 stores NULL for a long x'…'. */
+/* Long blobs go as parameters. Their base64 is shorter than the digits of x'…'. */
 static void put_statement(struct buf *out, const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql, sql + len};

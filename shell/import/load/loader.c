@@ -177,11 +177,6 @@ bool loader_is_replaying(const struct loader *l)
 	return l->place.count < l->start.count;
 }
 
-uint64_t loader_add_to_checksum(uint64_t sum, const void *item, size_t len)
-{
-	return XXH3_64bits_withSeed(item, len, sum);
-}
-
 bool loader_finds_no_table(struct loader *l, const char *table, struct errmsg *em)
 {
 	return (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0 || !remote_exists(l->sender.client, table, em)) &&
@@ -326,7 +321,7 @@ static bool admit(struct loader *l, const void *text, size_t len, bool is_row, s
 		errmsg_set(em, DB_CLOSED, "interrupted");
 	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, IMPORT_UNFINISHED, em) != DB_OK))
 		return false;
-	l->place = (struct place){l->place.count + 1, loader_add_to_checksum(l->place.checksum, text, len)};
+	l->place = (struct place){l->place.count + 1, XXH3_64bits_withSeed(text, len, l->place.checksum)};
 	l->taken += is_row ? strcmp(l->target.table, "sqlite_sequence") != 0 : l->counts_statements;
 	if (!is_new) {
 		l->earlier = l->sent = l->committed = l->taken;

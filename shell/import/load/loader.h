@@ -58,8 +58,6 @@ void loader_close(struct loader *l);
 
 /* Whether the next item was written by an earlier run. */
 bool loader_is_replaying(const struct loader *l);
-/* The checksum of the place behind an item; that of the file's beginning is 0. */
-uint64_t loader_add_to_checksum(uint64_t sum, const void *item, size_t len);
 /* Whether the table is missing. SQLite's own tables do not count. */
 bool loader_finds_no_table(struct loader *l, const char *table, struct errmsg *em);
 /* The table's state now, or else what another import has found since the earlier run. */

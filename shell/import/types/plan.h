@@ -88,8 +88,6 @@ enum db_err plan_put_row(const struct plan *p, struct buf *out, struct errmsg *e
  * and, after the last row, notes them. The same goes for the numbers that --date rounds. */
 void plan_count_kept_numbers(struct plan *p);
 void plan_note_kept_numbers(const struct plan *p);
-/* Sets whether --decimal applies to these columns, as it does at first. False: that makes no difference. */
-bool plan_apply_mark_to_any_type(struct plan *p, bool applies);
 
 /* After plan_make(): notes the columns in which different values become one number, as 1.1 and 1.10 do. */
 enum db_err plan_note_spellings(const struct plan *p, struct records *r, struct errmsg *em);

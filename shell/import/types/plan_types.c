@@ -407,19 +407,6 @@ void plan_note_kept_numbers(const struct plan *p)
 	}
 }
 
-bool plan_apply_mark_to_any_type(struct plan *p, bool applies)
-{
-	bool matters = false;
-
-	for (size_t i = 0; p->options->decimal != 0 && i < p->column_count; i++) {
-		if (takes_every_type(&p->columns[i])) {
-			p->columns[i].conversion.is_mark_named = applies;
-			matters = true;
-		}
-	}
-	return matters;
-}
-
 enum db_err plan_types(struct plan *p, struct errmsg *em)
 {
 	struct marks file = {0};

@@ -214,14 +214,19 @@ def decimal_applies_to_columns_of_any_type(c):
     notes = grizzly(c, "import", save(c, "Order Date,zip\n45322,45322\n"), "--strict",
                     says=["'Order Date=serial'"]).stderr
     assert "zip" not in notes, notes
-    # Release 0.7.0 has read the file as this one does without --decimal.
-    c.ok("DELETE FROM " + t)
-    grizzly(c, "import", path := save(c, "price;bare;host\n1,5;1;x\n"), t)
-    with open(path, "a") as f:
-        f.write("2,5;2;x\n")
-    grizzly(c, "import", path, t, "--decimal", ",", says=["an earlier release"])
-    grizzly(c, "import", path, t, "--decimal", ",", says=["2 already imported"])
-    assert rows_of(c, t) == [["1,5", 1, "x"], [2.5, 2, "x"]]
+
+
+@scenario(shared=True)
+def an_import_continues_only_if_decimal_leaves_its_first_rows_as_they_are(c):
+    """Release 0.7.0 read such columns as this one does without --decimal."""
+    for first, code, says, rows in (("1,5", 1, "read differently", [["1,5", 1]]),
+                                    ("1", 0, "1 already imported", [[1, 1], [2.5, 2]])):
+        c.ok("CREATE TABLE %s(price MONEY, bare)" % (t := fresh_name()))
+        grizzly(c, "import", path := save(c, "price;bare\n%s;1\n" % first), t)
+        with open(path, "a") as f:
+            f.write("2,5;2\n")
+        grizzly(c, "import", path, t, "--decimal", ",", code=code, says=[says])
+        assert rows_of(c, t) == rows
 
 
 @scenario(start=False)
