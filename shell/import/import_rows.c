@@ -190,7 +190,6 @@ static void print_harm(const struct buf *harm)
 static void choose_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
 {
 	struct job *job = r->job;
-	struct notes uncounted = {.to = job->notes.to};
 	struct buf *harm = &job->loader.replace_harm;
 	const char *obstacle;
 
@@ -205,8 +204,7 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	if (em->err != DB_OK)
 		return;
 	if (obstacle != NULL) {
-		notes_add(&uncounted, NULL, NULL, "%s, so %.*s (advice only)", obstacle, (int)harm->len,
-			  (const char *)harm->data);
+		notes_add(&job->notes, NULL, NULL, "%s, so %.*s", obstacle, (int)harm->len, (const char *)harm->data);
 		return;
 	}
 	target->update = (const char *)r->update.data;
@@ -214,8 +212,7 @@ static void choose_update(struct rows_job *r, struct row_target *target, const s
 	if (job->options.dry_run)
 		print_harm(harm);
 	if (d->unupdated.len > 0)
-		notes_add(&uncounted, NULL, NULL,
-			  "old rows are updated, but only INSERT triggers write %.*s (advice only)",
+		notes_add(&job->notes, NULL, NULL, "old rows are updated, but only INSERT triggers write %.*s",
 			  (int)d->unupdated.len, (const char *)d->unupdated.data);
 }
 
@@ -257,6 +254,7 @@ static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
 	    job->loader.start.count < r->survey.rows)
 		plan_replace(r, &target, em);
 	job->loader.total = r->survey.rows;
+	job->loader.is_strict = job->options.strict;
 	return em->err != DB_OK ? em->err : loader_begin_rows(&job->loader, &target, index_count, em);
 }
 

@@ -180,9 +180,8 @@ static enum db_err note_missing_rows(struct script *s, struct errmsg *em)
 			continue;
 		if (has_no_more && bookmark_read_fate(&job->loader.bookmark, job->client, t->name, em) != TABLE_KEPT &&
 		    (s->removes_own_rows || t->rows == 0)) /* else the load fails */
-			notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
-				  "\"%.100s\" was found empty after this file was imported; --restart imports it again "
-				  "(advice only)",
+			notes_add(&job->notes, NULL, NULL,
+				  "\"%.100s\" was found empty after this file was imported; --restart imports it again",
 				  t->name);
 		else if (t->rows > 0 && !s->removes_own_rows)
 			job_note_missing_rows(job, t->name, t->rows, em);

@@ -41,9 +41,9 @@ void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows
 		notes_add(&uncounted, NULL, NULL, "cannot count the rows of \"%.100s\": %s (advice only)", table,
 			  why.text);
 	else if (rows < all_rows)
-		notes_add(&uncounted, NULL, NULL,
+		notes_add(&job->notes, NULL, NULL,
 			  "\"%.100s\" has %" PRIu64 " row%s, fewer than the %" PRIu64 " that were imported; if this "
-			  "file's rows are missing, --restart imports them again (advice only)",
+			  "file's rows are missing, --restart imports them again",
 			  table, rows, rows == 1 ? "" : "s", rows < own_rows ? own_rows : all_rows);
 }
 

@@ -256,9 +256,8 @@ static void warn_of_replace(struct loader *l)
 		if (batch_item(&s->batch, i)->is_row && batch_item(&s->batch, i)->is_replaced)
 			tally_add(&replaced, batch_item(&s->batch, i)->line, "", 0);
 	progress_clear(&l->progress);
-	notes_add(&(struct notes){.to = stderr}, NULL, &replaced,
-		  "an update is refused (%.100s), so %.*s (advice only)", s->refusal.message, (int)l->replace_harm.len,
-		  (const char *)l->replace_harm.data);
+	notes_add(&(struct notes){.to = stderr}, NULL, &replaced, "an update is refused (%.100s), so %.*s",
+		  s->refusal.message, (int)l->replace_harm.len, (const char *)l->replace_harm.data);
 }
 
 static enum db_err await_batch(struct loader *l, struct errmsg *em)
@@ -270,6 +269,8 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	thread_join(&s->thread);
 	if (s->needs_warning) {
 		warn_of_replace(l);
+		if (l->is_strict)
+			return errmsg_set(em, DB_INVALID, "--strict stops at the note above");
 		send_batch(s);
 	}
 	if ((s->status == SHELL_FAILED ? explain_refusal(s, em) : remote_error(s->status, &s->error, em)) != DB_OK)

@@ -35,6 +35,7 @@ struct loader {
 	bool counts_statements; /* the file is SQL */
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
+	bool is_strict;          /* a row that needs REPLACE stops the import before its batch */
 	struct buf replace_harm; /* for a target with an update: the end of the warning if a row needs REPLACE */
 	struct place start;      /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */

@@ -126,7 +126,7 @@ static void put_option(struct buf *out, const struct date_survey *s, const char 
 
 void date_survey_note(const struct date_survey *s, struct notes *notes, const char *column, const char *quote)
 {
-	/* Scripts rely on --strict accepting the unusual forms, so the note about those is not counted. */
+	/* The unusual forms may be no dates, and they are stored unchanged, so the note about them is only advice. */
 	const bool is_advice = s->plain_lead <= 0;
 	struct notes uncounted = {.to = notes->to};
 	struct buf remedy = {0};

@@ -401,9 +401,8 @@ void plan_note_kept_numbers(const struct plan *p)
 	for (size_t i = 0; i < p->column_count; i++) {
 		if (may_note_numbers(&p->columns[i]))
 			note_kept_numbers(p, &p->columns[i], &p->survey->columns[i]);
-		/* Scripts rely on --strict accepting these columns. */
-		notes_add(&(struct notes){.to = p->notes->to}, p->columns[i].name, &p->columns[i].rounded_dates,
-			  "--date keeps only milliseconds; without it, the column keeps the number (advice only)");
+		notes_add(p->notes, p->columns[i].name, &p->columns[i].rounded_dates,
+			  "--date keeps only milliseconds; without it, the column keeps the number");
 	}
 }
 

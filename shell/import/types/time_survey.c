@@ -38,7 +38,7 @@ void time_survey_add(struct time_survey *s, const char *text, size_t len, uint64
 
 void time_survey_note(const struct time_survey *s, const struct notes *notes, const char *column, const char *quote)
 {
-	struct notes uncounted = {.to = notes->to}; /* Scripts rely on --strict accepting these columns. */
+	struct notes uncounted = {.to = notes->to}; /* The values are stored unchanged. */
 
 	if (s->times <= s->others)
 		return;

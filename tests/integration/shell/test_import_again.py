@@ -87,13 +87,24 @@ def replace_warns_before_it_deletes_children_for(c, more, rows, kept):
     words = (*token, "import", save(c, "id,mail,name,level\n" + rows), t + "_view" * ("VIEW" in str(more)), *REPLACE)
     warning = ["REPLACE deletes", '"%s_sale"' % t]
     grizzly(c, *words, "--dry-run", says=warning)
+    grizzly(c, *words, "--strict", code=1, says=warning + ["--strict stops", "nothing was written"])
     assert rows_of(c, t) == before
-    grizzly(c, *words, "--strict", says=warning)
+    grizzly(c, *words, says=warning)
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         db.executescript(FAMILY.format("t"))
         db.executemany("REPLACE INTO t VALUES (?, ?, ?, ? + 0)", [row.split(",") for row in rows.split()])
         assert rows_of(c, t) == [list(row) for row in db.execute("SELECT * FROM t")]
     assert sales(c, t) == kept
+
+
+@scenario(shared=True)
+def strict_stops_an_update_that_insert_triggers_would_miss(c):
+    t = family(c, "CREATE TABLE {0}_copy(name); "
+                  "CREATE TRIGGER {0}_i AFTER INSERT ON {0} BEGIN INSERT INTO {0}_copy VALUES (new.name); END")
+    before, words = rows_of(c, t), ("import", save(c, "id,mail,name,level\n1,a,Ann,2\n"), t, *REPLACE)
+    grizzly(c, *words, "--strict", code=1, says=["only INSERT triggers"])
+    assert rows_of(c, t) == before
+    grizzly(c, *words, says=["only INSERT triggers"])
 
 
 @scenario(shared=True)
@@ -133,10 +144,11 @@ def a_reload_imports_every_file(c):
         assert sorted(rows_of(c, t)) == [[n] for n in (range(7) if seed in files else range(1, 5))], (clear, files)
     c.ok("DELETE FROM {0}; INSERT INTO {0} VALUES (9)".format(t))
     for words in ([seed], [months[0], t]):
-        grizzly(c, "import", *words, "--strict", says=["fewer than the 2", "--restart"])
+        grizzly(c, "import", *words, "--strict", code=1, says=["fewer than the 2", "--restart"])
     with open(months[0], "a") as log:
         log.write("10\n")
-    assert "skipped" not in grizzly(c, "import", months[0], t, "--strict", says=["advice only"]).stderr
+    grizzly(c, "import", months[0], t, "--strict", code=1, says=["nothing was written"])
+    assert "skipped" not in grizzly(c, "import", months[0], t, says=["fewer than the 2"]).stderr
     assert rows_of(c, t) == [[9], [10]]
 
 
@@ -153,14 +165,15 @@ def an_update_trigger_does_not_stop_a_reload(c):
 
 
 @scenario(shared=True)
-def strict_accepts_a_script_whose_work_table_was_used_since(c):
+def a_script_whose_table_was_found_empty_gets_a_note(c):
     t = fresh_name()
     c.ok("CREATE TABLE {0}(n); CREATE TABLE {0}_work(n)".format(t))
     script = save(c, "INSERT INTO {0}_work VALUES (1); INSERT INTO {0} SELECT n FROM {0}_work; "
                      "DELETE FROM {0}_work;".format(t))
     grizzly(c, "import", script)
     grizzly(c, "import", save(c, "n\n2\n"), t + "_work")
-    grizzly(c, "import", script, "--strict", says=["already imported"])
+    grizzly(c, "import", script, "--strict", code=1, says=["was found empty"])
+    grizzly(c, "import", script, says=["was found empty", "already imported"])
     assert rows_of(c, t) == [[1]]
 
 
@@ -179,7 +192,8 @@ def a_rebuild_or_an_update_is_no_reload(c):
 def a_rounded_epoch_gets_a_note(c):
     for form, exact, rounded in (("epoch", "1700000000.123000", "1700000000.1234"), ("epoch-ms", "-5.0", "-5.5")):
         path = save(c, "at\n%s\n2024-01-31 09:00:00.123456\n%s\n" % (exact, rounded))
-        grizzly(c, "import", path, "--date", "at=" + form, "--strict",
+        grizzly(c, "import", path, "--date", "at=" + form, "--strict", code=1, says=["only milliseconds"])
+        grizzly(c, "import", path, "--date", "at=" + form,
                 says=['line 4 ("%s"), 1 time: --date keeps only milliseconds' % rounded])
 
 
