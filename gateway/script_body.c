@@ -2,7 +2,6 @@
 #include "gateway/script_body.h"
 
 #include <event2/http.h>
-#include <event2/keyvalq_struct.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -37,6 +36,23 @@ static enum query_code parse_script(struct query_request **out, struct http_requ
 	return query_request_parse_script(out, script, len, options, limits, error);
 }
 
+enum query_code query_url_parse(struct evkeyvalq *list, const struct http_request *http, struct query_error *error)
+{
+	const char *options = http_request_options(http);
+
+	if (options == NULL)
+		return QUERY_OK;
+	if (strlen(options) > SCRIPT_OPTIONS_MAX)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the options in the address have more than %d bytes",
+				       SCRIPT_OPTIONS_MAX);
+	if (strstr(options, "%00") != NULL) /* The value would end there. */
+		return query_error_set(error, QUERY_BAD_REQUEST, "an option in the address contains a NUL character");
+	if (evhttp_parse_query_str(options, list) != 0)
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       "the options in the address are malformed: each must have the form name=value");
+	return QUERY_OK;
+}
+
 enum query_code query_body_parse(struct query_request **out, struct http_request *http,
 				 const struct query_request_limits *limits, struct query_error *error)
 {
@@ -49,21 +65,16 @@ enum query_code query_body_parse(struct query_request **out, struct http_request
 
 	*out = NULL;
 	if (!is_script_body(http)) {
-		if (options != NULL && (strstr(options, "as_of=") == options || strstr(options, "&as_of=") != NULL))
+		if (parent != NULL && options != NULL &&
+		    (strstr(options, "as_of=") == options || strstr(options, "&as_of=") != NULL))
 			return query_error_set(error, QUERY_BAD_REQUEST, OPTIONS_NO_AS_OF);
 		if (parent != NULL && parent->make_query != NULL)
 			return parent->make_query(parent->arg, out, limits, error);
 		body = http_request_body(http, &len);
 		return query_request_parse(out, body, len, limits, error);
 	}
-	if (options != NULL && strlen(options) > SCRIPT_OPTIONS_MAX)
-		code = query_error_set(error, QUERY_BAD_REQUEST, "the options in the address have more than %d bytes",
-				       SCRIPT_OPTIONS_MAX);
-	else if (options != NULL && strstr(options, "%00") != NULL) /* The value would end there. */
-		code = query_error_set(error, QUERY_BAD_REQUEST, "an option in the address contains a NUL character");
-	else if (evhttp_parse_query_str(options != NULL ? options : "", &list) != 0)
-		code = query_error_set(error, QUERY_BAD_REQUEST, "the options in the address are malformed");
-	else
+	code = query_url_parse(&list, http, error);
+	if (code == QUERY_OK)
 		code = parse_script(out, http, &list, limits, error);
 	evhttp_clear_headers(&list);
 	return code;

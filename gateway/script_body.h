@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_GATEWAY_SCRIPT_BODY_H
 #define GRIZZLY_GATEWAY_SCRIPT_BODY_H
 
+#include <event2/keyvalq_struct.h>
 #include <stdbool.h>
 
 #include "common/http/server.h"
@@ -17,6 +18,9 @@
 #define SCRIPT_PATH_SIZE   (SCRIPT_OPTIONS_MAX + 16)
 
 bool is_script_body(const struct http_request *http);
+
+/* Decodes the options in the address. *list must be zero; it is for evhttp_clear_headers(), also after an error. */
+enum query_code query_url_parse(struct evkeyvalq *list, const struct http_request *http, struct query_error *error);
 
 /* As query_request_parse(), for a body of either kind. */
 enum query_code query_body_parse(struct query_request **out, struct http_request *http,

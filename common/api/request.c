@@ -423,19 +423,6 @@ enum query_code query_request_parse(struct query_request **out, const void *body
 
 /* ---- a script as the body */
 
-/* The value as it would stand in JSON. */
-static struct json_value option_value(const struct query_option *option)
-{
-	struct json_value v = {.type = JSON_STRING, .text = option->value, .len = strlen(option->value)};
-	char *end;
-
-	errno = 0;
-	v.integer = strtoll(v.text, &end, 10);
-	if (strcmp(option->name, "request_id") != 0 && end != v.text && *end == '\0' && errno == 0)
-		v.type = JSON_INTEGER;
-	return v;
-}
-
 static enum query_code take_options(struct query_request *r, const struct query_option *options,
 				    struct query_error *error)
 {
@@ -444,12 +431,9 @@ static enum query_code take_options(struct query_request *r, const struct query_
 	enum query_code code = QUERY_OK;
 
 	for (; code == QUERY_OK && options->name != NULL; options++) {
-		if (!options_know(options->name))
-			return query_error_set(error, QUERY_BAD_REQUEST,
-					       "unknown option \"%.100s\" in the address: a script takes %s",
-					       options->name, OPTIONS_NAMES);
-		v = option_value(options);
-		code = options_take(r, &given, options->name, &v, error);
+		code = options_read_url_value(&v, options, error);
+		if (code == QUERY_OK)
+			code = options_take(r, &given, options->name, &v, error);
 	}
 	return code == QUERY_OK ? options_check(r, given, error) : code;
 }

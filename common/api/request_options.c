@@ -1,8 +1,10 @@
 /* request_options.c - see request_options.h. */
 #include "common/api/request_options.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -34,6 +36,23 @@ static enum option_index find_option(const char *name)
 bool options_know(const char *name)
 {
 	return find_option(name) != OPTION_COUNT;
+}
+
+enum query_code options_read_url_value(struct json_value *out, const struct query_option *option,
+				       struct query_error *error)
+{
+	char *end;
+
+	if (!options_know(option->name))
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       "unknown option \"%.100s\" in the address: /query takes " OPTIONS_NAMES,
+				       option->name);
+	*out = (struct json_value){.type = JSON_STRING, .text = option->value, .len = strlen(option->value)};
+	errno = 0;
+	out->integer = strtoll(out->text, &end, 10);
+	if (find_option(option->name) != REQUEST_ID && end != out->text && *end == '\0' && errno == 0)
+		out->type = JSON_INTEGER;
+	return QUERY_OK;
 }
 
 static enum query_code bad_type(const char *name, const char *expected, const struct json_value *v,

@@ -1,7 +1,7 @@
 /*
  * request_options.h - the keys of a request that are one word or number: consistency, min_lsn and so on.
  *
- * They stand in a body of JSON, or in the address beside a script; request.c reads both. Pure.
+ * They stand in a body of JSON, or in the address. Pure.
  */
 #ifndef GRIZZLY_COMMON_API_REQUEST_OPTIONS_H
 #define GRIZZLY_COMMON_API_REQUEST_OPTIONS_H
@@ -12,9 +12,12 @@
 #define OPTIONS_NAMES "consistency min_lsn max_lag_ms timeout_ms format integers column_names request_id as_of"
 #define OPTIONS_AS_OF "an LSN (a number), an event's id, or a time such as 2026-12-25T08:00:00Z or -5m"
 /* The other protocols ignore unknown options, and would silently return current rows. */
-#define OPTIONS_NO_AS_OF "\"as_of\" works only in the JSON body of POST /query, or in its URL if the body is SQL text"
+#define OPTIONS_NO_AS_OF "\"as_of\" works only at POST /query"
 
 bool options_know(const char *name);
+/* Gives an option of the address the type that it would have in JSON. BAD_REQUEST: there is no such option. */
+enum query_code options_read_url_value(struct json_value *out, const struct query_option *option,
+				       struct query_error *error);
 /* Sets the option in r, and its bit in *given. Texts stay v's. QUERY_BAD_REQUEST: a repeat, or no such value. */
 enum query_code options_take(struct query_request *r, unsigned *given, const char *name, const struct json_value *v,
 			     struct query_error *error);
