@@ -346,7 +346,7 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	pthread_mutex_init(&f->mutex, NULL);
 	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
 	f->fence.began_ms = clock_mono_ms();
-	conn_options.may_be_adopted = options->config->query.parallel_long_writes;
+	conn_options.may_be_adopted = true;
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->claims = claims_create(options->config->query.turn_ms);
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;

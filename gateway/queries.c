@@ -4,7 +4,7 @@
  *
  * The node sends the statement to the other members with LOCAL_HEADER, and in a step to each other partition's master,
  * which asks its own members. A reply has REPLY_MAGIC, a cancel_result, and two blobs: rows, and the silent nodes.
- * Any other reply, such as an older release's, counts as none.
+ * Any other reply counts as none.
  */
 #include <endian.h>
 #include <stdlib.h>
@@ -25,7 +25,7 @@
 #define HOP_MS        500  /* is added to these for each node on the way */
 #define STEP_DELAY_MS 20   /* see activities_cancel() */
 
-/* A partition of release 0.4.0 replies to RESET STATEMENTS without executing it, but not with this result. */
+/* The result of RESET STATEMENTS. A node of release 0.8.0 takes any other for silence. */
 #define RESET_DONE CANCEL_ENDED
 
 #define TRIM_BYTES (128 << 10) /* Merging takes 7 times the size of the rows, which each worker would keep. */
@@ -185,8 +185,7 @@ static void take_reply(struct inquiry *q, unsigned partition, const char *node, 
 	size_t rows_len = 0, silent_len = 0;
 	const uint8_t *rows = rd_blob(&in, SIZE_MAX, &rows_len), *silent = rd_blob(&in, SIZE_MAX, &silent_len);
 
-	if (in.bad || magic != REPLY_MAGIC || result > CANCEL_FINISHED ||
-	    (q->statement.kind == ADMIN_RESET_STATEMENTS && result != RESET_DONE)) {
+	if (in.bad || magic != REPLY_MAGIC || result > CANCEL_FINISHED) {
 		add_silent(q, partition, node);
 		count_down(q, CANCEL_NOT_FOUND);
 		return;

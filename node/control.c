@@ -19,6 +19,7 @@
 #include "common/wire/mesh.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
+#include "node/health/exit_reason.h"
 #include "node/index_scrub/index_scrubber.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -208,7 +209,10 @@ static void answer_supervisor(struct control *c, const void *bytes, size_t len, 
 	enum db_err err = wire_decode(&c->request, bytes, len, c->env->config.cluster_id, &em);
 
 	if (err != DB_OK) {
-		log_warn("control: dropped a message: %s", em.text);
+		if (err != DB_TOO_OLD || c->refused.err != DB_TOO_OLD) /* Its heartbeats would fill the log. */
+			log_warn("control: dropped a message: %s", em.text);
+		if (err == DB_TOO_OLD)
+			c->refused = em;
 		return;
 	}
 	err = carry_out(c, &c->request, &em);
@@ -225,9 +229,13 @@ static void on_request(void *arg, const void *bytes, size_t len, struct buf *rep
 {
 	struct control *c = arg;
 	struct errmsg em = {0};
+	enum db_err err;
 
 	pthread_mutex_lock(&c->mutex);
-	if (wire_decode(&c->request, bytes, len, NULL, &em) == DB_OK && c->request.head.type == WIRE_CLI_REQUEST)
+	err = wire_decode(&c->request, bytes, len, NULL, &em);
+	if (err == DB_TOO_OLD && c->refused.err != DB_TOO_OLD) /* It will kill this node, and show these words. */
+		last_words_say(em.text);
+	if (err == DB_OK && c->request.head.type == WIRE_CLI_REQUEST)
 		answer_command_line(c, reply); /* it knows no cluster id, but could enter run/ */
 	else
 		answer_supervisor(c, bytes, len, reply);

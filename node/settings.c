@@ -259,7 +259,6 @@ void settings_reload(struct node_env *env)
 			log_error("remote.nodes and remote.allow are unchanged: %s", em.text);
 		memcpy(env->config.tls.member_name, fresh.tls.member_name,
 		       CONFIG_NAME_MAX); /* no other thread reads it */
-		env->config.tls.member_name_exact = fresh.tls.member_name_exact;
 		log_info("reloaded \"logging\" (level %s), \"cors_origins\" and \"feed\"",
 			 log_level_name(running.logging.level));
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);

@@ -15,7 +15,6 @@
 #define NODE_FACT_LIST(X)                                                                                              \
 	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \
 	X(FACT_PARTIAL_BACKUP_US, "partial_backup_us")                                                                 \
-	X(FACT_WILDCARD_MEMBER, "wildcard_member")                                                                     \
 	X(FACT_TOKEN_SENT_TO, "token_sent_to")                                                                         \
 	X(FACT_SINKS_MOVED_FROM, "sinks_moved_from")                                                                   \
 	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \
@@ -30,12 +29,11 @@
 	X(FACT_FEED_DIFFERS, "feed_differs")                                                                           \
 	X(FACT_PARTITIONS_UNARCHIVED, "partitions_unarchived")                                                         \
 	X(FACT_DOUBLE_QUOTED_STRING, "double_quoted_string")                                                           \
-	X(FACT_IGNORED_NAMESPACE, "ignored_namespace")                                                                 \
 	X(FACT_FAULTY_OPTIMIZATIONS, "faulty_optimizations")                                                           \
 	X(FACT_STATISTICS_MISSING, "statistics_missing")                                                               \
 	X(FACT_UNVERIFIED, "unverified")                                                                               \
 	X(FACT_DISK_USE, "disk_use")                                                                                   \
-	X(FACT_BULK_INSERT_TABLE, "bulk_insert_table")                                                                 \
+	X(FACT_PARTITIONS_TOO_OLD, "partitions_too_old")                                                               \
 	X(FACT_PARTITIONS_AWAY, "partitions_away")                                                                     \
 	X(FACT_IN_DOUBT, "in_doubt")                                                                                   \
 	X(FACT_UNFINISHED, "unfinished")                                                                               \

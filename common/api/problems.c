@@ -43,7 +43,6 @@ static const struct kind kinds[] = {
      "running.md."},
     {"host_not_redundant", WARNING, "Spread the voters evenly over at least three hosts."},
     {"host_misconfigured", WARNING, "Correct the setup of the hosts as the message says."},
-    {"host_warning", WARNING, "Check the hosts as the message says."},
     {"clock_skew", WARNING, "Run an NTP client on every host."},
     {"node_down", WARNING, "Its supervisor restarts it. If it stays down, check its host and read its log in `log/`."},
     {"node_starting", WARNING, "Wait. With a large database this takes minutes."},
@@ -121,12 +120,6 @@ static const struct kind kinds[] = {
     {"double_quoted_string", NOTICE,
      "Search that node's log for \"double-quoted string\", and correct the name or use single quotes. Then set "
      "`sql.double_quoted_strings` to false."},
-    {"bulk_insert_ids", NOTICE,
-     "If the application counts back from `last_insert_rowid`, as Sequelize's `bulkCreate` and TypeORM's `insert` "
-     "do, it gets wrong ids. Use RETURNING, or insert one row at a time."},
-    {"namespace_ignored", NOTICE,
-     "A cluster has one database, so give each namespace its own cluster. That node's log names the client. See "
-     "databases.md."},
     {"master_distant", NOTICE,
      "If the application is near that voter, run `grizzly-supervisor switchover --to` with it, and set "
      "`preferred_hosts`."},
@@ -149,8 +142,6 @@ static const struct kind kinds[] = {
     {"index_unchecked", NOTICE, "Run `grizzly-supervisor scrub`, which prints the cause. See wrong-indexes.md."},
     {"faulty_optimizations", NOTICE,
      "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
-    {"member_wildcard", NOTICE,
-     "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
     {"settings_differ", NOTICE,
      "Unless this is intended, give all hosts the same value. Otherwise the behaviour changes with the master."},
     {"reload_pending", NOTICE, "Run `grizzly-supervisor reload` on that host, or undo the change."},
@@ -179,7 +170,7 @@ static const struct kind kinds[] = {
 /* The rules run once for each severity, which sorts the list. */
 struct pass {
 	const struct json *status, *nodes;
-	bool has_master;
+	bool has_master, is_async;
 	int64_t now_s;
 	enum severity severity;
 	struct json *list;
@@ -206,9 +197,10 @@ static void replace_controls(char *text)
 	}
 }
 
+/* Only with "async" can salvage files hold acknowledged writes. */
 static enum severity severity_of(const struct pass *p, const struct kind *kind)
 {
-	if (strcmp(kind->code, "changes_salvaged") == 0 && json_get_bool(p->status, "salvage_notice"))
+	if (strcmp(kind->code, "changes_salvaged") == 0 && !p->is_async)
 		return NOTICE;
 	return kind->severity;
 }
@@ -349,11 +341,9 @@ static void check_cluster(struct pass *p, const struct json *warning_codes)
 		report(p, "stopping", "this host is stopping");
 	if (!is(p->status, "change", ""))
 		report(p, "members_changing", "members: %s", text_of(p->status, "change"));
-	for (const struct json *v = json_first(json_get(p->status, "warnings")); v != NULL; v = json_next(v)) {
-		if (json_as_string(v) != NULL)
-			report(p, code != NULL ? json_as_string(code) : "host_warning", "%s", json_as_string(v));
-		code = code != NULL ? json_next(code) : NULL;
-	}
+	for (const struct json *v = json_first(json_get(p->status, "warnings")); v != NULL && code != NULL;
+	     v = json_next(v), code = json_next(code))
+		report(p, json_as_string(code), "%s", json_as_string(v));
 	for (const struct json *v = json_first(json_get(p->status, "refused_statements")); v != NULL; v = json_next(v))
 		report(p, "statement_refused",
 		       "%s crashed on a statement, which every node refuses for another %" PRId64 " s",
@@ -444,9 +434,6 @@ static bool is_first_with(const struct pass *p, const struct json *node, const c
 
 static void check_trust(struct pass *p, const struct json *node)
 {
-	if (is_first_with(p, node, fact_key(FACT_WILDCARD_MEMBER)))
-		report(p, "member_wildcard", "host %s has accepted a certificate for %s as a member's",
-		       text_of(node, "host"), text_of(node, fact_key(FACT_WILDCARD_MEMBER)));
 	if (is_first_with(p, node, fact_key(FACT_TOKEN_SENT_TO)))
 		report(p, "token_exposed", "the first token was sent to %s, which has not joined the group",
 		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
@@ -543,6 +530,9 @@ static void check_group(struct pass *p, const struct json *master)
 	     v = json_next(v))
 		report(p, "partition_away", "partition %" PRId64 " does not answer, so requests that need it fail",
 		       json_as_int(v));
+	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_TOO_OLD))); v != NULL;
+	     v = json_next(v))
+		report(p, "partition_away", "partition %" PRId64 " " PEER_TOO_OLD, json_as_int(v));
 	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_OUTDATED))); v != NULL;
 	     v = json_next(v))
 		report(p, "partition_outdated",
@@ -592,15 +582,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		if (json_get(node, fact_key(FACT_DOUBLE_QUOTED_STRING)) != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
-		if (!is(node, fact_key(FACT_BULK_INSERT_TABLE), ""))
-			report(p, "bulk_insert_ids",
-			       "an INSERT without RETURNING has generated several ids of the partitioned table \"%s\", "
-			       "and these are not consecutive",
-			       text_of(node, fact_key(FACT_BULK_INSERT_TABLE)));
-		if (json_get(node, fact_key(FACT_IGNORED_NAMESPACE)) != NULL)
-			report(p, "namespace_ignored",
-			       "%s has served a request for the namespace \"%s\" from the cluster's only database",
-			       text_of(node, "id"), text_of(node, fact_key(FACT_IGNORED_NAMESPACE)));
 		if (json_get(node, fact_key(FACT_KEY_LOCK_WAITS)) != NULL)
 			report(p, "key_lock_waits",
 			       "most transactions on %s have waited for key locks, and query.group_claims is off",
@@ -631,24 +612,21 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		report(p, "backup_partial", "the newest backup has only this partition's rows");
 }
 
-void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us)
+void problems_add(struct json *status, const struct json *warning_codes, bool is_async, uint64_t now_us)
 {
 	struct pass p = {.status = status,
 			 .nodes = json_get(status, "nodes"),
 			 .has_master = !is(status, "master", ""),
+			 .is_async = is_async,
 			 .now_s = (int64_t)(now_us / 1000000)};
 
 	if (p.nodes == NULL)
 		return;
-	if (json_get(status, "problems") == NULL) {
-		p.list = json_new_array();
-		check_all(&p, CRITICAL, warning_codes);
-		check_all(&p, WARNING, warning_codes);
-		json_add(status, "problems", p.list);
-	}
-	if (json_get(status, "notices") == NULL) {
-		p.list = json_new_array();
-		check_all(&p, NOTICE, warning_codes);
-		json_add(status, "notices", p.list);
-	}
+	p.list = json_new_array();
+	check_all(&p, CRITICAL, warning_codes);
+	check_all(&p, WARNING, warning_codes);
+	json_add(status, "problems", p.list);
+	p.list = json_new_array();
+	check_all(&p, NOTICE, warning_codes);
+	json_add(status, "notices", p.list);
 }

@@ -11,9 +11,8 @@
 
 #include "common/json/json.h"
 
-/* Adds the arrays "problems", critical ones first, and "notices", unless status has them. Whoever receives a status
- * calls this too, because the supervisor may be of an older release. Any key may be missing. now_us is the wall clock.
- * warning_codes has the code of each of the "warnings"; only the supervisor knows them, and others pass NULL. */
-void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us);
+/* Adds the arrays "problems", critical ones first, and "notices". Any key of status may be missing. warning_codes has
+ * the code of each of the "warnings". is_async: a failover may lose acknowledged writes. now_us is the wall clock. */
+void problems_add(struct json *status, const struct json *warning_codes, bool is_async, uint64_t now_us);
 
 #endif

@@ -21,7 +21,6 @@ struct tls_members {
 	_Atomic uint64_t generation;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct pair pair;
-	char wildcard[CONFIG_NAME_MAX];
 };
 
 static void pair_free(struct pair *pair)
@@ -51,48 +50,20 @@ static enum db_err trust_ca(SSL_CTX *ctx, const struct cluster_config *config, s
 static enum db_err check_own_name(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
 {
 	const char *name = config->tls.member_name;
-	const unsigned flags = config->tls.member_name_exact ? X509_CHECK_FLAG_NO_WILDCARDS : 0;
 
-	if (name[0] == '\0' || X509_check_host(SSL_CTX_get0_certificate(ctx), name, 0, flags, NULL) == 1)
+	if (name[0] == '\0' ||
+	    X509_check_host(SSL_CTX_get0_certificate(ctx), name, 0, X509_CHECK_FLAG_NO_WILDCARDS, NULL) == 1)
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
-			  "tls.cert_file: \"%s\" cannot be used: it is not valid for tls.member_name \"%s\"%s",
-			  config->tls.cert_file, name, flags != 0 ? " with tls.member_name_exact" : "");
+			  "tls.cert_file: \"%s\" cannot be used: it is not valid for tls.member_name \"%s\". Issue a "
+			  "certificate with that name itself; a wildcard does not count",
+			  config->tls.cert_file, name);
 }
 
-bool tls_members_expect_name(SSL_CTX *ctx, const char *name, bool is_exact)
+bool tls_members_expect_name(SSL_CTX *ctx, const char *name)
 {
-	X509_VERIFY_PARAM_set_hostflags(SSL_CTX_get0_param(ctx), is_exact ? X509_CHECK_FLAG_NO_WILDCARDS : 0);
+	X509_VERIFY_PARAM_set_hostflags(SSL_CTX_get0_param(ctx), X509_CHECK_FLAG_NO_WILDCARDS);
 	return X509_VERIFY_PARAM_set1_host(SSL_CTX_get0_param(ctx), name, 0) == 1;
-}
-
-/* The caller holds the mutex. */
-static void note_wildcard(struct tls_members *t, X509 *cert)
-{
-	const char *name = X509_VERIFY_PARAM_get0_host(SSL_CTX_get0_param(t->pair.accept), 0);
-	char *matched = NULL;
-
-	if (name != NULL && X509_check_host(cert, name, 0, X509_CHECK_FLAG_NO_WILDCARDS, NULL) == 0 &&
-	    X509_check_host(cert, name, 0, 0, &matched) == 1 && matched != NULL)
-		snprintf(t->wildcard, sizeof(t->wildcard), "%s", matched);
-	OPENSSL_free(matched);
-}
-
-void tls_members_note_peer(struct tls_members *t, const SSL *ssl)
-{
-	pthread_mutex_lock(&t->mutex);
-	note_wildcard(t, SSL_get0_peer_certificate(ssl));
-	pthread_mutex_unlock(&t->mutex);
-}
-
-bool tls_members_get_wildcard(struct tls_members *t, char out[CONFIG_NAME_MAX])
-{
-	if (t == NULL)
-		return false;
-	pthread_mutex_lock(&t->mutex);
-	memcpy(out, t->wildcard, CONFIG_NAME_MAX);
-	pthread_mutex_unlock(&t->mutex);
-	return out[0] != '\0';
 }
 
 static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const struct cluster_config *config,
@@ -104,7 +75,7 @@ static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const s
 	*out = ctx;
 	if (ctx == NULL || !tls_set_rules(ctx) || SSL_CTX_set_num_tickets(ctx, 0) != 1 ||
 	    SSL_CTX_set_purpose(ctx, X509_PURPOSE_SSL_SERVER) != 1 ||
-	    !tls_members_expect_name(ctx, config->tls.member_name, config->tls.member_name_exact))
+	    !tls_members_expect_name(ctx, config->tls.member_name))
 		return errmsg_set(em, DB_NOMEM, "TLS: OpenSSL cannot be set up");
 	SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE);
@@ -166,8 +137,6 @@ enum db_err tls_members_reload(struct tls_members *t, const struct cluster_confi
 	old = t->pair;
 	t->pair = fresh;
 	t->generation++;
-	t->wildcard[0] = '\0';
-	note_wildcard(t, SSL_CTX_get0_certificate(fresh.accept));
 	pthread_mutex_unlock(&t->mutex);
 	pair_free(&old); /* its connections hold on to it */
 	return DB_OK;

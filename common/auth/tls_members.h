@@ -34,14 +34,8 @@ bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certi
 /* Gives only our own certificate to a connection to another cluster. False: out of memory. */
 bool tls_members_present(struct tls_members *t, SSL *to);
 uint64_t tls_members_generation(const struct tls_members *t); /* counts how often the files were read */
-/* Makes ctx require this name of its peers, unless it is NULL or "". False: out of memory. */
-bool tls_members_expect_name(SSL_CTX *ctx, const char *name, bool is_exact);
-
-/* Call it after a handshake has succeeded, for tls_members_get_wildcard(). */
-void tls_members_note_peer(struct tls_members *t, const SSL *ssl);
-/* Whether a peer's certificate or our own has matched tls.member_name only through a wildcard since the files were
- * last read. If so, out is that wildcard name. t may be NULL. */
-bool tls_members_get_wildcard(struct tls_members *t, char out[CONFIG_NAME_MAX]);
+/* Makes ctx require this name of its peers, unless it is NULL or "". No wildcard matches it. False: out of memory. */
+bool tls_members_expect_name(SSL_CTX *ctx, const char *name);
 
 /* Whether a node could work with the "tls" of config: as tls_server_create() and tls_members_create() together. */
 enum db_err tls_check(const struct cluster_config *config, struct errmsg *em);

@@ -38,7 +38,7 @@ enum db_err token_share_repair(const uint8_t cluster_id[16], struct errmsg *em);
  * files. DB_BUSY: the directory is locked. DB_FULL: tokens would be lost. The caller always finishes s. */
 enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster_id[16], const struct token_set *other,
 				    struct errmsg *em);
-/* With the directory locked. These let a script revoke a name in each partition, as release 0.3.0 required. */
+/* With the directory locked. These let a script revoke a name in each partition, one after the other. */
 enum db_err token_share_note_revoked(const char *name, const uint8_t cluster_id[16], struct errmsg *em);
 bool token_share_revoked_elsewhere(const char *name, const uint8_t cluster_id[16]);
 

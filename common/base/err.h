@@ -30,6 +30,7 @@
 	X(DB_STALE_TERM, "superseded by a newer term")                                                                 \
 	X(DB_DIVERGED, "database differs from the master's")                                                           \
 	X(DB_UNAVAILABLE, "peer cannot be reached")                                                                    \
+	X(DB_TOO_OLD, "peer runs a release that is too old")                                                           \
 	X(DB_CLOSED, "closed")
 
 enum db_err {

@@ -36,7 +36,6 @@ void client_tls_own_loaded(struct client_tls *out, const struct cluster_config *
 	out->any_name = true;
 	out->loaded = loaded;
 	out->member_name = config->tls.member_name;
-	out->member_name_exact = loaded == NULL && config->tls.member_name_exact;
 	out->ca_file = config->tls.ca_file[0] != '\0' ? config->tls.ca_file : config->tls.cert_file;
 	out->holder_file = config->tls.ca_file[0] != '\0' ? NULL : config->tls.cert_file;
 	if (config->tls.client_certificates == CLIENT_CERTIFICATES_NONE)
@@ -56,7 +55,7 @@ bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx)
 		tls_expect_holder(ctx, tls->holder_file);
 	if (tls->loaded != NULL)
 		return tls_members_lend(tls->loaded, ctx, tls->holder_file == NULL, tls->cert_file != NULL);
-	return tls_members_expect_name(ctx, tls->member_name, tls->member_name_exact);
+	return tls_members_expect_name(ctx, tls->member_name);
 }
 
 /* The system's CAs are those that libcurl was built with, so that both clients trust the same. A libcurl that names
@@ -126,7 +125,7 @@ static bool is_same(const struct client_tls *a, const struct client_tls *b)
 {
 	return a->any_name == b->any_name && a->ca_file == b->ca_file && a->cert_file == b->cert_file &&
 	       a->key_file == b->key_file && a->holder_file == b->holder_file && a->member_name == b->member_name &&
-	       a->member_name_exact == b->member_name_exact && a->loaded == b->loaded;
+	       a->loaded == b->loaded;
 }
 
 static bool has_changed(struct file_stamp *stamp, const char *path)

@@ -26,7 +26,6 @@ struct client_tls {
 	const char *cert_file, *key_file; /* to show; NULL: none */
 	const char *holder_file;          /* the peer must be the holder of its first certificate; NULL: not checked */
 	const char *member_name;          /* the peer's certificate must be valid for it; NULL or "": not checked */
-	bool member_name_exact;           /* a wildcard does not match it */
 	/* Replaces member_name and the files, except holder_file, which may be unusable during a renewal. May be NULL. */
 	struct tls_members *loaded;
 	/* Another cluster gets the certificate of `identity` only after it has refused a connection without one, because

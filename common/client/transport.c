@@ -137,8 +137,6 @@ static enum db_err connect_tls(struct transport *t, struct transport_wait *wait,
 	if (err != DB_OK)
 		return err;
 	err = tls_result(t, SSL_connect(t->ssl), em);
-	if (err == DB_OK && t->tls.loaded != NULL)
-		tls_members_note_peer(t->tls.loaded, t->ssl);
 	if (err == DB_OK) {
 		t->is_tls_mismatch = !t->tls.any_name && client_tls_check_name(t->ssl, t->lookup->host, em) != DB_OK;
 		return t->is_tls_mismatch ? DB_IO : DB_OK;

@@ -58,13 +58,13 @@ static void blank_extras(char *text, size_t len)
 
 /* ---- keys */
 
-static const struct config_key *find_key(const char *section, const char *name)
+static const struct config_key *find_key(const struct config_key *keys, const char *section, const char *name)
 {
 	const struct config_key *k;
 
 	if (strcmp(section, "store") == 0 && strcmp(name, "keep_bytes") == 0)
 		section = "log"; /* the older name of log.keep_bytes */
-	for (k = config_keys; k->name != NULL; k++)
+	for (k = keys; k->name != NULL; k++)
 		if (strcmp(k->section, section) == 0 && strcmp(k->name, name) == 0)
 			return k;
 	return NULL;
@@ -162,7 +162,12 @@ static void read_object(struct cluster_config *c, const char *object, enum confi
 		char section[64];
 
 		snprintf(section, sizeof(section), "%s%.*s", object, dot != NULL ? (int)(dot - r->key) : 0, r->key);
-		k = find_key(section, name);
+		if ((k = find_key(config_retired_keys, section, name)) != NULL) {
+			c->retired |= 1u << (k - config_retired_keys);
+			json_reader_skip(r);
+			continue;
+		}
+		k = find_key(config_keys, section, name);
 		if (k != NULL)
 			spelt[k - config_keys] |= dot != NULL ? SPELT_DOTTED : SPELT_NESTED;
 		if (k != NULL && spelt[k - config_keys] == (SPELT_NESTED | SPELT_DOTTED))

@@ -141,7 +141,6 @@ struct cluster_config {
 	uint64_t lease_ms;
 	uint64_t drain_ms;
 	struct config_preferred preferred;
-	bool salvage_notice;
 	unsigned commit_pipeline_depth;
 	struct {
 		uint64_t interval_ms;
@@ -176,7 +175,6 @@ struct cluster_config {
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
 		unsigned transaction_connections;
-		bool parallel_long_writes;
 		bool auto_analyze;
 		bool force_auto_analyze;
 		bool reserve_rowids;
@@ -228,7 +226,6 @@ struct cluster_config {
 		char client_ca_file[CONFIG_PATH_MAX];
 		enum client_certificates client_certificates;
 		char member_name[CONFIG_NAME_MAX];
-		bool member_name_exact;
 	} tls;
 	struct {
 		enum replication_local local;
@@ -248,7 +245,8 @@ struct cluster_config {
 		bool to_stderr; /* "stderr" */
 		unsigned audit; /* of enum audit_class */
 	} logging;
-	/* These two are not settings. */
+	/* These are not settings. */
+	unsigned retired;                 /* bit n: config_retired_keys[n] was given */
 	uint8_t sources[CONFIG_KEYS_MAX]; /* an enum config_source for each row of config_keys */
 	char settings_path[PATH_MAX];     /* the file that config_override() has read; "": none */
 };

@@ -39,8 +39,6 @@ static enum db_err check_tls(const struct cluster_config *c, struct errmsg *em)
 	if (!config_has_tls(c) &&
 	    (c->tls.ca_file[0] != '\0' || c->tls.client_ca_file[0] != '\0' || c->tls.member_name[0] != '\0' || asks))
 		return errmsg_set(em, DB_INVALID, "tls: without cert_file and key_file there is no TLS to set up");
-	if (c->tls.member_name_exact && c->tls.member_name[0] == '\0')
-		return errmsg_set(em, DB_INVALID, "tls.member_name_exact needs tls.member_name");
 	if (asks && c->tls.client_ca_file[0] == '\0')
 		return errmsg_set(em, DB_INVALID,
 				  "tls.client_certificates \"%s\" needs tls.client_ca_file, which says whose "

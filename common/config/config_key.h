@@ -42,6 +42,8 @@ struct config_key {
 };
 
 extern const struct config_key config_keys[]; /* ends with a row without a name */
+/* The same for settings that no longer exist. A row has only its names, and a text that says what holds instead. */
+extern const struct config_key config_retired_keys[];
 
 extern const struct config_type config_number, config_flag, config_word, config_path, config_name, config_id,
     config_bind, config_dns_name, config_host_name;

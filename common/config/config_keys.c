@@ -76,7 +76,8 @@ const struct config_key config_keys[] = {
      "A directory in which the master archives the write-ahead log if you have no bucket. You must then make the "
      "backups yourself. All nodes should share it. The path is relative to the data directory. It cannot be combined "
      "with `archive.url`."},
-    {"remote", "nodes", CONFIG_COMMON | CONFIG_RELOAD | CONFIG_MAY_DIFFER | CONFIG_OWN, LIST(config_nodes, remote.nodes),
+    {"remote", "nodes", CONFIG_COMMON | CONFIG_RELOAD | CONFIG_MAY_DIFFER | CONFIG_OWN,
+     LIST(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
      "HTTPS and verifies the name in the certificate, and `\"tls\": {}` uses the system's CAs. Paths are relative to "
@@ -100,16 +101,13 @@ const struct config_key config_keys[] = {
     {"", "preferred_hosts", CONFIG_RELOAD, OTHER(config_preferred_hosts, preferred),
      "The hosts on which the master should run, as `status` names them, in any order. A master elsewhere hands over "
      "to a listed voter that has been fit for 30 s. Use the same list on all hosts."},
-    {"", "salvage_notice", CONFIG_RELOAD, FLAG(salvage_notice, false),
-     "Reports `changes_salvaged` as a notice instead of a problem, so that it fires no alert. With `async` "
-     "durability, salvage files can hold acknowledged writes. Use the same value on all hosts."},
     {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp, false),
      "Enables `POST /mcp`, through which Model Context Protocol clients can read the database."},
     {"", "roles", CONFIG_RELOAD, OTHER(config_role_list, roles),
      "Roles with rights on tables and views, such as `{\"reports\": {\"select\": [\"orders\", \"report_*\"], "
      "\"insert\": [\"visits\"]}}`. Each may have the lists `select`, `insert`, `update` and `delete`; roles.md "
      "describes them. Use the same roles on all hosts and in all partitions."},
-    {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),
+    {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(commit_pipeline_depth, 0, 64, 2),
      "How many commits can be syncing and replicating while the master executes the next one. 0 disables pipelining."},
     {"tls", "client_certificates", CONFIG_MAY_DIFFER,
      WORD(tls.client_certificates, client_words, CLIENT_CERTIFICATES_NONE),
@@ -119,10 +117,7 @@ const struct config_key config_keys[] = {
      "The CA that signs client certificates."},
     {"tls", "member_name", CONFIG_RELOAD, OTHER(config_dns_name, tls.member_name),
      "A name for which the certificate of every cluster member must be valid. Set it if the CA in `tls.ca_file` also "
-     "signs certificates for other programs."},
-    {"tls", "member_name_exact", CONFIG_RELOAD, FLAG(tls.member_name_exact, false),
-     "Whether a member's certificate must have `tls.member_name` itself. Otherwise a wildcard that covers the name is "
-     "enough."},
+     "signs certificates for other programs. A wildcard does not match it."},
     {"http", "workers", CONFIG_NEW_DEFAULT, NUMBER(http.workers, 0, 64, 0),
      "The number of threads per node that serve HTTP connections. With 0, a node starts one for every two cores that "
      "it may use, from 2 to 8, and fewer on a host with little memory. See resource-rules.md."},
@@ -146,16 +141,16 @@ const struct config_key config_keys[] = {
      "The timeout for requests that do not set `timeout_ms`. It must not exceed `query.timeout_max_ms`."},
     {"query", "timeout_max_ms", 0, NUMBER(query.timeout_max_ms, 1, DAY_MS, 300000),
      "The maximum timeout. A larger `timeout_ms` in a request is reduced to this value."},
-    {"query", "sql_length_max", CONFIG_MAY_DIFFER, NUMBER(query.sql_length_max, KIB, GIB, GIB),
+    {"query", "sql_length_max", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(query.sql_length_max, KIB, GIB, GIB),
      "The maximum size of one SQL text in bytes. A longer text fails with TOO_LARGE. By default, only the size of "
      "the request body limits it."},
     {"query", "statements_max", 0, NUMBER(query.statements_max, 1, 10000000, 10000),
      "The maximum number of entries in a request's `statements`. A request with more fails with TOO_LARGE."},
-    {"query", "inline_ops", 0, NUMBER(query.inline_ops, 1000, UINT32_MAX, 20000),
+    {"query", "inline_ops", CONFIG_UNLISTED, NUMBER(query.inline_ops, 1000, UINT32_MAX, 20000),
      "The number of SQLite virtual machine steps after which a read moves to a slow-query thread."},
     {"query", "slow_threads", 0, NUMBER(query.slow_threads, 1, 256, 4),
      "The number of slow-query threads per node, and so the number of long reads that can run concurrently."},
-    {"query", "slow_queue_max", 0, NUMBER(query.slow_queue_max, 1, 1000000, 256),
+    {"query", "slow_queue_max", CONFIG_UNLISTED, NUMBER(query.slow_queue_max, 1, 1000000, 256),
      "The maximum number of long reads that wait for a slow-query thread. Further ones fail with OVERLOADED."},
     {"query", "result_rows_max", 0, NUMBER(query.result_rows_max, 0, INT64_MAX, 0),
      "The maximum number of rows that a read request returns from all its statements. A request with more fails with "
@@ -166,7 +161,7 @@ const struct config_key config_keys[] = {
     {"query", "memory_bytes_max", 0, NUMBER(query.memory_bytes_max, 0, 1024 * GIB, 0),
      "The maximum memory for executing one request. A request that needs more fails with TOO_LARGE. 0 means 400 MiB, "
      "or 768 MiB for large writes, and less on a host with little memory."},
-    {"query", "write_queue_max", 0, NUMBER(query.write_queue_max, 1, 1000000, 4096),
+    {"query", "write_queue_max", CONFIG_UNLISTED, NUMBER(query.write_queue_max, 1, 1000000, 4096),
      "The maximum number of queued writes. Further ones fail with OVERLOADED."},
     {"query", "turn_ms", 0, NUMBER(query.turn_ms, 10, 3600000, 5000),
      "How long an interactive transaction may hold the write lock while other writes wait. It is then rolled back. "
@@ -176,11 +171,9 @@ const struct config_key config_keys[] = {
      "stored SQL."},
     {"query", "streams_max", 0, NUMBER(query.streams_max, 1, 100000, 16384),
      "The maximum number of streams with a transaction, temporary tables or stored SQL. Further ones get OVERLOADED."},
-    {"query", "transaction_connections", 0, NUMBER(query.transaction_connections, 0, 256, 128),
+    {"query", "transaction_connections", CONFIG_UNLISTED, NUMBER(query.transaction_connections, 0, 256, 128),
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
-    {"query", "parallel_long_writes", CONFIG_MAY_DIFFER | CONFIG_NEW_DEFAULT, FLAG(query.parallel_long_writes, true),
-     "Runs a long write beside the writer, so that writes to other tables go on meanwhile. See long-writes.md."},
     {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
      "Lets the master gather the query planner's statistics when they are missing or far off, unless they could "
      "change a result. With the SQLite of Debian 12 or 13 they could; see statistics.md."},
@@ -189,7 +182,7 @@ const struct config_key config_keys[] = {
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
      "The keys then have gaps, and may not ascend in commit order. Transactions at /parallel/ do not need it."},
-    {"query", "spread_keys", 0, FLAG(query.spread_keys, true),
+    {"query", "spread_keys", CONFIG_UNLISTED, FLAG(query.spread_keys, true),
      "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
      "partition that receives the request, which saves a hop if clients use all endpoints."},
     {"query", "group_claims", CONFIG_RELOAD, FLAG(query.group_claims, false),
@@ -205,17 +198,17 @@ const struct config_key config_keys[] = {
      "fails instead. Stored tables, views and triggers work either way. Use the same value on all hosts."},
     {"heartbeat", "interval_ms", 0, NUMBER(heartbeat.interval_ms, 10, 60000, 100),
      "The interval between the supervisor's heartbeats to each node."},
-    {"heartbeat", "misses", 0, NUMBER(heartbeat.misses, 1, 100, 3),
+    {"heartbeat", "misses", CONFIG_UNLISTED, NUMBER(heartbeat.misses, 1, 100, 3),
      "The number of consecutive missed heartbeats after which a stalled node is considered hung. A node that is "
      "still using CPU time gets 10 times as long. A value of 1 acts as 2."},
-    {"heartbeat", "probe_ms", 0, NUMBER(heartbeat.probe_ms, 50, 60000, 1000),
+    {"heartbeat", "probe_ms", CONFIG_UNLISTED, NUMBER(heartbeat.probe_ms, 50, 60000, 1000),
      "How long a node may go without a sync before it tests its disk with a small write."},
     {"heartbeat", "stall_ms", 0, NUMBER(heartbeat.stall_ms, 100, 600000, 3000),
      "How long a node's disk, or the thread that writes its write-ahead log, may stall before the node is considered "
      "hung. On a slow disk, set it higher than the longest expected sync."},
-    {"store", "segment_size_bytes", 0, NUMBER(store.segment_size_bytes, 64 * KIB, GIB, 16 * MIB),
+    {"store", "segment_size_bytes", CONFIG_UNLISTED, NUMBER(store.segment_size_bytes, 64 * KIB, GIB, 16 * MIB),
      "The size of one write-ahead log file."},
-    {"store", "checkpoint_bytes", 0, NUMBER(store.checkpoint_bytes, 64 * KIB, 1024 * GIB, 64 * MIB),
+    {"store", "checkpoint_bytes", CONFIG_UNLISTED, NUMBER(store.checkpoint_bytes, 64 * KIB, 1024 * GIB, 64 * MIB),
      "The total size of the changed pages that triggers a checkpoint."},
     {"store", "transaction_bytes_max", 0, NUMBER(store.transaction_bytes_max, 64 * KIB, 64 * GIB, GIB),
      "The maximum size of the pages that one transaction changes. A larger transaction is rolled back with "
@@ -231,8 +224,8 @@ const struct config_key config_keys[] = {
      "name `store.keep_bytes` is also accepted."},
     {"log", "max_bytes", 0, NUMBER(log.max_bytes, 64 * KIB, 4096 * GIB, 4 * GIB),
      "The maximum size of a node's write-ahead log. Near this limit, the node stops retaining old records for slow "
-     "replicas, backups and the archive. It must be at least `log.keep_bytes`, and at least 4 times "
-     "`store.segment_size_bytes`."},
+     "replicas, backups and the archive. It must be at least `log.keep_bytes`, and at least 64 MiB, which is "
+     "four log files."},
     {"archive", "interval_ms", 0, NUMBER(archive.interval_ms, 10, DAY_MS, 10000),
      "The maximum delay before a commit is archived. This is the recovery point objective (RPO) if the whole cluster "
      "is lost."},
@@ -258,13 +251,13 @@ const struct config_key config_keys[] = {
     {"archive", "verify", CONFIG_RELOAD, FLAG(archive.verify, true),
      "Whether each backup to the bucket is followed by a test restore into a temporary file. The test downloads "
      "the last two backups and the log between them."},
-    {"retries", "count_max", CONFIG_MAY_DIFFER, NUMBER(retries.count_max, 1, 10000000, 100000),
+    {"retries", "count_max", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(retries.count_max, 1, 10000000, 100000),
      "The maximum number of idempotency records, which make it safe to retry a write with a `request_id`. The oldest "
      "are discarded first. 100000 records take about 15 MB, or more with large responses. The keys of pipelines, "
      "which the Python driver sends, have as many records again, of about 50 MB."},
     {"retries", "age_max_ms", CONFIG_MAY_DIFFER, NUMBER(retries.age_max_ms, 1000, 366 * DAY_MS, DAY_MS),
-     "How long an idempotency record is kept, unless the other `retries` limits discard it first. A new or restarted "
-     "master starts this period again."},
+     "How long an idempotency record is kept, unless 100000 newer ones or `retries.bytes_max` displace it first. A "
+     "new or restarted master starts this period again."},
     {"retries", "bytes_max", CONFIG_MAY_DIFFER, NUMBER(retries.bytes_max, 64 * KIB, 64 * GIB, 64 * MIB),
      "The maximum total size of the idempotency records, counting the id, the response and 64 bytes for each. The "
      "oldest are discarded first."},
@@ -277,7 +270,7 @@ const struct config_key config_keys[] = {
      "\"https://crm.example.org/hook\"}]`. Each has a `name`, and a `url` or a `command`. sinks.md describes these and "
      "the optional `tables`, `from`, `token_file`, `ca_file`, `ack_url` and `options_file`. Paths are relative to the "
      "data directory. Use the same list on all hosts."},
-    {"replication", "local", CONFIG_MAY_DIFFER, WORD(replication.local, local_words, REPLICATION_IPC),
+    {"replication", "local", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, WORD(replication.local, local_words, REPLICATION_IPC),
      "How nodes with the same `bind` address replicate: over Unix sockets in the data directory (`ipc`), or over "
      "their ports (`tcp`), with TLS if it is configured."},
     {"remote", "allow", CONFIG_RELOAD | CONFIG_MAY_DIFFER, LIST(config_allowed_nodes, remote.allow),
@@ -313,6 +306,13 @@ const struct config_key config_keys[] = {
      "Sends the nodes' log messages to the supervisor's standard error instead of `nodeN.log`, as container platforms "
      "expect."},
     {NULL, NULL, 0, NULL, 0, 0, 0, 0, 0, NULL, NULL},
+};
+
+const struct config_key config_retired_keys[] = {
+    {"", "salvage_notice", .text = "Salvage files are a problem with durability \"async\", and otherwise a notice"},
+    {"query", "parallel_long_writes", .text = "Long writes always run beside other writes"},
+    {"tls", "member_name_exact", .text = "A wildcard never matches tls.member_name"},
+    {0},
 };
 
 _Static_assert(sizeof(config_keys) / sizeof(config_keys[0]) <= CONFIG_KEYS_MAX, "a source for each key");

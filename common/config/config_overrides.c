@@ -25,11 +25,11 @@ static void name_variable(char out[VARIABLE_MAX], const struct config_key *k)
 		*out = (char)toupper((unsigned char)*out);
 }
 
-static const struct config_key *find_variable(const char *name, size_t len)
+static const struct config_key *find_variable(const struct config_key *keys, const char *name, size_t len)
 {
 	char known[VARIABLE_MAX];
 
-	for (const struct config_key *k = config_keys; k->name != NULL; k++) {
+	for (const struct config_key *k = keys; k->name != NULL; k++) {
 		name_variable(known, k);
 		if (strlen(known) == len && memcmp(known, name, len) == 0)
 			return k;
@@ -85,11 +85,16 @@ static void put_json(struct buf *out, const struct cluster_config *c, const stru
 enum db_err config_read_variable(struct cluster_config *c, const char *assignment, struct errmsg *em)
 {
 	size_t len = strcspn(assignment, "=");
-	const struct config_key *k = find_variable(assignment, len);
+	const struct config_key *k = find_variable(config_keys, assignment, len);
+	const struct config_key *retired = find_variable(config_retired_keys, assignment, len);
 	struct buf text = {0};
 	struct json_reader r;
 	enum db_err err;
 
+	if (retired != NULL) {
+		c->retired |= 1u << (retired - config_retired_keys);
+		return DB_OK;
+	}
 	if (k == NULL)
 		return errmsg_set(em, DB_INVALID, "the variable %.*s names no setting", (int)len, assignment);
 	put_json(&text, c, k, assignment + len + (assignment[len] == '='));

@@ -1,8 +1,10 @@
 /* config_show.c - see config_show.h. */
 #include "common/config/config_show.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "common/config/config_digest.h"
 #include "common/config/config_key.h"
 
 void config_add_key(struct json *root, const struct cluster_config *c, const struct config_key *k)
@@ -22,6 +24,18 @@ void config_put_json(struct buf *out, const struct cluster_config *c)
 	json_write_indented(out, root);
 	buf_puts(out, "\n");
 	json_free(root);
+}
+
+void config_tell_retired(const struct cluster_config *c, void (*say)(const char *sentence))
+{
+	char sentence[256];
+
+	for (const struct config_key *k = config_retired_keys; k->name != NULL; k++) {
+		snprintf(sentence, sizeof(sentence), "the setting %s is retired and ignored; remove it. %s",
+			 config_full_name(k).text, k->text);
+		if (c->retired >> (k - config_retired_keys) & 1)
+			say(sentence);
+	}
 }
 
 bool config_key_equal(const struct cluster_config *a, const struct cluster_config *b, const struct config_key *k)

@@ -20,10 +20,14 @@ enum config_use {
 	CONFIG_AGREED = 16, /* all hosts of a cluster must have the same value */
 	/* An earlier release has another default, so a value that the user has set differs from none, whatever it is. */
 	CONFIG_NEW_DEFAULT = 32,
+	CONFIG_UNLISTED = 64, /* for the tests: it works, but the manual omits it */
 };
 
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */
 void config_put_json(struct buf *out, const struct cluster_config *c);
+
+/* Calls say() with a sentence for each retired setting that was given. */
+void config_tell_retired(const struct cluster_config *c, void (*say)(const char *sentence));
 
 /* Overwrites the user, the password, the path and the query in each webhook's URL with stars. */
 void config_hide_secrets(struct cluster_config *c);

@@ -207,7 +207,6 @@ struct http_server {
 	enum db_err listen_err; /* a worker could not listen; under accept_lock */
 	bool stopped;
 	_Atomic(struct http_cors *) cors; /* cors.c; NULL: no origin was ever allowed */
-	_Atomic(char *) ignored_namespace; /* namespaces.c; owned, and set once */
 	struct throttle *throttle;
 	pthread_mutex_t throttle_lock;
 	unsigned streams; /* that a producer may still use; under accept_lock */
@@ -442,8 +441,5 @@ void http_subrequest_end(struct http_request *sub, bool whole); /* frees it */
 void http_stream_pause(struct http_stream *st, bool paused); /* of a subrequest */
 void http_stream_client_gone(struct http_stream *st);
 void http_stream_note_progress(struct http_stream *st); /* the client took something that does not show in the output */
-
-/* namespaces.c: keeps the request's x-namespace, if it is the first other than "default". */
-void http_namespace_note(const struct http_request *req);
 
 #endif

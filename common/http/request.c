@@ -487,6 +487,14 @@ bool http_request_is_allowed(const struct http_request *req, const struct http_r
 	return route->access == HTTP_OPEN || req->grant.role != AUTH_NONE || !req->has_authorization;
 }
 
+/* libSQL's clients choose a database with this header. */
+static bool names_other_namespace(const struct http_request *req)
+{
+	const char *name = http_request_header(req, "x-namespace");
+
+	return name != NULL && name[0] != '\0' && strcmp(name, "default") != 0;
+}
+
 static void dispatch(struct http_request *req)
 {
 	const struct http_server *s = req->worker->server;
@@ -514,10 +522,10 @@ static void dispatch(struct http_request *req)
 		return;
 	}
 	http_request_read_header(req);
-	if (req->grant.role != AUTH_NONE) /* a stranger must not put words into the operator's status */
-		http_namespace_note(req);
 	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body)
 		http_refuse_token(req, route->role, route->kinds);
+	else if (names_other_namespace(req))
+		http_reply_errorf(req, QUERY_NOT_FOUND, "remove the header x-namespace: " ADVICE_ONE_DATABASE);
 	else if (read_text(req))
 		route->handle(s->options.arg, req);
 }

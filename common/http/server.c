@@ -51,7 +51,6 @@ static void destroy(struct http_server *s)
 	pthread_mutex_destroy(&s->addresses.lock);
 	pthread_mutex_destroy(&s->waits.lock);
 	http_cors_free(s);
-	free(s->ignored_namespace);
 	free(s->throttle);
 	free(s->workers);
 	free(s);

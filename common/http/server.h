@@ -113,10 +113,6 @@ void http_server_free(struct http_server *s);
 /* Other origins than http_options.cors, from now on. Owner's thread. DB_NOMEM: they stay what they were. */
 enum db_err http_server_set_cors(struct http_server *s, const struct config_cors *cors);
 
-/* The first x-namespace other than "default" that a client with a token has sent, in plain characters. It lives as long
- * as the server. NULL: there was none. Any thread. */
-const char *http_server_ignored_namespace(struct http_server *s);
-
 struct http_counters {
 	_Atomic uint64_t connections_open, connections_total, requests_total, requests_in_flight;
 	_Atomic uint64_t replies_by_class[6];       /* index 2: 2xx … 5: 5xx */

@@ -71,7 +71,7 @@ void link_req_free(struct link_req *r);
 enum db_err link_req_call(const char *url, const void *bytes, size_t len, uint64_t timeout_ms, struct buf *reply,
 			  struct errmsg *em);
 /* The same for a command to a supervisor: request is its JSON text, *answer the text of the reply, in memory of
- * reply's. DB_INVALID: no supervisor has answered. */
+ * reply's. DB_INVALID: no supervisor has answered. DB_TOO_OLD: see wire_check_release(); it has had the request. */
 enum db_err link_cli_call(const char *url, const char *sender, const char *request, uint64_t timeout_ms,
 			  struct buf *reply, struct wire_text *answer, struct errmsg *em);
 

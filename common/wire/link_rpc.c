@@ -394,6 +394,8 @@ enum db_err link_cli_call(const char *url, const char *sender, const char *reque
 	if (err == DB_OK && msg.head.type != WIRE_CLI_REPLY)
 		err = errmsg_set(em, DB_INVALID, "the answer is not a supervisor's");
 	if (err == DB_OK)
+		err = wire_check_release(&msg.head, em);
+	if (err == DB_OK)
 		*answer = msg.body.text;
 	buf_fini(&bytes);
 	return err;

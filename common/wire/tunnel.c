@@ -201,8 +201,6 @@ static void run_handshake(struct tunnel *t)
 	enum db_err err = tunnel_flow_handshake(t, &em);
 
 	if (err == DB_OK)
-		tls_members_note_peer(t->gate->hub->tls, t->ssl);
-	if (err == DB_OK)
 		open_tunnel(t);
 	else if (err == DB_BUSY)
 		tunnel_await(t->gate->hub, &t->net, t->read_wants_write ? EPOLLOUT : EPOLLIN);

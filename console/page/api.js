@@ -29,10 +29,10 @@ export async function request(path, {headers, byUser, ...options}) {
   throw new ApiError({message: `HTTP status ${response.status}`, ...error, ...!isFinal && {outcome: 'unknown'}});
 }
 
-// The node's status, with the role of the token as tokenRole. A node of release 0.4.0 does not name the role.
+// The node's status, with the role of the token as tokenRole.
 export async function getStatus() {
   const response = await request('/status', {signal: AbortSignal.timeout(REPORT_TIMEOUT_MS)});
-  return {...await response.json(), tokenRole: response.headers.get('Grizzly-Role') ?? 'admin'};
+  return {...await response.json(), tokenRole: response.headers.get('Grizzly-Role')};
 }
 
 export async function get(path, timeoutMs = REPORT_TIMEOUT_MS) {

@@ -52,13 +52,6 @@ enum statement_need statement_need_of(const struct query_statement *s)
 	return sql_has_token(l.p, l.end, "FROM IN") ? NEEDS_TO_READ : NEEDS_NO_ROWS;
 }
 
-bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end)
-{
-	const struct counter_values *c = &run->at.state.conn.counters;
-
-	return !counter_values_are_zero(c) && sql_text_calls((struct sql_lexer){sql, end}, CALLS_COUNTER);
-}
-
 /* Whether the step has the same effect in a transaction at /query as in one of the stream. */
 static bool fits_query(const struct stream_run *run, const struct pipeline_step *step)
 {
@@ -75,7 +68,6 @@ struct batch_facts {
 	size_t size; /* 0: not all of them would run after successes */
 	bool is_federated;
 	bool fits_group;
-	bool needs_stream; /* in a group, for its PRAGMAs or its counters */
 	bool writes_remote, has_quoted_ref, has_local, has_ddl;
 	bool changes_stream; /* by a temporary object, or a PRAGMA that outlasts the transaction */
 };
@@ -117,13 +109,10 @@ static bool has_switched(const struct stream_run *run)
 /* The BEGIN is at run->at. */
 static struct batch_facts examine_batch(struct stream_run *run, struct query_conn *c)
 {
-	struct batch_facts b = {.fits_group = run->at.state.is_in_group && !run->splits_transactions,
-				.needs_stream = has_switched(run)};
+	struct batch_facts b = {.fits_group = run->at.state.is_in_group && !run->splits_transactions};
 	struct pipeline *p = run->pipeline;
 
 	for (size_t i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
-		const struct query_statement *s = &p->steps[i].statement;
-
 		p->steps[i - 1].outcome = STEP_OK;
 		if (!pipeline_step_is_due(p, i, false))
 			break;
@@ -133,7 +122,6 @@ static struct batch_facts examine_batch(struct stream_run *run, struct query_con
 		}
 		note_tables(&b, c, &p->steps[i]);
 		b.fits_group = b.fits_group && fits_query(run, &p->steps[i]);
-		b.needs_stream |= b.fits_group && as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
 	}
 	return b;
 }
@@ -145,9 +133,9 @@ bool as_query_has_committed_copy(const struct stream_run *run)
 
 /* A copy with another baton may run as a whole. So a batch with a key counts as split, and its COMMIT stops that copy.
  * If the copy has committed, /query only returns its results. */
-static bool must_split(struct stream_run *run, const struct batch_facts *b)
+static bool must_split(struct stream_run *run)
 {
-	if (!b->needs_stream || as_query_has_committed_copy(run))
+	if (!has_switched(run) || as_query_has_committed_copy(run))
 		return false;
 	run->splits_transactions = run->options.key != NULL;
 	return true;
@@ -161,7 +149,7 @@ static bool takes_transaction(struct stream_run *run, struct query_conn *c, bool
 	if (run_current(run)->kind == STEP_SEQUENCE || (b = examine_batch(run, c)).size == 0)
 		return false;
 	if (!b.is_federated || run->at.state.is_in_group)
-		return b.is_federated || (b.fits_group && !must_split(run, &b));
+		return b.is_federated || (b.fits_group && !must_split(run));
 	if (has_temporaries && b.has_quoted_ref && !c->scope.temporary)
 		return false;
 	return b.writes_remote || !b.has_local || !(has_temporaries || b.changes_stream || has_switched(run));
@@ -284,8 +272,6 @@ static bool list_statements(struct as_query *q, struct query_request *draft, str
 			return false;
 		text = statement_text_read(s->sql, s->sql_len);
 		q->may_write = q->may_write || sql_may_write(text.kind);
-		if (text.is_federated || text.has_quoted_ref)
-			draft->counters = q->run->at.state.conn.counters;
 	}
 	return true;
 }
@@ -307,6 +293,7 @@ enum query_code as_query_request(struct as_query *q, struct query_request **out,
 	enum query_code code = list_statements(q, &draft, pragmas) ? query_request_check(&draft, limits, error)
 								   : query_error_set_memory(error);
 
+	draft.counters = q->run->at.state.conn.counters;
 	draft.reports_counters = q->may_write;
 	draft.request_id = takes_key(q) ? q->run->options.key->id : NULL;
 	*out = NULL;

@@ -38,9 +38,6 @@ bool as_query_has_committed_copy(const struct stream_run *run);
 /* Extends the error of a statement that was undone entirely, if SQLite might have kept some of its rows. */
 void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *error);
 
-/* Whether the text itself calls a counter that may not be 0. An older partition would ignore those of a request. */
-bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end);
-
 /* Returns a request that gives a switch this state. NULL: memory is short. */
 struct query_request *as_query_switch_request(enum pragma_switch which, bool is_switched);
 

@@ -86,7 +86,7 @@ static enum remote_step refuse(struct stream_run *run, const char *message)
 	return REMOTE_STEP_FAILED;
 }
 
-/* Whether it depends on the stream's transaction, temporary tables, PRAGMAs or hidden counters. */
+/* Whether it depends on the stream's transaction, temporary tables or PRAGMAs. */
 static bool needs_stream(const struct segment *g, const struct query_statement *s, struct table_refs refs)
 {
 	const struct stream_run *run = g->run;
@@ -94,8 +94,8 @@ static bool needs_stream(const struct segment *g, const struct query_statement *
 	if (refs.writes_remote || sql_is_explain(s->sql, s->sql + s->sql_len))
 		return false;
 	if (run->at.state.txn != TXN_NONE)
-		return refs.has_local || as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
-	if (run->receipt.len > 0) /* A master of release 0.6.0 has committed it by /query. */
+		return refs.has_local;
+	if (run->receipt.len > 0) /* A stored record of release 0.6.0 shows a commit by /query. */
 		return false;
 	if (group_last_catalog(g->on.conn) != NULL)
 		return false;

@@ -2,9 +2,9 @@
  * dry_run.c - runs long writes concurrently with the writer, to measure whether and when they finish.
  *
  * Each dry run has a connection of its own over the visible snapshot (store_open_trial()), and is always rolled back.
- * The threads have a low priority, so that endless jobs take little from others. When more jobs wait than there are
- * threads, each gets a time slice (time_slice.h). With query.parallel_long_writes, the same threads execute private
- * runs (private_run.c). Those for which others may wait have the normal priority.
+ * It has a low priority, so that endless jobs take little from others. When more jobs wait than there are threads, each
+ * gets a time slice (time_slice.h). The same threads execute private runs (private_run.c). Those for which others may
+ * wait have the normal priority.
  */
 #include "master/writer/writer_priv.h"
 
@@ -173,7 +173,7 @@ static void execute_at_priority(struct dry_run_thread *t)
 	struct thread helper = {0};
 	struct errmsg em = {0};
 
-	if (!t->writer->options.parallel_long_writes || is_awaited) {
+	if (is_awaited) {
 		execute_job(t);
 	} else if (thread_start(&helper, "write-trial", nice, run_helper, t, &em) == DB_OK) {
 		thread_join(&helper);
@@ -232,7 +232,7 @@ static void run_or_shed(struct dry_run_thread *t, struct write_job *job)
 /* A private run must not lose its work to a job that an idle thread is about to take. Mutex held. */
 static void note_waiters(struct writer *w)
 {
-	const unsigned idle = w->options.parallel_long_writes ? DRY_RUN_THREADS - writer_count(w, JOB_DRY_RUN) : 0;
+	const unsigned idle = DRY_RUN_THREADS - writer_count(w, JOB_DRY_RUN);
 
 	w->dry_runs.others_wait = writer_count(w, JOB_AWAITS_DRY_RUN) > idle;
 }
@@ -260,13 +260,12 @@ static void run_thread(void *arg)
 /* The threads start with the first dry run, so that a promotion does not wait for them. False: no thread runs. */
 static bool start_threads(struct writer *w)
 {
-	const int nice = w->options.parallel_long_writes ? 0 : NICE;
 	bool any = false;
 
 	for (struct dry_run_thread *t = w->dry_runs.threads; t < w->dry_runs.threads + DRY_RUN_THREADS; t++) {
 		struct errmsg em = {0};
 
-		if (!t->thread.started && thread_start(&t->thread, "write-trial", nice, run_thread, t, &em) != DB_OK)
+		if (!t->thread.started && thread_start(&t->thread, "write-trial", 0, run_thread, t, &em) != DB_OK)
 			log_warn("writer: %s", em.text);
 		any = any || t->thread.started;
 	}

@@ -1,5 +1,5 @@
 /*
- * private_run.c - a dry run whose pages are kept for the writer (query.parallel_long_writes; see writer_priv.h).
+ * private_run.c - a dry run whose pages are kept for the writer (see writer_priv.h).
  *
  * The run claims each table when it first uses it. It holds those claims only if it stands for a time slice of the
  * writer thread, and only for that long. It never waits while it holds claims: if another run has the table, it stops

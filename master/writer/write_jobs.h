@@ -70,7 +70,7 @@ enum feed_switch {
 	FEED_SWITCH_PRIVATE_OFF,
 };
 
-/* The state of a job under query.parallel_long_writes. */
+/* The state of a job that may run privately. */
 struct job_adoption {
 	enum {
 		RUN_UNDECIDED,

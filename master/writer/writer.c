@@ -23,7 +23,7 @@
 #define SWEEP_MS    20 /* how often waiting jobs are checked against their deadlines */
 #define IDLE_SWEEP_MS 1000
 
-/* Tests set this variable to the percentage of short writes that query.parallel_long_writes treats as long. */
+/* Tests set this variable to the percentage of short writes that the writer treats as long. */
 #define FORCE_VARIABLE "GRIZZLY_TEST_LONG_WRITES"
 
 /* ---- the threads */

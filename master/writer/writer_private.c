@@ -32,16 +32,16 @@ enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct 
 	return ADOPTION_OK;
 }
 
-static bool is_candidate(const struct writer *w, const struct write_job *job)
+static bool is_candidate(const struct write_job *job)
 {
-	return w->options.parallel_long_writes && job->adoption.mode != RUN_REFUSED && !writer_is_index(job);
+	return job->adoption.mode != RUN_REFUSED && !writer_is_index(job);
 }
 
 void writer_count_obstacle(struct writer *w, struct write_job *job)
 {
 	enum adoption_outcome obstacle;
 
-	if (!is_candidate(w, job) || (obstacle = writer_find_obstacle(w, job)) == ADOPTION_OK)
+	if (!is_candidate(job) || (obstacle = writer_find_obstacle(w, job)) == ADOPTION_OK)
 		return;
 	job->adoption.mode = RUN_REFUSED;
 	writer_count_adoption(w, obstacle, NULL);
@@ -94,7 +94,7 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	enum private_start start;
 
 	job->adoption.hold_us = 0;
-	if ((f.needed_us < PRIVATE_START_MIN_US && !w->dry_runs.is_forced) || !is_candidate(w, job) ||
+	if ((f.needed_us < PRIVATE_START_MIN_US && !w->dry_runs.is_forced) || !is_candidate(job) ||
 	    writer_find_obstacle(w, job) != ADOPTION_OK)
 		return false;
 	if (w->dry_runs.is_forced)
@@ -140,7 +140,7 @@ bool writer_delays_lock(const struct writer *w)
 void writer_plan_private_run(struct writer *w, struct write_job *job)
 {
 	writer_count_obstacle(w, job);
-	if (!is_candidate(w, job))
+	if (!is_candidate(job))
 		return;
 	job->adoption.mode = may_commit_in_place(w, job) ? RUN_IN_PLACE : RUN_PRIVATE;
 	job->adoption.captures = w->conn->capture != NULL;

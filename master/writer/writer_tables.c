@@ -19,8 +19,6 @@ bool writer_has_table_claims(struct writer *w)
 {
 	bool has_runs = false;
 
-	if (!w->options.parallel_long_writes)
-		return false;
 	pthread_mutex_lock(&w->mutex);
 	for (const struct write_job *run = NULL; !has_runs && (run = next_run(w, run)) != NULL;)
 		has_runs = run->adoption.mode == RUN_PRIVATE && run->adoption.hold_us > 0;
@@ -40,8 +38,6 @@ const struct write_job *writer_find_table_holder(struct writer *w, const struct 
 {
 	const struct write_job *holder = NULL;
 
-	if (!w->options.parallel_long_writes)
-		return NULL;
 	pthread_mutex_lock(&w->mutex);
 	for (struct write_job *run = NULL; holder == NULL && (run = next_run(w, run)) != NULL;)
 		for (const struct row_claim *c = NULL; holder == NULL && (c = claim_set_next(written, c)) != NULL;)
@@ -53,8 +49,6 @@ const struct write_job *writer_find_table_holder(struct writer *w, const struct 
 
 void writer_note_written_tables(struct writer *w, const struct claim_set *written)
 {
-	if (!w->options.parallel_long_writes)
-		return;
 	pthread_mutex_lock(&w->mutex);
 	for (struct write_job *run = NULL; (run = next_run(w, run)) != NULL;)
 		for (const struct row_claim *c = NULL; (c = claim_set_next(written, c)) != NULL;)

@@ -14,6 +14,7 @@
 #include "common/partition/shares.h"
 #include "engine/query/feed/feed_state.h"
 #include "engine/query/partition_rules/group.h"
+#include "partition/router/describe.h"
 #include "partition/transaction/record_copies.h"
 
 #define POLL_MS      1000 /* in a group: for a move whose beginning this master has missed */
@@ -24,7 +25,12 @@
 
 enum query_code mover_greet(struct mover *m, const struct catalog *catalog, struct partition_set to)
 {
-	return group_io_ask(m->io, catalog, to, &(struct step){.kind = STEP_KIND_DESCRIBE});
+	if (group_io_ask(m->io, catalog, to, &(struct step){.kind = STEP_KIND_DESCRIBE}) != QUERY_OK)
+		return m->io->error.code;
+	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;)
+		if (describe_shows_old_release(m->io->round.parts[p].answer.data, m->io->round.parts[p].answer.len))
+			return query_error_set(&m->io->error, QUERY_REMOTE_ERROR, "partition %u " PEER_TOO_OLD, p);
+	return QUERY_OK;
 }
 
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,

@@ -101,11 +101,7 @@ static enum query_code compare(struct rejoin *r)
 		"SELECT version, max(generation), ifnull(lsn, 0) FROM _grizzly_group "
 		"LEFT JOIN _grizzly_marks ON number = %u",
 		r->number) != QUERY_OK)
-		return error->code != QUERY_SQL_ERROR
-			   ? error->code
-			   : query_error_set(error, QUERY_FORBIDDEN,
-					     "partition %u runs an older release; upgrade it first",
-					     round_failed(&r->m->io->round));
+		return error->code;
 	r->lacks_writes |= !copy[COPY_IS_OF_PARTITION].integer;
 	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0 && read_row(r, p, row, 3);) {
 		lacks_catalog |= row[0].integer > copy[COPY_VERSION].integer;

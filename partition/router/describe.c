@@ -93,10 +93,19 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 		json_add_string(*out, "state", state);
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
 	json_add_bool(*out, "group_moving", c != NULL && catalog_is_moving(c));
-	json_add_bool(*out, "always_sweeps", true); /* since release 0.8.0; see partition/rebalance/move.c */
+	json_add_bool(*out, "always_sweeps", true);
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
 	return QUERY_OK;
+}
+
+bool describe_shows_old_release(const void *answer, size_t len)
+{
+	struct json *description = len > 0 ? json_parse(answer, len, NULL) : NULL;
+	const bool is_old = description != NULL && !json_get_bool(description, "always_sweeps");
+
+	json_free(description);
+	return is_old;
 }
 
 /* Takes req. done() gets the answers of all other members. */

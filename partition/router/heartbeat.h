@@ -21,6 +21,7 @@ struct heartbeat {
 	struct errmsg refusal; /* why the master's last reply has not verified this replica */
 	unsigned last_awaited; /* replies to the steps before a stop */
 	struct partition_set awaited, asked;
+	uint64_t described[PARTITIONS_MAX + 1];  /* the process of each partition whose release was last asked for */
 	struct mark reports[PARTITIONS_MAX + 1]; /* verified, and not yet stored */
 };
 

@@ -591,6 +591,19 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 
 /* ---- sending */
 
+/* Such a partition may ignore claims, locks or a sweep. It still gets the steps that end its transactions. */
+static bool is_too_old_for(struct frontend *f, unsigned partition, const struct step *step)
+{
+	bool is_too_old;
+
+	if (step->kind == STEP_KIND_DESCRIBE || step->kind == STEP_KIND_FINISH || step->kind == STEP_KIND_RESOLVE)
+		return false;
+	pthread_mutex_lock(&f->mutex);
+	is_too_old = partition_set_has(f->partitions_too_old, partition);
+	pthread_mutex_unlock(&f->mutex);
+	return is_too_old;
+}
+
 enum query_code step_send(const struct step_sending *sending, struct query_error *error)
 {
 	const struct catalog_partition *partition = &sending->catalog->partitions[sending->partition];
@@ -607,6 +620,8 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	if (addresses == NULL)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u is not in the group",
 				       sending->partition);
+	if (sending->partition != sending->catalog->self && is_too_old_for(f, sending->partition, sending->step))
+		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u " PEER_TOO_OLD, sending->partition);
 	if ((call = call_create(sending, addresses, partition->cluster_id)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	call->is_own = sending->partition == sending->catalog->self;

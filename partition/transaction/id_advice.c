@@ -2,7 +2,7 @@
  * id_advice.c - see entry_points.h: tells clients and operators where generated ids are not what a program expects.
  *
  * Sequelize and TypeORM compute the ids of a bulk insert by counting back from the last rowid. Generated ids are not
- * consecutive, so they would take those of other rows. That rowid is right, so older URLs keep it and raise a notice.
+ * consecutive, so they would take those of other rows. Such an INSERT therefore reports no rowid.
  *
  * These functions run on the HTTP worker after the statement has succeeded, so they cannot fail it.
  */
@@ -124,20 +124,13 @@ static enum query_code find_bulk_insert(struct hrana *h, const struct query_stat
 bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement)
 {
 	struct hrana *h = CONTAINER_OF(run, struct hrana, run);
-	struct frontend *f = h->req->worker->frontend;
 	const struct catalog_table *table;
 	struct query_error error = {0};
 
-	if (find_bulk_insert(h, statement, &table, &error) != QUERY_OK) {
-		log_warn("cannot tell whether an INSERT has generated ids: %s", error.message);
-		return url_path_has_claims(h->url);
-	}
-	if (table != NULL && !url_path_has_claims(h->url)) {
-		pthread_mutex_lock(&f->mutex);
-		sqlite3_snprintf(sizeof(f->bulk_insert_table), f->bulk_insert_table, "%s", table->name);
-		pthread_mutex_unlock(&f->mutex);
-	}
-	return table != NULL && url_path_has_claims(h->url);
+	if (find_bulk_insert(h, statement, &table, &error) == QUERY_OK)
+		return table != NULL;
+	log_warn("cannot tell whether an INSERT has generated ids: %s", error.message);
+	return true;
 }
 
 /* ---- PARTITION BY */

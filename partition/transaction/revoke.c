@@ -58,7 +58,7 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	else if (step_answers(reply, RECEIPTS_COMMITTED))
 		r->has_committed = true;
 	else if (!step_answers(reply, RECEIPTS_REVOKED))
-		query_error_set(&r->error, QUERY_NOT_FOUND, "partition %u needs release 0.6.0 to revoke a write",
+		query_error_set(&r->error, QUERY_REMOTE_ERROR, "partition %u has not confirmed the revocation",
 				partition);
 	step_reply_fini(reply);
 	if (--r->awaited == 0)

@@ -318,8 +318,6 @@ static bool needs_counters(struct hrana *h, struct sql_lexer text)
 	struct stream_run *run = &h->run;
 	struct planner *planner;
 
-	if (as_query_needs_counters(run, text.p, text.end))
-		return true;
 	if ((planner = planner_with_counters(h)) == NULL ||
 	    !(sql_is_read_or_dml(sql_kind_of(text.p, text.end)) || sql_outline_head(text.p, text.end).selects))
 		return false;

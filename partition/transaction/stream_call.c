@@ -689,7 +689,6 @@ static void yield_to_copy(struct stream_call *c)
 
 static void fence_next(struct stream_call *c);
 
-/* Releases before 0.6.0 store no tombstone, and give no answer. */
 static void on_fenced(void *arg, unsigned partition, struct step_reply *reply)
 {
 	struct stream_call *c = arg;

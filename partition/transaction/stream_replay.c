@@ -12,7 +12,7 @@ static void read_statement(struct statement_replay *r, const struct pipeline_ste
 	r->is_wanted = step->wants_replay_value;
 	if (step->replay_value != NULL) {
 		r->old = group_value_read(step->replay_value, options->signer, &step->statement, clock_wall_us());
-		/* Release 0.5.0 ignores an advisory lock, but may give the statement a value for other reasons. */
+		/* Only an ordinary value shows that an advisory lock was not taken. */
 		r->had_locks = step->text.locks || replay_value_has_locks(step->replay_value) ||
 			       (step->wants_advisory_lock && r->old.time_us == 0);
 	}

@@ -152,7 +152,7 @@ bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
 
 bool group_txn_has_row_locks(const struct group_txn *t);
 
-/* The partition that would decide a commit without a record. 0: it has not written, or that one may be too old. */
+/* The partition that would decide a commit without a record. 0: it has not written. */
 unsigned group_txn_suggest_decider(const struct group_txn *t);
 
 /* The other partitions that could decide the same statements as one request with the receipt's id. is_complete: the

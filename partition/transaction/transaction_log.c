@@ -375,7 +375,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	}
 	e->s.shown = r.shown;
 	e->s.first_rowid = r.first_rowid;
-	r.first_rowid = 0; /* The results may go to a decider of release 0.3.0. */
+	r.first_rowid = 0; /* It is no part of the results that a decider stores. */
 	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, r.hides_rowid};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
 	t->has_shown_rows |= r.rows != NULL || (e->has_inserted && !r.hides_rowid);

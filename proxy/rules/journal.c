@@ -262,19 +262,16 @@ bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, 
 	return after.id == NULL && !baton_has_transaction(&after);
 }
 
-bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints)
+void journal_renew_hints(struct journal_entry *e, struct step_hint *hints)
 {
 	for (size_t i = 0; e->hints != NULL && i < e->step_count; i++) {
 		char *old = e->hints[i].value, *new = hints != NULL ? hints[i].value : NULL;
 
-		if (old != NULL && replay_value_has_locks(old) && (new == NULL || !replay_value_has_locks(new)))
-			return false;
 		if (new != NULL) { /* It says that this master has reserved the keys and granted the locks. */
 			e->hints[i].value = new;
 			hints[i].value = old;
 		}
 	}
-	return true;
 }
 
 bool journal_needs_heartbeat(const struct journal *j, uint64_t now_ms)

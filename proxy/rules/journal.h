@@ -111,8 +111,8 @@ void journal_keep(struct journals *t, struct journal *j, const struct journal_up
 /* Whether a request that has succeeded with this baton has lost stored SQL which the journal can store again. */
 bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, const char *baton);
 
-/* Merges the values of a replayed entry into it. False: the master has ignored one of its locks. */
-bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints);
+/* Merges the values of a replayed entry into it. */
+void journal_renew_hints(struct journal_entry *e, struct step_hint *hints);
 
 bool journal_needs_heartbeat(const struct journal *j, uint64_t now_ms);
 

@@ -23,8 +23,7 @@ struct group_target {
 enum db_err group_backup(const struct group_target *to, struct errmsg *em);
 
 /* Records a cut in archive.url once the partitions' archives have reached it, and prints it. It does nothing unless
- * this cluster is the first partition of a group that has been written to since the last record.
- * if_needed: only if a partition has no marks. */
-enum db_err group_record_cut(const struct cluster_config *config, bool if_needed, struct errmsg *em);
+ * this cluster is the first partition of a group that has been written to since the last record. */
+enum db_err group_record_cut(const struct cluster_config *config, struct errmsg *em);
 
 #endif

@@ -275,9 +275,9 @@ static enum db_err check_rivals(struct round *r, struct errmsg *em)
 	return DB_OK;
 }
 
-static enum db_err record_cut(struct round *r, const struct archive_options *o, struct errmsg *em)
+static enum db_err record_cut(struct round *r, struct errmsg *em)
 {
-	const enum db_err err = group_record_cut(&r->config, o->if_needed, em);
+	const enum db_err err = group_record_cut(&r->config, em);
 
 	clear_error(r, MESSAGE_CUT_UNRECORDED);
 	if (err != DB_OK)
@@ -300,7 +300,7 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	if (err == DB_OK && !o->only_cut && (err = work(r, o->if_needed, em)) == DB_OK)
 		err = check_rivals(r, em);
 	if (err == DB_OK)
-		err = record_cut(r, o, em);
+		err = record_cut(r, em);
 	/* The next cut clears its own error, so that one must not replace another. */
 	if (err != DB_OK && (!o->only_cut || r->state.error[0] == '\0'))
 		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);

@@ -154,8 +154,7 @@ static void check_disk(const struct cluster_config *c)
 		warn_of("%" PRIu64 " bytes are free, less than store.low_space_bytes: no write will be taken",
 			free_bytes);
 	else if (free_bytes < wanted)
-		warn_of("%" PRIu64 " bytes are free; the logs of %u nodes may keep %" PRIu64
-			" (log.keep_bytes, store.checkpoint_bytes)",
+		warn_of("%" PRIu64 " bytes are free; the logs of %u nodes may keep %" PRIu64 " (see log.keep_bytes)",
 			free_bytes, config_node_count(c), wanted);
 }
 
@@ -182,8 +181,14 @@ static void check_tls(unsigned *errors, const struct cluster_config *c, bool in_
 		error_of(errors, em.text);
 }
 
+static void warn_of_retired(const char *sentence)
+{
+	warn_of("%s", sentence);
+}
+
 static void check_safety(const struct cluster_config *c)
 {
+	config_tell_retired(c, warn_of_retired);
 	if (c->durability == DURABILITY_ASYNC)
 		warn_of("durability \"async\": a failover may lose writes that were answered with ok");
 	if (c->durability == DURABILITY_ASYNC && c->feed.sinks[0] != '\0')

@@ -178,7 +178,7 @@ static enum exit_code archive_cut_command(const struct arguments *a)
 	struct archive_options o = archive_options_of(a);
 
 	o.only_cut = true;
-	return command_archive_backup(&o);
+	return a->if_needed ? EXIT_OK : command_archive_backup(&o);
 }
 
 #define NO_ADDRESS "an address is missing, like 127.0.0.1:8084"
@@ -288,7 +288,7 @@ static const struct command {
      "      --settings F    read archive.* from this file\n"},
     {"archive cut", archive_cut_command, NULL,
      "  archive cut     in partition 1: wait until all partitions have archived this moment, and record it\n"
-     "      --if-needed     only if a partition runs release 0.3.0\n"
+     "      --if-needed     do nothing; a supervisor of release 0.8.0 asks for that until it is replaced\n"
      "      --settings F    read archive.* from this file\n"},
     {"scrub", command_scrub, NULL,
      "  scrub       check and repair every page and the kept log of this host's nodes; exit code 1: damage remains\n"},

@@ -66,14 +66,17 @@ static bool add_cluster(struct json *list, const char *name, const char *data_di
 	const char *state = "unknown", *endpoint = NULL;
 	const bool is_entered = chdir(data_dir) == 0;
 	char configured[CONFIG_ADDRESS_MAX];
+	struct errmsg em = {0};
 
 	if (!is_entered) {
 		command_error(EXIT_FAILED, "cannot enter \"%s\": %s", data_dir,
 			      errno == EACCES ? "no permission; use sudo" : strerror(errno));
-	} else if (command_ask(STATUS_REQUEST, &status, &(struct errmsg){0}) == DB_OK) {
+	} else if (command_ask(STATUS_REQUEST, &status, &em) == DB_OK) {
 		state = state_of(status);
 		endpoint = json_get_string(status, "endpoint");
 	} else {
+		if (em.err == DB_TOO_OLD)
+			command_error(EXIT_FAILED, "%s: %s", name, em.text);
 		state = state_without_status();
 		endpoint = configured_endpoint(configured);
 	}

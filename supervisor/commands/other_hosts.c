@@ -69,9 +69,8 @@ static enum db_err ask(const struct known *k, const char *host, const char *text
 	enum db_err err = call(k, host, text, &answer, em);
 
 	if (err == DB_OK && json_get(answer, "error") != NULL)
-		*out = (struct command_result){.status = "error",
-					       .code = OTHER_HOST_UNSUPPORTED,
-					       .message = "that host does not take the command"};
+		*out = (struct command_result){
+		    .status = "error", .code = "UNSUPPORTED", .message = "that host does not take the command"};
 	else if (err == DB_OK)
 		err = command_read_result(answer, out, em);
 	json_free(answer);
@@ -217,7 +216,7 @@ enum exit_code other_hosts_stop(void)
 		if ((others_of(&k) >> n & 1) != 0 &&
 		    (members_host_is_name(entries[n].host) || /* it may have left the address in the book */
 		     try_port(entries[n].host, entries[n].endpoint_port) != PORT_CLOSED) &&
-		    ask(&k, entries[n].host, STOP_ALL_REQUEST, &result, &em) == DB_OK)
+		    (ask(&k, entries[n].host, STOP_ALL_REQUEST, &result, &em) == DB_OK || em.err == DB_TOO_OLD))
 			told |= 1u << n;
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((others_of(&k) >> n & 1) == 0)
@@ -242,7 +241,7 @@ static bool may_run(const struct known *k, const struct members_entry *e)
 	if (members_host_is_name(e->host) && host_key_load(key, DATADIR_HOSTS_KEY, NULL) == DB_OK)
 		err = host_link_call(NULL, &k->config, e, false, key, host_message_new("report"), CONNECT_TIMEOUT_MS,
 				     NULL);
-	return err == DB_OK || (err != DB_EXISTS && try_port(e->host, e->http_port) == PORT_OPEN);
+	return err == DB_OK || err == DB_TOO_OLD || (err != DB_EXISTS && try_port(e->host, e->http_port) == PORT_OPEN);
 }
 
 enum db_err other_hosts_check_gone(struct errmsg *em)

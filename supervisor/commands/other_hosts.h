@@ -10,8 +10,6 @@
 
 #define STOP_ALL_REQUEST "{\"command\":\"stop\",\"all\":true}"
 
-#define OTHER_HOST_UNSUPPORTED "UNSUPPORTED" /* the result's code if that host does not take the command */
-
 bool other_hosts_exist(void);
 
 /* As command_ask_for_result(), of that host's supervisor. */

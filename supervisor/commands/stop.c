@@ -37,7 +37,7 @@ static enum db_err ask_to_stop(const struct process *supervisor, bool all_hosts,
 		if (err != DB_OK && process_await(supervisor, clock_mono_ms() + STOP_RETRY_MS))
 			err = DB_OK;
 	} while (err == DB_UNAVAILABLE && clock_mono_ms() < deadline_ms);
-	return err;
+	return err == DB_TOO_OLD ? DB_OK : err; /* This command is the first step of its upgrade. */
 }
 
 /* Ends the supervisor, by force if it does not react. That is safe: nodes run without it, and its term file is durable.

@@ -102,8 +102,7 @@ static void on_stop_signal(void *arg)
 static enum db_err check_member_name(const struct cluster_config *fresh, const struct cluster_config *running,
 				     struct errmsg *em)
 {
-	const bool has_changed = strcmp(fresh->tls.member_name, running->tls.member_name) != 0 ||
-				 fresh->tls.member_name_exact != running->tls.member_name_exact;
+	const bool has_changed = strcmp(fresh->tls.member_name, running->tls.member_name) != 0;
 
 	return config_has_tls(fresh) && has_changed ? tls_check(fresh, em) : DB_OK;
 }

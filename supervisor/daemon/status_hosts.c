@@ -246,7 +246,7 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 {
 	const struct members *m = cluster_members(env->cluster);
 	const uint32_t first_on_hosts = members_first_on_hosts(m, UINT32_MAX);
-	const struct peer_view self = {.up = true, .has_clock = true};
+	const struct peer_view self = {.up = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array(), *round_trips = json_new_array();
 	struct json *clocks = json_new_array();
 	struct buf text = {0};
@@ -274,7 +274,7 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 		json_add(hosts, NULL, host_to_json(host, &peer));
 		if (round_trip_ms >= 0)
 			add_measurement(round_trips, host, "round_trip_ms", round_trip_ms);
-		if (peer.has_clock)
+		if (peer.up)
 			add_measurement(clocks, host, "clock_offset_ms", peer.clock_offset_ms);
 		add_warning(warnings, codes, put_peer_trouble(&text, m, host, &peer), &text);
 		if (peer.version != NULL && strcmp(peer.version, PACKAGE_VERSION) != 0)

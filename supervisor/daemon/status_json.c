@@ -167,37 +167,18 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 	return told;
 }
 
-static bool has_roles(const struct json *facts)
-{
-	return strtoull(json_get_string_or(facts, fact_key(FACT_ROLES_HASH), "0"), NULL, 16) != 0;
-}
-
-/* If no host has the setting `roles`, the status omits the nodes' hashes of it, and is that of earlier releases. */
-static bool any_host_has_roles(const struct supervisor_env *env, uint64_t now_ms)
-{
-	struct cluster_node_view v;
-
-	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
-		if (cluster_node_is_present(env->cluster, n) && has_roles(look_at(&v, env, now_ms, n)))
-			return true;
-	return env->config.roles[0] != '\0';
-}
-
-static void copy_facts(struct json *to, const struct json *from, bool compares_roles)
+static void copy_facts(struct json *to, const struct json *from)
 {
 	for (enum node_fact fact = 0; fact < FACT_COUNT; fact++) {
 		const char *key = fact_key(fact);
 
-		if (fact == FACT_ROLES_HASH && !compares_roles)
-			continue;
 		if (json_get(from, key) != NULL && json_get(to, key) == NULL)
 			json_add(to, key, json_copy(json_get(from, key)));
 	}
 }
 
 /* Adds the state of the backups and the node's facts (node/monitoring/facts.h). Only its own host has them. */
-static void add_own_facts(struct json *to, const struct cluster_node_view *v, const struct cluster_config *config,
-			  bool compares_roles)
+static void add_own_facts(struct json *to, const struct cluster_node_view *v, const struct cluster_config *config)
 {
 	struct json *facts = NULL;
 	struct round_state last;
@@ -211,23 +192,13 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	}
 	snprintf(path, sizeof(path), NODE_FACTS_PATH, json_get_string_or(to, "id", ""));
 	if (json_load(&facts, path, NULL) == DB_OK && json_get_int(facts, "pid") == (int64_t)v->status.pid)
-		copy_facts(to, facts, compares_roles);
+		copy_facts(to, facts);
 	else if (v->answered && stat(path, &st) == 0 && st.st_size == 0)
 		json_add_bool(to, fact_key(FACT_FACTS_MISSING), true);
 	json_free(facts);
 }
 
-/* The supervisor's own port admits members too. Other hosts learn of that with the node's facts. */
-static void add_wildcard(struct json *to, const struct supervisor_env *env)
-{
-	char name[CONFIG_NAME_MAX];
-
-	if (json_get(to, fact_key(FACT_WILDCARD_MEMBER)) == NULL &&
-	    tls_members_get_wildcard(peers_tls(env->peers), name))
-		json_add_string(to, fact_key(FACT_WILDCARD_MEMBER), name);
-}
-
-static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_ms, unsigned n, bool compares_roles)
+static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_ms, unsigned n)
 {
 	struct json *to = json_new_object();
 	struct cluster_node_view v;
@@ -265,11 +236,9 @@ static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_
 	add_disk(to, &v);
 	add_links(to, &v);
 	if (v.running && v.local)
-		add_own_facts(to, &v, &env->config, compares_roles);
+		add_own_facts(to, &v, &env->config);
 	else if (v.running)
-		copy_facts(to, told, compares_roles);
-	if (v.local)
-		add_wildcard(to, env);
+		copy_facts(to, told);
 	json_add_string(to, "host", v.local ? env->host : v.entry.host);
 	return to;
 }
@@ -298,14 +267,13 @@ static void sort_seats(unsigned seats[CLUSTER_NODES_MAX], const struct cluster *
 
 static void add_nodes(struct json *to, const struct supervisor_env *env, uint64_t now_ms)
 {
-	const bool compares_roles = any_host_has_roles(env, now_ms);
 	struct json *nodes = json_new_array();
 	unsigned seats[CLUSTER_NODES_MAX], i;
 
 	sort_seats(seats, env->cluster);
 	for (i = 0; i < CLUSTER_NODES_MAX; i++)
 		if (cluster_node_is_present(env->cluster, seats[i]))
-			json_add(nodes, NULL, node_to_json(env, now_ms, seats[i], compares_roles));
+			json_add(nodes, NULL, node_to_json(env, now_ms, seats[i]));
 	json_add(to, "nodes", nodes);
 }
 
@@ -319,7 +287,7 @@ struct json *status_json_own_nodes(const struct supervisor_env *env, uint64_t no
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
 		snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, i));
 		if ((own >> i & 1) != 0)
-			json_add(nodes, id, node_to_json(env, now_ms, i, true));
+			json_add(nodes, id, node_to_json(env, now_ms, i));
 	}
 	json_add_int(nodes, STATUS_HOSTS_FARTHEST, status_hosts_round_trip_ms(env, now_ms, UINT32_MAX));
 	return nodes;
@@ -390,9 +358,7 @@ struct json *status_json_create(const struct supervisor_env *env, uint64_t now_m
 	add_number(v, "uptime_ms", now_ms - env->started_ms);
 	add_refused(v);
 	placement_add_status(v, env, now_ms);
-	if (env->config.salvage_notice)
-		json_add_bool(v, "salvage_notice", true);
-	problems_add(v, warning_codes, clock_wall_us());
+	problems_add(v, warning_codes, env->config.durability == DURABILITY_ASYNC, clock_wall_us());
 	json_free(warning_codes);
 	return v;
 }

@@ -19,6 +19,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/config/config_show.h"
 #include "common/file/textfile.h"
 #include "common/wire/drain_mark.h"
 #include "engine/query/crash_list.h"
@@ -355,7 +356,9 @@ static enum db_err adopt_nodes(struct supervisor *s, struct cluster_event *begin
 	enum db_err err;
 
 	adopt_running(processes, &roster);
-	err = adopt_end_former(processes, &roster, members, em);
+	err = adopt_check_releases(processes, &roster, em);
+	if (err == DB_OK)
+		err = adopt_end_former(processes, &roster, members, em);
 	if (err == DB_OK)
 		err = adopt_check_copy(em);
 	if (err == DB_OK)
@@ -412,6 +415,11 @@ static void note_supervisor(struct supervisor *s, enum timeline_kind kind, const
 	timeline_append_process(&s->env.timeline, kind, TIMELINE_NOBODY, s->stored.term, (uint64_t)getpid(), text);
 }
 
+static void log_retired(const char *sentence)
+{
+	log_warn("%s", sentence);
+}
+
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
 			      const char *peers, const char *token_file, const char *restore_from, struct errmsg *em)
 {
@@ -432,6 +440,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 		s->env.processes[n] = PROCESS_NONE;
 	s->env.started_ms = clock_mono_ms();
 	snprintf(s->env.data_dir, sizeof(s->env.data_dir), "%s", data_dir);
+	config_tell_retired(config, log_retired);
 	if (crash_list_open(CRASH_LIST_PATH, "supervisor", em) != DB_OK)
 		log_warn("statements that crashed a node are not shown in status: %s", em->text);
 	err = prepare(s, &begin, em);

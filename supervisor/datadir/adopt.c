@@ -11,6 +11,8 @@
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/process/procfs.h"
 
+#define ASK_MS 500
+
 static void load_roster(struct roster *r)
 {
 	struct errmsg em = {0};
@@ -80,6 +82,21 @@ unsigned adopt_running(struct process *processes, struct roster *roster)
 			 adopt_unrecorded(&processes[n], record, members_number(&stored.members, n), &residents[n]);
 	}
 	return count;
+}
+
+enum db_err adopt_check_releases(const struct process *processes, const struct roster *roster, struct errmsg *em)
+{
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++) {
+		struct json *answer = NULL;
+		struct errmsg why = {0};
+
+		if (processes[n].pidfd >= 0)
+			datadir_ask(roster->nodes[n].number, "{\"command\":\"reload-status\"}", ASK_MS, &answer, &why);
+		json_free(answer);
+		if (why.err == DB_TOO_OLD) /* The heartbeats deal with a node that does not answer. */
+			return errmsg_set(em, why.err, "%s", why.text);
+	}
+	return DB_OK;
 }
 
 enum db_err adopt_end_former(struct process *processes, struct roster *roster, const struct members *members,

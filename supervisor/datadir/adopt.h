@@ -16,6 +16,8 @@
  * then at the sockets run/node<i>.fd, then, as run/ may have been removed, for nodes whose current directory is this
  * one. Never takes a process of another directory, even if the files name it: they may be copies. */
 unsigned adopt_running(struct process *processes, struct roster *roster);
+/* DB_TOO_OLD: a supervisor would not understand one of them, and so would kill it as hung. */
+enum db_err adopt_check_releases(const struct process *processes, const struct roster *roster, struct errmsg *em);
 /* Kills and forgets those of them whose seats have other numbers among the members. */
 enum db_err adopt_end_former(struct process *processes, struct roster *roster, const struct members *members,
 			     struct errmsg *em);

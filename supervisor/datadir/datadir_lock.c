@@ -136,6 +136,8 @@ enum db_err datadir_claim(int *fd, struct errmsg *em)
 			    (int)holder, now_ms - heard_ms >= HANG_MS ? "does not answer" : "neither serves nor ends",
 			    (int)holder);
 		err = datadir_ask(0, "{\"command\":\"status\"}", ASK_MS, &status, NULL);
+		if (err == DB_TOO_OLD)
+			return errmsg_set(em, err, "the supervisor (pid %d) " PEER_TOO_OLD, (int)holder);
 		verdict = datadir_judge_holder(err, status);
 		json_free(status);
 		if (verdict == DATADIR_HOLDER_RUNS)

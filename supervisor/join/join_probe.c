@@ -50,6 +50,27 @@ static enum db_err read_hosts(struct named_hosts *h, const char *endpoints, cons
 	return err;
 }
 
+/* DB_OK: the host has this key. DB_INVALID: it has another one. DB_TOO_OLD: see wire_check_release(). Any other error:
+ * it has not answered. */
+static enum db_err try_key(const struct members_entry *to, const struct cluster_config *config, const char *key)
+{
+	return host_link_call(NULL, config, to, true, key, host_message_new("report"), CALL_TIMEOUT_MS, NULL);
+}
+
+/* Even the refusal of a key shows the release. The first host that responds speaks for its cluster. */
+static enum db_err check_release(const struct named_hosts *h, const struct cluster_config *config, struct errmsg *em)
+{
+	for (const struct members_entry *e = h->at; e < h->at + h->count; e++) {
+		const enum db_err err = try_key(e, config, "none");
+
+		if (err == DB_TOO_OLD)
+			return errmsg_set(em, err, "cannot join: host %s " PEER_TOO_OLD, e->host);
+		if (err == DB_INVALID)
+			break;
+	}
+	return DB_OK;
+}
+
 enum db_err join_probe_address(const char *endpoints, const struct cluster_config *config, struct errmsg *em)
 {
 	struct named_hosts h;
@@ -63,13 +84,7 @@ enum db_err join_probe_address(const char *endpoints, const struct cluster_confi
 				       "\"bind\" leads to the loopback address %s, at which host %s cannot reach this "
 				       "one: give this host's address on their network with --bind",
 				       h.own, h.at[i].host);
-	return err;
-}
-
-/* DB_OK: the host has this key. DB_INVALID: it has another one. Any other error: it has not answered. */
-static enum db_err try_key(const struct members_entry *to, const struct cluster_config *config, const char *key)
-{
-	return host_link_call(NULL, config, to, true, key, host_message_new("report"), CALL_TIMEOUT_MS, NULL);
+	return err == DB_OK ? check_release(&h, config, em) : err;
 }
 
 /* ---- a member's directory */

@@ -8,7 +8,8 @@
 
 #include "supervisor/datadir/datadir.h"
 
-/* For an empty data directory. DB_INVALID: this host binds a loopback address, and the others are on other machines. */
+/* For an empty data directory. DB_INVALID: this host binds a loopback address, and the others are on other machines.
+ * DB_TOO_OLD: see wire_check_release(). */
 enum db_err join_probe_address(const char *endpoints, const struct cluster_config *config, struct errmsg *em);
 
 /* For a member's data directory. DB_INVALID: the hosts belong to another cluster. Hosts that do not answer, and a first

@@ -169,6 +169,8 @@ static void on_state(void *arg, enum db_err err, const struct json *answer)
 	buf_clear(&h->detail);
 	if (s->kind == GATHER_OTHER_LIST)
 		buf_printf(&h->detail, ": %s", peers != NULL ? peers : "it was started without --peers");
+	else if (err == DB_TOO_OLD)
+		buf_puts(&h->detail, ": it " PEER_TOO_OLD);
 	else if (err == DB_EXISTS)
 		buf_printf(&h->detail, ": the host at its address is known as %s", host_link_responder(h->link));
 	decide(r);

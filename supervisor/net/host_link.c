@@ -119,17 +119,11 @@ static void on_end(void *arg)
 /* ---- replies */
 
 /* Returns the signed answer, or NULL for a refusal. A host that gives no name is identified by its address. */
-static struct json *read_reply(char responder[MEMBERS_HOST_MAX], const struct attempt *a, const void *bytes, size_t len)
+static struct json *read_reply(char responder[MEMBERS_HOST_MAX], const struct attempt *a, struct wire_text text)
 {
-	struct wire_text text = {0};
-	struct wire_msg msg;
-	struct json *answer;
-	const char *from;
+	struct json *answer = host_message_get(text.text, text.len, a->link->key, (const char *)a->request.data);
+	const char *from = json_get_string(answer, "from");
 
-	if (wire_decode(&msg, bytes, len, NULL, NULL) == DB_OK && msg.head.type == WIRE_CLI_REPLY)
-		text = msg.body.text;
-	answer = host_message_get(text.text, text.len, a->link->key, (const char *)a->request.data);
-	from = json_get_string(answer, "from");
 	if (!host_message_get_refuser(responder, text.text, text.len))
 		snprintf(responder, MEMBERS_HOST_MAX, "%s", from != NULL ? from : a->ip);
 	return answer;
@@ -144,16 +138,22 @@ static bool is_right_host(const struct host_link *l, const char *responder)
 static void take_reply(struct host_link *l, const struct attempt *a, const void *bytes, size_t len)
 {
 	char responder[MEMBERS_HOST_MAX];
-	struct json *answer = read_reply(responder, a, bytes, len);
-	enum db_err err = !is_right_host(l, responder) ? DB_EXISTS : answer == NULL ? DB_INVALID : DB_OK;
+	struct wire_msg msg;
+	const bool is_reply = wire_decode(&msg, bytes, len, NULL, NULL) == DB_OK && msg.head.type == WIRE_CLI_REPLY;
+	struct json *answer = read_reply(responder, a, is_reply ? msg.body.text : (struct wire_text){0});
+	enum db_err err = answer != NULL ? DB_OK : DB_INVALID;
 
+	if (!is_right_host(l, responder))
+		err = DB_EXISTS;
+	else if (is_reply && wire_check_release(&msg.head, NULL) != DB_OK)
+		err = DB_TOO_OLD;
 	if (err == DB_OK)
 		l->answer = answer;
 	else
 		json_free(answer);
 	if (err == DB_EXISTS && strcmp(responder, a->ip) != 0)
 		finder_announce(&l->owner->finder, responder, a->ip); /* hosts that swap addresses then need no DNS */
-	if (err == DB_EXISTS && l->err == DB_INVALID)
+	if (err == DB_EXISTS && (l->err == DB_INVALID || l->err == DB_TOO_OLD))
 		return;
 	if (err == DB_INVALID && l->search != SEARCH_ANNOUNCED)
 		end_within(l, AFTER_REFUSAL_MS);
@@ -426,7 +426,9 @@ enum db_err host_link_call(struct json **answer, const struct cluster_config *co
 		host_link_ask(link, key, request, timeout_ms, end_call, &call);
 		if (event_base_dispatch(call.base) < 0)
 			call.err = DB_IO;
-		if (call.err != DB_OK)
+		if (call.err == DB_TOO_OLD)
+			errmsg_set(em, call.err, "host %s " PEER_TOO_OLD, to->host);
+		else if (call.err != DB_OK)
 			errmsg_set(em, call.err, "the supervisor of host %s %s", to->host,
 				   call.err == DB_INVALID ? "refuses our " DATADIR_HOSTS_KEY : "does not answer");
 	}

@@ -6,8 +6,8 @@
  * and callbacks run on the thread of the event loop.
  *
  * A host may change its address, and another host may inherit the old one. So every request gets "to", "from" and
- * "from_address", and every answer gets "from" and "minor", the responder's WIRE_MINOR. A host refuses a request that
- * is for another one. A link finds its host by itself (finder.h).
+ * "from_address", and every answer gets "from". A host refuses a request that is for another one. A link finds its host
+ * by itself (finder.h).
  */
 #ifndef GRIZZLY_SUPERVISOR_NET_HOST_LINK_H
 #define GRIZZLY_SUPERVISOR_NET_HOST_LINK_H
@@ -60,8 +60,9 @@ enum db_err host_links_listen(struct host_links *ls, const char *host, const cha
 /* ---- one link */
 
 /* answer is borrowed, and NULL unless err is DB_OK. DB_INVALID: the other supervisor has another key. DB_NOTFOUND:
- * it has not answered, and DNS has no address for it. DB_EXISTS: only another host answers at its address. Any other
- * error: it has not answered. The callback may send the next request, or free the link. */
+ * it has not answered, and DNS has no address for it. DB_EXISTS: only another host answers at its address. DB_TOO_OLD:
+ * see wire_check_release(). Any other error: it has not answered. The callback may send the next request, or free the
+ * link. */
 typedef void (*host_reply_fn)(void *arg, enum db_err err, const struct json *answer);
 
 /* To the supervisor of the entry's host. allows_alias is for a host that an operator has named: the link then also

@@ -79,7 +79,7 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 	if (answer != NULL) {
 		if (ls->host[0] != '\0')
 			json_add_string(answer, "from", ls->host);
-		json_add_int(answer, "minor", WIRE_MINOR);
+		json_add_int(answer, "minor", WIRE_MINOR); /* Release 0.8.0 reads it. */
 		host_message_put(reply, key, text, answer);
 	} else {
 		host_message_put_refusal(reply, ls->net.config->name);

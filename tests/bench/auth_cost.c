@@ -34,7 +34,7 @@ static enum db_err fill(struct auth *a, char token[TOKEN_TEXT_LEN + 1], struct e
 
 	for (i = 0; i < TOKENS && err == DB_OK; i++) {
 		snprintf(entry.name, sizeof(entry.name), "client%d", i);
-		err = token_file_add(&f, &entry, TOKEN_SHORT, cluster_id, token, em);
+		err = token_file_add(&f, &entry, cluster_id, token, em);
 	}
 	token_file_put(&text, &f, cluster_id); /* names the version of the file */
 	if (err == DB_OK)

@@ -323,7 +323,7 @@ static enum db_err put_status(struct buf *lines, const void *text, size_t len, s
 	struct json *status = json_parse(text, len, NULL);
 	enum db_err err;
 
-	problems_add(status, NULL, 0);
+	problems_add(status, NULL, true, 0);
 	err = status_text_put(lines, status, em);
 	json_free(status);
 	return err;
@@ -488,7 +488,7 @@ static void fuzz_reports(struct world *w, const struct fuzz_in *in)
 	FUZZ_CHECK(cluster_placement_view(w->c, w->now_ms).wait_ms >= PLACEMENT_WAIT_MS);
 	if (json_type_of(reports) == JSON_OBJECT)
 		json_add(status, "setup", setup_compare(reports, OUR_HOST));
-	problems_add(status, NULL, 0);
+	problems_add(status, NULL, true, 0);
 	json_write(&text, status);
 	check_json(&text);
 	buf_fini(&text);

@@ -262,7 +262,6 @@ static void make_store(void)
 	fuzz_path(dir, "template");
 	FUZZ_CHECK(store_init_sqlite(&em) == DB_OK && open_store(&s, dir, &em) == DB_OK);
 	store_set_term(s, 1);
-	store_set_deltas(s, true);
 	FUZZ_CHECK(store_open_writer(s, &db, &em) == DB_OK);
 	sql(db, "create table t (a integer primary key, b text); create index i on t (b);"
 		"with recursive n(i) as (select 1 union all select i + 1 from n where i < 60)"

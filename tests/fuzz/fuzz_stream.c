@@ -736,7 +736,7 @@ static void hear_position(struct sending *s, struct fuzz_in *in)
 	for (i = 0; i < p->term_count; i++)
 		p->terms[i] = (struct wal_pos){in_number(in, i + 1), in_number(in, 1 + 4 * i)};
 	if (travel())
-		walsender_on_position(s->walsender, &received.body.position, received.head.minor);
+		walsender_on_position(s->walsender, &received.body.position);
 }
 
 static void hear_want(struct sending *s, struct fuzz_in *in)

@@ -55,6 +55,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (err == DB_OK)
 		check_accepted(data, size);
 	else
-		FUZZ_CHECK(err == DB_INVALID && em.err == err && em.text[0] != '\0');
+		FUZZ_CHECK((err == DB_INVALID || err == DB_TOO_OLD) && em.err == err && em.text[0] != '\0');
 	return 0;
 }

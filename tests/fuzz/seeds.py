@@ -20,7 +20,7 @@ def text(s):
 
 
 def head(kind, term=1, sender=b"node1"):
-    return struct.pack("<IHH", 0x314D7A47, 2, kind) + CLUSTER + struct.pack("<Q", term) + text(sender)
+    return struct.pack("<IHH", 0x314D7A47, 3 | 11 << 8, kind) + CLUSTER + struct.pack("<Q", term) + text(sender)
 
 
 def wire():
@@ -28,20 +28,21 @@ def wire():
     page = bytes(4096)
     status = bytes([1, 2, 1, 1, 0]) + struct.pack("<I", 42) + u64(3, 3, 9, 9, 9, 8, 7, 0)
     status += text(b"127.0.0.1:8081") + text(b"127.0.0.1:8181") + text(b"")
-    yield "hello", head(1) + u64(7) + text(b"127.0.0.1:8281") + text(b"127.0.0.1:8081") + u64(5)
+    status += text(b"0.9.0") + bytes(1 + 3 * 8 + 2 * 8 + 9) + text(b"") + bytes(3 + 3 * 8) + text(b"") + bytes(17)
+    yield "hello", head(1) + u64(7) + text(b"127.0.0.1:8281") + text(b"127.0.0.1:8081") + u64(5, 0) + b"\0"
     yield "start", head(2) + u64(7, 1, 5, 99)
     yield "records", head(3) + u64(7, 4, 5, 5, 0) + text(b"GzR1" + bytes(76))
-    yield "commit", head(4) + u64(7, 4, 5)
-    yield "snapshot_begin", head(5) + u64(7, 1, 5, 99, 98) + struct.pack("<I", 2)
+    yield "commit", head(4) + u64(7, 4, 5, 0, 0)
+    yield "snapshot_begin", head(5) + u64(7, 1, 5, 99, 98) + struct.pack("<II", 2, 0)
     yield "snapshot_pages", head(6) + u64(7) + struct.pack("<I", 1) + text(page)
     yield "snapshot_end", head(7) + u64(7)
     yield "snapshot_hashes", head(8) + u64(7) + struct.pack("<II", 1, 2) + u64(11, 12)
     yield "snapshot_want", head(18, sender=b"node2") + u64(7) + struct.pack("<II", 1, 9) + b"\xff\1"
     yield "position", head(16, sender=b"node2") + u64(7, 1, 5, 99, 3) + b"\0" + struct.pack("<I", 2) + u64(1, 1, 2, 4)
     yield "position_none", head(16, sender=b"node2") + u64(7, 0, 0, 0, 0) + b"\1" + struct.pack("<I", 0)
-    yield "ack", head(17, sender=b"node2") + u64(7, 5, 4, 99)
+    yield "ack", head(17, sender=b"node2") + u64(7, 5, 4, 99, 0) + b"\1"
     for kind in (32, 33, 34, 35, 36):
-        yield "command%d" % kind, head(kind, 2, b"supervisor")
+        yield "command%d" % kind, head(kind, 2, b"supervisor") + bytes(42 if kind < 34 else 0)
     yield "status", head(48) + status
     yield "cli_request", head(64) + text(b'{"command": "status"}')
     yield "cli_reply", head(65) + text(b"{}")

@@ -3,7 +3,7 @@
  *
  * A partition is a series of records, and a failover loses some that are not committed. A row is the list of the writes
  * that have changed it. Messages come late, twice or never. Routers fail, and their clients send the request again.
- * Some writes are transactions with claims, which take their key locks only in the commit. Some routers run 0.7.0.
+ * Some writes are transactions with claims, which take their key locks only in the commit.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -108,7 +108,6 @@ struct group {
 	uint64_t now;
 	unsigned count, late_one_in, seal_one_in, drop_one_in;
 	unsigned claims_percent; /* of the writes */
-	unsigned old_routers;    /* a bit for each partition */
 	struct part parts[PARTS + 1];
 	struct write writes[WRITES];
 	unsigned write_count, acked;
@@ -317,11 +316,6 @@ static void commit(struct group *g, struct part *part)
 
 /* ---- routers: partition/transaction/transaction.c */
 
-static bool has_old_router(const struct group *g, const struct write *w)
-{
-	return (g->old_routers >> w->router & 1) != 0;
-}
-
 /* Without faults, an attempt ends early only at a lock for which it may not wait, and the next one may wait for all.
  * Over two partitions the first one already may, if the higher one decides. */
 static unsigned tries_max(const struct group *g, const struct write *w)
@@ -330,7 +324,7 @@ static unsigned tries_max(const struct group *g, const struct write *w)
 
 	if (g->had_faults || !w->has_claims)
 		return ATTEMPTS;
-	return is_free_to_choose && !has_old_router(g, w) && partition_set_count(w->partitions) <= 2 ? 1 : 2;
+	return is_free_to_choose && partition_set_count(w->partitions) <= 2 ? 1 : 2;
 }
 
 static void begin_attempt(struct group *g, struct write *w)
@@ -381,12 +375,10 @@ static void go_on(struct group *g, struct write *w)
 	}
 }
 
-static unsigned choose_decider(const struct group *g, const struct write *w)
+static unsigned choose_decider(const struct write *w)
 {
 	if (w->key_decider != 0)
 		return w->key_decider;
-	if (has_old_router(g, w))
-		return w->has_claims && w->uses_ordinary_tables && !w->is_repeatable ? 1 : w->home;
 	return txn_commit_choose_decider(&(struct decider_facts){.partitions = w->partitions,
 								 .home = w->home,
 								 .relies_on_claims = w->has_claims,
@@ -399,10 +391,9 @@ static void route_anew(struct group *g, struct write *w)
 	const unsigned former = w->decider;
 
 	w->router = (unsigned)rng_between(&g->rng, 1, g->count);
-	/* Where no `open` takes a lock, release 0.7.0 acts as this one does without keeps_locks. */
-	w->commit = (struct txn_commit){.keeps_locks = w->has_claims && !has_old_router(g, w)};
+	w->commit = (struct txn_commit){.keeps_locks = w->has_claims};
 	w->tries = 0;
-	w->decider = choose_decider(g, w);
+	w->decider = choose_decider(w);
 	if (w->is_repeatable && former != 0 && w->decider != former)
 		fail(g, "a repeated request has the decider %u instead of %u", w->decider, former);
 	begin_attempt(g, w);
@@ -762,7 +753,6 @@ bool group_run(uint64_t seed, bool tracing, char *why, size_t why_size)
 	g->count = (unsigned)rng_between(&g->rng, 2, PARTS);
 	g->has_faults = g->had_faults = !rng_once_in(&g->rng, 5);
 	g->claims_percent = 50 * (unsigned)rng_below(&g->rng, 3);
-	g->old_routers = rng_once_in(&g->rng, 2) ? (unsigned)rng_below(&g->rng, 2u << PARTS) : 0;
 	g->late_one_in = rng_once_in(&g->rng, 2) ? 5 : 40;
 	g->seal_one_in = rng_once_in(&g->rng, 2) ? 1 : 6;
 	g->drop_one_in = rng_once_in(&g->rng, 2) ? 1 : 20;

@@ -3,12 +3,11 @@
  * proxy's outcome.c as the client, in a model.
  *
  * group.c shows that a commit is atomic, so here `decide` is all of it. A request and its `decide` may be late by any
- * time, even beyond a failover of their router. Rows and records move between partitions, which join and leave. Any
- * master, and any replica on a request's way, may have release 0.7.0, which takes only the keys of key_id_format().
+ * time, even beyond a failover of their router. Rows and records move between partitions, which join and leave.
  *
  * Invariants: (1) No transaction commits twice. (2) What a client is told is true, and stays true. (3) A client learns
- * the outcome unless a record has expired or no master responds in time. (4) Without faults, a new client's transaction
- * writes a record only in the partition that has its rows.
+ * the outcome unless a record has expired or no master responds in time. (4) Without faults, a transaction whose key
+ * has a bucket writes a record only in the partition that has its rows.
  */
 #include "tests/sim/keyed_commits.h"
 
@@ -30,7 +29,7 @@
 
 #define PARTS       7 /* that a group may ever have; they are numbered from 1 */
 #define CLIENTS     10
-#define KEYS        (2 * CLIENTS) /* A client needs a second one after a refusal. */
+#define KEYS        CLIENTS
 #define MESSAGES    1024
 #define TRIES_MAX   12 /* of a client */
 #define FAULT_TICKS 1200
@@ -43,11 +42,10 @@ struct part {
 	unsigned horizon; /* the keys below it may have been discarded; a key's number is also its time */
 	uint64_t version; /* of its catalog, which lags until `finish` has come */
 	bool is_locked;   /* by a transaction that changes the catalog */
-	bool is_old;      /* its master has release 0.7.0 */
 };
 
 struct client {
-	bool is_old, is_waiting, is_done;
+	bool names_no_bucket, is_waiting, is_done;
 	unsigned rows;           /* the bucket that its transaction writes */
 	unsigned stream, router; /* the number of its last stream, and where that is */
 	bool is_stream_open;
@@ -59,7 +57,6 @@ struct client {
 	unsigned key, request, tries;
 	struct partition_set asked, unanswered; /* by its revocation */
 	bool has_found_record, has_met_horizon;
-	bool may_be_misled; /* Release 0.7.0 trusts a tombstone, although a move may have hidden a discarded record. */
 	unsigned commits;
 	enum { TOLD_NOTHING, TOLD_COMMITTED, TOLD_UNDONE } told;
 };
@@ -76,7 +73,7 @@ struct message {
 
 struct group {
 	struct rng rng;
-	bool tracing, has_faults, is_calm, has_old_nodes, has_expiry, has_failed;
+	bool tracing, has_faults, is_calm, has_expiry, has_failed;
 	char *why;
 	size_t why_size;
 	uint64_t now;
@@ -176,8 +173,7 @@ static bool has_doubtful_tombstone(const struct part *part, unsigned key)
 
 static bool counts_as_expired(const struct part *part, unsigned key)
 {
-	return is_discarded(part, key) ||
-	       (has_doubtful_tombstone(part, key) && !part->is_old && !PLANTED(BUG_KEY_TRUSTS_OLD_TOMBSTONE));
+	return is_discarded(part, key) || (has_doubtful_tombstone(part, key) && !PLANTED(BUG_KEY_TRUSTS_OLD_TOMBSTONE));
 }
 
 static void expire_record(struct group *g, struct part *part)
@@ -201,11 +197,6 @@ static void adopt_records(struct part *target, const struct part *source)
 }
 
 /* ---- routers: gateway/hrana/hrana.c and partition/transaction/stream_key.c */
-
-static bool passes_old_node(struct group *g, unsigned router)
-{
-	return g->parts[router].is_old || (g->has_old_nodes && fault(g, 8));
-}
 
 static void send_decide(struct group *g, struct message m, unsigned decider)
 {
@@ -234,21 +225,10 @@ static void look_up(struct group *g, const struct message *m)
 static void on_request(struct group *g, struct message *m)
 {
 	struct client *c = &g->clients[m->client];
-	const bool is_old = passes_old_node(g, c->router);
 	char uuid[KEY_UUID_LEN + 1], id[KEY_ID_SIZE];
-	const char *key = m->text;
+	const bool is_valid = key_id_format(id, key_text_parse(m->text, uuid, &m->bucket), "token");
 
-	if (!is_old || PLANTED(BUG_KEY_IGNORED_BY_OLD_NODE))
-		key = key_text_parse(m->text, uuid, &m->bucket);
-	if (is_old)
-		m->bucket = 0;
-	if (!key_id_format(id, key, "token")) {
-		trace(g, "an old node refuses key %u", m->key);
-		c->is_stream_open &= m->stream != c->stream || !g->parts[c->router].is_old;
-		respond(g, m, QUERY_BAD_REQUEST, rng_once_in(&g->rng, 2));
-		return;
-	}
-	assert(key_id_time_ms(id) == m->key + 1);
+	assert(is_valid && key_id_time_ms(id) == m->key + 1);
 	if (m->stream != c->stream || !c->is_stream_open) {
 		look_up(g, m);
 		return;
@@ -296,7 +276,7 @@ static void on_decide(struct group *g, const struct message *m)
 		      m->client);
 		part->records[m->key] = RECORD;
 		c->commits += v.keeps;
-		if (g->is_calm && m->partition != (c->is_old ? 1 : g->catalog.owners[c->rows]))
+		if (g->is_calm && m->partition != (c->names_no_bucket ? 1 : g->catalog.owners[c->rows]))
 			fail(g, "partition %u has decided for client %u", m->partition, m->client); /* (4) */
 		respond(g, m, QUERY_OK, false);
 	}
@@ -315,15 +295,14 @@ static void run_statements(struct group *g, struct client *c)
 	if (c->stream == 1 || rng_once_in(&g->rng, 2))
 		c->rows = (unsigned)rng_below(&g->rng, PARTITION_BUCKETS);
 	catalog = catalog_of(g, c->router);
-	c->suggested =
-	    c->is_old || passes_old_node(g, c->router) ? 0 : key_bucket_for(catalog, catalog->owners[c->rows]);
+	c->suggested = c->names_no_bucket ? 0 : key_bucket_for(catalog, catalog->owners[c->rows]);
 }
 
 static void add_client(struct group *g)
 {
 	struct client *c = &g->clients[g->client_count++];
 
-	c->is_old = rng_once_in(&g->rng, 5);
+	c->names_no_bucket = rng_once_in(&g->rng, 5);
 	c->outcome.plan = (struct plan){.key = KEY_OF_PROXY,
 					.may_commit = true,
 					.is_in_transaction = true,
@@ -381,7 +360,6 @@ static void on_tombstone_step(struct group *g, const struct message *m)
 	enum revocation state = REVOCATION_REVOKED;
 
 	c->has_found_record |= part->records[m->key] == RECORD;
-	c->may_be_misled |= has_doubtful_tombstone(part, m->key) && part->is_old;
 	if (counts_as_expired(part, m->key))
 		c->has_met_horizon = true;
 	else if (part->records[m->key] == NO_RECORD)
@@ -444,17 +422,8 @@ static void go_on(struct group *g, struct client *c)
 	switch (c->next) {
 	case NEXT_SEND:
 	case NEXT_SEND_NEW_KEY:
-		if (c->outcome.plan.key == KEY_OF_PROXY) {
-			send_commit(g, c);
-			break;
-		}
-		/* fall through */
-	case NEXT_SEND_AS_READS: {
-		const struct message m = next_request(g, c);
-
-		respond(g, &m, QUERY_OK, false);
+		send_commit(g, c);
 		break;
-	}
 	case NEXT_REPLAY:
 	case NEXT_REPLAY_IF_MOVED:
 		replay(g, c);
@@ -493,7 +462,7 @@ static void add_partition(struct group *g, struct catalog *next)
 		if (c->next == NEXT_REVOKE && partition_set_has(c->asked, p)) /* It compares only numbers. */
 			return;
 	if (!partition_set_has(next->members, p))
-		g->parts[p] = (struct part){.version = g->catalog.version, .is_old = g->has_old_nodes && fault(g, 2)};
+		g->parts[p] = (struct part){.version = g->catalog.version};
 	partition_set_add(&next->members, p);
 }
 
@@ -577,11 +546,9 @@ static void move_on(struct group *g)
 
 /* ---- a schedule */
 
-/* The next master may have either release, as in an upgrade or a downgrade. */
 static void fail_over(struct group *g, unsigned p)
 {
-	g->parts[p].is_old = g->has_old_nodes && rng_once_in(&g->rng, 2);
-	trace(g, "partition %u fails over to %s master", p, g->parts[p].is_old ? "an old" : "a new");
+	trace(g, "partition %u fails over", p);
 	for (struct client *c = g->clients; c < g->clients + g->client_count; c++)
 		c->is_stream_open &= c->router != p;
 }
@@ -635,8 +602,6 @@ static bool is_quiet(const struct group *g)
 static void check_clients(struct group *g)
 {
 	for (const struct client *c = g->clients; c < g->clients + g->client_count; c++) {
-		if (c->may_be_misled)
-			continue;
 		if (c->commits > 1)
 			fail(g, "the transaction of client %td has committed twice", c - g->clients); /* (1) */
 		else if (c->told != TOLD_NOTHING && c->commits != (c->told == TOLD_COMMITTED))
@@ -653,7 +618,7 @@ static void found_group(struct group *g)
 	shares_equalize(g->catalog.owners, g->catalog.members);
 	memcpy(g->catalog.targets, g->catalog.owners, sizeof(g->catalog.targets));
 	for (unsigned p = 1; p <= PARTS; p++)
-		g->parts[p] = (struct part){.version = 1, .is_old = g->has_old_nodes && rng_once_in(&g->rng, 3)};
+		g->parts[p] = (struct part){.version = 1};
 }
 
 bool keyed_commits_run(uint64_t seed, bool tracing, char *why, size_t why_size)
@@ -668,7 +633,6 @@ bool keyed_commits_run(uint64_t seed, bool tracing, char *why, size_t why_size)
 	g->why_size = why_size;
 	g->is_calm = rng_once_in(&g->rng, 10);
 	g->has_faults = !g->is_calm;
-	g->has_old_nodes = fault(g, 2);
 	g->has_expiry = fault(g, 3);
 	found_group(g);
 	for (; !g->has_failed && !is_quiet(g); g->now++) {

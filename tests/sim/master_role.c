@@ -287,7 +287,7 @@ void master_on_message(struct node *n, const struct wire_msg *msg)
 	if (msg->head.term < m->term)
 		return;
 	if (msg->head.type == WIRE_POSITION) {
-		walsender_on_position(s->walsender, &msg->body.position, msg->head.minor);
+		walsender_on_position(s->walsender, &msg->body.position);
 	} else if (msg->head.type == WIRE_SNAPSHOT_WANT) {
 		walsender_on_want(s->walsender, &msg->body.snapshot_want);
 	} else if (msg->head.type == WIRE_ACK && walsender_on_ack(s->walsender, &msg->body.ack, host_now_ms(n->host))) {

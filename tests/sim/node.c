@@ -241,7 +241,6 @@ static void fill_status(struct node *n, struct wire_node_status *out)
 	out->committed_lsn = n->disk.visible_lsn;
 	out->db_checksum = n->disk.applied.db_checksum;
 	out->pid = n->pid;
-	out->minor = WIRE_MINOR;
 	out->failovers = n->failovers;
 	if (n->master.running)
 		put_master_status(n, out);

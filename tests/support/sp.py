@@ -10,6 +10,8 @@ PUSH, PULL, REQ, REP = 0x50, 0x51, 0x30, 0x31
 HELLO, START, RECORDS, COMMIT, SNAPSHOT_BEGIN = 1, 2, 3, 4, 5
 POSITION, ACK = 16, 17
 HEARTBEAT, SET_TERM, PROMOTE, DRAIN, CLI_REQUEST, CLI_REPLY = 32, 33, 34, 35, 64, 65
+VERSION = 3 | 11 << 8  # the major and the minor one
+ASK = bytes(42)  # the body of HEARTBEAT and SET_TERM
 
 
 def text(s):
@@ -21,12 +23,17 @@ def u64(*values):
     return struct.pack("<%dQ" % len(values), *values)
 
 
-def message(kind, cluster, term, body=b"", sender="node1", version=3):
+def message(kind, cluster, term, body=b"", sender="node1", version=VERSION):
     return struct.pack("<IHH", 0x314D7A47, version, kind) + cluster + u64(term) + text(sender) + body
 
 
 def hello(cluster, term, stream, ack_address, sender="node1", http_address="127.0.0.1:1"):
-    return message(HELLO, cluster, term, u64(stream) + text(ack_address) + text(http_address) + u64(0), sender)
+    body = u64(stream) + text(ack_address) + text(http_address) + u64(0, 0) + b"\0"
+    return message(HELLO, cluster, term, body, sender)
+
+
+def ack(cluster, term, stream, lsn, sender):
+    return message(ACK, cluster, term, u64(stream, lsn, lsn, 0, 0) + b"\0", sender)
 
 
 class Head:

@@ -52,6 +52,6 @@ def cancel(transport: Transport, key: Key | None) -> None:
         try:
             has_stopped = _stop(transport, cancel_key)
         except Failure:
-            return  # No master responds, or it has release 0.5.0. The program must get its own exception.
+            return  # No master responds. The program must get its own exception.
         if not has_stopped and key is not None and key.text:
             revoke(transport, key, is_patient=False)

@@ -15,7 +15,7 @@ BRIEF_TIMEOUT_S = 2.0  # A partition that is down must not delay each error for 
 class State(enum.Enum):
     REVOKED = "revoked"
     COMMITTED = "committed"
-    UNKNOWN = "unknown"  # also with release 0.5.0, which cannot revoke
+    UNKNOWN = "unknown"
 
 
 def _ask(transport: Transport, key: Key, timeout: float) -> State:

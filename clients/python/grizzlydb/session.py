@@ -81,7 +81,7 @@ class Session:
             except sqlite3.OperationalError as error:
                 if self._stream.transaction is not None or not str(error).startswith(ONLY_READS_REFUSAL):
                     raise
-                return self._send([bound], Kind.OTHER)  # A server of release 0.7.0 would ignore a key.
+                return self._send([bound], Kind.OTHER)  # The server ignores the key of most reads.
             if statement.lock is not Lock.NONE and transaction is not None:
                 download.finish()  # A slow program would let the read time out, and lose its locks.
             self._download = download if download.is_running else None

@@ -18,6 +18,13 @@
 	"SELECT tbl FROM main.sqlite_stat1 s WHERE %s AND tbl COLLATE NOCASE NOT IN "                                  \
 	"(SELECT ifnull(tbl, '') FROM (" USERS_ROWS "))"
 
+/* Release 0.5.0 did not record its runs. Its automatic ones padded a table to SQLite's assumption, and they kept
+ * sqlite_stat1 hidden, which a client's ANALYZE does not. This is a condition on the row `s`. */
+#define IS_PADDED                                                                                                      \
+	"(CAST(s.stat AS INTEGER) = 1048576 OR "                                                                       \
+	"(CAST(s.stat AS INTEGER) > 1048576 AND (SELECT is_hidden FROM main." STATE ")))"
+#define RUN_OF_ROW "(SELECT is_automatic FROM main." RUNS " WHERE tbl = s.tbl)"
+
 /* ---- gathering */
 
 static int create_own_tables(sqlite3 *db)
@@ -190,16 +197,6 @@ int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run)
 
 /* ---- covering all tables */
 
-static int delete_tables_where(sqlite3 *db, const char *condition)
-{
-	const int rc = sql_exec(db,
-				"DELETE FROM main.sqlite_stat1 WHERE rowid IN "
-				"(SELECT rowid FROM main.sqlite_stat1 WHERE tbl IN (" TABLES_WHERE "))",
-				condition);
-
-	return rc == SQLITE_OK ? prune_copies(db) : rc;
-}
-
 /* Appends each name with its NUL. ANALYZE would end a statement that is still listing them. */
 static int list_uncovered(sqlite3 *db, struct buf *names)
 {
@@ -218,10 +215,8 @@ static int list_uncovered(sqlite3 *db, struct buf *names)
 int statistics_cover_tables(sqlite3 *db, uint64_t until_us)
 {
 	struct buf names = {0};
-	int rc = delete_tables_where(db, statistics_padded_sql(db));
+	int rc = list_uncovered(db, &names);
 
-	if (rc == SQLITE_OK)
-		rc = list_uncovered(db, &names);
 	for (size_t at = 0; at < names.len && rc == SQLITE_OK;) {
 		const char *table = (const char *)names.data + at;
 
@@ -249,18 +244,30 @@ int statistics_cover_temporaries(sqlite3 *db)
 
 /* ---- removing */
 
-int statistics_find_automatic(sqlite3 *db, bool *are_found)
+static const char *condition_of(sqlite3 *db, bool only_padded)
+{
+	if (!has_table(db, RUNS))
+		return IS_PADDED;
+	return only_padded ? RUN_OF_ROW " IS NULL AND " IS_PADDED : "ifnull(" RUN_OF_ROW ", " IS_PADDED ")";
+}
+
+int statistics_find_automatic(sqlite3 *db, bool only_padded, bool *are_found)
 {
 	int rc = sql_exec(db, "SELECT 1 FROM main.sqlite_schema LIMIT 1"); /* brings the schema up to date */
 
 	*are_found = has_table(db, COPIES) && has_table(db, "sqlite_stat1") &&
-		     sql_query_int(db, &rc, "SELECT 1 FROM (" TABLES_WHERE ")", statistics_automatic_sql(db));
+		     sql_query_int(db, &rc, "SELECT 1 FROM (" TABLES_WHERE ")", condition_of(db, only_padded));
 	return rc;
 }
 
 int statistics_remove_automatic(sqlite3 *db)
 {
-	return delete_tables_where(db, statistics_automatic_sql(db));
+	const int rc = sql_exec(db,
+				"DELETE FROM main.sqlite_stat1 WHERE rowid IN "
+				"(SELECT rowid FROM main.sqlite_stat1 WHERE tbl IN (" TABLES_WHERE "))",
+				condition_of(db, false));
+
+	return rc == SQLITE_OK ? prune_copies(db) : rc;
 }
 
 /* ---- a client's ANALYZE */

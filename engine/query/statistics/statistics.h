@@ -37,7 +37,8 @@ int statistics_cover_temporaries(sqlite3 *db);
 int statistics_adopt(sqlite3 *db, const char *target);
 
 int statistics_find_nocase_index(sqlite3 *db, bool *is_found);
-int statistics_find_automatic(sqlite3 *db, bool *are_found);
+/* only_padded: those of release 0.5.0, whose sizes are false. */
+int statistics_find_automatic(sqlite3 *db, bool only_padded, bool *are_found);
 int statistics_remove_automatic(sqlite3 *db); /* only if they were found */
 
 int statistics_are_hidden(sqlite3 *db, bool *are_hidden);

@@ -5,12 +5,6 @@
 #include "engine/query/statistics/statistics_priv.h"
 #include "engine/query/statistics/tree_size.h"
 
-/* Release 0.5.0 did not record its runs. Its automatic ones padded a table to SQLite's assumption, and they kept
- * sqlite_stat1 hidden, which a client's ANALYZE does not. This is a condition on the row `s`. */
-#define IS_PADDED                                                                                                      \
-	"(CAST(s.stat AS INTEGER) = 1048576 OR "                                                                       \
-	"(CAST(s.stat AS INTEGER) > 1048576 AND (SELECT is_hidden FROM main." STATE ")))"
-
 int statistics_next_table(sqlite3 *db, char **table)
 {
 	int rc = SQLITE_OK;
@@ -35,22 +29,6 @@ static enum origin origin_of(sqlite3 *db, const char *table, int *rc)
 	    sql_query_int(db, rc, "SELECT 1 FROM (" USERS_ROWS ") WHERE tbl = %Q COLLATE NOCASE", table))
 		return ORIGIN_USER;
 	return ORIGIN_ANALYZE;
-}
-
-const char *statistics_padded_sql(sqlite3 *db)
-{
-	return has_table(db, RUNS) ? "tbl NOT IN (SELECT tbl FROM main." RUNS ") AND " IS_PADDED : IS_PADDED;
-}
-
-const char *statistics_automatic_sql(sqlite3 *db)
-{
-	return has_table(db, RUNS) ? "ifnull((SELECT is_automatic FROM main." RUNS " WHERE tbl = s.tbl), " IS_PADDED ")"
-				   : IS_PADDED;
-}
-
-static bool has_row(sqlite3 *db, const char *table, const char *condition, int *rc)
-{
-	return sql_query_int(db, rc, "SELECT 1 FROM main.sqlite_stat1 s WHERE tbl = %Q AND %s", table, condition);
 }
 
 bool statistics_have_begun(sqlite3 *db, int *rc)
@@ -95,8 +73,7 @@ static bool is_due_automatically(sqlite3 *db, const char *table, enum origin ori
 	const bool covers_all = statistics_have_begun(db, rc);
 
 	if (origin == ORIGIN_ANALYZE)
-		return has_row(db, table, statistics_padded_sql(db), rc) ||
-		       is_outdated(db, table, covers_all ? ROWS_MIN : LARGE_ROWS, rc);
+		return is_outdated(db, table, covers_all ? ROWS_MIN : LARGE_ROWS, rc);
 	return covers_all || (sql_query_int(db, rc, "SELECT 1 FROM pragma_index_list(%Q, 'main') WHERE name <> %Q",
 					    table, BUILT_INDEX_UNFINISHED) &&
 			      has_rows(db, table, LARGE_ROWS, rc));
@@ -105,7 +82,9 @@ static bool is_due_automatically(sqlite3 *db, const char *table, enum origin ori
 /* A client gets true sizes, which the master does not remove. */
 static bool is_due_on_request(sqlite3 *db, const char *table, enum origin origin, int *rc)
 {
-	if (origin == ORIGIN_NONE || has_row(db, table, statistics_automatic_sql(db), rc))
+	if (origin == ORIGIN_NONE ||
+	    (has_table(db, RUNS) &&
+	     sql_query_int(db, rc, "SELECT is_automatic FROM main." RUNS " WHERE tbl = %Q", table)))
 		return has_rows(db, table, 1, rc);
 	return is_outdated(db, table, 1, rc);
 }

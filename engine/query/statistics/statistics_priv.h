@@ -35,10 +35,6 @@ static inline bool has_rows(sqlite3 *db, const char *table, int64_t count, int *
 	return sql_query_int(db, rc, "SELECT 1 FROM main.\"%w\" LIMIT 1 OFFSET %lld", table, (long long)count - 1);
 }
 
-/* These return conditions on the row `s` of sqlite_stat1: a master of release 0.5.0, or any master, has gathered it. */
-const char *statistics_padded_sql(sqlite3 *db);
-const char *statistics_automatic_sql(sqlite3 *db);
-
 bool statistics_have_begun(sqlite3 *db, int *rc); /* whether an automatic run has covered all tables */
 
 #endif

@@ -10,7 +10,7 @@
 
 #include "common/base/err.h"
 
-#define FOREIGN_SQL_PAGE "docs/migrating.md"
+#define FOREIGN_SQL_PAGE "docs/data/migrating.md"
 
 /* Whether an extended regular expression matches within the first 64 KiB, in any case of letters. ^ and $ match at each
  * line, \` only at p. */

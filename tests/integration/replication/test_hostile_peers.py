@@ -142,13 +142,13 @@ def well_formed(cluster, term, address):
     yield sp.hello(cluster, term, 1 << 60, address)
     yield sp.message(sp.START, cluster, term, sp.u64(1 << 60, 0, 0, 0))
     yield sp.message(sp.RECORDS, cluster, term, sp.u64(1 << 60, 1 << 40, 1 << 40, 1, 0) + sp.text(b"GzR1" + bytes(76)))
-    yield sp.message(sp.COMMIT, cluster, term, sp.u64(1 << 60, 1 << 40, 1 << 40))
-    yield sp.message(sp.SNAPSHOT_BEGIN, cluster, term, sp.u64(1 << 60, 1, 1 << 40, 0, 0) + struct.pack("<I", 1))
+    yield sp.message(sp.COMMIT, cluster, term, sp.u64(1 << 60, 1 << 40, 1 << 40, 0, 0))
+    yield sp.message(sp.SNAPSHOT_BEGIN, cluster, term, sp.u64(1 << 60, 1, 1 << 40, 0, 0) + struct.pack("<II", 1, 0))
     yield sp.message(sp.POSITION, cluster, term,
                      sp.u64(1, 1 << 40, 1 << 40, 0, 1 << 40) + b"\1" + struct.pack("<I", 1) + sp.u64(1, 1), "node2")
-    yield sp.message(sp.ACK, cluster, term, sp.u64(1, 1 << 40, 1 << 40, 0), "node2")
-    yield sp.message(sp.ACK, cluster, term, sp.u64(1, 1 << 40, 1 << 40, 0), "nobody")
-    yield sp.message(sp.SET_TERM, cluster, term, sender="supervisor")
+    yield sp.ack(cluster, term, 1, 1 << 40, "node2")
+    yield sp.ack(cluster, term, 1, 1 << 40, "nobody")
+    yield sp.message(sp.SET_TERM, cluster, term, sp.ASK, "supervisor")
     yield sp.message(sp.PROMOTE, cluster, term, struct.pack("<QBBHHH", 1, 1, 1, 8081, 8181, 8281), sender="supervisor")
 
 
@@ -194,7 +194,7 @@ def forged_acknowledgements_commit_nothing_that_is_not_there(c):
     now_us = int(time.time() * 1000000)
     for stream in [0, 1, (1 << 64) - 1] + [now_us - i for i in range(50)]:
         for sender in ("node1", "node2", "node3"):
-            peer.send(sp.message(sp.ACK, cluster_id(c), term, sp.u64(stream, (1 << 64) - 1, (1 << 64) - 1, 0), sender))
+            peer.send(sp.ack(cluster_id(c), term, stream, (1 << 64) - 1, sender))
     peer.send(b"x")
     assert peer.hung_up()
     peer.close()
@@ -303,8 +303,7 @@ def capture(c):
         ack_port = int(head.body[12:12 + length].decode().rsplit(":", 1)[1])
         acks = sp.Peer(ack_port)
         acks.send(sp.message(sp.POSITION, head.cluster, head.term,
-                             sp.u64(stream, 0, 0, 0, 0) + b"\0" + struct.pack("<I", 0), victim,
-                             head.version))  # an older program would be sent a snapshot
+                             sp.u64(stream, 0, 0, 0, 0) + b"\0" + struct.pack("<I", 0), victim))
         while sp.Head(captured[-1]).kind != sp.COMMIT:
             captured.append(peer.receive())
         peer.close()
@@ -339,10 +338,10 @@ def control_sockets_stand_garbage(c):
                 peer.close()
             peer = requester(c, near)
             for body in (b"", b"\x80\0\0\1", noise.randbytes(40), sp.request(b""), sp.request(noise.randbytes(100)),
-                         sp.request(sp.message(sp.SET_TERM, bytes(16), 1 << 40, sender="supervisor")),
+                         sp.request(sp.message(sp.SET_TERM, bytes(16), 1 << 40, sp.ASK, "supervisor")),
                          sp.request(sp.message(sp.PROMOTE, cluster, 1 << 40, sender="supervisor")),
-                         sp.request(sp.message(sp.SET_TERM, cluster, (1 << 62) + 1, sender="supervisor")),
-                         sp.request(sp.message(sp.SET_TERM, cluster, 0, sender="supervisor")),
+                         sp.request(sp.message(sp.SET_TERM, cluster, (1 << 62) + 1, sp.ASK, "supervisor")),
+                         sp.request(sp.message(sp.SET_TERM, cluster, 0, sp.ASK, "supervisor")),
                          sp.request(sp.message(sp.CLI_REQUEST, bytes(16), 0, sp.text(b"[" * 10000), "cli")),
                          sp.request(sp.message(sp.CLI_REQUEST, bytes(16), 0, sp.text(b'{"command": 7}'), "cli"))):
                 peer.send(body)

@@ -195,7 +195,7 @@ static void settings_are_taken_over_and_compared(void)
 	json_free(agreed);
 }
 
-/* Returns what a joining host writes for query.parallel_long_writes. */
+/* Returns what a joining host writes for query.auto_analyze. */
 static const char *joined_flag(const char *of_cluster, const char *of_host)
 {
 	struct cluster_config theirs, own;
@@ -210,8 +210,8 @@ static const char *joined_flag(const char *of_cluster, const char *of_host)
 	settings = config_for_joining(&theirs);
 	UNIT_OK(config_take_over(&own, settings, &em), &em);
 	written = config_changed(&own);
-	if (json_get(json_get(written, "query"), "parallel_long_writes") != NULL)
-		text = json_get_bool(json_get(written, "query"), "parallel_long_writes") ? "true" : "false";
+	if (json_get(json_get(written, "query"), "auto_analyze") != NULL)
+		text = json_get_bool(json_get(written, "query"), "auto_analyze") ? "true" : "false";
 	json_free(settings);
 	json_free(written);
 	return text;
@@ -220,7 +220,7 @@ static const char *joined_flag(const char *of_cluster, const char *of_host)
 /* The joining host may have a release with another default, or one that refuses the setting. */
 static void a_setting_with_a_new_default_is_passed_on_if_it_is_set(void)
 {
-	const char *on = "{\"query.parallel_long_writes\": true}", *off = "{\"query.parallel_long_writes\": false}";
+	const char *on = "{\"query.auto_analyze\": true}", *off = "{\"query.auto_analyze\": false}";
 
 	UNIT_STR_EQ(joined_flag("{}", "{}"), "unset");
 	UNIT_STR_EQ(joined_flag(on, "{}"), "true");

@@ -61,15 +61,13 @@ static void check_reports(const char *reports, const char *code, const char *par
 	check_findings(parsed, code, part);
 }
 
-UNIT_TEST(a_new_default_is_compared_only_between_hosts_that_have_it)
+UNIT_TEST(a_retired_setting_is_not_compared)
 {
 	struct json *reports = json_new_object(), *old = json_new_object();
 
-	check_settings("{}", "{'query.parallel_long_writes': true}", "", "");
-	check_settings("{}", "{'query.parallel_long_writes': false}", "settings_differ",
-		       "query.parallel_long_writes differs between the hosts: true on a, c; false on b");
+	check_settings("{}", "{'query.parallel_long_writes': false, 'salvage_notice': true}", "", "");
 	json_add(old, SETUP_VALUES, json_new_object());
-	json_add_string(json_get(old, SETUP_VALUES), "query.parallel_long_writes", "false"); /* as 0.7.0 does */
+	json_add_string(json_get(old, SETUP_VALUES), "query.parallel_long_writes@1", "false"); /* as 0.8.0 does */
 	json_add(reports, "a", report_of("{}"));
 	json_add(reports, "b", old);
 	check_findings(reports, "", "");

@@ -22,8 +22,8 @@ from .dialect import Connection
 _T = TypeVar("_T")
 _C = TypeVar("_C", bound="StreamingCursor")
 
-# The statement of a cancelled transaction may go on for so long. Its response has the baton, without which release
-# 0.5.0 cannot roll back.
+# The statement of a cancelled transaction may go on for so long. Its response has the baton, with which a ROLLBACK
+# is cheaper than a cancellation.
 GRACE_S = 0.05
 
 

@@ -86,12 +86,6 @@ labels:
 {{- $tls := dict "cert_file" "/etc/grizzly/tls/tls.crt" "key_file" "/etc/grizzly/tls/tls.key" "ca_file" "/etc/grizzly/tls/ca.crt" -}}
 {{- if .Values.tls.issuer -}}
 {{- $_ := set $tls "member_name" (include "grizzly.domain" (omit . "Suffix")) -}}
-{{- /* An upgrade does not add this setting, because the pods of an older release cannot start with it. */ -}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "grizzly.releaseName" .) "-settings") -}}
-{{- $wasExact := dig "data" "settings.json" "{}" $installed | fromJson | dig "tls" "member_name_exact" false -}}
-{{- if and (or .Release.IsInstall $wasExact) (not (hasKey (.Values.settings.tls | default dict) "member_name")) -}}
-{{- $_ := set $tls "member_name_exact" true -}}
-{{- end -}}
 {{- end -}}
 {{- $settings = dict "tls" $tls -}}
 {{- end -}}

@@ -16,7 +16,7 @@
 {{ include "grizzly.job" (merge (dict "name" "remove" "hook" "pre-upgrade,pre-rollback" "env" (append $env (dict "name" "ACTION" "value" "remove"))) $job) }}
 {{- if gt (int .Values.partitions) 1 }}
 {{- if .Values.restoreFrom }}
-{{- fail "restoreFrom restores one cluster, not a group of partitions; see docs/group-backup.md" }}
+{{- fail "restoreFrom restores one cluster, not a group of partitions; see docs/shard/group-backup.md" }}
 {{- end }}
 ---
 {{ include "grizzly.job" (merge (dict "name" "add" "hook" "post-install,post-upgrade,post-rollback" "env" (append $env (dict "name" "ACTION" "value" "add"))) $job) }}

@@ -373,46 +373,11 @@ UNIT_TEST(keys_of_an_error_are_read_back)
 	UNIT_EQ(read.code, QUERY_CONFLICT);
 	UNIT_EQ(read.outcome_unknown, true);
 	UNIT_EQ(read.reason, QUERY_REASON_CHANGE_IN_PROGRESS);
-	answer_upgrade_error(&b, &read);
 	UNIT_CONTAINS(text_of(&b), "words\",\"outcome\":\"unknown\",\"reason\":\"change_in_progress\"}\n");
 	query_error_set(&error, QUERY_TIMEOUT, "the next error");
 	UNIT_EQ(error.outcome_unknown, false);
 	UNIT_EQ(error.reason, QUERY_REASON_NONE);
 	buf_fini(&b);
-}
-
-/* The messages are those of release 0.2.0. In Hrana the message comes before the code. */
-UNIT_TEST(keys_are_derived_from_the_words_of_older_nodes)
-{
-	static const struct {
-		const char *code, *message;
-		bool outcome_unknown;
-		enum query_reason reason;
-	} cases[] = {
-	    {"NO_QUORUM", "not enough replicas confirmed the write in time; it may still be committed", true, 0},
-	    {"NO_QUORUM", "not enough replicas answer; the write was not executed", false, 0},
-	    {"OVERLOADED", "too many streams; earlier statements of this request may have been committed", true, 0},
-	    {"TIMEOUT", "the change takes longer; it goes on, see SHOW REPLICAS", true, 0},
-	    {"INTERNAL", "out of memory for the answer", true, 0},
-	    {"CONFLICT", "the cluster is being stopped; what was begun is completed at its next start", true, 0},
-	    {"CONSTRAINT", "may have been committed", false, 0},
-	    {"SQL_ERROR", "no such table: needs a token with the role", false, 0},
-	    {"FORBIDDEN", "this needs a token with the role admin; this one's is read", false, QUERY_REASON_ROLE},
-	    {"CONFLICT", "another change of the members is under way", false, QUERY_REASON_CHANGE_IN_PROGRESS},
-	    {"TOO_LARGE", "return less with RETURNING, or leave out the request_id", false, QUERY_REASON_REQUEST_ID},
-	};
-
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		struct query_error error;
-		struct buf b = {0};
-
-		buf_printf(&b, "{\"message\":\"%s\",\"code\":\"%s\"}\n", cases[i].message, cases[i].code);
-		query_error_read(&error, b.data, b.len);
-		UNIT_STR_EQ(query_code_name(error.code), cases[i].code);
-		UNIT_EQ(error.outcome_unknown, cases[i].outcome_unknown);
-		UNIT_EQ(error.reason, cases[i].reason);
-		buf_fini(&b);
-	}
 }
 
 static void test_the_trailer_ends_an_answer(void)

@@ -6,7 +6,6 @@
 #include "tests/unit/unit.h"
 
 #define KEY_HINT " (if both have generated the same key, see the setting query.reserve_rowids)"
-#define UPGRADE  "upgrade all partitions before this rebuild, or turn foreign_keys off"
 
 /* Returns the error as another node sees it after a response. */
 static struct query_error through_response(const struct query_error *error)
@@ -44,15 +43,12 @@ static void check_reason(enum query_code code, const char *message, enum query_r
 
 UNIT_TEST(a_receiver_restores_the_reasons_that_are_not_sent)
 {
-	check_reason(QUERY_NOT_FOUND, "no such path: \"/partition\"", QUERY_REASON_NO_SUCH_PATH);
 	check_reason(QUERY_UNAUTHORIZED, "a valid token is needed: Authorization: Bearer <token>",
 		     QUERY_REASON_TOKEN_NEEDED);
 	check_reason(QUERY_CONFLICT, "the result of an earlier statement has changed" KEY_HINT,
 		     QUERY_REASON_GENERATED_KEY);
 	check_reason(QUERY_REMOTE_ERROR, "partition 1: a valid token is needed", QUERY_REASON_TOKEN_NEEDED);
 	check_reason(QUERY_CONFLICT, "the result of an earlier statement has changed", QUERY_REASON_NONE);
-	check_reason(QUERY_SQL_ERROR, "JSON path error near '" UPGRADE "'", QUERY_REASON_REBUILD_NEEDS_UPGRADE);
-	check_reason(QUERY_SQL_ERROR, "bad JSON path: '" UPGRADE "'", QUERY_REASON_REBUILD_NEEDS_UPGRADE);
 }
 
 UNIT_TEST(a_reused_key_is_recognised_without_its_reason)
@@ -75,17 +71,13 @@ UNIT_TEST(only_a_response_carries_the_reason_of_a_reused_key)
 
 UNIT_TEST(a_clients_words_give_no_reason)
 {
-	check_reason(QUERY_NOT_FOUND, "there is no sink named no such path", QUERY_REASON_NONE);
-	check_reason(QUERY_CONSTRAINT, "no such path", QUERY_REASON_NONE);
-	check_reason(QUERY_CONSTRAINT, "'" UPGRADE "'", QUERY_REASON_NONE);
-	check_reason(QUERY_SQL_ERROR, "no such table: " UPGRADE, QUERY_REASON_NONE);
 	check_reason(QUERY_SQL_ERROR, "no such column: a valid token is needed", QUERY_REASON_NONE);
 	check_reason(QUERY_CONFLICT, "the table \"" KEY_HINT "\" has changed", QUERY_REASON_NONE);
 }
 
 UNIT_TEST(a_client_does_not_see_an_unsent_reason)
 {
-	const struct query_error error = {QUERY_NOT_FOUND, -1, .reason = QUERY_REASON_NO_SUCH_PATH, .message = "no"};
+	const struct query_error error = {QUERY_NOT_FOUND, -1, .reason = QUERY_REASON_TOKEN_NEEDED, .message = "no"};
 	struct buf body = {0};
 
 	answer_put_error(&body, &error);
@@ -170,7 +162,6 @@ UNIT_TEST(the_texts_of_this_sqlite_are_recognised)
 	UNIT_STR_EQ(rest_of(db, "INSERT INTO child VALUES (1)", MESSAGE_FOREIGN_KEY_FAILED), "");
 	UNIT_CONTAINS(rest_of(db, "INSERT INTO odd VALUES (1)", MESSAGE_FOREIGN_KEY_MISMATCH), "odd");
 	UNIT_STR_EQ(rest_of(db, "SELECT c", MESSAGE_NO_SUCH_COLUMN), "c");
-	UNIT_STR_EQ(rest_of(db, "SELECT f()", MESSAGE_NO_SUCH_FUNCTION), "f");
 	UNIT_STR_EQ(rest_of(db, "SELECT * FROM t", MESSAGE_NO_SUCH_TABLE), "t");
 	UNIT_STR_EQ(rest_of(db, "INSERT INTO orphan VALUES (1)", MESSAGE_NO_SUCH_MAIN_TABLE), "q");
 	UNIT_STR_EQ(rest_of(db, "SELECT [no such table: t]", MESSAGE_NO_SUCH_TABLE), "(another message)");

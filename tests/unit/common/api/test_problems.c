@@ -17,7 +17,7 @@ static void check_list(const char *list, const char *master, const char *replica
 		if (text.data[i] == '\'')
 			text.data[i] = '"';
 	status = json_parse(text.data, text.len, NULL);
-	problems_add(status, NULL, 1000000000);
+	problems_add(status, json_get(status, "codes"), json_get_bool(status, "async"), 1000000000);
 	UNIT_EQ(json_type_of(json_get(status, list)), JSON_ARRAY);
 	for (const struct json *v = json_first(json_get(status, list)); v != NULL; v = json_next(v))
 		buf_printf(&values, "%s%s", values.len > 0 ? " " : "", json_get_string(v, key));
@@ -35,11 +35,11 @@ static void check(const char *master, const char *replica, const char *cluster, 
 
 UNIT_TEST(a_notice_is_listed_apart_from_the_problems)
 {
-	const char *node = UP ",'wildcard_member':'*.example.org'";
+	const char *node = UP ",'faulty_optimizations':true";
 
 	check(node, node, NULL, "code", "");
-	check_list("notices", node, node, NULL, "code", "member_wildcard");
-	check_list("notices", UP, node, "'master':'node1','problems':[]", "severity", "notice");
+	check_list("notices", node, UP, NULL, "code", "faulty_optimizations");
+	check_list("notices", UP, node, NULL, "severity", "notice");
 	check_list("notices", UP, "'state':'hung'", NULL, "code", "");
 }
 
@@ -53,7 +53,10 @@ UNIT_TEST(ordinary_work_is_no_problem)
 UNIT_TEST(each_state_of_a_node_has_its_code)
 {
 	check(UP, "'state':'hung'", NULL, "code", "no_quorum node_down");
-	check(UP, "'state':'diverged','salvage':['a']", NULL, "code", "no_quorum node_diverged changes_salvaged");
+	check(UP, "'state':'diverged','salvage':['a']", "'master':'node1','async':true", "code",
+	      "no_quorum node_diverged changes_salvaged");
+	check(UP, UP ",'salvage':['a']", NULL, "code", "");
+	check_list("notices", UP, UP ",'salvage':['a']", NULL, "code", "changes_salvaged");
 	check(UP, "'state':'catching-up','lag_ms':12000", NULL, "message", "node2 is 12 s behind");
 	check("'state':'starting'", "'state':'catching-up'", "'master':null", "code", "no_master node_starting");
 	check(UP ",'reason':'a','unfit':'b'", UP ",'low_space':true", NULL, "code",
@@ -66,7 +69,7 @@ UNIT_TEST(the_cluster_and_its_group_have_problems_too)
 {
 	check(UP, UP ",'version':'2'", "'switchover':true,'stopping':true,'change':'a','version':'1'", "code",
 	      "switchover stopping members_changing versions_differ");
-	check(UP, UP, "'standby':true,'warnings':['a',1]", "code", "standby host_warning");
+	check(UP, UP, "'standby':true,'warnings':['a'],'codes':['host_away']", "code", "standby host_away");
 	check(UP ",'unfinished':1", UP, NULL, "code", "transactions_unfinished");
 	check(UP ",'partitions_away':[2,3],'in_doubt':1,'move':'waiting: a','sinks':[{'state':'ok','error':'a'}]", UP,
 	      NULL, "code", "partition_away partition_away sink_misconfigured transactions_in_doubt move_paused");

@@ -19,6 +19,13 @@ static const uint8_t here[16] = {1, 2, 3}, elsewhere[16] = {3, 2, 1};
 
 /* ---- the file */
 
+/* Gives the entry a token of the long form, as in a file of an early release. */
+static void make_long(struct token_entry *e, char token[TOKEN_TEXT_LEN + 1])
+{
+	snprintf(token, TOKEN_TEXT_LEN + 1, "gz_%s_%064d", e->id, 4711);
+	UNIT_EQ(token_entry_hash(e->hash, e, here, token, TOKEN_TEXT_LEN), DB_OK);
+}
+
 /* The token "w" has the long form. */
 static void add(struct token_file *f, const char *name, enum auth_role role, uint64_t expires_us,
 		char token[TOKEN_TEXT_LEN + 1])
@@ -27,7 +34,9 @@ static void add(struct token_file *f, const char *name, enum auth_role role, uin
 	struct errmsg em = {0};
 
 	snprintf(like.name, sizeof(like.name), "%s", name);
-	UNIT_OK(token_file_add(f, &like, strcmp(name, "w") == 0 ? TOKEN_LONG : TOKEN_SHORT, here, token, &em), &em);
+	UNIT_OK(token_file_add(f, &like, here, token, &em), &em);
+	if (strcmp(name, "w") == 0)
+		make_long(token_file_find(f, name), token);
 }
 
 static void test_golden_bytes(void)
@@ -176,21 +185,21 @@ static void test_names(void)
 
 	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
 		snprintf(like.name, sizeof(like.name), "%s", bad[i]);
-		CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_INVALID);
+		CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_INVALID);
 	}
 	add(&f, "a", AUTH_READ, 0, token);
 	strcpy(like.name, "a");
-	CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_EXISTS);
+	CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_EXISTS);
 	CU_ASSERT_EQUAL(token[0], '\0');
 	CU_ASSERT_EQUAL(token_file_remove(&f, "b", &em), DB_NOTFOUND);
 	UNIT_OK(token_file_remove(&f, "a", &em), &em);
 	CU_ASSERT_EQUAL(f.count, 0);
 	for (i = 0; i < TOKEN_FILE_MAX; i++) {
 		snprintf(like.name, sizeof(like.name), "n%zu", i);
-		UNIT_OK(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), &em);
+		UNIT_OK(token_file_add(&f, &like, here, token, &em), &em);
 	}
 	strcpy(like.name, "one-more");
-	CU_ASSERT_EQUAL(token_file_add(&f, &like, TOKEN_SHORT, here, token, &em), DB_FULL);
+	CU_ASSERT_EQUAL(token_file_add(&f, &like, here, token, &em), DB_FULL);
 	token_file_fini(&f);
 }
 

@@ -133,7 +133,7 @@ UNIT_TEST(a_token_has_its_role_as_last_reloaded_and_none_for_an_older_release)
 	struct buf text = {0};
 	struct auth *a;
 
-	UNIT_OK(token_file_add(&made, &like, TOKEN_SHORT, cluster_id, token, &em), &em);
+	UNIT_OK(token_file_add(&made, &like, cluster_id, token, &em), &em);
 	token_file_put(&text, &made, cluster_id);
 	UNIT_OK(token_file_parse(&loaded, (const char *)text.data, text.len, cluster_id, "tokens", &em), &em);
 	UNIT_EQ(loaded.entries[0].role, AUTH_READ);

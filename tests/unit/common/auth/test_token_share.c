@@ -29,7 +29,7 @@ static void add_to_file(struct token_file *file, const char *name, uint64_t crea
 	char token[TOKEN_TEXT_LEN + 1];
 
 	snprintf(like.name, sizeof(like.name), "%s", name);
-	UNIT_OK(token_file_add(file, &like, TOKEN_SHORT, key.cluster_id, token, &em), &em);
+	UNIT_OK(token_file_add(file, &like, key.cluster_id, token, &em), &em);
 }
 
 /* Edits the file as the command does: revokes the token of this name, or adds it if there is none. */

@@ -172,7 +172,7 @@ static void put_part(struct buf *out, const struct page *page)
 	for (common = 1; common >= 0; common--) {
 		page->put_head(out, common);
 		for (k = config_keys; k->name != NULL; k++)
-			if (((k->use & CONFIG_COMMON) != 0) == common)
+			if ((k->use & CONFIG_UNLISTED) == 0 && ((k->use & CONFIG_COMMON) != 0) == common)
 				page->put_key(out, k);
 	}
 }

@@ -27,7 +27,7 @@ static void check_newest(const char *path, size_t count_max, uint64_t since_us, 
 	struct buf text = {0};
 	struct json *entries;
 
-	UNIT_OK(json_log_put_newest(&text, path, &(struct json_log_selection){count_max, since_us, NULL}, &em), &em);
+	UNIT_OK(json_log_put_newest(&text, path, &(struct json_log_selection){count_max, since_us}, &em), &em);
 	entries = json_parse(text.data, text.len, NULL);
 	CU_ASSERT_FATAL(entries != NULL && json_count(entries) == strlen(nodes));
 	for (const struct json *entry = json_first(entries); entry != NULL; entry = json_next(entry))

@@ -23,7 +23,6 @@ struct fixture {
 	struct store *s;
 	sqlite3 *w;       /* the writer connection */
 	sqlite3 *r;       /* a reader connection */
-	bool whole_pages; /* records are to hold no deltas */
 };
 
 #define SQL(db, ...)   fixture_sql(__LINE__, db, __VA_ARGS__)
@@ -103,13 +102,8 @@ static inline bool fixture_verifies(struct store *s)
 
 static inline enum db_err fixture_open_only(struct fixture *f, struct errmsg *em)
 {
-	enum db_err err;
-
 	f->options.dir = f->dir;
-	err = store_open(&f->s, &f->options, em);
-	if (err == DB_OK)
-		store_set_deltas(f->s, !f->whole_pages);
-	return err;
+	return store_open(&f->s, &f->options, em);
 }
 
 /* Makes everything sealed durable and visible. */

@@ -164,7 +164,7 @@ static enum db_err decode_exact(struct wire_msg *out, const uint8_t *bytes, size
 	memcpy(*copy, bytes, len);
 	err = wire_decode(out, *copy, len, NULL, &em);
 	if (err != DB_OK) {
-		CU_ASSERT_EQUAL(err, DB_INVALID);
+		CU_ASSERT(err == DB_INVALID || err == DB_TOO_OLD);
 		CU_ASSERT_TRUE(em.text[0] != '\0');
 	}
 	return err;
@@ -411,66 +411,33 @@ static void a_full_term_history_travels_and_one_more_does_not(void)
 	buf_fini(&b);
 }
 
-/* What the last field of a status was before it had a version: an older sender's, and that of a successor which adds
- * fields. */
-static void other_minor_versions_are_understood(void)
+UNIT_TEST(only_commands_and_their_replies_are_taken_from_a_release_that_is_too_old)
+{
+	static struct wire_msg got;
+	struct buf b = {0};
+
+	for (size_t i = 0; i < TYPE_COUNT; i++) {
+		const bool is_command = all_types[i] == WIRE_CLI_REQUEST || all_types[i] == WIRE_CLI_REPLY;
+		struct errmsg em = {0};
+
+		encode(&b, all_types[i]);
+		b.data[5] = WIRE_MINOR_OLDEST - 1;
+		UNIT_EQ(wire_decode(&got, b.data, b.len, NULL, &em), is_command ? DB_OK : DB_TOO_OLD);
+		if (is_command)
+			UNIT_EQ(wire_check_release(&got.head, &em), DB_TOO_OLD);
+		UNIT_CONTAINS(em.text, "node1 runs a release before 0.8.0: upgrade to 0.8.0 first");
+	}
+	buf_fini(&b);
+}
+
+/* A successor adds fields. */
+static void newer_minor_versions_are_understood(void)
 {
 	static struct wire_msg got;
 	struct buf b = {0};
 	uint8_t *copy;
-	size_t i, version_bytes, catch_up_bytes = 1 + 3 * 8;
 
-	encode(&b, WIRE_COMMIT);
-	CU_ASSERT(decode_exact(&got, b.data, b.len, &copy) == DB_OK && got.body.commit.archived_lsn == 17);
-	free(copy);
-	b.data[5] = 10;
-	CU_ASSERT(decode_exact(&got, b.data, b.len - 8, &copy) == DB_OK && got.body.commit.current_ms == 0);
-	free(copy);
-	b.data[5] = 4;
-	CU_ASSERT(decode_exact(&got, b.data, b.len - 16, &copy) == DB_OK && got.body.commit.archived_lsn == 0);
-	free(copy);
-	encode(&b, WIRE_NODE_STATUS);
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
-	CU_ASSERT_EQUAL(got.head.minor, WIRE_MINOR);
-	CU_ASSERT(got.body.status.received_bytes == 4096 && got.body.status.lacks_space);
-	free(copy);
-	b.data[5] = 10;
-	b.len -= 8 + 8 + 1;
-	CU_ASSERT(decode_exact(&got, b.data, b.len, &copy) == DB_OK && got.body.status.first_lsn == 0);
-	free(copy);
-	b.data[5] = 4;
-	b.len -= 3 * 8 + 4; /* the archive's state, without an error */
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
-	CU_ASSERT_STRING_EQUAL(got.body.status.version, "1.2.3");
-	CU_ASSERT_EQUAL(got.body.status.catch_up.left_ms, 3000);
-	CU_ASSERT(strcmp(got.body.status.unfit, "full") == 0 && got.body.status.starved);
-	CU_ASSERT(got.body.status.records_by_libnng && got.body.status.control_by_libnng);
-	free(copy);
-	b.data[5] = 3;
-	b.len -= 4 + strlen("full") + 3;
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
-	CU_ASSERT(got.body.status.unfit[0] == '\0' && !got.body.status.starved);
-	CU_ASSERT(!got.body.status.records_by_libnng && !got.body.status.control_by_libnng);
-	free(copy);
-	b.data[5] = 2;
-	b.len -= 8 + 8 + 9; /* lease, failovers, no members of the log */
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_OK);
-	CU_ASSERT_EQUAL(got.body.status.minor, 2);
-	free(copy);
-	b.data[5] = 1;
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len - catch_up_bytes, &copy), DB_OK);
-	CU_ASSERT_EQUAL(got.body.status.catch_up.by, WIRE_CATCH_UP_NONE);
-	free(copy);
-	b.len -= catch_up_bytes;
-	version_bytes = 4 + strlen("1.2.3");
-	b.data[5] = 0;
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len, &copy), DB_INVALID); /* it had none: what is this? */
-	free(copy);
-	CU_ASSERT_EQUAL(decode_exact(&got, b.data, b.len - version_bytes, &copy), DB_OK);
-	CU_ASSERT_STRING_EQUAL(got.body.status.version, "");
-	CU_ASSERT_STRING_EQUAL(got.body.status.reason, "disk \"full\", caf\xc3\xa9");
-	free(copy);
-	for (i = 0; i < TYPE_COUNT; i++) {
+	for (size_t i = 0; i < TYPE_COUNT; i++) {
 		encode(&b, all_types[i]);
 		b.data[5] = WIRE_MINOR + 1;
 		buf_put_u64le(&b, 4711);
@@ -610,7 +577,7 @@ int main(void)
 	    {"random garbage is survived", random_garbage_is_survived},
 	    {"lying lengths and counts are refused", lying_lengths_and_counts_are_refused},
 	    {"a full term history travels, one more does not", a_full_term_history_travels_and_one_more_does_not},
-	    {"other minor versions are understood", other_minor_versions_are_understood},
+	    {"newer minor versions are understood", newer_minor_versions_are_understood},
 	    {"strangers are refused by name", strangers_are_refused_by_name},
 	    {"control characters never reach a log", control_characters_never_reach_a_log},
 	    {"strings without an end are cut when sent", strings_without_an_end_are_cut_when_sent},

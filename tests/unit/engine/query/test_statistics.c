@@ -65,7 +65,7 @@ static bool counts_as_automatic(sqlite3 *db, const char *stat)
 
 	UNIT_EQ(sql_exec(db, "UPDATE sqlite_stat1 SET stat = %Q; UPDATE _grizzly_statistics SET stat = %Q", stat, stat),
 		SQLITE_OK);
-	UNIT_EQ(statistics_find_automatic(db, &are_found), SQLITE_OK);
+	UNIT_EQ(statistics_find_automatic(db, false, &are_found), SQLITE_OK);
 	return are_found;
 }
 

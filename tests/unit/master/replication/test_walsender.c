@@ -550,8 +550,6 @@ static enum walreceiver_state state_of(const struct receiving *r)
 struct fixture {
 	struct sending s;
 	struct receiving r;
-	uint8_t minor; /* version of the replica */
-	uint8_t master_minor;
 	bool lacks_lease;
 	uint64_t delay_ms;        /* of each message of the master */
 	uint64_t clock_offset_ms; /* by which the replica's clock is ahead */
@@ -565,7 +563,7 @@ static void deliver_replies(struct fixture *f)
 
 	for (i = 0; i < f->r.reply_count; i++) {
 		if (f->r.replies[i].head.type == WIRE_POSITION)
-			walsender_on_position(f->s.walsender, &f->r.replies[i].body.position, f->minor);
+			walsender_on_position(f->s.walsender, &f->r.replies[i].body.position);
 		else if (f->r.replies[i].head.type == WIRE_SNAPSHOT_WANT)
 			walsender_on_want(f->s.walsender, &f->r.replies[i].body.snapshot_want);
 		else if (walsender_on_ack(f->s.walsender, &f->r.replies[i].body.ack, f->now_ms) &&
@@ -598,10 +596,7 @@ static bool send_next(struct fixture *f, struct wire_msg *msg)
 	f->now_ms++;
 	walsender_on_tick(f->s.walsender, f->now_ms);
 	walsender_set_current(f->s.walsender, f->lacks_lease ? 0 : f->now_ms);
-	if (!walsender_next(f->s.walsender, f->s.committed_lsn, true, f->now_ms, msg))
-		return false;
-	msg->head.minor = f->master_minor;
-	return true;
+	return walsender_next(f->s.walsender, f->s.committed_lsn, true, f->now_ms, msg);
 }
 
 static void receive(struct fixture *f, const struct wire_msg *msg)
@@ -655,7 +650,6 @@ static struct fixture *fixture_create(uint64_t term)
 	struct fixture *f = calloc(1, sizeof(*f));
 
 	CU_ASSERT_PTR_NOT_NULL_FATAL(f);
-	f->minor = f->master_minor = WIRE_MINOR;
 	sending_start(&f->s, term);
 	receiving_start(&f->r);
 	return f;
@@ -927,45 +921,6 @@ static void test_messages_keep_to_a_smaller_limit(void)
 	fixture_free(f);
 }
 
-/* Seals a record as a program with deltas writes it; it changes nothing. */
-static void log_seal_with_deltas(struct memory_log *log)
-{
-	struct wal_record r = {.type = WAL_PAGES,
-			       .has_deltas = true,
-			       .lsn = log->last_lsn + 1,
-			       .term = 1,
-			       .db_size_pages = 1,
-			       .prev_checksum = checksum_of(log, log->last_lsn)};
-	uint8_t bytes[WAL_RECORD_HEADER_SIZE];
-
-	r.checksum = wal_record_checksum(&r, NULL, 0);
-	wal_record_encode_header(&r, bytes);
-	log_push(log, bytes, sizeof(bytes));
-}
-
-static void test_an_older_program_gets_a_snapshot_in_place_of_records_with_deltas(void)
-{
-	struct fixture *f = fixture_create(1);
-	unsigned old;
-
-	for (old = 0; old < 2; old++) {
-		log_seal(&f->s.log, 1, 1, 1);
-		f->minor = (uint8_t)(WIRE_MINOR_DELTAS - old);
-		connect_line(f);
-		run(f);
-		log_seal_with_deltas(&f->s.log);
-		log_seal(&f->s.log, 1, 1, 2); /* from here on the master knows, and writes whole pages */
-		f->s.committed_lsn = f->s.log.last_lsn - 1;
-		run(f);
-		f->now_ms += WALSENDER_HELLO_RETRY_MS;
-		run(f);
-		CU_ASSERT_EQUAL(f->s.snapshots, old);
-		CU_ASSERT_EQUAL(state_of(&f->r), WALRECEIVER_STREAMING);
-		CU_ASSERT_EQUAL(f->r.log.last_lsn, f->s.log.last_lsn);
-	}
-	fixture_free(f);
-}
-
 /* The log has reached its cap: what the replica still needs is taken from it, in the middle of a record. */
 static void test_a_sender_that_is_cut_off_finds_out_that_a_snapshot_is_needed(void)
 {
@@ -1035,20 +990,6 @@ static void test_a_snapshot_moves_and_sends_again_what_has_changed(void)
 	CU_ASSERT_EQUAL(f->r.received, SNAPSHOT_PAGES);
 	/* Once each, though they changed two or three times; of the last window only what was offered before. */
 	CU_ASSERT(f->r.replaced_pages > 0 && f->r.replaced_pages <= SNAPSHOT_PAGES / CHANGING);
-	CU_ASSERT_EQUAL(state_of(&f->r), WALRECEIVER_STREAMING);
-	check_equal(f);
-	fixture_free(f);
-}
-
-static void test_a_snapshot_does_not_move_for_an_older_replica(void)
-{
-	struct fixture *f = far_behind(5);
-
-	f->minor = WIRE_MINOR_MOVES - 1;
-	step_into_snapshot(f);
-	CU_ASSERT_FALSE(move_on(f));
-	run(f);
-	CU_ASSERT_EQUAL(f->r.moves, 0);
 	CU_ASSERT_EQUAL(state_of(&f->r), WALRECEIVER_STREAMING);
 	check_equal(f);
 	fixture_free(f);
@@ -1229,11 +1170,10 @@ static void run_for(struct fixture *f, uint64_t ms)
 		step(f);
 }
 
-static struct fixture *in_step(uint8_t master_minor)
+static struct fixture *in_step(void)
 {
 	struct fixture *f = fixture_create(1);
 
-	f->master_minor = master_minor;
 	f->clock_offset_ms = 777777;
 	log_seal(&f->s.log, 1, 0, 0);
 	connect_line(f);
@@ -1244,7 +1184,7 @@ static struct fixture *in_step(uint8_t master_minor)
 
 UNIT_TEST(a_message_that_has_waited_does_not_make_a_replica_current)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 	struct wire_msg late;
 
 	while (!send_next(f, &late))
@@ -1277,7 +1217,7 @@ UNIT_TEST(a_long_round_trip_is_part_of_the_lag_but_keeps_a_replica_up)
 
 UNIT_TEST(the_lag_grows_while_the_master_has_no_lease)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 
 	f->lacks_lease = true;
 	run_for(f, 3000);
@@ -1290,7 +1230,7 @@ UNIT_TEST(the_lag_grows_while_the_master_has_no_lease)
 
 UNIT_TEST(the_lag_stays_small_in_an_idle_cluster_and_under_constant_writes)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 
 	for (int i = 0; i < 600; i++) {
 		run_for(f, 100);
@@ -1306,26 +1246,23 @@ UNIT_TEST(the_lag_stays_small_in_an_idle_cluster_and_under_constant_writes)
 
 UNIT_TEST(a_master_that_has_committed_nothing_makes_no_replica_current)
 {
-	for (uint8_t minor = WIRE_MINOR_LAG - 1; minor <= WIRE_MINOR_LAG; minor++) {
-		struct fixture *f = fixture_create(1);
+	struct fixture *f = fixture_create(1);
 
-		f->master_minor = minor;
-		log_seal(&f->s.log, 1, 0, 0);
-		connect_line(f);
-		while (f->now_ms < 2000) {
-			f->s.committed_lsn = 0;
-			f->lacks_lease = true; /* the sender gives no time before its first commit */
-			step(f);
-		}
-		CU_ASSERT_EQUAL(f->r.log.durable_lsn, 1);
-		CU_ASSERT(!receiver_status(f).caught_up && lag_ms(f) >= 2000);
-		fixture_free(f);
+	log_seal(&f->s.log, 1, 0, 0);
+	connect_line(f);
+	while (f->now_ms < 2000) {
+		f->s.committed_lsn = 0;
+		f->lacks_lease = true; /* the sender gives no time before its first commit */
+		step(f);
 	}
+	CU_ASSERT_EQUAL(f->r.log.durable_lsn, 1);
+	CU_ASSERT(!receiver_status(f).caught_up && lag_ms(f) >= 2000);
+	fixture_free(f);
 }
 
 UNIT_TEST(messages_that_have_arrived_share_one_sync)
 {
-	struct fixture *f = in_step(WIRE_MINOR_LAG - 1);
+	struct fixture *f = in_step();
 
 	for (int i = 0; i < 50; i++) {
 		log_seal(&f->s.log, 1, 1, i);
@@ -1342,7 +1279,7 @@ UNIT_TEST(messages_that_have_arrived_share_one_sync)
 
 UNIT_TEST(a_window_gathers_records_until_the_replica_acknowledges)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 	unsigned messages = 0;
 
 	walsender_set_window(f->s.walsender, true);
@@ -1364,7 +1301,7 @@ UNIT_TEST(a_window_gathers_records_until_the_replica_acknowledges)
 
 UNIT_TEST(a_replica_lacks_space_across_its_attempts_until_the_record_fits)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 
 	f->r.append_fails = DB_FULL;
 	log_seal(&f->s.log, 1, 1, 1);
@@ -1508,7 +1445,7 @@ static void step_slowly(struct fixture *f)
 /* Over a slow link, a replica whose disk fills twice gets the answer to a position that it has passed since. */
 UNIT_TEST(a_late_start_cuts_no_acknowledged_record)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 	const uint64_t lsn = f->s.log.last_lsn + 1;
 	struct wire_msg late;
 
@@ -1529,7 +1466,7 @@ UNIT_TEST(a_late_start_cuts_no_acknowledged_record)
 	log_seal(&f->s.log, 1, 1, 2);
 	while (state_of(&f->r) != WALRECEIVER_POSITIONED)
 		step_slowly(f);
-	walsender_on_position(f->s.walsender, &late.body.position, f->minor);
+	walsender_on_position(f->s.walsender, &late.body.position);
 	step_slowly(f);
 	UNIT_EQ(f->msg.head.type, WIRE_START);
 	deliver_replies(f);
@@ -1545,7 +1482,7 @@ UNIT_TEST(a_late_start_cuts_no_acknowledged_record)
 /* Returns a pair whose replica has neither applied nor cut the master's last record. */
 static struct fixture *with_unapplied_record(enum db_err why)
 {
-	struct fixture *f = in_step(WIRE_MINOR);
+	struct fixture *f = in_step();
 
 	f->r.apply_fails = why;
 	f->r.cut_fails = true;
@@ -1587,7 +1524,7 @@ UNIT_TEST(a_late_start_behind_a_record_that_was_cut_since_costs_no_snapshot)
 		step_slowly(f);
 	step_slowly(f);
 	UNIT_EQ(state_of(&f->r), WALRECEIVER_POSITIONED);
-	walsender_on_position(f->s.walsender, &late.body.position, f->minor);
+	walsender_on_position(f->s.walsender, &late.body.position);
 	step_slowly(f);
 	UNIT_EQ(f->msg.head.type, WIRE_START);
 
@@ -1754,7 +1691,7 @@ static void deliver_oldest_reply(struct fixture *f)
 UNIT_TEST(a_slow_link_and_a_disk_that_fills_at_random_lose_no_acknowledged_record)
 {
 	for (unsigned seed = 1; seed <= 200; seed++) {
-		struct fixture *f = in_step(WIRE_MINOR);
+		struct fixture *f = in_step();
 		bool holds_all = true;
 
 		srand(seed);
@@ -1859,12 +1796,12 @@ static void test_a_sender_believes_only_what_can_be(void)
 
 	walsender_on_connected(f->s.walsender, true, 1);
 	position.stream_id = 1001; /* of the HELLO to come */
-	walsender_on_position(f->s.walsender, &position, WIRE_MINOR);
+	walsender_on_position(f->s.walsender, &position);
 	CU_ASSERT_EQUAL(sender_state(f), WALSENDER_HELLO);
 	CU_ASSERT(walsender_next(f->s.walsender, 0, false, 2, &f->msg));
 	CU_ASSERT_EQUAL(f->msg.head.type, WIRE_HELLO);
 	position.stream_id = ack.stream_id = f->msg.body.hello.stream_id;
-	walsender_on_position(f->s.walsender, &position, WIRE_MINOR);
+	walsender_on_position(f->s.walsender, &position);
 	CU_ASSERT_EQUAL(sender_state(f), WALSENDER_STREAMING);
 	ack.durable_lsn = f->s.log.last_lsn + 1;
 	CU_ASSERT_FALSE(walsender_on_ack(f->s.walsender, &ack, 3)); /* never written */
@@ -1881,27 +1818,25 @@ static bool has_readers(const struct fixture *f)
 	return status.has_readers;
 }
 
-static void test_only_a_new_replica_can_say_that_it_has_no_readers(void)
+static void test_a_replica_says_whether_it_has_readers(void)
 {
-	for (uint8_t minor = WIRE_MINOR_LAG - 1; minor <= WIRE_MINOR_LAG; minor++) {
-		struct fixture *f = fixture_create(1);
-		struct wire_position position = {0};
-		struct wire_ack ack = {0};
+	struct fixture *f = fixture_create(1);
+	struct wire_position position = {0};
+	struct wire_ack ack = {0};
 
-		walsender_on_connected(f->s.walsender, true, 1);
-		CU_ASSERT(walsender_next(f->s.walsender, 0, false, 2, &f->msg));
-		position.stream_id = ack.stream_id = f->msg.body.hello.stream_id;
-		walsender_on_position(f->s.walsender, &position, minor);
-		CU_ASSERT(has_readers(f));
-		CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 3));
-		CU_ASSERT_EQUAL(has_readers(f), minor < WIRE_MINOR_LAG);
-		ack.has_readers = true;
-		CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 4));
-		CU_ASSERT(has_readers(f));
-		walsender_on_connected(f->s.walsender, false, 5);
-		CU_ASSERT_FALSE(has_readers(f));
-		fixture_free(f);
-	}
+	walsender_on_connected(f->s.walsender, true, 1);
+	CU_ASSERT(walsender_next(f->s.walsender, 0, false, 2, &f->msg));
+	position.stream_id = ack.stream_id = f->msg.body.hello.stream_id;
+	walsender_on_position(f->s.walsender, &position);
+	CU_ASSERT(has_readers(f));
+	CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 3));
+	CU_ASSERT_FALSE(has_readers(f));
+	ack.has_readers = true;
+	CU_ASSERT(walsender_on_ack(f->s.walsender, &ack, 4));
+	CU_ASSERT(has_readers(f));
+	walsender_on_connected(f->s.walsender, false, 5);
+	CU_ASSERT_FALSE(has_readers(f));
+	fixture_free(f);
 }
 
 int main(void)
@@ -1911,7 +1846,7 @@ int main(void)
 	    {"a hello said again leaves the stream as it is", test_a_hello_said_again_leaves_the_stream_as_it_is},
 	    {"a stream taken over goes back to its master", test_a_stream_taken_over_goes_back_to_its_master},
 	    {"a sender believes only what can be", test_a_sender_believes_only_what_can_be},
-	    {"only a new replica can say that it has no readers", test_only_a_new_replica_can_say_that_it_has_no_readers},
+	    {"a replica says whether it has readers", test_a_replica_says_whether_it_has_readers},
 	    {"an empty replica gets everything", test_an_empty_replica_gets_everything},
 	    {"a record larger than a message travels in pieces", test_a_record_larger_than_a_message_travels_in_pieces},
 	    {"a connection lost inside a large record starts it again",
@@ -1926,14 +1861,11 @@ int main(void)
 	    {"small messages share a sync while the replica is behind",
 	     test_small_messages_share_a_sync_while_the_replica_is_behind},
 	    {"messages keep to a smaller limit", test_messages_keep_to_a_smaller_limit},
-	    {"an older program gets a snapshot in place of records with deltas",
-	     test_an_older_program_gets_a_snapshot_in_place_of_records_with_deltas},
 	    {"a sender that is cut off finds out that a snapshot is needed",
 	     test_a_sender_that_is_cut_off_finds_out_that_a_snapshot_is_needed},
 	    {"a snapshot that is cut off begins again", test_a_snapshot_that_is_cut_off_begins_again},
 	    {"a snapshot moves and sends again what has changed",
 	     test_a_snapshot_moves_and_sends_again_what_has_changed},
-	    {"a snapshot does not move for an older replica", test_a_snapshot_does_not_move_for_an_older_replica},
 	    {"a snapshot goes on where a lost connection cut it short",
 	     test_a_snapshot_goes_on_where_a_lost_connection_cut_it_short},
 	    {"a replica knows its lag only once it has caught up",

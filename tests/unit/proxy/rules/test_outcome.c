@@ -157,25 +157,16 @@ UNIT_TEST(a_key_has_the_masters_time_whatever_the_local_clock_says)
 	CU_ASSERT(!master_clock_is_current(&c, (struct local_time){50, 7000}));
 }
 
-UNIT_TEST(a_key_keeps_its_bucket_until_it_is_revoked)
+UNIT_TEST(a_key_keeps_its_bucket)
 {
-	const struct failure refused = {FAILURE_REPORTED, {.code = QUERY_BAD_REQUEST}};
-	struct outcome o = commit_with(KEY_OF_PROXY), copy;
+	struct outcome o = commit_with(KEY_OF_PROXY);
 
 	o.plan.may_name_bucket = true;
 	outcome_choose_bucket(&o, 7);
 	UNIT_EQ(after(&o, &broken), NEXT_SEND);
 	outcome_choose_bucket(&o, 8);
 	UNIT_EQ(o.bucket, 7);
-	UNIT_EQ(after(&o, &refused), NEXT_REVOKE);
-	copy = o;
-	CU_ASSERT(outcome_after_revocation(&copy, REVOCATION_UNKNOWN, true) == NEXT_RESPOND && copy.is_in_doubt);
-	copy = o;
-	UNIT_EQ(outcome_after_revocation(&copy, REVOCATION_REVOKED, true), NEXT_SEND_NEW_KEY);
-	outcome_choose_bucket(&copy, 8);
-	CU_ASSERT(copy.bucket == 0 && !copy.is_in_doubt);
-	UNIT_EQ(outcome_after_revocation(&o, REVOCATION_COMMITTED, true), NEXT_SEND_AS_READS);
-	copy = o;
-	CU_ASSERT(after_constraint(&copy) == NEXT_RESPOND && copy.is_in_doubt);
+	UNIT_EQ(outcome_after_revocation(&o, REVOCATION_COMMITTED, true), NEXT_SEND);
+	UNIT_EQ(o.bucket, 7);
 	CU_ASSERT(after(&o, &success) == NEXT_RESPOND && !o.is_in_doubt);
 }

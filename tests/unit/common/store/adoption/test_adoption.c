@@ -446,7 +446,7 @@ static struct wal_record last_record(struct fixture *f)
 	return record;
 }
 
-UNIT_TEST(a_large_update_is_stored_as_deltas_if_every_node_reads_them)
+UNIT_TEST(a_large_update_is_stored_as_deltas)
 {
 	static const char update[] = "UPDATE c SET n = n + 1";
 	struct fixture f;
@@ -454,10 +454,8 @@ UNIT_TEST(a_large_update_is_stored_as_deltas_if_every_node_reads_them)
 	set_up(&f);
 	SQL(f.w, "CREATE TABLE c AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1500) "
 		 "SELECT 10 AS n, randomblob(3000) FROM n");
-	store_set_deltas(f.s, false);
 	UNIT_EQ(adopt(&f, begin_trial(&f, update)), ADOPTION_OK);
-	CU_ASSERT(!last_record(&f).has_deltas);
-	store_set_deltas(f.s, true);
+	CU_ASSERT(last_record(&f).has_deltas);
 	UNIT_EQ(stage(begin_trial(&f, update)), ADOPTION_OK);
 	SQL(f.w, "UPDATE c SET n = n + 7 WHERE rowid = 900"); /* This outdates one of the deltas. */
 	UNIT_LT(last_record(&f).payload_len, 20 * WAL_PAGE_SIZE);
