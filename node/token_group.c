@@ -111,7 +111,7 @@ static bool is_running(struct http_transfer *t)
 	return !atomic_load(&((struct token_group *)t->arg)->thread.stopping);
 }
 
-/* DB_BUSY: it is worth trying again at once. DB_UNAVAILABLE: the partition is down, or runs release 0.3.0. */
+/* DB_BUSY: it is worth trying again at once. DB_UNAVAILABLE: the partition is down. */
 static enum db_err exchange(struct token_group *g, struct partition_tries *to, struct errmsg *em)
 {
 	const uint8_t *receiver = g->catalog->partitions[to->partition].cluster_id;
@@ -135,7 +135,7 @@ static enum db_err exchange(struct token_group *g, struct partition_tries *to, s
 		t.body = sealed.data;
 		t.body_len = sealed.len;
 		remote_access_tls(access, to->address, false, &t.tls);
-		if (http_blocking_run(&client, &t, em) != DB_OK || t.status == 405)
+		if (http_blocking_run(&client, &t, em) != DB_OK)
 			err = DB_UNAVAILABLE;
 		else if (t.status == 200)
 			err = merge(g->env, &response, &key, NULL, em);

@@ -1,8 +1,7 @@
 #!/bin/bash
 # Makes this machine a host of the cluster whose files lie beside this script. make-setup.sh copies it there as install.sh.
 #
-# Each step compares what is with what should be, so a later run completes an interrupted one. The script also works with
-# the package of 0.7.0.
+# Each step compares what is with what should be, so a later run completes an interrupted one.
 # Exit codes: 0 the service runs with these files, 1 failed or refused, 2 bad options.
 set -euo pipefail
 shopt -s nullglob

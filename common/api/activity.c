@@ -86,7 +86,7 @@ static bool is_active(const struct activity *a)
 }
 
 /* With these fields a client could hide its request behind another one, or from the statistics. Only the doubt about
- * an earlier try is accepted from anybody, because a replica of release 0.4.0 cannot prove that it is a node. */
+ * an earlier try is accepted from anybody, because it can only turn a refusal into an unknown outcome. */
 static void read_header(struct activity *a, const char *header, bool is_trusted)
 {
 	char *rest;

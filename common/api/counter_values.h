@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Passes query_request.counters to another node. Releases before 0.7.0 ignore it. */
+/* Passes query_request.counters to another node. */
 #define COUNTER_VALUES_HEADER      "Grizzly-Counter-Values"
 #define COUNTER_VALUES_HEADER_SIZE 96
 

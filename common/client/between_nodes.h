@@ -23,7 +23,7 @@
 /* Another partition has sent the request whole to this one. The value is the version of the sender's catalog. */
 #define PARTITION_HEADER "Grizzly-Partition"
 
-/* The write comes from a stream: see query_request.reports_counters. Releases before 0.6.0 ignore it. */
+/* The write comes from a stream: see query_request.reports_counters. */
 #define COUNTERS_HEADER "Grizzly-Counters"
 
 /* Names the client's request for SHOW QUERIES and CANCEL QUERY (common/api/activity.h). */

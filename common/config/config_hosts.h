@@ -23,7 +23,7 @@ enum db_err config_take_over(struct cluster_config *own, const struct json *sett
 struct json *config_agreed(const struct cluster_config *c);
 /* Frees a config_agreed(), and returns its part on which commits and elections rely: durability and lease_ms. */
 struct json *config_take_quorum_settings(struct json *agreed);
-/* Has those settings of a supervisor. Its nodes use them, whatever the files say by now. Older nodes ignore it. */
+/* Has those settings of a supervisor. Its nodes use them, whatever the files say by now. */
 #define CONFIG_AGREED_VARIABLE "GRIZZLY_AGREED_SETTINGS"
 /* Reads the text of that variable. DB_INVALID. */
 enum db_err config_read_agreed(struct cluster_config *c, const char *text, struct errmsg *em);

@@ -16,11 +16,10 @@ enum config_use {
 	/* `run --config F` starts a cluster whose cluster.json has another value than F: the first release did not
 	 * compare it, or had another default, which F may repeat. */
 	CONFIG_MAY_DIFFER = 4,
-	CONFIG_OWN = 8,     /* about one host: a host that joins does not take it over */
-	CONFIG_AGREED = 16, /* all hosts of a cluster must have the same value */
-	/* An earlier release has another default, so a value that the user has set differs from none, whatever it is. */
-	CONFIG_NEW_DEFAULT = 32,
-	CONFIG_UNLISTED = 64, /* for the tests: it works, but the manual omits it */
+	CONFIG_OWN = 8,          /* about one host: a host that joins does not take it over */
+	CONFIG_AGREED = 16,      /* all hosts of a cluster must have the same value */
+	CONFIG_NEW_DEFAULT = 32, /* see config_compared_name() */
+	CONFIG_UNLISTED = 64,    /* for the tests: it works, but the manual omits it */
 };
 
 /* Every key with its value; reading it gives the same configuration. out->failed when memory is short. */

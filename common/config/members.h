@@ -97,8 +97,7 @@ bool members_equal(const struct members *a, const struct members *b);
 bool members_name_hosts(const struct members *m);
 /* True for a host name: letters, digits and "-_." that are not an IPv4 address. */
 bool members_host_is_name(const char *host);
-/* True if m has a host name, a number above MEMBERS_MAX, or awaited. Programs before WIRE_MINOR_NAMES cannot read
- * it. */
+/* True if m has a host name, a number above MEMBERS_MAX, or awaited. The first form cannot hold these. */
 bool members_need_form2(const struct members *m);
 bool members_is_on(const struct members_entry *e, const char *host); /* true also if the entry names no host */
 uint32_t members_on_host(const struct members *m, const char *host); /* bit n: entry n is present, and there */

@@ -14,12 +14,12 @@
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
  * follow it in the same `data`. Directly before an 'S', it describes a table that this statement drops or renames
- * without events for its rows. `statement` is a raw u32, which releases up to 0.7.0 ignore: in a transaction with a
+ * without events for its rows. `statement` is a raw u32, which releases up to 0.7.0 omit: in a transaction with a
  * barrier, the number from 1 of the client's statement that has changed the rows.
  *
  * `keys` follow the 'S' of an ALTER that changes a key's name or type, one for each partition. They have the rows with
- * their old and their new key, or a lone 'T' if those did not fit. They are only for Kafka, so they take no seq, and
- * releases up to 0.7.0 see a description without rows. They end the `data`, or those would apply it to a later 'S'.
+ * their old and their new key, or a lone 'T' if those did not fit. They are only for Kafka, so they take no seq. They
+ * end the `data`.
  *
  * Pure; out->failed reports a lack of memory.
  */
@@ -44,18 +44,17 @@ enum feed_op {
 	FEED_BARRIER = 'B',
 };
 
-/* One raw byte about the rows after a 'T'. Release 0.3.0 ignores it. */
+/* One raw byte about the rows after a 'T'. */
 enum feed_flag {
 	FEED_MOVED = 1,       /* a move between partitions has changed them */
 	FEED_PARTITIONED = 2, /* this and the next are only set for a group's feed */
 	FEED_LOCAL_ROWID = 4, /* their rowids repeat in other partitions, and change in a move */
-	FEED_RENAMED = 8,     /* only their table's name has changed; release 0.4.0 ignores this */
+	FEED_RENAMED = 8,     /* only their table's name has changed */
 };
 
 enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };
 enum feed_object { FEED_OF_TABLE, FEED_OF_VIEW, FEED_OF_INDEX, FEED_OF_TRIGGER };
-/* The stored type of an ALTER TABLE under PRAGMA legacy_alter_table. There is no ALTER VIEW. Releases up to 0.7.0 treat
- * views and tables alike, but refuse any new value or field. */
+/* The stored type of an ALTER TABLE under PRAGMA legacy_alter_table. There is no ALTER VIEW. */
 #define FEED_OF_LEGACY_TABLE FEED_OF_VIEW
 
 /* Begins an entry, and returns its offset for feed_entry_end(). The caller appends the body in between. */

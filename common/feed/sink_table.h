@@ -3,7 +3,7 @@
  *
  * The master's sink thread writes it (node/sinks/sinks.h). `position` is the id up to which the receiver has confirmed
  * the feed, or NULL before the sink has begun. If it ends with SINK_STOPPED_TAG, only REMOVE SINK starts
- * the sink again. With SINK_RECOVERED_TAG it is GONE, also for a master of an older version.
+ * the sink again. With SINK_RECOVERED_TAG it is GONE.
  *
  * _grizzly_sink_filters(name, tables) has the "tables" that belong to a sink's position, as JSON.
  * _grizzly_sink_topics(name) lists the tables that may have rows in Kafka. Each table is created when it is needed.

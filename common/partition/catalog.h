@@ -26,7 +26,7 @@
 /* The newest _grizzly_group.format that catalog_read() accepts; it returns SQLITE_FORMAT for a later one. */
 #define CATALOG_FORMAT 1
 
-/* The tables that release 0.3.0 lacks and ignores. A master adds them to an older catalog; the SQL is idempotent. */
+/* The tables that a catalog of release 0.3.0 lacks. A master adds them; the SQL is idempotent. */
 #define CATALOG_ADDITIONS_SQL MARKS_TABLES_SQL FORMER_TABLES_SQL RECEIPT_COPIES_SQL
 
 /* owners has the number of a partition for each bucket. addresses is "host:port,host:port…". kind is 'partitioned' or
@@ -48,8 +48,8 @@
 	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
 	"zeroblob(16));" CATALOG_ADDITIONS_SQL
 
-/* A router sends this text after an import of ids. Since release 0.7.0 a partition then also raises its revision, by
- * which open transactions tell an import from DDL, even if an older router has run it. */
+/* A router sends this text after an import of ids. A partition then also raises its revision, by which open
+ * transactions tell an import from DDL. */
 #define CATALOG_IMPORT_SQL "UPDATE _grizzly_group SET version = version + 1"
 
 /* The stored values of is_refilled in FORMER_TABLES. */
@@ -66,15 +66,13 @@ enum former_state {
 	"ROWID;"
 
 /* For each such name, the tables that looked like copies when it was given up. key is the copy's column for the
- * partition key, or NULL for a reference table. The table appears with its first row; releases before 0.5.0 ignore
- * it. */
+ * partition key, or NULL for a reference table. The table appears with its first row. */
 #define FORMER_COPIES "_grizzly_former_copies"
 #define FORMER_COPIES_SQL                                                                                              \
 	"CREATE TABLE IF NOT EXISTS " FORMER_COPIES "(name TEXT COLLATE NOCASE, copy TEXT COLLATE NOCASE, key TEXT, "  \
 	"PRIMARY KEY (name, copy)) WITHOUT ROWID"
 
-/* Copies of other partitions' idempotency records (partition/transaction/record_copies.h), with the time of the copy.
- * Releases up to 0.7.0 ignore the table. */
+/* Copies of other partitions' idempotency records (partition/transaction/record_copies.h), with their time. */
 #define RECEIPT_COPIES "_grizzly_receipt_copies"
 #define RECEIPT_COPIES_SQL                                                                                             \
 	"CREATE TABLE IF NOT EXISTS " RECEIPT_COPIES "(seq INTEGER PRIMARY KEY, source, source_seq, time_ms, "         \

@@ -2,8 +2,8 @@
  * exact_hash.h - carries the second hash of the rows that a transaction changes in reference tables.
  *
  * Unlike copied_hash, it tells apart the rows of a table without a primary key, and covers their rowids
- * (engine/query/partition_rules/group_rows.c). Releases up to 0.7.0 know only the first hash, so the second travels
- * where they ignore it, and is compared among the partitions that have it. 0 stands for none. Pure.
+ * (engine/query/partition_rules/group_rows.c). It has no field of its own, and is compared among the partitions that
+ * have it. 0 stands for none. Pure.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_EXACT_HASH_H
 #define GRIZZLY_COMMON_PARTITION_EXACT_HASH_H

@@ -68,7 +68,7 @@ static struct key_wait *holder_of(const struct key_waits *w, const struct key_wa
 	return bsearch(&wanted, w->items, w->count, sizeof(wanted), compare_ids);
 }
 
-/* A step with neither bit is from an older release, or its transaction has given way often enough. */
+/* The transaction of a step with neither bit has given way often enough. */
 static int harm_of(const struct key_waits *w, const struct key_wait *wait)
 {
 	if (w->are_for_claims)

@@ -13,7 +13,6 @@
 
 bool lock_wait_note(struct lock_wait *wait, const struct query_error *error, uint64_t now_ms)
 {
-	/* A master of release 0.7.0 or older also refuses a pipeline after a part of it has committed. */
 	if (error->code != QUERY_CONFLICT || error->reason != QUERY_REASON_LOCKED || error->outcome_unknown)
 		return false;
 	if (wait->since_ms == 0)

@@ -5,8 +5,8 @@
  * typed_value.h, except that hashes and the fields which are filled in later have eight bytes. Backups contain stored
  * steps, so a later format must keep the decoder for this one.
  *
- * Marks are where release 0.3.0 ignores them: in the parameter of a last, empty statement, and in the error message of
- * a reply without an error. A claimant is likewise in a field that its kind of step did not use before.
+ * Marks have no field of their own. They are in the parameter of a last, empty statement, and in the error message of
+ * a reply without an error. A claimant is likewise in a field that its kind of step does not otherwise use.
  */
 #include "common/partition/step.h"
 
@@ -521,9 +521,9 @@ static void step_result_decode(struct rd *in, struct step_result *result)
 
 /* ---- replies */
 
-_Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "older releases read these numbers");
+_Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "release 0.8.0 reads these numbers");
 
-/* Older releases refuse these reasons in the error's own field. */
+/* Release 0.8.0 refuses these reasons in the error's own field. */
 static const enum query_reason lock_reasons[] = {QUERY_REASON_NONE, QUERY_REASON_ROW_LOCKED, QUERY_REASON_DEADLOCK,
 						 QUERY_REASON_LOCK_LOST};
 

@@ -86,7 +86,7 @@ struct step {
 	bool qualifies_columns; /* as in struct query_request */
 	bool is_rejoin;         /* of a write or `describe`: it comes from partition/rebalance/rejoin.c */
 	unsigned flags;         /* of enum step_flag */
-	uint64_t stamp; /* of `open` and `execute` with a query: the current time for that, since release 0.6.0 */
+	uint64_t stamp;         /* of `open` and `execute` with a query: the current time for that */
 	uint64_t timeout_ms;
 	const struct step_statement *statements;
 	size_t statement_count;
@@ -241,7 +241,7 @@ enum step_status {
 
 /* This takes the place of `answer` in the reply to `execute`, and with those two statuses. */
 struct claims_reply {
-	bool is_present;      /* false: the partition runs a release before 0.6.0 */
+	bool is_present;      /* false: the step has named no claimant */
 	bool holds_locks;     /* the transaction has row locks there */
 	uint64_t blocker;     /* of BLOCKED: the holder's id for SHOW QUERIES; 0: unknown */
 	struct rd restricted; /* the text that SKIP LOCKED has run, without a NUL; else empty */

@@ -5,7 +5,7 @@
 #ifndef GRIZZLY_COMMON_PARTITION_STEP_OPS_H
 #define GRIZZLY_COMMON_PARTITION_STEP_OPS_H
 
-/* The flags of `open`, `prepare`, `decide` and `execute`. Release 0.3.0 ignores them, and refuses `execute`. */
+/* The flags of `open`, `prepare`, `decide` and `execute`. */
 enum step_flag {
 	STEP_FLAG_LOCKLESS = 1,  /* the transaction takes no locks before it commits */
 	STEP_FLAG_LONG = 2,      /* `execute` needs a slow-query thread */
@@ -13,12 +13,12 @@ enum step_flag {
 	STEP_FLAG_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
 	STEP_FLAG_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 	STEP_FLAG_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
-	/* Of a step whose transaction has locks. Release 0.4.0 ignores them. */
+	/* Of a step whose transaction has locks. */
 	STEP_FLAG_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
 	STEP_FLAG_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
 };
 
-/* The flags that go with a step's claimant. Releases before 0.6.0 ignore both. */
+/* The flags that go with a step's claimant. */
 enum claim_flag {
 	CLAIM_FLAG_ENABLED = 1,    /* the router has query.group_claims */
 	CLAIM_FLAG_STATEMENTS = 2, /* `execute` takes ordinary claims; without it only row locks count */
@@ -40,14 +40,14 @@ enum replay_flag {
 	REPLAY_FLAG_USES_VALUES = 32, /* in a reply: a new statement has used its time, its seed or a reserved rowid */
 };
 
-/* The operations of `status`. Releases before 0.6.0 take each for the first. */
+/* The operations of `status`. */
 enum status_op {
 	STATUS_IS_RUNNING,  /* at a router: OK if it has the attempt or the claimant id.random, and otherwise ABORTED */
 	STATUS_WAKE,        /* at a router: the wait of the claimant id.random is over */
 	STATUS_CLAIM_WAITS, /* returns the claimants that wait for others (key_waits.h) */
 	STATUS_END_DEADLOCK, /* ends the wait in the payload, which has the same form */
 	STATUS_HOLDERS_LIVE, /* the claimants in the payload, each a u64, have had row locks here, and are working */
-	STATUS_LOCKERS,      /* at a router: returns the transactions that DDL may pass; ABORTED before release 0.7.0 */
+	STATUS_LOCKERS,      /* at a router: returns the transactions that DDL may pass */
 };
 
 /* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */
@@ -56,7 +56,7 @@ enum run_op {
 	RUN_BUNDLE,    /* executes bundled_steps with one commit (partition/router/send.h) */
 	RUN_REPAIR,    /* runs statements that bring the catalog up to date */
 	RUN_HEARTBEAT, /* stores the marks that heartbeats have brought */
-	RUN_WAITS,     /* returns the steps that wait for locks (key_waits.h). Release 0.4.0 returns none */
+	RUN_WAITS,     /* returns the steps that wait for locks (key_waits.h) */
 };
 
 /* The operations of `describe` (partition/router/describe.h), with the same rule for repairs and heartbeats. */
@@ -92,7 +92,7 @@ enum feed_step_op {
 	FEED_STEP_PROGRESS, /* returns the merge's error as a blob, and its state */
 	FEED_STEP_PIN,      /* pins the current snapshot */
 	FEED_STEP_ROWS,     /* takes a table's index and a position; returns the next position, and blobs of inserts */
-	FEED_STEP_CHECK,    /* fails with CONFLICT if a node runs an older release */
+	FEED_STEP_CHECK,    /* always succeeds; only release 0.8.0 sends it */
 	FEED_STEP_START,    /* the local feed becomes part of the group's */
 	FEED_STEP_STOP,
 	FEED_STEP_SINKS, /* notifies too, and returns the sinks as common/feed/reader.h stores them */

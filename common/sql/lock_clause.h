@@ -42,7 +42,7 @@ bool lock_tables_are_outermost(struct sql_lexer tables, struct sql_lexer from);
 void sql_put_without_locks(struct buf *out, const char *sql, const char *end);
 
 /* Removes the marks of each comment that has the word `grizzly` and then FOR. A client that asks for advisory locks
- * sends its clauses so, because older nodes would refuse them. */
+ * sends its clauses so. */
 void sql_uncomment_locks(char *sql, const char *end);
 /* The same for such a statement in a buffer. If it has no clause and is no DML, its main SELECT gets one. False: nothing
  * locks, and the text is of no use. */

@@ -14,7 +14,7 @@
 
 #include "common/base/err.h"
 
-#define DRAIN_MARK_SIGNAL SIGWINCH /* nodes of earlier releases, and nodes that are starting, ignore it */
+#define DRAIN_MARK_SIGNAL SIGWINCH /* a node that is starting ignores it */
 #define DRAIN_MARK_TEXT   "this host is draining, and will stop"
 
 enum db_err drain_mark_set(uint64_t drain_ms, struct errmsg *em);

@@ -11,7 +11,7 @@
 #include "engine/query/counters.h"
 #include "engine/query/result_list.h"
 
-/* Partitions of release 0.5.0 also set inserts_zero for an INSERT … SELECT without rows. */
+/* A stored result of release 0.5.0 also has inserts_zero for an INSERT … SELECT without rows. */
 static inline struct result_counters results_counters(const struct step_result *r)
 {
 	return (struct result_counters){r->changes, r->total_changes, r->last_rowid,

@@ -13,7 +13,7 @@
 #define DIGITS_AT  (KEY_UUID_LEN + sizeof(KEY_BUCKET_PREFIX) - 1)
 #define DIGITS_MAX (KEY_TEXT_SIZE - 1 - DIGITS_AT)
 
-_Static_assert(DIGITS_AT + 1 > QUERY_REQUEST_ID_MAX, "(4) older releases must refuse a key with a bucket");
+_Static_assert(DIGITS_AT + 1 > QUERY_REQUEST_ID_MAX, "a key with a bucket must be no valid request_id");
 _Static_assert(PARTITION_BUCKETS <= 10000 && DIGITS_MAX == 4, "a bucket's number must fit");
 
 void key_text_format(char out[KEY_TEXT_SIZE], const char *uuid, unsigned bucket)

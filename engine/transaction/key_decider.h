@@ -8,9 +8,8 @@
  * (2) The router takes the owner from the catalog of its attempt, and `decide` fails at any other version.
  * (3) A bucket changes its owner only under the locks of all partitions, after the new owner has got all records of the
  *     old one (partition/rebalance/copy.c). A partition leaves the group only when it has no buckets.
- * (4) Such a text is longer than any key of releases up to 0.7.0, so these refuse it instead of asking partition 1.
  *
- * The record's id does not depend on the bucket. So a client that gets that refusal can revoke the key at any node.
+ * The record's id does not depend on the bucket, so a client can revoke the key without it.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_KEY_DECIDER_H
 #define GRIZZLY_ENGINE_TRANSACTION_KEY_DECIDER_H

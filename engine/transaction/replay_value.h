@@ -7,7 +7,7 @@
  *
  *   signature (16 bytes of HMAC-SHA256), u64 time_us, u64 first_rowid, the random bytes [, "rowterm\0", u64 term]
  *
- * The term is that in which an AUTOINCREMENT key was reserved. Release 0.5.0 takes it for random bytes that stay unused.
+ * The term is that in which an AUTOINCREMENT key was reserved.
  * If the statement locks rows, that part is optional, and follows a lock receipt, which has no age limit:
  *
  *   "lock:", the hex of: signature, struct lock_receipt as five u64, the picks of SKIP LOCKED; ":"

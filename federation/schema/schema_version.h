@@ -18,7 +18,7 @@
 enum remote_version_form {
 	REMOTE_VERSION_GENERAL, /* suits every remote, but a group returns all its declarations */
 	REMOTE_VERSION_CLUSTER,
-	REMOTE_VERSION_GROUP, /* needs sha256(), which releases before 0.5.0 lack */
+	REMOTE_VERSION_GROUP,
 };
 
 /* A SELECT of one value. */

@@ -342,7 +342,7 @@ static bool look_up_outcome(struct hrana *h)
 	struct buf response = {0};
 	enum outcome outcome = streams_find_outcome(streams_of(h), h->baton.key, hash_request(h), &response);
 
-	/* Its reads came from committed snapshots. Without a key, the COMMIT fails as in release 0.4.0. */
+	/* Its reads came from committed snapshots. Without a key, the COMMIT fails. */
 	h->loss.has_only_reads = h->has_key && outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) &&
 				 !h->baton.has_written && !pipeline_may_commit(&h->pipeline, &h->baton);
 	if (outcome == OUTCOME_REPEATED)

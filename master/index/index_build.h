@@ -9,7 +9,7 @@
  *   5. SQLite checks that snapshot (index_verification.h), while step 4 is repeated.
  *   6. Right after a last step 4, before any other write, the client's request runs and gives the index its name.
  *
- * Every slice is an ordinary record, so replicas, archives and older versions need no change. An unfinished index, of a
+ * Every slice is an ordinary record, so replicas and archives need no change. An unfinished index, of a
  * build that was given up or of a master that died, is removed in slices as well.
  *
  * With trial_bytes_max, a trial (index_trial.h) replaces steps 2 and 3, and the slices of index_build_clear(). If its

@@ -338,8 +338,8 @@ static void work_as_master(struct archiver *a, bool last_time)
 
 /* ---- a replica */
 
-/* A replica keeps its log from the end of the archive on. It lists a directory itself, because the master may be of an
- * older release, or may write to another host's directory. The end of a bucket arrives in COMMIT (roles.c). */
+/* A replica keeps its log from the end of the archive on. It lists a directory itself, because the master may write to
+ * another host's directory. The end of a bucket arrives in COMMIT (roles.c). */
 static void work_as_replica(struct archiver *a)
 {
 	struct archive_list list = {0};

@@ -118,7 +118,6 @@ static enum claimant_need need_of(const struct step *step)
 	return step->kind != STEP_KIND_OPEN || scope_of(step) != SCOPE_ROWS ? CLAIMANT_FOR_WRITE : CLAIMANT_IF_KNOWN;
 }
 
-/* The step of an older router waits in the writer, like a single write. */
 bool job_claims_begin_write(struct frontend *f, struct write_job *job)
 {
 	const struct step *step = job->step;

@@ -484,7 +484,7 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
 		code = group_feed_drain(m->io);
 	next->version = catalog->version + 1;
-	/* A copy under way restarts with the new version. Up to release 0.7.0, only this makes its targets sweep. */
+	/* A copy under way restarts with the new version. This makes its targets sweep. */
 	if (copy == NULL)
 		buf_printf(&sql, "UPDATE _grizzly_intake SET filled = %" PRIu64 " WHERE abs(filled) = %" PRIu64 ";",
 			   next->version, catalog->version);

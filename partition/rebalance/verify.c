@@ -1,8 +1,8 @@
 /*
  * verify.c - see mover.h: REBALANCE PARTITIONS CHECK and REPAIR.
  *
- * It reads each table in pages, which are ranges of its rowid or primary key. It sends only SQL, so it also covers the
- * partitions of older releases. All partitions are locked while a page of a reference table is compared and replaced.
+ * It reads each table in pages, which are ranges of its rowid or primary key. It sends only SQL. All partitions are
+ * locked while a page of a reference table is compared and replaced.
  * A replaced page may displace rows by their UNIQUE values, but only wrong ones, which a later page restores.
  */
 #include "partition/rebalance/mover.h"

@@ -2,8 +2,8 @@
  * ddl_waits.c - DDL passes the holders of row locks whose tables it does not concern, and those who wait for them.
  *
  * Only a transaction's router knows all its tables. So waiting DDL asks every router for them, asks the partitions whom
- * it waits for, and ends those waits with the messages that end a deadlock. An older router names no transactions, so
- * the DDL waits for those as usual. A wrong decision costs the holder a conflict (transaction_tables.c).
+ * it waits for, and ends those waits with the messages that end a deadlock. A wrong decision costs the holder a
+ * conflict (transaction_tables.c).
  */
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* record_copies.c - see record_copies.h. It sends only SQL, so older releases take part as sources. */
+/* record_copies.c - see record_copies.h. */
 #include "partition/transaction/record_copies.h"
 
 #include <stdarg.h>

@@ -21,7 +21,7 @@ static const struct {
     {"|truncate|", "use DELETE FROM TABLE"},
     {"|.eqp|.explain|.expert|explain analyze|", "use EXPLAIN QUERY PLAN"},
     {"|start transaction|", "use BEGIN"},
-    {"|start feed|stop feed|", "send it by itself, outside a transaction, to a cluster newer than 0.2.0"},
+    {"|start feed|stop feed|", "send it by itself, outside a transaction"},
     {"|start feeds|stop feeds|start changefeed|create changefeed|", "use START FEED and STOP FEED"},
     {"|use|show databases|show schemas|.databases|.open|\\l|\\c|\\connect|\\dn|-d|--dbname|--database|",
      "a cluster has one database; --url or --data-dir chooses the cluster, and .import loads a file into it"},

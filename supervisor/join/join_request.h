@@ -33,7 +33,7 @@ enum db_err join_request_create(struct join_request **out, const struct join_req
 void join_request_free(struct join_request *j); /* NULL is fine */
 /* Sends REMOVE REPLICA for old_node, or ADD REPLICA if that is 0. Does nothing while a request is under way, or if the
  * same statement has just been sent. Only the cluster with this hexadecimal id accepts a removal, because in another
- * cluster the number would mean another host's node. A member of an older version reports no id. */
+ * cluster the number would mean another host's node. */
 void join_request_send(struct join_request *j, const char *endpoint, unsigned old_node, const char *cluster);
 
 #endif

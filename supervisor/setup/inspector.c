@@ -45,15 +45,6 @@ static void add_pending(struct json *faults, const struct config_key *k)
 			"%s was changed, and waits for a %s", name.text, reloads ? "reload" : "restart");
 }
 
-static bool node_differs(const struct json *hashes, const struct config_key *k, int64_t stored)
-{
-	const struct config_full_name name = config_compared_name(k);
-
-	if ((k->use & CONFIG_NEW_DEFAULT) != 0 && json_get(hashes, name.text) == NULL) /* It has another default. */
-		return false;
-	return json_get_int(hashes, name.text) != stored;
-}
-
 /* A node has older settings than its supervisor if only the supervisor was restarted. */
 static void check_node(struct json *faults, const int64_t *stored, unsigned node)
 {
@@ -68,7 +59,7 @@ static void check_node(struct json *faults, const int64_t *stored, unsigned node
 	hashes = json_get(facts, NODE_FACTS_SETTINGS);
 	if (hashes != NULL && kill((pid_t)json_get_int(facts, "pid"), 0) == 0)
 		for (const struct config_key *k = config_keys; k->name != NULL; k++)
-			if (node_differs(hashes, k, stored[k - config_keys]))
+			if (json_get_int(hashes, config_compared_name(k).text) != stored[k - config_keys])
 				add_pending(faults, k);
 	json_free(facts);
 }

@@ -25,7 +25,7 @@ static void check_key(const char *text)
 		FUZZ_CHECK(is_key_id(id) && query_request_id_ok(id, strlen(id)) && key_id_time_ms(id) >> 48 == 0);
 }
 
-/* A key with a bucket must be one that older releases refuse, and that a replica forwards whole. */
+/* A key with a bucket must be no valid request_id, and a replica must forward it whole. */
 static void check_bucket(const char *text)
 {
 	char uuid[KEY_UUID_LEN + 1], id[KEY_ID_SIZE], again[KEY_TEXT_SIZE];

@@ -352,7 +352,7 @@ static void finish_postponed(struct query_conn *c, const struct table_note *n, s
 	sqlite3_free(child);
 }
 
-/* The copy goes unnoticed if the client makes it from values, or if a master of release 0.4.0 has made it. */
+/* The copy goes unnoticed if the client makes it from values. */
 static bool was_unnoticed_rebuild(struct query_conn *c, const struct table_note *n, size_t number,
 				  struct query_error *error)
 {

@@ -16,7 +16,7 @@
  * which gives each write a key evicts no request_id. That table also knows up to which time it has discarded keys.
  *
  * A tombstone is a row without a response, which only refuses its id. It belongs to an id that was revoked, or to a
- * discarded key whose time was ahead of the master's clock. Release 0.5.0 takes it for another request's receipt.
+ * discarded key whose time was ahead of the master's clock.
  *
  * On the connection's thread, inside the transaction of its caller; nothing is remembered outside the table but
  * prepared statements and the receipts' ages (receipt_ages.h), and a rollback needs no care.

@@ -8,12 +8,12 @@
  * The table _grizzly_libraries appears with the first computed index, and has a row for each:
  *   libraries  functions_libraries() of the master that built it, with tzdata if it uses a time zone; NULL: unknown
  *   error      why that master could not rebuild it, or NULL
- *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 do not maintain the
+ *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 did not maintain the
  *              table, so it is valid only if this value matches the last write in the log.
  *
  * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
- * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. It is no column because
- * masters up to 0.6.0 insert four values. They delete the row, so it never describes their writes.
+ * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. Masters up to 0.6.0
+ * deleted the row, so it never describes their writes.
  *
  * The schema version changes whenever an index becomes stale or usable, so readers can cache the list.
  */

@@ -30,7 +30,7 @@ struct place {
 /* What has happened to a table since a bookmark last moved. The numbers are stored. */
 enum table_fate { TABLE_KEPT = 0, TABLE_EMPTIED = 1, TABLE_DROPPED = 2 };
 
-/* The numbers are stored in the column finished. Earlier releases take IMPORT_UNCONFIRMED for IMPORT_FINISHED. */
+/* The numbers are stored in the column finished. */
 enum import_state {
 	IMPORT_UNFINISHED = 0,
 	IMPORT_FINISHED = 1,

@@ -2,8 +2,7 @@
  * django_functions.h - the SQL functions that Django's SQLite backend registers, under the same names.
  *
  * Their results are Django's wherever Django has one. Where Python would raise an exception only because of a type,
- * they convert the value as SQLite's own functions do. Nodes before WIRE_MINOR_FUNCTIONS lack them. The rules of
- * functions.h apply.
+ * they convert the value as SQLite's own functions do. The rules of functions.h apply.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_DJANGO_DJANGO_FUNCTIONS_H
 #define GRIZZLY_ENGINE_QUERY_FUNCTIONS_DJANGO_DJANGO_FUNCTIONS_H
