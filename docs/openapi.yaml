@@ -47,8 +47,9 @@ paths:
         the JSON body instead of the header `Authorization`.
 
         With `Content-Type: application/sql` the body is the SQL text itself, and the options are query parameters.
-        With any other content type the body is JSON, and the options are its keys. The body may be compressed with
-        gzip or deflate.
+        With any other content type the body is JSON, and the options are its keys. Query parameters then supply the
+        options that it lacks. An unknown query parameter fails with BAD_REQUEST. The body may be compressed with gzip,
+        or with deflate in zlib's format.
       x-role: read
       parameters:
         - name: X-Request-Id
@@ -542,7 +543,7 @@ paths:
   /slow:
     parameters:
       - $ref: "#/components/parameters/Last"
-      - {name: depths, in: query, description: Adds `plan_depths`., schema: {type: integer, const: 1}}
+      - {name: depths, in: query, description: Has no effect., schema: {type: integer, const: 1}}
     get:
       operationId: getSlowStatements
       tags: [Monitoring]
@@ -911,7 +912,7 @@ components:
             message: this statement needs a token with the role write; this one's is read
             reason: role
     NotFound:
-      description: The file, or the node in REMOVE REPLICA, does not exist (NOT_FOUND).
+      description: The file, the node in REMOVE REPLICA, or the database in `x-namespace` does not exist (NOT_FOUND).
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Error"}
@@ -1295,7 +1296,6 @@ components:
         lease_left_ms: {type: integer, description: "With several hosts, the remaining time of the master's lease."}
         partition: {type: integer, description: "In a group of partitions, the number of this cluster."}
         partition_state: {type: string, description: "`outdated` or `displaced`, as in SHOW PARTITIONS; else absent."}
-        needs_cuts: {type: boolean, description: Another partition runs release 0.3.0.}
         catalog_version: {type: integer, description: "In a group, the version of this node's catalog."}
         move: {type: string, description: "On a master that sends or deletes moving rows, its progress."}
         partitions:
@@ -1475,7 +1475,6 @@ components:
             host: {type: string}
             round_trip_ms: {type: integer}
             master_round_trip_ms: {type: integer}
-        salvage_notice: {type: boolean, description: Present if that setting is true on this host.}
         supervisor_pid: {type: integer}
         version: {type: string, description: The version of the supervisor.}
         uptime_ms: {type: integer, format: int64}
@@ -1545,17 +1544,17 @@ components:
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
         token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
-        roles_hash: {type: string, description: Equal on nodes with the same setting `roles`. Omitted if no host has it.}
+        roles_hash: {type: string, description: Equal on nodes with the same setting `roles`.}
         roles_differ: {type: array, items: {type: integer}, description: Partitions with another setting `roles`.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
         sinks_moved_from: {type: string, description: The former host and path of a data directory with sinks.}
-        wildcard_member: {type: string, description: A wildcard name that was accepted for `tls.member_name`.}
         facts_missing:
           type: boolean
           description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.
         sinks: {type: array, items: {type: object}, description: The master's rows of SHOW SINKS.}
         partitions_unarchived: {type: array, items: {type: integer}, description: They do not archive with partition 1.}
         partitions_away: {type: array, items: {type: integer}, description: Partitions that the master cannot reach.}
+        partitions_too_old: {type: array, items: {type: integer}, description: Partitions of a release before 0.8.0.}
         partitions_outdated: {type: array, items: {type: integer}, description: Partitions that have lost writes.}
         partition_displaced: {type: integer, description: This partition's number if it is not at its recorded address.}
         unverified: {type: string, description: Why this node of a partition has held all queries for over 5 s.}
@@ -1651,5 +1650,5 @@ components:
         plan_depths:
           type: array
           items: {type: integer}
-          description: With `depths=1`, how deep each step of the plan is nested.
+          description: How deep each step of the plan is nested.
         hint: {type: string, description: "Advice, if its tables have several indexes and no statistics."}
