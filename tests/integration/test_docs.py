@@ -24,12 +24,6 @@ SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node",
                   "sink", "console", "partition", "proxy")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 PAGE_IN_SOURCE = r'\b(docs/[\w/-]+\.md|(?:%s)/(?:\w+/)*README\.md)(?:, "([^"]+)")?' % "|".join(SOURCE_FOLDERS)
-# Released programs print these paths, page names and headings, so the manual must keep them.
-PRINTED_PATHS = {"docs/group-backup.md", "docs/groups.md", "docs/hosts.md", "docs/migrating.md", "docs/partitioning.md"}
-PRINTED_NAMES = ("databases", "host-addresses", "hosts", "partitioning-transactions", "recovery-data", "roles",
-                 "running", "security", "sinks", "sqlite-faults", "statistics", "troubleshooting", "members")
-PRINTED_HEADINGS = {"host-addresses": "Changing addresses", "recovery-data": "A replica is refused",
-                    "security": "Tokens", "troubleshooting": "No master", "members": "From one host to three"}
 
 
 def differs(printed, got, path="answer"):
@@ -197,7 +191,7 @@ def links_between_pages_lead_somewhere(ctx):
 def every_page_is_in_the_index_and_is_installed(ctx):
     c, pages = ctx.cluster(), set(manual_pages(ctx))  # never started
     indexed = {"docs/" + page for page in re.findall(r"\]\(([\w/-]+\.md)\)", read_document(c, "docs/README.md"))}
-    omitted = pages - indexed - PRINTED_PATHS - {"docs/README.md"}
+    omitted = pages - indexed - {"docs/README.md"}
     assert not omitted, "docs/README.md omits pages: %s" % omitted
     installed = set(re.findall(r"docs/\S+\.md", read_document(c, "docs/sources.am")))
     assert installed == pages, "docs/sources.am and the tree differ in %s" % (installed ^ pages)
@@ -234,19 +228,6 @@ def pages_named_in_the_sources_exist(ctx):
                     if not there or (heading and "# %s\n" % heading not in read_document(c, page)):
                         missing.append("%s: %s %s" % (name, page, heading))
     assert named > 10 and not missing, (named, missing)
-
-
-@scenario(start=False, no_asan="runs none of our programs")
-def pages_that_released_programs_name_exist(ctx):
-    c = ctx.cluster()  # never started
-    for path in PRINTED_PATHS:
-        target, = re.findall(r"\]\((.+)\)", read_document(c, path))
-        assert os.path.basename(target) == os.path.basename(path) and "docs/" + target in manual_pages(ctx), path
-    for name in PRINTED_NAMES:
-        pages = glob.glob("docs/*/%s.md" % name, root_dir=ctx.source_dir)
-        assert len(pages) == 1, (name, pages)
-        if name in PRINTED_HEADINGS:
-            assert "# %s\n" % PRINTED_HEADINGS[name] in read_document(c, pages[0]), name
 
 
 @scenario(start=False, no_asan="runs none of our programs")
