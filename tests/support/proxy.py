@@ -66,11 +66,6 @@ class Request:
 Handler = Callable[[Request], bytes | None]  # returns the response, or None to close the connection
 
 
-def forward_like_0_6(request: Request) -> bytes:
-    """Without /read-committed/, clients send idempotency keys only to /parallel/."""
-    return NO_ROUTE if b" /read-committed/" in request.head else request.forward()
-
-
 class Proxy(Listener):
     def __init__(self, far: tuple[str, int], handle: Handler = Request.forward, tls: ssl.SSLContext | None = None,
                  timeout_s: float = 120) -> None:

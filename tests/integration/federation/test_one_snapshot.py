@@ -120,7 +120,7 @@ def without_a_snapshot_the_statement_runs_and_says_so(c):
             bank.lead_to(next(ports))
             return request.forward()
 
-    def ignore_header(request):  # as release 0.6.0 does
+    def ignore_header(request):  # as a reverse proxy may
         return dataclasses.replace(request, head=re.sub(rb"Grizzly-Snapshot:.*\n", b"", request.head)).forward()
 
     for bank.proxy.handle in balance, ignore_header:

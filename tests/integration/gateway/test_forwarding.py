@@ -190,19 +190,20 @@ def master_that_is_silent_times_out_in_fitting_words(c):
 
 
 @scenario(timeout_s=60)
-def errors_of_an_older_master_get_their_keys(c):
-    cases = [(503, "NO_QUORUM", "it may still be committed", {"outcome": "unknown"}),
-             (503, "NO_QUORUM", "the write was not executed", {}),
-             (409, "CONSTRAINT", "a trigger says: may have been committed", {}),
-             (403, "FORBIDDEN", "this statement needs a token with the role admin", {"reason": "role"})]
+def errors_of_the_master_keep_their_keys_whatever_their_words(c):
+    cases = [(503, "NO_QUORUM", "no words about it", {"outcome": "unknown"}),
+             (503, "NO_QUORUM", "it may still be committed", {}),
+             (403, "FORBIDDEN", "no words about it", {"reason": "role"}),
+             (403, "FORBIDDEN", "this statement needs a token with the role admin", {})]
+    errors = [(status, {"status": "error", "code": code, "message": message, **keys})
+              for status, code, message, keys in cases]
 
     def answer(n, s):
-        status, code, message, _ = cases[n - 1]
-        return send_json(s, status, json.dumps({"status": "error", "code": code, "message": message}).encode() + b"\n")
+        status, error = errors[n - 1]
+        return send_json(s, status, json.dumps(error).encode() + b"\n")
     with FakeMaster(c, answer) as fake:
-        for status, code, message, keys in cases:
-            error = c.query("INSERT INTO fake VALUES (1)", node=fake.node).must_fail(status, code)
-            assert error == {"status": "error", "code": code, "message": message, **keys}, error
+        for status, error in errors:
+            assert c.query("INSERT INTO fake VALUES (1)", node=fake.node).must_fail(status, error["code"]) == error
 
 
 @scenario(timeout_s=60)

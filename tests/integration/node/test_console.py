@@ -53,7 +53,7 @@ def reports_need_a_token_and_outlive_a_failover(c):
     assert sample in get(c, "/history").json["samples"] and slow[0] in get(c, "/slow").json["statements"]
     assert "SCAN" in slow[0]["plan"] and "private" not in slow[0]["sql"], slow
     nested, = [s for s in get(c, "/slow?depths=1&last=100").json["statements"] if s["time"] == slow[0]["time"]]
-    depths = nested.pop("plan_depths")
+    depths = slow[0]["plan_depths"]
     assert nested == slow[0] and len(depths) == len(nested["plan"].split("; ")) and max(depths) > 0, (nested, depths)
     events = get(c, "/events").json["events"]
     assert events and events == [json.loads(line)
@@ -261,9 +261,6 @@ def watch_a_failover(c, b):
         b.wait_for(text % ready)
         check_page(c, b)
     b.wait_for("\n      RECURSIVE STEP\n         SCAN n")
-    # Release 0.7.0 knows no depths, and refuses them as this one refuses any unknown option.
-    b.run("const send = fetch; window.fetch = (path, options) => send(path.replace('?depths=', '?unknown='), options)")
-    b.wait_for("\nRECURSIVE STEP\nSCAN n")
     for words, shown in (("absent", "No statement matches."), ("GUESSED max", "SCAN")):
         fill(b, {"Search statements": words})
         b.wait_for(shown)

@@ -161,6 +161,8 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
         g.wait_unlocked()
         return lsn
 
+    cuts = s3.names("/cuts/")
+    assert a.run("archive", "cut", "--data-dir", g[1].data_dir, "--if-needed") == "" and s3.names("/cuts/") == cuts
     assert "cut of 2 partitions" in a.run("archive", "cut", "--data-dir", g[1].data_dir)
     between, lsn = time.time(), add_one()
     assert "cut of 2 partitions" in a.back_up(g[1])

@@ -125,7 +125,7 @@ class Writer:
             assert self.g.query(sql, at=at).rows == [list(row) for row in self.db.execute(sql)], sql
 
 
-class OlderCluster(Listener):
+class OtherServer(Listener):
     def serve(self, s):
         body = b'{"status":"error","code":"NOT_FOUND","message":"no such path: /partition"}'
         while s.recv(65536):
@@ -304,15 +304,15 @@ def statements_are_checked_and_audited(ctx):
     shutil.copy(os.path.join(first.data_dir, "token"), loose.data_dir)
     loose.start()
     second.ok("CREATE TABLE t(a)")
-    older = OlderCluster()
+    other = OtherServer()
     try:
-        for where, words in [(address(first), "itself"), (address(second), "has tables"), (older.address, "older"),
-                             (address(foreign), "first token"), (address(loose), "async"),
-                             ("0.0.0.0:%d" % third.port, "remote.allow")]:
+        for where, words in [(address(first), "itself"), (address(second), "has tables"),
+                             (other.address, "no such path"), (address(foreign), "first token"),
+                             (address(loose), "async"), ("0.0.0.0:%d" % third.port, "remote.allow")]:
             answer = g.query("ADD PARTITION " + where)
             assert not answer.ok and words in answer.message and "partition" in answer.message, answer
     finally:
-        older.close()
+        other.close()
     refused(tokens.ask(first, tokens.add(first, "app", "write"), "REBALANCE PARTITIONS"), "FORBIDDEN", "admin")
     refused(g.query("REMOVE PARTITION 1"), "FORBIDDEN", "partition 1 cannot be removed")
     refused(g.query("REMOVE PARTITION 2"), "NOT_FOUND", "no partition 2")

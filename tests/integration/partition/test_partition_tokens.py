@@ -42,7 +42,7 @@ def tokens_hold_in_all_partitions(ctx):
     assert not any(accepts(c, token, node) for c, node in nodes for token in namesakes)
     assert "already revoked" in tokens.revoke(g[1], "app").stderr
     assert tokens.token_command(g[1], "revoke", "unknown").returncode == 1
-    for c in g[1], g[2]:  # as a script for release 0.3.0 does
+    for c in g[1], g[2]:  # A script may repeat the command in each partition.
         assert accepts(g[1], tokens.add(c, "app", "read"))
         assert "already" in tokens.token_command(c, "add", "app", "--role", "read").stderr
     admin = tokens.add(g[2], "admin", "admin")

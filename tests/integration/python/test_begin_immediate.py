@@ -1,12 +1,12 @@
 """At /read-committed/, a Python program that asks for SQLite's protection of its reads gets it, or else a warning."""
 import contextlib
 
-from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.driver import connect, grizzlydb, rows, url_of
 from support.group import Group
 from support.harness import scenario
 from support.local_proxy import LocalProxy
 from support.lock_replays import ADD, TABLES, kill_master
-from support.proxy import Proxy, forward_like_0_6
+from support.proxy import Proxy
 from support.python_tools import run_python
 
 PATH = "/read-committed/"
@@ -99,18 +99,6 @@ def the_drivers_own_transaction_keeps_the_level_of_the_path(c):
         connect(c, relay.url + PATH, isolation_level=None).executemany("INSERT INTO trial VALUES (?)", [[1], [2]])
     assert c.query("SELECT count(*) FROM trial").value == 2
     assert {head.split()[1] for head in heads} == {b"/read-committed/v3/pipeline"}
-
-
-@scenario(replicas=0)
-def a_node_without_the_path_is_named_and_keeps_no_transaction(c):
-    c.ok(TABLES)
-    with contextlib.closing(Proxy((c.address, c.port), forward_like_0_6)) as relay:
-        db = connect(c, relay.url + PATH)
-        db.execute("BEGIN IMMEDIATE")
-        with raises(grizzlydb.OperationalError, "needs Grizzly 0.7.0"), db:
-            rows(db, READ)
-            db.execute(ADD)
-    assert "idle in transaction" not in str(c.query("SHOW QUERIES").rows)
 
 
 # ---- frameworks

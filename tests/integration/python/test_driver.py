@@ -198,14 +198,14 @@ def wrong_settings_get_clear_errors_without_the_token(ctx):
     unused = socket.socket()
     unused.bind(("127.0.0.1", 0))
     dead = "127.0.0.1:%d" % unused.getsockname()[1]
-    old = FakeNode(respond(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}'))
+    no_path = FakeNode(respond(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}'))
     other = FakeNode(respond(404, b"<html>"))
     for url, options, text in (
             (c.token, {}, "must look like"), ("http://:%s@%s" % (c.token, dead), {}, "pass the token separately"),
             ("http://127.0.0.1:" + c.token, {}, "invalid host or port"), ("http://" + dead, {}, "cannot connect to"),
             ("http://%s/,http://%s/parallel/" % (dead, dead), {}, "same path"),
-            ("http://" + old.address, {}, "needs Grizzly 0.5.0"), ("http://" + other.address, {}, "not a Grizzly"),
-            ("http://%s/read-committed/" % old.address, {}, "needs Grizzly 0.7.0"),
+            ("http://" + no_path.address, {}, no_path.address + ": no such path"),
+            ("http://" + other.address, {}, "not a Grizzly"),
             (url_of(c), {}, "certificate is not trusted"), (url_of(c), {"ca_file": "/nowhere"}, "cannot read the CA"),
             (url_of(c).replace("https", "http"), {}, "HTTPS"), (url_of(plain).replace("http", "https"), {}, "http://"),
             (url_of(plain), {"ca_file": ca_file}, "no URL begins with https"), (url_of(plain), {}, "token"),

@@ -112,24 +112,6 @@ def a_host_that_is_cut_off_gets_no_second_request(ctx, rolls_back):
     assert transport.asked.count(c.address) == 1, transport.asked
 
 
-@scenario()
-def without_keys_a_write_in_doubt_is_not_repeated(c):
-    c.ok(TABLES)
-    transport, db = interfering(c, "/", isolation_level=None)
-    transport.takes_keys = lambda: False
-    transport.then = lambda: None
-    with raises(grizzlydb.OutcomeUnknown):
-        db.execute(ADD)
-    db.execute("BEGIN")
-    db.execute(ADD)
-    kill_master(c)
-    assert rows(db, ADD) == [(3,)]
-    transport.then = lambda: kill_master(c)
-    with raises(grizzlydb.OutcomeUnknown):
-        db.commit()
-    assert rows(db, READ) == [(3,)] and not db.in_transaction
-
-
 @scenario(replicas=0)
 def a_cancelled_or_interrupted_transaction_is_not_replayed(c):
     c.ok(TABLES)

@@ -108,11 +108,3 @@ def a_lock_is_recognised_only_outside_strings_and_comments(_):
         assert enforced.startswith("SELECT " + before) and enforced.endswith(after), sql
     for piece in "FOR NO ", "/*grizzly FOR UPDATE ":  # Quadratic time would miss the deadline.
         assert text.parse(text.enforce_lock_hints("SELECT " + piece * 50000)).lock is text.Lock.NONE
-
-
-@scenario(start=False)
-def the_syntax_error_of_an_older_server_is_explained(_):
-    for word, is_explained in ("FOR", True), ("NO", True), ("FROM", False):
-        error = grizzlydb.OperationalError('near "%s": syntax error' % word)
-        grizzlydb.errors.explain_unknown_lock_clause(error)
-        assert ("needs Grizzly 0.6.0" in str(error)) == is_explained

@@ -7,9 +7,7 @@ from unittest import mock
 from support import certs
 from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.harness import scenario
-from support.proxy import OWN_ERRORS, Proxy, forward_like_0_6
-
-ADD = "UPDATE account SET n = n + ? WHERE id = ?"
+from support.proxy import OWN_ERRORS, Proxy
 
 
 def start(ctx):
@@ -22,15 +20,14 @@ def start(ctx):
 
 
 @scenario(start=False)
-def without_keys_a_proxys_error_leaves_the_outcome_unknown(ctx):
-    c, proxy, _ = start(ctx)
-    proxy.handle = forward_like_0_6
-    db = connect(c, proxy.url + "/", isolation_level=None)
-    for error in OWN_ERRORS.values():
-        proxy.intercept(b"UPDATE", lambda request: request.forward() and error)
-        with raises(grizzlydb.OutcomeUnknown, "HTTP status"):
-            db.execute(ADD, [1, 1])
-    assert c.query("SELECT n FROM account WHERE id = 1").value == len(OWN_ERRORS)
+def a_statement_without_a_key_is_not_repeated_when_in_doubt(ctx):
+    _, proxy, db = start(ctx)
+    for error in None, *OWN_ERRORS.values():
+        caught = proxy.intercept(b"FEED", lambda request: request.forward() and error)
+        with raises(grizzlydb.OutcomeUnknown, "HTTP status" if error else ""):
+            db.execute("START FEED")
+        assert not caught[0].has_key
+    db.execute("START FEED")  # So a repetition would have succeeded.
 
 
 @scenario(start=False)
@@ -48,13 +45,13 @@ def a_proxys_limits_are_kept_or_named(ctx):
 
 
 @scenario(start=False)
-def a_reused_key_is_recognised_by_its_reason_or_by_the_old_words(_):
+def a_reused_key_is_recognised_by_its_reason(_):
     def is_reused(code, message, **more):
         return grizzlydb.errors.Failure.from_json({"code": code, "message": message, **more}).is_key_reused
 
     words = "the idempotency key was used for another request, which has committed (BAD_REQUEST)"
-    assert is_reused("BAD_REQUEST", "other words", reason="key_reused") and is_reused("BAD_REQUEST", words)
-    assert not is_reused("BAD_REQUEST", "other words") and not is_reused("SQLITE_CONSTRAINT", words)
+    assert is_reused("BAD_REQUEST", "other words", reason="key_reused")
+    assert not is_reused("BAD_REQUEST", words) and not is_reused("SQLITE_CONSTRAINT", words)
 
 
 def shown_variables(error):

@@ -57,16 +57,15 @@ def in_background(function, *arguments):
     return future
 
 
-def hold_a_write(c, own_answer, other_answer, takes_keys=True, network=None):
+def hold_a_write(c, own_answer, other_answer, sql=ADD, network=None):
     """Returns both hosts, and the future rows of a write that waits at the first."""
     own, other = Front(c, OWN_ERRORS["503"]), Front(c, other_answer)
     transport = grizzlydb.Transport(f"{own.url},{other.url}", c.token, timeout=FOREVER_S, network=network)
-    transport.takes_keys = lambda: takes_keys
     db = grizzlydb.connect(transport=transport, isolation_level=None)
     db.execute("UPDATE t SET n = n")
     own.is_open.clear()
     own.answer = own_answer
-    return own, other, in_background(rows, db, ADD)
+    return own, other, in_background(rows, db, sql)
 
 
 def await_result(c, future):
@@ -90,7 +89,7 @@ def a_write_stays_with_a_host_that_may_still_serve_it(c):
         "a load balancer's own answer": hold_a_write(c, OWN_ERRORS["503"], master),
         "no master": hold_a_write(c, isolated, ready(200, "replica", 7)),
         "a master of a lower term": hold_a_write(c, ready(503, "replica", 8), master),
-        "no key": hold_a_write(c, isolated, master, takes_keys=False),
+        "no key": hold_a_write(c, isolated, master, sql="START FEED"),
         "the program's network": hold_a_write(c, isolated, master, network=OwnNetwork()),
     }
     # The other host of a healthy one is asked once a second, which is longer than the driver's patience.
@@ -100,7 +99,7 @@ def a_write_stays_with_a_host_that_may_still_serve_it(c):
         assert (other.probe_count == 0) == (name in ("no key", "the program's network")), name
         own.is_open.set()
         await_result(c, future)
-    assert c.query("SELECT n FROM t").value == len(held)
+    assert c.query("SELECT n FROM t").value == len(held) - 1
 
 
 @scenario(replicas=0)

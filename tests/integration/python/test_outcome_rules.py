@@ -115,7 +115,7 @@ def a_failure_that_cannot_be_made_final_has_an_unknown_outcome(c, relay, client)
     relay.intercept(b"UPDATE", hold_back)
     with fails("SQLITE_CONSTRAINT"):
         run("""UPDATE account AS "a@b" SET n = -length('h:1@t') -- "h:1@t" """)
-    relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()  # like release 0.5.0
+    relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()
     with fails("SQLITE_CONSTRAINT"):
         run("UPDATE account SET n = -1")
     relay.intercept(b"UPDATE", hold_back)

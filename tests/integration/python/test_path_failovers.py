@@ -1,14 +1,12 @@
 """grizzlydb and grizzly-proxy hide failovers at / too, and keep the rules of SQLite's single writer there."""
 import concurrent.futures
-import itertools
 
 from support.failover_clients import at_paths, fails
 from support.lock_replays import kill_master, open_transactions
-from support.proxy import forward_like_0_6, response
+from support.proxy import response
 
 EVENTS = "CREATE TABLE event(id INTEGER PRIMARY KEY, n)"
 APPEND = "INSERT INTO event(n) VALUES (0)"
-KEY_REFUSED = response(400, b'{"status":"error","code":"BAD_REQUEST","message":"the header needs /parallel/"}')
 
 
 def keys(c):
@@ -88,35 +86,14 @@ def rows_that_exceed_an_idempotency_record_cost_no_temporary_table(c, _, client)
 
 
 @at_paths("/", "/concurrent/")
-def older_nodes_get_no_key(c, relay, client):
-    def refuse_keys(request):
-        return KEY_REFUSED if request.has_key else forward_like_0_6(request)
-
-    def upgrade():
-        relay.handle = lambda request: request.forward()
-        c.wait(sends_key, 10, "the client to send keys", interval_s=0.1)
-
-    def sends_key():
-        caught = relay.intercept(b"DELETE", relay.handle)
-        client.connect()("DELETE FROM event WHERE 0")
-        return caught[0].has_key
-
-    def commit_and_refuse(request):
-        """A forwarding node has sent a second copy to the next master, which is older."""
-        request.forward()
-        return KEY_REFUSED
+def keys_need_no_other_path(c, relay, client):
+    def forbid_other_paths(request):
+        is_other = request.head.split()[1].startswith((b"/parallel/", b"/read-committed/"))
+        return response(403, b"<html>forbidden</html>") if is_other else request.forward()
 
     c.ok(EVENTS)
-    counts = itertools.count(1)
-    for sqls in [APPEND], ["BEGIN", APPEND, "COMMIT"]:
-        upgrade()
-        relay.handle = refuse_keys
+    relay.handle = forbid_other_paths
+    for count, (text, sqls) in enumerate([(b"INSERT", [APPEND]), (b"COMMIT", ["BEGIN", APPEND, "COMMIT"])], 1):
+        caught = relay.intercept(text, lambda request: request.forward() and None)
         client.connect()(*sqls)
-        assert len(keys(c)) == next(counts) and not sends_key()
-    for before, handle in (sends_key, lambda request: request.forward() and None), (upgrade, commit_and_refuse):
-        before()
-        relay.handle = refuse_keys
-        relay.intercept(b"INSERT", handle)
-        with fails(is_unknown=True):
-            client.connect()(APPEND)
-        assert len(keys(c)) == next(counts)
+        assert caught[0].has_key and len(keys(c)) == count

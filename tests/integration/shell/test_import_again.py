@@ -232,7 +232,6 @@ def decimal_applies_to_columns_of_any_type(c):
 
 @scenario(shared=True)
 def an_import_continues_only_if_decimal_leaves_its_first_rows_as_they_are(c):
-    """Release 0.7.0 read such columns as this one does without --decimal."""
     for first, code, says, rows in (("1,5", 1, "read differently", [["1,5", 1]]),
                                     ("1", 0, "1 already imported", [[1, 1], [2.5, 2]])):
         c.ok("CREATE TABLE %s(price MONEY, bare)" % (t := fresh_name()))

@@ -1,4 +1,4 @@
-"""Adopted pages with older nodes, restores, time travel, live queries, and database files of every format."""
+"""Adopted pages with the last release, restores, time travel, live queries, and database files of every format."""
 import os
 import pathlib
 

@@ -79,9 +79,9 @@ def batons_of_others(c):
         s.baton = open_stream(c).run("PRAGMA " + pragma).baton
         with fails("FORBIDDEN", "admin", 403):
             s.run("SELECT 1")
-    s.baton = "07" + "0" * 48  # as release 0.3.0 writes its counters
+    s.baton = "07" + "0" * 48  # only counters
     assert s.value("SELECT last_insert_rowid()") == 7
-    s.baton = "ab" * 16  # its streams, which may have had a transaction
+    s.baton = "ab" * 16  # an unknown stream, which may have had a transaction
     for _ in range(2):
         s.ask({"type": "describe", "sql": "BEGIN"})
         with fails("STREAM_EXPIRED"):
