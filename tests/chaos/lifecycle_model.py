@@ -195,9 +195,7 @@ class Life:
     # -- checks
 
     def problems(self, c=None):
-        """Without the note on unacknowledged writes that any failover may leave."""
-        return {p["code"]: p["message"] for c in ([c] if c else self.clusters.values())
-                for p in c.status()["problems"] if p["code"] != "changes_salvaged"}
+        return {p["code"]: p["message"] for c in ([c] if c else self.clusters.values()) for p in c.status()["problems"]}
 
     def expect(self, what, read, tables=TABLES, unless=()):
         """Waits until read() equals the model, or until the cluster reports one of the problems in unless. A

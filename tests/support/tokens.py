@@ -23,8 +23,7 @@ def add(c, name, role, *words):
     done = token_command(c, "add", name, "--role", role, *words)
     check_success(done)
     lines = done.stdout.splitlines()
-    form = r"gz_[0-9a-f]{12}_[0-9a-f]{64}" if "the long form" in done.stderr else r"gz_[0-9A-Za-z]{43}"
-    assert len(lines) == 1 and re.fullmatch(form, lines[0]), done.stdout
+    assert len(lines) == 1 and re.fullmatch(r"gz_[0-9A-Za-z]{43}", lines[0]), done.stdout
     return lines[0]
 
 

@@ -261,7 +261,7 @@ def expired_at_their_very_second(c):
 
 
 @scenario(timeout_s=60, replicas=2)
-def tokens_are_short_once_every_node_accepts_them(c):
+def tokens_are_short_even_while_a_node_is_silent(c):
     short = add(c, "short", "read")
     assert len(c.token) <= 48 and len(short) <= 48
     assert token_command(c, "revoke", short).returncode == 1
@@ -271,11 +271,11 @@ def tokens_are_short_once_every_node_accepts_them(c):
     pid = c.pid(silent)
     c.kill("supervisor")  # it would replace the frozen node
     c.freeze_pid(pid)
-    done = token_command(c, "add", "long", "--role", "read")
+    done = token_command(c, "add", "later", "--role", "read")
     c.thaw(pid)
-    long = done.stdout.strip()
-    assert re.fullmatch(r"gz_[0-9a-f]{12}_[0-9a-f]{64}", long) and silent + " runs an older" in done.stderr, done
-    c.wait(lambda: all(get(c, token, "/status", silent).http == 200 for token in (short, long)), 10, "both to be valid")
+    later = done.stdout.strip()
+    assert re.fullmatch(r"gz_[0-9A-Za-z]{43}", later), done
+    c.wait(lambda: all(get(c, token, "/status", silent).http == 200 for token in (short, later)), 10, "both tokens")
 
 
 @scenario(timeout_s=60)

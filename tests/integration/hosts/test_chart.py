@@ -121,9 +121,7 @@ def values_reach_the_objects_unchanged(ctx):
     objects = render(ctx, clusterDomain="example.net", **OPTIONAL)
     certificate = objects["Certificate", "db"]["spec"]
     assert {settings_of(objects)["tls"]["member_name"], "db.shop.svc.example.net"} <= set(certificate["dnsNames"])
-    assert settings_of(objects)["tls"]["member_name_exact"] is True
-    named = {"tls": {"member_name": settings_of(objects)["tls"]["member_name"]}}  # as for an upgrade with Argo CD
-    assert "member_name_exact" not in settings_of(render(ctx, settings=named, **OPTIONAL))["tls"]
+    assert set(settings_of(objects)["tls"]) == {"cert_file", "key_file", "ca_file", "member_name"}
     assert objects["NetworkPolicy", "db"]["spec"]["ingress"][0]["ports"][0]["endPort"] == 8080 + 331
     assert objects["PodMonitor", "db"]["spec"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]

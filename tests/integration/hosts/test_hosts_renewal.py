@@ -144,43 +144,25 @@ def certificate_for_another_name_is_no_member(ctx):
     first.query("CREATE TABLE t(n)", timeout_ms=300).must_fail(503, "NO_MASTER")  # is not forwarded to it
 
 
-@scenario(start=False, timeout_s=90, long=True)
-def wildcard_gives_a_notice_until_names_must_be_exact(ctx):
-    def await_notices(*codes):
-        first.wait(lambda: tuple(notice["code"] for notice in first.status()["notices"]) == codes, 20, "the notices")
-
-    def reload(exact):
-        first.config["tls"]["member_name_exact"] = exact
-        first.write_config()
-        return first.command("reload")
-
+@scenario(start=False, timeout_s=90)
+def wildcard_certificate_is_no_member(ctx):
     hosts = Hosts(ctx, count=2, settings={"tls": dict(certs.FILES, member_name=MEMBER_NAME)}, tls=True)
     first = hosts[1]
     for name in ("wildcard", "both"):
         shutil.copytree(os.path.join(ctx.directory, "certs"), os.path.join(ctx.directory, name))
     wildcard = make_certs(hosts, "wildcard", "--renew", "--host", "*.example.org")
     both = make_certs(hosts, "both", "--renew", "--host", "*.example.org", "--host", MEMBER_NAME)
+    mount(first, "wildcard", wildcard)
+    fails(first.command("run"), 2, "not valid for tls.member_name", MEMBER_NAME)
     for host in hosts:
         mount(host, "both", both)
     hosts.start()
-    assert first.status()["notices"] == []
     for offset in (101, 300):
-        assert completes_handshake(first, offset, "wildcard")
-        await_notices("member_wildcard")
-        shown = first.command("status")
-        assert shown.returncode == 0 and "*.example.org as a member's\n  [notice member_wildcard]" in shown.stdout
-        assert reload(exact=True).returncode == 0
-        await_notices()
         assert not completes_handshake(first, offset, "wildcard") and completes_handshake(first, offset, "both")
-        assert reload(exact=False).returncode == 0
-        first.wait(lambda: completes_handshake(first, offset, "wildcard"), 20, "the reload")
-        await_notices("member_wildcard")
-        assert reload(exact=False).returncode == 0
-        await_notices()
 
-    mount(first, "wildcard", wildcard)
-    await_notices("member_wildcard")
-    fails(reload(exact=True), 1, "nothing is reloaded", "tls.member_name_exact")
+    mount(first, "wildcard-again", wildcard)
+    fails(first.command("reload"), 1, "not valid for tls.member_name", MEMBER_NAME)
+    first.ok("CREATE TABLE t(n)")
 
 
 def completes_handshake(host, port_offset, directory):

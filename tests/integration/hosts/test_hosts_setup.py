@@ -175,12 +175,12 @@ def a_wrong_renewal_of_certificates_is_named(ctx):
     await_findings(hosts, certificate_name_dropped="these names: balancer.example.org")
 
 
-LONG_WRITES = {"unset": ({},), "false": ({"parallel_long_writes": False},), "true": ({"parallel_long_writes": True},)}
+RETIRED = {"unset": ({},), "set": ({"query": {"parallel_long_writes": False}, "salvage_notice": True},)}
 
 
-@scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
-def hosts_of_two_releases_agree_if_parallel_long_writes_is(ctx, query):
-    hosts = Hosts(ctx, count=2, settings={"query": query}, tls=True)
+@scenario(start=False, timeout_s=900, long=True, cases=RETIRED)
+def hosts_of_two_releases_agree_if_retired_settings_are(ctx, settings):
+    hosts = Hosts(ctx, count=2, settings=settings, tls=True)
     new, old = hosts
     old.supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
     hosts.start()
@@ -188,13 +188,14 @@ def hosts_of_two_releases_agree_if_parallel_long_writes_is(ctx, query):
     new.write_config()
     succeeds(new.command("reload"))
     await_findings(hosts, settings_differ="feed.keep_s")
-    assert not any("parallel_long_writes" in str(host.status()["setup"]) for host in hosts)
+    for host in hosts:
+        assert not any(name in str(host.status()["setup"]) for name in ("parallel_long_writes", "salvage_notice"))
 
 
-@scenario(start=False, timeout_s=900, long=True, cases=LONG_WRITES)
-def processes_of_two_releases_need_no_restart_if_parallel_long_writes_is(ctx, query):
+@scenario(start=False, timeout_s=900, long=True, cases=RETIRED)
+def processes_of_two_releases_need_no_restart_if_retired_settings_are(ctx, settings):
     for first in "supervisor", "node1":
-        c = start_build(ctx, last_release(ctx), replicas=0, settings={"query": query})
+        c = start_build(ctx, last_release(ctx), replicas=0, settings=settings)
         take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
         succeeds(c.command("restart", first))
         c.wait_writable()

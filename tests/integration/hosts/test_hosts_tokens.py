@@ -64,14 +64,8 @@ def changes_on_any_host_reach_all(ctx):
         assert accepts(host, early)
     hosts.wait_all_up()
 
-    def add_short():
-        """A token has the long form if a node takes over a second to respond."""
-        token = add(hosts[2], "shop")
-        if len(token) <= 48:
-            return token
-        token_command(hosts[2], "revoke", "shop")
-
-    shop = hosts.wait(add_short, 20, "a short token")
+    shop = add(hosts[2], "shop")
+    assert len(shop) <= 48
     done = token_command(hosts[3], "revoke", "early")
     for host in hosts:
         assert not accepts(host, early) or host.address in done.stderr, done

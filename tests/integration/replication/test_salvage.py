@@ -100,10 +100,6 @@ def rows_of_a_deposed_master_are_kept_readable(c):
     table = c.command("status").stdout
     assert entry["changes"] in table, table
     c.wait(lambda: any(e["event"] == "salvage" and e["node"] == old for e in events(c)), 10, "the event")
-    assert salvage_reports(c) == [("problems", "warning")]
-    c.config["salvage_notice"] = True
-    c.write_config()
-    assert c.command("reload").returncode == 0
     assert salvage_reports(c) == [("notices", "notice")]
     c.wait(lambda: sum(metrics(c)["grizzly_problems"].values()) == 0, 20, "no problem to be counted")
     os.unlink(os.path.join(c.data_dir, entry["changes"]))
@@ -123,6 +119,7 @@ def a_stopped_master_that_started_alone_salvages_its_acknowledged_rows(c):
     c.wait_converged()
     assert [changes_of(c, entry)[1] for entry in salvaged(c)] == [
         [{"op": "insert", "table": "t", "rowid": 1, "new": {"v": 1}}]], os.listdir(c.data_dir)
+    assert salvage_reports(c) == [("problems", "warning")]
 
 
 def events(c):
