@@ -74,6 +74,7 @@ def every_kind_of_read_shows_the_past(c):
     assert c.ok("BEGIN; ROLLBACK; " + one, as_of=then)["results"][2]["rows"] == [[7]]
     script = c.client().request("POST", "/query?as_of=%d" % then, one, {"Content-Type": "application/sql"})
     assert script.rows == [[7]]
+    assert c.client().request("POST", "/query?as_of=%d" % then, json.dumps({"sql": one})).rows == [[7]]
     assert c.query("WITH n AS (SELECT 1 FROM paw) SELECT count(*), changes() FROM n", as_of=then).rows == [[30000, 0]]
     # A long pattern makes the server run the request a second time.
     assert c.query(one + " AND n NOT LIKE ?", ["x" * 2000], as_of=then).rows == [[7]]
@@ -114,7 +115,7 @@ def states_that_cannot_be_shown_are_refused(c):
     refused(c, "TIMEOUT", "LSN", "SELECT 1", then + 999, timeout_ms=50)
 
     call = {"name": "query", "arguments": {"sql": "SELECT 1", "as_of": then}}
-    for path, body in [("/query?as_of=1", {"sql": "SELECT 1"}), ("/db/query?as_of=1", ["SELECT 1"]),
+    for path, body in [("/db/query?as_of=1", ["SELECT 1"]),
                        ("/", {"statements": ["SELECT 1"], "as_of": 1}), ("/v2/pipeline", {"requests": [], "as_of": 1}),
                        ("/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": call})]:
         answer = c.client().request("POST", path, json.dumps(body), {"Content-Type": "application/json"})

@@ -1,8 +1,9 @@
 """A cluster has one database, and tells the clients that expect several."""
+import itertools
 import json
-import pathlib
 
 from support import hrana
+from support.client import Answer, Client
 from support.cluster import Cluster
 from support.group import Group
 from support.harness import Context, scenario
@@ -47,24 +48,27 @@ def refusals_say_what_to_do_on_every_protocol(ctx: Context, partitions: int) -> 
     assert c.client().request("GET", "/v1/other").message == 'no such path: "/v1/other"'
 
 
-@scenario(replicas=0)
-def a_namespace_is_served_and_gives_a_notice(c: Cluster) -> None:
-    def insert(server: Cluster | LocalProxy, namespace: str, token: bool | str = True) -> int:
-        body = json.dumps({"requests": [hrana.execute("INSERT INTO t VALUES (1)"), hrana.CLOSE]})
-        return server.client().request("POST", "/v2/pipeline", body, {"X-Namespace": namespace}, token).http
+@scenario(replicas=1)
+def another_namespace_is_refused(c: Cluster) -> None:
+    sql = "INSERT INTO t VALUES (1)"
+    pipeline = {"requests": [hrana.execute(sql), hrana.CLOSE]}
+    bodies = {"/v2/pipeline": pipeline, "/parallel/v3/pipeline": pipeline, "/": {"statements": [sql]},
+              "/v3/cursor": {"batch": {"steps": [{"stmt": {"sql": sql}}]}},
+              "/query": {"sql": sql}, "/db/execute": [sql]}
+
+    def insert(client: Client, path: str, namespace: str, token: bool | str = True) -> Answer:
+        headers = {"X-Namespace": namespace, "Content-Type": "application/json"}
+        return client.request("POST", path, json.dumps(bodies[path]), headers, token)
 
     c.ok("CREATE TABLE t(v)")
-    # A node keeps only the first name, so the notice below shows that these two did not count.
-    assert insert(c, "default") == 200
-    assert insert(c, "stranger", token="not-the-clusters-token") == 401
+    insert(c.client(), "/query", "staging", token="not-the-clusters-token").must_fail(401, "UNAUTHORIZED")
     with LocalProxy(c) as proxy:
-        assert insert(proxy, 'staging<b>"`%s\x9b\xff' + "x" * 500) == 200
-    assert insert(c, "second") == 200
-    assert c.query("SELECT count(*) FROM t").value == 3
-
-    shown = '"%s"' % "staging?b????s??".ljust(64, "x")
-    notice, = c.wait(lambda: c.status()["notices"], 20, "the notice")
-    assert notice["code"] == "namespace_ignored" and shown in notice["message"] and "databases.md" in notice["remedy"]
-    assert c.status()["problems"] == [] and shown in c.command("status").stdout
-    log = pathlib.Path(c.data_dir, "log", "node1.log").read_text()
-    assert log.count("x-namespace") == 1 and shown + " of the first token from 127.0.0.1" in log
+        targets = list(itertools.product((c.client(), c.client(c.replicas()[0]), proxy.client()), bodies))
+        for (client, path), namespace in itertools.product(targets, ("staging", "Default", "\x9b%s" * 200)):
+            answer = insert(client, path, namespace)
+            assert (answer.http, answer.json["code"]) == (404, "NOT_FOUND"), (path, answer)
+            assert all(word in answer.json["message"] for word in ("x-namespace", *ONE_DATABASE)), (path, answer)
+        assert c.query("SELECT count(*) FROM t").value == 0
+        for (client, path), namespace in itertools.product(targets, ("default", "")):
+            assert insert(client, path, namespace).http == 200, path
+    assert c.query("SELECT count(*) FROM t").value == 2 * len(targets)

@@ -1,4 +1,6 @@
 """A table that a migration drops and brings back keeps its partitioning and its rows, whatever its copy is called."""
+import itertools
+
 from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
@@ -345,8 +347,8 @@ def a_bulk_insert_has_no_rowid_to_count_back_from(ctx):
     harmless = ("INSERT INTO users(name) VALUES ('a')", "INSERT INTO users(name) VALUES ('a'), ('b') RETURNING id",
                 "REPLACE INTO users(id, name) VALUES (-1, NULL), (-2, NULL)", "UPDATE logs SET line = 1",
                 "INSERT INTO lands(code) VALUES ('a'), ('b')", "INSERT INTO plain(n) VALUES (1), (2)")
-    for begin in ([], ["BEGIN"]):
-        stream = open_stream(g[2], prefix="/parallel/v2").run(*begin)
+    for url, begin in itertools.product(("", "/concurrent", "/parallel", "/read-committed"), ([], ["BEGIN"])):
+        stream = open_stream(g[2], prefix=url + "/v2").run(*begin)
         assert rowid(stream, "INSERT INTO users(name) VALUES (?), (?)", "a", "b") is None
         assert rowid(stream, "INSERT INTO users VALUES (NULL, 'a', 1), (NULL, 'b', 1)") is None
         assert rowid(stream, "INSERT INTO users(name, id) VALUES (?, ?), (?, ?)", "a", None, "b", None) is None
@@ -358,15 +360,6 @@ def a_bulk_insert_has_no_rowid_to_count_back_from(ctx):
     stream.run("BEGIN", "CREATE TABLE new(id INTEGER PRIMARY KEY, n)", "ALTER TABLE new PARTITION BY (id)")
     assert rowid(stream, "INSERT INTO new(n) VALUES (1), (2)") is None
     stream.run("COMMIT")
-
-    # The notice names the last table, so it would show a wrong one from any statement but the first.
-    stream = open_stream(g[1])
-    last = rowid(stream, "INSERT INTO logs(device, line) VALUES ('d1', 'first'), ('d2', 'last')")
-    assert stream.value("SELECT line FROM logs WHERE id = ?", int(last)) == "last"
-    stream.run(*harmless)
-    g[1].wait(lambda: has_finding(g[1], "notices", "bulk_insert_ids"), 30, "the notice")
-    assert any('"logs"' in notice["message"] for notice in g[1].status()["notices"])
-    assert not has_finding(g[2], "notices", "bulk_insert_ids")
 
 
 @scenario(start=False)
