@@ -346,7 +346,7 @@ def a_split_batch_gets_the_results_of_a_copy_that_has_committed_as_a_whole(ctx: 
                               "counters": ("INSERT INTO log VALUES (1)", "SELECT 1"),
                               "view": ("INSERT INTO log VALUES (1)", "CREATE VIEW v AS SELECT changes()")})
 def copies_of_a_batch_with_different_batons_commit_once(ctx: Any, earlier: str, ddl: str) -> None:
-    """The earlier statement of a stream keeps its batch from running as a whole."""
+    """An earlier PRAGMA of a stream keeps its batch from running as a whole, and an earlier write sets counters."""
     batch = Batch(g := Group(ctx))
     g.ok("CREATE TABLE log(n); " + ddl)
     batch.sqls = [batch.account.add + " AND changes() >= 0" * ("log" in earlier and "VIEW" not in ddl)]

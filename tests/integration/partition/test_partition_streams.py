@@ -1,6 +1,9 @@
 """Streams of libSQL's protocol in a group: they answer as on one cluster, and their transactions are serializable."""
+import itertools
+import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 
+from support.federation import at, knows
 from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, HranaError, encode, execute, fails, open_stream, rows_of, transaction
@@ -96,6 +99,73 @@ def a_stream_answers_as_on_one_cluster(ctx):
     new = ours.value("SELECT last_insert_rowid()")
     assert rows_of(ours.pipeline(execute("COMMIT"), execute("SELECT id FROM child WHERE v = 'new'"), CLOSE)[1][
         "response"]["result"]) == [(new,)]
+
+
+USES_OF_COUNTERS = [
+    [COUNTERS],
+    [COUNTERS + ", n FROM a WHERE id = 1", COUNTERS + ", n FROM a WHERE id = 2"],
+    [COUNTERS + ", id FROM a ORDER BY id"],
+    ["SELECT count(*), sum(changes()), max(total_changes()) FROM a WHERE id <= last_insert_rowid() - changes()"],
+    ["SELECT * FROM a WHERE id = last_insert_rowid()", "SELECT * FROM counters"],
+    ["INSERT INTO child VALUES (last_insert_rowid(), changes() || ' ' || total_changes())", COUNTERS],
+    ["UPDATE a SET n = n + changes() WHERE id < last_insert_rowid()", COUNTERS, SUM],
+    ["DELETE FROM a WHERE id = changes() + 10", "INSERT INTO a VALUES (500 + total_changes(), changes())", COUNTERS],
+    ["INSERT INTO plain(n) VALUES (total_changes()) RETURNING *", COUNTERS],
+    ["INSERT INTO plain(n) SELECT sum(id) + last_insert_rowid() FROM a", "SELECT * FROM plain ORDER BY id", COUNTERS],
+]
+REMOTE_USES = [COUNTERS + ", n FROM {remote}", COUNTERS + ", count(*) FROM plain, {remote}"]  # in no open transaction
+
+
+def one_by_one(s, sqls):
+    return [s.rows(sql) for sql in sqls]
+
+
+def in_one_pipeline(s, sqls):
+    results = s.pipeline(*map(execute, sqls))
+    assert all(result["type"] == "ok" for result in results), results
+    return [rows_of(result["response"]["result"]) for result in results]
+
+
+def in_one_batch(s, sqls):
+    result = s.ask(transaction(*sqls))["result"]
+    assert not any(result["step_errors"]), result
+    return list(map(rows_of, result["step_results"][1:len(sqls) + 1]))
+
+
+def in_a_transaction(s, sqls):
+    return one_by_one(s, ["BEGIN", *sqls, "COMMIT"])[1:-1]
+
+
+@scenario(start=False, timeout_s=120, cases={"at_1": (1, False), "at_a_replica": (1, True), "at_2": (2, False)})
+def statements_see_the_counters_of_earlier_requests(ctx, partition, uses_replica):
+    schema = """CREATE TABLE plain(id INTEGER PRIMARY KEY, n, last DEFAULT (last_insert_rowid()));
+        CREATE VIEW counters AS %s FROM a WHERE id < 4;""" % COUNTERS
+    far, other = "CREATE TABLE far(n); INSERT INTO far VALUES (5);", ctx.cluster(replicas=0).start()
+    other.ok(far)
+    g = start(ctx, int(uses_replica), **knows(other))
+    g.ok(schema)
+    c, keys = g[partition], itertools.count(100)
+    for url, send in itertools.product(("", "/concurrent", "/parallel"),
+                                       (one_by_one, in_one_pipeline, in_one_batch, in_a_transaction)):
+        g.ok("DELETE FROM plain; DELETE FROM child; DELETE FROM a; "
+             "INSERT INTO a SELECT value, 100 FROM generate_series(1, 20)")
+        db = sqlite3.connect(":memory:", isolation_level=None)
+        db.executescript(SCHEMA + schema + far)
+        for sqls in USES_OF_COUNTERS + [REMOTE_USES] * (send is not in_a_transaction):
+            db = reconnect(db)
+            s = open_stream(c, c.replicas()[0] if uses_replica else None, url + "/v3")
+            earlier = ["INSERT INTO a VALUES (%d, 0)" % next(keys), "UPDATE a SET n = n + 1 WHERE id < 4"]
+            expected = [db.execute(sql.format(remote="far")).fetchall() for sql in [*earlier, *sqls, COUNTERS]]
+            got = one_by_one(s, earlier) + send(s, [sql.format(remote=at(other, "far")) for sql in sqls])
+            assert got + [s.rows(COUNTERS)] == expected, (url, send.__name__, sqls)
+
+
+def reconnect(db):
+    """Returns a connection with the same data, whose counters are 0."""
+    new = sqlite3.connect(":memory:", isolation_level=None)
+    db.backup(new)
+    db.close()
+    return new
 
 
 @scenario(start=False, timeout_s=90)
