@@ -139,13 +139,13 @@ class Bench:
         cluster.wait_whole()
 
     def worker_threads(self, cluster):
-        """HTTP workers of a node: the yardstick gets as many threads. Releases up to 0.7.0 have two, and no metric."""
+        """HTTP workers of a node: the yardstick gets as many threads."""
         with contextlib.closing(cluster.client()) as client:
             status, body = client.request("GET", "/metrics")
         if status != 200:
             raise BenchError("/metrics: %d" % status)
         shown = [line.split()[-1] for line in body.decode().splitlines() if line.startswith("grizzly_http_workers{")]
-        return self.args.workers or (int(shown[0]) if shown else 2)
+        return self.args.workers or int(shown[0])
 
     @contextlib.contextmanager
     def bare_server(self, cluster):

@@ -8,7 +8,6 @@ import json
 import statistics
 import subprocess
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench_cluster import BenchError
@@ -136,11 +135,8 @@ class Requests:
         yield self.checkout_case(PARALLEL)
         if client.request("GET", COMMITTED.path + "v2")[0] != 404:
             yield from self.committed_cases()
-        yield from self.batch_cases("at /parallel/")
-
-    def batch_cases(self, suffix: str) -> Iterator[Case]:
-        yield self.batch_case("row of 5,000 INSERTs " + suffix, 1)
-        yield self.batch_case("row of 50 INSERTs of 100 rows " + suffix, 100)
+        yield self.batch_case("row of 5,000 INSERTs at /parallel/", 1)
+        yield self.batch_case("row of 50 INSERTs of 100 rows at /parallel/", 100)
 
 
 def count_round(callgrind: Callgrind, case: Case) -> float:
@@ -151,14 +147,13 @@ def count_round(callgrind: Callgrind, case: Case) -> float:
     return callgrind.count(case.title) / case.repetitions / case.rows
 
 
-def count_cluster(bench: Any, build_dir: str, cases_of: Callable[[Requests], Iterator[Case]],
-                  **settings: Any) -> Iterator[tuple[str, list[float]]]:
+def count_cluster(bench: Any, build_dir: str,
+                  cases_of: Callable[[Requests], Iterator[Case]]) -> Iterator[tuple[str, list[float]]]:
     """Yields each case's title and rounds. The median ignores the first round's cost of filling the caches."""
     callgrind = Callgrind(build_dir, bench.work_dir)
     rounds = bench.args.rounds or bench.rounds
     with contextlib.ExitStack() as stack:
-        db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000,
-                     **settings)
+        db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000)
         requests = Requests(stack, db)
         for case in cases_of(requests):
             if bench.args.match in case.title:
@@ -168,11 +163,7 @@ def count_cluster(bench: Any, build_dir: str, cases_of: Callable[[Requests], Ite
 
 def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
     yield from count_cluster(bench, build_dir, Requests.cases)
-    if b"lacks the right" in Path(build_dir, "grizzly-master").read_bytes():  # An older build has no such roles.
-        yield from count_cluster(bench, build_dir, Requests.role_cases)
-    if b"parallel_long_writes" in Path(build_dir, "grizzly-supervisor").read_bytes():  # An older build would refuse it.
-        yield from count_cluster(bench, build_dir, lambda r: r.batch_cases("without adoption"),
-                                 parallel_long_writes=False)
+    yield from count_cluster(bench, build_dir, Requests.role_cases)
 
 
 def measure_instructions(bench: Any) -> None:

@@ -71,7 +71,7 @@ class Case:
         for site, part in schema.parts().items():
             lines += ["-- " + site, *(sql + ";" for sql in part.create() + part.analyze())]
         remarks = ", with the feed" * schema.has_feed + ", without group_claims" * (not schema.has_group_claims)
-        remarks += ", with parallel_long_writes" * schema.has_long_writes
+        remarks += ", with all writes treated as long" * schema.has_long_writes
         remarks += ", with the extension" * schema.has_extension
         for script in self.scripts:
             lines.append("-- %s: %s%s" % (schema.home, script.describe(), remarks))

@@ -34,7 +34,7 @@ def library(ctx, name):
 
 def environment_for(ctx, schema):
     """With long writes, all writes count as long, so that a finding repeats."""
-    environment = ctx.environment() | {long_writes.VARIABLE: "100"}
+    environment = ctx.environment() | ({long_writes.VARIABLE: "100"} if schema.has_long_writes else {})
     if isinstance(schema, MigratedSchema):
         environment["LD_PRELOAD"] = library(ctx, "slow_index") + ":" + environment.get("LD_PRELOAD", "")
         environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"
@@ -82,7 +82,6 @@ class Home(Site):
         self.started_for, ctx = needs, self.first.ctx
         for c in self.clusters.values():
             c.stop()
-            c.config["query"]["parallel_long_writes"] = schema.has_long_writes
             c.config["sql"] = {"extensions": [library(ctx, "extension")] if schema.has_extension else []}
             c.write_config()
             c.environment = lambda: environment_for(ctx, schema)

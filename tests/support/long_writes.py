@@ -1,4 +1,4 @@
-"""Clusters with query.parallel_long_writes, and the outcomes of their long writes."""
+"""Clusters that treat short writes as long, and the outcomes of their long writes."""
 import collections
 import contextlib
 
@@ -25,6 +25,14 @@ def new_cluster(ctx, percent=100, replicas=0, **settings):
 
 def start(ctx, percent=100, replicas=0, **query):
     return new_cluster(ctx, percent, replicas, query=query).start()
+
+
+def limit_trials(c, size):
+    """Restarts the cluster. An index of over eight times this size is then dropped in slices."""
+    c.stop()
+    c.config.setdefault("store", {})["transaction_bytes_max"] = size
+    c.write_config()
+    c.start()
 
 
 def outcomes(c):

@@ -1,4 +1,4 @@
-"""Programs that query.parallel_long_writes could make slower: part of bench.py --only long-writes.
+"""Programs that private runs of long writes could make slower: part of bench.py --only long-writes.
 
 Each returns the seconds that its client has waited. A new alias in each round makes the master forget the SQL's time.
 """

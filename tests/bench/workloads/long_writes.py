@@ -30,7 +30,7 @@ from workloads.report import Recorder, Runs, heading, line, median, ratio, total
 from workloads.rounds import Figures
 from workloads.sessions import PARALLEL, TIMEOUT_S, Session, run_tasks
 
-OFF, ON, BESIDE = "setting off", "setting on (the default)", "the other build's default"
+OURS, BESIDE = "this build", "the other build"
 POSTGRES, SQLITE = "PostgreSQL", "embedded SQLite"
 ROWS, QUICK_ROWS, ROWS_PER_INSERT = 400000, 40000, 100
 PAUSE_S, IDLE_S, IDLE_LOAD = 0.01, 0.1, 0.1
@@ -153,9 +153,9 @@ class Race:
 
 
 def print_case(title: str, runs: Runs, outcomes: collections.Counter[str]) -> None:
-    heading(title, "wait ms", "of off", "of PG", "same table", "errors", "own ms", "CPU ms", "of SQLite", width=11)
+    heading(title, "wait ms", "of other", "of PG", "same table", "errors", "own ms", "CPU ms", "of SQLite", width=11)
     for name, own in runs.items():
-        line(name, median(own, "wait_ms", "%.0f"), ratio(own, runs[OFF], "wait_ms"),
+        line(name, median(own, "wait_ms", "%.0f"), ratio(own, runs.get(BESIDE), "wait_ms"),
              ratio(own, runs.get(POSTGRES), "wait_ms"), median(own, "same_table_ms", "%.0f"),
              "" if name == SQLITE else "%d" % total(own, "errors"),
              median(own, "ms", "%.0f"), median(own, "cpu_ms", "%.0f"), ratio(own, runs[SQLITE], "cpu_ms"), width=11)
@@ -175,15 +175,14 @@ class LongWrites:
         programs = [title for title in PROGRAMS if self.args.match in "programs: " + title]
         if not wanted and not programs:
             raise BenchError("--match selects none of: %s; programs: %s" % ("; ".join(CASES), "; ".join(PROGRAMS)))
-        print("\nlong writes of %d rows, with query.parallel_long_writes off and on" % self.rows)
+        print("\nlong writes of %d rows" % self.rows)
         with contextlib.ExitStack() as stack:
             port, timeout_ms = self.args.http_port, 1000 * TIMEOUT_S
-            ours = {OFF: Grizzly(stack, self.bench, port, timeout_ms=timeout_ms, parallel_long_writes=False),
-                    ON: Grizzly(stack, self.bench, port + 20, timeout_ms=timeout_ms)}
-            databases = dict[str, Database](ours)
+            builds = {OURS: Grizzly(stack, self.bench, port, timeout_ms=timeout_ms)}
             if self.args.beside:
-                databases[BESIDE] = Grizzly(stack, self.bench, port + 10, build_dir=self.args.beside,
-                                            timeout_ms=timeout_ms)
+                builds[BESIDE] = Grizzly(stack, self.bench, port + 10, build_dir=self.args.beside,
+                                         timeout_ms=timeout_ms)
+            databases = dict[str, Database](builds)
             if self.args.postgres and wanted:
                 databases[POSTGRES] = PostgreSQL(stack, port + 40)
             for title in wanted:
@@ -194,12 +193,12 @@ class LongWrites:
                 cases[SQLITE] = partial(self.measure_sqlite, CASES[title])
                 print_case(title, self.recorder.alternate(title, cases), outcomes)
             if programs:
-                heading("programs", "off ms", "on ms", "ratio", width=11)
+                heading("programs", "own ms", "other ms", "ratio", width=11)
             for title in programs:
                 runs = self.recorder.alternate(
-                    title, {name: partial(self.measure_program, db, title) for name, db in ours.items()})
-                line(title, median(runs[OFF], "ms", "%.0f"), median(runs[ON], "ms", "%.0f"),
-                     ratio(runs[ON], runs[OFF], "ms"), width=11)
+                    title, {name: partial(self.measure_program, db, title) for name, db in builds.items()})
+                line(title, median(runs[OURS], "ms", "%.0f"), median(runs.get(BESIDE, [{}]), "ms", "%.0f"),
+                     ratio(runs[OURS], runs.get(BESIDE), "ms"), width=11)
 
     def measure_program(self, db: Grizzly, title: str) -> Figures:
         for sql in preparation(Case(alone(UPDATE)), self.rows // 2, next(self.shifts), db.GENERATED_KEY):

@@ -3,6 +3,7 @@ import contextlib
 from collections.abc import Callable
 from typing import Any
 
+from generated.sites import library
 from support import feed
 from support.claims import PATIENT, parallel, read_committed, waiting
 from support.harness import scenario
@@ -65,7 +66,8 @@ def run_program(c: Any) -> list[str | None]:
 
 @scenario(start=False, tsan=True, timeout_s=120)
 def adopted_writes_have_the_events_of_the_writer_thread(ctx: Any) -> None:
-    plain = ctx.cluster(replicas=0, settings={"query": {**PATIENT, "parallel_long_writes": False}}).start()
+    extension = library(ctx, "extension")  # A cluster with any extension adopts nothing.
+    plain = ctx.cluster(replicas=0, settings={"query": PATIENT, "sql": {"extensions": [extension]}}).start()
     adopting, results = start(ctx), []
     for c in plain, adopting:
         c.ok("START FEED")
@@ -76,6 +78,7 @@ def adopted_writes_have_the_events_of_the_writer_thread(ctx: Any) -> None:
     assert codes == adopted_codes and list(filter(None, codes)) == ["CONSTRAINT"], (codes, adopted_codes)
     for event, adopted_event in zip(events, adopted_events, strict=True):
         assert event == adopted_event
+    assert outcomes(plain)["adopted"] == 0
     counts = +outcomes(adopting)
     assert len(events) > 4000 and counts["adopted"] >= len(REQUESTS) + 2 and set(counts) == {"adopted"}, counts
 

@@ -314,11 +314,12 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
         assert [r["rows_affected"] for r in g.ok(TRANSFER, [1, a, 1, b])["results"]] == [1, 1]
 
 
-@scenario(start=False, long=True, cases={"in_slices": (False,), "adopted": (True,)})
-def an_index_is_built_beside_writes_and_across_a_failover(ctx, adopts):
-    g, (a, b) = bank(ctx, 2, replicas=2, settings={"query": {"parallel_long_writes": adopts}})
+@scenario(start=False, long=True, cases={"in_slices": (32,), "adopted": (20,)})
+def an_index_is_built_beside_writes_and_across_a_failover(ctx, random_bytes):
+    """The longer keys make the index too large to be adopted."""
+    g, (a, b) = bank(ctx, 2, replicas=2)
     g.ok("CREATE TABLE big(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE big PARTITION BY (k)")
-    g.ok("INSERT INTO big SELECT ?, value, hex(randomblob(20)) FROM generate_series(1, 100000)", [b])
+    g.ok("INSERT INTO big SELECT ?, value, hex(randomblob(?)) FROM generate_series(1, 100000)", [b, random_bytes])
     master, client = g[2].master(), g[1].client()
 
     def is_building():

@@ -1,4 +1,4 @@
-"""query.parallel_long_writes: a Django site changes a large table while its visitors write that table and others."""
+"""Long writes: a Django site changes a large table while its visitors write that table and others."""
 import functools
 import json
 import os

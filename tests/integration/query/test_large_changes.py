@@ -7,10 +7,10 @@ from support import tokens
 from support.harness import scenario
 from support.hrana import open_stream
 from support.load import Load
-from support.long_writes import outcomes
+from support.long_writes import limit_trials, outcomes
 
 ROWS = 200000
-MODES = {"in_slices": ({"query": {"parallel_long_writes": False}},), "adopted": (None,)}
+MODES = {"in_slices": (True,), "adopted": (False,)}  # whether the index is too large for a trial
 UNFINISHED = "SELECT count(*) FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
@@ -24,10 +24,10 @@ def unfinished(c):
     return c.query(UNFINISHED).value
 
 
-@scenario(timeout_s=90, long=True, start=False, cases=MODES)
-def an_index_is_built_beside_writes_and_survives_its_master(ctx, settings):
+@scenario(timeout_s=90, long=True, cases=MODES)
+def an_index_is_built_beside_writes_and_survives_its_master(c, is_large):
     """The master dies amid the work: the next one takes out what there is, and does what the client asks again."""
-    c = ctx.cluster(settings=settings).start()
+    create = "CREATE INDEX names ON big(%s)" % ("name, n, id" if is_large else "name")
     fill(c)
     load = Load(c)
     answers = []
@@ -35,7 +35,7 @@ def an_index_is_built_beside_writes_and_survives_its_master(ctx, settings):
     def ask():
         while not (answers and answers[-1].ok):
             try:
-                answers.append(c.query("CREATE INDEX names ON big(name)", request_id="index", timeout_ms=60000))
+                answers.append(c.query(create, request_id="index", timeout_ms=60000))
             except (OSError, http.client.HTTPException):
                 pass  # its master has died: the same again
 
@@ -56,20 +56,28 @@ def an_index_is_built_beside_writes_and_survives_its_master(ctx, settings):
     c.check_integrity()
 
 
-@scenario(long=True, timeout_s=180, start=False, cases=MODES)
-def a_column_is_dropped_right_after_its_index(ctx, settings):
-    c = ctx.cluster(replicas=0, settings=settings).start()
-    c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17);"
-         "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b); CREATE INDEX a ON t(a); CREATE INDEX b ON t(b);"
-         "INSERT INTO t SELECT value, value, value FROM generate_series(1, 50000)", timeout_ms=60000)
+@scenario(long=True, timeout_s=180, replicas=0, cases=MODES)
+def a_column_is_dropped_right_after_its_index(c, is_large):
+    def drop_index(table):
+        refusals = outcomes(c)["large_index"]
+        c.ok("DROP INDEX %s_a" % table, timeout_ms=60000)
+        if is_large:
+            c.wait(lambda: outcomes(c)["large_index"] > refusals, 30, "the slices", interval_s=0.001)
+
+    c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)")
+    for table in "t", "u":  # Only the index stores the default, so the table stays within the limit.
+        c.ok("CREATE TABLE {0}(id INTEGER PRIMARY KEY); INSERT INTO {0} SELECT value FROM generate_series(1, 50000);"
+             "ALTER TABLE {0} ADD a DEFAULT '{1}'; CREATE INDEX {0}_a ON {0}(a)"
+             .format(table, "x" * (400 if is_large else 1)), timeout_ms=60000)
+    limit_trials(c, 2 << 20)
     c.ok("START FEED")
-    c.ok("DROP INDEX a", timeout_ms=60000)
+    drop_index("t")
     c.ok("ALTER TABLE t DROP COLUMN a", timeout_ms=60000)
-    c.ok("DROP INDEX b", timeout_ms=60000)
+    drop_index("u")
     s = open_stream(c).run("BEGIN IMMEDIATE")
-    assert c.query("PRAGMA integrity_check(t)", timeout_ms=60000).rows == [["ok"]]
-    s.run("ALTER TABLE t DROP COLUMN b", "COMMIT")
-    assert unfinished(c) == 0 and c.query("SELECT * FROM t WHERE id = 7").rows == [[7]]
+    assert c.query("PRAGMA integrity_check(u)", timeout_ms=60000).rows == [["ok"]]
+    s.run("ALTER TABLE u DROP COLUMN a", "COMMIT")
+    assert unfinished(c) == 0 and c.query("SELECT * FROM t, u WHERE t.id = 7 AND u.id = 8").rows == [[7, 8]]
 
 
 @scenario(long=True, tsan=True, timeout_s=180)

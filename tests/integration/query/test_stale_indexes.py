@@ -160,7 +160,7 @@ def each_partition_rebuilds_its_own(ctx):
 
 @scenario(start=False)
 def a_long_write_uses_no_stale_index(ctx):
-    c = restart(ctx.cluster(replicas=0, settings={"query": {"parallel_long_writes": True}}), other_sqlite(ctx))
+    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
     c.ok("CREATE TABLE u(x REAL); CREATE UNIQUE INDEX texts ON u(x || ''); INSERT INTO u VALUES (0.3), (0.1 + 0.2)")
     if restart(c, {}).query("SELECT (0.1 + 0.2) || ''").value != "0.3":
         ctx.skip("both SQLite versions print a REAL alike")

@@ -1,4 +1,4 @@
-"""With query.parallel_long_writes, random transactions give SQLite's results and leave an intact database.
+"""With adopted pages, random transactions give SQLite's results and leave an intact database.
 
 GRIZZLY_ADOPTION_SEED decides the statements, but not the timing. GRIZZLY_ADOPTION_COUNT is each client's number of
 transactions.

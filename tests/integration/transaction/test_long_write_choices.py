@@ -200,15 +200,6 @@ def a_commit_keeps_its_pages_only_if_its_replay_is_long(c: Any) -> None:
     assert s.value("SELECT count(*) FROM other") == 5000 and value(c, 1) == 1
 
 
-@scenario(replicas=0, settings={"query": {**PATIENT, "parallel_long_writes": False}})
-def nothing_is_adopted_with_the_setting_off(c: Any) -> None:
-    c.ok(SCHEMA)
-    with has_outcomes(c), repeating(c, lambda: c.ok("INSERT INTO other VALUES (1)")):
-        c.ok(ADD)
-        parallel(c).run("BEGIN", ADD, "COMMIT")
-    assert value(c, 1) == 2
-
-
 @scenario(start=False, timeout_s=120, cases={"after_a_failure": [True], "at_once_if_it_holds_no_tables": [False]})
 def a_write_whose_claims_exceed_its_memory_runs_without_them(ctx: Any, is_forced: bool) -> None:
     c = ctx.cluster(replicas=0, settings={"query": {"memory_bytes_max": 64 << 20}})

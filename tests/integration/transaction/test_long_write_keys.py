@@ -1,4 +1,4 @@
-"""query.parallel_long_writes: generated keys, sqlite_sequence, and the other side effects of an adopted write."""
+"""Generated keys, sqlite_sequence, and the other side effects of an adopted write."""
 import contextlib
 import sqlite3
 import threading

@@ -1,4 +1,4 @@
-"""query.parallel_long_writes: who waits for a long write, and when its pages are adopted.
+"""Who waits for a long write, and when its pages are adopted.
 
 An open transaction that has read a write's rows holds that write between its private run and its adoption.
 """
