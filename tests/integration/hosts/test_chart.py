@@ -38,9 +38,9 @@ def parse_yaml(ctx, text):
     return [json.loads(line[2:]) for line in done.stdout.splitlines() if line.startswith('- {"')]
 
 
-def render(ctx, release="db", **values):
+def render(ctx, release="db", *options, **values):
     """Returns the objects of a release, by kind and name."""
-    done = helm(ctx, "template", release, chart(ctx), "--namespace", "shop", values={**REQUIRED, **values})
+    done = helm(ctx, "template", release, chart(ctx), "--namespace", "shop", *options, values={**REQUIRED, **values})
     assert done.returncode == 0, done.stderr
     return {(o["kind"], o["metadata"]["name"]): o for o in parse_yaml(ctx, done.stdout)}
 
@@ -122,6 +122,8 @@ def values_reach_the_objects_unchanged(ctx):
     certificate = objects["Certificate", "db"]["spec"]
     assert {settings_of(objects)["tls"]["member_name"], "db.shop.svc.example.net"} <= set(certificate["dnsNames"])
     assert set(settings_of(objects)["tls"]) == {"cert_file", "key_file", "ca_file", "member_name"}
+    upgraded = render(ctx, "db", "--is-upgrade", **OPTIONAL)  # Pods of 0.8.0 read these settings too.
+    assert settings_of(upgraded)["tls"]["member_name_exact"] is True
     assert objects["NetworkPolicy", "db"]["spec"]["ingress"][0]["ports"][0]["endPort"] == 8080 + 331
     assert objects["PodMonitor", "db"]["spec"]["podMetricsEndpoints"][0]["scheme"] == "https"
     assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]
