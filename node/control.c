@@ -19,7 +19,6 @@
 #include "common/wire/mesh.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
-#include "node/health/exit_reason.h"
 #include "node/index_scrub/index_scrubber.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
@@ -36,6 +35,7 @@ struct control {
 	atomic_bool started;
 	bool open_to_hosts, open_failed; /* the main thread's */
 	pthread_mutex_t mutex;           /* one request at a time; guards the rest */
+	bool is_supervised;              /* this host's supervisor has been understood */
 	uint64_t failovers;              /* the highest count that a supervisor has told */
 	struct wire_msg request, reply;  /* large */
 	struct errmsg refused;           /* what was last refused, and logged: an election asks again and again */
@@ -228,17 +228,18 @@ static void answer_supervisor(struct control *c, const void *bytes, size_t len, 
 static void on_request(void *arg, const void *bytes, size_t len, struct buf *reply)
 {
 	struct control *c = arg;
-	struct errmsg em = {0};
 	enum db_err err;
 
 	pthread_mutex_lock(&c->mutex);
-	err = wire_decode(&c->request, bytes, len, NULL, &em);
-	if (err == DB_TOO_OLD && c->refused.err != DB_TOO_OLD) /* It will kill this node, and show these words. */
-		last_words_say(em.text);
-	if (err == DB_OK && c->request.head.type == WIRE_CLI_REQUEST)
+	err = wire_decode(&c->request, bytes, len, NULL, NULL);
+	if (err == DB_TOO_OLD && !c->is_supervised)
+		atomic_store(&c->env->has_old_supervisor, true);
+	if (err == DB_OK && c->request.head.type == WIRE_CLI_REQUEST) {
 		answer_command_line(c, reply); /* it knows no cluster id, but could enter run/ */
-	else
+	} else {
 		answer_supervisor(c, bytes, len, reply);
+		c->is_supervised |= reply->len > 0;
+	}
 	if (reply->len > 0 && c->request.head.type == WIRE_HEARTBEAT) /* measured from this host */
 		roles_set_round_trip(c->env->roles, c->request.body.ask.round_trip_ms);
 	pthread_mutex_unlock(&c->mutex);

@@ -34,6 +34,7 @@ struct node_env {
 	atomic_bool is_reloading; /* the main thread sets it before it takes a SIGHUP, and clears it afterwards */
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
 	atomic_bool suspects_index; /* SQLite has missed an entry, and the index scrubber does not know yet */
+	atomic_bool has_old_supervisor; /* The node can get no role, so it ends with a reason that status shows. */
 
 	/* Descriptors; -1: none. */
 	int wake_fd;     /* an eventfd: the main thread has news to look at */

@@ -160,6 +160,8 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 	enum db_err err = follow_role(env, snapshot, em);
 
 	while (err == DB_OK && *snapshot == NULL) {
+		if (atomic_load(&env->has_old_supervisor))
+			return errmsg_set(em, DB_TOO_OLD, "the supervisor " PEER_TOO_OLD);
 		atomic_store(&env->host_drains, drain_mark_exists());
 		control_open_to_hosts(env->control);
 		roles_look_after_hosts(env->roles);
