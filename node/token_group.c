@@ -172,7 +172,8 @@ static enum db_err load_share(struct token_group *g, struct errmsg *em)
 
 static void share_with(struct token_group *g, unsigned p)
 {
-	struct partition_tries to = {.partition = p, .addresses = g->catalog->partitions[p].addresses};
+	/* A revocation must reach every partition. */
+	struct partition_tries to = {p, g->catalog->partitions[p].addresses, .suits_any_release = true};
 	enum db_err err = DB_BUSY;
 	struct errmsg em = {0};
 

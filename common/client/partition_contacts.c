@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/array.h"
+#include "common/base/known_texts.h"
 #include "common/client/address_rotation.h"
 
 struct known_partition {
@@ -14,6 +15,7 @@ struct known_partition {
 	struct address_rotation rotation;
 	uint64_t first_failure_ms, last_failure_ms; /* since it last answered; 0: none */
 	bool takes_partition_token;
+	bool is_too_old;
 };
 
 struct partition_contacts {
@@ -39,7 +41,7 @@ static struct known_partition *note_partition(struct partition_contacts *c, cons
 	if (p->addresses != NULL && strcmp(p->addresses, tries->addresses) == 0)
 		return p;
 	free(p->addresses);
-	*p = (struct known_partition){.addresses = strdup(tries->addresses)};
+	*p = (struct known_partition){.addresses = strdup(tries->addresses), .is_too_old = p->is_too_old};
 	if (p->addresses == NULL)
 		return NULL;
 	address_rotation_init(&p->rotation, p->addresses);
@@ -68,6 +70,7 @@ enum db_err partition_contacts_choose(struct partition_contacts *c, struct parti
 				      char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
 	const struct known_partition *p;
+	bool is_refused = false;
 
 	if (!c->is_allowed && !tries->is_repair)
 		return errmsg_set(em, DB_UNAVAILABLE, "%s", REMOTE_DISPLACED);
@@ -76,12 +79,23 @@ enum db_err partition_contacts_choose(struct partition_contacts *c, struct parti
 	if (p != NULL) {
 		address_rotation_get(&p->rotation, p->rotation.current, tries->address);
 		tries->may_skip_pool = p->first_failure_ms == 0;
-		tries->has_partition_token = p->takes_partition_token;
+		is_refused = p->is_too_old && !tries->suits_any_release;
+		tries->has_partition_token = p->takes_partition_token && !is_refused;
 		if (tries->has_partition_token)
 			strcpy(token, c->partition_token);
 	}
 	pthread_mutex_unlock(&c->mutex);
+	if (is_refused)
+		return errmsg_set(em, DB_UNAVAILABLE, "it " PEER_TOO_OLD);
 	return p != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+}
+
+void partition_contacts_set_too_old(struct partition_contacts *c, unsigned partition, bool is_too_old)
+{
+	pthread_mutex_lock(&c->mutex);
+	if (partition < c->partition_count) /* It is, because the partition has answered. */
+		c->partitions[partition].is_too_old = is_too_old;
+	pthread_mutex_unlock(&c->mutex);
 }
 
 void partition_contacts_set_token(struct partition_contacts *c, const char *token, unsigned known_to)

@@ -23,6 +23,7 @@ struct partition_tries {
 	bool may_skip_pool;
 	bool has_partition_token, was_refused;
 	bool is_repair; /* set by the caller: it needs no partition_contacts_allow() */
+	bool suits_any_release; /* set by the caller: it goes also to a partition that is too old */
 };
 
 struct partition_contacts *partition_contacts_create(void); /* NULL: memory is short */
@@ -32,6 +33,8 @@ void partition_contacts_free(struct partition_contacts *c); /* NULL is fine */
 void partition_contacts_allow(struct partition_contacts *c);
 /* Sets this cluster's partition token. It is tried first from now on for the partition `known_to`, unless that is 0. */
 void partition_contacts_set_token(struct partition_contacts *c, const char *token, unsigned known_to);
+/* While a partition runs a release before 0.8.0, partition_contacts_choose() fails with PEER_TOO_OLD. */
+void partition_contacts_set_too_old(struct partition_contacts *c, unsigned partition, bool is_too_old);
 
 /* Sets tries->address to the address that answered last, or to the one after a failed one. It fills token only if it
  * sets tries->has_partition_token. */

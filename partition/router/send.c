@@ -469,6 +469,7 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	memcpy(call->cluster_id, cluster_id, sizeof(call->cluster_id));
 	memcpy(step.cluster_id, cluster_id, sizeof(step.cluster_id));
 	call->tries.is_repair = step_is_repair(&step);
+	call->tries.suits_any_release = true; /* step_send() has checked that. */
 	if (step.marks.left == 0 && sending->catalog != NULL) {
 		put_marks(&marks, sending);
 		rd_init(&step.marks, marks.data, marks.len);

@@ -32,6 +32,26 @@ UNIT_TEST(only_a_repair_is_sent_before_the_node_is_allowed_to)
 	partition_contacts_free(c);
 }
 
+UNIT_TEST(a_partition_that_is_too_old_gets_only_what_suits_any_release)
+{
+	struct partition_contacts *c = create_allowed();
+	struct partition_tries any = {.partition = 2, .addresses = "a:1", .suits_any_release = true};
+	struct partition_tries moved = {.partition = 2, .addresses = "b:1"},
+			       other = {.partition = 1, .addresses = "c:1"};
+	char token[REMOTE_TOKEN_MAX];
+	struct errmsg em = {0};
+
+	UNIT_STR_EQ(next_address(c, &any), "a:1");
+	partition_contacts_set_too_old(c, 2, true);
+	UNIT_STR_EQ(next_address(c, &any), "a:1");
+	UNIT_STR_EQ(next_address(c, &other), "c:1");
+	UNIT_EQ(partition_contacts_choose(c, &moved, token, &em), DB_UNAVAILABLE);
+	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "runs a release before 0.8.0"));
+	partition_contacts_set_too_old(c, 2, false);
+	UNIT_STR_EQ(next_address(c, &moved), "b:1");
+	partition_contacts_free(c);
+}
+
 UNIT_TEST(two_failures_at_one_address_skip_no_other)
 {
 	struct partition_contacts *c = create_allowed();
