@@ -86,6 +86,10 @@ labels:
 {{- $tls := dict "cert_file" "/etc/grizzly/tls/tls.crt" "key_file" "/etc/grizzly/tls/tls.key" "ca_file" "/etc/grizzly/tls/ca.crt" -}}
 {{- if .Values.tls.issuer -}}
 {{- $_ := set $tls "member_name" (include "grizzly.domain" (omit . "Suffix")) -}}
+{{- if .Release.IsUpgrade -}}
+{{- /* Pods of 0.8.0 reload this file until they are replaced. Without the setting, they would accept wildcards. */ -}}
+{{- $_ := set $tls "member_name_exact" true -}}
+{{- end -}}
 {{- end -}}
 {{- $settings = dict "tls" $tls -}}
 {{- end -}}
