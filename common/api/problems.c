@@ -197,7 +197,7 @@ static void replace_controls(char *text)
 	}
 }
 
-/* Only with "async" can salvage files hold acknowledged writes. */
+/* Any crash of a busy master can leave salvage files. Only with "async" can those hold acknowledged writes. */
 static enum severity severity_of(const struct pass *p, const struct kind *kind)
 {
 	if (strcmp(kind->code, "changes_salvaged") == 0 && !p->is_async)
