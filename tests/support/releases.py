@@ -30,6 +30,11 @@ def take(build, place, programs=PROGRAMS):
         os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 
 
+def install(c, build):
+    """Replaces the programs of a cluster that has its own copy of them."""
+    take(build, os.path.dirname(c.supervisor_bin))
+
+
 def version_of(build):
     return run([os.path.join(build, "grizzly-supervisor"), "--version"], build).split()[1]
 

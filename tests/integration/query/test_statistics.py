@@ -7,9 +7,11 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
 from support.metrics import metrics
+from support.other_builds import other_build
 from support.other_sqlite import other_sqlite, restart
-from support.planner_statistics import FORCED, covered_tables, statistics_rows
+from support.planner_statistics import FORCED, are_off, covered_tables, statistics_rows
 from support.released_data import cluster_in, enter
+from support.releases import install, start_build
 from support.snapshots import log_of
 
 MANUAL = {"query": {"auto_analyze": False}}
@@ -122,6 +124,20 @@ def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
     assert not [row for row in statistics_rows(c) if row[2].startswith("1048576 ")]
     assert stats(c, "analyzed") == {"analyzed_account": "20 20 1", "analyzed_ref": "20 2 1"}
     assert c.query("PRAGMA schema_version").value == 14
+
+
+@scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
+def statistics_wait_while_a_member_runs_an_older_release(ctx):
+    c = start_build(ctx, ctx.build_dir, settings=FORCED)
+    old, (new, other) = c.master(), c.replicas()
+    install(c, other_build(ctx, "successor"))
+    for words in ("restart", new), ("restart", other), ("switchover", "--to", new):
+        assert c.command(*words).returncode == 0
+    c.ok(filled("t"))
+    c.wait(lambda: are_off(c, "a member runs an older release"), 40, "the master's decision")
+    assert covered_tables(c) == set()
+    assert c.command("restart", old).returncode == 0
+    wait_for_plan(c)
 
 
 @scenario(replicas=0, settings=FORCED)

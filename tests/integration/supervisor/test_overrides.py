@@ -141,3 +141,19 @@ def draining_host_serves_until_the_second_signal(ctx):
         assert manager.read("EXTEND_TIMEOUT_USEC", 20) == "EXTEND_TIMEOUT_USEC=660000000"
         c.signal("supervisor", signal.SIGTERM)
         assert c.supervisor.wait(20 * ctx.patience) == 0
+
+
+@scenario(start=False)
+def retired_settings_load_from_every_source_and_are_ignored(ctx):
+    c = ctx.cluster(replicas=0, settings={"query": {"parallel_long_writes": False}, "logging": {"stderr": True}})
+    path = write_settings(ctx, {"tls.member_name_exact": False})
+    set_variables(c, GRIZZLY_SET_SALVAGE_NOTICE="false")
+    c.start_supervisor("--settings", path)
+    c.wait_ready()
+    checked = c.command("check-config", "--settings", path)
+    shown = succeeds(checked)
+    for name in "query.parallel_long_writes", "tls.member_name_exact", "salvage_notice":
+        sentence = "the setting %s is retired and ignored" % name
+        assert sentence in output(c) and sentence in checked.stderr and name.split(".")[-1] not in shown
+    succeeds(c.command("reload"))
+    assert c.command("status").returncode == 0

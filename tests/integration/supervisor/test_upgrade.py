@@ -1,107 +1,21 @@
 """Upgrading a cluster that is being written to, one process at a time: this build and its successor side by side.
 
-The successor is this build again but for the objects that know versions: it calls itself 99.0, and speaks the next
-minor version of the protocol, that is each of its messages has a field more. Up and down again nothing may be noticed.
-"Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
-must be said and must harm nothing.
+Up and down again nothing may be noticed. From newer formats there is no way back, which must be said and must harm
+nothing. support/other_builds.py describes both builds.
 
 One scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
 """
-import fcntl
 import json
 import os
 import pathlib
-import re
-import shutil
 import subprocess
-import time
 
+from support import certs
 from support.harness import scenario
 from support.load import Load
-from support.releases import PROGRAMS, last_release, make, take, version_of
+from support.other_builds import OTHERS_VERSION, other_build
+from support.releases import install, last_release, version_of
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
-
-SOURCES = ("common", "engine", "master", "node", "replica", "supervisor")
-BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
-OTHERS_VERSION = "99.0"
-
-
-def copy_build(ctx, build):
-    """The build directory again, to build in: objects as new as there, and depending on their sources alone."""
-    in_tree = os.path.realpath(ctx.build_dir) == os.path.realpath(ctx.source_dir)
-    for path, folders, files in os.walk(ctx.build_dir):
-        below = os.path.relpath(path, ctx.build_dir)
-        folders[:] = [f for f in folders if f not in (".git", "upgrade", "autom4te.cache")]
-        os.makedirs(os.path.join(build, below), exist_ok=True)
-        for name in files:
-            source, copy = os.path.join(path, name), os.path.join(build, below, name)
-            if name.endswith(".Po"):
-                with open(copy, "w", encoding="utf-8") as f:
-                    f.write("# its sources alone\n")
-            elif in_tree and below == "." or name in BUILD_FILES or name.endswith((".o", ".a", ".h", ".am", ".in")) or (
-                    in_tree and name.endswith(".c")):
-                shutil.copy2(source, copy)
-
-
-def remake(ctx, build, macros):
-    """The programs anew, with macros defined, from the objects of sources that look at one or at the version."""
-    words = ["PACKAGE_VERSION", *(m.split("=")[0] for m in macros)]
-    for folder in SOURCES:
-        for path, _, files in os.walk(os.path.join(ctx.source_dir, folder)):
-            for name in files:
-                with open(os.path.join(path, name), encoding="utf-8", errors="replace") as f:
-                    text = f.read()
-                stale = name.endswith(".c") and any(w in text for w in words)
-                made = os.path.join(build, os.path.relpath(path, ctx.source_dir), name[:-2] + ".o")
-                if stale and os.path.exists(made):
-                    os.unlink(made)
-    for name in PROGRAMS:
-        os.unlink(os.path.join(build, name))
-    in_tree = os.path.realpath(ctx.build_dir) == os.path.realpath(ctx.source_dir)
-    source = "." if in_tree else os.path.realpath(ctx.source_dir)
-    make(build, *(w + "=" + source for w in ("srcdir", "top_srcdir", "VPATH") if not in_tree),
-         "CPPFLAGS=" + " ".join("-D" + m for m in macros))
-
-
-def build_successors(ctx, place):
-    build = os.path.join(place, "build")
-    copy_build(ctx, build)
-    header = os.path.join(build, "config.h")
-    with open(header, encoding="utf-8") as f:
-        define = "#define PACKAGE_VERSION "
-        lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
-    with open(header, "w", encoding="utf-8") as f:
-        f.writelines(lines)
-    wire = pathlib.Path(ctx.source_dir, "common/wire/wire.h").read_text(encoding="utf-8")
-    next_minor = "WIRE_MINOR=%du" % (int(re.search(r"^#define WIRE_MINOR +(\d+)u", wire, re.M)[1]) + 1)
-    remake(ctx, build, [next_minor])
-    take(build, os.path.join(place, "successor"))
-    remake(ctx, build, [next_minor, "SEGMENT_VERSION=3u"])
-    take(build, os.path.join(place, "newer-formats"))
-
-
-def successors(ctx):
-    """The directory with the other builds' programs; made once, of the sources as they are."""
-    place = os.path.join(ctx.build_dir, "tests", "integration", "upgrade")
-    os.makedirs(place, exist_ok=True)
-    with open(os.path.join(place, "lock"), "w", encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        stamp = os.path.join(place, "newer-formats", "grizzly-supervisor")
-        ours = os.path.getmtime(os.path.join(ctx.build_dir, "grizzly-supervisor"))
-        if not os.path.exists(stamp) or os.path.getmtime(stamp) < ours:
-            started = time.monotonic()
-            shutil.rmtree(os.path.join(place, "build"), ignore_errors=True)
-            build_successors(ctx, place)
-            shutil.rmtree(os.path.join(place, "build"))
-            for name in PROGRAMS:
-                os.utime(os.path.join(place, "newer-formats", name))
-            ctx.note("the other builds took %.0f s" % (time.monotonic() - started))
-    return place
-
-
-def install(c, directory):
-    """As a package manager does it: each program is replaced by a rename, what runs keeps its old file."""
-    take(directory, os.path.dirname(c.supervisor_bin))
 
 
 def cluster(ctx, first, **settings):
@@ -180,13 +94,13 @@ def up_and_down(c, ours, other):
 
 @scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
 def cluster_goes_up_and_down_under_load_and_nobody_notices(ctx):
-    other = os.path.join(successors(ctx), "successor")
+    other = other_build(ctx, "successor")
     up_and_down(cluster(ctx, ctx.build_dir), ctx.build_dir, other)
 
 
 @scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
 def newer_formats_are_refused_in_words_and_stay_whole(ctx):
-    newer = os.path.join(successors(ctx), "newer-formats")
+    newer = other_build(ctx, "newer-formats")
     c = cluster(ctx, ctx.build_dir, store={"segment_size_bytes": 65536, "checkpoint_bytes": 65536},
                 log={"keep_bytes": 1048576, "max_bytes": 4194304})
     load = Load(c, writers=4, keep_alive=False)
@@ -291,6 +205,25 @@ def upgrade_from_an_older_commit(ctx):
     must_restart(c, "all")
     check_load(c, load)
     c.stop()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def upgrade_waits_for_a_certificate_with_the_exact_member_name(ctx):
+    def issue(*names):
+        certs.make_certs(ctx, certs.certs_of(c), "--renew", *(word for name in names for word in ("--host", name)))
+
+    c = certs.prepare(ctx, tls={"member_name": "members.example.org", "member_name_exact": False})
+    issue("127.0.0.1", "*.example.org")
+    c.supervisor_bin = os.path.join(ctx.directory, "bin", "grizzly-supervisor")
+    install(c, last_release(ctx))
+    pids = c.start().pids()
+    install(c, ctx.build_dir)
+    code, _, said = restart(c, "all")
+    assert code == 1 and "nothing is restarted" in said and "tls.member_name" in said and c.pids() == pids, said
+    issue("127.0.0.1", "members.example.org")
+    must_restart(c, "all")
+    assert set(versions(c)) == {version_of(ctx.build_dir)}
+    c.wait_writable()
 
 
 @scenario(replicas=0, timeout_s=60)
