@@ -76,7 +76,7 @@ struct job_adoption {
 		RUN_UNDECIDED,
 		RUN_IN_PLACE, /* its COMMIT runs on the transaction's own connection */
 		RUN_PRIVATE,  /* its SQL runs on a new connection */
-		RUN_REFUSED,  /* it runs as without the setting */
+		RUN_REFUSED,  /* it runs on the writer thread */
 	} mode;
 	unsigned refusals;              /* of its private runs */
 	struct private_result *result;  /* owned; NULL: it has none to adopt */
@@ -86,7 +86,7 @@ struct job_adoption {
 	uint64_t began_us;              /* of its last private run */
 	uint64_t jobs_total;            /* the writer's at that time */
 	bool captures;                  /* that run collects the events of the change feed */
-	bool was_counted;               /* so without the setting, nobody would watch its rows */
+	bool was_counted;               /* so on the writer thread, nobody would watch its rows */
 	bool has_failed;                /* a private run has, perhaps for the memory that watching needs */
 	bool has_released_tables;       /* while its result waited for claims */
 	bool has_long_turn;             /* see job_extend_turn() */
