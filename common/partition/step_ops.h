@@ -92,7 +92,7 @@ enum feed_step_op {
 	FEED_STEP_PROGRESS, /* returns the merge's error as a blob, and its state */
 	FEED_STEP_PIN,      /* pins the current snapshot */
 	FEED_STEP_ROWS,     /* takes a table's index and a position; returns the next position, and blobs of inserts */
-	FEED_STEP_CHECK,    /* always succeeds; only release 0.8.0 sends it */
+	FEED_STEP_CHECK,    /* changes nothing, and shows that the master takes the other steps */
 	FEED_STEP_START,    /* the local feed becomes part of the group's */
 	FEED_STEP_STOP,
 	FEED_STEP_SINKS, /* notifies too, and returns the sinks as common/feed/reader.h stores them */

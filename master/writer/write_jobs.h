@@ -63,7 +63,7 @@ enum feed_switch {
 	FEED_SWITCH_NONE,
 	FEED_SWITCH_ON,
 	FEED_SWITCH_OFF,
-	FEED_SWITCH_GROUP_CHECK, /* changes nothing, but fails if the next one would */
+	FEED_SWITCH_GROUP_CHECK, /* changes nothing */
 	FEED_SWITCH_GROUP_ON,
 	FEED_SWITCH_GROUP_OFF,  /* leaves any other feed alone */
 	FEED_SWITCH_PRIVATE_ON, /* these two leave a feed alone that clients have started */

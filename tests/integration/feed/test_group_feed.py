@@ -34,6 +34,21 @@ def start(ctx, partitions, statement="START FEED ON ALL PARTITIONS", **more):
     return g
 
 
+@scenario(start=False)
+def a_refused_start_keeps_the_feed_of_each_partition(ctx):
+    g = Group(ctx)
+    for c in g.clusters.values():
+        c.ok("START FEED")
+    g.ok("CREATE TABLE plain(n)")
+    position = feed.newest(g[1].client())
+    g.ok("INSERT INTO plain VALUES (1)")
+    g[2].stop()
+    assert g.query("START FEED ON ALL PARTITIONS").code == "REMOTE_ERROR"
+    g[2].start()
+    assert [line["op"] for line in feed.events(g[1].client(), after=position) if line.get("table") == "plain"] == [
+        "insert"]
+
+
 def migrate(g):
     """Ids change their partition, also by PARTITION BY NONE."""
     g.ok("CREATE TABLE orders%s; ALTER TABLE orders PARTITION BY (c)" % ORDERS)
