@@ -7,7 +7,7 @@ import shutil
 import time
 
 from support.backups import ACCOUNTS, EACH, Transfers, back_up, look_into, open_bank, restore
-from support.buckets import Archive, await_backup
+from support.buckets import Archive, await_backup, last_round
 from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
@@ -190,6 +190,23 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
 
     del s3.objects[s3.names("elsewhere/partition5/")[-1]]
     assert "partition 2" in a.refusal(url=s3.url("elsewhere"))
+
+
+@scenario(start=False)
+def a_check_takes_no_cut_but_a_failed_cut_is_repeated(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    g = Group(ctx, settings={"archive": dict(a.settings)})
+    open_bank(g, is_partitioned=True)
+    for c in g.clusters.values():
+        await_backup(c, 1)
+    g[2].stop()
+    cuts = s3.names("/cuts/")
+    assert "is sufficient" in a.run("archive", "backup", "--data-dir", g[1].data_dir, "--if-needed")
+    assert not last_round(g[1]).get("error")
+    assert "cannot record a cut" in a.back_up(g[1], code=1)
+    g[2].start()
+    g[1].wait(lambda: s3.names("/cuts/") != cuts and not last_round(g[1]).get("error"), 60, "the supervisor's cut")
 
 
 @scenario(start=False)
