@@ -14,14 +14,14 @@
 struct heartbeat {
 	struct front_worker *worker;
 	uint64_t term, asked_term; /* at the last tick, and at the last heartbeat to this partition */
-	uint64_t due_ms, store_due_ms;
+	uint64_t due_ms, store_due_ms, describe_due_ms;
 	uint64_t asked_revision; /* of the catalog, at that heartbeat */
 	bool is_storing, has_sent_last;
 	bool is_overdue;       /* the fence has waited for FENCE_OVERDUE_MS, which is logged */
 	struct errmsg refusal; /* why the master's last reply has not verified this replica */
 	unsigned last_awaited; /* replies to the steps before a stop */
 	struct partition_set awaited, asked;
-	uint64_t described[PARTITIONS_MAX + 1];  /* the process of each partition whose release was last asked for */
+	struct partition_set described;          /* are being asked for their release, or have shown a recent one */
 	struct mark reports[PARTITIONS_MAX + 1]; /* verified, and not yet stored */
 };
 

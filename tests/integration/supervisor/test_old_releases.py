@@ -115,18 +115,26 @@ def a_group_sends_no_statement_to_an_old_partition(ctx):
     def problems():
         return [p["code"] for p in g[1].status()["problems"] if "partition 2 " + STEP in p["message"]]
 
+    def is_refused(node, sql, params=None):
+        response = g.query(sql, params, node=node)
+        return response.code == "REMOTE_ERROR" and "partition 2" in response.message and STEP in response.message
+
     predecessor = other_build(ctx, "predecessor")
-    g = Group(ctx)
-    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY)")
-    g.ok("ALTER TABLE t PARTITION BY (id)")
+    g = Group(ctx, replicas=1)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id)")
     own, other = (g.keys_of(number, "t", "id") for number in (1, 2))
+    g[1].stop()
     restart_second(predecessor)
+    g[1].start()
     assert g[1].wait(problems, 20, "the problem") == ["partition_away"]
-    for sql, params in ("INSERT INTO t VALUES (?)", other), ("SELECT count(*) FROM t", None):
-        refused = g.query(sql, params)
-        assert refused.code == "REMOTE_ERROR" and "partition 2" in refused.message and STEP in refused.message, refused.text
+    for node in "node1", "node2":
+        g[1].wait(lambda: is_refused(node, "SELECT count(*) FROM t"), 20, "%s to know the release" % node)
+        assert is_refused(node, "INSERT INTO t VALUES (?)", other)
     g.ok("INSERT INTO t VALUES (?)", own)
 
+    succeeds(g[1].command("switchover"))
     restart_second(ctx.build_dir)
+    for node in "node1", "node2":
+        g[1].wait(lambda: not is_refused(node, "SELECT id FROM t"), 20, "%s to see the upgrade" % node)
+        assert g.query("SELECT id FROM t", node=node).rows == [own]
     g[1].wait(lambda: not problems(), 20, "the problem to end")
-    assert g.query("SELECT id FROM t").rows == [own]
