@@ -67,10 +67,9 @@ static bool relay_refusal(struct admin_job *job, const char *code, const char *m
 {
 	if (strcmp(code, "BAD_REQUEST") == 0)
 		return fail(job, QUERY_BAD_REQUEST, message);
-	fail(job, strcmp(code, "UNKNOWN_NODE") == 0 ? QUERY_NOT_FOUND : QUERY_CONFLICT, "");
+	fail(job, strcmp(code, "UNKNOWN_NODE") == 0 ? QUERY_NOT_FOUND : QUERY_CONFLICT, message);
 	job->error.outcome_unknown = strcmp(code, "OUTCOME_UNKNOWN") == 0;
 	job->error.reason = strcmp(code, "BUSY") == 0 ? QUERY_REASON_CHANGE_IN_PROGRESS : QUERY_REASON_NONE;
-	query_error_read_member(&job->error, "message", message, strlen(message)); /* the supervisor may be older */
 	return true;
 }
 

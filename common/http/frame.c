@@ -233,7 +233,7 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 	f->has_large_path =
 	    f->uploads != NULL && f->uploads->large_path != NULL && equals(path, len, f->uploads->large_path);
 	if (len > 1 && path[0] == '/' && path[1] == '/') /* evhttp would take it for a host */
-		return refuse(f, QUERY_NOT_FOUND, NO_SUCH_PATH ": it begins with two slashes");
+		return refuse(f, QUERY_NOT_FOUND, "no such path: it begins with two slashes");
 	return len > 0 || path > target || refuse(f, QUERY_BAD_REQUEST, "the request line has no target");
 }
 

@@ -401,9 +401,9 @@ const struct http_route *http_find_route(const struct http_server *s, const char
 static void reply_not_found(struct http_request *req)
 {
 	if (strncmp(req->path, NAMESPACES_PATH, strlen(NAMESPACES_PATH)) == 0)
-		http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%.300s\"; " ADVICE_ONE_DATABASE, req->path);
+		http_reply_errorf(req, QUERY_NOT_FOUND, "no such path: \"%.300s\"; " ADVICE_ONE_DATABASE, req->path);
 	else
-		http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%s\"", req->path);
+		http_reply_errorf(req, QUERY_NOT_FOUND, "no such path: \"%s\"", req->path);
 }
 
 /* Browsers and probes ask for a page at "/". */

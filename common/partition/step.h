@@ -93,7 +93,7 @@ struct step {
 	struct rd marks; /* a list (marks.h), which the record of the step stores. step_send() fills it in */
 
 	/* Of the steps from `open` to `resolve`, and of `execute`. */
-	uint64_t claimant;    /* names the transaction in all its attempts; 0: the router is older */
+	uint64_t claimant;    /* names the transaction in all its attempts; 0: none */
 	unsigned claim_flags; /* of enum claim_flag */
 
 	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */

@@ -17,7 +17,7 @@
 #define CANCEL_KEY_HEADER "Grizzly-Cancel-Key"
 
 /* With this header, a response in a transaction that has written may have the member, a bucket for the key
- * of its COMMIT. Older replicas do not forward the header, so their clients get none that they would refuse. */
+ * of its COMMIT. */
 #define SUGGEST_DECIDER_HEADER "Grizzly-Suggest-Decider"
 #define DECIDER_BUCKET_MEMBER  "decider_bucket"
 

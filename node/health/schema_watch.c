@@ -76,7 +76,7 @@ static void run(void *arg)
 	do
 		look(w);
 	while (thread_tick(&w->thread, LOOK_MS));
-	look(w); /* an older program may be started next */
+	look(w); /* Commands read the mark while no node runs. */
 }
 
 enum db_err schema_watch_create(struct schema_watch **out, struct store *store, const struct extensions *extensions,

@@ -54,7 +54,7 @@ static uint64_t measured_from(const struct cluster *c, unsigned from, unsigned t
 	return reported_ms == 0 ? UINT64_MAX : reported_ms;
 }
 
-/* Either end's measurement will do, because a supervisor may be new, away, or too old to report any. */
+/* Either end's measurement will do, because a supervisor may be new or away. */
 uint64_t distance_between(const struct cluster *c, unsigned a, unsigned b)
 {
 	if (members_is_on(cluster_entry(c, a), cluster_entry(c, b)->host))
