@@ -51,7 +51,7 @@ struct decider_facts {
 	unsigned home;                   /* the owner of the first key that the transaction names; 0: none */
 	bool relies_on_claims;           /* so it takes its key locks only in the commit */
 	bool uses_ordinary_tables;
-	bool is_repeatable; /* a copy of the request may reach any router */
+	bool is_repeatable; /* a copy of the request may reach any router, also one of release 0.8.0 */
 };
 
 /* The partition that should decide; 0: any. */

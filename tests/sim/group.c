@@ -379,6 +379,8 @@ static unsigned choose_decider(const struct write *w)
 {
 	if (w->key_decider != 0)
 		return w->key_decider;
+	if (w->is_repeatable && w->router % 2 == 0) /* These routers run the last release. */
+		return w->home;
 	return txn_commit_choose_decider(&(struct decider_facts){.partitions = w->partitions,
 								 .home = w->home,
 								 .relies_on_claims = w->has_claims,
