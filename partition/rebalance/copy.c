@@ -483,11 +483,7 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	assert((copy != NULL && copy->kind == TABLE_COPIED) || next->last_number == catalog->last_number);
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
 		code = group_feed_drain(m->io);
-	next->version = catalog->version + 1;
-	/* A copy under way restarts with the new version. This makes its targets sweep. */
-	if (copy == NULL)
-		buf_printf(&sql, "UPDATE _grizzly_intake SET filled = %" PRIu64 " WHERE abs(filled) = %" PRIu64 ";",
-			   next->version, catalog->version);
+	next->version = catalog->version + 1; /* A copy under way restarts with it. */
 	change_put_sql(&sql, next);
 	while (code == QUERY_OK && (code = lock_when_ready(m, catalog, copy)) == QUERY_OK) {
 		if (copy != NULL)
