@@ -109,15 +109,6 @@ const struct federated_ref *federated_request_first_ref(const struct federated_r
 	return &fr->texts[i]->refs[0];
 }
 
-bool federated_request_explains(const struct federated_request *fr)
-{
-	for (size_t i = 0; i < fr->request->statement_count; i++)
-		for (size_t j = 0; fr->texts[i] != NULL && j < fr->texts[i]->statement_count; j++)
-			if (fr->texts[i]->statements[j].verb == FEDERATED_EXPLAIN)
-				return true;
-	return false;
-}
-
 /* What all statements of a request have in common, or one of them has. */
 struct traits {
 	const struct federated_ref *written; /* a reference that is changed; NULL: none */

@@ -38,8 +38,6 @@ enum query_code federated_request_plan(const struct federated_request *fr, enum 
 				       struct query_error *error);
 /* The first reference: there is one. */
 const struct federated_ref *federated_request_first_ref(const struct federated_request *fr);
-/* Whether it has an EXPLAIN with a reference, which only that node can answer. */
-bool federated_request_explains(const struct federated_request *fr);
 /* Whether any text is worth a scan. */
 bool federated_request_possible(const struct query_request *request);
 /* Frees what the scan made, not the request. NULL is fine. */
