@@ -25,7 +25,7 @@ static enum query_code scan_other_texts(struct federated_request *fr, struct que
 
 		if (fr->texts[i] != NULL)
 			continue;
-		if (federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, NULL, error) != QUERY_OK)
+		if (federated_text_scan(&fr->texts[i], s->sql, s->sql_len, NULL, error) != QUERY_OK)
 			return error->code;
 	}
 	return QUERY_OK;
@@ -66,7 +66,7 @@ enum query_code federated_request_scan_with(struct federated_request **out, stru
 		const struct query_statement *s = &request->statements[i];
 
 		if (federated_text_possible(s->sql, s->sql_len))
-			code = federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, names, error);
+			code = federated_text_scan(&fr->texts[i], s->sql, s->sql_len, names, error);
 		federated_text_drop_if_local(&fr->texts[i]);
 		if (code != QUERY_OK && request->statement_count > 1)
 			error->statement = (int)i;

@@ -80,13 +80,10 @@ static void read_suffix(struct federated_ref *ref, struct sql_lexer l, const cha
 	struct sql_lexer arguments = {l.p, l.p + MIN(l.end - l.p, ARGUMENTS_BYTES_MAX)};
 	struct sql_token alias;
 	const char *hint;
-	bool has_as;
 
 	ref->has_arguments = !ref->written && sql_take_parentheses(&arguments);
 	l.p = arguments.p;
-	has_as = sql_comes_next(l, "AS");
 	ref->has_alias = sql_take_alias(&l, &alias);
-	ref->has_bare_alias = ref->has_alias && !has_as;
 	hint = sql_skip_space(l.p, l.end);
 	if (sql_take_hint(&l)) {
 		ref->hint = (size_t)(hint - sql);
@@ -448,8 +445,8 @@ static enum query_code refuse_locks(const struct scan *s)
 	return QUERY_OK;
 }
 
-enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
-					struct local_names *names, struct query_error *error)
+enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct local_names *names,
+				    struct query_error *error)
 {
 	struct scan s = {
 	    .sql = sql, .walk.lexer = {sql, sql + len}, .names = names, .error = error, .f = calloc(1, sizeof(**out))};
@@ -461,14 +458,6 @@ enum query_code federated_text_scan_any(struct federated_text **out, const char 
 	if (*out == NULL)
 		federated_text_free(s.f);
 	buf_fini(&s.walk.outer);
-	return code;
-}
-
-enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct query_error *error)
-{
-	const enum query_code code = federated_text_scan_any(out, sql, len, NULL, error);
-
-	federated_text_drop_if_local(out);
 	return code;
 }
 

@@ -31,7 +31,6 @@ struct federated_ref {
 	struct sql_token quoted; /* the whole "host:port@table", which is its default alias; else SQL_TOKEN_END */
 	size_t statement;      /* which of federated_text.statements it stands in */
 	bool has_alias;        /* one follows: AS x or x */
-	bool has_bare_alias;   /* x without AS */
 	bool has_arguments;    /* in parentheses, before the alias, as of a table-valued function */
 	size_t hint, hint_end; /* INDEXED BY x or NOT INDEXED behind all that; both 0: none */
 	bool is_operand;       /* it stands in x IN host:port@table, where no alias may follow */
@@ -87,14 +86,11 @@ static inline bool federated_text_possible(const char *sql, size_t len)
 	return memchr(sql, '@', len) != NULL;
 }
 
-/* QUERY_OK: *out is the caller's, NULL when there is no reference. SQL_ERROR: a reference that is malformed or stands
- * where none may; *error says where. INTERNAL: out of memory. */
-enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len,
+/* QUERY_OK: *out is the caller's, and borrows sql; NULL if the text has no statement. Quoted names count too, unless
+ * names is NULL. SQL_ERROR: a reference that is malformed or stands where none may; *error says where. INTERNAL: out of
+ * memory. */
+enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct local_names *names,
 				    struct query_error *error);
-/* The same, but *out is NULL only if the text has no statement. Quoted names count too, unless names is NULL. The result
- * borrows sql. */
-enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
-					struct local_names *names, struct query_error *error);
 void federated_text_drop_if_local(struct federated_text **f); /* frees it if it has no reference */
 void federated_text_free(struct federated_text *f); /* NULL is fine */
 

@@ -248,7 +248,7 @@ static void check_quoted_names(const char *sql, size_t size)
 	struct buf out = {0};
 
 	FUZZ_CHECK(!refs.has_remote || sql_may_have_ref(sql, sql + size));
-	if (federated_text_scan_any(&f, sql, size, &names, &error) == QUERY_OK && f != NULL) {
+	if (federated_text_scan(&f, sql, size, &names, &error) == QUERY_OK && f != NULL) {
 		FUZZ_CHECK(f->ref_count == 0 || sql_may_have_ref(sql, sql + size));
 		check_refs(f, size);
 		federated_text_rewrite(&out, f, sql, 0, size, federated_ref_put_shipped, NULL);
@@ -275,10 +275,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_split(sql, size);
 	check_write_form(sql, size);
 	check_quoted_names(sql, size);
-	if (federated_text_scan(&f, sql, size, &error) != QUERY_OK) {
+	if (federated_text_scan(&f, sql, size, NULL, &error) != QUERY_OK) {
 		FUZZ_CHECK(f == NULL && error.code == QUERY_SQL_ERROR && error.message[0] != '\0');
 		goto done;
 	}
+	federated_text_drop_if_local(&f);
 	if (f == NULL)
 		goto done;
 	check_refs(f, size);
@@ -286,7 +287,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	federated_text_rewrite(&out, f, sql, 0, size, federated_ref_put_local, NULL);
 	buf_clear(&out);
 	federated_text_rewrite(&out, f, sql, 0, size, federated_ref_put_shipped, NULL);
-	FUZZ_CHECK(federated_text_scan(&again, (char *)out.data, out.len, &error) == QUERY_OK && again == NULL);
+	FUZZ_CHECK(federated_text_scan(&again, (char *)out.data, out.len, NULL, &error) == QUERY_OK);
+	federated_text_drop_if_local(&again);
+	FUZZ_CHECK(again == NULL);
 	federated_text_free(f);
 done:
 	buf_fini(&out);

@@ -17,9 +17,10 @@ static struct federated_text *scan(const char *sql)
 	struct query_error error = {0};
 	struct federated_text *f;
 
-	if (federated_text_scan(&f, sql, strlen(sql), &error) != QUERY_OK)
+	if (federated_text_scan(&f, sql, strlen(sql), NULL, &error) != QUERY_OK)
 		fprintf(stderr, "%s: %s\n", sql, error.message);
 	CU_ASSERT_EQUAL(error.code, QUERY_OK);
+	federated_text_drop_if_local(&f);
 	return f;
 }
 
@@ -70,7 +71,7 @@ static void assert_refused(const char *sql, const char *words)
 	struct query_error error = {0};
 	struct federated_text *f;
 
-	CU_ASSERT_EQUAL(federated_text_scan(&f, sql, strlen(sql), &error), QUERY_SQL_ERROR);
+	CU_ASSERT_EQUAL(federated_text_scan(&f, sql, strlen(sql), NULL, &error), QUERY_SQL_ERROR);
 	CU_ASSERT_PTR_NULL(f);
 	CU_ASSERT_PTR_NOT_NULL(strstr(error.message, words));
 	if (strstr(error.message, words) == NULL)
@@ -425,20 +426,21 @@ static void test_limits_hold(void)
 	buf_puts(&sql, "SELECT 1 FROM h:1@t");
 	for (i = 0; i < FEDERATED_REFS_MAX; i++)
 		buf_puts(&sql, ",h:1@t");
-	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, &error), QUERY_SQL_ERROR);
+	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, NULL, &error), QUERY_SQL_ERROR);
 	CU_ASSERT_PTR_NOT_NULL(strstr(error.message, "more than"));
 	buf_clear(&sql);
 	buf_puts(&sql, "SELECT @a ");
 	for (i = 0; i < FEDERATED_DEPTH_MAX; i++)
 		buf_puts(&sql, "(");
-	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, &error), QUERY_SQL_ERROR);
+	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, NULL, &error), QUERY_SQL_ERROR);
 	CU_ASSERT_PTR_NOT_NULL(strstr(error.message, "nested too deeply"));
 	/* A megabyte of what might begin a host is looked through in linear time. */
 	buf_clear(&sql);
 	buf_puts(&sql, "SELECT @a ");
 	for (i = 0; i < 500000; i++)
 		buf_puts(&sql, "-a");
-	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, &error), QUERY_OK);
+	CU_ASSERT_EQUAL(federated_text_scan(&f, (char *)sql.data, sql.len, NULL, &error), QUERY_OK);
+	federated_text_drop_if_local(&f);
 	CU_ASSERT_PTR_NULL(f);
 	buf_fini(&sql);
 }
