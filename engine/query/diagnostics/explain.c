@@ -151,13 +151,8 @@ static bool put_plan_of(struct buf *out, struct buf *depths, struct buf *root_pa
 	return false;
 }
 
-void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *c, const struct query_request *request)
-{
-	query_put_nested_plan(out, NULL, root_pages, c, request);
-}
-
-void query_put_nested_plan(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
-			   const struct query_request *request)
+void query_put_plan(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
+		    const struct query_request *request)
 {
 	const char *sql;
 	unsigned count = 0;

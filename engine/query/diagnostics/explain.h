@@ -14,10 +14,9 @@ void query_put_shape(struct buf *out, const struct query_request *request, size_
 
 /* Puts what EXPLAIN QUERY PLAN says of each statement that has a plan, steps separated by "; ", or why it cannot be
  * said. Nothing is executed. c's thread, between requests; a connection that only reads will do for statements that
- * write. root_pages may be NULL; it gets those of the tables and indexes that the plans use, separated by commas. */
-void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *c, const struct query_request *request);
-/* The same; depths gets a byte for each step: how many steps it lies below. */
-void query_put_nested_plan(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
-			   const struct query_request *request);
+ * write. depths gets a byte for each step: how many steps it lies below. root_pages gets those of the tables and
+ * indexes that the plans use, separated by commas. Both may be NULL. */
+void query_put_plan(struct buf *out, struct buf *depths, struct buf *root_pages, struct query_conn *c,
+		    const struct query_request *request);
 
 #endif

@@ -89,7 +89,7 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 	atomic_fetch_add_explicit(&l->slow_total, 1, memory_order_relaxed);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
 	query_put_shape(&sql, request, SQL_BYTES_MAX);
-	query_put_nested_plan(&plan, &depths, &root_pages, c, request);
+	query_put_plan(&plan, &depths, &root_pages, c, request);
 	hint = find_hint(c, &root_pages);
 	log_event(
 	    LOG_LEVEL_WARN, "slow query",

@@ -152,7 +152,7 @@ static void expect_plan(struct query_fixture *b, const char *body, const char *e
 	struct query_request *r = request_of(body);
 	struct buf out = {0};
 
-	query_put_plan(&out, NULL, b->reader, r);
+	query_put_plan(&out, NULL, NULL, b->reader, r);
 	expect_text(&out, expected);
 	buf_fini(&out);
 	query_request_free(r);
