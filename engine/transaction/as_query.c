@@ -13,7 +13,6 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "engine/query/functions/sql_functions.h"
 #include "engine/query/local_tables.h"
 #include "engine/transaction/row_locks.h"
 
