@@ -334,7 +334,7 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 
 enum db_err frontend_create(struct frontend **out, const struct frontend_options *options, struct errmsg *em)
 {
-	struct query_conn_options conn_options = conn_options_of(options);
+	const struct query_conn_options conn_options = conn_options_of(options);
 	struct frontend *f = calloc(1, sizeof(*f));
 	enum db_err err;
 
@@ -346,7 +346,6 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	pthread_mutex_init(&f->mutex, NULL);
 	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
 	f->fence.began_ms = clock_mono_ms();
-	conn_options.may_be_adopted = true;
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->claims = claims_create(options->config->query.turn_ms);
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;

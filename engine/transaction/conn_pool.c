@@ -66,8 +66,7 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	if (p != NULL && store_open_trial(pool->store, &db, &em) == DB_OK &&
 	    sqlite3_exec(db, "PRAGMA cache_size=-1000; PRAGMA cache_spill=750", NULL, NULL, NULL) == SQLITE_OK &&
 	    query_conn_create(&p->conn, db, &pool->options, &em) == DB_OK) {
-		if (pool->options.may_be_adopted)
-			adoption_track_reads(db);
+		adoption_track_reads(db);
 		if (grizzly_rows_register(db) == SQLITE_OK)
 			return p;
 		query_conn_free(p->conn);
@@ -316,6 +315,7 @@ struct conn_pool *conn_pool_create(struct store *store, const struct query_conn_
 		return NULL;
 	*pool = (struct conn_pool){.store = store, .options = *options, .kept_max = kept_max};
 	pool->options.statement_cache_max = CACHED_MAX;
+	pool->options.may_be_adopted = true;
 	pool->bytes_max = MIN(KEPT_BYTES_MAX, memory_get_limits()->held_bytes);
 	pthread_mutex_init(&pool->mutex, NULL);
 	TAILQ_INIT(&pool->kept);

@@ -306,10 +306,10 @@ static void run_privately(struct segment *g, struct query_conn *c, const atomic_
 }
 
 /* A RELEASE that commits has already run on the connection. */
-static bool needs_conn_again(const struct stream_run *run, const struct query_conn *c)
+static bool needs_conn_again(const struct stream_run *run)
 {
 	if (run->next == PLACE_BATCH)
-		return c->options.may_be_adopted && !run->at.state.began_by_savepoint;
+		return !run->at.state.began_by_savepoint;
 	return run->next == PLACE_DONE || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
 }
 
@@ -345,8 +345,7 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 	if (run->next == PLACE_LOCK) /* The writer begins the segment again. */
 		run->options.limits.deadline_ms += clock_coarse_ms() - began_ms;
 	if (run->next != PLACE_SLOW_PRIVATE) {
-		private_return_conn(
-		    run, p, needs_conn_again(run, p->conn) && g.has_entered && run->at.state.txn == TXN_PRIVATE);
+		private_return_conn(run, p, needs_conn_again(run) && g.has_entered && run->at.state.txn == TXN_PRIVATE);
 		return;
 	}
 	/* If each request lost the connection in this way, the time would be quadratic. */

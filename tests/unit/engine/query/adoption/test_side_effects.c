@@ -47,7 +47,7 @@ static void restart_run(struct site *s)
 
 static void open_site(struct site *s, bool are_permanent)
 {
-	struct query_conn_options pooled = {.may_be_adopted = true, .snapshot_lsn = store_snapshot_lsn};
+	struct query_conn_options pooled = {.snapshot_lsn = store_snapshot_lsn};
 
 	*s = (struct site){.counters = rowid_counters_create(are_permanent)};
 	pooled.rowids = s->counters;
