@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/api/problems.h"
+#include "common/base/clock.h"
 #include "common/base/thread.h"
 #include "common/base/wake.h"
 #include "common/config/config_overrides.h"
@@ -141,6 +143,7 @@ static void put_status(struct buf *reply, const struct standby *s, const char *r
 	json_add(status, "nodes", json_new_array());
 	json_add_string(status, "host", s->host);
 	json_add(status, "hosts", json_new_array());
+	problems_add(status, NULL, false, clock_wall_us());
 	answers_put(reply, status);
 }
 

@@ -84,6 +84,7 @@ def a_host_on_standby_is_added_and_removed(ctx):
     succeeds(second.command("run", "--standby", "--token-file", wrong, "--daemon"), add)
     assert "another token" in first.query(add).text
     succeeds(second.command("status"), "standby")
+    assert [problem["code"] for problem in second.status()["problems"]] == ["standby"]
     succeeds(second.command("stop"))
 
     succeeds(script(second, "start-cluster.sh", "--standby", "--token-file", token), add)
