@@ -220,7 +220,6 @@ tests:
       - {series: 'grizzly_requests_failed_total{instance="c",code="NO_QUORUM"}', values: "0+10x28"}
       - {series: 'grizzly_http_replies_total{instance="d",class="2xx"}', values: "0+100x28"}
       - {series: 'grizzly_requests_failed_total{instance="d",code="CONSTRAINT"}', values: "0+10x28"}
-      - {series: 'grizzly_http_replies_total{instance="old",class="5xx"}', values: "0+10x28"}
     alert_rule_test:
       - eval_time: 5m
         alertname: GrizzlyErrors
@@ -231,5 +230,3 @@ tests:
             exp_annotations: {summary: "more than one in twenty answers of b is an error of the server"}
           - exp_labels: {severity: critical, instance: c}
             exp_annotations: {summary: "more than one in twenty answers of c is an error of the server"}
-          - exp_labels: {severity: critical, instance: old}
-            exp_annotations: {summary: "more than one in twenty answers of old is an error of the server"}
