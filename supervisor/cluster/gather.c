@@ -25,8 +25,8 @@ static bool has_other_node(const struct gather_state *member, const struct gathe
  * so waiting for one that is missing delays nothing. */
 static bool yields(const struct gather_state *member, const struct gather_state *own, unsigned self)
 {
-	return member->awaited && !member->changing && member->old_node == 0 && member->hosts > 0 &&
-	       member->hosts < self && own->yielded_ms < (uint64_t)GATHER_YIELD_MS * (self - 1);
+	return member->awaited && !member->changing && member->old_node == 0 && member->hosts < self &&
+	       own->yielded_ms < (uint64_t)GATHER_YIELD_MS * (self - 1);
 }
 
 struct gather_decision gather_decide(const struct gather_state *states, unsigned count, unsigned self, uint64_t now_ms)

@@ -41,7 +41,7 @@ struct gather_state {
 	bool invited;
 	uint64_t yielded_ms; /* Likewise: for how long GATHER_YIELD has been its decision, in all. */
 	/* GATHER_MEMBER: */
-	char cluster[33];  /* its cluster's id in hexadecimal, set by the caller of gather_answer(); may be "" */
+	char cluster[33];  /* its cluster's id in hexadecimal, set by the caller of gather_answer() */
 	bool serves;       /* it sees a master that has its lease, and has a node that can forward to it */
 	bool awaited;      /* its cluster is still being founded */
 	bool changing;     /* a node is being added or removed, so ADD REPLICA would be refused */
@@ -49,7 +49,7 @@ struct gather_state {
 	unsigned old_node; /* the number of a node under the asker's name; 0: none */
 	bool is_learner;   /* that node is the only one, and has just been added */
 	bool name_answers; /* a node under the asker's name answers */
-	unsigned hosts;    /* that have a node in its cluster; 0: it runs a release that does not tell */
+	unsigned hosts;    /* that have a node in its cluster */
 };
 
 enum gather_action {

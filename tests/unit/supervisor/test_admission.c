@@ -323,15 +323,13 @@ UNIT_TEST(the_first_hosts_join_in_order_but_wait_for_a_limited_time)
 	UNIT_EQ(action_of(3, 2 * GATHER_YIELD_MS, founder), GATHER_JOIN);
 }
 
-UNIT_TEST(no_host_yields_outside_a_founding_or_to_an_older_founder)
+UNIT_TEST(no_host_yields_outside_a_founding_or_if_it_has_a_node)
 {
 	const struct gather_state founder = {.kind = GATHER_MEMBER, .serves = true, .awaited = true, .hosts = 1};
-	struct gather_state older = founder, founded = founder, with_our_node = founder;
+	struct gather_state founded = founder, with_our_node = founder;
 
-	older.hosts = 0;
 	founded.awaited = false;
 	with_our_node.old_node = 2;
-	UNIT_EQ(action_of(4, 0, older), GATHER_JOIN);
 	UNIT_EQ(action_of(4, 0, founded), GATHER_JOIN);
 	UNIT_EQ(action_of(4, 0, with_our_node), GATHER_REMOVE);
 }
