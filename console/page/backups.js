@@ -46,7 +46,7 @@ function restoreCommand(part) {
 function summary(parts) {
   if (parts.some(part => part.error)) return banner('bad', 'The range that can be restored is not known.');
   const [{cluster: {archive, nodes}}] = parts;
-  if (parts.length > 1 && !parts.every(part => isBucket(part) && !part.cluster.problems?.some(({code}) => code === 'partition_unarchived'))) {
+  if (parts.length > 1 && !parts.every(part => isBucket(part) && !part.cluster.problems.some(({code}) => code === 'partition_unarchived'))) {
     const last = Math.max(...nodes.map(node => node.group_backup_us ?? 0));
     return banner('warn', withCode('Unless all partitions archive below one `archive.url`, the group can be restored only to a `backup --all-partitions`. '),
       last ? ['The last one was sent at ', time(last), '.'] : 'None is known.');
@@ -61,7 +61,7 @@ function summary(parts) {
 
 function warningsOf({cluster, backups, archivedLsn}) {
   const end = backups.at(-1)?.to_lsn;
-  return [...(cluster.problems ?? []).filter(({code}) => /archive|backup/.test(code)).map(({message}) => message),
+  return [...cluster.problems.filter(({code}) => /archive|backup/.test(code)).map(({message}) => message),
     ...backups.flatMap(({error}) => error ?? []), ...end < archivedLsn ? [`The archive lacks the log after LSN ${grouped(end)}. Take a new backup.`] : []];
 }
 
