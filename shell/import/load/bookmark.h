@@ -5,9 +5,9 @@
  * doubled by two imports at once, nor by the last batch of a killed import that commits late.
  *
  * A table that has rows again does not show that a file's rows have gone. So an import that finds a table empty or
- * absent leaves a tombstone for each other file that may have filled it. A tombstone is a further row, which earlier
- * releases ignore. It holds the bookmark's place, and counts only while the bookmark stays there. No row is ever
- * deleted, because an import needs no right to do so.
+ * absent leaves a tombstone for each other file that may have filled it. A tombstone is a further row. It holds the
+ * bookmark's place, and counts only while the bookmark stays there. No row is ever deleted, because an import needs no
+ * right to do so.
  */
 #ifndef GRIZZLY_SHELL_IMPORT_LOAD_BOOKMARK_H
 #define GRIZZLY_SHELL_IMPORT_LOAD_BOOKMARK_H

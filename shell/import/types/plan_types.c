@@ -343,18 +343,12 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	return DB_OK;
 }
 
-static bool takes_every_type(const struct planned_column *c)
+static bool may_note_numbers(const struct planned_column *c)
 {
 	const struct conversion *how = &c->conversion;
 
 	return !c->is_left_out && (how->kind == KIND_MIXED || how->kind == KIND_ANY) && how->date.form == DATE_NONE &&
-	       how->vector_shape == 0;
-}
-
-static bool may_note_numbers(const struct planned_column *c)
-{
-	return takes_every_type(c) && c->target != NULL && !c->conversion.exact && !c->conversion.is_forced &&
-	       !c->conversion.is_binary;
+	       how->vector_shape == 0 && c->target != NULL && !how->exact && !how->is_forced && !how->is_binary;
 }
 
 void plan_count_kept_numbers(struct plan *p)
