@@ -170,25 +170,12 @@ static size_t count_like_node(const struct pipeline *p, const struct baton *bato
 	return count == 0 && pipeline_may_commit(p, &assumed) ? 1 : count;
 }
 
-/* Whether a node would let the request succeed for a lost transaction that has only read. */
-static bool only_commits(const struct pipeline *p, struct baton baton)
-{
-	size_t first = 0;
-
-	while (first < p->step_count && !step_executes(&p->steps[first]))
-		first++;
-	baton.has_written = false;
-	return is_lone_commit(p) && first < p->step_count && !p->steps[first].has_sql_id &&
-	       p->steps[first].text.kind == SQL_COMMIT && count_like_node(p, &baton) == 0;
-}
-
 struct plan plan_request(struct pipeline *p, const struct baton *baton, struct journal *j, bool is_known,
 			 bool has_clients_key)
 {
 	const size_t nodes_count = count_like_node(p, baton);
 	struct plan plan = {.is_known = is_known,
 			    .is_in_transaction = baton_is_live(baton) && baton_has_transaction(baton)};
-	const bool may_name_bucket = j->bucket != 0 && plan.is_in_transaction && only_commits(p, *baton);
 	struct baton resolved = *baton;
 
 	if (j->knows_stored_sql) {
@@ -204,7 +191,6 @@ struct plan plan_request(struct pipeline *p, const struct baton *baton, struct j
 	plan.only_reads = !plan.may_commit && !baton_has_transaction(baton) && (baton->id == NULL || j->can_replay);
 	plan.is_bound = !runs_without_stream(p, baton);
 	plan.key = has_clients_key ? KEY_OF_CLIENT : choose_key(&plan, p, baton, j, nodes_count);
-	plan.may_name_bucket = may_name_bucket && plan.key == KEY_OF_PROXY;
 	plan.as_pipeline = pipeline_is_cursor(p) && plan.key >= KEY_OF_PROXY;
 	plan.wants_values = j->can_replay && !plan.may_commit && (plan.is_in_transaction || plan.may_begin);
 	return plan;

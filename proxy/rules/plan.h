@@ -20,10 +20,9 @@ struct plan {
 	bool is_bound;          /* It can commit only with its baton, which is valid once. */
 	bool may_begin;         /* It may leave a new transaction open. */
 	bool has_statements, changes_stored_sql;
-	bool is_federated;    /* No revocation reaches the other cluster. */
-	bool as_pipeline;     /* It is a cursor, which would refuse the key. */
-	bool wants_values;    /* Its statements may be replayed. */
-	bool may_name_bucket; /* Its key may choose the decider, because its response needs nothing from the record. */
+	bool is_federated; /* No revocation reaches the other cluster. */
+	bool as_pipeline;  /* It is a cursor, which would refuse the key. */
+	bool wants_values; /* Its statements may be replayed. */
 };
 
 /* Applies the request's stored SQL and temporary tables to the journal. Afterwards the steps of p have the stored texts,

@@ -303,12 +303,8 @@ static void add_client(struct group *g)
 	struct client *c = &g->clients[g->client_count++];
 
 	c->names_no_bucket = rng_once_in(&g->rng, 5);
-	c->outcome.plan = (struct plan){.key = KEY_OF_PROXY,
-					.may_commit = true,
-					.is_in_transaction = true,
-					.is_known = true,
-					.is_bound = true,
-					.may_name_bucket = true};
+	c->outcome.plan = (struct plan){
+	    .key = KEY_OF_PROXY, .may_commit = true, .is_in_transaction = true, .is_known = true, .is_bound = true};
 	run_statements(g, c);
 }
 

@@ -148,6 +148,25 @@ def a_commit_in_doubt_takes_effect_once_after_a_failover(ctx: Any, kind: Any) ->
             assert names_bucket(caught) and account.balance(2) == count
 
 
+@scenario(start=False, cases=EACH_MODE)
+def the_proxy_names_the_bucket_for_a_request_with_a_write_and_a_commit(ctx: Any, has_claims: bool) -> None:
+    g = Group(ctx, settings={"query": {"group_claims": has_claims}})
+    account = Account(g)
+    g[1].stop()
+    relay = Proxy((g[2].address, g[2].port))
+    with LocalProxy(g[2], urls=[relay.url]) as proxy:
+        for count, is_delivered in enumerate((True, False), 1):
+            s = open_stream(proxy, None, "/parallel/v3")
+            s.run("BEGIN")
+            s.run(account.add)
+            caught = disturb_commit(relay, is_delivered, lambda: kill_master(g[2]))
+            body = s.post("/pipeline", requests=[execute(account.add + " RETURNING n"), execute("COMMIT")]).json
+            assert [result["type"] for result in body["results"]] == ["ok", "ok"]
+            assert body["results"][0]["response"]["result"]["rows"][0][0]["value"] == str(2 * count)
+            caught[0].forward()
+            assert names_bucket(caught) and account.balance(2) == 2 * count
+
+
 @scenario(start=False, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")})
 def a_key_keeps_its_bucket_when_the_replay_suggests_none(ctx: Any, kind: Any) -> None:
     g = Group(ctx)

@@ -161,7 +161,6 @@ UNIT_TEST(a_key_keeps_its_bucket)
 {
 	struct outcome o = commit_with(KEY_OF_PROXY);
 
-	o.plan.may_name_bucket = true;
 	outcome_choose_bucket(&o, 7);
 	UNIT_EQ(after(&o, &broken), NEXT_SEND);
 	outcome_choose_bucket(&o, 8);

@@ -26,7 +26,7 @@
 #define PROBE                 "," STEP_IF("SELECT 1", AUTOCOMMIT)
 #define WRITE                 "DELETE FROM t"
 
-enum knowledge { KNOWN, SUGGESTED, TOO_LARGE, UNKNOWN };
+enum knowledge { KNOWN, TOO_LARGE, UNKNOWN };
 
 struct example {
 	const char *baton;
@@ -39,10 +39,9 @@ static void describe(struct buf *out, const struct plan *plan)
 {
 	static const char *const keys[] = {"no key", "own key", "key", "key for reads"};
 
-	buf_printf(out, "%s%s%s%s%s%s%s%c", keys[plan->key], plan->may_commit ? ", commits" : "",
+	buf_printf(out, "%s%s%s%s%s%s%c", keys[plan->key], plan->may_commit ? ", commits" : "",
 		   plan->may_commit && plan->is_bound ? ", bound" : "", plan->may_begin ? ", begins" : "",
-		   plan->as_pipeline ? ", converted" : "", plan->wants_values ? ", values" : "",
-		   plan->may_name_bucket ? ", bucket" : "", '\0');
+		   plan->as_pipeline ? ", converted" : "", plan->wants_values ? ", values" : "", '\0');
 }
 
 static void check(const struct example *e)
@@ -57,8 +56,7 @@ static void check(const struct example *e)
 	struct plan plan;
 
 	journals_init(&journals);
-	j->can_replay = e->knowledge <= SUGGESTED;
-	j->bucket = e->knowledge == SUGGESTED;
+	j->can_replay = e->knowledge == KNOWN;
 	j->knows_stored_sql = j->began_with_begin = e->knowledge != UNKNOWN;
 	UNIT_EQ(pipeline_parse(&p, e->body, strlen(e->body), form, &(struct query_request_limits){0}, &error),
 		QUERY_OK);
@@ -101,24 +99,6 @@ UNIT_TEST(a_transaction_that_cannot_be_replayed_is_not_put_at_risk)
 	    {READING, UNKNOWN, PIPELINE(RUN("COMMIT")), "no key"},
 	    {WRITING, TOO_LARGE, PIPELINE(RUN("COMMIT")), "key, commits, bound"},
 	    {WRITING, TOO_LARGE, PIPELINE(RUN(WRITE " RETURNING *") "," RUN("COMMIT")), "no key, commits, bound"},
-	};
-
-	CHECK_ALL(examples);
-}
-
-UNIT_TEST(only_a_request_that_does_nothing_but_commit_names_a_bucket)
-{
-	static const struct example examples[] = {
-	    {WRITING, SUGGESTED, PIPELINE(RUN("COMMIT")), "key, commits, bound, bucket"},
-	    {WRITING, SUGGESTED, CURSOR(STEP("COMMIT") PROBE), "key, commits, bound, converted, bucket"},
-	    {WRITING, SUGGESTED, PIPELINE(SCRIPT("COMMIT")), "key, commits, bucket"},
-	    {WRITING, SUGGESTED, PIPELINE(SCRIPT(WRITE "; COMMIT")), "key, commits"},
-	    {WRITING, SUGGESTED, PIPELINE(SCRIPT("SELECT 1; COMMIT")), "key, commits"},
-	    {WRITING, SUGGESTED, PIPELINE(RUN("RELEASE a") "," RUN("COMMIT")), "key, commits, bound"},
-	    {WRITING, SUGGESTED, PIPELINE(STORE(1, "COMMIT") STORED(1)), "key, commits, bound"},
-	    {WRITING, SUGGESTED, PIPELINE(RUN(WRITE) "," RUN("COMMIT")), "key, commits, bound"},
-	    {WRITING, SUGGESTED, PIPELINE(RUN("SELECT 1") "," RUN("COMMIT")), "key, commits, bound"},
-	    {WRITING, SUGGESTED, PIPELINE(RUN("ROLLBACK") "," RUN(WRITE)), "key, commits"},
 	};
 
 	CHECK_ALL(examples);
