@@ -265,17 +265,6 @@ static enum db_err add_partition_token(struct token_set *to, struct token_share 
 	return token_set_merge(to, &(struct token_set){.file = {&e, 1}}, em);
 }
 
-/* A token of another partition must not take the name from a line of this cluster. */
-static enum db_err add_other_partition(struct token_set *sum, const struct token_set *own,
-				       const struct token_set *other, struct errmsg *em)
-{
-	enum db_err err = token_set_merge(sum, other, em);
-
-	for (size_t i = 0; i < sum->file.count; i++)
-		sum->file.entries[i].shows_name &= token_file_has_id(&own->file, sum->file.entries[i].id);
-	return err;
-}
-
 enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster_id[16], const struct token_set *other,
 				    struct errmsg *em)
 {
@@ -289,8 +278,7 @@ enum db_err token_share_merge_group(struct token_share *s, const uint8_t cluster
 	if ((err = token_share_load(s, cluster_id, em)) == DB_NOTFOUND)
 		err = create_share(s, cluster_id, em);
 	if (err == DB_OK && (err = add_partition_token(&sum, s, em)) == DB_OK &&
-	    (err = token_set_merge(&sum, &s->set, em)) == DB_OK &&
-	    (err = add_other_partition(&sum, &s->set, other, em)) == DB_OK)
+	    (err = token_set_merge(&sum, &s->set, em)) == DB_OK && (err = token_set_merge(&sum, other, em)) == DB_OK)
 		err = sum.file.count < TOKEN_FILE_MAX
 			  ? token_share_update(s, &sum, em)
 			  : errmsg_set(em, DB_FULL, "the partitions have too many tokens together: revoke some");

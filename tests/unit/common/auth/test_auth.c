@@ -57,7 +57,6 @@ static void test_golden_bytes(void)
 	UNIT_OK(token_file_parse(&read, (const char *)out.data, out.len, here, "tokens", &em), &em);
 	CU_ASSERT_EQUAL(read.count, 1);
 	CU_ASSERT_EQUAL(read.checksum, f.checksum);
-	e.shows_name = true;
 	CU_ASSERT_EQUAL(memcmp(&read.entries[0], &e, sizeof(e)), 0);
 	token_file_fini(&read);
 	buf_fini(&out);

@@ -308,7 +308,7 @@ static void a_new_partition_keeps_its_old_tokens(void)
 	token_set_fini(&joining);
 }
 
-UNIT_TEST(an_older_token_of_another_partition_leaves_the_name_on_its_line)
+UNIT_TEST(an_older_token_of_another_partition_shares_the_name)
 {
 	struct token_set other = {0};
 	struct token_share share;
@@ -316,13 +316,12 @@ UNIT_TEST(an_older_token_of_another_partition_leaves_the_name_on_its_line)
 
 	join();
 	toggle(&other, "shop", 0);
-	other.file.entries[0].shows_name = true;
 	UNIT_OK(token_share_merge_group(&share, key.cluster_id, &other, &em), &em);
 	UNIT_OK(token_file_load(&file, "tokens", key.cluster_id, &em), &em);
 	CU_ASSERT(token_file_same_ids(&file, &share.set.file));
 	CU_ASSERT_STRING_EQUAL(token_file_find(&file, "shop")->id, other.file.entries[0].id);
-	for (size_t i = 0; i < file.count; i++)
-		UNIT_EQ(file.entries[i].shows_name, !token_file_has_id(&other.file, file.entries[i].id));
+	UNIT_OK(token_file_remove(&file, "shop", &em), &em);
+	UNIT_EQ(file.count, share.set.file.count - 2);
 	token_file_fini(&file);
 	token_share_fini(&share);
 	token_set_fini(&other);
@@ -341,6 +340,27 @@ UNIT_TEST(a_reference_may_precede_its_line)
 	token_file_put(&text, &file, key.cluster_id);
 	UNIT_OK(token_file_parse(&parsed, (const char *)text.data, text.len, key.cluster_id, "tokens", &em), &em);
 	CU_ASSERT_STRING_EQUAL(parsed.entries[0].name, "shop");
+	token_file_fini(&parsed);
+	token_file_fini(&file);
+	buf_fini(&text);
+}
+
+/* Release 0.8.0 may leave the name with the younger token, and write the older one last. */
+UNIT_TEST(an_older_token_may_refer_to_a_younger_one)
+{
+	struct token_file file = {0}, parsed;
+	struct buf text = {0};
+	char name[TOKEN_NAME_MAX + 1];
+
+	add_to_file(&file, "shop", 2);
+	add_to_file(&file, "older", 1);
+	snprintf(name, sizeof(name), "%s.%s", file.entries[1].id, file.entries[0].id);
+	strcpy(file.entries[1].name, name);
+	token_file_put(&text, &file, key.cluster_id);
+	UNIT_OK(token_file_parse(&parsed, (const char *)text.data, text.len, key.cluster_id, "tokens", &em), &em);
+	CU_ASSERT_STRING_EQUAL(parsed.entries[0].id, file.entries[1].id);
+	CU_ASSERT_STRING_EQUAL(parsed.entries[0].name, "shop");
+	CU_ASSERT_STRING_EQUAL(parsed.entries[1].name, "shop");
 	token_file_fini(&parsed);
 	token_file_fini(&file);
 	buf_fini(&text);
