@@ -199,11 +199,6 @@ static void submit(struct write *w)
 		front_count(&req->worker->counts.writes);
 		return;
 	}
-	if (err == DB_INVALID) {
-		w->job.outcome = WRITE_ERROR;
-		on_written(&w->task);
-		return;
-	}
 	write_free(w);
 	claimant_release(&req->claimant);
 	if (err == DB_BUSY)

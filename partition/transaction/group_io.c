@@ -3,13 +3,11 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
 
-#define RETRY_MS    250
 #define DESCRIBE_MS 2000 /* a partition that is silent for longer is unreachable; a failover is shorter */
 #define WRITE_MS    10000
 
@@ -54,16 +52,12 @@ enum query_code group_io_write_job(struct group_io *io, struct write_job job)
 {
 	const struct role_functions *role = &io->f->options.role;
 	struct errmsg em = {DB_CLOSED, "this node is no longer the master"};
-	enum db_err err;
 
 	io->write = job;
 	io->write.deadline_ms = clock_mono_ms() + WRITE_MS;
 	io->write.done = on_written;
-	while ((err = role->submit(role->roles, &io->write, &em)) == DB_UNAVAILABLE && !io->f->stopping)
-		poll(NULL, 0, RETRY_MS); /* A new master soon knows the versions of its replicas, or stops asking. */
-	if (err != DB_OK)
-		return io->write.error.code != QUERY_OK ? take_error(io, &io->write.error)
-							: query_error_set(&io->error, QUERY_NO_MASTER, "%s", em.text);
+	if (role->submit(role->roles, &io->write, &em) != DB_OK)
+		return query_error_set(&io->error, QUERY_NO_MASTER, "%s", em.text);
 	wait_until_done(io);
 	buf_fini(&io->write.answer);
 	if (io->write.outcome == WRITE_MOVED)
