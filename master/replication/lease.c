@@ -67,7 +67,7 @@ static uint64_t trusted_span_us(const struct lease *l)
 /* By how much the lease of a node with this patience ends earlier. */
 static uint64_t shortfall_us(const struct lease *l, uint64_t patience_ms)
 {
-	if (!l->trusts_clocks || patience_ms == 0 || patience_ms >= l->patience_us / 1000)
+	if (!l->trusts_clocks || patience_ms >= l->patience_us / 1000)
 		return 0;
 	return trusted_span_us(l) - patience_ms * 900;
 }

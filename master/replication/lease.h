@@ -41,8 +41,8 @@ uint64_t lease_interval_us(uint64_t patience_ms);
  * that hears nothing must not keep the others from electing. */
 uint64_t lease_clock(const struct lease *l, uint64_t now_us);
 /* A node whose promised term is the master's has echoed clock_us, which may be 0. The caller has checked that the
- * members have this node's number in its seat. patience_ms is the node's own, or 0 if it does not say. If that is the
- * shorter one, as while hosts disagree on lease_ms, the master relies on no more. */
+ * members have this node's number in its seat. patience_ms is the node's own. If that is the shorter one, as while
+ * hosts disagree on lease_ms, the master relies on no more. */
 void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t patience_ms, uint64_t now_us);
 
 /* No later master exists before this time. A ready master may answer a request that arrived strictly before it. */

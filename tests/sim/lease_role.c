@@ -69,7 +69,8 @@ void lease_role_handle(struct node *n, const struct event *ev)
 	if (!m->running || ev->a != m->term)
 		return;
 	if (ev->kind == EV_ECHO && seats_find(&m->versions.force, ev->number) != NULL) {
-		lease_on_echo(&m->lease, members_seat(ev->number), ev->b, 0, host_now_us(n->host));
+		lease_on_echo(&m->lease, members_seat(ev->number), ev->b, m->lease.patience_us / 1000,
+			      host_now_us(n->host));
 	} else if (ev->kind == EV_LEASE_TICK) {
 		send_clocks(n);
 		node_later(n, EV_LEASE_TICK, lease_interval_us(CONFIG_LEASE_MS), m->term, 0);

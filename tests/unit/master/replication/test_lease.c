@@ -42,11 +42,11 @@ static void lease_counts_from_the_sending_time(void)
 {
 	struct lease l = lease_of("vvvr", true, 500);
 
-	lease_on_echo(&l, 3, MS(1000), 0, MS(1001)); /* no voter */
-	lease_on_echo(&l, 2, MS(9000), 0, MS(1001)); /* never sent */
+	lease_on_echo(&l, 3, MS(1000), 500, MS(1001)); /* no voter */
+	lease_on_echo(&l, 2, MS(9000), 500, MS(1001)); /* never sent */
 	CU_ASSERT_EQUAL(lease_until_us(&l), 0);
-	lease_on_echo(&l, 1, MS(1050), 0, MS(1400));
-	lease_on_echo(&l, 1, MS(1000), 0, MS(1401)); /* overtaken */
+	lease_on_echo(&l, 1, MS(1050), 500, MS(1400));
+	lease_on_echo(&l, 1, MS(1000), 500, MS(1401)); /* overtaken */
 	CU_ASSERT_EQUAL(lease_until_us(&l), MS(1500));
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1401)), 99);
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1500)), 0);
@@ -69,7 +69,7 @@ UNIT_TEST(the_echo_of_a_removed_node_does_not_count_for_its_heir)
 	struct members m = members_of(2, "vv", true);
 	struct lease l = lease_of("vv", true, 500);
 
-	lease_on_echo(&l, 1, MS(1050), 0, MS(1051));
+	lease_on_echo(&l, 1, MS(1050), 500, MS(1051));
 	lease_set_members(&l, &m, MS(1060));
 	UNIT_EQ(lease_until_us(&l), MS(1500));
 	m.entries[1].generation = 1;
@@ -81,11 +81,11 @@ static void lease_needs_both_sets_of_a_change(void)
 {
 	struct lease joining = lease_of("vvvj", true, 500), leaving = lease_of("vvl", true, 500);
 
-	lease_on_echo(&joining, 1, MS(1100), 0, MS(1101));
+	lease_on_echo(&joining, 1, MS(1100), 500, MS(1101));
 	CU_ASSERT_EQUAL(lease_until_us(&joining), 0);
-	lease_on_echo(&joining, 3, MS(1050), 0, MS(1101));
+	lease_on_echo(&joining, 3, MS(1050), 500, MS(1101));
 	CU_ASSERT_EQUAL(lease_until_us(&joining), MS(1500));
-	lease_on_echo(&leaving, 2, MS(1100), 0, MS(1101));
+	lease_on_echo(&leaving, 2, MS(1100), 500, MS(1101));
 	CU_ASSERT_EQUAL(lease_until_us(&leaving), 0);
 }
 
@@ -102,7 +102,7 @@ static void lease_ms_0_covers_only_the_past(void)
 {
 	struct lease l = lease_of("vvv", true, 0);
 
-	lease_on_echo(&l, 1, MS(1000), 0, MS(1001));
+	lease_on_echo(&l, 1, MS(1000), 500, MS(1001));
 	CU_ASSERT_EQUAL(lease_until_us(&l), MS(1000));
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1001)), 449);
 }
@@ -113,7 +113,7 @@ static void unanswered_master_binds_nobody_until_answers_return(void)
 
 	CU_ASSERT_EQUAL(lease_clock(&l, MS(1499)), MS(1499));
 	CU_ASSERT_EQUAL(lease_clock(&l, MS(1500)), 0);
-	lease_on_echo(&l, 2, 0, 0, MS(3000));
+	lease_on_echo(&l, 2, 0, 500, MS(3000));
 	CU_ASSERT_EQUAL(lease_until_us(&l), 0);
 	CU_ASSERT_EQUAL(lease_clock(&l, MS(3001)), MS(3001));
 }
