@@ -255,12 +255,10 @@ struct cluster_config {
 #define CONFIG_LEASE_MS 500u
 uint64_t config_patience_ms(const struct cluster_config *c);
 
-void config_host_address(const char *host, unsigned port, char out[CONFIG_ADDRESS_MAX]); /* "host:port" */
-/* Addresses of node i, 1-based; "host:port" with [] around an IPv6 host. */
+/* "host:port", with [] around an IPv6 host. */
+void config_host_address(const char *host, unsigned port, char out[CONFIG_ADDRESS_MAX]);
 enum config_port { CONFIG_HTTP, CONFIG_REPLICATION, CONFIG_ACKS };
-void config_node_address(const struct cluster_config *c, unsigned node, enum config_port which,
-			 char out[CONFIG_ADDRESS_MAX]);
-unsigned config_node_port(const struct cluster_config *c, unsigned node, enum config_port which);
+unsigned config_node_port(const struct cluster_config *c, unsigned node, enum config_port which); /* node: from 1 */
 void config_address(const struct cluster_config *c, unsigned port, char out[CONFIG_ADDRESS_MAX]); /* bind:port */
 /* The address to which a process on this host connects to reach this host's ports. */
 const char *config_local_host(const struct cluster_config *c);

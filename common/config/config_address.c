@@ -26,12 +26,6 @@ unsigned config_node_port(const struct cluster_config *c, unsigned node, enum co
 	return c->http_port + spread[which] + node;
 }
 
-void config_node_address(const struct cluster_config *c, unsigned node, enum config_port which,
-			 char out[CONFIG_ADDRESS_MAX])
-{
-	config_address(c, config_node_port(c, node, which), out);
-}
-
 /* Containers often have no IPv6 loopback address, whereas even an IPv6-only host has 127.0.0.1. */
 const char *config_local_host(const struct cluster_config *c)
 {

@@ -80,7 +80,7 @@ static void fuzz_config(struct fuzz_in *in)
 	FUZZ_CHECK(config_ack_nodes(&c) >= 1 && config_ack_nodes(&c) <= config_node_count(&c));
 	FUZZ_CHECK(c.http_port + 200 + config_node_count(&c) <= 65535 && c.http_port > 0);
 	for (node = 1; node <= config_node_count(&c); node++)
-		config_node_address(&c, node, CONFIG_ACKS, address);
+		config_address(&c, config_node_port(&c, node, CONFIG_ACKS), address);
 	fuzz_path(path, "cluster.json");
 	unlink(path);
 	config_put_new(&written, &c);

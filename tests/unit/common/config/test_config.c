@@ -453,14 +453,14 @@ static void addresses_follow_the_port_plan(void)
 	UNIT_OK(parse(&c, "{\"http_port\": 8000}", &em), &em);
 	config_endpoint_address(&c, out);
 	CU_ASSERT_STRING_EQUAL(out, "127.0.0.1:8000");
-	config_node_address(&c, 1, CONFIG_HTTP, out);
+	config_address(&c, config_node_port(&c, 1, CONFIG_HTTP), out);
 	CU_ASSERT_STRING_EQUAL(out, "127.0.0.1:8001");
-	config_node_address(&c, 2, CONFIG_REPLICATION, out);
+	config_address(&c, config_node_port(&c, 2, CONFIG_REPLICATION), out);
 	CU_ASSERT_STRING_EQUAL(out, "127.0.0.1:8102");
-	config_node_address(&c, 3, CONFIG_ACKS, out);
+	config_address(&c, config_node_port(&c, 3, CONFIG_ACKS), out);
 	CU_ASSERT_STRING_EQUAL(out, "127.0.0.1:8203");
 	UNIT_OK(parse(&c, "{\"bind\": \"fe80:1111:2222:3333:4444:5555:6666:7777\"}", &em), &em);
-	config_node_address(&c, 1, CONFIG_ACKS, out);
+	config_address(&c, config_node_port(&c, 1, CONFIG_ACKS), out);
 	CU_ASSERT_STRING_EQUAL(out, "[fe80:1111:2222:3333:4444:5555:6666:7777]:8281");
 }
 
