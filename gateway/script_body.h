@@ -7,7 +7,6 @@
 #ifndef GRIZZLY_GATEWAY_SCRIPT_BODY_H
 #define GRIZZLY_GATEWAY_SCRIPT_BODY_H
 
-#include <event2/keyvalq_struct.h>
 #include <stdbool.h>
 
 #include "common/http/server.h"
@@ -19,10 +18,8 @@
 
 bool is_script_body(const struct http_request *http);
 
-/* Decodes the options in the address. *list must be zero; it is for evhttp_clear_headers(), also after an error. */
-enum query_code query_url_parse(struct evkeyvalq *list, const struct http_request *http, struct query_error *error);
-
-/* As query_request_parse(), for a body of either kind. */
+/* As query_request_parse(), for a body of either kind and the options in the address. *out is for
+ * query_request_free(), also after an error. */
 enum query_code query_body_parse(struct query_request **out, struct http_request *http,
 				 const struct query_request_limits *limits, struct query_error *error);
 

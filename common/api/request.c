@@ -8,7 +8,6 @@
 #include "common/api/request.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +25,8 @@ struct parsed {
 	char *body;
 	char *params_text;          /* of a script */
 	struct query_param *params; /* of all statements, one after the other */
+	unsigned given;             /* for options_take() */
+	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* if it comes from the address */
 };
 
 struct parser {
@@ -34,7 +35,6 @@ struct parser {
 	struct query_error *error;
 	struct query_request *request;
 	struct parsed *parsed; /* which has the request */
-	unsigned given;        /* for options_take() */
 	size_t statements_room, params_room;
 	size_t param_count;
 	bool has_params;
@@ -313,7 +313,7 @@ static enum query_code read_member(struct parser *p, struct query_statement *own
 	if (strcmp(key, "interval_ms") == 0)
 		return read_interval(p);
 	if (options_know(key))
-		return options_take(p->request, &p->given, key, &p->json.value, p->error);
+		return options_take(p->request, &p->parsed->given, key, &p->json.value, p->error);
 	return query_error_set(p->error, QUERY_BAD_REQUEST, "unknown key \"%.100s\"", key);
 }
 
@@ -331,7 +331,7 @@ static enum query_code check_members(struct parser *p, bool has_sql)
 				       "\"params\" goes with \"sql\"; give each of \"statements\" its own");
 	if (has_statements && p->request->statement_count == 0)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"statements\" is empty");
-	return options_check(p->request, p->given, p->error);
+	return options_check(p->request, p->parsed->given, p->error);
 }
 
 static enum query_code read_body(struct parser *p)
@@ -421,39 +421,33 @@ enum query_code query_request_parse(struct query_request **out, const void *body
 	return QUERY_OK;
 }
 
-/* ---- a script as the body */
-
-static enum query_code take_options(struct query_request *r, const struct query_option *options,
-				    struct query_error *error)
+enum query_code query_request_take_options(struct query_request *r, const struct query_option *options,
+					   struct query_error *error)
 {
-	unsigned given = 0;
-	struct json_value v;
-	enum query_code code = QUERY_OK;
+	struct parsed *parsed = r->document;
+	const char *id_of_body = r->request_id;
+	const unsigned in_body = parsed->given;
 
-	for (; code == QUERY_OK && options->name != NULL; options++) {
-		code = options_read_url_value(&v, options, error);
-		if (code == QUERY_OK)
-			code = options_take(r, &given, options->name, &v, error);
-	}
-	return code == QUERY_OK ? options_check(r, given, error) : code;
+	for (; options->name != NULL; options++)
+		if (options_take_from_url(r, &parsed->given, in_body, options, error) != QUERY_OK)
+			return error->code;
+	if (r->request_id != id_of_body)
+		r->request_id = strcpy(parsed->request_id, r->request_id);
+	return options_check(r, parsed->given, error);
 }
 
-/* The script and the request_id, which is the caller's, in memory of ours. */
+/* ---- a script as the body */
+
 static enum query_code keep_script(struct parsed *parsed, const void *script, size_t len, struct query_error *error)
 {
 	struct query_request *r = &parsed->request;
-	const char *id = r->request_id == NULL ? "" : r->request_id;
-	char *copy = malloc(len + 1 + strlen(id) + 1);
 
-	parsed->body = copy;
+	parsed->body = malloc(len + 1);
 	r->statements = calloc(1, sizeof(*r->statements));
-	if (copy == NULL || r->statements == NULL)
+	if (parsed->body == NULL || r->statements == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	memcpy(copy, script, len);
-	copy[len] = '\0';
-	strcpy(copy + len + 1, id);
-	if (r->request_id != NULL)
-		r->request_id = copy + len + 1;
+	memcpy(parsed->body, script, len);
+	parsed->body[len] = '\0';
 	r->statement_count = 1;
 	return QUERY_OK;
 }
@@ -473,7 +467,7 @@ enum query_code query_request_parse_script(struct query_request **out, const voi
 	if (parsed == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	r = &parsed->request;
-	code = take_options(r, options, error);
+	code = query_request_take_options(r, options, error);
 	if (code == QUERY_OK)
 		code = keep_script(parsed, script, len, error);
 	/* Bytes that are not UTF-8 are taken as SQLite takes them: a dump has the texts as they were. */

@@ -117,8 +117,11 @@ enum query_code query_request_check(struct query_request *r, const struct query_
 struct query_option {
 	const char *name, *value;
 };
-/* The same for a script that comes as it is (Content-Type: application/sql). Its options, ending with a NULL name,
- * are those of request_options.h. */
+/* Applies the options of the address (request_options.h), which end with a NULL name, unless the body has their keys.
+ * After an error the caller must free r. */
+enum query_code query_request_take_options(struct query_request *r, const struct query_option *options,
+					   struct query_error *error);
+/* Parses a script that comes as it is (Content-Type: application/sql), with such options. */
 enum query_code query_request_parse_script(struct query_request **out, const void *script, size_t len,
 					   const struct query_option *options,
 					   const struct query_request_limits *limits, struct query_error *error);

@@ -38,23 +38,6 @@ bool options_know(const char *name)
 	return find_option(name) != OPTION_COUNT;
 }
 
-enum query_code options_read_url_value(struct json_value *out, const struct query_option *option,
-				       struct query_error *error)
-{
-	char *end;
-
-	if (!options_know(option->name))
-		return query_error_set(error, QUERY_BAD_REQUEST,
-				       "unknown option \"%.100s\" in the address: /query takes " OPTIONS_NAMES,
-				       option->name);
-	*out = (struct json_value){.type = JSON_STRING, .text = option->value, .len = strlen(option->value)};
-	errno = 0;
-	out->integer = strtoll(out->text, &end, 10);
-	if (find_option(option->name) != REQUEST_ID && end != out->text && *end == '\0' && errno == 0)
-		out->type = JSON_INTEGER;
-	return QUERY_OK;
-}
-
 static enum query_code bad_type(const char *name, const char *expected, const struct json_value *v,
 				struct query_error *error)
 {
@@ -159,6 +142,24 @@ enum query_code options_take(struct query_request *r, unsigned *given, const cha
 	default:
 		return read_request_id(r, v, error);
 	}
+}
+
+enum query_code options_take_from_url(struct query_request *r, unsigned *given, unsigned ignored,
+				      const struct query_option *option, struct query_error *error)
+{
+	const enum option_index i = find_option(option->name);
+	struct json_value v = {.type = JSON_STRING, .text = option->value, .len = strlen(option->value)};
+	char *end;
+
+	if (i == OPTION_COUNT)
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       "unknown option \"%.100s\" in the address: /query takes " OPTIONS_NAMES,
+				       option->name);
+	errno = 0;
+	v.integer = strtoll(v.text, &end, 10);
+	if (i != REQUEST_ID && end != v.text && *end == '\0' && errno == 0)
+		v.type = JSON_INTEGER;
+	return (ignored & 1u << i) != 0 ? QUERY_OK : options_take(r, given, option->name, &v, error);
 }
 
 /* "linearizable" said aloud or by default keeps either promise; the other two would drop one silently. */

@@ -15,12 +15,12 @@
 #define OPTIONS_NO_AS_OF "\"as_of\" works only at POST /query"
 
 bool options_know(const char *name);
-/* Gives an option of the address the type that it would have in JSON. BAD_REQUEST: there is no such option. */
-enum query_code options_read_url_value(struct json_value *out, const struct query_option *option,
-				       struct query_error *error);
 /* Sets the option in r, and its bit in *given. Texts stay v's. QUERY_BAD_REQUEST: a repeat, or no such value. */
 enum query_code options_take(struct query_request *r, unsigned *given, const char *name, const struct json_value *v,
 			     struct query_error *error);
+/* The same for an option of the address, unless its bit is in `ignored`. QUERY_BAD_REQUEST also if it is unknown. */
+enum query_code options_take_from_url(struct query_request *r, unsigned *given, unsigned ignored,
+				      const struct query_option *option, struct query_error *error);
 /* QUERY_BAD_REQUEST: they contradict each other. */
 enum query_code options_check(const struct query_request *r, unsigned given, struct query_error *error);
 

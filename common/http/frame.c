@@ -13,7 +13,6 @@
 #include <sys/param.h>
 
 #include "common/base/hex.h"
-#include "common/base/known_texts.h"
 
 #define FRAME_SKIPPED_MAX 64u
 #define TLS_HANDSHAKE     0x16 /* the first byte of a TLS connection: its next line end might never come */

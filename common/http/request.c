@@ -4,7 +4,6 @@
  * A request is ours from http_request_arrived() to the call that ends it. When the client goes meanwhile, conn becomes
  * NULL and evhttp's request is left to us alone (conn.c, rule (1)): the reply then frees both and sends nothing.
  */
-#include "common/http/body.h"
 #include "common/http/internal.h"
 
 #include <assert.h>
@@ -15,7 +14,6 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/integer.h"
-#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
@@ -293,16 +291,6 @@ const void *http_request_body(struct http_request *req, size_t *len)
 	bytes = evbuffer_pullup(in, -1); /* NULL also without memory: no handler takes an empty body for a request */
 	*len = bytes == NULL ? 0 : evbuffer_get_length(in);
 	return bytes == NULL ? "" : bytes;
-}
-
-bool http_request_replace_body(struct http_request *req, struct buf *body)
-{
-	struct evbuffer *in = evhttp_request_get_input_buffer(req->ereq);
-	const bool ok = !body->failed && evbuffer_drain(in, SIZE_MAX) == 0 && put_body(in, body);
-
-	assert(req->parent == NULL);
-	buf_fini(body);
-	return ok;
 }
 
 bool http_request_reserve(struct http_request *req, size_t bytes, unsigned percent)

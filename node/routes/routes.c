@@ -19,7 +19,6 @@
 #include "node/monitoring/status.h"
 #include "node/roles.h"
 #include "node/routes/readiness.h"
-#include "node/routes/url_options.h"
 #include "node/token_group.h"
 #include "node/token_sync.h"
 #include "node/tokens.h"
@@ -27,13 +26,8 @@
 
 static void on_query(void *arg, struct http_request *req)
 {
-	struct query_error error;
-
 	(void)arg;
-	if (url_options_copy_to_body(req, &error) == QUERY_OK)
-		frontend_on_query(req);
-	else
-		http_reply_error(req, &error);
+	frontend_on_query(req);
 }
 
 static void on_changes(void *arg, struct http_request *req)

@@ -124,7 +124,7 @@ node/backup                    common/partition gateway partition/router partiti
 node/monitoring                common/auth common/api common/client common/http engine/query engine/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/monitoring                node/sinks partition common/sql node/index_scrub
-node/routes                    common/api common/http common/wire console gateway gateway/dialects node/health node node/backup
+node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api
 shell/client                   common/auth common/sql common/client engine/rows shell/base

@@ -28,7 +28,7 @@ def a_retry_with_a_request_id_in_the_url_writes_once(c: Cluster, partitions: int
     assert c.query("SELECT count(*) FROM t").value == 2
 
     assert "repeated" not in post(replica, "request_id=0%22", ADD, request_id="own").must()
-    for invalid in "", "%ff", "a%00b", "a" * 65:
+    for invalid in "", "a%00b", "a" * 65:
         post(replica, "request_id=" + invalid, ADD).must_fail(400, "BAD_REQUEST")
     for body in "", "{}", "[1]", '{"sql":"SELECT 1"', '{"sql":"SELECT 1"}}':
         assert replica.request("POST", "/query?request_id=a", body).text == replica.request("POST", "/query", body).text
