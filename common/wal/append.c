@@ -59,7 +59,6 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	const uint64_t record_size = WAL_RECORD_HEADER_SIZE + r->payload_len;
 	const bool is_large = segment_size_for(record_size) > w->segment_size_bytes;
 	uint64_t number, size;
-	bool has_deltas = r->has_deltas;
 	uint64_t synced_lsn;
 	struct segment *s = NULL, *old = NULL;
 	enum db_err err = DB_OK;
@@ -71,10 +70,6 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 		s = w->spares[--w->spare_count];
 	number = ++w->file_number;
 	synced_lsn = w->durable_lsn;
-	/* Once there were records with deltas there will be more: another segment for each change of mind would be
-	 * waste. */
-	if (w->segment_count > 0 && w->segments[w->segment_count - 1]->version != SEGMENT_VERSION_WHOLE)
-		has_deltas = true;
 	pthread_mutex_unlock(&w->lock);
 	size = is_large ? segment_size_for(record_size + w->segment_size_bytes / SLACK_DIVISOR) : w->segment_size_bytes;
 	if (s == NULL && err == DB_OK && r->payload_len > 0)
@@ -85,7 +80,7 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	if (err != DB_OK)
 		return err;
 	w->refused_bytes = 0;
-	err = log_note_write(w, segment_begin(s, &w->dir, r, has_deltas, synced_lsn, em));
+	err = log_note_write(w, segment_begin(s, &w->dir, r, synced_lsn, em));
 	if (err != DB_OK) {
 		if (wal_file_unlink(&w->dir, s->name, NULL) != DB_OK)
 			log_warn("log: unused file \"%s\" stays until the next start", s->name);

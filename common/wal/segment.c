@@ -193,7 +193,7 @@ void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE])
 	store_u64le(h + HEADER_CHECKSUM_AT, XXH3_64bits(h, HEADER_CHECKSUM_AT));
 }
 
-enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first, bool has_deltas,
+enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first,
 			  uint64_t synced_lsn, struct errmsg *em)
 {
 	uint8_t h[SEGMENT_HEADER_SIZE];
@@ -202,7 +202,7 @@ enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const stru
 
 	if (getrandom(&s->salt, sizeof(s->salt), 0) != (ssize_t)sizeof(s->salt))
 		return errmsg_errno(em, errno, "no random bytes for the salt of a log segment");
-	s->version = has_deltas ? SEGMENT_VERSION : SEGMENT_VERSION_WHOLE;
+	s->version = SEGMENT_VERSION;
 	s->first_lsn = first->lsn;
 	s->prev_checksum = first->prev_checksum;
 	s->synced_lsn = synced_lsn;

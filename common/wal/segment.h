@@ -33,8 +33,7 @@
 #include "common/wal/record.h"
 
 #define SEGMENT_HEADER_SIZE 64u
-/* A log without deltas stays readable for programs that know nothing of them. */
-#define SEGMENT_VERSION_WHOLE 1u
+#define SEGMENT_VERSION_WHOLE 1u /* Releases up to 0.8.0 began a log with it. It takes no record with deltas. */
 #ifndef SEGMENT_VERSION /* a test builds a successor, whose segments are like ours */
 #define SEGMENT_VERSION                                                                                                \
 	2u /* may hold records with deltas. Bump when header, frame or record change; keep the old reader */
@@ -47,7 +46,7 @@ struct segment {
 	int fd;
 	const uint8_t *map; /* the whole file, shared, read-only */
 	size_t size;        /* bytes of the file */
-	uint16_t version;   /* SEGMENT_VERSION_WHOLE: none of its records has deltas */
+	uint16_t version;
 	uint64_t first_lsn;
 	uint64_t prev_checksum; /* of its first record */
 	uint64_t salt;
@@ -84,9 +83,9 @@ void segment_release(const struct segment *s);
  */
 enum db_err segment_read_header(struct segment *s, struct errmsg *em);
 void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE]);
-/* Turns a spare into the segment that `first` will begin: header, sync, rename. has_deltas: records with deltas may
- * come. Its name is durable only after wal_dir_sync(). On error the spare is of no further use. */
-enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first, bool has_deltas,
+/* Turns a spare into the segment that `first` will begin: header, sync, rename. Its name is durable only after
+ * wal_dir_sync(). On error the spare is of no further use. */
+enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first,
 			  uint64_t synced_lsn, struct errmsg *em);
 
 void segment_reset(struct segment *s); /* holds no record from here on; the file is not touched */
