@@ -469,7 +469,8 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	memcpy(call->cluster_id, cluster_id, sizeof(call->cluster_id));
 	memcpy(step.cluster_id, cluster_id, sizeof(step.cluster_id));
 	call->tries.is_repair = step_is_repair(&step);
-	call->tries.suits_any_release = true; /* step_send() has checked that. */
+	call->tries.suits_any_release = /* Its transactions must still end. */
+	    step.kind == STEP_KIND_DESCRIBE || step.kind == STEP_KIND_FINISH || step.kind == STEP_KIND_RESOLVE;
 	if (step.marks.left == 0 && sending->catalog != NULL) {
 		put_marks(&marks, sending);
 		rd_init(&step.marks, marks.data, marks.len);
@@ -592,19 +593,6 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 
 /* ---- sending */
 
-/* Such a partition may ignore claims, locks or a sweep. It still gets the steps that end its transactions. */
-static bool is_too_old_for(struct frontend *f, unsigned partition, const struct step *step)
-{
-	bool is_too_old;
-
-	if (step->kind == STEP_KIND_DESCRIBE || step->kind == STEP_KIND_FINISH || step->kind == STEP_KIND_RESOLVE)
-		return false;
-	pthread_mutex_lock(&f->mutex);
-	is_too_old = partition_set_has(f->partitions_too_old, partition);
-	pthread_mutex_unlock(&f->mutex);
-	return is_too_old;
-}
-
 enum query_code step_send(const struct step_sending *sending, struct query_error *error)
 {
 	const struct catalog_partition *partition = &sending->catalog->partitions[sending->partition];
@@ -621,8 +609,6 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	if (addresses == NULL)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u is not in the group",
 				       sending->partition);
-	if (sending->partition != sending->catalog->self && is_too_old_for(f, sending->partition, sending->step))
-		return query_error_set(error, QUERY_REMOTE_ERROR, "partition %u " PEER_TOO_OLD, sending->partition);
 	if ((call = call_create(sending, addresses, partition->cluster_id)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	call->is_own = sending->partition == sending->catalog->self;

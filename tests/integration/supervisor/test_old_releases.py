@@ -130,6 +130,7 @@ def a_group_sends_no_statement_to_an_old_partition(ctx):
     for node in "node1", "node2":
         g[1].wait(lambda: is_refused(node, "SELECT count(*) FROM t"), 20, "%s to know the release" % node)
         assert is_refused(node, "INSERT INTO t VALUES (?)", other)
+        assert is_refused(node, "INSERT INTO t VALUES (?), (?)", own + other)
     g.ok("INSERT INTO t VALUES (?)", own)
 
     succeeds(g[1].command("switchover"))
