@@ -7,7 +7,6 @@
 #include <openssl/x509v3.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/auth/tls.h"
 #include "common/auth/tls_priv.h"

@@ -8,7 +8,6 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/auth/tls_members.h"
 #include "common/base/clock.h"
 
 #define RENEWAL_WAIT_MS 100 /* a name server that takes longer delays no connection to a cached address */

@@ -3,9 +3,9 @@
  *
  * A member listens at its TCP port, which speaks TLS when the configuration has it (tunnel.h), and at a socket file in
  * the data directory, run/nodeN.replication or run/nodeN.acks. Members of one host, those with one bind address, use
- * the file for as long as it is there, unless replication.local is "tcp"; a version that does not know the file does
- * not make it. Records then pass libnng, which listens at run/nodeN.replication. Our own end of that link has the port
- * and run/nodeN.own.replication, for the tunnel and the lease.
+ * the file for as long as it is there, unless replication.local is "tcp". Records then pass libnng, which listens at
+ * run/nodeN.replication. Our own end of that link has the port and run/nodeN.own.replication, for the tunnel and the
+ * lease.
  *
  * Paths are relative to the working directory, which is the data directory.
  *

@@ -177,7 +177,7 @@ static enum db_err expel_stranger(struct managed *m, struct errmsg *em)
 }
 
 /* Removes the socket files that a killed node left. The other nodes would take them as a sign that it listens there
- * (common/wire/mesh.h), and the next program may be of a version that does not. If one cannot be removed, the node
+ * (common/wire/mesh.h), although its settings may have changed. If one cannot be removed, the node
  * reports it. */
 static void remove_link_files(unsigned node)
 {

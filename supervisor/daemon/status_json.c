@@ -13,7 +13,6 @@
 #include "common/api/node_facts.h"
 #include "common/api/problems.h"
 #include "common/archive/round_state.h"
-#include "common/auth/tls_members.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/json/json.h"
