@@ -59,7 +59,8 @@ static void begin_error(struct buf *out, const char *code, const char *message, 
 static void put_step_error(struct buf *out, const struct pipeline_step *s)
 {
 	begin_error(out, s->error_code, s->error_message, s->outcome_unknown);
-	if (s->reason >= QUERY_REASON_KEY_REUSED) /* Drivers need none of the earlier reasons for a step. */
+	/* Clients need none of the other reasons for a step. */
+	if (s->reason == QUERY_REASON_REQUEST_ID || s->reason >= QUERY_REASON_KEY_REUSED)
 		answer_put_error_reason(out, s->reason);
 	answer_put_error_offset(out, s->error_position);
 	answer_put_error_constraint(out, s->constraint);

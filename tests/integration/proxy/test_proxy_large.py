@@ -3,6 +3,7 @@ import http.client
 import json
 
 from support.cluster import rss_kb
+from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of, statement, transaction
 from support.local_proxy import LocalProxy
@@ -101,6 +102,21 @@ def a_key_breaks_no_request(c):
         assert int(s.value(wide)) == 10 and s.value("SELECT n FROM mine") == 1
         assert len(s.cursor(ADD, SERIES % 300 + "SELECT zeroblob(10000) FROM s")) == 304
         assert c.query("SELECT n FROM t").value == 11 and not open_transactions(c)
+
+
+@scenario(start=False)
+def a_key_breaks_no_wide_write_in_a_group(ctx):
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id); INSERT INTO t VALUES (1, 0)")
+    wide = ADD + " RETURNING printf('%2000000d', n)"
+    with LocalProxy(g[2]) as proxy:
+        s = open_stream(proxy, prefix="/v3")
+        assert int(s.value(wide)) == 1
+        assert int(s.cursor(wide)[1]["row"][0]["value"]) == 2
+        assert s.ask(transaction(wide))["result"]["step_errors"] == [None] * 4
+        s.run("BEGIN", ADD)
+        assert [result["type"] for result in s.pipeline(execute(wide), execute("COMMIT"))] == ["ok", "ok"]
+    assert g.query("SELECT n FROM t").value == 5
 
 
 @scenario(long=True)
