@@ -66,6 +66,16 @@ static enum relayed_effect effect_with(const struct relayed *r, enum script_effe
 	return effect != SCRIPT_RUNS_ALONE && has_request_id ? RELAYED_WRITES_ONCE : RELAYED_MAY_WRITE;
 }
 
+static bool has_request_id_option(const char *options)
+{
+	for (const char *p = options; p != NULL; p = strchr(p, '&')) {
+		p += *p == '&';
+		if (take_prefix(&p, "request_id=") && *p != '&' && *p != '\0')
+			return true;
+	}
+	return false;
+}
+
 static enum relayed_effect effect_of_json(const struct relayed *r)
 {
 	enum script_effect effect = SCRIPT_READS;
@@ -82,7 +92,7 @@ static enum relayed_effect effect_of_json(const struct relayed *r)
 
 		effect = MAX(effect, own);
 	}
-	result = effect_with(r, effect, request->request_id != NULL);
+	result = effect_with(r, effect, request->request_id != NULL || has_request_id_option(r->options));
 	query_request_free(request);
 	return result;
 }
@@ -97,16 +107,6 @@ static enum relayed_effect effect_of_v1(const struct relayed *r, enum pipeline_f
 
 	pipeline_fini(&p);
 	return only_reads && !r->select_writes ? RELAYED_READS : RELAYED_MAY_WRITE;
-}
-
-static bool has_request_id_option(const char *options)
-{
-	for (const char *p = options; p != NULL; p = strchr(p, '&')) {
-		p += *p == '&';
-		if (take_prefix(&p, "request_id=") && *p != '&' && *p != '\0')
-			return true;
-	}
-	return false;
 }
 
 enum relayed_effect relayed_effect_of(const struct relayed *r)

@@ -143,11 +143,12 @@ def a_relayed_request_is_repeated_only_if_that_is_safe(c):
         assert post("/query", {"sql": "WITH x AS (SELECT 1) SELECT n FROM t; PRAGMA user_version"}).ok
         assert post("/query", {"sql": ADD, "request_id": "a"}).json["repeated"]
         assert post("/query?request_id=b", ADD, script).json["repeated"]
+        assert post("/query?request_id=d", {"sql": ADD}).json["repeated"]
         for request in (("/query", {"statements": [{"sql": "SELECT 1"}, {"sql": ADD}]}), ("/query", ADD, script),
                         ("/db/execute", [ADD]), ("/v1/execute", {"stmt": {"sql": ADD}})):
             answer = post(*request)
             assert (answer.http, answer.json["outcome"]) == (502, "unknown"), request
-        assert c.query("SELECT n FROM t").value == 6
+        assert c.query("SELECT n FROM t").value == 7
         relay.intercept(b"INSERT", lambda _: OWN_ERRORS["502"])  # This copy could still arrive.
         assert proxy.query("INSERT INTO t VALUES (1, 0)", request_id="c").json["outcome"] == "unknown"
         proxy.query("INSERT INTO t VALUES (1, 0)", request_id="c").must_fail(409, "CONSTRAINT")
