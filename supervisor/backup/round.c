@@ -280,6 +280,7 @@ static enum db_err record_cut(struct round *r, struct errmsg *em)
 	const enum db_err err = group_record_cut(&r->config, em);
 
 	clear_error(r, MESSAGE_CUT_UNRECORDED);
+	r->state.owes_cut = err != DB_OK;
 	r->state.done &= err == DB_OK; /* so the supervisor tries again */
 	if (err != DB_OK)
 		errmsg_context(em, CUT_UNRECORDED);
@@ -291,19 +292,17 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	struct bucket_options options = archive_bucket_options(&r->config);
 	struct errmsg write_em = {0};
 	enum db_err err = object_keys_load(&r->keys, r->config.archive.key_file, em);
-	bool needs_cut;
 
 	options.retry_ms = MIN(BUCKET_RETRY_MS, r->config.archive.backup_interval_ms); /* to report a failure in time */
 	round_state_read(&r->state);
-	/* A mere check takes none, because it follows a start, when other partitions may still be down. */
-	needs_cut = !o->if_needed || message_is(r->state.error, MESSAGE_CUT_UNRECORDED);
 	memcpy(r->catalog.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id));
 	if (err == DB_OK)
 		err = bucket_open(&r->catalog.bucket, &options, em);
 	r->state.done &= err == DB_OK;
 	if (err == DB_OK && !o->only_cut && (err = work(r, o->if_needed, em)) == DB_OK)
 		err = check_rivals(r, em);
-	if (err == DB_OK && needs_cut)
+	/* A mere check takes no cut, because it follows a start, when other partitions may still be down. */
+	if (err == DB_OK && (!o->if_needed || r->state.owes_cut))
 		err = record_cut(r, em);
 	/* The next cut clears its own error, so that one must not replace another. */
 	if (err != DB_OK && (!o->only_cut || r->state.error[0] == '\0'))

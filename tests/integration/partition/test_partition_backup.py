@@ -205,6 +205,9 @@ def a_check_takes_no_cut_but_a_failed_cut_is_repeated(ctx):
     assert "is sufficient" in a.run("archive", "backup", "--data-dir", g[1].data_dir, "--if-needed")
     assert not last_round(g[1]).get("error")
     assert "cannot record a cut" in a.back_up(g[1], code=1)
+    s3.fail(403, kind="LIST")
+    g[1].wait(lambda: "cannot record a cut" not in last_round(g[1])["error"], 60, "a retry that fails earlier")
+    s3.heal()
     g[2].start()
     g[1].wait(lambda: s3.names("/cuts/") != cuts and not last_round(g[1]).get("error"), 60, "the supervisor's cut")
 
