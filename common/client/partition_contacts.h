@@ -22,7 +22,7 @@ struct partition_tries {
 	/* For remote_request. The pool logs and reports failures, and has the time to load the system's CAs. */
 	bool may_skip_pool;
 	bool has_partition_token, was_refused;
-	bool is_repair; /* set by the caller: it needs no partition_contacts_allow() */
+	bool is_repair;         /* set by the caller: it needs no partition_contacts_allow() */
 	bool suits_any_release; /* set by the caller: it goes also to a partition that is too old */
 };
 

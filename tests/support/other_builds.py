@@ -1,4 +1,4 @@
-"""Other releases, imitated by this build with other version numbers. Only the objects that know these are compiled again.
+"""Other releases, imitated by this build with other version numbers. Only the objects that know these are made again.
 
 successor       calls itself 99.0, and speaks the next minor version of the protocol: each message has another field.
 newer-formats   is the successor, and also writes log files of a newer format.

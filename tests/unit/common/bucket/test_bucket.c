@@ -6,7 +6,7 @@
 #include "common/bucket/signature.h"
 #include "tests/unit/unit.h"
 
-#define SECOND_US UINT64_C(1000000)
+#define SECOND_US          UINT64_C(1000000)
 #define LAST_PAGE(entries) "<ListBucketResult><IsTruncated>false</IsTruncated>" entries "</ListBucketResult>"
 #define FAULT(elements)    "<Error>" elements "</Error>"
 #define OBJECT(key)                                                                                                    \
