@@ -233,9 +233,9 @@ def broken_answers_are_no_answers(ctx):
     assert len(fake.requests) == 4 and fake.requests[-1][1]["request_id"] == "r"
     fake.close()
     # The response to a second try says nothing about the first. Another node's own unknown outcome is passed on.
-    for breaks, message, outcome in ((0, b"not executed", None), (1, b"not executed", "unknown"),
-                                     (0, b"it may have been committed", "unknown")):
-        refuse = http_answer(504, b'{"status":"error","code":"TIMEOUT","message":"%s"}' % message)
+    for breaks, rest, outcome in ((0, b'"not executed"', None), (1, b'"not executed"', "unknown"),
+                                  (0, b'"it may have been committed","outcome":"unknown"', "unknown")):
+        refuse = http_answer(504, b'{"status":"error","code":"TIMEOUT","message":%s}' % rest)
         fake = FakeNode(lambda n, s, breaks=breaks, refuse=refuse: n > breaks and refuse(n, s))
         error = a.query("INSERT INTO %s@t VALUES (1)" % fake.address, request_id="r").must_fail(502, "REMOTE_ERROR")
         assert error.get("outcome") == outcome and ("may have" in error["message"]) == bool(outcome), error

@@ -235,15 +235,14 @@ def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
     rows.add(third)
     rows.check()
 
-    # Names need every member's word that it supports them.
+    # A member that is down does not prevent the first name.
     hosts.move_master(first)
     named.start_supervisor("--standby", *named.join_options(first)[2:])
     third.stop()
     await_warning(first, "the supervisor of host %s is away" % third.name)
     fails(first.command("add-replica", named.address + ":%d" % PORT), 1, "has the name db-4")
-    fails(first.command("add-replica", "db-4:%d" % PORT), 1, third.name, "does not support host names")
-    settled(first, "REMOVE REPLICA node3").must()
-    settled(second, "ADD REPLICA db-4:%d" % PORT).must()
+    succeeds(first.command("add-replica", "db-4:%d" % PORT), "node4 is a voting member")
+    settled(second, "REMOVE REPLICA node3").must()
     hosts.move_master(named)
     rows.add(first)
     rows.check()
