@@ -59,6 +59,7 @@ static void note_need(struct log_need *need, uint64_t lsn, const char *holder)
 static struct log_need find_need(const struct node_env *env)
 {
 	struct log_need need = {.lsn = UINT64_MAX};
+	struct wal *wal = store_wal(env->own.store);
 	struct replication_peer peers[MEMBERS_MAX];
 	const size_t peer_count = roles_get_peers(env->roles, peers, MEMBERS_MAX);
 	struct archiver_status archive;
@@ -70,7 +71,9 @@ static struct log_need find_need(const struct node_env *env)
 	for (size_t i = 0; i < peer_count; i++)
 		note_need(&need, peers[i].held_lsn, peers[i].id);
 	store_get_status(env->own.store, &store);
-	note_need(&need, store.checkpoint_lsn + 1, "the next checkpoint or a long read");
+	/* No checkpoint is made for segments that the others keep anyway. */
+	if (wal_bytes_from(wal, store.checkpoint_lsn + 1) > wal_bytes_from(wal, need.lsn))
+		note_need(&need, store.checkpoint_lsn + 1, "the next checkpoint or a long read");
 	return need;
 }
 
