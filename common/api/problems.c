@@ -92,7 +92,8 @@ static const struct kind kinds[] = {
      "archive\" in recovery-copies.md."},
     {"archive_unchecked", WARNING, "Fix the cause of the error. The check is repeated until it succeeds."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
-    {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
+    {"archive_gap", CRITICAL,
+     "Run `grizzly-supervisor backup` on the master's host. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
     {"backup_partial", WARNING, "Back up the group with `grizzly-supervisor backup --all-partitions`."},
     {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
@@ -483,6 +484,16 @@ static int64_t largest_of_nodes(const struct pass *p, const char *key)
 	return largest;
 }
 
+/* Only a bucket's backups have an age. Without one, the LSN is that of a download, which nobody may have kept. */
+static bool bucket_has_backup_from(const struct pass *p, int64_t lsn)
+{
+	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node))
+		if (json_get(node, fact_key(FACT_BACKUP_AGE_S)) != NULL &&
+		    json_get_int(node, fact_key(FACT_BACKUP_LSN)) >= lsn)
+			return true;
+	return false;
+}
+
 static void check_archive(struct pass *p, const struct json *node)
 {
 	int64_t hole_lsn = json_get_int(node, "hole_before_lsn");
@@ -492,7 +503,7 @@ static void check_archive(struct pass *p, const struct json *node)
 		       text_of(node, "archive_error"));
 	if (!is(node, fact_key(FACT_BACKUP_ERROR), ""))
 		report(p, "backup_failing", "backups: %s", text_of(node, fact_key(FACT_BACKUP_ERROR)));
-	if (hole_lsn > 0 && largest_of_nodes(p, fact_key(FACT_BACKUP_LSN)) < hole_lsn - 1)
+	if (hole_lsn > 0 && !bucket_has_backup_from(p, hole_lsn - 1))
 		report(p, "archive_gap", "the archive has a gap before LSN %" PRId64 ", and no backup follows it",
 		       hole_lsn);
 }

@@ -50,7 +50,6 @@ struct archiver {
 	atomic_bool has_conflict;              /* the archive has another history */
 	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
-	atomic_uint_fast64_t backup_lsn;       /* of a backup that cover_gap() has not seen yet; 0: none */
 	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
 	pthread_mutex_t mutex;
 	struct archiver_status status; /* archived_lsn and lag_ms are filled in when asked for */
@@ -202,7 +201,7 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 
 	if (err != DB_OK)
 		return err;
-	if (!a->began && !has_bucket(a)) /* an earlier master may have left a hole that no backup follows */
+	if (!has_bucket(a)) /* an earlier master may have left a hole that no backup follows */
 		set_hole(a, MAX(a->status.hole_lsn, archive_gap_read(a->target.path)));
 	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */
 		end_lsn = known_lsn;
@@ -377,17 +376,12 @@ static void change_term(struct archiver *a, uint64_t term)
 			     0); /* the old master may have archived records that this one lacks */
 }
 
-/* The backup's own thread does not do this, because backups must work while the directory hangs. */
-static void cover_gap(struct archiver *a)
+/* Only the backup command knows that a backup was kept, so it removes a directory's mark of the hole. A mark that cannot
+ * be read now is read again at the next listing. */
+static void follow_gap_mark(struct archiver *a)
 {
-	const uint64_t lsn = atomic_exchange(&a->backup_lsn, 0);
-	struct errmsg em = {0};
-
-	if (lsn == 0 || has_bucket(a))
-		return;
-	if (archive_target_open(&a->target, false, &em) != DB_OK ||
-	    archive_gap_cover(a->target.path, lsn, &em) != DB_OK)
-		log_warn("archive: %s", em.text);
+	if (!has_bucket(a) && a->status.hole_lsn != 0 && a->status.error[0] == '\0')
+		set_hole(a, archive_gap_read(a->target.path));
 }
 
 static void work(struct archiver *a, bool last_time)
@@ -400,7 +394,7 @@ static void work(struct archiver *a, bool last_time)
 		work_as_master(a, last_time);
 	else
 		work_as_replica(a);
-	cover_gap(a);
+	follow_gap_mark(a);
 }
 
 static uint64_t look_ms(const struct archiver *a)
@@ -456,11 +450,6 @@ void archiver_on_backup(struct archiver *a, uint64_t lsn)
 	atomic_store(&a->urgent_lsn, lsn);
 	atomic_store(&a->listing_wanted, true);
 	thread_wake(&a->thread);
-}
-
-void archiver_on_backup_sent(struct archiver *a, uint64_t lsn)
-{
-	atomic_store(&a->backup_lsn, lsn);
 }
 
 enum db_err archiver_create(struct archiver **out, struct node_env *env, archiver_fence *fence, struct errmsg *em)

@@ -33,8 +33,6 @@ void archiver_stop(struct archiver *a);
 void archiver_free(struct archiver *a); /* stops first; NULL is fine */
 /* A backup at this LSN has begun. Its proof needs the log up to there, so a bucket gets it at once. Any thread. */
 void archiver_on_backup(struct archiver *a, uint64_t lsn);
-/* That backup is complete, so later masters need not report a directory's hole before it. Any thread. */
-void archiver_on_backup_sent(struct archiver *a, uint64_t lsn);
 
 enum archiver_history {
 	ARCHIVER_HISTORY_OWN,     /* or there is no archive, or it cannot be listed */

@@ -87,7 +87,6 @@ static void run_transfer(void *arg)
 	else
 		log_warn("backup at lsn=%" PRIu64 " broken off: %s", lsn, error.message);
 	if (error.code == QUERY_OK && t->form.kind == BACKUP_PAGES) {
-		archiver_on_backup_sent(b->env->archiver, lsn);
 		atomic_store(&b->sent_lsn_us, clock_wall_us());
 		atomic_store(&b->sent_lsn, lsn);
 	}

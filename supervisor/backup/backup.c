@@ -19,19 +19,17 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/archive/archive.h"
 #include "common/archive/backup_file.h"
-#include "common/archive/marks.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
-#include "common/config/config_overrides.h"
 #include "common/config/term_file.h"
 #include "common/file/owner.h"
 #include "common/store/damaged_tables.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/standing.h"
 #include "common/store/store.h"
+#include "supervisor/backup/gap.h"
 #include "supervisor/backup/group_backup.h"
 #include "supervisor/backup/online.h"
 #include "supervisor/backup/partition_file.h"
@@ -312,24 +310,6 @@ static void warn_of_partition(const char *path)
 	close(fd);
 }
 
-/* A node does this for the backups that it sends. The backup is complete, so a failure is only a warning. */
-static void cover_gap(const struct backup_info *info, const char *settings)
-{
-	struct cluster_config config;
-	struct errmsg em = {0};
-	char *archive = NULL;
-	enum db_err err = config_load_for_command(&config, ".", settings, &em);
-
-	if (err == DB_OK && config.archive.dir[0] != '\0') {
-		archive = archive_path(config.archive.dir, info->cluster_id);
-		err = archive != NULL ? archive_gap_cover(archive, info->pos.lsn, &em)
-				      : errmsg_set(&em, DB_NOMEM, "out of memory");
-	}
-	if (err != DB_OK)
-		log_warn("`status` may still report a gap in the archive before this backup: %s", em.text);
-	free(archive);
-}
-
 static enum db_err back_up_cluster(const char *path, const struct backup_options *options, struct progress *progress,
 				   struct errmsg *em)
 {
@@ -348,9 +328,8 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 	if (err == DB_OK) {
 		print_result(&o.info, o.host, path);
 		warn_of_partition(path);
+		gap_cover(&o.info, options->settings);
 	}
-	if (err == DB_OK && options->offline)
-		cover_gap(&o.info, options->settings);
 	return err;
 }
 

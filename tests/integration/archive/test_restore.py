@@ -501,8 +501,9 @@ def full_archive_holds_up_no_write_and_is_caught_up_with(ctx):
     history.check(must_restore(c, path, "caught-up", "--to-lsn", max(history.at_lsn)), max(history.at_lsn))
 
 
-@scenario(start=False, timeout_s=90, cases={"online": (False,), "offline": (True,)})
-def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, offline):
+@scenario(start=False, timeout_s=90, cases={"online": ([],), "offline": (["--offline"],),
+                                            "all_partitions": (["--all-partitions"],)})
+def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, options):
     c = archiving(ctx, replicas=1, settings={
         "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20},
         "log": {"keep_bytes": 2 << 20, "max_bytes": 64 << 20}})
@@ -529,17 +530,17 @@ def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, offline)
     assert behind > before + 1, (behind, before)
     c.wait(lambda: [p["code"] for p in c.status()["problems"]] == ["archive_gap"], 20, "the gap to be listed")
     wait_archived(c, behind)
+    assert c.client(c.master()).request("GET", "/backup").http == 200  # Nobody keeps this download.
     c.stop()
     c.start()
     c.wait(lambda: [p["code"] for p in c.status()["problems"]] == ["archive_gap"], 20, "the gap to be found again")
-    if offline:
+    if "--offline" in options:
         c.stop()
-        back_up(c, path + "2", "--offline")
+        back_up(c, path + "2", *options)
     else:
-        back_up(c, path + "2")
+        assert c.command("backup", "--to", path + "2", *options).returncode == 0
         c.wait(lambda: c.status()["problems"] == [], 20, "the backup to end the problem")
         c.stop()
-    shutil.rmtree(os.path.join(c.data_dir, "run"))  # The nodes forget the backups that they have sent.
     c.start()
     history.write(4)
     last = max(history.at_lsn)
@@ -549,7 +550,8 @@ def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, offline)
     said = must_fail(c, path, "--to-lsn", last)
     assert "lacks the records %d to" % (max(p[1] for p in pieces(c) if p[1] < behind) + 1) in said, said
     history.check(must_restore(c, path, "before-the-hole", "--to-lsn", before), before)
-    history.check(must_restore(c, path + "2", "behind-the-hole", "--to-lsn", last), last)
+    if "--all-partitions" not in options:
+        history.check(must_restore(c, path + "2", "behind-the-hole", "--to-lsn", last), last)
 
 
 @scenario(start=False, timeout_s=90)

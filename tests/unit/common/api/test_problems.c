@@ -75,10 +75,11 @@ UNIT_TEST(the_cluster_and_its_group_have_problems_too)
 	      NULL, "code", "partition_away partition_away sink_misconfigured transactions_in_doubt move_paused");
 }
 
-UNIT_TEST(a_backup_from_any_node_ends_a_gap)
+UNIT_TEST(a_backup_in_the_bucket_ends_a_gap_but_a_download_does_not)
 {
-	check(UP ",'hole_before_lsn':10", UP ",'backup_lsn':8", NULL, "code", "archive_gap");
-	check(UP ",'hole_before_lsn':10", UP ",'backup_lsn':9", NULL, "code", "");
+	check(UP ",'hole_before_lsn':10", UP ",'backup_lsn':8,'backup_age_s':0", NULL, "code", "archive_gap");
+	check(UP ",'hole_before_lsn':10", UP ",'backup_lsn':9,'backup_age_s':0", NULL, "code", "");
+	check(UP ",'hole_before_lsn':10", UP ",'backup_lsn':9", NULL, "code", "archive_gap");
 }
 
 UNIT_TEST(a_certificate_is_named_two_weeks_ahead)

@@ -1,0 +1,11 @@
+/* gap.h - closes a gap in archive.dir. A node cannot do that, because it does not know whether a backup was kept. */
+#ifndef GRIZZLY_SUPERVISOR_BACKUP_GAP_H
+#define GRIZZLY_SUPERVISOR_BACKUP_GAP_H
+
+#include "common/archive/backup_file.h"
+
+/* Call it in the data directory, once the backup is in place. So a failure is only logged, and `status` goes on
+ * reporting the gap. settings is as for config_load_for_command(). */
+void gap_cover(const struct backup_info *info, const char *settings);
+
+#endif
