@@ -77,7 +77,7 @@ static void await_archive(struct checkpointer *c, const struct archiver_status *
 	if (c->archive_until_ms == 0)
 		c->archive_until_ms = clock_mono_ms() + ARCHIVE_MS;
 	roles_get_view(c->env->roles, &view);
-	if (view.role == WIRE_ROLE_MASTER && archive->error[0] == '\0' && clock_mono_ms() < c->archive_until_ms)
+	if (view.role == WIRE_ROLE_MASTER && !archive->has_failed && clock_mono_ms() < c->archive_until_ms)
 		plan->keep_lsn = archive->archived_lsn + 1;
 }
 

@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/api/answer.h"
 #include "common/wire/mesh.h"
+#include "gateway/front_request.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
 #include "node/index_scrub/index_scrubber.h"
@@ -100,6 +101,7 @@ static void put_archive(struct control *c, struct wire_archive *out)
 	struct archiver_status archive;
 
 	archiver_get_status(c->env->archiver, &archive);
+	c->env->frontend->archive_fails = archive.error[0] != '\0';
 	out->archived_lsn = archive.archived_lsn;
 	out->hole_lsn = archive.hole_lsn;
 	out->bytes = archive.bytes_total;

@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/base/clock.h"
 #include "common/base/end_watch.h"
 #include "common/wire/drain_mark.h"
@@ -203,6 +204,8 @@ static int finish(struct node_env *env, struct snapshot_target *snapshot, bool s
 	struct end_watch watch = {.step = "the end", .limit_ms = limit_ms, .exit_code = exit_code};
 	struct errmsg em = {0};
 
+	if (last_stop_has_begun())
+		watch.limit_ms += LAST_STOP_MS;
 	if (exit_code == EXIT_CODE_DONE)
 		watch.exit_code = EXIT_CODE_FAILED; /* of an end that hangs */
 	if (end_watch_start(&watch, &em) != DB_OK)

@@ -87,10 +87,13 @@ static const struct kind kinds[] = {
      "Correct that host's credentials or its access to the store. Until then, it may archive nothing as master. The "
      "check only lists, so also make sure that the key may get, put and delete objects."},
     {"archive_has_later_writes", CRITICAL,
-     "Correct `--restore-from`. To get the writes back, run `grizzly-supervisor restore` from that folder into a new "
+     "Stop the original. To get the writes back, run `grizzly-supervisor restore` from that folder into a new "
      "directory. Afterwards, or to give them up, move the folder out of the archive. See \"Later writes in the "
      "archive\" in recovery-copies.md."},
     {"archive_unchecked", WARNING, "Fix the cause of the error. The check is repeated until it succeeds."},
+    {"not_restorable", CRITICAL,
+     "Wait for the backup, or fix the cause in the message. See \"Several clusters under one prefix\" in "
+     "recovery-copies.md."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL,
      "Run `grizzly-supervisor backup` on the master's host. With a bucket, the supervisor does that by itself."},
@@ -104,7 +107,8 @@ static const struct kind kinds[] = {
     {"partition_away", CRITICAL,
      "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore it instead."},
     {"partition_unarchived", CRITICAL,
-     "Give partition 1 an `archive.url`, and partition K that URL with `/partitionK`."},
+     "Check that partition's `status`. Give partition 1 an `archive.url`, and partition K that URL with "
+     "`/partitionK`."},
     {"partition_outdated", CRITICAL,
      "Start it from its current disk, restore the group, or accept the loss with `ALTER PARTITION n ADDRESS host:port "
      "CONFIRM`."},
@@ -161,10 +165,6 @@ static const struct kind kinds[] = {
     {"restore_from_outdated", NOTICE,
      "Give `--restore-from` the value of `archive.url`, or remove the option. Then stop and start that host's "
      "supervisor, because `restart all` keeps the old options. A staging cluster may ignore this."},
-    {"archive_forked", NOTICE,
-     "This is expected in a staging cluster, or after a restore to an earlier target. Otherwise get that folder's "
-     "writes back. Move it out of the archive, or the next restore asks which cluster to use. See \"Later writes in "
-     "the archive\" in recovery-copies.md."},
     {"path_unusable", NOTICE, "Create it, or correct its permissions, before that host becomes master."},
 };
 
@@ -551,7 +551,8 @@ static void check_group(struct pass *p, const struct json *master)
 	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_UNARCHIVED))); v != NULL;
 	     v = json_next(v))
 		report(p, "partition_unarchived",
-		       "partitions 1 and %" PRId64 " do not archive to one place, so the group cannot be restored",
+		       "partitions 1 and %" PRId64
+		       " do not archive to one place, or the latter fails to, so the group cannot be restored",
 		       json_as_int(v));
 	for (const struct json *v = json_first(json_get(master, fact_key(FACT_ROLES_DIFFER))); v != NULL;
 	     v = json_next(v))

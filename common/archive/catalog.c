@@ -52,6 +52,8 @@ struct catalog_backup *catalog_newest(const struct catalog *c)
 
 const struct catalog_origin *catalog_origin_of(const struct catalog *c)
 {
+	if (c->record.loaded)
+		return &c->record.origin;
 	for (size_t i = c->backups.count; i-- > 0;)
 		if (c->backups.items[i].loaded)
 			return &c->backups.items[i].origin;
@@ -123,6 +125,8 @@ struct json *catalog_origin_to_json(const struct catalog_origin *origin)
 		json_add_int(to, "restored_us", (int64_t)origin->restored_us);
 		json_add_int(to, "data_us", (int64_t)origin->data_us);
 		json_add_bool(to, "has_target", origin->has_target);
+		json_add_bool(to, "is_unchanged", origin->is_unchanged);
+		json_add_bool(to, "is_foreign", origin->is_foreign);
 	}
 	return to;
 }
@@ -137,7 +141,30 @@ bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json
 	origin->restored_us = valid ? (uint64_t)json_get_int(json, "restored_us") : 0;
 	origin->data_us = valid ? (uint64_t)json_get_int(json, "data_us") : 0;
 	origin->has_target = valid && json_get_bool(json, "has_target");
+	origin->is_unchanged = valid && json_get_bool(json, "is_unchanged");
+	origin->is_foreign = valid && json_get_bool(json, "is_foreign");
 	return valid;
+}
+
+void catalog_seal(struct buf *out, const struct json *json)
+{
+	json_write_indented(out, json);
+	if (out->failed)
+		return;
+	out->len -= strlen("\n}");
+	buf_printf(out, TRAILER, (uint64_t)XXH3_64bits(out->data, out->len));
+}
+
+struct json *catalog_unseal(const struct buf *text)
+{
+	char trailer[TRAILER_LEN + 1];
+
+	if (text->len < TRAILER_LEN)
+		return NULL;
+	snprintf(trailer, sizeof(trailer), TRAILER, (uint64_t)XXH3_64bits(text->data, text->len - TRAILER_LEN));
+	if (memcmp(text->data + text->len - TRAILER_LEN, trailer, TRAILER_LEN) != 0)
+		return NULL;
+	return json_parse(text->data, text->len, NULL);
 }
 
 void catalog_encode(struct buf *out, const struct catalog_backup *b)
@@ -147,28 +174,14 @@ void catalog_encode(struct buf *out, const struct catalog_backup *b)
 	json_add_int(json, "pieces", (int64_t)catalog_pieces(&b->info));
 	json_add_int(json, "created_us", (int64_t)b->created_us);
 	json_add(json, "origin", catalog_origin_to_json(&b->origin));
-	json_write_indented(out, json);
+	catalog_seal(out, json);
 	json_free(json);
-	if (out->failed)
-		return;
-	out->len -= strlen("\n}");
-	buf_printf(out, TRAILER, (uint64_t)XXH3_64bits(out->data, out->len));
-}
-
-static bool is_intact(const struct buf *text)
-{
-	char trailer[TRAILER_LEN + 1];
-
-	if (text->len < TRAILER_LEN)
-		return false;
-	snprintf(trailer, sizeof(trailer), TRAILER, (uint64_t)XXH3_64bits(text->data, text->len - TRAILER_LEN));
-	return memcmp(text->data + text->len - TRAILER_LEN, trailer, TRAILER_LEN) == 0;
 }
 
 enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em)
 {
 	char name[OBJECT_NAME_MAX], described[OBJECT_NAME_MAX];
-	struct json *json = is_intact(text) ? json_parse(text->data, text->len, NULL) : NULL;
+	struct json *json = catalog_unseal(text);
 	struct backup_info info = {0};
 	enum db_err err;
 
@@ -272,15 +285,32 @@ static uint64_t listing_start(const struct catalog_backups *backups)
 static struct wal_pos find_end(struct catalog *c, const struct archive_list *log)
 {
 	const struct catalog_backup *backups = c->backups.items, *newest = catalog_newest(c);
-	struct wal_pos end;
+	struct wal_pos end = {0};
 
 	for (c->usable = c->backups.count; c->usable > 0 && backups[c->usable - 1].superseded;)
 		c->usable--;
-	end = log_objects_reach(log, c->usable > 0 ? backups[c->usable - 1].info.pos : (struct wal_pos){0});
+	if (newest == NULL)
+		end.lsn = c->record.origin.is_unchanged ? c->record.origin.restored_lsn : 0;
+	end = log_objects_reach(log, c->usable > 0 ? backups[c->usable - 1].info.pos : end);
 	if (newest == NULL || !newest->superseded || end.term > newest->info.pos.term)
 		return end;
 	c->usable = c->backups.count; /* no other start leads to the later master's records */
 	return log_objects_reach(log, newest->info.pos);
+}
+
+static void note_times(struct catalog *c, const struct archive_list *log)
+{
+	const uint64_t backup_lsn = c->backups.count > 0 ? catalog_newest(c)->info.pos.lsn : 0;
+
+	for (const struct catalog_backup *b = c->backups.items; b < c->backups.items + c->backups.count; b++) {
+		c->uploaded_us = MAX(c->uploaded_us, b->modified_us);
+		c->written_us = MAX(c->written_us, b->info.time_us);
+	}
+	for (size_t i = 0; i < log->count; i++) {
+		c->uploaded_us = MAX(c->uploaded_us, log->entries[i].modified_us);
+		if (log->entries[i].last_lsn > backup_lsn)
+			c->written_us = MAX(c->written_us, log->entries[i].modified_us);
+	}
 }
 
 static enum db_err measure(struct catalog *c, bool all, struct errmsg *em)
@@ -305,6 +335,7 @@ static enum db_err measure(struct catalog *c, bool all, struct errmsg *em)
 		c->last_term = MAX(c->last_term, log.entries[i].term);
 	}
 	c->has_gap = log_objects_after_hole(&log, end) != NULL;
+	note_times(c, &log);
 	archive_list_fini(&log);
 	return err;
 }

@@ -14,6 +14,7 @@
 
 #include "common/archive/backup_file.h"
 #include "common/archive/object.h"
+#include "common/archive/ownership.h"
 #include "common/bucket/bucket.h"
 
 #define CATALOG_PIECE_BYTES ((size_t)8 << 20)
@@ -26,6 +27,19 @@ struct catalog_origin {
 	uint64_t restored_us;  /* when the restore ran; 0: unknown */
 	uint64_t data_us;      /* the time of the last restored record; 0: unknown */
 	bool has_target;       /* --to-lsn or --to-time has left out later writes on purpose */
+	bool is_unchanged;     /* the restore has changed no page, so the new log continues the origin's database */
+	bool is_foreign;       /* the origin has another owner */
+};
+
+/* What a cluster says of itself (cluster_record.h). */
+struct cluster_record {
+	bool loaded; /* false: it has none, or a damaged one */
+	struct catalog_origin origin;
+	/* The cluster that a restore had chosen until this one started, and its last LSN then; 0: there was none. */
+	uint8_t replaced_id[16];
+	uint64_t replaced_lsn;
+	uint64_t started_us;
+	struct owner_hashes owner;
 };
 
 struct catalog_backup {
@@ -48,12 +62,18 @@ struct catalog {
 	uint8_t cluster_id[16];
 	struct catalog_backups backups;
 	struct catalog_backups leftovers; /* without a description: being written, or partly deleted */
+	/* Set by catalogs_read(): */
+	struct cluster_record record;
+	const struct catalog *base; /* its origin, on whose database the log is replayed until there is a backup */
+	bool is_only_base;          /* it was read for that purpose alone */
 	/* Set by catalog_measure(): */
 	size_t usable;     /* a restore chooses among so many of the first backups; the others are superseded */
 	uint64_t from_lsn; /* the earliest LSN that can be restored; 0: none can */
 	uint64_t to_lsn;   /* where a restore to the end arrives, unless the log has a gap */
 	uint64_t last_lsn; /* the highest LSN in any object; above to_lsn if the log has a gap */
 	uint64_t last_term;
+	uint64_t uploaded_us; /* of the newest object, by the store's clock; 0: there is none */
+	uint64_t written_us;  /* the time of the newest backup's last record, or the last upload of log after it */
 	bool has_gap; /* after the last usable backup */
 	bool has_log; /* false where only `backup --all-partitions` writes */
 };
@@ -71,7 +91,11 @@ enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, str
 struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
 bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
 struct catalog_backup *catalog_newest(const struct catalog *c);          /* the one with the highest LSN, or NULL */
-const struct catalog_origin *catalog_origin_of(const struct catalog *c); /* of the newest loaded backup, or NULL */
+/* The origin in the record, or else in the newest loaded backup, or NULL. */
+const struct catalog_origin *catalog_origin_of(const struct catalog *c);
+/* Appends json, an object, with a last key "checksum". The parser returns NULL if that does not fit. */
+void catalog_seal(struct buf *out, const struct json *json);
+struct json *catalog_unseal(const struct buf *text);
 /* Whether an object is at fault, so that a retry would fail too. */
 bool catalog_is_damage(enum db_err err);
 void catalog_fini(struct catalog *c);

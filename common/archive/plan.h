@@ -1,5 +1,5 @@
 /*
- * plan.h - the decisions about the backups in a bucket: when one is due, which to keep, and which cluster to restore.
+ * plan.h - the decisions about the backups in a bucket: when one is due, and which to keep.
  *
  * A round is one run of `archive backup`: it uploads a backup, verifies it, and applies the retention. Pure.
  */
@@ -7,12 +7,10 @@
 #define GRIZZLY_COMMON_ARCHIVE_PLAN_H
 
 #include "common/archive/catalog.h"
-#include "common/archive/replay.h"
 #include "common/archive/round_state.h"
 
 #define PLAN_LOG_BYTES_MIN ((uint64_t)1 << 30)
 #define PLAN_LOG_FACTOR    4u
-#define PLAN_COPY_LIFE_US  ((uint64_t)86400 * 1000000) /* see plan_is_earlier_copy() */
 #define PLAN_LEFTOVER_US   ((uint64_t)86400 * 1000000) /* pieces without a description are deleted after this time */
 
 /* The master's state. */
@@ -31,16 +29,5 @@ bool plan_is_expired(const struct catalog_backup *b, uint64_t keep_ms, uint64_t 
 /* Returns the oldest backup that must stay. All backups and log objects before it may be deleted. NULL: all must stay.
  * That is the newest expired backup, or the newest proved one if that is older. */
 const struct catalog_backup *plan_oldest_kept(const struct catalog_backups *backups, uint64_t keep_ms, uint64_t now_us);
-
-/* Whether clusters[index] can be restored, and no cluster was restored from it after its last write. All catalogs are
- * measured. */
-bool plan_is_current(const struct catalog *clusters, size_t count, size_t index);
-/* A staging cluster copies another archive at each start. Returns whether the cluster whose newest backup this is looks
- * like an earlier such copy of own's origin. One that has outlived the origin's last write by a day has more probably
- * replaced it. */
-bool plan_is_earlier_copy(const struct catalog_origin *own, const struct catalog_backup *newest);
-/* Whether c was restored from another cluster after the goal. If the origin has no time, that of c's first
- * backup counts, which must be loaded. */
-bool plan_goal_precedes(const struct catalog *c, const struct replay_goal *goal);
 
 #endif

@@ -102,9 +102,14 @@ enum db_err retention_apply(struct catalog *c, const struct object_keys *keys, c
 	*deleted = 0;
 	if (keep_ms == 0)
 		return DB_OK;
-	for (size_t i = 0; i < counted.count && (i == 0 || plan_is_expired(&backups[i - 1], keep_ms, now_us)); i++)
-		if ((err = catalog_load(c, &backups[i], em)) != DB_OK || backups[i].info.pos.term > r.term)
+	for (size_t i = 0; i < counted.count; i++) {
+		if (catalog_is_damage(err = catalog_load(c, &backups[i], em)))
+			err = DB_OK; /* it goes once a later one has expired */
+		if (err != DB_OK || backups[i].info.pos.term > r.term)
 			return err;
+		if (backups[i].loaded && !plan_is_expired(&backups[i], keep_ms, now_us))
+			break;
+	}
 	kept = plan_oldest_kept(&counted, keep_ms, now_us);
 	if (kept != NULL && catalog_is_damage(err = check_kept(&r, keys, &kept->info, em))) {
 		kept = NULL; /* a restore needs the objects before it, until the next backup expires */

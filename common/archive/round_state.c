@@ -16,7 +16,6 @@ bool round_state_read(struct round_state *s)
 				  .size_bytes = (uint64_t)json_get_int(json, "size_bytes"),
 				  .backup_us = (uint64_t)json_get_int(json, "backup_us"),
 				  .proved_us = (uint64_t)json_get_int(json, "proved_us"),
-				  .clusters_hash = (uint64_t)json_get_int(json, "clusters_hash"),
 				  .done = json_get_bool(json, "done"),
 				  .owes_cut = json_get_bool(json, "owes_cut")};
 	snprintf(s->error, sizeof(s->error), "%s", error != NULL ? error : "");
@@ -34,7 +33,6 @@ enum db_err round_state_write(const struct round_state *s, struct errmsg *em)
 	json_add_int(json, "size_bytes", (int64_t)s->size_bytes);
 	json_add_int(json, "backup_us", (int64_t)s->backup_us);
 	json_add_int(json, "proved_us", (int64_t)s->proved_us);
-	json_add_int(json, "clusters_hash", (int64_t)s->clusters_hash);
 	json_add_bool(json, "done", s->done);
 	json_add_bool(json, "owes_cut", s->owes_cut);
 	json_add_string(json, "error", s->error);

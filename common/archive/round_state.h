@@ -19,7 +19,6 @@ struct round_state {
 	uint64_t lsn, size_bytes; /* of the newest backup */
 	uint64_t backup_us;       /* when it was made; 0: no backup is known */
 	uint64_t proved_us;       /* when the newest proved backup was made; 0: none is known */
-	uint64_t clusters_hash;   /* of the bucket's clusters, so that they are not read again */
 	bool done;                /* nothing is left to retry, even if there is an error */
 	bool owes_cut;            /* the group's last cut has failed */
 	char error[ERRMSG_TEXT_MAX];

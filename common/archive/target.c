@@ -16,6 +16,7 @@
  * arrive until the archiver looks again do not need a second object. */
 #define OBJECT_RECORDS_MAX ((size_t)64 << 20)
 #define BATCH_MAX          ((uint64_t)48 << 20)
+#define UPLOAD_MS          5000u /* that an upload may take beside three intervals */
 #define ATTEMPTS           4 /* the archiver then reports the error, and tries again */
 
 struct bucket_options archive_bucket_options(const struct cluster_config *config)
@@ -25,6 +26,11 @@ struct bucket_options archive_bucket_options(const struct cluster_config *config
 				       .region = config->archive.region,
 				       .ca_file = config->archive.ca_file,
 				       .credentials_file = config->archive.credentials_file};
+}
+
+uint64_t archive_lag_limit_ms(const struct cluster_config *config)
+{
+	return 3 * config->archive.interval_ms + UPLOAD_MS;
 }
 
 bool archive_is_same_url(const char *a, const char *b)

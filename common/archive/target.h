@@ -12,6 +12,8 @@
 
 /* The options for the bucket of these settings. They borrow from config. */
 struct bucket_options archive_bucket_options(const struct cluster_config *config);
+/* A commit that has waited longer for the archive is a problem. */
+uint64_t archive_lag_limit_ms(const struct cluster_config *config);
 bool archive_is_same_url(const char *a, const char *b); /* false unless both are s3:// URLs */
 /* Checks the key file and the bucket's options, and sends no request. DB_INVALID: they are unusable. */
 enum db_err archive_target_check(const struct cluster_config *config, struct errmsg *em) MUST_CHECK;

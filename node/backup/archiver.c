@@ -2,12 +2,17 @@
 #include "node/backup/archiver.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/archive/marks.h"
+#include "common/archive/round_state.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/known_texts.h"
@@ -22,8 +27,11 @@
 #define LIST_EVERY_MS 1000u /* a replica looks how far a directory is */
 #define RETRY_MS_MIN  1000u
 #define RETRY_MS_MAX  10000u
-#define STOP_MS       2000u /* a stop waits so long for a bucket */
-#define BUCKET_NICE   10    /* compression gives way to writes */
+#define BUCKET_NICE   10 /* compression gives way to writes */
+
+#define RESTART_MS    2000u /* for the archive, if only the node stops; the next master sends the rest */
+#define STOP_STALL_MS 5000u /* a host's stop repeats failed attempts until none has succeeded for so long */
+#define STOP_RETRY_MS 200
 
 #define PAUSE_MS           2000u /* without a commit; a bucket is then listed before the next object */
 #define UNLISTED_FILES_MAX 100u  /* in a row, while there is no such pause */
@@ -48,8 +56,10 @@ struct archiver {
 	atomic_uint_fast64_t listed_term;      /* in which a listing has last ended, even with an error */
 	atomic_bool listing_wanted; /* the verification of a backup needs the objects that a bucket has lost */
 	atomic_bool has_conflict;              /* the archive has another history */
-	atomic_uint_fast64_t waiting_since_ms; /* 0: everything is archived */
+	atomic_uint_fast64_t waiting_since_ms; /* the oldest commit that is not archived; 0: there is none */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
+	atomic_uint_fast64_t served_term;      /* the last term in which this node was the master */
+	atomic_bool must_finish;               /* the host stops, and it is this node's turn to archive */
 	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
 	pthread_mutex_t mutex;
 	struct archiver_status status; /* archived_lsn and lag_ms are filled in when asked for */
@@ -92,11 +102,30 @@ static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_
 	set_hole(a, first_lsn);
 }
 
+/* The wait is counted from the record's own time, so that neither a failover nor an upload begins it again. */
+static void note_waiting(struct archiver *a)
+{
+	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn);
+	const uint64_t now_us = clock_wall_us(), now_ms = clock_mono_ms();
+	struct store *store = a->env->own.store;
+	uint64_t age_ms = 0;
+	struct wal_record r;
+
+	if (store_visible_lsn(store) <= archived_lsn) {
+		atomic_store(&a->waiting_since_ms, 0);
+		return;
+	}
+	if ((a->began || archived_lsn != 0) && wal_peek(store_wal(store), archived_lsn + 1, &r, NULL) == DB_OK)
+		age_ms = (now_us - MIN(r.time_us, now_us)) / 1000;
+	atomic_store(&a->waiting_since_ms, now_ms - MIN(age_ms, now_ms - 1));
+}
+
 static void note_file(struct archiver *a, const struct archive_entry *entry)
 {
 	a->written_ms = clock_mono_ms();
 	a->unlisted_files++;
 	atomic_store(&a->env->archived_lsn, entry->last_lsn);
+	note_waiting(a);
 	pthread_mutex_lock(&a->mutex);
 	a->status.error[0] = '\0';
 	a->status.files_total++;
@@ -121,7 +150,7 @@ static bool is_cancelled(void *arg)
 	struct archiver *a = arg;
 	const uint64_t stop_at_ms = atomic_load(&a->stop_at_ms);
 
-	return (stop_at_ms != 0 && clock_mono_ms() >= stop_at_ms) || master_term(a) != a->term;
+	return stop_at_ms != 0 ? clock_mono_ms() >= stop_at_ms : master_term(a) != a->term;
 }
 
 /* After an "async" failover, any part of the log may differ from the archive. */
@@ -205,7 +234,7 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 		set_hole(a, MAX(a->status.hole_lsn, archive_gap_read(a->target.path)));
 	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */
 		end_lsn = known_lsn;
-	if (end.discards || (a->began && end_lsn < known_lsn))
+	if (end.discards || !a->began || end_lsn < known_lsn)
 		atomic_store(&a->urgent_lsn, store_visible_lsn(store));
 	first_lsn = wal_first_lsn(store_wal(store));
 	if (end_lsn + 1 < first_lsn) {
@@ -225,6 +254,7 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 	a->listed_lsn = end_lsn;
 	a->unlisted_files = 0;
 	atomic_store(&a->env->archived_lsn, end_lsn);
+	note_waiting(a);
 	return DB_OK;
 }
 
@@ -254,10 +284,10 @@ static bool must_list(struct archiver *a, bool writes)
 	       atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms;
 }
 
-static enum db_err write_files(struct archiver *a, const struct store_status *store, struct errmsg *em)
+static enum db_err write_files(struct archiver *a, uint64_t term, const struct store_status *store, struct errmsg *em)
 {
 	struct archive_entry entry = {.last_lsn = atomic_load(&a->env->archived_lsn)};
-	const struct wal_pos last = {.term = a->term, .lsn = store->visible_lsn};
+	const struct wal_pos last = {.term = term, .lsn = store->visible_lsn};
 
 	if (a->env->config.durability == DURABILITY_ASYNC && entry.last_lsn < last.lsn &&
 	    wal_pos_cmp(last, archive_mark_read(ARCHIVE_MARK_DISCARDABLE)) > 0)
@@ -265,8 +295,7 @@ static enum db_err write_files(struct archiver *a, const struct store_status *st
 	while (entry.last_lsn < store->visible_lsn) {
 		enum db_err err;
 
-		entry = (struct archive_entry){
-		    .first_lsn = entry.last_lsn + 1, .last_lsn = store->visible_lsn, .term = a->term};
+		entry = (struct archive_entry){.first_lsn = entry.last_lsn + 1, .last_lsn = last.lsn, .term = term};
 		err = archive_target_put(&a->target, store_wal(a->env->own.store), &entry, em);
 		if (err != DB_OK)
 			return err;
@@ -274,7 +303,6 @@ static enum db_err write_files(struct archiver *a, const struct store_status *st
 	}
 	a->bytes_archived = store->visible_log_bytes;
 	a->retry_ms = 0;
-	atomic_store(&a->waiting_since_ms, 0);
 	note_error(a, "");
 	return DB_OK;
 }
@@ -315,33 +343,42 @@ static void work_as_master(struct archiver *a, bool last_time)
 	store_get_status(a->env->own.store, &store);
 	writes = store.visible_lsn > atomic_load(&a->env->archived_lsn);
 	if (writes && atomic_load(&a->waiting_since_ms) == 0)
-		atomic_store(&a->waiting_since_ms, clock_mono_ms());
+		note_waiting(a);
 	if (is_fenced(a) || (!last_time && clock_mono_ms() < a->not_before_ms))
 		return;
 	writes = writes && (last_time || (a->began && is_due(a, &store)) || a->retry_ms != 0);
-	if (must_list(a, writes))
+	if (must_list(a, writes)) {
+		writes |= !a->began;
 		err = begin(a, &em);
+	}
 	if (err == DB_OK && (writes || store.visible_lsn <= atomic_load(&a->env->archived_lsn)))
-		err = write_files(a, &store, &em);
+		err = write_files(a, a->term, &store, &em);
 	if (err == DB_OK)
 		return;
 	pause_after_failure(a);
 	if (err != DB_CLOSED)
 		note_error(a, em.text);
-	else if (last_time)
-		log_warn(
-		    "archive: the store did not respond before the stop; the next master archives the records after "
-		    "lsn=%" PRIu64,
-		    (uint64_t)atomic_load(&a->env->archived_lsn));
 }
 
 /* ---- a replica */
+
+/* Finds the highest LSN in the archive, or expected_lsn if that is higher. */
+static enum db_err list_end(struct archiver *a, uint64_t expected_lsn, uint64_t *lsn, struct errmsg *em)
+{
+	struct archive_list list = {0};
+	const enum db_err err = archive_target_list(&a->target, expected_lsn, &list, em);
+
+	*lsn = expected_lsn;
+	for (size_t i = 0; i < list.count; i++)
+		*lsn = MAX(*lsn, list.entries[i].last_lsn);
+	archive_list_fini(&list);
+	return err;
+}
 
 /* A replica keeps its log from the end of the archive on. It lists a directory itself, because the master may write to
  * another host's directory. The end of a bucket arrives in COMMIT (roles.c). */
 static void work_as_replica(struct archiver *a)
 {
-	struct archive_list list = {0};
 	struct errmsg em = {0};
 	uint64_t lsn = 0;
 	enum db_err err;
@@ -351,15 +388,43 @@ static void work_as_replica(struct archiver *a)
 	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
 	err = archive_target_open(&a->target, false, &em);
 	if (err == DB_OK)
-		err = archive_target_list(&a->target, 0, &list, &em);
+		err = list_end(a, 0, &lsn, &em);
 	if (err == DB_NOTFOUND) /* nothing was archived yet */
 		return;
-	for (size_t i = 0; i < list.count; i++)
-		lsn = list.entries[i].last_lsn > lsn ? list.entries[i].last_lsn : lsn;
-	archive_list_fini(&list);
 	if (err == DB_OK)
 		atomic_store(&a->env->archived_lsn, lsn);
 	note_error(a, err == DB_OK ? "" : em.text);
+}
+
+/* Sends the commits of a master that is gone, as that master would have. Its host stops, and no other node may follow. */
+static enum db_err stand_in(struct archiver *a, struct errmsg *em)
+{
+	struct archive_search search = {.target = &a->target, .store = a->env->own.store};
+	struct wal *wal = store_wal(search.store);
+	struct archive_end end = {0};
+	struct store_status store;
+	struct wal_record last;
+	enum db_err err = archive_target_open(&a->target, true, em);
+
+	store_get_status(search.store, &store);
+	if (err == DB_OK)
+		err = list_end(a, atomic_load(&a->env->archived_lsn), &search.expected_lsn, em);
+	if (err == DB_OK && archive_mark_read(ARCHIVE_MARK_CONFLICT).lsn != 0)
+		return errmsg_set(em, DB_DIVERGED, ARCHIVE_CONFLICT);
+	if (err == DB_OK)
+		atomic_store(&a->env->archived_lsn, search.expected_lsn);
+	if (err != DB_OK || search.expected_lsn >= store.visible_lsn)
+		return err;
+	if ((err = wal_read(wal, store.visible_lsn, &last, em)) != DB_OK)
+		return err;
+	/* With "async", only their own master notes that the next one may discard them. */
+	if (a->env->config.durability == DURABILITY_ASYNC && last.term != a->served_term)
+		return DB_OK;
+	search.term = last.term;
+	if ((err = archive_end_find(&search, &end, em)) != DB_OK || end.lsn + 1 < wal_first_lsn(wal))
+		return err;
+	atomic_store(&a->env->archived_lsn, end.lsn);
+	return write_files(a, last.term, &store, em);
 }
 
 /* ---- the thread */
@@ -367,6 +432,7 @@ static void work_as_replica(struct archiver *a)
 static void change_term(struct archiver *a, uint64_t term)
 {
 	a->term = term;
+	a->served_term = MAX(a->served_term, term);
 	a->began = a->knows_end = false;
 	a->not_before_ms = a->retry_ms = a->written_ms = 0;
 	atomic_store(&a->waiting_since_ms, 0);
@@ -384,17 +450,94 @@ static void follow_gap_mark(struct archiver *a)
 		set_hole(a, archive_gap_read(a->target.path));
 }
 
-static void work(struct archiver *a, bool last_time)
+static void work(struct archiver *a)
 {
 	const uint64_t term = master_term(a);
 
 	if (term != a->term)
 		change_term(a, term);
 	if (term != 0)
-		work_as_master(a, last_time);
+		work_as_master(a, false);
 	else
 		work_as_replica(a);
 	follow_gap_mark(a);
+}
+
+/* A node that has not met a master since its start does not know which of its records were committed. */
+static uint64_t last_commit(const struct archiver *a)
+{
+	struct roles_view view;
+
+	roles_get_view(a->env->roles, &view);
+	return a->served_term != 0 || view.lag_known ? store_visible_lsn(a->env->own.store)
+						     : store_tip_lsn(a->env->own.store);
+}
+
+/* Returns false if another attempt would not help. */
+static bool attempt_last_files(struct archiver *a)
+{
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (a->term != 0) {
+		work_as_master(a, true);
+		return !atomic_load(&a->has_conflict);
+	}
+	if (is_fenced(a))
+		return true;
+	err = stand_in(a, &em);
+	note_error(a, err == DB_OK || err == DB_CLOSED ? "" : em.text);
+	return err != DB_OK && err != DB_DIVERGED;
+}
+
+/* Returns false, with the reason, if a restore does not reach lsn. */
+static bool is_restorable(const struct archiver *a, uint64_t lsn, struct errmsg *why)
+{
+	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn);
+	struct round_state backup = {0};
+
+	if (has_bucket(a))
+		round_state_read(&backup);
+	if (archived_lsn < lsn)
+		errmsg_set(why, DB_GAP, "the writes after LSN %" PRIu64 ", up to LSN %" PRIu64 ", are not archived%s%s",
+			   archived_lsn, lsn, a->status.error[0] != '\0' ? ": " : "", a->status.error);
+	else if (a->term != 0 && a->status.hole_lsn > backup.lsn + 1)
+		errmsg_set(why, DB_GAP, "the archive has a gap before LSN %" PRIu64 ", and no backup follows it",
+			   a->status.hole_lsn);
+	else
+		return true;
+	return false;
+}
+
+static void finish_archive(struct archiver *a)
+{
+	const uint64_t lsn = last_commit(a), began_ms = clock_mono_ms();
+	struct errmsg why = {0}, em = {0};
+
+	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !is_cancelled(a) &&
+	       clock_mono_ms() < MAX(began_ms, a->written_ms) + STOP_STALL_MS)
+		poll(NULL, 0, atomic_load(&a->env->archived_lsn) < lsn ? STOP_RETRY_MS : 0);
+	follow_gap_mark(a);
+	if (is_restorable(a, lsn, &why)) {
+		em.err = last_stop_succeed(a->term != 0, &em);
+	} else {
+		log_error("archive: %s", why.text);
+		em.err = last_stop_fail(lsn, why.text, &em);
+	}
+	if (em.err != DB_OK)
+		log_error("archive: %s", em.text);
+}
+
+static void work_last_time(struct archiver *a)
+{
+	const uint64_t term = master_term(a);
+
+	if (term != a->term)
+		change_term(a, term);
+	if (a->must_finish)
+		finish_archive(a);
+	else if (term != 0 && !last_stop_has_begun())
+		work_as_master(a, true);
 }
 
 static uint64_t look_ms(const struct archiver *a)
@@ -409,9 +552,9 @@ static void run(void *arg)
 	struct archiver *a = arg;
 
 	do
-		work(a, false);
+		work(a);
 	while (thread_wait(&a->thread, look_ms(a)));
-	work(a, true);
+	work_last_time(a);
 	archive_target_close(&a->target);
 }
 
@@ -426,6 +569,12 @@ void archiver_get_status(struct archiver *a, struct archiver_status *out)
 	pthread_mutex_unlock(&a->mutex);
 	out->archived_lsn = atomic_load(&a->env->archived_lsn);
 	out->lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
+	out->has_failed = out->error[0] != '\0';
+	if (!out->has_failed && out->lag_ms > archive_lag_limit_ms(&a->env->config))
+		snprintf(out->error, sizeof(out->error),
+			 "the writes after LSN %" PRIu64
+			 " have waited too long, because the store is too slow or hangs",
+			 out->archived_lsn);
 }
 
 enum archiver_history archiver_history(struct archiver *a, uint64_t term)
@@ -470,12 +619,22 @@ enum db_err archiver_create(struct archiver **out, struct node_env *env, archive
 	return a->status.on ? thread_start(&a->thread, "archiver", has_bucket(a) ? BUCKET_NICE : 0, run, a, em) : DB_OK;
 }
 
+/* A failure is noted in advance, because the supervisor kills a node whose directory hangs. */
 void archiver_stop(struct archiver *a)
 {
-	if (a == NULL)
+	struct errmsg em = {0};
+	int turn_fd;
+
+	if (a == NULL || !a->thread.started)
 		return;
-	atomic_store(&a->stop_at_ms, clock_mono_ms() + STOP_MS);
+	atomic_store(&a->stop_at_ms, clock_mono_ms() + (last_stop_has_begun() ? LAST_STOP_MS : RESTART_MS));
+	a->must_finish = last_stop_await_turn(master_term(a) != 0, &turn_fd);
+	if (a->must_finish && atomic_load(&a->env->archived_lsn) < last_commit(a) &&
+	    last_stop_fail(last_commit(a), "the archive did not respond before the stop", &em) != DB_OK)
+		log_error("archive: %s", em.text);
 	thread_stop(&a->thread);
+	if (a->must_finish)
+		close(turn_fd);
 }
 
 void archiver_free(struct archiver *a)

@@ -3,7 +3,8 @@
  *
  * The master archives. Every node knows how far the archive is, and keeps its log from there on (within log.max_bytes),
  * so that the next master can continue. A master lists the archive (archive_end.h) at the start of its term, after a
- * failure, and whenever a copy of the cluster may have written to it. Replicas never send a request to a bucket.
+ * failure, and whenever a copy of the cluster may have written to it. A replica sends requests to a bucket only when its
+ * host stops and no master is left (common/archive/last_stop.h).
  *
  * If the log no longer reaches back to the end of the archive, there is a hole. The archiver reports it and continues
  * behind it. A backup taken after the hole makes it harmless.
@@ -27,8 +28,7 @@ typedef enum db_err archiver_fence(const struct node_env *env);
 
 /* Also where nothing is to be archived: then it has no thread and says so. */
 enum db_err archiver_create(struct archiver **out, struct node_env *env, archiver_fence *fence, struct errmsg *em);
-/* Archives what is committed, if this is the master, and ends its thread. A bucket gets 2 s for that. Call it before
- * the role ends. NULL is fine. */
+/* Archives what is committed, and ends its thread. Call it before the role ends. NULL is fine. */
 void archiver_stop(struct archiver *a);
 void archiver_free(struct archiver *a); /* stops first; NULL is fine */
 /* A backup at this LSN has begun. Its proof needs the log up to there, so a bucket gets it at once. Any thread. */
@@ -49,7 +49,8 @@ struct archiver_status {
 	uint64_t hole_lsn;    /* the last record before which records are missing; 0: none is known */
 	uint64_t files_total; /* written by this process */
 	uint64_t bytes_total; /* of the records in these files, uncompressed */
-	char error[ERRMSG_TEXT_MAX]; /* why it does not get on; "": it does */
+	char error[ERRMSG_TEXT_MAX]; /* why it does not get on, or not fast enough; "": it does */
+	bool has_failed;             /* the error is more than a long lag */
 };
 void archiver_get_status(struct archiver *a, struct archiver_status *out); /* any thread */
 /* The disk is short of space, so the records up to lsn do not wait for the interval. Only if the archive is on. */

@@ -5,9 +5,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-#include "common/archive/later_writes.h"
+#include "common/archive/last_stop.h"
+#include "common/archive/marks.h"
+#include "common/archive/target.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/time_text.h"
@@ -17,15 +20,14 @@
 #include "supervisor/backup/group_store.h"
 #include "supervisor/backup/online.h"
 #include "supervisor/commands/commands.h"
-
-#define UPLOAD_MS 5000 /* an archive may lag by this time, and three intervals */
+#include "supervisor/datadir/owner_identity.h"
 
 /* ---- list */
 
 static struct json *cluster_to_json(const struct catalog *c)
 {
-	const struct catalog_backup *newest = catalog_newest(c);
-	struct catalog_origin origin = newest != NULL ? newest->origin : (struct catalog_origin){0};
+	struct catalog_origin origin =
+	    catalog_origin_of(c) != NULL ? *catalog_origin_of(c) : (struct catalog_origin){0};
 	struct json *to = json_new_object(), *backups = json_new_array();
 	char id[33], time[TIME_TEXT_MAX];
 
@@ -44,6 +46,8 @@ static struct json *cluster_to_json(const struct catalog *c)
 		json_add_string(backup, "time", time);
 		json_add_bool(backup, "proved", b->proved);
 		json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
+		if (!b->loaded)
+			json_add_bool(backup, "damaged", true);
 		if (i >= c->usable)
 			json_add_bool(backup, "superseded", true);
 		else if (i + 1 == c->usable ? c->has_gap : b->to_lsn < b[1].info.pos.lsn)
@@ -68,9 +72,12 @@ static void print_cluster(const struct json *c)
 	if (json_get(origin, "cluster") != NULL)
 		printf(", restored from %s", json_get_string(origin, "cluster"));
 	for (const struct json *b = json_first(json_get(c, "backups")); b != NULL; b = json_next(b)) {
-		printf("\n  backup lsn=%" PRId64 " time=%s (%" PRId64 " bytes), %s", json_get_int(b, "lsn"),
-		       json_get_string(b, "time"), json_get_int(b, "size_bytes"),
-		       json_get_bool(b, "proved") ? "proved" : "not proved");
+		printf("\n  backup lsn=%" PRId64, json_get_int(b, "lsn"));
+		if (json_get_bool(b, "damaged"))
+			printf(": its description is damaged");
+		else
+			printf(" time=%s (%" PRId64 " bytes), %s", json_get_string(b, "time"),
+			       json_get_int(b, "size_bytes"), json_get_bool(b, "proved") ? "proved" : "not proved");
 		if (json_get_bool(b, "superseded"))
 			printf(", superseded by a failover");
 		if (json_get(b, "gap_after_lsn") != NULL)
@@ -96,15 +103,16 @@ static enum db_err add_last_cut(struct json *to, const struct catalog *c, struct
 
 static enum db_err add_clusters(struct json *to, struct bucket_source *s, unsigned folder, struct errmsg *em)
 {
-	enum db_err err = bucket_source_read(s, true, em);
+	const size_t count = s->clusters.count; /* without the origins that the reading adds */
+	enum db_err err = catalogs_read(&s->clusters, true, em);
 
-	for (size_t i = 0; i < s->count && err == DB_OK; i++) {
-		struct json *cluster = cluster_to_json(&s->clusters[i]);
+	for (size_t i = 0; i < count && err == DB_OK; i++) {
+		struct json *cluster = cluster_to_json(&s->clusters.items[i]);
 
 		if (folder > 1)
 			json_add_int(cluster, "folder", folder);
 		else
-			err = add_last_cut(cluster, &s->clusters[i], em);
+			err = add_last_cut(cluster, &s->clusters.items[i], em);
 		json_add(to, NULL, cluster);
 	}
 	return err;
@@ -129,7 +137,7 @@ static enum db_err list(struct bucket_source *s, const struct archive_options *o
 	for (const struct json *array = json_first(all); array != NULL && !o->json; array = json_next(array))
 		for (const struct json *c = json_first(array); c != NULL; c = json_next(c))
 			print_cluster(c);
-	if (!o->json && s->count == 0)
+	if (!o->json && s->clusters.count == 0)
 		printf("there is no cluster in %s\n", s->url);
 	json_free(all);
 	return err;
@@ -171,68 +179,85 @@ static struct online_source ask_master(const struct cluster_config *config)
 	return master;
 }
 
-/* DB_GAP: the master, which was asked before the replay, has writes that are not on their way to this archive. */
-static enum db_err check_current(const struct replayed *r, const struct online_source *master, struct errmsg *em)
+/* DB_GAP: the cluster of --data-dir has writes after lsn that are not on their way to this archive. The master was
+ * asked before the archive was read. */
+static enum db_err check_current(uint64_t lsn, const struct online_source *master, struct errmsg *em)
 {
+	uint64_t stopped_lsn = 0;
 	const char *cause;
 
-	if (master->committed_lsn <= r->state.pos.lsn)
+	if (last_stop_result(&stopped_lsn, em) != DB_OK && stopped_lsn > lsn)
+		return DB_GAP;
+	if (master->committed_lsn <= lsn)
 		return DB_OK;
 	if (!master->has_archive)
 		cause = "runs without archive.url";
 	else if (master->archive_error[0] != '\0')
 		cause = "cannot archive: ";
-	else if (master->archived_lsn > r->state.pos.lsn && !r->file.has_others) /* A group's replay may end early. */
+	else if (master->archived_lsn > lsn)
 		cause = "archives to another place, or objects were deleted";
 	else
 		return DB_OK;
 	return errmsg_set(em, DB_GAP,
 			  "the archive ends at lsn=%" PRIu64 ", but the cluster is at lsn=%" PRIu64
 			  ", so a restore loses writes. The master %s%s%s %s%s",
-			  r->state.pos.lsn, master->committed_lsn, master->id, master->host[0] != '\0' ? " on " : "",
-			  master->host, cause, master->archive_error);
+			  lsn, master->committed_lsn, master->id, master->host[0] != '\0' ? " on " : "", master->host,
+			  cause, master->archive_error);
 }
 
-/* s has only the cluster of --data-dir. Its own archive is complete, so later writes of its origin are no error. */
-static void warn_of_later_writes(const struct bucket_source *s)
+/* Fails unless a start of this host with an empty disk would restore the cluster of --data-dir. That one's own archive
+ * is then complete, so later writes of its origin are no error. */
+static enum db_err check_chosen(struct bucket_source *s, struct errmsg *em)
 {
-	const struct catalog_origin *origin = s->count > 0 ? catalog_origin_of(s->clusters) : NULL;
-	struct errmsg em = {0};
+	const struct restore_query query = {&s->asker, s->config->cluster_id, {.until = REPLAY_TO_END}};
+	struct errmsg later = {0};
+	enum db_err err = catalogs_add(&s->clusters, query.running_id, em);
 
-	if (origin != NULL && origin->lsn > 0 && later_writes_check_bucket(origin, s->bucket, &em) != DB_OK)
-		fprintf(stderr, "warning: %s%s\n",
-			em.err == DB_DIVERGED ? "" : "cannot look for later writes: ", em.text);
+	if (err == DB_OK)
+		err = catalogs_read(&s->clusters, false, em);
+	if (err == DB_OK && restore_point_check_origin(&s->clusters, query.running_id, &later) != DB_OK)
+		fprintf(stderr, "warning: %s\n", later.text);
+	if (err == DB_OK && (err = restore_point_check(&s->clusters, &query, &(struct restore_point){0}, em)) != DB_OK)
+		errmsg_context(em, "this cluster cannot be restored");
+	return err;
 }
 
 /* The archives of a running or crashed group end at slightly different moments, which is not an error. */
 static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
 {
-	const uint64_t lag_us = (3 * s->config->archive.interval_ms + UPLOAD_MS) * 1000;
+	const uint64_t lag_us = archive_lag_limit_ms(s->config) * 1000;
 	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
 	char url[PATH_MAX];
-	struct bucket_source group = {.config = s->config};
+	struct bucket_source group = {.config = s->config, .asker = s->asker};
+	struct token_file tokens = {0};
 	struct cut_record cut = {0};
 	const bool is_own = o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0;
 	const struct online_source master = o->data_dir != NULL ? ask_master(s->config) : (struct online_source){0};
-	bool wants_group;
+	bool wants_group, has_own = false;
 	enum db_err err;
 
 	s->strict = true;
-	if (is_own)
-		bucket_source_select(s, s->config->cluster_id);
-	err = group_replay_run(&g, &cut, em);
+	err = is_own ? check_chosen(s, em) : DB_OK;
+	if (err == DB_OK)
+		err = group_replay_run(&g, &cut, em);
+	if (err == DB_OK && is_own)
+		err = bucket_source_fetch_tokens(s, &tokens, em);
+	token_file_fini(&tokens);
 	for (unsigned i = 0; i < cut.count && err == DB_OK; i++) {
 		const struct replayed *part = g.parts[cut.parts[i].number];
 
-		if (memcmp(part->origin.cluster_id, s->config->cluster_id, sizeof(s->config->cluster_id)) == 0)
-			err = check_current(part, &master, em);
+		/* A group's cut may leave out some of the records that were read. */
+		if (o->data_dir != NULL && memcmp(part->origin.cluster_id, s->config->cluster_id, 16) == 0) {
+			has_own = true;
+			err = check_current(MAX(part->goal.pos.lsn, part->state.pos.lsn), &master, em);
+		}
 		if (err != DB_OK && !is_own) /* --from may name a former archive or a copy. */
 			fprintf(stderr, "warning: %s\n", em->text);
 		if (err == DB_OK || !is_own)
 			err = verify_part(part, em);
 	}
-	if (err == DB_OK && is_own)
-		warn_of_later_writes(s);
+	if (err == DB_OK && o->data_dir != NULL && o->from == NULL && !has_own)
+		err = errmsg_set(em, DB_GAP, "the group that is restored from %s does not have this cluster", s->url);
 	wants_group = err == DB_OK && o->from == NULL && g.parts[1]->file.self > 1 && cut_folder_of(s->url) != 0;
 	if (err == DB_OK && cut.count == 1 && !wants_group)
 		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");
@@ -244,11 +269,62 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	group_replay_fini(&g);
 	if (!wants_group)
 		return err;
-	snprintf(url, sizeof(url), "%s", bucket_url(s->bucket));
+	snprintf(url, sizeof(url), "%s", bucket_url(s->clusters.bucket));
 	group.url = dirname(url);
 	if ((err = bucket_source_open(&group, em)) == DB_OK)
 		err = verify(&group, o, em);
 	bucket_source_close(&group);
+	return err;
+}
+
+static enum db_err read_file(const char *path, const struct archive_entry *entry, const uint8_t cluster_id[16],
+			     uint64_t *checksum, bool is_first, struct errmsg *em)
+{
+	struct archive_file f = {0};
+	struct wal_record r = {0};
+	bool is_linked = is_first;
+	enum db_err err = archive_file_open(&f, path, entry, cluster_id, em);
+
+	while (err == DB_OK && r.lsn < entry->last_lsn && (err = archive_file_next(&f, &r, em)) == DB_OK)
+		is_linked |= r.prev_checksum == *checksum;
+	if (err == DB_OK && !is_linked)
+		err = errmsg_set(em, DB_CORRUPT, "\"%s/%s\" does not continue the file before it", path, f.name);
+	*checksum = r.checksum;
+	archive_file_close(&f);
+	return err;
+}
+
+/* A directory has no backups. So this reads the log since the last gap, with which any backup since then is restored. */
+static enum db_err verify_directory(const struct cluster_config *config, struct errmsg *em)
+{
+	const struct online_source master = ask_master(config);
+	char *path = archive_path(config->archive.dir, config->cluster_id);
+	struct archive_list list = {0};
+	uint64_t first_lsn = 0, lsn = 0, checksum = 0;
+	enum db_err err = path != NULL ? archive_list_read(&list, path, em) : errmsg_set(em, DB_NOMEM, "out of memory");
+
+	for (const struct archive_entry *e = list.entries; e < list.entries + list.count; e++) {
+		if (lsn == 0 || e->first_lsn > lsn + 1)
+			first_lsn = e->first_lsn;
+		lsn = MAX(lsn, e->last_lsn);
+	}
+	for (uint64_t next = first_lsn; next != 0 && next <= lsn && err == DB_OK;) {
+		const struct archive_entry *e = archive_list_find(&list, next);
+
+		err = read_file(path, e, config->cluster_id, &checksum, next == first_lsn, em);
+		next = e->last_lsn + 1;
+	}
+	if (err == DB_OK && archive_gap_read(path) != 0)
+		err = errmsg_set(em, DB_GAP, "the archive has a gap before LSN %" PRIu64 ", and no backup follows it",
+				 archive_gap_read(path));
+	if (err == DB_OK && lsn == 0)
+		err = errmsg_set(em, DB_NOTFOUND, "there is no archived log in \"%s\"", path);
+	if (err == DB_OK && (err = check_current(lsn, &master, em)) == DB_OK)
+		printf("verified the log in %s: it leads from any backup at lsn=%" PRIu64 " or later to lsn=%" PRIu64
+		       "\n",
+		       path, first_lsn - 1, lsn);
+	archive_list_fini(&list);
+	free(path);
 	return err;
 }
 
@@ -270,6 +346,11 @@ static enum exit_code run(enum db_err (*work)(struct bucket_source *, const stru
 		err = datadir_enter(o->data_dir, false, &em);
 	if (err == DB_OK && o->data_dir != NULL && work == verify)
 		err = command_check_extensions(&config, &em);
+	if (err == DB_OK && source.url[0] == '\0' && work == verify && o->data_dir != NULL &&
+	    config.archive.dir[0] != '\0')
+		return command_report(verify_directory(&config, &em), &em);
+	if (err == DB_OK && o->data_dir != NULL && work == verify)
+		err = owner_identity_read(&source.asker, &config, "", NULL, &em);
 	if (err == DB_OK && source.url[0] == '\0')
 		err = errmsg_set(&em, DB_INVALID, "--from is missing, and archive.url is not set");
 	if (err == DB_OK)

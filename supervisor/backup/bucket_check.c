@@ -4,18 +4,13 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
-#include <xxhash.h>
 
+#include "common/archive/log_objects.h"
 #include "common/archive/pieces.h"
-#include "common/archive/plan.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
-#include "common/base/hex.h"
-#include "common/base/known_texts.h"
 #include "common/base/log.h"
-#include "supervisor/backup/bucket_source.h"
 
 #define POLL_MS         20
 #define ARCHIVE_WAIT_MS 60000u /* in addition to archive.interval_ms */
@@ -36,8 +31,6 @@ enum db_err bucket_check_await(const struct bucket_check *k, uint64_t lsn, struc
 	}
 	return err;
 }
-
-/* ---- the cluster's own objects */
 
 /* Finds the newest backup that the master's log may contain. *out stays NULL if its description is damaged. */
 static enum db_err find_backup(const struct bucket_check *k, struct catalog_backup **out, struct errmsg *em)
@@ -142,64 +135,5 @@ enum db_err bucket_check_own(const struct bucket_check *k, struct catalog_backup
 		}
 	}
 	archive_list_fini(&log);
-	return err;
-}
-
-/* ---- other clusters */
-
-/* A staging cluster's origin is in another archive. restore_watch.h names an earlier copy that has newer data. */
-static bool is_earlier_copy(const struct bucket_source *s, const struct catalog_origin *own,
-			    const struct catalog *other)
-{
-	for (size_t i = 0; i < s->count; i++)
-		if (memcmp(s->clusters[i].cluster_id, own->cluster_id, sizeof(own->cluster_id)) == 0)
-			return false;
-	return plan_is_earlier_copy(own, catalog_newest(other));
-}
-
-static enum db_err check_rival(const struct bucket_source *s, const struct catalog_origin *own,
-			       const struct catalog *other, struct errmsg *em)
-{
-	const struct catalog_origin *origin = catalog_origin_of(other);
-	char id[33];
-	bool is_successor;
-
-	if (origin == NULL || origin->lsn == 0)
-		return DB_OK;
-	is_successor = memcmp(origin->cluster_id, s->config->cluster_id, sizeof(origin->cluster_id)) == 0;
-	if (!is_successor && (memcmp(origin->cluster_id, own->cluster_id, sizeof(origin->cluster_id)) != 0 ||
-			      is_earlier_copy(s, own, other)))
-		return DB_OK;
-	hex_format(id, other->cluster_id, sizeof(other->cluster_id));
-	return errmsg_set(
-	    em, DB_EXISTS,
-	    BUCKET_CHECK_RIVAL
-	    ": cluster %s was restored from %s, so a restore chooses it or asks for an id. "
-	    "If it was a test, stop it and delete %s/%s/. Otherwise, give one of the two another archive.url",
-	    id, is_successor ? "this one" : "the same cluster as this one", bucket_url(other->bucket), id);
-}
-
-enum db_err bucket_check_rivals(const struct cluster_config *config, const struct catalog_origin *origin,
-				uint64_t *harmless, struct errmsg *em)
-{
-	struct bucket_source s = {.config = config, .url = config->archive.url};
-	uint64_t hash = 0;
-	bool is_final = true; /* a cluster shows its origin only with its first backup */
-	enum db_err err = bucket_source_open(&s, em);
-
-	for (size_t i = 0; i < s.count; i++)
-		hash = XXH3_64bits_withSeed(s.clusters[i].cluster_id, sizeof(config->cluster_id), hash);
-	for (size_t i = 0; i < s.count && hash != *harmless && err == DB_OK; i++) {
-		struct catalog *c = &s.clusters[i];
-
-		if (memcmp(c->cluster_id, config->cluster_id, sizeof(c->cluster_id)) == 0)
-			continue;
-		if ((err = catalog_list(c, em)) == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_OK)
-			err = check_rival(&s, origin, c, em);
-		is_final &= catalog_origin_of(c) != NULL;
-	}
-	if (err == DB_OK && is_final)
-		*harmless = hash;
-	bucket_source_close(&s);
 	return err;
 }

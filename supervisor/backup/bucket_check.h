@@ -1,5 +1,5 @@
 /*
- * bucket_check.h - checks whether a restore from the bucket would give the data of the running cluster.
+ * bucket_check.h - checks whether the running cluster's own objects are intact, or a new backup is needed.
  *
  * An idle cluster runs these checks once in each backup interval, so the number of their requests does not grow with
  * the database or with the older log. They never write. One thread calls them, and the errors of bucket.h can occur.
@@ -24,9 +24,5 @@ enum db_err bucket_check_await(const struct bucket_check *k, uint64_t lsn, struc
  * and an intact backup and the log lead to the master's state, *usable becomes that backup. */
 enum db_err bucket_check_own(const struct bucket_check *k, struct catalog_backup **usable,
 			     struct errmsg *em) MUST_CHECK;
-/* DB_EXISTS: another cluster was restored from this one or from its origin, so a restore may not choose this one. The
- * message begins with BUCKET_CHECK_RIVAL. *harmless is a hash of the clusters that have last passed this check. */
-enum db_err bucket_check_rivals(const struct cluster_config *config, const struct catalog_origin *origin,
-				uint64_t *harmless, struct errmsg *em) MUST_CHECK;
 
 #endif

@@ -10,13 +10,13 @@
 #include <unistd.h>
 
 #include "common/archive/pieces.h"
-#include "common/archive/plan.h"
+#include "common/archive/stored_tokens.h"
 #include "common/archive/target.h"
-#include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "supervisor/backup/group_store.h"
+#include "supervisor/backup/restore_nodes.h"
 
 #define ATTEMPTS 4 /* while the retention of a running cluster deletes objects that were just listed */
 
@@ -34,24 +34,9 @@ static enum db_err open_bucket(struct bucket_source *s, const char *url, struct 
 	options.url = url;
 	options.cancelled = is_stopping;
 	options.arg = s;
-	bucket_close(s->bucket);
-	s->bucket = NULL;
-	return bucket_open(&s->bucket, &options, em);
-}
-
-/* Adds a cluster if the name of the folder is a cluster id. */
-static enum db_err add_cluster(struct bucket_source *s, const char *folder, size_t len, struct errmsg *em)
-{
-	struct catalog c = {.bucket = s->bucket};
-	char id[33];
-
-	snprintf(id, sizeof(id), "%s", folder);
-	if (len != 32 || !hex_parse(c.cluster_id, sizeof(c.cluster_id), id))
-		return DB_OK;
-	if (!ARRAY_RESERVE(s->clusters, s->capacity, s->count + 1))
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	s->clusters[s->count++] = c;
-	return DB_OK;
+	bucket_close(s->clusters.bucket);
+	s->clusters.bucket = NULL;
+	return bucket_open(&s->clusters.bucket, &options, em);
 }
 
 /* *is_cluster: the URL is the folder of one cluster. */
@@ -61,16 +46,16 @@ static enum db_err list_folders(struct bucket_source *s, const char *url, bool *
 	enum db_err err = open_bucket(s, url, em);
 
 	if (err == DB_OK)
-		err = bucket_list(s->bucket, &(struct bucket_query){.folders = true}, &listing, em);
+		err = bucket_list(s->clusters.bucket, &(struct bucket_query){.folders = true}, &listing, em);
 	for (size_t i = 0; i < listing.count && err == DB_OK; i++) {
-		const char *name = listing.entries[i].name, *slash = strchr(name, '/');
+		const char *name = listing.entries[i].name;
 
 		*is_cluster |= strcmp(name, "backups/") == 0 || strcmp(name, "log/") == 0;
 		if (cut_folder_of(name) != 0)
 			partition_set_add(&s->folders, cut_folder_of(name));
-		if (slash != NULL)
-			err = add_cluster(s, name, (size_t)(slash - name), em);
 	}
+	if (err == DB_OK)
+		err = catalogs_take_listing(&s->clusters, &listing, em);
 	bucket_listing_fini(&listing);
 	return err;
 }
@@ -78,16 +63,17 @@ static enum db_err list_folders(struct bucket_source *s, const char *url, bool *
 /* The URL ends with a cluster id, so the bucket is opened again one level higher. */
 static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 {
-	char *url = strdup(bucket_url(s->bucket));
+	char *url = strdup(bucket_url(s->clusters.bucket));
 	char *slash = url != NULL ? strrchr(url, '/') : NULL;
 	enum db_err err = slash != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+	uint8_t id[16];
 
 	if (slash != NULL && slash[-1] != '/') {
 		*slash = '\0';
 		err = list_folders(s, url, &(bool){false}, em);
-		s->count = 0;
-		if (err == DB_OK)
-			err = add_cluster(s, slash + 1, strlen(slash + 1), em);
+		s->clusters.count = 0;
+		if (err == DB_OK && hex_parse(id, sizeof(id), slash + 1))
+			err = catalogs_add(&s->clusters, id, em);
 	}
 	free(url);
 	return err;
@@ -98,7 +84,7 @@ enum db_err bucket_source_open(struct bucket_source *s, struct errmsg *em)
 	bool is_cluster = false;
 	const enum db_err err = list_folders(s, s->url, &is_cluster, em);
 
-	return err == DB_OK && is_cluster && s->count == 0 ? open_one_cluster(s, em) : err;
+	return err == DB_OK && is_cluster && s->clusters.count == 0 ? open_one_cluster(s, em) : err;
 }
 
 enum db_err bucket_source_open_folder(struct bucket_source *s, const struct bucket_source *root, unsigned folder,
@@ -106,101 +92,55 @@ enum db_err bucket_source_open_folder(struct bucket_source *s, const struct buck
 {
 	char url[PATH_MAX];
 
-	*s = (struct bucket_source){root->config, root->url, .strict = root->strict};
-	group_store_place(url, bucket_url(root->bucket), &(struct cut_part){.number = folder, .folder = folder});
+	*s = (struct bucket_source){root->config, root->url, .strict = root->strict, .asker = root->asker};
+	group_store_place(url, bucket_url(root->clusters.bucket),
+			  &(struct cut_part){.number = folder, .folder = folder});
 	return list_folders(s, url, &(bool){false}, em);
 }
 
 void bucket_source_close(struct bucket_source *s)
 {
-	for (size_t i = 0; i < s->count; i++)
-		catalog_fini(&s->clusters[i]);
-	free(s->clusters);
-	bucket_close(s->bucket);
+	catalogs_fini(&s->clusters);
+	bucket_close(s->clusters.bucket);
 }
 
 void bucket_source_select(struct bucket_source *s, const uint8_t cluster_id[16])
 {
-	const size_t count = s->count;
+	const size_t count = s->clusters.count;
 
-	s->count = 0;
+	s->clusters.count = 0;
 	for (size_t i = 0; i < count; i++)
-		if (memcmp(s->clusters[i].cluster_id, cluster_id, 16) == 0)
-			s->clusters[s->count++] = s->clusters[i];
-}
-
-static enum db_err read_cluster(struct catalog *c, bool all, struct errmsg *em)
-{
-	enum db_err err = DB_NOTFOUND;
-
-	for (unsigned i = 0; i < ATTEMPTS && err == DB_NOTFOUND; i++) {
-		if ((err = catalog_list(c, em)) == DB_OK)
-			err = catalog_measure(c, all, em);
-		for (size_t k = 0; all && k < c->backups.count && err == DB_OK; k++)
-			err = catalog_load(c, &c->backups.items[k], em);
-	}
-	return err;
-}
-
-enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg *em)
-{
-	enum db_err err = DB_OK;
-
-	for (size_t i = 0; i < s->count && err == DB_OK; i++)
-		err = read_cluster(&s->clusters[i], all, em);
-	return err;
+		if (memcmp(s->clusters.items[i].cluster_id, cluster_id, 16) == 0)
+			s->clusters.items[s->clusters.count++] = s->clusters.items[i];
 }
 
 /* ---- restoring */
 
-/* Returns the cluster from which c was restored if the goal precedes c, and otherwise c. */
-static struct catalog *step_to_origin(const struct bucket_source *s, struct catalog *c, const struct replay_goal *goal)
-{
-	for (size_t i = 0; i < s->count && plan_goal_precedes(c, goal); i++)
-		if (memcmp(s->clusters[i].cluster_id, catalog_origin_of(c)->cluster_id, sizeof(c->cluster_id)) == 0)
-			return &s->clusters[i];
-	return c;
-}
-
-/* Reads the catalogs, and finds the current cluster, or its origin if the goal precedes it. */
+/* A gap is left to the replay, which names the missing object, and may not get that far. */
 static enum db_err choose_cluster(struct bucket_source *s, const struct replay_goal *goal, struct catalog **out,
 				  struct errmsg *em)
 {
-	char id[33], list[ERRMSG_TEXT_MAX] = "";
-	bool is_ambiguous = false;
-	enum db_err err = bucket_source_read(s, false, em);
+	const struct restore_query query = {&s->asker, .goal = *goal};
+	struct catalogs *all = &s->clusters;
+	struct restore_point point = {0};
+	enum db_err err = catalogs_read(all, false, em);
+	char id[33];
 
-	for (size_t i = 0; i < s->count && s->count > 1 && goal->until == REPLAY_TO_TIME && err == DB_OK; i++)
-		err = catalog_load_intact(&s->clusters[i], true, em);
-	if (err != DB_OK)
-		return err;
-	*out = NULL;
-	for (size_t i = 0; i < s->count; i++) {
-		struct catalog *c = &s->clusters[i];
-		size_t len = strlen(list);
-
-		hex_format(id, c->cluster_id, sizeof(c->cluster_id));
-		if (c->from_lsn == 0)
-			log_warn("cluster %s cannot be restored, because it has no complete backup", id);
-		if (!plan_is_current(s->clusters, s->count, i))
-			continue;
-		snprintf(list + len, sizeof(list) - len, "%s%s (to LSN %" PRIu64 ")", len > 0 ? ", " : "", id,
-			 c->to_lsn);
-		for (size_t steps = 1; steps < s->count; steps++)
-			c = step_to_origin(s, c, goal);
-		is_ambiguous |= *out != NULL && *out != c;
-		*out = c;
-	}
-	if (*out == NULL)
-		return errmsg_set(em, DB_NOTFOUND, "there is no backup in \"%s\"", s->url);
-	if (is_ambiguous)
-		return errmsg_set(em, DB_INVALID, "\"%s\" holds several clusters; append one to the URL: %s", s->url,
-				  list);
-	hex_format(id, (*out)->cluster_id, sizeof((*out)->cluster_id));
-	if (s->count > 1)
+	for (size_t i = 0; i < all->count && all->count > 1 && goal->until == REPLAY_TO_TIME && err == DB_OK; i++)
+		err = catalog_load_intact(&all->items[i], true, em);
+	if (err == DB_OK)
+		err = restore_point_find(all, &query, &point, em);
+	s->current = point.current;
+	*out = point.cluster;
+	if (err == DB_BUSY)
+		return errmsg_context(em, "to give up its writes, append the id of another cluster to the URL");
+	if (err != DB_OK && point.cluster == NULL)
+		return em->err = err == DB_EXISTS ? DB_INVALID : err;
+	hex_format(id, point.cluster->cluster_id, sizeof(point.cluster->cluster_id));
+	if (all->count > 1)
 		log_warn(
 		    "using cluster %s of the %zu that `archive list` shows; for another one, append its id to the URL",
-		    id, s->count);
+		    id, all->count);
 	return DB_OK;
 }
 
@@ -235,7 +175,29 @@ enum db_err bucket_source_fetch(const struct bucket_log *log, const struct catal
 	return bucket_replay(state, log, goal, em);
 }
 
-/* Restores from the newest of the first *count backups that fits, or else from the empty database. */
+static enum db_err restore_cluster(const struct catalog *c, const struct bucket_log *log, struct replay_goal goal,
+				   bool strict, struct replay_state *state, struct errmsg *em);
+
+/* Repeats the restore that has made c, as restore_nodes() has ended it, and replays c's own log. */
+static enum db_err restore_from_base(const struct catalog *c, const struct bucket_log *log,
+				     const struct replay_goal *goal, struct replay_state *state, struct errmsg *em)
+{
+	const struct replay_goal base_goal = {.until = REPLAY_TO_LSN, .lsn = c->record.origin.restored_lsn};
+	struct bucket_log base_log = *log;
+	enum db_err err;
+
+	base_log.cluster_id = c->base->cluster_id;
+	if ((err = restore_cluster(c->base, &base_log, base_goal, false, state, em)) != DB_OK)
+		return errmsg_context(em, "the cluster has no backup yet, and its origin cannot be restored");
+	state->pos.term = RESTORE_FIRST_TERM;
+	state->record_checksum = load_u64le(c->cluster_id);
+	state->has_ended = false;
+	if (state->undo != NULL)
+		rewind(state->undo);
+	return bucket_replay(state, log, goal, em);
+}
+
+/* Restores from the newest of the first *count backups that fits, or else from the origin or the empty database. */
 static enum db_err restore_from(const struct catalog *c, const struct bucket_log *log, struct replay_goal goal,
 				size_t *count, struct replay_state *state, struct errmsg *em)
 {
@@ -247,6 +209,8 @@ static enum db_err restore_from(const struct catalog *c, const struct bucket_log
 		goal.lsn = backups[*count].info.pos.lsn;
 	if (err == DB_OK && ftruncate(state->fd, 0) != 0)
 		err = errmsg_errno(em, errno, "cannot truncate the scratch copy");
+	if (err == DB_OK && *count == 0 && c->base != NULL)
+		return restore_from_base(c, log, &goal, state, em);
 	if (err == DB_OK && (*count > 0 || c->from_lsn == 1))
 		err = bucket_source_fetch(log, *count > 0 ? &backups[*count - 1] : &empty, &goal, state, em);
 	if (err == DB_OK && state->pos.lsn == 0)
@@ -319,7 +283,7 @@ static bool was_pruned(struct catalog *c)
 	const uint64_t oldest_lsn = c->backups.count > 0 ? c->backups.items[0].info.pos.lsn : 0;
 	struct errmsg em = {0};
 
-	return read_cluster(c, false, &em) == DB_OK && c->backups.count > 0 &&
+	return catalogs_read_one(c, false, &em) == DB_OK && c->backups.count > 0 &&
 	       c->backups.items[0].info.pos.lsn > oldest_lsn;
 }
 
@@ -327,15 +291,18 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 				  struct replay_state *state, struct catalog_origin *origin, struct errmsg *em)
 {
 	struct object_keys keys;
-	struct bucket_log log = {.bucket = s->bucket, .keys = &keys, .scratch_dir = scratch_dir};
+	struct bucket_log log = {.bucket = s->clusters.bucket, .keys = &keys, .scratch_dir = scratch_dir};
 	struct catalog *c = NULL;
 	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
 
 	if (err == DB_OK)
 		err = choose_cluster(s, goal, &c, em);
+	if (c != NULL)
+		log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
 	if (err != DB_OK)
 		return err;
-	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));
+	origin->is_foreign =
+	    ownership_of(&c->record.owner, c->cluster_id, &s->asker) < OWNERSHIP_PARTLY && c->record.loaded;
 	for (unsigned attempt = 1;; attempt++) {
 		err = restore_cluster(c, &log, *goal, s->strict, state, em);
 		origin->restored_us = clock_wall_us();
@@ -345,4 +312,27 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 		if ((err != DB_NOTFOUND && err != DB_GAP) || attempt == ATTEMPTS || !was_pruned(c))
 			return err;
 	}
+}
+
+/* They are the newest cluster's even for an earlier goal, because a revoked token must not come back. */
+enum db_err bucket_source_fetch_tokens(const struct bucket_source *s, struct token_file *out, struct errmsg *em)
+{
+	const struct catalog *c = s->current;
+	struct object_keys keys;
+	enum db_err err;
+
+	if (!ownership_inherits_tokens(&c->record.owner, c->cluster_id, &s->asker,
+				       archive_is_same_url(bucket_url(c->bucket), s->config->archive.url)))
+		return DB_OK;
+	if ((err = object_keys_load(&keys, s->config->archive.key_file, em)) == DB_OK)
+		err = stored_tokens_get(c, &keys, out, em);
+	if (err == DB_OK)
+		err = token_file_inherit(out, c->cluster_id, em);
+	if (err == DB_OK || err == DB_NOTFOUND) /* A cluster that has ended at once may have stored none. */
+		return DB_OK;
+	token_file_fini(out);
+	if (s->strict || (!catalog_is_damage(err) && err != DB_FULL))
+		return errmsg_context(em, "the tokens cannot be restored");
+	log_error("the tokens cannot be restored, so create them again: %s", em->text);
+	return DB_OK;
 }

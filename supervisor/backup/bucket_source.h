@@ -9,19 +9,19 @@
 #include <stdatomic.h>
 
 #include "common/archive/bucket_replay.h"
-#include "common/archive/catalog.h"
+#include "common/archive/restore_point.h"
 #include "common/config/config.h"
 #include "common/partition/claim.h"
 
-/* The caller sets the first four fields, and zeroes the others. */
+/* The caller sets the first five fields, and zeroes the others. */
 struct bucket_source {
 	const struct cluster_config *config; /* archive.* says how to reach the store */
 	const char *url;                     /* "s3://BUCKET/PREFIX", or with "/CLUSTER" for only that cluster */
 	const atomic_bool *stopping;         /* cancels the requests; may be NULL */
 	bool strict;                         /* a damaged backup is an error, even if an earlier one can replace it */
-	struct bucket *bucket;
-	struct catalog *clusters; /* only their ids are set at first */
-	size_t count, capacity;
+	struct owner asker;
+	struct catalogs clusters;
+	const struct catalog *current; /* the asker's newest cluster, after a restore */
 	struct partition_set folders; /* each K of a folder PREFIX/partitionK */
 };
 
@@ -33,15 +33,17 @@ enum db_err bucket_source_open_folder(struct bucket_source *s, const struct buck
 void bucket_source_close(struct bucket_source *s);
 /* Forgets all other clusters. */
 void bucket_source_select(struct bucket_source *s, const uint8_t cluster_id[16]);
-/* Lists and measures the catalog of every cluster. all: as in catalog_measure(). */
-enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg *em) MUST_CHECK;
 
-/* Chooses the current cluster and the best backup, and writes the database at the goal to the empty file state->fd.
- * *origin becomes that cluster. DB_NOTFOUND: there is nothing to restore, or an object is missing. DB_INVALID: several
- * clusters are current, or the goal is too early. The errors of bucket_replay() also occur. */
+/* Chooses the cluster and the best backup, and writes the database at the goal to the empty file state->fd. *origin
+ * becomes that cluster. DB_NOTFOUND: there is nothing to restore, or an object is missing. DB_INVALID: several clusters
+ * fit, or the goal is too early. DB_BUSY: the cluster has no backup yet. The errors of bucket_replay() also occur. */
 enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_goal *goal, const char *scratch_dir,
 				  struct replay_state *state, struct catalog_origin *origin,
 				  struct errmsg *em) MUST_CHECK;
+
+/* After a restore, fills the empty *out with the tokens for a new cluster of the asker with the settings s->config. */
+enum db_err bucket_source_fetch_tokens(const struct bucket_source *s, struct token_file *out,
+				       struct errmsg *em) MUST_CHECK;
 
 /* Restores from the newest of the first count backups that is intact, or else from the empty database. */
 enum db_err bucket_source_fall_back(const struct catalog *c, const struct bucket_log *log,

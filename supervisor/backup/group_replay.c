@@ -58,11 +58,10 @@ static enum db_err download(struct group_replay *g, unsigned p, struct bucket_so
 		err = bucket_source_restore(from, goal, g->scratch_dir, &r->state, &r->origin, em);
 	if (err == DB_OK && goal == &g->goal)
 		r->goal = r->state;
-	for (size_t i = 0; i < from->count && err == DB_OK; i++)
-		if (memcmp(from->clusters[i].cluster_id, r->origin.cluster_id, sizeof(r->origin.cluster_id)) == 0) {
-			r->from_lsn = from->clusters[i].from_lsn;
-			r->has_log = from->clusters[i].has_log;
-		}
+	if (err == DB_OK) {
+		r->from_lsn = catalogs_find(&from->clusters, r->origin.cluster_id)->from_lsn;
+		r->has_log = catalogs_find(&from->clusters, r->origin.cluster_id)->has_log;
+	}
 	return err == DB_OK ? partition_file_read(&r->file, r->state.fd, em) : err;
 }
 
@@ -74,18 +73,18 @@ static enum db_err load(struct group_replay *g, unsigned p, const uint8_t id[16]
 	enum db_err err = DB_OK;
 	char hex[33];
 
-	for (unsigned folder = p, next = 0; folder != 0 && from.count == 0 && err == DB_OK;) {
+	for (unsigned folder = p, next = 0; folder != 0 && from.clusters.count == 0 && err == DB_OK;) {
 		err = bucket_source_open_folder(&from, g->from, folder, em);
 		bucket_source_select(&from, id);
-		if (err == DB_OK && from.count > 0 && (err = download(g, p, &from, goal, em)) == DB_OK)
+		if (err == DB_OK && from.clusters.count > 0 && (err = download(g, p, &from, goal, em)) == DB_OK)
 			g->parts[p]->folder = folder;
 		bucket_source_close(&from);
 		folder = next = partition_set_next(g->from->folders, next);
 	}
 	hex_format(hex, id, 16);
-	if (err == DB_OK && from.count == 0)
+	if (err == DB_OK && from.clusters.count == 0)
 		err = errmsg_set(em, DB_NOTFOUND, "its archive is missing: no folder %s/partitionK has the cluster %s",
-				 bucket_url(g->from->bucket), hex);
+				 bucket_url(g->from->clusters.bucket), hex);
 	return err == DB_OK ? DB_OK : errmsg_context(em, "partition %u", p);
 }
 
@@ -110,10 +109,10 @@ static enum db_err go_to(struct group_replay *g, unsigned p, const uint8_t id[16
 /* Replaces partition 1 by the cluster from which it was restored. If there is none, the error in em stays. */
 static enum db_err load_origin(struct group_replay *g, struct errmsg *em)
 {
-	for (const struct catalog *c = g->from->clusters; c < g->from->clusters + g->from->count; c++)
-		if (has_loaded(g, 1, c->cluster_id) && catalog_origin_of(c) != NULL && catalog_origin_of(c)->lsn > 0)
-			return load(g, 1, catalog_origin_of(c)->cluster_id, &g->goal, em);
-	return em->err;
+	const struct catalog *c = catalogs_find(&g->from->clusters, g->parts[1]->origin.cluster_id);
+	const struct catalog_origin *origin = c != NULL ? catalog_origin_of(c) : NULL;
+
+	return origin != NULL && origin->lsn > 0 ? load(g, 1, origin->cluster_id, &g->goal, em) : em->err;
 }
 
 /* ---- the cut */
@@ -124,7 +123,7 @@ static enum db_err load_members(struct group_replay *g, struct errmsg *em)
 	const struct partition_file *first = &g->parts[1]->file;
 	enum db_err err = DB_OK;
 
-	for (size_t i = 0; i < g->from->count && first->is_alone && err == DB_OK; i++) {
+	for (size_t i = 0; i < g->from->clusters.count && first->is_alone && err == DB_OK; i++) {
 		errmsg_set(em, DB_INVALID,
 			   "this partition was restored alone, and has not rejoined; add --partition 1");
 		err = load_origin(g, em);
@@ -140,7 +139,7 @@ static enum db_err load_members(struct group_replay *g, struct errmsg *em)
 
 static enum db_err read_recorded_cut(const struct group_replay *g, struct cut_record *cut, struct errmsg *em)
 {
-	return group_store_get(g->from->bucket, g->parts[1]->origin.cluster_id,
+	return group_store_get(g->from->clusters.bucket, g->parts[1]->origin.cluster_id,
 			       g->goal.until == REPLAY_TO_TIME ? g->goal.time_us : UINT64_MAX, cut, em);
 }
 
@@ -234,7 +233,7 @@ static enum db_err check_one_backup(const struct group_replay *g, struct errmsg 
 	for (uint64_t time_us = UINT64_MAX; differs && err == DB_OK; time_us--) {
 		struct cut_record cut = {0};
 
-		err = group_store_get(g->from->bucket, first->origin.cluster_id, time_us, &cut, em);
+		err = group_store_get(g->from->clusters.bucket, first->origin.cluster_id, time_us, &cut, em);
 		differs = err == DB_OK && cut.count > 1 && !is_at(g, &cut);
 		time_us = MIN(time_us, cut.time_us);
 		if (differs && time_us <= goal_us)
@@ -294,15 +293,16 @@ enum db_err group_replay_run(struct group_replay *g, struct cut_record *cut, str
 	enum db_err err;
 
 	g->goal.may_end = exact.until == REPLAY_TO_TIME;
-	if ((err = download(g, 1, g->from, &g->goal, em)) != DB_OK)
+	if ((err = download(g, 1, g->from, &g->goal, em)) != DB_OK && (err != DB_BUSY || !g->is_by_host))
 		return err;
 	first = g->parts[1];
-	g->is_single |= first->file.self != 1 || !first->file.has_addresses || exact.until == REPLAY_TO_LSN;
-	if (!g->is_single)
+	g->is_single |=
+	    err == DB_OK && (first->file.self != 1 || !first->file.has_addresses || exact.until == REPLAY_TO_LSN);
+	if (err == DB_OK && !g->is_single)
 		err = compute_cut(g, em);
-	else if (first->state.has_ended)
-		err = archive_replay_end(&first->state, bucket_url(g->from->bucket), &exact, em);
-	if (err == DB_NOTFOUND && g->is_by_host) {
+	else if (err == DB_OK && first->state.has_ended)
+		err = archive_replay_end(&first->state, bucket_url(g->from->clusters.bucket), &exact, em);
+	if ((err == DB_NOTFOUND || err == DB_BUSY) && g->is_by_host) {
 		g->has_successor = true;
 		memcpy(g->successor, first->origin.cluster_id, sizeof(g->successor));
 		if ((err = load_origin(g, em)) == DB_OK)

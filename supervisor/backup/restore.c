@@ -30,6 +30,7 @@
 #include "supervisor/backup/online.h"
 #include "supervisor/backup/restore_nodes.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/datadir/owner_identity.h"
 #include "supervisor/process/procfs.h"
 
 struct restore {
@@ -70,9 +71,10 @@ static bool is_of_partition(const char *name)
 static bool is_left_over(const char *name, bool interrupted)
 {
 	return strcmp(name, DATADIR_RUN) == 0 || strcmp(name, RESERVE_FOLDER) == 0 ||
-	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
-				strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
-				is_of_partition(name)));
+	       (interrupted &&
+		(strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
+		 strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
+		 strcmp(name, DATADIR_TOKENS) == 0 || strcmp(name, DATADIR_RESTORED) == 0 || is_of_partition(name)));
 }
 
 /* Whether a directory beside D can be renamed to D: not if D is a mount point or a link, nor if we may not write to the
@@ -266,6 +268,8 @@ static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 	if (err == DB_OK)
 		err = resolve_setting(r, config.archive.ca_file, em);
 	if (err == DB_OK)
+		err = owner_identity_read(&from.asker, &config, o->config.token_file, r->dir, em);
+	if (err == DB_OK)
 		err = bucket_source_open(&from, em);
 	r->replay =
 	    (struct group_replay){&from, o->goal, ".", .is_single = o->partition != 0 && o->partitions_at == NULL,
@@ -274,7 +278,11 @@ static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 	if (err == DB_OK && r->replay.is_single && partition_set_has(from.folders, o->partition))
 		err = bucket_source_open_folder(r->replay.from = &folder, &from, o->partition, em);
 	if (err == DB_OK && (err = group_replay_run(&r->replay, &r->group.cut, em)) == DB_OK)
-		r->folder = cut_folder_of(bucket_url(r->replay.from->bucket));
+		r->folder = cut_folder_of(bucket_url(r->replay.from->clusters.bucket));
+	/* The other partitions of a group get them from the first. */
+	if (err == DB_OK && r->replay.from == &from &&
+	    (o->partition == 0 || (o->partition == 1 && o->partitions_at != NULL)))
+		err = bucket_source_fetch_tokens(&from, &r->source.tokens, em);
 	r->replay.from = NULL;
 	bucket_source_close(&folder);
 	bucket_source_close(&from);
@@ -342,7 +350,8 @@ static enum db_err restore_partition(struct restore *r, unsigned index, const ch
 	enum db_err err = part->number > 1 ? write_folder(r, part->folder, em) : DB_OK;
 
 	owner_return();
-	r->source = (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions};
+	r->source =
+	    (struct restore_source){.fd = -1, .extensions = &r->config.sql.extensions, .tokens = r->source.tokens};
 	group_store_place(r->source.path, r->group.root, part);
 	if (err == DB_OK)
 		err = r->options->from_bucket ? restore_source_take(&r->source, r->replay.parts[part->number], em)
@@ -465,6 +474,7 @@ static void clean_up(struct restore *r, bool made)
 	const bool is_complete = access(dirs_path("%s/" DATADIR_CONFIG, r->dir).text, F_OK) == 0 || errno != ENOENT;
 	struct errmsg em = {0};
 
+	token_file_fini(&r->source.tokens);
 	if (r->source.fd >= 0)
 		close(r->source.fd);
 	if (r->dir_fd >= 0 && !made && (is_complete ? dirs_remove(r->working, &em) : remove_left_over(r, &em)) != DB_OK)

@@ -9,13 +9,12 @@
 
 #include "common/base/clock.h"
 #include "common/file/dirs.h"
+#include "common/file/textfile.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/standing.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/origin_file.h"
 #include "supervisor/datadir/term_file.h"
-
-#define FIRST_TERM 1u
 
 static enum db_err put_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
 {
@@ -72,7 +71,7 @@ static enum db_err write_term(const struct cluster_config *config, struct errmsg
 
 	if (err != DB_OK)
 		return err;
-	state.term = FIRST_TERM;
+	state.term = RESTORE_FIRST_TERM;
 	state.nodes = config_node_count(config);
 	err = coordinator_store(&k, &state, em);
 	coordinator_close(&k);
@@ -87,9 +86,13 @@ enum db_err restore_nodes(struct restore_source *source, const struct cluster_co
 	/* A receipt with an LSN beyond the log would pass for that of a later record (receipts_after()). And a log that
 	 * began at the feed's last LSN would vouch for the feed of a file that may have been edited (writer_feed.c). */
 	source->info.pos =
-	    (struct wal_pos){.term = FIRST_TERM, .lsn = MAX(source->info.pos.lsn, source->stored_lsn + 1)};
+	    (struct wal_pos){.term = RESTORE_FIRST_TERM, .lsn = MAX(source->info.pos.lsn, source->stored_lsn + 1)};
 	source->info.time_us = MIN(source->info.time_us, now_us); /* the clock may have been ahead */
 	for (unsigned node = 1; node <= config_node_count(config) && err == DB_OK; node++)
 		err = make_node(source, config->cluster_id, node, em);
+	if (err == DB_OK && source->tokens.count > 0)
+		err = token_file_store(&source->tokens, DATADIR_TOKENS, config->cluster_id, em);
+	if (err == DB_OK)
+		err = textfile_write(DATADIR_RESTORED, &(struct buf){0}, NULL, em);
 	return err == DB_OK ? write_term(config, em) : err;
 }

@@ -9,6 +9,8 @@
 
 #include "supervisor/backup/restore_source.h"
 
+#define RESTORE_FIRST_TERM 1u /* of the restored database; the first election takes the next one */
+
 /* Writes the origin, the node directories and, last, the term. Members that are stored already are kept. It sets the
  * position and the time of source->info to those of the new cluster. */
 enum db_err restore_nodes(struct restore_source *source, const struct cluster_config *config, struct errmsg *em);

@@ -243,6 +243,7 @@ enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" has %lld bytes, which is not a whole number of pages",
 				  s->path, (long long)st.st_size);
 	s->db_size_pages = (uint32_t)((uint64_t)st.st_size / WAL_PAGE_SIZE);
+	s->origin.is_unchanged = false;
 	s->db_checksum = 0;
 	return restore_source_pages(s, add_checksum, &s->db_checksum, em);
 }
@@ -393,6 +394,7 @@ enum db_err restore_source_take(struct restore_source *s, struct replayed *from,
 	take_state(s, &from->state);
 	s->origin = from->origin;
 	s->origin.restored_lsn = from->state.pos.lsn;
+	s->origin.is_unchanged = true;
 	s->fd = from->state.fd;
 	from->state.fd = -1;
 	return owner_give(s->fd, ".")
@@ -405,6 +407,7 @@ enum db_err restore_source_close(struct restore_source *s, struct errmsg *em)
 	if (s->fd >= 0)
 		close(s->fd);
 	s->fd = -1;
+	token_file_fini(&s->tokens);
 	return unlink(WORK_FILE) == 0 || errno == ENOENT ? DB_OK
 							 : errmsg_errno(em, errno, "cannot remove \"%s\"", WORK_FILE);
 }

@@ -25,6 +25,7 @@ struct restore_source {
 	uint32_t db_size_pages;
 	uint64_t db_checksum;
 	struct catalog_origin origin; /* if it comes from a bucket, or is one partition */
+	struct token_file tokens;     /* from a bucket, for the new cluster */
 };
 
 /* Opens s->path. DB_INVALID, DB_CORRUPT: it is no database, or another one than its .json describes. DB_IO,

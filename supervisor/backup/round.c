@@ -253,33 +253,12 @@ static enum db_err prepare(struct round *r, const struct archive_options *o, int
 	return err;
 }
 
-static void clear_error(struct round *r, enum known_message known)
-{
-	if (message_is(r->state.error, known))
-		r->state.error[0] = '\0';
-}
-
-/* Another cluster is reported, but does not fail the round. */
-static enum db_err check_rivals(struct round *r, struct errmsg *em)
-{
-	const enum db_err err =
-	    bucket_check_rivals(&r->config, catalog_origin_of(&r->catalog), &r->state.clusters_hash, em);
-
-	clear_error(r, MESSAGE_BUCKET_RIVAL);
-	r->state.done = err == DB_OK || err == DB_EXISTS;
-	if (err != DB_EXISTS)
-		return err;
-	log_warn("%s", em->text);
-	if (r->state.error[0] == '\0')
-		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
-	return DB_OK;
-}
-
 static enum db_err record_cut(struct round *r, struct errmsg *em)
 {
 	const enum db_err err = group_record_cut(&r->config, em);
 
-	clear_error(r, MESSAGE_CUT_UNRECORDED);
+	if (message_is(r->state.error, MESSAGE_CUT_UNRECORDED))
+		r->state.error[0] = '\0';
 	r->state.owes_cut = err != DB_OK;
 	r->state.done &= err == DB_OK; /* so the supervisor tries again */
 	if (err != DB_OK)
@@ -299,8 +278,8 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	if (err == DB_OK)
 		err = bucket_open(&r->catalog.bucket, &options, em);
 	r->state.done &= err == DB_OK;
-	if (err == DB_OK && !o->only_cut && (err = work(r, o->if_needed, em)) == DB_OK)
-		err = check_rivals(r, em);
+	if (err == DB_OK && !o->only_cut)
+		err = work(r, o->if_needed, em);
 	/* A mere check takes no cut, because it follows a start, when other partitions may still be down. */
 	if (err == DB_OK && (!o->if_needed || r->state.owes_cut))
 		err = record_cut(r, em);

@@ -82,6 +82,7 @@ struct cluster_options {
 	uint64_t interval_ms; /* between heartbeats, > 0 */
 	unsigned misses;      /* intervals without an answer until a node counts as hung, > 0; 1 counts as 2 */
 	uint64_t stall_ms;    /* a disk or a writer that has stood still for so long: hung; 0: never */
+	uint64_t archive_ms;  /* the nodes have this much longer to end when the host stops */
 	uint64_t term;        /* as last persisted; 0: never */
 	uint64_t failovers;   /* as last persisted */
 	bool all;             /* every voter must acknowledge: what ack_nodes follows when their number changes */
@@ -276,6 +277,7 @@ struct cluster_view {
 	bool ending;                   /* the change is committed, only the process of a removed node still ends */
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
+	bool stops_last; /* when its nodes were told to end, no master was to go on elsewhere */
 	bool rejoins;   /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
 	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */

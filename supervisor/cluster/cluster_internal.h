@@ -226,6 +226,7 @@ struct cluster {
 	bool drains;            /* our host is draining */
 	uint64_t invited_until_ms; /* a new node under our host's name is ours until then */
 	bool hands_over;        /* we stop as soon as the switchover is over */
+	bool stops_last;        /* see struct cluster_view */
 	struct {
 		enum watch_stage stage;
 		uint64_t turn_ms;       /* WAITS, ASKS: when it is our turn */

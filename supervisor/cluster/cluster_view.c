@@ -28,6 +28,7 @@ struct cluster_view cluster_view(const struct cluster *c)
 	if (v.ending && c->change.ok)
 		memcpy(v.outcome, c->change.text, sizeof(v.outcome));
 	v.rejoins = c->rejoins;
+	v.stops_last = c->stops_last;
 	v.outdated = c->outdated;
 	v.changing = v.change[0] != '\0';
 	v.stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED || c->hands_over;

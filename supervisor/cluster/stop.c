@@ -26,6 +26,7 @@ void stop_on_request(struct cluster *c, bool all_hosts, uint64_t now_ms)
 	bool others_go_on = c->hosts && !all_hosts;
 
 	c->rejoins = false;
+	c->stops_last |= !others_go_on;
 	if (others_go_on)
 		stop_hand_over(c, now_ms);
 	if (others_go_on && c->switchover.stage != SWITCHOVER_NONE)
@@ -40,6 +41,7 @@ void stop_begin(struct cluster *c, uint64_t now_ms)
 
 	if (c->phase == PHASE_STOPPING)
 		return;
+	c->stops_last |= !c->rejoins && !c->outdated && (!cluster_serves(c) || c->members[c->master].local);
 	switchover_cancel(c, now_ms, "the cluster is being stopped");
 	change_stopping(c);
 	cluster_log(c, LOG_LEVEL_INFO, "stopping every node");
@@ -79,6 +81,11 @@ static uint64_t stop_replicas_ms(const struct cluster *c)
 	return c->stop_ms + CLUSTER_STOP_MS / 4;
 }
 
+static uint64_t stop_kill_ms(const struct cluster *c)
+{
+	return c->stop_ms + CLUSTER_STOP_MS + c->opt.archive_ms;
+}
+
 void stop_progress(struct cluster *c, uint64_t now_ms)
 {
 	bool master_gone = c->master == CLUSTER_NOBODY || c->members[c->master].phase == MEMBER_DOWN;
@@ -87,8 +94,9 @@ void stop_progress(struct cluster *c, uint64_t now_ms)
 		signal_members(c, SIGTERM, c->master);
 		c->stop_replicas = true;
 	}
-	if (!c->stop_killed && now_ms >= c->stop_ms + CLUSTER_STOP_MS) {
-		cluster_log(c, LOG_LEVEL_WARN, "nodes that did not end within %u ms are killed", CLUSTER_STOP_MS);
+	if (!c->stop_killed && now_ms >= stop_kill_ms(c)) {
+		cluster_log(c, LOG_LEVEL_WARN, "nodes that did not end within %u ms are killed",
+			    (unsigned)(stop_kill_ms(c) - c->stop_ms));
 		signal_members(c, SIGKILL, CLUSTER_NOBODY);
 		c->stop_killed = true;
 	}
@@ -102,5 +110,5 @@ uint64_t stop_wake_ms(const struct cluster *c)
 {
 	if (!c->stop_replicas)
 		return stop_replicas_ms(c);
-	return c->stop_killed ? UINT64_MAX : c->stop_ms + CLUSTER_STOP_MS;
+	return c->stop_killed ? UINT64_MAX : stop_kill_ms(c);
 }

@@ -85,7 +85,8 @@ int command_temporary(const struct restore_options *source, char **words);
 /* first_start.c. Call it in the data directory, with the supervisor's lock held. It does nothing if the directory
  * belongs to a cluster already. restore_from may be NULL. DB_INVALID: the start is refused. DB_CLOSED: the host was
  * stopped. */
-enum db_err first_start_prepare(struct cluster_config *config, const char *restore_from, struct errmsg *em) MUST_CHECK;
+enum db_err first_start_prepare(struct cluster_config *config, const char *restore_from, const char *token_file,
+				struct errmsg *em) MUST_CHECK;
 
 /* archive.c and round.c */
 enum exit_code command_archive_list(const struct archive_options *o);

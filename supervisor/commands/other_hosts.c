@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/file/audit.h"
 #include "common/config/address_book.h"
 #include "common/config/bind.h"
@@ -17,7 +18,7 @@
 
 #define CALL_TIMEOUT_MS    3000u
 #define CONNECT_TIMEOUT_MS 1000u
-#define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + 10000u)
+#define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + LAST_STOP_MS + 10000u)
 #define POLL_MS            50
 
 /* What the data directory says of the cluster. */

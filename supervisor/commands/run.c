@@ -176,7 +176,7 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 	err = prepare(&config, o, &em);
 	prepared = err == DB_OK;
 	if (prepared)
-		err = first_start_prepare(&config, o->restore_from, &em);
+		err = first_start_prepare(&config, o->restore_from, o->config.token_file, &em);
 	if (err == DB_OK)
 		err =
 		    supervisor_create(&s, &config, data_dir, o->peers_text, o->config.token_file, o->restore_from, &em);
@@ -194,7 +194,7 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 	if (err != DB_OK && !*rejoins)
 		log_error("%s", em.text);
 	supervisor_free(s);
-	return err == DB_OK || *rejoins ? EXIT_OK : EXIT_FAILED;
+	return err == DB_OK || *rejoins ? EXIT_OK : err == DB_GAP ? EXIT_UNREACHABLE : EXIT_FAILED;
 }
 
 /* Sets *rejoins if the supervisor learns at its start that this host was removed. The caller then calls again with that

@@ -2,13 +2,14 @@
  * stop.c - `grizzly-supervisor stop`: afterwards no process of the cluster runs on this host, whatever its state was.
  *
  * Asks the supervisor to end its nodes and itself. A supervisor that does not react is killed. Nodes that run without a
- * supervisor are ended from here.
+ * supervisor are ended from here. It fails if the stop has left writes that a restore would lack.
  */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/base/clock.h"
 #include "common/file/owner.h"
 #include "common/wire/drain_mark.h"
@@ -19,7 +20,7 @@
 #include "supervisor/process/procfs.h"
 
 #define ASK_TIMEOUT_MS  5000u
-#define STOP_TIMEOUT_MS (CLUSTER_SWITCHOVER_MS + CLUSTER_STOP_MS + 10000u)
+#define STOP_TIMEOUT_MS (CLUSTER_SWITCHOVER_MS + CLUSTER_STOP_MS + LAST_STOP_MS + 10000u)
 #define STOP_RETRY_MS   100u
 #define KILL_TIMEOUT_MS 5000u
 
@@ -114,13 +115,18 @@ static enum exit_code stop_left_nodes(unsigned *count)
 {
 	struct process processes[CONFIG_NODES_MAX];
 	struct roster roster;
+	struct errmsg em = {0};
 	bool ended = true;
 	unsigned n;
 
 	*count = adopt_running(processes, &roster);
+	if (*count > 0 && last_stop_begin(true, &em) != DB_OK)
+		fprintf(stderr, "grizzly-supervisor: the last writes may not be archived: %s\n", em.text);
 	end_master(processes, &roster);
 	signal_all(processes, SIGTERM);
-	if (!await_all(processes, CLUSTER_STOP_MS)) {
+	/* A node that is still archiving has noted a failure for now. */
+	if (!await_all(processes, CLUSTER_STOP_MS) &&
+	    (last_stop_result(NULL, &em) == DB_OK || !await_all(processes, LAST_STOP_MS))) {
 		signal_all(processes, SIGKILL);
 		ended = await_all(processes, KILL_TIMEOUT_MS);
 	}
@@ -205,6 +211,8 @@ static enum exit_code stop_this_host(const char *data_dir, bool all_hosts)
 		printf("nothing runs\n");
 	else if (code == EXIT_OK)
 		printf("stopped %u node%s that ran without a supervisor\n", count, count == 1 ? "" : "s");
+	if ((had_supervisor || count > 0) && last_stop_result(NULL, &em) != DB_OK)
+		return command_error(EXIT_FAILED, "%s", em.text);
 	return code;
 }
 

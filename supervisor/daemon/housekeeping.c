@@ -20,6 +20,7 @@
 #include "supervisor/daemon/rounds.h"
 #include "supervisor/datadir/salvage_list.h"
 #include "supervisor/process/loop_event.h"
+#include "supervisor/setup/inspector.h"
 
 #define ROUND_MS 250
 
@@ -175,6 +176,7 @@ static void on_round(void *arg)
 	watch_directory(h);
 	watch_salvage(h);
 	rounds_tick(&h->rounds, h->env->cluster, &h->env->config, now_ms);
+	restore_watch_follow(inspector_restore_watch(h->env->inspector), h->env->cluster, now_ms);
 	housekeeping_note_positions(h, now_ms);
 	placement_tell_survey(h->env);
 	if (getpid() == 1)

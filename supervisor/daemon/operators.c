@@ -40,6 +40,7 @@ struct operators {
 	struct loop_event replace_event;
 	struct loop_event drain_event; /* pending during the drain */
 	bool stops;                /* a stop was requested */
+	bool is_signalled;         /* by SIGTERM or SIGINT */
 	char successor[PATH_MAX]; /* the program that this process is about to become */
 };
 
@@ -92,6 +93,7 @@ static void on_stop_signal(void *arg)
 	struct operators *o = arg;
 	const int sig = event_get_signal(event_base_get_running_event(o->env->base));
 
+	o->is_signalled = true;
 	log_info("signal %d: stopping", sig);
 	audit_write("supervisor", "stop", "", sig == SIGTERM ? "SIGTERM" : "SIGINT", "ok: stopping");
 	loop_event_cancel(&o->drain_event); /* a signal during the drain ends it */
@@ -310,6 +312,11 @@ enum db_err operators_listen(struct operators *o, struct answers *answers, struc
 	if (err == DB_OK)
 		err = control_watch(o->control, env->base, true, em);
 	return err == DB_OK ? service_manager_create(&o->service_manager, &manager, em) : err;
+}
+
+bool operators_have_signalled(const struct operators *o)
+{
+	return o->is_signalled;
 }
 
 void operators_free(struct operators *o)

@@ -22,6 +22,7 @@ enum db_err operators_create(struct operators **out, struct supervisor_env *env,
 enum db_err operators_listen(struct operators *o, struct answers *answers, struct errmsg *em);
 /* Tells the service manager that the supervisor is up. */
 void operators_ready(struct operators *o);
+bool operators_have_signalled(const struct operators *o); /* a signal has asked for the stop */
 void operators_free(struct operators *o); /* NULL is fine */
 
 #endif

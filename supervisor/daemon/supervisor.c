@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
@@ -43,6 +44,7 @@
 #include "supervisor/etcd/etcd.h"
 #include "supervisor/net/peers.h"
 #include "supervisor/process/loop_event.h"
+#include "supervisor/setup/inspector.h"
 
 #define QUEUE_MAX (4 * CLUSTER_NODES_MAX)
 
@@ -162,14 +164,25 @@ static void report_lost_log(const char *text)
 	buf_fini(&content);
 }
 
+static bool has_archive(const struct cluster_config *config)
+{
+	return config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
+}
+
 static void note(struct supervisor *s, const struct cluster_action *a)
 {
+	struct errmsg em = {0};
+
+	if (a->u.note.kind == TIMELINE_STOPPING && last_stop_begin(cluster_view(s->cluster).stops_last, &em) != DB_OK)
+		log_error("the nodes may leave their last writes unarchived: %s", em.text);
 	timeline_append(&s->env.timeline, &a->u.note, a->number, a->text);
 	metrics_note(s->metrics, &a->u.note);
 	if (a->u.note.kind == TIMELINE_LOG_LOST)
 		report_lost_log(a->text);
-	if (a->u.note.kind == TIMELINE_MASTER_READY)
+	if (a->u.note.kind == TIMELINE_MASTER_READY) {
 		recovery_mark_end(&s->recovery);
+		restore_watch_follow(inspector_restore_watch(s->env.inspector), s->cluster, clock_mono_ms());
+	}
 }
 
 static void retire_node(const struct cluster_action *a)
@@ -303,6 +316,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .lease_ms = config_patience_ms(&s->env.config),
 				    .has_peers = s->env.peer_list != NULL,
 				    .claims = s->env.config.coordinator.etcd.count > 0,
+				    .archive_ms = has_archive(&s->env.config) ? LAST_STOP_MS : 0,
 				    .stall_ms = s->env.config.heartbeat.stall_ms};
 	enum db_err err;
 
@@ -385,6 +399,8 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 
 	s->env.cluster = s->cluster;
 	if (err == DB_OK)
+		err = last_stop_forget(em);
+	if (err == DB_OK)
 		err = create_loop(s, em);
 	if (err == DB_OK)
 		err = operators_create(&s->operators, &s->env, em);
@@ -460,15 +476,39 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	return DB_OK;
 }
 
+/* DB_GAP: a restore would not give the data with which this host has stopped. */
+static enum db_err finish_archive(struct supervisor *s, struct errmsg *em)
+{
+	struct errmsg why = {0};
+
+	if (last_stop_result(NULL, em) != DB_OK)
+		return DB_GAP;
+	if (restore_watch_finish(inspector_restore_watch(s->env.inspector), cluster_view(s->cluster).stops_last,
+				 &why) == DB_OK)
+		return DB_OK;
+	if (last_stop_fail(0, why.text, em) != DB_OK)
+		log_error("%s", em->text);
+	return errmsg_set(em, DB_GAP, "%s", why.text);
+}
+
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em)
 {
+	enum db_err err;
+
 	if (event_base_dispatch(s->env.base) < 0)
 		return errmsg_set(em, DB_IO, "the event loop failed");
-	note_supervisor(s, TIMELINE_SUPERVISOR_STOP, "every node has ended");
 	nodes_record(s->env.nodes);
-	if (drain_mark_exists()) /* then the operator has asked for this stop */
-		return drain_mark_remove(em);
-	return cluster_view(s->cluster).rejoins ? errmsg_set(em, DB_NOTFOUND, "this host was removed") : DB_OK;
+	if (cluster_view(s->cluster).rejoins && !drain_mark_exists()) { /* a drain is the operator's stop */
+		note_supervisor(s, TIMELINE_SUPERVISOR_STOP, "every node has ended");
+		return errmsg_set(em, DB_NOTFOUND, "this host was removed");
+	}
+	err = finish_archive(s, em);
+	note_supervisor(s, TIMELINE_SUPERVISOR_STOP, err == DB_OK ? "every node has ended" : em->text);
+	if (err != DB_OK && !operators_have_signalled(s->operators)) { /* `stop` reports it */
+		log_error("%s", em->text);
+		err = DB_OK;
+	}
+	return drain_mark_exists() && drain_mark_remove(em) != DB_OK ? em->err : err;
 }
 
 void supervisor_free(struct supervisor *s)

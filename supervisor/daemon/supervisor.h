@@ -20,7 +20,8 @@ struct supervisor; /* body in supervisor.c */
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
 			      const char *peers, const char *token_file, const char *restore_from, struct errmsg *em);
 /* Runs until the cluster was stopped by a command, SIGTERM or SIGINT. DB_NOTFOUND, only with peers: it has learned
- * at its start that this host was removed, and the caller joins anew. */
+ * at its start that this host was removed, and the caller joins anew. DB_GAP, only after a signal: a restore would lack
+ * writes of this host. */
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em);
 void supervisor_free(struct supervisor *s); /* nodes that run go on running */
 

@@ -171,14 +171,6 @@ bool datadir_has_node(unsigned node)
 
 bool datadir_has_nodes(void)
 {
-	bool found = false;
-	struct dirent *entry;
-	DIR *dir = opendir(".");
-
-	if (dir == NULL)
-		return true; /* if unknown, not the first start: that one would trust an empty node1 */
-	while (!found && (entry = readdir(dir)) != NULL)
-		found = strncmp(entry->d_name, "node", 4) == 0 && entry->d_name[4] >= '0' && entry->d_name[4] <= '9';
-	closedir(dir);
-	return found;
+	/* If unknown, it is not the first start: that one would trust an empty node1. */
+	return access(".", R_OK) != 0 || datadir_next_node(0, "") != 0;
 }

@@ -36,6 +36,7 @@
 #define DATADIR_PLACEMENT "placement.json" /* the suspension and the wait of `preferred_hosts` */
 #define DATADIR_ORIGIN     "origin"             /* the cluster in a bucket from which this one was restored */
 #define DATADIR_UNFINISHED "restore.unfinished" /* `run --restore-from` is writing the nodes, or was interrupted */
+#define DATADIR_RESTORED   "restored"           /* a restore has made the nodes, and they have not started yet */
 #define DATADIR_RUN       "run"
 #define DATADIR_ROSTER    "run/supervisor.json"
 #define DATADIR_LOCK      "run/supervisor.lock"
@@ -143,7 +144,7 @@ enum db_err datadir_retire(unsigned node, struct errmsg *em);
 /* Does that for every node whose seat the members have given to a later one. */
 enum db_err datadir_retire_former(const struct members *members, struct errmsg *em);
 bool datadir_has_node(unsigned node); /* the directory node<node> */
-/* Is there any node<i> directory? */
+/* Is there any node<i> directory? What a node has set aside, such as node<i>.salvage, does not count. */
 bool datadir_has_nodes(void);
 
 #endif

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "common/archive/last_stop.h"
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/file/dirs.h"
@@ -23,7 +24,7 @@
 #define LOOK_MS        10
 #define ASK_MS         500u                       /* a supervisor that ends may not answer any more */
 #define HANG_MS        5000u                      /* without an answer */
-#define PATIENCE_MS    (CLUSTER_STOP_MS + 10000u) /* an orderly end takes less */
+#define PATIENCE_MS    (CLUSTER_STOP_MS + LAST_STOP_MS + 10000u) /* an orderly end takes less */
 
 static pid_t read_pid(int fd)
 {

@@ -2,6 +2,7 @@
 #include "supervisor/process/procfs.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,6 +161,25 @@ pid_t resident_find_in(const char *dir)
 	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);)
 		if (found == 0 && resident_look(pid, &r) && r.grizzly && strcmp(r.dir, dir) == 0)
 			found = pid;
+	return found;
+}
+
+bool resident_has_cluster(const char *id)
+{
+	struct resident r;
+	bool found = false;
+	pid_t pid;
+
+	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);) {
+		struct buf text = {0};
+
+		if (!found && resident_look(pid, &r) && r.grizzly && !r.supervisor && !r.here &&
+		    textfile_read(&text, AT_FDCWD, dirs_path("/proc/%d/cwd/cluster.json", (int)pid).text,
+				  CONFIG_FILE_BYTES_MAX, NULL) == DB_OK)
+			found = text.len > 0 &&
+				memmem(text.data, text.len, dirs_path("\"%s\"", id).text, strlen(id) + 2) != NULL;
+		buf_fini(&text);
+	}
 	return found;
 }
 

@@ -45,6 +45,8 @@ void resident_nodes(struct resident_node *out);
 bool resident_any_node(void);
 /* Finds a supervisor or a node, other than this process, that works in dir: an absolute path without links. 0: none. */
 pid_t resident_find_in(const char *dir);
+/* Whether a node runs on this host whose data directory, another one, has this cluster id, in hexadecimal. */
+bool resident_has_cluster(const char *id);
 /* Finds processes that the files of a data directory no longer lead to: supervisors of the current directory whose lock
  * file was removed and, unless dir is NULL, supervisors and nodes of a removed directory that had the path dir. False:
  * there are none. */

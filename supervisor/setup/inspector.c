@@ -12,7 +12,6 @@
 #include "common/config/config_digest.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/setup/bucket_probe.h"
-#include "supervisor/setup/restore_watch.h"
 
 #define TICK_MS 1000
 /* Unchanged files are loaded again too, because a certificate expires, and a directory or PATH changes. */
@@ -149,6 +148,11 @@ void inspector_set_hosts_key(struct inspector *in, const char *key)
 	pthread_mutex_unlock(&in->mutex);
 }
 
+struct restore_watch *inspector_restore_watch(const struct inspector *in)
+{
+	return in->restore_watch;
+}
+
 struct json *inspector_report(struct inspector *in, int64_t known_id)
 {
 	struct json *copy = NULL;
@@ -175,9 +179,10 @@ enum db_err inspector_create(struct inspector **out, const struct supervisor_env
 	in->has_next = true;
 	in->probe.stopping = &in->thread.stopping;
 	set_report(in, setup_new_report(&env->config));
-	if (restore_watch_create(&in->restore_watch, &env->config, em) != DB_OK)
+	if (restore_watch_create(&in->restore_watch, env, em) != DB_OK ||
+	    thread_start(&in->thread, "inspector", 0, run, in, em) != DB_OK)
 		return em->err;
-	return thread_start(&in->thread, "inspector", 0, run, in, em);
+	return restore_watch_start(in->restore_watch, &in->thread, em);
 }
 
 void inspector_free(struct inspector *in)

@@ -1,204 +1,277 @@
 /* restore_watch.c - see restore_watch.h. */
 #include "supervisor/setup/restore_watch.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <unistd.h>
 
-#include "common/archive/later_writes.h"
+#include "common/archive/cluster_record.h"
+#include "common/archive/restore_point.h"
+#include "common/archive/round_state.h"
+#include "common/archive/stored_tokens.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
-#include "common/base/hex.h"
-#include "common/base/thread.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/origin_file.h"
+#include "supervisor/datadir/owner_identity.h"
+#include "supervisor/setup/files.h"
 
-#define TICK_MS       1000u
-#define INTERVAL_MS   86400000u
-#define RETRY_MS      1000u /* is added to the pause with each repetition */
-#define RETRY_MAX_MS  30000u
-#define NOTICE_MAX_MS 600000u
-#define TIMEOUT_MS    5000u /* for the first listing, which is short */
-#define ID_LEN        32u
+#define TICK_MS      250u
+#define RETRY_MS     1000u /* is added to the pause with each repetition */
+#define RETRY_MAX_MS 30000u
+#define FINISH_MS    4000u /* the service manager's watchdog is not served meanwhile */
+#define ATTEMPTS     3
 
-/* The other clusters at archive.url. */
-struct place {
-	struct bucket *bucket;
-	struct json *ids;
+struct task {
+	int64_t stamp;    /* of what it depends on; a change makes it due */
+	bool has_changed; /* the stamp, since the last success */
+	uint64_t due_ms;
+	unsigned repeats;
+	uint64_t failing_ms; /* since when it has had no result; 0: it has one */
+	struct errmsg error;
 };
 
 struct restore_watch {
 	struct thread thread;
-
-	/* Only the thread uses these. */
+	struct thread *reader;
 	struct cluster_config config;
-	uint64_t deadline_ms; /* of the current request */
-	uint64_t due_ms;
-	unsigned repeats;
-	struct catalog_origin origin;
-	bool knows_origin;         /* it may know that there is none */
-	struct errmsg later;       /* the last result of later_writes.h that was no error */
-	char later_id[ID_LEN + 1]; /* the cluster that it is about */
-	uint64_t measured_ms;      /* when that was; 0: never */
-	struct errmsg unread;      /* why there is no such result yet */
+	const char *token_file;
+	atomic_uint_fast64_t term;     /* of the last master that has served */
+	atomic_uint_fast64_t hole_lsn; /* that it has reported */
+	atomic_bool is_writer;         /* it is on this host, and archives */
+	bool is_local;                 /* it is on this host; only the loop thread uses this */
+
+	/* Only the thread uses these, and after its end restore_watch_finish(). */
+	struct bucket *bucket;
+	uint64_t deadline_ms; /* 0: the requests end with the thread */
+	struct task upload, check;
+	struct errmsg obstacle, later_writes; /* the last result of the check */
 
 	pthread_mutex_t mutex; /* guards what follows */
 	struct json *faults;
 };
 
-static bool is_notice(const struct restore_watch *w)
-{
-	return w->later.err != DB_OK && (w->origin.has_target || w->later.err == DB_EXISTS);
-}
-
-/* A notice may stay for good, so its checks become rare. */
-static void schedule_next(struct restore_watch *w, bool soon)
-{
-	const unsigned max_ms = is_notice(w) ? NOTICE_MAX_MS : RETRY_MAX_MS;
-
-	w->repeats = soon ? MIN(w->repeats + 1, max_ms / RETRY_MS) : 0;
-	w->due_ms = clock_mono_ms() + (soon ? w->repeats * RETRY_MS : INTERVAL_MS);
-}
-
-/* ---- listing the clusters */
-
 static bool is_cancelled(void *arg)
 {
 	const struct restore_watch *w = arg;
 
-	return atomic_load(&w->thread.stopping) || clock_mono_ms() > w->deadline_ms;
+	return w->deadline_ms != 0 ? clock_mono_ms() > w->deadline_ms : atomic_load(&w->thread.stopping);
 }
 
-static void add_if_other(struct json *ids, const char *name, const uint8_t own_id[16])
-{
-	char id[ID_LEN + 1];
-	uint8_t bytes[ID_LEN / 2];
-
-	snprintf(id, sizeof(id), "%s", name);
-	if (strcspn(name, "/") == ID_LEN && hex_parse(bytes, sizeof(bytes), id) &&
-	    memcmp(bytes, own_id, sizeof(bytes)) != 0)
-		json_add_string(ids, NULL, id);
-}
-
-/* Call close_place() also after an error. */
-static enum db_err open_place(struct place *p, struct restore_watch *w, struct errmsg *em)
+static enum db_err open_bucket(struct restore_watch *w, struct errmsg *em)
 {
 	struct bucket_options options = archive_bucket_options(&w->config);
-	struct bucket_listing listing = {0};
-	enum db_err err;
 
-	options.attempts = 3;
+	options.attempts = ATTEMPTS;
 	options.cancelled = is_cancelled;
 	options.arg = w;
-	*p = (struct place){.ids = json_new_array()};
-	w->deadline_ms = clock_mono_ms() + TIMEOUT_MS;
-	err = bucket_open(&p->bucket, &options, em);
-	if (err == DB_OK)
-		err = bucket_list(p->bucket, &(struct bucket_query){.folders = true}, &listing, em);
-	w->deadline_ms = UINT64_MAX;
-	for (size_t i = 0; i < listing.count; i++)
-		add_if_other(p->ids, listing.entries[i].name, w->config.cluster_id);
-	bucket_listing_fini(&listing);
-	return err == DB_CLOSED ? errmsg_set(em, DB_TIMEOUT, "the store does not respond") : err;
+	return w->bucket != NULL ? DB_OK : bucket_open(&w->bucket, &options, em);
 }
 
-static void close_place(struct place *p)
+/* ---- the record and the tokens */
+
+/* Returns true if the record has changed. */
+static bool add_members(struct catalog *own)
 {
-	bucket_close(p->bucket);
-	json_free(p->ids);
+	char place[CONFIG_ADDRESS_MAX];
+	struct coordinator_state stored;
+	bool has_changed = false;
+
+	if (coordinator_read(DATADIR_TERM, &stored, NULL) != DB_OK || !members_name_hosts(&stored.members))
+		return false;
+	for (const struct members_entry *e = stored.members.entries; e < stored.members.entries + MEMBERS_MAX; e++) {
+		config_host_address(e->host, e->endpoint_port, place);
+		has_changed |=
+		    members_present(e->state) && owner_hashes_add_place(&own->record.owner, own->cluster_id, place);
+	}
+	return has_changed;
 }
 
-/* ---- searching */
-
-static enum db_err search_others(struct restore_watch *w, const struct place *archive, struct errmsg *em)
+/* A host that has joined under an older release finds the origin only in the backups. */
+static enum db_err create_record(struct catalog *own, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 
-	for (const struct json *v = json_first(archive->ids); v != NULL && err == DB_OK; v = json_next(v))
-		if ((err = later_writes_check_other(&w->origin, archive->bucket, json_as_string(v), em)) == DB_EXISTS)
-			snprintf(w->later_id, sizeof(w->later_id), "%s", json_as_string(v));
+	if (!origin_file_read(&own->record.origin) && (err = catalog_list(own, em)) == DB_OK &&
+	    (err = catalog_load_intact(own, false, em)) == DB_OK && catalog_origin_of(own) != NULL)
+		own->record.origin = *catalog_origin_of(own);
+	own->record.loaded = true;
 	return err;
 }
 
-/* The results are those of later_writes.h. DB_BUSY: the last one stands. */
-static enum db_err search_bucket(struct restore_watch *w, const struct place *archive, struct errmsg *em)
+static enum db_err upload_record(const struct restore_watch *w, struct catalog *own, struct errmsg *em)
 {
-	char id[ID_LEN + 1];
+	struct owner owner;
+	bool has_changed;
+	enum db_err err = owner_identity_read(&owner, &w->config, w->token_file, NULL, em);
+
+	if (err == DB_OK)
+		err = cluster_record_load(own, em);
+	if (err == DB_OK && !own->record.loaded)
+		err = create_record(own, em);
+	if (err != DB_OK)
+		return err;
+	has_changed = owner_hashes_add(&own->record.owner, own->cluster_id, &owner);
+	return add_members(own) || has_changed ? cluster_record_store(own, em) : DB_OK;
+}
+
+/* Without a file, an empty list replaces the stored one. If nothing has changed, only a lost object is sent again. */
+static enum db_err upload_tokens(const struct restore_watch *w, const struct catalog *own, struct errmsg *em)
+{
+	struct token_file tokens = {0};
+	struct object_keys keys;
+	enum db_err err = object_keys_load(&keys, w->config.archive.key_file, em);
+
+	if (err != DB_OK)
+		return err;
+	err = w->upload.has_changed ? DB_NOTFOUND : stored_tokens_get(own, &keys, &tokens, em);
+	if (catalog_is_damage(err) &&
+	    ((err = token_file_load(&tokens, DATADIR_TOKENS, own->cluster_id, em)) == DB_OK || err == DB_NOTFOUND))
+		err = stored_tokens_put(own, &keys, &tokens, em);
+	token_file_fini(&tokens);
+	return err;
+}
+
+static enum db_err upload(struct restore_watch *w, struct errmsg *em)
+{
+	struct catalog own = {.bucket = w->bucket};
 	enum db_err err;
 
-	if (json_count(archive->ids) == 0)
-		return DB_OK;
-	if (!w->knows_origin &&
-	    (err = later_writes_read_origin(&w->origin, archive->bucket, w->config.cluster_id, em)) != DB_OK)
-		return err;
-	w->knows_origin = true;
-	if (w->origin.lsn == 0)
-		return DB_OK;
-	if (w->later.err != DB_OK && setup_list_has(archive->ids, w->later_id) &&
-	    clock_mono_ms() - w->measured_ms < INTERVAL_MS)
-		return DB_BUSY;
-	hex_format(id, w->origin.cluster_id, sizeof(w->origin.cluster_id));
-	if (!setup_list_has(archive->ids, id))
-		return search_others(w, archive, em);
-	if ((err = later_writes_check_bucket(&w->origin, archive->bucket, em)) == DB_DIVERGED)
-		memcpy(w->later_id, id, sizeof(id));
+	memcpy(own.cluster_id, w->config.cluster_id, sizeof(own.cluster_id));
+	if ((err = upload_record(w, &own, em)) == DB_OK)
+		err = upload_tokens(w, &own, em);
+	catalog_fini(&own);
 	return err;
 }
 
-static void check_last_restore(struct restore_watch *w)
+static int64_t upload_stamp(const struct restore_watch *w)
 {
-	struct place archive = {0};
-	struct errmsg em = {0};
-	bool is_listed = false;
-	enum db_err err = DB_OK;
+	return setup_file_stamp(DATADIR_TOKEN) ^ setup_file_stamp(DATADIR_TOKENS) / 2 ^
+	       setup_file_stamp(DATADIR_TERM) / 4 ^ setup_file_stamp(w->config.archive.key_file) / 8;
+}
 
-	if (!w->knows_origin) /* a host that has joined under an older release reads it from the backups instead */
-		w->knows_origin = origin_file_read(&w->origin);
-	if (w->config.archive.dir[0] != '\0' && w->knows_origin) {
-		err = later_writes_check_dir(&w->origin, w->config.archive.dir, &em);
-	} else if (w->config.archive.url[0] != '\0') {
-		is_listed = (err = open_place(&archive, w, &em)) == DB_OK;
-		if (is_listed)
-			err = search_bucket(w, &archive, &em);
-		close_place(&archive);
+/* ---- the check */
+
+static enum db_err read_clusters(const struct restore_watch *w, struct catalogs *all, struct errmsg *em)
+{
+	struct bucket_listing folders = {0};
+	enum db_err err = bucket_list(all->bucket, &(struct bucket_query){.folders = true}, &folders, em);
+
+	if (err == DB_OK)
+		err = catalogs_take_listing(all, &folders, em);
+	bucket_listing_fini(&folders);
+	if (err == DB_OK)
+		err = catalogs_add(all, w->config.cluster_id, em);
+	return err == DB_OK ? catalogs_read(all, false, em) : err;
+}
+
+/* A new cluster stores its first objects, and adds a new host to its record, within moments. */
+static bool is_early(const struct restore_watch *w, const struct catalog *own, const struct owner *asker)
+{
+	const bool is_empty = !own->has_log && own->backups.count == 0 && own->record.started_us == 0;
+
+	if (w->deadline_ms != 0) /* The nodes have stopped, and said so if they had anything to store. */
+		return is_empty;
+	return (is_empty || !owner_hashes_have_place(&own->record.owner, own->cluster_id, asker->place)) &&
+	       clock_mono_ms() - w->check.failing_ms < archive_lag_limit_ms(&w->config) / 2;
+}
+
+static enum db_err check(struct restore_watch *w, struct errmsg *em)
+{
+	struct catalogs all = {.bucket = w->bucket};
+	struct owner asker;
+	const struct restore_query query = {&asker, w->config.cluster_id, {.until = REPLAY_TO_END}};
+	struct errmsg obstacle = {0};
+	enum db_err err = owner_identity_read(&asker, &w->config, w->token_file, NULL, em);
+
+	if (err == DB_OK)
+		err = read_clusters(w, &all, em);
+	if (err == DB_OK && restore_point_check(&all, &query, &(struct restore_point){0}, &obstacle) != DB_OK &&
+	    is_early(w, catalogs_find(&all, w->config.cluster_id), &asker))
+		err = errmsg_set(em, DB_BUSY, "%s", obstacle.text);
+	if (err == DB_OK) {
+		w->obstacle = obstacle;
+		w->later_writes.err = restore_point_check_origin(&all, w->config.cluster_id, &w->later_writes);
 	}
-	em.err = err;
-	w->unread.err = DB_OK;
-	if (err == DB_OK || err == DB_DIVERGED || err == DB_EXISTS) {
-		w->later = em;
-		w->measured_ms = clock_mono_ms();
-	} else if (w->measured_ms == 0 && err != DB_NOTFOUND && (is_listed || w->knows_origin)) {
-		/* Otherwise the cluster may not be a restored one, and bucket_probe.h reports the store. */
-		w->unread = em;
-	}
-	schedule_next(w, err != DB_OK);
+	catalogs_fini(&all);
+	return err;
+}
+
+static bool has_findings(const struct restore_watch *w)
+{
+	return w->obstacle.err != DB_OK || w->later_writes.err != DB_OK;
+}
+
+/* A backup may end a finding. */
+static int64_t check_stamp(const struct restore_watch *w)
+{
+	return (int64_t)(w->term << 32 ^ w->hole_lsn) ^ (has_findings(w) ? setup_file_stamp(ROUND_STATE_PATH) : 0);
 }
 
 /* ---- the thread */
 
+static void run_task(struct restore_watch *w, struct task *t,
+		     enum db_err (*work)(struct restore_watch *, struct errmsg *))
+{
+	bool repeats;
+
+	if (t->failing_ms == 0)
+		t->failing_ms = clock_mono_ms();
+	t->error.err = open_bucket(w, &t->error) == DB_OK ? work(w, &t->error) : t->error.err;
+	if (t->error.err == DB_CLOSED)
+		errmsg_set(&t->error, DB_TIMEOUT, "the store does not respond");
+	if (t->error.err == DB_OK)
+		t->failing_ms = 0;
+	t->has_changed &= t->error.err != DB_OK;
+	repeats = t->error.err != DB_OK || (t == &w->check && has_findings(w));
+	t->repeats = repeats ? MIN(t->repeats + 1, RETRY_MAX_MS / RETRY_MS) : 0;
+	t->due_ms =
+	    clock_mono_ms() + MIN(repeats ? t->repeats * RETRY_MS : UINT64_MAX, w->config.archive.backup_interval_ms);
+}
+
+static bool is_due(struct task *t, int64_t stamp)
+{
+	const bool has_changed = stamp != t->stamp;
+
+	t->stamp = stamp;
+	t->has_changed |= has_changed;
+	return has_changed || clock_mono_ms() >= t->due_ms;
+}
+
+static bool has_failed_long(const struct restore_watch *w, const struct task *t)
+{
+	return t->error.err != DB_OK && clock_mono_ms() - t->failing_ms > archive_lag_limit_ms(&w->config);
+}
+
+static const char *remedy_of(const struct errmsg *obstacle)
+{
+	return obstacle->err == DB_EXISTS ? ". Stop the other cluster, and move its folder out of the archive" : "";
+}
+
 static void publish(struct restore_watch *w)
 {
 	struct json *faults = json_new_array();
-	const char *setting = w->config.archive.dir[0] != '\0' ? "archive.dir" : "archive.url";
+	bool has_changed;
 
-	if (w->later.err != DB_OK)
-		setup_add_cluster_fault(faults, is_notice(w) ? "archive_forked" : "archive_has_later_writes", setting,
-					"%s", w->later.text);
-	if (w->unread.err != DB_OK)
-		setup_add_fault(faults, "archive_unchecked", setting,
-				"%s may have later writes than this cluster was restored with, but cannot be read: %s",
-				setting, w->unread.text);
+	if (w->obstacle.err != DB_OK)
+		setup_add_cluster_fault(faults, "not_restorable", "archive.url",
+					"this cluster cannot be restored: %s%s", w->obstacle.text,
+					remedy_of(&w->obstacle));
+	if (w->is_writer && has_failed_long(w, &w->upload))
+		setup_add_cluster_fault(faults, "not_restorable", "tokens",
+					"the tokens cannot be stored in the bucket: %s", w->upload.error.text);
+	if (w->later_writes.err != DB_OK)
+		setup_add_cluster_fault(faults, "archive_has_later_writes", "archive.url", "%s", w->later_writes.text);
+	if (has_failed_long(w, &w->check))
+		setup_add_fault(faults, "archive_unchecked", "archive.url", "cannot tell what a restore would give: %s",
+				w->check.error.text);
 	pthread_mutex_lock(&w->mutex);
+	has_changed = json_count(faults) != json_count(w->faults);
 	json_free(w->faults);
 	w->faults = faults;
 	pthread_mutex_unlock(&w->mutex);
-}
-
-static bool may_be_restored(void)
-{
-	return access(DATADIR_ORIGIN, F_OK) == 0 || access(DATADIR_HOSTS_KEY, F_OK) == 0;
+	if (has_changed)
+		thread_wake(w->reader);
 }
 
 static void run(void *arg)
@@ -206,11 +279,29 @@ static void run(void *arg)
 	struct restore_watch *w = arg;
 
 	do {
-		if (clock_mono_ms() >= w->due_ms && may_be_restored()) {
-			check_last_restore(w);
-			publish(w);
-		}
+		if (w->is_writer && is_due(&w->upload, upload_stamp(w)))
+			run_task(w, &w->upload, upload);
+		if (is_due(&w->check, check_stamp(w)))
+			run_task(w, &w->check, check);
+		publish(w);
 	} while (thread_tick(&w->thread, TICK_MS));
+}
+
+/* ---- the loop thread */
+
+/* A master that archives has found that the bucket holds its own history. */
+void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster, uint64_t now_ms)
+{
+	const struct cluster_view view = cluster_view(cluster);
+	struct cluster_node_view master;
+
+	if (view.master == CLUSTER_NOBODY || !(master = cluster_node_view(cluster, view.master, now_ms)).status.ready)
+		return;
+	w->term = view.term;
+	w->is_local = master.local;
+	w->hole_lsn = master.status.archive.hole_lsn;
+	w->is_writer =
+	    master.local && master.status.archive.error[0] == '\0' && master.status.archive.archived_lsn != 0;
 }
 
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
@@ -221,15 +312,43 @@ void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
 	pthread_mutex_unlock(&w->mutex);
 }
 
-enum db_err restore_watch_create(struct restore_watch **out, const struct cluster_config *config, struct errmsg *em)
+/* If the store does not respond, the last result stands. A master that has stopped without a failure has archived. */
+enum db_err restore_watch_finish(struct restore_watch *w, bool is_last, struct errmsg *em)
+{
+	if (!w->thread.started)
+		return DB_OK;
+	thread_stop(&w->thread);
+	w->deadline_ms = clock_mono_ms() + FINISH_MS;
+	w->is_writer |= is_last && w->is_local;
+	if (w->is_writer && (is_due(&w->upload, upload_stamp(w)) || w->upload.has_changed))
+		run_task(w, &w->upload, upload);
+	if (!is_last)
+		return DB_OK;
+	if (w->is_writer && w->upload.has_changed)
+		return errmsg_set(em, DB_GAP, "the tokens cannot be stored in the bucket: %s", w->upload.error.text);
+	if (w->obstacle.err != DB_OK || w->check.error.err != DB_OK)
+		run_task(w, &w->check, check);
+	return w->obstacle.err == DB_OK ? DB_OK : errmsg_set(em, DB_GAP, "%s", w->obstacle.text);
+}
+
+/* ---- life */
+
+enum db_err restore_watch_create(struct restore_watch **out, const struct supervisor_env *env, struct errmsg *em)
 {
 	struct restore_watch *w = *out = calloc(1, sizeof(*w));
 
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory to check the archive");
 	pthread_mutex_init(&w->mutex, NULL);
-	w->config = *config;
-	return thread_start(&w->thread, "restore-watch", 0, run, w, em);
+	w->config = env->config;
+	w->token_file = env->token_file;
+	return DB_OK;
+}
+
+enum db_err restore_watch_start(struct restore_watch *w, struct thread *reader, struct errmsg *em)
+{
+	w->reader = reader;
+	return w->config.archive.url[0] != '\0' ? thread_start(&w->thread, "restore-watch", 0, run, w, em) : DB_OK;
 }
 
 void restore_watch_free(struct restore_watch *w)
@@ -237,6 +356,7 @@ void restore_watch_free(struct restore_watch *w)
 	if (w == NULL)
 		return;
 	thread_stop(&w->thread);
+	bucket_close(w->bucket);
 	json_free(w->faults);
 	pthread_mutex_destroy(&w->mutex);
 	free(w);

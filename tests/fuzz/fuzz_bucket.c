@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "common/archive/catalog.h"
+#include "common/archive/cluster_record.h"
 #include "common/archive/log_objects.h"
 #include "common/bucket/listing.h"
 #include "common/bucket/response.h"
@@ -94,7 +95,7 @@ static void fuzz_object(const uint8_t *data, size_t size)
 	buf_fini(&content);
 }
 
-/* The input is the lines of a listing, and then a description with and without a correct checksum. */
+/* The input is the lines of a listing, and then a description or a record, with and without a correct checksum. */
 static void fuzz_catalog(const uint8_t *data, size_t size)
 {
 	struct bucket_entry entries[16];
@@ -115,6 +116,8 @@ static void fuzz_catalog(const uint8_t *data, size_t size)
 	buf_printf(&text, ",\n  \"checksum\": \"%016" PRIx64 "\"\n}\n", (uint64_t)XXH3_64bits(data, size));
 	if (catalog_decode(&b, &text, NULL) == DB_OK)
 		FUZZ_CHECK(b.info.pos.lsn == 0 && catalog_pieces(&b.info) <= UINT32_MAX);
+	FUZZ_CHECK((cluster_record_decode(&c.record, &text, NULL) == DB_OK) == c.record.loaded);
+	FUZZ_CHECK(c.record.owner.tokens.count <= OWNER_HASHES_MAX && c.record.owner.places.count <= OWNER_HASHES_MAX);
 	buf_fini(&text);
 }
 

@@ -3,6 +3,7 @@ import json
 import os
 import shutil
 import subprocess
+import uuid
 
 from support.backups import look_into
 
@@ -59,6 +60,15 @@ class Archive:
         output = self.restore(*options, code=code, **more)
         assert not os.path.exists(self.directory) and not os.path.exists(self.directory + ".restoring")
         return output
+
+
+def lose_disk(c):
+    """Leaves the stopped cluster's host with its settings, and nothing else."""
+    shutil.rmtree(c.data_dir)
+    os.mkdir(c.data_dir)
+    c.config["cluster"] = uuid.uuid4().hex
+    c.write_config()
+    return c
 
 
 def last_round(c):

@@ -291,16 +291,17 @@ class Cluster:
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, env=self.environment(),
                               timeout=timeout_s * self.ctx.patience, check=False)
 
-    def stop(self):
-        """The orderly stop; every process is gone when it returns."""
+    def stop(self, code=0):
+        """The orderly stop; every process is gone when it returns. code: 1 if writes must stay unarchived."""
         pids = self.pids()
         done = self.command("stop")
-        assert done.returncode == 0, "stop: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
+        assert done.returncode == code, "stop: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
         if self.supervisor is not None:
             self.supervisor.wait(timeout=20 * self.ctx.patience)
             assert self.supervisor.returncode == 0, "the supervisor ended with %s" % self.supervisor.returncode
             self.supervisor = None
         self.wait(lambda: not any(alive(p) for p in pids.values()), 10, "the nodes' processes to end")
+        return done.stderr
 
     def kill_all(self):
         """kill -9 of everything at once, and of what the supervisor was just starting."""

@@ -8,7 +8,7 @@ from support.year_site import edited
 
 REHEARSAL = ("start/production.md", "Rehearse a failure and a restore")
 SETUP_NOTICES = {"settings_differ", "restart_pending", "reload_pending", "token_file_outdated", "token_expiring",
-                 "restore_from_outdated", "archive_forked", "certificate_name_dropped", "certificate_lacks_host"}
+                 "restore_from_outdated", "certificate_name_dropped", "certificate_lacks_host"}
 STABLE_CHARS = 40  # The rest of a message may have a duration, which changes.
 
 

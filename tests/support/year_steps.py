@@ -8,7 +8,8 @@ import re
 import shutil
 import ssl
 
-from support.service_hosts import copy_setup, home, install_on_all, mount_empty_disk, start_service, try_on, type_on
+from support.service_hosts import (copy_setup, home, install_on_all, mount_empty_disk, start_service, try_on,
+                                   try_start_service, type_on)
 from support.year_checks import REHEARSAL, await_archived, await_cause, await_status, make_master, response_status
 from support.year_mistakes import FILES, KINDS, install, leave, mend
 from support.year_site import edited
@@ -252,20 +253,18 @@ def lose_all_disks(site, _, mistake):
         site.await_backup()
         await_archived(site)
         empty_all_disks(site)
-        start_all(site)
-        if mistake:  # The manual's way to keep only the later writes.
-            await_cause(site, "archive_has_later_writes", site.archive_url)
-            folder = "/%s/" % site.hosts[1].status()["cluster"]
+        if mistake:
+            for host in site.hosts:
+                try_start_service(host)
+            site.wait(lambda: any(host.supervisor is None or host.supervisor.poll() == 2 for host in site.hosts),
+                      "the refusal of the former archive")
             empty_all_disks(site)
-            for name in site.store.names(folder):
-                del site.store.objects[name]
             for host in site.hosts:
                 copy_setup(host)
             install_on_all(site.hosts.all, site.steps["install"])
             site.hosts.wait_voters(*site.hosts)
-        site.former_tokens += [token for name, token in site.tokens.items() if name != "first"]
-        site.add_tokens()
-        site.application.deploy()
+        else:
+            start_all(site)
         site.application.check_rows(note for note, in site.hosts[1].query("SELECT note FROM drill").rows)
     site.await_backup()
 

@@ -96,6 +96,22 @@ def bad_objects_are_named_and_nothing_is_deleted(ctx, encrypted):
 
 
 @scenario(start=False)
+def a_damaged_old_description_stops_neither_the_list_nor_the_retention(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = a.started()
+    oldest, = s3.names(".json")
+    insert(c, 0)
+    a.back_up(c)
+    s3.objects[oldest] = b"damaged"
+    assert [b.get("damaged") for b in a.clusters()[0]["backups"]] == [True, None]
+    assert "its description is damaged" in a.run("archive", "list", "--from", a.url)
+    c.wait(lambda: c.ok("REPLACE INTO t VALUES (1, random())") and a.back_up(c, keep_ms=1000)
+           and oldest not in s3.objects, 30, "the retention")
+    assert a.rows() == [0, 1]
+
+
+@scenario(start=False)
 def rounds_follow_the_writes_and_old_objects_expire(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3, backup_interval_ms=1000, keep_ms=1000)

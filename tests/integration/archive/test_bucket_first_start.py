@@ -44,7 +44,7 @@ def one_command_line_before_and_after_a_disaster(ctx):
     origins = {c["cluster"]: c["origin"] for c in a.clusters()}
     old, new = first.config["cluster"], second.config["cluster"]
     assert origins == {old: None, new: {"cluster": old, "lsn": lsn}}, origins
-    os.unlink(os.path.join(second.data_dir, "origin"))  # as on a host that has joined later
+    os.unlink(os.path.join(second.data_dir, "origin"))  # as on a host that has joined under an older release
 
     def deny_descriptions(_, kind, key):
         if kind == "PUT" and "/backups/" in key:
@@ -73,8 +73,8 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     insert(first, 1)
     first.stop()
     c = a.cluster()
-    for kind, text in (("LIST", "looks for an existing cluster"), ("GET", "restores the cluster")):
-        s3.fail("hang", kind=kind)
+    for kind, key, text in (("LIST", "", "looks for an existing cluster"), ("GET", ".gz", "restores the cluster")):
+        s3.fail("hang", kind=kind, key=key)
         c.start_supervisor("--restore-from", a.url)
         c.wait(lambda: text in c.command("status").stdout, 20, "the status to name the wait")
         assert c.command("status").returncode != 3

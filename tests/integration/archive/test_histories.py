@@ -51,12 +51,12 @@ def an_old_disk_leaves_the_bucket_alone(ctx, durability):
     c.stop()
     objects = dict(s3.objects)
     s3.fail(403)  # so the old disk is in a later term when it first sees the archive
-    old.start().stop()
+    old.start().stop(code=1)
     s3.heal()
     await_refusal(old.start())
     old.wait(lambda: old.ok("UPDATE t SET v = randomblob(500000)") and old.node_status("node1")["first_lsn"] > last + 1,
              30, "the log to be trimmed")
-    old.stop()
+    assert CONFLICT in old.stop(code=1)
     await_refusal(old.start())
     assert CONFLICT in a.back_up(old, code=1, keep_ms=1000) and CONFLICT in old.node_status("node1")["backup_error"]
     assert CONFLICT in a.run("backup", "--data-dir", old.data_dir, "--all-partitions", "--to", a.url, code=1)
@@ -134,30 +134,3 @@ def recover_overrides_the_records_that_it_gives_up(ctx):
     assert c.command("stop").returncode == 0
     insert(c.start(), 2)
     assert a.rows() == [2] and "two histories" in a.restore()
-
-
-@scenario(start=False, timeout_s=120)
-def a_drill_is_reported_and_does_not_hide_earlier_moments(ctx):
-    s3 = S3Mock(ctx)
-    a = Archive(ctx, s3, backup_interval_ms=1000)
-    c = a.started()
-    lsn, moment = insert(c, 0), time.time()
-    insert(c, 1)
-    drill = a.cluster()
-    drill.start_supervisor("--restore-from", a.url)
-    drill.wait_ready()
-    await_backup(drill, insert(drill, 7))
-    assert last_round(drill)["error"] == ""
-    drill.stop()
-    name = drill.config["cluster"]
-    c.wait(lambda: name in c.node_status("node1").get("backup_error", ""), 30, "the report")
-    assert name in a.restore()
-    for n in (2, 3):
-        assert "verified cluster " + c.config["cluster"] in a.run("archive", "verify", "--data-dir", c.data_dir)
-        assert a.rows("--to-time", moment) == a.rows("--to-lsn", lsn) == [0]
-        await_backup(c, insert(c, n))
-        assert name in last_round(c)["error"]
-    for key in s3.names(name):
-        del s3.objects[key]
-    c.wait(lambda: "backup_error" not in c.node_status("node1"), 30, "the report to end")
-    assert a.rows() == [0, 1, 2, 3]

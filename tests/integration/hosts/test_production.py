@@ -81,7 +81,7 @@ def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
             start_service(host)
         await_health(hosts)
         assert lost.query("SELECT note FROM drill").rows == [["before"], ["after"]]
-    assert lost.client().request("GET", "/metrics", token=token).http == 401, "the page says that tokens are lost"
+    assert lost.client().request("GET", "/metrics", token=token).http == 200, "the page says that tokens come back"
 
 
 @scenario(start=False, timeout_s=120, long=True)

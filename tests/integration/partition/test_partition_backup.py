@@ -172,7 +172,7 @@ def a_group_is_restored_from_a_bucket_to_a_recorded_cut(ctx):
     assert total() == total(url=s3.url("elsewhere")) == ACCOUNTS * (EACH + 1)
     assert "only partition 1 of a group" in a.refusal("--to-lsn", lsn, code=2)
     assert "only partition 2 of a group" in a.restore(url=a.url + "/partition5")
-    standby = a.cluster()
+    standby = ctx.cluster(replicas=0, settings={"archive": s3.settings("standby")})
     assert "only partition 1" in standby.command("run", "--restore-from", a.url).stderr
 
     # The restored group archives below the same prefix, and takes the old one's place there.

@@ -269,7 +269,7 @@ def a_copy_writes_to_no_bucket_or_sink(ctx):
     start_copy(copy)
     copy.ok(ADD % (1000, one))
     copy.wait(lambda: "displaced" in str(copy.node_status("node1")["archive"]), 30, "the archiver's refusal")
-    copy.stop()
+    assert "not archived" in copy.stop(code=1)
     assert not any(e.get("new", {}).get("n", 0) > 100 for e in events_of(hook.batches))
     first.start()
     lsn = g.ok(ADD % (1, one))["lsn"]

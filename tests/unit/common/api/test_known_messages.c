@@ -121,7 +121,6 @@ UNIT_TEST(our_texts_are_recognised_only_in_their_place)
 	    {MESSAGE_ARCHIVE_FENCED, "nothing is archived while this partition is outdated or displaced",
 	     "nothing is archived"},
 	    {MESSAGE_BACKUP_DAMAGED, "page 7 is damaged", "the node is busy"},
-	    {MESSAGE_BUCKET_RIVAL, "another cluster shares the bucket: x", "x: another cluster shares the bucket"},
 	    {MESSAGE_CUT_UNRECORDED, "cannot record a cut of the group: x", "x: cannot record a cut of the group"},
 	    {MESSAGE_FEED_UNSTORED, "partition 1 cannot store the change feed: x", "partition 1: timed out"},
 	    {MESSAGE_REBUILD_REFUSED, "FOREIGN KEY constraint failed: x", "FOREIGN KEY constraint failed; x"},

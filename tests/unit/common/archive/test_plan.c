@@ -84,34 +84,13 @@ UNIT_TEST(retention_keeps_the_window_and_the_newest_proved_backup)
 	UNIT_EQ(plan_oldest_kept(&backups, 5000, 999 * SECOND_US), &b[2]);
 }
 
-UNIT_TEST(a_cluster_is_current_until_it_has_a_successor)
+UNIT_TEST(a_damaged_backup_goes_once_a_later_one_has_expired)
 {
-	struct catalog_backup first = {0}, second = {.loaded = true, .origin = {.cluster_id = {1}, .lsn = 50}};
-	struct catalog c[] = {{.cluster_id = {1}, .backups = {&first, 1, 1}, .from_lsn = 1, .last_lsn = 50},
-			      {.cluster_id = {2}, .backups = {&second, 1, 1}, .from_lsn = 31, .last_lsn = 40},
-			      {.cluster_id = {3}, .last_lsn = 99}};
+	struct catalog_backup b[3] = {{.loaded = false},
+				      {.info.time_us = 20 * SECOND_US, .loaded = true},
+				      {.info.time_us = 30 * SECOND_US, .loaded = true, .proved = true}};
+	const struct catalog_backups backups = {.items = b, .count = 3};
 
-	CU_ASSERT(!plan_is_current(c, 3, 0) && plan_is_current(c, 3, 1) && !plan_is_current(c, 3, 2));
-	c[0].last_lsn = 51;
-	CU_ASSERT(plan_is_current(c, 3, 0) && plan_is_current(c, 3, 1));
-}
-
-UNIT_TEST(a_copy_that_has_outlived_the_original_is_no_staging_copy)
-{
-	const uint64_t day_us = 86400 * SECOND_US;
-	struct catalog_origin own = {.lsn = 50, .data_us = 10 * day_us, .restored_us = 90 * day_us};
-	struct catalog_backup b = {.loaded = true, .origin = {.lsn = 50, .restored_us = 20 * day_us}};
-
-	b.info.time_us = 20 * day_us;
-	b.created_us = 21 * day_us - 1;
-	CU_ASSERT(plan_is_earlier_copy(&own, &b));
-	b.created_us++;
-	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
-	own.data_us = 30 * day_us;
-	CU_ASSERT(plan_is_earlier_copy(&own, &b));
-	b.origin.lsn++; /* It has writes of the original that own lacks. */
-	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
-	b.origin.lsn--;
-	own.restored_us = b.info.time_us; /* It is the later one, or still writes. */
-	CU_ASSERT(!plan_is_earlier_copy(&own, &b));
+	CU_ASSERT(plan_oldest_kept(&backups, 5000, 24 * SECOND_US) == NULL);
+	UNIT_EQ(plan_oldest_kept(&backups, 5000, 25 * SECOND_US), &b[1]);
 }

@@ -1,0 +1,41 @@
+/*
+ * last_stop.h - the files in D/run with which a stopping host makes its nodes finish the archive, and learns the result.
+ *
+ * A node that is only restarted leaves the rest of the log to the next master. When its host stops, there may be none.
+ * So the master then archives all its commits, and so does any node if no master serves on another host. The nodes
+ * take turns. Each file tells its news by existing, so a full disk or a kill hides no failure.
+ */
+#ifndef GRIZZLY_COMMON_ARCHIVE_LAST_STOP_H
+#define GRIZZLY_COMMON_ARCHIVE_LAST_STOP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/err.h"
+
+/* The nodes have this long for the archive. With a handover and the rest of the stop, that fits into the 60 s of the
+ * systemd unit and the 55 s of the Helm chart. */
+#define LAST_STOP_MS 30000u
+
+/* ---- the supervisor, or `stop` in its place */
+
+/* Call it before the nodes get their signal. is_last: no master serves on another host. */
+enum db_err last_stop_begin(bool is_last, struct errmsg *em) MUST_CHECK;
+/* Removes the files. Call it at a start. */
+enum db_err last_stop_forget(struct errmsg *em) MUST_CHECK;
+/* DB_GAP: the stop has left writes that a restore lacks, and the message says which. Unless lsn is NULL, *lsn becomes
+ * the last of them, or 0 if that is not known. */
+enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em) MUST_CHECK;
+
+/* ---- a node */
+
+bool last_stop_has_begun(void);
+/* Waits for the other nodes of this host. Returns true if this one must archive, and it then has the turn until it
+ * closes *fd. Otherwise the host goes on, or another node archives, has done so, or has failed. */
+bool last_stop_await_turn(bool is_master, int *fd);
+/* Says why a restore lacks the writes up to lsn. The supervisor may call it too. */
+enum db_err last_stop_fail(uint64_t lsn, const char *why, struct errmsg *em) MUST_CHECK;
+/* Takes that back. After a master, no other node has anything to add. */
+enum db_err last_stop_succeed(bool is_master, struct errmsg *em) MUST_CHECK;
+
+#endif

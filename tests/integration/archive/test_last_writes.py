@@ -1,0 +1,147 @@
+"""A commit reaches the archive in time whoever is the master, or `status`, `archive verify` and `stop` say so."""
+import itertools
+import os
+import subprocess
+import time
+
+from support import network
+from support.buckets import Archive, await_backup
+from support.harness import scenario
+from support.host_checks import succeeds
+from support.peers import Peers
+from support.s3_mock import S3Mock
+
+NEVER_MS = 600000
+TABLE = "CREATE TABLE t(n INTEGER PRIMARY KEY, v)"
+
+
+def started(ctx, interval_ms=NEVER_MS, replicas=2):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = ctx.cluster(replicas=replicas, settings={"archive": dict(a.settings, interval_ms=interval_ms)}).start()
+    await_backup(c, 1)
+    c.wait(lambda: s3.names("/tokens"), 30, "the tokens")
+    c.ok(TABLE)
+    return s3, a, c
+
+
+def write(c, n):
+    return c.ok("INSERT INTO t(n) VALUES (?)", [n])["lsn"]
+
+
+def problems(c):
+    return {p["code"]: p["message"] for p in c.status()["problems"]}
+
+
+@scenario(start=False, tsan=True)
+def a_new_master_archives_at_once(ctx):
+    _, a, c = started(ctx)
+    lsn = write(c, 1)
+    c.kill(c.master())
+    c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20, "the former master's commit")
+    assert a.rows() == [1]
+
+
+@scenario(start=False, timeout_s=120)
+def a_long_lag_is_a_problem_that_no_failover_hides(ctx):
+    s3, a, c = started(ctx, interval_ms=20)
+    s3.fail("hang", kind="PUT", key="/log/")
+    write(c, 1)
+    c.wait(lambda: "too slow" in problems(c).get("archive_failing", ""), 20, "the problem")
+    assert "too slow" in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
+    succeeds(c.command("switchover"))
+    lag_ms = c.wait(lambda: c.node_status(c.master())["archive"]["lag_ms"], 20, "the new master's lag")
+    assert lag_ms > 5000
+    s3.heal()
+    c.wait(lambda: "archive_failing" not in problems(c), 20, "the problem to end")
+
+
+@scenario(start=False, tsan=True, timeout_s=120)
+def a_stop_waits_for_a_slow_store(ctx):
+    s3, a, c = started(ctx)
+    write(c, 1)
+    s3.fail(503, kind="PUT", key="/log/", times=5)
+    s3.hook = lambda _, kind, key: kind == "PUT" and not s3.rules[0]["times"] and time.sleep(3)
+    c.stop()
+    assert a.rows() == [1]
+
+
+@scenario(start=False, timeout_s=120, long=["hangs"], cases={"refuses": (403,), "hangs": ("hang",)})
+def a_stop_says_what_is_not_archived(ctx, fault):
+    s3, a, c = started(ctx)
+    lsn = write(c, 1)
+    s3.fail(fault)
+    assert "up to LSN %d, are not archived" % lsn in c.stop(code=1)
+    s3.heal()
+    assert "not archived" in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
+    c.start().stop()
+    assert a.rows() == [1] and "verified" in a.run("archive", "verify", "--data-dir", c.data_dir)
+
+
+@scenario(start=False, timeout_s=120)
+def a_signalled_supervisor_ends_with_a_code_that_causes_no_restart(ctx):
+    s3, _, c = started(ctx, replicas=0)
+    write(c, 1)
+    s3.fail(403)
+    c.supervisor.terminate()
+    with open(os.path.join(ctx.source_dir, "packaging", "grizzly.service.in")) as f:
+        final, = (line.split("=")[1].split() for line in f if line.startswith("RestartPreventExitStatus="))
+    assert c.supervisor.wait() == 3 and "3" in final and ctx.find_in_logs(["are not archived"])
+
+
+@scenario(start=False)
+def a_directory_is_verified(ctx):
+    directory = os.path.join(ctx.directory, "archive")
+    c = ctx.cluster(replicas=0, settings={"archive": {"dir": directory, "interval_ms": NEVER_MS}}).start()
+    lsn = c.ok(TABLE)["lsn"]
+    c.stop()
+
+    def verify():
+        return subprocess.run([c.supervisor_bin, "archive", "verify", "--data-dir", c.data_dir], text=True,
+                              capture_output=True, env=c.environment(), check=False)
+    assert verify().returncode == 0 and "to lsn=%d" % lsn in verify().stdout
+    folder = os.path.join(directory, c.config["cluster"])
+    with open(os.path.join(folder, max(os.listdir(folder))), "r+b") as f:
+        f.seek(-9, os.SEEK_END)
+        f.write(b"damaged")
+    assert verify().returncode == 1 and ".gza" in verify().stderr
+
+
+def three_hosts(ctx, **settings):
+    hosts = Peers(ctx, settings=settings)
+    s3 = S3Mock(ctx, address=network.address(network.CLIENTS))
+    a = Archive(ctx, s3)
+    for host in hosts:
+        host.variables.update(a.variables(interval_ms=NEVER_MS))
+    hosts.start()[1].ok(TABLE)
+    return s3, a, hosts
+
+
+@scenario(start=False, timeout_s=240, long=True, cases={"quorum": ("quorum",), "async": ("async",)})
+def a_shutdown_of_all_hosts_leaves_every_row_in_the_bucket(ctx, durability):
+    _, a, hosts = three_hosts(ctx, durability=durability)
+    for n, order in enumerate(itertools.permutations(hosts)):
+        write(hosts[1], n)
+        for host in order:
+            host.supervisor.terminate()
+        assert [host.supervisor.wait() for host in hosts] == [0, 0, 0]
+        assert a.rows() == list(range(n + 1))
+        hosts.start()
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def only_the_last_host_answers_for_the_archive(ctx):
+    s3, a, hosts = three_hosts(ctx)
+    write(hosts[1], 1)
+    s3.fail(403)
+    first = hosts.master()
+    first.stop()
+    second = hosts.master()
+    last, = hosts.others(second)
+    lsn = write(second, 2)
+    last.wait(lambda: last.node_status(last.own_node())["committed_lsn"] >= lsn, 20, "the replica's commit")
+    second.kill_all()
+    last.wait(lambda: not last.status()["master"], 20, "the loss of the master")
+    s3.heal()
+    last.stop()
+    assert a.rows() == [1, 2]
