@@ -48,6 +48,7 @@ def batches(build_dir, seed, seconds, is_sample):
                      for client in ("--driver", "--proxy"))
     read_committed, root = ([client + ["--path", path] for client in (driver, proxy)]
                             for path in ("/read-committed/", "/"))
+    disasters = [os.path.join(HERE, "disasters.py"), "--build-dir", build_dir, "--seed", str(seed)]
     invariants = [os.path.join(HERE, "invariants.py"), "--build-dir", build_dir, "--seed", str(seed)]
     changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
     groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
@@ -58,10 +59,12 @@ def batches(build_dir, seed, seconds, is_sample):
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
                               *changing_claims)
         client = dice.choice([driver, proxy, *read_committed, *root])
-        return [dice.choice(pairs) + [soak], [dice.choice(parallel), client, small_group],
+        return [dice.choice(pairs) + [soak, disasters + dice.choice([[], ["--hosts"]])],
+                [dice.choice(parallel), client, small_group],
                 [invariants + ["--faults", "8", "--transactions", "1000"]]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
             [three_hosts + ["--parallel"], proxy], read_committed, root, [invariants],
+            [disasters + ["--disasters", "24"], disasters + ["--disasters", "12", "--hosts"]],
             *([variant] for variant in groups)]
 
 

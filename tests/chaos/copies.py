@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import re
 import sqlite3
 import threading
@@ -158,13 +159,32 @@ class Archive(threading.Thread):
         path, = glob.glob(os.path.join(place, "node*", "main.db"))
         return read_file(path)
 
-    def check(self, lsn, tables):
-        c = self.c
-        c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20,
-               "the archive to reach LSN %d" % lsn)
-        for watcher in self.run_state.watchers:
+    def shut_down(self, hosts):
+        """Returns the complaints of `stop`. Only a gap excuses one."""
+        stops = [host.command("stop") for host in self.dice.sample(hosts, len(hosts))]
+        return ["stop: exit %d: %s" % (done.returncode, done.stderr) for done in stops
+                if done.returncode != 0 and "has a gap" not in done.stderr]
+
+    def end_in_disaster(self, lsn):
+        """An orderly shutdown must archive the last writes by itself. Nodes of another release do not promise that."""
+        c, run = self.c, self.run_state
+        hosts = [host for host in run.ctx.clusters if host.supervisor is not None]
+        is_orderly = self.dice.random() < 0.7 and not run.old_nodes
+        if not is_orderly:
+            c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20,
+                   "the archive to reach LSN %d" % lsn)
+        for watcher in run.watchers:
             watcher.look()
+        complaints = self.shut_down(hosts) if is_orderly else []
+        for host in hosts:
+            host.kill_all()
+            for path in glob.glob(os.path.join(host.data_dir, "node*", "")):
+                shutil.rmtree(path)
+        return complaints
+
+    def check(self, lsn, tables):
+        complaints = self.end_in_disaster(lsn)
         restored, gaps = self.restore(lsn), self.shown_gaps() | self.logged_gaps()
         print("\tarchive: %s from LSN %d to %d; gaps reported before %s" % (
             "not restored" if isinstance(restored, str) else "restored", self.backup_lsn, lsn, sorted(gaps) or "none"))
-        return check_restore(restored, tables, self.backup_lsn, gaps)
+        return complaints + check_restore(restored, tables, self.backup_lsn, gaps)
