@@ -31,6 +31,7 @@
 	X(DB_DIVERGED, "database differs from the master's")                                                           \
 	X(DB_UNAVAILABLE, "peer cannot be reached")                                                                    \
 	X(DB_TOO_OLD, "peer runs a release that is too old")                                                           \
+	X(DB_REFUSED, "refused by the object store")                                                                   \
 	X(DB_CLOSED, "closed")
 
 enum db_err {

@@ -284,7 +284,7 @@ static enum db_err request_object(struct bucket *b, struct request *rq, const ch
 	else
 		err = errmsg_set(&cause, DB_INVALID, "the name has an empty segment, \".\" or \"..\"");
 	if (err == DB_NOTFOUND && strcmp(rq->method, "GET") != 0)
-		err = rq->body != NULL ? DB_INVALID : DB_OK;
+		err = rq->body != NULL ? DB_REFUSED : DB_OK;
 	if (err != DB_OK)
 		buf_clear(rq->response.body);
 	rq->response.body = NULL;
@@ -335,6 +335,6 @@ enum db_err bucket_list(struct bucket *b, const struct bucket_query *query, stru
 	buf_fini(&page);
 	if (err != DB_OK)
 		bucket_listing_fini(out);
-	return report(b, "list", query->prefix != NULL ? query->prefix : "", err == DB_NOTFOUND ? DB_INVALID : err,
+	return report(b, "list", query->prefix != NULL ? query->prefix : "", err == DB_NOTFOUND ? DB_REFUSED : err,
 		      &cause, em);
 }

@@ -2,16 +2,18 @@
  * bucket.h - a blocking client for the objects below one prefix of an S3 bucket.
  *
  * Several threads may use one struct bucket at the same time; each request then has its own connection. All names are
- * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after a 5xx, a 409, a 429, a broken
- * connection or a stall of 20 s. After a 403, the client reads the credentials again and retries once.
+ * relative to the prefix, such as "CLUSTER/log/1.gz". A request is retried after an error that passes by itself
+ * (response.c), a broken connection or a stall of 20 s. After a 403, the client reads the credentials again and
+ * retries once.
  *
  * The requests have these results. The message names the object, the HTTP status and S3's error code. It is printable
  * and contains no secret.
  *   DB_OK
- *   DB_NOTFOUND     The bucket exists, but the object does not. Only bucket_get() returns this.
+ *   DB_NOTFOUND     The store says NoSuchKey. Only bucket_get() returns this.
  *   DB_UNAVAILABLE  The store was unreachable, stalled or failing in every attempt. A later call may succeed.
- *   DB_INVALID      An operator must act: the bucket is missing, or the credentials, the region, the certificate or
- *                   the clock is wrong, or the response is not S3's.
+ *   DB_REFUSED      The store refuses the request, its certificate is not trusted, or the response is not S3's. The
+ *                   cause may be here or there, and may pass, but not so surely that the request is retried.
+ *   DB_INVALID      This host's settings or credentials are unusable, so nothing was sent.
  *   DB_TOO_LARGE    The object or the listing exceeds its limit.
  *   DB_CLOSED       options.cancelled() returned true.
  *   DB_NOMEM

@@ -45,6 +45,11 @@ static enum db_err read_token(char token[CREDENTIALS_TOKEN_MAX], const char *pat
 	return err;
 }
 
+static bool is_passing(enum db_err err)
+{
+	return err == DB_UNAVAILABLE || err == DB_CLOSED || err == DB_NOMEM;
+}
+
 static enum db_err fetch(struct credentials *c, const struct bucket_options *options, const char *url,
 			 struct http_transfer t, const char *token, parser *parse, struct errmsg *em)
 {
@@ -66,7 +71,7 @@ static enum db_err fetch(struct credentials *c, const struct bucket_options *opt
 		err = parse(c, body.len > 0 ? (const char *)body.data : "", body.len, em);
 	http_blocking_fini(&client);
 	buf_fini(&body);
-	return err;
+	return err == DB_OK || is_passing(err) ? err : DB_REFUSED;
 }
 
 static enum db_err from_web_identity(struct credentials *c, const struct bucket_options *options,
@@ -149,6 +154,6 @@ enum db_err credentials_obtain(struct credentials *c, const struct bucket_option
 	if (err == DB_OK)
 		return DB_OK;
 	/* A missing file must not look like a missing object. */
-	em->err = err == DB_UNAVAILABLE || err == DB_CLOSED || err == DB_NOMEM ? err : DB_INVALID;
+	em->err = is_passing(err) || err == DB_REFUSED ? err : DB_INVALID;
 	return errmsg_context(em, "no credentials from %s", source);
 }

@@ -15,7 +15,8 @@
 #include "common/bucket/credentials.h"
 
 /* Sends one request at most. options->region must be set, and the other strings must be NULL or not empty.
- * em must not be NULL. DB_UNAVAILABLE: a later call may succeed. DB_INVALID, DB_CLOSED, DB_NOMEM. */
+ * em must not be NULL. DB_UNAVAILABLE: a later call may succeed. DB_REFUSED: a service gives none.
+ * DB_INVALID, DB_CLOSED, DB_NOMEM. */
 enum db_err credentials_obtain(struct credentials *c, const struct bucket_options *options,
 			       struct errmsg *em) MUST_CHECK;
 /* Returns NULL if the variable is unset or empty. */

@@ -53,7 +53,7 @@ static enum db_err add_object(void *arg, struct errmsg *em)
 
 	if (p->key[0] == '\0' || !integer_parse(p->size, 0, UINT64_MAX, &entry.size) ||
 	    !time_text_parse(p->modified, &entry.modified_us))
-		return errmsg_set(em, DB_INVALID, "the store's listing has a malformed <Contents>");
+		return errmsg_set(em, DB_REFUSED, "the store's listing has a malformed <Contents>");
 	err = add(p->listing, p->key, entry, em);
 	p->key[0] = p->size[0] = p->modified[0] = '\0';
 	return err;
@@ -65,7 +65,7 @@ static enum db_err add_folder(void *arg, struct errmsg *em)
 	enum db_err err;
 
 	if (p->key[0] == '\0')
-		return errmsg_set(em, DB_INVALID, "the store's listing has a malformed <CommonPrefixes>");
+		return errmsg_set(em, DB_REFUSED, "the store's listing has a malformed <CommonPrefixes>");
 	err = add(p->listing, p->key, (struct bucket_entry){0}, em);
 	p->key[0] = '\0';
 	return err;
@@ -88,10 +88,10 @@ static enum db_err read_page(struct page *p, struct xml document, struct errmsg 
 	const enum db_err err = xml_read(document, fields, p, &why);
 
 	if (err == DB_CORRUPT)
-		return errmsg_set(em, DB_INVALID, NO_LISTING " (%s)", why.text);
+		return errmsg_set(em, DB_REFUSED, NO_LISTING " (%s)", why.text);
 	if (err != DB_OK)
 		return errmsg_set(em, err, "%s", why.text);
-	return p->truncated[0] != '\0' ? DB_OK : errmsg_set(em, DB_INVALID, NO_LISTING);
+	return p->truncated[0] != '\0' ? DB_OK : errmsg_set(em, DB_REFUSED, NO_LISTING);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -131,9 +131,9 @@ enum db_err listing_add_page(struct listing *l, struct xml page, struct errmsg *
 	if (l->stagnation > 0 && l->out->count > count_before)
 		l->stagnation += STAGNATION_OF_NAMES;
 	if (p.token[0] == '\0')
-		return errmsg_set(em, DB_INVALID, "the store's listing is incomplete and has no continuation token");
+		return errmsg_set(em, DB_REFUSED, "the store's listing is incomplete and has no continuation token");
 	if (strcmp(p.token, l->token) == 0 || l->stagnation > STAGNATION_MAX)
-		return errmsg_set(em, DB_INVALID, "the store's listing does not end: its pages bring no new names");
+		return errmsg_set(em, DB_REFUSED, "the store's listing does not end: its pages bring no new names");
 	if (++l->pages >= PAGES_MAX || l->out->count > BUCKET_LIST_MAX)
 		return errmsg_set(em, DB_TOO_LARGE, "the store's listing does not end after %zu names in %zu pages",
 				  l->out->count, l->pages);

@@ -22,7 +22,7 @@ struct listing {
 	unsigned stagnation; /* grows with each page that brings no greater name */
 };
 
-/* After the last page, *l->out is sorted. DB_INVALID: the page is malformed, or the listing does not advance.
+/* After the last page, *l->out is sorted. DB_REFUSED: the page is malformed, or the listing does not advance.
  * DB_TOO_LARGE, DB_NOMEM. */
 enum db_err listing_add_page(struct listing *l, struct xml page, struct errmsg *em) MUST_CHECK;
 

@@ -16,17 +16,18 @@ static const struct known_code {
 	const char *cause;
 } known_codes[] = {
     {"NoSuchKey", DB_NOTFOUND, false, "the object is missing"},
-    {"NoSuchBucket", DB_INVALID, false, "the bucket does not exist"},
-    {"InvalidAccessKeyId", DB_INVALID, true, "the credentials are wrong: the store does not know the access key"},
-    {"SignatureDoesNotMatch", DB_INVALID, true, "the credentials are wrong: the secret key does not match"},
-    {"InvalidToken", DB_INVALID, true, "the credentials are wrong: the session token is invalid"},
-    {"ExpiredToken", DB_INVALID, true, "the credentials have expired"},
-    {"TokenRefreshRequired", DB_INVALID, true, "the credentials have expired"},
-    {"RequestTimeTooSkewed", DB_INVALID, false, "the clock of this host differs too much from the store's clock"},
+    {"NoSuchBucket", DB_REFUSED, false, "the bucket does not exist"},
+    {"InvalidAccessKeyId", DB_REFUSED, true, "the credentials are wrong: the store does not know the access key"},
+    {"SignatureDoesNotMatch", DB_REFUSED, true, "the credentials are wrong: the secret key does not match"},
+    {"InvalidToken", DB_REFUSED, true, "the credentials are wrong: the session token is invalid"},
+    {"ExpiredToken", DB_REFUSED, true, "the credentials have expired"},
+    {"TokenRefreshRequired", DB_REFUSED, true, "the credentials have expired"},
+    {"RequestTimeTooSkewed", DB_UNAVAILABLE, false, "the clock of this host differs too much from the store's clock"},
     {"RequestTimeout", DB_UNAVAILABLE, false, "the store timed out while it read the request"},
     {"BadDigest", DB_UNAVAILABLE, false, "the object was damaged on its way to the store"},
     {"XAmzContentSHA256Mismatch", DB_UNAVAILABLE, false, "the object was damaged on its way to the store"},
-    {"Throttling", DB_UNAVAILABLE, false, "the request rate is too high"},
+    {"IncompleteBody", DB_UNAVAILABLE, false, "the object was cut off on its way to the store"},
+    {"RequestExpired", DB_UNAVAILABLE, false, "the clock of this host differs too much from the store's clock"},
     {"IDPCommunicationError", DB_UNAVAILABLE, false, "STS cannot reach the identity provider"},
 };
 
@@ -55,15 +56,29 @@ static const struct known_code *find_code(const char *code)
 	return NULL;
 }
 
+/* Stores, and the services behind them such as KMS, spell these codes in many ways, and some send them with a 400 or
+ * a 403. */
+static bool is_passing(long status, const char *code)
+{
+	static const char *const parts[] = {"Throttl", "SlowDown", "TooManyRequests", "LimitExceeded", "Timeout",
+					    "Internal", "Unavailable"};
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++)
+		if (strstr(code, parts[i]) != NULL)
+			return true;
+	return status >= 500 || status == 429 || status == 408 || status == 409 || status == 404;
+}
+
 enum db_err response_explain(struct response *r, long status, struct errmsg *em)
 {
 	const struct xml body = {(const char *)r->body->data, r->body->len};
 	const struct known_code *known;
-	enum db_err err = DB_INVALID;
-	char message[1024] = "", cause[160] = "";
+	enum db_err err;
+	char message[1024] = "", storage_class[32] = "", cause[200] = "";
 	const struct xml_field fields[] = {
 	    {"/Code", r->code, sizeof(r->code), NULL},
 	    {"/Message", message, sizeof(message), NULL},
+	    {"/StorageClass", storage_class, sizeof(storage_class), NULL},
 	    {"/Region", r->region, r->region[0] == '\0' ? sizeof(r->region) : 0, NULL},
 	    {0},
 	};
@@ -76,14 +91,19 @@ enum db_err response_explain(struct response *r, long status, struct errmsg *em)
 		r->denied = known->denied;
 		return errmsg_set(em, known->err, "%s (HTTP %ld %s)", known->cause, status, r->code);
 	}
+	err = is_passing(status, r->code) ? DB_UNAVAILABLE : DB_REFUSED;
 	erase_if_secret(r, r->code);
+	erase_if_secret(r, storage_class);
 	erase_if_secret(r, r->region);
 	erase_if_secret(r, message);
-	r->denied = status == 401 || status == 403;
-	if (status >= 500 || status == 429 || status == 408 || status == 409)
-		err = DB_UNAVAILABLE;
-	else if (status == 404)
-		err = DB_NOTFOUND;
+	r->denied = err == DB_REFUSED && (status == 401 || status == 403);
+	if (strcmp(r->code, "InvalidObjectState") == 0)
+		snprintf(cause, sizeof(cause),
+			 "the object is in the storage class %s, which cannot be read at once; restore it in the "
+			 "store, and keep lifecycle rules from moving the archive",
+			 storage_class[0] != '\0' ? storage_class : "of a cold tier");
+	else if (status == 404) /* A gateway says that of everything until its store is up. */
+		strcpy(cause, "the store is not ready, or archive.endpoint is wrong");
 	else if (r->denied)
 		strcpy(cause, "the credentials are wrong or lack a permission");
 	else if (r->region[0] != '\0' && (status / 100 == 3 || strncmp(r->code, "Authorization", 13) == 0))
@@ -139,7 +159,7 @@ enum db_err response_receive(struct response *r, struct http_blocking *client, s
 	if (err == DB_OK)
 		return is_success(t->status) ? DB_OK : response_explain(r, t->status, em);
 	if (t->untrusted)
-		return errmsg_set(em, DB_INVALID, "cannot verify the certificate of %s; check archive.ca_file (%s)",
+		return errmsg_set(em, DB_REFUSED, "cannot verify the certificate of %s; check archive.ca_file (%s)",
 				  t->base_url, detail.text);
 	return errmsg_set(em, err == DB_IO ? DB_UNAVAILABLE : err, "%s %s (%s)", t->base_url,
 			  t->sent ? "sent no complete response" : "is unreachable", detail.text);

@@ -21,8 +21,8 @@ struct response {
 	bool denied;     /* other credentials may succeed */
 };
 
-/* Sends t once. It sets the callbacks and the scheme of t. The results are those of bucket.h, and DB_NOTFOUND is any
- * 404 except for a missing bucket. */
+/* Sends t once. It sets the callbacks and the scheme of t. The results are those of bucket.h, but any request can
+ * get DB_NOTFOUND. */
 enum db_err response_receive(struct response *r, struct http_blocking *client, struct http_transfer *t,
 			     struct errmsg *em) MUST_CHECK;
 /* The pure part of response_receive(), for a status other than 2xx. */

@@ -67,6 +67,7 @@ static enum exit_code report(int report_fd, enum exit_code code, const char *tex
 	return code;
 }
 
+/* systemd does not start the service again after EXIT_USAGE, so that code is only for this host's files and options. */
 static enum exit_code report_error(int report_fd, enum db_err err, const struct errmsg *em)
 {
 	if (err == DB_CLOSED) /* it was stopped while it waited */
@@ -175,8 +176,8 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 	audit_user(by, sizeof(by));
 	err = prepare(&config, o, &em);
 	prepared = err == DB_OK;
-	if (prepared)
-		err = first_start_prepare(&config, o->restore_from, o->config.token_file, &em);
+	if (prepared && (err = first_start_prepare(&config, o->restore_from, o->config.token_file, &em)) == DB_CORRUPT)
+		err = DB_REFUSED; /* The damage is in what the store has sent. */
 	if (err == DB_OK)
 		err =
 		    supervisor_create(&s, &config, data_dir, o->peers_text, o->config.token_file, o->restore_from, &em);

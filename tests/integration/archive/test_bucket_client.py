@@ -70,8 +70,6 @@ def each_failure_names_its_cause(ctx):
         check_fails(list_archive(ctx, s3, KEYS), part)
         s3.heal()
     assert elsewhere.requests == []
-    s3.clock_offset_s = 3600
-    check_fails(list_archive(ctx, s3, KEYS), "clock", "RequestTimeTooSkewed")
 
     secure = S3Mock(ctx, certs=certs.make_certs(ctx, os.path.join(ctx.directory, "certs")))
     check_fails(list_archive(ctx, secure, KEYS), "certificate", "archive.ca_file")
@@ -84,13 +82,16 @@ def retries_are_bounded(ctx):
     for fault in (503, 409, 429, 403, "cut", "drop"):
         flaky.fail(fault, times=1)
     failing.fail(503)
+    skewed = S3Mock(ctx)
+    skewed.clock_offset_s = 3600
     absent.close()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        results = list(pool.map(lambda s3: list_archive(ctx, s3, KEYS), (flaky, failing, absent)))
+        results = list(pool.map(lambda s3: list_archive(ctx, s3, KEYS), (flaky, failing, absent, skewed)))
     check_works(results[0])
     check_fails(results[1], "503 SlowDown")
     assert failing.counts == {"LIST": 8}
     check_fails(results[2], absent.endpoint, "unreachable")
+    check_fails(results[3], "clock", "RequestTimeTooSkewed")
 
 
 @scenario(start=False, timeout_s=120)

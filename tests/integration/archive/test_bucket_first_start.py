@@ -5,7 +5,7 @@ from support import network
 from support.buckets import Archive, await_backup, insert
 from support.harness import scenario
 from support.peers import Peers
-from support.s3_mock import S3Mock
+from support.s3_mock import Refusal, S3Mock
 
 
 def restored(a):
@@ -88,6 +88,26 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     c.start_supervisor("--restore-from", a.url)
     c.wait_ready()
     assert rows(c) == [1] and not os.path.exists(os.path.join(c.data_dir, "restore.unfinished"))
+
+
+@scenario(start=False)
+def no_error_of_the_store_forbids_another_start(ctx):
+    """systemd repeats a start after any exit code but 2."""
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    first = a.started()
+    insert(first, 1)
+    first.stop()
+    for kind, fault in (("LIST", 403), ("LIST", Refusal(404, "NoSuchBucket")), ("LIST", b"<html>Starting</html>"),
+                        ("GET", Refusal(400, "KMS.DisabledException")), ("GET", b"<html>Starting</html>")):
+        s3.fail(fault, kind=kind)
+        done = a.cluster().command("run", "--restore-from", a.url)
+        assert done.returncode == 1, (kind, fault, done.stderr)
+        s3.heal()
+    for kind in "LIST", "GET":
+        for status, code in (404, ""), (403, "RequestTimeTooSkewed"), (400, "ThrottlingException"):
+            s3.fail(Refusal(status, code), kind=kind, times=1)
+    assert rows(restored(a)) == [1]
 
 
 @scenario(start=False, timeout_s=120, long=True)

@@ -165,7 +165,7 @@ static void expect_refusal(const char *page, const char *why)
 	struct listing l = {.prefix = "", .query = &(struct bucket_query){0}, .out = &out};
 	struct errmsg em = {0};
 
-	UNIT_EQ(listing_add_page(&l, (struct xml){page, strlen(page)}, &em), DB_INVALID);
+	UNIT_EQ(listing_add_page(&l, (struct xml){page, strlen(page)}, &em), DB_REFUSED);
 	UNIT_CONTAINS(em.text, why);
 	bucket_listing_fini(&out);
 }
@@ -225,21 +225,30 @@ UNIT_TEST(an_error_response_is_classified_and_shows_no_secret)
 		const char *text;
 	} cases[] = {
 	    {404, FAULT("<Code>NoSuchKey</Code>"), DB_NOTFOUND, false, "the object is missing (HTTP 404 NoSuchKey)"},
-	    {404, FAULT("<Code>NoSuchBucket</Code>"), DB_INVALID, false, "the bucket does not exist"},
-	    {400, FAULT("<Code>ExpiredToken</Code>"), DB_INVALID, true, "expired"},
+	    {404, FAULT("<Code>NoSuchBucket</Code>"), DB_REFUSED, false, "the bucket does not exist"},
+	    {400, FAULT("<Code>ExpiredToken</Code>"), DB_REFUSED, true, "expired"},
 	    {400, FAULT("<Code>RequestTimeout</Code>"), DB_UNAVAILABLE, false, "RequestTimeout"},
+	    {404, "404 page not found", DB_UNAVAILABLE, false, "archive.endpoint is wrong (HTTP 404)"},
+	    {404, FAULT("<Code>NotFound</Code>"), DB_UNAVAILABLE, false, "(HTTP 404 NotFound)"},
+	    {403, FAULT("<Code>RequestTimeTooSkewed</Code>"), DB_UNAVAILABLE, false, "clock"},
+	    {400, FAULT("<Code>Throttling</Code>"), DB_UNAVAILABLE, false, "Throttling"},
+	    {400, FAULT("<Code>KMS.ThrottlingException</Code>"), DB_UNAVAILABLE, false, "Throttling"},
+	    {403, FAULT("<Code>RequestLimitExceeded</Code>"), DB_UNAVAILABLE, false, "the request failed"},
+	    {403, FAULT("<Code>InvalidObjectState</Code><StorageClass>GLACIER</StorageClass>"), DB_REFUSED, true,
+	     "storage class GLACIER"},
+	    {403, FAULT("<Code>InvalidObjectState</Code>"), DB_REFUSED, true, "storage class of a cold tier"},
 	    {429, "", DB_UNAVAILABLE, false, "(HTTP 429)"},
 	    {503, FAULT("<Code>SlowDown</Code><Message>Wait.</Message>"), DB_UNAVAILABLE, false,
 	     "(HTTP 503 SlowDown: Wait.)"},
-	    {403, FAULT("<Code>AccessDenied</Code><Message>x%2Fa-long-s</Message>"), DB_INVALID, true,
+	    {403, FAULT("<Code>AccessDenied</Code><Message>x%2Fa-long-s</Message>"), DB_REFUSED, true,
 	     "403 AccessDenied)"},
-	    {400, FAULT("<Code>x/a-long-secret</Code>"), DB_INVALID, false, "(HTTP 400)"},
-	    {301, FAULT("<Region>eu-west-1</Region>"), DB_INVALID, false, "region eu-west-1"},
-	    {404, FAULT("<!-- <Code>x</Code> --><Code><![CDATA[NoSuchBucket]]></Code>"), DB_INVALID, false,
+	    {400, FAULT("<Code>x/a-long-secret</Code>"), DB_REFUSED, false, "(HTTP 400)"},
+	    {301, FAULT("<Region>eu-west-1</Region>"), DB_REFUSED, false, "region eu-west-1"},
+	    {404, FAULT("<!-- <Code>x</Code> --><Code><![CDATA[NoSuchBucket]]></Code>"), DB_REFUSED, false,
 	     "bucket does not"},
-	    {400, "<Error><Code>ExpiredToken</Code><Message>It bre", DB_INVALID, true, "expired"},
+	    {400, "<Error><Code>ExpiredToken</Code><Message>It bre", DB_REFUSED, true, "expired"},
 	    {502, "<!DOCTYPE html><html><hr>Bad Gateway</html>", DB_UNAVAILABLE, false, "(HTTP 502)"},
-	    {307, "", DB_INVALID, false, "redirects are not followed"},
+	    {307, "", DB_REFUSED, false, "redirects are not followed"},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
