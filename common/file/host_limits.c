@@ -35,13 +35,22 @@ static void read_value(char text[VALUE_BYTES], const char *dir, const char *file
 	text[strcspn(text, "\n")] = '\0';
 }
 
-static uint64_t read_memory(const char *dir, bool is_v2)
+static uint64_t read_bytes(const char *dir, const char *file)
 {
 	char text[VALUE_BYTES];
 	uint64_t bytes;
 
-	read_value(text, dir, is_v2 ? "memory.max" : "memory.limit_in_bytes");
+	read_value(text, dir, file);
 	return integer_parse(text, 1, UINT64_MAX, &bytes) ? bytes : UINT64_MAX; /* "max" is no limit */
+}
+
+/* Above memory.high, the kernel kills nothing, but slows the processes down until they almost stand still. */
+static uint64_t read_memory(const char *dir, bool is_v2)
+{
+	const uint64_t max = read_bytes(dir, is_v2 ? "memory.max" : "memory.limit_in_bytes");
+	const uint64_t high = read_bytes(dir, "memory.high");
+
+	return MIN(max, high);
 }
 
 uint64_t host_cores_of_quota(const char *text)

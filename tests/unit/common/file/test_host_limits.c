@@ -41,6 +41,20 @@ UNIT_TEST(the_lowest_limit_of_a_cgroup_and_its_ancestors_counts)
 	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/\nnonsense"}), UINT64_MAX);
 }
 
+UNIT_TEST(the_lower_of_memory_high_and_memory_max_counts)
+{
+	char root[UNIT_PATH_MAX];
+
+	unit_tmpdir(root);
+	add_cgroup(root, "slice", "memory.high", "2000\n");
+	add_cgroup(root, "slice", "memory.max", "max\n");
+	add_cgroup(root, "slice/a", "memory.high", "1500\n");
+	add_cgroup(root, "slice/a", "memory.max", "1000\n");
+	add_cgroup(root, "slice/b", "memory.high", "max\n");
+	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/slice/a\n"}), 1000);
+	UNIT_EQ(host_memory_of_cgroups(root, (char[]){"0::/slice/b\n"}), 2000);
+}
+
 UNIT_TEST(a_quota_is_rounded_up_to_whole_cores)
 {
 	static const char *const none[] = {"max 100000", "-1 100000", "", " ", "100000", "5 0", "0 5", "5 5 5", "5 x"};
