@@ -18,7 +18,7 @@ usage() {
 		Makes a private CA and certificates in DIR. Keep DIR/ca.key secret, and copy it to no host.
 		  --host NAME  a name or an IP address that clients use for the nodes, besides localhost, 127.0.0.1 and ::1
 		  --for ADDRESS  a host of the cluster: DIR/ADDRESS gets ca.pem, and a node.pem and node.key of its own
-		  --days N     how long the certificates are valid (365)
+		  --days N     how long the certificates are valid (365), at most until their CA ends
 		  --renew      replace certificates and keys, with the same CA. Without --host, each keeps its names;
 		               without --for too, those in every DIR/ADDRESS are also replaced
 	END
@@ -26,7 +26,8 @@ usage() {
 
 hosts=()
 members=()
-days=365
+days=
+end=
 renew=0
 dir=
 while [ $# -gt 0 ]; do
@@ -100,6 +101,22 @@ names() {
 	printf '%s' "${list#,}"
 }
 
+# Sets end to the time at which new certificates end. Nobody accepts a certificate after the end of its CA.
+choose_end() {
+	local text ca_end
+	text=$(quietly openssl x509 -in "$dir/ca.pem" -noout -enddate)
+	text=${text#*=}
+	ca_end=$(date -d "$text" +%s)
+	end=$(date +%s)
+	[ "$ca_end" -gt "$end" ] || die "$dir/ca.pem has expired on $text. Make a new CA in an empty directory," \
+		"and see \"Certificate rotation\" in tls.md"
+	end=$((end + ${days:-365} * 86400))
+	if [ "$end" -gt "$ca_end" ]; then
+		end=$ca_end
+		warn "the new certificates end on $text, with their CA; replace the CA before then"
+	fi
+}
+
 # sign NAME COMMON-NAME EXTENSION…
 sign() {
 	local name=$1 common_name=$2
@@ -108,12 +125,19 @@ sign() {
 		say "$dir/$name.pem is there already"
 		return
 	fi
+	[ -n "$end" ] || choose_end
 	new_key "$work/$name.key"
 	quietly openssl req -new -key "$work/$name.key" -subj "/CN=$common_name" -out "$work/$name.csr"
 	printf '%s\n' "basicConstraints=critical,CA:FALSE" "keyUsage=critical,digitalSignature" \
 		"subjectKeyIdentifier=hash" "authorityKeyIdentifier=keyid" "$@" >"$work/$name.ext"
-	quietly openssl x509 -req -in "$work/$name.csr" -CA "$dir/ca.pem" -CAkey "$dir/ca.key" -sha256 -days "$days" \
-		-set_serial "0x$(openssl rand -hex 16)" -extfile "$work/$name.ext" -out "$work/$name.pem"
+	# `openssl x509` could only count whole days.
+	: >"$work/index"
+	# shellcheck disable=SC2016 # openssl expands it
+	printf '%s\n' '[ours]' 'database=${ENV::WORK}/index' 'rand_serial=yes' 'policy=any' \
+		'[any]' 'commonName=supplied' >"$work/ca.conf"
+	WORK=$work quietly openssl ca -batch -notext -config "$work/ca.conf" -name ours -outdir "$work" \
+		-cert "$dir/ca.pem" -keyfile "$dir/ca.key" -md sha256 -enddate "$(date -ud "@$end" +%Y%m%d%H%M%SZ)" \
+		-in "$work/$name.csr" -extfile "$work/$name.ext" -out "$work/$name.pem"
 	mv "$work/$name.key" "$dir/$name.key"
 	mv "$work/$name.pem" "$dir/$name.pem"
 	say "made $dir/$name.pem and $dir/$name.key"
@@ -168,6 +192,7 @@ for member in "${members[@]}"; do
 	sign_server "$member/node" "Grizzly host" "$member"
 	cp "$dir/ca.pem" "$dir/$member/ca.pem"
 done
+[[ -z $days || -n $end ]] || usage_error "--days is for new certificates, but $dir has all of them: add --renew"
 name=$(basename "$dir")
 printf '"tls": {"cert_file": "%s/node.pem", "key_file": "%s/node.key", "ca_file": "%s/ca.pem"}\n' "$name" "$name" "$name" \
 	>"$dir/cluster-tls.json"

@@ -27,13 +27,13 @@ print_help() {
 		  --region NAME       the bucket's region (us-east-1)
 		  --host NAME         a further name for the certificate, such as a load balancer's; may be repeated
 		  --renew             issue a new certificate, with the same CA, that also has every earlier name
-		  --days N            how long a new certificate is valid (365)
+		  --days N            how long a new certificate is valid (365), at most until its CA ends
 		  --package FILE      the Debian package; by default one that is built or downloaded already, or else a new one
 		  --no-package        for hosts that get the package in another way
 	END
 }
 
-peers='' bucket='' credentials='' endpoint='' region='' package='' days=365 dir=''
+peers='' bucket='' credentials='' endpoint='' region='' package='' days='' dir=''
 names=()
 renew=no
 wants_package=yes
@@ -249,7 +249,8 @@ draft_settings() {
 }
 
 issue_certificate() {
-	local options=(--days "$days") previous=() name
+	local options=() previous=() name
+	[ -z "$days" ] || options=(--days "$days")
 	if [ -e "$certs/node.pem" ]; then
 		mapfile -t previous < <(names_in "$certs/node.pem")
 		[ "${#previous[@]}" -gt 0 ] || die "cannot read the names of $certs/node.pem"
@@ -259,6 +260,16 @@ issue_certificate() {
 		[[ $name =~ ^(localhost|127\.0\.0\.1|0:0:0:0:0:0:0:1)$ ]] || options+=(--host "$name") # make-certs.sh adds these
 	done < <(printf '%s\n' "${previous[@]}" "${names[@]}" | sort -u)
 	"$top_dir/scripts/make-certs.sh" "${options[@]}" "$certs" >/dev/null
+}
+
+check_files_match() {
+	local key said
+	key=$(openssl pkey -in "$certs/node.key" -passin pass: -pubout 2>/dev/null) ||
+		die "$certs/node.key is not a private key in PEM form without a passphrase"
+	[ "$key" = "$(openssl x509 -in "$certs/node.pem" -noout -pubkey)" ] ||
+		die "$certs/node.key is not the key of the first certificate in $certs/node.pem"
+	said=$(openssl verify -no_check_time -partial_chain -trusted "$certs/ca.pem" -untrusted "$certs/node.pem" \
+		"$certs/node.pem" 2>&1) || die "$certs/node.pem is not signed by a CA of $certs/ca.pem: $said"
 }
 
 # DIR/certs may have the certificates of another CA, without its key.
@@ -274,6 +285,7 @@ provide_certificates() {
 		issue_certificate
 	fi
 	! grep -q 'PRIVATE KEY' "$certs/ca.pem" || die "$certs/ca.pem has a private key, and everybody on a host can read that file"
+	check_files_match
 	for name in "${names[@]}"; do
 		is_valid_for "$certs/node.pem" "${name/#\*/any}" || die "the certificate is not valid for $name: add --renew"
 	done
@@ -330,7 +342,9 @@ for name in "${names[@]}"; do
 done
 take_peers
 check_bucket
-whole_number --days "$days" 1 36500
+[ -z "$days" ] || whole_number --days "$days" 1 36500
+[[ -z $days || $renew == yes || ! -e $certs/node.pem ]] ||
+	usage_error "--days is for a new certificate, but $certs has one: add --renew, or leave out --days"
 [ -z "$credentials" ] || read_credentials
 [[ -z $package || -f $package ]] || usage_error "--package: there is no file \"$package\""
 [[ -z $package || $wants_package == yes ]] || usage_error "--package and --no-package contradict each other"

@@ -168,6 +168,16 @@ static void check_descriptors(const struct cluster_config *c)
 			(uint64_t)limit.rlim_max, c->http.connections_max);
 }
 
+static bool has_relative_tls_file(const struct cluster_config *c)
+{
+	const char *const paths[] = {c->tls.cert_file, c->tls.key_file, c->tls.ca_file, c->tls.client_ca_file};
+
+	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+		if (paths[i][0] != '\0' && paths[i][0] != '/')
+			return true;
+	return false;
+}
+
 /* Relative files are looked for where the nodes will: in the data directory. */
 static void check_tls(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
@@ -177,7 +187,7 @@ static void check_tls(unsigned *errors, const struct cluster_config *c, bool in_
 		error_of(errors, em.text);
 	else if (c->insecure && !bind_is_loopback(c->bind) && !config_has_tls(c))
 		warn_of("insecure: tokens and data cross the network in the clear");
-	if (in_data_dir && config_has_tls(c) && tls_check(c, &em) != DB_OK)
+	if ((in_data_dir || !has_relative_tls_file(c)) && config_has_tls(c) && tls_check(c, &em) != DB_OK)
 		error_of(errors, em.text);
 }
 

@@ -205,6 +205,58 @@ def files_of_another_ca_stay_and_its_key_reaches_no_host(ctx):
     assert all(files(ctx)["host/" + name] == theirs[name] for name in ("ca.pem", "node.pem", "node.key"))
 
 
+@scenario(start=False)
+def files_that_do_not_belong_together_are_refused(ctx):
+    def check_config(certs):
+        variables = {"GRIZZLY_SET_TLS_%s_FILE" % key: str(certs / name)
+                     for key, name in (("CA", "ca.pem"), ("CERT", "node.pem"), ("KEY", "node.key"))}
+        return subprocess.run(["grizzly-supervisor", "check-config", "--settings", "shop/host/settings.json"],
+                              env=dict(ctx.environment(), GRIZZLY_SET_HTTP_PORT=str(ctx.cluster().port), **variables),
+                              cwd=ctx.directory, capture_output=True, check=False).returncode
+
+    for directory in "shop", "other":
+        run_script(ctx, *PEERS, directory=directory)
+    certs, before = pathlib.Path(ctx.directory, "shop/certs"), files(ctx, "shop/host")
+    (certs / "ca.key").unlink()
+    assert check_config(certs) == 0
+    for name, words in ("node.key", "is not the key of"), ("ca.pem", "is not signed by"):
+        shutil.copy(os.path.join(ctx.directory, "other/certs", name), certs)
+        assert check_config(certs) == 2
+        assert words in run_script(ctx, code=1) and files(ctx, "shop/host") == before
+        (certs / name).write_bytes(before[name])
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def a_certificate_ends_with_its_ca(ctx):
+    def end_of(name):
+        return openssl("x509", "-in", str(certs / name), "-noout", "-enddate")
+
+    def sign_ca(days):
+        openssl("x509", "-in", str(certs / "ca.pem"), "-signkey", str(certs / "ca.key"), "-days", days,
+                "-out", str(certs / "short.pem"))
+        (certs / "short.pem").replace(certs / "ca.pem")
+
+    certs = pathlib.Path(ctx.directory, "shop/certs")
+    assert "with their CA" in run_script(ctx, *PEERS, "--days", "36500")
+    assert end_of("node.pem") == end_of("ca.pem")
+    assert "with their CA" not in run_script(ctx, "--renew")
+    sign_ca("1")
+    assert "with their CA" in run_script(ctx, "--renew")
+    assert end_of("node.pem") == end_of("ca.pem")
+    sign_ca("0")
+    before = files(ctx)
+    assert "has expired" in run_script(ctx, "--renew", code=1) and files(ctx) == before
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def days_without_a_new_certificate_are_refused(ctx):
+    run_script(ctx, *PEERS, "--days", "30")
+    assert "add --renew" in run_script(ctx, "--days", "30", code=2)
+    script = os.path.join(ctx.source_dir, "scripts", "make-certs.sh")
+    assert "add --renew" in run_script(ctx, "--days", "30", code=2, directory="shop/certs", script=script)
+    run_script(ctx, "--days", "30", "--for", "10.0.0.1", directory="shop/certs", script=script)
+
+
 def build_package(ctx, name, version):
     control = pathlib.Path(ctx.directory, name + version, "DEBIAN/control")
     control.parent.mkdir(parents=True)
