@@ -55,11 +55,9 @@ static const char *skip_comments(const char *p, const char *end)
 	return p != NULL ? p : end;
 }
 
-/* A file that is named .sql is CSV only if its first line looks like names between separators. */
 static bool is_sql(enum file_format by_name, const char *p, const char *end)
 {
-	return is_like(SQL_START, sql_skip_blank(p, end), end) || statements_begin_here(p, end) ||
-	       (by_name == FILE_SQL && !is_like("^([^ ]*[,|]|[^ ;]*;[^ ])", p, end));
+	return by_name == FILE_SQL || is_like(SQL_START, sql_skip_blank(p, end), end) || statements_begin_here(p, end);
 }
 
 /* Replaces an error of encoding in *em if the text's beginning shows a better reason. */

@@ -376,3 +376,14 @@ def scripts_and_uploads_stop_at_a_comment_that_hides_sql(c):
         grizzly(c, "-f", save(c, sql), code=1, says=["CR alone"])
         assert b"CR alone" in c.client().request("POST", "/db/load", sql).body
     assert grizzly(c, stdin=b"-- a;\r\nSELECT length('--\r;'); -- b\r-- c;\r").stdout == b"4\n"
+
+
+@scenario(shared=True)
+def a_file_that_is_named_sql_is_never_taken_for_csv(c):
+    table = fresh_name()
+    for text in "-- pasted\nCREATE\u00a0TABLE\u00a0t(a,b);\nINSERT\u00a0INTO\u00a0t\u00a0VALUES(1,2);\n", CSV:
+        path = save(c, text, table + ".sql")
+        grizzly(c, "import", path, code=1, says=["syntax error"])
+        assert not columns_of(c, table)
+    grizzly(c, "import", path, table, "--format", "csv")
+    assert_same(rows_of(c, table), ROWS)
