@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
@@ -29,6 +30,7 @@ struct bucket {
 	struct location location;
 	struct bucket_options options; /* only region, ca_file and credentials_file are set among the strings */
 	char *ca_file, *credentials_file;
+	struct errmsg environment; /* an error here fails each request, but not the start of a cluster */
 	atomic_bool is_working; /* the last request that ended did not run out of retries */
 
 	pthread_mutex_t credentials_lock; /* is held while new ones are obtained, so that only one thread asks */
@@ -57,16 +59,38 @@ static bool is_set(const char *text)
 	return text != NULL && text[0] != '\0';
 }
 
-/* Other S3 clients obey these variables. Obeying them here would redirect existing archives. */
-static void warn_of_unused_variables(const struct bucket_options *options, const char *region)
+/* Other S3 clients obey these variables. Obeying them here would redirect existing archives, and ignoring them would
+ * send another store's data and key to AWS. */
+enum db_err bucket_check_variable(const struct bucket_options *options, const char *assignment, struct errmsg *em)
 {
-	static const char *const endpoints[] = {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"};
+	static const char *const names[] = {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(*names) && is_set(options->url) && !is_set(options->endpoint);
+	     i++) {
+		const size_t len = strlen(names[i]);
+
+		if (strncmp(assignment, names[i], len) == 0 && assignment[len] == '=' && assignment[len + 1] != '\0')
+			return errmsg_set(em, DB_INVALID,
+					  "%s does not select the store: set archive.endpoint, or for a bucket at AWS "
+					  "remove that variable",
+					  names[i]);
+	}
+	return DB_OK;
+}
+
+enum db_err bucket_check_environment(const struct bucket_options *options, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (char **entry = environ; *entry != NULL && err == DB_OK; entry++)
+		err = bucket_check_variable(options, *entry, em);
+	return err;
+}
+
+static void warn_of_unused_region(const char *region)
+{
 	const char *other_region = credentials_variable("AWS_DEFAULT_REGION");
 
-	for (size_t i = 0; i < sizeof(endpoints) / sizeof(*endpoints); i++)
-		if (!is_set(options->endpoint) && credentials_variable(endpoints[i]) != NULL)
-			log_warn("%s is ignored, so requests for the bucket go to AWS; set archive.endpoint",
-				 endpoints[i]);
 	if (region == NULL && other_region != NULL && strcmp(other_region, "us-east-1") != 0)
 		log_warn("AWS_DEFAULT_REGION is ignored, so the region is us-east-1; set archive.region or AWS_REGION");
 }
@@ -99,7 +123,8 @@ enum db_err bucket_open(struct bucket **out, const struct bucket_options *option
 					     .cancelled = options->cancelled,
 					     .arg = options->arg};
 	b->options.retry_ms = options->retry_ms == 0 && options->attempts == 0 ? BUCKET_RETRY_MS : options->retry_ms;
-	warn_of_unused_variables(options, region);
+	b->environment.err = bucket_check_environment(options, &b->environment);
+	warn_of_unused_region(region);
 	*out = b;
 	return DB_OK;
 }
@@ -233,6 +258,8 @@ static enum db_err send_with_retries(struct bucket *b, struct request *rq, struc
 	uint64_t pause_ms = PAUSE_FIRST_MS;
 	unsigned failures = 0;
 
+	if (b->environment.err != DB_OK)
+		return errmsg_set(em, b->environment.err, "%s", b->environment.text);
 	if (rq->path.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	if (!signature_hash_body(&rq->signature, rq->body, rq->body_len))

@@ -48,6 +48,11 @@ struct bucket_options {
 
 /* Checks the options, and sends nothing. The first request reads the credentials. DB_INVALID, DB_NOMEM. */
 enum db_err bucket_open(struct bucket **out, const struct bucket_options *options, struct errmsg *em) MUST_CHECK;
+/* DB_INVALID: this process has a variable with which every request would fail. */
+enum db_err bucket_check_environment(const struct bucket_options *options, struct errmsg *em) MUST_CHECK;
+/* The same for one "NAME=VALUE" of another process. */
+enum db_err bucket_check_variable(const struct bucket_options *options, const char *assignment,
+				  struct errmsg *em) MUST_CHECK;
 void bucket_close(struct bucket *b);            /* NULL is allowed; no request may be running */
 const char *bucket_url(const struct bucket *b); /* "s3://BUCKET/PREFIX", without a slash at the end */
 

@@ -89,8 +89,11 @@ static void check_archive_dir(const char *dir, bool in_data_dir)
 static void check_archive(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
 	const char *dir = c->archive.dir, *key_file = c->archive.key_file;
+	const struct bucket_options options = archive_bucket_options(c);
 	struct errmsg em = {0};
 
+	if (bucket_check_environment(&options, &em) != DB_OK)
+		error_of(errors, em.text);
 	if ((in_data_dir || key_file[0] == '/') && archive_target_check(c, &em) != DB_OK)
 		error_of(errors, em.text);
 	if (dir[0] != '\0')

@@ -106,14 +106,36 @@ def a_restore_outlasts_a_fault_of_a_store_that_has_answered(ctx):
 
 
 @scenario(start=False)
-def ignored_variables_cause_a_warning(ctx):
+def the_variables_of_other_clients_are_not_ignored_silently(ctx):
     """check-config sends no request."""
     variables = {"AWS_ENDPOINT_URL_S3": "http://127.0.0.1:1", "AWS_DEFAULT_REGION": "eu-west-1"}
     for settings in ({}, {"endpoint": "http://{bucket}.localhost:1", "region": "eu-west-1"}):
         c = ctx.cluster(replicas=0, settings={"archive": {"url": "s3://bucket/shop", **settings}})
         c.environment = lambda: {**ctx.environment(), **KEYS, **variables}
         done = c.command("check-config")
-        assert done.returncode == 0 and [name in done.stderr for name in variables] == [not settings] * 2, done
+        assert done.returncode == (0 if settings else 2), done
+        assert [name in done.stderr for name in variables] == [not settings] * 2, done
+
+
+@scenario(start=False)
+def an_endpoint_in_a_variable_stops_a_new_cluster_and_the_archive_of_an_old_one(ctx):
+    """There are no credentials, so no request can be sent."""
+    def environment():
+        plain = {name: value for name, value in ctx.environment().items() if not name.startswith("AWS_")}
+        return {**plain, **variables}
+
+    variables, words = {"AWS_ENDPOINT_URL": "http://127.0.0.1:1"}, "AWS_ENDPOINT_URL does not select the store"
+    new = ctx.cluster(replicas=0, settings={"archive": {"url": "s3://bucket/shop"}})
+    old = ctx.cluster(replicas=0)
+    new.environment = old.environment = environment
+    check_fails(new.command("run"), words)
+    old.start().stop()
+    old.config["archive"] = new.config["archive"]
+    old.write_config()
+    old.start().ok("CREATE TABLE t(n)")
+    old.wait(lambda: words in str(old.status()["problems"]), 20, "the problem")
+    variables.clear()
+    check_fails(old.command("restart", "all"), "nothing is restarted", words)
 
 
 @scenario(start=False)
