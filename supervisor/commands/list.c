@@ -11,25 +11,11 @@
 #include <unistd.h>
 
 #include "common/config/bind.h"
+#include "common/config/service_dir.h"
 #include "common/file/dirs.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/status_text.h"
 #include "supervisor/process/procfs.h"
-
-/* The places of the Debian package and of `make install`, as in common/config/local_cluster.c. */
-static const struct installation {
-	const char *options, *data_dir; /* of grizzly.service; an instance appends -NAME */
-} installations[] = {
-    {"/etc/default/grizzly", "/var/lib/grizzly"},
-    {"/usr/local/etc/default/grizzly", "/usr/local/var/lib/grizzly"},
-};
-
-/* packaging/instance.sh.in has the same rule. */
-static bool is_instance_name(const char *name)
-{
-	return name[0] != '\0' && strcmp(name, "proxy") != 0 &&
-	       name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_")] == '\0';
-}
 
 static const char *state_of(const struct json *status)
 {
@@ -98,7 +84,7 @@ static bool is_used(const char *data_dir)
 }
 
 /* Returns false, and has printed why, if something could not be read. */
-static bool add_installation(struct json *list, const struct installation *in)
+static bool add_installation(struct json *list, const struct service_installation *in)
 {
 	bool is_complete = !is_used(in->data_dir) || add_cluster(list, "grizzly", in->data_dir);
 	glob_t found = {0};
@@ -109,10 +95,10 @@ static bool add_installation(struct json *list, const struct installation *in)
 		is_complete = false;
 	}
 	for (size_t i = 0; i < found.gl_pathc; i++) {
-		const char *data_dir = found.gl_pathv[i], *name = data_dir + strlen(in->data_dir) + strlen("-");
+		char unit[SERVICE_UNIT_MAX];
 
-		if (is_instance_name(name) && access(dirs_path("%s-%s", in->options, name).text, F_OK) == 0)
-			is_complete &= add_cluster(list, dirs_path("grizzly@%s", name).text, data_dir);
+		if (service_of_dir(unit, in, found.gl_pathv[i]))
+			is_complete &= add_cluster(list, unit, found.gl_pathv[i]);
 	}
 	globfree(&found);
 	return is_complete;
@@ -137,8 +123,8 @@ enum exit_code command_list(const struct arguments *a)
 	if (a->data_dir != NULL)
 		return options_error("list shows the clusters of all services, so it takes no --data-dir", NULL);
 	list = json_new_array();
-	for (size_t i = 0; i < sizeof(installations) / sizeof(installations[0]); i++)
-		is_complete &= add_installation(list, &installations[i]);
+	for (size_t i = 0; i < SERVICE_INSTALLATIONS; i++)
+		is_complete &= add_installation(list, &service_installations[i]);
 	is_printed = a->json ? json_print(list) : print_table(list);
 	json_free(list);
 	if (!is_printed || fflush(stdout) != 0)

@@ -20,6 +20,7 @@
 
 #include "common/file/audit.h"
 #include "common/config/config_overrides.h"
+#include "common/config/service_dir.h"
 #include "common/file/dirs.h"
 #include "common/store/standing.h"
 #include "supervisor/commands/offline.h"
@@ -232,15 +233,16 @@ static void print_sinks(const struct survey *s, const struct cluster_config *con
 
 static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, struct errmsg *em)
 {
-	char by[AUDIT_BY_MAX];
+	char by[AUDIT_BY_MAX], unit[SERVICE_UNIT_MAX];
+	const bool is_service = service_of_current_dir(unit);
 	enum db_err err;
 
 	if (s->best == s->node_count)
 		return errmsg_set(em, DB_NOTFOUND, "no node can be the master");
 	if (s->lacked_lsn == 0 && has_quorum(s, config))
-		return errmsg_set(
-		    em, DB_INVALID,
-		    "enough nodes survive for an election: start the cluster with grizzly-supervisor run");
+		return errmsg_set(em, DB_INVALID, "enough nodes survive for an election: start the cluster with %s%s",
+				  is_service ? "sudo systemctl start " : "grizzly-supervisor run",
+				  is_service ? unit : "");
 	print_sinks(s, config);
 	if (!accept && s->rescue.is_needed)
 		return errmsg_set(em, DB_INVALID,
@@ -264,6 +266,7 @@ enum exit_code command_recover(const struct arguments *a)
 	struct run_options run = {.data_dir = ".", .daemon = true};
 	struct cluster_config config;
 	struct errmsg em = {0};
+	char unit[SERVICE_UNIT_MAX];
 	int lock_fd = -1;
 	enum db_err err;
 
@@ -287,6 +290,11 @@ enum exit_code command_recover(const struct arguments *a)
 	free(s);
 	if (err != DB_OK)
 		return command_error(EXIT_FAILED, "%s", em.text);
+	if (service_of_current_dir(unit)) { /* A supervisor of ours would keep the service from starting. */
+		printf("the recovery is prepared, and nothing runs yet. Complete it with: sudo systemctl start %s\n",
+		       unit);
+		return EXIT_OK;
+	}
 	fflush(stdout);
 	if (access(CONFIG_OVERRIDES_PATH, F_OK) == 0) /* keep the overrides of the last start */
 		snprintf(run.config.settings, sizeof(run.config.settings), CONFIG_OVERRIDES_PATH);

@@ -13,7 +13,7 @@ import shutil
 import socket
 import subprocess
 
-from support import certs, s3_mock
+from support import certs, dns, network, s3_mock
 from support.documents import blocks, read_document
 
 # install.sh inherits these functions.
@@ -88,6 +88,22 @@ def type_on(host, commands):
 
 
 # -- systemd
+
+def give_to_service(c, name="grizzly"):
+    """From now on this process sees a machine with systemd, on which c has the data directory of a service."""
+    top = pathlib.Path(c.ctx.directory, "machine")
+    for path in "var/lib", "etc/default", "run/systemd/system":
+        (top / path).mkdir(parents=True)
+    (top / "var/lib" / name).symlink_to(c.data_dir)
+    (top / "etc/default" / name).touch()
+    try:
+        network.call(network.LIBC.unshare, dns.CLONE_NEWNS)
+    except OSError:
+        c.ctx.skip("needs root, to mount over /var/lib")
+    dns.mount("none", "/", dns.MS_REC | dns.MS_PRIVATE)
+    for path in "var/lib", "etc/default", "run":
+        dns.mount(str(top / path), "/" + path, dns.MS_BIND)
+
 
 def serve_systemctl(host, channel):
     try:

@@ -12,8 +12,8 @@ from support.harness import Context, scenario
 from support.host_checks import succeeds
 from support.hosts import PORT, Host, Hosts
 from support.peers import Peers
-from support.service_hosts import (WITHOUT_SELFTEST, await_bucket, home, install_on_all, make_setup, prepare_host,
-                                   production_steps, replaced, start_service, type_here, type_on)
+from support.service_hosts import (WITHOUT_SELFTEST, await_bucket, give_to_service, home, install_on_all, make_setup,
+                                   prepare_host, production_steps, replaced, start_service, type_here, type_on)
 
 NAMES = ["%s-%d.example.org" % (site, n) for site in ("db", "dr") for n in (1, 2, 3)]
 
@@ -75,6 +75,7 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
         host.power_off()
     hosts.net.heal()
     assert "The best that survives is" in type_on(standby, look.rstrip() + " || test $? = 1")
+    give_to_service(standby)
     type_on(standby, recover)
     write(standby, "recovered")
     assert notes(standby) == ["replicated", "archived", "recovered"]

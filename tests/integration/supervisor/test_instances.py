@@ -12,7 +12,8 @@ import subprocess
 from support.cluster import Cluster
 from support.harness import Context, scenario
 from support.host_checks import fails, succeeds
-from support.service_hosts import replaced
+from support.recovery import lost_writes
+from support.service_hosts import give_to_service, replaced
 
 
 def run(ctx: Context, *words: str) -> subprocess.CompletedProcess[str]:
@@ -54,6 +55,20 @@ def an_instance_starts_only_with_a_name_and_a_port_of_its_own(ctx: Context) -> N
     assert (top / "lib/grizzly-blog/log").readlink() == top / "log/grizzly-blog"
     assert {"earlier.log", "node1.log"} <= set(os.listdir(top / "log/grizzly-blog"))
     assert (top / "log/grizzly-blog").stat().st_mode & 0o777 == 0o700
+
+
+@scenario(start=False)
+def recover_leaves_the_start_to_the_service(ctx: Context) -> None:
+    c = ctx.cluster()
+    give_to_service(c, "grizzly-blog")
+    c.start()
+    c.ok("CREATE TABLE t(n); INSERT INTO t VALUES (1)")
+    with lost_writes(c):
+        c.ok("INSERT INTO t VALUES (2)")
+    for _ in range(2):
+        succeeds(c.command("recover", "--accept-loss"), "systemctl start grizzly@blog\n")
+        fails(c.command("status"), 3, "systemctl start grizzly@blog\n")
+    assert c.start().query("SELECT n FROM t").rows == [[1]]
 
 
 @scenario(start=False)
