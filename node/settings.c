@@ -15,6 +15,7 @@
 #include "common/config/config_digest.h"
 #include "common/config/config_hosts.h"
 #include "common/config/config_show.h"
+#include "common/config/service_dir.h"
 #include "common/base/log.h"
 #include "common/file/host_limits.h"
 #include "common/http/server.h"
@@ -127,6 +128,10 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	atomic_store(&env->audit.classes, config->logging.audit);
 	set_feed_retention(env, config);
 	note_in_force(env, config, false);
+	if (service_check_archive_dir(config->archive.dir, em) != DB_OK) { /* The supervisor reports the problem. */
+		log_error("nothing is archived: %s", em->text);
+		config->archive.dir[0] = '\0';
+	}
 	err = config_check_exposure(config, env->options.config_path, em);
 	if (err == DB_OK)
 		err = find_place(env, em);

@@ -293,7 +293,8 @@ check_files() {
 	elif [[ $peers =~ (^|,)([^:,]+|\[[^,]*\]):([0-9]+)(,|$) ]]; then
 		local -x GRIZZLY_SET_HTTP_PORT=${BASH_REMATCH[3]} # Another program may have the default port.
 	fi
-	effective=$(on_stage check-config "${place[@]}") || die "the files have an error, and were not installed"
+	# Even without a cluster, the directory tells check-config that the settings are the service's.
+	effective=$(cd "$data" && on_stage check-config "${place[@]}") || die "the files have an error, and were not installed"
 	bucket=$(sed -n '/^  "archive": {/,/^  }/ s/^    "url": "\(.*\)",$/\1/p' <<<"$effective")
 	if [ -n "$bucket" ] && ! is_unchanged settings.json s3-credentials; then
 		on_stage archive list >/dev/null || status=$?

@@ -25,6 +25,7 @@
 #include "common/config/bind.h"
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
+#include "common/config/service_dir.h"
 #include "common/auth/token.h"
 #include "common/file/program.h"
 #include "supervisor/process/procfs.h"
@@ -96,7 +97,9 @@ static void check_archive(unsigned *errors, const struct cluster_config *c, bool
 		error_of(errors, em.text);
 	if ((in_data_dir || key_file[0] == '/') && archive_target_check(c, &em) != DB_OK)
 		error_of(errors, em.text);
-	if (dir[0] != '\0')
+	if (service_check_archive_dir(dir, &em) != DB_OK)
+		error_of(errors, em.text);
+	else if (dir[0] != '\0')
 		check_archive_dir(dir, in_data_dir);
 }
 

@@ -23,6 +23,7 @@
 #include "common/base/log.h"
 #include "common/config/bind.h"
 #include "common/config/config_overrides.h"
+#include "common/config/service_dir.h"
 #include "common/file/audit.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/join.h"
@@ -96,6 +97,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = command_check_extensions(config, em);
 	if (err == DB_OK)
 		err = archive_target_check(config, em);
+	if (err == DB_OK && !datadir_has_nodes() && access(DATADIR_HOSTS_KEY, F_OK) != 0) /* a new cluster */
+		err = service_check_archive_dir(config->archive.dir, em);
 	if (err == DB_OK)
 		err = config_save_overrides(config, em);
 	if (err == DB_OK && o->founds && o->peers != NULL)

@@ -8,7 +8,9 @@ import pathlib
 import shutil
 import socket
 import subprocess
+import tempfile
 
+from support import dns
 from support.cluster import Cluster
 from support.harness import Context, scenario
 from support.host_checks import fails, succeeds
@@ -69,6 +71,33 @@ def recover_leaves_the_start_to_the_service(ctx: Context) -> None:
         succeeds(c.command("recover", "--accept-loss"), "systemctl start grizzly@blog\n")
         fails(c.command("status"), 3, "systemctl start grizzly@blog\n")
     assert c.start().query("SELECT n FROM t").rows == [[1]]
+
+
+@scenario(start=False)
+def a_service_archives_to_no_directory_that_systemd_empties(ctx: Context) -> None:
+    def set_dir(path: str) -> None:
+        c.config["archive"] = {"dir": path}
+        c.write_config()
+
+    c = ctx.cluster(replicas=0)
+    give_to_service(c)
+    dns.mount(tempfile.mkdtemp(dir=ctx.directory), "/var/tmp", dns.MS_BIND)
+    os.symlink("/var/tmp", os.path.join(c.data_dir, "link"))
+    for path in "/tmp/archive", "/var//tmp/", "/dev/shm/a/b", "link/archive":
+        set_dir(path)
+        fails(c.command("check-config"), 2, "systemd deletes")
+    fails(c.command("run"), 2, "systemd deletes")
+    set_dir("/var/tmp-archive")
+    succeeds(c.command("check-config"))
+    set_dir("")
+    c.start()
+    set_dir("/var/tmp/archive")
+    fails(c.command("restart", "all"), 1, "nothing is restarted", "systemd deletes")
+    c.stop()
+    c.start().ok("CREATE TABLE t(n)")
+    c.wait(lambda: [p for p in c.status()["problems"] if p["code"] == "archive_failing"], 20, "the problem")
+    c.stop()
+    assert not os.listdir("/var/tmp")
 
 
 @scenario(start=False)
