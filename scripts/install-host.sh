@@ -408,13 +408,14 @@ start_service() {
 	systemctl --quiet enable --now grizzly || die_with_log "the service has not started"
 }
 
-# Waits for the cluster to form or to settle, but hardly for a host that has yet to be installed.
+# Waits for the cluster to form or to settle, but hardly for hosts that have yet to be installed or started.
 print_status() {
 	local started=$SECONDS limit passing='(no_master|no_quorum|members_changing|node_(starting|down|lagging))\]'
 	while read_state; do
 		[ "$state" != stopped ] || die_with_log "the service has stopped"
 		limit=30
 		[[ $state != waiting || ! $report =~ \(no\ (answer|address)\) ]] || limit=3
+		[[ $report != *" host_away]"* ]] || limit=3
 		[[ $state == waiting || $report =~ $passing ]] || break
 		[ "$((SECONDS - started))" -lt "$limit" ] || break
 		sleep 0.25

@@ -28,6 +28,7 @@
 #include "common/config/service_dir.h"
 #include "common/auth/token.h"
 #include "common/file/program.h"
+#include "supervisor/commands/other_hosts.h"
 #include "supervisor/process/procfs.h"
 
 #define NODE_DESCRIPTORS 512u /* of a node beside its clients: about what the default settings need */
@@ -250,6 +251,8 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	check_tls(&errors, c, in_data_dir);
 	check_safety(c);
 	if (in_data_dir && command_check_extensions(c, &em) != DB_OK)
+		error_of(&errors, em.text);
+	if (in_data_dir && other_hosts_exist() && other_hosts_check_settings(c, &em) != DB_OK)
 		error_of(&errors, em.text);
 	return errors > 0 ? EXIT_USAGE : print_effective(c);
 }

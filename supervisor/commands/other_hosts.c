@@ -13,6 +13,8 @@
 #include "common/config/bind.h"
 #include "common/config/config_hosts.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/file/textfile.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/net/host_link.h"
 
@@ -20,6 +22,7 @@
 #define CONNECT_TIMEOUT_MS 1000u
 #define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + LAST_STOP_MS + 10000u)
 #define POLL_MS            50
+#define AGREED_PATH        DATADIR_RUN "/agreed.json" /* the durability and lease_ms of the last start */
 
 /* What the data directory says of the cluster. */
 struct known {
@@ -88,24 +91,25 @@ enum db_err other_hosts_ask(const char *host, const char *request, struct comman
 
 /* ---- the settings that must agree */
 
-/* Returns false if the host does not tell its settings. */
-static bool compare_settings(const struct known *k, const char *host, char differences[CLUSTER_TEXT_MAX])
+/* Returns false if the host does not tell its settings, or is about to give them up. */
+static bool compare_settings(const struct known *k, const char *host, const struct cluster_config *config,
+			     char differences[CLUSTER_TEXT_MAX])
 {
 	struct json *report = NULL, *settings = NULL;
 
 	if (call(k, host, "{\"command\":\"report\"}", &report, &(struct errmsg){0}) == DB_OK &&
-	    json_get(report, "settings") != NULL)
+	    json_get(report, "settings") != NULL && !json_get_bool(report, "stopping"))
 		settings = config_take_quorum_settings(json_copy(json_get(report, "settings")));
 	json_free(report);
 	if (settings == NULL)
 		return false;
-	config_compare_agreed(&k->config, settings, differences, CLUSTER_TEXT_MAX);
+	config_compare_agreed(config, settings, differences, CLUSTER_TEXT_MAX);
 	json_free(settings);
 	return true;
 }
 
 /* Hosts that disagree among themselves are corrected one at a time, so one that agrees is enough. */
-enum db_err other_hosts_check_settings(struct errmsg *em)
+enum db_err other_hosts_check_settings(const struct cluster_config *config, struct errmsg *em)
 {
 	char differences[CLUSTER_TEXT_MAX];
 	struct known k;
@@ -116,7 +120,7 @@ enum db_err other_hosts_check_settings(struct errmsg *em)
 		return err;
 	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
 		if ((members_first_on_hosts(m, UINT32_MAX) >> n & 1) == 0 || members_is_on(&m->entries[n], k.host) ||
-		    !compare_settings(&k, m->entries[n].host, differences))
+		    !compare_settings(&k, m->entries[n].host, config, differences))
 			continue;
 		if (differences[0] == '\0')
 			return DB_OK;
@@ -126,6 +130,35 @@ enum db_err other_hosts_check_settings(struct errmsg *em)
 				 m->entries[n].host, differences);
 	}
 	return err;
+}
+
+void other_hosts_keep_settings(struct cluster_config *config)
+{
+	struct cluster_config last = *config;
+	struct errmsg em = {0}, difference = {0};
+	struct buf text = {0};
+	struct json *settings;
+	char stored[256];
+
+	if (textfile_read_start(stored, sizeof(stored), AGREED_PATH) > 0) {
+		if (config_read_agreed(&last, stored, &em) != DB_OK) {
+			log_warn("\"" AGREED_PATH "\" is ignored: %s", em.text);
+		} else if (last.durability == config->durability && last.lease_ms == config->lease_ms) {
+			return;
+		} else if (other_hosts_check_settings(config, &difference) == DB_INVALID &&
+			   other_hosts_check_settings(&last, &em) == DB_OK) {
+			log_warn("the previous durability and lease_ms stay in force: %s", difference.text);
+			config->durability = last.durability;
+			config->lease_ms = last.lease_ms;
+			return;
+		}
+	}
+	settings = config_take_quorum_settings(config_agreed(config));
+	json_write(&text, settings);
+	if (textfile_write(AGREED_PATH, &text, NULL, &em) != DB_OK) /* A full disk must not prevent a start. */
+		log_error("%s", em.text);
+	buf_fini(&text);
+	json_free(settings);
 }
 
 /* ---- whether anything runs there */

@@ -15,8 +15,11 @@ bool other_hosts_exist(void);
 /* As command_ask_for_result(), of that host's supervisor. */
 enum db_err other_hosts_ask(const char *host, const char *request, struct command_result *out, struct errmsg *em);
 
-/* DB_INVALID: this host's files have a durability or lease_ms that is in force on none of the hosts that respond. */
-enum db_err other_hosts_check_settings(struct errmsg *em);
+/* DB_INVALID: config has a durability or lease_ms that is in force on none of the hosts that respond. */
+enum db_err other_hosts_check_settings(const struct cluster_config *config, struct errmsg *em);
+/* For a supervisor that starts. If its durability or lease_ms was edited, but the other hosts still run with the values
+ * of its last start, *config gets those again. Otherwise this host could start no voter. */
+void other_hosts_keep_settings(struct cluster_config *config);
 
 /* Stops the other hosts without a switchover, and waits for them. Prints a line for each; EXIT_FAILED: one may still run. */
 enum exit_code other_hosts_stop(void);

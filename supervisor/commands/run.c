@@ -27,6 +27,7 @@
 #include "common/file/audit.h"
 #include "common/file/owner.h"
 #include "supervisor/commands/join.h"
+#include "supervisor/commands/other_hosts.h"
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/membership.h"
@@ -181,11 +182,13 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 	prepared = err == DB_OK;
 	if (prepared && (err = first_start_prepare(&config, o->restore_from, o->config.token_file, &em)) == DB_CORRUPT)
 		err = DB_REFUSED; /* The damage is in what the store has sent. */
-	if (err == DB_OK)
+	if (err == DB_OK) {
+		other_hosts_keep_settings(&config);
 		err =
 		    supervisor_create(&s, &config, data_dir, o->peers_text, o->config.token_file, o->restore_from, &em);
-	else if (err != DB_CLOSED)
+	} else if (err != DB_CLOSED) {
 		note_refusal(em.text);
+	}
 	if (err != DB_OK) {
 		/* If we wrote cluster.json and the message asks to edit it, it stays. */
 		if (prepared || o->config.config_path != NULL)

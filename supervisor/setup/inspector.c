@@ -35,17 +35,24 @@ struct inspector {
 	struct json *report;
 };
 
-static void add_pending(struct json *faults, const struct config_key *k)
+static void add_pending(struct json *faults, const struct inspector *in, const struct config_key *k)
 {
 	const struct config_full_name name = config_full_name(k);
 	const bool reloads = (k->use & CONFIG_RELOAD) != 0;
 
-	setup_add_fault(faults, reloads ? "reload_pending" : "restart_pending", name.text,
-			"%s was changed, and waits for a %s", name.text, reloads ? "reload" : "restart");
+	if (in->running.hosts_key[0] != '\0' &&
+	    (strcmp(name.text, "durability") == 0 || strcmp(name.text, "lease_ms") == 0))
+		setup_add_fault(faults, "host_misconfigured", name.text,
+				"%s was changed, and waits for a stop of all hosts: give each the same value, run "
+				"`grizzly-supervisor stop --all`, and start them. Or undo the change",
+				name.text);
+	else
+		setup_add_fault(faults, reloads ? "reload_pending" : "restart_pending", name.text,
+				"%s was changed, and waits for a %s", name.text, reloads ? "reload" : "restart");
 }
 
 /* A node has older settings than its supervisor if only the supervisor was restarted. */
-static void check_node(struct json *faults, const int64_t *stored, unsigned node)
+static void check_node(struct json *faults, const struct inspector *in, unsigned node)
 {
 	struct json *facts = NULL;
 	const struct json *hashes;
@@ -58,8 +65,8 @@ static void check_node(struct json *faults, const int64_t *stored, unsigned node
 	hashes = json_get(facts, NODE_FACTS_SETTINGS);
 	if (hashes != NULL && kill((pid_t)json_get_int(facts, "pid"), 0) == 0)
 		for (const struct config_key *k = config_keys; k->name != NULL; k++)
-			if (json_get_int(hashes, config_compared_name(k).text) != stored[k - config_keys])
-				add_pending(faults, k);
+			if (json_get_int(hashes, config_compared_name(k).text) != in->files.stored[k - config_keys])
+				add_pending(faults, in, k);
 	json_free(facts);
 }
 
@@ -67,9 +74,9 @@ static void check_pending(struct json *faults, const struct inspector *in)
 {
 	for (const struct config_key *k = config_keys; k->name != NULL; k++)
 		if (in->in_force[k - config_keys] != in->files.stored[k - config_keys])
-			add_pending(faults, k);
+			add_pending(faults, in, k);
 	for (unsigned node = 0; (node = datadir_next_node(node, "")) != 0;)
-		check_node(faults, in->files.stored, node);
+		check_node(faults, in, node);
 }
 
 /* Takes the report. */

@@ -139,6 +139,7 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
 
     first.config = dict(original, lease_ms=9000)
     first.write_config()
+    os.unlink(os.path.join(first.data_dir, "run", "agreed.json"))  # or it would keep the previous value
     first.start_supervisor()
     await_warning(second, "lease_ms is 9000 there")
     await_warning(first, "9000 here")

@@ -9,8 +9,9 @@ import signal
 from support import network, s3_mock
 from support.harness import scenario
 from support.peers import Peers
-from support.service_hosts import (await_bucket, await_health, copy_setup, home, install_on_all, mount_empty_disk,
-                                   prepare_host, start_service, stop_service, try_on, type_here, type_on)
+from support.service_hosts import (await_bucket, await_health, copy_setup, give_to_service, home, install_on_all,
+                                   mount_empty_disk, prepare_host, start_service, stop_service, try_on, type_here,
+                                   type_on)
 
 INSTALL = "host/install.sh --selftest-seconds 0"
 # Ends the script before its Nth command that changes a file or the service.
@@ -279,6 +280,36 @@ def a_mistyped_list_is_corrected_and_a_restart_waits_for_a_host_that_is_off(ctx)
     start_service(off)
     hosts.wait_voters(*hosts)
     assert "restarting this host's processes for query.statements_max\n" in type_on(replica, INSTALL).replace('"', "")
+
+
+@scenario(start=False, timeout_s=180, long=True)
+def a_new_durability_is_installed_only_after_a_stop_of_all_hosts(ctx):
+    hosts, _ = set_up(ctx, 3, bucket=False)
+    install_on_all(hosts.all, INSTALL)
+    await_health(hosts)
+    edit_settings(ctx, durability="all")
+    for host in hosts:
+        copy_setup(host)
+    refuses(hosts[1], "stop --all")
+    type_on(hosts[1], "grizzly-supervisor stop --all --data-dir /var/lib/grizzly")
+    for host in hosts:
+        host.supervisor.wait()
+    # The script's clock advances only when it sleeps, so the lines count the seconds that it waits.
+    clock = "export slept=0; sleep() { command sleep 0.25; SECONDS=$((++slept)); echo tick; }; export -f sleep; "
+    assert type_on(hosts[1], clock + INSTALL).count("tick") < 20
+    for host in hosts.others(hosts[1]):
+        type_on(host, INSTALL)
+    await_health(hosts)
+    assert not any(host.status()["notices"] for host in hosts)
+
+
+@scenario(start=False, timeout_s=60)
+def an_archive_that_systemd_would_delete_is_not_installed(ctx):
+    (host,), _ = set_up(ctx, bucket=False)
+    give_to_service(host)
+    edit_settings(ctx, archive={"dir": "/tmp/missing/archive"})
+    copy_setup(host)
+    refuses(host, "systemd deletes")
 
 
 @scenario(start=False, timeout_s=60)
