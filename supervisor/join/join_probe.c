@@ -136,6 +136,26 @@ static bool all_members_refuse(const struct member *m)
 	return true;
 }
 
+/* A host that has never had another one may have founded its cluster on an emptied disk, or have an old disk. Unlike a
+ * claim (outdated.h), this needs no common token: only a host on standby answers a "report" that is signed with ours. */
+static enum db_err check_all_wait(const struct member *m, struct errmsg *em)
+{
+	char token[HOST_KEY_MAX];
+
+	if (members_name_hosts(&m->stored.members) || host_key_load(token, DATADIR_TOKEN, NULL) != DB_OK)
+		return DB_OK; /* the supervisor deals with a lost key or token */
+	for (const struct members_entry *e = m->named.at; e < m->named.at + m->named.count; e++)
+		if (try_key(e, m->config, token) == DB_INVALID)
+			return errmsg_set(
+			    em, DB_INVALID,
+			    "host %s of --join has a cluster already, or waits with another token, so this data "
+			    "directory would serve a second cluster. To join that host, use an empty directory. To go "
+			    "on "
+			    "with this one, stop that host, or leave out --bootstrap and --join",
+			    e->host);
+	return DB_OK;
+}
+
 enum db_err join_probe_cluster(const char *endpoints, const struct cluster_config *config,
 			       const struct datadir_options *o, struct errmsg *em)
 {
@@ -145,8 +165,10 @@ enum db_err join_probe_cluster(const char *endpoints, const struct cluster_confi
 
 	if (err == DB_OK)
 		err = read_hosts(&m.named, endpoints, config, em);
-	if (err != DB_OK || host_key_load(m.key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
-		return err; /* the supervisor says so if it needs the key */
+	if (err != DB_OK)
+		return err;
+	if (host_key_load(m.key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
+		return check_all_wait(&m, em);
 	for (e = m.named.at; e < m.named.at + m.named.count; e++) {
 		err = try_key(e, config, m.key);
 		if (err == DB_OK)

@@ -204,3 +204,31 @@ def bootstrap_makes_a_cluster_only_if_all_hosts_are_empty(ctx):
     hosts.wait(lambda: hosts[2].ok("REMOVE REPLICA node1"), 20, "its removal")
     start(first)
     hosts.wait(lambda: first.query("SELECT count(*) FROM t").value == 1, 30, "it to join")
+
+
+@scenario(start=False, timeout_s=120)
+def bootstrap_serves_no_second_cluster_beside_a_listed_one(ctx):
+    hosts = Hosts(ctx, 3).start(1)
+    first, second, third = hosts
+    options = ("--bootstrap", "--join", ",".join("%s:%d" % (host.address, PORT) for host in hosts))
+    # Hosts that are off or wait to join keep no first host from starting again.
+    first.stop()
+    os.unlink(os.path.join(second.data_dir, "cluster.json"))
+    second.start_supervisor("--standby", "--insecure", "--bind", second.address,
+                            "--token-file", os.path.join(first.data_dir, "token"))
+    await_status(second, "standby")
+    first.start_supervisor(*options)
+    first.wait(lambda: first.ok("ADD REPLICA %s:%d" % (second.address, PORT)), 20, "the second host")
+    hosts.wait(lambda: second.node("node2")["member"] == "voter", 30, "its vote")
+    third.join(first)
+
+    # The emptied host founds a cluster with a new token while it is cut off, so the others cannot make it stop.
+    hosts.isolate(first)
+    first.kill_all()
+    empty(first)
+    first.start_supervisor()
+    write(first, "CREATE TABLE t(v)")
+    first.stop()
+    hosts.net.heal()
+    done = first.command("run", "--daemon", *options)
+    assert done.returncode == 2 and "would serve a second cluster" in done.stderr, done
