@@ -294,7 +294,8 @@ check_files() {
 		local -x GRIZZLY_SET_HTTP_PORT=${BASH_REMATCH[3]} # Another program may have the default port.
 	fi
 	# Even without a cluster, the directory tells check-config that the settings are the service's.
-	effective=$(cd "$data" && on_stage check-config "${place[@]}") || die "the files have an error, and were not installed"
+	effective=$(cd "$data" && on_stage check-config "${place[@]}") ||
+		die "the files have an error, and were not installed"
 	bucket=$(sed -n '/^  "archive": {/,/^  }/ s/^    "url": "\(.*\)",$/\1/p' <<<"$effective")
 	if [ -n "$bucket" ] && ! is_unchanged settings.json s3-credentials; then
 		on_stage archive list >/dev/null || status=$?

@@ -60,8 +60,8 @@ static const struct known_code *find_code(const char *code)
  * a 403. */
 static bool is_passing(long status, const char *code)
 {
-	static const char *const parts[] = {"Throttl", "SlowDown", "TooManyRequests", "LimitExceeded", "Timeout",
-					    "Internal", "Unavailable"};
+	static const char *const parts[] = {"Throttl", "SlowDown", "TooManyRequests", "LimitExceeded",
+					    "Timeout", "Internal", "Unavailable"};
 
 	for (size_t i = 0; i < sizeof(parts) / sizeof(*parts); i++)
 		if (strstr(code, parts[i]) != NULL)

@@ -137,7 +137,7 @@ static bool all_members_refuse(const struct member *m)
 }
 
 /* A host that has never had another one may have founded its cluster on an emptied disk, or have an old disk. Unlike a
- * claim (outdated.h), this needs no common token: only a host on standby answers a "report" that is signed with ours. */
+ * claim (outdated.h), this needs no common token: only a host on standby answers a "report" signed with ours. */
 static enum db_err check_all_wait(const struct member *m, struct errmsg *em)
 {
 	char token[HOST_KEY_MAX];

@@ -12,8 +12,8 @@
  * DB_TOO_OLD: see wire_check_release(). */
 enum db_err join_probe_address(const char *endpoints, const struct cluster_config *config, struct errmsg *em);
 
-/* For a data directory with a cluster. DB_INVALID: the hosts belong to another one. Hosts that do not answer, and a first
- * host that has lost its files, are no obstacle. */
+/* For a data directory with a cluster. DB_INVALID: the hosts belong to another one. Hosts that do not answer, and a
+ * first host that has lost its files, are no obstacle. */
 enum db_err join_probe_cluster(const char *endpoints, const struct cluster_config *config,
 			       const struct datadir_options *o, struct errmsg *em);
 
