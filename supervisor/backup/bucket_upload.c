@@ -47,7 +47,7 @@ static enum db_err find_origin(struct catalog *c, bool is_archive, struct catalo
 	if (origin->lsn > 0)
 		return DB_OK;
 	err = catalog_list(c, em);
-	if (err == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_INVALID && !is_archive)
+	if (err == DB_OK && (err = catalog_load_intact(c, false, em)) == DB_REFUSED && !is_archive)
 		err = DB_OK;
 	if (err == DB_OK && catalog_origin_of(c) != NULL)
 		*origin = *catalog_origin_of(c);

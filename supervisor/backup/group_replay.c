@@ -180,7 +180,7 @@ static enum db_err undo_dependents(struct group_replay *g, unsigned p, unsigned 
 	}
 	if (err == DB_OK)
 		err = r->state.pos.lsn < lsn ? partition_file_read(&r->file, r->state.fd, em) : load_earlier(g, p, em);
-	if (err != DB_GAP && (err != DB_INVALID || lsn > r->from_lsn)) /* A store's refusal is DB_INVALID too. */
+	if (err != DB_GAP && (err != DB_INVALID || lsn > r->from_lsn))
 		return err;
 	return errmsg_set(em, NEEDS_RECORDED_CUT,
 			  "the archive of partition %u is short, and that of partition %u has nothing as old", q, p);
