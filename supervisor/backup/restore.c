@@ -146,10 +146,67 @@ static enum db_err remove_left_over(const struct restore *r, struct errmsg *em)
 	return err == DB_OK ? dirs_remove(r->working, em) : err;
 }
 
+/* Whether the absolute path leads to or through the entry, which remove_left_over() would delete. */
+static bool passes_through(const char *path, const char *entry)
+{
+	char real[PATH_MAX], part[PATH_MAX];
+	const char *const spellings[] = {path, realpath(path, real)};
+	struct stat doomed, st;
+
+	for (size_t i = 0; i < 2 && spellings[i] != NULL && lstat(entry, &doomed) == 0; i++) {
+		snprintf(part, sizeof(part), "%s", spellings[i]);
+		for (char *end = part + strlen(part); end != NULL; end = strrchr(part, '/')) {
+			*end = '\0';
+			if (lstat(part, &st) == 0 && st.st_dev == doomed.st_dev && st.st_ino == doomed.st_ino)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Fails if the entry holds anything that this restore reads. */
+static enum db_err check_removable(const struct restore *r, const char *entry, struct errmsg *em)
+{
+	const struct restore_options *o = r->options;
+	const char *const inputs[] = {o->from_bucket || o->from_cluster ? "" : r->source.path,
+				      r->archive,
+				      o->from_token_file,
+				      o->from_ca_file,
+				      o->config.token_file,
+				      o->config.settings,
+				      o->config.config_path};
+
+	for (size_t i = 0; i < sizeof(inputs) / sizeof(inputs[0]); i++) {
+		const char *path = inputs[i];
+
+		if (path != NULL && path[0] != '\0' &&
+		    passes_through(dirs_path("%s/%s", path[0] == '/' ? "" : r->original_path, path).text, entry))
+			return errmsg_set(em, DB_INVALID, "a restore removes \"%s\": move \"%s\" elsewhere first",
+					  entry, path);
+	}
+	return DB_OK;
+}
+
+static enum db_err check_left_over(const struct restore *r, struct errmsg *em)
+{
+	DIR *dir = r->inside ? opendir(r->dir) : NULL;
+	struct dirent *entry;
+	enum db_err err = check_removable(r, r->working, em);
+
+	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
+		if (is_left_over(entry->d_name, true))
+			err = check_removable(r, dirs_path("%s/%s", r->dir, entry->d_name).text, em);
+	if (dir != NULL)
+		closedir(dir);
+	return err;
+}
+
 static enum db_err make_working(struct restore *r, struct errmsg *em)
 {
-	enum db_err err = access(r->working, F_OK) == 0 ? lock_working(r, em) : DB_OK;
+	enum db_err err = check_left_over(r, em);
 
+	if (err == DB_OK && access(r->working, F_OK) == 0)
+		err = lock_working(r, em);
 	if (err == DB_OK)
 		err = remove_left_over(r, em);
 	if (r->dir_fd >= 0)

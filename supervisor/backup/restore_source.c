@@ -265,6 +265,23 @@ static enum db_err check_backup(const struct restore_source *s, struct errmsg *e
 	    s->path, s->path);
 }
 
+/* A node's database lacks the log since its last checkpoint, and may be in the middle of the next one. */
+static enum db_err refuse_node_file(const char *path, struct errmsg *em)
+{
+	static const char *const signs[] = {"store.meta", "main.sums"};
+	char real[PATH_MAX];
+	const char *slash = realpath(path, real) != NULL ? strrchr(real, '/') : NULL;
+
+	for (size_t i = 0; slash != NULL && i < sizeof(signs) / sizeof(signs[0]); i++)
+		if (access(dirs_path("%.*s/%s", (int)(slash - real), real, signs[i]).text, F_OK) == 0)
+			return errmsg_set(em, DB_INVALID,
+					  "\"%s\" is among a node's files, and lacks the writes in its log: run "
+					  "`grizzly-supervisor backup --offline` for that data directory, and restore "
+					  "the backup",
+					  path);
+	return DB_OK;
+}
+
 enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
 {
 	bool fits = true;
@@ -276,7 +293,9 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
 	s->fd = open(s->path, O_RDONLY | O_CLOEXEC);
 	if (s->fd < 0)
 		return errmsg_errno(em, errno, "cannot open \"%s\"", s->path);
-	err = s->is_backup ? DB_OK : look_at_form(s, &fits, em);
+	err = s->is_backup ? DB_OK : refuse_node_file(s->path, em);
+	if (err == DB_OK && !s->is_backup)
+		err = look_at_form(s, &fits, em);
 	if (err == DB_OK && !s->is_backup)
 		err = take_foreign(s, fits, em);
 	if (err == DB_OK)

@@ -250,6 +250,35 @@ def restore_that_fails_while_it_moves_its_files_can_be_repeated(ctx):
     assert c.start().query("SELECT * FROM t").value == 5
 
 
+@scenario(start=False)
+def a_restore_never_removes_what_it_reads(ctx):
+    c = ctx.cluster(replicas=0)
+    plain = file_in(c, "plain.db", "CREATE TABLE t AS SELECT 5")
+    for number, folder in enumerate(("/restoring", ".restoring", ".restoring/below", "/run", "/reserve")):
+        place = os.path.join(ctx.directory, "place%d" % number)
+        os.makedirs(place + folder)
+        only = shutil.copy(plain, place + folder)
+        os.symlink(only, place + ".link")
+        for words in ([only], [place + ".link"], [os.path.relpath(only, ctx.directory)], [plain, "--token-file", only]):
+            done = subprocess.run([c.supervisor_bin, "restore", "--data-dir", place, "--from", *words], text=True,
+                                  cwd=ctx.directory, env=c.environment(), capture_output=True, check=False)
+            assert done.returncode == 2 and "elsewhere first" in done.stderr and os.path.exists(only), done
+
+
+@scenario(replicas=0)
+def the_database_file_of_a_node_is_no_source(c):
+    c.ok("CREATE TABLE t AS SELECT 5")
+    c.stop()
+    c.start().ok("INSERT INTO t VALUES (6)")
+    c.kill_all()
+    main, link = os.path.join(c.data_dir, "node1", "main.db"), os.path.join(c.ctx.directory, "link.db")
+    os.symlink(main, link)
+    for source in main, link:
+        fresh = c.ctx.cluster(replicas=0)
+        done = restore(fresh, source)
+        assert done.returncode == 2 and "backup --offline" in done.stderr, done
+
+
 # ---- archived log
 
 def archiving(ctx, **more):
