@@ -611,13 +611,15 @@ paths:
     get:
       operationId: getBackup
       tags: [Backup]
-      summary: Download this node's copy of the database
+      summary: Download the database with every acknowledged write
       description: A download that is shorter than its `Content-Length` has failed, and is not a valid backup.
-        In a group, the file has only the rows of the partition that the header `Grizzly-Partition` names.
+        In a group, the request needs `partition` or `cut`, and the header `Grizzly-Partition` names the partition.
       x-role: admin
       parameters:
         - {name: cut, in: query, schema: {type: string}, description: An id from `/backup/cut`; only the master has it.}
         - {name: slow, in: query, schema: {type: string}, description: Lets the client pause for 5 minutes.}
+        - {name: partition, in: query, schema: {type: integer}, description: The number of this node's partition.}
+        - {name: noleader, in: query, schema: {type: string}, description: "Sends this node's copy, even if it is behind."}
       responses:
         "200":
           description: A consistent snapshot, as a SQLite database file.
@@ -1538,7 +1540,6 @@ components:
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         backup_sent_us: {type: integer, format: int64, description: When the node last sent a backup file.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
-        partial_backup_us: {type: integer, format: int64, description: Likewise for one of its partition alone.}
         backup_age_s: {type: [integer, "null"]}
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}

@@ -61,7 +61,7 @@ _grizzly_supervisor()
 	switchover | set-address) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
-	backup) options+=" --to --all-partitions --settings --node --offline --force --progress" ;;
+	backup) options+=" --to --all-partitions --partition --settings --node --offline --force --progress" ;;
 	restore) options+=" --from --from-token-file --from-ca-file --archive --to-lsn --to-time --to-end --partitions-at --partition --token-file --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
 	archive) options+=" list verify backup cut --from --settings --json --if-needed" ;;
 	stop) options+=" --all" ;;

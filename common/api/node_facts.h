@@ -14,7 +14,6 @@
 
 #define NODE_FACT_LIST(X)                                                                                              \
 	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \
-	X(FACT_PARTIAL_BACKUP_US, "partial_backup_us")                                                                 \
 	X(FACT_TOKEN_SENT_TO, "token_sent_to")                                                                         \
 	X(FACT_SINKS_MOVED_FROM, "sinks_moved_from")                                                                   \
 	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \

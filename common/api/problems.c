@@ -98,7 +98,6 @@ static const struct kind kinds[] = {
     {"archive_gap", CRITICAL,
      "Run `grizzly-supervisor backup` on the master's host. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
-    {"backup_partial", WARNING, "Back up the group with `grizzly-supervisor backup --all-partitions`."},
     {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
     {"sink_gone", CRITICAL,
      "If this cluster should feed that receiver, set `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
@@ -475,15 +474,6 @@ static void check_indexes(struct pass *p, const struct json *node)
 		       text_of(node, fact_key(FACT_INDEX_SCRUB_ERROR)));
 }
 
-static int64_t largest_of_nodes(const struct pass *p, const char *key)
-{
-	int64_t largest = 0;
-
-	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node))
-		largest = MAX(largest, json_get_int(node, key));
-	return largest;
-}
-
 /* Only a bucket's backups have an age. Without one, the LSN is that of a download, which nobody may have kept. */
 static bool bucket_has_backup_from(const struct pass *p, int64_t lsn)
 {
@@ -620,8 +610,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 	}
 	check_setup(p);
 	check_versions(p);
-	if (largest_of_nodes(p, fact_key(FACT_PARTIAL_BACKUP_US)) > largest_of_nodes(p, fact_key(FACT_GROUP_BACKUP_US)))
-		report(p, "backup_partial", "the newest backup has only this partition's rows");
 }
 
 void problems_add(struct json *status, const struct json *warning_codes, bool is_async, uint64_t now_us)

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
@@ -27,13 +28,13 @@ struct transfer {
 	struct snapshot_source *source;
 	struct http_stream *stream;
 	struct backup_form form;
-	bool is_partition, is_partial;
+	bool is_of_group; /* it has the group's rows, or is a part of the group's backup */
 	char request_id[LOG_REQUEST_ID_MAX + 1];
 };
 
 struct backups {
 	struct node_env *env;
-	atomic_uint_fast64_t sent_lsn, sent_lsn_us, sent_us[2];
+	atomic_uint_fast64_t sent_lsn, sent_lsn_us, group_sent_us;
 	pthread_mutex_t mutex; /* guards what follows */
 	pthread_cond_t ended;
 	unsigned running;
@@ -90,8 +91,8 @@ static void run_transfer(void *arg)
 		atomic_store(&b->sent_lsn_us, clock_wall_us());
 		atomic_store(&b->sent_lsn, lsn);
 	}
-	if (error.code == QUERY_OK && t->is_partition && t->form.table_count == 0)
-		atomic_store(&b->sent_us[t->is_partial], clock_wall_us());
+	if (error.code == QUERY_OK && t->is_of_group && t->form.table_count == 0)
+		atomic_store(&b->group_sent_us, clock_wall_us());
 	delist(t);
 	transfer_free(t);
 	give_place_back(b); /* before the client can ask again; http_server_free() waits for the stream */
@@ -111,9 +112,9 @@ uint64_t backups_sent_lsn_us(struct backups *b)
 	return atomic_load(&b->sent_lsn_us);
 }
 
-uint64_t backups_sent_us(struct backups *b, bool is_partial)
+uint64_t backups_group_sent_us(struct backups *b)
 {
-	return atomic_load(&b->sent_us[is_partial]);
+	return atomic_load(&b->group_sent_us);
 }
 
 /* ---- the worker's thread */
@@ -181,24 +182,49 @@ static enum query_code go_to_cut(struct transfer *t, const struct http_request *
 	return code;
 }
 
+/* The pages of one partition lack the rows of the others, so the client must show that it wants just those. */
+static enum query_code check_partition(const char *options, const struct catalog *catalog, struct query_error *error)
+{
+	const unsigned self = catalog != NULL ? catalog->self : 1;
+	struct buf named = {0};
+	char number[16];
+	bool is_wanted;
+
+	snprintf(number, sizeof(number), "%u", self);
+	if (rqlite_get_option(options, "partition", &named))
+		is_wanted = !named.failed && strcmp((const char *)named.data, number) == 0;
+	else /* "slow&" is the request of release 0.8.0 for the backup in a partition's archive */
+		is_wanted = !catalog_has_others(catalog) || rqlite_has_option(options, "cut") ||
+			    (options != NULL && strcmp(options, "slow&") == 0);
+	buf_fini(&named);
+	if (is_wanted)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_BAD_REQUEST,
+			       "this node has only partition %u: `grizzly-supervisor backup --all-partitions` and GET "
+			       "/db/backup give all rows of a group, and GET /backup?partition=%u gives this partition",
+			       self, self);
+}
+
 /* All but the thread. */
 static enum query_code prepare(struct transfer *t, struct http_request *req, struct query_error *error)
 {
 	const struct catalog *catalog = frontend_get_catalog(req);
 	const bool has_others = catalog_has_others(catalog);
+	const char *options = http_request_options(req);
 	struct errmsg em = {0};
 
 	snprintf(t->request_id, sizeof(t->request_id), "%s", http_request_id(req));
 	if (snapshot_source_open(&t->source, t->owner->env->own.store, &em) != DB_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
-	if (backup_form_parse(&t->form, http_request_path(req), http_request_options(req),
+	if (backup_form_parse(&t->form, http_request_path(req), options,
 			      has_others || snapshot_source_header(t->source)->db_size_pages == 0, error) != QUERY_OK ||
+	    (t->form.kind == BACKUP_PAGES && check_partition(options, catalog, error) != QUERY_OK) ||
 	    go_to_cut(t, req, error) != QUERY_OK)
 		return error->code;
-	t->is_partition = catalog != NULL;
+	t->is_of_group = catalog != NULL;
 	t->form.partitions = has_others ? partition_set_count(catalog->members) : 1;
 	if (t->form.kind == BACKUP_PAGES && has_others) {
-		t->is_partial = !rqlite_has_option(http_request_options(req), "cut");
+		t->is_of_group = rqlite_has_option(options, "cut");
 		add_number(req, "Grizzly-Partition", catalog->self);
 	}
 	if (t->form.kind == BACKUP_PAGES)

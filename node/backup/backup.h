@@ -33,8 +33,8 @@ void backups_cut(struct backups *b, uint64_t keep_lsn, const char *why);
 uint64_t backups_sent_lsn(struct backups *b);
 /* Its wall time. */
 uint64_t backups_sent_lsn_us(struct backups *b);
-/* The wall time of the last backup of this partition alone, or of its whole group; 0: none. Any thread. */
-uint64_t backups_sent_us(struct backups *b, bool is_partial);
+/* The wall time of the last backup of this partition's whole group; 0: none. Any thread. */
+uint64_t backups_group_sent_us(struct backups *b);
 /* Answers, at once or in time: OVERLOADED when enough run already. On the worker's thread. */
 void backups_on_request(struct backups *b, struct http_request *req);
 

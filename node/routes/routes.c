@@ -85,7 +85,9 @@ static void audit(const struct node_env *env, const struct http_request *req, co
 }
 
 /* A database that differs from the master's, or lacks what was committed, is nobody's backup. Nor is that of a replica
- * which has just started: it shows its last checkpoint, perhaps nothing, until it has heard of a master. */
+ * which has just started: it shows its last checkpoint, perhaps nothing, until it has heard of a master.
+ *
+ * is_current: the node has reached the master's LSN. With "async", a former master may have done so with other writes. */
 static void start_backup(struct node_env *env, struct http_request *req, bool is_current)
 {
 	struct query_error error = {.statement = -1};
@@ -97,7 +99,10 @@ static void start_backup(struct node_env *env, struct http_request *req, bool is
 	if (status.state == WIRE_STATE_DIVERGED || status.state == WIRE_STATE_FAILED)
 		query_error_set(&error, QUERY_NO_MASTER, "this node's database cannot be relied on: %.300s",
 				status.reason);
-	else if (view.role == WIRE_ROLE_REPLICA && !view.lag_known && !is_current)
+	else if (view.is_refused && is_current)
+		query_error_set(&error, QUERY_NO_MASTER, "this replica has another history than its master");
+	else if (view.role == WIRE_ROLE_REPLICA && !view.lag_known &&
+		 (!is_current || env->config.durability == DURABILITY_ASYNC))
 		query_error_set(&error, QUERY_NO_MASTER,
 				"this replica has not caught up with its master since it started");
 	audit(env, req, "backup", error.code == QUERY_OK ? "begun" : error.message);
@@ -107,7 +112,7 @@ static void start_backup(struct node_env *env, struct http_request *req, bool is
 		http_reply_error(req, &error);
 }
 
-static void on_backup(void *arg, struct http_request *req)
+static void on_own_copy(void *arg, struct http_request *req)
 {
 	const struct node_env *env = arg;
 	struct query_error error;
@@ -134,11 +139,14 @@ static bool redirects(struct http_request *req)
 	return rqlite_has_option(http_request_options(req), "redirect") && rqlite_redirect(req);
 }
 
-/* rqlite's and libSQL's backups have every acknowledged write, unless noleader asks for this node's copy. */
-static void on_current_backup(void *arg, struct http_request *req)
+/* A backup has every acknowledged write, unless noleader asks for this node's copy, or cut for an earlier moment. */
+static void on_backup(void *arg, struct http_request *req)
 {
-	if (rqlite_has_option(http_request_options(req), "noleader"))
-		on_backup(arg, req);
+	const char *options = http_request_options(req);
+
+	if (rqlite_has_option(options, "noleader") ||
+	    (rqlite_has_option(options, "cut") && strcmp(http_request_path(req), "/backup") == 0))
+		on_own_copy(arg, req);
 	else if (!redirects(req))
 		barrier_start(req, on_current, arg);
 }
@@ -246,8 +254,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/partitions/*", HTTP_GET, HTTP_TOKEN, AUTH_READ, reports_on_request, 0},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup, ROLE_BACKUP},
 	    {"/backup/cut", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup_cut, ROLE_BACKUP},
-	    {"/db/backup*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup, ROLE_BACKUP},
-	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup, ROLE_BACKUP},
+	    {"/db/backup*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup, ROLE_BACKUP},
+	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup, ROLE_BACKUP},
 	    {"/db/load*", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load, 0},
 	    {"/boot", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load, 0},
 	    {"/partition", HTTP_POST, HTTP_TOKEN_ALONE, AUTH_ADMIN, frontend_on_step, 0},

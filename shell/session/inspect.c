@@ -123,12 +123,8 @@ enum shell_status inspect_backup(struct session *s, const struct command_line *l
 	if (s->client->as_of != NULL)
 		return session_report(s, SHELL_FAILED,
 				      ".backup copies the current state, and cannot be used with --as-of");
-	if (has_partitions(s))
-		fputs("note: .backup saves only this partition; .dump and `grizzly-supervisor backup --all-partitions` "
-		      "save all of them\n",
-		      stderr);
 	if (whole_file_open_database(&copy, line->words[1], &em) == DB_OK)
-		status = client_download(s->client, "/backup", copy.stream, &error);
+		status = client_download(s->client, "/db/backup", copy.stream, &error); /* all partitions */
 	if (status != SHELL_OK)
 		errmsg_set(&em, DB_IO, "%s", error.message);
 	if (whole_file_close(&copy, &em) == DB_OK)

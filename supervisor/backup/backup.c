@@ -9,6 +9,7 @@
  * Offline it takes the supervisor's lock, opens the most advanced store as the node would, and copies the same
  * snapshot.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -24,6 +25,7 @@
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/config/term_file.h"
+#include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "common/store/damaged_tables.h"
 #include "common/store/snapshot_copy.h"
@@ -91,9 +93,18 @@ static enum db_err take_piece(void *arg, const void *bytes, size_t len, struct e
 	return err;
 }
 
-static void warn_of_lag(const char *node)
+/* The file of one partition lacks the rows of the others, so the user must ask for just that. */
+static enum db_err check_partition(unsigned self, bool has_others, unsigned wanted, struct errmsg *em)
 {
-	fprintf(stderr, "grizzly-supervisor: %s is behind or cut off: the backup may lack the newest writes\n", node);
+	if (wanted != 0 && wanted != MAX(self, 1))
+		return errmsg_set(em, DB_INVALID, "this is partition %u; give --data-dir the directory of partition %u",
+				  MAX(self, 1), wanted);
+	if (wanted == 0 && has_others)
+		return errmsg_set(em, DB_INVALID,
+				  "this is only partition %u of a group: back up the running group with "
+				  "--all-partitions, or this partition alone with --partition %u",
+				  self, self);
+	return DB_OK;
 }
 
 /* One attempt. DB_FULL and DB_IO are of our own disk: no other node helps. */
@@ -103,16 +114,33 @@ static enum db_err fetch_from(struct copy *o, const struct online *nodes, const 
 	enum db_err err = backup_writer_restart(o->writer, em);
 
 	memcpy(o->host, s->host, sizeof(o->host));
-	online_await_writes(nodes, *s);
 	if (err == DB_OK)
-		err = online_fetch(nodes, s, &o->info, take_piece, o, em);
+		err = online_fetch_current(nodes, s, &o->info, take_piece, o, em);
 	if (err == DB_OK)
 		progress_show(o->progress, o->info.size_bytes, o->info.size_bytes, true);
 	progress_end(o->progress);
-	/* With "async", a deposed master can have higher LSNs than its successor, so the terms count first. */
-	if (err == DB_OK && (nodes->acknowledged.lsn == 0 || wal_pos_cmp(o->info.pos, nodes->acknowledged) < 0))
-		warn_of_lag(s->id);
 	return err;
+}
+
+static enum db_err fetch_from_any(struct copy *o, const struct online *nodes, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (unsigned i = 0; i < nodes->count; i++) {
+		const struct online_source *s = &nodes->sources[i];
+
+		if (i > 0)
+			fprintf(stderr, "grizzly-supervisor: %s; begins again with %s\n", em->text, s->id);
+		err = fetch_from(o, nodes, s, em);
+		if (err == DB_OK || err == DB_FULL || err == DB_IO || err == DB_NOMEM)
+			return err;
+		errmsg_context(em, "the backup from %s failed", s->id);
+	}
+	if (!nodes->sources[0].whole)
+		fputs("grizzly-supervisor: a backup needs a master that confirms its last write. In an emergency, stop "
+		      "this host and copy what it has with --offline\n",
+		      stderr);
+	return err == DB_INVALID ? DB_CLOSED : err;
 }
 
 static enum db_err back_up_online(struct copy *o, const struct backup_options *options, struct errmsg *em)
@@ -124,18 +152,13 @@ static enum db_err back_up_online(struct copy *o, const struct backup_options *o
 	err = config_load(&config, DATADIR_CONFIG, em);
 	if (err == DB_OK)
 		err = online_find(&nodes, &config, options->node, em);
-	for (unsigned i = 0; i < nodes.count; i++) {
-		const struct online_source *s = &nodes.sources[i];
-
-		if (i > 0)
-			fprintf(stderr, "grizzly-supervisor: %s; begins again with %s\n", em->text, s->id);
-		err = fetch_from(o, &nodes, s, em);
-		if (err == DB_OK || err == DB_FULL || err == DB_IO || err == DB_NOMEM)
-			break;
-		errmsg_context(em, "the backup from %s failed", s->id);
-	}
+	if (err == DB_OK)
+		err = check_partition(nodes.sources[0].partition, nodes.sources[0].has_other_partitions,
+				      options->partition, em);
+	if (err == DB_OK)
+		err = fetch_from_any(o, &nodes, em);
 	online_fini(&nodes);
-	return err == DB_INVALID && nodes.count > 0 ? DB_CLOSED : err;
+	return err;
 }
 
 /* ---- offline */
@@ -281,7 +304,7 @@ static enum db_err back_up_offline(struct copy *o, const struct backup_options *
 	if (err == DB_OK)
 		err = copy_store(o, dir, em);
 	if (err == DB_OK && (has_other_voters() || ledger_lacked_lsn(o->info.pos) > 0))
-		warn_of_lag(dir);
+		fprintf(stderr, "grizzly-supervisor: %s may be behind: the backup may lack the newest writes\n", dir);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	owner_return();
@@ -300,14 +323,23 @@ static void print_result(const struct backup_info *info, const char *host, const
 	       host);
 }
 
-static void warn_of_partition(const char *path)
+/* Only the file itself shows what it is, if the nodes are stopped or were behind when they gave their status. */
+static enum db_err check_file(const char *path, unsigned partition, struct errmsg *em)
 {
-	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const struct dirs_path partial = dirs_path("%s.partial", path);
+	const int fd = open(partial.text, O_RDONLY | O_CLOEXEC);
+	struct partition_file file;
+	enum db_err err;
 
 	if (fd < 0)
-		return;
-	partition_file_warn(fd, "only a backup with --all-partitions can restore the group");
+		return errmsg_errno(em, errno, "cannot open \"%s\"", partial.text);
+	err = partition_file_read(&file, fd, em);
 	close(fd);
+	if (err != DB_OK && partition != 0) /* a damaged catalog must not prevent a copy of the rows */
+		return DB_OK;
+	if (err != DB_OK)
+		return errmsg_context(em, "it may be one partition of a group, so name it with --partition");
+	return check_partition(file.self, file.has_others, partition, em);
 }
 
 static enum db_err back_up_cluster(const char *path, const struct backup_options *options, struct progress *progress,
@@ -323,11 +355,12 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 	if (err == DB_OK)
 		err = backup_writer_prepare(o.writer, &o.info, em);
 	if (err == DB_OK)
+		err = check_file(path, options->partition, em);
+	if (err == DB_OK)
 		err = backup_writer_finish(o.writer, em);
 	backup_writer_free(o.writer);
 	if (err == DB_OK) {
 		print_result(&o.info, o.host, path);
-		warn_of_partition(path);
 		gap_cover(&o.info, options->settings);
 	}
 	return err;

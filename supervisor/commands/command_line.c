@@ -63,12 +63,13 @@ static enum exit_code backup_command(const struct arguments *a)
 					 .progress = a->progress,
 					 .offline = a->offline,
 					 .all_partitions = a->all_partitions,
+					 .partition = a->partition,
 					 .settings = a->config.settings};
 
-	if (a->all_partitions && (a->node != NULL || a->offline))
+	if (a->all_partitions && (a->node != NULL || a->offline || a->partition != 0))
 		return options_error(
 		    "--all-partitions asks each partition's running master, so it takes neither --node "
-		    "nor --offline",
+		    "nor --offline nor --partition",
 		    NULL);
 	return a->to == NULL ? options_error("--to is missing", NULL) : command_backup(&o);
 }
@@ -262,6 +263,7 @@ static const struct command {
      "  backup      copy the database to a file while the cluster runs\n"
      "      --to FILE       the file; FILE.json beside it describes it\n"
      "      --all-partitions  every partition of the group, at one moment; --to is a directory or s3://BUCKET/PREFIX\n"
+     "      --partition K   in a group: only partition K, whose data directory this is\n"
      "      --settings F    with a bucket: read archive.* from this file\n"
      "      --node ID       from this node (a replica that has everything, else the master)\n"
      "      --offline       from the files of nodes that do not run\n"

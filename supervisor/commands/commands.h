@@ -40,6 +40,7 @@ struct backup_options {
 	bool progress; /* lines, also where stderr is no terminal */
 	bool offline;
 	bool all_partitions; /* `to` is a directory, or an s3:// URL */
+	unsigned partition;  /* the only one that is wanted; 0: not given */
 	const char *settings; /* with all_partitions; "": not given */
 };
 

@@ -44,6 +44,7 @@ import relay  # noqa: E402
 import transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
+from support.backups import own_pages  # noqa: E402
 from support.buckets import Archive, await_backup  # noqa: E402
 from support.cluster import MissedDeadline, alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
@@ -571,7 +572,7 @@ class Run:
             c.wait_converged(60)
             path = os.path.join(self.ctx.directory, "partition-%d.db" % c.port)
             with open(path, "wb") as f:
-                f.write(c.client().request("GET", "/backup").body)
+                f.write(own_pages(c))
             db = sqlite3.connect(path)
             assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
             stored += db.execute("SELECT count(*) FROM ledger").fetchone()[0]

@@ -3,6 +3,7 @@ import json
 import os
 import shutil
 import sqlite3
+import subprocess
 import threading
 
 ACCOUNTS, EACH = 50, 1000
@@ -84,6 +85,23 @@ def back_up(c, path, *options):
     done = c.command("backup", "--to", path, *options)
     assert done.returncode == 0, done.stderr
     return done
+
+
+def own_partition(c):
+    """The options for a backup of c alone, in a scenario that also runs against a group."""
+    return ["--partition", "2"] if c.ctx.tables else []
+
+
+def back_up_in_shell(c, node, path):
+    return subprocess.run([os.path.join(c.ctx.build_dir, "grizzly"), "--token-file", os.path.join(c.data_dir, "token"),
+                           "--url", "http://%s:%d" % (c.node_address(node), c.node_port(node)), "--retry-for", "0",
+                           ".backup " + path], env=c.environment(), capture_output=True, text=True, check=False)
+
+
+def own_pages(c):
+    """The database file of one partition."""
+    number = c.client().request("GET", "/status").json.get("partition", 1)
+    return c.client().request("GET", "/backup?partition=%d" % number).body
 
 
 def fill(c, megabytes):

@@ -6,6 +6,7 @@ import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from .backups import own_pages
 from .fakes import Listener
 from .group import Group
 
@@ -57,7 +58,7 @@ def read_message(file):
 
 def own_file(c):
     """What one partition stores, including the rows that it does not own."""
-    image = bytearray(c.client().request("GET", "/backup").body)
+    image = bytearray(own_pages(c))
     image[18:20] = b"\1\1"  # A database in memory has no WAL.
     db = sqlite3.connect(":memory:")
     db.deserialize(image)

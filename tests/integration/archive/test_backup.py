@@ -9,7 +9,8 @@ import subprocess
 import sys
 import urllib.request
 
-from support.backups import ACCOUNTS, DIES, EACH, Transfers, back_up, check_copy, fill, info_of, look_into, open_bank
+from support.backups import (ACCOUNTS, DIES, EACH, Transfers, back_up, check_copy, fill, info_of, look_into, open_bank,
+                             own_partition)
 from support.client import raw_exchange
 from support.cluster import ByHand
 from support.harness import scenario
@@ -57,11 +58,11 @@ def files_that_exist_are_replaced_only_by_force(c):
     assert done.returncode == 1 and "--force" in done.stderr, done.stderr
     with open(path) as f:
         assert f.read() == "precious"
-    back_up(c, path, "--force")
+    back_up(c, path, "--force", *own_partition(c))
     c.wait_converged()
     c.ok("INSERT INTO t VALUES (2)")
     c.wait_converged()
-    back_up(c, path, "--force")
+    back_up(c, path, "--force", *own_partition(c))
     assert look_into(path, "SELECT count(*) FROM t") == [(2,)]
     assert leftovers(c.ctx, "copy") == ["copy", "copy.json"]
     assert c.command("backup").returncode == 2
@@ -208,7 +209,7 @@ def replica_that_just_restarted_gives_no_copy(c):
     node = c.replicas()[0]
     c.kill_all()
     with ByHand(c, "grizzly-replica", node):
-        c.client(node).request("GET", "/backup").must_fail(503, "NO_MASTER")
+        c.client(node).request("GET", "/backup?noleader").must_fail(503, "NO_MASTER")
     c.start()
     path = os.path.join(c.ctx.directory, "copy")
     c.wait_converged()

@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 
+from support.backups import own_partition
 from support.certs import CLIENTS, FILES, certs_of, make_certs, openssl, prepare, serve, trusting
 from support.client import Client, raw_exchange
 from support.cluster import rss_kb
@@ -49,7 +50,7 @@ def every_port_and_every_hop_speaks_https(ctx):
         assert c.ok("SELECT count(*) FROM 127.0.0.1:%d@t" % c.port, node=node)    # and ask the endpoint
         assert c.client(node).request("GET", "/metrics").http == 200
     assert c.query("SELECT count(*) FROM t").value == 4
-    done = c.command("backup", "--to", os.path.join(ctx.directory, "b.db"))
+    done = c.command("backup", "--to", os.path.join(ctx.directory, "b.db"), *own_partition(c))
     assert done.returncode == 0, done.stderr
     c.kill(c.master())
     c.wait_writable()

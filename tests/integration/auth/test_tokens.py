@@ -70,7 +70,8 @@ def every_role_and_every_path(c):
     tokens = {role: add(c, "the-" + role, role) for role in RANK}
     c.ok("CREATE TABLE t(a)")
     c.wait_converged()
-    needs = {"/status": "read", "/metrics": "read", "/writes/some-id": "read", "/backup": "admin"}
+    needs = {"/status": "read", "/metrics": "read", "/writes/some-id": "read",
+             "/backup?partition=%d" % (2 if c.ctx.tables else 1): "admin"}
     for node in nodes_of(c):
         for path, needed in needs.items():
             for role, token in tokens.items():

@@ -167,7 +167,7 @@ def a_changed_or_emptied_host_says_what_to_do(ctx):
     first.wait(lambda: first.node("node4")["state"] == "up", 20, "its own supervisor to see the node up")
     hosts.isolate(first)
     first.wait(lambda: first.node("node4")["state"] == "catching-up", 20, "the node to miss its master")
-    succeeds(first.command("backup", "--to", os.path.join(ctx.directory, "b.db"), "--node", "node4"), "may lack")
+    fails(first.command("backup", "--to", os.path.join(ctx.directory, "b.db"), "--node", "node4"), 1, "--offline")
     first.kill_all()
     os.rename(os.path.join(first.data_dir, "cluster.json"), os.path.join(ctx.directory, "kept.json"))
     empty(first)

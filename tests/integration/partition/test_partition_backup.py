@@ -88,7 +88,7 @@ def a_backup_under_transfers_runs_beside_the_group(ctx):
     assert g.query(TOTAL).rows == [[None, 0]]
 
     assert "is there already" in g[1].command("backup", "--all-partitions", "--to", best).stderr
-    assert "only partition 2" in back_up(g[2], os.path.join(ctx.directory, "own.db")).stderr
+    back_up(g[2], os.path.join(ctx.directory, "own.db"), "--partition", "2")
     assert "leave out --archive" in refusal(g[1], best, "--archive", ctx.directory, "--to-end")
     for addresses in ("127.0.0.1:1", "127.0.0.1:1,127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2+"):
         assert "backup's 2 partitions" in refusal(g[1], best, "--partitions-at", addresses, "--partition", "1")

@@ -1,9 +1,11 @@
 """Checks and backups cover all partitions, or say that they do not."""
 import contextlib
+import glob
 import os
 import sqlite3
 import urllib.request
 
+from support.backups import back_up, back_up_in_shell, look_into
 from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
@@ -73,9 +75,6 @@ def a_backup_has_all_rows_or_names_its_partition(ctx):
             f.write(r.read())
             return r.headers["Grizzly-Partition"]
 
-    def is_partial():
-        return "backup_partial" in [p["code"] for p in g[2].status()["problems"]]
-
     g = Group(ctx)
     g.ok(SCHEMA)
     g.ok("ANALYZE")
@@ -95,9 +94,22 @@ def a_backup_has_all_rows_or_names_its_partition(ctx):
     g.ok("CREATE TABLE o(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO o VALUES (1)")
     assert g.ok("DELETE FROM sqlite_sequence WHERE name IN (SELECT name FROM sqlite_schema)")["rows_affected"] == 2
     assert g.ok("SELECT * FROM sqlite_sequence")["rows"] == []
-    assert download("/backup") == "2"
-    g[2].wait(is_partial, 20, "the problem")
-    assert g[1].command("backup", "--all-partitions", "--to", file + "s").returncode == 0
-    g[2].wait(lambda: not is_partial(), 20, "the end of the problem")
+    for path in "/backup", "/backup?slow", "/backup?noleader", "/backup?partition=1", "/backup?partition":
+        assert "--all-partitions" in g[2].client().request("GET", path).must_fail(400, "BAD_REQUEST")["message"]
+    assert download("/backup?partition=2") == "2"
+    assert download("/backup?slow&") == "2"  # as the last release asks for its upload
+    os.unlink(file)
+    back_up_in_shell(g[2], g[2].master(), file).check_returncode()
+    assert look_into(file, "SELECT count(*) FROM a") == [(3000,)]
+
+    def back_up_alone(*options):
+        for wrong, advice in ([], "--partition 2"), (["--partition", "1"], "this is partition 2"):
+            done = g[2].command("backup", "--to", file + "2", *options, *wrong)
+            assert done.returncode == 2 and advice in done.stderr and not glob.glob(file + "2*"), done
+        assert back_up(g[2], file, "--force", "--partition", "2", *options).stderr == ""
+
+    back_up_alone()
     g[1].stop()
     assert "partition 1" in g[2].client().request("GET", "/db/backup").message
+    g[2].stop()
+    back_up_alone("--offline")

@@ -9,6 +9,7 @@ import sqlite3
 import threading
 
 from support import hrana, tokens
+from support.backups import own_pages
 from support.fakes import Listener
 from support.feed import events, show_feed
 from support.faults import Faults
@@ -140,7 +141,7 @@ def stored(c, sql):
     """What one partition's own file has."""
     path = os.path.join(c.data_dir, "copy.db")
     with open(path, "wb") as f:
-        f.write(c.client().request("GET", "/backup").body)
+        f.write(own_pages(c))
     db = sqlite3.connect(path)
     try:
         return db.execute(sql).fetchone()[0]

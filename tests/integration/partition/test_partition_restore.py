@@ -132,10 +132,10 @@ def a_lost_partition_is_restored_alone_and_rejoins(ctx):
     grow(g, a, 2)
     g.rebalance()
     too_old, old = (os.path.join(ctx.directory, name) for name in ("too_old.db", "old.db"))
-    back_up(g[2], too_old)
+    back_up(g[2], too_old, "--partition", "2")
     g.ok("CREATE TABLE rates(n); ALTER TABLE rates COPY TO ALL PARTITIONS; INSERT INTO rates VALUES (1), (2);"
          "CREATE TABLE notes(id INTEGER PRIMARY KEY, k INTEGER); ALTER TABLE notes PARTITION BY (k)")
-    back_up(g[2], old)
+    back_up(g[2], old, "--partition", "2")
     note = "INSERT INTO notes(k) VALUES (%d) RETURNING id" % g.keys_of(2, "notes", "k")[0]
     lost_id = g.query(note).value
     g.ok("DELETE FROM rates WHERE n = 1; INSERT INTO rates VALUES (3)")

@@ -7,6 +7,7 @@ import sqlite3
 import subprocess
 
 from support import browser
+from support.backups import own_pages
 from support.client import Client
 from support.feed import events, newest
 from support.group import Group
@@ -65,7 +66,7 @@ def a_plain_cluster_becomes_a_group_of_one(c):
     refused(c.query("CREATE TEMP TABLE x(a); INSERT INTO x SELECT k FROM t"), "temporary")
     refused(c.query("SELECT * FROM t", as_of=c.ok("INSERT INTO plain VALUES (1)")["lsn"]), "as_of")
     refused(c.client().request("GET", "/watch?sql=SELECT+*+FROM+t"), "/watch")
-    refused(c.client().request("POST", "/db/load", c.client().request("GET", "/backup").body), "import")
+    refused(c.client().request("POST", "/db/load", own_pages(c)), "import")
     c.stop()
     with open(os.path.join(c.data_dir, "node1", "store.meta"), "rb") as f:
         assert b"GzM1\2\0" in f.read(), "older programs know only format 1"

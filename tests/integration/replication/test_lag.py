@@ -1,18 +1,35 @@
 """A replica that is behind says so, and one with a slower disk keeps up."""
 import bisect
+import concurrent.futures
 import os
+import pathlib
 import signal
 import socket
 import time
 
 from support import faults
-from support.backups import back_up, look_into
+from support.backups import back_up, back_up_in_shell, look_into
 from support.harness import scenario
 from support.hosts import PORT, Hosts
 from support.load import Load
 
 CURRENT_S = 0.25
-MAY_LACK = "the backup may lack the newest writes"
+IMPATIENT = {"query": {"timeout_ms": 5000}}
+
+
+def assert_current_or_refused(c, node, rows):
+    """The command, the route and the shell ask at once, because each may wait for a master until its timeout."""
+    def download(path):
+        answer = c.client(node, timeout_s=60).request("GET", "/backup")
+        pathlib.Path(path).write_bytes(answer.body)
+        return answer.http == 200
+
+    ways = {"download": download, "shell": lambda path: back_up_in_shell(c, node, path).returncode == 0,
+            "command": lambda path: c.command("backup", "--to", path, "--node", node).returncode == 0}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        paths = {name: os.path.join(c.ctx.directory, "%s-%s.db" % (node, name)) for name in ways}
+        for name, succeeded in zip(ways, pool.map(lambda name: ways[name](paths[name]), ways)):
+            assert not succeeded or look_into(paths[name], "SELECT v FROM t") == rows, name
 
 
 def check_stale_read(client, load):
@@ -86,8 +103,8 @@ def a_standby_behind_a_narrow_link_reports_its_lag(ctx):
 
 
 @scenario(start=False, timeout_s=120)
-def a_replica_of_a_deposed_master_serves_no_old_rows_and_their_backups_warn(ctx):
-    hosts = Hosts(ctx, 4).start(3)
+def a_replica_of_a_deposed_master_serves_no_old_rows_and_no_backup(ctx):
+    hosts = Hosts(ctx, 4, settings=IMPATIENT).start(3)
     standby = add_readonly(hosts, hosts[4])
     hosts.move_master(hosts[1])
     hosts[1].ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
@@ -100,15 +117,17 @@ def a_replica_of_a_deposed_master_serves_no_old_rows_and_their_backups_warn(ctx)
     assert hosts[4].query("SELECT v FROM t", **options).rows == [[1]]
     assert not hosts[4].query("SELECT v FROM t", max_lag_ms=100, **options).ok
     assert hosts[4].node_status(standby)["lag_ms"] >= 250
-    assert MAY_LACK in back_up(hosts[1], os.path.join(ctx.directory, "old.db")).stderr
+    assert_current_or_refused(hosts[1], "node1", [(2,)])
+    assert_current_or_refused(hosts[4], standby, [(2,)])
+    assert hosts[4].client(standby).request("GET", "/backup?noleader").http == 200
     hosts.net.heal()
     hosts.wait_all_up()
     assert hosts[4].query("SELECT v FROM t", max_lag_ms=100, **options).rows == [[2]]
 
 
 @scenario(start=False, timeout_s=120, long=True)
-def the_backup_of_a_deposed_async_master_warns_despite_its_higher_lsn(ctx):
-    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000}).start()
+def a_deposed_async_master_gives_no_backup_despite_its_higher_lsn(ctx):
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, **IMPATIENT}).start()
     hosts.move_master(hosts[1])
     hosts[1].ok("CREATE TABLE t(v)")
     hosts.wait_all_up()
@@ -118,12 +137,12 @@ def the_backup_of_a_deposed_async_master_warns_despite_its_higher_lsn(ctx):
         hosts[1].ok("INSERT INTO t VALUES (1)")
     master = hosts.master(among=[hosts[2], hosts[3]])
     master.ok("INSERT INTO t VALUES (2)")
-    assert MAY_LACK in back_up(master, os.path.join(ctx.directory, "old.db"), "--node", "node1").stderr
+    assert_current_or_refused(hosts[1], "node1", [(2,)])
 
 
 @scenario(start=False, timeout_s=120)
 def a_refused_replica_says_so_and_does_not_take_its_lsn_for_the_masters(ctx):
-    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000}).start()
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, **IMPATIENT}).start()
     old = hosts.master()
     node = old.own_node()
     old.ok("CREATE TABLE t(v)")
@@ -137,6 +156,7 @@ def a_refused_replica_says_so_and_does_not_take_its_lsn_for_the_masters(ctx):
     answer = hosts.wait(lambda: old.ok("SELECT v FROM t", node=node, consistency="session", min_lsn=lsn), 20, "a read")
     assert answer["rows"] == [["kept"]], answer
     assert old.query("SELECT DISTINCT v FROM t", node=node, consistency="stale").rows == [["undone"]]
+    assert_current_or_refused(old, node, [("kept",)])
 
 
 @scenario(start=False, timeout_s=120, long=True)
@@ -155,7 +175,7 @@ def a_distant_standby_is_up_and_the_source_of_its_own_backups(ctx):
 
 @scenario(start=False)
 def without_a_quorum_after_a_crash_a_checkpoint_is_not_current(ctx):
-    c = ctx.cluster(settings={"durability": "all"})
+    c = ctx.cluster(settings={"durability": "all", **IMPATIENT})
     c.start()
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
     path = os.path.join(ctx.directory, "backup.db")
@@ -168,5 +188,5 @@ def without_a_quorum_after_a_crash_a_checkpoint_is_not_current(ctx):
     c.wait(lambda: c.node(replica)["lag_ms"] > 500, 20, "the replica's lag")
     assert c.node(replica)["state"] == "catching-up"
     assert not c.query("SELECT 1", node=replica, consistency="stale", max_lag_ms=100, timeout_ms=100).ok
-    assert MAY_LACK in back_up(c, path, "--force").stderr
+    assert_current_or_refused(c, replica, [(1,)])
     blocker.close()

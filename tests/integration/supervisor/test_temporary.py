@@ -324,7 +324,7 @@ def a_group_and_its_partitions_are_refused(ctx):
     group.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v)")
     whole, part = os.path.join(ctx.directory, "whole"), os.path.join(ctx.directory, "part.db")
     backups.back_up(group[1], whole, "--all-partitions")
-    backups.back_up(group[2], part)
+    backups.back_up(group[2], part, "--partition", "2")
     buckets.await_backup(group[1], 1)
     buckets.insert(group[1], 1)
     token = ["--from-token-file", os.path.join(group[1].data_dir, "token")]
