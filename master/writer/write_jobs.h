@@ -107,6 +107,8 @@ struct write_job {
 	struct stream_run *stream;           /* if set, its next segment runs instead of the request */
 	const struct step *step;             /* if set, it runs instead, and answer gets its encoded reply */
 	const struct feed_append *append;    /* if set, it is added to the group's feed; needs an empty trusted_sql */
+	const char *wrong_index;             /* if set, it is made stale and rebuilt; needs an empty trusted_sql */
+	const char *index_failure;           /* if set, wrong_index is not rebuilt, for this reason */
 	struct claimant *claimant;           /* if set, it must get the claims for the rows that the job writes */
 	struct claimant *locker;             /* if set, it gets the request's row locks, even without claims */
 	struct group_claimant *part;         /* the submitter's: see partition/claims/job_claims.h */

@@ -311,6 +311,8 @@ void writer_restart_index(struct writer *w);
 
 /* Checks what earlier masters have left, and resumes the feed. Call it before the thread starts. */
 void writer_take_over(struct writer *w);
+/* Executes a job with a wrong_index. */
+enum query_code writer_mark_index(struct writer *w, struct write_job *job, bool *batch_lost);
 /* Rebuilds one stale index. */
 void writer_reindex(struct writer *w);
 

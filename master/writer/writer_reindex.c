@@ -1,5 +1,5 @@
 /*
- * writer_reindex.c - rebuilds the indexes that other libraries have computed
+ * writer_reindex.c - rebuilds the indexes that are wrong, or that other libraries have computed
  * (engine/query/stale_indexes/index_libraries.h).
  *
  * This precedes all jobs. Each index has its own transaction, so the next master can continue the work.
@@ -41,6 +41,15 @@ void writer_take_over(struct writer *w)
 		writer_reindex(w);
 	if (was_invalid) /* readers must not see the invalid rows */
 		w->feed.ready_lsn = store_tip_lsn(w->options.store);
+}
+
+/* The mark has a transaction of its own, so that all nodes avoid the index while it is rebuilt. */
+enum query_code writer_mark_index(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	*batch_lost =
+	    index_libraries_mark_wrong(w->conn, job->wrong_index, job->index_failure, &job->error) != QUERY_OK;
+	w->reindex.due_us = 0;
+	return job->error.code;
 }
 
 /* While the table is invalid or incomplete, the commit alone does the work. */

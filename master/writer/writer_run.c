@@ -382,8 +382,12 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	w->slice.began_cpu_us = thread_cpu_us();
 	w->slice.began_changes = sqlite3_total_changes64(w->db);
 	if (job->trusted_sql != NULL) {
-		code = job->append != NULL ? writer_append_feed(w, job, batch_lost)
-					   : query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
+		if (job->append != NULL)
+			code = writer_append_feed(w, job, batch_lost);
+		else if (job->wrong_index != NULL)
+			code = writer_mark_index(w, job, batch_lost);
+		else
+			code = query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
 		if (code == QUERY_OK && (code = writer_sign_feed(w, &job->error)) != QUERY_OK)
 			*batch_lost = true;
 	} else if (job->is_empty_record) {

@@ -80,6 +80,7 @@ bool index_list_record(struct listed_index *x, const struct index_result *result
 
 	assert(result->verdict != INDEX_STOPPED);
 	x->last = *result;
+	x->was_rebuilt &= result->verdict == INDEX_UNCHECKED;
 	if (before.last.verdict == INDEX_WRONG && result->verdict == INDEX_UNCHECKED) {
 		x->last.verdict = INDEX_WRONG;
 		memcpy(x->last.reason, before.last.reason, sizeof(x->last.reason));

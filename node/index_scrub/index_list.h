@@ -15,7 +15,7 @@ enum check_urgency {
 	URGENCY_BACKGROUND, /* the check pauses often */
 	URGENCY_RETRY,
 	URGENCY_AT_ONCE,
-	URGENCY_BUILT, /* it was just built online, so it is rebuilt if it is wrong */
+	URGENCY_BUILT, /* it was just built online, so the check waits until that is visible */
 };
 
 struct index_result {
@@ -28,7 +28,7 @@ struct index_result {
 struct listed_index {
 	char *name; /* valid until index_list_prune() */
 	enum check_urgency urgency;
-	bool is_unverified_build; /* no check has decided since URGENCY_BUILT */
+	bool was_rebuilt;         /* and no check has decided since */
 	struct index_result last; /* all zero before the first check */
 };
 

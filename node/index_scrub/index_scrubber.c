@@ -15,6 +15,7 @@
 #include "common/sql/cursor.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/schema_conn.h"
+#include "engine/query/stale_indexes/computed_indexes.h"
 #include "master/writer/write_jobs.h"
 #include "node/index_scrub/index_list.h"
 
@@ -39,9 +40,8 @@ struct index_scrubber {
 	enum check_urgency of_renamed; /* of the indexes that may have a new name, which the list lacks */
 	uint64_t asked_seen;
 
-	atomic_bool is_rebuilding; /* the writer has job and job_sql */
+	atomic_bool is_marking; /* the writer has job */
 	struct write_job job;
-	char *job_sql;
 
 	_Atomic uint64_t asked, done;
 	atomic_bool wants_all, has_built;
@@ -151,10 +151,12 @@ static void plan_pass(struct index_scrubber *s)
 	enum check_urgency pending, of_suspicion;
 	bool has_passes;
 
-	if (term != s->term)
-		s->pass_due_ms = clock_mono_ms() + SETTLE_MS;
-	s->term = term;
 	pthread_mutex_lock(&s->mutex);
+	if (term != s->term) {
+		s->pass_due_ms = clock_mono_ms() + SETTLE_MS;
+		index_list_want_findings(&s->list); /* only a master can mend them */
+	}
+	s->term = term;
 	next = index_list_next(&s->list);
 	pending = next != NULL ? next->urgency : URGENCY_NONE;
 	/* Writes keep failing on an index that is known to be wrong. */
@@ -211,38 +213,77 @@ static struct index_result check_index(struct index_scrubber *s, const char *nam
 	return result;
 }
 
-static void on_rebuilt(struct write_job *job)
+/* ---- mending */
+
+static void on_marked(struct write_job *job)
 {
 	struct index_scrubber *s = CONTAINER_OF(job, struct index_scrubber, job);
 
-	if (job->outcome == WRITE_ERROR)
-		log_error("%s has failed: %s", s->job_sql, job->error.message);
 	buf_fini(&job->answer);
-	s->is_rebuilding = false;
+	s->is_marking = false;
 	thread_wake(&s->thread);
 }
 
-static void rebuild(struct index_scrubber *s, const char *name)
+/* After an error the index counts as usable, because marking it again does no harm. */
+static enum computed_state read_state(struct index_scrubber *s, const char *name)
+{
+	struct computed_indexes list = {0};
+	const int rc = computed_indexes_read(&list, s->db);
+	const struct computed_index *x = computed_indexes_find(&list, name);
+	const enum computed_state state = x != NULL ? x->state : COMPUTED_USABLE;
+
+	if (rc != SQLITE_OK)
+		log_warn("cannot read the list of stale indexes: %s", sqlite3_errstr(rc));
+	computed_indexes_fini(&list);
+	return state;
+}
+
+/* False: the mark is not known to be committed. The index's next check tries again. */
+static bool mark_stale(struct index_scrubber *s, const char *name, bool was_rebuilt)
 {
 	static const struct query_request no_request;
-	struct errmsg em = {DB_NOMEM, "out of memory"};
+	struct errmsg em = {0};
 
-	sqlite3_free(s->job_sql);
-	s->job_sql = sqlite3_mprintf("REINDEX main.\"%w\"", name);
 	s->job = (struct write_job){.request = &no_request,
-				    .trusted_sql = s->job_sql,
+				    .trusted_sql = "",
+				    .wrong_index = name,
+				    .index_failure = was_rebuilt ? "it still did not match its table" : NULL,
 				    .is_patient = true,
+				    .uses_reserve = true,
 				    .deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS,
-				    .done = on_rebuilt};
-	s->is_rebuilding = true;
-	if (s->job_sql == NULL || s->options.submit(s->options.arg, &s->job, &em) != DB_OK) {
-		log_error("index \"%s\" cannot be rebuilt: %s", name, em.text);
-		s->is_rebuilding = false;
+				    .done = on_marked};
+	s->is_marking = true;
+	if (s->options.submit(s->options.arg, &s->job, &em) != DB_OK) {
+		log_error("index \"%s\" cannot be made stale: %s", name, em.text);
+		return s->is_marking = false;
 	}
-	while (s->is_rebuilding && thread_wait(&s->thread, TICK_MS))
+	while (s->is_marking)
+		if (!thread_wait(&s->thread, TICK_MS))
+			return false;
+	if (s->job.outcome == WRITE_ERROR)
+		log_error("index \"%s\" cannot be made stale: %s", name, s->job.error.message);
+	return s->job.outcome == WRITE_DONE;
+}
+
+/* The writer rebuilds a stale index. This waits for that, so that `scrub` reports the outcome. */
+static void mend(struct index_scrubber *s, const char *name, bool was_rebuilt)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS;
+	enum computed_state state;
+
+	if (s->options.master_term(s->options.arg) == 0 || read_state(s, name) == COMPUTED_FAILED ||
+	    !mark_stale(s, name, was_rebuilt))
+		return;
+	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && s->options.master_term(s->options.arg) != 0 &&
+	       clock_mono_ms() < deadline_ms && thread_wait(&s->thread, PAUSE_MS))
 		;
+	pthread_mutex_lock(&s->mutex);
+	index_list_find(&s->list, name)->was_rebuilt = state == COMPUTED_USABLE;
+	pthread_mutex_unlock(&s->mutex);
 	index_scrubber_ask(s, false, NULL);
 }
+
+/* ---- results */
 
 static void publish(struct index_scrubber *s, const char *name, const struct index_result *result)
 {
@@ -255,16 +296,14 @@ static void publish(struct index_scrubber *s, const char *name, const struct ind
 	save_findings(s);
 }
 
-/* Returns whether the index is to be rebuilt. */
-static bool record(struct index_scrubber *s, const char *name, const struct index_result *result)
+static void record(struct index_scrubber *s, const char *name, const struct index_result *result)
 {
 	struct listed_index *x;
-	bool is_news = false, was_built;
+	bool is_news = false, was_rebuilt;
 
 	pthread_mutex_lock(&s->mutex);
 	x = index_list_find(&s->list, name);
-	was_built = x->is_unverified_build || s->urgency == URGENCY_BUILT;
-	x->is_unverified_build = was_built && (result->verdict == INDEX_STOPPED || result->verdict == INDEX_UNCHECKED);
+	was_rebuilt = x->was_rebuilt;
 	if (result->verdict == INDEX_STOPPED)
 		x->urgency = MAX(x->urgency, s->urgency);
 	else
@@ -272,7 +311,8 @@ static bool record(struct index_scrubber *s, const char *name, const struct inde
 	pthread_mutex_unlock(&s->mutex);
 	if (is_news)
 		publish(s, name, result);
-	return was_built && result->verdict == INDEX_WRONG;
+	if (result->verdict == INDEX_WRONG)
+		mend(s, name, was_rebuilt);
 }
 
 /* NULL: nothing is left to do. */
@@ -310,8 +350,7 @@ static bool check_next(struct index_scrubber *s)
 	       s->options.master_term(s->options.arg) != 0 && thread_wait(&s->thread, WORK_MS))
 		;
 	result = check_index(s, name);
-	if (record(s, name, &result))
-		rebuild(s, name);
+	record(s, name, &result);
 	/* The index of a constraint is renamed with its table. */
 	if (result.verdict == INDEX_GONE && sqlite3_strglob("sqlite_autoindex_*", name) == 0)
 		s->of_renamed = MAX(s->of_renamed, s->urgency);
@@ -400,7 +439,6 @@ void index_scrubber_free(struct index_scrubber *s)
 		return;
 	thread_stop(&s->thread);
 	index_list_fini(&s->list);
-	sqlite3_free(s->job_sql);
 	pthread_mutex_destroy(&s->mutex);
 	free(s);
 }

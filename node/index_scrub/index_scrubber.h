@@ -5,6 +5,8 @@
  * not know what its predecessor has found or left unverified, and then once in store.scrub_interval_ms. Any node checks
  * when it is asked. It reports what it has found in any role, and nodeN/wrong-indexes keeps that over restarts.
  *
+ * A master makes each wrong index stale (engine/query/stale_indexes), so no node uses it until it is rebuilt.
+ *
  * The functions may be called on any thread, and never wait for the disk.
  */
 #ifndef GRIZZLY_NODE_INDEX_SCRUB_INDEX_SCRUBBER_H
@@ -38,7 +40,7 @@ void index_scrubber_free(struct index_scrubber *s); /* after the writer has stop
 /* Checks all indexes at once, or else those that have a finding and the suspects, which are another node's fact. */
 void index_scrubber_ask(struct index_scrubber *s, bool for_all, const struct json *suspects);
 bool index_scrubber_is_done(struct index_scrubber *s); /* with all that it was asked */
-/* Checks an index at once that was just built online, and rebuilds it if it is wrong. */
+/* Checks an index at once that was just built online. */
 void index_scrubber_verify_built(struct index_scrubber *s, const char *name);
 /* Adds the facts about wrong and unchecked indexes (node_facts.h) to an object. A reason may quote a row. */
 void index_scrubber_add_facts(struct index_scrubber *s, struct json *to, bool with_reasons);

@@ -21,6 +21,7 @@
 #include "common/store/checksum.h"
 #include "engine/query/idempotency/receipts.h"
 #include "supervisor/backup/online.h"
+#include "supervisor/backup/restore_indexes.h"
 #include "supervisor/backup/sqlite_check.h"
 
 #define WORK_FILE      "restoring.db" /* a download, or a copy that is converted or moved forward */
@@ -300,8 +301,8 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
 		err = take_foreign(s, fits, em);
 	if (err == DB_OK)
 		err = restore_source_measure(s, em);
-	if (err == DB_OK && s->is_backup)
-		err = check_backup(s, em);
+	if (err == DB_OK)
+		err = s->is_backup ? check_backup(s, em) : restore_indexes_check(s, em);
 	return err;
 }
 

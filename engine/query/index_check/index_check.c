@@ -76,21 +76,17 @@ static int run_watched(struct check_run *r)
 	return SQLITE_INTERRUPT;
 }
 
-/* No statement uses an index that other libraries have computed, and the master rebuilds it. */
+/* No statement uses a stale index, and the master is about to rebuild it. */
 static int excuse_if_stale(struct check_run *r)
 {
 	struct computed_indexes list = {0};
 	const int rc = computed_indexes_read(&list, r->db);
+	const struct computed_index *x = computed_indexes_find(&list, r->check->name);
 
 	r->is_decided = rc == SQLITE_OK;
-	for (size_t i = 0; i < list.count; i++) {
-		const struct computed_index *x = &list.items[i];
-
-		if (strcmp(x->name, r->check->name) == 0 &&
-		    (x->state == COMPUTED_FOREIGN || x->state == COMPUTED_FAILED)) {
-			r->is_decided = false;
-			check_decide(r, INDEX_UNCHECKED, "it is stale, because other libraries have computed it");
-		}
+	if (x != NULL && x->state == COMPUTED_FOREIGN) {
+		r->is_decided = false;
+		check_decide(r, INDEX_UNCHECKED, "it is stale, and awaits its rebuild");
 	}
 	computed_indexes_fini(&list);
 	return rc;

@@ -86,9 +86,12 @@ static struct library_versions libraries_of(bool has_zone, bool is_revised)
 }
 
 static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sqlite3_int64 root_page,
-	       struct library_versions libraries)
+	       const struct library_versions *libraries)
 {
-	struct computed_index x = {.root_page = root_page, .state = COMPUTED_UNRECORDED, .libraries = libraries};
+	struct computed_index x = {.root_page = root_page,
+				   .state = COMPUTED_UNRECORDED,
+				   .is_plain = libraries == NULL,
+				   .libraries = libraries != NULL ? *libraries : (struct library_versions){"none"}};
 	struct sql_cursor q = {0};
 	const char *error = "";
 
@@ -121,14 +124,18 @@ static int read_architecture(struct computed_indexes *list, sqlite3 *db)
 
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 {
-	struct sql_cursor q =
-	    sql_open(db, "SELECT name, tbl_name, sql, rootpage, type = 'table' FROM main.sqlite_schema "
-			 "WHERE rootpage > 0 AND instr(name, '" RECEIPTS_PREFIX "') <> 1");
 	bool may_have_generated = false, may_inherit_zone = false, may_inherit_revision = false;
+	struct sql_cursor q = {0};
 
 	computed_indexes_fini(list);
 	list->has_table =
 	    sql_query_int(db, &q.rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_libraries'");
+	if (q.rc == SQLITE_OK)
+		q = sql_open(
+		    db,
+		    "SELECT name, tbl_name, sql, rootpage, type = 'table', %s AS has_row FROM main.sqlite_schema "
+		    "WHERE rootpage > 0 AND (instr(name, '" RECEIPTS_PREFIX "') <> 1 OR has_row)",
+		    list->has_table ? "name IN (SELECT name FROM main._grizzly_libraries)" : "0");
 	if (list->has_table)
 		sql_check(&q, read_architecture(list, db));
 	while (sql_next(&q)) {
@@ -143,14 +150,24 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits(db, &q, uses_zone));
 			const bool is_revised = functions_are_revised(sql) ||
 						(may_inherit_revision && inherits(db, &q, functions_are_revised));
+			const struct library_versions libraries = libraries_of(has_zone, is_revised);
 
-			sql_check(&q,
-				  add(db, list, sql_text(&q, 0), sql_int(&q, 3), libraries_of(has_zone, is_revised)));
+			sql_check(&q, add(db, list, sql_text(&q, 0), sql_int(&q, 3), &libraries));
+		} else if (sql_int(&q, 5)) {
+			sql_check(&q, add(db, list, sql_text(&q, 0), sql_int(&q, 3), NULL));
 		}
 	}
 	if (sql_close(&q) != SQLITE_OK)
 		computed_indexes_fini(list);
 	return q.rc;
+}
+
+const struct computed_index *computed_indexes_find(const struct computed_indexes *list, const char *name)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (strcmp(list->items[i].name, name) == 0)
+			return &list->items[i];
+	return NULL;
 }
 
 void computed_indexes_fini(struct computed_indexes *list)

@@ -1,4 +1,4 @@
-/* computed_indexes.h - lists a database's computed indexes, with their rows in _grizzly_libraries (index_libraries.h). */
+/* computed_indexes.h - lists computed and wrong indexes, with their rows in _grizzly_libraries (index_libraries.h). */
 #ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
 #define GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
 
@@ -9,6 +9,9 @@
 #include "engine/query/functions/functions.h"
 
 #define ARCHITECTURE_ROW "_grizzly_architecture" /* no index can have this name */
+#define LIBRARIES_TABLE_SQL                                                                                            \
+	"CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "            \
+	"master TEXT) WITHOUT ROWID"
 
 enum recorded_architecture { ARCHITECTURE_UNRECORDED, ARCHITECTURE_SAME, ARCHITECTURE_OTHER };
 
@@ -24,6 +27,7 @@ struct computed_index {
 	char *error; /* empty unless a rebuild has failed */
 	sqlite3_int64 root_page;
 	enum computed_state state;
+	bool is_plain; /* no library computes its entries, so it is listed only because it is wrong */
 	struct library_versions libraries; /* those of this process that its entries depend on */
 };
 
@@ -37,6 +41,8 @@ struct computed_indexes {
 
 /* Replaces the content of list, which starts zeroed. Returns an SQLite result code. */
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db);
+/* An index that the list lacks is usable. */
+const struct computed_index *computed_indexes_find(const struct computed_indexes *list, const char *name);
 void computed_indexes_fini(struct computed_indexes *list);
 
 #endif

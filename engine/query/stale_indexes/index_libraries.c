@@ -48,8 +48,11 @@ static bool is_intact(struct query_conn *c, const char *name, struct query_error
 
 static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
 {
-	schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
-		   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
+	if (x->is_plain && failure == NULL && !c->libraries.is_invalid)
+		schema_run(c, error, "DELETE FROM _grizzly_libraries WHERE name = %Q", x->name);
+	else
+		schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
+			   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
 }
 
 /* Returns true if the index's state has changed. */
@@ -87,9 +90,7 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 
 	if (list->count == 0 && !list->has_table)
 		return error->code;
-	schema_run(c, error,
-		   "CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "
-		   "master TEXT) WITHOUT ROWID");
+	schema_run(c, error, LIBRARIES_TABLE_SQL);
 	schema_run(c, error,
 		   "DELETE FROM _grizzly_libraries WHERE name <> %Q "
 		   "AND name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')",
@@ -115,6 +116,22 @@ void index_libraries_on_commit(struct query_conn *c)
 	l->has_stale = l->has_stale && (!l->is_recorded || c->indexes.list.stale_count > 0);
 }
 
+enum query_code index_libraries_mark_wrong(struct query_conn *c, const char *name, const char *failure,
+					   struct query_error *error)
+{
+	const struct computed_index *x;
+
+	c->libraries.has_stale = true;
+	schema_run(c, error, LIBRARIES_TABLE_SQL);
+	schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, NULL, NULL, %Q)", name, c->libraries.master);
+	if (error->code != QUERY_OK || schema_renew(c, error) != QUERY_OK || failure == NULL)
+		return error->code;
+	x = computed_indexes_find(read_list(c, error), name);
+	if (x != NULL)
+		store(c, x, failure, error);
+	return error->code;
+}
+
 enum query_code index_libraries_rebuild(struct query_conn *c, const char *failure, bool *is_done,
 					struct query_error *error)
 {
@@ -129,8 +146,11 @@ enum query_code index_libraries_rebuild(struct query_conn *c, const char *failur
 	if (x == NULL)
 		return error->code;
 	if (failure == NULL) {
-		log_info("rebuilding index \"%s\" for %s on %s", x->name, x->libraries.text,
-			 functions_architecture().text);
+		if (x->is_plain)
+			log_info("rebuilding index \"%s\", which does not match its table", x->name);
+		else
+			log_info("rebuilding index \"%s\" for %s on %s", x->name, x->libraries.text,
+				 functions_architecture().text);
 		schema_run(c, error, "REINDEX main.\"%w\"", x->name);
 	} else {
 		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);

@@ -11,6 +11,9 @@
  *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 did not maintain the
  *              table, so it is valid only if this value matches the last write in the log.
  *
+ * An index that does not match its table is stale too. It gets a row with unknown libraries, so the master rebuilds it.
+ * If it is not computed, it loses that row once it is right.
+ *
  * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
  * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. Masters up to 0.6.0
  * deleted the row, so it never describes their writes.
@@ -42,6 +45,11 @@ void index_libraries_take_over(struct query_conn *c, const char *former, const c
 bool index_libraries_is_due(struct query_conn *c);
 enum query_code index_libraries_record(struct query_conn *c, struct query_error *error);
 void index_libraries_on_commit(struct query_conn *c);
+
+/* Makes a wrong index stale, in the open transaction. Unless failure is NULL, the index is not rebuilt, and failure says
+ * why. */
+enum query_code index_libraries_mark_wrong(struct query_conn *c, const char *name, const char *failure,
+					   struct query_error *error);
 
 /* Rebuilds the first index that has other libraries, in the open transaction. *is_done: there was none. If that
  * transaction fails, call it again with the message as failure. It then only verifies the index, and records the

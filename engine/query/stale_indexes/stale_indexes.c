@@ -39,13 +39,17 @@ static void describe(const struct computed_index *x, struct query_error *error)
 		query_error_set(
 		    error, QUERY_SQL_ERROR,
 		    "index \"%.100s\" is stale: drop it, correct the rows and create it again. Rebuilding it "
-		    "for new libraries failed: %.200s",
+		    "failed: %.200s",
 		    x->name, x->error);
 		return;
 	}
-	query_error_set(error, QUERY_OVERLOADED,
-			"index \"%.100s\" is unusable on this node until a master has rebuilt it with %s on %s",
-			x->name, x->libraries.text, functions_architecture().text);
+	if (x->is_plain)
+		query_error_set(error, QUERY_OVERLOADED,
+				"index \"%.100s\" is wrong, and unusable until the master has rebuilt it", x->name);
+	else
+		query_error_set(error, QUERY_OVERLOADED,
+				"index \"%.100s\" is unusable on this node until a master has rebuilt it with %s on %s",
+				x->name, x->libraries.text, functions_architecture().text);
 	error->reason = QUERY_REASON_STALE_INDEX;
 }
 

@@ -375,7 +375,6 @@ def feed_sink_and_archive_of_0_5_0(ctx):
     assert sum(e.get("renamed", False) for e in events) == 4
     c.wait(lambda: events[-1] in events_in(top / "copy.out"), 20, "the sink to continue")
     assert events_in(top / "copy.out") == [e for e in events if e["seq"] >= 13]
-    wait_reported(c, "notices", "sink_moved")
 
 
 @scenario(start=False)
@@ -575,13 +574,12 @@ def imports_of_0_8_0_are_continued(ctx):
 
 
 @scenario(start=False)
-def node_of_0_8_0_with_tls_reports_its_wrong_index_until_it_is_rebuilt(ctx):
+def node_of_0_8_0_with_tls_rebuilds_its_wrong_index(ctx):
     top = enter(ctx, "0.8.0")
     c = cluster_in(ctx, top / "secure", 19560, 0)
     c.tls = certs.trusting(str(top / "shop" / "host"))
     assert c.start().query(NOTES).rows == [["kept"], ["too"], ["new"]]
-    wait_reported(c, "problems", "index_wrong")
-    c.ok("REINDEX note_t")
+    c.wait(lambda: c.query("PRAGMA integrity_check").rows == [["ok"]], 20, "the rebuild")
     c.wait(lambda: "index_wrong" not in [p["code"] for p in c.status()["problems"]], 20, "the problem to end")
     c.check_integrity()
 

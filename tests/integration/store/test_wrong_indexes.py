@@ -1,9 +1,13 @@
-"""`scrub` and `status` name an index that does not match its table, until its remedy is applied."""
+"""An index that does not match its table is rebuilt, and no statement uses it until then."""
 from support.backups import file_in, restored
 from support.harness import scenario
 from support.statements import refused
 
 ONLY_WHEN_ASKED = {"store": {"scrub_interval_ms": 0}}
+# `restore` cannot check a file with an unknown collation, so the nodes must find its wrong index.
+UNCHECKED = ("CREATE TABLE other(v)", "CREATE INDEX odd ON other(v)", "PRAGMA writable_schema = ON",
+             "UPDATE sqlite_schema SET sql = 'CREATE INDEX odd ON other(v COLLATE missing)' WHERE name = 'odd'")
+BY_INDEX = "SELECT id FROM t INDEXED BY names WHERE %s"
 
 
 def restore_with(ctx, definition, *statements, **more):
@@ -27,39 +31,66 @@ def scrub(c, exit_code):
     return done.stdout
 
 
+@scenario(start=False)
+def no_query_uses_the_wrong_index_of_a_restored_file(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(id, name)", settings=ONLY_WHEN_ASKED)
+    for node in c.replicas() + [c.master()]:
+        assert c.query(BY_INDEX % "id = 3", node=node, consistency="stale").rows == [[3]]
+    assert c.query("SELECT * FROM _grizzly_libraries WHERE name = 'names'").rows == []
+    c.check_integrity()
+
+
 @scenario(start=False, tsan=True)
-def scrub_finds_a_wrong_index_that_stays_reported_until_reindex(ctx):
-    c = restore_with(ctx, "CREATE INDEX names ON t(code)", settings=ONLY_WHEN_ASKED)
-    output = scrub(c, 1)
-    assert 'index "names" does not match' in output and "intact" not in output and "autoindex" not in output
-    (problem,) = c.wait(lambda: reported(c), 10, "the problem")
-    assert '"names"' in problem["message"] and "REINDEX" in problem["remedy"]
-    assert not any(node.get("unfit") for node in c.status()["nodes"])
-    c.kill_all()
-    c.start()
-    c.wait(lambda: all(node.get("wrong_indexes") for node in c.status()["nodes"]), 10, "every node to remember")
-    c.ok("REINDEX names")
+def scrub_finds_a_wrong_index_and_the_master_rebuilds_it(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(code)", *UNCHECKED, settings=ONLY_WHEN_ASKED)
+    c.ok("DROP TABLE other")
+    assert c.query(BY_INDEX % "code = 3").rows == []
+    c.command("scrub")
+    c.wait_converged()
+    for node in c.replicas() + [c.master()]:
+        assert c.query(BY_INDEX % "code = 3", node=node).rows == [[3]]
     c.wait(lambda: not reported(c), 20, "the problem to end")
     assert scrub(c, 0).count("intact") == 3
 
 
-@scenario(start=False)
-def a_new_master_finds_duplicates_by_itself(ctx):
-    c = restore_with(ctx, "CREATE UNIQUE INDEX names ON t(name)", replicas=0)
-    c.wait(lambda: reported(c), 20, "the problem")
+@scenario(start=False, cases={"restore": ((),), "a_new_master": (UNCHECKED,)})
+def an_index_that_cannot_be_rebuilt_is_refused_after_the_check_of(ctx, statements):
+    c = restore_with(ctx, "CREATE UNIQUE INDEX names ON t(name)", *statements)
+    if statements:
+        c.wait(lambda: not c.query(BY_INDEX % "name = 'c'").ok, 20, "the refusal")
+    refused(c, BY_INDEX % "name = 'c'", 'index "names" is stale')
+    output = scrub(c, 1)
+    assert 'index "names" does not match' in output and "intact" not in output and "autoindex" not in output
+    (problem,) = c.wait(lambda: reported(c), 10, "the problem")
+    assert '"names"' in problem["message"] and not any(node.get("unfit") for node in c.status()["nodes"])
+    c.kill_all()
+    c.start()
+    c.wait(lambda: all(node.get("wrong_indexes") for node in c.status()["nodes"]), 10, "every node to remember")
+    for node in c.replicas() + [c.master()]:
+        assert "is stale" in c.query(BY_INDEX % "name = 'c'", node=node, consistency="stale").message
+    refused(c, "INSERT INTO t(name) VALUES ('a')", "is stale")
     refused(c, "REINDEX names", "UNIQUE")
+    assert c.query("SELECT count(*) FROM t NOT INDEXED").value == 5
     c.ok("DROP INDEX names; DELETE FROM t WHERE id = 5; CREATE UNIQUE INDEX names ON t(name)")
-    assert "intact" in scrub(c, 0)
-    c.wait(lambda: not reported(c), 10, "the problem to end")
+    assert c.query(BY_INDEX % "name = 'c'").rows == [[3]]
+    c.wait(lambda: not reported(c), 20, "the problem to end")
 
 
 @scenario(start=False)
-def a_write_that_misses_an_entry_starts_a_check_and_the_index_can_be_dropped(ctx):
-    c = restore_with(ctx, "CREATE INDEX names ON t(name DESC)", "CREATE TABLE ballast AS SELECT zeroblob(17e6)",
-                     replicas=0, settings=ONLY_WHEN_ASKED)
+def a_write_that_misses_an_entry_starts_a_check_and_a_rebuild(ctx):
+    c = restore_with(ctx, "CREATE INDEX names ON t(name DESC)", *UNCHECKED, replicas=0, settings=ONLY_WHEN_ASKED)
     refused(c, "DELETE FROM t WHERE id > 0", "an index does not match its table")
+    c.wait(lambda: c.query("DELETE FROM t WHERE id > 0").ok, 20, "the rebuild")
+    c.wait(lambda: not reported(c), 20, "the problem to end")
+
+
+@scenario(start=False)
+def a_large_index_that_cannot_be_rebuilt_can_be_dropped(ctx):
+    c = restore_with(ctx, "CREATE UNIQUE INDEX names ON t(name)", "CREATE TABLE ballast AS SELECT zeroblob(17e6)",
+                     replicas=0)
     c.wait(lambda: reported(c), 20, "the problem")
     c.ok("DROP INDEX names")
+    c.ok("INSERT INTO t(name) VALUES ('a')")
     c.wait(lambda: not c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, 20, "the removal")
     c.wait(lambda: not reported(c), 20, "the problem to end")
 
