@@ -1548,7 +1548,7 @@ components:
         roles_hash: {type: string, description: Equal on nodes with the same setting `roles`.}
         roles_differ: {type: array, items: {type: integer}, description: Partitions with another setting `roles`.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
-        sinks_moved_from: {type: string, description: The former host and path of a data directory with sinks.}
+        directory_copied: {type: boolean, description: The node's data directory is a copy that nobody has confirmed.}
         facts_missing:
           type: boolean
           description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.

@@ -33,6 +33,7 @@ struct node_env {
 	struct txn_gate gate;
 	atomic_bool is_reloading; /* the main thread sets it before it takes a SIGHUP, and clears it afterwards */
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
+	atomic_bool is_original; /* the data directory is known not to be an unconfirmed copy (copy_mark.h) */
 	atomic_bool suspects_index; /* SQLite has missed an entry, and the index scrubber does not know yet */
 	atomic_bool has_old_supervisor; /* The node can get no role, so it ends with a reason that status shows. */
 

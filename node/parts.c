@@ -15,6 +15,7 @@
 #include "common/base/log.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
+#include "common/file/copy_mark.h"
 #include "common/http/sweep.h"
 #include "common/sql/optimizations.h"
 #include "common/wire/link.h"
@@ -115,7 +116,7 @@ static enum db_err check_fence(const struct node_env *env)
 {
 	const bool may_serve = fence_check(env->frontend, &(struct query_error){0}) == QUERY_OK;
 
-	return fence_state(env->frontend) != NULL ? DB_DIVERGED : may_serve ? DB_OK : DB_BUSY;
+	return fence_state(env->frontend) != NULL ? DB_DIVERGED : may_serve && env->is_original ? DB_OK : DB_BUSY;
 }
 
 static enum db_err check_history(void *arg, uint64_t term)
@@ -126,6 +127,8 @@ static enum db_err check_history(void *arg, uint64_t term)
 
 	if (fenced != QUERY_OK || fence_state(env->frontend) != NULL)
 		return fenced == QUERY_REMOTE_ERROR ? DB_CORRUPT : DB_BUSY;
+	if (!env->is_original)
+		return DB_DIVERGED;
 	return history == ARCHIVER_HISTORY_OWN ? DB_OK : history == ARCHIVER_HISTORY_PENDING ? DB_BUSY : DB_CORRUPT;
 }
 
@@ -148,6 +151,7 @@ static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 				       .pin_group = pin_group,
 				       .arg = env};
 
+	env->is_original = copy_mark_check(".", NULL) == DB_OK; /* facts.c looks again, and reports errors */
 	return sinks_create(&env->sinks, &node, &env->config, em);
 }
 

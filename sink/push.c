@@ -1,6 +1,5 @@
 /*
- * push.c - sends each batch as one message of a libnng PUSH socket, and waits for its acknowledgement if there is an
- * ack_url.
+ * push.c - sends each batch as one message of a libnng PUSH socket, and waits for its acknowledgement at the ack_url.
  *
  * The socket never reconnects (common/wire/libnng.h, rule 1), and the end of that connection is always
  * reported as an error. So an acknowledgement also covers all batches since the last error, including those of a
@@ -24,7 +23,7 @@
 struct push {
 	struct libnng_push *socket;
 	int wake_fd;
-	nng_socket acks; /* zero without an ack_url */
+	nng_socket acks;
 	int acks_fd;
 };
 
@@ -62,10 +61,12 @@ static enum db_err open_push(void *state, const struct sink_options *o, struct e
 	p->wake_fd = wake_create();
 	if (p->wake_fd < 0)
 		return errmsg_errno(em, errno, "cannot create an eventfd");
+	if (o->ack_url == NULL)
+		return errmsg_set(em, DB_INVALID, "the sink " SINK_NEEDS_ACK_URL);
 	err = make_url(url, &o->url, em);
 	if (err == DB_OK)
 		err = libnng_push_create(&p->socket, url, true, p->wake_fd, em);
-	return err == DB_OK && o->ack_url != NULL ? dial_acks(p, o->ack_url, em) : err;
+	return err == DB_OK ? dial_acks(p, o->ack_url, em) : err;
 }
 
 /* Waits until fd is readable. DB_UNAVAILABLE: the connection has ended. DB_TIMEOUT. */
@@ -119,7 +120,7 @@ static enum db_err deliver(void *state, const struct sink_options *o, const stru
 	enum db_err err;
 	nng_msg *msg;
 
-	if (o->ack_url != NULL && line_last_id(id, batch, em) != DB_OK)
+	if (line_last_id(id, batch, em) != DB_OK)
 		return em->err;
 	msg = link_msg_alloc(batch->len);
 	if (msg == NULL)

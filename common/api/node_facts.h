@@ -15,7 +15,7 @@
 #define NODE_FACT_LIST(X)                                                                                              \
 	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \
 	X(FACT_TOKEN_SENT_TO, "token_sent_to")                                                                         \
-	X(FACT_SINKS_MOVED_FROM, "sinks_moved_from")                                                                   \
+	X(FACT_DIRECTORY_COPIED, "directory_copied")                                                                   \
 	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \
 	X(FACT_BACKUP_LSN, "backup_lsn")                                                                               \
 	X(FACT_BACKUP_SENT_US, "backup_sent_us")                                                                       \

@@ -55,9 +55,13 @@ static const struct kind kinds[] = {
     {"changes_salvaged", WARNING, "Review them with `grizzly-supervisor salvage`, then delete the files."},
     {"log_lost", CRITICAL,
      "Restore a backup, or accept the loss by deleting the file `log-lost` in the data directory."},
+    {"directory_copied", CRITICAL,
+     "If the original will never run again, delete the file `directory.id` in that host's data directory. Otherwise "
+     "first give the copy its own archive and `feed.sinks`, and restart it. See recovery-copies.md."},
     {"index_wrong", CRITICAL,
-     "Run `REINDEX` with the index's name, and then `grizzly-supervisor scrub`. If REINDEX fails, drop the index, "
-     "correct the rows or its definition, and create it again. See wrong-indexes.md."},
+     "The master rebuilds the index once it has found the fault; `grizzly-supervisor scrub` on its host makes it "
+     "look. If the problem stays, drop the index, correct the rows or its definition, and create it again. See "
+     "wrong-indexes.md."},
     {"disk_low", CRITICAL,
      "Free some space on its disk. Never delete files in `nodeN/wal/`, which hold the newest writes."},
     {"disk_filling", WARNING,
@@ -137,9 +141,6 @@ static const struct kind kinds[] = {
      "wait only for the same rows. See partitioning-transactions.md."},
     {"workers_busy", NOTICE,
      "Raise `http.workers`, up to one less than that node's `grizzly_cores`, and restart the nodes. See resources.md."},
-    {"sink_moved", NOTICE,
-     "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
-     "delete the file `sinks.location` in that host's data directory."},
     {"statistics_missing", NOTICE,
      "Queries may use the wrong index, for example because an upgrade has removed the automatic statistics. Read "
      "statistics.md, and run `PRAGMA optimize`."},
@@ -439,12 +440,18 @@ static void check_trust(struct pass *p, const struct json *node)
 		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
 }
 
-static void check_sink_location(struct pass *p, const struct json *node)
+static void check_copy(struct pass *p, const struct json *node)
 {
-	if (is_first_with(p, node, fact_key(FACT_SINKS_MOVED_FROM)))
-		report(p, "sink_moved",
-		       "the data directory of host %s was copied or moved from %s, and its sinks go on sending",
-		       text_of(node, "host"), text_of(node, fact_key(FACT_SINKS_MOVED_FROM)));
+	const char *key = fact_key(FACT_DIRECTORY_COPIED), *host = text_of(node, "host");
+
+	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
+		if (json_get_bool(other, key) && is(other, "host", host))
+			return;
+	if (json_get_bool(node, key))
+		report(p, "directory_copied",
+		       "the data directory of host %s was copied, or moved to another disk, so it neither archives nor "
+		       "sends to sinks",
+		       host);
 }
 
 static bool is_first_with_index(const struct pass *p, const struct json *node, enum node_fact fact, const char *name)
@@ -466,8 +473,7 @@ static void report_indexes(struct pass *p, const struct json *node, enum node_fa
 
 static void check_indexes(struct pass *p, const struct json *node)
 {
-	report_indexes(p, node, FACT_WRONG_INDEXES, "index_wrong",
-		       "does not match its table, so queries may return wrong rows");
+	report_indexes(p, node, FACT_WRONG_INDEXES, "index_wrong", "does not match its table");
 	report_indexes(p, node, FACT_UNCHECKED_INDEXES, "index_unchecked", "could not be compared with its table");
 	if (!is(node, fact_key(FACT_INDEX_SCRUB_ERROR), ""))
 		report(p, "index_unchecked", "%s could not check the indexes: %s", text_of(node, "id"),
@@ -601,7 +607,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			       text_of(node, "id"));
 		check_indexes(p, node);
 		check_trust(p, node);
-		check_sink_location(p, node);
+		check_copy(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {
 			check_sinks(p, node);

@@ -33,6 +33,8 @@ void config_hide_secrets(struct cluster_config *c);
 
 /* Returns "feed.sinks" as an array of valid objects, for json_free(). NULL: memory is short. */
 struct json *config_sinks(const struct cluster_config *c);
+/* DB_INVALID: a sink cannot run. Such an entry still loads, so that it stops no existing cluster. */
+enum db_err config_check_sinks(const struct cluster_config *c, struct errmsg *em);
 bool config_has_kafka_sink(const struct cluster_config *c);
 
 /* Puts the names of the keys that differ, ", " in between; nothing: they are the same. */

@@ -8,6 +8,7 @@
 
 #include "common/base/hex.h"
 #include "common/config/config_key.h"
+#include "common/config/config_show.h"
 #include "common/config/sink_url.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
@@ -154,6 +155,19 @@ static void read_sinks(struct cluster_config *c, const struct config_key *k, str
 struct json *config_sinks(const struct cluster_config *c)
 {
 	return c->feed.sinks[0] == '\0' ? json_new_array() : json_parse(c->feed.sinks, strlen(c->feed.sinks), NULL);
+}
+
+enum db_err config_check_sinks(const struct cluster_config *c, struct errmsg *em)
+{
+	struct json *sinks = config_sinks(c);
+	enum db_err err = sinks != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
+
+	for (const struct json *sink = json_first(sinks); sink != NULL && err == DB_OK; sink = json_next(sink))
+		if (is_nng_url(json_get_string(sink, "url")) && json_get(sink, "ack_url") == NULL)
+			err = errmsg_set(em, DB_INVALID, "feed.sinks: the sink \"%s\" " SINK_NEEDS_ACK_URL,
+					 json_get_string(sink, "name"));
+	json_free(sinks);
+	return err;
 }
 
 bool config_has_kafka_sink(const struct cluster_config *c)

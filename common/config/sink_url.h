@@ -8,6 +8,8 @@
 #define KAFKA_PREFIX_MAX 200
 #define KAFKA_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
+#define SINK_NEEDS_ACK_URL "needs \"ack_url\", because NNG itself does not confirm a delivery; see sinks.md"
+
 enum sink_scheme { SINK_HTTP, SINK_HTTPS, SINK_NNG_TCP, SINK_NNG_IPC, SINK_KAFKA };
 
 struct sink_url {

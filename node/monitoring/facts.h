@@ -19,7 +19,7 @@
 struct node_env;
 
 struct facts {
-	const struct node_env *env;
+	struct node_env *env;
 	char path[64];
 	sqlite3 *db;         /* open while the node is the master */
 	struct json *former; /* the facts of an earlier process */
@@ -32,7 +32,7 @@ struct facts {
 	int64_t statistics_position; /* of statistics_find_missing() */
 };
 
-void facts_init(struct facts *f, const struct node_env *env);
+void facts_init(struct facts *f, struct node_env *env);
 void facts_publish(struct facts *f);
 void facts_fini(struct facts *f);
 

@@ -14,7 +14,7 @@ struct node_env;
 struct reports;
 
 /* After the HTTP server is created, and before it listens. Stop and free *out also after an error. */
-enum db_err reports_create(struct reports **out, const struct node_env *env, struct errmsg *em);
+enum db_err reports_create(struct reports **out, struct node_env *env, struct errmsg *em);
 /* Answers the waiting requests and refuses later ones; before http_server_free(). NULL is fine. */
 void reports_stop(struct reports *r);
 void reports_free(struct reports *r); /* after reports_stop() and http_server_free(); NULL is fine */

@@ -8,7 +8,9 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/sink_url.h"
 #include "common/feed/sink_table.h"
+#include "common/file/copy_mark.h"
 #include "common/sql/cursor.h"
 #include "common/store/store.h"
 #include "engine/query/extensions.h"
@@ -453,6 +455,8 @@ static void next_batch(struct sink *s, struct sink_node *node)
 		suspend(s, SINK_WAITING, error.message, lsn);
 	} else if (code != QUERY_OK) {
 		fail(s, error.message);
+	} else if (has_scheme(s, "nng") && !confirms_late(s)) { /* An earlier release has accepted this entry. */
+		fail(s, "it " SINK_NEEDS_ACK_URL);
 	} else {
 		s->idle_lsn = s->after_batch.is_at_end ? lsn : NO_LSN;
 		s->read_ms = s->after_batch.is_at_end ? clock_mono_ms() + COLLECT_MS : 0;
@@ -496,6 +500,8 @@ void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SI
 	/* Without the lease there may be a new master, and an old batch must not follow its batches. */
 	if (node->is_cut_off(node->roles) || node->history == DB_BUSY)
 		s->read_ms = clock_mono_ms() + RECHECK_MS;
+	else if (node->history == DB_DIVERGED)
+		suspend(s, SINK_WAITING, COPY_MARK_TEXT, NO_LSN);
 	else
 		next_batch(s, node);
 }

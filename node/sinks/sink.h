@@ -27,7 +27,7 @@ struct sink_node {
 	bool (*is_cut_off)(struct roles *r);
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
 	/* Returns DB_BUSY until the archiver has compared the archive in this term, and DB_CORRUPT if that or the group
-	 * has another history. */
+	 * has another history. DB_DIVERGED: the data directory is a copy that nobody has confirmed. */
 	enum db_err (*check_history)(void *arg, uint64_t term);
 	/* As group_feed_snapshot() of partition/entry_points.h. */
 	enum query_code (*pin_group)(void *arg, sqlite3 *db, struct feed_group_rows **out, struct query_error *error);

@@ -7,6 +7,7 @@
 #include "common/archive/marks.h"
 #include "common/base/log.h"
 #include "common/config/config_overrides.h"
+#include "common/file/copy_mark.h"
 
 void gap_cover(const struct backup_info *info, const char *settings)
 {
@@ -15,7 +16,7 @@ void gap_cover(const struct backup_info *info, const char *settings)
 	char *archive = NULL;
 	enum db_err err = config_load_for_command(&config, ".", settings, &em);
 
-	if (err == DB_OK && config.archive.dir[0] != '\0') {
+	if (err == DB_OK && config.archive.dir[0] != '\0' && (err = copy_mark_check(".", &em)) == DB_OK) {
 		archive = archive_path(config.archive.dir, info->cluster_id);
 		err = archive != NULL ? archive_gap_cover(archive, info->pos.lsn, &em)
 				      : errmsg_set(&em, DB_NOMEM, "out of memory");

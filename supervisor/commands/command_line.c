@@ -17,6 +17,7 @@
 
 #include "common/client/http_blocking.h"
 #include "common/config/local_cluster.h"
+#include "common/file/copy_mark.h"
 #include "common/sql/optimizations.h"
 #include "common/store/store.h"
 #include "supervisor/commands/commands.h"
@@ -167,11 +168,20 @@ static enum exit_code archive_verify_command(const struct arguments *a)
 	return command_archive_verify(&o);
 }
 
+/* A round uploads and deletes objects, and a copy of the data directory must do neither in its original's bucket. */
+static enum exit_code run_round(const struct archive_options *o)
+{
+	struct errmsg em = {0};
+	const enum db_err err = copy_mark_check(o->data_dir, &em);
+
+	return err == DB_OK ? command_archive_backup(o) : command_report(err, &em);
+}
+
 static enum exit_code archive_backup_command(const struct arguments *a)
 {
 	const struct archive_options o = archive_options_of(a);
 
-	return command_archive_backup(&o);
+	return run_round(&o);
 }
 
 static enum exit_code archive_cut_command(const struct arguments *a)
@@ -179,7 +189,7 @@ static enum exit_code archive_cut_command(const struct arguments *a)
 	struct archive_options o = archive_options_of(a);
 
 	o.only_cut = true;
-	return a->if_needed ? EXIT_OK : command_archive_backup(&o);
+	return a->if_needed ? EXIT_OK : run_round(&o);
 }
 
 #define NO_ADDRESS "an address is missing, like 127.0.0.1:8084"

@@ -131,8 +131,9 @@ def restart_sink(life):
 
 
 def copy_directory(source, target):
+    """Like a snapshot of a disk, the result does not show that it is a copy."""
     shutil.rmtree(target, ignore_errors=True)
-    shutil.copytree(source, target, ignore=shutil.ignore_patterns("run", "log"))
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns("run", "log", "directory.id"))
 
 
 def replace(life, number):

@@ -3,6 +3,9 @@ import contextlib
 import os
 import shutil
 
+# For shutil.copytree(). A snapshot of a disk keeps the inodes, so the nodes do not take it for a copy.
+AS_A_SNAPSHOT = shutil.ignore_patterns("run", "directory.id")
+
 
 @contextlib.contextmanager
 def lost_writes(c):

@@ -12,10 +12,12 @@ from support.s3_mock import S3Mock
 CONFLICT = "another history"
 
 
-def copy_of(c):
-    """Copies a stopped cluster, and gives the copy other ports."""
+def copy_of(c, without=("directory.id",)):
+    """Copies a stopped cluster, and gives the copy other ports. By default it passes for the original, as a disk's
+    snapshot does."""
     copy = c.ctx.cluster(replicas=c.replica_count, settings={k: v for k, v in c.config.items() if k != "http_port"})
-    shutil.copytree(c.data_dir, copy.data_dir, dirs_exist_ok=True, ignore=shutil.ignore_patterns("run", "cluster.json"))
+    shutil.copytree(c.data_dir, copy.data_dir, dirs_exist_ok=True,
+                    ignore=shutil.ignore_patterns("run", "cluster.json", *without))
     return copy
 
 
@@ -67,6 +69,28 @@ def an_old_disk_leaves_the_bucket_alone(ctx, durability):
     insert(old, 2)
     await_backup(old, last)
     assert a.rows() == [0, 2] and "error" not in archive_of(old)
+
+
+@scenario(start=False)
+def a_copied_directory_leaves_the_bucket_alone_until_it_is_confirmed(ctx):
+    s3 = S3Mock(ctx)
+    a = Archive(ctx, s3)
+    c = a.started()
+    last = insert(c, 0)
+    c.stop()
+    objects, copy = dict(s3.objects), copy_of(c, without=())
+    copy.start().ok("INSERT INTO t VALUES (1, 1)")
+    copy.wait(lambda: "directory_copied" in [p["code"] for p in copy.status()["problems"]], 20, "the problem")
+    for words in ["archive", "backup"], ["archive", "cut"], ["backup", "--all-partitions", "--to", a.url]:
+        assert "directory.id" in a.run(*words, "--data-dir", copy.data_dir, code=1)
+    copy.stop()
+    assert s3.objects == objects
+
+    copy.start()
+    os.unlink(os.path.join(copy.data_dir, "directory.id"))
+    insert(copy, 2)
+    await_backup(copy, 1)
+    assert a.rows() == [0, 1, 2] and archive_of(copy)["archived_lsn"] > last
 
 
 @scenario(start=False, cases={"copy_first": (True,), "copy_second": (False,)})

@@ -16,6 +16,7 @@ from support.group import Group
 from support.harness import scenario
 from support.keyed_copies import ORDERS, assert_rows_by_key, assert_topic, reassign, rebuild
 from support.receivers import MockKafka, Webhook, events_of
+from support.recovery import AS_A_SNAPSHOT
 
 SCHEMA = """CREATE TABLE kinds(id INTEGER PRIMARY KEY, n); ALTER TABLE kinds COPY TO ALL PARTITIONS;
     CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id);
@@ -250,7 +251,7 @@ def an_accepted_old_disk_ends_all_positions_and_stops_the_sinks(ctx):
                                                     "from": "snapshot"}]}})
     first, old, after = g[1], ctx.directory + "/old", feed.newest(g[1].client())
     first.stop()
-    shutil.copytree(first.data_dir, old, ignore=shutil.ignore_patterns("run"))
+    shutil.copytree(first.data_dir, old, ignore=AS_A_SNAPSHOT)
     first.start()
     g.ok("UPDATE kinds SET n = 1")  # Only partition 2 will have this barrier.
     g.wait_unlocked()

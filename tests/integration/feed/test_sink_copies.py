@@ -17,7 +17,7 @@ from support.harness import scenario
 from support.keyed_copies import assert_rows_by_key, assert_topic
 from support.metrics import metrics
 from support.receivers import MockKafka, PullPeer, Webhook, events_of
-from support.recovery import lost_writes, recover
+from support.recovery import AS_A_SNAPSHOT, lost_writes, recover
 
 SNAPSHOT = {"from": "snapshot"}
 CREATE = "CREATE TABLE %s(id INTEGER PRIMARY KEY, v)"
@@ -451,7 +451,7 @@ def a_rolled_back_disk_sends_nothing_if_the_archive_reveals_it(ctx):
     hook, old = Webhook(), os.path.join(ctx.directory, "old")
     c = start(ctx, [sink(hook, **SNAPSHOT)], archive={"dir": os.path.join(ctx.directory, "archive")})
     c.stop()
-    shutil.copytree(c.data_dir, old, ignore=shutil.ignore_patterns("run"))
+    shutil.copytree(c.data_dir, old, ignore=AS_A_SNAPSHOT)
     c.start().ok(FILL % ("t", 1, 2))
     wait_caught_up(c)
     c.stop()
@@ -463,33 +463,52 @@ def a_rolled_back_disk_sends_nothing_if_the_archive_reveals_it(ctx):
     assert hook.batches == sent
 
 
-def wait_notices(c, *codes):
-    def current():
-        status = c.status()
-        has_facts = any(node["id"] == status["master"] and "sinks" in node for node in status["nodes"])
-        return has_facts and tuple(notice["code"] for notice in status["notices"]) == codes and status
-    return c.wait(current, 30, "the notices %s" % (codes,))
+def copy_problems(c):
+    return [p for p in c.status()["problems"] if p["code"] == "directory_copied"]
 
 
 @scenario(start=False, timeout_s=120)
-def a_copied_directory_goes_on_sending_with_a_notice(ctx):
+def a_moved_directory_sends_and_a_copied_one_waits_for_its_confirmation(ctx):
     hook = Webhook()
     c = start(ctx, [sink(hook)], replicas=1)
-    c.kill(c.master())
-    c.wait_writable()
-    wait_notices(c)
+    wait_caught_up(c)
     c.stop()
-    copy = ctx.cluster(replicas=1, settings={key: value for key, value in c.config.items() if key != "http_port"})
+    settings = {key: value for key, value in c.config.items() if key != "http_port"}
+    moved, copy = (ctx.cluster(replicas=1, settings=settings) for _ in range(2))
     shutil.copytree(c.data_dir, copy.data_dir, dirs_exist_ok=True, ignore=shutil.ignore_patterns("run", "cluster.json"))
-    copy.start().ok("INSERT INTO t(v) VALUES ('from the copy')")
-    copy.wait(lambda: "from the copy" in str(hook.batches), 30, "the event")
-    assert os.path.realpath(c.data_dir) + "," in wait_notices(copy, "sink_moved")["notices"][0]["message"]
+    shutil.rmtree(moved.data_dir)
+    os.rename(c.data_dir, moved.data_dir)
+    moved.write_config()
+    moved.start().ok("INSERT INTO t(v) VALUES ('after the move')")
+    moved.wait(lambda: "after the move" in str(hook.batches), 30, "the event")
+    assert not copy_problems(moved)
 
-    record = pathlib.Path(copy.data_dir, "sinks.location")
-    record.unlink()
-    wait_notices(copy)
-    assert record.read_text() == "%s:%s\n" % (socket.gethostname(), os.path.realpath(copy.data_dir))
-    record.write_text("other-" + record.read_text())
-    wait_notices(copy, "sink_moved")
-    reload(copy)
-    wait_notices(copy)
+    for _ in range(2):
+        copy.start().ok("INSERT INTO t(v) VALUES ('from the copy')")
+        wait_state(copy, "waiting", "directory.id")
+        problem, = copy.wait(lambda: copy_problems(copy), 20, "the problem")
+        assert problem["severity"] == "critical" and "from the copy" not in str(hook.batches)
+        copy.stop()
+    mark = pathlib.Path(copy.start().data_dir, "directory.id")
+    mark.unlink()
+    copy.wait(lambda: "from the copy" in str(hook.batches), 30, "the event")
+    copy.wait(lambda: mark.exists() and not copy_problems(copy), 20, "a new mark")
+
+
+@scenario(start=False)
+def an_nng_sink_without_an_ack_url_stays_off_and_stops_no_start(ctx):
+    peer = PullPeer()
+    lacking = {"name": "nng", "url": peer.url}
+    c = ctx.cluster(replicas=0, settings={"feed": {"sinks": [lacking]}}).start()
+    for sql in CREATE % "t", "START FEED", "INSERT INTO t(v) VALUES ('kept')":
+        c.ok(sql)
+    c.wait(lambda: any(p["code"] == "sink_failing" and "ack_url" in p["message"] for p in c.status()["problems"]), 20,
+           "the problem")
+    assert c.command("reload").returncode == 0
+    c.config["feed"]["sinks"] = [dict(lacking, tables=["t"])]
+    c.write_config()
+    for words in ["reload"], ["restart", "all"]:
+        done = c.command(*words)
+        assert done.returncode != 0 and "ack_url" in done.stdout + done.stderr, done
+    reload(c, dict(lacking, ack_url=peer.ack_url))
+    c.wait(lambda: "kept" in str(peer.batches), 30, "the event")

@@ -119,7 +119,7 @@ def a_webhook_must_have_a_trusted_certificate(ctx):
 
 
 @scenario(start=False)
-def nng_with_an_ack_url_waits_for_the_last_id(ctx):
+def nng_waits_for_the_last_id(ctx):
     peer = PullPeer()
     with Sink(ctx, peer.url, "--ack-url", peer.ack_url) as sink:
         batches = [SNAPSHOT, event("position", 1), insert(2, "x" * 3_000_000) + insert(3)]
@@ -137,7 +137,9 @@ def nng_with_an_ack_url_waits_for_the_last_id(ctx):
     assert once(ctx, peer.url, "--ack-url", peer.ack_url, "--timeout-ms", "300").endswith(" within 0.3 s")
     reserved, address = closed_address()
     with reserved:
-        assert once(ctx, "nng+tcp://" + address) == "cannot connect to tcp://%s: Connection refused" % address
+        assert once(ctx, "nng+tcp://" + address, "--ack-url", peer.ack_url) == (
+            "cannot connect to tcp://%s: Connection refused" % address)
+        assert "ack_url" in once(ctx, peer.url)
         assert once(ctx, peer.url, "--ack-url", "nng+tcp://" + address).startswith("ack_url: cannot connect")
 
 
@@ -145,17 +147,17 @@ def nng_with_an_ack_url_waits_for_the_last_id(ctx):
 def a_pull_socket_of_libnng_is_dialled_again_after_its_death(ctx):
     if shutil.which("nngcat") is None:
         ctx.skip("needs nngcat")
-    with Sink(ctx, "nng+ipc://pull") as sink:
-        for seq in (1, 2):
-            assert sink(insert(seq)) != "ok"
+    with Sink(ctx, "nng+ipc://pull", "--ack-url", PullPeer().ack_url) as sink:
+        for _ in range(2):  # A snapshot's batch has no id, so nngcat need not acknowledge it.
+            assert sink(SNAPSHOT) != "ok"
             with subprocess.Popen(["nngcat", "--pull", "--listen", "ipc://pull", "--raw"], cwd=ctx.directory,
                                   env=ctx.environment(), stdout=subprocess.PIPE) as peer:
                 try:
-                    wait_until(lambda: sink(insert(seq)) == "ok", 10 * ctx.patience, "the connection")
-                    assert peer.stdout.readline() == insert(seq)
+                    wait_until(lambda: sink(SNAPSHOT) == "ok", 10 * ctx.patience, "the connection")
+                    assert peer.stdout.read(len(SNAPSHOT)) == SNAPSHOT
                 finally:
                     peer.kill()
-            wait_until(lambda: sink(insert(seq)) != "ok", 10 * ctx.patience, "the end of the connection")
+            wait_until(lambda: sink(SNAPSHOT) != "ok", 10 * ctx.patience, "the end of the connection")
 
 
 @scenario(start=False)

@@ -9,6 +9,7 @@ from support.group import Group
 from support.harness import scenario
 from support.peers import Peers
 from support.receivers import Webhook, events_of
+from support.recovery import AS_A_SNAPSHOT
 from support.s3_mock import S3Mock
 
 PARTITIONED = "CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id)"
@@ -27,7 +28,7 @@ def start(ctx, **options):
 
 def copy_files(source, target):
     shutil.rmtree(target.data_dir)
-    shutil.copytree(source.data_dir, target.data_dir, ignore=shutil.ignore_patterns("run"))
+    shutil.copytree(source.data_dir, target.data_dir, ignore=AS_A_SNAPSHOT)
 
 
 def stop_and_copy(ctx, g, number):

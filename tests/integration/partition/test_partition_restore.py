@@ -12,6 +12,7 @@ from support.buckets import Archive, await_backup
 from support.group import Group
 from support.harness import scenario
 from support.held_moves import HeldGroup
+from support.recovery import AS_A_SNAPSHOT
 from support.s3_mock import S3Mock
 
 TOTAL = "SELECT sum(balance), count(*) FROM bank"
@@ -212,7 +213,7 @@ def an_old_disk_rejoins_after_confirm(ctx, moves):
     g = Group(ctx)
     g.ok("CREATE TABLE rates(n); ALTER TABLE rates COPY TO ALL PARTITIONS")
     g[2].stop()
-    old = shutil.copytree(g[2].data_dir, g[2].data_dir + ".old", ignore=shutil.ignore_patterns("run"))
+    old = shutil.copytree(g[2].data_dir, g[2].data_dir + ".old", ignore=AS_A_SNAPSHOT)
     g[2].start()
     g.ok("INSERT INTO rates VALUES (1)")
     g.wait_unlocked()
@@ -244,7 +245,7 @@ def an_old_disk_rejoins_although_it_restarts_before_the_last_message(ctx):
         g.ok("CREATE TABLE rates(n); ALTER TABLE rates COPY TO ALL PARTITIONS")
         for n in range(4):  # The message competes with the new master's first write.
             g[2].stop()
-            old = shutil.copytree(g[2].data_dir, g[2].data_dir + ".old", ignore=shutil.ignore_patterns("run"))
+            old = shutil.copytree(g[2].data_dir, g[2].data_dir + ".old", ignore=AS_A_SNAPSHOT)
             g[2].start()
             g.ok("INSERT INTO rates VALUES (?)", [n])
             g.wait_unlocked()
