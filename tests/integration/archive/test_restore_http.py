@@ -176,3 +176,12 @@ def the_last_release_can_be_the_source(ctx):
     c.ok("CREATE TABLE t AS SELECT 5")
     fresh, _ = backups.restored(c, url_of(c.node_port(c.replicas()[0])), *token_file(c), replicas=0)
     assert fresh.ok("SELECT * FROM t")["rows"] == [[5]]
+    c.supervisor_bin = fresh.supervisor_bin
+    path = os.path.join(ctx.directory, "backup.db")
+    backups.back_up(c, path)
+    assert backups.look_into(path, "SELECT * FROM t") == [(5,)]
+    c.freeze("supervisor")
+    c.freeze_pid(c.last_pids["node1"])
+    done = c.command("backup", "--to", path + "2", "--node", "node2")
+    assert done.returncode != 0 and not os.path.exists(path + "2"), done
+    c.kill_all()
