@@ -18,6 +18,7 @@
 #include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/file/copy_mark.h"
 #include "node/backup/archive_end.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -463,29 +464,47 @@ static void work(struct archiver *a)
 	follow_gap_mark(a);
 }
 
-/* A node that has not met a master since its start does not know which of its records were committed. */
-static uint64_t last_commit(const struct archiver *a)
+/* The last record that a restore must have. A node that has not met a master since its start does not know which of
+ * its records were committed. */
+static uint64_t last_write(const struct archiver *a)
 {
+	struct store *store = a->env->own.store;
 	struct roles_view view;
+	struct wal_record r;
+	uint64_t lsn;
 
 	roles_get_view(a->env->roles, &view);
-	return a->served_term != 0 || view.lag_known ? store_visible_lsn(a->env->own.store)
-						     : store_tip_lsn(a->env->own.store);
+	lsn = a->served_term != 0 || view.lag_known ? store_visible_lsn(store) : store_tip_lsn(store);
+	while (wal_peek(store_wal(store), lsn, &r, NULL) == DB_OK && r.type == WAL_TERM_START)
+		lsn--;
+	return lsn;
+}
+
+/* A partition that has not reached the others since its start may write nothing, but may have nothing to write. */
+static enum db_err learn_end(struct archiver *a, struct errmsg *em)
+{
+	uint64_t lsn = 0;
+	enum db_err err = archive_target_open(&a->target, false, em);
+
+	if (err == DB_OK && (err = list_end(a, atomic_load(&a->env->archived_lsn), &lsn, em)) == DB_OK)
+		atomic_store(&a->env->archived_lsn, lsn);
+	return err == DB_OK ? errmsg_set(em, DB_BUSY, "this partition has not reached the others") : err;
 }
 
 /* Returns false if another attempt would not help. */
 static bool attempt_last_files(struct archiver *a)
 {
 	struct errmsg em = {0};
-	enum db_err err;
+	enum db_err err = a->env->is_original ? a->fence(a->env) : DB_DIVERGED;
 
-	if (a->term != 0) {
+	if (err == DB_OK && a->term != 0) {
 		work_as_master(a, true);
 		return !atomic_load(&a->has_conflict);
 	}
-	if (is_fenced(a))
-		return true;
-	err = stand_in(a, &em);
+	if (err == DB_DIVERGED)
+		errmsg_set(&em, err, "%s", a->env->is_original ? ARCHIVE_FENCED : COPY_MARK_TEXT);
+	else
+		err = err == DB_OK ? stand_in(a, &em) : learn_end(a, &em);
 	note_error(a, err == DB_OK || err == DB_CLOSED ? "" : em.text);
 	return err != DB_OK && err != DB_DIVERGED;
 }
@@ -511,7 +530,7 @@ static bool is_restorable(const struct archiver *a, uint64_t lsn, struct errmsg 
 
 static void finish_archive(struct archiver *a)
 {
-	const uint64_t lsn = last_commit(a), began_ms = clock_mono_ms();
+	const uint64_t lsn = last_write(a), began_ms = clock_mono_ms();
 	struct errmsg why = {0}, em = {0};
 
 	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !is_cancelled(a) &&
@@ -570,7 +589,7 @@ void archiver_get_status(struct archiver *a, struct archiver_status *out)
 	out->archived_lsn = atomic_load(&a->env->archived_lsn);
 	out->lag_ms = since_ms == 0 ? 0 : clock_mono_ms() - since_ms;
 	out->has_failed = out->error[0] != '\0';
-	if (!out->has_failed && out->lag_ms > archive_lag_limit_ms(&a->env->config))
+	if (!out->has_failed && a->env->is_original && out->lag_ms > archive_lag_limit_ms(&a->env->config))
 		snprintf(out->error, sizeof(out->error),
 			 "the writes after LSN %" PRIu64
 			 " have waited too long, because the store is too slow or hangs",
@@ -629,8 +648,8 @@ void archiver_stop(struct archiver *a)
 		return;
 	atomic_store(&a->stop_at_ms, clock_mono_ms() + (last_stop_has_begun() ? LAST_STOP_MS : RESTART_MS));
 	a->must_finish = last_stop_await_turn(master_term(a) != 0, &turn_fd);
-	if (a->must_finish && atomic_load(&a->env->archived_lsn) < last_commit(a) &&
-	    last_stop_fail(last_commit(a), "the archive did not respond before the stop", &em) != DB_OK)
+	if (a->must_finish && atomic_load(&a->env->archived_lsn) < last_write(a) &&
+	    last_stop_fail(last_write(a), "the archive did not respond before the stop", &em) != DB_OK)
 		log_error("archive: %s", em.text);
 	thread_stop(&a->thread);
 	if (a->must_finish)

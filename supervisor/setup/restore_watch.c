@@ -40,6 +40,7 @@ struct restore_watch {
 	atomic_uint_fast64_t hole_lsn; /* that it has reported */
 	atomic_bool is_writer;         /* it is on this host, and archives */
 	bool is_local;                 /* it is on this host; only the loop thread uses this */
+	int64_t first_tokens_stamp;    /* at the start */
 
 	/* Only the thread uses these, and after its end restore_watch_finish(). */
 	struct bucket *bucket;
@@ -312,14 +313,15 @@ void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
 	pthread_mutex_unlock(&w->mutex);
 }
 
-/* If the store does not respond, the last result stands. A master that has stopped without a failure has archived. */
+/* If the store does not respond, the last result stands. Tokens may have been changed before the master was seen to
+ * archive. */
 enum db_err restore_watch_finish(struct restore_watch *w, bool is_last, struct errmsg *em)
 {
 	if (!w->thread.started)
 		return DB_OK;
 	thread_stop(&w->thread);
 	w->deadline_ms = clock_mono_ms() + FINISH_MS;
-	w->is_writer |= is_last && w->is_local;
+	w->is_writer |= is_last && w->is_local && setup_file_stamp(DATADIR_TOKENS) != w->first_tokens_stamp;
 	if (w->is_writer && (is_due(&w->upload, upload_stamp(w)) || w->upload.has_changed))
 		run_task(w, &w->upload, upload);
 	if (!is_last)
@@ -342,6 +344,7 @@ enum db_err restore_watch_create(struct restore_watch **out, const struct superv
 	pthread_mutex_init(&w->mutex, NULL);
 	w->config = env->config;
 	w->token_file = env->token_file;
+	w->first_tokens_stamp = setup_file_stamp(DATADIR_TOKENS);
 	return DB_OK;
 }
 

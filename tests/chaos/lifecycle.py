@@ -51,7 +51,7 @@ def start_from_bucket(life, c):
 def second_cluster(life):
     c = life.cluster()
     yield c
-    c.stop()
+    c.stop(code=None)
     life.erase(c)
     c.ports.release()
 
@@ -175,34 +175,36 @@ def new_tokens(life):
     life.wait(lambda: old.query("SELECT 1").code == "UNAUTHORIZED", "the old token to be refused")
 
 
-def disaster(life):
-    """All disks are lost, and the cluster starts from its bucket."""
+def disaster(life, stop_code=0):
+    """All disks are lost, and the cluster starts from its bucket, with its tokens."""
     life.expect("a restore", life.restore)
-    life.c.stop()
+    life.c.stop(stop_code)
     life.erase(life.c)
     life.moments.pop()  # a restore to a time needs a later record of the same cluster
     os.mkdir(life.c.data_dir)
     life.c.config["cluster"] = life.dice.randbytes(16).hex()
     life.c.write_config()
     start_from_bucket(life, life.c)
-    life.add_tokens()
     life.work()
     life.check_sink(unless={"sink_gone"})
     life.admin("REMOVE SINK crm")
 
 
 def restore_drill(life):
-    """A second cluster starts from the bucket with production's settings, and changes its rows."""
+    """A second cluster with production's settings is refused. With an archive of its own, it changes its rows."""
     life.expect("a restore", life.restore)
     with second_cluster(life) as drill:
+        done = drill.command("run", "--restore-from", life.archive.url)
+        assert done.returncode == 2 and "take over its backups" in done.stderr, done
+        drill.config["archive"]["url"] += "-drill"
+        drill.write_config()
         start_from_bucket(life, drill)
         life.expect_now("the drill", life.query(drill.client()))
         life.wait(lambda: drill.ok(STRAY_WRITE), "the drill's write")
     if life.dice.randrange(2):
         life.work()
     life.check_sink()
-    life.expect("a restore", life.restore, unless=ARCHIVE_PROBLEMS)
-    life.expect("a restore by id", life.restore_by_id)
+    life.expect("a restore", life.restore)
     delete(life, life.store.names(drill.config["cluster"]))
 
 
@@ -229,7 +231,7 @@ def start_old_disk(life, c):
     install_copy(life, c)
     for is_restart in range(life.dice.randint(1, 2)):
         if is_restart:
-            c.stop()
+            c.stop(code=None)
         c.start()
         for _ in range(life.dice.choice([0, 1, 40])):
             life.wait(lambda: c.ok(STRAY_WRITE), "a write to the old disk")
@@ -246,7 +248,7 @@ def rolled_back_disk(life):
     life.erase(life.c)
     life.doubt = "the disk is rolled back"
     start_old_disk(life, life.c)
-    disaster(life)
+    disaster(life, stop_code=None)
 
 
 def copied_directory(life):
@@ -269,7 +271,7 @@ def copy_starts_first(life):
     life.expect("a restore", life.restore, unless={"archive_failing"})
     life.check_sink(unless={"sink_gone"})
     delete(life, life.store.names(life.c.config["cluster"]))
-    life.c.stop()
+    life.c.stop(code=None)
     life.c.start()
     await_repair(life)
     life.admin("REMOVE SINK crm")

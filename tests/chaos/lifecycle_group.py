@@ -96,7 +96,7 @@ class GroupLife(Life):
         restart_sink(self)
 
     def discard(self, c):
-        c.stop()
+        c.stop(code=None)
         self.erase(c)
         if c.ports:
             c.ports.release()
@@ -144,7 +144,7 @@ def replace(life, number):
         life.discard(c)
         c = life.clusters[number] = life.cluster()
     else:
-        c.stop()
+        c.stop(code=None)
         life.erase(c)
     life.c = life.entry = life.clusters[1]
     restore_partition(life.archive, number, c, life.path("token"))
@@ -204,7 +204,7 @@ def rolled_back_partition(life):
     copy_directory(life.path("copy"), c.data_dir)
     for is_restart in range(life.dice.randint(1, 2)):
         if is_restart:
-            c.stop()
+            c.stop(code=None)
         c.start_supervisor()
         life.wait(lambda: "partition_outdated" in life.problems(c), "the problem partition_outdated")
         for at, sql in (c, "SELECT * FROM tag"), (c, "DELETE FROM item"), (life.any_cluster(), "SELECT * FROM item"):
@@ -247,7 +247,6 @@ def lost_group(life):
     start(life.clusters.values())
     for c in life.clusters.values():
         await_backup(c, 1)
-    life.add_tokens()
     restart_sink(life)
 
 

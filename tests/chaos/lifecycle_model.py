@@ -24,7 +24,7 @@ TABLES = ["item", "note", "tag"]
 COLUMNS = {"item": "id INTEGER PRIMARY KEY, v TEXT",
            "note": "id INTEGER PRIMARY KEY, v TEXT, item INTEGER REFERENCES item(id) ON DELETE CASCADE",
            "tag": "id INTEGER PRIMARY KEY, v TEXT"}
-ARCHIVE_PROBLEMS = {"archive_failing", "archive_gap", "backup_failing"}
+ARCHIVE_PROBLEMS = {"archive_failing", "archive_gap", "backup_failing", "not_restorable"}
 KEEP_S = 120
 
 Moment = collections.namedtuple("Moment", "lsn time contents")

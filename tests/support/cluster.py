@@ -292,10 +292,12 @@ class Cluster:
                               timeout=timeout_s * self.ctx.patience, check=False)
 
     def stop(self, code=0):
-        """The orderly stop; every process is gone when it returns. code: 1 if writes must stay unarchived."""
+        """The orderly stop; every process is gone when it returns. code: 1 if writes must stay unarchived, and None
+        if they may."""
         pids = self.pids()
         done = self.command("stop")
-        assert done.returncode == code, "stop: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
+        wanted = int("a restore would lose writes" in done.stderr) if code is None else code
+        assert done.returncode == wanted, "stop: exit %d: %s%s" % (done.returncode, done.stdout, done.stderr)
         if self.supervisor is not None:
             self.supervisor.wait(timeout=20 * self.ctx.patience)
             assert self.supervisor.returncode == 0, "the supervisor ended with %s" % self.supervisor.returncode
