@@ -259,7 +259,7 @@ def copied_directory(life):
 
 
 def copy_starts_first(life):
-    """Such a copy looks like a cluster that has moved, so it is production that must report the other history."""
+    """A clone of the disk passes for the original, so it is production that must report the other history."""
     stop_and_copy(life)
     with second_cluster(life) as twin:
         install_copy(life, twin)
