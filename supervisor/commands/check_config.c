@@ -254,6 +254,8 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 		error_of(&errors, em.text);
 	if (in_data_dir && other_hosts_exist() && other_hosts_check_settings(c, &em) != DB_OK)
 		error_of(&errors, em.text);
+	if (config_check_sinks(c, &em) != DB_OK)
+		error_of(&errors, em.text);
 	return errors > 0 ? EXIT_USAGE : print_effective(c);
 }
 

@@ -507,7 +507,7 @@ def an_nng_sink_without_an_ack_url_stays_off_and_stops_no_start(ctx):
     assert c.command("reload").returncode == 0
     c.config["feed"]["sinks"] = [dict(lacking, tables=["t"])]
     c.write_config()
-    for words in ["reload"], ["restart", "all"]:
+    for words in ["reload"], ["restart", "all"], ["check-config"]:
         done = c.command(*words)
         assert done.returncode != 0 and "ack_url" in done.stdout + done.stderr, done
     reload(c, dict(lacking, ack_url=peer.ack_url))
