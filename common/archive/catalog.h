@@ -39,6 +39,7 @@ struct cluster_record {
 	uint8_t replaced_id[16];
 	uint64_t replaced_lsn;
 	uint64_t started_us;
+	uint64_t term; /* of the master whose host has stored it and the tokens */
 	struct owner_hashes owner;
 };
 

@@ -35,6 +35,7 @@ void cluster_record_encode(struct buf *out, const struct cluster_record *r)
 	json_add_string(json, "replaced", r->replaced_lsn != 0 ? replaced : NULL);
 	json_add_int(json, "replaced_lsn", (int64_t)r->replaced_lsn);
 	json_add_int(json, "started_us", (int64_t)r->started_us);
+	json_add_int(json, "term", (int64_t)r->term);
 	json_add_bool(json, "gives_token", r->owner.gives_token);
 	add_hashes(json, "tokens", &r->owner.tokens);
 	add_hashes(json, "places", &r->owner.places);
@@ -53,6 +54,7 @@ enum db_err cluster_record_decode(struct cluster_record *r, const struct buf *te
 		if (hex_parse(r->replaced_id, sizeof(r->replaced_id), json_get_string_or(json, "replaced", "")))
 			r->replaced_lsn = (uint64_t)json_get_int(json, "replaced_lsn");
 		r->started_us = (uint64_t)json_get_int(json, "started_us");
+		r->term = (uint64_t)json_get_int(json, "term");
 		r->owner.gives_token = json_get_bool(json, "gives_token");
 		read_hashes(&r->owner.tokens, json_get(json, "tokens"));
 		read_hashes(&r->owner.places, json_get(json, "places"));

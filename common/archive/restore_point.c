@@ -198,6 +198,16 @@ static enum db_err refuse_choice(const struct catalogs *all, const struct restor
 			  bucket_url(all->bucket), list);
 }
 
+/* A later cluster with neither a record nor a backup may be anybody's successor. */
+static bool has_unknown_successor(const struct catalogs *all, const struct catalog *c, const uint8_t *running_id)
+{
+	for (const struct catalog *other = all->items; other < all->items + all->count; other++)
+		if (other != c && !other->record.loaded && other->from_lsn == 0 &&
+		    other->uploaded_us >= c->uploaded_us && restore_point_is_current(all, other, running_id))
+			return true;
+	return false;
+}
+
 /* Only the clusters that fit the asker best are candidates. If one that fits less has replaced them all, it may be a
  * copy or their real successor on other hosts, and only a person can tell. */
 static enum db_err choose(const struct catalogs *all, const struct restore_query *q, struct restore_point *out,
@@ -230,6 +240,8 @@ static enum db_err choose(const struct catalogs *all, const struct restore_query
 	}
 	if (newest == NULL)
 		return errmsg_set(em, DB_NOTFOUND, "there is no backup in \"%s\"", bucket_url(all->bucket));
+	is_ambiguous |= found.current != NULL && q->goal.until == REPLAY_TO_END &&
+			has_unknown_successor(all, found.current, q->running_id);
 	if (found.cluster == NULL || is_ambiguous)
 		return refuse_choice(all, q, is_ambiguous ? NULL : newest, em);
 	*out = found;

@@ -10,6 +10,7 @@
 
 #include "common/archive/last_stop.h"
 #include "common/archive/marks.h"
+#include "common/archive/stored_tokens.h"
 #include "common/archive/target.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
@@ -210,6 +211,7 @@ static enum db_err check_current(uint64_t lsn, const struct online_source *maste
 static enum db_err check_chosen(struct bucket_source *s, struct errmsg *em)
 {
 	const struct restore_query query = {&s->asker, s->config->cluster_id, {.until = REPLAY_TO_END}};
+	const struct catalog *own;
 	struct errmsg later = {0};
 	enum db_err err = catalogs_add(&s->clusters, query.running_id, em);
 
@@ -219,6 +221,9 @@ static enum db_err check_chosen(struct bucket_source *s, struct errmsg *em)
 		fprintf(stderr, "warning: %s\n", later.text);
 	if (err == DB_OK && (err = restore_point_check(&s->clusters, &query, &(struct restore_point){0}, em)) != DB_OK)
 		errmsg_context(em, "this cluster cannot be restored");
+	own = catalogs_find(&s->clusters, query.running_id);
+	if (err == DB_OK && own->record.loaded)
+		err = stored_tokens_await(own, s->config->archive.key_file, DATADIR_TOKENS, em);
 	return err;
 }
 
@@ -229,7 +234,6 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
 	char url[PATH_MAX];
 	struct bucket_source group = {.config = s->config, .asker = s->asker};
-	struct token_file tokens = {0};
 	struct cut_record cut = {0};
 	const bool is_own = o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0;
 	const struct online_source master = o->data_dir != NULL ? ask_master(s->config) : (struct online_source){0};
@@ -240,9 +244,6 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	err = is_own ? check_chosen(s, em) : DB_OK;
 	if (err == DB_OK)
 		err = group_replay_run(&g, &cut, em);
-	if (err == DB_OK && is_own)
-		err = bucket_source_fetch_tokens(s, &tokens, em);
-	token_file_fini(&tokens);
 	for (unsigned i = 0; i < cut.count && err == DB_OK; i++) {
 		const struct replayed *part = g.parts[cut.parts[i].number];
 

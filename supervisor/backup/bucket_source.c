@@ -331,7 +331,7 @@ enum db_err bucket_source_fetch_tokens(const struct bucket_source *s, struct tok
 	if (err == DB_OK || err == DB_NOTFOUND) /* A cluster that has ended at once may have stored none. */
 		return DB_OK;
 	token_file_fini(out);
-	if (s->strict || (!catalog_is_damage(err) && err != DB_FULL))
+	if (!catalog_is_damage(err) && err != DB_FULL)
 		return errmsg_context(em, "the tokens cannot be restored");
 	log_error("the tokens cannot be restored, so create them again: %s", em->text);
 	return DB_OK;

@@ -44,7 +44,16 @@ static enum db_err check_owner(const struct bucket_source *archive, const struct
 	return DB_OK;
 }
 
-/* A staging cluster, which copies another owner's archive at each start, means to give up its earlier copy. */
+/* A staging cluster copies another owner's archive at each start, and means to give up its earlier copy. Unless the
+ * original has gone on since that one, it may instead have replaced the original after a disaster. */
+static bool is_earlier_copy(const struct catalog *c, const struct catalog_origin *origin)
+{
+	const struct catalog_origin *earlier = catalog_origin_of(c);
+
+	return origin->is_foreign && earlier != NULL && earlier->lsn < origin->lsn &&
+	       memcmp(earlier->cluster_id, origin->cluster_id, sizeof(origin->cluster_id)) == 0;
+}
+
 static enum db_err check_not_behind(const struct catalog *c, const struct catalog_origin *origin, struct errmsg *em)
 {
 	if (origin->lsn == 0 || origin->has_target)
@@ -52,7 +61,7 @@ static enum db_err check_not_behind(const struct catalog *c, const struct catalo
 	if (memcmp(c->cluster_id, origin->cluster_id, sizeof(c->cluster_id)) == 0)
 		return c->last_lsn > origin->lsn ? refuse_behind(DB_DIVERGED, bucket_url(c->bucket), c->cluster_id, em)
 						 : DB_OK;
-	if (origin->is_foreign || origin->data_us == 0 || c->written_us <= origin->data_us)
+	if (is_earlier_copy(c, origin) || origin->data_us == 0 || c->written_us <= origin->data_us)
 		return DB_OK;
 	return refuse_behind(DB_INVALID, bucket_url(c->bucket), c->cluster_id, em);
 }
@@ -82,6 +91,10 @@ enum db_err succession_check(const struct bucket_source *archive, const struct c
 
 	*record = (struct cluster_record){.loaded = true, .origin = *origin, .started_us = clock_wall_us()};
 	owner_hashes_add(&record->owner, archive->config->cluster_id, &archive->asker);
+	/* The token may have come by `restore` instead, and this cluster must fit its owner as well as those before it. */
+	for (const struct catalog *c = all->items; c < all->items + all->count; c++)
+		record->owner.gives_token |=
+		    ownership_of(&c->record.owner, c->cluster_id, &archive->asker) == OWNERSHIP_FULLY;
 	if (chosen != NULL) {
 		memcpy(record->replaced_id, chosen->cluster_id, sizeof(chosen->cluster_id));
 		record->replaced_lsn = chosen->last_lsn;

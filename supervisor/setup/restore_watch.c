@@ -1,6 +1,7 @@
 /* restore_watch.c - see restore_watch.h. */
 #include "supervisor/setup/restore_watch.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -38,6 +39,7 @@ struct restore_watch {
 	const char *token_file;
 	atomic_uint_fast64_t term;     /* of the last master that has served */
 	atomic_uint_fast64_t hole_lsn; /* that it has reported */
+	atomic_uint_fast64_t archived_lsn; /* likewise */
 	atomic_bool is_writer;         /* it is on this host, and archives */
 	bool is_local;                 /* it is on this host; only the loop thread uses this */
 	int64_t first_tokens_stamp;    /* at the start */
@@ -100,8 +102,10 @@ static enum db_err create_record(struct catalog *own, struct errmsg *em)
 	return err;
 }
 
+/* DB_STALE_TERM: a later master's host has taken over, and may know of revocations that this one lacks. */
 static enum db_err upload_record(const struct restore_watch *w, struct catalog *own, struct errmsg *em)
 {
+	const uint64_t term = w->term;
 	struct owner owner;
 	bool has_changed;
 	enum db_err err = owner_identity_read(&owner, &w->config, w->token_file, NULL, em);
@@ -110,9 +114,10 @@ static enum db_err upload_record(const struct restore_watch *w, struct catalog *
 		err = cluster_record_load(own, em);
 	if (err == DB_OK && !own->record.loaded)
 		err = create_record(own, em);
-	if (err != DB_OK)
-		return err;
-	has_changed = owner_hashes_add(&own->record.owner, own->cluster_id, &owner);
+	if (err != DB_OK || own->record.term > term)
+		return err != DB_OK ? err : DB_STALE_TERM;
+	has_changed = owner_hashes_add(&own->record.owner, own->cluster_id, &owner) || own->record.term < term;
+	own->record.term = term;
 	return add_members(own) || has_changed ? cluster_record_store(own, em) : DB_OK;
 }
 
@@ -125,8 +130,8 @@ static enum db_err upload_tokens(const struct restore_watch *w, const struct cat
 
 	if (err != DB_OK)
 		return err;
-	err = w->upload.has_changed ? DB_NOTFOUND : stored_tokens_get(own, &keys, &tokens, em);
-	if (catalog_is_damage(err) &&
+	err = w->upload.has_changed ? DB_DIVERGED : stored_tokens_compare(own, &keys, DATADIR_TOKENS, em);
+	if (err == DB_DIVERGED &&
 	    ((err = token_file_load(&tokens, DATADIR_TOKENS, own->cluster_id, em)) == DB_OK || err == DB_NOTFOUND))
 		err = stored_tokens_put(own, &keys, &tokens, em);
 	token_file_fini(&tokens);
@@ -142,7 +147,7 @@ static enum db_err upload(struct restore_watch *w, struct errmsg *em)
 	if ((err = upload_record(w, &own, em)) == DB_OK)
 		err = upload_tokens(w, &own, em);
 	catalog_fini(&own);
-	return err;
+	return err == DB_STALE_TERM ? DB_OK : err;
 }
 
 static int64_t upload_stamp(const struct restore_watch *w)
@@ -172,13 +177,27 @@ static bool is_early(const struct restore_watch *w, const struct catalog *own, c
 	const bool is_empty = !own->has_log && own->backups.count == 0 && own->record.started_us == 0;
 
 	if (w->deadline_ms != 0) /* The nodes have stopped, and said so if they had anything to store. */
-		return is_empty;
+		return is_empty && w->archived_lsn == 0;
 	return (is_empty || !owner_hashes_have_place(&own->record.owner, own->cluster_id, asker->place)) &&
 	       clock_mono_ms() - w->check.failing_ms < archive_lag_limit_ms(&w->config) / 2;
 }
 
+/* archived_lsn was reported before the listing. */
+static enum db_err find_obstacle(const struct catalogs *all, const struct restore_query *query, uint64_t archived_lsn,
+				 struct errmsg *em)
+{
+	struct restore_point point;
+	const enum db_err err = restore_point_check(all, query, &point, em);
+
+	if (err != DB_OK || point.lsn >= archived_lsn)
+		return err;
+	return errmsg_set(em, DB_GAP, "the bucket has lost the log from LSN %" PRIu64 " to %" PRIu64, point.lsn + 1,
+			  archived_lsn);
+}
+
 static enum db_err check(struct restore_watch *w, struct errmsg *em)
 {
+	const uint64_t archived_lsn = w->archived_lsn;
 	struct catalogs all = {.bucket = w->bucket};
 	struct owner asker;
 	const struct restore_query query = {&asker, w->config.cluster_id, {.until = REPLAY_TO_END}};
@@ -187,7 +206,7 @@ static enum db_err check(struct restore_watch *w, struct errmsg *em)
 
 	if (err == DB_OK)
 		err = read_clusters(w, &all, em);
-	if (err == DB_OK && restore_point_check(&all, &query, &(struct restore_point){0}, &obstacle) != DB_OK &&
+	if (err == DB_OK && find_obstacle(&all, &query, archived_lsn, &obstacle) != DB_OK &&
 	    is_early(w, catalogs_find(&all, w->config.cluster_id), &asker))
 		err = errmsg_set(em, DB_BUSY, "%s", obstacle.text);
 	if (err == DB_OK) {
@@ -300,6 +319,7 @@ void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster
 		return;
 	w->term = view.term;
 	w->is_local = master.local;
+	w->archived_lsn = master.status.archive.archived_lsn;
 	w->hole_lsn = master.status.archive.hole_lsn;
 	w->is_writer =
 	    master.local && master.status.archive.error[0] == '\0' && master.status.archive.archived_lsn != 0;
@@ -311,6 +331,18 @@ void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
 	for (const struct json *fault = json_first(w->faults); fault != NULL; fault = json_next(fault))
 		json_add(faults, NULL, json_copy(fault));
 	pthread_mutex_unlock(&w->mutex);
+}
+
+/* The master's host may have failed to store them. A cluster that has only run 0.8.0 has no record. */
+static enum db_err compare_tokens(const struct restore_watch *w, struct errmsg *em)
+{
+	struct catalog own = {.bucket = w->bucket};
+
+	memcpy(own.cluster_id, w->config.cluster_id, sizeof(own.cluster_id));
+	if (cluster_record_load(&own, em) != DB_OK || !own.record.loaded)
+		return DB_OK;
+	return stored_tokens_await(&own, w->config.archive.key_file, DATADIR_TOKENS, em) == DB_DIVERGED ? DB_GAP
+													: DB_OK;
 }
 
 /* If the store does not respond, the last result stands. Tokens may have been changed before the master was seen to
@@ -328,9 +360,10 @@ enum db_err restore_watch_finish(struct restore_watch *w, bool is_last, struct e
 		return DB_OK;
 	if (w->is_writer && w->upload.has_changed)
 		return errmsg_set(em, DB_GAP, "the tokens cannot be stored in the bucket: %s", w->upload.error.text);
-	if (w->obstacle.err != DB_OK || w->check.error.err != DB_OK)
-		run_task(w, &w->check, check);
-	return w->obstacle.err == DB_OK ? DB_OK : errmsg_set(em, DB_GAP, "%s", w->obstacle.text);
+	run_task(w, &w->check, check);
+	if (w->obstacle.err != DB_OK)
+		return errmsg_set(em, DB_GAP, "%s", w->obstacle.text);
+	return w->is_writer || w->bucket == NULL ? DB_OK : compare_tokens(w, em);
 }
 
 /* ---- life */

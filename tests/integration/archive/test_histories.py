@@ -83,8 +83,7 @@ def a_copied_directory_leaves_the_bucket_alone_until_it_is_confirmed(ctx):
     copy.wait(lambda: "directory_copied" in [p["code"] for p in copy.status()["problems"]], 20, "the problem")
     for words in ["archive", "backup"], ["archive", "cut"], ["backup", "--all-partitions", "--to", a.url]:
         assert "directory.id" in a.run(*words, "--data-dir", copy.data_dir, code=1)
-    copy.stop()
-    assert s3.objects == objects
+    assert "was copied" in copy.stop(code=1) and s3.objects == objects
 
     copy.start()
     os.unlink(os.path.join(copy.data_dir, "directory.id"))

@@ -1,10 +1,11 @@
 """A commit reaches the archive in time whoever is the master, or `status`, `archive verify` and `stop` say so."""
+import gzip
 import itertools
 import os
 import subprocess
 import time
 
-from support import network
+from support import network, tokens
 from support.buckets import Archive, await_backup
 from support.harness import scenario
 from support.host_checks import succeeds
@@ -145,3 +146,33 @@ def only_the_last_host_answers_for_the_archive(ctx):
     s3.heal()
     last.stop()
     assert a.rows() == [1, 2]
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_former_masters_host_stores_no_stale_tokens(ctx):
+    s3, _, hosts = three_hosts(ctx)
+    former = hosts.master()
+    others = hosts.others(former)
+    tokens.add(former, "app", "write")
+    key, = former.wait(lambda: s3.names("/tokens"), 30, "the tokens")
+
+    def has_app():
+        return b" app\n" in gzip.decompress(s3.objects[key])
+    former.wait(has_app, 30, "the token in the bucket")
+    hosts.net.cut([former.number], [host.number for host in others])
+    master = hosts.master(others)
+    tokens.token_command(master, "revoke", "app")
+    master.wait(lambda: not has_app(), 30, "the revocation in the bucket")
+    tokens.token_command(former, "add", "late", "--role", "read")
+    former.stop(code=None)
+    assert not has_app()
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_stop_of_all_hosts_reports_tokens_that_another_host_has_not_stored(ctx):
+    s3, _, hosts = three_hosts(ctx)
+    hosts.wait(lambda: s3.names("/tokens"), 30, "the tokens")
+    s3.fail(403, kind="PUT", key="/tokens")
+    tokens.add(hosts[1], "app", "write")
+    done = hosts.others(hosts.master())[0].command("stop", "--all")
+    assert done.returncode == 1 and "other tokens" in done.stderr, done

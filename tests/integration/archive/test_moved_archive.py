@@ -164,15 +164,16 @@ def a_start_behind_a_directory_is_refused(ctx):
 def a_staging_cluster_replaces_its_earlier_copy(ctx):
     s3 = S3Mock(ctx)
     source, own = Archive(ctx, s3), Archive(ctx, s3, "staging")
-    insert(source.started(), 1)
-    c = own.cluster()
-    for n in (100, 200):
+    production, c = source.started(), own.cluster()
+    for n in (1, 2):
+        insert(production, n)
         await_backup(start(c, source.url), 1)
-        insert(c, n)
+        insert(c, 100 * n)
         await_findings(c, OUTDATED)
         c.stop()
-        assert own.rows() == [1, n]
+        assert own.rows() == [*range(1, n + 1), 100 * n]
         lose_disk(c)
+    assert "has later writes" in refusal(c, "--restore-from", source.url)  # It may have replaced production.
 
 
 @scenario(start=False)

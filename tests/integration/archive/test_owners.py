@@ -117,7 +117,8 @@ def restored_clusters_are_restored_before_their_first_backup(ctx):
     c.stop()
 
     del s3.objects["shop/%s/record" % c.config["cluster"]]  # as 0.8.0 has left it
-    assert c.config["cluster"] + " (no backup)" in a.refusal(code=2)
+    damaged = c.config["cluster"] + " (no backup)"
+    assert damaged in a.refusal(code=2) and damaged in refusal(lose_disk(c), *options)
 
 
 @scenario(start=False)
@@ -182,8 +183,13 @@ def tokens_come_back_but_not_in_a_copy(ctx):
     shutil.rmtree(c.data_dir)
     a.run("restore", "--from", a.url, "--to-lsn", str(lsn - 2), "--data-dir", c.data_dir, "--replicas", "0",
           "--http-port", str(c.port), *options[2:])
+    c.environment = lambda: {**ctx.environment(), **a.variables(key_file=key_file)}
     start(c)
     assert accepts(c, later) and accepts(c, reader) and not accepts(c, app)
+    c.stop()
+    assert "verified" in a.run("archive", "verify", "--data-dir", c.data_dir)
+    tokens.revoke(c, "later")
+    assert "other tokens" in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
 
 
 @scenario(start=False)
@@ -193,6 +199,13 @@ def tokens_that_cannot_be_stored_are_a_problem(ctx):
     tokens.add(c, "app", "write")
     assert "tokens cannot be stored" in await_problems(c, UNRESTORABLE)
     assert "tokens cannot be stored" in c.stop(code=1)
+
+
+@scenario(start=False)
+def a_stop_notices_an_emptied_bucket(ctx):
+    s3, _, c, _ = shop(ctx)
+    s3.objects.clear()
+    assert "no complete backup" in c.stop(code=1)
 
 
 @scenario(start=False, timeout_s=120)

@@ -560,11 +560,11 @@ def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, options)
     c.wait(lambda: [p["code"] for p in c.status()["problems"]] == ["archive_gap"], 20, "the gap to be listed")
     wait_archived(c, behind)
     assert c.client(c.master()).request("GET", "/backup").http == 200  # Nobody keeps this download.
-    c.stop()
+    assert "has a gap" in c.stop(code=1)
     c.start()
     c.wait(lambda: [p["code"] for p in c.status()["problems"]] == ["archive_gap"], 20, "the gap to be found again")
     if "--offline" in options:
-        c.stop()
+        c.stop(code=1)
         back_up(c, path + "2", *options)
     else:
         assert c.command("backup", "--to", path + "2", *options).returncode == 0

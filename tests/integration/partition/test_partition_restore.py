@@ -151,11 +151,13 @@ def a_lost_partition_is_restored_alone_and_rejoins(ctx):
     alter = start_copy(ctx.cluster(replicas=0), 2, too_old)
     assert "lacks a change of the schema" in g.query(alter + " CONFIRM").message
     g[2].stop()
-    alter = start_copy(a.cluster(), 2, old)
+    alter = start_copy(ctx.cluster(replicas=0), 2, old)
     assert "another partition" in g.query(alter + " CONFIRM", at=2).message
     assert "half done" in g.query(alter).message
     assert "still runs" in g.query(alter + " CONFIRM").message
+    g[2].stop()
     original.stop()
+    alter = start_copy(a.cluster(), 2, old)
     await_backup(g[2], 1)
     assert "using cluster" in a.restore("--partition", 2)
     g.ok(alter + " CONFIRM")

@@ -153,7 +153,7 @@ def the_archive_keeps_its_log_and_a_warning_names_it(ctx):
     c.wait(lambda: "kept for the archive" in problems(c).get("disk_filling", ""), 30, "a warning")
     assert "disk_low" not in problems(c)
     c.wait(lambda: not c.query("UPDATE t SET v = randomblob(3000)").ok, 30, "a full disk")
-    c.stop()
+    c.stop(code=1)
     os.unlink(archive)
     os.rename(archive + ".away", archive)
     c.start()
