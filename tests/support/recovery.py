@@ -12,11 +12,11 @@ def lost_writes(c):
     """The cluster is stopped afterwards, and has only node2 as it was before the block. c has two replicas."""
     survivor, copy = os.path.join(c.data_dir, "node2"), c.data_dir + ".survivor"
     c.wait_converged()
-    c.stop()
+    c.stop(code=None)
     shutil.copytree(survivor, copy)
     c.start()
     yield
-    c.stop()
+    c.stop(code=None)
     for node in "node1", "node2", "node3":
         shutil.rmtree(os.path.join(c.data_dir, node))
     os.rename(copy, survivor)
