@@ -2,7 +2,6 @@
 #include "node/backup/archiver.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,14 +11,13 @@
 
 #include "common/archive/last_stop.h"
 #include "common/archive/marks.h"
-#include "common/archive/round_state.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/file/copy_mark.h"
 #include "node/backup/archive_end.h"
+#include "node/backup/archiver_priv.h"
 #include "node/env.h"
 #include "node/roles.h"
 
@@ -30,51 +28,16 @@
 #define RETRY_MS_MAX  10000u
 #define BUCKET_NICE   10 /* compression gives way to writes */
 
-#define RESTART_MS    2000u /* for the archive, if only the node stops; the next master sends the rest */
-#define STOP_STALL_MS 5000u /* a host's stop repeats failed attempts until none has succeeded for so long */
-#define STOP_RETRY_MS 200
+#define RESTART_MS 2000u /* for the archive, if only the node stops; the next master sends the rest */
 
 #define PAUSE_MS           2000u /* without a commit; a bucket is then listed before the next object */
 #define UNLISTED_FILES_MAX 100u  /* in a row, while there is no such pause */
 #define CONFLICT_SLOWDOWN  30u   /* of the retries, because each one lists the whole other history */
 
-struct archiver {
-	struct node_env *env;
-	archiver_fence *fence;
-	struct archive_target target;
-	struct thread thread;
-	/* The thread's own. */
-	uint64_t term;           /* in which this node is the master; 0: it is not */
-	bool began;              /* the end of the archive was found in this term */
-	bool knows_end;          /* and no attempt has failed since */
-	uint64_t bytes_archived; /* as store_status.visible_log_bytes counts */
-	uint64_t not_before_ms;  /* of the next attempt after a failure, or of a replica's next listing */
-	uint64_t retry_ms;       /* the last pause after a failure; 0 after a success */
-	uint64_t listed_ms, listed_lsn; /* the time of the last listing, and the end that it found */
-	uint64_t written_ms;            /* of the last file in this term; 0: there is none */
-	unsigned unlisted_files;        /* written since the last listing */
-	/* Everybody's. */
-	atomic_uint_fast64_t listed_term;      /* in which a listing has last ended, even with an error */
-	atomic_bool listing_wanted; /* the verification of a backup needs the objects that a bucket has lost */
-	atomic_bool has_conflict;              /* the archive has another history */
-	atomic_uint_fast64_t waiting_since_ms; /* the oldest commit that is not archived; 0: there is none */
-	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
-	atomic_uint_fast64_t served_term;      /* the last term in which this node was the master */
-	atomic_bool must_finish;               /* the host stops, and it is this node's turn to archive */
-	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
-	pthread_mutex_t mutex;
-	struct archiver_status status; /* archived_lsn and lag_ms are filled in when asked for */
-};
-
-static bool has_bucket(const struct archiver *a)
-{
-	return a->env->config.archive.url[0] != '\0';
-}
-
 /* ---- status */
 
 /* An error is logged once, not at every attempt. "" clears it. */
-static void note_error(struct archiver *a, const char *text)
+void archiver_note_error(struct archiver *a, const char *text)
 {
 	bool changed;
 
@@ -99,7 +62,8 @@ static void note_hole(struct archiver *a, uint64_t archived_lsn, uint64_t first_
 		return;
 	log_error("archive: the records %" PRIu64 " to %" PRIu64
 		  " are missing for good, because the log no longer has them: %s",
-		  archived_lsn + 1, first_lsn - 1, has_bucket(a) ? "a new backup follows" : "take a new backup");
+		  archived_lsn + 1, first_lsn - 1,
+		  archiver_has_bucket(a) ? "a new backup follows" : "take a new backup");
 	set_hole(a, first_lsn);
 }
 
@@ -146,7 +110,7 @@ static uint64_t master_term(const struct archiver *a)
 	return view.role == WIRE_ROLE_MASTER && view.ready ? view.term : 0;
 }
 
-static bool is_cancelled(void *arg)
+bool archiver_is_cancelled(void *arg)
 {
 	struct archiver *a = arg;
 	const uint64_t stop_at_ms = atomic_load(&a->stop_at_ms);
@@ -231,9 +195,9 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 
 	if (err != DB_OK)
 		return err;
-	if (!has_bucket(a)) /* an earlier master may have left a hole that no backup follows */
+	if (!archiver_has_bucket(a)) /* an earlier master may have left a hole that no backup follows */
 		set_hole(a, MAX(a->status.hole_lsn, archive_gap_read(a->target.path)));
-	if (end_lsn == 0 && a->knows_end && !has_bucket(a)) /* the operator prunes a directory */
+	if (end_lsn == 0 && a->knows_end && !archiver_has_bucket(a)) /* the operator prunes a directory */
 		end_lsn = known_lsn;
 	if (end.discards || !a->began || end_lsn < known_lsn)
 		atomic_store(&a->urgent_lsn, store_visible_lsn(store));
@@ -242,7 +206,8 @@ static enum db_err begin(struct archiver *a, struct errmsg *em)
 		/* An empty archive begins with the log, unless the log was trimmed while the first file failed. */
 		if (end_lsn != 0 || (a->began && known_lsn + 1 < first_lsn)) {
 			note_hole(a, end_lsn != 0 ? end_lsn : known_lsn, first_lsn);
-			if (!has_bucket(a) && (err = archive_gap_write(a->target.path, first_lsn, em)) != DB_OK)
+			if (!archiver_has_bucket(a) &&
+			    (err = archive_gap_write(a->target.path, first_lsn, em)) != DB_OK)
 				return err;
 		}
 		end_lsn = first_lsn - 1;
@@ -281,11 +246,11 @@ static bool must_list(struct archiver *a, bool writes)
 	if (!writes) /* once after constant writes */
 		return a->unlisted_files > 1 && atomic_load(&a->waiting_since_ms) == 0 &&
 		       clock_mono_ms() - a->written_ms >= MIN(2 * a->env->config.archive.interval_ms, PAUSE_MS);
-	return !has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
+	return !archiver_has_bucket(a) || a->unlisted_files >= UNLISTED_FILES_MAX ||
 	       atomic_load(&a->waiting_since_ms) >= a->written_ms + pause_ms;
 }
 
-static enum db_err write_files(struct archiver *a, uint64_t term, const struct store_status *store, struct errmsg *em)
+enum db_err archiver_write_files(struct archiver *a, uint64_t term, const struct store_status *store, struct errmsg *em)
 {
 	struct archive_entry entry = {.last_lsn = atomic_load(&a->env->archived_lsn)};
 	const struct wal_pos last = {.term = term, .lsn = store->visible_lsn};
@@ -304,7 +269,7 @@ static enum db_err write_files(struct archiver *a, uint64_t term, const struct s
 	}
 	a->bytes_archived = store->visible_log_bytes;
 	a->retry_ms = 0;
-	note_error(a, "");
+	archiver_note_error(a, "");
 	return DB_OK;
 }
 
@@ -312,10 +277,10 @@ static enum db_err write_files(struct archiver *a, uint64_t term, const struct s
 static void pause_after_failure(struct archiver *a)
 {
 	const uint64_t interval_ms = a->env->config.archive.interval_ms;
-	const uint64_t most_ms = has_bucket(a) && interval_ms < RETRY_MS_MAX ? interval_ms : RETRY_MS_MAX;
+	const uint64_t most_ms = archiver_has_bucket(a) && interval_ms < RETRY_MS_MAX ? interval_ms : RETRY_MS_MAX;
 
 	a->retry_ms = MIN(2 * a->retry_ms, most_ms * (atomic_load(&a->has_conflict) ? CONFLICT_SLOWDOWN : 1));
-	if (a->retry_ms < RETRY_MS_MIN || !has_bucket(a))
+	if (a->retry_ms < RETRY_MS_MIN || !archiver_has_bucket(a))
 		a->retry_ms = RETRY_MS_MIN;
 	a->not_before_ms = clock_mono_ms() + a->retry_ms;
 	a->knows_end = false;
@@ -328,13 +293,13 @@ static bool is_fenced(struct archiver *a)
 
 	if (err != DB_DIVERGED)
 		return err != DB_OK;
-	note_error(a, ARCHIVE_FENCED);
+	archiver_note_error(a, ARCHIVE_FENCED);
 	a->retry_ms = RETRY_MS_MIN; /* so the next attempt writes at once, which clears the error */
 	return true;
 }
 
 /* last_time: the node stops, so all that is committed is due. */
-static void work_as_master(struct archiver *a, bool last_time)
+void archiver_work_as_master(struct archiver *a, bool last_time)
 {
 	struct store_status store;
 	struct errmsg em = {0};
@@ -353,18 +318,18 @@ static void work_as_master(struct archiver *a, bool last_time)
 		err = begin(a, &em);
 	}
 	if (err == DB_OK && (writes || store.visible_lsn <= atomic_load(&a->env->archived_lsn)))
-		err = write_files(a, a->term, &store, &em);
+		err = archiver_write_files(a, a->term, &store, &em);
 	if (err == DB_OK)
 		return;
 	pause_after_failure(a);
 	if (err != DB_CLOSED)
-		note_error(a, em.text);
+		archiver_note_error(a, em.text);
 }
 
 /* ---- a replica */
 
 /* Finds the highest LSN in the archive, or expected_lsn if that is higher. */
-static enum db_err list_end(struct archiver *a, uint64_t expected_lsn, uint64_t *lsn, struct errmsg *em)
+enum db_err archiver_list_end(struct archiver *a, uint64_t expected_lsn, uint64_t *lsn, struct errmsg *em)
 {
 	struct archive_list list = {0};
 	const enum db_err err = archive_target_list(&a->target, expected_lsn, &list, em);
@@ -384,48 +349,17 @@ static void work_as_replica(struct archiver *a)
 	uint64_t lsn = 0;
 	enum db_err err;
 
-	if (has_bucket(a) || clock_mono_ms() < a->not_before_ms)
+	if (archiver_has_bucket(a) || clock_mono_ms() < a->not_before_ms)
 		return;
 	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
 	err = archive_target_open(&a->target, false, &em);
 	if (err == DB_OK)
-		err = list_end(a, 0, &lsn, &em);
+		err = archiver_list_end(a, 0, &lsn, &em);
 	if (err == DB_NOTFOUND) /* nothing was archived yet */
 		return;
 	if (err == DB_OK)
 		atomic_store(&a->env->archived_lsn, lsn);
-	note_error(a, err == DB_OK ? "" : em.text);
-}
-
-/* Sends the commits of a master that is gone, as that master would have. Its host stops, and no other node may follow. */
-static enum db_err stand_in(struct archiver *a, struct errmsg *em)
-{
-	struct archive_search search = {.target = &a->target, .store = a->env->own.store};
-	struct wal *wal = store_wal(search.store);
-	struct archive_end end = {0};
-	struct store_status store;
-	struct wal_record last;
-	enum db_err err = archive_target_open(&a->target, true, em);
-
-	store_get_status(search.store, &store);
-	if (err == DB_OK)
-		err = list_end(a, atomic_load(&a->env->archived_lsn), &search.expected_lsn, em);
-	if (err == DB_OK && archive_mark_read(ARCHIVE_MARK_CONFLICT).lsn != 0)
-		return errmsg_set(em, DB_DIVERGED, ARCHIVE_CONFLICT);
-	if (err == DB_OK)
-		atomic_store(&a->env->archived_lsn, search.expected_lsn);
-	if (err != DB_OK || search.expected_lsn >= store.visible_lsn)
-		return err;
-	if ((err = wal_read(wal, store.visible_lsn, &last, em)) != DB_OK)
-		return err;
-	/* With "async", only their own master notes that the next one may discard them. */
-	if (a->env->config.durability == DURABILITY_ASYNC && last.term != a->served_term)
-		return DB_OK;
-	search.term = last.term;
-	if ((err = archive_end_find(&search, &end, em)) != DB_OK || end.lsn + 1 < wal_first_lsn(wal))
-		return err;
-	atomic_store(&a->env->archived_lsn, end.lsn);
-	return write_files(a, last.term, &store, em);
+	archiver_note_error(a, err == DB_OK ? "" : em.text);
 }
 
 /* ---- the thread */
@@ -437,7 +371,7 @@ static void change_term(struct archiver *a, uint64_t term)
 	a->began = a->knows_end = false;
 	a->not_before_ms = a->retry_ms = a->written_ms = 0;
 	atomic_store(&a->waiting_since_ms, 0);
-	note_error(a, "");
+	archiver_note_error(a, "");
 	if (term != 0 && a->env->config.durability == DURABILITY_ASYNC)
 		atomic_store(&a->env->archived_lsn,
 			     0); /* the old master may have archived records that this one lacks */
@@ -445,9 +379,9 @@ static void change_term(struct archiver *a, uint64_t term)
 
 /* Only the backup command knows that a backup was kept, so it removes a directory's mark of the hole. A mark that cannot
  * be read now is read again at the next listing. */
-static void follow_gap_mark(struct archiver *a)
+void archiver_follow_gap_mark(struct archiver *a)
 {
-	if (!has_bucket(a) && a->status.hole_lsn != 0 && a->status.error[0] == '\0')
+	if (!archiver_has_bucket(a) && a->status.hole_lsn != 0 && a->status.error[0] == '\0')
 		set_hole(a, archive_gap_read(a->target.path));
 }
 
@@ -458,93 +392,10 @@ static void work(struct archiver *a)
 	if (term != a->term)
 		change_term(a, term);
 	if (term != 0)
-		work_as_master(a, false);
+		archiver_work_as_master(a, false);
 	else
 		work_as_replica(a);
-	follow_gap_mark(a);
-}
-
-/* The last record that a restore must have. A node that has not met a master since its start does not know which of
- * its records were committed. */
-static uint64_t last_write(const struct archiver *a)
-{
-	struct store *store = a->env->own.store;
-	struct roles_view view;
-	struct wal_record r;
-	uint64_t lsn;
-
-	roles_get_view(a->env->roles, &view);
-	lsn = a->served_term != 0 || view.lag_known ? store_visible_lsn(store) : store_tip_lsn(store);
-	while (wal_peek(store_wal(store), lsn, &r, NULL) == DB_OK && r.type == WAL_TERM_START)
-		lsn--;
-	return lsn;
-}
-
-/* A partition that has not reached the others since its start may write nothing, but may have nothing to write. */
-static enum db_err learn_end(struct archiver *a, struct errmsg *em)
-{
-	uint64_t lsn = 0;
-	enum db_err err = archive_target_open(&a->target, false, em);
-
-	if (err == DB_OK && (err = list_end(a, atomic_load(&a->env->archived_lsn), &lsn, em)) == DB_OK)
-		atomic_store(&a->env->archived_lsn, lsn);
-	return err == DB_OK ? errmsg_set(em, DB_BUSY, "this partition has not reached the others") : err;
-}
-
-/* Returns false if another attempt would not help. */
-static bool attempt_last_files(struct archiver *a)
-{
-	struct errmsg em = {0};
-	enum db_err err = a->env->is_original ? a->fence(a->env) : DB_DIVERGED;
-
-	if (err == DB_OK && a->term != 0) {
-		work_as_master(a, true);
-		return !atomic_load(&a->has_conflict);
-	}
-	if (err == DB_DIVERGED)
-		errmsg_set(&em, err, "%s", a->env->is_original ? ARCHIVE_FENCED : COPY_MARK_TEXT);
-	else
-		err = err == DB_OK ? stand_in(a, &em) : learn_end(a, &em);
-	note_error(a, err == DB_OK || err == DB_CLOSED ? "" : em.text);
-	return err != DB_OK && err != DB_DIVERGED;
-}
-
-/* Returns false, with the reason, if a restore does not reach lsn. */
-static bool is_restorable(const struct archiver *a, uint64_t lsn, struct errmsg *why)
-{
-	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn);
-	struct round_state backup = {0};
-
-	if (has_bucket(a))
-		round_state_read(&backup);
-	if (archived_lsn < lsn)
-		errmsg_set(why, DB_GAP, "the writes after LSN %" PRIu64 ", up to LSN %" PRIu64 ", are not archived%s%s",
-			   archived_lsn, lsn, a->status.error[0] != '\0' ? ": " : "", a->status.error);
-	else if (a->term != 0 && a->status.hole_lsn > backup.lsn + 1)
-		errmsg_set(why, DB_GAP, "the archive has a gap before LSN %" PRIu64 ", and no backup follows it",
-			   a->status.hole_lsn);
-	else
-		return true;
-	return false;
-}
-
-static void finish_archive(struct archiver *a)
-{
-	const uint64_t lsn = last_write(a), began_ms = clock_mono_ms();
-	struct errmsg why = {0}, em = {0};
-
-	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !is_cancelled(a) &&
-	       clock_mono_ms() < MAX(began_ms, a->written_ms) + STOP_STALL_MS)
-		poll(NULL, 0, atomic_load(&a->env->archived_lsn) < lsn ? STOP_RETRY_MS : 0);
-	follow_gap_mark(a);
-	if (is_restorable(a, lsn, &why)) {
-		em.err = last_stop_succeed(a->term != 0, &em);
-	} else {
-		log_error("archive: %s", why.text);
-		em.err = last_stop_fail(lsn, why.text, &em);
-	}
-	if (em.err != DB_OK)
-		log_error("archive: %s", em.text);
+	archiver_follow_gap_mark(a);
 }
 
 static void work_last_time(struct archiver *a)
@@ -554,9 +405,9 @@ static void work_last_time(struct archiver *a)
 	if (term != a->term)
 		change_term(a, term);
 	if (a->must_finish)
-		finish_archive(a);
+		archiver_finish(a);
 	else if (term != 0 && !last_stop_has_begun())
-		work_as_master(a, true);
+		archiver_work_as_master(a, true);
 }
 
 static uint64_t look_ms(const struct archiver *a)
@@ -613,7 +464,7 @@ void archiver_hurry(struct archiver *a, uint64_t lsn)
 
 void archiver_on_backup(struct archiver *a, uint64_t lsn)
 {
-	if (!has_bucket(a))
+	if (!archiver_has_bucket(a))
 		return;
 	atomic_store(&a->urgent_lsn, lsn);
 	atomic_store(&a->listing_wanted, true);
@@ -630,12 +481,13 @@ enum db_err archiver_create(struct archiver **out, struct node_env *env, archive
 	a->env = env;
 	a->fence = fence;
 	a->target = (struct archive_target){
-	    .config = &env->config, .node_id = env->options.id, .cancelled = is_cancelled, .arg = a};
+	    .config = &env->config, .node_id = env->options.id, .cancelled = archiver_is_cancelled, .arg = a};
 	pthread_mutex_init(&a->mutex, NULL);
-	a->status.on = has_bucket(a) || env->config.archive.dir[0] != '\0';
+	a->status.on = archiver_has_bucket(a) || env->config.archive.dir[0] != '\0';
 	if (env->config.archive.dir[0] != '\0' && env->config.archive.key_file[0] != '\0')
 		log_warn("archive: archive.key_file encrypts only a bucket, not archive.dir");
-	return a->status.on ? thread_start(&a->thread, "archiver", has_bucket(a) ? BUCKET_NICE : 0, run, a, em) : DB_OK;
+	return a->status.on ? thread_start(&a->thread, "archiver", archiver_has_bucket(a) ? BUCKET_NICE : 0, run, a, em)
+			    : DB_OK;
 }
 
 /* A failure is noted in advance, because the supervisor kills a node whose directory hangs. */
@@ -648,8 +500,8 @@ void archiver_stop(struct archiver *a)
 		return;
 	atomic_store(&a->stop_at_ms, clock_mono_ms() + (last_stop_has_begun() ? LAST_STOP_MS : RESTART_MS));
 	a->must_finish = last_stop_await_turn(master_term(a) != 0, &turn_fd);
-	if (a->must_finish && atomic_load(&a->env->archived_lsn) < last_write(a) &&
-	    last_stop_fail(last_write(a), "the archive did not respond before the stop", &em) != DB_OK)
+	if (a->must_finish && atomic_load(&a->env->archived_lsn) < archiver_last_write(a) &&
+	    last_stop_fail(archiver_last_write(a), "the archive did not respond before the stop", &em) != DB_OK)
 		log_error("archive: %s", em.text);
 	thread_stop(&a->thread);
 	if (a->must_finish)
