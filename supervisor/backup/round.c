@@ -212,6 +212,7 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	}
 	if (err == DB_OK && b == NULL) {
 		origin_file_read(&r->made.origin);
+		r->check.master->may_lag = true;
 		err = bucket_upload(&r->catalog, true, &r->keys, &r->online, r->check.master, &r->made, em);
 		b = find_made(r);
 	}
