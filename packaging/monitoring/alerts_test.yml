@@ -230,3 +230,15 @@ tests:
             exp_annotations: {summary: "more than one in twenty answers of b is an error of the server"}
           - exp_labels: {severity: critical, instance: c}
             exp_annotations: {summary: "more than one in twenty answers of c is an error of the server"}
+  - interval: 1m
+    input_series:
+      - {series: 'grizzly_setup_finding{cluster="shop",code="not_restorable"}', values: "1x10"}
+      - {series: 'grizzly_setup_finding{cluster="blog",code="reload_pending"}', values: "1x10"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: GrizzlyNotRestorable, exp_alerts: []}
+      - eval_time: 6m
+        alertname: GrizzlyNotRestorable
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: shop}
+            exp_annotations:
+              summary: "a restore from the bucket would not give this cluster: grizzly-supervisor status says why"

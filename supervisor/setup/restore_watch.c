@@ -37,12 +37,12 @@ struct restore_watch {
 	struct thread *reader;
 	struct cluster_config config;
 	const char *token_file;
-	atomic_uint_fast64_t term;     /* of the last master that has served */
-	atomic_uint_fast64_t hole_lsn; /* that it has reported */
+	atomic_uint_fast64_t term;         /* of the last master that has served */
+	atomic_uint_fast64_t hole_lsn;     /* that it has reported */
 	atomic_uint_fast64_t archived_lsn; /* likewise */
-	atomic_bool is_writer;         /* it is on this host, and archives */
-	bool is_local;                 /* it is on this host; only the loop thread uses this */
-	int64_t first_tokens_stamp;    /* at the start */
+	atomic_bool is_writer;             /* it is on this host, and archives */
+	bool is_local;                     /* it is on this host; only the loop thread uses this */
+	int64_t first_tokens_stamp;        /* at the start */
 
 	/* Only the thread uses these, and after its end restore_watch_finish(). */
 	struct bucket *bucket;

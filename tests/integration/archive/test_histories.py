@@ -1,10 +1,9 @@
 """A rolled-back disk, a copied directory or a restore drill never hides what a cluster has archived."""
 import os
 import shutil
-import time
 
 from support.backups import back_up, look_into
-from support.buckets import Archive, await_backup, insert, last_round
+from support.buckets import Archive, await_backup, insert
 from support.group import Group
 from support.harness import scenario
 from support.s3_mock import S3Mock

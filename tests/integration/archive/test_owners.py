@@ -136,6 +136,8 @@ def a_restore_from_a_file_becomes_the_cluster_to_restore(ctx):
     s3.fail("hang", kind="PUT", key="/backups/")
     insert(start(c, *options), 5)
     assert "no complete backup" in await_problems(c, UNRESTORABLE)
+    c.wait(lambda: 'grizzly_setup_finding{code="not_restorable"' in c.client().request("GET", "/metrics").text, 20,
+           "the metric of the alert")
     assert "no complete backup" in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
     assert "no complete backup" in c.stop(code=1) and "no complete backup" in a.refusal()
     s3.heal()

@@ -80,6 +80,7 @@ def rules_and_dashboard_ask_for_what_there_is(c):
     await_supervisor_metrics(c)
     known = {"grizzly_backup_failing", "grizzly_backup_age_seconds", "grizzly_proved_age_seconds"}  # need a bucket
     known |= {"grizzly_sink_lag_events", "grizzly_sink_failing"}  # need a sink
+    known |= {"grizzly_setup_finding"}  # needs a finding
     known |= {"grizzly_token_expiry_timestamp_seconds"}  # needs an expiring token
     for node in ("node1", "node2", "node3"):
         known |= set(metrics(c, node))
