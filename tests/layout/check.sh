@@ -22,7 +22,7 @@ common/store/adoption          common/store
 common/http                    common/auth common/sql common/api
 common/client                  common/auth common/api common/http
 common/bucket                  common/client
-common/archive                 common/wal common/store common/bucket
+common/archive                 common/auth common/wal common/store common/bucket
 common/feed                    common/auth common/sql common/api
 common/partition               common/auth common/sql common/api common/feed
 common/zone
@@ -174,6 +174,7 @@ master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup
 node/disk_use.c                node/backup
+node/node.c                    common/archive
 node/parts.c                   node/backup node/monitoring node/routes gateway/live common/archive
 node/token_group.c             engine/query
 replica/main.c                 node

@@ -99,9 +99,9 @@ def back_up_in_shell(c, node, path):
 
 
 def own_pages(c):
-    """The database file of one partition."""
+    """The database file of one partition as it is now, even while it waits for another."""
     number = c.client().request("GET", "/status").json.get("partition", 1)
-    return c.client().request("GET", "/backup?partition=%d" % number).body
+    return c.client().request("GET", "/backup?noleader&partition=%d" % number).body
 
 
 def fill(c, megabytes):

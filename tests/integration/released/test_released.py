@@ -246,7 +246,7 @@ def copied_cluster_of_0_4_0_does_not_write_to_the_archive_of_its_original(ctx):
     assert c.query(NOTES).rows == [["common"], ["copy"]]
     c.wait(lambda: "the archive holds another history" in c.command("status").stdout, 20, "the conflict in status")
     c.ok("INSERT INTO note(t) VALUES ('new')")
-    c.stop()
+    c.stop(code=1)
     restored = restore(ctx, "restored", "fork.db", "--archive", "fork-archive", "--to-end")
     assert rows_in(restored, NOTES) == [("common",), ("original",)]
 
