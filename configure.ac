@@ -118,7 +118,8 @@ dnl grizzly-sink loads librdkafka at run time, so only its header is needed.
 AC_CHECK_HEADER([librdkafka/rdkafka.h], [], [unmet "librdkafka is missing (library and headers)" librdkafka-dev])
 stop_if_unmet
 
-GRIZZLY_CFLAGS="-std=gnu11 -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
+dnl C23, under the name that Debian 12's GCC and Clang know too.
+GRIZZLY_CFLAGS="-std=gnu2x -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
 -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wundef -Wvla"
 AS_IF([test "$enable_werror" = yes], [GRIZZLY_CFLAGS="$GRIZZLY_CFLAGS -Werror"])
 GRIZZLY_LDFLAGS="-pthread"

@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* The struct `type` whose `member` ptr points to. Written without typeof, so that it is plain C11. */
+/* The struct `type` whose `member` ptr points to. */
 #define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
 
 #endif

@@ -113,7 +113,7 @@ def texts_are_taken_and_read_as_by_python(ctx):
     if ctx.sanitizer:
         ctx.skip("the library of such a build cannot be linked without it")
     program = os.path.join(ctx.directory, "json_values")
-    subprocess.run(["cc", "-std=gnu11", "-D_GNU_SOURCE", "-I", ctx.source_dir, "-o", program,
+    subprocess.run(["cc", "-std=gnu2x", "-D_GNU_SOURCE", "-I", ctx.source_dir, "-o", program,
                     os.path.join(ctx.source_dir, "tests", "integration", "query", "json_values.c"),
                     os.path.join(ctx.build_dir, "libjson.a"), os.path.join(ctx.build_dir, "libbase.a"), "-lcjson"], check=True)
     rng = random.Random(SEED)
