@@ -75,8 +75,8 @@ struct catalog {
 	uint64_t last_term;
 	uint64_t uploaded_us; /* of the newest object, by the store's clock; 0: there is none */
 	uint64_t written_us;  /* the time of the newest backup's last record, or the last upload of log after it */
-	bool has_gap; /* after the last usable backup */
-	bool has_log; /* false where only `backup --all-partitions` writes */
+	bool has_gap;         /* after the last usable backup */
+	bool has_log;         /* false where only `backup --all-partitions` writes */
 };
 
 /* ---- pure */
@@ -91,7 +91,7 @@ void catalog_encode(struct buf *out, const struct catalog_backup *b);
 enum db_err catalog_decode(struct catalog_backup *b, const struct buf *text, struct errmsg *em) MUST_CHECK;
 struct json *catalog_origin_to_json(const struct catalog_origin *origin); /* an object or null, for json_free() */
 bool catalog_origin_parse(struct catalog_origin *origin, const struct json *json);
-struct catalog_backup *catalog_newest(const struct catalog *c);          /* the one with the highest LSN, or NULL */
+struct catalog_backup *catalog_newest(const struct catalog *c); /* the one with the highest LSN, or NULL */
 /* The origin in the record, or else in the newest loaded backup, or NULL. */
 const struct catalog_origin *catalog_origin_of(const struct catalog *c);
 /* Appends json, an object, with a last key "checksum". The parser returns NULL if that does not fit. */

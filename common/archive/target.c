@@ -17,7 +17,7 @@
 #define OBJECT_RECORDS_MAX ((size_t)64 << 20)
 #define BATCH_MAX          ((uint64_t)48 << 20)
 #define UPLOAD_MS          5000u /* that an upload may take beside three intervals */
-#define ATTEMPTS           4 /* the archiver then reports the error, and tries again */
+#define ATTEMPTS           4     /* the archiver then reports the error, and tries again */
 
 struct bucket_options archive_bucket_options(const struct cluster_config *config)
 {

@@ -31,7 +31,7 @@ struct bucket {
 	struct bucket_options options; /* only region, ca_file and credentials_file are set among the strings */
 	char *ca_file, *credentials_file;
 	struct errmsg environment; /* an error here fails each request, but not the start of a cluster */
-	atomic_bool is_working; /* the last request that ended did not run out of retries */
+	atomic_bool is_working;    /* the last request that ended did not run out of retries */
 
 	pthread_mutex_t credentials_lock; /* is held while new ones are obtained, so that only one thread asks */
 	struct credentials credentials;

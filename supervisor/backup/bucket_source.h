@@ -22,7 +22,7 @@ struct bucket_source {
 	struct owner asker;
 	struct catalogs clusters;
 	const struct catalog *current; /* the asker's newest cluster, after a restore */
-	struct partition_set folders; /* each K of a folder PREFIX/partitionK */
+	struct partition_set folders;  /* each K of a folder PREFIX/partitionK */
 };
 
 /* Lists the clusters; there may be none. Call bucket_source_close() also after an error. */
