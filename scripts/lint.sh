@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # lint.sh - runs clang-format, cppcheck, shellcheck, flake8 and mypy over the files that are newer than this check,
-# and checks compile_flags.txt.
+# and checks that Debian's GCC accepts the sources with compile_flags.txt.
 # The last line is "N passed, N failed" (tools). Exit codes: 0 nothing was found, 1 something was.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
@@ -49,13 +49,15 @@ start() {
 }
 
 # compile_flags.txt must have the build's dialect, macros and warnings, and must find every header without a build.
+# Debian's own GCC then reads the sources: a first start uses that one, while the tests may have a newer one.
 check_compile_flags() {
 	local flags='(^|[" ])\K(-std=\w+|-D\w+|-W(?!error)[a-z-]+(?![\w,]))'
 	diff <(grep -ohP "$flags" configure.ac Makefile.am - <<<-DHAVE_CONFIG_H | sort -u) \
 		<(grep -oP "$flags" compile_flags.txt | sort) &&
 		git grep -h '^#include <' -- '*.c' | sort -u |
 		gcc @compile_flags.txt -DPCRE2_CODE_UNIT_WIDTH=8 -E - >/dev/null &&
-		git grep -lF '#include "config.h"' -- '*.c' | xargs gcc @compile_flags.txt -fsyntax-only
+		{ git ls-files -- '*.c' ':!tests' && git ls-files -- 'tests/unit/*.c'; } |
+		xargs gcc @compile_flags.txt -fsyntax-only
 }
 
 # check 'PATHSPEC…' PROGRAM OPTIONS…: PROGRAM is also the name of its Debian package.
