@@ -333,8 +333,10 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages btrfs-progs kcat nng-utils "${site_packages[@]}"
-		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
-		python3 -I "$top_dir/tests/support/npm.py" "$top_dir" "$GRIZZLY_TESTS_NPM" || true # the scenarios try again
+		fetch_conda node "$top_dir/build-tools" nodejs=26
+		fetch_conda npm "$top_dir/build-tools" nodejs=26
+		# If this fails, the scenarios try again.
+		PATH=$top_dir/build-tools:$PATH python3 -I "$top_dir/tests/support/npm.py" "$top_dir" "$GRIZZLY_TESTS_NPM" || true
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
 		fetch_server haproxy "$top_dir/build-tools"

@@ -19,8 +19,8 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
-      # Debian 12, whose linters the sources follow, with git and a Node.js that is new enough for the tested ORMs.
-      image: node:20-bookworm
+      # Debian 12, whose linters the sources follow, with git and the Node.js that the tests require.
+      image: node:26-bookworm
       # Scenarios create network namespaces, mount small disks, and leave orphaned processes for init to reap.
       options: --privileged --init --shm-size 2g
     steps:

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
-import { Kysely, Migrator } from "kysely";
+import { Kysely } from "kysely";
+import { Migrator } from "kysely/migration";
 import { authToken, url } from "./cluster.mjs";
 
 const db = new Kysely({ dialect: new LibsqlDialect({ url, authToken }) });

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 INSTALL = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--fetch-retries=0",
-           "--fetch-timeout=30000"]
+           "--fetch-timeout=30000", "--engine-strict"]
 INSTALL_S = 300
 NO_NETWORK = r"\b(ENOTFOUND|EAI_AGAIN|ECONN\w+|ETIMEDOUT|E\w+UNREACH|ERR_SOCKET_TIMEOUT|FETCH_ERROR|E40[13]|E5\d\d)\b"
 
@@ -28,7 +28,7 @@ def client_environment(c, node=None):
 
 
 def install(source_dir, place):
-    """Installs the packages unless they are there. If the registry is not available, it returns the reason."""
+    """Installs the packages unless they are there. Without the registry or a current Node.js, it returns the reason."""
     sources = os.path.join(source_dir, "tests", "clients")
     wanted, installed = os.path.join(sources, "package-lock.json"), os.path.join(place, "node_modules", ".installed")
     os.makedirs(place, exist_ok=True)
@@ -42,6 +42,8 @@ def install(source_dir, place):
             done = subprocess.run(INSTALL, cwd=place, capture_output=True, text=True, timeout=INSTALL_S, check=False)
         except subprocess.TimeoutExpired:
             return "npm did not get the clients within %d s" % INSTALL_S
+        if 'Required: {"node":">=26"}' in done.stderr:
+            return "the clients need Node.js 26 or later"
         unreachable = re.search(NO_NETWORK, done.stderr)
         if done.returncode != 0 and unreachable:
             return "npm cannot reach its registry (%s)" % unreachable.group()
