@@ -80,7 +80,8 @@ def a_copied_directory_leaves_the_bucket_alone_until_it_is_confirmed(ctx):
     objects, copy = dict(s3.objects), copy_of(c, without=())
     copy.start().ok("INSERT INTO t VALUES (1, 1)")
     copy.wait(lambda: "directory_copied" in [p["code"] for p in copy.status()["problems"]], 20, "the problem")
-    for words in ["archive", "backup"], ["archive", "cut"], ["backup", "--all-partitions", "--to", a.url]:
+    for words in (["archive", "backup"], ["archive", "cut"], ["archive", "verify"],
+                  ["backup", "--all-partitions", "--to", a.url]):
         assert "directory.id" in a.run(*words, "--data-dir", copy.data_dir, code=1)
     assert "was copied" in copy.stop(code=1) and s3.objects == objects
 
