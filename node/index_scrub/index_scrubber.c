@@ -238,6 +238,16 @@ static enum computed_state read_state(struct index_scrubber *s, const char *name
 	return state;
 }
 
+/* This spares most indexes the call of read_state(), which reads the whole schema and reports any error. */
+static bool may_have_failed(struct index_scrubber *s, const char *name)
+{
+	int rc = sqlite3_table_column_metadata(s->db, "main", "_grizzly_libraries", NULL, NULL, NULL, NULL, NULL, NULL);
+
+	return rc == SQLITE_OK &&
+	       (sql_query_int(s->db, &rc, "SELECT error <> '' FROM _grizzly_libraries WHERE name = %Q", name) ||
+		rc != SQLITE_OK);
+}
+
 /* False: the mark is not known to be committed. The index's next check tries again. */
 static bool mark_stale(struct index_scrubber *s, const char *name, bool was_rebuilt)
 {
@@ -265,20 +275,23 @@ static bool mark_stale(struct index_scrubber *s, const char *name, bool was_rebu
 	return s->job.outcome == WRITE_DONE;
 }
 
-/* The writer rebuilds a stale index. This waits for that, so that `scrub` reports the outcome. */
-static void mend(struct index_scrubber *s, const char *name, bool was_rebuilt)
+/* The writer rebuilds a stale index. This waits for that, so that `scrub` reports the outcome.
+ *
+ * An index can be right and still count as failed: after a REINDEX, the writer has only SQLite's check of the table,
+ * which ends after 100 findings of any kind. A rebuild needs no check, so it ends that state too. */
+static void mend(struct index_scrubber *s, const char *name, bool is_wrong, bool was_rebuilt)
 {
 	const uint64_t deadline_ms = clock_mono_ms() + REBUILD_WAIT_MS;
 	enum computed_state state;
 
-	if (s->options.master_term(s->options.arg) == 0 || read_state(s, name) == COMPUTED_FAILED ||
-	    !mark_stale(s, name, was_rebuilt))
+	if (s->options.master_term(s->options.arg) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
+	    !mark_stale(s, name, is_wrong && was_rebuilt))
 		return;
 	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && s->options.master_term(s->options.arg) != 0 &&
 	       clock_mono_ms() < deadline_ms && thread_wait(&s->thread, PAUSE_MS))
 		;
 	pthread_mutex_lock(&s->mutex);
-	index_list_find(&s->list, name)->was_rebuilt = state == COMPUTED_USABLE;
+	index_list_find(&s->list, name)->was_rebuilt = is_wrong && state == COMPUTED_USABLE;
 	pthread_mutex_unlock(&s->mutex);
 	index_scrubber_ask(s, false, NULL);
 }
@@ -311,8 +324,8 @@ static void record(struct index_scrubber *s, const char *name, const struct inde
 	pthread_mutex_unlock(&s->mutex);
 	if (is_news)
 		publish(s, name, result);
-	if (result->verdict == INDEX_WRONG)
-		mend(s, name, was_rebuilt);
+	if (result->verdict == INDEX_WRONG || (result->verdict == INDEX_INTACT && may_have_failed(s, name)))
+		mend(s, name, result->verdict == INDEX_WRONG, was_rebuilt);
 }
 
 /* NULL: nothing is left to do. */

@@ -1,4 +1,7 @@
 """An index that does not match its table is rebuilt, and no statement uses it until then."""
+import pathlib
+import re
+
 from support.backups import file_in, restored
 from support.harness import scenario
 from support.statements import refused
@@ -82,6 +85,23 @@ def a_write_that_misses_an_entry_starts_a_check_and_a_rebuild(ctx):
     refused(c, "DELETE FROM t WHERE id > 0", "an index does not match its table")
     c.wait(lambda: c.query("DELETE FROM t WHERE id > 0").ok, 20, "the rebuild")
     c.wait(lambda: not reported(c), 20, "the problem to end")
+
+
+@scenario(start=False)
+def reindex_ends_a_failed_rebuild_in_a_table_with_other_faults(ctx):
+    """SQLite's check of one table ends after 100 findings, so only a node's own check can confirm the index."""
+    c = restore_with(ctx, "CREATE INDEX names ON t(code)", "ALTER TABLE t ADD n CHECK (n > 0)",
+                     "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500) "
+                     "INSERT INTO t(code) SELECT randomblob(500) FROM n",
+                     replicas=0, settings={"store": {"transaction_bytes_max": 65536, "scrub_interval_ms": 0}})
+    refused(c, BY_INDEX % "code = 3", "is stale")
+    c.stop()
+    settings = pathlib.Path(c.data_dir, "cluster.json")
+    settings.write_text(re.sub(r'("transaction_bytes_max": *)65536', r"\g<1>1048576", settings.read_text()))
+    c.start()
+    c.ok("PRAGMA ignore_check_constraints = ON; UPDATE t NOT INDEXED SET n = 0; REINDEX names")
+    scrub(c, 0)
+    assert c.query(BY_INDEX % "code = 3").rows == [[3]]
 
 
 @scenario(start=False)
