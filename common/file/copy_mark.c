@@ -11,7 +11,8 @@
 #include "common/file/dirs.h"
 #include "common/file/write_all.h"
 
-#define TEXT_MAX 64
+#define TEXT_MAX      64
+#define NO_BIRTH_TIME " 0.000000000\n"
 
 /* The device number is left out, because it can change with each mount. Not all file systems have a birth time. */
 static bool describe(char text[TEXT_MAX], int fd)
@@ -27,6 +28,14 @@ static bool describe(char text[TEXT_MAX], int fd)
 	return true;
 }
 
+/* A new kernel or another mount can add or hide the birth time of the same file, so it counts only if both have one. */
+static bool is_same_file(const char *actual, const char *recorded)
+{
+	if (strstr(actual, NO_BIRTH_TIME) != NULL || strstr(recorded, NO_BIRTH_TIME) != NULL)
+		return strncmp(actual, recorded, strcspn(actual, " ") + 1) == 0;
+	return strcmp(actual, recorded) == 0;
+}
+
 enum db_err copy_mark_check(const char *dir, struct errmsg *em)
 {
 	const struct dirs_path path = dirs_path("%s/" COPY_MARK_PATH, dir);
@@ -38,7 +47,7 @@ enum db_err copy_mark_check(const char *dir, struct errmsg *em)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", path.text);
 	if (!describe(actual, fd) || read(fd, recorded, sizeof(recorded) - 1) < 0)
 		err = errmsg_errno(em, errno, "cannot read \"%s\"", path.text);
-	else if (strcmp(actual, recorded) != 0)
+	else if (!is_same_file(actual, recorded))
 		err = errmsg_set(em, DB_DIVERGED, COPY_MARK_TEXT);
 	close(fd);
 	return err;
