@@ -318,13 +318,18 @@ static enum db_err append_bytes(void *arg, const void *bytes, size_t len, struct
 static enum db_err download(struct restore_source *s, const struct online *cluster, const char *url, struct errmsg *em)
 {
 	struct online_source node = {.id = "the source"};
+	enum db_err err;
 
 	if (!http_url_address(url, node.address))
 		return errmsg_set(em, DB_INVALID, "the URL is not like https://HOST:PORT");
 	s->fd = open(WORK_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (s->fd < 0)
 		return errmsg_errno(em, errno, "cannot create a file for the download");
-	return online_fetch_current(cluster, &node, &s->info, append_bytes, &s->fd, em);
+	err = online_fetch_current(cluster, &node, &s->info, append_bytes, &s->fd, em);
+	/* The advice in a partition's own refusal is for a backup, and not for a restore. */
+	if (err == DB_INVALID && online_look(cluster, &node, &(struct errmsg){0}) == DB_OK && node.has_other_partitions)
+		return errmsg_set(em, DB_INVALID, ONLINE_GROUP_REFUSAL);
+	return err;
 }
 
 enum db_err restore_source_download(struct restore_source *s, const char *url, const char *token_file,

@@ -330,7 +330,7 @@ def a_group_and_its_partitions_are_refused(ctx):
     token = ["--from-token-file", os.path.join(group[1].data_dir, "token")]
     for source in ([whole], [part], [archive.url], *(["http://127.0.0.1:%d" % group[n].port, *token] for n in (1, 2))):
         refusal = run(ctx, "--from", *source, "--", "echo", "ran", code=125, **archive.variables())
-        assert "backup --all-partitions" in refusal.stderr and refusal.stdout == "", (source, refusal.stderr)
+        assert "give it to `restore`" in refusal.stderr and refusal.stdout == "", (source, refusal.stderr)
     assert os.listdir(tmpdir(ctx)) == []
 
 
