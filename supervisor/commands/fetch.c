@@ -20,8 +20,7 @@ static enum db_err quote_refusal(const struct fetch *f, long status, const struc
 {
 	const char *body = refusal->len > 0 ? (const char *)refusal->data : "";
 	struct json *json = json_parse(body, refusal->len, NULL);
-	const struct json *error = json_get(json, "error");
-	const char *code = json_get_string(error, "code"), *message = json_get_string(error, "message");
+	const char *code = json_get_string(json, "code"), *message = json_get_string(json, "message");
 
 	if (code != NULL && message != NULL)
 		errmsg_set(em, DB_INVALID, "%s answers %ld: %s: %s", f->address, status, code, message);

@@ -157,7 +157,7 @@ def wrong_options_tokens_and_certificates_are_refused(ctx):
         message = restore(ctx, *words, code=2)
         assert expected in message and c.token not in message, words
     message = restore(ctx, url, *ca, *token_file(c, tokens.add(c, "writer", "write")), code=2)
-    assert "403" in message and "The role backup is enough" in message, message
+    assert "403: FORBIDDEN: " in message and "The role backup is enough" in message, message
     assert "401" in restore(ctx, url, *ca, *token_file(c, "not-a-token-of-this-cluster"), code=2)
 
 
