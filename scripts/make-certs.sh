@@ -110,7 +110,7 @@ choose_end() {
 	end=$(date +%s)
 	[ "$ca_end" -gt "$end" ] || die "$dir/ca.pem has expired on $text. Make a new CA in an empty directory," \
 		"and see \"Certificate rotation\" in tls.md"
-	end=$((end + ${days:-365} * 86400))
+	end=$((end + 10#${days:-365} * 86400))
 	if [ "$end" -gt "$ca_end" ]; then
 		end=$ca_end
 		warn "the new certificates end on $text, with their CA; replace the CA before then"

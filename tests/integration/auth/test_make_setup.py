@@ -257,6 +257,12 @@ def days_without_a_new_certificate_are_refused(ctx):
     run_script(ctx, "--days", "30", "--for", "10.0.0.1", directory="shop/certs", script=script)
 
 
+@scenario(start=False, no_asan=NO_PROGRAM)
+def days_with_a_leading_zero_are_decimal(ctx):
+    run_script(ctx, *PEERS, "--days", "090")
+    openssl("x509", "-in", os.path.join(ctx.directory, "shop/host/node.pem"), "-checkend", str(89 * 86400))
+
+
 def build_package(ctx, name, version):
     control = pathlib.Path(ctx.directory, name + version, "DEBIAN/control")
     control.parent.mkdir(parents=True)
