@@ -81,6 +81,7 @@ struct copy {
 	struct backup_info info; /* as the answer's head says */
 	struct progress *progress;
 	char host[MEMBERS_HOST_MAX]; /* of the source */
+	bool has_no_gap;
 };
 
 static enum db_err take_piece(void *arg, const void *bytes, size_t len, struct errmsg *em)
@@ -157,6 +158,7 @@ static enum db_err back_up_online(struct copy *o, const struct backup_options *o
 				      options->partition, em);
 	if (err == DB_OK)
 		err = fetch_from_any(o, &nodes, em);
+	o->has_no_gap = gap_is_ruled_out(&nodes);
 	online_fini(&nodes);
 	return err;
 }
@@ -359,10 +361,10 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 	if (err == DB_OK)
 		err = backup_writer_finish(o.writer, em);
 	backup_writer_free(o.writer);
-	if (err == DB_OK) {
+	if (err == DB_OK)
 		print_result(&o.info, o.host, path);
+	if (err == DB_OK && !o.has_no_gap)
 		gap_cover(&o.info, options->settings);
-	}
 	return err;
 }
 

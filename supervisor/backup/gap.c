@@ -9,6 +9,14 @@
 #include "common/config/config_overrides.h"
 #include "common/file/copy_mark.h"
 
+bool gap_is_ruled_out(const struct online *nodes)
+{
+	for (const struct online_source *s = nodes->sources; s < nodes->sources + nodes->count; s++)
+		if (s->whole && !s->replica && s->has_archive)
+			return s->hole_lsn == 0;
+	return false;
+}
+
 void gap_cover(const struct backup_info *info, const char *settings)
 {
 	struct cluster_config config;

@@ -530,6 +530,16 @@ def full_archive_holds_up_no_write_and_is_caught_up_with(ctx):
     history.check(must_restore(c, path, "caught-up", "--to-lsn", max(history.at_lsn)), max(history.at_lsn))
 
 
+@scenario(start=False)
+def a_backup_ends_while_the_archive_directory_hangs(ctx):
+    c = archiving(ctx, replicas=0).start()
+    wait_archived(c, c.ok("CREATE TABLE t(n)")["lsn"])
+    os.mkfifo(os.path.join(c.archive, c.config["cluster"], "gap.json"))  # Opening it blocks, as on a dead NFS mount.
+    for name, options in ("file", []), ("folder", ["--all-partitions"]):
+        assert c.command("backup", "--to", os.path.join(ctx.directory, name), *options, timeout_s=20).returncode == 0
+    c.kill_all()
+
+
 @scenario(start=False, timeout_s=90, cases={"online": ([],), "offline": (["--offline"],),
                                             "all_partitions": (["--all-partitions"],)})
 def hole_in_the_archive_is_said_and_a_new_backup_goes_on_behind_it(ctx, options):
