@@ -53,6 +53,7 @@ struct node_env {
 	struct statement_audit audit;
 	atomic_uint_fast64_t archived_lsn; /* the end of the archive, from the archiver or from COMMIT; 0: unknown */
 	atomic_uint_fast64_t snapshot_lsn; /* of the last snapshot that this node has sent to a replica */
+	atomic_uint_fast64_t served_term;  /* the last term in which this node was a ready master; 0: none */
 
 	/* Parts, in the order in which they are started; NULL: not yet. One that fails to start may be set too. */
 	struct tokens *tokens;

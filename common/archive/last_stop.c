@@ -13,7 +13,7 @@
 #include "common/file/owner.h"
 #include "common/file/textfile.h"
 
-#define STOPPING_PATH "run/stopping"      /* the nodes lock it */
+#define STOPPING_PATH "run/stopping"      /* the master's last commit; the nodes lock it */
 #define LAST_PATH     "run/stopping.last" /* replicas archive too */
 #define FAILED_PATH   "run/unarchived"    /* the LSN and the message, if the disk had room for them */
 
@@ -28,13 +28,16 @@ static enum db_err create(const char *path, const char *text, struct errmsg *em)
 	return err;
 }
 
-enum db_err last_stop_begin(bool is_last, struct errmsg *em)
+enum db_err last_stop_begin(bool is_last, uint64_t committed_lsn, struct errmsg *em)
 {
 	enum db_err err = last_stop_forget(em);
+	char text[24] = "";
 
+	if (committed_lsn != 0)
+		snprintf(text, sizeof(text), "%" PRIu64, committed_lsn);
 	if (err == DB_OK && is_last)
 		err = create(LAST_PATH, "", em);
-	return err == DB_OK ? create(STOPPING_PATH, "", em) : err;
+	return err == DB_OK ? create(STOPPING_PATH, text, em) : err;
 }
 
 enum db_err last_stop_forget(struct errmsg *em)
@@ -62,6 +65,13 @@ enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em)
 bool last_stop_has_begun(void)
 {
 	return access(STOPPING_PATH, F_OK) == 0;
+}
+
+uint64_t last_stop_committed_lsn(void)
+{
+	char text[24];
+
+	return textfile_read_start(text, sizeof(text), STOPPING_PATH) > 0 ? strtoull(text, NULL, 10) : 0;
 }
 
 bool last_stop_await_turn(bool is_master, int *fd)

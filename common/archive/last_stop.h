@@ -19,8 +19,9 @@
 
 /* ---- the supervisor, or `stop` in its place */
 
-/* Call it before the nodes get their signal. is_last: no master serves on another host. */
-enum db_err last_stop_begin(bool is_last, struct errmsg *em) MUST_CHECK;
+/* Call it before the nodes get their signal. is_last: no master serves on another host. committed_lsn: what the last
+ * master has reported from another host, because the nodes of this one may lack it; otherwise 0. */
+enum db_err last_stop_begin(bool is_last, uint64_t committed_lsn, struct errmsg *em) MUST_CHECK;
 /* Removes the files. Call it at a start. */
 enum db_err last_stop_forget(struct errmsg *em) MUST_CHECK;
 /* DB_GAP: the stop has left writes that a restore lacks, and the message says which. Unless lsn is NULL, *lsn becomes
@@ -30,6 +31,7 @@ enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em) MUST_CHECK;
 /* ---- a node */
 
 bool last_stop_has_begun(void);
+uint64_t last_stop_committed_lsn(void); /* as last_stop_begin() was given it */
 /* Waits for the other nodes of this host. Returns true if this one must archive, and it then has the turn until it
  * closes *fd. Otherwise the host goes on, or another node archives, has done so, or has failed. */
 bool last_stop_await_turn(bool is_master, int *fd);

@@ -328,15 +328,17 @@ void archiver_work_as_master(struct archiver *a, bool last_time)
 
 /* ---- a replica */
 
-/* Finds the highest LSN in the archive, or expected_lsn if that is higher. */
-enum db_err archiver_list_end(struct archiver *a, uint64_t expected_lsn, uint64_t *lsn, struct errmsg *em)
+/* Finds the highest LSN in the archive, or known.lsn if that is higher. Objects of a term before known.term do not
+ * count, because a failover may have discarded their records. The listing of a directory has no terms. */
+enum db_err archiver_list_end(struct archiver *a, struct wal_pos known, uint64_t *lsn, struct errmsg *em)
 {
 	struct archive_list list = {0};
-	const enum db_err err = archive_target_list(&a->target, expected_lsn, &list, em);
+	const enum db_err err = archive_target_list(&a->target, known.lsn, &list, em);
 
-	*lsn = expected_lsn;
+	*lsn = known.lsn;
 	for (size_t i = 0; i < list.count; i++)
-		*lsn = MAX(*lsn, list.entries[i].last_lsn);
+		if (!archiver_has_bucket(a) || list.entries[i].term >= known.term)
+			*lsn = MAX(*lsn, list.entries[i].last_lsn);
 	archive_list_fini(&list);
 	return err;
 }
@@ -354,7 +356,7 @@ static void work_as_replica(struct archiver *a)
 	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
 	err = archive_target_open(&a->target, false, &em);
 	if (err == DB_OK)
-		err = archiver_list_end(a, 0, &lsn, &em);
+		err = archiver_list_end(a, (struct wal_pos){0}, &lsn, &em);
 	if (err == DB_NOTFOUND) /* nothing was archived yet */
 		return;
 	if (err == DB_OK)
@@ -367,7 +369,6 @@ static void work_as_replica(struct archiver *a)
 static void change_term(struct archiver *a, uint64_t term)
 {
 	a->term = term;
-	a->served_term = MAX(a->served_term, term);
 	a->began = a->knows_end = false;
 	a->not_before_ms = a->retry_ms = a->written_ms = 0;
 	atomic_store(&a->waiting_since_ms, 0);
@@ -379,7 +380,7 @@ static void change_term(struct archiver *a, uint64_t term)
 
 /* Only the backup command knows that a backup was kept, so it removes a directory's mark of the hole. A mark that cannot
  * be read now is read again at the next listing. */
-void archiver_follow_gap_mark(struct archiver *a)
+static void follow_gap_mark(struct archiver *a)
 {
 	if (!archiver_has_bucket(a) && a->status.hole_lsn != 0 && a->status.error[0] == '\0')
 		set_hole(a, archive_gap_read(a->target.path));
@@ -395,7 +396,7 @@ static void work(struct archiver *a)
 		archiver_work_as_master(a, false);
 	else
 		work_as_replica(a);
-	archiver_follow_gap_mark(a);
+	follow_gap_mark(a);
 }
 
 static void work_last_time(struct archiver *a)

@@ -17,6 +17,39 @@
 #define STOP_STALL_MS 5000u /* a host's stop repeats failed attempts until none has succeeded for so long */
 #define STOP_RETRY_MS 200
 
+static bool has_met_master(const struct archiver *a)
+{
+	struct roles_view view;
+
+	roles_get_view(a->env->roles, &view);
+	return a->env->served_term != 0 || view.lag_known;
+}
+
+/* The last record that a restore must have. A node that has not met a master since its start does not know which of
+ * its records were committed. */
+uint64_t archiver_last_write(const struct archiver *a)
+{
+	struct store *store = a->env->own.store;
+	uint64_t lsn = has_met_master(a) ? store_visible_lsn(store) : store_tip_lsn(store);
+	struct wal_record r;
+
+	lsn = MAX(lsn, last_stop_committed_lsn());
+	while (wal_peek(store_wal(store), lsn, &r, NULL) == DB_OK && r.type == WAL_TERM_START)
+		lsn--;
+	return lsn;
+}
+
+/* Only a master of the last write's term, or a later one, can have archived that write. */
+static enum db_err list_end(struct archiver *a, uint64_t *lsn, struct errmsg *em)
+{
+	struct wal_pos known = {.lsn = atomic_load(&a->env->archived_lsn)};
+	struct wal_record r;
+
+	if (wal_peek(store_wal(a->env->own.store), archiver_last_write(a), &r, NULL) == DB_OK)
+		known.term = r.term;
+	return archiver_list_end(a, known, lsn, em);
+}
+
 /* Sends the commits of a master that is gone, as that master would have. Its host stops, and no other node may follow. */
 static enum db_err stand_in(struct archiver *a, struct errmsg *em)
 {
@@ -29,8 +62,9 @@ static enum db_err stand_in(struct archiver *a, struct errmsg *em)
 
 	store_get_status(search.store, &store);
 	if (err == DB_OK)
-		err = archiver_list_end(a, atomic_load(&a->env->archived_lsn), &search.expected_lsn, em);
-	if (err == DB_OK && archive_mark_read(ARCHIVE_MARK_CONFLICT).lsn != 0)
+		err = list_end(a, &search.expected_lsn, em);
+	/* The mark outlasts a conflict that another host's master has ended. A current one reaches the supervisor. */
+	if (err == DB_OK && !has_met_master(a) && archive_mark_read(ARCHIVE_MARK_CONFLICT).lsn != 0)
 		return errmsg_set(em, DB_DIVERGED, ARCHIVE_CONFLICT);
 	if (err == DB_OK)
 		atomic_store(&a->env->archived_lsn, search.expected_lsn);
@@ -39,29 +73,17 @@ static enum db_err stand_in(struct archiver *a, struct errmsg *em)
 	if ((err = wal_read(wal, store.visible_lsn, &last, em)) != DB_OK)
 		return err;
 	/* With "async", only their own master notes that the next one may discard them. */
-	if (a->env->config.durability == DURABILITY_ASYNC && last.term != a->served_term)
+	if (a->env->config.durability == DURABILITY_ASYNC && last.term != a->env->served_term)
 		return DB_OK;
 	search.term = last.term;
-	if ((err = archive_end_find(&search, &end, em)) != DB_OK || end.lsn + 1 < wal_first_lsn(wal))
+	if ((err = archive_end_find(&search, &end, em)) != DB_OK)
 		return err;
+	if (end.lsn == 0) /* An empty archive, such as a directory of this host alone, begins with the log. */
+		end.lsn = wal_first_lsn(wal) - 1;
+	if (end.lsn + 1 < wal_first_lsn(wal))
+		return DB_OK;
 	atomic_store(&a->env->archived_lsn, end.lsn);
 	return archiver_write_files(a, last.term, &store, em);
-}
-
-/* The last record that a restore must have. A node that has not met a master since its start does not know which of
- * its records were committed. */
-uint64_t archiver_last_write(const struct archiver *a)
-{
-	struct store *store = a->env->own.store;
-	struct roles_view view;
-	struct wal_record r;
-	uint64_t lsn;
-
-	roles_get_view(a->env->roles, &view);
-	lsn = a->served_term != 0 || view.lag_known ? store_visible_lsn(store) : store_tip_lsn(store);
-	while (wal_peek(store_wal(store), lsn, &r, NULL) == DB_OK && r.type == WAL_TERM_START)
-		lsn--;
-	return lsn;
 }
 
 /* A partition that has not reached the others since its start may write nothing, but may have nothing to write. */
@@ -70,7 +92,7 @@ static enum db_err learn_end(struct archiver *a, struct errmsg *em)
 	uint64_t lsn = 0;
 	enum db_err err = archive_target_open(&a->target, false, em);
 
-	if (err == DB_OK && (err = archiver_list_end(a, atomic_load(&a->env->archived_lsn), &lsn, em)) == DB_OK)
+	if (err == DB_OK && (err = list_end(a, &lsn, em)) == DB_OK)
 		atomic_store(&a->env->archived_lsn, lsn);
 	return err == DB_OK ? errmsg_set(em, DB_BUSY, "this partition has not reached the others") : err;
 }
@@ -93,20 +115,28 @@ static bool attempt_last_files(struct archiver *a)
 	return err != DB_OK && err != DB_DIVERGED;
 }
 
+/* Returns the first LSN after a gap that no backup follows, or 0. The supervisor looks for gaps in a bucket too. */
+static uint64_t find_gap(const struct archiver *a)
+{
+	struct round_state backup = {0};
+
+	if (!archiver_has_bucket(a))
+		return a->target.path != NULL ? archive_gap_read(a->target.path) : 0;
+	round_state_read(&backup);
+	return a->term != 0 && a->status.hole_lsn > backup.lsn + 1 ? a->status.hole_lsn : 0;
+}
+
 /* Returns false, with the reason, if a restore does not reach lsn. */
 static bool is_restorable(const struct archiver *a, uint64_t lsn, struct errmsg *why)
 {
-	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn);
-	struct round_state backup = {0};
+	const uint64_t archived_lsn = atomic_load(&a->env->archived_lsn), gap_lsn = find_gap(a);
 
-	if (archiver_has_bucket(a))
-		round_state_read(&backup);
 	if (archived_lsn < lsn)
 		errmsg_set(why, DB_GAP, "the writes after LSN %" PRIu64 ", up to LSN %" PRIu64 ", are not archived%s%s",
 			   archived_lsn, lsn, a->status.error[0] != '\0' ? ": " : "", a->status.error);
-	else if (a->term != 0 && a->status.hole_lsn > backup.lsn + 1)
+	else if (gap_lsn != 0)
 		errmsg_set(why, DB_GAP, "the archive has a gap before LSN %" PRIu64 ", and no backup follows it",
-			   a->status.hole_lsn);
+			   gap_lsn);
 	else
 		return true;
 	return false;
@@ -120,7 +150,6 @@ void archiver_finish(struct archiver *a)
 	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !archiver_is_cancelled(a) &&
 	       clock_mono_ms() < MAX(began_ms, a->written_ms) + STOP_STALL_MS)
 		poll(NULL, 0, atomic_load(&a->env->archived_lsn) < lsn ? STOP_RETRY_MS : 0);
-	archiver_follow_gap_mark(a);
 	if (is_restorable(a, lsn, &why)) {
 		em.err = last_stop_succeed(a->term != 0, &em);
 	} else {

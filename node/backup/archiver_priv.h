@@ -28,7 +28,6 @@ struct archiver {
 	atomic_bool has_conflict;         /* the archive has another history */
 	atomic_uint_fast64_t waiting_since_ms; /* the oldest commit that is not archived; 0: there is none */
 	atomic_uint_fast64_t urgent_lsn;       /* records up to here do not wait for the interval */
-	atomic_uint_fast64_t served_term;      /* the last term in which this node was the master */
 	atomic_bool must_finish;               /* the host stops, and it is this node's turn to archive */
 	atomic_uint_fast64_t stop_at_ms;       /* 0: no stop was requested */
 	pthread_mutex_t mutex;
@@ -46,9 +45,8 @@ void archiver_note_error(struct archiver *a, const char *text);
 enum db_err archiver_write_files(struct archiver *a, uint64_t term, const struct store_status *store,
 				 struct errmsg *em);
 void archiver_work_as_master(struct archiver *a, bool last_time);
-enum db_err archiver_list_end(struct archiver *a, uint64_t expected_lsn, uint64_t *lsn, struct errmsg *em);
+enum db_err archiver_list_end(struct archiver *a, struct wal_pos known, uint64_t *lsn, struct errmsg *em);
 bool archiver_is_cancelled(void *arg);
-void archiver_follow_gap_mark(struct archiver *a);
 
 /* ---- archiver_finish.c */
 

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/api/known_messages.h"
 #include "common/archive/last_stop.h"
 #include "common/archive/marks.h"
 #include "common/archive/stored_tokens.h"
@@ -187,8 +188,12 @@ static enum db_err check_current(uint64_t lsn, const struct online_source *maste
 	uint64_t stopped_lsn = 0;
 	const char *cause;
 
-	if (last_stop_result(&stopped_lsn, em) != DB_OK && stopped_lsn > lsn)
+	/* The LSNs of another history say nothing about this one. */
+	if (last_stop_result(&stopped_lsn, em) != DB_OK &&
+	    (stopped_lsn > lsn || message_is(em->text, MESSAGE_ARCHIVE_CONFLICT)))
 		return DB_GAP;
+	if (master->archive_conflicts)
+		return errmsg_set(em, DB_GAP, "%s", master->archive_error);
 	if (master->committed_lsn <= lsn)
 		return DB_OK;
 	if (!master->has_archive)

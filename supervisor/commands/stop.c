@@ -120,7 +120,7 @@ static enum exit_code stop_left_nodes(unsigned *count)
 	unsigned n;
 
 	*count = adopt_running(processes, &roster);
-	if (*count > 0 && last_stop_begin(true, &em) != DB_OK)
+	if (*count > 0 && last_stop_begin(true, 0, &em) != DB_OK)
 		fprintf(stderr, "grizzly-supervisor: the last writes may not be archived: %s\n", em.text);
 	end_master(processes, &roster);
 	signal_all(processes, SIGTERM);

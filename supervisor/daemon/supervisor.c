@@ -169,12 +169,19 @@ static bool has_archive(const struct cluster_config *config)
 	return config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
 }
 
-static void note(struct supervisor *s, const struct cluster_action *a)
+static void begin_last_stop(const struct supervisor *s)
 {
+	const uint64_t committed_lsn = restore_watch_remote_lsn(inspector_restore_watch(s->env.inspector));
 	struct errmsg em = {0};
 
-	if (a->u.note.kind == TIMELINE_STOPPING && last_stop_begin(cluster_view(s->cluster).stops_last, &em) != DB_OK)
+	if (last_stop_begin(cluster_view(s->cluster).stops_last, committed_lsn, &em) != DB_OK)
 		log_error("the nodes may leave their last writes unarchived: %s", em.text);
+}
+
+static void note(struct supervisor *s, const struct cluster_action *a)
+{
+	if (a->u.note.kind == TIMELINE_STOPPING)
+		begin_last_stop(s);
 	timeline_append(&s->env.timeline, &a->u.note, a->number, a->text);
 	metrics_note(s->metrics, &a->u.note);
 	if (a->u.note.kind == TIMELINE_LOG_LOST)

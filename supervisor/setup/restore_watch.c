@@ -6,12 +6,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/archive/cluster_record.h"
 #include "common/archive/restore_point.h"
 #include "common/archive/round_state.h"
 #include "common/archive/stored_tokens.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
+#include "common/base/known_texts.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/origin_file.h"
 #include "supervisor/datadir/owner_identity.h"
@@ -42,6 +44,8 @@ struct restore_watch {
 	atomic_uint_fast64_t archived_lsn; /* likewise */
 	atomic_bool is_writer;             /* it is on this host, and archives */
 	bool is_local;                     /* it is on this host; only the loop thread uses this */
+	uint64_t committed_lsn;            /* that it has reported; only for the loop thread */
+	bool has_conflict;                 /* it has found another history in the archive; only for the loop thread */
 	int64_t first_tokens_stamp;        /* at the start */
 
 	/* Only the thread uses these, and after its end restore_watch_finish(). */
@@ -319,10 +323,17 @@ void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster
 		return;
 	w->term = view.term;
 	w->is_local = master.local;
+	w->committed_lsn = master.status.committed_lsn;
+	w->has_conflict = message_is(master.status.archive.error, MESSAGE_ARCHIVE_CONFLICT);
 	w->archived_lsn = master.status.archive.archived_lsn;
 	w->hole_lsn = master.status.archive.hole_lsn;
 	w->is_writer =
 	    master.local && master.status.archive.error[0] == '\0' && master.status.archive.archived_lsn != 0;
+}
+
+uint64_t restore_watch_remote_lsn(const struct restore_watch *w)
+{
+	return w->is_local ? 0 : w->committed_lsn;
 }
 
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
@@ -349,6 +360,8 @@ static enum db_err compare_tokens(const struct restore_watch *w, struct errmsg *
  * archive. */
 enum db_err restore_watch_finish(struct restore_watch *w, bool is_last, struct errmsg *em)
 {
+	if (is_last && w->has_conflict)
+		return errmsg_set(em, DB_GAP, ARCHIVE_CONFLICT);
 	if (!w->thread.started)
 		return DB_OK;
 	thread_stop(&w->thread);

@@ -2,6 +2,7 @@
 import gzip
 import itertools
 import os
+import shutil
 import subprocess
 import time
 
@@ -9,7 +10,9 @@ from support import network, tokens
 from support.buckets import Archive, await_backup
 from support.harness import scenario
 from support.host_checks import succeeds
+from support.hosts import Hosts
 from support.peers import Peers
+from support.recovery import AS_A_SNAPSHOT
 from support.s3_mock import S3Mock
 
 NEVER_MS = 600000
@@ -108,12 +111,12 @@ def a_directory_is_verified(ctx):
     assert verify().returncode == 1 and ".gza" in verify().stderr
 
 
-def three_hosts(ctx, **settings):
+def three_hosts(ctx, interval_ms=NEVER_MS, **settings):
     hosts = Peers(ctx, settings=settings)
     s3 = S3Mock(ctx, address=network.address(network.CLIENTS))
     a = Archive(ctx, s3)
     for host in hosts:
-        host.variables.update(a.variables(interval_ms=NEVER_MS))
+        host.variables.update(a.variables(interval_ms=interval_ms))
     hosts.start()[1].ok(TABLE)
     return s3, a, hosts
 
@@ -176,3 +179,133 @@ def a_stop_of_all_hosts_reports_tokens_that_another_host_has_not_stored(ctx):
     tokens.add(hosts[1], "app", "write")
     done = hosts.others(hosts.master())[0].command("stop", "--all")
     assert done.returncode == 1 and "other tokens" in done.stderr, done
+
+
+def await_commit(host, lsn):
+    host.wait(lambda: host.node_status(host.own_node())["committed_lsn"] >= lsn, 20, "the replica's commit")
+
+
+def await_archived(host, lsn):
+    host.wait(lambda: host.node_status(host.own_node())["archive"]["archived_lsn"] >= lsn, 20, "the archive")
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_stop_of_all_hosts_reports_writes_that_its_own_host_lacks(ctx):
+    s3, _, hosts = three_hosts(ctx, interval_ms=20)
+    master = hosts.master()
+    behind = hosts.others(master)[0]
+    await_archived(behind, write(master, 1))
+    s3.fail(403, kind="PUT", key="/log/")
+    for is_outgoing in False, True:
+        behind.close_ports("8181-8299", outgoing=is_outgoing, established=True)
+    lsn = write(master, 2)
+    behind.wait(lambda: "archive_failing" in problems(behind), 20, "the master's status")
+    done = behind.command("stop", "--all")
+    assert done.returncode == 1 and "up to LSN %d, are not archived" % lsn in done.stderr, done
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_longer_history_of_another_copy_does_not_pass_for_the_own(ctx):
+    _, a, hosts = three_hosts(ctx)
+
+    def stop_all():
+        succeeds(hosts[1].command("stop", "--all"))
+        for host in hosts:
+            host.supervisor.wait()
+    stop_all()
+    for host in hosts:
+        shutil.copytree(host.data_dir, host.data_dir + ".old", symlinks=True, ignore=AS_A_SNAPSHOT)
+    hosts.start()
+    for n in range(10, 30):
+        write(hosts[1], n)
+    stop_all()
+    for host in hosts:
+        shutil.rmtree(host.data_dir)
+        os.rename(host.data_dir + ".old", host.data_dir)
+    write(hosts.start()[1], 1)
+    master = hosts.master()
+    other = hosts.others(master)[0]
+
+    def verify(host):
+        done = host.run(host.supervisor_bin, "archive", "verify", "--data-dir", host.data_dir)
+        assert done.returncode == 1 and "another history" in done.stderr, done
+    other.wait(lambda: "another history" in problems(other).get("archive_failing", ""), 20, "the problem")
+    verify(other)
+    done = other.command("stop", "--all")
+    assert done.returncode == 1 and "another history" in done.stderr and 1 not in a.rows(), done
+    verify(other)
+    verify(master)
+
+    # The former master's host keeps its mark of the conflict, after another one has begun a new archive.
+    for host in hosts:
+        host.supervisor.wait()
+        host.variables["GRIZZLY_SET_ARCHIVE_URL"] = a.url + "2"
+    hosts.launch(*hosts.others(master))
+    await_backup(hosts.master(hosts.others(master)), 1)
+    hosts.launch(master)
+    hosts.wait_voters(*hosts)
+    await_commit(master, write(other, 2))
+    for host in hosts.others(master):
+        host.kill_all()
+    master.wait(lambda: not master.status()["master"], 20, "the loss of the master")
+    master.stop()
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def discarded_records_do_not_pass_for_the_last_writes(ctx):
+    s3, _, hosts = three_hosts(ctx, interval_ms=20, durability="async", lease_ms=2000)
+    former = hosts.master()
+    others = hosts.others(former)
+    for host in others:
+        await_archived(host, write(former, host.number))
+    hosts.isolate(former)
+    await_archived(former, max(write(former, n) for n in range(10, 20)))
+    former.power_off()
+    s3.fail(403, kind="PUT", key="/log/")
+    master = hosts.master(others)
+    last, = hosts.others(master)
+    lsn = write(master, 4)
+    await_commit(last, lsn)
+    master.kill_all()
+    last.wait(lambda: not last.status()["master"], 20, "the loss of the master")
+    s3.heal()
+    assert "up to LSN %d, are not archived" % lsn in last.stop(code=1)
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_replica_begins_its_own_directory_at_a_stop(ctx):
+    hosts = Hosts(ctx, 2, settings={"log": {"keep_bytes": 1 << 20}, "archive": {"interval_ms": 20}})
+    for host in hosts:
+        host.variables["GRIZZLY_SET_ARCHIVE_DIR"] = host.data_dir + ".archive"
+    first = hosts[1].start()
+    first.ok(TABLE)
+
+    def is_trimmed():
+        first.ok("REPLACE INTO t VALUES (0, randomblob(1000000))")
+        return first.node_status("node1")["first_lsn"] > 1
+    first.wait(is_trimmed, 30, "the log to be trimmed")
+    hosts[2].join(first)
+    write(first, 1)
+    succeeds(hosts[2].command("stop", "--all"))
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_replica_reports_a_gap_in_a_shared_directory_at_a_stop(ctx):
+    directory = os.path.join(ctx.directory, "archive")
+    hosts = Hosts(ctx, 2, settings={"log": {"keep_bytes": 1 << 20, "max_bytes": 8 << 20},
+                                    "archive": {"dir": directory, "interval_ms": 20}}).start()
+    master = hosts.master()
+    await_archived(master, master.ok(TABLE)["lsn"])
+    os.rename(directory, directory + ".away")
+    open(directory, "w").close()
+
+    def is_trimmed():
+        master.ok("REPLACE INTO t VALUES (0, randomblob(1000000))")
+        status = master.node_status(master.own_node())
+        return status["first_lsn"] > status["archive"]["archived_lsn"] + 1
+    master.wait(is_trimmed, 30, "the log to be trimmed")
+    os.unlink(directory)
+    os.rename(directory + ".away", directory)
+    await_archived(master, write(master, 1))
+    done = hosts.others(master)[0].command("stop", "--all")
+    assert done.returncode == 1 and "has a gap" in done.stderr, done
