@@ -147,6 +147,7 @@ void archiver_finish(struct archiver *a)
 	const uint64_t lsn = archiver_last_write(a), began_ms = clock_mono_ms();
 	struct errmsg why = {0}, em = {0};
 
+	atomic_store(&a->listing_wanted, true); /* No later listing would notice another history. */
 	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !archiver_is_cancelled(a) &&
 	       clock_mono_ms() < MAX(began_ms, a->written_ms) + STOP_STALL_MS)
 		poll(NULL, 0, atomic_load(&a->env->archived_lsn) < lsn ? STOP_RETRY_MS : 0);

@@ -94,6 +94,16 @@ def a_signalled_supervisor_ends_with_a_code_that_causes_no_restart(ctx):
 
 
 @scenario(start=False)
+def a_stop_notices_a_clone_that_has_just_continued_the_archive(ctx):
+    s3, _, c = started(ctx, replicas=0)
+    key = s3.names("/log/")[-1]
+    folder, name = key.rsplit("/", 1)
+    last, _, rest = name.split("-", 2)
+    s3.objects["%s/%020d-%020d-%s" % (folder, int(last) + 100, int(last) + 1, rest)] = s3.objects[key]
+    assert "another history" in c.stop(code=1)
+
+
+@scenario(start=False)
 def a_directory_is_verified(ctx):
     directory = os.path.join(ctx.directory, "archive")
     c = ctx.cluster(replicas=0, settings={"archive": {"dir": directory, "interval_ms": NEVER_MS}}).start()
