@@ -309,6 +309,8 @@ enum db_err operators_listen(struct operators *o, struct answers *answers, struc
 	if (err == DB_OK)
 		err = peers_create(&env->peers, env, &peers, em);
 	if (err == DB_OK)
+		err = inspector_start(env->inspector, em);
+	if (err == DB_OK)
 		err = control_create(&o->control, DATADIR_CONTROL_URL, env->config.cluster_id, answers_command, answers,
 				     em);
 	if (err == DB_OK)

@@ -186,8 +186,12 @@ enum db_err inspector_create(struct inspector **out, const struct supervisor_env
 	in->has_next = true;
 	in->probe.stopping = &in->thread.stopping;
 	set_report(in, setup_new_report(&env->config));
-	if (restore_watch_create(&in->restore_watch, env, em) != DB_OK ||
-	    thread_start(&in->thread, "inspector", 0, run, in, em) != DB_OK)
+	return restore_watch_create(&in->restore_watch, env, em);
+}
+
+enum db_err inspector_start(struct inspector *in, struct errmsg *em)
+{
+	if (thread_start(&in->thread, "inspector", 0, run, in, em) != DB_OK)
 		return em->err;
 	return restore_watch_start(in->restore_watch, &in->thread, em);
 }

@@ -11,6 +11,8 @@
 #include "supervisor/setup/restore_watch.h"
 
 enum db_err inspector_create(struct inspector **out, const struct supervisor_env *env, struct errmsg *em);
+/* Call it once the hosts' key is set, if there is one. Without the key, the advice is that for a single host. */
+enum db_err inspector_start(struct inspector *in, struct errmsg *em);
 void inspector_free(struct inspector *in); /* NULL is fine */
 
 void inspector_set_config(struct inspector *in, const struct cluster_config *config); /* after a reload */
