@@ -411,9 +411,12 @@ start_service() {
 
 # Waits for the cluster to form or to settle, but hardly for hosts that have yet to be installed or started.
 print_status() {
-	local started=$SECONDS limit passing='(no_master|no_quorum|members_changing|node_(starting|down|lagging))\]'
+	local started last_state='' limit
+	local passing='(no_master|no_quorum|members_changing|node_(starting|down|lagging))\]'
 	while read_state; do
 		[ "$state" != stopped ] || die_with_log "the service has stopped"
+		# A host that has just joined has not yet heard from the others, however long it has waited before.
+		[ "$state" = "$last_state" ] || started=$SECONDS last_state=$state
 		limit=30
 		[[ $state != waiting || ! $report =~ \(no\ (answer|address)\) ]] || limit=3
 		[[ $report != *" host_away]"* ]] || limit=3
