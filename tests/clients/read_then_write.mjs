@@ -72,9 +72,9 @@ const idioms = {
 async function withKysely(configure, lock) {
   const { LibsqlDialect } = await import("@libsql/kysely-libsql");
   const { Kysely } = await import("kysely");
-  const db = new Kysely({ dialect: new LibsqlDialect({ url, authToken }) });
+  const dialect = new LibsqlDialect({ client: createClient({ url, authToken }) });
   return (pause) =>
-    configure(db.transaction()).execute(async (tx) => {
+    configure(new Kysely({ dialect }).transaction()).execute(async (tx) => {
       const { n } = await lock(tx.selectFrom("acct").select("n").where("id", "=", 1)).executeTakeFirstOrThrow();
       await pause();
       await tx.updateTable("acct").set({ n: n + 1 }).where("id", "=", 1).execute();

@@ -1,4 +1,5 @@
 // The idioms in Kysely, which sends forUpdate() but drops the isolation level.
+import { createClient } from "@libsql/client";
 import { LibsqlDialect } from "@libsql/kysely-libsql";
 import { Kysely } from "kysely";
 
@@ -6,15 +7,16 @@ const byId = (tx, table, id) => tx.selectFrom(table).selectAll().where("id", "="
 const update = (tx, table, id, values) => tx.updateTable(table).set(values).where("id", "=", id).execute();
 
 export function connect(url, authToken) {
-  const db = new Kysely({ dialect: new LibsqlDialect({ url, authToken }) });
-  const serializable = (steps) => db.transaction().setIsolationLevel("serializable").execute(steps);
+  const dialect = new LibsqlDialect({ client: createClient({ url, authToken }) });
+  const db = () => new Kysely({ dialect }); // Each object runs one transaction at a time.
+  const serializable = (steps) => db().transaction().setIsolationLevel("serializable").execute(steps);
 
   return {
     async add({ key, mark }) {
-      await update(db, "account", key, (expression) => ({ balance: expression("balance", "+", mark) }));
+      await update(db(), "account", key, (expression) => ({ balance: expression("balance", "+", mark) }));
     },
 
-    deposit: ({ key, mark }, hold) => db.transaction().execute(async (tx) => {
+    deposit: ({ key, mark }, hold) => db().transaction().execute(async (tx) => {
       await tx.selectFrom("account").select("id").where("id", "=", key).forUpdate().execute();
       const { balance } = await byId(tx, "account", key);
       await hold();
@@ -38,17 +40,17 @@ export function connect(url, authToken) {
     }),
 
     async enqueue({ topic, mail, mark }) {
-      await db.insertInto("job").values({ topic, mail, state: "new", mark }).onConflict((c) => c.doNothing()).execute();
+      await db().insertInto("job").values({ topic, mail, state: "new", mark }).onConflict((c) => c.doNothing()).execute();
     },
 
-    work: ({ key }, hold) => db.transaction().execute(async (tx) => {
+    work: ({ key }, hold) => db().transaction().execute(async (tx) => {
       await update(tx, "job", key, { state: "done" });
       const { balance } = await byId(tx, "account", key);
       await hold();
       await update(tx, "job", key, { seen: balance });
     }),
 
-    read: ({ key, mark, writes }, hold) => db.transaction().execute(async (tx) => {
+    read: ({ key, mark, writes }, hold) => db().transaction().execute(async (tx) => {
       await (writes ? tx.insertInto("note").values({ topic: key, mark }).execute() : byId(tx, "account", key));
       await hold();
       const [author] = await tx.selectFrom("post").innerJoin("account", "account.id", "post.account_id")
