@@ -33,7 +33,7 @@ def start_old_hosts(ctx, count, started):
     return hosts.start(started)
 
 
-@scenario(**OPTIONS)
+@scenario(**OPTIONS, long=True)
 def commands_refuse_an_old_supervisor_except_stop(ctx):
     c = start_old(ctx)
     pids, master, replica = c.pids(), c.master(), c.replicas()[0]
