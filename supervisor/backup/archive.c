@@ -173,10 +173,8 @@ static struct online_source ask_master(const struct cluster_config *config)
 	struct online_source master = {0};
 	struct online nodes = {0};
 
-	if (online_find(&nodes, config, NULL, &(struct errmsg){0}) == DB_OK)
-		for (unsigned i = 0; i < nodes.count; i++)
-			if (nodes.sources[i].whole && !nodes.sources[i].replica)
-				master = nodes.sources[i];
+	if (online_find(&nodes, config, NULL, &(struct errmsg){0}) == DB_OK && online_master(&nodes) != NULL)
+		master = *online_master(&nodes);
 	online_fini(&nodes);
 	return master;
 }

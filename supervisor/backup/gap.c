@@ -9,12 +9,11 @@
 #include "common/config/config_overrides.h"
 #include "common/file/copy_mark.h"
 
-bool gap_is_ruled_out(const struct online *nodes)
+bool gap_is_ruled_out(struct online *nodes)
 {
-	for (const struct online_source *s = nodes->sources; s < nodes->sources + nodes->count; s++)
-		if (s->whole && !s->replica && s->has_archive)
-			return s->hole_lsn == 0;
-	return false;
+	const struct online_source *master = online_master(nodes);
+
+	return master != NULL && master->has_archive && master->hole_lsn == 0;
 }
 
 void gap_cover(const struct backup_info *info, const char *settings)

@@ -56,15 +56,15 @@ struct round {
 /* r->check.master stays NULL if only other nodes respond. */
 static enum db_err look_for_master(struct round *r, struct errmsg *em)
 {
+	struct online_source *master;
 	enum db_err err;
 
 	online_fini(&r->online);
 	r->online = (struct online){0};
 	err = online_find(&r->online, &r->config, NULL, em);
-	for (unsigned i = 0; i < r->online.count && r->check.master == NULL; i++)
-		if (r->online.sources[i].whole && !r->online.sources[i].replica)
-			r->check =
-			    (struct bucket_check){&r->config, &r->keys, &r->catalog, &r->online, &r->online.sources[i]};
+	master = online_master(&r->online);
+	if (r->check.master == NULL && master != NULL)
+		r->check = (struct bucket_check){&r->config, &r->keys, &r->catalog, &r->online, master};
 	return err;
 }
 
