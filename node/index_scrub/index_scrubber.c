@@ -238,16 +238,6 @@ static enum computed_state read_state(struct index_scrubber *s, const char *name
 	return state;
 }
 
-/* This spares most indexes the call of read_state(), which reads the whole schema and reports any error. */
-static bool may_have_failed(struct index_scrubber *s, const char *name)
-{
-	int rc = sqlite3_table_column_metadata(s->db, "main", "_grizzly_libraries", NULL, NULL, NULL, NULL, NULL, NULL);
-
-	return rc == SQLITE_OK &&
-	       (sql_query_int(s->db, &rc, "SELECT error <> '' FROM _grizzly_libraries WHERE name = %Q", name) ||
-		rc != SQLITE_OK);
-}
-
 /* False: the mark is not known to be committed. The index's next check tries again. */
 static bool mark_stale(struct index_scrubber *s, const char *name, bool was_rebuilt)
 {
@@ -285,7 +275,7 @@ static void mend(struct index_scrubber *s, const char *name, bool is_wrong, bool
 	enum computed_state state;
 
 	if (s->options.master_term(s->options.arg) == 0 || (read_state(s, name) == COMPUTED_FAILED) == is_wrong ||
-	    !mark_stale(s, name, is_wrong && was_rebuilt))
+	    !mark_stale(s, name, was_rebuilt))
 		return;
 	while ((state = read_state(s, name)) == COMPUTED_FOREIGN && s->options.master_term(s->options.arg) != 0 &&
 	       clock_mono_ms() < deadline_ms && thread_wait(&s->thread, PAUSE_MS))
@@ -324,8 +314,10 @@ static void record(struct index_scrubber *s, const char *name, const struct inde
 	pthread_mutex_unlock(&s->mutex);
 	if (is_news)
 		publish(s, name, result);
-	if (result->verdict == INDEX_WRONG || (result->verdict == INDEX_INTACT && may_have_failed(s, name)))
-		mend(s, name, result->verdict == INDEX_WRONG, was_rebuilt);
+	if (result->verdict == INDEX_WRONG)
+		mend(s, name, true, was_rebuilt);
+	else if (result->verdict == INDEX_INTACT && computed_indexes_may_have_failed(s->db, name))
+		mend(s, name, false, false);
 }
 
 /* NULL: nothing is left to do. */

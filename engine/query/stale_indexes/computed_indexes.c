@@ -162,6 +162,15 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 	return q.rc;
 }
 
+bool computed_indexes_may_have_failed(sqlite3 *db, const char *name)
+{
+	int rc = sqlite3_table_column_metadata(db, "main", "_grizzly_libraries", NULL, NULL, NULL, NULL, NULL, NULL);
+
+	return rc == SQLITE_OK &&
+	       (sql_query_int(db, &rc, "SELECT error <> '' FROM _grizzly_libraries WHERE name = %Q", name) ||
+		rc != SQLITE_OK);
+}
+
 const struct computed_index *computed_indexes_find(const struct computed_indexes *list, const char *name)
 {
 	for (size_t i = 0; i < list->count; i++)

@@ -41,6 +41,8 @@ struct computed_indexes {
 
 /* Replaces the content of list, which starts zeroed. Returns an SQLite result code. */
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db);
+/* A cheap test before computed_indexes_read(), which reads the whole schema. It is true if the row cannot be read. */
+bool computed_indexes_may_have_failed(sqlite3 *db, const char *name);
 /* An index that the list lacks is usable. */
 const struct computed_index *computed_indexes_find(const struct computed_indexes *list, const char *name);
 void computed_indexes_fini(struct computed_indexes *list);
