@@ -334,7 +334,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages btrfs-progs kcat nng-utils "${site_packages[@]}"
 		fetch_conda node "$top_dir/build-tools" nodejs=26
-		fetch_conda npm "$top_dir/build-tools" nodejs=26
+		[ ! -L "$top_dir/build-tools/node" ] || ln -sf conda/nodejs=26/bin/npm "$top_dir/build-tools/"
 		# If this fails, the scenarios try again.
 		PATH=$top_dir/build-tools:$PATH python3 -I "$top_dir/tests/support/npm.py" "$top_dir" "$GRIZZLY_TESTS_NPM" || true
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus

@@ -40,6 +40,8 @@ def install(source_dir, place):
             shutil.copyfile(os.path.join(sources, name), os.path.join(place, name))
         try:
             done = subprocess.run(INSTALL, cwd=place, capture_output=True, text=True, timeout=INSTALL_S, check=False)
+        except FileNotFoundError:
+            return "npm is not installed"
         except subprocess.TimeoutExpired:
             return "npm did not get the clients within %d s" % INSTALL_S
         if 'Required: {"node":">=26"}' in done.stderr:
