@@ -1,6 +1,6 @@
 # One Makefile for the whole tree; each folder lists its own files in its sources.am.
 ACLOCAL_AMFLAGS =
-AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir) $(EVENT_CFLAGS) $(EVENT_OPENSSL_CFLAGS) $(CJSON_CFLAGS) $(SQLITE_CFLAGS) $(PCRE_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) $(SSL_CFLAGS) $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS) $(ISAL_CFLAGS) $(EXPAT_CFLAGS)
+AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir) $(SQLITE_CFLAGS) $(EVENT_CFLAGS) $(EVENT_OPENSSL_CFLAGS) $(CJSON_CFLAGS) $(PCRE_CFLAGS) $(CURL_CFLAGS) $(XXHASH_CFLAGS) $(SSL_CFLAGS) $(CRYPTO_CFLAGS) $(ZLIB_CFLAGS) $(ISAL_CFLAGS) $(EXPAT_CFLAGS)
 AM_CFLAGS = $(GRIZZLY_CFLAGS)
 AM_LDFLAGS = $(GRIZZLY_LDFLAGS)
 ARFLAGS = cr
@@ -21,9 +21,10 @@ base_libs = libauth.a libconfig.a libfile.a libjson.a libbase.a
 # These five are listed twice, because single files use the one before them (see tests/layout/check.sh).
 sql_libs = libquery.a libpartition.a libfeed.a libapi.a libsql.a
 query_libs = librows.a libclient.a $(sql_libs) $(sql_libs) libzone.a
-node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libtransaction.a libfederation.a \
+# SQLite comes first too, so that make compiles it beside the other files, and not after them.
+node_libs = $(sqlite_library) libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libtransaction.a libfederation.a \
 	libgzarchive.a libbucket.a libclient.a libhttp.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
-	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
+	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(sqlite_libs) $(CURL_LIBS) $(XXHASH_LIBS) \
 	$(SSL_LIBS) $(CRYPTO_LIBS) $(ZLIB_LIBS) $(ISAL_LIBS) $(EXPAT_LIBS) $(NNG_LIBS)
 
 include common/base/sources.am
@@ -80,6 +81,7 @@ include tests/sim/sources.am
 include tests/arm64/sources.am
 include tests/package/sources.am
 include scripts/sources.am
+include scripts/sqlite/sources.am
 include packaging/sources.am
 include docs/sources.am
 include examples/sources.am

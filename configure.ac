@@ -45,7 +45,14 @@ AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [build with ThreadSanitiz
 AC_ARG_ENABLE([fuzzer], [AS_HELP_STRING([--enable-fuzzer], [build tests/fuzz with libFuzzer (CC=clang)])], [],
 	      [enable_fuzzer=no])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors])], [], [enable_werror=no])
-AC_ARG_WITH([sqlite], [AS_HELP_STRING([--with-sqlite=PREFIX], [use the SQLite in PREFIX/include and PREFIX/lib])])
+AC_ARG_WITH([sqlite], [AS_HELP_STRING([--with-sqlite=PREFIX], [use the SQLite in PREFIX, instead of building one])])
+AC_ARG_WITH([sqlite-source], [AS_HELP_STRING([--sqlite-source=FILE], [build SQLite from FILE, not from Debian's source])])
+dnl The scripts have that option too. Autoconf accepts it only as --with-….
+m4_divert_text([DEFAULTS], [for argument; do
+	shift
+	case $argument in --sqlite-source=*) argument=--with-${argument#--} ;; esac
+	set -- "$[]@" "$argument"
+done])
 AS_IF([test "$enable_asan" = yes && test "$enable_tsan" = yes],
       [AC_MSG_ERROR([--enable-asan and --enable-tsan exclude each other])])
 
@@ -63,32 +70,15 @@ AC_DEFUN([GRIZZLY_PKG], [
 	AC_SUBST([$1_CFLAGS])
 	AC_SUBST([$1_LIBS])
 ])
-# Each version is the first that has all that the code calls; of libevent and SQLite, whose behaviour counts as much, the
-# oldest that the tests pass with, Debian 12's.
+# Each version is the first that has all that the code calls; of libevent, whose behaviour counts as much, the oldest
+# that the tests pass with, Debian 12's.
 GRIZZLY_PKG([EVENT], [libevent], [2.1.12], [libevent-dev])
 GRIZZLY_PKG([EVENT_PTHREADS], [libevent_pthreads], [2.1.12], [libevent-dev])
 GRIZZLY_PKG([EVENT_OPENSSL], [libevent_openssl], [2.1.12], [libevent-dev])
 dnl cJSON_ParseWithLength()
 GRIZZLY_PKG([CJSON], [libcjson], [1.7.13], [libcjson-dev])
-AS_IF([test -z "$with_sqlite"], [GRIZZLY_PKG([SQLITE], [sqlite3], [3.40], [libsqlite3-dev])], [
-	sqlite_dir=$(cd "$with_sqlite" && pwd) || AC_MSG_ERROR([--with-sqlite: no directory $with_sqlite])
-	for sqlite_lib in "$sqlite_dir"/lib*/libsqlite3.so "$sqlite_dir"/lib/*/libsqlite3.so "$sqlite_dir"/lib*/libsqlite3.a; do
-		test -f "$sqlite_lib" && break
-	done
-	sqlite_version=$(sed -n 's/^#define SQLITE_VERSION_NUMBER  *//p' "$sqlite_dir/include/sqlite3.h")
-	AS_IF([test -f "$sqlite_lib" && test "${sqlite_version:-0}" -ge 3040000], [],
-	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir lacks include/sqlite3.h and lib/libsqlite3.so of SQLite 3.40 or later])])
-	AC_MSG_NOTICE([using SQLite $sqlite_version from $sqlite_dir])
-	SQLITE_CFLAGS="-I$sqlite_dir/include"
-	SQLITE_LIBS="$sqlite_lib -Wl,-rpath,${sqlite_lib%/*}"
-])
-saved_LIBS=$LIBS
-LIBS="$SQLITE_LIBS -lm $LIBS"
-AC_CHECK_FUNC([sqlite3_preupdate_hook])
-LIBS=$saved_LIBS
 dnl For the SQL functions that Grizzly adds.
 GRIZZLY_PKG([PCRE], [libpcre2-8], [10.33], [libpcre2-dev])
-SQLITE_LIBS="$SQLITE_LIBS $PCRE_LIBS -lm"
 dnl CURLOPT_QUICK_EXIT
 GRIZZLY_PKG([CURL], [libcurl], [7.87], [libcurl4-openssl-dev])
 dnl XXH3
@@ -118,6 +108,39 @@ dnl grizzly-sink loads librdkafka at run time, so only its header is needed.
 AC_CHECK_HEADER([librdkafka/rdkafka.h], [], [unmet "librdkafka is missing (library and headers)" librdkafka-dev])
 stop_if_unmet
 
+dnl Older versions of SQLite, and Debian's builds of newer ones, give wrong rows: docs/reference/sqlite-faults.md.
+AS_IF([test -z "$with_sqlite"], [
+	SQLITE_SOURCE=${with_sqlite_source:+$(realpath "$with_sqlite_source")}
+	"$srcdir/scripts/sqlite/fetch.sh" sqlite "$with_sqlite_source" || AC_MSG_ERROR([Grizzly cannot be built without SQLite])
+	SQLITE_CFLAGS=-Isqlite/include
+], [
+	test -z "$with_sqlite_source" || AC_MSG_ERROR([--with-sqlite and --sqlite-source exclude each other])
+	sqlite_dir=$(cd "$with_sqlite" && pwd) || AC_MSG_ERROR([--with-sqlite: no directory $with_sqlite])
+	for sqlite_lib in "$sqlite_dir"/lib*/libsqlite3.so "$sqlite_dir"/lib/*/libsqlite3.so "$sqlite_dir"/lib*/libsqlite3.a; do
+		test -f "$sqlite_lib" && break
+	done
+	AS_IF([test -f "$sqlite_lib" && test -f "$sqlite_dir/include/sqlite3.h"], [],
+	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir lacks include/sqlite3.h and lib/libsqlite3.so])])
+	sqlite_version=$(sed -n 's/^#define SQLITE_VERSION_NUMBER  *//p' "$sqlite_dir/include/sqlite3.h")
+	dnl The library has the names of its options as strings, so this also works in a cross-compilation.
+	sqlite_has() {
+		grep -q "$[]1" "$sqlite_lib"
+	}
+	sqlite_oldest=3054001
+	sqlite_has DISABLE_SKIPAHEAD_DISTINCT && ! sqlite_has LIKE_DOESNT_MATCH_BLOBS && sqlite_oldest=3053004
+	AS_IF([test "${sqlite_version:-0}" -ge $sqlite_oldest && sqlite_has ENABLE_PREUPDATE_HOOK && sqlite_has ENABLE_COLUMN_METADATA], [],
+	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir has SQLite $sqlite_version. Grizzly needs 3.54.1 or later with
+SQLITE_ENABLE_PREUPDATE_HOOK and SQLITE_ENABLE_COLUMN_METADATA, or 3.53.4 with the options of scripts/sqlite/sources.am.
+Without --with-sqlite, Grizzly builds its own. Remove a build directory that has been configured with that option.])])
+	AC_MSG_NOTICE([using SQLite $sqlite_version from $sqlite_dir])
+	SQLITE_CFLAGS="-I$sqlite_dir/include"
+	SQLITE_LIBS="$sqlite_lib -Wl,--enable-new-dtags,-rpath,${sqlite_lib%/*}"
+])
+AM_CONDITIONAL([OWN_SQLITE], [test -z "$with_sqlite"])
+AC_SUBST([SQLITE_CFLAGS])
+AC_SUBST([SQLITE_LIBS])
+AC_SUBST([SQLITE_SOURCE])
+
 dnl C23, under the name that Debian 12's GCC and Clang know too.
 GRIZZLY_CFLAGS="-std=gnu2x -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
 -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wundef -Wvla"
@@ -146,7 +169,3 @@ AC_SUBST([systemdsystemunitdir], [$with_systemdsystemunitdir])
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
-AS_IF([test "$ac_cv_func_sqlite3_preupdate_hook" = no],
-      [AC_MSG_WARN([this SQLite was built without SQLITE_ENABLE_PREUPDATE_HOOK.
-The change feed and partitioned tables are unavailable, and CREATE INDEX blocks other writes.
-A node with this SQLite stops a running change feed when it becomes the master.])])

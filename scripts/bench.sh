@@ -74,6 +74,7 @@ build_revision() {
 		git -C "$top_dir" archive "$commit" | tar -C "$source.new" -xf -
 		mv "$source.new" "$source"
 	fi
+	install_packages "${last_release_packages[@]}"
 	top_dir=$source build "$source/build" ""
 	arguments+=(--beside "$source/build")
 }

@@ -8,9 +8,11 @@
 unset CDPATH # With it, cd prints the directory, and may choose another one.
 top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 sqlite_option=
-build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
+build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev
 	libcurl4-openssl-dev libedit-dev libpcre2-dev libxxhash-dev libssl-dev zlib1g-dev libisal-dev libcunit1-dev curl
 	openssl libexpat1-dev librdkafka-dev tzdata)
+# shellcheck disable=SC2034 # run-tests.sh and bench.sh install them, to build the last release
+last_release_packages=(libsqlite3-dev)
 # shellcheck disable=SC2034 # build-site.sh and run-tests.sh install them
 site_packages=(mkdocs mkdocs-material graphviz mscgen fonts-liberation)
 
@@ -285,11 +287,12 @@ build_jobs() {
 		END { print (jobs < 1 ? 1 : jobs) }'
 }
 
-# show_progress TOTAL: counts the compiler's runs in the output of make; TOTAL is 0 if unknown. A terminal gets one line
-# that is rewritten; a log gets a line every 100 files or 10 seconds.
+# show_progress TOTAL: shows the steps of SQLite's build, and counts the compiler's runs; TOTAL is 0 if unknown. A
+# terminal gets one line that is rewritten; a log gets a line every 100 files or 10 seconds.
 show_progress() {
 	local total=$1 line count=0 text shown=$SECONDS
 	while IFS= read -r line; do
+		[[ $line != 'SQLite: '* ]] || say "$line"
 		[[ $line == '  CC  '* || $line == *' -c -o '* ]] || continue
 		text="compiling file $((++count))"
 		((count > total)) || text+=" of $total ($((100 * count / total))%)"
@@ -311,16 +314,20 @@ run_make() {
 	make -C "${log%/*}" -j"$(build_jobs)" "$@" 2>&1 | tee "$log" | show_progress "$total" || die_with_log "$log" make
 }
 
-# take_sqlite PREFIX: the builds of this script use that SQLite. A build keeps it until another one is named.
+# take_sqlite OPTION PATH: the builds of this script use the SQLite that --with-sqlite or --sqlite-source names. A build
+# keeps it until another one is named.
 take_sqlite() {
-	[ -f "$1/include/sqlite3.h" ] || usage_error "--with-sqlite: there is no $1/include/sqlite3.h"
-	sqlite_option=--with-sqlite=$(cd "$1" && pwd)
+	local file=$2
+	[ "$1" != --with-sqlite ] || file=$2/include/sqlite3.h
+	[ -f "$file" ] || usage_error "$1: there is no $file"
+	sqlite_option=$1=$(realpath -s "$2")
 }
 
 # run_configure DIRECTORY OPTION…
 run_configure() {
 	say "configure ${*:2} ($1)"
-	(cd "$1" && run_logged "$1/configure.log" configure "$top_dir/configure" "${@:2}") || exit
+	(cd "$1" && "$top_dir/configure" "${@:2}") 2>&1 | tee "$1/configure.log" | show_progress 0 ||
+		die_with_log "$1/configure.log" configure
 }
 
 # configured_sources DIRECTORY: where the sources were when that build was configured; nothing if it is not.
@@ -334,6 +341,7 @@ follow_sources() {
 	local old
 	old=$(configured_sources "$1")
 	[[ -n $old && ! $old -ef $top_dir ]] || return 0
+	find "$1" -maxdepth 1 -name '*.a' -delete # The programs are then linked again, with the new run path.
 	eval "run_configure \"\$1\" $("$1/config.status" --config)"
 	# shellcheck disable=SC2016 # perl expands them
 	OLD=$old/ NEW=$top_dir/ find "$1" -name '*.Po' -exec perl -pi -e 's/(?<!\S)\Q$ENV{OLD}/$ENV{NEW}/g' {} +
@@ -345,8 +353,20 @@ copy_objects() {
 	[[ ! -e $2 && -z $sqlite_option && $(configured_sources "$1") -ef $top_dir ]] || return 0
 	[ "$("$1/config.status" --config | tr -d "'")" = 'CFLAGS=-O2 -g1' ] || return 0
 	mkdir "$2"
-	(cd "$1" && find . \( -path ./tests -o -path './beside-*' \) -prune -o \
+	(cd "$1" && find . \( -path ./tests -o -path './beside-*' -o -path './sqlite*' \) -prune -o \
 		\( -name '*.o' -o -name '*.Po' -o -name .dirstamp -o -path ./config.h \) -exec cp -p --parents -t "$2" {} +)
+}
+
+# copy_sqlite TO FROM…: a new build TO gets the SQLite of the first of these builds that has compiled one.
+copy_sqlite() {
+	local from
+	for from in "${@:2}"; do
+		[[ ! -e $1/Makefile && ! -e $1/sqlite && -f $from/sqlite/lib/libsqlite3.so.0 ]] || continue
+		rm -rf "$1/sqlite.new"
+		mkdir -p "$1"
+		cp -a "$from/sqlite" "$1/sqlite.new"
+		mv "$1/sqlite.new" "$1/sqlite"
+	done
 }
 
 # build DIRECTORY TARGETS [CONFIGURE-OPTIONS…]: TARGETS is one string of make targets ("" for the default one).
@@ -368,7 +388,7 @@ build() {
 	require_programs make
 	follow_sources "$dir"
 	set -- "$@" ${sqlite_option:+"$sqlite_option"}
-	if [[ -n $sqlite_option && -f $dir/Makefile && "$("$dir/config.status" --config | tr -d "'") " != *"$sqlite_option "* ]]; then
+	if [[ -n $sqlite_option && -f $dir/Makefile && "$("$dir/config.status" --config | tr -d "'") " != *"-${sqlite_option#--} "* ]]; then
 		run_logged "$dir/make.log" "make clean" make -C "$dir" clean
 		rm "$dir/Makefile"
 	fi

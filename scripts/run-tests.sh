@@ -23,7 +23,7 @@ export PATH=/usr/lib/ccache:$PATH CCACHE_BASEDIR=$top_dir CCACHE_NOHASHDIR=1 CCA
 print_help() {
 	cat <<-END
 	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --PART | --compatibility] [--step NAME] [--seed N]
-	                            [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
+	                            [--filter PATTERN] [--release NAME] [--sqlite-source FILE | --with-sqlite PREFIX]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
 	  build-plain  warnings are errors; unit tests, every scenario, chaos
@@ -44,7 +44,8 @@ print_help() {
 	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN; with --quick, any scenario
 	  --release NAME    the first build only, in a chroot of that Debian release: bookworm, trixie. The chroot stays
 	                    in build-release/NAME. Needs root, the network and 2 GB
-	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib; later runs keep it
+	  --sqlite-source FILE  build SQLite from its source archive; later runs keep it
+	  --with-sqlite PREFIX  use the SQLite in PREFIX/include and PREFIX/lib; later runs keep it
 	  --help            this text
 
 	Scenarios alone: tests/integration/run.py --build-dir build-plain --filter PATTERN
@@ -78,12 +79,12 @@ while [ $# -gt 0 ]; do
 		shift
 		;;
 	--release=*) release=${1#*=} ;;
-	--with-sqlite)
+	--with-sqlite | --sqlite-source)
 		take_value "$1" $#
-		take_sqlite "$2"
+		take_sqlite "$1" "$2"
 		shift
 		;;
-	--with-sqlite=*) take_sqlite "${1#*=}" ;;
+	--with-sqlite=* | --sqlite-source=*) take_sqlite "${1%%=*}" "${1#*=}" ;;
 	--help | -h)
 		print_help
 		exit 0
@@ -301,6 +302,7 @@ chaos() {
 build_for_tests() {
 	local stage=$1 dir=$top_dir/build-$1
 	shift
+	copy_sqlite "$dir" "$top_dir"/build{,-plain}
 	if ! (build "$dir" "" "$@" && build_test_programs "$dir" "$stage"); then
 		say_failure "$stage:build" "the build failed"
 		failed=$((failed + 1))
@@ -325,7 +327,7 @@ build_test_programs() {
 
 export GRIZZLY_TESTS_NPM=$top_dir/build-npm # the three builds share the clients
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
-	install_packages "${build_packages[@]}" python3
+	install_packages "${build_packages[@]}" "${last_release_packages[@]}" python3
 	require_programs python3
 	# Debian's Python is built with profile-guided optimization; one that comes first in PATH, such as pyenv's, may not be.
 	mkdir -p "$top_dir/build-tools"

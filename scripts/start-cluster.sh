@@ -24,8 +24,8 @@ print_help() {
 	cat <<-END
 	Usage: scripts/start-cluster.sh [--replicas N] [--data-dir DIR] [--http-port PORT] [--bind ADDRESS] [--foreground]
 	           [--config FILE] [--insecure | --ca-file FILE] [--join HOST:PORT | --standby] [--token-file FILE]
-	           [--peers LIST] [--settings FILE] [--name NAME] [--restore-from URL] [--with-sqlite PREFIX]
-	           [--partitions N]
+	           [--peers LIST] [--settings FILE] [--name NAME] [--restore-from URL] [--partitions N]
+	           [--sqlite-source FILE | --with-sqlite PREFIX]
 
 	Installs missing Debian packages, builds Grizzly in build/ when needed, starts a supervisor with one master and
 	its replicas, and waits until the cluster answers.
@@ -42,7 +42,8 @@ print_help() {
 	  --config FILE     the settings to begin with
 	  --settings FILE   settings that override DIR/cluster.json; give it at every start
 	  --restore-from URL    restore s3://BUCKET/PREFIX instead of starting an empty cluster
-	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
+	  --sqlite-source FILE  build SQLite from its source archive, not from Debian's source package; later starts keep it
+	  --with-sqlite PREFIX  use the SQLite in PREFIX/include and PREFIX/lib, and build none; later starts keep it
 	  --help            this text
 
 	Several hosts (docs/operate/hosts.md): give all of them the same --peers and token, and start them in any order.
@@ -67,7 +68,7 @@ while [ $# -gt 0 ]; do
 	--*=*) # --option=value: the same as two words
 		set -- "${1%%=*}" "${1#*=}" "${@:2}"
 		case $1 in
-		--replicas | --partitions | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from | --with-sqlite) ;;
+		--replicas | --partitions | --data-dir | --http-port | --name | --bind | --config | --settings | --ca-file | --token-file | --join | --peers | --restore-from | --with-sqlite | --sqlite-source) ;;
 		*) usage_error "unknown option: $1=$2" ;;
 		esac
 		;;
@@ -114,9 +115,9 @@ while [ $# -gt 0 ]; do
 		run_options+=("$1" "$2")
 		shift 2
 		;;
-	--with-sqlite)
+	--with-sqlite | --sqlite-source)
 		take_value "$1" $#
-		take_sqlite "$2"
+		take_sqlite "$1" "$2"
 		shift 2
 		;;
 	--insecure | --standby)
@@ -376,7 +377,7 @@ if is_running; then
 		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon >/dev/null
 	fi
 	[ "$foreground" = no ] || say "warning: --foreground is ignored: stop the cluster first" >&2
-	[ -z "$sqlite_option" ] || say "warning: a new --with-sqlite takes effect after grizzly-supervisor restart all" >&2
+	[ -z "$sqlite_option" ] || say "warning: a new ${sqlite_option%%=*} takes effect after grizzly-supervisor restart all" >&2
 	wait_until_ready || die "a cluster runs in $data_dir but does not answer; see $data_dir/log"
 	start_partitions
 	say "the cluster in $data_dir is running already"

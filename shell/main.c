@@ -5,7 +5,7 @@
 #include <locale.h>
 #include <unistd.h>
 
-#include "common/sql/optimizations.h"
+#include "common/sql/library.h"
 #include "config.h"
 #include "shell/export/export.h"
 #include "shell/follow.h"
@@ -88,14 +88,15 @@ static enum shell_status run(const struct options *o)
 int main(int argc, char **argv)
 {
 	struct options o;
+	struct errmsg em;
 	enum shell_status status = options_parse(&o, subcommands, argc, argv);
 
 	if (status != SHELL_OK)
 		return status;
 	if (!reserve_standard_streams())
 		return shell_report(SHELL_FAILED, "cannot open /dev/null: %s", strerror(errno));
-	if (optimizations_install() != SQLITE_OK)
-		return shell_report(SHELL_FAILED, "SQLite cannot be initialized");
+	if (sql_library_start(&em) != DB_OK)
+		return shell_report(SHELL_FAILED, "%s", em.text);
 	use_utf8();
 	interrupt_install();
 	if (o.help && o.subcommand != NULL)

@@ -18,7 +18,7 @@
 #include "common/client/http_blocking.h"
 #include "common/config/local_cluster.h"
 #include "common/file/copy_mark.h"
-#include "common/sql/optimizations.h"
+#include "common/sql/library.h"
 #include "common/store/store.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/net/peer_list.h"
@@ -494,6 +494,7 @@ static bool fill_closed_streams(const struct command *c)
 int command_line(int argc, char **argv)
 {
 	const struct command *c = argc > 1 ? find_command(argv + 1) : NULL;
+	struct errmsg em;
 
 	if (!fill_closed_streams(c))
 		return (int)command_error(EXIT_FAILED, "cannot open /dev/null: %s", strerror(errno));
@@ -507,8 +508,8 @@ int command_line(int argc, char **argv)
 		puts("grizzly-supervisor " PACKAGE_VERSION);
 		return EXIT_OK;
 	}
-	if (store_init_sqlite(NULL) != DB_OK || optimizations_install() != SQLITE_OK) {
-		fputs("grizzly-supervisor: SQLite cannot be initialized\n", stderr);
+	if (store_init_sqlite(&em) != DB_OK || sql_library_start(&em) != DB_OK) {
+		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
 		return EXIT_FAILED;
 	}
 	if (c != NULL && c->run == NULL)

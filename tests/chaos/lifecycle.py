@@ -34,6 +34,7 @@ from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E40
 from schedule import Fault  # noqa: E402
 from support import feed, recovery, tokens  # noqa: E402
 from support.buckets import await_backup  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 
@@ -402,6 +403,7 @@ def main():
     parser.add_argument("--partitions", type=int, default=1)
     transactions.add_options(parser)
     options = parser.parse_args()
+    use_sqlite_of(options.build_dir)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     variant = "group of %d" % options.partitions if options.partitions > 1 else "one cluster"
     name = "lifecycle, %s, seed %d" % (variant, options.seed)

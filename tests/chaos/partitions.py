@@ -46,6 +46,7 @@ from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
 from support.backups import own_pages  # noqa: E402
 from support.buckets import Archive, await_backup  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import MissedDeadline, alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
 from support.group import Group, address  # noqa: E402
@@ -597,6 +598,7 @@ def main():
     claims.add_options(parser)
     driver_clients.add_options(parser)
     options = parser.parse_args()
+    use_sqlite_of(options.build_dir)
     options.parallel |= options.group_claims != "off" or options.workload == "locks"
     driver_clients.apply_options(options)
     claims.apply_options(options)

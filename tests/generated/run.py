@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs generated statements on real clusters and in plain SQLite, and prints a short script for each difference.
 
-LD_LIBRARY_PATH chooses another SQLite for both. The exit code is 1 after a finding.
+Both use the SQLite of the build. The exit code is 1 after a finding.
 """
 import argparse
 import collections
@@ -20,6 +20,7 @@ from generated.fetches import Fetches  # noqa: E402
 from generated.moves import MOVES, MOVES_IN_ROUND, WRITTEN, MoveRound  # noqa: E402
 from generated.rounds import FEDERATED, Rounds, draw_application  # noqa: E402
 from generated.sites import Sites  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from support.releases import release  # noqa: E402
@@ -100,6 +101,7 @@ def main():
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()
+    use_sqlite_of(options.build_dir)
     build_dir = os.path.abspath(options.build_dir)
     if options.moves:
         return write_during_moves(build_dir, options)

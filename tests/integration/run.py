@@ -18,6 +18,7 @@ sys.dont_write_bytecode = True
 from runner.discovery import find_scenarios, matches  # noqa: E402
 from runner.execution import execute  # noqa: E402
 from runner.reports import print_counts  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.harness import MARKS  # noqa: E402
 
 
@@ -43,6 +44,7 @@ def main():
                         help="only the scenarios without this mark; may be repeated")
     parser.add_argument("--list", action="store_true", help="print the names only")
     options = parser.parse_args()
+    use_sqlite_of(options.build_dir)
     patterns = options.filter + options.names
     specs = [spec for spec in find_scenarios(patterns) if is_wanted(spec, options)]
     for pattern in patterns:

@@ -13,6 +13,7 @@ sys.dont_write_bytecode = True
 from interleavings.grizzly import PARALLEL, READ_COMMITTED, SETTINGS  # noqa: E402
 from interleavings.rounds import POSTGRESQL, open_rounds  # noqa: E402
 from runner.execution import memory_parent  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 
@@ -44,6 +45,7 @@ def main():
     parser.add_argument("--subject", choices=(READ_COMMITTED, PARALLEL, POSTGRESQL), default=READ_COMMITTED,
                         help="the server to compare with PostgreSQL; the last two check the test itself")
     options = parser.parse_args()
+    use_sqlite_of(options.build_dir)
     tempfile.tempdir = memory_parent()
     build_dir = os.path.abspath(options.build_dir)
     ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-interleavings-"),

@@ -13,6 +13,7 @@ from runner.changes import base_commit, changed_scenarios  # noqa: E402
 from runner.execution import execute  # noqa: E402
 from runner.plan import ASAN, OMITTED, PLAIN, QUICK, plan_gate  # noqa: E402
 from runner.reports import FAIL, print_counts  # noqa: E402
+from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import Skip  # noqa: E402
 
 
@@ -31,6 +32,8 @@ def main() -> int:
     parser.add_argument("--filter", default="", metavar="PATTERN", help="only the names that contain it")
     parser.add_argument("--jobs", type=int, default=1)
     options = parser.parse_args()
+    build_dir = os.path.join(SOURCE_DIR, "build-" + options.what)
+    use_sqlite_of(build_dir)
     specs = find_scenarios([])
     changed = recently_changed(specs)
     plan = plan_gate(specs, changed, options.seed)
@@ -44,7 +47,7 @@ def main() -> int:
         return 0
 
     specs = [spec for spec in specs if plan[spec["name"]] == options.what]
-    reports = execute(specs, os.path.join(SOURCE_DIR, "build-" + options.what), options.jobs, is_gate=True)
+    reports = execute(specs, build_dir, options.jobs, is_gate=True)
     partial = {report.name for report in reports if report.has_read_sanitizer and report.result != FAIL}
     if options.what == ASAN and partial:
         print("%d scenarios check less under a sanitizer, and now run in the plain build" % len(partial))

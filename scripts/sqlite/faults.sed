@@ -1,0 +1,53 @@
+# faults.sed - the faults of SQLite 3.53.4 that Grizzly's build removes. make applies this file to the amalgamation.
+#
+# Each edit changes one line, and does nothing if a later version lacks that line. The lines that begin with "#probe"
+# are a script whose last value is 1 without the fault. Every node runs them when it starts (common/sql/library.h).
+
+# LEFT JOIN … AND name LIKE 'a%' loses the unmatched rows. sources.am leaves out LIKE_DOESNT_MATCH_BLOBS.
+#probe CREATE TABLE u(id INTEGER PRIMARY KEY); CREATE TABLE tag(u INT, name TEXT COLLATE NOCASE, UNIQUE(u, name));
+#probe INSERT INTO u VALUES (1);
+#probe SELECT count(*) FROM u LEFT JOIN tag ON tag.u = u.id AND name LIKE 'a%'
+
+# With statistics, DISTINCT loses rows under NULLS LAST. sources.am sets DISABLE_SKIPAHEAD_DISTINCT.
+#probe CREATE TABLE t(a, b); CREATE INDEX i ON t(a, b); INSERT INTO t VALUES (NULL, 0), (1, 0), (2, 0);
+#probe ANALYZE; UPDATE sqlite_stat1 SET stat = '9000 3000 1'; ANALYZE sqlite_schema;
+#probe SELECT count(*) = 3 FROM (SELECT DISTINCT a FROM t ORDER BY a NULLS LAST LIMIT 9)
+
+# a IN (SELECT b COLLATE NOCASE …) searches a binary index of a. indexInAffinityOk() must take the collation from both
+# sides.
+#probe CREATE TABLE t(a TEXT UNIQUE); CREATE TABLE s(b TEXT); INSERT INTO t VALUES ('Ann'); INSERT INTO s VALUES ('ann');
+#probe SELECT count(*) FROM t WHERE a IN (SELECT b COLLATE NOCASE FROM s)
+s/^\( *CollSeq \*pRet = \)\(sqlite3ExprCompareCollSeq(pParse, pX);\)$/\1pX->op==TK_IN \&\& ExprUseXSelect(pX) ? sqlite3BinaryCompareCollSeq(pParse, pX->pLeft, pX->x.pSelect->pEList->a[0].pExpr) : \2/
+
+# x = a OR y = a becomes a IN (x, y), which has the collation of a. exprAnalyzeOrTerm() must make no IN of a term with
+# another collation.
+#probe CREATE TABLE t(a TEXT UNIQUE); CREATE TABLE s(x TEXT COLLATE NOCASE, y TEXT);
+#probe INSERT INTO t VALUES ('Ann'); INSERT INTO s VALUES ('ann', 'bo');
+#probe SELECT count(*) FROM s CROSS JOIN t WHERE x = a OR y = a
+s/^\( *if( \)\(affRight!=0 && affRight!=affLeft\) ){$/\1(\2) || (sqlite3ExprCompareCollSeq(pParse, pOrTerm->pExpr) ?: db->pDfltColl)!=sqlite3ExprNNCollSeq(pParse, pOrTerm->pExpr->pLeft) ){/
+
+# NOT IN looks for NULLs at the start of an index, but a descending one has them at its end. sqlite3FindInIndex() must
+# skip such an index when NULLs matter.
+#probe CREATE TABLE t(x, y); CREATE INDEX i ON t(x DESC, y DESC); INSERT INTO t VALUES (1, 1), (NULL, 5);
+#probe SELECT (5 NOT IN (SELECT x FROM t)) IS NULL AND ((5, 5) NOT IN (SELECT x, y FROM t)) IS NULL
+s/^ *if( pIdx->nColumn<nExpr ) continue;$/& if( prRhsHasNull \&\& memchr(pIdx->aSortOrder, 1, nExpr) ) continue;/
+
+# Both 1 and '1' equal CAST(1 AS INT), so DISTINCT and GROUP BY give duplicates. wherePathSatisfiesOrderBy() must count
+# a column as constant only if the comparison keeps its affinity.
+#probe CREATE TABLE t(u); INSERT INTO t VALUES (1), ('1'), (1);
+#probe SELECT count(*) = 2 FROM (SELECT DISTINCT u FROM t WHERE u = CAST(1 AS INT))
+s/^\( *if( pColl2==0 || \)\(sqlite3StrICmp(pColl1->zName, pColl2->zName) ){\)$/\1!sqlite3IndexAffinityOk(pTerm->pExpr, sqlite3ExprAffinity(pOBExpr)) || \2/
+
+# An added REAL column whose default is an integer above 2^53 gives its index another value than the table has.
+# sqlite3ColumnDefault() must make it a REAL.
+#probe CREATE TABLE t(a); INSERT INTO t VALUES (1); ALTER TABLE t ADD COLUMN r REAL DEFAULT 9007199254740993;
+#probe CREATE INDEX i ON t(r); UPDATE t SET a = 2;
+#probe SELECT integrity_check = 'ok' FROM pragma_integrity_check
+s/^ *sqlite3VdbeAppendP4(v, pValue, P4_MEM);$/if( pCol->affinity==SQLITE_AFF_REAL \&\& (pValue->flags \& MEM_Int) ) sqlite3VdbeMemRealify(pValue); &/
+
+# RIGHT and FULL JOIN give an unmatched row twice with (x, y) IN (…). sqlite3WhereRightJoinLoop() must leave that term
+# out of its search.
+#probe CREATE TABLE a(x); CREATE TABLE b(x, y); CREATE INDEX i ON b(x); CREATE TABLE s(x, y);
+#probe INSERT INTO b VALUES (1, 1); INSERT INTO s VALUES (1, 1), (1, 2);
+#probe SELECT count(*) = 1 FROM a RIGHT JOIN b ON a.x = b.x WHERE (b.x, b.y) IN (SELECT x, y FROM s)
+s/^ *if( pTerm->prereqAll & ~mAll ) continue;$/& if( pTerm->pExpr->op==TK_IN \&\& sqlite3ExprIsVector(pTerm->pExpr->pLeft) ) continue;/
