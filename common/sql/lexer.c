@@ -92,14 +92,14 @@ static const char *skip_digits(const char *p, const char *end, bool allows_under
 	return p;
 }
 
-static const char *skip_exponent(const char *p, const char *end, bool allows_underscores)
+static const char *skip_exponent(const char *p, const char *end)
 {
 	const char *digits;
 
 	if (end - p < 2 || (*p | 0x20) != 'e')
 		return p;
 	digits = p + 1 + (p[1] == '+' || p[1] == '-');
-	return digits < end && is_digit(*digits) ? skip_digits(digits, end, allows_underscores) : p;
+	return digits < end && is_digit(*digits) ? skip_digits(digits, end, true) : p;
 }
 
 /* Returns p if no hexadecimal number begins there. */
@@ -112,19 +112,17 @@ static const char *skip_hexadecimal(const char *p, const char *end)
 	return p;
 }
 
-/* Letters after a number belong to it, and make it invalid. Before SQLite 3.46, they begin the next token if the number
- * is hexadecimal. That version also introduced underscores between digits. */
+/* Letters after a number belong to it, and make it invalid. */
 static const char *skip_number(const char *p, const char *end)
 {
-	const bool is_modern = sqlite3_libversion_number() >= 3046000;
 	const char *hex_end = skip_hexadecimal(p, end);
 
 	if (hex_end > p)
-		return is_modern ? sql_skip_word(hex_end, end) : hex_end;
-	p = skip_digits(p, end, is_modern);
+		return sql_skip_word(hex_end, end);
+	p = skip_digits(p, end, true);
 	if (p < end && *p == '.')
-		p = skip_digits(p + 1, end, is_modern);
-	return sql_skip_word(skip_exponent(p, end, is_modern), end);
+		p = skip_digits(p + 1, end, true);
+	return sql_skip_word(skip_exponent(p, end), end);
 }
 
 /* A name that begins with an underscore is no keyword, so after a number it can only be an alias. */
@@ -536,6 +534,17 @@ struct sql_token sql_take_qualified(struct sql_lexer *l, struct sql_token *schem
 }
 
 /* ---- whole texts */
+
+bool sql_has_name(const char *sql, const char *name)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (sql_token_is_named(&t, name))
+			return true;
+	return false;
+}
 
 bool sql_has_token(const char *sql, const char *end, const char *keywords)
 {

@@ -109,7 +109,7 @@ static inline bool sql_token_is_mark(const struct sql_token *t, char mark)
 bool sql_token_is_any(const struct sql_token *t, const char *keywords);
 /* The same for marks of any length, as in "-> ->>". */
 bool sql_token_is_operator(const struct sql_token *t, const char *operators);
-/* Whether it is an invalid number that an older SQLite reads as two tokens, such as 0x1IN. */
+/* Whether it is an invalid number that SQLite 3.40 reads as two tokens, such as 0x1IN. */
 bool sql_token_may_hide_keyword(const struct sql_token *t);
 bool sql_token_is_literal(const struct sql_token *t); /* a number, a string or a blob */
 bool sql_token_is_name(const struct sql_token *t);    /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
@@ -146,6 +146,7 @@ struct sql_token sql_take_qualified(struct sql_lexer *l, struct sql_token *schem
 bool sql_has_word(const char *sql, const char *end, const char *prefix);
 /* Whether sql_token_is_any() holds for one of the text's tokens. */
 bool sql_has_token(const char *sql, const char *end, const char *keywords);
+bool sql_has_name(const char *sql, const char *name); /* the same for sql_token_is_named() */
 /* Whether sql_comes_next() holds anywhere in the text. */
 bool sql_has_phrase(const char *sql, const char *end, const char *words);
 /* Whether the text has a host:port@table, valid or malformed. */

@@ -6,42 +6,17 @@
  */
 #include "engine/claims/finder/finder_priv.h"
 
+#include "common/sql/module.h"
 #include "engine/probe/probe_text.h"
 
 /* ---- the table */
 
-struct module {
-	struct sql_token name, first_column;
-	bool has_content_option; /* so its rows are in another table, or nowhere */
-};
-
-static struct module module_of(const struct schema_object *table)
-{
-	struct sql_lexer l = {table->sql, table->sql + strlen(table->sql)}, arguments, item;
-	struct module m = {0};
-	struct sql_token token;
-
-	while (sql_token_next(&l, &token) && !sql_token_is_word(&token, "USING"))
-		continue;
-	m.name = sql_token_take(&l);
-	if (!sql_take_inside(&l, &arguments))
-		return m;
-	while (sql_take_item(&arguments, &item)) {
-		token = sql_token_take(&item);
-		if (sql_take_mark(&item, '='))
-			m.has_content_option |= sql_token_is_named(&token, "content");
-		else if (m.first_column.kind == SQL_TOKEN_END)
-			m.first_column = token;
-	}
-	return m;
-}
-
-static bool is_rtree(const struct module *m)
+static bool is_rtree(const struct sql_module *m)
 {
 	return sql_token_is_named(&m->name, "rtree") || sql_token_is_named(&m->name, "rtree_i32");
 }
 
-static bool names_rowid(const struct module *m, const struct sql_token *column)
+static bool names_rowid(const struct sql_module *m, const struct sql_token *column)
 {
 	if (is_rtree(m))
 		return sql_token_same_name(column, &m->first_column);
@@ -52,7 +27,7 @@ static bool names_rowid(const struct module *m, const struct sql_token *column)
 /* ---- the write */
 
 /* Counted from 1; 0: the INSERT gives no rowid. */
-static int rowid_position(const struct module *m, struct sql_lexer columns)
+static int rowid_position(const struct sql_module *m, struct sql_lexer columns)
 {
 	int position = 1;
 
@@ -79,7 +54,7 @@ static bool is_given_value(struct sql_lexer l)
 	return true;
 }
 
-static bool assigns_rowid(const struct module *m, const struct sql_outline *o)
+static bool assigns_rowid(const struct sql_module *m, const struct sql_outline *o)
 {
 	for (struct sql_lexer list = o->source, item; o->verb == VERB_UPDATE && sql_take_item(&list, &item);)
 		if (!clause_is_empty(item = sql_take_assigned(&item)) && rowid_position(m, item) != 0)
@@ -88,7 +63,7 @@ static bool assigns_rowid(const struct module *m, const struct sql_outline *o)
 }
 
 /* Whether an UPDATE or DELETE does the same to the same row, whatever others have written. */
-static bool changes_given_row(const struct module *m, const struct sql_outline *o)
+static bool changes_given_row(const struct sql_module *m, const struct sql_outline *o)
 {
 	struct sql_lexer where = o->where;
 	struct sql_token table;
@@ -123,7 +98,7 @@ static bool copies_rowid(struct sql_lexer source, int position)
 /* A trigger that keeps an index in step with its table inherits IGNORE, but the table's own key check decides. */
 bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *o, bool inherits_ignore)
 {
-	const struct module m = module_of(table);
+	const struct sql_module m = sql_module_of(table->sql);
 	const bool has_ignore = o->conflict == WRITE_OR_IGNORE;
 	int position;
 
@@ -136,7 +111,7 @@ bool virtual_write_may_skip(const struct schema_object *table, const struct sql_
 }
 
 /* FTS takes a value in the column with its own name as a command, such as 'rebuild'. */
-static uint64_t provisional_of_insert(const struct module *m, const struct sql_outline *o, bool is_clients,
+static uint64_t provisional_of_insert(const struct sql_module *m, const struct sql_outline *o, bool is_clients,
 				      bool has_rowid)
 {
 	if (!has_rowid && !clause_is_empty(o->columns) && sql_list_has_name(o->columns, &o->name))
@@ -150,7 +125,7 @@ static uint64_t provisional_of_insert(const struct module *m, const struct sql_o
 bool describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql, const struct sql_outline *o)
 {
 	struct probe_query *q = f->query;
-	const struct module m = module_of(q->target);
+	const struct sql_module m = sql_module_of(q->target->sql);
 	const bool is_clients = sql->row == NULL, is_insert = o->verb == VERB_INSERT;
 	const bool reads_rows = is_insert ? probe_may_read_rows(o->source) : !changes_given_row(&m, o);
 	const int position = is_insert && !reads_rows ? rowid_position(&m, o->columns) : 0;

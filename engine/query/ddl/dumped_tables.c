@@ -4,11 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/log.h"
 #include "common/sql/splitter.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/stale_indexes/full_text_repair.h"
 
 struct dumped_table {
 	struct dumped_table *next;
@@ -170,6 +172,16 @@ enum query_code dumped_table_add(struct query_conn *c, sqlite3_stmt *values, str
 /* ---- all of them */
 
 /* Connects the table to its module, by preparing a statement that names it. */
+/* The dump may come from an older SQLite. */
+static enum query_code repair_table(struct query_conn *c, const char *name, struct query_error *error)
+{
+	const char *obstacle = full_text_repair(c, name, false, error);
+
+	if (obstacle != NULL)
+		log_warn("the dump's full-text table \"%s\" may be stale: %s", name, obstacle);
+	return error->code;
+}
+
 static enum query_code open_table(struct query_conn *c, const char *name, struct query_error *error)
 {
 	struct sql_cursor q = conn_open_cursor(c, "SELECT * FROM \"%w\" LIMIT 0", name);
@@ -180,7 +192,7 @@ static enum query_code open_table(struct query_conn *c, const char *name, struct
 	if ((q.rc & 0xFF) == SQLITE_CORRUPT) /* the dump is, not the database */
 		code = query_error_set(error, QUERY_SQL_ERROR, "the dump's virtual table \"%s\" cannot be opened: %s",
 				       name, sqlite3_errmsg(c->db));
-	return code;
+	return code == QUERY_OK ? repair_table(c, name, error) : code;
 }
 
 /* In a group the dump's rows go to partition 1 only, and a module cannot open its tables while they are empty. So

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <xxhash.h>
 
+#include "common/sql/module.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
@@ -301,14 +302,11 @@ static void check_trigger(struct query_conn *c, const char *const *row, struct q
 /* The row has a virtual table's name and its text. A full-text table reads its external content itself. */
 static void check_content(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	struct sql_lexer l = {row[1], row[1] + strlen(row[1])};
-	struct sql_token t;
+	const struct sql_token t = sql_module_of(row[1]).content;
 	char *select;
 
-	while (!(sql_take(&l, "content") && sql_take_mark(&l, '=')))
-		if (!sql_token_next(&l, &t))
-			return;
-	t = sql_token_take(&l);
+	if (t.kind == SQL_TOKEN_END)
+		return;
 	select = sqlite3_mprintf("SELECT * FROM %.*s", (int)(t.end - t.start), t.start);
 	if (select == NULL)
 		query_error_set(error, QUERY_INTERNAL, "out of memory");

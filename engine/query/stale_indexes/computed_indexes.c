@@ -7,38 +7,45 @@
 
 #include "common/base/array.h"
 #include "common/sql/cursor.h"
-#include "common/sql/lexer.h"
+#include "common/sql/module.h"
 #include "engine/query/functions/django/calls.h"
-#include "engine/query/functions/revision.h"
 #include "engine/query/idempotency/receipts.h"
+#include "engine/query/stale_indexes/column_defaults.h"
 
 #define CID_EXPRESSION (-2) /* in PRAGMA index_info */
 #define HIDDEN_VIRTUAL 2    /* in PRAGMA table_xinfo */
+
+#define FULL_TEXT_LIBRARIES "REAL as text of 17 digits"
 
 static bool has_keyword(const char *sql, const char *keyword)
 {
 	return strcasestr(sql, keyword) != NULL && sql_has_token(sql, sql + strlen(sql), keyword);
 }
 
-static bool is_virtual(sqlite3 *db, struct sql_cursor *outer, const char *table, int64_t cid)
+/* The cursor is as for has_computed_key(). The index of a constraint has no text, and no added column. */
+static bool is_computed_column(sqlite3 *db, struct sql_cursor *index, int64_t cid)
 {
-	struct sql_cursor columns = sql_open(db, "PRAGMA main.table_xinfo(%Q)", table);
+	struct sql_cursor columns = sql_open(db, "PRAGMA main.table_xinfo(%Q)", sql_text(index, 1));
+	const bool may_be_added = sql_text(index, 2)[0] != '\0' && cid > 0;
 	bool found = false;
 
 	while (!found && sql_next(&columns))
-		found = sql_int(&columns, 0) == cid && sql_int(&columns, 6) == HIDDEN_VIRTUAL;
-	return sql_check(outer, sql_close(&columns)) && found;
+		found = sql_int(&columns, 0) == cid &&
+			(sql_int(&columns, 6) == HIDDEN_VIRTUAL ||
+			 (may_be_added &&
+			  !column_default_is_stable(sql_text(&columns, 4), sql_affinity(sql_text(&columns, 2)))));
+	return sql_check(index, sql_close(&columns)) && found;
 }
 
-/* The cursor's row begins with the names of the index and its table. */
-static bool has_computed_key(sqlite3 *db, struct sql_cursor *index, bool may_have_generated)
+/* The cursor's row begins with the names of the index and its table, and the index's text. */
+static bool has_computed_key(sqlite3 *db, struct sql_cursor *index, bool checks_columns)
 {
 	struct sql_cursor keys = sql_open(db, "PRAGMA main.index_info(%Q)", sql_text(index, 0));
 	bool found = false;
 
 	while (!found && sql_next(&keys))
 		found = sql_int(&keys, 1) == CID_EXPRESSION ||
-			(may_have_generated && is_virtual(db, &keys, sql_text(index, 1), sql_int(&keys, 1)));
+			(checks_columns && is_computed_column(db, index, sql_int(&keys, 1)));
 	return sql_check(index, sql_close(&keys)) && found;
 }
 
@@ -47,51 +54,31 @@ static bool uses_zone(const char *sql)
 	return strcasestr(sql, "django_") != NULL && django_calls_use_zone((struct sql_lexer){sql, sql + strlen(sql)});
 }
 
-static bool has_name(const char *sql, const char *name)
-{
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	struct sql_token t;
-
-	while (sql_token_next(&l, &t))
-		if (sql_token_is_named(&t, name))
-			return true;
-	return false;
-}
-
-/* Whether the index has a virtual column of a table for which uses() holds; one such column may depend on another. The
+/* Whether the index has a virtual column of a table that uses a time zone; one such column may depend on another. The
  * index of a UNIQUE constraint has no text, and is computed only because it has a virtual column. */
-static bool inherits(sqlite3 *db, struct sql_cursor *index, bool (*uses)(const char *sql))
+static bool inherits_zone(sqlite3 *db, struct sql_cursor *index)
 {
 	const char *table = sql_text(index, 1), *sql = sql_text(index, 2);
 	struct sql_cursor q =
 	    sql_open(db, "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q", table);
-	const bool is_used = sql_next(&q) && uses(sql_text(&q, 0));
+	const bool is_used = sql_next(&q) && uses_zone(sql_text(&q, 0));
 	bool found = false;
 
 	if (!sql_check(index, sql_close(&q)) || !is_used)
 		return false;
 	q = sql_open(db, "PRAGMA main.table_xinfo(%Q)", table);
 	while (!found && sql_next(&q))
-		found = sql_int(&q, 6) == HIDDEN_VIRTUAL && (sql[0] == '\0' || has_name(sql, sql_text(&q, 1)));
+		found = sql_int(&q, 6) == HIDDEN_VIRTUAL && (sql[0] == '\0' || sql_has_name(sql, sql_text(&q, 1)));
 	return sql_check(index, sql_close(&q)) && found;
 }
 
-static struct library_versions libraries_of(bool has_zone, bool is_revised)
+/* The cursor's row has the name, and the root page in its fourth column. */
+static int add(sqlite3 *db, struct computed_indexes *list, struct sql_cursor *row, enum computed_kind kind,
+	       struct library_versions libraries)
 {
-	struct library_versions versions = has_zone ? functions_libraries_with_zones() : functions_libraries();
-	const size_t len = strlen(versions.text);
-
-	snprintf(versions.text + len, sizeof(versions.text) - len, "%s", is_revised ? FUNCTIONS_REVISION : "");
-	return versions;
-}
-
-static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sqlite3_int64 root_page,
-	       const struct library_versions *libraries)
-{
-	struct computed_index x = {.root_page = root_page,
-				   .state = COMPUTED_UNRECORDED,
-				   .is_plain = libraries == NULL,
-				   .libraries = libraries != NULL ? *libraries : (struct library_versions){"none"}};
+	struct computed_index x = {
+	    .root_page = sql_int(row, 3), .state = COMPUTED_UNRECORDED, .kind = kind, .libraries = libraries};
+	const char *name = sql_text(row, 0);
 	struct sql_cursor q = {0};
 	const char *error = "";
 
@@ -102,13 +89,14 @@ static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sql
 	if (sql_next(&q)) {
 		error = sql_text(&q, 1);
 		x.state = error[0] != '\0' ? COMPUTED_FAILED : COMPUTED_USABLE;
-		if (strcmp(sql_text(&q, 0), x.libraries.text) != 0 || list->architecture == ARCHITECTURE_OTHER)
+		if (strcmp(sql_text(&q, 0), x.libraries.text) != 0 ||
+		    (list->architecture == ARCHITECTURE_OTHER && kind != COMPUTED_FULL_TEXT))
 			x.state = COMPUTED_FOREIGN;
 	}
 	x.name = strdup(name);
 	x.error = strdup(error);
 	list->items[list->count++] = x;
-	list->stale_count += x.state != COMPUTED_USABLE;
+	list->stale_count += computed_index_is_stale(&x);
 	return sql_close(&q) == SQLITE_OK && (x.name == NULL || x.error == NULL) ? SQLITE_NOMEM : q.rc;
 }
 
@@ -124,7 +112,7 @@ static int read_architecture(struct computed_indexes *list, sqlite3 *db)
 
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 {
-	bool may_have_generated = false, may_inherit_zone = false, may_inherit_revision = false;
+	bool checks_columns = false, may_inherit_zone = false;
 	struct sql_cursor q = {0};
 
 	computed_indexes_fini(list);
@@ -134,27 +122,29 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 		q = sql_open(
 		    db,
 		    "SELECT name, tbl_name, sql, rootpage, type = 'table', %s AS has_row FROM main.sqlite_schema "
-		    "WHERE rootpage > 0 AND (instr(name, '" RECEIPTS_PREFIX "') <> 1 OR has_row)",
+		    "WHERE type IN ('table', 'index') AND (instr(name, '" RECEIPTS_PREFIX "') <> 1 OR has_row)",
 		    list->has_table ? "name IN (SELECT name FROM main._grizzly_libraries)" : "0");
 	if (list->has_table)
 		sql_check(&q, read_architecture(list, db));
 	while (sql_next(&q)) {
 		const char *sql = sql_text(&q, 2);
 
-		if (sql_int(&q, 4)) { /* a table precedes its indexes */
-			may_have_generated = may_have_generated || has_keyword(sql, "AS");
-			may_inherit_zone = may_inherit_zone || uses_zone(sql);
-			may_inherit_revision =
-			    may_inherit_revision || (may_have_generated && functions_are_revised(sql));
-		} else if (has_keyword(sql, "WHERE") || has_computed_key(db, &q, may_have_generated)) {
-			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits(db, &q, uses_zone));
-			const bool is_revised = functions_are_revised(sql) ||
-						(may_inherit_revision && inherits(db, &q, functions_are_revised));
-			const struct library_versions libraries = libraries_of(has_zone, is_revised);
+		if (sql_int(&q, 3) == 0) {
+			const struct sql_module module = sql_module_of(sql);
 
-			sql_check(&q, add(db, list, sql_text(&q, 0), sql_int(&q, 3), &libraries));
+			if (sql_module_is_full_text(&module))
+				sql_check(&q, add(db, list, &q, COMPUTED_FULL_TEXT,
+						  (struct library_versions){FULL_TEXT_LIBRARIES}));
+		} else if (sql_int(&q, 4)) { /* a table precedes its indexes */
+			checks_columns = checks_columns || has_keyword(sql, "AS") || has_keyword(sql, "DEFAULT");
+			may_inherit_zone = may_inherit_zone || uses_zone(sql);
+		} else if (has_keyword(sql, "WHERE") || has_computed_key(db, &q, checks_columns)) {
+			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits_zone(db, &q));
+
+			sql_check(&q, add(db, list, &q, COMPUTED_ENTRIES,
+					  has_zone ? functions_libraries_with_zones() : functions_libraries()));
 		} else if (sql_int(&q, 5)) {
-			sql_check(&q, add(db, list, sql_text(&q, 0), sql_int(&q, 3), NULL));
+			sql_check(&q, add(db, list, &q, COMPUTED_PLAIN, (struct library_versions){"none"}));
 		}
 	}
 	if (sql_close(&q) != SQLITE_OK)

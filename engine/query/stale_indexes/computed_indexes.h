@@ -1,4 +1,7 @@
-/* computed_indexes.h - lists computed and wrong indexes, with their rows in _grizzly_libraries (index_libraries.h). */
+/*
+ * computed_indexes.h - lists computed and wrong indexes, and full-text tables, with their rows in _grizzly_libraries
+ * (index_libraries.h).
+ */
 #ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
 #define GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
 
@@ -22,22 +25,34 @@ enum computed_state {
 	COMPUTED_FAILED,     /* it could not be rebuilt with this process's libraries */
 };
 
+enum computed_kind {
+	COMPUTED_ENTRIES,
+	COMPUTED_PLAIN, /* no library computes its entries, so it is listed only because it is wrong */
+	COMPUTED_FULL_TEXT,
+};
+
 struct computed_index {
 	char *name;
 	char *error; /* empty unless a rebuild has failed */
 	sqlite3_int64 root_page;
 	enum computed_state state;
-	bool is_plain; /* no library computes its entries, so it is listed only because it is wrong */
+	enum computed_kind kind;
 	struct library_versions libraries; /* those of this process that its entries depend on */
 };
 
 struct computed_indexes {
 	struct computed_index *items;
 	size_t count, capacity;
-	size_t stale_count; /* of the items that are not usable */
+	size_t stale_count; /* of the items for which computed_index_is_stale() holds */
 	bool has_table;
 	enum recorded_architecture architecture; /* compared with that of this process */
 };
+
+/* A full-text table has no row while a master of release 0.8.0 writes it, and then gives that master's results. */
+static inline bool computed_index_is_stale(const struct computed_index *x)
+{
+	return x->state != COMPUTED_USABLE && (x->kind != COMPUTED_FULL_TEXT || x->state != COMPUTED_UNRECORDED);
+}
 
 /* Replaces the content of list, which starts zeroed. Returns an SQLite result code. */
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db);

@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "engine/query/conn.h"
 #include "engine/query/ddl/schema_edit.h"
+#include "engine/query/stale_indexes/full_text_repair.h"
 
 static const struct computed_indexes *read_list(struct query_conn *c, struct query_error *error)
 {
@@ -17,16 +18,25 @@ static const struct computed_indexes *read_list(struct query_conn *c, struct que
 	return &c->indexes.list;
 }
 
+static bool has_unrecorded(const struct computed_indexes *list)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (list->items[i].state == COMPUTED_UNRECORDED)
+			return true;
+	return false;
+}
+
 void index_libraries_take_over(struct query_conn *c, const char *former, const char *master)
 {
 	struct index_libraries *l = &c->libraries;
 	struct query_error error;
 	const struct computed_indexes *list = read_list(c, &error);
 	bool is_valid =
-	    list->count == 0 || (list->has_table && list->architecture != ARCHITECTURE_OTHER &&
+	    list->count == 0 || (!has_unrecorded(list) && list->architecture != ARCHITECTURE_OTHER &&
 				 schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
 
 	snprintf(l->master, sizeof(l->master), "%s", master);
+	l->is_mixed = list->has_table;
 	l->is_invalid = !is_valid || error.code != QUERY_OK; /* the next commit reports an error that persists */
 	l->needs_commit = l->is_invalid || (list->count > 0 && list->architecture == ARCHITECTURE_UNRECORDED);
 	l->has_stale = l->is_invalid || list->stale_count > 0;
@@ -48,7 +58,7 @@ static bool is_intact(struct query_conn *c, const char *name, struct query_error
 
 static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
 {
-	if (x->is_plain && failure == NULL && !c->libraries.is_invalid)
+	if (x->kind == COMPUTED_PLAIN && failure == NULL && !c->libraries.is_invalid)
 		schema_run(c, error, "DELETE FROM _grizzly_libraries WHERE name = %Q", x->name);
 	else
 		schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
@@ -60,6 +70,9 @@ static bool record_index(struct query_conn *c, const struct computed_index *x, s
 {
 	bool may_be_rebuilt = c->indexes.has_run_ddl && (x->state == COMPUTED_FAILED || x->state == COMPUTED_FOREIGN);
 
+	/* Its row is valid whoever wrote last, because only the masters that maintain it keep it. */
+	if (x->kind == COMPUTED_FULL_TEXT && x->state != COMPUTED_UNRECORDED)
+		return false;
 	if (c->libraries.is_invalid || (may_be_rebuilt && is_intact(c, x->name, error))) {
 		store(c, x, NULL, error);
 		return true;
@@ -93,7 +106,8 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 	schema_run(c, error, LIBRARIES_TABLE_SQL);
 	schema_run(c, error,
 		   "DELETE FROM _grizzly_libraries WHERE name <> %Q "
-		   "AND name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')",
+		   "AND name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index' "
+		   "OR type = 'table' AND ifnull(rootpage, 0) = 0)",
 		   ARCHITECTURE_ROW);
 	if (list->architecture != ARCHITECTURE_SAME) {
 		schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, %Q, NULL, %Q)", ARCHITECTURE_ROW,
@@ -132,6 +146,33 @@ enum query_code index_libraries_mark_wrong(struct query_conn *c, const char *nam
 	return error->code;
 }
 
+/* These two return why the index stays stale, or NULL. */
+static const char *rebuild_full_text(struct query_conn *c, const struct computed_index *x, const char *failure,
+				     struct query_error *error)
+{
+	if (failure == NULL)
+		failure = full_text_repair(c, x->name, c->libraries.is_mixed, error);
+	if (failure != NULL)
+		log_warn("cannot rebuild full-text table \"%s\": %s", x->name, failure);
+	return failure;
+}
+
+static const char *rebuild_index(struct query_conn *c, const struct computed_index *x, const char *failure,
+				 struct query_error *error)
+{
+	if (failure != NULL) {
+		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);
+		return is_intact(c, x->name, error) ? NULL : failure;
+	}
+	if (x->kind == COMPUTED_PLAIN)
+		log_info("rebuilding index \"%s\", which does not match its table", x->name);
+	else
+		log_info("rebuilding index \"%s\" for %s on %s", x->name, x->libraries.text,
+			 functions_architecture().text);
+	schema_run(c, error, "REINDEX main.\"%w\"", x->name);
+	return NULL;
+}
+
 enum query_code index_libraries_rebuild(struct query_conn *c, const char *failure, bool *is_done,
 					struct query_error *error)
 {
@@ -145,16 +186,6 @@ enum query_code index_libraries_rebuild(struct query_conn *c, const char *failur
 	*is_done = x == NULL;
 	if (x == NULL)
 		return error->code;
-	if (failure == NULL) {
-		if (x->is_plain)
-			log_info("rebuilding index \"%s\", which does not match its table", x->name);
-		else
-			log_info("rebuilding index \"%s\" for %s on %s", x->name, x->libraries.text,
-				 functions_architecture().text);
-		schema_run(c, error, "REINDEX main.\"%w\"", x->name);
-	} else {
-		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);
-	}
-	store(c, x, failure == NULL || is_intact(c, x->name, error) ? NULL : failure, error);
+	store(c, x, (x->kind == COMPUTED_FULL_TEXT ? rebuild_full_text : rebuild_index)(c, x, failure, error), error);
 	return error->code == QUERY_OK ? schema_renew(c, error) : error->code;
 }

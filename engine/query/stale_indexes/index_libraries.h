@@ -1,9 +1,9 @@
 /*
  * index_libraries.h - records which libraries have computed the entries of each index.
  *
- * A computed index is a partial index, or an index on an expression or on a virtual generated column. Its entries
- * depend on results that change between library versions, such as round(2.675, 2). Such an index is stale for a node
- * with other versions, which must not use it (stale_indexes.h).
+ * A computed index is a partial index, or an index on an expression, on a virtual generated column, or on a column
+ * with certain defaults (column_defaults.h). Its entries depend on results that change between library versions, such
+ * as round(2.675, 2). Such an index is stale for a node with other versions, which must not use it (stale_indexes.h).
  *
  * The table _grizzly_libraries appears with the first computed index, and has a row for each:
  *   libraries  functions_libraries() of the master that built it, with tzdata if it uses a time zone; NULL: unknown
@@ -13,6 +13,9 @@
  *
  * An index that does not match its table is stale too. It gets a row with unknown libraries, so the master rebuilds it.
  * If it is not computed, it loses that row once it is right.
+ *
+ * A full-text table has a row too, which says how its REALs were spelled (full_text_repair.h). A master of release 0.8.0
+ * deletes that row, and those of indexes on defaults. So the next master checks whatever has no row.
  *
  * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
  * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. Masters up to 0.6.0
@@ -35,6 +38,7 @@ struct index_libraries {
 	bool is_recorded;              /* the table has this master */
 	bool is_invalid;               /* the next commit marks all libraries as unknown */
 	bool needs_commit;             /* the table is invalid or lacks the architecture, so do not wait for a write */
+	bool is_mixed;                 /* the table existed at the takeover; see full_text_repair() */
 	bool has_stale;                /* false: no index is stale */
 };
 

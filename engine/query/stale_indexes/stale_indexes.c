@@ -35,6 +35,13 @@ int stale_indexes_refresh(struct query_conn *c)
 
 static void describe(const struct computed_index *x, struct query_error *error)
 {
+	if (x->state == COMPUTED_FAILED && x->kind == COMPUTED_FULL_TEXT) {
+		query_error_set(error, QUERY_SQL_ERROR,
+				"full-text table \"%.100s\" is stale: drop it, commit, then create and fill it again. "
+				"Rebuilding it failed: %.200s",
+				x->name, x->error);
+		return;
+	}
 	if (x->state == COMPUTED_FAILED) {
 		query_error_set(
 		    error, QUERY_SQL_ERROR,
@@ -43,7 +50,10 @@ static void describe(const struct computed_index *x, struct query_error *error)
 		    x->name, x->error);
 		return;
 	}
-	if (x->is_plain)
+	if (x->kind == COMPUTED_FULL_TEXT)
+		query_error_set(error, QUERY_OVERLOADED,
+				"full-text table \"%.100s\" is unusable until the master has checked it", x->name);
+	else if (x->kind == COMPUTED_PLAIN)
 		query_error_set(error, QUERY_OVERLOADED,
 				"index \"%.100s\" is wrong, and unusable until the master has rebuilt it", x->name);
 	else
@@ -61,9 +71,18 @@ bool stale_indexes_find(struct query_conn *c, struct query_error *error)
 		return false;
 	error->reason = QUERY_REASON_NONE;
 	for (size_t i = 0; i < list->count && error->reason == QUERY_REASON_NONE; i++)
-		if (list->items[i].state != COMPUTED_USABLE)
+		if (computed_index_is_stale(&list->items[i]))
 			describe(&list->items[i], error);
 	return true;
+}
+
+/* A program does not name its virtual tables, so any of them counts as a full-text table that awaits its check. */
+static const struct computed_index *find_unchecked_full_text(const struct computed_indexes *list)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (list->items[i].kind == COMPUTED_FULL_TEXT && list->items[i].state == COMPUTED_FOREIGN)
+			return &list->items[i];
+	return NULL;
 }
 
 /* Returns the stale index that a row of EXPLAIN opens, or NULL. DDL may write one, because REINDEX does. */
@@ -71,6 +90,8 @@ static const struct computed_index *opened_by(const struct stale_indexes *indexe
 {
 	const char *opcode = (const char *)sqlite3_column_text(row, 1);
 
+	if (sqlite3_stricmp(opcode, "VOpen") == 0 || sqlite3_stricmp(opcode, "VUpdate") == 0)
+		return find_unchecked_full_text(&indexes->list);
 	if (sqlite3_column_int(row, 4) != 0 ||
 	    (sqlite3_stricmp(opcode, "OpenRead") != 0 && sqlite3_stricmp(opcode, "ReopenIdx") != 0 &&
 	     (!is_dml || sqlite3_stricmp(opcode, "OpenWrite") != 0)))

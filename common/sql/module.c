@@ -1,0 +1,35 @@
+/* module.c - see module.h. */
+#include "common/sql/module.h"
+
+#include "common/sql/outline.h"
+
+struct sql_module sql_module_of(const char *create)
+{
+	struct sql_lexer l = {create, create + strlen(create)}, arguments, item;
+	struct sql_module m = {0};
+	struct sql_token token;
+
+	while (sql_token_next(&l, &token) && !sql_token_is_word(&token, "USING"))
+		continue;
+	m.name = sql_token_take(&l);
+	if (!sql_take_inside(&l, &arguments))
+		return m;
+	m.arguments = arguments;
+	while (sql_take_item(&arguments, &item)) {
+		token = sql_token_take(&item);
+		if (!sql_take_mark(&item, '=')) {
+			if (m.first_column.kind == SQL_TOKEN_END)
+				m.first_column = token;
+		} else if (sql_token_is_named(&token, "content")) {
+			m.has_content_option = true;
+			m.content = sql_token_take(&item);
+		}
+	}
+	return m;
+}
+
+bool sql_module_is_full_text(const struct sql_module *m)
+{
+	return sql_token_is_named(&m->name, "fts5") || sql_token_is_named(&m->name, "fts4") ||
+	       sql_token_is_named(&m->name, "fts3");
+}
