@@ -60,9 +60,6 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 
 	if (req->query->interval_ms != UINT64_MAX)
 		return query_error_set(error, QUERY_BAD_REQUEST, "\"interval_ms\" is only for /watch");
-	if (req->query->qualifies_columns && !result_shape_can_qualify())
-		return query_error_set(error, QUERY_BAD_REQUEST,
-				       "qualified names need a SQLite with SQLITE_ENABLE_COLUMN_METADATA");
 	if (code == QUERY_OK && admin.kind != ADMIN_NONE) {
 		req->kind = admin_kinds[admin.kind];
 		return QUERY_OK;

@@ -61,7 +61,7 @@ struct node_env {
 	struct mesh *mesh;
 	struct extensions *extensions; /* stays NULL without any */
 	struct rowid_counters *rowids;
-	bool keeps_optimizations; /* see optimizations_can_be_turned_off() */
+	bool has_faulty_sqlite; /* see statistics_facts */
 	struct double_quotes double_quotes;
 	struct peer_copies *copies;
 	struct control *control; /* answers supervisors only once all parts are there */

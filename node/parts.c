@@ -17,6 +17,7 @@
 #include "common/client/remote_pool.h"
 #include "common/file/copy_mark.h"
 #include "common/http/sweep.h"
+#include "common/sql/library.h"
 #include "common/sql/optimizations.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
@@ -58,6 +59,15 @@ static bool has_old_log(const struct node_env *env)
 	return wal_size_bytes(store_wal(env->own.store)) > 3 * env->config.store.segment_size_bytes;
 }
 
+static bool has_faulty_sqlite(void)
+{
+	const char *probe = sql_library_find_fault();
+
+	if (probe != NULL)
+		log_warn("SQLite %s gives a wrong result for: %s", sqlite3_libversion(), probe);
+	return probe != NULL || !optimizations_can_be_turned_off();
+}
+
 static enum db_err start_store(struct node_env *env, struct errmsg *em)
 {
 	const struct disk_watch_options disk = {.dir = env->options.id,
@@ -72,9 +82,9 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	env->double_quotes.on_log = index_checks_on_sqlite_log;
 	env->double_quotes.arg = env;
 	err = store_init_sqlite(em);
-	if (err == DB_OK && optimizations_install() != SQLITE_OK)
-		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	env->keeps_optimizations = !optimizations_can_be_turned_off();
+	if (err == DB_OK)
+		err = sql_library_start(em);
+	env->has_faulty_sqlite = err == DB_OK && has_faulty_sqlite();
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
 	if (err == DB_OK && (env->rowids = rowid_counters_create(env->config.query.reserve_rowids)) == NULL)

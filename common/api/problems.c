@@ -146,7 +146,7 @@ static const struct kind kinds[] = {
      "statistics.md, and run `PRAGMA optimize`."},
     {"index_unchecked", NOTICE, "Run `grizzly-supervisor scrub`, which prints the cause. See wrong-indexes.md."},
     {"faulty_optimizations", NOTICE,
-     "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
+     "Build Grizzly with its own SQLite, from a version that it has been tested with. See sqlite-faults.md."},
     {"settings_differ", NOTICE,
      "Unless this is intended, give all hosts the same value. Otherwise the behaviour changes with the master."},
     {"reload_pending", NOTICE, "Run `grizzly-supervisor reload` on that host, or undo the change."},
@@ -602,8 +602,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "statistics_missing", "the table \"%s\" has several indexes and no statistics",
 			       text_of(node, fact_key(FACT_STATISTICS_MISSING)));
 		if (json_get(node, fact_key(FACT_FAULTY_OPTIMIZATIONS)) != NULL)
-			report(p, "faulty_optimizations",
-			       "the SQLite of %s cannot turn off the optimizations that give wrong results",
+			report(p, "faulty_optimizations", "the SQLite of %s has a fault that gives wrong results",
 			       text_of(node, "id"));
 		check_indexes(p, node);
 		check_trust(p, node);

@@ -175,10 +175,7 @@ const struct config_key config_keys[] = {
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
     {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
-     "Lets the master gather the query planner's statistics when they are missing or far off, unless they could "
-     "change a result. With the SQLite of Debian 12 or 13 they could; see statistics.md."},
-    {"query", "force_auto_analyze", 0, FLAG(query.force_auto_analyze, false),
-     "Applies `query.auto_analyze` even if a new plan could run into one of the faults in sqlite-faults.md."},
+     "Lets the master gather the query planner's statistics when they are missing or far off; see statistics.md."},
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
      "The keys then have gaps, and may not ascend in commit order. Transactions at /parallel/ do not need it."},
@@ -310,6 +307,7 @@ const struct config_key config_keys[] = {
 
 const struct config_key config_retired_keys[] = {
     {"", "salvage_notice", .text = "Salvage files are a problem with durability \"async\", and otherwise a notice"},
+    {"query", "force_auto_analyze", .text = "Automatic statistics depend on query.auto_analyze alone"},
     {"query", "parallel_long_writes", .text = "Long writes always run beside other writes"},
     {"tls", "member_name_exact", .text = "A wildcard never matches tls.member_name"},
     {0},

@@ -476,12 +476,11 @@ static void prefetch_next(struct db_file *f, uint32_t pgno, const uint8_t *page)
 	f->fetched_pgno = pgno;
 }
 
-/* Whether main.db ends with this page, now or after a checkpoint. A new SQLite reads beyond a page even in a sound
+/* Whether main.db ends with this page, now or after a checkpoint. SQLite reads beyond a page even in a sound
  * database (WAL_PAGE_OVERREAD), which there would be a SIGBUS; it gets a copy instead. */
 static bool may_end_file(const struct db_file *f, uint32_t pgno)
 {
-	return (pgno == f->snapshot.db_size_pages || pgno == atomic_load(&f->store->base.size_pages)) &&
-	       sqlite3_libversion_number() >= 3047000;
+	return pgno == f->snapshot.db_size_pages || pgno == atomic_load(&f->store->base.size_pages);
 }
 
 /* The image stays where it is as long as f holds its lock, which outlives every use SQLite makes of the pointer. */

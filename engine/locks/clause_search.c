@@ -37,9 +37,7 @@ static int compile_query(const struct clause_search *s, struct own_query *q, str
 		return SQLITE_NOMEM;
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
-	distinct_switch_begin(&c->authorizer.distinct, s->statement.p, s->statement.end);
 	rc = sql_open_cached(c->db, &q->stmt, text_of(sql).p).rc;
-	distinct_switch_end(&c->authorizer.distinct);
 	guard_set_preparing(false);
 	q->has_quoted_strings = double_quotes_count_own(text_of(sql).p, warnings) > 0;
 	return rc;
@@ -54,7 +52,7 @@ static int open_query(const struct clause_search *s, struct own_query *q, struct
 	*q = (struct own_query){0};
 	/* The virtual tables of remote rows end with their statement. */
 	if (!sql->failed && sql->len <= CACHED_SQL_BYTES_MAX && c->remote == NULL) {
-		q->hash = XXH3_64bits_withSeed(sql->data, sql->len, s->run->statement->distinct_risks);
+		q->hash = XXH3_64bits(sql->data, sql->len);
 		q->stmt = lru_take(claim_finder_statements(c), q->hash);
 	}
 	rc = q->stmt != NULL ? SQLITE_OK : compile_query(s, q, sql);
@@ -66,13 +64,6 @@ static int open_query(const struct clause_search *s, struct own_query *q, struct
 		rc = v != NULL ? bind_value(q->stmt, i, v) : SQLITE_OK;
 	}
 	return rc;
-}
-
-static int step_query(const struct clause_search *s, sqlite3_stmt *stmt)
-{
-	const struct statement query = {.stmt = stmt, .distinct_risks = s->run->statement->distinct_risks};
-
-	return distinct_switch_step(s->run->on->conn, &query, s->run->on->may_write);
 }
 
 /* Both calls repeat the last step's error. Only a compilation reveals quoted strings, so such a query is not kept. */
@@ -199,7 +190,7 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 	struct locked_row row;
 	int rc;
 
-	while ((rc = step_query(s, rows)) == SQLITE_ROW) {
+	while ((rc = sqlite3_step(rows)) == SQLITE_ROW) {
 		int position = first_key_column(s, rows);
 
 		for (size_t i = 0; i < s->query.table_count; i++) {
@@ -302,7 +293,7 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 	sqlite3_reset(rows); /* An earlier round has had no error. */
 	if ((rc = sqlite3_bind_int64(rows, sqlite3_bind_parameter_count(rows), candidates)) != SQLITE_OK)
 		return rc;
-	for (; (rc = step_query(s, rows)) == SQLITE_ROW; seen++) {
+	for (; (rc = sqlite3_step(rows)) == SQLITE_ROW; seen++) {
 		const int64_t limit = sqlite3_column_int64(rows, first_key_column(s, rows) - 1);
 
 		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
@@ -346,7 +337,7 @@ static int pick_rows(struct clause_search *s, sqlite3_stmt *rows)
 
 static int look_for_aggregate(struct clause_search *s, sqlite3_stmt *test)
 {
-	const int rc = step_query(s, test);
+	const int rc = sqlite3_step(test);
 
 	if (rc == SQLITE_ROW)
 		key_query_widen(&s->query, KEYS_OF_MATCHES, INEXACT_AGGREGATE);

@@ -174,8 +174,6 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 {
 	struct authorizer *a = arg;
 
-	if (action == SQLITE_READ)
-		distinct_switch_on_read(&a->distinct, trigger != NULL);
 	if (a->phase == AUTHORIZER_TRUSTED)
 		return SQLITE_OK;
 	switch (action) {
@@ -289,7 +287,6 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
 	a->started_statements = 0;
-	a->needed_version = 0;
 	a->advice = NULL;
 	a->pragma_writes_allowed = false;
 	a->inserts_into[0] = '\0';

@@ -14,7 +14,6 @@
 #include "common/auth/role.h"
 #include "engine/query/extensions.h"
 #include "engine/query/pragmas.h"
-#include "engine/query/statistics/distinct_switch.h"
 
 enum authorizer_phase {
 	AUTHORIZER_PREPARE, /* a client's statement is being prepared: every rule holds */
@@ -56,8 +55,7 @@ struct authorizer {
 	const struct extensions *extensions; /* whose functions and modules are allowed */
 	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */
 	uint64_t started_statements;         /* with extensions: the statement itself, and that SQL */
-	int needed_version;                  /* after preparing has failed: newer_sql_needed() */
-	const char *advice;                  /* likewise: sql_advice() */
+	const char *advice;                  /* after preparing has failed: sql_advice() */
 	enum authorizer_phase phase;
 	enum script_control control; /* seen while preparing, with its argument; "": none */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
@@ -73,7 +71,6 @@ struct authorizer {
 	const char *rowid_name;     /* of that table, for finding an UPDATE of it; may be NULL */
 	bool allows_quoted_strings; /* whatever the setting: a database is loaded, or a prepared transaction commits */
 	char reason[192];           /* of the last denial, for the client */
-	struct distinct_switch distinct;
 };
 
 void authorizer_install(struct authorizer *a, sqlite3 *db); /* a outlives db's use of it */

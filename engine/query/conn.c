@@ -16,7 +16,6 @@
 #include "engine/query/feed/capture.h"
 #include "engine/query/full_text.h"
 #include "engine/query/functions/sql_functions.h"
-#include "engine/query/newer_sql.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/schema_conn.h"
 #include "engine/query/statistics/optimize.h"
@@ -48,7 +47,7 @@ static const char *modules[] = {JSON_TABLES, "dbstat",    "sqlite_stmt",
 				"fts3",      "fts4",      "fts5",       "fts4aux",    "fts5vocab", "fts3tokenize",
 				"rtree",     "rtree_i32", "geopoly",    NULL};
 
-/* The schema is trusted, for SQLite lets an untrusted one use neither full text nor R-trees nor, in 3.40, JSON.
+/* The schema is trusted, for SQLite lets an untrusted one use neither full text nor R-trees.
  * Instead, modules and functions that are not on our lists are removed from the connection. */
 static int configure(sqlite3 *db)
 {
@@ -83,7 +82,6 @@ static void release(struct query_conn *c)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
 	sqlite3_finalize(c->vectors.stmt);
 	stale_indexes_fini(&c->indexes);
-	distinct_switch_fini(&c->authorizer.distinct);
 	group_free(c);
 	generated_ids_fini(&c->ids);
 	reserved_rowids_fini(&c->rowids);
@@ -177,7 +175,6 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	}
 	if (options->extensions != NULL)
 		step_watch_extensions(c);
-	distinct_switch_init(&c->authorizer.distinct, c);
 	authorizer_install(&c->authorizer, db);
 	guard_install(&c->guard, db);
 	c->guard.yields = options->yields;
@@ -373,9 +370,7 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	case SQLITE_ERROR:
 		if (c->authorizer.advice != NULL)
 			return query_error_set(error, QUERY_SQL_ERROR, "%s; %s", text, c->authorizer.advice);
-		return newer_sql_explain(error, text,
-					 c->authorizer.needed_version != 0 ? c->authorizer.needed_version
-									   : newer_sql_needed(text, NULL, NULL));
+		/* fall through */
 	case SQLITE_MISMATCH:
 	case SQLITE_SCHEMA:
 	case SQLITE_RANGE:

@@ -3,16 +3,12 @@
 
 #include "common/sql/cursor.h"
 
-#define CHECKS_VIRTUAL_TABLES 3044000 /* the first version of SQLite that does */
-
 int full_text_refresh(sqlite3 *db)
 {
-	struct sql_cursor tables;
+	struct sql_cursor tables =
+	    sql_open(db, "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND ifnull(rootpage, 0) = 0 "
+			 "AND instr(lower(sql), 'fts5')");
 
-	if (sqlite3_libversion_number() < CHECKS_VIRTUAL_TABLES)
-		return SQLITE_OK;
-	tables = sql_open(db, "SELECT name FROM main.sqlite_schema WHERE type = 'table' AND ifnull(rootpage, 0) = 0 "
-			      "AND instr(lower(sql), 'fts5')");
 	while (sql_next(&tables)) {
 		/* A search for the empty phrase reads no content, which a table may lack. */
 		const int rc = sql_exec(db, "SELECT 1 FROM main.\"%w\"('\"\"')", sql_text(&tables, 0));

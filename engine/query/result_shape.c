@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#pragma weak sqlite3_column_table_name /* an option of SQLite's build */
-
 /* Declared types are folded to lower case, ASCII only, as SQLite compares them. */
 static void put_type(struct buf *out, const char *type)
 {
@@ -169,11 +167,6 @@ static const char *statement_column(const void *from, size_t i)
 static const char *statement_type(const void *from, size_t i)
 {
 	return sqlite3_column_decltype(((const struct statement_columns *)from)->stmt, (int)i);
-}
-
-bool result_shape_can_qualify(void)
-{
-	return sqlite3_column_table_name != NULL;
 }
 
 bool result_shape_update(struct result_shape *shape, enum query_format format, bool qualifies, sqlite3_stmt *stmt)

@@ -42,9 +42,8 @@ struct result_columns {
  * skipping what another column is called. False: no memory. */
 bool result_shape_make(struct result_shape *shape, enum query_format format, const struct result_columns *columns);
 /* The same for a statement; after its first step, which may have prepared it anew. qualifies: a column that comes
- * from a table is called "table.name"; only if result_shape_can_qualify(). */
+ * from a table is called "table.name". */
 bool result_shape_update(struct result_shape *shape, enum query_format format, bool qualifies, sqlite3_stmt *stmt);
-bool result_shape_can_qualify(void);
 /* With `qualified`, which then holds the text, a column of a table is named "table.name". NULL: memory is short. */
 const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *qualified);
 void result_shape_fini(struct result_shape *shape);

@@ -33,7 +33,6 @@
 #include "engine/query/exec.h"
 #include "engine/query/functions/guard.h"
 #include "engine/query/idempotency/receipts.h"
-#include "engine/query/newer_sql.h"
 #include "engine/query/statistics/optimize.h"
 
 /* A short text can compile to a huge program, so a cache is limited in bytes too. */
@@ -127,9 +126,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 	s->bytes += r->bytes;
 	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
-	distinct_switch_begin(&c->authorizer->distinct, sql, sql + strlen(sql));
 	rc = sqlite3_prepare_v3(c->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &r->stmt, NULL);
-	r->distinct_risks = distinct_switch_end(&c->authorizer->distinct);
 	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
 		rc = check_double_quotes(c, r);
 	guard_set_preparing(false);
@@ -659,9 +656,6 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 	if (rc != SQLITE_OK) {
 		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
 		c->authorizer->advice = sql_advice(sqlite3_errmsg(c->db), *next);
-		if (w->error_position != 0)
-			c->authorizer->needed_version =
-			    newer_sql_needed(sqlite3_errmsg(c->db), *next, w->script->sql + w->error_position - 1);
 		statement_fini(s);
 		return rc;
 	}
@@ -684,9 +678,7 @@ static int prepare(struct script_walk *w, struct statement *s, const char **next
 	if (w->script->len > BULK_TEXT_BYTES && sql_kind_of(*next, w->script->sql + w->script->len) == SQL_DML)
 		memory_meter_allow_bulk();
 	guard_set_preparing(true);
-	distinct_switch_begin(&w->cache->authorizer->distinct, *next, w->script->sql + w->script->len);
 	rc = compile(w, s, next, keep);
-	s->distinct_risks = distinct_switch_end(&w->cache->authorizer->distinct);
 	guard_set_preparing(false);
 	crash_list_leave(&mark);
 	return rc;

@@ -47,7 +47,6 @@ struct statement {
 	bool reads;                  /* a table */
 	unsigned calls;              /* CALLS_… of its first compilation, with views and triggers, without defaults */
 	unsigned lists;              /* see listings_named() */
-	unsigned distinct_risks;     /* see distinct_switch.h */
 	bool checks_integrity;       /* see full_text_refresh() */
 	bool misses_view_changes;    /* see statement_misses_view_changes() */
 	bool last;                   /* nothing follows in the text */

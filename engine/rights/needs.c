@@ -185,7 +185,7 @@ static bool scan_token(struct scan *s, struct previous previous)
 
 	if (t->kind == SQL_TOKEN_REF)
 		return need(s, NEED_REMOTE, t);
-	if (sql_token_may_hide_keyword(t)) /* The node that runs the statement may have an older SQLite. */
+	if (sql_token_may_hide_keyword(t)) /* The partition that runs the statement may have release 0.8.0. */
 		return need(s, NEED_UNKNOWN, t);
 	if (!scan_lock_clauses(s) || (w->cte_count > previous.cte_count && !resolve_names(s)))
 		return false;

@@ -17,7 +17,7 @@ void isolation_choose(struct stream_run *run, const struct statement_text *text)
 {
 	enum url_path path = run->options.url;
 
-	if (path == URL_READ_COMMITTED && (run->at.state.is_in_group || !capture_is_possible()))
+	if (path == URL_READ_COMMITTED && run->at.state.is_in_group)
 		path = URL_PARALLEL;
 	run->at.state.kind = txn_kind_choose(path, text, run->options.role >= AUTH_WRITE);
 }
@@ -158,8 +158,7 @@ static bool needs_finder_in_batch(const struct stream_run *run, enum sql_kind ki
 {
 	if (run->at.state.txn != TXN_NONE ? !is_read_committed(run) : run->options.url != URL_READ_COMMITTED)
 		return false;
-	return (kind == SQL_DML || kind == SQL_WITH) && capture_is_possible() &&
-	       claimant_must_watch_write(&run->stream->claimant);
+	return (kind == SQL_DML || kind == SQL_WITH) && claimant_must_watch_write(&run->stream->claimant);
 }
 
 static void begin_in_batch(const struct segment *g, struct execution *x, struct read_committed *level)

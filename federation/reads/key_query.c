@@ -71,9 +71,7 @@ static void run_select(struct query_conn *c, const char *sql, const struct state
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
-	distinct_switch_begin(&c->authorizer.distinct, sql, sql + strlen(sql));
 	rows = sql_open(c->db, "%s", sql);
-	distinct_switch_end(&c->authorizer.distinct);
 	guard_set_preparing(false);
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	for (int i = 1; i <= sqlite3_bind_parameter_count(rows.stmt); i++) {

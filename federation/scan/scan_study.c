@@ -80,9 +80,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 	if (sql == NULL || sqlite3_stmt_isexplain(s->stmt) != 0)
 		return QUERY_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-	distinct_switch_begin(&c->authorizer.distinct, sql, sql + strlen(sql)); /* as for the statement itself */
 	explain = sql_open(c->db, "EXPLAIN %s", sql);
-	distinct_switch_end(&c->authorizer.distinct);
 	while (ok && sql_next(&explain))
 		ok = bytecode_add(&program, explain.stmt);
 	c->authorizer.phase = AUTHORIZER_STEP;

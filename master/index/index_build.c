@@ -588,8 +588,8 @@ enum db_err index_build_begin(struct index_build **out, const struct index_build
 	enum db_err err;
 
 	*out = NULL;
-	if (!capture_is_possible() || !sql_has_imposters())
-		return errmsg_set(em, DB_NOTFOUND, "this SQLite was compiled without the preupdate hook");
+	if (!sql_has_imposters())
+		return errmsg_set(em, DB_NOTFOUND, "this SQLite was compiled with SQLITE_UNTESTABLE");
 	err = create(&b, options, em);
 	if (err != DB_OK)
 		return err;

@@ -7,10 +7,6 @@
 #include "common/sql/cursor.h"
 #include "engine/query/conn.h"
 
-/* An SQLite that was built without it has none of them. */
-#pragma weak sqlite3_preupdate_old
-#pragma weak sqlite3_preupdate_new
-
 static bool same_value(sqlite3_value *a, sqlite3_value *b)
 {
 	int type = sqlite3_value_type(a);
@@ -58,42 +54,6 @@ static void note(struct index_changes *c, sqlite3 *db, sqlite3_int64 rowid)
 	sqlite3_clear_bindings(c->note);
 }
 
-/* For a row from before ADD COLUMN, the hook of SQLite 3.40 and 3.46 reports NULL instead of the column's default. */
-static bool may_lack_default(const struct index_changes *c, sqlite3 *db)
-{
-	sqlite3_value *old;
-
-	for (unsigned i = 0; i < c->texts->column_count; i++)
-		if ((c->texts->with_default & (1u << i)) != 0 &&
-		    (sqlite3_preupdate_old(db, c->texts->columns[i], &old) != SQLITE_OK ||
-		     sqlite3_value_type(old) == SQLITE_NULL))
-			return true;
-	return false;
-}
-
-/* Like note(), but reads the old key from the table, which still has it. */
-static void note_selected(struct index_changes *c, sqlite3 *db, sqlite3_int64 rowid)
-{
-	const enum authorizer_phase phase = c->writer->authorizer.phase;
-	struct sql_cursor row, q = {.stmt = c->note};
-
-	c->writer->authorizer.phase = AUTHORIZER_TRUSTED;
-	row = sql_open_cached(db, &c->key_of_row, c->texts->key_of_row);
-	sql_bind_int(&row, rowid);
-	if (sql_next(&row)) {
-		sql_bind_columns(&q, row.stmt, 0, (int)c->texts->column_count);
-		sql_bind_int(&q, rowid);
-		c->failed |= sql_run(&q) != SQLITE_OK;
-		sqlite3_clear_bindings(c->note);
-		/* SQLite calls the progress handler by this count. The end of a time slice must not fail the build. */
-		sqlite3_stmt_status(row.stmt, SQLITE_STMTSTATUS_VM_STEP, true);
-	} else {
-		c->failed = true;
-	}
-	c->failed |= sql_close(&row) != SQLITE_OK;
-	c->writer->authorizer.phase = phase;
-}
-
 /* Before each change of a row. */
 static void on_change(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
 		      sqlite3_int64 new_rowid)
@@ -103,11 +63,9 @@ static void on_change(void *arg, sqlite3 *db, int op, const char *schema, const 
 	if (c->failed || strcmp(table, c->texts->table) != 0 || strcmp(schema, "main") != 0)
 		return;
 	c->backlog++;
-	if (op != SQLITE_INSERT && may_lack_default(c, db))
-		note_selected(c, db, old_rowid);
-	else if (op == SQLITE_UPDATE && old_rowid == new_rowid && keeps_entry(c, db))
+	if (op == SQLITE_UPDATE && old_rowid == new_rowid && keeps_entry(c, db))
 		return;
-	else if (op != SQLITE_INSERT)
+	if (op != SQLITE_INSERT)
 		note(c, db, old_rowid);
 	if (op == SQLITE_INSERT || (op == SQLITE_UPDATE && old_rowid != new_rowid))
 		note(c, NULL, new_rowid);
@@ -132,7 +90,5 @@ void index_changes_stop(struct index_changes *c)
 		capture_share_hook(c->writer, NULL, NULL);
 	c->writer = NULL;
 	sqlite3_finalize(c->note);
-	sqlite3_finalize(c->key_of_row);
 	c->note = NULL;
-	c->key_of_row = NULL;
 }

@@ -20,7 +20,6 @@ struct index_changes {
 	const struct index_texts *texts; /* borrowed */
 	struct query_conn *writer;        /* whose changes are noted; NULL: nobody's */
 	sqlite3_stmt *note;
-	sqlite3_stmt *key_of_row; /* on the writer's connection */
 	unsigned backlog;         /* rows that have changed since the builder has reset it */
 	bool failed; /* a change could not be noted: the index would be wrong */
 };

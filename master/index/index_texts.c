@@ -18,7 +18,7 @@ void index_texts_fini(struct index_texts *t)
 	    &t->result.from, &t->result.name, &t->result.sql, &t->result.no_op, &t->result.original, &t->table,
 	    &t->unfinished,  &t->entries,     &t->sorted,     &t->insert,       &t->remove,          &t->refresh,
 	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->equal_to_row,    &t->violation,
-	    &t->filled,      &t->keys,        &t->key_of_row};
+	    &t->filled,      &t->keys};
 	size_t i;
 
 	for (i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -199,13 +199,11 @@ static void add_column(struct index_texts *t, sqlite3_str *const *l, const struc
 	const char *name = table->all[key->cid].name, *collation = key->collation;
 	const char *direction = key->is_descending ? "DESC" : "ASC";
 	const enum sql_affinity affinity = sql_column_affinity(table->all[key->cid].type, table->is_strict);
-	/* A row from before ADD COLUMN may have a number in a TEXT column, and its entry must keep that number. */
+	/* If a TEXT column holds a number, as after an edit of the schema, its entry must keep that number. */
 	const char *type = affinity == SQL_AFFINITY_TEXT ? "BLOB" : sql_affinity_type(affinity);
 	unsigned i = t->column_count++;
 
 	t->columns[i] = key->cid;
-	if (table->all[key->cid].has_default)
-		t->with_default |= 1u << i;
 	sqlite3_str_appendf(l[DECLARED], "k%u %s COLLATE \"%w\", ", i, type, collation);
 	sqlite3_str_appendf(l[KEY], "k%u COLLATE \"%w\" %s, ", i, collation, direction);
 	sqlite3_str_appendf(l[NAMES], "\"%w\", ", name);
@@ -226,7 +224,6 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 				     l[DECLARED], l[KEY]);
 	t->keys = sqlite3_mprintf("SELECT %.*s FROM main.\"%w\" NOT INDEXED WHERE %s", names, l[NAMES], t->table,
 				  t->condition);
-	t->key_of_row = sqlite3_mprintf("SELECT %.*s FROM main.\"%w\" WHERE %s = ?1", names, l[NAMES], t->table, rowid);
 	t->sorted = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" NOT INDEXED WHERE %s ORDER BY %s%s", l[NAMES], rowid,
 				    t->table, t->condition, l[ORDER], rowid);
 	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l[VALUES], last);
@@ -239,9 +236,10 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 					  " WHERE (%.*s) = (SELECT %.*s FROM main.\"%w\" WHERE %s = ?1 AND %s) "
 					  "AND r <> ?1 LIMIT 1",
 					  keys, l[PLAIN], names, l[NAMES], t->table, rowid, t->condition);
+	/* The hook reports an added column's default without its affinity. */
 	t->changes = sqlite3_mprintf("CREATE TEMP TABLE changes(id INTEGER PRIMARY KEY, %sr); "
 				     "CREATE TEMP TABLE suspects(r INTEGER PRIMARY KEY)",
-				     l[PLAIN]);
+				     l[DECLARED]);
 	t->note = sqlite3_mprintf("INSERT INTO temp.changes VALUES(NULL, %s?%u)", l[VALUES], last);
 	t->violation = sqlite3_mprintf("UNIQUE constraint failed: %s", l[FULL]);
 }
@@ -250,7 +248,7 @@ static bool is_written(const struct index_texts *t)
 {
 	return t->entries != NULL && t->sorted != NULL && t->insert != NULL && t->remove != NULL &&
 	       t->refresh != NULL && t->equal != NULL && t->equal_to_row != NULL && t->changes != NULL &&
-	       t->note != NULL && t->violation != NULL && t->keys != NULL && t->key_of_row != NULL;
+	       t->note != NULL && t->violation != NULL && t->keys != NULL;
 }
 
 /* The table must have a named rowid and no generated columns, and the index must have no expressions. */

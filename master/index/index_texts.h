@@ -29,10 +29,8 @@ struct index_texts {
 	bool partial, unique;
 	unsigned column_count;          /* of its key */
 	int columns[INDEX_COLUMNS_MAX]; /* their places in the table */
-	unsigned with_default;          /* a bit for each of them that has a default */
 	char *entries;                  /* CREATE TABLE of the imposter */
 	char *keys;                     /* SELECT of the keys of all entries, in any order */
-	char *key_of_row;               /* SELECT of the key of row ?1 */
 	char *sorted;                   /* SELECT of all entries, in their order */
 	char *insert;                   /* of one entry into the imposter */
 	char *remove;                   /* likewise, whether it is there or not */

@@ -344,10 +344,6 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 		return check_unsigned_sinks(w, error);
 	if (!state.is_on)
 		return writer_run_batch(w, check_sinks, error);
-	if (!capture_is_possible()) {
-		log_error("the change feed is stopped, because SQLite on this node lacks the preupdate hook");
-		return writer_run_batch(w, stop_feed, error);
-	}
 	if (!w->feed.is_signed && writer_run_batch(w, take_over, error) != QUERY_OK)
 		return error->code;
 	w->feed.is_signed = true;
@@ -391,9 +387,6 @@ enum query_code writer_switch_feed(struct writer *w, struct write_job *job)
 	if (job->feed == FEED_SWITCH_GROUP_CHECK || is_on == (is_group ? state.is_group : state.is_on) ||
 	    (!is_on && is_private != state.is_private))
 		return QUERY_OK;
-	if (!capture_is_possible())
-		return query_error_set(&job->error, QUERY_CONFLICT,
-				       "the change feed needs a SQLite with SQLITE_ENABLE_PREUPDATE_HOOK");
 	suspend(w);
 	code = run_transaction(w, is_on ? start : stop_feed, &job->error);
 	w->feed.is_signed |= is_on && code == QUERY_OK;

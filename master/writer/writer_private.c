@@ -27,7 +27,7 @@ enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct 
 		return ADOPTION_EXTENSIONS;
 	if (w->conn->row_hook != NULL || w->conn->libraries.has_stale)
 		return ADOPTION_INDEX_BUILD;
-	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request) || !capture_is_possible())
+	if (job->alone || job_claimant(job) == NULL || receipts_is_revocation(job->request))
 		return ADOPTION_STATEMENT;
 	return ADOPTION_OK;
 }

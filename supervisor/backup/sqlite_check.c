@@ -48,18 +48,6 @@ static void stand_in(void *arg, sqlite3 *db, int encoding, const char *collation
 	sqlite3_create_collation(db, collation, encoding, NULL, compare_bytes); /* if it fails so does the check */
 }
 
-/* SQLite 3.40 reports NULLs that a table WITHOUT ROWID does not have. It checks all pages before any row. */
-static bool is_false_alarm(sqlite3 *db, sqlite3_stmt **cached, const char *verdict)
-{
-	struct sql_cursor q = sql_open_cached(
-	    db, cached, "SELECT 1 FROM pragma_table_list WHERE wr AND instr(?, 'NULL value in ' || name || '.') = 1");
-	bool found;
-
-	sql_bind_text(&q, verdict);
-	found = sql_next(&q);
-	return sql_close(&q) == SQLITE_OK && found;
-}
-
 /* An index that other libraries have computed is not damaged. The master of a restored cluster rebuilds it. */
 static bool names_stale_index(const struct computed_indexes *list, const char *verdict)
 {
@@ -74,7 +62,6 @@ enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 {
 	struct sql_cursor q = {.rc = sqlite3_collation_needed(db, NULL, stand_in)};
 	struct computed_indexes list = {0};
-	sqlite3_stmt *cached = NULL;
 	enum db_err err = DB_OK;
 	/* If the list cannot be read, no index is excused, and the check names the damage. */
 	const bool has_list = computed_indexes_read(&list, db) == SQLITE_OK;
@@ -89,12 +76,11 @@ enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 			continue;
 		if (full_text_is_stale(verdict))
 			fprintf(stderr, "grizzly-supervisor: warning: %.300s; %s\n", verdict, FULL_TEXT_REMEDY);
-		else if (!is_false_alarm(db, &cached, verdict))
+		else
 			err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", verdict);
 	}
 	if (sql_close(&q) != SQLITE_OK && err == DB_OK)
 		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
-	sqlite3_finalize(cached);
 	computed_indexes_fini(&list);
 	return err;
 }

@@ -5,10 +5,9 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define NUMBER_SIZE            64
-#define DECIMAL_ERROR          1e-13 /* relative: SQLite does not always find the REAL that is nearest to a text */
-#define SPACES                 " \t\n\v\f\r"
-#define VERSION_WITH_17_DIGITS 3052000 /* of SQLite, in the text of a REAL */
+#define NUMBER_SIZE   64
+#define DECIMAL_ERROR 1e-13 /* relative: SQLite does not always find the REAL that is nearest to a text */
+#define SPACES        " \t\n\v\f\r"
 
 static bool is_whole_text(const char *text, const char *end)
 {
@@ -53,8 +52,7 @@ static struct query_value as_text(struct query_value v, char text[NUMBER_SIZE])
 	if (v.type == QUERY_INTEGER)
 		sqlite3_snprintf(NUMBER_SIZE, text, "%lld", (long long)v.integer);
 	else
-		sqlite3_snprintf(NUMBER_SIZE, text,
-				 sqlite3_libversion_number() < VERSION_WITH_17_DIGITS ? "%!.15g" : "%!.17g", v.real);
+		sqlite3_snprintf(NUMBER_SIZE, text, "%!.17g", v.real);
 	return (struct query_value){.type = QUERY_TEXT, .data = {text, strlen(text)}};
 }
 

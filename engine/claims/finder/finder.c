@@ -347,14 +347,6 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	claim_everything(f);
 }
 
-static void watch_rows(struct claim_finder *f)
-{
-	if (capture_is_possible())
-		capture_watch_rows(f->source, claim_written_row, f);
-	else
-		claim_everything(f);
-}
-
 static const struct claim_set *end(struct claim_finder *f)
 {
 	capture_watch_rows(f->source, f->outer_watch, f->outer_watch_arg);
@@ -431,7 +423,7 @@ void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, 
 	probe_statement(f, false);
 	leave_probe(f, &before);
 	if (prepared->writes)
-		watch_rows(f);
+		capture_watch_rows(f->source, claim_written_row, f);
 }
 
 struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
@@ -500,7 +492,7 @@ const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, s
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 {
 	begin(f, c, NULL);
-	watch_rows(f);
+	capture_watch_rows(f->source, claim_written_row, f);
 }
 
 void claim_finder_begin_unwatched(struct claim_finder *f, struct query_conn *c)

@@ -1,11 +1,8 @@
-/* hook_values.h - reads the values that SQLite's preupdate hook reports, whose numbering depends on the version. */
+/* hook_values.h - reads the values that SQLite's preupdate hook reports. */
 #ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_HOOK_VALUES_H
 #define GRIZZLY_ENGINE_CLAIMS_FINDER_HOOK_VALUES_H
 
 #include "engine/claims/finder/schema.h"
-
-/* The columns whose old integers the hook reports as REALs, because it applies the affinity of another column. */
-uint64_t hook_rounded_columns(const struct claim_table *t);
 
 /* Both work only inside the hook. NULL: it does not report the column. */
 sqlite3_value *hook_value(sqlite3 *db, const struct claim_table *t, int cid, bool is_old);

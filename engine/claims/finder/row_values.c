@@ -1,11 +1,7 @@
 /* row_values.c - see row_values.h. */
 #include "engine/claims/finder/row_values.h"
 
-#include <math.h>
-
 #include "common/api/typed_value.h"
-
-#define ROUNDING_MAX 512 /* the most by which a 64-bit integer differs from its double */
 
 void row_values_set(struct row_values *row, int column, sqlite3_value *value)
 {
@@ -44,52 +40,6 @@ void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struc
 {
 	pin(c, t, row, columns & t->described, COMPARE_EQUAL);
 	c->shape.pinned &= t->indexed | t->constrained | t->computed;
-}
-
-static double real_of(const struct query_value *number)
-{
-	return number->type == QUERY_REAL ? number->real : (double)number->integer;
-}
-
-uint64_t row_values_rounded(const struct claim_table *t, const struct row_values *row)
-{
-	uint64_t rounded = 0;
-
-	for (uint64_t left = t->rounded & row->known; left != 0;) {
-		const int column = columns_take(&left);
-		const struct query_value *v = &row->at[column];
-		const double size = v->type == QUERY_INTEGER || v->type == QUERY_REAL ? fabs(real_of(v)) : 0;
-
-		if (size >= 0x1p53 && size <= 0x1p63)
-			rounded |= COLUMN_BIT(column);
-	}
-	return rounded;
-}
-
-/* The last number that is rounded to `real`, in the direction of a step of 1 or -1. */
-static struct query_value last_rounded(double real, int step)
-{
-	int64_t last = real >= 0x1p63 ? INT64_MAX : (int64_t)real;
-
-	if (real >= 0x1p63 && step > 0)
-		return (struct query_value){.type = QUERY_REAL, .real = real};
-	for (int64_t distance = step * ROUNDING_MAX, next; distance != 0; distance /= 2)
-		if (!__builtin_add_overflow(last, distance, &next) && (double)next == real)
-			last = next;
-	return (struct query_value){.type = QUERY_INTEGER, .integer = last};
-}
-
-void claim_pin_old_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns)
-{
-	uint64_t rounded = row_values_rounded(t, row) & columns;
-
-	claim_pin_row(c, t, row, columns & ~rounded);
-	while (rounded != 0) {
-		const int column = columns_take(&rounded);
-
-		claim_compare(c, t, column, COMPARE_AT_LEAST, last_rounded(real_of(&row->at[column]), -1));
-		claim_compare(c, t, column, COMPARE_AT_MOST, last_rounded(real_of(&row->at[column]), 1));
-	}
 }
 
 /* An expression is assumed to differ if its columns do, apart from case. That holds for lower(), the usual one. */
@@ -209,7 +159,7 @@ bool reference_converts_children(const struct table_reference *reference, const 
 
 void claim_pin_key(struct row_claim *c, const struct claim_table *t, const struct row_values *row)
 {
-	claim_pin_old_row(c, t, row, t->key);
+	claim_pin_row(c, t, row, t->key);
 	c->key = t->key;
 }
 

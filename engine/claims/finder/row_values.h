@@ -20,11 +20,6 @@ bool claim_compare(struct row_claim *c, const struct claim_table *t, int column,
 		   struct query_value v);
 /* Narrows c to the row's values in these columns, as far as they are known and among the table's described ones. */
 void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns);
-/* Those of the row's values that the hook may report rounded. Each stands for all integers that are rounded alike. */
-uint64_t row_values_rounded(const struct claim_table *t, const struct row_values *row);
-/* As claim_pin_row(), but with all those integers. A lock has them too, or it would block its neighbours' writes. */
-void claim_pin_old_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row,
-		       uint64_t columns);
 void claim_pin_key(struct row_claim *c, const struct claim_table *t, const struct row_values *row); /* sets c->key */
 /* Adds the read by which SQLite looks for another row with the same key, and these further columns of that row. */
 void claim_unique_key(struct claim_set *set, const struct claim_table *t, const struct table_index *x,

@@ -54,7 +54,6 @@ struct claim_table {
 	uint64_t described;   /* those for which the claim of a row has the values */
 	uint64_t unique;      /* in a unique index, or in its WHERE */
 	uint64_t constrained; /* in a CHECK, a unique key, a foreign key or the expression of a generated column */
-	uint64_t rounded;     /* see hook_rounded_columns() */
 	uint64_t triggered;   /* named in a trigger */
 
 	/* Each expression, own collation and WHERE of a unique index gets a computed column, after the table's own. It is

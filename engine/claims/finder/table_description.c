@@ -5,7 +5,6 @@
 
 #include "common/base/array.h"
 #include "common/sql/insert_key.h"
-#include "engine/claims/finder/hook_values.h"
 #include "engine/probe/probe_text.h"
 
 #define DESCRIBED_COLUMNS 16 /* more only if they are indexed */
@@ -122,7 +121,6 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 		t->all |= COLUMN_BIT(t->rowid);
 	if (t->key == 0)
 		t->key = COLUMN_BIT(COLUMN_ROWID);
-	t->rounded = hook_rounded_columns(t);
 }
 
 /* Inside the parentheses, the word is a name. */

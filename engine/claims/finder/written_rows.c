@@ -20,20 +20,19 @@ struct written_row {
 	bool is_nested; /* a trigger or a foreign key writes it */
 	bool is_own; /* a trigger has just inserted it, so others may have locked a private row with the same rowid */
 	struct row_values old, new;
-	uint64_t old_defaults; /* these columns were added after the row was written, so they have their defaults */
 	uint64_t changed;
 	uint64_t assigned; /* a replay may change these too, if they have other values by then */
 };
 
 /* ---- values */
 
-/* A record from before ADD COLUMN yields NULL instead of the defaults. INSERT … SELECT * may copy such a record. */
+/* INSERT … SELECT * may copy a record from before ADD COLUMN, and the hook then yields NULL instead of the defaults. */
 static bool may_lack_columns(const struct written_row *r, sqlite3 *db, bool is_old)
 {
 	sqlite3_value *last;
 
 	if (is_old || r->event != VERB_INSERT)
-		return is_old;
+		return false;
 	last = hook_value(db, r->table, (int)r->table->sql.all_count - 1, false);
 	return last == NULL || sqlite3_value_type(last) == SQLITE_NULL;
 }
@@ -51,8 +50,6 @@ static void read_values(struct written_row *r, sqlite3 *db, bool is_old, int64_t
 		if (!(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL ||
 		    !may_lack_columns(r, db, is_old))
 			row_values_store(row, t, cid, v);
-		else if (t->sql.all[cid].is_not_null)
-			r->old_defaults |= COLUMN_BIT(cid);
 	}
 	if (t->rowid >= 0) {
 		row->at[t->rowid] = (struct query_value){.type = QUERY_INTEGER, .integer = rowid};
@@ -68,7 +65,7 @@ static void derive_values(struct claim_finder *f, struct written_row *r)
 	if (!f->derives_columns && !(f->derives_columns = f->committed != NULL || claims_have_seen_locks(f->claims)))
 		return;
 	if (r->event != VERB_INSERT)
-		scratch_derive(f, r->table, &r->old, r->old_defaults, true);
+		scratch_derive(f, r->table, &r->old, 0, true);
 	if (r->event != VERB_DELETE)
 		scratch_derive(f, r->table, &r->new, 0, false);
 }
@@ -131,7 +128,7 @@ static void claim_version(struct claim_finder *f, const struct written_row *r, c
 	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
 
 	if (values == &r->old) {
-		claim_pin_old_row(c, r->table, values, r->changed);
+		claim_pin_row(c, r->table, values, r->changed);
 	} else {
 		claim_pin_row(c, r->table, values, r->changed);
 		c->shape.ignores_locks = true;
@@ -245,7 +242,7 @@ static void claim_old_values(struct claim_finder *f, const struct written_row *r
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, r->table->id, columns);
 
-	claim_pin_old_row(c, r->table, &r->old, r->table->key);
+	claim_pin_row(c, r->table, &r->old, r->table->key);
 	claim_set_add(&f->set, c);
 }
 
@@ -300,8 +297,6 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 
 	if (r->event != VERB_DELETE)
 		claim_unique_keys(f, r);
-	if (r->event == VERB_DELETE) /* A rounded key would miss the children. */
-		r->old.known &= ~row_values_rounded(t, &r->old);
 	claim_references(f, r);
 	for (const struct sql_trigger *trigger = t->triggers; trigger < t->triggers + t->trigger_count; trigger++) {
 		fires |= trigger->event == r->event;
@@ -377,7 +372,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 		object->generated_rowid = new_rowid;
 	}
 	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
-	r.old.known = r.new.known = r.old_defaults = 0;
+	r.old.known = r.new.known = 0;
 	if (r.event != VERB_INSERT)
 		read_values(&r, db, true, old_rowid);
 	if (r.event != VERB_DELETE)

@@ -283,8 +283,6 @@ static void replace_text(struct change *x)
 {
 	static const char update[] =
 	    "UPDATE main.sqlite_schema SET sql = %Q WHERE type = 'table' AND name = %Q COLLATE NOCASE";
-	bool has_rowids =
-	    !schema_has(x->c, x->error, "SELECT 1 FROM pragma_table_list(%Q) WHERE schema = 'main' AND wr", x->table);
 	bool is_reordered = differs(x, TYPE) || differs(x, COLLATION);
 	const int64_t orphans = count_old_orphans(x);
 
@@ -296,15 +294,12 @@ static void replace_text(struct change *x)
 	if (x->error->code != QUERY_OK || schema_edit(x->c, x->error, update, x->new_text, x->table) != QUERY_OK ||
 	    schema_renew(x->c, x->error) != QUERY_OK)
 		return;
-	if (is_reordered)
+	if (is_reordered) {
 		schema_ask(x->c, x->error, "REINDEX main.\"%w\"", x->table);
-	/* Without rowids SQLite 3.40's quick_check looks for NULLs and types in the wrong columns: the UPDATE checks them. */
-	if (is_reordered || !has_rowids)
 		store_again(x);
+	}
 	refuse_with(x, schema_ask(x->c, x->error,
-				  "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok' AND (%d OR "
-				  "quick_check GLOB 'CHECK*')",
-				  x->table, has_rowids));
+				  "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok'", x->table));
 	check_foreign_keys(x, orphans);
 }
 

@@ -260,8 +260,6 @@ static enum query_code open_file(struct query_conn **out, const struct query_con
 			       "SQLite cannot read the file: %s", em.text);
 }
 
-/* The pages are checked first, so they are sound when the verdict is a NULL. SQLite 3.40 reports NULLs that a table
- * WITHOUT ROWID does not have; a real one fails the copy. */
 static enum query_code check_file(struct copy_walk *w)
 {
 	struct sql_cursor q = conn_open_cursor(w->source, "PRAGMA quick_check(1)");
@@ -270,7 +268,7 @@ static enum query_code check_file(struct copy_walk *w)
 
 	if (full_text_is_stale(verdict))
 		log_warn("in the uploaded file: %.200s; %s", verdict, FULL_TEXT_REMEDY);
-	else if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
+	else if (strcmp(verdict, "ok") != 0)
 		code = query_error_set(w->error, QUERY_BAD_REQUEST, "the file is damaged: %s", verdict);
 	return sql_close(&q) == SQLITE_OK ? code : copy_walk_fail(w, q.rc);
 }

@@ -215,9 +215,6 @@ enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, voi
 
 	if (c->capture != NULL)
 		return QUERY_OK;
-	if (!capture_is_possible())
-		return query_error_set(error, QUERY_CONFLICT,
-				       "the change feed needs the preupdate hook, which this node's SQLite lacks");
 	if (!c->has_capture_table && (rc = sqlite3_create_module(c->db, MODULE, &module, c)) != SQLITE_OK)
 		return conn_error(c, rc, error);
 	c->has_capture_table = true;

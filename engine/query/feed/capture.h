@@ -16,17 +16,14 @@
  * result code; an error fails the batch. */
 typedef int capture_prune_fn(void *arg, uint64_t bytes);
 
-bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
-
-/* Call these two between batches; a repeated call does nothing. prune may be NULL. Starting fails with QUERY_CONFLICT
- * if SQLite lacks the hook. */
+/* Call these two between batches; a repeated call does nothing. prune may be NULL. */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
 /* After capture_start(). Borrows the settings, which affect the events of RENAME TO and DROP TABLE.
  * is_group: the events are for the group's feed. */
 void capture_use_settings(struct query_conn *c, const struct feed_settings *settings, bool is_group);
 
-/* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
+/* Sets or, with NULL, removes a second user of the connection's preupdate hook. */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
 /* The same for a third user, which comes and goes with each statement. So the hook stays installed. */
 void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg);

@@ -1,12 +1,12 @@
 /*
  * capture_rows.c - makes an event of each row that the preupdate hook reports (see capture_priv.h).
  *
- * The hook's values are not always those that a SELECT shows, in SQLite 3.40 and 3.46:
- *  - A record from before ADD COLUMN yields NULL instead of the default. INSERT ... SELECT * may copy such a record.
+ * The hook's values are not always those that a SELECT shows:
+ *  - A record from before ADD COLUMN, which INSERT ... SELECT * has copied, yields NULL instead of the default.
  *  - A whole number in a REAL column may come as an integer.
- *  - With virtual columns or WITHOUT ROWID, values may come from the wrong column, or get its affinity.
- * Except in the second case the row is therefore selected by its key: an old one at once, and a new one when SQLite has
- * written it, which is before the next hook, savepoint or end of a step.
+ *  - Virtual columns are missing.
+ * In the first and last case, and in a table WITHOUT ROWID, the row is selected by its key: an old one at once, and a
+ * new one when SQLite has written it, which is before the next hook, savepoint or end of a step.
  */
 #define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
 #include "engine/query/feed/capture_priv.h"
@@ -15,11 +15,6 @@
 #include <stdlib.h>
 
 #include "engine/query/partition_rules/group_priv.h"
-
-#pragma weak sqlite3_preupdate_hook
-#pragma weak sqlite3_preupdate_old
-#pragma weak sqlite3_preupdate_new
-#pragma weak sqlite3_preupdate_blobwrite
 
 typedef int value_getter(sqlite3 *db, int cid, sqlite3_value **value);
 
@@ -132,14 +127,6 @@ static bool prepare_select(struct capture *cp, const struct sql_table *t, bool b
 	return cp->error.code == QUERY_OK;
 }
 
-/* Whether the hook may have rounded an integer of an old key, by giving it the affinity of another column. */
-static bool may_be_rounded(const struct sql_column *column, sqlite3_value *value)
-{
-	double size = sqlite3_value_type(value) == SQLITE_FLOAT ? fabs(sqlite3_value_double(value)) : 0;
-
-	return !column->is_real && size >= 0x1p53 && size <= 0x1p63;
-}
-
 static bool bind_key(struct capture *cp, struct captured_table *table, value_getter *get, int64_t rowid)
 {
 	const struct sql_table *t = &table->t;
@@ -153,13 +140,8 @@ static bool bind_key(struct capture *cp, struct captured_table *table, value_get
 	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++) {
 		if (column->key_position == 0)
 			continue;
-		if (column->position != column->cid)
-			refuse(cp, t, "in a table WITHOUT ROWID, virtual columns must follow those of the primary key");
 		if (!capture_check(cp, get(cp->c->db, column->cid, &value)))
 			return false;
-		if (get == sqlite3_preupdate_old && may_be_rounded(column, value))
-			refuse(cp, t,
-			       "SQLite rounds its key above 2^53; declare the key's columns first, or use a rowid");
 		if (!capture_check(cp, sqlite3_bind_value(table->by_key, ++parameter, value)))
 			return false;
 	}
@@ -236,10 +218,10 @@ static bool convert(struct query_value *v, sqlite3_value *value)
 	return v->data.bytes != NULL || v->data.len == 0;
 }
 
-/* Appends the row with the hook's values. Returns false if they may be wrong, and after an error. is_stored: they come
- * from a record, which may lack the last columns. */
+/* Appends the row with the hook's values. Returns false if they may be wrong, and after an error. is_inserted: they
+ * may come from a copied record that lacks the last columns. */
 static bool put_reported_row(struct capture *cp, const struct sql_table *t, value_getter *get, int64_t rowid,
-			     bool is_stored)
+			     bool is_inserted)
 {
 	struct buf *out = &cp->buffer.tail;
 	const size_t start = out->len;
@@ -254,7 +236,7 @@ static bool put_reported_row(struct capture *cp, const struct sql_table *t, valu
 
 		if (rc != SQLITE_OK || !convert(&v, value))
 			return capture_check(cp, rc != SQLITE_OK ? rc : SQLITE_NOMEM);
-		if (v.type == QUERY_NULL && column->has_default && is_stored) {
+		if (v.type == QUERY_NULL && column->has_default && is_inserted) {
 			out->len = start;
 			return false;
 		}
@@ -274,7 +256,7 @@ static void add_event(struct capture *cp, struct captured_table *table, enum fee
 	if (!capture_begin_event(cp, &table->description))
 		return;
 	offset = feed_entry_begin(&cp->buffer.tail, op);
-	if (op != FEED_INSERT && !put_reported_row(cp, t, sqlite3_preupdate_old, old_rowid, true) &&
+	if (op != FEED_INSERT && !put_reported_row(cp, t, sqlite3_preupdate_old, old_rowid, false) &&
 	    !(bind_key(cp, table, sqlite3_preupdate_old, old_rowid) && put_selected_row(cp, table)))
 		return;
 	if (op == FEED_DELETE || put_reported_row(cp, t, sqlite3_preupdate_new, new_rowid, op == FEED_INSERT)) {
@@ -321,11 +303,6 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 		  : op == SQLITE_UPDATE ? FEED_UPDATE
 					: FEED_DELETE,
 		  old_rowid, new_rowid);
-}
-
-bool capture_is_possible(void)
-{
-	return sqlite3_preupdate_hook != NULL && sqlite3_preupdate_blobwrite != NULL;
 }
 
 static bool needs_each_row(const struct query_conn *c)

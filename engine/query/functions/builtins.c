@@ -25,7 +25,7 @@ static sqlite3_stmt *prepare(struct builtins *b, const char *name, int argc)
 	return stmt;
 }
 
-sqlite3_stmt *builtins_prepare(struct builtins *b, sqlite3_context *context, const char *name, int argc)
+static sqlite3_stmt *find_statement(struct builtins *b, sqlite3_context *context, const char *name, int argc)
 {
 	sqlite3_stmt *stmt;
 
@@ -63,7 +63,7 @@ bool builtins_run(sqlite3_stmt *stmt, sqlite3_context *context, int rc)
 
 sqlite3_stmt *builtins_call(sqlite3_context *context, const char *name, int argc, sqlite3_value **argv)
 {
-	sqlite3_stmt *stmt = builtins_prepare(sqlite3_user_data(context), context, name, argc);
+	sqlite3_stmt *stmt = find_statement(sqlite3_user_data(context), context, name, argc);
 	int rc = SQLITE_OK;
 
 	if (stmt == NULL)

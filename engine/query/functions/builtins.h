@@ -23,14 +23,11 @@ struct builtins {
 	unsigned next; /* the entry that is replaced next */
 };
 
-/* A statement that calls the function with its parameters, valid until the next call. name is a string literal. NULL:
- * context has the error. */
-sqlite3_stmt *builtins_prepare(struct builtins *b, sqlite3_context *context, const char *name, int argc);
 /* rc: what binding the parameters returned. True: column 0 of stmt is the result. False: context has the error. */
 bool builtins_run(sqlite3_stmt *stmt, sqlite3_context *context, int rc);
 
-/* Both, with the arguments as they are, for a function whose user data begins with a struct builtins. NULL: context has
- * the error. builtins_end() frees the copies of the arguments, which may be large. */
+/* Runs SELECT name(argv…), for a function whose user data begins with a struct builtins. name is a string literal. NULL:
+ * context has the error. builtins_end() frees the copies of the arguments, which may be large. */
 sqlite3_stmt *builtins_call(sqlite3_context *context, const char *name, int argc, sqlite3_value **argv);
 void builtins_end(sqlite3_stmt *stmt);
 

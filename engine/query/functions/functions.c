@@ -6,7 +6,6 @@
 #include <gnu/libc-version.h>
 #include <pcre2.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 
@@ -36,43 +35,6 @@ static char *complete_series(void *arg, sqlite3 *db, sqlite3_value *const *value
 	return NULL;
 }
 
-/* Moves over a width or a precision, and over its argument if it is a star. Returns it as SQLite reads it. */
-static int64_t take_size(const char **p, int *at, int argc, sqlite3_value **argv)
-{
-	uint32_t size = 0;
-
-	if (**p == '*') {
-		++*p;
-		return ++*at < argc ? llabs(sqlite3_value_int(argv[*at])) & INT32_MAX : 0;
-	}
-	for (; **p >= '0' && **p <= '9'; ++*p)
-		size = 10 * size + (uint32_t)(**p - '0');
-	return size & INT32_MAX;
-}
-
-/* The sum of the precisions of %c. SQLite 3.40 repeats a character that often, even if the result is too long. */
-static int64_t count_repetitions(const char *p, int argc, sqlite3_value **argv)
-{
-	int64_t count = 0;
-
-	for (int at = 0; (p = strchr(p, '%')) != NULL; p++) {
-		int64_t precision = 0;
-
-		p += 1 + strspn(p + 1, "-+ #!0,");
-		take_size(&p, &at, argc, argv);
-		if (*p == '.') {
-			p++;
-			precision = take_size(&p, &at, argc, argv);
-		}
-		p += strspn(p, "l");
-		if (*p == '\0' || strchr("dsgzqQwcouxXfeEGinpr%", *p) == NULL)
-			break; /* SQLite stops here too */
-		count += *p == 'c' ? precision : 0;
-		at += *p != '%' && *p != 'n';
-	}
-	return count;
-}
-
 /* SQLite's own printf() answers NULL for a result beyond the limit of length, and so it does for an empty one. With a
  * character before the format only the first remains. */
 static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -80,15 +42,7 @@ static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
 	const unsigned char *text = argc > 0 ? sqlite3_value_text(argv[0]) : NULL;
 	sqlite3_stmt *stmt;
 
-	if (text == NULL)
-		return;
-	if (strchr((const char *)text, 'c') != NULL &&
-	    count_repetitions((const char *)text, argc, argv) >
-		sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1)) {
-		sqlite3_result_error_toobig(context);
-		return;
-	}
-	if ((stmt = builtins_call(context, "printf", argc, argv)) == NULL)
+	if (text == NULL || (stmt = builtins_call(context, "printf", argc, argv)) == NULL)
 		return;
 	if (sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
 		sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
@@ -102,16 +56,27 @@ static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
 	builtins_end(stmt);
 }
 
+void functions_result_str(sqlite3_context *context, sqlite3_str *text)
+{
+	int rc = sqlite3_str_errcode(text), len = sqlite3_str_length(text);
+	char *bytes = sqlite3_str_finish(text);
+
+	if (rc == SQLITE_TOOBIG)
+		sqlite3_result_error_toobig(context);
+	else if (rc != SQLITE_OK)
+		sqlite3_result_error_nomem(context);
+	else
+		sqlite3_result_text(context, len > 0 ? bytes : "", len, SQLITE_TRANSIENT);
+	sqlite3_free(bytes);
+}
+
 int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard)
 {
-	const int version = sqlite3_libversion_number();
 	int rc = SQLITE_OK;
 
 	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++) {
 		struct builtins *b = NULL;
 
-		if (version < f->exists_since || (f->native_since != 0 && version >= f->native_since))
-			continue;
 		if (f->uses_builtins && (b = sqlite3_malloc(sizeof(*b))) == NULL)
 			return SQLITE_NOMEM;
 		if (b != NULL)
@@ -129,8 +94,8 @@ struct library_versions functions_libraries(void)
 	char pcre[32] = "";
 
 	pcre2_config(PCRE2_CONFIG_VERSION, pcre); /* a date follows the number */
-	snprintf(versions.text, sizeof(versions.text), "SQLite %s, PCRE2 %.*s, glibc %s", sqlite3_libversion(),
-		 (int)strcspn(pcre, " "), pcre, gnu_get_libc_version());
+	snprintf(versions.text, sizeof(versions.text), "SQLite %s, PCRE2 %.*s, glibc %s, functions 3",
+		 sqlite3_libversion(), (int)strcspn(pcre, " "), pcre, gnu_get_libc_version());
 	return versions;
 }
 
@@ -160,17 +125,13 @@ int functions_install(sqlite3 *db, const struct django_options *options, struct 
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
 	static const struct sql_function formats[] = {
 	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
-	const struct sql_function *lists[] = {formats,         functions_json,   functions_like,
-					      functions_newer, functions_regexp, functions_vectors};
+	const struct sql_function *lists[] = {formats,        functions_text,   functions_json,
+					      functions_like, functions_regexp, functions_vectors};
 	struct guard *guard = options->guard;
-	int rc = functions_install_text(db, guard);
+	int rc = SQLITE_OK;
 
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && rc == SQLITE_OK; i++)
 		rc = functions_install_list(db, lists[i], guard);
-	if (rc == SQLITE_OK)
-		rc = functions_install_string_agg(db);
-	if (rc == SQLITE_OK)
-		rc = functions_install_dates(db);
 	if (rc == SQLITE_OK)
 		rc = django_functions_install(db, options);
 	if (rc == SQLITE_OK)

@@ -1,7 +1,7 @@
 /*
  * functions.h - the SQL functions that Grizzly adds to SQLite, and those that it replaces.
  *
- * Added are what programs take for granted: functions of newer SQLites, of the sqlite3 program, libSQL's vectors, and
+ * Added are what programs take for granted: functions of the sqlite3 program, libSQL's vectors, and
  * those of Django's SQLite backend (django/django_functions.h).
  * Replaced are those of which one call may run for seconds, for SQLite asks the guard between its operations only; ours
  * give the same answers. Every function either takes time that grows with the size of its arguments, or asks the guard
@@ -26,22 +26,17 @@ struct sql_function {
 	const char *name;
 	int argc;
 	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv);
-	int native_since;   /* the version of SQLite from which on it is not installed; 0: none */
 	bool uses_builtins; /* its user data is a struct builtins instead */
 	int toggled_flags;  /* those in which it differs from FUNCTIONS_FLAGS */
-	int exists_since;   /* the version of SQLite before which it is not installed; 0: none */
 };
 
 /* Its parts, one for each file. */
-extern const struct sql_function functions_json[], functions_like[], functions_newer[], functions_regexp[],
+extern const struct sql_function functions_json[], functions_like[], functions_regexp[], functions_text[],
     functions_vectors[];
 int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard);
-int functions_install_text(sqlite3 *db, struct guard *guard);
-int functions_install_string_agg(sqlite3 *db);
-int functions_install_dates(sqlite3 *db);
 
 /* The versions of the libraries that compute the results of functions. Computed indexes are rebuilt whenever this
- * text changes (index_libraries.h), so extend it if one of our own functions changes its results. */
+ * text changes (index_libraries.h), so raise its last number if our functions or SQLite's options change a result. */
 struct library_versions {
 	char text[96];
 };

@@ -1,6 +1,5 @@
 /*
- * functions_json.c - json_patch() and jsonb_patch(), refused where SQLite's own would run for long, and
- * json_error_position() for an SQLite before 3.42: see functions.h.
+ * functions_json.c - json_patch() and jsonb_patch(), refused where SQLite's own would run for long: see functions.h.
  *
  * SQLite's json_patch() compares each key of one object with each key of the other; its other JSON functions take time
  * that grows with their arguments. Objects of sensible size are given to SQLite's own function.
@@ -9,7 +8,6 @@
 #include <string.h>
 
 #include "common/json/framer.h"
-#include "common/json/json_reader.h"
 #include "engine/query/functions/builtins.h"
 #include "engine/query/functions/functions.h"
 
@@ -17,9 +15,6 @@
 #define BINARY_KEY_PAIRS_MAX ((uint64_t)1 << 30) /* a few seconds; programs may rely on more than the above */
 #define STEPS_OF_A_PAIR      4
 #define JSON_SUBTYPE         'J' /* marks a text as JSON, for json_array() and the like */
-#ifndef SQLITE_RESULT_SUBTYPE    /* since SQLite 3.45 */
-#define SQLITE_RESULT_SUBTYPE 0x001000000
-#endif
 
 /* At least as many as the value has keys. */
 static uint64_t estimate_keys(sqlite3_value *value)
@@ -121,37 +116,7 @@ static void jsonb_patch(sqlite3_context *context, int argc, sqlite3_value **argv
 	patch(context, true, argv);
 }
 
-/* The number of the character at which our own reader finds a fault, from 1. */
-static int64_t fault_of(const unsigned char *text, size_t len)
-{
-	struct json_reader r;
-	int64_t characters = 0;
-
-	json_reader_init(&r, text, len);
-	r.takes_any_number = true;
-	while (json_reader_next(&r))
-		json_reader_skip(&r);
-	for (unsigned line = 1; line < r.error.line && *text != '\0'; characters++)
-		line += functions_next_char(&text) == '\n';
-	characters += r.error.column > 0 ? r.error.column : 1;
-	json_reader_fini(&r);
-	return characters;
-}
-
-static void json_error_position(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	const unsigned char *text = sqlite3_value_text(argv[0]);
-	sqlite3_stmt *valid = text != NULL ? builtins_call(context, "json_valid", argc, argv) : NULL;
-
-	if (valid == NULL)
-		return;
-	sqlite3_result_int64(
-	    context, sqlite3_column_int(valid, 0) != 0 ? 0 : fault_of(text, (size_t)sqlite3_value_bytes(argv[0])));
-	builtins_end(valid);
-}
-
 const struct sql_function functions_json[] = {
-    {"json_patch", 2, json_patch, 0, true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
-    {"jsonb_patch", 2, jsonb_patch, .uses_builtins = true, .exists_since = 3045000},
-    {"json_error_position", 1, json_error_position, 3042000, true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
+    {"json_patch", 2, json_patch, .uses_builtins = true, .toggled_flags = SQLITE_RESULT_SUBTYPE},
+    {"jsonb_patch", 2, jsonb_patch, .uses_builtins = true},
     {0}};

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "common/base/hex.h"
-#include "common/sql/cursor.h"
 
 /* Bytes searched before the guard is asked again: few at first, for the next place may be near, then ever more. */
 #define SEARCH_BLOCK_MIN ((size_t)1 << 12)
@@ -152,7 +151,7 @@ static bool put_replaced(struct guard *guard, struct bytes text, struct bytes ne
 	return false;
 }
 
-static void replace_text(sqlite3_context *context, sqlite3_value **argv, bool keeps_type)
+static void replace(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	struct guard *guard = sqlite3_user_data(context);
 	struct bytes text = text_of(argv[0]), needle = text_of(argv[1]), by;
@@ -160,13 +159,11 @@ static void replace_text(sqlite3_context *context, sqlite3_value **argv, bool ke
 	unsigned char *out;
 	size_t len;
 
+	(void)argc;
 	if (text.at == NULL || needle.at == NULL)
 		return;
 	if (needle.at[0] == '\0') {
-		if (keeps_type)
-			sqlite3_result_value(context, argv[0]);
-		else
-			sqlite3_result_text64(context, (const char *)text.at, text.len, SQLITE_TRANSIENT, SQLITE_UTF8);
+		sqlite3_result_text64(context, (const char *)text.at, text.len, SQLITE_TRANSIENT, SQLITE_UTF8);
 		return;
 	}
 	by = text_of(argv[2]);
@@ -185,19 +182,6 @@ static void replace_text(sqlite3_context *context, sqlite3_value **argv, bool ke
 		out[len] = '\0';
 		sqlite3_result_text64(context, (char *)out, len, sqlite3_free, SQLITE_UTF8);
 	}
-}
-
-/* With an empty needle newer versions of SQLite return a text, older ones the value as it is. */
-static void replace(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	(void)argc;
-	replace_text(context, argv, false);
-}
-
-static void replace_keeping_type(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	(void)argc;
-	replace_text(context, argv, true);
 }
 
 /* ---- sets of characters */
@@ -354,22 +338,14 @@ static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 }
 
-int functions_install_text(sqlite3 *db, struct guard *guard)
-{
-	int rc = SQLITE_OK;
-	/* SQLite's own replace() is still installed. */
-	const bool keeps_type = sql_query_int(db, &rc, "SELECT typeof(replace(1, '', '')) = 'integer'");
-	const struct sql_function list[] = {{"replace", 3, .call = keeps_type ? replace_keeping_type : replace},
-					    {"instr", 2, .call = instr},
-					    {"trim", 1, .call = trim},
-					    {"trim", 2, .call = trim},
-					    {"ltrim", 1, .call = ltrim},
-					    {"ltrim", 2, .call = ltrim},
-					    {"rtrim", 1, .call = rtrim},
-					    {"rtrim", 2, .call = rtrim},
-					    {"unhex", 1, .call = unhex},
-					    {"unhex", 2, .call = unhex},
-					    {0}};
-
-	return rc == SQLITE_OK ? functions_install_list(db, list, guard) : rc;
-}
+const struct sql_function functions_text[] = {{"replace", 3, .call = replace},
+					      {"instr", 2, .call = instr},
+					      {"trim", 1, .call = trim},
+					      {"trim", 2, .call = trim},
+					      {"ltrim", 1, .call = ltrim},
+					      {"ltrim", 2, .call = ltrim},
+					      {"rtrim", 1, .call = rtrim},
+					      {"rtrim", 2, .call = rtrim},
+					      {"unhex", 1, .call = unhex},
+					      {"unhex", 2, .call = unhex},
+					      {0}};

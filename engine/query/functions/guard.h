@@ -5,8 +5,8 @@
  * SQLITE_INTERRUPT and guard.stop tells why. One operation may build a value of many megabytes, so it is also asked
  * whenever SQLite wants that much memory: refused it, the step fails with SQLITE_NOMEM, and guard.stop tells why as
  * well. Functions that take long without memory ask by themselves, and so does the store before each page, for
- * operations that read a whole table (conn.c). Preparing a statement is one long call without any operation (before
- * SQLite 3.41), and a short text may grow without end there, by its views and common table expressions: then each
+ * operations that read a whole table (conn.c). Preparing a statement is one long call without any operation,
+ * and a short text may grow without end there, by its views and common table expressions: then each
  * allocation counts. Armed only around a client's statements, so that no COMMIT or ROLLBACK of ours is ever
  * interrupted. The thread's memory meter (memory.h) is on for as long. One per connection, on its thread.
  */

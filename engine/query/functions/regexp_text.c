@@ -1,11 +1,8 @@
-/* regexp_text.c - see regexp_text.h, and revision.h for functions_regexp_is_revised(). */
+/* regexp_text.c - see regexp_text.h. */
 #include "engine/query/functions/regexp_text.h"
 
 #include <sqlite3.h>
 #include <string.h>
-
-#include "common/sql/lexer.h"
-#include "engine/query/functions/revision.h"
 
 #define FLAGS "imnsxJU^-" /* as in (?i) and (?i:…) */
 
@@ -138,27 +135,4 @@ char *regexp_text_for_dfa(const char *pattern, const pcre2_code *code)
 			at += put_item(out, pattern + at, lengths[at], widens);
 	sqlite3_free(lengths);
 	return sqlite3_str_finish(out);
-}
-
-static bool is_revised_pattern(const struct sql_token *t)
-{
-	char *pattern = sql_token_name(t);
-	const bool is_revised =
-	    pattern == NULL || strstr(pattern, "\\U00") != NULL || regexp_text_misleads_dfa(pattern);
-
-	sqlite3_free(pattern);
-	return is_revised;
-}
-
-bool functions_regexp_is_revised(const char *sql)
-{
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	struct sql_token t;
-
-	if (strcasestr(sql, "regexp") == NULL)
-		return false;
-	while (sql_token_next(&l, &t))
-		if (t.kind == SQL_TOKEN_QUOTED && is_revised_pattern(&t))
-			return true;
-	return false;
 }

@@ -162,7 +162,7 @@ enum query_code group_resume(struct query_conn *c, struct query_error *error)
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	g->is_checking = catalog != NULL && is_checked(g);
-	if (g->is_checking && capture_is_possible())
+	if (g->is_checking)
 		capture_keep_hook(c);
 	return QUERY_OK;
 }

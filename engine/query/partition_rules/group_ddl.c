@@ -472,9 +472,6 @@ int group_after_step(struct query_conn *c, const struct statement *s, int rc)
 
 	g->is_stepping = false;
 	group_end_rows(g);
-	if (rc == SQLITE_ROW || rc == SQLITE_DONE)
-		group_check_watched_keys(c);
-	buf_fini(&g->hidden_keys);
 	if (g->error.code != QUERY_OK) {
 		c->refusal = g->error;
 		return refused(c);

@@ -50,9 +50,7 @@ struct conn_group {
 	bool is_copy;              /* another partition owns the last row */
 	struct new_rows *new_rows; /* for each copied table that has got some */
 	size_t new_rows_count, new_rows_capacity;
-	sqlite3_stmt *old_value;
 	bool is_temporary_ddl;
-	struct buf hidden_keys;   /* for group_hidden_keys.c */
 	int64_t schema_before;    /* the schema's version, if the DDL may be that of a temporary object; else -1 */
 	struct query_error error; /* the first one of the row check, which cannot fail a statement itself */
 };
@@ -76,12 +74,6 @@ bool group_has_catalog(struct query_conn *c); /* by the schema that c has loaded
 void group_check_row(struct query_conn *c, int op, const char *table, int64_t old_rowid, int64_t new_rowid);
 void group_end_rows(struct conn_group *g); /* after each step */
 void group_forget_tables(struct conn_group *g);
-
-/* group_hidden_keys.c */
-
-/* The first notes a row that is about to be updated. The second sets the row check's error if its key has changed. */
-void group_watch_key(struct query_conn *c, const struct catalog_table *table, int64_t id);
-void group_check_watched_keys(struct query_conn *c);
 
 /* group_rules.c */
 

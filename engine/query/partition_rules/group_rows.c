@@ -12,13 +12,6 @@
 #include "common/partition/exact_hash.h"
 #include "engine/query/partition_rules/group_priv.h"
 
-#pragma weak sqlite3_preupdate_old
-#pragma weak sqlite3_preupdate_new
-#pragma weak sqlite3_preupdate_depth
-
-/* Since this version the hook takes a column's index, and not its position in the record. */
-#define MAPS_COLUMNS_VERSION 3049000
-
 struct row {
 	struct query_conn *c;
 	int op;
@@ -64,22 +57,15 @@ static const struct sql_table *describe(struct query_conn *c, const struct catal
 /* Returns false if the hook may have a wrong value, and after an error. */
 static bool get(const struct row *r, const struct sql_column *column, struct query_value *v)
 {
-	const bool is_stored = r->is_old || r->op == SQLITE_INSERT;
-	int index = column->cid;
 	sqlite3_value *value = NULL;
 
 	*v = (struct query_value){.type = QUERY_INTEGER, .integer = r->rowid};
-	if (index == r->table->id_cid)
+	if (column->cid == r->table->id_cid)
 		return true;
-	if (sqlite3_libversion_number() < MAPS_COLUMNS_VERSION && (r->columns->has_rowid || !is_stored))
-		index = column->position;
-	if (index == r->table->id_cid ||
-	    !check(r->c, (r->is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(r->c->db, index, &value)) ||
+	if (!check(r->c, (r->is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(r->c->db, column->cid, &value)) ||
 	    !check(r->c, query_value_from_sqlite(v, value) ? SQLITE_OK : SQLITE_NOMEM))
 		return false;
-	if (v->type == QUERY_REAL && r->is_old && fabs(v->real) >= 0x1p53)
-		return false;
-	return v->type != QUERY_NULL || !column->has_default || !is_stored || column->key_position > 0;
+	return v->type != QUERY_NULL || !column->has_default || r->op != SQLITE_INSERT || column->key_position > 0;
 }
 
 /* ---- copied tables */
@@ -121,28 +107,6 @@ static void add_to_hash(const struct row *r)
 	r->c->group->copied_hash += hash;
 }
 
-/* For an old value that the hook may have wrong, as that depends on the age of its record. */
-static uint64_t hash_selected(const struct row *r, const struct sql_column *column, uint64_t seed)
-{
-	const enum authorizer_phase phase = r->c->authorizer.phase;
-	struct conn_group *g = r->c->group;
-	struct sql_cursor q = {0};
-	struct query_value v;
-
-	r->c->authorizer.phase = AUTHORIZER_TRUSTED;
-	q.rc = sql_prepare(r->c->db, &g->old_value,
-			   sqlite3_mprintf("SELECT \"%w\" FROM main.\"%w\" WHERE %s = ?", column->name, r->table->name,
-					   r->columns->rowid_name));
-	q.stmt = g->old_value;
-	sql_bind_int(&q, r->rowid);
-	if (sql_next(&q) &&
-	    sql_check(&q, query_value_from_sqlite(&v, sqlite3_column_value(q.stmt, 0)) ? SQLITE_OK : SQLITE_NOMEM))
-		seed = hash_value(&v, seed);
-	check(r->c, sql_close(&q));
-	r->c->authorizer.phase = phase;
-	return seed;
-}
-
 /* A row counts with its primary key, and with all its values if that is missing or has a NULL. Its rowid does not count,
  * because earlier releases may have given the copies of a row different ones. */
 static uint64_t hash_old_row(const struct row *r, uint64_t hash)
@@ -166,7 +130,8 @@ static uint64_t hash_old_row(const struct row *r, uint64_t hash)
 	if (t->rowid_name == NULL) /* no row can be selected, and no move or repair can give it another rowid */
 		return hash_number((uint64_t)r->rowid, hash);
 	for (const struct sql_column *column = t->columns; column < t->columns + t->count; column++)
-		hash = get(r, column, &v) ? hash_value(&v, hash) : hash_selected(r, column, hash);
+		if (get(r, column, &v))
+			hash = hash_value(&v, hash);
 	return hash;
 }
 
@@ -204,8 +169,6 @@ void group_end_rows(struct conn_group *g)
 	for (size_t i = 0; i < g->new_rows_count; i++)
 		g->exact_hash += g->new_rows[i].weighted - g->new_rows[i].sum * (uint64_t)g->new_rows[i].lowest;
 	g->new_rows_count = 0;
-	sqlite3_finalize(g->old_value);
-	g->old_value = NULL;
 }
 
 static void add_to_exact_hash(const struct row *r, int64_t old_rowid)
@@ -250,7 +213,6 @@ static void refuse_change(const struct row *r, const char *column)
 			r->table->name, column, column == r->table->key ? "key" : "generated id");
 }
 
-/* Also true if the hook may have a wrong value. */
 static bool changes_primary_key(const struct row *r)
 {
 	struct row old = *r;
@@ -287,11 +249,8 @@ static void check_key(const struct row *r, const struct sql_column *column, int6
 	struct query_value v;
 	uint64_t hash;
 
-	if (!get(r, column, &v)) { /* The planner has checked what the statement itself assigns. */
-		if (r->op == SQLITE_UPDATE && r->table->id != NULL && sqlite3_preupdate_depth(r->c->db) > 0)
-			group_watch_key(r->c, r->table, old_rowid);
+	if (!get(r, column, &v)) /* The planner has checked what the statement itself assigns. */
 		return;
-	}
 	hash = key_hash(&v);
 	old.is_old = true;
 	old.rowid = old_rowid;

@@ -36,7 +36,6 @@ int statistics_cover_temporaries(sqlite3 *db);
 /* Records what a client's ANALYZE has written. target: the table or index that it names; NULL: all. */
 int statistics_adopt(sqlite3 *db, const char *target);
 
-int statistics_find_nocase_index(sqlite3 *db, bool *is_found);
 /* only_padded: those of release 0.5.0, whose sizes are false. */
 int statistics_find_automatic(sqlite3 *db, bool only_padded, bool *are_found);
 int statistics_remove_automatic(sqlite3 *db); /* only if they were found */

@@ -110,16 +110,3 @@ int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, 
 	    sql_query_int(db, &rc, "SELECT type = 'table' FROM pragma_table_list(%Q) WHERE schema = 'main'", table);
 	return rc;
 }
-
-int statistics_find_nocase_index(sqlite3 *db, bool *is_found)
-{
-	int rc = SQLITE_OK;
-
-	*is_found = sql_query_int(
-	    db, &rc,
-	    "SELECT 1 FROM (SELECT tbl_name FROM main.sqlite_schema WHERE instr(lower(sql), 'nocase') "
-	    "AND " IS_CLIENTS_NAME ") "
-	    "CROSS JOIN pragma_index_list(tbl_name, 'main') l CROSS JOIN pragma_index_xinfo(l.name, 'main') "
-	    "WHERE key AND lower(coll) = 'nocase'");
-	return rc;
-}

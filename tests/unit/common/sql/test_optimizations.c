@@ -3,15 +3,6 @@
 #include "common/sql/optimizations.h"
 #include "tests/unit/unit.h"
 
-UNIT_TEST(a_version_keeps_the_optimizations_without_a_known_fault)
-{
-	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0150);
-	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020350);
-	UNIT_EQ(optimizations_faulty_in(3050004), 0x11020350);
-	UNIT_EQ(optimizations_faulty_in(3051000), 0x51020350);
-	UNIT_EQ(optimizations_faulty_in(3054001), 0x1000000);
-}
-
 UNIT_TEST(each_bit_has_an_effect_in_this_library)
 {
 	CU_ASSERT(optimizations_can_be_turned_off());

@@ -98,7 +98,7 @@ static void compare(const char *encoding, const char *expression, const char *co
 	int i, k, round, disagreed = 0;
 	char sql[200];
 
-	CU_ASSERT_EQUAL_FATAL(functions_install_text(db[0], &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL_FATAL(functions_install_list(db[0], functions_text, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL_FATAL(functions_install_list(db[0], functions_json, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL_FATAL(functions_install_patterns(db[0], &guard), SQLITE_OK);
 	snprintf(sql, sizeof(sql), "SELECT %s, typeof(%s)", expression, expression);
@@ -143,8 +143,6 @@ static void test_unhex_answers_as_sqlites(void)
 {
 	static const char *const pieces[] = {"a", "7F", "00", "C", "-", " ", "ä", "\xE2", "", "g"};
 
-	if (sqlite3_libversion_number() < 3041000)
-		return; /* it has none */
 	compare("UTF-8", "unhex(?1, ?2)", pieces, COUNT(pieces));
 	compare("UTF-16be", "unhex(?1, ?2)", pieces, COUNT(pieces));
 }
