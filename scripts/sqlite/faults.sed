@@ -51,3 +51,7 @@ s/^ *sqlite3VdbeAppendP4(v, pValue, P4_MEM);$/if( pCol->affinity==SQLITE_AFF_REA
 #probe INSERT INTO b VALUES (1, 1); INSERT INTO s VALUES (1, 1), (1, 2);
 #probe SELECT count(*) = 1 FROM a RIGHT JOIN b ON a.x = b.x WHERE (b.x, b.y) IN (SELECT x, y FROM s)
 s/^ *if( pTerm->prereqAll & ~mAll ) continue;$/& if( pTerm->pExpr->op==TK_IN \&\& sqlite3ExprIsVector(pTerm->pExpr->pLeft) ) continue;/
+
+# A negative count of deferred violations fails COMMIT, but sqlite3_db_status() reports no violation for it. A partition
+# would then promise a commit that it cannot make. SQL cannot call that function, so the probe is in library.c.
+s/^ *\*pCurrent = db->nDeferredImmCons>0 || db->nDeferredCons>0;$/& *pCurrent |= db->nDeferredImmCons+db->nDeferredCons!=0;/

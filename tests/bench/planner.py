@@ -82,7 +82,7 @@ def measure_schema(bench, name, steps):
     rng, tables = random.Random(1), SCHEMAS[name]
     queries = [query(rng, tables) for _ in range(50 if bench.args.quick else 600)]
     for is_automatic in False, True:
-        settings = {"replicas": 0, "query": {"auto_analyze": is_automatic, "force_auto_analyze": True}}
+        settings = {"replicas": 0, "query": {"auto_analyze": is_automatic}}
         cluster = Cluster(bench.args.build_dir, os.path.join(bench.work_dir, "planner-%s-%d" % (name, is_automatic)),
                           bench.args.http_port, replicas=0, settings=settings)
         try:

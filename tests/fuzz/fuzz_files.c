@@ -36,7 +36,7 @@
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/common/store/store_verify.h"
 
-static const uint8_t cluster_id[16] = "fuzz-cluster-id!";
+static const uint8_t cluster_id[16] = "fuzz-cluster-id";
 
 /* ---- configuration and token */
 

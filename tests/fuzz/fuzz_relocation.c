@@ -75,7 +75,8 @@ static int stop_unless_ok(void *arg, int count, char **values, char **names)
 	(void)arg;
 	(void)count;
 	(void)names;
-	return strcmp(values[0], "ok");
+	/* A table that is exempt or damaged need not match its index. SQLite counts those entries after all pages. */
+	return strcmp(values[0], "ok") != 0 && strstr(values[0], "wrong # of entries in index") != values[0];
 }
 
 static bool is_sound(const struct memory_file *f)

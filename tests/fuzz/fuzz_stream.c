@@ -21,7 +21,7 @@
 #define LOG_MAX   64u
 #define PIECES_AT 3u /* pages of the record that travels in pieces */
 
-static const uint8_t cluster_id[16] = "fuzz-cluster-id!";
+static const uint8_t cluster_id[16] = "fuzz-cluster-id";
 static struct wire_msg sent, received; /* large */
 
 /* ---- a log in memory */

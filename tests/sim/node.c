@@ -16,7 +16,7 @@
 #include "common/wire/exit_code.h"
 #include "tests/sim/bugs.h"
 
-const uint8_t sim_cluster_id[16] = "simulated-------";
+const uint8_t sim_cluster_id[16] = "simulated------";
 
 enum members_state node_state_in(const struct node *n, const struct members *m)
 {

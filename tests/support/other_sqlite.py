@@ -1,10 +1,22 @@
-"""Runs a cluster with a second, recent SQLite."""
+"""Runs a cluster with another SQLite than that of the build."""
 import os
 import pathlib
 
+from support.harness import build_preloaded
 
-def other_sqlite(ctx):
-    """The variables of a process that uses it. The directory has no other library of that package."""
+
+def other_version(ctx):
+    """The variables of a process whose SQLite has another version number, and prints a REAL with 15 digits."""
+    library = os.path.join(ctx.directory, "other_version.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "other_version.c"), library)
+    return {"LD_PRELOAD": library, "ASAN_OPTIONS": ctx.environment()["ASAN_OPTIONS"] + ":verify_asan_link_order=0"}
+
+
+def plain_sqlite(ctx):
+    """The variables of a process that uses a recent SQLite without our options and edits.
+
+    The directory has no other library of that package.
+    """
     library = pathlib.Path(ctx.source_dir, "build-tools/conda/libsqlite/lib/libsqlite3.so.0")
     if not library.exists():
         ctx.skip("needs a second SQLite, which scripts/run-tests.sh fetches with micromamba")

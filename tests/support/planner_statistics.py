@@ -1,7 +1,5 @@
-"""Turns the master's automatic statistics on, and observes them."""
+"""Observes the master's automatic statistics."""
 from support.snapshots import log_of
-
-FORCED = {"query": {"force_auto_analyze": True}}
 
 
 def statistics_rows(c):
@@ -13,6 +11,6 @@ def covered_tables(c):
     return {table for table, _, _ in statistics_rows(c)}
 
 
-def are_off(c, reason="they can change results"):
+def are_off(c, reason):
     """Whether the master has decided at some time to gather none."""
     return "automatic statistics are off: " + reason in log_of(c, c.master())

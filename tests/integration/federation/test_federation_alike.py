@@ -12,7 +12,6 @@ import sqlite3
 from support.backups import file_in, restore
 from support.federation import address, exact, from_json, knows
 from support.harness import scenario
-from support.other_sqlite import other_sqlite
 
 
 RANDOM = re.compile(r":\d{4,}$")  # what SQLite calls the sixth column of one name, and those behind it
@@ -295,8 +294,7 @@ def a_quoted_alias_follows_a_table_without_a_space(ctx):
 
 
 @scenario(start=False)
-def a_recent_sqlite_compares_texts_with_remote_numbers(ctx):
-    os.environ.update(other_sqlite(ctx))
+def texts_are_compared_with_remote_numbers(ctx):
     p = Pair(ctx)
     p.a_has("CREATE TABLE texts(s TEXT); INSERT INTO texts VALUES ('01'), ('a')")
     p.b_has("CREATE TABLE t(n INT); INSERT INTO t VALUES (1), ('a')")

@@ -123,10 +123,7 @@ def everything_comes_back_exactly(c):
     assert get(c, "/dump").body == script.body == gzip.decompress(get(c, "/db/backup?compress&fmt=SQL&noleader").body)
     assert gzip.decompress(get(c, "/db/backup?compress=true").body) == file.body
     assert contents(c, get(c, "/db/backup?vacuum", replica).body) == expected
-    elsewhere = contents(c, make_file(c, script.body.decode()))
-    if c.query("SELECT sqlite_version()").value != sqlite3.sqlite_version:  # each reads some reals a bit differently
-        elsewhere["anything"] = expected["anything"]
-    assert elsewhere == expected
+    assert contents(c, make_file(c, script.body.decode())) == expected
     for body, path in ((script.body, "/db/load"), (file.body, "/boot")):
         replace(c, nothing)
         assert get(c, "/dump").body == EMPTY_SCRIPT

@@ -1,16 +1,12 @@
-"""Joins in parentheses, as SQLAlchemy writes them for many-to-many relations. A recent SQLite gives them rowids."""
-import os
-
+"""Joins in parentheses, as SQLAlchemy writes them for many-to-many relations. SQLite gives them rowids."""
 from support.group import Group
 from support.harness import scenario
-from support.other_sqlite import other_sqlite
 
 JOIN = "FROM post LEFT JOIN (link JOIN tag ON tag.id = link.tag) ON link.post = post.id"
 
 
 @scenario(start=False)
 def only_a_named_rowid_is_refused(ctx):
-    os.environ.update(other_sqlite(ctx))
     g = Group(ctx)
     g.ok("""CREATE TABLE post(id INTEGER PRIMARY KEY); CREATE TABLE tag(id INTEGER PRIMARY KEY);
             CREATE TABLE link(post INT, tag INT, PRIMARY KEY(post, tag)); ALTER TABLE link PARTITION BY (post);

@@ -9,7 +9,6 @@ from support.buckets import Archive
 from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
-from support.other_sqlite import other_sqlite, restart
 from support.s3_mock import S3Mock
 
 CHECKS = ("PRAGMA integrity_check", "PRAGMA main.QUICK_CHECK(f)", "SELECT * FROM pragma_integrity_check",
@@ -21,7 +20,7 @@ INSERTS = """INSERT INTO f VALUES ('bear {0}'); INSERT INTO "no ""rows"(rowid, x
 
 @scenario(start=False, cases={"cluster": (1,), "group": (2,)})
 def checks_between_writes_pass_in_a(ctx, partitions):
-    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
+    c = ctx.cluster(replicas=0).start()
     Group(ctx, partitions, first=c)
     c.ok(TABLES)
     stream = open_stream(c)
@@ -46,10 +45,9 @@ def stale_external_content_is_the_clients_error(c):
 
 @scenario(start=False)
 def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
-    """The second SQLite prints the REAL with more digits."""
-    other, archive = other_sqlite(ctx), Archive(ctx, S3Mock(ctx))
+    archive = Archive(ctx, S3Mock(ctx))
     c = archive.cluster().start()
-    c.ok("CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES (1 / 7.0), ('bear'); "
+    c.ok("CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES ('bear'); "
          "CREATE TABLE t AS SELECT 'a' AS x; CREATE VIRTUAL TABLE g USING fts4(x, content=t)")
     c.ok("CREATE VIRTUAL TABLE orphan USING fts4(x, content=dropped)")
     archive.back_up(c)
@@ -57,10 +55,9 @@ def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
     path.write_bytes(c.client().request("GET", "/db/backup").body)
     for words in (["archive", "verify", "--data-dir", c.data_dir],
                   ["restore", "--from", path, "--data-dir", archive.directory]):
-        done = subprocess.run([c.supervisor_bin, *words], capture_output=True, text=True,
-                              env={**c.environment(), **other})
+        done = subprocess.run([c.supervisor_bin, *words], capture_output=True, text=True, env=c.environment())
         assert done.returncode == 0 and "'rebuild'" in done.stderr, done
-    assert restart(c, other).client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
+    assert c.client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
     assert c.query("SELECT x FROM f('bear')").rows == [["bear"]]
     assert c.query("PRAGMA integrity_check").rows != [["ok"]]
     c.ok("INSERT INTO f(f) VALUES ('rebuild'); INSERT INTO g(g) VALUES ('rebuild'); DROP TABLE orphan")

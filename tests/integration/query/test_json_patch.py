@@ -1,7 +1,6 @@
 """The limits of json_patch() and jsonb_patch(), whose single calls cannot be interrupted."""
 from support.cluster import Cluster
 from support.harness import Context, scenario
-from support.other_sqlite import other_sqlite, restart
 from support.statements import refused
 
 
@@ -19,7 +18,7 @@ def only_keys_count_towards_the_limit(c: Cluster) -> None:
 
 @scenario(start=False)
 def the_binary_form_has_a_limit_too(ctx: Context) -> None:
-    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
+    c = ctx.cluster(replicas=0).start()
     refused(c, with_object(33000, "length(jsonb_patch(j, j))"), "too large to be merged")
     assert c.query(with_object(4097, "json(jsonb_patch(jsonb(j), j)) = j")).value == 1
     assert c.query(with_object(2000, "json_patch(jsonb(j), jsonb(j)) = j")).value == 1

@@ -8,7 +8,6 @@ from support import schema_changes
 from support.backups import file_in, restored
 from support.harness import scenario
 from support.hrana import open_stream
-from support.other_sqlite import other_sqlite, restart
 from support.sqlite_reference import Reference, difference, of_cluster
 
 SHARED = {"replicas": 2}
@@ -65,8 +64,7 @@ def written_requests():
 
 def compare(c, requests):
     """Gives each request to SQLite, the master and, when it only reads, a replica."""
-    if c.query("SELECT sqlite_version()").value != sqlite3.sqlite_version:
-        c.ctx.skip("Python uses another SQLite than the nodes")
+    assert c.query("SELECT sqlite_version()").value == sqlite3.sqlite_version
     reference = Reference(os.path.join(c.ctx.directory, "reference-%d.db" % len(requests)))
     master, replica = c.client(keep_alive=True), c.client(c.replicas()[0], keep_alive=True)
     found = []
@@ -126,10 +124,9 @@ def counters_belong_to_one_request_among_many(c):
                    "WHERE changed = 1 AND total = 1").value == 240
 
 
-@scenario(start=False, cases={"default": (False,), "recent_sqlite": (True,)})
-def counters_survive_the_savepoints_after_a_full_text_write(ctx, is_recent):
+@scenario(replicas=0)
+def counters_survive_the_savepoints_after_a_full_text_write(c):
     """A savepoint makes the table write its pending terms, which SQLite counts as an INSERT."""
-    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx) if is_recent else {})
     c.ok("CREATE TABLE link(id, changed); CREATE VIRTUAL TABLE fts4 USING fts4(t);"
          "CREATE VIRTUAL TABLE fts5 USING fts5(t)")
     for path in "", "/parallel", "/read-committed":

@@ -2,7 +2,6 @@
 from support.cluster import Cluster
 from support.harness import Context, scenario
 from support.hrana import fails, open_stream
-from support.other_sqlite import other_sqlite, restart
 from support.statements import refused
 
 
@@ -45,8 +44,4 @@ def check_searches_of_inserts(c: Cluster) -> None:
 
 @scenario(start=False)
 def an_insert_does_not_find_its_own_rows(ctx: Context) -> None:
-    c = ctx.cluster(replicas=0)
-    for is_recent in False, True:
-        restart(c, other_sqlite(ctx) if is_recent else {})
-        check_searches_of_inserts(c)
-        c.ok("DROP VIEW nearest; DROP TABLE t; DROP TABLE q; DROP TABLE other")
+    check_searches_of_inserts(ctx.cluster(replicas=0).start())

@@ -1,4 +1,4 @@
-"""What Grizzly adds to SQLite's SQL: newer functions, REGEXP, generate_series, ALTER COLUMN, and listings without the
+"""What Grizzly adds to SQLite's SQL: REGEXP, generate_series, ALTER COLUMN, and listings without the
 cluster's own tables."""
 import time
 
@@ -57,14 +57,13 @@ def newer_functions_give_what_a_new_sqlite_gives(c):
 
 
 @scenario(shared=True, quick=True)
-def newer_sql_works_or_names_its_version(c):
-    minor = int(c.query("SELECT sqlite_version()").value.split(".")[1])
-    for since, sql in ((44, "SELECT group_concat(value ORDER BY -value) FROM generate_series(1, 3)"),
-                       (45, "SELECT json(jsonb('{}'))"), (45, "SELECT json_valid('1', 2)"), (46, "SELECT 1_000"),
-                       (45, "CREATE TABLE j(a DEFAULT (jsonb('1'))); INSERT INTO j DEFAULT VALUES")):
-        answer = c.query(sql)
-        assert answer.ok if minor >= since else "needs SQLite 3.%d or later" % since in answer.message, answer.text
-    assert c.query("SELECT 1 WHERE ORDER BY 1").message == 'near "ORDER": syntax error'
+def the_sql_of_a_current_sqlite_works(c):
+    assert c.query("SELECT group_concat(value ORDER BY -value), json(jsonb('{a:1}')), 1_000, median(value) "
+                   "FROM generate_series(1, 3)").rows == [["3,2,1", '{"a":1}', 1000, 2.0]]
+    c.ok("CREATE TABLE j(a DEFAULT (jsonb('1')), b CHECK (b <> unistr('\\000a'))); INSERT INTO j DEFAULT VALUES")
+    c.ok("ALTER TABLE j ALTER COLUMN a SET NOT NULL; ALTER TABLE j ADD CONSTRAINT small CHECK (b < 5)")
+    refused(c, "INSERT INTO j VALUES (NULL, 1)", "NOT NULL")
+    refused(c, "INSERT INTO j VALUES (1, 5)", "small")
 
 
 @scenario(shared=True, quick=True, long=True)

@@ -1,8 +1,4 @@
-"""Indexes whose entries depend on SQLite's version and the processor's architecture, when these change.
-
-The second SQLite is the one that scripts/run-tests.sh fetches. It rounds 2.675 differently from SQLite 3.40, and
-prints more digits of a REAL than 3.46.
-"""
+"""Indexes whose entries depend on SQLite's version and the processor's architecture, when these change."""
 import os
 import pathlib
 import subprocess
@@ -14,7 +10,7 @@ from support.group import Group
 from support.harness import build_preloaded, scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
-from support.other_sqlite import other_sqlite, restart
+from support.other_sqlite import other_version, restart
 from support.released_data import cluster_in, enter
 from support.releases import last_release
 from support.s3_mock import S3Mock
@@ -53,7 +49,7 @@ def rebuilds(c):
 
 @scenario(start=False, long=True)
 def requests_wait_for_the_rebuild_and_the_feed_continues(ctx):
-    other = other_sqlite(ctx)
+    other = other_version(ctx)
     c = filled(ctx.cluster(replicas=0).start(), 60000 // ctx.slow)
     c.ok("START FEED")
     position = feed.newest(c.client())
@@ -82,17 +78,17 @@ def equal_libraries_cost_no_rebuild_and_no_record(c):
 
 @scenario(start=False, timeout_s=900, long=True)
 def the_last_release_may_write_before_and_in_between(ctx):
-    other, old = other_sqlite(ctx), last_release(ctx)
+    old = last_release(ctx)
     c = filled(restart(ctx.cluster(replicas=0), {}, old))
-    check_reads(restart(c, other))
+    check_reads(restart(c, {}))
     restart(c, {}, old).ok("REINDEX")
-    check_reads(restart(c, other))
+    check_reads(restart(c, {}))
     c.check_integrity()
 
 
 @scenario(start=False, cases={"before": ("before",), "in_between": ("between",)})
 def release_0_3_0_may_have_written(ctx, directory):
-    """That release does not maintain _grizzly_libraries. With the second SQLite, it has run filled() in `before`.
+    """That release does not maintain _grizzly_libraries. With SQLite 3.54, it has run filled() in `before`.
     In `between` it has run REINDEX, after 0.8.0 had run filled() with the SQLite of Debian 12."""
     c = cluster_in(ctx, enter(ctx, "0.3.0-indexes") / directory, replicas=0).start()
     check_reads(c)
@@ -102,7 +98,7 @@ def release_0_3_0_may_have_written(ctx, directory):
 
 @scenario(start=False)
 def backups_are_verified_restored_and_loaded(ctx):
-    other, archive = other_sqlite(ctx), Archive(ctx, S3Mock(ctx))
+    other, archive = other_version(ctx), Archive(ctx, S3Mock(ctx))
     c = filled(archive.cluster().start())
     archive.back_up(c)
     verified = subprocess.run([c.supervisor_bin, "archive", "verify", "--data-dir", c.data_dir], capture_output=True,
@@ -120,13 +116,13 @@ def backups_are_verified_restored_and_loaded(ctx):
 
 @scenario(start=False)
 def optimize_lists_no_system_table(ctx):
-    c = filled(restart(ctx.cluster(replicas=0), other_sqlite(ctx)), 10)
+    c = filled(ctx.cluster(replicas=0).start(), 10)
     assert c.query("PRAGMA optimize(-1)").rows == [['ANALYZE "main"."t"']]
 
 
 @scenario(start=False, long=True)
 def mixed_hosts_are_named_and_read_right_after_a_failover(ctx):
-    other, hosts = other_sqlite(ctx), Hosts(ctx, tls=True)
+    other, hosts = other_version(ctx), Hosts(ctx, tls=True)
     hosts[2].variables = hosts[3].variables = other
     hosts.start()
     hosts.move_master(hosts[1])
@@ -147,7 +143,7 @@ def mixed_hosts_are_named_and_read_right_after_a_failover(ctx):
 
 @scenario(start=False)
 def each_partition_rebuilds_its_own(ctx):
-    other, g = other_sqlite(ctx), Group(ctx)
+    other, g = other_version(ctx), Group(ctx)
     g.ok(TABLE + "; ALTER TABLE t PARTITION BY (id)")
     fill(g)
     for number in (2, 1):
@@ -160,23 +156,20 @@ def each_partition_rebuilds_its_own(ctx):
 
 @scenario(start=False)
 def a_long_write_uses_no_stale_index(ctx):
-    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
+    c = ctx.cluster(replicas=0).start()
     c.ok("CREATE TABLE u(x REAL); CREATE UNIQUE INDEX texts ON u(x || ''); INSERT INTO u VALUES (0.3), (0.1 + 0.2)")
-    if restart(c, {}).query("SELECT (0.1 + 0.2) || ''").value != "0.3":
-        ctx.skip("both SQLite versions print a REAL alike")
+    restart(c, other_version(ctx))
     long_write = "SELECT length(randomblob(2e6)); INSERT INTO u VALUES (5)"  # A large value causes a dry run.
     assert 'index "texts" is stale' in c.query(long_write).must_fail(400, "SQL_ERROR")["message"]
 
 
 @scenario(start=False)
 def a_unique_index_that_cannot_be_rebuilt_fails_only_its_users(ctx):
-    c = filled(restart(ctx.cluster(replicas=0), other_sqlite(ctx)))
+    c = filled(ctx.cluster(replicas=0).start())
     c.ok("CREATE TABLE u(x REAL, n); CREATE UNIQUE INDEX texts ON u(x || '') WHERE n = 1; "
          "CREATE TABLE v(x REAL, g AS (x || '') UNIQUE); "
          "INSERT INTO u VALUES (0.3, 1), (0.1 + 0.2, 1); INSERT INTO v SELECT x FROM u")
-    check_reads(restart(c, {}))
-    if c.query("SELECT (0.1 + 0.2) || ''").value != "0.3":
-        ctx.skip("both SQLite versions print a REAL alike")
+    check_reads(restart(c, other_version(ctx)))
     read = "SELECT count(*) FROM u WHERE x || '' = '0.3' AND n = ?"
     for sql in (read, "INSERT INTO u VALUES (5, ?)"):
         assert 'index "texts" is stale' in c.query(sql, [1]).must_fail(400, "SQL_ERROR")["message"]
@@ -210,15 +203,13 @@ def each_change_of_the_architecture_costs_one_rebuild(c):
 
 @scenario(start=False, no_asan="it preloads a library", cases={
     "a_read": ("SELECT 1",), "a_write": ("INSERT INTO t(x) VALUES (0)",)})
-def an_upgrade_records_the_architecture_and_rebuilds_nothing_for(ctx, sql):
+def an_upgrade_records_the_architecture_for(ctx, sql):
     """0.6.0, the last release that records no architecture, has run filled(c, 10) on Debian 12."""
     c = cluster_in(ctx, enter(ctx, "0.6.0-no-architecture") / "data", replicas=0).start()
-    if c.query("SELECT sqlite_version()").value != "3.40.1":
-        ctx.skip("needs the libraries of Debian 12, because others cause a rebuild")
     c.ok(sql)
     check_reads(c)
-    assert rebuilds(c) == 0
-    assert rebuilds_after_a_write(restart(c, other_architecture(ctx))) == 3
+    assert rebuilds(c) == 3
+    assert rebuilds_after_a_write(restart(c, other_architecture(ctx))) == 6
 
 
 @scenario(start=False, long=True, no_asan="it preloads a library")

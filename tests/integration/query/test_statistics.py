@@ -8,8 +8,8 @@ from support.harness import scenario
 from support.hrana import open_stream
 from support.metrics import metrics
 from support.other_builds import other_build
-from support.other_sqlite import other_sqlite, restart
-from support.planner_statistics import FORCED, are_off, covered_tables, statistics_rows
+from support.other_sqlite import plain_sqlite, restart
+from support.planner_statistics import are_off, covered_tables, statistics_rows
 from support.released_data import cluster_in, enter
 from support.releases import install, start_build
 from support.snapshots import log_of
@@ -44,7 +44,7 @@ def dump(c):
     return c.client().request("GET", "/db/backup?fmt=sql").text
 
 
-@scenario(replicas=1, settings=FORCED, tsan=True)
+@scenario(replicas=1, tsan=True)
 def the_master_gathers_statistics_unnoticed(c):
     c.ok("START FEED")
     c.ok(filled("small", 200) + (TABLE + INDEXES).format("t"))
@@ -66,7 +66,7 @@ def the_master_gathers_statistics_unnoticed(c):
     assert set(stats(c).values()) == {"7 7 1"}
 
 
-@scenario(replicas=0, settings=FORCED)
+@scenario(replicas=0)
 def statistics_spoil_no_plan_of_a_join_or_a_queue(c):
     c.ok("CREATE TABLE few(id INTEGER PRIMARY KEY); INSERT INTO few VALUES (1), (2);" + filled("t"))
     wait_for_plan(c)
@@ -77,7 +77,7 @@ def statistics_spoil_no_plan_of_a_join_or_a_queue(c):
     assert stats(c)["t_ref"].startswith("2500 ")
 
 
-@scenario(replicas=0, settings=FORCED)
+@scenario(replicas=0)
 def all_tables_get_true_sizes_of_at_least_300(c):
     c.ok((TABLE + INDEXES).format("empty") + filled("small", 20) + (TABLE + FILL).format("plain", 1, 5) +
          "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a');" + filled("t"))
@@ -96,31 +96,29 @@ def all_tables_get_true_sizes_of_at_least_300(c):
 
 
 @scenario(start=False)
-def a_recent_sqlite_gets_statistics_until_there_is_a_nocase_index(ctx):
-    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
-    if [int(part) for part in c.query("SELECT sqlite_version()").value.split(".")] < [3, 54, 1]:
-        ctx.skip("needs SQLite 3.54.1")
+def a_sqlite_with_faults_removes_only_the_masters_statistics(ctx):
+    faulty, c = plain_sqlite(ctx), ctx.cluster(replicas=0).start()
     c.ok(filled("optimized", 20) + "PRAGMA optimize;" + filled("analyzed", 20) + "ANALYZE analyzed;" +
-         filled("edited") + filled("t") + "CREATE TABLE names(name COLLATE NOCASE)")
+         filled("edited") + filled("t") + "CREATE TABLE names(name COLLATE NOCASE UNIQUE)")
     wait_for_plan(c)
     c.ok("UPDATE sqlite_stat1 SET stat = '7 7 1' WHERE idx = 'edited_ref'")
     kept = [row for row in statistics_rows(c) if row[0] not in ("t", "names")]
-    c.ok("CREATE INDEX by_name ON names(name)")
-    c.wait(lambda: uses(c, "t_account"), 40, "the removal")
+    restart(c, faulty).wait(lambda: uses(c, "t_account"), 40, "the removal")
     assert statistics_rows(c) == kept and covered_tables(c) == {"analyzed", "edited", "optimized"}
-    c.ok("DROP INDEX by_name")
-    wait_for_plan(c)
+    c.wait(lambda: "[notice faulty_optimizations]" in c.command("status").stdout, 40, "the notice")
+    assert "gives a wrong result for: CREATE TABLE" in log_of(c, "node1")
+    wait_for_plan(restart(c, {}))
 
 
 @scenario(start=False, cases={"replaced": (True,), "removed": (False,)})
-def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
+def padded_statistics_of_an_idle_cluster_are(ctx, is_automatic):
     """0.5.0 has run filled("analyzed", 20), ANALYZE analyzed, filled("small", 20) and filled("t"). Its master has then
-    stored "1048576 2 1" for t_ref. CREATE TABLE names(name COLLATE NOCASE UNIQUE) came last, so that no SQLite gets
-    statistics by default. The schema version was 14."""
+    stored "1048576 2 1" for t_ref. CREATE TABLE names(name COLLATE NOCASE UNIQUE) came last. The schema version was
+    14."""
     c = cluster_in(ctx, enter(ctx, "0.5.0-padded-statistics") / "data", replicas=0)
-    restart(c, {"GRIZZLY_SET_QUERY_FORCE_AUTO_ANALYZE": "true" if is_forced else "false"})
-    c.wait(lambda: stats(c).get("t_ref") == ("2500 2 1" if is_forced else None), 40, "the new master's round")
-    assert covered_tables(c) == ({"analyzed", "names", "small", "t"} if is_forced else {"analyzed"})
+    restart(c, {"GRIZZLY_SET_QUERY_AUTO_ANALYZE": "true" if is_automatic else "false"})
+    c.wait(lambda: stats(c).get("t_ref") == ("2500 2 1" if is_automatic else None), 40, "the new master's round")
+    assert covered_tables(c) == ({"analyzed", "names", "small", "t"} if is_automatic else {"analyzed"})
     assert not [row for row in statistics_rows(c) if row[2].startswith("1048576 ")]
     assert stats(c, "analyzed") == {"analyzed_account": "20 20 1", "analyzed_ref": "20 2 1"}
     assert c.query("PRAGMA schema_version").value == 14
@@ -128,7 +126,7 @@ def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
 
 @scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
 def statistics_wait_while_a_member_runs_an_older_release(ctx):
-    c = start_build(ctx, ctx.build_dir, settings=FORCED)
+    c = start_build(ctx, ctx.build_dir)
     old, (new, other) = c.master(), c.replicas()
     install(c, other_build(ctx, "successor"))
     for words in ("restart", new), ("restart", other), ("switchover", "--to", new):
@@ -140,17 +138,14 @@ def statistics_wait_while_a_member_runs_an_older_release(ctx):
     wait_for_plan(c)
 
 
-@scenario(replicas=0, settings=FORCED)
+@scenario(replicas=0)
 def removed_statistics_raise_a_notice(c):
     def notices():
         return [notice for notice in c.status()["notices"] if notice["code"] == "statistics_missing"]
 
-    c.ok("".join(filled("small%d" % n, 20) for n in range(9)) + filled("t") +
-         "CREATE TABLE names(name COLLATE NOCASE UNIQUE)")  # No SQLite gets statistics by default now.
+    c.ok("".join(filled("small%d" % n, 20) for n in range(9)) + filled("t"))
     wait_for_plan(c)
-    c.config["query"] = dict(c.config["query"], force_auto_analyze=False)
-    c.write_config()
-    restart(c, {})
+    restart(c, plain_sqlite(c.ctx))
     c.wait(lambda: uses(c, "t_account"), 40, "the removal")
     notice, = c.wait(notices, 30, "the notice")
     assert '"t"' in notice["message"] and "PRAGMA optimize" in notice["remedy"]
@@ -191,7 +186,7 @@ def dropped_statistics_leave_the_writer_too(c):
 @scenario(start=False, cases={"cluster": (False,), "group": (True,)}, timeout_s=240, long=True)
 def new_statistics_fail_no_transaction(ctx, is_group):
     """One transaction follows another, and each reads rows whose order depends on the plan."""
-    c = Group(ctx, 2, settings=FORCED)[1] if is_group else ctx.cluster(replicas=0, settings=FORCED).start()
+    c = Group(ctx, 2)[1] if is_group else ctx.cluster(replicas=0).start()
     c.ok("CREATE TABLE log(n)")
     s = open_stream(c)
     for begin in ("DEFERRED", "CONCURRENT", "IMMEDIATE"):
@@ -213,7 +208,7 @@ WAITS = {"commit": (2, ("BEGIN CONCURRENT", FIRST, WRITE, "COMMIT")),
 
 @scenario(start=False, cases=WAITS)
 def statistics_wait_until_a_transaction_has_its_locks(ctx, router, sqls):
-    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, "timeout_ms": 60000, **FORCED["query"]}})
+    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, "timeout_ms": 60000}})
     g.ok("CREATE TABLE k(id INTEGER PRIMARY KEY, n); CREATE TABLE t(account INTEGER, ref, n, PRIMARY KEY (n, account));"
          "CREATE INDEX t_ref ON t(ref, n DESC); CREATE INDEX t_account ON t(account, n);"
          "ALTER TABLE k PARTITION BY (id); ALTER TABLE t PARTITION BY (account)")
@@ -242,10 +237,8 @@ def statistics_wait_until_a_transaction_has_its_locks(ctx, router, sqls):
     g[2].wait(lambda: g.query(first).value == 155, 40, "the new plan")
 
 
-@scenario(start=False, cases={"own_sqlite": (False,), "other_sqlite": (True,)})
-def optimize_gathers_what_is_missing_or_far_off(ctx, is_other):
-    c = restart(ctx.cluster(replicas=0, settings=MANUAL), other_sqlite(ctx) if is_other else {})
-
+@scenario(replicas=0, settings=MANUAL)
+def optimize_gathers_what_is_missing_or_far_off(c):
     def optimize_after(sql, *tables):
         c.ok(sql, timeout_ms=60000)
         assert c.query("PRAGMA optimize(-1)").rows == [['ANALYZE "main"."%s"' % table] for table in tables]
@@ -296,7 +289,7 @@ def analysis_limit_holds_for_its_request_or_stream(c):
 
 @scenario(start=False)
 def each_partition_gathers_its_own(ctx):
-    g = Group(ctx, 2, settings=FORCED)
+    g = Group(ctx, 2)
     g.ok((TABLE + INDEXES).format("t") + "ALTER TABLE t PARTITION BY (id)")
     g.ok(FILL.format("t", 1, 5000), timeout_ms=60000)
     for c in g[1], g[2]:

@@ -16,8 +16,6 @@ def start(ctx):
     library = os.path.join(ctx.directory, "volatile_functions.so")
     build_preloaded(os.path.join(os.path.dirname(__file__), "volatile_functions.c"), library)
     c = ctx.cluster(replicas=0, settings={"sql": {"extensions": [library]}}).start()
-    if not c.query("SELECT has_library_of_headers()").value:
-        ctx.skip("calls are recorded only with the version of SQLite that Grizzly was built for")
     c.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0);
             CREATE TABLE seen(value DEFAULT (ticket(0))); CREATE VIEW v AS SELECT ticket(n) FROM t WHERE id = 1""")
     return c

@@ -35,12 +35,6 @@ static void zeros(sqlite3_context *context, int argc, sqlite3_value **argv)
 	sqlite3_result_zeroblob(context, ++calls);
 }
 
-static void has_library_of_headers(sqlite3_context *context, int argc, sqlite3_value **argv)
-{
-	(void)argc, (void)argv;
-	sqlite3_result_int(context, sqlite3_libversion_number() / 1000 == SQLITE_VERSION_NUMBER / 1000);
-}
-
 int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
 {
 	const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
@@ -49,7 +43,5 @@ int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines
 	SQLITE_EXTENSION_INIT2(api);
 	return sqlite3_create_function(db, "Ticket", 1, flags, NULL, ticket, NULL, NULL) ||
 	       sqlite3_create_function_v2(db, "ticket_of", 1, flags, NULL, ticket_of, NULL, NULL, NULL) ||
-	       sqlite3_create_function(db, "zeros", 0, flags, NULL, zeros, NULL, NULL) ||
-	       sqlite3_create_function(db, "has_library_of_headers", 0, flags, NULL, has_library_of_headers, NULL,
-				       NULL);
+	       sqlite3_create_function(db, "zeros", 0, flags, NULL, zeros, NULL, NULL);
 }

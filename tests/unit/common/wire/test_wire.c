@@ -231,7 +231,7 @@ static void golden_bytes_of_an_ack(void)
 {
 	static const uint8_t golden[] = {
 	    'G', 'z', 'M', '1', WIRE_VERSION,
-	    11,  17,  0, /* magic, version, minor version, type */
+	    12,  17,  0, /* magic, version, minor version, type */
 	    0,   1,   2,   3,   4,
 	    5,   6,   7,   8,   9,
 	    10,  11,  12,  13,  14,

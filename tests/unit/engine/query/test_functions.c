@@ -90,8 +90,9 @@ static bool same_answer(sqlite3_stmt *own, sqlite3_stmt *reference)
 static void compare(const char *encoding, const char *expression, const char *const *pieces, size_t piece_count)
 {
 	sqlite3 *db[2] = {open_db(encoding), open_db(encoding)};
-	/* SQLite 3.54 reads a blob as text of UTF-16 in more functions than before; ours do not. */
-	bool blobs = strcmp(encoding, "UTF-8") == 0 || sqlite3_libversion_number() < 3054000;
+	/* In UTF-16, SQLite's instr() searches beyond its text for a blob of one byte, and its json_patch() refuses a blob
+	 * with JSON in UTF-8. Ours do neither. */
+	bool blobs = strcmp(encoding, "UTF-8") == 0 || (!strstr(expression, "instr") && !strstr(expression, "json_patch"));
 	sqlite3_stmt *stmt[2];
 	struct guard guard = {0};
 	uint32_t seed = SEED, states[2];
@@ -183,7 +184,7 @@ static void test_they_stay_usable_in_schemas(void)
 	struct guard guard = {0};
 
 	CU_ASSERT_EQUAL(sqlite3_db_config(db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL), SQLITE_OK);
-	CU_ASSERT_EQUAL(functions_install_text(db, &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL(functions_install_list(db, functions_text, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(functions_install_list(db, functions_json, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(functions_install_patterns(db, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
@@ -235,7 +236,7 @@ static void test_a_call_is_interrupted_in_its_midst(void)
 	size_t i;
 	int left;
 
-	CU_ASSERT_EQUAL(functions_install_text(db, &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL(functions_install_list(db, functions_text, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(functions_install_patterns(db, &guard), SQLITE_OK);
 	for (i = 0; i < COUNT(cases); i++) {
 		argument = many(cases[i].before, cases[i].count, cases[i].after);

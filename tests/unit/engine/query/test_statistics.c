@@ -4,25 +4,16 @@
 #include "engine/query/statistics/statistics.h"
 #include "tests/unit/unit.h"
 
-#define ACTION(version, ...)                                                                                           \
-	statistics_policy_of(&(struct statistics_facts){.sqlite_version = version, __VA_ARGS__}).action
-#define FORCED .is_enabled = true, .is_forced = true
+#define ACTION(...) statistics_policy_of(&(struct statistics_facts){__VA_ARGS__}).action
 
 UNIT_TEST(statistics_are_gathered_only_where_they_change_no_result)
 {
-	UNIT_EQ(ACTION(3040001, .is_enabled = true), STATISTICS_REMOVE);
-	UNIT_EQ(ACTION(3046001, .is_enabled = false), STATISTICS_REMOVE);
-	UNIT_EQ(ACTION(3054001, .is_enabled = true), STATISTICS_GATHER);
-	UNIT_EQ(ACTION(3054001, .is_enabled = false), STATISTICS_KEEP);
-	UNIT_EQ(ACTION(3054001, .is_enabled = true, .has_nocase_index = true), STATISTICS_REMOVE);
-}
-
-UNIT_TEST(forcing_overrides_neither_the_members_nor_the_library)
-{
-	UNIT_EQ(ACTION(3040001, FORCED, .has_nocase_index = true), STATISTICS_GATHER);
-	UNIT_EQ(ACTION(3040001, FORCED, .members = STATISTICS_MEMBER_UNKNOWN), STATISTICS_KEEP);
-	UNIT_EQ(ACTION(3040001, FORCED, .members = STATISTICS_MEMBER_OLDER), STATISTICS_REMOVE);
-	UNIT_EQ(ACTION(3054001, FORCED, .keeps_optimizations = true), STATISTICS_REMOVE);
+	UNIT_EQ(ACTION(.is_enabled = true), STATISTICS_GATHER);
+	UNIT_EQ(ACTION(.is_enabled = false), STATISTICS_KEEP);
+	UNIT_EQ(ACTION(.is_enabled = true, .members = STATISTICS_MEMBER_UNKNOWN), STATISTICS_KEEP);
+	UNIT_EQ(ACTION(.is_enabled = true, .members = STATISTICS_MEMBER_OLDER), STATISTICS_REMOVE);
+	UNIT_EQ(ACTION(.is_enabled = true, .has_faulty_sqlite = true), STATISTICS_REMOVE);
+	UNIT_EQ(ACTION(.is_enabled = false, .has_faulty_sqlite = true), STATISTICS_REMOVE);
 }
 
 static sqlite3 *open_with_statistics_for_a(enum statistics_run run)

@@ -285,7 +285,7 @@ UNIT_TEST(the_texts_of_a_utf16_database_become_utf8)
 	rig_fini(&r);
 }
 
-UNIT_TEST(a_write_whose_key_is_misreported_is_refused)
+UNIT_TEST(a_key_after_a_virtual_or_a_real_column_is_exact)
 {
 	struct rig r;
 
@@ -293,9 +293,9 @@ UNIT_TEST(a_write_whose_key_is_misreported_is_refused)
 	events_of(&r, "CREATE TABLE v(g AS (1), k PRIMARY KEY, a) WITHOUT ROWID;"
 		      "CREATE TABLE big(r REAL, k INTEGER PRIMARY KEY) WITHOUT ROWID;"
 		      "INSERT INTO big VALUES (1, 9007199254740992), (2, 9007199254740993), (3, 5)");
-	expect_refusal(&r, "INSERT INTO v VALUES (1, 2)", QUERY_FORBIDDEN, "virtual columns must follow");
-	if (sqlite3_libversion_number() < 3047000)
-		expect_refusal(&r, "DELETE FROM big WHERE r = 2", QUERY_FORBIDDEN, "2^53");
+	UNIT_STR_EQ(events_of(&r, "INSERT INTO v VALUES (1, 2); UPDATE v SET k = 3; DELETE FROM v"),
+		    "I(v) U(v) D(v) C()");
+	UNIT_STR_EQ(events_of(&r, "DELETE FROM big WHERE r = 2"), "D(big) C()");
 	UNIT_STR_EQ(events_of(&r, "DELETE FROM big WHERE k = 5"), "D(big) C()");
 	rig_fini(&r);
 }

@@ -1,0 +1,160 @@
+"""Data that the last release has written with Debian's SQLite, and that this release's SQLite would misread."""
+import pathlib
+
+from support.backups import restore
+from support.harness import scenario
+from support.other_sqlite import restart
+from support.planner_statistics import are_off, covered_tables
+from support.releases import install, last_release, start_build
+
+# 0.1 + 0.7 was printed as 0.8, and is now 0.7999999999999999.
+OLD_TOKEN, NEW_TOKEN = "8", "7999999999999999"
+DEFAULTS = """
+CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t(id) VALUES (1), (2), (3), (4);
+ALTER TABLE t ADD COLUMN f TEXT DEFAULT FALSE; ALTER TABLE t ADD COLUMN r REAL DEFAULT 9007199254740993;
+ALTER TABLE t ADD COLUMN plain TEXT DEFAULT 'a';
+CREATE INDEX t_f ON t(f); CREATE INDEX t_r ON t(r); CREATE INDEX t_plain ON t(plain); UPDATE t SET n = 1 WHERE id = 4;
+"""
+ROWS = "VALUES (1, 'bear', 0.1 + 0.7), (2, 'cub', 0.1 + 0.7), (3, 'den', 0.1 + 0.7), (4, 'fur', 0.1 + 0.7)"
+OWN = {"own3": "fts3(name, kg)", "own4": "fts4(name, kg)", "own5": "fts5(name, kg)"}
+EXTERNAL = {"external4": "fts4(name, kg, content=item)", "external5": "fts5(name, kg, content=item, content_rowid=id)"}
+FULL_TEXT = "".join([
+    "CREATE TABLE item(id INTEGER PRIMARY KEY, name, kg REAL); INSERT INTO item %s, (5, 'hidden', 0.1 + 0.7);" % ROWS,
+    *("CREATE VIRTUAL TABLE %s USING %s; INSERT INTO %s(rowid, name, kg) %s;" % (name, module, name, ROWS)
+      for name, module in (OWN | EXTERNAL).items())])
+
+
+def search(c, table, text, **options):
+    return [row for row, in c.query("SELECT rowid FROM %s WHERE %s MATCH ?" % (table, table), [text], **options).rows]
+
+
+def delete_row(c, row):
+    c.ok("".join("DELETE FROM %s WHERE rowid = %d;" % (table, row) for table in OWN | EXTERNAL) +
+         "DELETE FROM item WHERE id = %d" % row)
+
+
+def check_full_text(c, rows, tables=OWN | EXTERNAL, **options):
+    for table in tables:
+        assert [search(c, table, text, **options) for text in (NEW_TOKEN, OLD_TOKEN, "hidden")] == [rows, [], []], table
+
+
+def check_defaults(c, rows, **options):
+    for index, condition in ("t_f", "f = '0'"), ("t_r", "r = 9007199254740992.0"):
+        sql = "SELECT id FROM t INDEXED BY %s WHERE %s ORDER BY +id" % (index, condition)
+        assert c.query(sql, **options).rows == [[row] for row in rows], index
+
+
+def rebuilt(c):
+    lines = "".join(log.read_text() for log in pathlib.Path(c.data_dir, "log").glob("node*.log")).splitlines()
+    return sorted(line.split('"')[1] for line in lines if " rebuilding " in line)
+
+
+def written_by_last_release(ctx, sql):
+    c = restart(ctx.cluster(replicas=0), {}, last_release(ctx))
+    c.ok(sql)
+    return c
+
+
+@scenario(start=False, timeout_s=900, long=True, tsan=True)
+def the_first_statements_after_the_upgrade_are_right(ctx):
+    c = restart(written_by_last_release(ctx, DEFAULTS + FULL_TEXT), {})
+    check_full_text(c, [1, 2, 3, 4])
+    check_defaults(c, [1, 2, 3, 4])
+    delete_row(c, 1)
+    c.ok("DELETE FROM t WHERE id = 1; UPDATE t SET n = 2 WHERE id = 2")
+    check_full_text(restart(c, {}), [2, 3, 4])
+    check_defaults(c, [2, 3, 4])
+    c.check_integrity()
+    assert rebuilt(c) == sorted([*OWN, *EXTERNAL, "t_f", "t_r"])
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def the_last_release_may_become_master_again(ctx):
+    """Each of its deletes leaves a token behind, the last one even in a table without any REAL."""
+    c = start_build(ctx, last_release(ctx))
+    c.ok(DEFAULTS + FULL_TEXT + "CREATE TABLE big(n UNIQUE); INSERT INTO big SELECT * FROM generate_series(1, 3000)")
+    old, (new, other) = c.master(), c.replicas()
+    install(c, ctx.build_dir)
+    assert c.command("restart", new).returncode == 0
+
+    def move_to(node):
+        c.wait_all_up()
+        assert c.command("switchover", "--to", node).returncode == 0
+
+    assert c.ok("SELECT rowid FROM own5('bear')", node=new, consistency="stale")["node"] == new
+    for rows, deleted in ([1, 2, 3, 4], [1]), ([2, 3, 4], [2, 3, 4]):
+        move_to(new)
+        check_full_text(c, rows)
+        check_defaults(c, [1, 2, 3, 4])
+        move_to(old)
+        for row in deleted:
+            delete_row(c, row)
+        c.ok("DELETE FROM item WHERE id = 5; UPDATE t SET n = 5 WHERE id = ?", [deleted[0]])
+    move_to(new)
+    check_full_text(c, [])
+    c.wait(lambda: are_off(c, "a member runs an older release"), 40, "the master's decision")
+    assert covered_tables(c) == set()
+
+    for node in old, other:
+        assert c.command("restart", node).returncode == 0
+    c.wait(lambda: "big" in covered_tables(c), 40, "the statistics")
+    c.wait_converged()
+    for node in old, new, other:
+        check_full_text(c, [], node=node, consistency="stale")
+        check_defaults(c, [1, 2, 3, 4], node=node, consistency="stale")
+    c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def backups_and_dumps_of_the_last_release_are_migrated(ctx):
+    old = written_by_last_release(ctx, DEFAULTS + FULL_TEXT)
+    backup, dump = (old.client().request("GET", path).body for path in ("/db/backup", "/dump"))
+    path = pathlib.Path(ctx.directory, "backup.db")
+    path.write_bytes(backup)
+    c = ctx.cluster(replicas=0)
+    assert restore(c, str(path)).returncode == 0
+    check_full_text(c.start(), [1, 2, 3, 4])
+    check_defaults(c, [1, 2, 3, 4])
+    for loaded, body in (c, backup), (ctx.cluster(replicas=0).start(), dump):
+        assert loaded.client().request("POST", "/db/load", body).status == 200
+        check_full_text(loaded, [1, 2, 3, 4])
+        loaded.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def tables_without_such_numbers_stay_as_they_are(ctx):
+    """The application has indexed other words than the content has. A rebuild would lose them."""
+    c = written_by_last_release(ctx, """
+        CREATE TABLE page(body, short, score); INSERT INTO page VALUES ('<b>', 9.99, 0.1 + 0.7);
+        CREATE VIRTUAL TABLE e5 USING fts5(body, short, score UNINDEXED, content=page);
+        CREATE VIRTUAL TABLE e4 USING fts4(body, short, score, notindexed=score, content=page);
+        CREATE VIRTUAL TABLE bare USING fts5(body, content=''); CREATE VIRTUAL TABLE own USING fts5(body);
+        CREATE TRIGGER feeds AFTER INSERT ON page BEGIN INSERT INTO bare VALUES (new.body); END;
+        CREATE VIRTUAL TABLE orphan USING fts5(body, content=dropped);""" + "".join(
+        "INSERT INTO %s(rowid, body) VALUES (1, 'bold');" % table for table in ("e4", "e5", "bare", "own", "orphan")))
+    restart(c, {}).ok("INSERT INTO page VALUES ('a', 1, 1)")
+    assert [search(c, table, "bold") for table in ("e4", "e5", "bare", "own", "orphan")] == [[1]] * 5
+    assert rebuilt(c) == []
+    assert c.query("SELECT count(*) FROM _grizzly_libraries WHERE error IS NOT NULL").value == 0
+
+
+@scenario(start=False, timeout_s=900, long=True, cases={
+    "content": ("content=''", ""), "a_list_of_its_rows": ("content=item, columnsize=0", ""),
+    "some_of_its_content": ("content=item", "DELETE FROM item WHERE name = 'cub'")})
+def a_problem_names_a_full_text_table_without(ctx, options, change):
+    create = "CREATE VIRTUAL TABLE f USING fts5(kg, %s);" % options
+    c = written_by_last_release(ctx, "CREATE TABLE item(id, name, kg REAL);" + create + """
+        CREATE TRIGGER feeds AFTER INSERT ON item BEGIN INSERT INTO f(rowid, kg) VALUES (new.rowid, new.kg); END;
+        INSERT INTO item %s; %s""" % (ROWS, change))
+
+    def is_named():
+        return any('full-text table "f" is stale' in problem["message"] for problem in c.status()["problems"])
+
+    restart(c, {}).wait(is_named, 30, "the problem")
+    c.ok("INSERT INTO item VALUES (5, 'paw', 0.5)")
+    assert search(c, "f", "5") == [5]
+    c.ok("DROP TABLE f")
+    c.ok(create + "INSERT INTO f(rowid, kg) SELECT rowid, kg FROM item")
+    c.wait(lambda: not is_named(), 30, "the end of the problem")
+    assert search(restart(c, {}), "f", NEW_TOKEN)[0] == 1
+    assert c.query("SELECT count(*) FROM _grizzly_libraries WHERE error IS NOT NULL").value == 0
