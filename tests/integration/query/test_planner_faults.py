@@ -89,12 +89,11 @@ SCRIPTS = {
         SELECT id FROM t WHERE (p, id) IN (VALUES (7, 1), (8, 2)) ORDER BY 1""", [[1], [2]]),
     "the_end_of_a_year": ("SELECT date('2024-12-31 23:59:59.9999')", [["2024-12-31"]]),
 }
-SHARED = {"replicas": 0}
 
 
-@scenario(shared=True, quick=True, cases=SCRIPTS)
+@scenario(replicas=0, cases=SCRIPTS)
 def the_result_is_right_for(c, script, rows):
-    assert c.ok(script)["results"][-1]["rows"] == rows
+    assert c.ok("SELECT 1;" + script)["results"][-1]["rows"] == rows
 
 
 def check_results(rows_of):

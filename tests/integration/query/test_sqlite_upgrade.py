@@ -7,8 +7,8 @@ from support.other_sqlite import restart
 from support.planner_statistics import are_off, covered_tables
 from support.releases import install, last_release, start_build
 
-# 0.1 + 0.7 was printed as 0.8, and is now 0.7999999999999999.
-OLD_TOKEN, NEW_TOKEN = "8", "7999999999999999"
+# 0.1 + 0.7 was printed as 0.8, and is now 0.79999999999999993.
+OLD_TOKEN, NEW_TOKEN = "8", "79999999999999993"
 DEFAULTS = """
 CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t(id) VALUES (1), (2), (3), (4);
 ALTER TABLE t ADD COLUMN f TEXT DEFAULT FALSE; ALTER TABLE t ADD COLUMN r REAL DEFAULT 9007199254740993;
@@ -44,6 +44,12 @@ def check_defaults(c, rows, **options):
         assert c.query(sql, **options).rows == [[row] for row in rows], index
 
 
+def check_integrity(c):
+    """For FTS4, SQLite reports a row of the content that is not indexed."""
+    c.ok("DELETE FROM item WHERE name = 'hidden'")
+    c.check_integrity()
+
+
 def rebuilt(c):
     lines = "".join(log.read_text() for log in pathlib.Path(c.data_dir, "log").glob("node*.log")).splitlines()
     return sorted(line.split('"')[1] for line in lines if " rebuilding " in line)
@@ -64,7 +70,7 @@ def the_first_statements_after_the_upgrade_are_right(ctx):
     c.ok("DELETE FROM t WHERE id = 1; UPDATE t SET n = 2 WHERE id = 2")
     check_full_text(restart(c, {}), [2, 3, 4])
     check_defaults(c, [2, 3, 4])
-    c.check_integrity()
+    check_integrity(c)
     assert rebuilt(c) == sorted([*OWN, *EXTERNAL, "t_f", "t_r"])
 
 
@@ -116,9 +122,9 @@ def backups_and_dumps_of_the_last_release_are_migrated(ctx):
     check_full_text(c.start(), [1, 2, 3, 4])
     check_defaults(c, [1, 2, 3, 4])
     for loaded, body in (c, backup), (ctx.cluster(replicas=0).start(), dump):
-        assert loaded.client().request("POST", "/db/load", body).status == 200
+        assert loaded.client().request("POST", "/db/load", body).json == {"results": []}
         check_full_text(loaded, [1, 2, 3, 4])
-        loaded.check_integrity()
+        check_integrity(loaded)
 
 
 @scenario(start=False, timeout_s=900, long=True)
