@@ -55,3 +55,11 @@ s/^ *if( pTerm->prereqAll & ~mAll ) continue;$/& if( pTerm->pExpr->op==TK_IN \&\
 # A negative count of deferred violations fails COMMIT, but sqlite3_db_status() reports no violation for it. A partition
 # would then promise a commit that it cannot make. SQL cannot call that function, so the probe is in library.c.
 s/^ *\*pCurrent = db->nDeferredImmCons>0 || db->nDeferredCons>0;$/& *pCurrent |= db->nDeferredImmCons+db->nDeferredCons!=0;/
+
+# Every UPDATE computes the STORED columns again, but maintains their indexes only if their inputs are assigned. So it
+# damages such an index after a function has changed its results. sqlite3Update() must count those columns as changed.
+#probe CREATE TABLE t(n, g AS (1) STORED); CREATE INDEX i ON t(g); INSERT INTO t VALUES (0);
+#probe PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, '(1)', '(2)');
+#probe PRAGMA writable_schema = RESET; UPDATE t SET n = 1;
+#probe SELECT integrity_check = 'ok' FROM pragma_integrity_check
+s/^\( *if( \)\(sqlite3ExprReferencesUpdatedColumn(\)$/\1(pTab->aCol[i].colFlags \& COLFLAG_STORED) || \2/

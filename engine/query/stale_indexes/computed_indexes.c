@@ -13,7 +13,7 @@
 #include "engine/query/stale_indexes/column_defaults.h"
 
 #define CID_EXPRESSION (-2) /* in PRAGMA index_info */
-#define HIDDEN_VIRTUAL 2    /* in PRAGMA table_xinfo */
+#define HIDDEN_VIRTUAL 2    /* in PRAGMA table_xinfo; a STORED column has 3 */
 
 #define FULL_TEXT_LIBRARIES "REAL as text of 17 digits"
 
@@ -31,7 +31,7 @@ static bool is_computed_column(sqlite3 *db, struct sql_cursor *index, int64_t ci
 
 	while (!found && sql_next(&columns))
 		found = sql_int(&columns, 0) == cid &&
-			(sql_int(&columns, 6) == HIDDEN_VIRTUAL ||
+			(sql_int(&columns, 6) >= HIDDEN_VIRTUAL ||
 			 (may_be_added &&
 			  !column_default_is_stable(sql_text(&columns, 4), sql_affinity(sql_text(&columns, 2)))));
 	return sql_check(index, sql_close(&columns)) && found;

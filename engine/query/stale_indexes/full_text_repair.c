@@ -15,14 +15,18 @@ struct repair {
 	int rc;
 };
 
-/* ---- finding REALs */
+/* ---- finding the values */
 
-/* Continues a condition with: this column has a REAL whose text has changed. */
-static void put_test(sqlite3_str *condition, const char *column)
+/* Continues a condition with: this column has a value whose tokens have changed. */
+static void put_test(const struct repair *r, sqlite3_str *condition, const char *column)
 {
+	const struct sql_lexer arguments = r->module.arguments;
+
 	sqlite3_str_appendf(condition,
 			    " OR typeof(\"%w\") = 'real' AND CAST(\"%w\" AS TEXT) <> printf('%%!.15g', \"%w\")", column,
 			    column, column);
+	if (sql_has_word(arguments.p, arguments.end, "trigram"))
+		sqlite3_str_appendf(condition, " OR instr(\"%w\", char(0))", column);
 }
 
 /* Frees the condition. */
@@ -50,7 +54,7 @@ static bool is_indexed(const struct sql_module *m, const char *column)
 }
 
 /* content: the table or view that has the external content; NULL: the full-text table stores its own. */
-static bool indexes_reals(struct repair *r, const char *content)
+static bool indexes_changed_values(struct repair *r, const char *content)
 {
 	struct sql_cursor columns =
 	    sql_open(r->db,
@@ -63,7 +67,7 @@ static bool indexes_reals(struct repair *r, const char *content)
 	while (sql_next(&columns)) {
 		if (!is_indexed(&r->module, sql_text(&columns, 0)))
 			continue;
-		put_test(condition, sql_text(&columns, 0));
+		put_test(r, condition, sql_text(&columns, 0));
 		is_declared |= sql_affinity(sql_text(&columns, 1)) == SQL_AFFINITY_REAL;
 	}
 	r->rc = sql_close(&columns);
@@ -71,7 +75,7 @@ static bool indexes_reals(struct repair *r, const char *content)
 }
 
 /* A contentless table does not tell what it has indexed. Only the columns that its triggers name are known. */
-static bool triggers_pass_reals(struct repair *r)
+static bool triggers_pass_changed_values(struct repair *r)
 {
 	struct sql_cursor q = sql_open(r->db,
 				       "SELECT t.sql, t.tbl_name, c.name FROM main.sqlite_schema t, "
@@ -84,7 +88,7 @@ static bool triggers_pass_reals(struct repair *r)
 		sqlite3_str *condition = sqlite3_str_new(r->db);
 
 		if (sql_has_name(sql_text(&q, 0), r->table) && sql_has_name(sql_text(&q, 0), sql_text(&q, 2)))
-			put_test(condition, sql_text(&q, 2));
+			put_test(r, condition, sql_text(&q, 2));
 		found = has_row(r, sql_text(&q, 1), condition);
 	}
 	sql_check(&q, r->rc);
@@ -107,7 +111,7 @@ static int rebuild(const struct repair *r)
 
 static void repair_own_content(struct repair *r)
 {
-	if (!r->is_mixed && !indexes_reals(r, NULL))
+	if (!r->is_mixed && !indexes_changed_values(r, NULL))
 		return;
 	r->rc = run_command(r, "integrity-check");
 	if ((r->rc & 0xFF) == SQLITE_CORRUPT)
@@ -120,14 +124,14 @@ static const char *repair_external_content(struct repair *r, const char *content
 	struct sql_cursor q;
 	char *others;
 
-	if (!indexes_reals(r, content))
+	if (!indexes_changed_values(r, content))
 		return NULL;
 	if (!sql_query_int(r->db, &r->rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '%q_docsize'", r->table))
-		return "it has indexed REAL values by their former text, and does not record which rows";
+		return "an older SQLite has indexed its values, and it does not record which rows";
 	if (sql_query_int(r->db, &r->rc,
 			  "SELECT 1 FROM main.\"%w_docsize\" WHERE rowid NOT IN (SELECT +rowid FROM main.\"%w\")",
 			  r->table, r->table))
-		return "it has indexed REAL values by their former text, and rows that its content lacks";
+		return "an older SQLite has indexed its values, and its content lacks rows";
 	others = sql_query_text(r->db, &r->rc,
 				"SELECT json_group_array(rowid) FROM main.\"%w\" "
 				"WHERE +rowid NOT IN (SELECT rowid FROM main.\"%w_docsize\")",
@@ -156,8 +160,8 @@ static const char *repair(struct repair *r)
 	else if (r->module.content.kind != SQL_TOKEN_END && (content = sql_token_name(&r->module.content)) == NULL)
 		r->rc = SQLITE_NOMEM;
 	else if (content == NULL || content[0] == '\0')
-		obstacle = triggers_pass_reals(r)
-			       ? "it has indexed REAL values by their former text, and has no content"
+		obstacle = triggers_pass_changed_values(r)
+			       ? "an older SQLite has indexed its values, and it has no content"
 			       : NULL;
 	else if (sql_exec(r->db, "SELECT * FROM main.\"%w\" LIMIT 1", r->table) != SQLITE_ERROR)
 		obstacle = repair_external_content(r, content);

@@ -2,7 +2,8 @@
  * full_text_repair.h - corrects a full-text index that an older SQLite may have written.
  *
  * A full-text table indexes a REAL by its text. That had 15 digits before SQLite 3.52, and now has up to 17. A search
- * then misses such a row, and deleting the row leaves its old tokens behind.
+ * then misses such a row, and deleting the row leaves its old tokens behind. Likewise, the trigram
+ * tokenizer used to stop at a NUL.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_FULL_TEXT_REPAIR_H
 #define GRIZZLY_ENGINE_QUERY_STALE_INDEXES_FULL_TEXT_REPAIR_H

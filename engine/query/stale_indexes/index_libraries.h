@@ -1,7 +1,7 @@
 /*
  * index_libraries.h - records which libraries have computed the entries of each index.
  *
- * A computed index is a partial index, or an index on an expression, on a virtual generated column, or on a column
+ * A computed index is a partial index, or an index on an expression, on a generated column, or on a column
  * with certain defaults (column_defaults.h). Its entries depend on results that change between library versions, such
  * as round(2.675, 2). Such an index is stale for a node with other versions, which must not use it (stale_indexes.h).
  *
@@ -15,7 +15,8 @@
  * If it is not computed, it loses that row once it is right.
  *
  * A full-text table has a row too, which says how its REALs were spelled (full_text_repair.h). A master of release 0.8.0
- * deletes that row, and those of indexes on defaults. So the next master checks whatever has no row.
+ * deletes that row, and those of indexes on defaults and STORED columns. So the next master checks
+ * whatever has no row.
  *
  * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
  * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. Masters up to 0.6.0

@@ -2,6 +2,7 @@
 import pathlib
 
 from support.backups import restore
+from support.group import Group
 from support.harness import scenario
 from support.other_sqlite import restart
 from support.planner_statistics import are_off, covered_tables
@@ -125,6 +126,46 @@ def backups_and_dumps_of_the_last_release_are_migrated(ctx):
         assert loaded.client().request("POST", "/db/load", body).json == {"results": []}
         check_full_text(loaded, [1, 2, 3, 4])
         check_integrity(loaded)
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def stored_columns_keep_their_indexes_right_with_either_master(ctx):
+    """Each UPDATE computes g again, with another result than the other release had."""
+    def check(*texts):
+        assert c.query("SELECT g FROM s INDEXED BY s_g ORDER BY g").rows == [[text] for text in texts]
+        c.check_integrity()
+
+    c = written_by_last_release(ctx, """CREATE TABLE s(id INTEGER PRIMARY KEY, x REAL, n, g TEXT AS (x * 3) STORED);
+                                        CREATE INDEX s_g ON s(g); INSERT INTO s(x) VALUES (1.1), (1.1)""")
+    restart(c, {}).ok("UPDATE s SET n = 1 WHERE id = 1")
+    check("3.3", "3.3000000000000003")
+    restart(c, {}, last_release(ctx)).ok("UPDATE s SET n = 2")
+    restart(c, {})
+    check("3.3", "3.3")
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def trigrams_after_a_nul_are_found(ctx):
+    c = written_by_last_release(ctx, "CREATE VIRTUAL TABLE f USING fts5(x, tokenize='trigram');"
+                                     "INSERT INTO f VALUES ('bear' || char(0) || 'cub')")
+    assert search(restart(c, {}), "f", "cub") == [1]
+    c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def rows_that_now_violate_a_check_are_kept_and_move(ctx):
+    """A blob was LIKE nothing. The REAL that became a key stays the text that it was."""
+    old = written_by_last_release(ctx, """
+        CREATE TABLE k(key TEXT PRIMARY KEY, b CHECK (b NOT LIKE 'a'), n) WITHOUT ROWID;
+        INSERT INTO k SELECT value * 1.1, x'61', 0 FROM generate_series(1, 50)""")
+    c = restart(old, {})
+    assert c.client().request("POST", "/db/load", c.client().request("GET", "/db/backup").body).json == {"results": []}
+    g = Group(ctx, 1, first=c)
+    g.ok("ALTER TABLE k PARTITION BY (key); VACUUM")
+    g.add(*g.start_empty())
+    g.rebalance()
+    assert g.ok("UPDATE k SET n = 1 WHERE key = '3.3'")["rows_affected"] == 1
+    assert g.query("SELECT count(*) FROM k").value == 50
 
 
 @scenario(start=False, timeout_s=900, long=True)
