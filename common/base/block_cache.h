@@ -1,8 +1,8 @@
 /*
  * block_cache.h - SQLite's allocator: malloc(), with a small cache of freed blocks in each thread.
  *
- * A statement allocates the same cursors, registers and pages whenever it runs. Debian builds SQLite without its
- * lookaside allocator, and glibc caches only blocks of up to 1 KiB. Allocators have no context argument, so the cache
+ * A statement allocates the same cursors, registers and pages whenever it runs. SQLite's lookaside allocator
+ * and glibc cache only blocks of up to about 1 KiB. Allocators have no context argument, so the cache
  * is thread-local. Any thread may free a block. Blocks are aligned to 8 bytes, as SQLite requires.
  */
 #ifndef GRIZZLY_COMMON_BASE_BLOCK_CACHE_H
