@@ -302,7 +302,7 @@ static bool reuse_ids(struct rewrite *r)
 {
 	struct rd old = r->reader->old_ids;
 
-	if (old.left == 0 || r->form.conflict == WRITE_OR_REPLACE)
+	if (old.left == 0)
 		return false;
 	for (struct selected_row *row = r->selected.rows; row < r->selected.rows + r->selected.count; row++) {
 		if (!row->needs_id)
@@ -322,6 +322,15 @@ static bool generate_ids(struct rewrite *r, const struct insert *in)
 		if (r->selected.rows[i].needs_id)
 			buf_put_u64le(r->reader->new_ids, (uint64_t)r->selected.rows[i].id);
 	return true;
+}
+
+/* A client may have chosen an id that is a key. Any other can only belong to the row of an earlier replay, which REPLACE
+ * would overwrite. The first run needs the guard too, because a statement's seed depends on its position. */
+static bool may_meet_generated_ids(const struct rewrite *r, const struct insert *in)
+{
+	if (id_is_key(r))
+		return in->id_counts[in->generator] > 0;
+	return r->form.conflict == WRITE_OR_REPLACE && r->reader->new_ids != NULL && r->reader->new_ids->len > 0;
 }
 
 static unsigned choose_generator(const struct rewrite *r)
@@ -352,7 +361,7 @@ static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
 /* ---- guards: SELECTs that run under the INSERT's locks, and fail if it must not have its ids */
 
 enum guard_kind {
-	GUARD_GENERATED, /* a client has chosen a generated key before it was locked, so the router begins again */
+	GUARD_GENERATED, /* another row has got a generated id before it was locked, so the router begins again */
 	GUARD_EXISTING,  /* an upsert would make a new row with a chosen id */
 	GUARD_IMPORTED,  /* the partition has an id that the INSERT gives to another one */
 	GUARD_MOVED,     /* no old copy of a moving row has the id, which OR IGNORE would take for a duplicate */
@@ -395,10 +404,10 @@ static bool guard_partition(struct rewrite *r, enum guard_kind kind, unsigned pa
 		if (row->needs_id != (kind == GUARD_GENERATED) ||
 		    (row->partition != partition) != (kind == GUARD_IMPORTED))
 			continue;
-		if (row->needs_id)
-			row->hash = key_hash(&v);
-		else
+		if (!row->needs_id)
 			v = selection_value(&r->selected, row->values, r->id);
+		else if (id_is_key(r))
+			row->hash = key_hash(&v);
 		ids.failed |= !claim_add_key(&claim, row->hash);
 		buf_put_u8(&ids, TYPED_ROWS_ROW);
 		typed_value_put(&ids, &v);
@@ -473,7 +482,7 @@ static bool complete_rows(struct rewrite *r)
 
 	ok = find_replaced_nulls(r, &in) && describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
 	     (r->table->id == NULL || generate_ids(r, &in)) &&
-	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
+	     (!may_meet_generated_ids(r, &in) || guard_ids(r, GUARD_GENERATED)) &&
 	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) && (!in.chooses_ids || skip_chosen_ids(r, &in)) &&
 	     (!in.chooses_ids || !catalog_is_moving(r->catalog) || guard_ids(r, GUARD_MOVED)) &&
 	     (!r->imports_ids || check_ids_before(r));

@@ -7,7 +7,7 @@ from support.driver import connect, grizzlydb, raises, rows
 from support.driver_load import DriverLoad, count_errors
 from support.group import Group
 from support.harness import scenario
-from support.hrana import fails, open_stream
+from support.hrana import execute, fails, open_stream, rows_of
 from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, NEXT_JOB, TABLES, begin, cancel_all,
                                   check_head_start_for_locks, commit_fails, kill_master, lock_briefly, take)
 
@@ -156,6 +156,35 @@ def keys_times_and_random_values_stay_the_same(ctx, router, victim):
     told["note"] += others
     assert {table: rows(db, "SELECT * FROM %s ORDER BY id" % table) for table in told} == {
         table: sorted(found) for table, found in told.items()}
+
+
+REPLACES = {"key": ("customer", "DEFAULT VALUES"), "other_column": ("sale", "(customer) VALUES (1), (2), (3), (4)")}
+
+
+@scenario(start=False, cases=REPLACES)
+def a_replace_gets_its_ids_again(ctx, table, values):
+    g = start(ctx)
+    g.ok(ORDERS)
+    db = begin(g[1])
+    told = rows(db, "REPLACE INTO %s %s RETURNING *" % (table, values))
+    kill_master(g[1])
+    db.commit()
+    assert rows(db, "SELECT * FROM %s ORDER BY id" % table) == sorted(told)
+
+
+@scenario(start=False, cases=REPLACES)
+def a_replace_does_not_overwrite_the_rows_of_an_earlier_replay(ctx, table, values):
+    g = start(ctx)
+    g.ok(ORDERS)
+    request, replay, told = execute("REPLACE INTO %s %s RETURNING id" % (table, values)), True, []
+    for _ in range(2):
+        request["stmt"]["replay"] = replay
+        stream = parallel(g[1]).run("BEGIN")
+        result = stream.ask(request)["result"]
+        stream.run("COMMIT")
+        replay = result["replay"]
+        told += rows_of(result)
+    assert stream.rows("SELECT id FROM %s ORDER BY id" % table) == sorted(told)
 
 
 @scenario(start=False)
