@@ -27,8 +27,9 @@ s/^\( *CollSeq \*pRet = \)\(sqlite3ExprCompareCollSeq(pParse, pX);\)$/\1pX->op==
 s/^\( *if( \)\(affRight!=0 && affRight!=affLeft\) ){$/\1(\2) || (sqlite3ExprCompareCollSeq(pParse, pOrTerm->pExpr) ?: db->pDfltColl)!=sqlite3ExprNNCollSeq(pParse, pOrTerm->pExpr->pLeft) ){/
 
 # NOT IN looks for NULLs at the start of an index, but a descending one has them at its end. sqlite3FindInIndex() must
-# skip such an index when NULLs matter.
-#probe CREATE TABLE t(x, y); CREATE INDEX i ON t(x DESC, y DESC); INSERT INTO t VALUES (1, 1), (NULL, 5);
+# skip such an index when NULLs matter. 3.53.4 is wrong for a single value, and 3.54.1 for a row value whose match is
+# not the last entry.
+#probe CREATE TABLE t(x, y); CREATE INDEX i ON t(x DESC, y DESC); INSERT INTO t VALUES (1, 1), (NULL, 5), (NULL, 1);
 #probe SELECT (5 NOT IN (SELECT x FROM t)) IS NULL AND ((5, 5) NOT IN (SELECT x, y FROM t)) IS NULL
 s/^ *if( pIdx->nColumn<nExpr ) continue;$/& if( prRhsHasNull \&\& memchr(pIdx->aSortOrder, 1, nExpr) ) continue;/
 
