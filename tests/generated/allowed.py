@@ -1,9 +1,10 @@
 """The refusals and differences that the manual states. Each is allowed only under the manual's conditions."""
 import re
 
+from generated import generated_keys
 from generated.application import SECRET_TABLE
 from generated.calls import LOG
-from generated.case import AUTOCOMMIT, REMOTE_PLACES, REQUEST, TRANSACTION
+from generated.case import REMOTE_PLACES, REQUEST, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE
 
 GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
@@ -56,12 +57,11 @@ def abort(case, script, error):
     has_other_clusters = case.schema.home == GROUP or case.schema.places_of(script.tables) & REMOTE_PLACES
     selects_elsewhere = has_other_clusters and any(" SELECT " in s.template for s in script.statements)
     lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_elsewhere)
-    tables = {table.name for table in case.schema.tables_behind(script.tables)}
-    has_partial_index = any(d.name[0] == "i" and " WHERE " in d.statement.template and d.tables <= tables
-                            for d in case.schema.definitions)
+    # group-differences.md. Such ids ascend in commit order, so a replay cannot have the old ones.
+    has_ids_under_key_locks = not case.schema.has_group_claims and PARTITIONED in case.schema.places_of(
+        script.written_tables & {generated_keys.TABLE})
     return first_match(error, {
-        "SQLite's error for OR with a partial index": ("query planner error", has_partial_index and
-                                                       script.form != AUTOCOMMIT),
+        "a replay with other ids, under key locks": ("another result", script.kill_before and has_ids_under_key_locks),
         "a replay with other random values": ("another result|lock_lost", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })

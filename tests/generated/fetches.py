@@ -10,10 +10,10 @@ from generated import reference
 from generated.application import Application, Layout
 from generated.case import QUERY, REQUEST, Script
 from generated.drawing import FederatedDrawing
+from generated.reference import ORDINARY
 from generated.schema import CLUSTER, LOCAL, REMOTE
 from generated.sites import SETTINGS, Site
 from generated.spelling import LITERALS
-from generated.sqlite_faults import ORDINARY
 from support import federation, releases
 
 LAYOUTS = Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 300), Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 300)

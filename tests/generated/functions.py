@@ -1,12 +1,6 @@
 """Some of Grizzly's own functions, and those of extension.c, for plain SQLite. They know only the grammar's values."""
-import datetime
 import hashlib
 import re
-import sqlite3
-
-
-def unixepoch(text, _subsec):
-    return datetime.datetime.fromisoformat(text + "+00:00").timestamp()
 
 
 def compare_folded(one, other):
@@ -23,9 +17,6 @@ def install(db, has_extension):
     add_function(db, "reverse", 1, lambda text: text[::-1])
     add_function(db, "regexp", 2, lambda pattern, text: bool(re.search(pattern, text)))
     add_function(db, "bitxor", 2, lambda one, other: one ^ other)
-    if sqlite3.sqlite_version_info < (3, 43):
-        add_function(db, "unixepoch", 2, unixepoch)
-        add_function(db, "octet_length", 1, lambda text: len(text.encode()))
     if has_extension:
         for collation, function in ("NOCASE", "lower"), ("FOLDED", "fold"):
             db.create_collation(collation, compare_folded)

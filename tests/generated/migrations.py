@@ -11,11 +11,11 @@ NAMES = ("Émile", "émile", "emile", "Ève", "zoé", "Zoë")
 TIMES = ("2026-05-01 10:00:00", "2026-05-01 10:00:00.250", "2019-12-31 23:59:59.500")
 BASE_COLUMNS = "id", "p", "n", "s", "t"
 ADDED_COLUMNS = "c0", "c1", "c2"
-# Older rows do not store the default, and the column's affinity must apply to it. With TEXT DEFAULT FALSE,
-# SQLite 3.40 itself makes indexes wrong.
+# Older rows do not store the default, and the column's affinity must apply to it.
 ADDED_TYPES = ("INT DEFAULT FALSE", "TEXT DEFAULT 7", "TEXT DEFAULT 1.0", "REAL DEFAULT 2", "INT DEFAULT '2'",
                "NUMERIC DEFAULT '2.0'", "DEFAULT 1.0", "TEXT COLLATE NOCASE DEFAULT 'É'", "REAL DEFAULT TRUE", "BLOB",
-               "INT CHECK (bitxor(p, 1) <> 8)", "AS (octet_length(s))")
+               "INT CHECK (bitxor(p, 1) <> 8)", "AS (octet_length(s))", "TEXT DEFAULT FALSE",
+               "REAL DEFAULT 9007199254740993")
 ADDED_VALUES = (None, 0, 2, 2.5, "2", "é", "É")
 KEYS = ("p", "n", "s", "s", "t", "s COLLATE NOCASE", "s COLLATE BINARY")
 EXPRESSIONS = ("lower(s)", "md5(s)", "reverse(s) COLLATE NOCASE", "unixepoch(t, 'subsec')", "bitxor(p, n)")

@@ -10,26 +10,22 @@ from generated.case import REQUEST, TRANSACTION
 from generated.statement import Outcome
 
 SQLITE_TESTCTRL_OPTIMIZATIONS = 15
-FAULTY_OPTIMIZATIONS = 0x510a0350
+FAULTY_OPTIMIZATIONS = 0x510a0300  # those of common/sql/optimizations.c
+DISTINCT_OPTIMIZATIONS = 0x50  # The nodes use them, so the reference must not.
 STEPS_MAX = 100000
 ROWS_MAX = 500
 LIBRARY = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
 ENTRY_POINT = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p)
 
 Image = collections.namedtuple("Image", "pages has_extension")
-# How SQLite plans: the optimizations that are off, further PRAGMAs, and whether LIKE may search an index.
-Planner = collections.namedtuple("Planner", "off pragmas like_searches", defaults=[True])
-SIMPLE = Planner(FAULTY_OPTIMIZATIONS, "PRAGMA automatic_index = OFF")
+# How SQLite plans: the optimizations that are off, and further PRAGMAs.
+Planner = collections.namedtuple("Planner", "off pragmas")
+SIMPLE = Planner(FAULTY_OPTIMIZATIONS | DISTINCT_OPTIMIZATIONS, "PRAGMA automatic_index = OFF")
+ORDINARY = Planner(FAULTY_OPTIMIZATIONS, "")  # as a node plans
 
 
 class TooExpensive(Exception):
     """Its argument is the statement."""
-
-
-def like(pattern, text):
-    """SQLite's LIKE as a function of the application, for which the planner uses no index."""
-    with contextlib.closing(sqlite3.connect(":memory:")) as db:
-        return db.execute("SELECT like(?, ?)", (pattern, text)).fetchone()[0]
 
 
 def connect(image=Image(None, False), planner=SIMPLE):
@@ -43,8 +39,6 @@ def connect(image=Image(None, False), planner=SIMPLE):
     finally:
         LIBRARY.sqlite3_cancel_auto_extension(on_open)
     functions.install(db, image.has_extension)
-    if not planner.like_searches:
-        db.create_function("like", 2, like, deterministic=True)
     if image.pages:
         db.deserialize(image.pages)
     db.executescript("PRAGMA foreign_keys = ON; PRAGMA temp_store = MEMORY;" + planner.pragmas)

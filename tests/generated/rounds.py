@@ -21,14 +21,15 @@ FEDERATED = "statements with a remote table"
 ADOPTED, FEED_ROUNDS = "adopted writes", "rounds with adopted writes and the feed"
 
 
-def draw_application(seed, layouts=LAYOUTS):
+def draw_application(seed, layouts=LAYOUTS, needs_statistics=False):
     rng, layout = random.Random(seed), layouts[seed % len(layouts)]
     cycle = seed // len(layouts) % 4  # Each layout soon meets the statistics and the feed.
     surroundings = {"has_feed": cycle == 1 or rng.random() < 0.15, "has_long_writes": seed % 7 in (0, 2, 4),
                     "has_group_claims": layout.home != GROUP or rng.random() < 0.7}
     if layout in MIGRATION_LAYOUTS:
         return MigratedApplication(rng, layout, has_extension=seed % 3 > 0, **surroundings)
-    return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
+    has_statistics = cycle == 0 or rng.random() < 0.1 or needs_statistics  # The seed draws the same either way.
+    return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=has_statistics,
                        has_outer_keys=cycle % 2 == 1, **surroundings)
 
 
@@ -94,6 +95,7 @@ class Rounds:
         for executed in self.checker.executed:
             self.coverage.add(case, executed)
             self.counts["statements"] += len(executed.outcomes)
+            self.counts["statements with statistics"] += len(executed.outcomes) * case.schema.has_statistics
             self.counts[FEDERATED] += sum(not statement.tables.isdisjoint(self.checker.prefixes)
                                           for statement in executed.script.statements)
             self.counts["statements with rows or changes"] += sum(bool(o.rows or o.changes) for o in executed.outcomes)

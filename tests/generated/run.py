@@ -74,7 +74,7 @@ def run(ctx, options):
                                     itertools.count(options.seed))
     for seed in seeds:
         try:
-            for script in rounds.run(seed, draw_application(seed, layouts), drawing):
+            for script in rounds.run(seed, draw_application(seed, layouts, options.statistics), drawing):
                 print(script + "\n", flush=True)
         except BaseException:
             print("%s\nstopped in the round of seed %d" % (rounds.summary(), seed))
@@ -98,6 +98,8 @@ def main():
                       help="write to a group during so many moves instead; with at least 250 writes for each")
     mode.add_argument("--beside", metavar="REVISION",
                       help="compare the rows and requests of federated reads with those of that commit instead")
+    parser.add_argument("--statistics", action="store_true",
+                        help="give every round statistics, unless its schema changes; otherwise a third have them")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()

@@ -48,8 +48,9 @@ class Site:
         self.group = Group(ctx, partitions, settings=SETTINGS | (settings or {}), first=self.first)
         self.clusters = self.group.clusters
         self.admin = self.first.client()
-        if self.admin.query("SELECT sqlite_version()").value != sqlite3.sqlite_version:
-            ctx.skip("Python has another SQLite than the nodes; choose theirs with LD_LIBRARY_PATH")
+        if not first:  # A given cluster may run another release, with that release's SQLite.
+            version = self.admin.query("SELECT sqlite_version()").value
+            assert version == sqlite3.sqlite_version, "Python has another SQLite than the nodes"
 
     def run(self, sqls):
         """Returns the rows of each statement."""
@@ -164,7 +165,7 @@ class Sites(dict):
         site.run(part.analyze())
 
     def statistics(self, schema):
-        """SQL that gives plain SQLite the statistics by which a listed fault may be exposed."""
+        """SQL that gives plain SQLite the statistics of the nodes."""
         return schema.analyze()
 
     def contents(self, sites):
