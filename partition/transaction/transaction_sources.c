@@ -95,6 +95,9 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 				       .last_rowid = origin->s.last_rowid,
 				       .changes = origin->s.changes,
 				       .total_changes = origin->s.total_changes};
+	/* A replay value has only one rowid, which is for the first INSERT that the source makes. */
+	if (e == origin + 1 && e->s.may_reserve)
+		e->s.first_rowid = origin->s.first_rowid;
 	/* One partition's result stands for all, also in the counters. */
 	if (s->is_everywhere && !is_first)
 		e->s.wants_result = false;

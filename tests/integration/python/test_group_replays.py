@@ -158,6 +158,17 @@ def keys_times_and_random_values_stay_the_same(ctx, router, victim):
         table: sorted(found) for table, found in told.items()}
 
 
+@scenario(start=False, cases={"own": (1,), "of_the_router": (2,)})
+def rows_from_other_partitions_get_their_keys_again(ctx, router):
+    g = start(ctx)
+    g.ok(ORDERS + "; INSERT INTO customer SELECT value FROM generate_series(1, 8)")
+    db = begin(g[router], "INSERT INTO note(code) SELECT id FROM customer ORDER BY id")
+    told = rows(db, "SELECT * FROM note ORDER BY id")
+    kill_master(g[router])
+    db.commit()
+    assert len(told) == 8 and rows(db, "SELECT * FROM note ORDER BY id") == told
+
+
 REPLACES = {"key": ("customer", "DEFAULT VALUES"), "other_column": ("sale", "(customer) VALUES (1), (2), (3), (4)")}
 
 
