@@ -27,20 +27,18 @@ void writer_take_over(struct writer *w)
 {
 	char former[INDEX_MASTER_MAX], master[INDEX_MASTER_MAX];
 	struct store_status status;
-	bool was_invalid;
 
 	store_get_status(w->options.store, &status);
 	name_master(former, &status, writer_last_write(store_wal(w->options.store)).term);
 	name_master(master, &status, status.tip.term);
 	index_libraries_take_over(w->conn, former, master);
-	was_invalid = w->conn->libraries.is_invalid;
 	w->reindex.due_us = w->conn->libraries.has_stale ? 0 : UINT64_MAX;
 	if (!writer_resume_feed(w))
 		w->feed.ready_lsn = 0;
-	if (w->conn->libraries.needs_commit)
+	if (w->conn->libraries.is_invalid) {
 		writer_reindex(w);
-	if (was_invalid) /* readers must not see the invalid rows */
-		w->feed.ready_lsn = store_tip_lsn(w->options.store);
+		w->feed.ready_lsn = store_tip_lsn(w->options.store); /* readers must not see the invalid rows */
+	}
 }
 
 /* The mark has a transaction of its own, so that all nodes avoid the index while it is rebuilt. */
@@ -52,11 +50,11 @@ enum query_code writer_mark_index(struct writer *w, struct write_job *job, bool 
 	return job->error.code;
 }
 
-/* While the table is invalid or incomplete, the commit alone does the work. */
+/* While the table is invalid, the commit alone does the work. */
 static enum query_code rebuild(struct writer *w, struct query_error *error)
 {
 	w->reindex.is_done = false;
-	if (!w->conn->libraries.needs_commit &&
+	if (!w->conn->libraries.is_invalid &&
 	    index_libraries_rebuild(w->conn, w->reindex.failure.code != QUERY_OK ? w->reindex.failure.message : NULL,
 				    &w->reindex.is_done, error) != QUERY_OK)
 		return error->code;
@@ -66,7 +64,7 @@ static enum query_code rebuild(struct writer *w, struct query_error *error)
 void writer_reindex(struct writer *w)
 {
 	struct writer_reindex *r = &w->reindex;
-	const bool may_verify = r->failure.code == QUERY_OK && !w->conn->libraries.needs_commit;
+	const bool may_verify = r->failure.code == QUERY_OK && !w->conn->libraries.is_invalid;
 	struct query_error error;
 	enum query_code code;
 

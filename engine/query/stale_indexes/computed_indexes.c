@@ -90,7 +90,7 @@ static int add(sqlite3 *db, struct computed_indexes *list, struct sql_cursor *ro
 		error = sql_text(&q, 1);
 		x.state = error[0] != '\0' ? COMPUTED_FAILED : COMPUTED_USABLE;
 		if (strcmp(sql_text(&q, 0), x.libraries.text) != 0 ||
-		    (list->architecture == ARCHITECTURE_OTHER && kind != COMPUTED_FULL_TEXT))
+		    (!list->has_own_architecture && kind != COMPUTED_FULL_TEXT))
 			x.state = COMPUTED_FOREIGN;
 	}
 	x.name = strdup(name);
@@ -98,16 +98,6 @@ static int add(sqlite3 *db, struct computed_indexes *list, struct sql_cursor *ro
 	list->items[list->count++] = x;
 	list->stale_count += computed_index_is_stale(&x);
 	return sql_close(&q) == SQLITE_OK && (x.name == NULL || x.error == NULL) ? SQLITE_NOMEM : q.rc;
-}
-
-static int read_architecture(struct computed_indexes *list, sqlite3 *db)
-{
-	struct sql_cursor q = sql_open(db, "SELECT libraries = %Q FROM main._grizzly_libraries WHERE name = %Q",
-				       functions_architecture().text, ARCHITECTURE_ROW);
-
-	if (sql_next(&q))
-		list->architecture = sql_int(&q, 0) ? ARCHITECTURE_SAME : ARCHITECTURE_OTHER;
-	return sql_close(&q);
 }
 
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
@@ -125,7 +115,9 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 		    "WHERE type IN ('table', 'index') AND (instr(name, '" RECEIPTS_PREFIX "') <> 1 OR has_row)",
 		    list->has_table ? "name IN (SELECT name FROM main._grizzly_libraries)" : "0");
 	if (list->has_table)
-		sql_check(&q, read_architecture(list, db));
+		list->has_own_architecture =
+		    sql_query_int(db, &q.rc, "SELECT libraries = %Q FROM main._grizzly_libraries WHERE name = %Q",
+				  functions_architecture().text, ARCHITECTURE_ROW);
 	while (sql_next(&q)) {
 		const char *sql = sql_text(&q, 2);
 

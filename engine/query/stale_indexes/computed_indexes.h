@@ -11,17 +11,15 @@
 
 #include "engine/query/functions/functions.h"
 
-#define ARCHITECTURE_ROW "_grizzly_architecture" /* no index can have this name */
+#define ARCHITECTURE_ROW "_grizzly_processor" /* no index can have this name */
 #define LIBRARIES_TABLE_SQL                                                                                            \
 	"CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "            \
 	"master TEXT) WITHOUT ROWID"
 
-enum recorded_architecture { ARCHITECTURE_UNRECORDED, ARCHITECTURE_SAME, ARCHITECTURE_OTHER };
-
 enum computed_state {
 	COMPUTED_USABLE,
 	COMPUTED_UNRECORDED, /* it has no row */
-	COMPUTED_FOREIGN,    /* it has other or unknown libraries, or another architecture */
+	COMPUTED_FOREIGN,    /* its libraries or its architecture are other ones, or unknown */
 	COMPUTED_FAILED,     /* it could not be rebuilt with this process's libraries */
 };
 
@@ -45,7 +43,7 @@ struct computed_indexes {
 	size_t count, capacity;
 	size_t stale_count; /* of the items for which computed_index_is_stale() holds */
 	bool has_table;
-	enum recorded_architecture architecture; /* compared with that of this process */
+	bool has_own_architecture; /* ARCHITECTURE_ROW exists, and has that of this process */
 };
 
 /* A full-text table has no row while a master of release 0.8.0 writes it, and then gives that master's results. */

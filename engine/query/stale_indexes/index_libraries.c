@@ -18,27 +18,18 @@ static const struct computed_indexes *read_list(struct query_conn *c, struct que
 	return &c->indexes.list;
 }
 
-static bool has_unrecorded(const struct computed_indexes *list)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (list->items[i].state == COMPUTED_UNRECORDED)
-			return true;
-	return false;
-}
-
 void index_libraries_take_over(struct query_conn *c, const char *former, const char *master)
 {
 	struct index_libraries *l = &c->libraries;
 	struct query_error error;
 	const struct computed_indexes *list = read_list(c, &error);
 	bool is_valid =
-	    list->count == 0 || (!has_unrecorded(list) && list->architecture != ARCHITECTURE_OTHER &&
+	    list->count == 0 || (list->has_own_architecture &&
 				 schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
 
 	snprintf(l->master, sizeof(l->master), "%s", master);
 	l->is_mixed = list->has_table;
 	l->is_invalid = !is_valid || error.code != QUERY_OK; /* the next commit reports an error that persists */
-	l->needs_commit = l->is_invalid || (list->count > 0 && list->architecture == ARCHITECTURE_UNRECORDED);
 	l->has_stale = l->is_invalid || list->stale_count > 0;
 }
 
@@ -109,7 +100,7 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 		   "AND name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index' "
 		   "OR type = 'table' AND ifnull(rootpage, 0) = 0)",
 		   ARCHITECTURE_ROW);
-	if (list->architecture != ARCHITECTURE_SAME) {
+	if (!list->has_own_architecture) {
 		schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, %Q, NULL, %Q)", ARCHITECTURE_ROW,
 			   functions_architecture().text, c->libraries.master);
 		has_changed = list->has_table; /* Creating the table changes the schema version too. */
@@ -126,7 +117,7 @@ void index_libraries_on_commit(struct query_conn *c)
 	struct index_libraries *l = &c->libraries;
 
 	l->is_recorded = stale_indexes_refresh(c) == SQLITE_OK;
-	l->is_invalid = l->needs_commit = c->indexes.has_run_ddl = false;
+	l->is_invalid = c->indexes.has_run_ddl = false;
 	l->has_stale = l->has_stale && (!l->is_recorded || c->indexes.list.stale_count > 0);
 }
 

@@ -14,13 +14,11 @@
  * An index that does not match its table is stale too. It gets a row with unknown libraries, so the master rebuilds it.
  * If it is not computed, it loses that row once it is right.
  *
- * A full-text table has a row too, which says how its REALs were spelled (full_text_repair.h). A master of release 0.8.0
- * deletes that row, and those of indexes on defaults and STORED columns. So the next master checks
- * whatever has no row.
+ * A full-text table has a row too, which says how its REALs were spelled (full_text_repair.h).
  *
  * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
- * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. Masters up to 0.6.0
- * deleted the row, so it never describes their writes.
+ * a node with another architecture, and also without that row. Masters up to 0.8.0 delete it and the rows of full-text
+ * tables, and change the schema version when they do. That matters, because they count fewer indexes as computed.
  *
  * The schema version changes whenever an index becomes stale or usable, so readers can cache the list.
  */
@@ -37,8 +35,7 @@ struct query_conn;
 struct index_libraries {
 	char master[INDEX_MASTER_MAX]; /* empty on all other connections */
 	bool is_recorded;              /* the table has this master */
-	bool is_invalid;               /* the next commit marks all libraries as unknown */
-	bool needs_commit;             /* the table is invalid or lacks the architecture, so do not wait for a write */
+	bool is_invalid;               /* the next commit marks all libraries as unknown; do not wait for a write */
 	bool is_mixed;                 /* the table existed at the takeover; see full_text_repair() */
 	bool has_stale;                /* false: no index is stale */
 };

@@ -171,7 +171,7 @@ def what_is_refused_changes_nothing(c):
             (make_file(c, "CREATE TABLE t(a CHECK (a)); PRAGMA ignore_check_constraints = 1; INSERT INTO t VALUES (0)"),
              400, "CHECK"),
             (make_file(c, "CREATE TABLE t(a); INSERT INTO t VALUES (NULL); PRAGMA writable_schema=ON;"
-                          "UPDATE sqlite_schema SET sql = 'CREATE TABLE t(a NOT NULL)'"), 409, "NOT NULL"),
+                          "UPDATE sqlite_schema SET sql = 'CREATE TABLE t(a NOT NULL)'"), 400, "NULL value in t.a"),
             (make_file(c, "CREATE TABLE _GRIZZLY_members(a)"), 403, "the cluster's own"),
             (make_file(c, "CREATE TABLE t(a); CREATE TRIGGER x DELETE ON t BEGIN DELETE FROM _grizzly_members; END"),
              403, "the cluster's own"),
@@ -179,7 +179,7 @@ def what_is_refused_changes_nothing(c):
             (edited("'view', 'v', 'v', 0, 'CREATE VIEW v AS SELECT 1; DROP TABLE t'"), 400, ""),
             (b"DROP TABLE seen;\0", 400, "NUL")):
         answer = load(c, body, replica)
-        answer.must_fail(status, {400: "BAD_REQUEST", 403: "FORBIDDEN", 409: "CONSTRAINT"}[status])
+        answer.must_fail(status, {400: "BAD_REQUEST", 403: "FORBIDDEN"}[status])
         assert words in answer.message and answer.json["results"] == [{"error": answer.json["error"]}], answer.text
     load(c, "DROP TABLE seen", path="/boot").must_fail(400, "BAD_REQUEST")
     assert load(c, "DROP TABLE seen; DELETE FROM nowhere").json == {"results": [{"error": "no such table: nowhere"}]}

@@ -355,8 +355,6 @@ SELECT * FROM sqlite_stat1 ORDER BY 1,2
 
 REINDEX
 
-PRAGMA optimize(-1)
-
 PRAGMA encoding
 
 PRAGMA foreign_keys

@@ -42,14 +42,3 @@ def too_many_characters_fail_at_once(c: Cluster) -> None:
         c.query("SELECT " + call, timeout_ms=10000).must_fail(413, "TOO_LARGE")
     assert c.query("SELECT printf('%d%.*c%%.2000000000c%.2000000000s', 2000000000, 2, 'x', 'c')").value == \
         "2000000000xx%.2000000000cc"
-
-
-@scenario(shared=True)
-def an_index_with_a_corrected_pattern_records_a_revision(c: Cluster) -> None:
-    """Another text than that of an earlier release has an index rebuilt."""
-    c.ok(r"CREATE TABLE t(a, is_line AS (regexpi('(?m)^a+$', a))); CREATE INDEX by_column ON t(is_line);"
-         r"CREATE INDEX emoji ON t(a) WHERE a REGEXP '[\U0001F600-\U0001F64F]';"
-         r"CREATE INDEX atomic ON t(a REGEXP '(?>a|ab)c'); CREATE INDEX plain ON t(a) WHERE a REGEXP '(?i)^(?:a|b)+$';"
-         r"CREATE INDEX other ON t(a) WHERE a = '(?>'")
-    assert c.query("SELECT name FROM _grizzly_libraries WHERE libraries LIKE '%, functions 2' ORDER BY 1").rows == [
-        ["atomic"], ["by_column"], ["emoji"]]

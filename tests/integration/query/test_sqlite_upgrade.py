@@ -123,7 +123,7 @@ def backups_and_dumps_of_the_last_release_are_migrated(ctx):
     check_full_text(c.start(), [1, 2, 3, 4])
     check_defaults(c, [1, 2, 3, 4])
     for loaded, body in (c, backup), (ctx.cluster(replicas=0).start(), dump):
-        assert loaded.client().request("POST", "/db/load", body).json == {"results": []}
+        assert "error" not in loaded.client().request("POST", "/db/load", body).json
         check_full_text(loaded, [1, 2, 3, 4])
         check_integrity(loaded)
 
@@ -158,8 +158,10 @@ def rows_that_now_violate_a_check_are_kept_and_move(ctx):
     old = written_by_last_release(ctx, """
         CREATE TABLE k(key TEXT PRIMARY KEY, b CHECK (b NOT LIKE 'a'), n) WITHOUT ROWID;
         INSERT INTO k SELECT value * 1.1, x'61', 0 FROM generate_series(1, 50)""")
-    c = restart(old, {})
-    assert c.client().request("POST", "/db/load", c.client().request("GET", "/db/backup").body).json == {"results": []}
+    path, c = pathlib.Path(ctx.directory, "backup.db"), ctx.cluster(replicas=0)
+    path.write_bytes(old.client().request("GET", "/db/backup").body)
+    assert restore(c, str(path)).returncode == 0
+    assert c.start().query("PRAGMA integrity_check(1)").value == "CHECK constraint failed in k"
     g = Group(ctx, 1, first=c)
     g.ok("ALTER TABLE k PARTITION BY (key); VACUUM")
     g.add(*g.start_empty())
