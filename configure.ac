@@ -46,12 +46,15 @@ AC_ARG_ENABLE([fuzzer], [AS_HELP_STRING([--enable-fuzzer], [build tests/fuzz wit
 	      [enable_fuzzer=no])
 AC_ARG_ENABLE([werror], [AS_HELP_STRING([--enable-werror], [treat warnings as errors])], [], [enable_werror=no])
 AC_ARG_WITH([sqlite], [AS_HELP_STRING([--with-sqlite=PREFIX], [use the SQLite in PREFIX, instead of building one])])
-AC_ARG_WITH([sqlite-source], [AS_HELP_STRING([--sqlite-source=FILE], [build SQLite from FILE, not from Debian's source])])
-dnl The scripts have that option too. Autoconf accepts it only as --with-….
-m4_divert_text([DEFAULTS], [for argument; do
+m4_divert_text([HELP_WITH], [AS_HELP_STRING([--sqlite-source=FILE], [build SQLite from FILE, not from Debian's source])])
+dnl Autoconf would refuse this option. It is not kept for a later recheck either, so FILE may be deleted afterwards.
+m4_divert_text([DEFAULTS], [sqlite_source=
+for argument; do
 	shift
-	case $argument in --sqlite-source=*) argument=--with-${argument#--} ;; esac
-	set -- "$[]@" "$argument"
+	case $argument in
+	--sqlite-source=*) sqlite_source=${argument#*=} ;;
+	*) set -- "$[]@" "$argument" ;;
+	esac
 done])
 AS_IF([test "$enable_asan" = yes && test "$enable_tsan" = yes],
       [AC_MSG_ERROR([--enable-asan and --enable-tsan exclude each other])])
@@ -110,25 +113,26 @@ stop_if_unmet
 
 dnl Older versions of SQLite, and Debian's builds of newer ones, give wrong rows: docs/reference/sqlite-faults.md.
 AS_IF([test -z "$with_sqlite"], [
-	SQLITE_SOURCE=${with_sqlite_source:+$(realpath "$with_sqlite_source")}
-	"$srcdir/scripts/sqlite/fetch.sh" sqlite "$with_sqlite_source" || AC_MSG_ERROR([Grizzly cannot be built without SQLite])
+	"$srcdir/scripts/sqlite/fetch.sh" sqlite "$sqlite_source" || AC_MSG_ERROR([Grizzly cannot be built without SQLite])
 	SQLITE_CFLAGS=-Isqlite/include
 ], [
-	test -z "$with_sqlite_source" || AC_MSG_ERROR([--with-sqlite and --sqlite-source exclude each other])
+	test -z "$sqlite_source" || AC_MSG_ERROR([--with-sqlite and --sqlite-source exclude each other])
 	sqlite_dir=$(cd "$with_sqlite" && pwd) || AC_MSG_ERROR([--with-sqlite: no directory $with_sqlite])
 	for sqlite_lib in "$sqlite_dir"/lib*/libsqlite3.so "$sqlite_dir"/lib/*/libsqlite3.so "$sqlite_dir"/lib*/libsqlite3.a; do
 		test -f "$sqlite_lib" && break
 	done
 	AS_IF([test -f "$sqlite_lib" && test -f "$sqlite_dir/include/sqlite3.h"], [],
 	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir lacks include/sqlite3.h and lib/libsqlite3.so])])
-	sqlite_version=$(sed -n 's/^#define SQLITE_VERSION_NUMBER  *//p' "$sqlite_dir/include/sqlite3.h")
+	sqlite_version=$(sed -n 's/^#define SQLITE_VERSION  *"\(.*\)"/\1/p' "$sqlite_dir/include/sqlite3.h")
+	sqlite_number=$(sed -n 's/^#define SQLITE_VERSION_NUMBER  *//p' "$sqlite_dir/include/sqlite3.h")
 	dnl The library has the names of its options as strings, so this also works in a cross-compilation.
 	sqlite_has() {
 		grep -q "$[]1" "$sqlite_lib"
 	}
 	sqlite_oldest=3054001
 	sqlite_has DISABLE_SKIPAHEAD_DISTINCT && ! sqlite_has LIKE_DOESNT_MATCH_BLOBS && sqlite_oldest=3053004
-	AS_IF([test "${sqlite_version:-0}" -ge $sqlite_oldest && sqlite_has ENABLE_PREUPDATE_HOOK && sqlite_has ENABLE_COLUMN_METADATA], [],
+	AS_IF([test "${sqlite_number:-0}" -ge $sqlite_oldest &&
+	       sqlite_has ENABLE_PREUPDATE_HOOK && sqlite_has ENABLE_COLUMN_METADATA], [],
 	      [AC_MSG_ERROR([--with-sqlite: $sqlite_dir has SQLite $sqlite_version. Grizzly needs 3.54.1 or later with
 SQLITE_ENABLE_PREUPDATE_HOOK and SQLITE_ENABLE_COLUMN_METADATA, or 3.53.4 with the options of scripts/sqlite/sources.am.
 Without --with-sqlite, Grizzly builds its own. Remove a build directory that has been configured with that option.])])
@@ -139,7 +143,10 @@ Without --with-sqlite, Grizzly builds its own. Remove a build directory that has
 AM_CONDITIONAL([OWN_SQLITE], [test -z "$with_sqlite"])
 AC_SUBST([SQLITE_CFLAGS])
 AC_SUBST([SQLITE_LIBS])
-AC_SUBST([SQLITE_SOURCE])
+dnl make would not notice that another sqlite3.h is meant now, because the former one has not changed.
+AS_IF([test -f Makefile && ! grep -qxF "SQLITE_CFLAGS = $SQLITE_CFLAGS" Makefile],
+      [MAKEFLAGS= ${MAKE-make} -s -f Makefile -o Makefile mostlyclean-compile ||
+	       AC_MSG_ERROR([cannot remove the objects that were compiled for another SQLite])])
 
 dnl C23, under the name that Debian 12's GCC and Clang know too.
 GRIZZLY_CFLAGS="-std=gnu2x -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl

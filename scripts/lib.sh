@@ -292,7 +292,10 @@ build_jobs() {
 show_progress() {
 	local total=$1 line count=0 text shown=$SECONDS
 	while IFS= read -r line; do
-		[[ $line != 'SQLite: '* ]] || say "$line"
+		if [[ $line == 'SQLite: '* ]]; then
+			[ ! -t 1 ] || printf '\r\033[K'
+			say "$line"
+		fi
 		[[ $line == '  CC  '* || $line == *' -c -o '* ]] || continue
 		text="compiling file $((++count))"
 		((count > total)) || text+=" of $total ($((100 * count / total))%)"
@@ -310,6 +313,8 @@ show_progress() {
 run_make() {
 	local log=$1 total
 	shift
+	# This may run configure, and so fetch SQLite. The dry run would do that too, but silently.
+	make -C "${log%/*}" Makefile 2>&1 | tee "$log" | show_progress 0 || die_with_log "$log" configure
 	total=$(make -C "${log%/*}" -n "$@" 2>/dev/null | grep -c -e ' -c -o ') || true # the real run reports errors
 	make -C "${log%/*}" -j"$(build_jobs)" "$@" 2>&1 | tee "$log" | show_progress "$total" || die_with_log "$log" make
 }
@@ -320,6 +325,7 @@ take_sqlite() {
 	local file=$2
 	[ "$1" != --with-sqlite ] || file=$2/include/sqlite3.h
 	[ -f "$file" ] || usage_error "$1: there is no $file"
+	[[ $file != *.zip ]] || build_packages+=(unzip)
 	sqlite_option=$1=$(realpath -s "$2")
 }
 
@@ -351,20 +357,27 @@ follow_sources() {
 # default options. make compiles again what has changed since.
 copy_objects() {
 	[[ ! -e $2 && -z $sqlite_option && $(configured_sources "$1") -ef $top_dir ]] || return 0
+	[ "$1/Makefile" -nt "$top_dir/configure.ac" ] || return 0 # Otherwise they may be for another SQLite.
 	[ "$("$1/config.status" --config | tr -d "'")" = 'CFLAGS=-O2 -g1' ] || return 0
 	mkdir "$2"
 	(cd "$1" && find . \( -path ./tests -o -path './beside-*' -o -path './sqlite*' \) -prune -o \
 		\( -name '*.o' -o -name '*.Po' -o -name .dirstamp -o -path ./config.h \) -exec cp -p --parents -t "$2" {} +)
 }
 
-# copy_sqlite TO FROM…: a new build TO gets the SQLite of the first of these builds that has compiled one.
+# copy_sqlite [--source] TO FROM…: a new build TO gets the SQLite of the first of these builds that has one. With
+# --source, TO compiles it itself.
 copy_sqlite() {
-	local from
+	local from unwanted=()
+	if [ "$1" = --source ]; then
+		shift
+		unwanted=("$1/sqlite.new/lib")
+	fi
 	for from in "${@:2}"; do
-		[[ ! -e $1/Makefile && ! -e $1/sqlite && -f $from/sqlite/lib/libsqlite3.so.0 ]] || continue
+		[[ ! -e $1/Makefile && ! -e $1/sqlite && -d $from/sqlite ]] || continue
 		rm -rf "$1/sqlite.new"
 		mkdir -p "$1"
 		cp -a "$from/sqlite" "$1/sqlite.new"
+		rm -rf "${unwanted[@]}"
 		mv "$1/sqlite.new" "$1/sqlite"
 	done
 }
@@ -387,13 +400,8 @@ build() {
 	fi
 	require_programs make
 	follow_sources "$dir"
-	set -- "$@" ${sqlite_option:+"$sqlite_option"}
-	if [[ -n $sqlite_option && -f $dir/Makefile && "$("$dir/config.status" --config | tr -d "'") " != *"-${sqlite_option#--} "* ]]; then
-		run_logged "$dir/make.log" "make clean" make -C "$dir" clean
-		rm "$dir/Makefile"
-	fi
-	if [ ! -f "$dir/Makefile" ] || [ ! -x "$dir/config.status" ]; then
-		run_configure "$dir" "$@"
+	if [[ -n $sqlite_option || ! -f $dir/Makefile || ! -x $dir/config.status ]]; then
+		run_configure "$dir" "$@" ${sqlite_option:+"$sqlite_option"}
 	fi
 	say "make -j$(build_jobs) ${targets:-all} ($dir)"
 	run_make "$dir/make.log" "${words[@]}"

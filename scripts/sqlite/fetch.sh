@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# fetch.sh DIRECTORY [ARCHIVE] - puts SQLite's amalgamation into DIRECTORY, unless it is there already. It is generated
-# from Debian's source package, or from ARCHIVE. This needs no root, and changes nothing outside DIRECTORY and
-# DIRECTORY.new. sources.am compiles the result. Exit codes: 0 it is there, 1 the reason was printed.
+# fetch.sh DIRECTORY [ARCHIVE] - generates SQLite's amalgamation in DIRECTORY, from Debian's source package or from
+# ARCHIVE. DIRECTORY keeps what it has until another ARCHIVE is named. This needs no root, and changes nothing outside
+# DIRECTORY and DIRECTORY.new. sources.am compiles the result. Exit codes: 0 it is there, 1 the reason was printed.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
@@ -16,7 +16,7 @@ work=$dir.new
 die_without_source() {
 	die_unsupported "cannot get SQLite's source: $*
 Download sqlite-src-NUMBER.zip (3.53.4 or later) from https://sqlite.org/download.html, on any machine, and
-pass --sqlite-source=FILE to scripts/start-cluster.sh or configure."
+pass --sqlite-source=FILE to scripts/start-cluster.sh, scripts/build-deb.sh or configure."
 }
 
 # Prints the archives that this machine gets its packages from.
@@ -28,7 +28,8 @@ mirrors() {
 
 # download MIRROR: apt keeps the machine's settings, such as its proxy and its checks, but gets its own state.
 download() {
-	mkdir -p lists/partial cache
+	rm -rf source # apt would keep what another mirror has left half unpacked.
+	mkdir -p source lists/partial cache
 	say "deb-src [signed-by=$keyring] $1 $suite main" >sources.list
 	cat >apt.conf <<-END
 		#clear APT::Update;
@@ -43,7 +44,7 @@ download() {
 
 unpack_package() {
 	local mirror
-	[[ -f $keyring ]] && command -v apt-get >/dev/null || die_without_source "this system has no Debian archive"
+	[[ -f $keyring && $(command -v apt-get) ]] || die_without_source "this system has no Debian archive"
 	for mirror in $(mirrors); do
 		say "SQLite: fetching the source package of Debian $suite (27 MB)"
 		! download "$mirror" >>apt.log 2>&1 || return 0
@@ -55,8 +56,9 @@ unpack_package() {
 
 unpack_archive() {
 	say "SQLite: unpacking $archive"
+	mkdir source
 	case $archive in
-	*.zip) install_packages unzip && unzip -q "$archive" -d source ;;
+	*.zip) require_programs unzip && unzip -q "$archive" -d source ;;
 	*) tar -C source --no-same-owner -xf "$archive" ;;
 	esac || die_without_source "$archive cannot be unpacked"
 }
@@ -64,7 +66,8 @@ unpack_archive() {
 # SQLite's own tools run on this machine, so they get none of the settings of a cross-compilation or of a calling make.
 generate() {
 	local grammars=(source/*/src/parse.y) version
-	[ -f "${grammars[0]}" ] || die_without_source "the archive lacks src/parse.y, as sqlite-autoconf does"
+	[ -f "${grammars[0]}" ] ||
+		die_without_source "src/parse.y is missing; sqlite-autoconf and sqlite-amalgamation are not the full source"
 	version=$(cat source/*/VERSION)
 	[ "$(awk -F. '{ print $1 * 1000000 + $2 * 1000 + $3 }' <<<"$version")" -ge "$oldest_version" ] ||
 		die_without_source "version $version is too old"
@@ -82,13 +85,16 @@ generate() {
 origin=$suite
 if [ -n "$archive" ]; then
 	[ -f "$archive" ] || die_without_source "there is no file $archive"
-	archive=$(realpath "$archive")
+	archive=$(realpath -s "$archive")
 	origin=$(sha256sum <"$archive")
 fi
-[[ ! -f $dir/origin || $(<"$dir/origin") != "$origin" ]] || exit 0
+mkdir -p "${dir%/*}"
+exec 9<"${dir%/*}"
+flock 9 # The fetch of a script that was killed may still be running.
+[[ ! -f $dir/origin || (-n $archive && $(<"$dir/origin") != "$origin") ]] || exit 0
 
 rm -rf "$work"
-mkdir -p "$work/source"
+mkdir "$work"
 cd "$work"
 if [ -n "$archive" ]; then
 	unpack_archive
@@ -97,6 +103,7 @@ else
 fi
 generate
 say "$origin" >"$work/result/origin"
-rm -rf "$dir"
-mv "$work/result" "$dir" # An interrupted run leaves no incomplete DIRECTORY.
+# An interrupted run leaves no incomplete DIRECTORY.
+[ ! -e "$dir" ] || mv "$dir" "$work/former"
+mv "$work/result" "$dir"
 rm -rf "$work"
