@@ -5,8 +5,10 @@
 ARG RELEASE=trixie
 
 FROM debian:${RELEASE} AS build
+# Without Debian's source package of SQLite: --build-arg SQLITE_SOURCE=FILE, where FILE is among the sources.
+ARG SQLITE_SOURCE
 COPY . /source
-RUN /source/scripts/build-deb.sh --out /package
+RUN /source/scripts/build-deb.sh --out /package ${SQLITE_SOURCE:+--sqlite-source "/source/$SQLITE_SOURCE"}
 
 FROM debian:${RELEASE}
 # Kubernetes can verify that a user is not root only by its number. The two standalone packages keep systemd out of the

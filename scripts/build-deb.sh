@@ -14,13 +14,15 @@ revision=1
 
 print_help() {
 	cat <<-END
-	Usage: scripts/build-deb.sh [--tarball FILE] [--out DIR] [--revision N]
+	Usage: scripts/build-deb.sh [--tarball FILE] [--out DIR] [--revision N] [--sqlite-source FILE]
 
 	Builds grizzly_VERSION-N_ARCH.deb for the release of Debian it runs on, and prints its path.
+	The package gets the same SQLite as build/ or GRIZZLY_BUILD_DIR. Without a build, Debian's source package is fetched.
 
-	  --tarball FILE  build from this tarball of \`make dist\`, not from the source tree
-	  --out DIR       where the package goes (.)
-	  --revision N    the package's revision (1)
+	  --tarball FILE        build from this tarball of \`make dist\`, not from the source tree
+	  --out DIR             where the package goes (.)
+	  --revision N          the package's revision (1)
+	  --sqlite-source FILE  build SQLite from its source archive instead
 	END
 }
 
@@ -42,6 +44,12 @@ while [ $# -gt 0 ]; do
 		revision=$2
 		shift 2
 		;;
+	--sqlite-source=*) set -- --sqlite-source "${1#*=}" "${@:2}" ;;
+	--sqlite-source)
+		take_value "$1" $#
+		take_sqlite "$1" "$2"
+		shift 2
+		;;
 	--help | -h)
 		print_help
 		exit 0
@@ -57,6 +65,8 @@ out=$(cd "$out" && pwd)
 work=$(mktemp -d -t grizzly-deb-XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
+copy_sqlite --source "$work/build" "${GRIZZLY_BUILD_DIR:-$(own_build_dir)}"
+"$top_dir/scripts/sqlite/fetch.sh" "$work/build/sqlite" "${sqlite_option#*=}"
 if [ -z "$tarball" ]; then
 	copy_tree "$work/source" # whatever was configured or built in this one
 	top_dir=$work/source
@@ -67,6 +77,7 @@ fi
 tar -C "$work" -xzf "$tarball"
 source_dir=$(find "$work" -mindepth 1 -maxdepth 1 -type d -name 'grizzly-*')
 version=${source_dir##*/grizzly-}-$revision
+copy_sqlite "$source_dir" "$work/build"
 cp -r "$source_dir/packaging/debian" "$source_dir/debian"
 # A fixed date makes the same source the same package.
 date=$(date -u -R -d "@${SOURCE_DATE_EPOCH:-$(stat -c %Y "$source_dir/configure.ac")}")

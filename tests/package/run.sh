@@ -229,6 +229,14 @@ make_system
 install_package "$package"
 say "ok   installs"
 expect "programs run" "$(in_root grizzly-supervisor --version)" "grizzly-supervisor"
+library=$(in_root sh -c 'realpath /usr/lib/*/grizzly/libsqlite3.so.0')
+for program in "$root"/usr/bin/grizzly*; do
+	expect "${program##*/} looks only for the package's SQLite" "$(readelf -d "$program" | grep PATH)" \
+		"[\$ORIGIN/../$(dirname "${library#/usr/}"):${library%/*}]"
+done
+expect "the master loads it" "$(in_root ldd /usr/bin/grizzly-master)" "/grizzly/libsqlite3.so.0"
+expect "the package neither needs nor offers the system's SQLite" \
+	"[$(dpkg-deb --ctrl-tarfile "$package" | tar -xO --exclude=md5sums | grep -E 'libsqlite3|ldconfig' || true)]" "[]"
 expect "has a user" "$(in_root id grizzly)" "(grizzly)"
 expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizzly)" "700 grizzly"
 expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "7"
