@@ -65,16 +65,17 @@ print_help() {
 
 # build_revision: builds $revision below the build directory, once for each commit, and passes it to bench.py.
 build_revision() {
-	local commit source
-	commit=$(git -C "$top_dir" rev-parse --quiet --verify --short "$revision^{commit}") ||
-		usage_error "--beside: \"$revision\" is not a revision of this repository"
-	source=$build_dir/beside-$commit
+	local source=$build_dir/beside-$commit
 	if [ ! -d "$source" ]; then
 		mkdir -p "$source.new"
 		git -C "$top_dir" archive "$commit" | tar -C "$source.new" -xf -
 		mv "$source.new" "$source"
 	fi
 	install_packages "${last_release_packages[@]}"
+	if diff -rq "$top_dir/scripts/sqlite" "$source/scripts/sqlite" >/dev/null 2>&1; then
+		touch -d @0 "$source"/scripts/sqlite/* # With the commit's date, make would compile SQLite again.
+		copy_sqlite "$source/build" "$build_dir"
+	fi
 	top_dir=$source build "$source/build" ""
 	arguments+=(--beside "$source/build")
 }
@@ -104,6 +105,8 @@ while [ $# -gt 0 ]; do
 	--beside)
 		take_value "$1" $#
 		revision=$2
+		commit=$(git -C "$top_dir" rev-parse --quiet --verify --short "$revision^{commit}") ||
+			usage_error "--beside: \"$revision\" is not a revision of this repository"
 		shift 2
 		;;
 	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part | --workload | \
@@ -144,7 +147,8 @@ if is_measured workloads; then
 fi
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
-[ -z "$revision" ] || build_revision
+copy_sqlite "$build_dir" "$top_dir"/build{-plain,}
 build "$build_dir" "" # "all" starts a second make, which would compile the same files as the next target
+[ -z "$revision" ] || build_revision
 build "$build_dir" bench-programs
 exec python3 "$top_dir/tests/bench/bench.py" --build-dir "$build_dir" "${arguments[@]}"

@@ -53,6 +53,7 @@ fi
 
 install_packages "${build_packages[@]}" "${fuzz_packages[@]}"
 build_dir=$top_dir/build-fuzz
+copy_sqlite "$build_dir" "$top_dir"/build{-plain,}
 build "$build_dir" fuzz-programs --enable-fuzzer CC=clang CFLAGS='-O1 -g'
 
 # The targets' scratch files go to memory where there is some.

@@ -48,7 +48,7 @@ start() {
 	checks[$!]=$1
 }
 
-# compile_flags.txt must have the build's dialect, macros and warnings, and must find every header without a build.
+# compile_flags.txt must have the build's dialect, macros and warnings, and must find every header once SQLite is fetched.
 # Debian's own GCC then reads the sources: a first start uses that one, while the tests may have a newer one.
 check_compile_flags() {
 	local flags='(^|[" ])\K(-std=\w+|-D\w+|-W(?!error)[a-z-]+(?![\w,]))'
@@ -84,6 +84,7 @@ if git cat-file -e "$last_unchecked" 2>/dev/null; then
 	check '*.sh *.bash' shellcheck --external-sources
 	check '*.py' flake8
 	check '*.py :!tests' mypy --strict
+	[ -d build-plain/sqlite ] || scripts/sqlite/fetch.sh "$(own_build_dir)/sqlite"
 	start compile_flags.txt check_compile_flags
 else
 	say "SKIP lint: it needs the git history"

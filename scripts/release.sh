@@ -79,5 +79,6 @@ test_release() {
 	update_release "$root" "$name"
 	copy_tree "$root/grizzly"
 	in_release "$root" env GRIZZLY_TESTS_PART=packages /grizzly/scripts/run-tests.sh "$@"
+	in_release "$root" /grizzly/scripts/sqlite/fetch.sh /grizzly/build-plain/sqlite
 	in_release --net "$root" sh -c 'ip link set lo up && exec /grizzly/scripts/run-tests.sh "$@"' sh "$@"
 }

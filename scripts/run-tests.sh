@@ -136,6 +136,7 @@ export GRIZZLY_TESTS_SEED=${GRIZZLY_TESTS_SEED:-$(default_seed)}
 case $release in
 '') ;;
 bookworm | trixie)
+	[ -z "$sqlite_option" ] || usage_error "--release does not go with ${sqlite_option%%=*}"
 	[ "$(id -u)" -eq 0 ] || die "--release needs root, for debootstrap and chroot"
 	# shellcheck source=scripts/release.sh
 	. "$top_dir/scripts/release.sh"
@@ -302,7 +303,7 @@ chaos() {
 build_for_tests() {
 	local stage=$1 dir=$top_dir/build-$1
 	shift
-	copy_sqlite "$dir" "$top_dir"/build{,-plain}
+	copy_sqlite "$dir" "$top_dir"/build{-plain,}
 	if ! (build "$dir" "" "$@" && build_test_programs "$dir" "$stage"); then
 		say_failure "$stage:build" "the build failed"
 		failed=$((failed + 1))

@@ -77,8 +77,9 @@ if [ ! -d "$sysroot" ]; then
 	unpack_libraries
 fi
 qemu-aarch64 "$sysroot/lib/ld-linux-aarch64.so.1" --version >/dev/null || skip "qemu-aarch64 does not work here"
-cross_compile
-write_wrappers
 native=${GRIZZLY_BUILD_DIR:-$top_dir/build-plain}
 [ -n "${GRIZZLY_BUILD_DIR:-}" ] || build "$native" "" --enable-werror CFLAGS='-O2 -g1'
+copy_sqlite --source "$dir" "$native"
+cross_compile
+write_wrappers
 python3 "$top_dir/tests/integration/run.py" --build-dir "$native" --filter arm64/

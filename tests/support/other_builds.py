@@ -15,7 +15,7 @@ import time
 from support.releases import PROGRAMS, make, take
 
 SOURCES = ("common", "engine", "master", "node", "replica", "supervisor")
-BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
+BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", "libsqlite3.so.0", *PROGRAMS)
 OTHERS_VERSION = "99.0"
 
 
@@ -32,7 +32,7 @@ def copy_build(ctx, build):
                 with open(copy, "w", encoding="utf-8") as f:
                     f.write("# its sources alone\n")
             elif in_tree and below == "." or name in BUILD_FILES or name.endswith((".o", ".a", ".h", ".am", ".in")) or (
-                    in_tree and name.endswith(".c")):
+                    in_tree and name.endswith((".c", ".awk", ".sed"))):
                 shutil.copy2(source, copy)
 
 
