@@ -9,6 +9,7 @@ import subprocess
 from support.cluster import Skip
 
 PROGRAMS = ("grizzly-master", "grizzly-replica", "grizzly-supervisor")
+LIBRARY = "sqlite/lib/libsqlite3.so.0"
 
 
 def run(words, directory, **more):
@@ -23,9 +24,13 @@ def make(build, *assignments, programs=PROGRAMS):
 
 
 def take(build, place, programs=PROGRAMS):
-    """Copies the programs. Each is replaced by a rename, so a running process keeps its old file."""
-    os.makedirs(place, exist_ok=True)
-    for name in programs:
+    """Copies the programs and their SQLite, since another user may be unable to reach the build.
+
+    Each file is replaced by a rename, so a running process keeps its old one.
+    """
+    library = [LIBRARY] if os.path.exists(os.path.join(build, LIBRARY)) else []
+    for name in *library, *programs:
+        os.makedirs(os.path.dirname(os.path.join(place, name)), exist_ok=True)
         shutil.copy2(os.path.join(build, name), os.path.join(place, name + ".new"))
         os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 

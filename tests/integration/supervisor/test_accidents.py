@@ -15,6 +15,7 @@ import time
 from support.cluster import ByHand, alive
 from support.harness import scenario
 from support.load import Load
+from support.releases import take
 from support.snapshots import log_of
 
 SMALL_LOG = {"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20, "keep_bytes": 2 << 20}}
@@ -52,7 +53,8 @@ def start_by_another_user_changes_nothing(c):
     before = contents(c.data_dir)
     os.chmod(c.ctx.directory, 0o755)
     os.chmod(os.path.dirname(c.ctx.directory), 0o755)
-    program = shutil.copy(c.supervisor_bin, c.ctx.directory)  # others may not be able to reach the build
+    take(c.ctx.build_dir, c.ctx.directory, ["grizzly-supervisor"])  # others may not be able to reach the build
+    program = os.path.join(c.ctx.directory, "grizzly-supervisor")
     done = subprocess.run([program, "run", "--data-dir", c.data_dir], stdin=subprocess.DEVNULL, timeout=30,
                           capture_output=True, text=True, env=c.environment(), user=65534, group=65534, check=False)
     assert done.returncode in (1, 2) and done.stderr.strip(), (done.returncode, done.stderr)

@@ -6,6 +6,7 @@ import subprocess
 
 from support.cluster import alive
 from support.harness import scenario
+from support.releases import take
 
 USER = 65534
 
@@ -47,8 +48,7 @@ def as_packaged(ctx):
     for place in (c.data_dir, c.logs):
         os.chmod(place, 0o700)
         os.chown(place, USER, USER)
-    for name in ("grizzly-supervisor", "grizzly-master", "grizzly-replica"):
-        shutil.copy(os.path.join(ctx.build_dir, name), ctx.directory)
+    take(ctx.build_dir, ctx.directory)
     return c
 
 
