@@ -3,6 +3,14 @@
 
 #include "common/sql/outline.h"
 
+/* FTS5 accepts abbreviations, and FTS3 has no such option. */
+static bool is_content_option(const struct sql_module *m, const struct sql_token *key)
+{
+	if (sql_token_is_named(&m->name, "fts5") && key->kind == SQL_TOKEN_WORD)
+		return strncasecmp(key->start, "content", (size_t)(key->end - key->start)) == 0;
+	return !sql_token_is_named(&m->name, "fts3") && sql_token_is_named(key, "content");
+}
+
 struct sql_module sql_module_of(const char *create)
 {
 	struct sql_lexer l = {create, create + strlen(create)}, arguments, item;
@@ -20,7 +28,7 @@ struct sql_module sql_module_of(const char *create)
 		if (!sql_take_mark(&item, '=')) {
 			if (m.first_column.kind == SQL_TOKEN_END)
 				m.first_column = token;
-		} else if (sql_token_is_named(&token, "content")) {
+		} else if (is_content_option(&m, &token)) {
 			m.has_content_option = true;
 			m.content = sql_token_take(&item);
 		}

@@ -64,3 +64,7 @@ s/^ *\*pCurrent = db->nDeferredImmCons>0 || db->nDeferredCons>0;$/& *pCurrent |=
 #probe PRAGMA writable_schema = RESET; UPDATE t SET n = 1;
 #probe SELECT integrity_check = 'ok' FROM pragma_integrity_check
 s/^\( *if( \)\(sqlite3ExprReferencesUpdatedColumn(\)$/\1(pTab->aCol[i].colFlags \& COLFLAG_STORED) || \2/
+
+# NULL passes a CHECK, but ALTER TABLE … ADD CHECK refuses a row for which the condition is NULL.
+#probe CREATE TABLE t(b); INSERT INTO t VALUES (NULL); ALTER TABLE t ADD CHECK (b > 0); SELECT 1
+s/^\( *"FROM %Q.%Q WHERE (%.\*s) IS \)NOT TRUE",$/\1FALSE",/

@@ -76,6 +76,8 @@ enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 			continue;
 		if (full_text_is_stale(verdict))
 			fprintf(stderr, "grizzly-supervisor: warning: %.300s; %s\n", verdict, FULL_TEXT_REMEDY);
+		else if (finding_is_about_affinity(verdict))
+			fprintf(stderr, "grizzly-supervisor: warning: %.300s\n", verdict);
 		else
 			err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", verdict);
 	}

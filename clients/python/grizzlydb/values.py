@@ -75,7 +75,5 @@ def convert(value: Any, converter: Converter) -> Any:
     """As in sqlite3, a converter gets the value's text as bytes, and never NULL or an empty value."""
     if value is None:
         return None
-    if isinstance(value, float):
-        value = float(f"{value:.15g}")  # SQLite's text has 15 digits.
     data = value if isinstance(value, bytes) else str(value).encode()
     return converter(data) if data else None

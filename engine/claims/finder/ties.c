@@ -10,8 +10,10 @@
  */
 #include "engine/claims/finder/finder_priv.h"
 
-#define CHOOSING "LIMIT GROUP OVER DISTINCT min max group_concat string_agg json_group_array json_group_object"
-#define LISTING  "UNION json_each json_tree jsonb_each jsonb_tree generate_series"
+#define CHOOSING                                                                                                       \
+	"LIMIT GROUP OVER DISTINCT min max group_concat string_agg json_group_array json_group_object "                \
+	"jsonb_group_array jsonb_group_object"
+#define LISTING "UNION json_each json_tree jsonb_each jsonb_tree generate_series"
 
 /* EXISTS yields the same for any order. */
 static bool has_subquery_values(struct sql_lexer l)

@@ -172,16 +172,6 @@ enum query_code dumped_table_add(struct query_conn *c, sqlite3_stmt *values, str
 /* ---- all of them */
 
 /* Connects the table to its module, by preparing a statement that names it. */
-/* The dump may come from an older SQLite. */
-static enum query_code repair_table(struct query_conn *c, const char *name, struct query_error *error)
-{
-	const char *obstacle = full_text_repair(c, name, false, error);
-
-	if (obstacle != NULL)
-		log_warn("the dump's full-text table \"%s\" may be stale: %s", name, obstacle);
-	return error->code;
-}
-
 static enum query_code open_table(struct query_conn *c, const char *name, struct query_error *error)
 {
 	struct sql_cursor q = conn_open_cursor(c, "SELECT * FROM \"%w\" LIMIT 0", name);
@@ -192,7 +182,7 @@ static enum query_code open_table(struct query_conn *c, const char *name, struct
 	if ((q.rc & 0xFF) == SQLITE_CORRUPT) /* the dump is, not the database */
 		code = query_error_set(error, QUERY_SQL_ERROR, "the dump's virtual table \"%s\" cannot be opened: %s",
 				       name, sqlite3_errmsg(c->db));
-	return code == QUERY_OK ? repair_table(c, name, error) : code;
+	return code;
 }
 
 /* In a group the dump's rows go to partition 1 only, and a module cannot open its tables while they are empty. So
@@ -230,6 +220,18 @@ static void forget_first(struct query_conn *c)
 	free(first);
 }
 
+/* The dump may come from an older SQLite. */
+static enum query_code repair_table(struct query_conn *c, const char *name, struct query_error *error)
+{
+	const char *obstacle;
+
+	error->code = QUERY_OK;
+	obstacle = full_text_repair(c, name, FULL_TEXT_REPAIR, error);
+	if (obstacle != NULL)
+		log_warn("the dump's full-text table \"%s\" may be stale: %s", name, obstacle);
+	return error->code;
+}
+
 enum query_code dumped_tables_open(struct query_conn *c, struct query_error *error)
 {
 	enum query_code code;
@@ -247,6 +249,8 @@ enum query_code dumped_tables_open(struct query_conn *c, struct query_error *err
 			code = recreate_if_empty(c, c->scope.dumped->name, error);
 		if (code == QUERY_OK)
 			code = open_table(c, c->scope.dumped->name, error);
+		if (code == QUERY_OK)
+			code = repair_table(c, c->scope.dumped->name, error);
 		if (code == QUERY_OK)
 			forget_first(c);
 	}

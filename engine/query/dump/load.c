@@ -10,6 +10,7 @@
 #include "engine/query/dump/copy_walk.h"
 #include "engine/query/feed/feed_state.h"
 #include "engine/query/full_text.h"
+#include "engine/query/index_check/index_check.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/run.h"
 
@@ -260,7 +261,7 @@ static enum query_code open_file(struct query_conn **out, const struct query_con
 			       "SQLite cannot read the file: %s", em.text);
 }
 
-/* SQLite counts the entries of an index after it has checked all pages, and the copy builds its own indexes. */
+/* SQLite checks all pages first. The copy builds its own indexes, and gives each value its affinity. */
 static enum query_code check_file(struct copy_walk *w)
 {
 	struct sql_cursor q = conn_open_cursor(w->source, "PRAGMA quick_check(1)");
@@ -269,7 +270,8 @@ static enum query_code check_file(struct copy_walk *w)
 
 	if (full_text_is_stale(verdict))
 		log_warn("in the uploaded file: %.200s; %s", verdict, FULL_TEXT_REMEDY);
-	else if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("wrong # of entries in index *", verdict) != 0)
+	else if (strcmp(verdict, "ok") != 0 && !finding_is_about_affinity(verdict) &&
+		 sqlite3_strglob("wrong # of entries in index *", verdict) != 0)
 		code = query_error_set(w->error, QUERY_BAD_REQUEST, "the file is damaged: %s", verdict);
 	return sql_close(&q) == SQLITE_OK ? code : copy_walk_fail(w, q.rc);
 }

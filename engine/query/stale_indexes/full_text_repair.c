@@ -7,38 +7,88 @@
 #include "common/sql/outline.h"
 #include "engine/query/conn.h"
 
+#define OLD_DIGITS    15
+#define NEW_DIGITS    17
+#define SEARCHES_MAX  10000 /* changed values whose spellings are looked up in one table */
+#define TRIGRAM_BYTES 3
+#define STALE         "an older SQLite has indexed its values"
+
 struct repair {
 	sqlite3 *db;
 	const char *table;
 	struct sql_module module;
-	bool is_mixed;
+	enum full_text_mode mode;
+	unsigned searches;
 	int rc;
 };
 
-/* ---- finding the values */
+/* ---- which version has written the index */
 
-/* Continues a condition with: this column has a value whose tokens have changed. */
-static void put_test(const struct repair *r, sqlite3_str *condition, const char *column)
+enum spelling { SPELLING_UNKNOWN, SPELLING_NEW, SPELLING_OLD };
+
+/* A table with detail=none knows no phrases, and then counts as having the old one. */
+static bool has_phrase(struct repair *r, const char *text, bool is_old)
 {
-	const struct sql_lexer arguments = r->module.arguments;
+	int rc = SQLITE_OK;
+	const bool found = sql_query_int(
+	    r->db, &rc, "SELECT 1 FROM main.\"%w\" WHERE \"%w\" MATCH '\"' || replace(%Q, '\"', ' ') || '\"'", r->table,
+	    r->table, text);
 
-	sqlite3_str_appendf(condition,
-			    " OR typeof(\"%w\") = 'real' AND CAST(\"%w\" AS TEXT) <> printf('%%!.15g', \"%w\")", column,
-			    column, column);
-	if (sql_has_word(arguments.p, arguments.end, "trigram"))
-		sqlite3_str_appendf(condition, " OR instr(\"%w\", char(0))", column);
+	if (rc != SQLITE_OK && rc != SQLITE_ERROR)
+		r->rc = rc;
+	return rc == SQLITE_ERROR ? is_old : found;
 }
 
-/* Frees the condition. */
-static bool has_row(struct repair *r, const char *table, sqlite3_str *condition)
+static enum spelling look_up(struct repair *r, const char *old_text, const char *new_text)
 {
-	bool found = false;
+	r->searches++;
+	if (has_phrase(r, new_text, false))
+		return r->mode == FULL_TEXT_REPAIR_MIXED ? SPELLING_UNKNOWN : SPELLING_NEW;
+	return has_phrase(r, old_text, true) ? SPELLING_OLD : SPELLING_UNKNOWN;
+}
 
-	if (r->rc == SQLITE_OK && (r->rc = sqlite3_str_errcode(condition)) == SQLITE_OK &&
-	    sqlite3_str_length(condition) > 0)
-		found = sql_query_int(r->db, &r->rc, "SELECT 1 FROM main.\"%w\" WHERE 0%s", table,
-				      sqlite3_str_value(condition));
-	sqlite3_free(sqlite3_str_finish(condition));
+/* Whether a value goes on after a NUL, and a table of trigrams lacks that part. */
+static bool lacks_rest(struct repair *r, struct sql_cursor *row, int column)
+{
+	const char *text = sql_text(row, column), *rest = text + strlen(text) + 1;
+
+	if (rest - text > sqlite3_column_bytes(row->stmt, column) || strlen(rest) < TRIGRAM_BYTES)
+		return false;
+	r->searches++;
+	return !has_phrase(r, rest, false);
+}
+
+/* The setting must not outlast the step, because FTS5 does not apply it everywhere. */
+static bool step_with_old_digits(sqlite3 *db, struct sql_cursor *q)
+{
+	bool has_row;
+
+	sql_check(q, sqlite3_db_config(db, SQLITE_DBCONFIG_FP_DIGITS, OLD_DIGITS, (int *)NULL));
+	has_row = sql_next(q);
+	return sql_check(q, sqlite3_db_config(db, SQLITE_DBCONFIG_FP_DIGITS, NEW_DIGITS, (int *)NULL)) && has_row;
+}
+
+/* Reads the texts as both versions spell them, which also covers the REALs inside a view or a virtual column. An
+ * application may have indexed other words than these, so a changed text is looked up in the index. */
+static enum spelling find_spelling(struct repair *r, const char *texts, const char *source)
+{
+	const bool has_trigrams = sql_has_word(r->module.arguments.p, r->module.arguments.end, "trigram");
+	struct sql_cursor old = sql_open(r->db, "SELECT %s FROM main.\"%w\"", texts, source);
+	struct sql_cursor new = sql_open(r->db, "SELECT %s FROM main.\"%w\"", texts, source);
+	enum spelling found = SPELLING_UNKNOWN;
+
+	while (found == SPELLING_UNKNOWN && r->rc == SQLITE_OK && r->searches < SEARCHES_MAX &&
+	       step_with_old_digits(r->db, &old) && sql_next(&new))
+		for (int i = 0; i < sqlite3_column_count(new.stmt) && found == SPELLING_UNKNOWN; i++) {
+			if (strcmp(sql_text(&old, i), sql_text(&new, i)) != 0)
+				found = look_up(r, sql_text(&old, i), sql_text(&new, i));
+			else if (has_trigrams && lacks_rest(r, &new, i))
+				found = SPELLING_OLD;
+		}
+	sql_check(&new, sql_close(&old));
+	/* With SQLITE_ERROR, the table lacks its content or its tokenizer, or a view cannot compute some row. */
+	if (sql_close(&new) != SQLITE_ERROR && r->rc == SQLITE_OK)
+		r->rc = new.rc;
 	return found;
 }
 
@@ -53,97 +103,111 @@ static bool is_indexed(const struct sql_module *m, const char *column)
 	return true;
 }
 
-/* content: the table or view that has the external content; NULL: the full-text table stores its own. */
-static bool indexes_changed_values(struct repair *r, const char *content)
+/* content: the table or view that has the external content, or NULL. Its REAL columns may have lost all their rows. */
+static bool has_old_content(struct repair *r, const char *content)
 {
 	struct sql_cursor columns =
 	    sql_open(r->db,
 		     "SELECT f.name, c.type FROM pragma_table_info(%Q, 'main') f "
 		     "LEFT JOIN pragma_table_xinfo(%Q, 'main') c ON c.name = f.name COLLATE NOCASE",
 		     r->table, content);
-	sqlite3_str *condition = sqlite3_str_new(r->db);
-	bool is_declared = false;
+	sqlite3_str *texts = sqlite3_str_new(r->db);
+	bool is_old = false;
 
+	sqlite3_str_appendall(texts, "''");
 	while (sql_next(&columns)) {
 		if (!is_indexed(&r->module, sql_text(&columns, 0)))
 			continue;
-		put_test(r, condition, sql_text(&columns, 0));
-		is_declared |= sql_affinity(sql_text(&columns, 1)) == SQL_AFFINITY_REAL;
+		sqlite3_str_appendf(texts, ", CAST(\"%w\" AS TEXT)", sql_text(&columns, 0));
+		is_old |= r->mode == FULL_TEXT_REPAIR_MIXED && sql_affinity(sql_text(&columns, 1)) == SQL_AFFINITY_REAL;
 	}
-	r->rc = sql_close(&columns);
-	return has_row(r, r->table, condition) || (r->is_mixed && is_declared);
+	sql_check(&columns, sqlite3_str_errcode(texts));
+	if (sql_close(&columns) == SQLITE_OK)
+		is_old = is_old || find_spelling(r, sqlite3_str_value(texts), r->table) == SPELLING_OLD;
+	else if (columns.rc != SQLITE_ERROR)
+		r->rc = columns.rc;
+	sqlite3_free(sqlite3_str_finish(texts));
+	return is_old && r->rc == SQLITE_OK;
 }
 
 /* A contentless table does not tell what it has indexed. Only the columns that its triggers name are known. */
-static bool triggers_pass_changed_values(struct repair *r)
+static bool has_old_values_of_triggers(struct repair *r)
 {
-	struct sql_cursor q = sql_open(r->db,
-				       "SELECT t.sql, t.tbl_name, c.name FROM main.sqlite_schema t, "
-				       "pragma_table_xinfo(t.tbl_name, 'main') c WHERE t.type = 'trigger' "
-				       "AND instr(lower(t.sql), lower(%Q))",
-				       r->table);
-	bool found = false;
+	struct sql_cursor q = sql_open(
+	    r->db,
+	    "SELECT t.sql, t.tbl_name, c.name, format('CAST(\"%%w\" AS TEXT)', c.name) "
+	    "FROM main.sqlite_schema t, pragma_table_xinfo(t.tbl_name, 'main') c "
+	    "WHERE t.type = 'trigger' AND t.tbl_name NOT IN (SELECT name FROM main.sqlite_schema WHERE type = 'view')");
+	bool is_old = false;
 
-	while (!found && sql_next(&q)) {
-		sqlite3_str *condition = sqlite3_str_new(r->db);
-
-		if (sql_has_name(sql_text(&q, 0), r->table) && sql_has_name(sql_text(&q, 0), sql_text(&q, 2)))
-			put_test(r, condition, sql_text(&q, 2));
-		found = has_row(r, sql_text(&q, 1), condition);
-	}
-	sql_check(&q, r->rc);
-	r->rc = sql_close(&q);
-	return found;
+	while (!is_old && r->rc == SQLITE_OK && sql_next(&q))
+		is_old = sql_has_name(sql_text(&q, 0), r->table) && sql_has_name(sql_text(&q, 0), sql_text(&q, 2)) &&
+			 find_spelling(r, sql_text(&q, 3), sql_text(&q, 1)) == SPELLING_OLD;
+	if (sql_close(&q) != SQLITE_ERROR && r->rc == SQLITE_OK)
+		r->rc = q.rc;
+	return is_old;
 }
 
-/* ---- the three kinds of tables */
+/* ---- the repair */
 
 static int run_command(const struct repair *r, const char *command)
 {
 	return sql_exec(r->db, "INSERT INTO main.\"%w\"(\"%w\") VALUES (%Q)", r->table, r->table, command);
 }
 
-static int rebuild(const struct repair *r)
+static const char *rebuild(struct repair *r)
 {
+	int rc;
+
+	if (r->mode == FULL_TEXT_CHECK)
+		return STALE;
 	log_info("rebuilding full-text table \"%s\" for SQLite %s", r->table, sqlite3_libversion());
-	return run_command(r, "rebuild");
+	if ((rc = run_command(r, "rebuild")) == SQLITE_ERROR)
+		return STALE ", and its content cannot be read";
+	r->rc = rc;
+	return NULL;
 }
 
-static void repair_own_content(struct repair *r)
+/* SQLite's own check is exact, but takes about as long as a rebuild. */
+static const char *repair_own_content(struct repair *r)
 {
-	if (!r->is_mixed && !indexes_changed_values(r, NULL))
-		return;
-	r->rc = run_command(r, "integrity-check");
-	if ((r->rc & 0xFF) == SQLITE_CORRUPT)
-		r->rc = rebuild(r);
+	int rc;
+
+	if (r->mode == FULL_TEXT_REPAIR)
+		return has_old_content(r, NULL) ? rebuild(r) : NULL;
+	if (((rc = run_command(r, "integrity-check")) & 0xFF) == SQLITE_CORRUPT)
+		return rebuild(r);
+	r->rc = rc == SQLITE_ERROR ? SQLITE_OK : rc; /* Nobody can write a table that lacks its tokenizer. */
+	return NULL;
 }
 
 /* An application may index only some rows of its content, so the others are taken out again after the rebuild. */
-static const char *repair_external_content(struct repair *r, const char *content)
+static const char *repair_external_content(struct repair *r)
 {
+	const char *obstacle = STALE ", and its content cannot be read";
 	struct sql_cursor q;
 	char *others;
 
-	if (!indexes_changed_values(r, content))
-		return NULL;
 	if (!sql_query_int(r->db, &r->rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '%q_docsize'", r->table))
-		return "an older SQLite has indexed its values, and it does not record which rows";
+		return STALE ", and it does not record which rows";
 	if (sql_query_int(r->db, &r->rc,
 			  "SELECT 1 FROM main.\"%w_docsize\" WHERE rowid NOT IN (SELECT +rowid FROM main.\"%w\")",
 			  r->table, r->table))
-		return "an older SQLite has indexed its values, and its content lacks rows";
+		return STALE ", and its content lacks rows";
 	others = sql_query_text(r->db, &r->rc,
 				"SELECT json_group_array(rowid) FROM main.\"%w\" "
 				"WHERE +rowid NOT IN (SELECT rowid FROM main.\"%w_docsize\")",
 				r->table, r->table);
-	if (r->rc == SQLITE_OK && (r->rc = rebuild(r)) == SQLITE_OK) {
+	if (r->rc == SQLITE_ERROR) {
+		r->rc = SQLITE_OK;
+	} else if (r->rc == SQLITE_OK && (obstacle = rebuild(r)) == NULL && r->rc == SQLITE_OK) {
 		q = sql_open(r->db, "DELETE FROM main.\"%w\" WHERE rowid IN (SELECT value FROM json_each(?))",
 			     r->table);
 		sql_bind_text(&q, others);
 		r->rc = sql_run(&q);
 	}
 	sqlite3_free(others);
-	return NULL;
+	return obstacle;
 }
 
 static const char *repair(struct repair *r)
@@ -151,39 +215,35 @@ static const char *repair(struct repair *r)
 	const char *obstacle = NULL;
 	char *content = NULL;
 
-	/* Nobody can write a table that lacks its tokenizer or its content. */
-	if (!sql_module_is_full_text(&r->module) ||
-	    sql_exec(r->db, "SELECT * FROM main.\"%w\" LIMIT 0", r->table) == SQLITE_ERROR)
-		return NULL;
 	if (!r->module.has_content_option)
-		repair_own_content(r);
+		obstacle = repair_own_content(r);
 	else if (r->module.content.kind != SQL_TOKEN_END && (content = sql_token_name(&r->module.content)) == NULL)
 		r->rc = SQLITE_NOMEM;
 	else if (content == NULL || content[0] == '\0')
-		obstacle = triggers_pass_changed_values(r)
-			       ? "an older SQLite has indexed its values, and it has no content"
-			       : NULL;
-	else if (sql_exec(r->db, "SELECT * FROM main.\"%w\" LIMIT 1", r->table) != SQLITE_ERROR)
-		obstacle = repair_external_content(r, content);
+		obstacle = has_old_values_of_triggers(r) ? STALE ", and it has no content" : NULL;
+	else if (has_old_content(r, content))
+		obstacle = repair_external_content(r);
 	sqlite3_free(content);
 	return obstacle;
 }
 
-const char *full_text_repair(struct query_conn *c, const char *table, bool is_mixed, struct query_error *error)
+const char *full_text_repair(struct query_conn *c, const char *table, enum full_text_mode mode,
+			     struct query_error *error)
 {
 	const enum authorizer_phase phase = c->authorizer.phase;
-	struct repair r = {.db = c->db, .table = table, .is_mixed = is_mixed};
+	struct repair r = {.db = c->db, .table = table, .mode = mode};
 	const char *obstacle = NULL;
 	char *create;
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	create = sql_query_text(c->db, &r.rc, "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q",
 				table);
-	if (create != NULL) {
+	if (create != NULL)
 		r.module = sql_module_of(create);
+	if (sql_module_is_full_text(&r.module))
 		obstacle = repair(&r);
-	}
-	error->code = r.rc == SQLITE_OK ? QUERY_OK : conn_error(c, r.rc, error);
+	if (r.rc != SQLITE_OK)
+		conn_error(c, r.rc, error);
 	sqlite3_free(create);
 	c->authorizer.phase = phase;
 	return r.rc == SQLITE_OK ? obstacle : NULL;

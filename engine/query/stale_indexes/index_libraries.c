@@ -6,9 +6,13 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/sql/table.h"
 #include "engine/query/conn.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "engine/query/stale_indexes/full_text_repair.h"
+
+/* An empty table, which a master of 0.8.0 leaves alone. It says that a newer one has had full-text tables. */
+#define FULL_TEXT_MARK "_grizzly_full_text"
 
 static const struct computed_indexes *read_list(struct query_conn *c, struct query_error *error)
 {
@@ -28,7 +32,7 @@ void index_libraries_take_over(struct query_conn *c, const char *former, const c
 				 schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
 
 	snprintf(l->master, sizeof(l->master), "%s", master);
-	l->is_mixed = list->has_table;
+	l->is_mixed = sql_table_exists(c->db, "main", FULL_TEXT_MARK);
 	l->is_invalid = !is_valid || error.code != QUERY_OK; /* the next commit reports an error that persists */
 	l->has_stale = l->is_invalid || list->stale_count > 0;
 }
@@ -49,6 +53,8 @@ static bool is_intact(struct query_conn *c, const char *name, struct query_error
 
 static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
 {
+	if (x->kind == COMPUTED_FULL_TEXT && !c->libraries.is_invalid)
+		schema_run(c, error, "CREATE TABLE IF NOT EXISTS " FULL_TEXT_MARK "(unused)");
 	if (x->kind == COMPUTED_PLAIN && failure == NULL && !c->libraries.is_invalid)
 		schema_run(c, error, "DELETE FROM _grizzly_libraries WHERE name = %Q", x->name);
 	else
@@ -56,14 +62,27 @@ static void store(struct query_conn *c, const struct computed_index *x, const ch
 			   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
 }
 
+/* Its row is valid whoever wrote last, because only the masters that maintain it keep it. DDL may have replaced a stale
+ * table, renamed it, or followed the user's own repair. Returns as record_index() does. */
+static bool record_full_text(struct query_conn *c, const struct computed_index *x, struct query_error *error)
+{
+	const bool is_new = x->state == COMPUTED_UNRECORDED;
+	const char *failure = NULL;
+
+	if (!is_new && (x->state == COMPUTED_USABLE || !c->indexes.has_run_ddl || c->libraries.is_invalid))
+		return false;
+	if (!c->libraries.is_invalid && (!is_new || c->libraries.has_stale))
+		failure = full_text_repair(c, x->name, FULL_TEXT_CHECK, error);
+	store(c, x, failure, error);
+	c->libraries.has_stale |= failure != NULL;
+	return !is_new || failure != NULL || c->libraries.is_invalid;
+}
+
 /* Returns true if the index's state has changed. */
 static bool record_index(struct query_conn *c, const struct computed_index *x, struct query_error *error)
 {
 	bool may_be_rebuilt = c->indexes.has_run_ddl && (x->state == COMPUTED_FAILED || x->state == COMPUTED_FOREIGN);
 
-	/* Its row is valid whoever wrote last, because only the masters that maintain it keep it. */
-	if (x->kind == COMPUTED_FULL_TEXT && x->state != COMPUTED_UNRECORDED)
-		return false;
 	if (c->libraries.is_invalid || (may_be_rebuilt && is_intact(c, x->name, error))) {
 		store(c, x, NULL, error);
 		return true;
@@ -108,7 +127,8 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 	schema_run(c, error, "UPDATE _grizzly_libraries SET master = %Q WHERE master <> %Q", c->libraries.master,
 		   c->libraries.master);
 	for (size_t i = 0; i < list->count && error->code == QUERY_OK; i++)
-		has_changed |= record_index(c, &list->items[i], error);
+		has_changed |= (list->items[i].kind == COMPUTED_FULL_TEXT ? record_full_text
+									  : record_index)(c, &list->items[i], error);
 	return has_changed && error->code == QUERY_OK ? schema_renew(c, error) : error->code;
 }
 
@@ -142,7 +162,8 @@ static const char *rebuild_full_text(struct query_conn *c, const struct computed
 				     struct query_error *error)
 {
 	if (failure == NULL)
-		failure = full_text_repair(c, x->name, c->libraries.is_mixed, error);
+		failure = full_text_repair(c, x->name,
+					   c->libraries.is_mixed ? FULL_TEXT_REPAIR_MIXED : FULL_TEXT_REPAIR, error);
 	if (failure != NULL)
 		log_warn("cannot rebuild full-text table \"%s\": %s", x->name, failure);
 	return failure;

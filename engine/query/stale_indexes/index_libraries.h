@@ -36,7 +36,7 @@ struct index_libraries {
 	char master[INDEX_MASTER_MAX]; /* empty on all other connections */
 	bool is_recorded;              /* the table has this master */
 	bool is_invalid;               /* the next commit marks all libraries as unknown; do not wait for a write */
-	bool is_mixed;                 /* the table existed at the takeover; see full_text_repair() */
+	bool is_mixed;                 /* see FULL_TEXT_REPAIR_MIXED */
 	bool has_stale;                /* false: no index is stale */
 };
 

@@ -36,10 +36,11 @@ int stale_indexes_refresh(struct query_conn *c)
 static void describe(const struct computed_index *x, struct query_error *error)
 {
 	if (x->state == COMPUTED_FAILED && x->kind == COMPUTED_FULL_TEXT) {
-		query_error_set(error, QUERY_SQL_ERROR,
-				"full-text table \"%.100s\" is stale: drop it, commit, then create and fill it again. "
-				"Rebuilding it failed: %.200s",
-				x->name, x->error);
+		query_error_set(
+		    error, QUERY_SQL_ERROR,
+		    "full-text table \"%.100s\" is stale: rebuild or refill it, and then run REINDEX on it. "
+		    "The master could not: %.200s",
+		    x->name, x->error);
 		return;
 	}
 	if (x->state == COMPUTED_FAILED) {

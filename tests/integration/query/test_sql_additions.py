@@ -60,7 +60,7 @@ def newer_functions_give_what_a_new_sqlite_gives(c):
 def the_sql_of_a_current_sqlite_works(c):
     assert c.query("SELECT group_concat(value ORDER BY -value), json(jsonb('{a:1}')), 1_000, median(value) "
                    "FROM generate_series(1, 3)").rows == [["3,2,1", '{"a":1}', 1000, 2.0]]
-    c.ok("CREATE TABLE j(a DEFAULT (jsonb('1')), b CHECK (b <> unistr('\\000a'))); INSERT INTO j(b) VALUES (1)")
+    c.ok("CREATE TABLE j(a DEFAULT (jsonb('1')), b CHECK (b <> unistr('\\000a'))); INSERT INTO j DEFAULT VALUES")
     c.ok("ALTER TABLE j ALTER COLUMN a SET NOT NULL; ALTER TABLE j ADD CONSTRAINT small CHECK (b < 5)")
     refused(c, "INSERT INTO j VALUES (NULL, 1)", "NOT NULL")
     refused(c, "INSERT INTO j VALUES (1, 5)", "small")

@@ -56,6 +56,13 @@ def rebuilt(c):
     return sorted(line.split('"')[1] for line in lines if " rebuilding " in line)
 
 
+def restored_backup(old):
+    path, c = pathlib.Path(old.ctx.directory, "backup.db"), old.ctx.cluster(replicas=0)
+    path.write_bytes(old.client().request("GET", "/db/backup").body)
+    assert restore(c, str(path)).returncode == 0
+    return c.start()
+
+
 def written_by_last_release(ctx, sql):
     c = restart(ctx.cluster(replicas=0), {}, last_release(ctx))
     c.ok(sql)
@@ -116,11 +123,8 @@ def the_last_release_may_become_master_again(ctx):
 def backups_and_dumps_of_the_last_release_are_migrated(ctx):
     old = written_by_last_release(ctx, DEFAULTS + FULL_TEXT)
     backup, dump = (old.client().request("GET", path).body for path in ("/db/backup", "/dump"))
-    path = pathlib.Path(ctx.directory, "backup.db")
-    path.write_bytes(backup)
-    c = ctx.cluster(replicas=0)
-    assert restore(c, str(path)).returncode == 0
-    check_full_text(c.start(), [1, 2, 3, 4])
+    c = restored_backup(old)
+    check_full_text(c, [1, 2, 3, 4])
     check_defaults(c, [1, 2, 3, 4])
     for loaded, body in (c, backup), (ctx.cluster(replicas=0).start(), dump):
         assert "error" not in loaded.client().request("POST", "/db/load", body).json
@@ -158,12 +162,11 @@ def rows_that_now_violate_a_check_are_kept_and_move(ctx):
     old = written_by_last_release(ctx, """
         CREATE TABLE k(key TEXT PRIMARY KEY, b CHECK (b NOT LIKE 'a'), n) WITHOUT ROWID;
         INSERT INTO k SELECT value * 1.1, x'61', 0 FROM generate_series(1, 50)""")
-    path, c = pathlib.Path(ctx.directory, "backup.db"), ctx.cluster(replicas=0)
-    path.write_bytes(old.client().request("GET", "/db/backup").body)
-    assert restore(c, str(path)).returncode == 0
-    assert c.start().query("PRAGMA integrity_check(1)").value == "CHECK constraint failed in k"
+    c = restored_backup(old)
+    assert c.query("PRAGMA integrity_check(1)").value == "CHECK constraint failed in k"
     g = Group(ctx, 1, first=c)
-    g.ok("ALTER TABLE k PARTITION BY (key); VACUUM")
+    g.ok("ALTER TABLE k PARTITION BY (key)")
+    g.ok("VACUUM")
     g.add(*g.start_empty())
     g.rebalance()
     assert g.ok("UPDATE k SET n = 1 WHERE key = '3.3'")["rows_affected"] == 1
@@ -174,16 +177,19 @@ def rows_that_now_violate_a_check_are_kept_and_move(ctx):
 def tables_without_such_numbers_stay_as_they_are(ctx):
     """The application has indexed other words than the content has. A rebuild would lose them."""
     c = written_by_last_release(ctx, """
-        CREATE TABLE page(body, short, score); INSERT INTO page VALUES ('<b>', 9.99, 0.1 + 0.7);
-        CREATE VIRTUAL TABLE e5 USING fts5(body, short, score UNINDEXED, content=page);
+        CREATE TABLE page(body, short REAL, score); INSERT INTO page VALUES ('<b>', 9.99, 0.1 + 0.7);
+        CREATE INDEX unrelated ON page(lower(body));
+        CREATE VIRTUAL TABLE e5 USING fts5(body, short, score, content=page);
         CREATE VIRTUAL TABLE e4 USING fts4(body, short, score, notindexed=score, content=page);
         CREATE VIRTUAL TABLE bare USING fts5(body, content=''); CREATE VIRTUAL TABLE own USING fts5(body);
-        CREATE TRIGGER feeds AFTER INSERT ON page BEGIN INSERT INTO bare VALUES (new.body); END;
+        CREATE TRIGGER feeds AFTER INSERT ON page WHEN new.score > 0 BEGIN INSERT INTO bare VALUES (new.body); END;
         CREATE VIRTUAL TABLE orphan USING fts5(body, content=dropped);""" + "".join(
         "INSERT INTO %s(rowid, body) VALUES (1, 'bold');" % table for table in ("e4", "e5", "bare", "own", "orphan")))
     restart(c, {}).ok("INSERT INTO page VALUES ('a', 1, 1)")
-    assert [search(c, table, "bold") for table in ("e4", "e5", "bare", "own", "orphan")] == [[1]] * 5
-    assert rebuilt(c) == []
+    for _ in "upgraded", "loaded":
+        assert [search(c, table, "bold") for table in ("e4", "e5", "bare", "own", "orphan")] == [[1]] * 5
+        assert "error" not in c.client().request("POST", "/db/load", c.client().request("GET", "/db/backup").body).json
+    assert rebuilt(c) == ["unrelated"]
     assert c.query("SELECT count(*) FROM _grizzly_libraries WHERE error IS NOT NULL").value == 0
 
 
@@ -202,8 +208,47 @@ def a_problem_names_a_full_text_table_without(ctx, options, change):
     restart(c, {}).wait(is_named, 30, "the problem")
     c.ok("INSERT INTO item VALUES (5, 'paw', 0.5)")
     assert search(c, "f", "5") == [5]
-    c.ok("DROP TABLE f")
-    c.ok(create + "INSERT INTO f(rowid, kg) SELECT rowid, kg FROM item")
+    c.ok("ALTER TABLE f RENAME TO g")
+    assert c.query("SELECT name FROM _grizzly_libraries WHERE error IS NOT NULL").rows == [["g"]]
+    c.ok("ALTER TABLE g RENAME TO f")
+    c.ok("DROP TABLE f;" + create + "INSERT INTO f(rowid, kg) SELECT rowid, kg FROM item")
     c.wait(lambda: not is_named(), 30, "the end of the problem")
     assert search(restart(c, {}), "f", NEW_TOKEN)[0] == 1
     assert c.query("SELECT count(*) FROM _grizzly_libraries WHERE error IS NOT NULL").value == 0
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_real_inside_a_view_or_a_virtual_column_is_found(ctx):
+    c = written_by_last_release(ctx, """
+        CREATE TABLE item(id INTEGER PRIMARY KEY, name, kg, label AS (name || ' ' || kg)); INSERT INTO item %s;
+        CREATE VIEW labels AS SELECT id, kg || ' kg' AS label FROM item;
+        CREATE VIRTUAL TABLE of_column USING fts5(label, content=item, content_rowid=id, detail=none);
+        CREATE VIRTUAL TABLE of_view USING fts5(label, cont=labels, content_rowid=id);
+        INSERT INTO of_column(of_column) VALUES ('rebuild'); INSERT INTO of_view(of_view) VALUES ('rebuild')""" % ROWS)
+    check_full_text(restart(c, {}), [1, 2, 3, 4], ["of_column", "of_view"])
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_rebuild_that_was_too_large_is_done_by_hand(ctx):
+    def errors():
+        return c.query("SELECT count(*) FROM _grizzly_libraries WHERE error IS NOT NULL").value
+
+    c = written_by_last_release(ctx, "CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES (0.1 + 0.7);"
+                                     "INSERT INTO f SELECT hex(randomblob(20)) FROM generate_series(1, 10000)")
+    restart(c, {"GRIZZLY_SET_STORE_TRANSACTION_BYTES_MAX": "131072"}).ok("CREATE TABLE waits(a)")
+    assert errors() == 1
+    restart(c, {}).ok("INSERT INTO f(f) VALUES ('rebuild'); REINDEX f")
+    assert errors() == 0 and search(c, "f", NEW_TOKEN) == [1]
+
+
+@scenario(replicas=0)
+def a_full_text_table_may_take_the_name_of_an_index(c):
+    c.ok("CREATE TABLE t(b); CREATE INDEX f ON t(lower(b))")
+    c.ok("DROP INDEX f; CREATE VIRTUAL TABLE f USING fts5(b); INSERT INTO f VALUES ('bear')")
+    assert search(c, "f", "bear") == [1]
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_backup_with_a_value_that_now_has_another_affinity_is_restored(ctx):
+    old = written_by_last_release(ctx, "CREATE TABLE t(a NUMERIC); INSERT INTO t VALUES ('1' || char(0) || 'x')")
+    assert restored_backup(old).query("SELECT hex(a) FROM t").value == "310078"
