@@ -120,7 +120,7 @@ static bool keeps_key(const struct footprint *f, struct sql_lexer value)
 	       sql_take_name(&value, f->table->key) && clause_is_empty(value);
 }
 
-/* group_rows.c refuses a change of the key when it happens. But older versions of SQLite hide the key from it if
+/* group_rows.c refuses a change of the key when it happens. But a partition of release 0.8.0 cannot see the key if
  * virtual columns have shifted the key to the position of the id. */
 static bool is_key_checked(const struct catalog_table *t, sqlite3 *db)
 {

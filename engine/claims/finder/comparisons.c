@@ -188,9 +188,3 @@ bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_
 	return (sql_has_token(select.p, select.end, "OR") || claim_schema_views_have(schema, select, "OR")) &&
 	       has_object_with(schema, OBJECT_TABLE, "COLLATE");
 }
-
-/* SQLite may turn a FULL JOIN into a LEFT JOIN. */
-bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim_schema *schema)
-{
-	return may_have_keyword(select, schema, "LEFT") || may_have_keyword(select, schema, "FULL");
-}

@@ -51,7 +51,6 @@ struct probe_query {
 	bool returns_other_rows; /* by a subquery that sees the effects of the write, unlike the probe */
 	bool shows_order;        /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys, names_rowid;
-	bool may_have_left_join;
 	bool names_collation;    /* see comparisons_name_collation() */
 	bool may_take_collation; /* see comparisons_may_take_collation(); only set if it is unchecked */
 	bool may_skip_rows;      /* because of an error or IGNORE, so that the hook does not report them */
@@ -285,7 +284,6 @@ bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, i
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
 /* Whether ORed comparisons may take their collation from another table's column. */
 bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_schema *schema);
-bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim_schema *schema);
 
 /* ---- scan_plan.c */
 

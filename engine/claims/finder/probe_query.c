@@ -377,7 +377,6 @@ static bool prepare(struct claim_finder *f, struct sql_lexer statement, struct s
 	q->names_collation = comparisons_name_collation(select, &f->schema);
 	q->may_take_collation =
 	    q->is_unchecked && !q->has_one_scan && comparisons_may_take_collation(select, &f->schema);
-	q->may_have_left_join = comparisons_may_be_in_left_join(select, &f->schema);
 	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
 	q->draws_numbers = q->inserted_count > 0 && sql_text_calls(select, CALLS_RANDOM) &&
 			   sql_has_token(select.p, select.end, "random rand");

@@ -74,13 +74,6 @@ static bool needs_whole_list(const struct scan_plan *p, const struct probe_query
 	return p->order_count > 0 || (!q->has_one_scan && !claim_column_is_numeric(p->table, column));
 }
 
-/* Older versions of SQLite offer these conditions of a LEFT JOIN's ON clause for its left table too, although the rows
- * that fail them are part of the result. */
-static bool is_misleading(const struct probe_query *q, int op)
-{
-	return q->may_have_left_join && (op == SQLITE_INDEX_CONSTRAINT_NE || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL);
-}
-
 /* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. Nor does it tell
  * that a term is a part of an IN with row values. */
 static bool may_hide_collation(const struct scan_plan *p, const struct probe_query *q, const struct scan_term *term,
@@ -102,7 +95,7 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 		const struct sqlite3_index_constraint *c = &info->aConstraint[i];
 		struct scan_term term = {.op = c->op};
 
-		if (!c->usable || operator_text(c->op) == NULL || is_misleading(q, c->op) ||
+		if (!c->usable || operator_text(c->op) == NULL ||
 		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
 			continue;
 		term.collation = collation_named(p->table, sqlite3_vtab_collation(info, i));

@@ -63,7 +63,7 @@ bool stored_rows_hash_value(uint64_t *hash, int cid, sqlite3_value *value)
 	return true;
 }
 
-/* Some versions of SQLite do not report the columns after a virtual one, which may be computed from them. */
+/* The virtual columns may be computed from a column that the hook does not report. */
 static void note_unreported(const struct stored_rows *s, const struct claim_table *t, int cid)
 {
 	const uint64_t column = COLUMN_BIT(claim_table_column(t, cid));

@@ -164,7 +164,7 @@ int whole_check(struct check_run *r)
 	bool is_complete = false, hides_others;
 	int rc;
 
-	/* SQLite 3.40 takes such a name for the limit of the findings. */
+	/* SQLite takes such a name for the limit of the findings. */
 	if (sqlite3_strglob("[-+0-9]*", r->shape.table.name) == 0)
 		return SQLITE_OK;
 	rc = sql_exec(r->db, "PRAGMA ignore_check_constraints = ON");

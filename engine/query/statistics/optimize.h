@@ -1,7 +1,7 @@
 /*
  * optimize.h - runs statistics.h on a query_conn: for PRAGMA optimize, after ANALYZE, and for the master.
  *
- * SQLite's own PRAGMA optimize is not used. Before 3.46 it considers only tables that the same connection has read.
+ * SQLite's own PRAGMA optimize is not used. Its choice of tables depends on what the same connection has read.
  *
  * SQLite loads new statistics only into the connection that has made them, and keeps them after a rollback. Others
  * would use other plans, and a replay there would return rows in another order. So every change renews the schema.
