@@ -80,14 +80,27 @@ static void put_subquery(struct buf *out, struct sql_lexer source, int width)
 	copy_until(out, &at, source.end);
 }
 
-/* The OFFSET keeps SQLite from merging the SELECTs, which would generate the keys before it has sorted the rows. */
+static bool can_take_limit(struct sql_lexer source)
+{
+	struct sql_token t;
+
+	while (sql_token_next_outer(&source, &t))
+		if (sql_token_is_any(&t, "LIMIT VALUES"))
+			return false;
+	return true;
+}
+
+/* The OFFSET keeps SQLite from merging the SELECTs, which would generate the keys before it has sorted the rows. Any
+ * merge also counts as a second use of the source's CTEs, so that SQLite would compute an endless one in full. */
 static void put_select(struct buf *out, struct sql_lexer source, int width, const struct insert_key *key)
 {
+	const bool is_wrapped = !can_take_limit(source);
+
 	for (int i = 0; i < width; i++)
 		buf_printf(out, "%sc%d", i == 0 ? "WITH _grizzly_new(" : ",", i);
-	buf_puts(out, ") AS (SELECT * FROM (");
+	buf_puts(out, is_wrapped ? ") AS (SELECT * FROM (" : ") AS (");
 	put_subquery(out, source, width);
-	buf_puts(out, ") LIMIT -1 OFFSET 0)");
+	buf_puts(out, is_wrapped ? ") LIMIT -1 OFFSET 0)" : "\nLIMIT -1 OFFSET 0)");
 	for (int i = 0; i < width; i++)
 		buf_printf(out, "%s%sc%d%s", i == 0 ? " SELECT " : ",", i == key->position ? key->before : "", i,
 			   i == key->position ? key->after : "");

@@ -7,11 +7,6 @@
 
 #define OLDEST_VERSION 3053004
 
-/* Leaves the count of deferred violations at -1. */
-static const char negative_count[] =
-    "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED);"
-    "INSERT INTO c VALUES (1); PRAGMA foreign_keys = ON; BEGIN; INSERT INTO c VALUES (1); INSERT INTO p VALUES (1)";
-
 enum db_err sql_library_start(struct errmsg *em)
 {
 	if (sqlite3_libversion_number() < OLDEST_VERSION)
@@ -44,24 +39,11 @@ static bool passes(const char *probe)
 	return rc == SQLITE_OK && is_right;
 }
 
-static bool status_foretells_commit(void)
-{
-	sqlite3 *db;
-	int violated = 0, high = 0;
-	const bool agrees = sqlite3_open(":memory:", &db) == SQLITE_OK &&
-			    sqlite3_exec(db, negative_count, NULL, NULL, NULL) == SQLITE_OK &&
-			    sqlite3_db_status(db, SQLITE_DBSTATUS_DEFERRED_FKS, &violated, &high, 0) == SQLITE_OK &&
-			    (violated != 0) == (sqlite3_exec(db, "COMMIT", NULL, NULL, NULL) != SQLITE_OK);
-
-	sqlite3_close(db);
-	return agrees;
-}
-
 const char *sql_library_find_fault(void)
 {
 	const char *const *probe = sql_library_probes;
 
 	while (*probe != NULL && passes(*probe))
 		probe++;
-	return *probe != NULL || status_foretells_commit() ? *probe : negative_count;
+	return *probe;
 }

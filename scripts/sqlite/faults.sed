@@ -53,9 +53,13 @@ s/^ *sqlite3VdbeAppendP4(v, pValue, P4_MEM);$/if( pCol->affinity==SQLITE_AFF_REA
 #probe SELECT count(*) = 1 FROM a RIGHT JOIN b ON a.x = b.x WHERE (b.x, b.y) IN (SELECT x, y FROM s)
 s/^ *if( pTerm->prereqAll & ~mAll ) continue;$/& if( pTerm->pExpr->op==TK_IN \&\& sqlite3ExprIsVector(pTerm->pExpr->pLeft) ) continue;/
 
-# A negative count of deferred violations fails COMMIT, but sqlite3_db_status() reports no violation for it. A partition
-# would then promise a commit that it cannot make. SQL cannot call that function, so the probe is in library.c.
-s/^ *\*pCurrent = db->nDeferredImmCons>0 || db->nDeferredCons>0;$/& *pCurrent |= db->nDeferredImmCons+db->nDeferredCons!=0;/
+# A row that becomes the parent of older orphans can make the count of deferred violations negative. COMMIT refuses
+# that, although sqlite3_db_status() reports no violation, so a partition would promise a commit that it cannot make.
+# Valid table rebuilds also end with such a count. sqlite3VdbeCheckFkDeferred() must accept it.
+#probe CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED);
+#probe INSERT INTO c VALUES (1); PRAGMA foreign_keys = ON;
+#probe BEGIN; INSERT INTO c VALUES (1); INSERT INTO p VALUES (1); COMMIT; SELECT 1
+s/^\( *if( (db->nDeferredCons+db->nDeferredImmCons)\)==0 ) return SQLITE_OK;$/\1<=0 ) return SQLITE_OK;/
 
 # Every UPDATE computes the STORED columns again, but maintains their indexes only if their inputs are assigned. So it
 # damages such an index after a function has changed its results. sqlite3Update() must count those columns as changed.

@@ -5,7 +5,7 @@ BEGIN {
 	print "const char *const sql_library_probes[] = {"
 }
 /^#probe / {
-	print "\t\"" substr($0, 7) "\""
+	print "\t\"" substr($0, 8) " \""
 	is_open = 1
 	next
 }

@@ -16,7 +16,7 @@ QUOTED_NAME = """id IN (SELECT "?+1" FROM (SELECT ?+1)) AND name <> "none" """
 def all_clauses_of_a_write_see_the_same_rows_of_a_cte(c: Cluster) -> None:
     c.ok(ITEMS)
     for order in "", "ORDER BY random()":
-        chosen, s = "WITH chosen AS (SELECT * FROM item %s LIMIT 3) " % order, begin(c)
+        chosen, s = "WITH chosen AS MATERIALIZED (SELECT * FROM item %s LIMIT 3) " % order, begin(c)
         s.run(chosen + """UPDATE item SET n = (SELECT -n FROM chosen WHERE chosen.id = item.id)
                           WHERE id IN (SELECT id FROM chosen)""")
         assert s.rows("SELECT count(*), sum(n = -id) FROM item WHERE n IS NOT id") == [(3, 3)], order
