@@ -49,6 +49,16 @@ static int must_interrupt(void *arg)
 	return r->is_interrupted;
 }
 
+/* SQLite calls the progress handler too rarely while it checks the structure of a b-tree. */
+static bool may_read(void *arg)
+{
+	struct check_run *r = arg;
+
+	if (must_interrupt(r))
+		sqlite3_interrupt(r->db);
+	return true;
+}
+
 static int run_watched(struct check_run *r)
 {
 	int rc;
@@ -56,7 +66,9 @@ static int run_watched(struct check_run *r)
 	if (must_interrupt(r))
 		return SQLITE_INTERRUPT;
 	sqlite3_progress_handler(r->db, STEPS_PER_POLL, must_interrupt, r);
+	store_watch_reads(r->db, may_read, r);
 	rc = r->is_sliced ? sliced_check_step(r) : whole_check(r);
+	store_watch_reads(r->db, NULL, NULL);
 	sqlite3_progress_handler(r->db, 0, NULL, NULL);
 	if (!r->is_interrupted)
 		return rc;
