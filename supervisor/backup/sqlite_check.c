@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/sql/cursor.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/full_text.h"

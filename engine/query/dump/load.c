@@ -1,6 +1,7 @@
 /* load.c - see load.h. */
 #include "engine/query/dump/load.h"
 
+#include "common/api/known_messages.h"
 #include "common/api/sql_value.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
@@ -10,7 +11,6 @@
 #include "engine/query/dump/copy_walk.h"
 #include "engine/query/feed/feed_state.h"
 #include "engine/query/full_text.h"
-#include "engine/query/index_check/index_check.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/run.h"
 

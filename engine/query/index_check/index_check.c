@@ -154,8 +154,3 @@ enum index_verdict index_check_run(const struct index_check *check, struct errms
 	slice_position_forget_last(&r.position);
 	return r.verdict;
 }
-
-bool finding_is_about_affinity(const char *finding)
-{
-	return sqlite3_strglob("TEXT value in *", finding) == 0 || sqlite3_strglob("NUMERIC value in *", finding) == 0;
-}

@@ -32,7 +32,5 @@ enum index_verdict index_check_run(const struct index_check *check, struct errms
 
 /* Whether a row of PRAGMA integrity_check is about this index. Pure. */
 bool index_is_in_finding(const char *finding, const char *index);
-/* Whether it only says that a value lacks its column's affinity, as some that an older SQLite has stored do. Pure. */
-bool finding_is_about_affinity(const char *finding);
 
 #endif
