@@ -56,7 +56,7 @@ static bool fits_query(const struct stream_run *run, const struct pipeline_step 
 {
 	const struct query_statement *s = &step->statement;
 
-	if (step->wants_advisory_lock || (step->text.locks && run->at.state.kind == KIND_OPTIMISTIC))
+	if (step->wants_advisory_lock)
 		return false;
 	return step->refusal == NULL && s->sql != NULL && step->text.kind != SQL_PRAGMA &&
 	       !sql_runs_alone(step->text.kind) && is_one_statement(s);

@@ -21,7 +21,7 @@ static enum place outside_transaction(const struct place_facts *f)
 /* A transaction that cannot end in this request. */
 static enum place for_lasting_write(const struct place_facts *f)
 {
-	return txn_traits_of[f->txn_kind].writes_privately && f->may_write_privately ? PLACE_PRIVATE : PLACE_LOCK;
+	return txn_traits_of[f->txn_kind].takes_claims && f->may_write_privately ? PLACE_PRIVATE : PLACE_LOCK;
 }
 
 enum place place_of(const struct place_facts *f)

@@ -38,8 +38,6 @@ bool private_may_stay(const struct stream_run *run, const struct txn_log *log)
 {
 	if (log->end.has_gap || (log->has_left_lock ? log->new_tables.needs_lock : log->end.has_schema_sql))
 		return false;
-	if (!stream_traits(&run->at.state)->takes_claims)
-		return !txn_log_is_large(log) && log->end.of_all.ops <= TXN_LOG_LARGE_OPS;
 	return !txn_log_is_large(log) || fits_memory(run->stream, log);
 }
 
@@ -84,7 +82,7 @@ struct pooled_conn *private_take_conn(struct stream *s, struct query_error *erro
 void private_return_conn(const struct stream_run *run, struct pooled_conn *p, bool is_intact)
 {
 	struct stream *s = run->stream;
-	const bool is_large = stream_traits(&run->at.state)->takes_claims && txn_log_is_large(&s->log);
+	const bool is_large = txn_log_is_large(&s->log);
 
 	assert(s->conn == NULL);
 	if (!is_intact) {
@@ -102,8 +100,8 @@ bool private_may_commit_in_place(const struct stream_run *run)
 {
 	const struct txn_log_mark *end = &run->stream->log.end;
 
-	return run->start.state.txn == TXN_PRIVATE && stream_traits(&run->start.state)->takes_claims &&
-	       run->last_write <= run->start.step && !end->has_gap && !end->has_moved;
+	return run->start.state.txn == TXN_PRIVATE && run->last_write <= run->start.step && !end->has_gap &&
+	       !end->has_moved;
 }
 
 struct pooled_conn *private_take_for_commit(struct stream *s)

@@ -1,8 +1,7 @@
 /*
  * private.h - how long a transaction stays private instead of taking the write lock, and which connection it has.
  *
- * Only claims can keep the results of a long transaction from changing, so BEGIN CONCURRENT takes the lock early. A
- * parallel transaction becomes large instead (txn_log.h). Its stream then keeps the connection, because each eviction
+ * Beyond the limits of txn_log.h, a transaction is large. Its stream then keeps the connection, because each eviction
  * from the pool would cost a replay. All large transactions share one bound on memory.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_PRIVATE_H

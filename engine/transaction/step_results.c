@@ -254,7 +254,7 @@ static bool take_listed(void *arg, const struct step_result *result)
 	struct step_results *r = arg;
 	struct stream_state *state = &r->run->at.state;
 	const struct result_counters counters = results_counters(result);
-	const bool may_hide = state->txn == TXN_GROUP && stream_traits(state)->writes_privately;
+	const bool may_hide = state->txn == TXN_GROUP && stream_traits(state)->takes_claims;
 
 	if (result->rows == NULL)
 		begin_result(r, &(struct result_columns){0});

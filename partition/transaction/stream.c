@@ -170,8 +170,6 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 		return ask_query(h);
 	if (!open_level(h, NULL))
 		return false;
-	/* As on one cluster, a transaction that ends in the same request does not risk a conflict. */
-	h->stream->in_group->is_lockless = run->at.state.kind == KIND_OPTIMISTIC && run->at.step >= run->last_end;
 	if (run->repeat == REPEAT_EXCLUSIVE ||
 	    (run->at.state.kind == KIND_WRITE_LOCK && sql_take(&text, "BEGIN EXCLUSIVE")))
 		return call(h, STREAM_LOCK_ALL);
@@ -277,7 +275,6 @@ static bool adopt_control(struct hrana *h, const struct query_statement *stateme
 /* Takes over a transaction that began before the cluster became a partition, and has used no rows. */
 static bool adopt_transaction(struct hrana *h)
 {
-	const struct stream_state *state = &h->run.at.state;
 	struct stream *s = h->run.stream;
 
 	for (const struct txn_entry *e = s->log.first; e != NULL; e = e->next)
@@ -286,7 +283,6 @@ static bool adopt_transaction(struct hrana *h)
 			return false;
 	assert(h->stream->in_group != NULL); /* The log begins with BEGIN or SAVEPOINT. */
 	h->stream->in_group->before = s->log.before;
-	h->stream->in_group->is_lockless = state->kind == KIND_OPTIMISTIC;
 	txn_log_clear(&s->log);
 	store_release(s->holds, &s->snapshot);
 	claimant_release(&s->claimant);
