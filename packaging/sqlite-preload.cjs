@@ -1,6 +1,6 @@
 // Connects a Node.js application that accepts only a SQLite file name to Grizzly. See docs/reference/libsql.md.
 //
-//   GRIZZLY_URL=http://host:8080/parallel/ GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
+//   GRIZZLY_URL=http://host:8080 GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
 //
 // Every database that the application opens with require("sqlite3") or require("better-sqlite3") is then the cluster.
 "use strict";

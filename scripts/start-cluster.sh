@@ -197,7 +197,6 @@ print_cluster() {
 	done
 	cat <<-END
 	endpoint: $scheme://$endpoint
-	drivers:  $scheme://$endpoint/parallel/
 	token:    $(shell_word "$data_dir/token")
 	try:      curl -sS$options $url -H "Authorization: Bearer \$(cat $token)" -d '{"sql":"SELECT 1 AS one"}'
 	shell:    $(shell_word "$programs_dir/grizzly") --data-dir $dir
