@@ -15,20 +15,21 @@ from .local_settings import LocalSettings
 from .retries import Retries
 from .secret import conceal
 from .session import Session
+from .sql_text import READ_COMMITTED
 from .transport import FilePath, Transport
 
 _C = TypeVar("_C", bound=Cursor)
 _Self = TypeVar("_Self", bound="Connection")
 
-_ISOLATION_LEVELS = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY")
+_ISOLATION_LEVELS = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY", READ_COMMITTED)
 
 
 class Connection:
     """Behaves like sqlite3.Connection. It sends nothing before the first statement.
 
     url lists the hosts of one cluster, separated by commas. url and token default to GRIZZLY_URL and GRIZZLY_TOKEN.
-    timeout limits each statement, and the wait for a new master. A transport replaces url, token, timeout and the
-    options for TLS, and stays open after close().
+    timeout limits each statement with its wait for locks, and the wait for a new master. A transport replaces url,
+    token, timeout and the options for TLS, and stays open after close().
     """
 
     Error, Warning, InterfaceError = sqlite3.Error, sqlite3.Warning, sqlite3.InterfaceError
@@ -57,18 +58,22 @@ class Connection:
 
     @property
     def isolation_level(self) -> str | None:
-        """The mode of the BEGIN that precedes a write outside a transaction. None means autocommit mode."""
+        """The mode of the BEGIN that precedes a write outside a transaction. None means autocommit mode.
+
+        READ COMMITTED is a plain BEGIN at the path /read-committed/. The connection keeps that path under None.
+        """
         return self._isolation_level
 
     @isolation_level.setter
     def isolation_level(self, level: str | None) -> None:
-        if level is None:
+        if level is not None:
+            level = level.upper()
+            if level not in _ISOLATION_LEVELS:
+                raise ValueError(f"isolation_level must be None or one of {_ISOLATION_LEVELS}")
+            self._session.is_read_committed = level == READ_COMMITTED
+        elif self.in_transaction:
             self.commit()
-        elif level.upper() == "READ COMMITTED" and self._session.has_read_committed_path:
-            level = ""
-        elif level.upper() not in _ISOLATION_LEVELS:
-            raise ValueError(f"isolation_level must be None or one of {_ISOLATION_LEVELS}")
-        self._isolation_level = level and level.upper()
+        self._isolation_level = level
 
     @property
     def autocommit(self) -> Any:

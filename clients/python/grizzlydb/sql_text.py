@@ -16,6 +16,7 @@ from .sql_tokens import COMMENT, FLAGS, NAME, PARAMETER, PORT, QUOTED, QUOTES, T
 from .values import encode, quote_json
 
 CACHED_LENGTH_MAX = 8192
+READ_COMMITTED = "READ COMMITTED"
 
 _SEMICOLON = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|{PARAMETER}|(;)", FLAGS)
 _PARAMETER = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|({PARAMETER})", FLAGS)
@@ -95,17 +96,10 @@ class Statement:
         return self.is_dml and "RETURNING" in self.json.upper()
 
     @property
-    def needs_transaction(self) -> bool:
-        """It may write or lock, or its effect ends with the transaction."""
-        if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
-            return self.argument in ("DEFER_FOREIGN_KEYS", "GRIZZLY_WRITE_LOCK")
-        return self.kind is not Kind.READ or self.lock is not Lock.NONE
-
-    @property
     def prefers_autocommit(self) -> bool:
         """In a transaction, VACUUM fails, and a PRAGMA with a setting makes the first write take the write lock."""
         if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
-            return self.sets_pragma and not self.needs_transaction
+            return self.sets_pragma and self.argument not in ("DEFER_FOREIGN_KEYS", "GRIZZLY_WRITE_LOCK")
         return self.verb == "VACUUM"
 
     def bind(self, parameters: Any = ()) -> str:
@@ -226,6 +220,11 @@ def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
             names[parameter] = None
             count += 1
     return count, tuple(names) if len(names) == count else None
+
+
+def begin_of(level: str) -> str:
+    """Takes a connection's isolation_level. The path of the requests tells the server of READ COMMITTED."""
+    return "BEGIN" if level == READ_COMMITTED else "BEGIN " + level
 
 
 def lock_hint(tables: Iterable[str], *, is_shared: bool = False, nowait: bool = False,

@@ -39,11 +39,9 @@ class Transaction:
     def __init__(self, begin: str, first_baton: str | None) -> None:
         self.first_baton = first_baton  # of the stream before the transaction
         self.queued = [begin]  # statements that cannot fail, and travel with the next one
-        self.path = ""  # If /parallel, it replaces the URL's for the statements and their replays, but not for COMMIT.
         self.savepoints: list[str] = []
         self.began_by_savepoint = False
         self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.
-        self.begins_late = False  # READ COMMITTED: BEGIN stays queued until the first write or lock.
         # The mode of a BEGIN that sqlite3 would not have sent yet. A write or the program's own BEGIN resets it.
         self.implicit_mode: str | None = None
         self.is_open_in_sqlite = True  # False: sqlite3 would not have sent the BEGIN yet, even after DDL.
@@ -70,20 +68,9 @@ class Transaction:
         return bool(self.log) and not self.has_locks and self.first_change is None and self.find_loss() is None
 
     @property
-    def is_postponed(self) -> bool:
-        """Its late BEGIN is still queued, and only the open savepoints follow it there."""
-        return self.begins_late and not self.has_started and self.loss is None
-
-    @property
     def is_implicit(self) -> bool:
         """A program for a SQLite file assumes that no transaction is open."""
         return self.implicit_mode is not None and not self.savepoints
-
-    def keep_savepoints(self, count: int) -> None:
-        """Before a late BEGIN there is nothing to undo, so the server need not learn of the other savepoints."""
-        assert self.is_postponed and len(self.queued) == 1 + len(self.savepoints)
-        del self.savepoints[count:]
-        del self.queued[1 + count:]
 
     def find_loss(self) -> Failure | None:
         """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request. Call it only

@@ -155,7 +155,6 @@ def spelling_does_not_change_what_the_driver_knows(_):
     assert text.parse("PRAGMA main.user_version==1").kind is text.Kind.WRITE
     assert text.parse("PRAGMA main.[busy_timeout](1)").prefers_autocommit
     assert not text.parse("PRAGMA table_info=t").prefers_autocommit
-    assert not text.parse("PRAGMA table_info(defer_foreign_keys)").needs_transaction
     for value, is_on in ("+1", True), ("0x10", True), ("-1", False), ("'true';;", True), ("on; END", None), ("", None):
         for name in "foreign_keys", "case_sensitive_like":
             assert text.parse("PRAGMA %s=%s" % (name, value)).switch is is_on, value

@@ -20,7 +20,6 @@ from django.utils.asyncio import async_unsafe
 
 import grizzlydb
 
-from .. import advice
 from . import project_names, settings, transports
 from .client import DatabaseClient
 from .creation import DatabaseCreation, is_test_command
@@ -66,7 +65,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     connection: Any
     transaction_mode: str | None = None
-    _needs_rollback = _wants_rollback = False
+    _needs_rollback = _wants_rollback = _is_read_committed = False
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -143,10 +142,8 @@ class DatabaseWrapper(base.DatabaseWrapper):
         try:
             session = self._session()
             self.transaction_mode = session.transaction_mode
-            if isinstance(self.connection, grizzlydb.Connection):
-                self.connection._session.is_read_committed = session.isolation_level == settings.READ_COMMITTED
-                if session.ignores_immediate:
-                    advice.log_once(self._immediate_warning())
+            self._is_read_committed = session.is_read_committed
+            self._set_autocommit(self.autocommit)
             if session.init_command:
                 self.connection.executescript(session.init_command)
             # Django checks the version here, which would cost a request.
@@ -166,13 +163,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def prepare_database(self) -> None:
         """Only `migrate` calls this."""
-        if not self.uses_sqlite and self._session().ignores_immediate:
-            advice.print_instead_of_logging(self._immediate_warning())
         project_names.check(self)
-
-    def _immediate_warning(self) -> str:
-        return advice.lost_updates(f"The transaction_mode IMMEDIATE of settings.DATABASES[{self.alias!r}]",
-                                   "give the URL the path /parallel/, and set no isolation_level READ COMMITTED")
 
     def is_in_memory_db(self) -> bool:
         return self.uses_sqlite and bool(super().is_in_memory_db())
@@ -201,6 +192,12 @@ class DatabaseWrapper(base.DatabaseWrapper):
         if isinstance(self.connection, sqlite3.Connection):
             return super().create_cursor(name)
         return self.connection.cursor(Cursor)
+
+    def _set_autocommit(self, autocommit: bool) -> None:
+        """Django overwrites the connection's isolation_level here."""
+        super()._set_autocommit(autocommit)
+        if isinstance(self.connection, grizzlydb.Connection):
+            self.connection._session.is_read_committed = self._is_read_committed
 
     def _start_transaction_under_autocommit(self) -> None:
         self.cursor().execute(f"BEGIN {self.transaction_mode}" if self.transaction_mode else "BEGIN")

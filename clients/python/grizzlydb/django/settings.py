@@ -9,9 +9,10 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
-from ..hosts import READ_COMMITTED_PATH
+from ..hosts import READ_COMMITTED_PATH, kind_path_of
 from ..local_settings import FILE_ARGUMENTS
 from ..secret import Secret
+from ..sql_text import READ_COMMITTED
 
 # Tests add this key to an entry, and nothing removes it. Its value replaces HOST, PORT, PASSWORD and OPTIONS; None
 # selects SQLite in memory. It is in the entry because Django shares that with other threads and with parallel workers.
@@ -24,7 +25,6 @@ _INHERITED_PATH = "GRIZZLY_PATH"
 DEFAULT_PORT = 8080
 DEFAULT_TIMEOUT_S = 30.0
 TRANSACTION_MODES = ("DEFERRED", "EXCLUSIVE", "IMMEDIATE")
-READ_COMMITTED = "READ COMMITTED"
 ISOLATION_LEVELS = (READ_COMMITTED, "SERIALIZABLE")
 
 _FILE_OPTIONS = ("ca_file", "cert_file", "key_file")
@@ -58,8 +58,7 @@ class Session:
 
     transaction_mode: str | None
     init_command: str
-    isolation_level: str | None
-    ignores_immediate: bool  # The entry has that transaction_mode.
+    is_read_committed: bool
 
 
 def uses_sqlite(entry: Mapping[str, Any]) -> bool:
@@ -80,15 +79,15 @@ def has_host(entry: Mapping[str, Any]) -> bool:
 def has_isolation_level(entry: Mapping[str, Any]) -> bool:
     if entry.get("OPTIONS", {}).get("isolation_level") is not None:
         return True
-    return _has_read_committed_path(entry.get(TEST_TARGET) or entry)
+    return _kind_path(entry.get(TEST_TARGET) or entry) == READ_COMMITTED_PATH
 
 
-def _has_read_committed_path(entry: Mapping[str, Any]) -> bool:
+def _kind_path(entry: Mapping[str, Any]) -> str:
     try:
         urls = _read_urls(entry)
     except SettingError:  # read_endpoint() reports it, unless only tests run.
-        return False
-    return any(_split_url(url)["path"].rstrip("/").endswith(READ_COMMITTED_PATH) for url in urls)
+        return ""
+    return max((kind_path_of(_split_url(url)["path"]) for url in urls), default="")
 
 
 def is_temporary(entry: Mapping[str, Any]) -> bool:
@@ -110,12 +109,12 @@ def temporary_target(entry: Mapping[str, Any], url: str, token: str) -> dict[str
 
 
 def _test_target(entry: Mapping[str, Any], test: Mapping[str, Any]) -> dict[str, Any]:
-    """TEST inherits the other settings and the path /read-committed/, but a plain URL gets no options for TLS."""
+    """TEST inherits the other settings and the kind of transactions, but a plain URL gets no options for TLS."""
     is_plain = "http://" in str(test["HOST"])
     inherited = {name: value for name, value in entry["OPTIONS"].items() if not (is_plain and name in _TLS_OPTIONS)}
     return {
         "HOST": test["HOST"],
-        _INHERITED_PATH: READ_COMMITTED_PATH if _has_read_committed_path(entry) else "",
+        _INHERITED_PATH: _kind_path(entry),
         "PORT": test.get("PORT") or entry["PORT"],
         "PASSWORD": test.get("PASSWORD") or entry["PASSWORD"],
         "OPTIONS": {**inherited, **test.get("OPTIONS", {})},
@@ -126,7 +125,7 @@ def read_endpoint(entry: Mapping[str, Any]) -> Endpoint:
     options = entry["OPTIONS"]
     _check_option_names(options)
     # dj-database-url moves a URL's path into NAME.
-    if "/" + str(entry.get("NAME")).strip("/") == READ_COMMITTED_PATH and not _has_read_committed_path(entry):
+    if "/" + str(entry.get("NAME")).strip("/") == READ_COMMITTED_PATH and _kind_path(entry) != READ_COMMITTED_PATH:
         raise SettingError("NAME selects no path. Append /read-committed/ to HOST instead.")
     scheme = "https://" if any(options.get(name) for name in _TLS_OPTIONS) else "http://"
     port = _read_port(entry["PORT"])
@@ -151,14 +150,10 @@ def read_session(entry: Mapping[str, Any]) -> Session:
     if not isinstance(command, str):
         raise SettingError("OPTIONS['init_command'] must be a string of SQL.")
     mode, level = mode and mode.upper(), _read_isolation_level(options.get("isolation_level"))
-    if _has_read_committed_path(entry.get(TEST_TARGET) or entry):
-        if level not in (None, READ_COMMITTED):
-            raise SettingError(f"OPTIONS['isolation_level'] cannot be {level}, because the URL has the path "
-                               "/read-committed/. Remove one of them.")
-        level = READ_COMMITTED
-    # A late BEGIN is followed by its write or lock at once.
-    ignores_immediate = level == READ_COMMITTED and mode == "IMMEDIATE"
-    return Session(None if ignores_immediate else mode, command, level, ignores_immediate)
+    if level == "SERIALIZABLE" and _kind_path(entry.get(TEST_TARGET) or entry) == READ_COMMITTED_PATH:
+        raise SettingError("OPTIONS['isolation_level'] cannot be SERIALIZABLE, because the URL has the path "
+                           "/read-committed/. Remove one of them.")
+    return Session(mode, command, level == READ_COMMITTED)
 
 
 def _read_isolation_level(value: object) -> str | None:
@@ -179,8 +174,8 @@ def _check_option_names(options: Mapping[str, Any]) -> None:
 
 def _read_urls(entry: Mapping[str, Any]) -> list[str]:
     hosts = _read_hosts(entry.get("HOST"))
-    if _INHERITED_PATH in entry and not any(_split_url(host)["path"] for host in hosts):
-        return [host + entry[_INHERITED_PATH] for host in hosts]
+    if _INHERITED_PATH in entry and not any(_split_url(host)["path"].strip("/") for host in hosts):
+        return [host.rstrip("/") + entry[_INHERITED_PATH] for host in hosts]
     return hosts
 
 

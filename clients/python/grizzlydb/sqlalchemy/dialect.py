@@ -12,16 +12,15 @@ from sqlalchemy.engine import URL, Engine
 
 import grizzlydb
 from grizzlydb.errors import CONNECTION
-from grizzlydb.sql_text import enforce_lock_hints
+from grizzlydb.sql_text import READ_COMMITTED, begin_of, enforce_lock_hints
 
 from .compiler import Compiler
 from .foreign_keys import restore_at_checkin
 from .options import driver_arguments, options_of
 
-_READ_COMMITTED = "READ COMMITTED"
-# SQLAlchemy's isolation levels, and the modes of their BEGIN.
+# SQLAlchemy's isolation levels, and the driver's.
 _LEVELS = {"SERIALIZABLE": "", "READONLY": "READONLY", "IMMEDIATE": "IMMEDIATE", "EXCLUSIVE": "EXCLUSIVE",
-           "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None, _READ_COMMITTED: ""}
+           "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None, READ_COMMITTED: READ_COMMITTED}
 
 
 class Connection(grizzlydb.Connection):
@@ -50,7 +49,7 @@ class ExecutionContext(SQLiteExecutionContext):
         if sql == self.statement:
             return
         connection = self._dbapi_connection
-        has_level = connection._session.is_read_committed or self.dialect.default_isolation_level == _READ_COMMITTED
+        has_level = connection._session.is_read_committed or self.dialect.default_isolation_level == READ_COMMITTED
         if has_level or connection._session.has_read_committed_path:
             if connection.isolation_level is None and not connection.in_transaction:
                 raise exc.InvalidRequestError("with_for_update() needs a transaction, but the level is AUTOCOMMIT")
@@ -123,24 +122,24 @@ class Dialect(SQLiteDialect_pysqlite):
     def get_isolation_level(self, dbapi_connection: Connection) -> str:
         """Like every dialect, it never reports AUTOCOMMIT."""
         if dbapi_connection._session.is_read_committed:
-            return _READ_COMMITTED
+            return READ_COMMITTED
         level = dbapi_connection.isolation_level
         if level is not None and level in _LEVELS:
             return level
-        return _READ_COMMITTED if dbapi_connection._session.has_read_committed_path else "SERIALIZABLE"
+        return READ_COMMITTED if dbapi_connection._session.has_read_committed_path else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Connection, level: str) -> None:
         if level == "SERIALIZABLE" and dbapi_connection._session.has_read_committed_path:
             raise exc.ArgumentError("the level cannot be SERIALIZABLE, because the URL has the path /read-committed/; "
                                     "use a second engine without that path")
         dbapi_connection.isolation_level = _LEVELS[level]
-        dbapi_connection._session.is_read_committed = level == _READ_COMMITTED
+        dbapi_connection._session.is_read_committed = level == READ_COMMITTED
 
     def do_begin(self, dbapi_connection: Connection) -> None:
-        """Like sqlite3, the driver would begin only at the first write, and leave out reads and DDL. This BEGIN travels
-        with the next statement. A program's handler of the event "begin" may have sent its own."""
+        """Like sqlite3, the driver would begin only at the first write, and leave out reads and DDL. A program's
+        handler of the event "begin" may have sent its own."""
         if dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
-            dbapi_connection.execute("BEGIN " + dbapi_connection.isolation_level)
+            dbapi_connection.execute(begin_of(dbapi_connection.isolation_level))
             dbapi_connection._session.mark_implicit(dbapi_connection.isolation_level)
         dbapi_connection._session.manage_transaction()
 
@@ -149,6 +148,5 @@ class Dialect(SQLiteDialect_pysqlite):
         try:
             dbapi_connection.commit()
         except grizzlydb.Error:
-            if dbapi_connection.in_transaction:
-                dbapi_connection.rollback()
+            dbapi_connection.rollback()
             raise
