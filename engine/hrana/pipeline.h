@@ -154,7 +154,7 @@ bool pipeline_step_needs_transaction(const struct pipeline *p, size_t index);
 bool pipeline_step_is_fallback(const struct pipeline *p, size_t index);
 
 /* Whether it is a request to /v3 that ends by asking for autocommit mode, as those of Turso's serverless drivers do.
- * These drivers drop their baton at an HTTP error, and run the program's next statement outside its transaction. */
+ * If they see that mode, they run the program's next statement outside its transaction. */
 bool pipeline_tracks_autocommit(const struct pipeline *p);
 
 #endif

@@ -340,14 +340,3 @@ void step_answer_put_cursor_error(struct buf *out, const struct query_error *err
 	begin_error(out, query_code_name(error->code), error->message, error->outcome_unknown);
 	buf_puts(out, "}}\n");
 }
-
-void step_answer_put_unparsed(struct buf *out, bool is_cursor, const char *baton, const struct query_error *error)
-{
-	buf_puts(out, "{\"baton\":");
-	put_text(out, baton);
-	buf_puts(out, is_cursor ? ",\"base_url\":null}\n" : ",\"base_url\":null,\"results\":[");
-	step_answer_put_cursor_error(out, error); /* A pipeline's failed result has the same form. */
-	if (!is_cursor)
-		buf_puts(out,
-			 ",{\"type\":\"ok\",\"response\":{\"type\":\"get_autocommit\",\"is_autocommit\":false}}]}\n");
-}

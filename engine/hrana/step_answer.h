@@ -61,7 +61,4 @@ void step_answer_end_cursor(struct step_answer *a);
 /* The last line of a cursor that fails after its beginning was sent. */
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error);
 
-/* The whole response to a cursor, or to one request and get_autocommit, whose body could not be parsed. */
-void step_answer_put_unparsed(struct buf *out, bool is_cursor, const char *baton, const struct query_error *error);
-
 #endif

@@ -80,7 +80,7 @@ static const struct rule rules[] = {
     /* Knex sends no ROLLBACK after a failed COMMIT, nor does any driver without a transaction. So the next request
      * runs, but the rest of this one was sent before the client knew. */
     {IN(OK) | IN(ENDED) | ANY_LOSS, ON(REFUSED) | ON(COMMIT_REFUSED), HEALTH_ENDED, DO_REFUSE_REST},
-    /* Tracking drivers, and clients of /parallel/, send BEGIN with the first statement and take it for done. */
+    /* Some drivers send BEGIN with the first statement and take it for done. */
     {IN(ENDED), ON(BEGIN_DROPPED), HEALTH_UNSURE_TOLD, DO_NOTHING},
     /* No later error may tell a program that the transaction was undone (4). */
     {IN(LOST_TOLD), ON(OUTCOME_UNKNOWN), HEALTH_LOST_IN_DOUBT, DO_NOTHING},

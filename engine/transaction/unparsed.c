@@ -1,7 +1,6 @@
 /* unparsed.c - see unparsed.h. */
 #include "engine/transaction/unparsed.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -12,8 +11,6 @@
 #define REQUEST_BYTES_MIN 16
 #define RESULTS_MAX       32768
 
-_Static_assert(BATON_SIZE == 96, "the format of sscanf() has this size");
-
 /* Changes the baton into that of a lost transaction. False: it has no transaction, and stays valid. */
 static bool lose_transaction(char *text)
 {
@@ -22,22 +19,6 @@ static bool lose_transaction(char *text)
 	if (baton_has_transaction(&baton))
 		baton_invalidate(text);
 	return baton_has_transaction(&baton);
-}
-
-bool unparsed_put_failure(struct buf *out, enum pipeline_form form, const void *body, size_t len,
-			  const struct query_error *error)
-{
-	char prefix[UNPARSED_PREFIX_BYTES + 1] = "", text[BATON_SIZE];
-
-	if (len == 0 || (form != FORM_CURSOR && form != FORM_V3_PIPELINE))
-		return false;
-	memcpy(prefix, body, len < UNPARSED_PREFIX_BYTES ? len : UNPARSED_PREFIX_BYTES);
-	if (sscanf(prefix, " { \"baton\" : \"%95[0-9a-f]", text) != 1 || strstr(prefix, "\"execute\"") != NULL)
-		return false;
-	if (!lose_transaction(text))
-		return false;
-	step_answer_put_unparsed(out, form == FORM_CURSOR, text, error);
-	return true;
 }
 
 /* Drivers store SQL just before they run it, and on /v3 they follow all but `execute` with get_autocommit. */
@@ -97,7 +78,8 @@ static bool put_outlined(struct buf *out, enum pipeline_form form, const struct 
 	if (changes_stored_sql(&o->kinds)) /* Those requests get "ok", so the old texts must not run again. */
 		baton_invalidate(text);
 	if (form == FORM_CURSOR) {
-		step_answer_put_unparsed(out, true, text, error);
+		buf_printf(out, "{\"baton\":\"%s\",\"base_url\":null}\n", text);
+		step_answer_put_cursor_error(out, error);
 		return true;
 	}
 	buf_printf(out, "{\"baton\":\"%s\",\"base_url\":null,\"results\":[", text);

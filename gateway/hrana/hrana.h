@@ -19,14 +19,14 @@
 	"the stream has expired with its temporary tables and stored SQL, and this request was not executed; if its "  \
 	"baton was sent before, its transaction may have been committed"
 
-/* A forwarding node sends this header if hrana.drops_baton is true. */
-#define HRANA_DROPS_BATON_HEADER "Grizzly-Drops-Baton"
+/* A forwarding node sends this header if hrana.tracks_autocommit is true. */
+#define HRANA_TRACKS_AUTOCOMMIT_HEADER "Grizzly-Drops-Baton"
 
 struct hrana {
 	struct front_request *req;
 	struct pipeline pipeline;
 	enum url_path url;
-	bool drops_baton; /* see pipeline_tracks_autocommit() */
+	bool tracks_autocommit; /* see pipeline_tracks_autocommit() */
 	struct baton baton;
 	bool has_key;       /* the request has the header IDEMPOTENCY_KEY_HEADER */
 	struct run_key key; /* its id is "" unless the request may also commit */
@@ -102,7 +102,7 @@ bool hrana_may_repeat_commit(const struct hrana *h);
 bool hrana_may_be_shed(const struct hrana *h);
 
 /* At an HTTP error, drivers give up their connection or their baton. So if the error comes from a lost stream or master,
- * or the driver would go on outside its transaction, these take the request and respond with status 200, a baton, and
+ * or the client has a stream or begins a transaction, these take the request and respond with status 200, a baton, and
  * the error for each statement. On any node; h may be NULL. The second is for an error that the master has sent. */
 bool hrana_report_loss(struct hrana *h, const struct query_error *error);
 bool hrana_report_relayed(struct hrana *h, const struct query_error *error);

@@ -33,11 +33,15 @@ static bool asks_for_locks(const struct pipeline *p)
 	return false;
 }
 
-/* Outside /parallel/, only the clients that replay transactions themselves pay for the head start. */
-static bool waits_for_replays(const struct hrana *h)
+/* The kind that the request's first BEGIN chooses, or else a plain one. A baton does not tell its transaction's. */
+static const struct txn_traits *likely_kind(const struct hrana *h)
 {
-	return url_path_has_claims(h->url) || h->has_key || h->pipeline.wants_replay_values ||
-	       asks_for_locks(&h->pipeline);
+	const struct pipeline *p = &h->pipeline;
+
+	for (const struct pipeline_step *s = p->steps; s < p->steps + p->step_count; s++)
+		if (step_executes(s) && s->text.kind == SQL_BEGIN)
+			return &txn_traits_of[txn_kind_choose(h->url, &s->text, true)];
+	return &txn_traits_of[txn_kind_choose(h->url, &(struct statement_text){.kind = SQL_BEGIN}, true)];
 }
 
 static bool writes_with_locks(const struct hrana *h)
@@ -45,7 +49,7 @@ static bool writes_with_locks(const struct hrana *h)
 	const struct pipeline *p = &h->pipeline;
 	bool is_in_transaction = baton_has_transaction(&h->baton);
 
-	if (h->url != URL_READ_COMMITTED)
+	if (!likely_kind(h)->renews_snapshot)
 		return false;
 	for (const struct pipeline_step *s = p->steps; s < p->steps + p->step_count; s++) {
 		if (is_in_transaction && step_executes(s) && (s->statement.sql == NULL || sql_may_write(s->text.kind)))
@@ -58,8 +62,7 @@ static bool writes_with_locks(const struct hrana *h)
 /* A parked request would keep them from the replays. The partitions delay its row locks instead. */
 static bool may_have_key_locks(const struct hrana *h)
 {
-	return (!url_path_has_claims(h->url) || !atomic_load(&h->req->worker->frontend->group_claims)) &&
-	       frontend_get_catalog(h->req->http) != NULL;
+	return !h->baton.has_claims && !likely_kind(h)->takes_claims && frontend_get_catalog(h->req->http) != NULL;
 }
 
 /* It has no key locks yet, and neither has an earlier copy that may be committing. */
@@ -79,8 +82,6 @@ static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lo
 		return ARRIVAL_LOST_HOLDER;
 	if (p->is_replay)
 		return ARRIVAL_REPLAY;
-	if (!waits_for_replays(h))
-		return ARRIVAL_OTHER;
 	if (!baton_has_transaction(&h->baton)) {
 		if (!asks_for_locks(p) && !pipeline_needs_one_master(p) && !pipeline_may_commit(p, &h->baton))
 			return ARRIVAL_OTHER;

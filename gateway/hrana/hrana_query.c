@@ -58,8 +58,7 @@ static void on_body(void *arg, const void *bytes, size_t len)
 		step_results_feed_rows(&q->steps.results, bytes, len);
 	else
 		step_results_feed_json(&q->steps.results, bytes, len);
-	if (a->out.len <
-	    (url_path_has_claims(h->url) || hrana_is_keyed(h) ? hrana_piece_bytes(h, PIECE_BYTES) : PIECE_BYTES))
+	if (a->out.len < hrana_piece_bytes(h, PIECE_BYTES))
 		return;
 	a->sent_bytes += a->out.len;
 	if (hrana_open_reply(h) && hrana_prepare_piece(h)) {

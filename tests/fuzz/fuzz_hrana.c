@@ -224,9 +224,6 @@ static void check_unparsed(const struct buf *body, const struct query_error *err
 {
 	struct buf out = {0};
 
-	if (unparsed_put_failure(&out, FORM_V3_PIPELINE, body->data, body->len, error))
-		check_json(&out);
-	buf_clear(&out);
 	if (unparsed_put_results(&out, FORM_V3_PIPELINE, body->data, body->len, error))
 		check_json(&out);
 	buf_fini(&out);
