@@ -60,7 +60,7 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 	    .form = h->pipeline.form,
 	    .hash = response_scan_replay_hash(&h->scan),
 	    .hints = &h->scan.hints,
-	    .is_replayable = !plan->may_commit && !plan->as_pipeline && !h->scan.is_aborted && is_whole,
+	    .is_replayable = !plan->may_commit && !plan->as_pipeline && !plan->hides_locks && !h->scan.is_aborted && is_whole,
 	    .is_omitted = j->prefix == URL_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
 	    .changes_stored_sql = plan->changes_stored_sql,
 	    .baton = h->scan.baton,
@@ -96,7 +96,6 @@ void hrana_response_begin(struct hrana_job *h)
 	response_scan_fini(&h->scan);
 	h->scan.pipeline = &h->pipeline;
 	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
-	h->scan.ignores_marks = h->journal->has_script;
 	h->scan.passes_bucket = h->wants_bucket;
 	h->scan.skip = h->passed;
 	for (size_t i = 0; i < h->pipeline.step_count; i++)
@@ -192,8 +191,6 @@ bool hrana_response_take(struct upstream *u, struct span piece)
 /* The node has refused the request before it looked at the stream, as for an expired token. The baton is still valid. */
 static bool has_left_stream(const struct hrana_job *h)
 {
-	if (!url_path_has_claims(h->prefix) && h->failure.error.code != QUERY_UNAUTHORIZED)
-		return false;
 	return h->job.upstream.status != 200 && h->baton.id != NULL && h->outcome.plan.is_known &&
 	       !h->outcome.is_in_doubt && !h->outcome.plan.changes_stored_sql;
 }

@@ -212,7 +212,6 @@ static void restart(struct journals *t, struct journal *j, bool has_same_entry)
 	strcpy(j->first_baton, j->baton);
 	baton_drop_stream(j->first_baton);
 	j->replay_failure.kind = NO_FAILURE;
-	j->has_script = false;
 	if (has_same_entry)
 		return;
 	clear_entries(j);

@@ -43,7 +43,6 @@ struct journal {
 	bool can_replay; /* The entries are complete. */
 	bool knows_stored_sql, may_have_temporaries;
 	bool is_in_transaction, began_with_begin, has_locks, has_group_locks;
-	bool has_script; /* A `sequence` gets no replay values, so only later reads can verify what it has stored. */
 	unsigned bucket; /* that the stream's last response has suggested for the key of its COMMIT; 0: none */
 	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "common/sql/lexer.h"
+#include "common/sql/lock_clause.h"
 #include "engine/transaction/effects.h"
 
 static bool has_kind(const struct pipeline_step *step, enum sql_kind kind)
@@ -94,6 +94,15 @@ static bool may_create_temporary(const struct pipeline_step *step)
 	       names_temporary(step->statement.sql);
 }
 
+/* At READ COMMITTED, each write locks its rows. */
+static bool script_may_lock(const struct pipeline_step *step, enum url_path path)
+{
+	const char *sql = step->statement.sql;
+
+	return step->has_sql_id || sql_may_have_lock_clause(sql, sql + strlen(sql)) ||
+	       (path == URL_READ_COMMITTED && script_effect_of(sql, strlen(sql)) != SCRIPT_READS);
+}
+
 /* Whether the step is a read whose rows the program wants, unlike a driver's test for autocommit mode. */
 static bool is_query(const struct pipeline *p, size_t index)
 {
@@ -150,7 +159,7 @@ static void read_steps(struct plan *plan, const struct pipeline *p, struct journ
 		plan->is_federated |= step->text.is_federated || step->text.has_quoted_ref || step->has_sql_id;
 		plan->may_begin |=
 		    step->kind == STEP_SEQUENCE || step->text.kind == SQL_BEGIN || step->text.kind == SQL_SAVEPOINT;
-		j->has_script |= step->kind == STEP_SEQUENCE;
+		plan->hides_locks |= step->kind == STEP_SEQUENCE && script_may_lock(step, j->prefix);
 		j->may_have_temporaries |= may_create_temporary(step);
 	}
 	if (plan->may_begin && pipeline_ends_transaction(p))

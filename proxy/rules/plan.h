@@ -22,6 +22,7 @@ struct plan {
 	bool has_statements, changes_stored_sql;
 	bool is_federated; /* No revocation reaches the other cluster. */
 	bool as_pipeline;  /* It is a cursor, which would refuse the key. */
+	bool hides_locks;  /* A `sequence` may lock rows. It gets no receipt, so a replay would miss another holder. */
 	bool wants_values; /* Its statements may be replayed. */
 };
 
