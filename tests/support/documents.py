@@ -26,13 +26,13 @@ def chapter(text, heading):
 
 
 def pasted_paths(text):
-    """The paths of the drivers' URLs in the fenced blocks, in order. Python takes a missing one for /parallel/."""
+    """The paths of the drivers' URLs in the fenced blocks, in order."""
     paths = (path for _, _, body in blocks(text) for path in URL_PATH.findall(body))
-    return [path or "/parallel/" for path in paths if not path or path.endswith("/")]
+    return [path or "/" for path in paths if not path or path.endswith("/")]
 
 
 def recommended_path(source_dir, client):
-    """The path, such as "/parallel/", of the first URL that the manual in source_dir has a user of the client paste.
+    """The path, such as "/", of the first URL that the manual in source_dir has a user of the client paste.
 
     The client is "grizzlydb" or a key of RECIPE_OF_CLIENT. A recipe without a URL uses the one that all recipes export.
     """

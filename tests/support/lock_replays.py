@@ -20,7 +20,7 @@ def kill_master(c):
     c.wait(lambda: c.query("SELECT 1").ok, 20, "the next master")
 
 
-def begin(c, *sqls, path=""):
+def begin(c, *sqls, path="/parallel/"):
     db = connect(c, url_of(c) + path)
     for sql in "BEGIN", *sqls:
         db.execute(sql)
