@@ -1183,8 +1183,7 @@ components:
           type: string
           description: >-
             The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, the partition that an LSN in `as_of` was
-            taken for, or the ids that an INSERT may no longer supply after PARTITION BY. If the request has founded a group
-            without `query.group_claims`, the warning begins with the advice to set it.
+            taken for, or the ids that an INSERT may no longer supply after PARTITION BY.
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}

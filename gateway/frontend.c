@@ -124,13 +124,6 @@ void frontend_begin_term(struct frontend *f, uint64_t term)
 	claims_begin_term(f->claims, term, wal_last(store_wal(f->options.store)).term);
 }
 
-void frontend_reload(struct frontend *f, const struct cluster_config *config)
-{
-	atomic_store(&f->group_claims, config->query.group_claims);
-	if (f->options.rowids != NULL)
-		rowid_counters_set_group_claims(f->options.rowids, config->query.group_claims);
-}
-
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 {
 	streams_sweep(f->streams, keep_lsn);
@@ -342,7 +335,6 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	if (f == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	f->options = *options;
-	frontend_reload(f, options->config);
 	pthread_mutex_init(&f->mutex, NULL);
 	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
 	f->fence.began_ms = clock_mono_ms();

@@ -120,6 +120,5 @@ void frontend_collect_timings(struct frontend *f, struct timings *sum);
 
 /* Before this node serves as the master of that term. */
 void frontend_begin_term(struct frontend *f, uint64_t term);
-void frontend_reload(struct frontend *f, const struct cluster_config *config); /* applies query.group_claims */
 
 #endif

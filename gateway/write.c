@@ -52,7 +52,7 @@ static void end_json(const struct front_request *req, struct write *w)
 	    catalog_has_others(req->plan->catalog))
 		buf_printf(body, ",\"message\":\"only partition %u was vacuumed; repeat VACUUM at the others\"",
 			   req->plan->catalog->self);
-	partition_by_put_warning(req, req->plan == NULL, body);
+	partition_by_put_warning(req, body);
 	answer_put_trailer_fields(body, w->job.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
 	if (req->reads != NULL)

@@ -270,7 +270,6 @@ void settings_reload(struct node_env *env)
 		set_feed_retention(env, &fresh);
 		note_in_force(env, &fresh, true);
 		sinks_reload(env->sinks, &fresh);
-		frontend_reload(env->frontend, &fresh);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)
 			log_error("\"cors_origins\" are unchanged: out of memory");
 	} else {

@@ -114,8 +114,8 @@ void group_forward_heartbeats(const struct front_request *req, const struct buf 
 bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement);
 void partition_by_warn_stream(struct stream_run *run, const struct query_statement *statement);
 /* id_advice.c: appends ,"warning":"…" if the request, which is committed, has partitioned a table by another column
- * than its id, or has founded a group without query.group_claims. was_plain: the cluster was no group before it. */
-void partition_by_put_warning(const struct front_request *req, bool was_plain, struct buf *out);
+ * than its id. */
+void partition_by_put_warning(const struct front_request *req, struct buf *out);
 /* noted_index.c: now and then, on one worker of a partition's master. */
 void noted_index_look_after(struct front_worker *w);
 /* recovery.c: one worker ends the transactions that have lost their routers. False: memory is short. */

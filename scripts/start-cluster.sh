@@ -36,7 +36,6 @@ print_help() {
 	  --partitions N    a group of N clusters, 1..10 (docs/shard/partitioning.md); partition K is in
 	                    DIR/partitionK, at PORT+10*(K-1). Later starts take them along, and a higher N adds
 	                    partitions.
-	                    Give a new group --config examples/group.json, which sets query.group_claims
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with

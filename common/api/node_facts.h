@@ -38,7 +38,6 @@
 	X(FACT_UNFINISHED, "unfinished")                                                                               \
 	X(FACT_MOVE, "move")                                                                                           \
 	X(FACT_CA_EXPIRES_S, "ca_expires_s")                                                                           \
-	X(FACT_KEY_LOCK_WAITS, "key_lock_waits")                                                                       \
 	X(FACT_BUSY_WORKERS, "busy_workers")                                                                           \
 	X(FACT_ROLES_HASH, "roles_hash")                                                                               \
 	X(FACT_ROLES_DIFFER, "roles_differ")                                                                           \

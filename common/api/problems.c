@@ -136,9 +136,6 @@ static const struct kind kinds[] = {
     {"preferred_hosts_suspended", NOTICE,
      "If the master should run elsewhere, move it with `grizzly-supervisor switchover --to`."},
     {"preferred_host_unknown", NOTICE, "List hosts with voters as `grizzly-supervisor status` names them, and reload."},
-    {"key_lock_waits", NOTICE,
-     "Set `query.group_claims` in every partition, reload, and give drivers the URL /parallel/. Transactions then "
-     "wait only for the same rows. See partitioning-transactions.md."},
     {"workers_busy", NOTICE,
      "Raise `http.workers`, up to one less than that node's `grizzly_cores`, and restart the nodes. See resources.md."},
     {"statistics_missing", NOTICE,
@@ -589,10 +586,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		check_certificate(p, node, fact_key(FACT_CA_EXPIRES_S), "CA certificate");
 		if (json_get(node, fact_key(FACT_DOUBLE_QUOTED_STRING)) != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
-			       text_of(node, "id"));
-		if (json_get(node, fact_key(FACT_KEY_LOCK_WAITS)) != NULL)
-			report(p, "key_lock_waits",
-			       "most transactions on %s have waited for key locks, and query.group_claims is off",
 			       text_of(node, "id"));
 		if (json_get(node, fact_key(FACT_BUSY_WORKERS)) != NULL)
 			report(p, "workers_busy",

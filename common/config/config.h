@@ -178,7 +178,6 @@ struct cluster_config {
 		bool auto_analyze;
 		bool reserve_rowids;
 		bool spread_keys;
-		bool group_claims;
 	} query;
 	struct {
 		struct config_extensions extensions;

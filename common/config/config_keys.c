@@ -182,10 +182,6 @@ const struct config_key config_keys[] = {
     {"query", "spread_keys", CONFIG_UNLISTED, FLAG(query.spread_keys, true),
      "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
      "partition that receives the request, which saves a hop if clients use all endpoints."},
-    {"query", "group_claims", CONFIG_RELOAD, FLAG(query.group_claims, false),
-     "Lets a group's transactions at /parallel/ claim rows, as on one cluster, instead of locking whole keys and all "
-     "ordinary tables. Transactions on one key can then deadlock, and generated keys get gaps. Use the same value in "
-     "all partitions."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "
@@ -308,6 +304,7 @@ const struct config_key config_keys[] = {
 const struct config_key config_retired_keys[] = {
     {"", "salvage_notice", .text = "Salvage files are a problem with durability \"async\", and otherwise a notice"},
     {"query", "force_auto_analyze", .text = "Automatic statistics depend on query.auto_analyze alone"},
+    {"query", "group_claims", .text = "Parallel transactions in a group always claim rows"},
     {"query", "parallel_long_writes", .text = "Long writes always run beside other writes"},
     {"tls", "member_name_exact", .text = "A wildcard never matches tls.member_name"},
     {0},

@@ -11,7 +11,6 @@ enum step_flag {
 	STEP_FLAG_LONG = 2,      /* `execute` needs a slow-query thread */
 	STEP_FLAG_RELEASE = 4,   /* `execute` only releases the connection */
 	STEP_FLAG_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
-	STEP_FLAG_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 	STEP_FLAG_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
 	/* Of a step whose transaction has locks. */
 	STEP_FLAG_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
@@ -20,7 +19,7 @@ enum step_flag {
 
 /* The flags that go with a step's claimant. */
 enum claim_flag {
-	CLAIM_FLAG_ENABLED = 1,    /* the router has query.group_claims */
+	CLAIM_FLAG_ENABLED = 1,    /* always set; only partitions of release 0.8.0 read it */
 	CLAIM_FLAG_STATEMENTS = 2, /* `execute` takes ordinary claims; without it only row locks count */
 	CLAIM_FLAG_HAS_BEGUN = 4,  /* in some partition, where any DDL waits for it; so it must not wait for that DDL */
 	CLAIM_FLAG_HAS_LOCKS = 8,  /* the step is refused unless this partition still has the transaction's row locks */
@@ -49,6 +48,9 @@ enum status_op {
 	STATUS_HOLDERS_LIVE, /* the claimants in the payload, each a u64, have had row locks here, and are working */
 	STATUS_LOCKERS,      /* at a router: returns the transactions that DDL may pass */
 };
+
+/* The `stamp` of the reply to STATUS_IS_RUNNING if the transaction is to keep its key locks although others wait. */
+#define STATUS_ACTIVE 1
 
 /* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */
 enum run_op {

@@ -27,6 +27,8 @@ bool statement_ignores_data(const struct statement *s, const struct query_statem
 enum { OPCODE = 1, P4 = 5 }; /* columns of EXPLAIN */
 
 #define FUNCTION_NAME_SIZE 256
+#define TIME_FUNCTIONS                                                                                                 \
+	"current_date current_time current_timestamp date datetime julianday strftime time timediff unixepoch"
 
 /* q is at a row of EXPLAIN, which shows a function as "name(argument count)". */
 static unsigned instruction_calls(const struct extensions *extensions, struct sql_cursor *q)
@@ -41,6 +43,8 @@ static unsigned instruction_calls(const struct extensions *extensions, struct sq
 	function = sql_text(q, P4);
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(function, "("), function);
 	calls = sql_function_kind(name);
+	if (sql_token_is_any(&(struct sql_token){SQL_TOKEN_WORD, name, name + strlen(name)}, TIME_FUNCTIONS))
+		calls |= CALLS_TIME;
 	if (extensions_define(extensions, name) || !sql_function_allowed(name))
 		calls |= CALLS_OTHER_STATE;
 	if (is_scalar && extensions_have_volatile(extensions, name))

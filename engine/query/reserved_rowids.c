@@ -163,10 +163,7 @@ static bool leaves_gap(const struct query_conn *c)
 {
 	const struct rowid_counters *all = c->options.rowids;
 
-	if (all == NULL)
-		return false;
-	return (c->rowids.leaves_gap || (rowid_counters_have_group_claims(all) && group_last_catalog(c) != NULL)) &&
-	       rowid_counters_have_gap(all, clock_mono_ms());
+	return all != NULL && c->rowids.leaves_gap && rowid_counters_have_gap(all, clock_mono_ms());
 }
 
 /* A replay must get its rowids even where the setting is off. */

@@ -358,8 +358,6 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	out->dry_runs_total = w->dry_runs_total;
 	for (int i = 0; i < ADOPTION_OUTCOME_COUNT; i++)
 		out->adoptions_total[i] = w->adoptions_total[i];
-	out->key_holders_total = w->key_holders_total;
-	out->key_waits_total = w->key_waits_total;
 	out->table_waiters = writer_count(w, JOB_AWAITS_TABLES);
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
 	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);

@@ -165,7 +165,6 @@ struct writer {
 	bool draining;
 	bool stopping;
 	uint64_t batches_total, jobs_total, dry_runs_total;
-	_Atomic uint64_t key_holders_total, key_waits_total;
 	_Atomic uint64_t adoptions_total[ADOPTION_OUTCOME_COUNT];
 	/* The likely size of the next batch: the jobs just committed, whose clients will write again, and those that
 	 * wait already. A short wait for them pays, because a batch costs a sync and a dozen wake-ups on three nodes.
@@ -352,7 +351,7 @@ bool writer_has_transactions(struct writer *w, bool only_prepared);
 /* Notes the keys of an executed job that is no step. key_count: that of the generated ids when it began. */
 void writer_note_change(struct writer *w, const struct write_job *job, uint64_t key_count);
 /* Makes the executing job, which has failed with QUERY_REASON_LOCKED, wait. False: it has another error now. */
-bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost);
+bool writer_await_keys(struct writer *w, struct write_job *job);
 /* Stores the clock that the open batch's steps need, and puts it into their replies. An error rolls the batch back. */
 enum db_err writer_store_clock(struct writer *w, struct errmsg *em);
 

@@ -572,7 +572,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 	else if (!execute_checked(w, job, &batch_lost))
 		return;
 	if (job->error.code == QUERY_CONFLICT && job->error.reason == QUERY_REASON_LOCKED && !batch_lost &&
-	    writer_await_keys(w, job, &batch_lost))
+	    writer_await_keys(w, job))
 		return;
 	if (batch_lost)
 		lose_batch(w, job);

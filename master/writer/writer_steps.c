@@ -11,8 +11,8 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
-#include "common/base/log.h"
 #include "common/partition/key_waits.h"
+#include "common/partition/overdue.h"
 #include "common/sql/table.h"
 #include "engine/locks/locked_rows.h"
 #include "engine/query/partition_rules/group.h"
@@ -24,6 +24,8 @@
 
 /* NOWAIT waits so long for a key, because commits over several partitions also lock keys for a moment. */
 #define NOWAIT_MS 50
+
+#define OVERDUE_MS 50 /* how often a holder is noted as overdue */
 
 /* A request without a claim may touch anything. */
 static const struct partition_claim *claim_of(const struct write_job *job)
@@ -129,10 +131,6 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	job->clock = run.clock;
 	job->locks_partition = run.locks_partition;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
-	if (run.has_released)
-		w->key_holders_total++;
-	if (job->step->kind == STEP_KIND_OPEN && run.has_stored && job->recheck_ms != 0)
-		w->key_waits_total++;
 	if (job->step->kind == STEP_KIND_RESOLVE && run.has_stored) /* The aborted transaction may itself be waiting. */
 		wake(w, NULL);
 	else if (run.has_released)
@@ -152,19 +150,6 @@ void writer_note_change(struct writer *w, const struct write_job *job, uint64_t 
 }
 
 /* ---- waiting */
-
-/* Aborts a transaction that is not prepared, as `resolve` does. */
-static enum query_code abort_holder(struct writer *w, struct txn_id id, struct query_error *error, bool *batch_lost)
-{
-	const struct step resolve = {.kind = STEP_KIND_RESOLVE, .id = id};
-	struct buf reply = {0};
-	struct step_run run = {.conn = w->conn, .locks = group_locks(w->conn), .step = &resolve, .out = &reply};
-	enum query_code code = steps_execute(&run, error, batch_lost);
-
-	log_info("writer: an open transaction over partitions is undone why=%s", lock_end_name(LOCK_EXPIRED));
-	buf_fini(&reply);
-	return code;
-}
 
 static bool is_nowait(const struct write_job *job)
 {
@@ -192,7 +177,7 @@ static int find_blocker(struct writer *w, const struct write_job *job, struct lo
 	return rc;
 }
 
-bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
+bool writer_await_keys(struct writer *w, struct write_job *job)
 {
 	struct lock_holder holder = {0};
 	uint64_t now_ms = clock_mono_ms(), held_ms = 0, left_ms = 0, turn_ms = w->options.lock_wait_ms;
@@ -203,7 +188,7 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 		conn_error(w->conn, rc, &job->error);
 		return false;
 	}
-	if (is_held) { /* an open holder may keep the job waiting for query.turn_ms */
+	if (is_held) { /* even an idle holder may keep the job waiting for query.turn_ms */
 		held_ms = (clock_wall_us() - holder.began_us) / 1000;
 		left_ms = turn_ms - MIN(turn_ms, MIN(now_ms - job_waits_since_us(job) / 1000, held_ms));
 		left_ms = holder.prepared != 0 ? UINT32_MAX : left_ms;
@@ -217,15 +202,15 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 		}
 		left_ms = NOWAIT_MS;
 	}
-	if (is_held && left_ms == 0 && abort_holder(w, holder.id, &job->error, batch_lost) != QUERY_OK)
-		return false;
+	if (is_held && left_ms == 0 && w->options.overdue != NULL) {
+		overdue_note(w->options.overdue, holder.id.random);
+		left_ms = OVERDUE_MS;
+	}
 	job->blocker = is_held ? holder.id.random : 0;
 	job->decider = is_held && holder.prepared != 0 ? holder.decider : 0;
 	job->recheck_ms = now_ms + left_ms;
 	job->holds_back_ms = now_ms + HOLD_BACK_MS - MIN(HOLD_BACK_MS, held_ms);
 	writer_move(w, job, JOB_AWAITS_KEYS);
-	if (is_held && left_ms == 0)
-		wake(w, &holder.id.random);
 	return true;
 }
 

@@ -13,7 +13,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/monitoring/key_contention.h"
 #include "node/monitoring/worker_load.h"
 
 struct node_env;
@@ -26,8 +25,6 @@ struct facts {
 	char *written;       /* NULL: the file is not up to date */
 	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
-	bool has_advised_claims;
-	struct key_contention contention;
 	struct worker_load worker_load;
 	int64_t statistics_position; /* of statistics_find_missing() */
 };

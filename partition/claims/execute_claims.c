@@ -1,8 +1,8 @@
 /*
  * execute_claims.c - see execute_claims.h.
  *
- * Key locks protect a transaction without CLAIM_FLAG_STATEMENTS. It needs a claimant only for its own row locks, or so
- * that its writes wait for those of others.
+ * A transaction without CLAIM_FLAG_STATEMENTS has locked all keys, or is a single request. Its statements take no claims,
+ * but they take row locks, and its writes wait for those of others.
  */
 #include "partition/claims/execute_claims.h"
 
@@ -15,26 +15,6 @@
 static bool claims_statements(const struct step *step)
 {
 	return step->claim_flags & CLAIM_FLAG_STATEMENTS;
-}
-
-static enum claimant_need need_of(struct frontend *f, const struct step *step)
-{
-	const struct step_statement *locking = step_find_locking(step);
-
-	/* A locker under key locks would lose them while it waits for writes that were only counted. */
-	if (locking != NULL && locking->locks && !claims_statements(step))
-		claims_stay_in_use(f->claims);
-	if (locking != NULL || step->claim_flags & CLAIM_FLAG_ENABLED)
-		return CLAIMANT_ALWAYS;
-	if (!(step->flags & STEP_FLAG_LOCKLESS) && claimant_finds_other_locker(&(struct claimant){.all = f->claims}))
-		return CLAIMANT_ALWAYS;
-	return CLAIMANT_IF_KNOWN;
-}
-
-/* BEGIN CONCURRENT blocks nobody, and has a claimant only for its rowids and its commit. */
-static bool is_scheduled(const struct step *step)
-{
-	return claims_statements(step) || !(step->flags & STEP_FLAG_LOCKLESS);
 }
 
 /* Otherwise a long transaction beside other writers would take quadratic time. */
@@ -86,12 +66,16 @@ static bool awaits_head_start(struct frontend *f, const struct write_job *job)
 bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step_reply *reply)
 {
 	const struct step *step = job->step;
+	const struct step_statement *locking = step_find_locking(step);
 
 	if (step->claimant == 0 || (step->query != NULL && !claims_statements(step)))
 		return true;
-	if (!job_claims_take(f, job, need_of(f, step), reply))
+	/* A locker under key locks would lose them while it waits for writes that were only counted. */
+	if (locking != NULL && locking->locks && !claims_statements(step))
+		claims_stay_in_use(f->claims);
+	if (!job_claims_take(f, job, CLAIMANT_ALWAYS, reply))
 		return false;
-	if (job->part == NULL || !is_scheduled(step))
+	if (job->part == NULL)
 		return true;
 	if (awaits_head_start(f, job)) {
 		job->part->is_delayed = true;
@@ -118,10 +102,9 @@ struct step_claims execute_claims_for(const struct write_job *job, struct query_
 	struct group_claimant *g = job->part;
 	struct step_claims claims = {0};
 
-	if (g != NULL && step->claim_flags & CLAIM_FLAG_ENABLED)
-		claims.rowids = &g->rowids;
-	if (g == NULL || !is_scheduled(step))
+	if (g == NULL)
 		return claims;
+	claims.rowids = &g->rowids;
 	claims.claimant = &g->claimant;
 	claims.next_index = g->next_index;
 	claims.only_of_writes = !claims_statements(step) || step->is_nowait;

@@ -105,7 +105,7 @@ static void answer(struct write_job *job, const struct step_reply *reply)
 
 static bool reserves_rowids(const struct step *step)
 {
-	for (size_t i = 0; i < step->statement_count && step->claim_flags & CLAIM_FLAG_ENABLED; i++)
+	for (size_t i = 0; i < step->statement_count; i++)
 		if (step->statements[i].may_reserve && step->statements[i].wants_result)
 			return true;
 	return false;
@@ -113,9 +113,9 @@ static bool reserves_rowids(const struct step *step)
 
 static enum claimant_need need_of(const struct step *step)
 {
-	if (reserves_rowids(step) || (scope_of(step) != SCOPE_ROWS && step->claim_flags & CLAIM_FLAG_ENABLED))
+	if (reserves_rowids(step) || scope_of(step) != SCOPE_ROWS)
 		return CLAIMANT_ALWAYS;
-	return step->kind != STEP_KIND_OPEN || scope_of(step) != SCOPE_ROWS ? CLAIMANT_FOR_WRITE : CLAIMANT_IF_KNOWN;
+	return step->kind != STEP_KIND_OPEN ? CLAIMANT_FOR_WRITE : CLAIMANT_IF_KNOWN;
 }
 
 bool job_claims_begin_write(struct frontend *f, struct write_job *job)

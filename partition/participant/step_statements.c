@@ -172,14 +172,17 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				    .may_write = true,
 				    .may_spend = true,
 				    .unit = UNIT_MESSAGE};
+	/* Under key locks, an INSERT only avoids the rowids that others have reserved when it first runs. */
+	const bool reserves = claims->rowids != NULL && step->flags & STEP_FLAG_LOCKLESS;
+	const bool uses_counters = s->may_reserve && (reserves || s->wants_result || s->first_rowid != 0);
 	/* A `prepare` is replayed from its own message, which could not hold new rowids. */
 	struct random_tape random = {.is_seeded = true,
 				     .seed = {s->seed, s->time_us},
 				     .may_reserve =
 					 s->may_reserve && s->wants_result && step->kind != STEP_KIND_PREPARE,
 				     .first_rowid = s->first_rowid,
-				     .holds = s->may_reserve ? claims->rowids : NULL,
-				     .must_reserve = claims->rowids != NULL};
+				     .holds = uses_counters ? claims->rowids : NULL,
+				     .must_reserve = reserves};
 	struct execution x = {.statement = &s->statement,
 			      .wants_rows = rows != NULL,
 			      .rows = s->wants_result ? rows : NULL,
@@ -188,6 +191,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 			      .random = &random,
 			      .time_us = s->time_us,
 			      .hides_rowids = rows != NULL,
+			      .leaves_key_gap = reserves,
 			      .error = error};
 	enum execution_end end;
 	bool is_same;

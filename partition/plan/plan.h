@@ -43,7 +43,7 @@ struct statement_plan {
 	enum sql_kind kind;
 	enum plan_action action;
 	bool writes;
-	unsigned calls;       /* CALLS_…, also in views and triggers; of the calls in defaults, only the counters */
+	unsigned calls;       /* CALLS_…, also in views and triggers; in defaults only the counters and CALLS_TIME */
 	bool is_volatile;     /* it calls an extension's function that is not deterministic */
 	bool has_own_seeds;   /* it writes a reference table, but each partition draws its own random numbers */
 	bool has_strings;     /* SQLite has taken a name in double quotes for a string */

@@ -7,6 +7,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/trigger.h"
+#include "engine/probe/probe_text.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/repeatable.h"
 #include "engine/query/step.h"
@@ -158,14 +159,19 @@ static struct schema_callers find_callers(struct query_conn *c)
 			found.has_table |= sql_int(&q, 1) != 0;
 		}
 		found.has_random |= sql_text_calls((struct sql_lexer){sql, sql + strlen(sql)}, CALLS_RANDOM);
+		found.has_clock |= text_may_read_clock((struct sql_lexer){sql, sql + strlen(sql)});
 		found.has_trigger |= strcmp(sql_text(&q, 2), "trigger") == 0;
 		found.has_condition |= has_condition(c->options.extensions, sql_text(&q, 2), sql);
 	}
 	c->guard.armed = is_armed;
 	c->authorizer.phase = phase;
 	if (sql_close(&q) != SQLITE_OK)
-		return (struct schema_callers){
-		    .has_any = true, .has_table = true, .has_random = true, .has_trigger = true, .has_condition = true};
+		return (struct schema_callers){.has_any = true,
+					       .has_table = true,
+					       .has_random = true,
+					       .has_clock = true,
+					       .has_trigger = true,
+					       .has_condition = true};
 	return found;
 }
 
@@ -183,9 +189,14 @@ bool planner_schema_calls_counter(struct planner *p)
 
 unsigned planner_find_calls(struct planner *p, struct statement *s)
 {
+	const char *sql = sqlite3_sql(s->stmt);
+	unsigned wanted = 0;
+
 	if (s->dml && planner_schema_calls_counter(p) && p->callers.has_table)
-		return s->calls | (statement_program_calls(p->conn, s) & CALLS_COUNTER);
-	return s->calls;
+		wanted |= CALLS_COUNTER;
+	if (s->dml && (p->callers.has_clock || text_may_read_clock((struct sql_lexer){sql, sql + strlen(sql)})))
+		wanted |= CALLS_TIME;
+	return wanted != 0 ? s->calls | (statement_program_calls(p->conn, s) & wanted) : s->calls;
 }
 
 /* ---- the cache of plans that depend on no value, or only on the parameter that is the key */

@@ -13,7 +13,6 @@
 #include "engine/transaction/conn_pool.h"
 #include "gateway/destinations.h"
 #include "partition/claims/execute_claims.h"
-#include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 
 #define WORKER_STATEMENTS_MAX 100
@@ -141,18 +140,6 @@ static enum step_status run_checked(struct execute *x, struct query_conn *own, s
 	return run_statements(x, c);
 }
 
-/* A transaction that has only read keeps its snapshot without a connection, or a replay could end in a conflict. */
-static void pin_snapshot(struct frontend *f, const struct step *step, struct pooled_conn *p)
-{
-	struct store_holds *holds = kept_cuts_pin(f->cuts, step->id, f->options.config->query.stream_idle_ms,
-						  step->starts_over ? &p->hold : NULL);
-
-	if (holds != NULL) {
-		p->holds = holds;
-		store_read_at(p->conn->db, &p->hold);
-	}
-}
-
 static void run_on_connection(struct execute *x, struct query_conn *own)
 {
 	const struct step *step = x->job->step;
@@ -172,8 +159,6 @@ static void run_on_connection(struct execute *x, struct query_conn *own)
 		reply->status = STEP_STATUS_FAILED;
 		return;
 	}
-	if (step->flags & STEP_FLAG_PINNED)
-		pin_snapshot(x->frontend, step, p);
 	reply->status = p->is_resumed || step->starts_over ? run_checked(x, own, p->conn) : STEP_STATUS_EVICTED;
 	group_end(p->conn);
 	if (has_failed_on_old_schema(x, own)) {
@@ -257,8 +242,6 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
 	if (step->claim_flags & CLAIM_FLAG_END)
 		group_claimants_release(w->frontend->claimants, step->claimant, step->replay.flags & REPLAY_FLAG_FINAL);
-	if (step->flags == (STEP_FLAG_RELEASE | STEP_FLAG_PINNED))
-		kept_cuts_release(w->frontend->cuts, step->id);
 	if (!(step->flags & (STEP_FLAG_LOCKLESS | STEP_FLAG_RELEASE)) &&
 	    (rc = locks_read_facts(group_locks(w->conn), step->id, &facts)) != SQLITE_OK)
 		return conn_error(w->conn, rc, error);

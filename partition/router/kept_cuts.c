@@ -355,10 +355,10 @@ struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_
 	struct kept_cut *cut;
 	bool is_held;
 
-	assert(hold == NULL || !hold->is_held);
+	assert(!hold->is_held);
 	pthread_mutex_lock(&k->mutex);
 	cut = find(k, id);
-	if (cut == NULL && hold != NULL && k->count < CUTS_MAX / 2 && (cut = calloc(1, sizeof(*cut))) != NULL) {
+	if (cut == NULL && k->count < CUTS_MAX / 2 && (cut = calloc(1, sizeof(*cut))) != NULL) {
 		cut->id = id;
 		store_hold(k->holds, &cut->hold);
 		LIST_INSERT_HEAD(&k->cuts, cut, listed);
@@ -366,8 +366,7 @@ struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_
 	}
 	if (cut != NULL)
 		cut->expires_ms = clock_mono_ms() + keep_ms;
-	is_held =
-	    cut != NULL && hold != NULL && cut->hold.is_held && store_hold_at(k->holds, hold, cut->hold.snapshot.lsn);
+	is_held = cut != NULL && cut->hold.is_held && store_hold_at(k->holds, hold, cut->hold.snapshot.lsn);
 	pthread_mutex_unlock(&k->mutex);
 	return is_held ? k->holds : NULL;
 }

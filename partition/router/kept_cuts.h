@@ -43,7 +43,7 @@ enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t
 void kept_cuts_return(struct kept_cuts *k, struct cut_view *view);
 
 /* Keeps the visible snapshot under that id, or the one kept already, for keep_ms from now on. Returns the list in which
- * `hold` then holds it too; NULL if hold is NULL, or if there is no room. */
+ * `hold` then holds it too; NULL if there is no room. */
 struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold);
 
 #endif

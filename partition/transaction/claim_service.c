@@ -142,6 +142,7 @@ static void note_holders(struct frontend *f, struct rd ids)
 void claim_service_answer(struct frontend *f, const struct step *step, struct buf *out)
 {
 	struct buf answer = {0};
+	const bool is_active = step->status_op == STATUS_IS_RUNNING && group_txn_is_active(f, step->id);
 	bool is_ok = true;
 
 	if (step->status_op == STATUS_WAKE)
@@ -158,6 +159,7 @@ void claim_service_answer(struct frontend *f, const struct step *step, struct bu
 		is_ok = group_txn_is_running(f, step->id);
 	step_reply_encode_head(out, &(struct step_reply){.status = is_ok ? STEP_STATUS_OK : STEP_STATUS_ABORTED,
 							 .error.statement = -1,
+							 .stamp = is_active ? STATUS_ACTIVE : 0,
 							 .answer = answer.data,
 							 .answer_len = answer.len});
 	out->failed |= answer.failed;

@@ -38,7 +38,7 @@ enum error_path error_path_of(const struct error_facts *f)
 		return f->operation == TXN_OP_EXECUTE && f->can_go_on ? ERROR_PATH_FAIL_STATEMENT : ERROR_PATH_FAIL;
 	if (may_avoid_partition(f))
 		return ERROR_PATH_OWN_KEYS;
-	/* After a shortcut the error may come from two snapshots, or may have ended a commit that was not its own. */
+	/* After a shortcut the error may have ended a commit that was not its own. */
 	if (f->code == QUERY_CONFLICT || (f->took_shortcut && is_sql_error(f)))
 		return ERROR_PATH_NEW_ATTEMPT;
 	if (f->operation == TXN_OP_WRITE)

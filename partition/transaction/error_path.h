@@ -32,7 +32,7 @@ struct error_facts {
 	enum txn_operation_kind operation;
 	unsigned first_statement; /* the client has the results of the statements before this one */
 	size_t batch_size;        /* the statements of TXN_OP_EXECUTE */
-	bool took_shortcut;       /* it has read without a group snapshot, or has run statements only in the commit */
+	bool took_shortcut;       /* it has run statements only in the commit */
 	bool has_remote_keys;     /* it has chosen another partition for generated keys, and that one takes part */
 
 	/* The transaction. */

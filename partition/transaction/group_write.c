@@ -43,7 +43,7 @@ static void respond(struct group_write *w)
 	if (result_list_is_wanted(req->query)) {
 		http_reply(req->http, 200, RESULT_LIST_TYPE, &w->call.results);
 	} else {
-		partition_by_put_warning(req, false, &w->response);
+		partition_by_put_warning(req, &w->response);
 		answer_put_trailer_fields(&w->response, w->call.lsn,
 					  frontend_get_options(req->worker->frontend)->node_id,
 					  clock_mono_us() - req->started_us);

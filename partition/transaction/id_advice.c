@@ -135,28 +135,28 @@ bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statemen
 
 /* ---- PARTITION BY */
 
-static void warn(struct query_conn *c, const struct query_statement *text, bool was_plain, struct buf *warning)
+static void warn(struct query_conn *c, const struct query_statement *text, struct buf *warning)
 {
 	struct query_error error = {0};
 
-	if (group_warn_of_keys(c, text, was_plain, warning, &error) != QUERY_OK)
+	if (group_warn_of_keys(c, text, warning, &error) != QUERY_OK)
 		log_warn("cannot tell whether a request has partitioned a table: %s", error.message);
 }
 
 void partition_by_warn_stream(struct stream_run *run, const struct query_statement *statement)
 {
 	if (partition_alter_parse(NULL, statement->sql, statement->sql + statement->sql_len) != NULL)
-		warn(schema_of(CONTAINER_OF(run, struct hrana, run)), statement, false, &run->answer.warning);
+		warn(schema_of(CONTAINER_OF(run, struct hrana, run)), statement, &run->answer.warning);
 }
 
-void partition_by_put_warning(const struct front_request *req, bool was_plain, struct buf *out)
+void partition_by_put_warning(const struct front_request *req, struct buf *out)
 {
 	const struct query_request *request = req->query;
 	struct buf text = {0};
 
 	for (size_t i = 0; request->role == AUTH_ADMIN && i < request->statement_count; i++)
 		if (i == 0 || strcmp(request->statements[i].sql, request->statements[i - 1].sql) != 0)
-			warn(req->worker->conn, &request->statements[i], was_plain, &text);
+			warn(req->worker->conn, &request->statements[i], &text);
 	if (text.len > 0) {
 		buf_puts(out, ",\"warning\":");
 		json_put_string(out, (const char *)text.data, text.len);

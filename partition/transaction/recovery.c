@@ -5,6 +5,8 @@
  * For each transaction that has had its locks for a while, an inquiry asks the router. If that no longer runs it, the
  * inquiry gets the outcome from the decider, and finishes the transaction here. Whatever fails is repeated.
  *
+ * A holder that is overdue (overdue.h) also ends, unless its router says that it is active.
+ *
  * An outcome is dropped after a minute, unless another partition still has the transaction prepared, or may have.
  *
  * Its timer also drives the heartbeats and claim_service.c.
@@ -51,7 +53,7 @@ struct inquiry {
 	struct recovery *recovery;
 	struct lock_holder holder;
 	enum step_kind asked; /* the step that is under way */
-	bool is_busy;
+	bool is_busy, is_overdue;
 	bool is_in_doubt, is_unfinished, has_warned;
 	uint64_t due_ms;
 };
@@ -120,6 +122,18 @@ static void resolve(struct inquiry *q)
 	ask(q, q->holder.prepared != 0 ? q->holder.decider : q->recovery->catalog->self, STEP_KIND_RESOLVE, 0);
 }
 
+static void on_status(struct inquiry *q, bool is_running, bool is_active)
+{
+	const bool expires = q->is_overdue && is_running && !is_active && q->holder.prepared == 0;
+
+	if (expires)
+		log_info("partition: transaction %016" PRIx64 " loses its key locks why=expired", q->holder.id.random);
+	if (expires || !is_running)
+		resolve(q);
+	else
+		rest(q);
+}
+
 static void on_failure(struct inquiry *q, const struct query_error *error)
 {
 	q->is_in_doubt = q->asked == STEP_KIND_RESOLVE && q->holder.prepared != 0;
@@ -141,8 +155,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 
 	(void)partition;
 	step_reply_fini(reply);
-	if (q->asked == STEP_KIND_STATUS && status != STEP_STATUS_OK) {
-		resolve(q);
+	if (q->asked == STEP_KIND_STATUS) {
+		on_status(q, status == STEP_STATUS_OK, reply->stamp == STATUS_ACTIVE);
 	} else if (status == STEP_STATUS_FAILED) {
 		on_failure(q, &reply->error);
 	} else if (q->asked == STEP_KIND_RESOLVE && q->holder.prepared != 0 && status != STEP_STATUS_OK) {
@@ -159,14 +173,12 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 
 static void inquire(struct inquiry *q)
 {
-	struct recovery *r = q->recovery;
+	struct frontend *f = q->recovery->worker->frontend;
 
-	if (q->holder.router != r->catalog->self)
+	if (q->holder.router != q->recovery->catalog->self)
 		ask(q, q->holder.router, STEP_KIND_STATUS, 0);
-	else if (group_txn_is_running(r->worker->frontend, q->holder.id))
-		rest(q);
 	else
-		resolve(q);
+		on_status(q, group_txn_is_running(f, q->holder.id), group_txn_is_active(f, q->holder.id));
 }
 
 /* Moves the cursor to the inquiry for that holder, or with NULL to the end. Those on the way have no locks any more. */
@@ -228,7 +240,9 @@ static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 	}
 	pass_inquiries(r, NULL);
 	for (struct inquiry *q = r->inquiries; q != NULL; q = q->next) {
-		if (!q->is_busy && now_ms >= q->due_ms)
+		if (!q->is_busy)
+			q->is_overdue = overdue_take(&r->worker->frontend->overdue, q->holder.id.random);
+		if (!q->is_busy && (q->is_overdue || now_ms >= q->due_ms))
 			inquire(q);
 		in_doubt += q->is_in_doubt;
 		unfinished += q->is_unfinished;

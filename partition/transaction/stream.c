@@ -46,7 +46,6 @@ void stream_end_txn(struct hrana *h)
 		h->run.repeat = REPEAT_NONE;
 	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
-	state->conn.counters.rowid_is_hidden = false;
 	state->txn = TXN_NONE;
 	h->run.stream->has_used_partitions = false;
 	stream_txn_free(t, h->req->worker);
@@ -95,7 +94,6 @@ static bool try_on_worker(struct hrana *h, const struct query_statement *stateme
 			      .wants_rows = step->kind != STEP_SEQUENCE && !step->omits_rows,
 			      .answer = step->kind != STEP_SEQUENCE ? &run->answer : NULL,
 			      .step = run->at.step,
-			      .hides_rowids = t != NULL,
 			      .error = &run->error};
 	enum execution_end end = EXECUTION_FATAL;
 
@@ -181,7 +179,7 @@ static bool end(struct hrana *h, bool commits)
 	if (h->stream->in_group == NULL)
 		return fail_statement(&h->run, "SQLITE_ERROR", commits ? "cannot commit" : "cannot rollback",
 				      " - no transaction is active");
-	if (commits && h->stream->in_group->txn != NULL && h->stream->in_group->cut == NULL)
+	if (commits && h->stream->in_group->txn != NULL)
 		return call(h, STREAM_COMMIT);
 	if (!h->pipeline.is_replay)
 		group_txn_forgo_replay(h->stream->in_group->txn);
@@ -335,17 +333,14 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 {
 	const struct stream_run *run = &h->run;
 	const struct stream_txn *t = h->stream->in_group;
-	bool prefers_cut = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0 ||
-			   run->options.role < AUTH_WRITE || pipeline_is_cursor(run->pipeline);
 	bool reads_in_txn = t->txn != NULL || run->at.state.kind == KIND_WRITE_LOCK ||
-			    stream_traits(&run->at.state)->takes_claims || run->repeat != REPEAT_NONE ||
-			    (t->is_lockless && !prefers_cut);
+			    stream_traits(&run->at.state)->takes_claims || run->repeat != REPEAT_NONE;
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);
 	if (writes && run->at.state.kind == KIND_SNAPSHOT)
 		return fail_statement(&h->run, "SQLITE_READONLY", "attempt to write in a READONLY transaction", "");
-	return call(h, writes || (reads_in_txn && t->cut == NULL) ? STREAM_EXECUTE : STREAM_READ);
+	return call(h, writes || reads_in_txn ? STREAM_EXECUTE : STREAM_READ);
 }
 
 static bool has_remote_table(const struct hrana *h, const struct query_statement *s, const struct statement_text *text)
@@ -364,7 +359,6 @@ bool hrana_run_in_group(struct hrana *h)
 	const enum statement_need need =
 	    text.locks && is_one_statement(&statement) ? NEEDS_TO_WRITE : statement_need_of(&statement);
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
-	const bool reveals_rowid = run->at.state.conn.counters.rowid_is_hidden && sql_text_calls(l, CALLS_LAST_ROWID);
 
 	run->next = PLACE_READER;
 	if (run->stream->temporaries.len > 0) {
@@ -373,6 +367,8 @@ bool hrana_run_in_group(struct hrana *h)
 	}
 	if (run->at.state.txn == TXN_GROUP && h->stream->in_group == NULL && !adopt_transaction(h))
 		return false;
+	if (h->stream->in_group != NULL)
+		group_txn_note_use(h->stream->in_group->txn, h->pipeline.lease_ms != 0);
 	if (!explains && !row_locks_admit(run, &text))
 		return true;
 	if (run->at.state.txn == TXN_NONE && (sql_runs_alone(text.kind) || has_remote_table(h, &statement, &text)) &&
@@ -387,10 +383,9 @@ bool hrana_run_in_group(struct hrana *h)
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);
 	if (run->at.state.txn != TXN_NONE && stream_traits(&run->at.state)->takes_claims &&
-	    h->stream->in_group->cut == NULL && pragma_takes_write_lock(statement.sql, statement.sql_len) &&
-	    is_one_statement(&statement))
+	    pragma_takes_write_lock(statement.sql, statement.sql_len) && is_one_statement(&statement))
 		return call(h, STREAM_LOCK_ALL);
-	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
+	if (need == NEEDS_NO_ROWS && try_on_worker(h, &statement))
 		return true;
 	if (need == NEEDS_TO_READ && run->at.state.txn == TXN_NONE && stream_read_here(h, &statement))
 		return true;
@@ -401,5 +396,5 @@ bool hrana_run_in_group(struct hrana *h)
 		return fail_statement(run, "SQL_NO_STATEMENT", EXECUTION_NO_STATEMENT, "");
 	if (need == NEEDS_NO_ROWS && !is_one_statement(&statement))
 		return fail_statement(run, "SQL_MANY_STATEMENTS", EXECUTION_MANY_STATEMENTS, "");
-	return run_in_transaction(h, need == NEEDS_TO_WRITE);
+	return run_in_transaction(h, need == NEEDS_TO_WRITE || row_locks_are_wanted(run, &text));
 }

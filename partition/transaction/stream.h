@@ -5,9 +5,8 @@
  * most others outside a transaction to /query. stream_call.c runs the rest, at a cut or in a group_txn.
  *
  * Until its first write, a deferred transaction reads one cut, and remembers a hash of each result. Then it repeats
- * these reads in a group_txn, under locks, and goes on there if no result has changed. A concurrent one begins in a
- * lockless group_txn, and takes a cut only if it reads a second partition before it writes. A parallel one locks
- * its keys from the first read on, and keeps them while it waits for more; with query.group_claims it takes claims.
+ * these reads in a group_txn, under locks, and goes on there if no result has changed. BEGIN IMMEDIATE locks its keys
+ * from the first read on. A parallel transaction takes only claims before its commit.
  */
 #ifndef GRIZZLY_PARTITION_TRANSACTION_STREAM_H
 #define GRIZZLY_PARTITION_TRANSACTION_STREAM_H
@@ -20,7 +19,6 @@
 struct stream_txn {
 	struct group_txn *txn; /* NULL until it is needed */
 	struct cut *cut;       /* NULL before the first read, and from the first write on */
-	bool is_lockless;
 	struct conn_state before;
 	bool switched[SWITCH_COUNT]; /* as the PRAGMAs in txn have left them */
 

@@ -22,8 +22,7 @@
 #include "partition/router/send.h"
 #include "partition/transaction/replays.h"
 
-#define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
-#define READ_LOG_BYTES     32 /* a remembered read counts for this much beside its text and values */
+#define READ_LOG_BYTES 32 /* a remembered read counts for this much beside its text and values */
 
 struct stream_call {
 	struct hrana *h;
@@ -186,12 +185,6 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	c->sink = sink;
 	limits.ops_max = 0;
 	limits.cancelled = http_stream_gone(fill->stream);
-	if (cut != NULL && c->t != NULL && c->t->cut == NULL && c->t->txn != NULL &&
-	    !group_txn_holds_at(c->t->txn, cut, conn, &limits)) {
-		stream_run_explain_conflict(run, group_txn_changed(c->t->txn), false, &fill->error);
-		cut_free(cut);
-		return true;
-	}
 	store_read_at(conn->db, stream->snapshot.is_held ? &stream->snapshot : NULL);
 	counters_set(&conn->counters, &run->at.state.conn.counters);
 	query_error_set(&fill->error, QUERY_INTERNAL, "out of memory");
@@ -337,7 +330,7 @@ static void start_read(struct stream_call *c)
 
 	c->step.results.is_ordered = results_are_ordered(c->request->statements);
 	step_results_prepare(&c->step.results); /* while this thread has the call */
-	if (c->t != NULL && c->t->cut == NULL && c->t->txn == NULL)
+	if (c->t != NULL && c->t->cut == NULL)
 		c->new_cut = cut_create(req->worker->frontend, CUT_ON_MASTER);
 	if (c->new_cut == NULL || !cut_begin(c->new_cut, &beginning))
 		run_read(c);
@@ -352,60 +345,6 @@ static void conflict(struct stream_call *c, const struct query_statement *change
 	front_count(&c->h->req->worker->counts.conflicts);
 	stream_run_explain_conflict(&c->h->run, changed, c->call.is_key_conflict, &error);
 	finish(c, &error, true);
-}
-
-static void read_at_cut_instead(struct stream_call *c)
-{
-	struct hrana *h = c->h;
-
-	group_txn_leave_to_cut(c->t->txn, h->req->worker, true);
-	free_call(c);
-	stream_call(h, STREAM_READ);
-}
-
-static bool confirm_on_thread(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
-{
-	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
-	struct cut *cut = cut_create(c->h->req->worker->frontend, CUT_ON_MASTER);
-	const struct query_read_limits limits = {.deadline_ms = fill->deadline_ms, .cancelled = c->call.cancelled};
-
-	(void)sink;
-	if (cut != NULL && group_txn_holds_at(c->t->txn, cut, conn, &limits)) {
-		c->t->cut = cut;
-		store_hold(c->h->run.stream->holds, &c->h->run.stream->snapshot);
-	} else {
-		cut_free(cut);
-	}
-	return true;
-}
-
-/* The reads run again after any failure, and then report their own errors. */
-static void on_confirmed(struct slow_fill *fill)
-{
-	struct stream_call *c = CONTAINER_OF(fill, struct stream_call, fill);
-
-	log_set_request_id(c->h->req->query->trace_id);
-	if (c->t->cut == NULL) {
-		read_at_cut_instead(c);
-		return;
-	}
-	group_txn_leave_to_cut(c->t->txn, c->h->req->worker, false);
-	c->then(c);
-}
-
-/* A batch has read snapshots of different moments. Its results stand if a cut has the same. */
-static void confirm_at_cut(struct stream_call *c)
-{
-	struct front_worker *w = c->h->req->worker;
-
-	c->fill = (struct slow_fill){.request = c->h->req->query,
-				     .read = confirm_on_thread,
-				     .must_stay = true,
-				     .deadline_ms = c->h->req->deadline_ms,
-				     .worker = w->worker,
-				     .done = on_confirmed};
-	if (!slow_step_submit(w, w->frontend->federated_pool, &c->fill))
-		read_at_cut_instead(c);
 }
 
 static void execute_next(struct stream_call *c);
@@ -437,12 +376,8 @@ static void on_operation(struct http_task *task)
 	bool commits = c->call.commits || (c->kind == STREAM_COMMIT && c->h->pipeline.baton != NULL);
 
 	log_set_request_id(c->h->req->query->trace_id);
-	if (c->call.end == GROUP_DONE && c->call.has_deferred_cut) {
-		confirm_at_cut(c);
-	} else if (c->call.end == GROUP_DONE) {
+	if (c->call.end == GROUP_DONE) {
 		c->then(c);
-	} else if (c->call.end == GROUP_NEEDS_CUT) {
-		read_at_cut_instead(c);
 	} else if (c->call.end == GROUP_STATEMENT_FAILED && verifies) {
 		on_repeated_read_failed(c);
 	} else if (c->call.end == GROUP_CONFLICT) {
@@ -542,7 +477,6 @@ static void on_executed(struct stream_call *c)
 		h->run.next = PLACE_FAILED;
 	}
 	step_results_fini(&c->step.results);
-	group_txn_counters(c->t->txn)->rowid_is_hidden = h->run.at.state.conn.counters.rowid_is_hidden;
 	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		h->run.stream->log.end.bytes += statement_copy_size(&c->batch.statements[i]);
@@ -560,7 +494,6 @@ static void execute(struct stream_call *c, const struct query_request *request, 
 {
 	assert(c->t->cut == NULL); /* A read at the cut would miss the transaction's writes. */
 	c->then = then;
-	c->call.may_defer_cut = request->statement_count >= DEFERRED_READS_MIN;
 	*group_txn_counters(c->t->txn) = *counters;
 	group_txn_execute(c->t->txn, &c->call, request);
 }
@@ -596,7 +529,6 @@ static void execute_batch(struct stream_call *c)
 	const bool locks = row_locks_are_wanted(run, &text);
 
 	assert(c->t->verified_count == c->t->read_count); /* No write may depend on an unverified read. */
-	c->call.may_read_cut = c->t->is_lockless;
 	c->batch.reports_positions = true;
 	set_client(c, &c->batch);
 	if (!as_query_copy_batch(run, locks ? 1 : group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits) ||
@@ -781,11 +713,10 @@ static void start_operation(struct stream_call *c)
 		store_release(stream->holds, &stream->snapshot);
 	}
 	if (*txn == NULL && (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) != NULL &&
-	    c->t != NULL) {
-		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
-		if (stream_traits(&h->run.at.state)->takes_claims)
-			group_txn_set_parallel(*txn, h->run.repeat != REPEAT_NONE);
-	}
+	    c->t != NULL)
+		group_txn_set_interactive(*txn, stream_traits(&h->run.at.state)->takes_claims &&
+						    h->run.repeat == REPEAT_NONE);
+	group_txn_note_use(*txn, h->pipeline.lease_ms != 0);
 	if (stream->log.end.has_gap) {
 		conflict(c, NULL);
 	} else if (*txn == NULL) {

@@ -16,20 +16,11 @@
 #include "gateway/slow_pool.h"
 
 struct batch_replay;
-struct cut;
 struct group_txn;
-
-/* Where statements run before the commit. A transaction changes to an earlier mode if a statement needs that. */
-enum group_mode {
-	GROUP_ON_WRITERS, /* under locks; each step repeats the earlier statements */
-	GROUP_PRIVATE,    /* under locks, on a private connection in each partition */
-	GROUP_LOCKLESS,   /* likewise, but only the commit takes locks */
-};
 
 enum group_end {
 	GROUP_DONE,
 	GROUP_STATEMENT_FAILED, /* the statement was undone, and the transaction goes on */
-	GROUP_NEEDS_CUT,        /* see may_read_cut */
 	/* After each of the following the transaction is over, and its locks are free. */
 	GROUP_CONFLICT,   /* it lost its locks, and the catalog or the result of an earlier operation has changed */
 	GROUP_NOT_MASTER, /* this node is no longer the master of a partition */
@@ -43,15 +34,12 @@ struct group_call {
 	const atomic_bool *cancelled; /* by the client or an admin; NULL: never */
 	struct activity *activity;    /* may be NULL */
 	void (*done)(struct group_call *call);
-	bool may_read_cut;        /* before the first write, a read that needs a group snapshot is left to the caller */
-	bool may_defer_cut;       /* such reads may run all the same, if the request has only plain reads */
-	bool wants_advisory_lock; /* for the only statement of group_txn_execute() */
-	bool commits;             /* group_txn_execute() may also commit; it clears this if it does not */
+	bool wants_advisory_lock;    /* for the only statement of group_txn_execute() */
+	bool commits;                /* group_txn_execute() may also commit; it clears this if it does not */
 	struct batch_replay *replay; /* of group_txn_execute(), which completes it; NULL: none */
 
 	enum group_end end;
-	bool has_deferred_cut; /* the results count only after group_txn_holds_at() */
-	bool has_waited;       /* for an `execute` step, so the caller is not on the stack */
+	bool has_waited; /* for an `execute` step, so the caller is not on the stack */
 	struct query_error error;
 	bool has_failed_counters; /* one partition has run the statement that failed, and OR FAIL may have kept rows */
 	struct result_counters failed_counters;
@@ -103,13 +91,14 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 
 /* ---- between operations */
 
-void group_txn_set_mode(struct group_txn *t, enum group_mode mode); /* before the first operation */
-size_t group_txn_batch_max(const struct group_txn *t);              /* the most statements for group_txn_execute() */
+/* Before the first operation: the transaction is a stream's. Its statements take claims, and unless it is parallel also
+ * key locks. It keeps those while it waits for more, so its results stay valid unless it is the victim of a deadlock. */
+void group_txn_set_interactive(struct group_txn *t, bool is_parallel);
 
-/* Before the first operation: the transaction is at /parallel/. It keeps its locks while it waits for others, so that
- * its results stay valid unless it is the victim of a deadlock. With query.group_claims it takes claims instead,
- * unless needs_locks is set. */
-void group_txn_set_parallel(struct group_txn *t, bool needs_locks);
+/* Its client has sent a statement. has_lease: the stream ends if the client fails to renew a lease. NULL is fine. */
+void group_txn_note_use(struct group_txn *t, bool has_lease);
+
+size_t group_txn_batch_max(const struct group_txn *t); /* the most statements for group_txn_execute() */
 
 /* Before group_txn_lock_all(): it changes neither rows nor the catalog, so it need not wait for claims or row locks. */
 void group_txn_spare_others(struct group_txn *t);
@@ -117,12 +106,6 @@ void group_txn_spare_others(struct group_txn *t);
 /* Appends SAVEPOINT, RELEASE or ROLLBACK TO for a level. Level 0 lasts until the commit, which also verifies the results
  * of the statements that were rolled back. False: no memory. */
 bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);
-
-/* Releases the private connections, because the caller reads at a cut now. It may also undo the last operation. */
-void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bool undoes);
-/* Whether the reads so far have the same results at the cut. It blocks as cut_read() does. */
-bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
-			const struct query_read_limits *limits);
 
 /* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used.
  * False: no memory. */
@@ -140,7 +123,7 @@ struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c);
 /* The connection on which its last statement was planned, if that has followed DDL; else NULL. */
 struct query_conn *group_txn_fork(const struct group_txn *t);
 
-/* After GROUP_CONFLICT, or false from group_txn_holds_at(): the statement whose result has changed; NULL: unknown. */
+/* After GROUP_CONFLICT: the statement whose result has changed; NULL: unknown. */
 const struct query_statement *group_txn_changed(const struct group_txn *t);
 
 /* The values of last_insert_rowid(), changes() and total_changes(), which the caller may also set. */
@@ -168,6 +151,9 @@ void group_txn_put_remote(const struct group_txn *t, struct buf *out);
 
 /* Whether this node still runs the attempt or the claimant with that id, even if it is idle. Any thread. */
 bool group_txn_is_running(struct frontend *f, struct txn_id id);
+/* Whether it is in an operation, was used within query.turn_ms, or has row locks and a lease; but only until it is
+ * query.timeout_max_ms old. Any thread. */
+bool group_txn_is_active(struct frontend *f, struct txn_id id);
 /* Ends the transaction's wait for claims. False: this node does not run it. Any thread. */
 bool group_txn_wake(struct frontend *f, uint64_t claimant);
 /* Appends the response to STATUS_LOCKERS. Any thread. */

@@ -168,7 +168,6 @@ void txn_keep_failure(struct group_txn *t, unsigned partition)
 {
 	const uint64_t hash = group_txn_hash_error(&t->op.error);
 
-	assert(t->mode != GROUP_LOCKLESS || t->claims.of_statements); /* No commit verifies these entries. */
 	for (struct log_entry *e = t->entries + t->op.start; e < t->entries + t->count; e++) {
 		if (e->is_control || partition_set_has(e->partitions, partition)) {
 			e->failed_in = partition;
@@ -376,9 +375,9 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	e->s.shown = r.shown;
 	e->s.first_rowid = r.first_rowid;
 	r.first_rowid = 0; /* It is no part of the results that a decider stores. */
-	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, r.hides_rowid};
+	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
-	t->has_shown_rows |= r.rows != NULL || (e->has_inserted && !r.hides_rowid);
+	t->has_shown_rows |= r.rows != NULL || e->has_inserted;
 	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;
 	e->relies_on_locks = e->has_only_read && !t->commit.is_lockless &&
 			     (e->is_volatile || (t->has_ddl && locks_group(t) && reads_schema(&e->s.statement)));

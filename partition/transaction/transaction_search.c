@@ -256,12 +256,6 @@ enum txn_need txn_begin_locks(struct group_txn *t)
 	const struct plan_locks *wanted = &t->op.plan->locks;
 	struct txn_locks *locks = &t->op.locks;
 
-	if (wanted->skips && t->commit.keeps_locks && !t->claims.is_enabled) {
-		query_error_set(&t->op.error, QUERY_SQL_ERROR,
-				"SKIP LOCKED cannot be used in a transaction of a group that locks whole keys; set "
-				"query.group_claims");
-		return TXN_NEEDS_TO_FAIL;
-	}
 	if (wanted->no_wait && !txn_replays_locks(t) && !txn_begin_nowait(t))
 		return txn_fail_for_memory(t);
 	if (locks->index != t->op.index)

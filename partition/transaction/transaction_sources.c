@@ -200,7 +200,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	if (!source->is_replay)
 		txn_replay_begin_source(t, &reader);
 	c->random = &random;
-	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
+	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes});
 	store_stop_clock(s->time_us);
 	if (plan->action == PLAN_READ)
 		code = read_rows(source, &reader, plan, &limits);
@@ -253,13 +253,11 @@ enum txn_need txn_verify_sources(struct group_txn *t, struct planner *own)
 	return TXN_NEEDS_NOTHING;
 }
 
-bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
-			const struct query_read_limits *limits)
+bool txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c, const struct query_read_limits *limits)
 {
 	struct buf *rows = &t->op.rows;
 	bool holds = !t->has_written;
 
-	t->op.changed = -1;
 	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
 		const struct query_request request = {
 		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
@@ -267,8 +265,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 		if (e->is_control || pragma_ignores_data(&e->s.statement))
 			continue;
 		buf_clear(rows);
-		counters_set(&c->counters,
-			     &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes, false});
+		counters_set(&c->counters, &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes});
 		if (cut_read(cut, c, &request, limits, NULL, 0, rows, &t->op.error) != QUERY_ANSWERED)
 			holds = group_txn_hash_error(&t->op.error) == e->failure_hash;
 		else
@@ -276,8 +273,6 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 				txn_hash_rows(&e->s.statement,
 					      &(struct step_result){.rows = rows->data + TYPED_ROWS_MAGIC_LEN,
 								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
-		if (!holds)
-			t->op.changed = (int)e->s.index;
 	}
 	counters_set(&c->counters, &(struct counter_values){0});
 	buf_fini(rows);
@@ -296,7 +291,7 @@ static enum query_code add_source(struct source *source, struct planner *planner
 {
 	struct group_txn *t = source->t;
 
-	source->is_private = (t->mode == GROUP_PRIVATE || txn_relies_on_claims(t)) && txn_surely_reads(plan);
+	source->is_private = t->mode != GROUP_ON_WRITERS && txn_surely_reads(plan);
 	if (source->is_private) {
 		if (run_source(source, planner, plan) == QUERY_OK)
 			return QUERY_OK;
@@ -334,7 +329,5 @@ enum query_code txn_add_source(struct group_txn *t, struct planner *planner, con
 		return note_source_failure(&source, plan);
 	t->entries[source.at].read_hash = source.hash;
 	t->has_shown_rows |= source.hash != 0;
-	if (source.hash != 0 && !t->claims.of_statements)
-		t->mode = MIN(t->mode, GROUP_PRIVATE);
 	return QUERY_OK;
 }

@@ -29,7 +29,7 @@ void txn_begin_attempt(struct group_txn *t)
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t) << 8 | (uint8_t)t->claims.id);
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
-	txn_outdate_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
+	txn_outdate_connections(t);
 	t->locked = t->replayed = t->behind = (struct partition_set){0};
 	txn_verify_from(t, 0);
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
@@ -58,6 +58,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 		return NULL;
 	t->frontend = f;
 	t->role = role;
+	t->began_ms = clock_coarse_ms();
 	t->batch_max = TXN_BATCH_MAX;
 	t->has_own_catalog = catalog != NULL;
 	t->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
@@ -65,27 +66,26 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	remote_asker_init(&t->asker);
 	sqlite3_randomness(sizeof(t->random), &t->random);
 	t->claims.id = txn_new_claimant(t);
-	t->claims.is_enabled = atomic_load(&f->group_claims);
 	txn_begin_attempt(t);
 	return t;
 }
 
-void group_txn_set_mode(struct group_txn *t, enum group_mode mode)
+void group_txn_set_interactive(struct group_txn *t, bool is_parallel)
 {
 	assert(t->state == ROUTER_IDLE && t->count == 0);
-	t->mode = mode;
-	t->commit.is_lockless = mode == GROUP_LOCKLESS;
-	t->claims.of_statements = t->claims.is_enabled && mode == GROUP_PRIVATE;
+	t->mode = is_parallel ? GROUP_LOCKLESS : GROUP_PRIVATE;
+	t->commit.is_lockless = is_parallel;
+	t->claims.of_statements = t->commit.keeps_locks = true;
 }
 
-void group_txn_set_parallel(struct group_txn *t, bool needs_locks)
+void group_txn_note_use(struct group_txn *t, bool has_lease)
 {
-	assert(t->state == ROUTER_IDLE && t->count == 0 && t->mode != GROUP_LOCKLESS);
-	t->commit.keeps_locks = true;
-	if (t->claims.of_statements && !needs_locks) {
-		t->mode = GROUP_LOCKLESS;
-		t->commit.is_lockless = true;
-	}
+	if (t == NULL)
+		return;
+	t->has_lease = has_lease;
+	t->active_until_ms = has_lease && group_txn_has_row_locks(t)
+				 ? UINT64_MAX
+				 : clock_coarse_ms() + t->frontend->options.config->query.turn_ms;
 }
 
 size_t group_txn_batch_max(const struct group_txn *t)
@@ -189,4 +189,18 @@ bool group_txn_is_running(struct frontend *f, struct txn_id id)
 	is_running = txn_find(f, id.random) != NULL;
 	pthread_mutex_unlock(&f->mutex);
 	return is_running;
+}
+
+bool group_txn_is_active(struct frontend *f, struct txn_id id)
+{
+	const uint64_t now_ms = clock_coarse_ms();
+	const struct group_txn *t;
+	bool is_active;
+
+	pthread_mutex_lock(&f->mutex);
+	t = txn_find(f, id.random);
+	is_active =
+	    t != NULL && now_ms < MIN(t->active_until_ms, t->began_ms + f->options.config->query.timeout_max_ms);
+	pthread_mutex_unlock(&f->mutex);
+	return is_active;
 }

@@ -1,4 +1,4 @@
-"""A group with query.group_claims, and requests that wait in any of its partitions."""
+"""A group of two partitions, and requests that wait in any of its partitions."""
 import concurrent.futures
 
 from support.claims import PATIENT, claim_metric
@@ -24,7 +24,7 @@ def fill(g):
 
 def start(ctx, replicas=0, **query):
     """No wait times out by default, so a request that returns has not waited for an open transaction."""
-    g = Group(ctx, replicas=replicas, settings={"query": {**PATIENT, "group_claims": True, **query}})
+    g = Group(ctx, replicas=replicas, settings={"query": {**PATIENT, **query}})
     return g, fill(g)
 
 

@@ -20,7 +20,6 @@ struct rowid_counters {
 	_Atomic uint64_t former_term;
 	_Atomic uint64_t gap_until_ms;
 	_Atomic int64_t gap_size;
-	atomic_bool has_group_claims;
 	pthread_mutex_t mutex;
 	struct rowid_counter buckets[BUCKETS][BUCKET_SIZE];
 };
@@ -128,16 +127,6 @@ void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_
 bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms)
 {
 	return now_ms < all->gap_until_ms;
-}
-
-void rowid_counters_set_group_claims(struct rowid_counters *all, bool is_on)
-{
-	all->has_group_claims = is_on;
-}
-
-bool rowid_counters_have_group_claims(const struct rowid_counters *all)
-{
-	return all->has_group_claims;
 }
 
 int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest)

@@ -73,9 +73,6 @@ void rowid_counters_reset(struct rowid_counters *all, const char *table); /* NUL
  * several hosts, an election skips terms. */
 void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t former_term, uint64_t now_ms);
 bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms);
-/* With query.group_claims, all writes of a partition leave the gap, because it does not know their URL. */
-void rowid_counters_set_group_claims(struct rowid_counters *all, bool is_on);
-bool rowid_counters_have_group_claims(const struct rowid_counters *all);
 /* Returns the last rowid of the table's gap. n is locked, and largest is the table's largest key. */
 int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest);
 

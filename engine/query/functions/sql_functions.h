@@ -20,15 +20,16 @@
 
 bool sql_function_allowed(const char *name); /* pure */
 
-/* The kinds of calls whose results follow neither from their arguments nor from the clock. */
+/* The kinds of calls whose results may not follow from their arguments. */
 enum {
 	CALLS_RANDOM = 1,
 	CALLS_LAST_ROWID = 2,
 	CALLS_CHANGES = 4, /* or total_changes() */
 	CALLS_COUNTER = CALLS_LAST_ROWID | CALLS_CHANGES,
-	/* Only sql_program_calls() finds these two. */
+	/* Only sql_program_calls() finds these. */
 	CALLS_VOLATILE = 8,     /* an extension's function that is not deterministic */
 	CALLS_OTHER_STATE = 16, /* any function of an extension, or a virtual table */
+	CALLS_TIME = 32,        /* a function of date and time, which may read the clock */
 };
 
 struct marked_function {

@@ -149,7 +149,6 @@ static void accept_ordinary(struct query_conn *c, const char *table, struct quer
 enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error)
 {
 	const struct counter_values counters = counters_get(&c->counters);
-	const bool was_plain = !group_has_catalog(c);
 	struct partition_alter a;
 	char *table, *key;
 
@@ -173,20 +172,7 @@ enum query_code group_alter(struct query_conn *c, const char *sql, struct query_
 	counters_set(&c->counters, &counters);
 	group_forget_catalog(c);
 	c->group->has_ddl = true;
-	c->group->was_founded = was_plain && group_has_catalog(c);
 	return error->code == QUERY_OK && !c->group->is_checking ? group_resume(c, error) : error->code;
-}
-
-bool group_was_founded(const struct query_conn *c)
-{
-	return c->group->was_founded;
-}
-
-/* It comes first, because programs may read the list of columns at the end of the warning. */
-static void advise_claims(const struct query_conn *c, struct buf *warning)
-{
-	if (warning->len == 0 && c->options.rowids != NULL && !rowid_counters_have_group_claims(c->options.rowids))
-		buf_puts(warning, GROUP_CLAIMS_ADVICE ".");
 }
 
 /* A program that supplies its own ids would otherwise learn of the rule only at its first INSERT. */
@@ -217,8 +203,8 @@ static void warn_of_collation(struct query_conn *c, const struct catalog_table *
 		    warning->len > 0 ? "; " : "", t->name, t->key);
 }
 
-enum query_code group_warn_of_keys(struct query_conn *c, const struct query_statement *text, bool was_plain,
-				   struct buf *warning, struct query_error *error)
+enum query_code group_warn_of_keys(struct query_conn *c, const struct query_statement *text, struct buf *warning,
+				   struct query_error *error)
 {
 	const char *end = text->sql + text->sql_len;
 
@@ -237,8 +223,6 @@ enum query_code group_warn_of_keys(struct query_conn *c, const struct query_stat
 		if ((name = sql_token_name(&a.table)) == NULL)
 			return query_error_set_memory(error);
 		t = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
-		if (t != NULL && was_plain)
-			advise_claims(c, warning);
 		if (t != NULL) {
 			warn_of_collation(c, t, warning);
 			warn_of_id(t, warning);

@@ -24,7 +24,6 @@ struct conn_group {
 	sqlite3_stmt *version, *schema_version;
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
-	bool was_founded;        /* see group_was_founded() */
 	bool has_ddl;            /* the schema's rules must be checked at the end */
 	struct buf old_refusals; /* hashes of what the rules refused in triggers before that DDL */
 	struct refused_tables {

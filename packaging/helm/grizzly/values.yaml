@@ -5,7 +5,6 @@ hosts: 3
 
 # The number of clusters, each with that many hosts, over which partitioned tables are spread
 # (docs/shard/partitioning.md).
-# For a new group, also set settings.query.group_claims to true (docs/shard/partitioning-transactions.md).
 partitions: 1
 
 # Lets an upgrade go ahead although hosts are down and restarting another pod would stop writes.

@@ -6,7 +6,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
 
-SETTINGS = {"query": dict(PATIENT, group_claims=True), "remote": {"max_connections": 1}, "http": {"workers": 1}}
+SETTINGS = {"query": PATIENT, "remote": {"max_connections": 1}, "http": {"workers": 1}}
 TABLES = "CREATE TABLE job(n); INSERT INTO job VALUES (0); CREATE TABLE other(n)"
 LOCK = "SELECT n FROM job FOR UPDATE"
 ADD = "UPDATE job SET n = n + 1"

@@ -26,9 +26,9 @@ def a_replica_forwards_the_path(c):
     assert c.query(LOCK % 1).value == 2
 
 
-@scenario(start=False, cases={"with_claims": (True,), "with_key_locks": (False,)})
-def a_group_serves_the_path_as_parallel(ctx, claims):
-    g, (near, _, far, _) = group_claims.start(ctx, group_claims=claims)
+@scenario(start=False)
+def a_group_serves_the_path_as_parallel(ctx):
+    g, (near, _, far, _) = group_claims.start(ctx)
     for key in near, far:
         s = open_stream(g[1], prefix=PREFIX).run("BEGIN")
         assert replay_value(s, READ % key) is not False

@@ -3,11 +3,10 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 
 from support.documents import read_document
-from support.harness import Context, scenario
+from support.harness import scenario
 from support.local_proxy import LocalProxy
 from support.npm import need
 
@@ -227,20 +226,6 @@ def a_quorum_that_depends_on_leaving_hosts_is_protected(ctx):
                           cwd=ctx.directory, capture_output=True, text=True, check=False)
     assert done.returncode == 1 and "no voter to spare" in done.stderr, done
     assert "--no-hooks" in done.stderr
-
-
-@scenario(start=False)
-def the_notes_of_a_group_without_claims_advise_them(ctx: Context) -> None:
-    """`helm template` renders no notes, so a copy of the chart has them in a comment."""
-    copy = pathlib.Path(shutil.copytree(chart(ctx), os.path.join(ctx.directory, "chart")))
-    notes = (copy / "templates" / "NOTES.txt").read_text()
-    (copy / "templates" / "notes.yaml").write_text(
-        '{{- define "notes" }}%s{{ end }}\n# {{ include "notes" . | toJson }}\nkind: Notes\n' % notes)
-    for partitions, settings, is_advised in ((1, {}, False), (2, {}, True), (2, {"query.group_claims": True}, False),
-                                             (2, {"query": {"group_claims": True}}, False)):
-        done = helm(ctx, "template", str(copy), values={**REQUIRED, "partitions": partitions, "settings": settings})
-        assert done.returncode == 0, done.stderr
-        assert ("A new group should have" in done.stdout) == is_advised, (partitions, settings)
 
 
 @scenario(start=False, no_asan="runs none of our programs", cases={"add": ("add", 1, 2), "remove": ("remove", 2, 1)})

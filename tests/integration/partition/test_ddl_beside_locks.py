@@ -30,7 +30,7 @@ LOCK_TASK = "SELECT n FROM task WHERE id = 1 FOR UPDATE"
 KEYLESS = "SELECT n FROM job WHERE n >= 0 FOR UPDATE"
 DO_JOB = "UPDATE job SET n = n + 1 WHERE tenant = 1"
 DO_TASK = "UPDATE task SET n = n + 1 WHERE id = 1"
-SETTINGS = {"with_claims": (True,), "with_key_locks": (False,)}
+KINDS = {"parallel": (parallel,), "default": (open_stream,)}
 EXISTING = ["CREATE TABLE IF NOT EXISTS job(x)", "create table if not exists main.[TASK] as select * from job",
             "CREATE INDEX IF NOT EXISTS by_n ON job(n)", "CREATE VIEW IF NOT EXISTS shown AS SELECT 1",
             "CREATE TRIGGER IF NOT EXISTS audits DELETE ON task BEGIN SELECT 1; END"]
@@ -45,8 +45,8 @@ RELATED = ["ALTER TABLE setting ADD more", "ALTER TABLE audit ADD more", "ALTER 
            "DROP VIEW shown; CREATE VIEW shown AS SELECT n FROM job WHERE tenant = 1"]
 
 
-def start(ctx, claims, **more):
-    g = Group(ctx, settings={"query": {**PATIENT, "group_claims": claims, **more}})
+def start(ctx, **more):
+    g = Group(ctx, settings={"query": {**PATIENT, **more}})
     g.ok(SCHEMA)
     return g
 
@@ -55,16 +55,16 @@ def catalog_version(g):
     return metrics(g[1])["grizzly_partition_catalog_version"]
 
 
-@scenario(start=False, cases=SETTINGS)
-def ddl_without_effect_keeps_the_catalog(ctx, claims):
-    g = start(ctx, claims)
+@scenario(start=False, cases=KINDS)
+def ddl_without_effect_keeps_the_catalog(ctx, stream):
+    g = start(ctx)
     writer, version = tokens.add(g[1], "app", "write"), catalog_version(g)
     for lock in LOCK_JOB, KEYLESS:
-        holder = parallel(g[2]).run("BEGIN", lock, LOCK_TASK)
+        holder = stream(g[2]).run("BEGIN", lock, LOCK_TASK)
         for number, sql in enumerate(EXISTING + MISSING):
             assert g.ok(sql, at=1 + number % 2)["rows_affected"] == 0
         open_stream(g[1]).run(EXISTING[0], "BEGIN", *EXISTING, *MISSING, "COMMIT")
-        parallel(g[2]).run(MISSING[0], "BEGIN", *EXISTING, *MISSING, "COMMIT")
+        stream(g[2]).run(MISSING[0], "BEGIN", *EXISTING, *MISSING, "COMMIT")
         assert tokens.ask(g[1], writer, EXISTING[0]).ok
         holder.run(DO_JOB, "COMMIT")
     assert (g.query(LOCK_JOB).value, catalog_version(g)) == (2, version)
@@ -75,10 +75,10 @@ def ddl_without_effect_keeps_the_catalog(ctx, claims):
     g.ok("DROP TABLE IF EXISTS once; CREATE TABLE IF NOT EXISTS once(m); INSERT INTO once(m) VALUES (1)")
 
 
-@scenario(start=False, cases=SETTINGS)
-def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, claims):
-    g = start(ctx, claims)
-    first = parallel(g[1]).run("BEGIN", LOCK_JOB, "SAVEPOINT s", "INSERT INTO job(tenant, n) VALUES (2, -1)")
+@scenario(start=False, cases=KINDS)
+def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, stream):
+    g = start(ctx)
+    first = stream(g[1]).run("BEGIN", LOCK_JOB, "SAVEPOINT s", "INSERT INTO job(tenant, n) VALUES (2, -1)")
     second = open_stream(g[2]).run("BEGIN", LOCK_TASK, "SELECT * FROM shown")
     with fails("SQLITE_CONSTRAINT"):
         second.run("INSERT INTO task(id) VALUES (2)")
@@ -86,9 +86,9 @@ def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, claims):
         g.ok(sql, at=1 + number % 2)
         first.run(DO_JOB)
         second.run(DO_TASK)
-    parallel(g[2]).run("BEGIN", "CREATE TABLE new(n)", "INSERT INTO new SELECT count(*) FROM task", "COMMIT")
+    stream(g[2]).run("BEGIN", "CREATE TABLE new(n)", "INSERT INTO new SELECT count(*) FROM task", "COMMIT")
     assert g.query(LOCK_JOB + " NOWAIT").code == "CONFLICT"
-    waiter = waiting(g[2], parallel(g[2]).run("BEGIN").run, LOCK_JOB, DO_JOB, "COMMIT")
+    waiter = waiting(g[2], stream(g[2]).run("BEGIN").run, LOCK_JOB, DO_JOB, "COMMIT")
     g.ok("ALTER TABLE new RENAME TO newer")
     assert second.value("SELECT n FROM newer") == 2
     first.run("COMMIT")
@@ -102,11 +102,11 @@ def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, claims):
     first.run("COMMIT")
 
 
-@scenario(start=False, cases=SETTINGS)
-def related_ddl_waits_for_the_holder(ctx, claims):
+@scenario(start=False, cases=KINDS)
+def related_ddl_waits_for_the_holder(ctx, stream):
     """The first statement of each migration passes the holder, so the second must begin a new wait."""
-    g = start(ctx, claims)
-    holder, migration = parallel(g[2]), parallel(g[1])
+    g = start(ctx)
+    holder, migration = stream(g[2]), stream(g[1])
     for number, sql in enumerate(RELATED[:-1] + ["DROP VIEW shown"]):
         holder.run("BEGIN", LOCK_TASK, DO_TASK, "SELECT * FROM shown")
         migration.run("BEGIN", "CREATE TABLE t%d(n)" % number)
@@ -138,9 +138,9 @@ def a_transaction_cannot_outlast_a_change_of_its_tables(ctx):
         s.run("COMMIT")
 
 
-@scenario(start=False, cases=SETTINGS)
-def a_lock_receipt_outlasts_ddl_on_other_tables(ctx, claims):
-    g = start(ctx, claims, turn_ms=100)
+@scenario(start=False)
+def a_lock_receipt_outlasts_ddl_on_other_tables(ctx):
+    g = start(ctx, turn_ms=100)
     g.ok("INSERT INTO setting VALUES (1)")
     kept = begin(g[2], LOCK_JOB, LOCK_TASK, DO_JOB)
     taken = begin(g[2], "SELECT n FROM task WHERE id = 2 FOR UPDATE")
@@ -155,15 +155,15 @@ def a_lock_receipt_outlasts_ddl_on_other_tables(ctx, claims):
     assert g.query(LOCK_JOB).value == 1
 
 
-@scenario(start=False, cases=SETTINGS, tsan=True, long=True, timeout_s=180)
-def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, claims):
+@scenario(start=False, cases=KINDS, tsan=True, long=True, timeout_s=180)
+def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, stream):
     """Each worker keeps its lock until a DDL statement has ended, and meets the new catalog at any statement."""
     def migrate():
         for number, sql in enumerate(UNRELATED * 3):
             finished.append(g.ok(sql, at=1 + number % 2))
 
     def work(at, lock, write):
-        s, count = parallel(g[at]), 0
+        s, count = stream(g[at]), 0
         while not migration.done():
             s.run("BEGIN", lock)
             before = len(finished)
@@ -173,7 +173,7 @@ def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, claims):
             s.run("COMMIT")
         return count
 
-    g, finished, pool = start(ctx, claims, turn_ms=1000), [], ThreadPoolExecutor(3)
+    g, finished, pool = start(ctx, turn_ms=1000), [], ThreadPoolExecutor(3)
     migration = pool.submit(migrate)
     counts = list(pool.map(work, (1, 2), (LOCK_JOB, LOCK_TASK), (DO_JOB, DO_TASK)))
     migration.result()

@@ -31,11 +31,10 @@ FINISH = "UPDATE job SET state = 1 WHERE tenant = %d AND id = %d"
 ROWS = [("job", 2, BY_KEY), ("job", 2, KEYLESS), ("owner", 1, "SELECT note FROM owner WHERE n = 1 FOR UPDATE"),
         ("kind", 1, "SELECT note FROM kind WHERE n = 1 FOR UPDATE"),
         ("kind", 1, "SELECT k.note FROM job JOIN kind k USING (n) WHERE tenant = 1 FOR UPDATE OF k")]
-SETTINGS = {"with_claims": (True,), "with_key_locks": (False,)}
 
 
-def start(ctx, claims=True, replicas=0, **more):
-    g = Group(ctx, replicas=replicas, settings={"query": dict(PATIENT, timeout_ms=30000, group_claims=claims, **more)})
+def start(ctx, replicas=0, **more):
+    g = Group(ctx, replicas=replicas, settings={"query": dict(PATIENT, timeout_ms=30000, **more)})
     g.ok(SCHEMA)
     assert g.explain(BY_KEY) == [("one", "2")]
     return g
@@ -107,15 +106,15 @@ def a_select_locks_the_rows_that_it_returns(ctx):
     assert "item%d" % begin(g[1]).value("SELECT n FROM item LIMIT 1 FOR UPDATE") == locked_rows(g)
 
 
-@scenario(start=False, cases=SETTINGS)
-def a_refusal_fails_only_its_statement(ctx, claims):
-    g = start(ctx, claims)
+@scenario(start=False)
+def a_refusal_fails_only_its_statement(ctx):
+    g = start(ctx)
     s = begin(g[2], "UPDATE owner SET note = 1")
     for sql, cause in [("SELECT count(*) FROM job", "aggregate"), ("SELECT count(*) FROM owner", "aggregate"),
                        ("SELECT * FROM shown", "view"), ("SELECT n FROM job LIMIT 1 OFFSET 1", "OFFSET"),
                        ("SELECT 1 FROM job JOIN owner USING (n)", "several partitions"),
                        ("SELECT 1 FROM job WHERE n = (SELECT min(n) FROM job)", "several partitions")]:
-        with fails("SQLITE_ERROR", cause if claims else "query.group_claims"):
+        with fails("SQLITE_ERROR", cause):
             s.run(sql + " FOR UPDATE SKIP LOCKED")
     for sql in BY_KEY, KEYLESS:
         with fails("SQLITE_ERROR", "not in FROM"):
@@ -138,9 +137,9 @@ def a_refusal_fails_only_its_statement(ctx, claims):
         assert s.ask(request)["result"]["cols"] == [{"name": "n", "decltype": "BigInt"}]
 
 
-@scenario(start=False, cases=SETTINGS)
-def lockers_and_writers_wait_for_the_holder(ctx, claims):
-    g = start(ctx, claims, turn_ms=100)
+@scenario(start=False)
+def lockers_and_writers_wait_for_the_holder(ctx):
+    g = start(ctx, turn_ms=100)
     for table, partition, lock in ROWS:
         add = "UPDATE %s SET note = note + 1 WHERE n = 1" % table
         g.ok("UPDATE %s SET note = 0" % table)
@@ -157,12 +156,12 @@ def lockers_and_writers_wait_for_the_holder(ctx, claims):
         assert read.result() >= 10 and g.query(lock).value == 14, lock
 
 
-@scenario(start=False, cases=SETTINGS)
-def nowait_fails_at_every_endpoint_until_the_holder_ends(ctx, claims):
-    g = start(ctx, claims, replicas=1)
+@scenario(start=False)
+def nowait_fails_at_every_endpoint_until_the_holder_ends(ctx):
+    g = start(ctx, replicas=1)
     for number, (_, _, lock) in enumerate(ROWS):
         holder, nowait = begin(g[1], lock), lock + " NOWAIT"
-        s = begin(g[2], *["INSERT INTO item VALUES (4, %d, 0)" % number] * (claims or lock != KEYLESS))
+        s = begin(g[2], "INSERT INTO item VALUES (4, %d, 0)" % number)
         at_root = open_stream(g[1]).run("BEGIN")
         for stream in s, at_root, parallel(g[1]):
             error = stream.pipeline(execute(nowait))[0]["error"]
@@ -177,7 +176,7 @@ def nowait_fails_at_every_endpoint_until_the_holder_ends(ctx, claims):
             holder.run(end)
             holder, s = s.run("BEGIN", nowait), holder
         holder.run("COMMIT")
-    assert g.query("SELECT count(*) FROM item WHERE tenant = 4").value == len(ROWS) - (not claims)
+    assert g.query("SELECT count(*) FROM item WHERE tenant = 4").value == len(ROWS)
 
 
 @scenario(start=False)
@@ -252,9 +251,9 @@ def consumers_do_each_job_once_while_rows_move(ctx):
         assert sorted(sum(results, [])) == list(range(1, 81))
 
 
-@scenario(start=False, cases=SETTINGS)
-def a_lock_follows_ddl_and_statements_on_the_writers(ctx, claims):
-    g = start(ctx, claims, turn_ms=100)
+@scenario(start=False)
+def a_lock_follows_ddl_and_statements_on_the_writers(ctx):
+    g = start(ctx, turn_ms=100)
     for first in "CREATE TABLE x(n)", "PRAGMA ignore_check_constraints = ON":
         for lock in BY_KEY, KEYLESS:
             holder = begin(g[1], first, lock)
@@ -263,8 +262,8 @@ def a_lock_follows_ddl_and_statements_on_the_writers(ctx, claims):
             later.result()
 
 
-@scenario(start=False, cases=SETTINGS)
-def a_contended_row_has_one_holder_at_a_time(ctx, claims):
+@scenario(start=False)
+def a_contended_row_has_one_holder_at_a_time(ctx):
     def work(number):
         s = parallel(g[1 + number % 2])
         for _ in range(5):
@@ -275,7 +274,7 @@ def a_contended_row_has_one_holder_at_a_time(ctx, claims):
             holders.clear()
             s.run("COMMIT")
 
-    g, holders = start(ctx, claims), []
+    g, holders = start(ctx), []
     for table, _, lock in ROWS:
         before = g.query(lock).value
         with concurrent.futures.ThreadPoolExecutor(4) as pool:

@@ -25,7 +25,6 @@ from support.proxy import Proxy, Request, response
 from support.releases import last_release, old_driver, start_build, take
 
 BUCKET = ";decided-by-owner-of-bucket="
-EACH_MODE = {"key_locks": (False,), "claims": (True,)}
 EACH_CLIENT = {name: (kind,) for name, kind in CLIENTS.items()}
 # A router with an outdated catalog, or a `decide` that is still on its way, gives this response.
 NO_RECORD_YET = response(400, b'{"status":"error","code":"STREAM_EXPIRED","message":"gone","outcome":"unknown"}')
@@ -93,9 +92,9 @@ def new_uuid() -> str:
     return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
-@scenario(start=False, cases=EACH_MODE)
-def a_transaction_in_partition_2_commits_without_partition_1(ctx: Any, has_claims: bool) -> None:
-    g = Group(ctx, 3, settings={"query": {"group_claims": has_claims}})
+@scenario(start=False)
+def a_transaction_in_partition_2_commits_without_partition_1(ctx: Any) -> None:
+    g = Group(ctx, 3)
     account, count = Account(g), 0
     g[1].stop()
     for router in 2, 3:
@@ -148,9 +147,9 @@ def a_commit_in_doubt_takes_effect_once_after_a_failover(ctx: Any, kind: Any) ->
             assert names_bucket(caught) and account.balance(2) == count
 
 
-@scenario(start=False, cases=EACH_MODE)
-def the_proxy_names_the_bucket_for_a_request_with_a_write_and_a_commit(ctx: Any, has_claims: bool) -> None:
-    g = Group(ctx, settings={"query": {"group_claims": has_claims}})
+@scenario(start=False)
+def the_proxy_names_the_bucket_for_a_request_with_a_write_and_a_commit(ctx: Any) -> None:
+    g = Group(ctx)
     account = Account(g)
     g[1].stop()
     relay = Proxy((g[2].address, g[2].port))
@@ -334,9 +333,9 @@ class Batch:
 SPLIT = ["ok", "SQLITE_CONSTRAINT", "ok", "ok", "ok"]
 
 
-@scenario(start=False, cases=EACH_MODE)
-def a_late_copy_of_a_split_batch_does_not_commit_as_a_whole(ctx: Any, has_claims: bool) -> None:
-    batch = Batch(Group(ctx, settings={"query": {"group_claims": has_claims}}))
+@scenario(start=False)
+def a_late_copy_of_a_split_batch_does_not_commit_as_a_whole(ctx: Any) -> None:
+    batch = Batch(Group(ctx))
     results = batch.send_twice()
     assert (batch.account.balance(), results) == (1, [SPLIT] * 2), (batch.account.balance(), results)
 
@@ -347,9 +346,9 @@ def a_late_copy_of_a_split_batch_does_not_commit_at_an_old_router(ctx: Any) -> N
     assert batch.send_twice() == [SPLIT] * 2 and batch.account.balance() == 1
 
 
-@scenario(start=False, cases=EACH_MODE)
-def a_split_batch_gets_the_results_of_a_copy_that_has_committed_as_a_whole(ctx: Any, has_claims: bool) -> None:
-    batch = Batch(Group(ctx, settings={"query": {"group_claims": has_claims}}))
+@scenario(start=False)
+def a_split_batch_gets_the_results_of_a_copy_that_has_committed_as_a_whole(ctx: Any) -> None:
+    batch = Batch(Group(ctx))
 
     def let_it_fail(request: Request) -> bytes:
         refusal = request.forward()
@@ -386,7 +385,7 @@ def copies_of_a_batch_with_different_batons_commit_once(ctx: Any, earlier: str, 
 
 @scenario(start=False, cases={"abort": ("INSERT",), "rollback": ("INSERT OR ROLLBACK",)})
 def a_copy_that_fails_on_the_rows_of_a_split_copy_gets_its_results(ctx: Any, verb: str) -> None:
-    batch = Batch(g := Group(ctx, settings={"query": {"group_claims": True}}))  # So the late copy has no key lock.
+    batch = Batch(g := Group(ctx))
     g.ok(batch.delete)
     batch.sqls = ["SAVEPOINT a", batch.insert.replace("INSERT", verb), batch.account.add]
     batch.only_after = {3: 2, 4: 3}

@@ -1,14 +1,12 @@
 """A cluster becomes a group while its transactions go on."""
 import concurrent.futures
-from collections.abc import Callable
 
 from support.claims import PATIENT, claim_metric, parallel, waiting
 from support.cluster import Cluster
 from support.group import Group, address
-from support.harness import Context, scenario
+from support.harness import scenario
 from support.hrana import execute, fails, open_stream
 from support.metrics import metrics
-from support.snapshots import log_of
 
 SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0);
             CREATE TABLE other(k PRIMARY KEY)"""
@@ -46,7 +44,7 @@ def it_passes_a_claim_but_no_row_lock(c: Cluster, founder: str) -> None:
     assert values(c) == [1, 5]
 
 
-@scenario(replicas=0, settings={"query": {"group_claims": True, "turn_ms": 100}})
+@scenario(replicas=0, settings={"query": {"turn_ms": 100}})
 def a_transaction_that_has_used_no_rows_outlasts_a_new_catalog(c: Cluster) -> None:
     c.ok(SCHEMA)
     add = "UPDATE t SET n = n + 1 WHERE id = 1"
@@ -81,61 +79,3 @@ def it_waits_for_the_write_lock(c: Cluster, founder: str) -> None:
         holder.run("UPDATE t SET n = n + 1 WHERE id = 1", "COMMIT")
         founding.result()
     assert values(c) == [1, 0]
-
-
-@scenario(start=False)
-def a_notice_names_the_setting_when_transactions_wait_for_keys(ctx: Context) -> None:
-    c = Group(ctx)[1]
-    c.ok(SCHEMA)
-
-    def count(row: int) -> None:
-        stream = parallel(c)
-        for _ in range(30):
-            stream.run("BEGIN", f"UPDATE t SET n = n + 1 WHERE id = {row}", "COMMIT")
-
-    def remedies() -> list[str]:
-        return [notice["remedy"] for notice in c.status()["notices"] if notice["code"] == "key_lock_waits"]
-
-    with concurrent.futures.ThreadPoolExecutor(6) as pool:
-        list(pool.map(count, range(6)))
-    assert "query.group_claims" in c.wait(remedies, 30, "the notice")[0]
-    c.config.setdefault("query", {})["group_claims"] = True
-    c.write_config()
-    assert c.command("reload").returncode == 0
-    c.wait(lambda: not remedies(), 30, "the notice to end")
-
-
-def found_by_query(c: Cluster, sql: str) -> str:
-    response = c.ok(sql.format(address(c)))
-    return response.get("warning", "") + response.get("message", "")
-
-
-def found_in_a_stream(c: Cluster, sql: str) -> str:
-    stream = open_stream(c)
-    return "".join(stream.ask(execute(text))["result"].get("warning", "")
-                   for text in ("BEGIN", *sql.split(";"), "COMMIT"))
-
-
-def found_by_adding(c: Cluster, _: str) -> str:
-    second, third = Group(c.ctx, 1, settings={"query": c.config["query"]}, first=c).start_empty(2)
-    messages = [c.ok("ADD PARTITION " + address(other))["message"] for other in (second, third)]
-    assert messages[0].startswith("partition 2 was added; run REBALANCE PARTITIONS to give it rows"), messages
-    return "".join(messages)
-
-
-TWO_TABLES = "ALTER TABLE t PARTITION BY (id); ALTER TABLE other PARTITION BY (k)"
-WAYS = {"tables": (found_by_query, TWO_TABLES), "copy": (found_by_query, "ALTER TABLE t COPY TO ALL PARTITIONS"),
-        "stream": (found_in_a_stream, TWO_TABLES), "address": (found_by_query, "ALTER PARTITION 1 ADDRESS {}"),
-        "add": (found_by_adding, "")}
-
-
-@scenario(start=False, cases=WAYS)
-def founding_without_claims_advises_them_once(ctx: Context, found: Callable[[Cluster, str], str], sql: str) -> None:
-    for has_claims in False, True:
-        c = ctx.cluster(replicas=0, settings={"query": {"group_claims": has_claims}}).start()
-        c.ok(SCHEMA.replace("k PRIMARY KEY", "k TEXT PRIMARY KEY") + "; CREATE TABLE later(id INTEGER PRIMARY KEY)")
-        assert found_by_query(c, "ALTER TABLE t PARTITION BY NONE") == ""
-        assert found(c, sql).count("query.group_claims") == (not has_claims)
-        assert found_by_query(c, "ALTER TABLE later PARTITION BY (id)") == ""
-        if not has_claims:
-            c.wait(lambda: "should set query.group_claims" in log_of(c, "node1"), 20, "the advice in the log")

@@ -263,7 +263,7 @@ def a_text_must_have_exactly_one_statement(ctx):
 @scenario(start=False)
 def the_first_use_of_an_rtree_is_no_conflict(ctx):
     """Only the transaction's connection opens the R*Tree, which then prepares INSERTs for its shadow tables."""
-    g, *_ = start(ctx, group_claims=True)
+    g, *_ = start(ctx)
     for i, sql in enumerate(("DELETE FROM %s WHERE low <= 6", "UPDATE %s SET low = 7 WHERE low <= 6")):
         table = "box%d" % i
         g.ok("CREATE VIRTUAL TABLE {0} USING rtree(id, low, high); INSERT INTO {0} VALUES (6, 6, 9)".format(table))

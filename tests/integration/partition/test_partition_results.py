@@ -15,7 +15,7 @@ def check_placed(g, table, key):
 
 @scenario(start=False)
 def keys_come_from_defaults(ctx):
-    g = Group(ctx, settings={"query": {"group_claims": True}})
+    g = Group(ctx)
     g.ok("CREATE TABLE u(id TEXT PRIMARY KEY DEFAULT (lower(hex(randomblob(16)))), v); ALTER TABLE u PARTITION BY (id);"
          "CREATE TABLE c(id INTEGER PRIMARY KEY, k TEXT DEFAULT 'x', v); ALTER TABLE c PARTITION BY (k)")
     for at in (1, 2):

@@ -8,7 +8,7 @@ NEXT = "SELECT %s FROM job ORDER BY n LIMIT %d FOR UPDATE SKIP LOCKED"
 
 @scenario(start=False)
 def skip_locked_returns_a_row_whatever_its_partition_key(ctx: Context) -> None:
-    c = Group(ctx, settings={"query": dict(PATIENT, group_claims=True)})[2]
+    c = Group(ctx, settings={"query": PATIENT})[2]
     c.ok("CREATE TABLE job(id INTEGER PRIMARY KEY, tenant, n INT); ALTER TABLE job PARTITION BY (tenant)")
     for n, tenant in enumerate([None, 1, None, 2, 7.276634624838602e-305, 0.5, None]):
         parallel(c).rows("INSERT INTO job(tenant, n) VALUES (?, ?)", tenant, n)

@@ -377,7 +377,7 @@ def without_a_master_the_rest_of_a_transaction_cannot_commit(c):
 
 @scenario(start=False, cases={"router": (2,), "other": (1,)}, long=True)
 def in_a_group_a_transaction_survives_the_master_of_the(ctx, failing):
-    g = Group(ctx, replicas=2, settings={"query": {"group_claims": True}})
+    g = Group(ctx, replicas=2)
     g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
     g.ok("ALTER TABLE t PARTITION BY (id)")
     g.ok("INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0), (5, 0), (6, 0)")

@@ -106,9 +106,9 @@ def a_waiter_for_a_lock_frees_its_other_locks(c):
     assert rows(holder, lock + " NOWAIT", 2) == [(2,)]
 
 
-@scenario(start=False, cases={"claims": (True,), "key_locks": (False,)})
-def so_does_a_waiter_in_another_partition_with(ctx, has_claims):
-    g = Group(ctx, settings={"query": {"group_claims": has_claims, "turn_ms": 100}})
+@scenario(start=False)
+def so_does_a_waiter_in_another_partition(ctx):
+    g = Group(ctx, settings={"query": {"turn_ms": 100}})
     g.ok(TABLE)
     lock = "SELECT n FROM t WHERE id = ? FOR UPDATE"
     holder, db, alone = connect(g[1]), connect(g[2]), connect(g[2], isolation_level=None)
@@ -121,9 +121,9 @@ def so_does_a_waiter_in_another_partition_with(ctx, has_claims):
     assert rows(holder, lock, 1) == [(0,)]
 
 
-@scenario(start=False, cases={"claims": (True,), "key_locks": (False,)})
-def a_write_that_waits_in_any_partition_does_not_commit_later(ctx, has_claims):
-    c = Group(ctx, settings={"query": {**PATIENT["query"], "group_claims": has_claims}})[1]
+@scenario(start=False)
+def a_write_that_waits_in_any_partition_does_not_commit_later(ctx):
+    c = Group(ctx, settings=PATIENT)[1]
     c.ok(TABLE.replace("INSERT", "ALTER TABLE t PARTITION BY (id); INSERT"))
     for level in None, "":
         for key in range(1, 5):

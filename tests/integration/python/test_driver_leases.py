@@ -80,9 +80,9 @@ def only_a_killed_process_loses_its_lock(c, sql, path=""):
     kill_a_holder(c, sql, path)
 
 
-@scenario(start=False, cases={"claims": (True, 2, LOCK), "key_locks": (False, 1, ADVISORY)})
-def the_same_holds_in_a_group_with(ctx, has_claims, router, sql):
-    kill_a_holder(Group(ctx, settings={"query": {"group_claims": has_claims, "turn_ms": 100}})[router], sql)
+@scenario(start=False, cases={"a_row_lock": (2, LOCK), "an_advisory_lock": (1, ADVISORY)})
+def the_same_holds_in_a_group_with(ctx, router, sql):
+    kill_a_holder(Group(ctx, settings={"query": {"turn_ms": 100}})[router], sql)
 
 
 @scenario(replicas=0, cases={"gevent": ("gevent",), "asyncio": ("asyncio",)})

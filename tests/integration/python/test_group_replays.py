@@ -18,27 +18,21 @@ ORDERS = """CREATE TABLE customer(id INTEGER PRIMARY KEY); ALTER TABLE customer 
     CREATE TABLE note(id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT (julianday('now')), code DEFAULT (random()))"""
 
 
-def with_either_setting(cases):
-    return {name + suffix: (*case, has_claims) for name, case in cases.items()
-            for suffix, has_claims in (("", True), ("_with_key_locks", False))}
-
-
 def switch_over(c):
     c.wait_all_up()
     c.command("switchover").check_returncode()
 
 
-def start(ctx, has_claims=True):
+def start(ctx):
     """Without replicas, a failover is a restart of the only node, which begins a new term too."""
-    g = Group(ctx, settings={"query": {"group_claims": has_claims, "turn_ms": 5000 if has_claims else 100}})
+    g = Group(ctx)
     g.ok(TABLES)
     return g
 
 
-@scenario(start=False, cases=with_either_setting(FAULTS),
-          long=["own_with_key_locks", "of_the_router", "of_the_router_with_key_locks"])
-def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim, has_claims):
-    g = start(ctx, has_claims)
+@scenario(start=False, cases=FAULTS, long=["of_the_router"])
+def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim):
+    g = start(ctx)
     c = g[router]
     kept = [begin(c, LOCK % 3 + " NOWAIT"), begin(c, LOCK % 1, ADD), begin(c, ADVISORY % 2)]
     lost = [begin(c, LOCK % 4), begin(c, ADVISORY % 5), begin(c, LOCK % 6, LOCK % 7, "INSERT INTO trial VALUES (1)")]
@@ -58,9 +52,9 @@ def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim, 
     assert c.query("SELECT sum(n), (SELECT count(*) FROM trial) FROM job").rows == [[1, 0]]
 
 
-@scenario(start=False, cases=with_either_setting({"own": (1,), "other": (2,)}), long=["own", "other_with_key_locks"])
-def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router, has_claims):
-    g = start(ctx, has_claims)
+@scenario(start=False, cases={"own": (1,), "other": (2,)}, long=["own"])
+def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router):
+    g = start(ctx)
     c = g[router]
     cancelled = begin(c, LOCK % 1)
     cancel_all(c)
@@ -78,9 +72,9 @@ def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router, has_
         take(c, LOCK % 3, values[3])
 
 
-@scenario(start=False, cases=with_either_setting({"own": (1,), "other": (2,)}), long=True)
-def the_same_holds_at_the_plain_url_and_for_a_switchover(ctx, router, has_claims):
-    g = Group(ctx, replicas=2, settings={"query": {"group_claims": has_claims, "turn_ms": 100}})
+@scenario(start=False, cases={"own": (1,), "other": (2,)}, long=True)
+def the_same_holds_at_the_plain_url_and_for_a_switchover(ctx, router):
+    g = Group(ctx, replicas=2, settings={"query": {"turn_ms": 100}})
     g.ok(TABLES)
     kept, lost = (begin(g[router], LOCK % key, path="/") for key in (1, 2))
     switch_over(g[1])
@@ -123,7 +117,7 @@ def skip_locked_picks_the_same_rows_again(ctx):
 
 @scenario(start=False)
 def each_partition_checks_its_own_locks(ctx):
-    g = Group(ctx, settings={"query": {"group_claims": True}})
+    g = Group(ctx)
     g.ok("CREATE TABLE job(id INTEGER PRIMARY KEY, n); ALTER TABLE job PARTITION BY (id)")
     pairs = list(zip(g.keys_of(1, "job", "id", 4), g.keys_of(2, "job", "id", 4)))
     for n, (own, other) in enumerate(pairs):
@@ -215,7 +209,7 @@ def a_replay_does_not_get_a_key_that_another_row_has_had(ctx):
 
 @scenario(start=False, cases=FAULTS, long=True)
 def failovers_under_load_raise_no_exception(ctx, router, victim):
-    g = Group(ctx, replicas=2, settings={"query": {"group_claims": True}})
+    g = Group(ctx, replicas=2)
     load = DriverLoad(g[router], threads=4, generates_keys=True)
     for fault in kill_master, switch_over:
         load.await_progress()

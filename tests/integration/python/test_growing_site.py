@@ -16,7 +16,7 @@ LATER_TABLE = "CREATE TABLE visits(customer PRIMARY KEY); ALTER TABLE visits PAR
     "ordinary_tables": ({"isolation_level": "SERIALIZABLE"}, False)})
 def no_request_fails(ctx: Context, options: dict[str, str], declares_keys: bool) -> None:
     need_python(ctx)
-    g = Group(ctx, partitions=1, settings={"query": {"group_claims": True, "turn_ms": 5000 * ctx.slow}})
+    g = Group(ctx, partitions=1, settings={"query": {"turn_ms": 5000 * ctx.slow}})
     second, = g.start_empty()
     changes = [lambda: g.ok(KEYS)] if declares_keys else []
     changes += [lambda: g.add(second), g.rebalance, lambda: g.ok(LATER_TABLE)]

@@ -106,25 +106,3 @@ def without_any_claim_a_reader_waits_for_a_prepared_write(ctx):
         g[1].thaw(pid)
     write.exception()  # The router may have given up meanwhile, so either outcome is possible.
     assert read.result() == g.query(READ % near).value
-
-
-def takes_key_locks(g, at, key):
-    s = parallel(g[at]).run("BEGIN", ADD % key)
-    locks = partition_metric(g[1], "locks") + partition_metric(g[2], "locks")
-    s.run("COMMIT")
-    return locks > 0
-
-
-@scenario(start=False)
-def a_reload_applies_the_setting_to_the_new_transactions_of_one_router(ctx):
-    g, (near, _, far, _) = start(ctx)
-    old = parallel(g[2]).run("BEGIN", READ % near)
-    g[2].config["query"]["group_claims"] = False
-    g[2].write_config()
-    assert g[2].command("reload").returncode == 0
-    g[2].wait(lambda: takes_key_locks(g, 2, far), 20, "the reload")
-    assert not takes_key_locks(g, 1, far)
-    new = waiting(g, parallel(g[2]).run, "BEGIN", ADD % near, "COMMIT")
-    old.run(ADD % near, "COMMIT")
-    new.result()
-    assert g.query(READ % near).value == 2

@@ -1,4 +1,4 @@
-"""With query.group_claims, a group's transactions at /parallel/ wait only for the rows that others use."""
+"""A group's transactions at /parallel/ wait only for the rows that others use."""
 import concurrent.futures
 import random
 

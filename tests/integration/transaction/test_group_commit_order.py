@@ -9,7 +9,7 @@ from support.harness import Context, scenario
 from support.metrics import metrics
 from support.releases import last_release, start_build
 
-SETTINGS = {"query": {**PATIENT, "group_claims": True}}
+SETTINGS = {"query": PATIENT}
 CLIENTS, ROUNDS = 6, 40
 
 

@@ -60,9 +60,9 @@ def read_committed_sees_the_new_schema(c):
     assert c.query("SELECT count(*) FROM pool").value == 2
 
 
-@scenario(start=False, cases={"locks": (False,), "claims": (True,)})
-def a_group_does_not_deny_that_the_table_exists(ctx, has_claims):
-    c = Group(ctx, 2, replicas=0, settings={"query": SETTINGS["query"] | {"group_claims": has_claims}})[2]
+@scenario(start=False)
+def a_group_does_not_deny_that_the_table_exists(ctx):
+    c = Group(ctx, 2, replicas=0, settings={"query": SETTINGS["query"]})[2]
     c.ok(SCHEMA)
     streams = [(begin(c, path), sql) for path in ("/parallel", "/concurrent") for sql in NEEDS_MIGRATION]
     c.ok(MIGRATION)

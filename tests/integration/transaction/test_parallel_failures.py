@@ -201,7 +201,7 @@ def a_holder_that_has_only_read_gets_a_spare_connection(c):
 
 
 @scenario(replicas=0, timeout_s=120,
-          settings={"query": {**PATIENT, "group_claims": True}, "http": {"connections_max": 32}})
+          settings={"query": PATIENT, "http": {"connections_max": 32}})
 def waiters_in_a_group_do_not_take_the_last_connections(c):
     c.ok("CREATE TABLE spread(id INTEGER PRIMARY KEY); ALTER TABLE spread PARTITION BY (id)")
     check_room_for_the_holder(c, 30, "waiting for rows")

@@ -7,7 +7,7 @@ from support.group import Group, address
 from support.harness import scenario
 from support.hrana import open_stream, transaction
 
-CLAIMS = {"query": dict(PATIENT, timeout_ms=10000, group_claims=True)}
+CLAIMS = {"query": dict(PATIENT, timeout_ms=10000)}
 COUNTERS = ["changes()", '"changes"()', "CHANGES(\n)", "[total_changes] /* c */ ()", "`last_insert_rowid`()"]
 PARENTS = "INSERT INTO parent VALUES (NULL), (NULL), (NULL)"
 # The DDL that hides a call, and a statement that stores its value.

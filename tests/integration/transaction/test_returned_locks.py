@@ -3,7 +3,7 @@ from support.claims import PATIENT, parallel
 from support.group import Group
 from support.harness import scenario
 
-SETTINGS = {"query": dict(PATIENT, timeout_ms=30000, group_claims=True)}
+SETTINGS = {"query": dict(PATIENT, timeout_ms=30000)}
 PLACES = {"cluster": (None,), "ordinary": ("",), "reference": ("ALTER TABLE {} COPY TO ALL PARTITIONS",),
           "partitioned": ("ALTER TABLE {} PARTITION BY (id)",)}
 TABLES = """

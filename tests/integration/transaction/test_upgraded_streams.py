@@ -195,7 +195,7 @@ def the_python_driver_hides_the_upgrade(ctx, order):
 
 @scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="the same steps under another load")
 def generated_keys_outlast_the_upgrade(ctx, order):
-    """Each release replays transactions whose keys the other has reserved. A group needs claims for that."""
+    """Each release replays transactions whose keys the other has reserved. Release 0.8.0 needs a setting for that."""
     settings = {**SETTINGS, "query": {**SETTINGS["query"], "group_claims": True}}
     upgrade_under_load(start(ctx, order, settings), order, generates_keys=True)
 

@@ -435,7 +435,7 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	CU_ASSERT_FATAL(!names.failed);
 	CU_ASSERT_STRING_EQUAL((char *)names.data,
 			       "http.cors_origins remote.nodes logging.level drain_ms preferred_hosts "
-			       "roles tls.member_name query.group_claims "
+			       "roles tls.member_name "
 			       "archive.backup_interval_ms "
 			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks remote.allow "
 			       "logging.format logging.slow_query_ms logging.audit ");

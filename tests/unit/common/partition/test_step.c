@@ -87,8 +87,7 @@ UNIT_TEST(the_steps_of_a_transaction_keep_their_bytes)
 UNIT_TEST(the_step_execute_keeps_its_bytes)
 {
 	const struct step execute = {STEP_KIND_EXECUTE, .connection = 0x21, .position = 0x22, .starts_over = true,
-				     .flags =
-					 STEP_FLAG_LONG | STEP_FLAG_RELEASE | STEP_FLAG_SAME_KEYS | STEP_FLAG_PINNED};
+				     .flags = STEP_FLAG_LONG | STEP_FLAG_RELEASE | STEP_FLAG_SAME_KEYS};
 	struct step *decoded = round_trip(&execute, "477a5374657000010000000c0000000000000000000000000000"
 						    "0000000000000000000000000000000040210000221e000000");
 
