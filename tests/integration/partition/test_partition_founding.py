@@ -3,7 +3,7 @@ import concurrent.futures
 
 from support.claims import PATIENT, claim_metric, parallel, waiting
 from support.cluster import Cluster
-from support.group import Group, address
+from support.group import address
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
 from support.metrics import metrics
