@@ -237,6 +237,7 @@ static enum part take_statement_error(struct response_scan *s, const struct json
 	if (!s->has_statement_error && s->error.code == QUERY_OK)
 		query_error_set(&s->error, QUERY_OK, "%s", json_get_string_or(error, "message", ""));
 	s->has_statement_error = true;
+	s->has_met_lock |= is_locked;
 	s->has_lost_lock |= json_string_is(error, "reason", "lock_lost");
 	s->is_aborted |= (is_busy && !is_locked) || strcmp(code, "SQLITE_ABORT") == 0;
 	if (!is_locked && !is_marked && !expects(s, SUBSTITUTE_FAILURE))

@@ -41,6 +41,7 @@ struct response_scan {
 	bool has_statement_error; /* Without such a failure, `error` has the message of the first. */
 	bool has_effect;          /* A statement other than a read or ROLLBACK has succeeded. */
 	bool is_aborted;          /* by a conflict */
+	bool has_met_lock;        /* A statement has failed because another transaction has its lock. */
 	bool has_lost_lock;       /* A replayed statement could not get its lock back. */
 	bool exceeds_record;      /* The response is too large for an idempotency record. */
 	bool differs;             /* from the bytes that were to be skipped */

@@ -73,8 +73,7 @@ static enum reply_end send_step(struct transaction *t, const struct step *step, 
 	t->client->reached |= end == REPLY_OK;
 	if (end == REPLY_REFUSED && (error->outcome_unknown || (step->kind == STEP_COMMIT && reply.may_be_from_proxy)))
 		return REPLY_LOST;
-	if (end == REPLY_REFUSED &&
-	    (error->code == QUERY_STREAM_EXPIRED || (x.http_status != 200 && reply_error_is_temporary(error))))
+	if (end == REPLY_REFUSED && (error->code == QUERY_STREAM_EXPIRED || reply_error_is_temporary(error)))
 		return REPLY_NOT_SENT;
 	a->ended = (end == REPLY_OK || end == REPLY_REFUSED) && (reply.json.autocommit || t->baton[0] == '\0');
 	return end;

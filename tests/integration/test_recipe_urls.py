@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from support import tokens
-from support.documents import blocks, chapter, read_document, recommended_path
+from support.documents import RECIPE_OF_CLIENT, blocks, chapter, pasted_paths, read_document, recommended_path
 from support.driver import grizzlydb, raises, url_of
 from support.harness import scenario
 from support.local_proxy import LocalProxy
@@ -15,28 +15,18 @@ from support.lock_replays import ADD, LOCK, TABLES, begin, open_transactions
 from support.npm import client_environment, provide_clients
 
 READ_COMMITTED, PARALLEL = "/read-committed/", "/parallel/"
-# A URL with that path, or an expression that appends it to one.
-PASTED_READ_COMMITTED = re.compile(r'(://[^\s`]+|\$\w+|\+= ")/read-committed')
 ROUNDS = 25
 IDIOMS = {"knex_for_update": "knex", "prisma_serializable": "prisma", "drizzle_exclusive": "drizzle",
           "kysely_serializable": "kysely", "kysely_for_update": "kysely", "create_missing_table": "proxy"}
 
 
 @scenario(start=False, quick=True)
-def a_warning_precedes_each_url_that_can_lose_updates(ctx):
+def no_recipe_adds_a_path(ctx):
+    clients = "grizzlydb", *RECIPE_OF_CLIENT
+    assert {recommended_path(ctx.source_dir, client) for client in clients} == {"/"}
     top = pathlib.Path(ctx.source_dir)
-    pages = [top / "README.md", *(page for folder in ("docs", "examples", "clients")
-                                  for page in (top / folder).rglob("*.md") if "node_modules" not in page.parts)]
-    warned = []
-    for page in pages:
-        text = page.read_text(encoding="utf-8")
-        for url in PASTED_READ_COMMITTED.finditer(text):
-            before = text[:url.start()]
-            is_in_block = before.count("```") % 2
-            paragraph = before[:before.rfind("```")].rstrip() if is_in_block else before
-            assert re.search(r"can\s+lose\s+(an\s+)?update", paragraph.rsplit("\n\n", 1)[-1]), (page, url[0])
-            warned.append(page.name)
-    assert "connect.md" in warned
+    for page in top / "docs/develop/clients.md", top / "docs/develop/python.md", *top.glob("examples/*/README.md"):
+        assert set(pasted_paths(page.read_text(encoding="utf-8"))) == {"/"}, page
 
 
 def run_in_application(c, script, **variables):
@@ -51,7 +41,7 @@ def count_with(c, idiom, path):
     provide_clients(c.ctx)
     shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
     c.ok("DROP TABLE IF EXISTS acct; CREATE TABLE acct(id INTEGER PRIMARY KEY, n); INSERT INTO acct VALUES (1, 0)")
-    with LocalProxy(c, "--path", "/") as proxy:
+    with LocalProxy(c) as proxy:
         run_in_application(c, "node --require ../sqlite-preload.cjs read_then_write.mjs " + idiom, ROUNDS=str(ROUNDS),
                            GRIZZLY_URL=proxy.url + path, METRICS_URL=url_of(c) + "/metrics")
     return c.query("SELECT n FROM acct").value
@@ -109,7 +99,7 @@ def prismas_recipe_migrates_and_keeps_child_rows(c):
     assert c.query("SELECT acct, \"notnull\" FROM entry, pragma_table_info('acct') WHERE name = 'n'").rows == [[1, 1]]
 
 
-# ---- "Programs at different URLs" in connect.md
+# ---- programs at different URLs
 
 READ, SET = "SELECT n FROM job WHERE id = 1", "UPDATE job SET n = -1 WHERE id = 1"
 ADD_OTHER = "UPDATE job SET n = n + 1 WHERE id = 2"

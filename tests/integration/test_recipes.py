@@ -25,10 +25,10 @@ GO_FROM_DIRECTORY = r'go mod edit -require \1@v0.0.0 -replace \1="$GRIZZLY_TESTS
 RECIPES = {"django": ("Django", "shop_visit", b"COMMIT"), "sqlalchemy": ("SQLAlchemy", "visit", b"COMMIT"),
            "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT")}
 # A recipe works at the other URLs if only its path changes.
-PATHS = {"_read_committed": "/read-committed/", "_serializable": "/parallel/", "_single_writer": "/"}
+PATHS = {"": "", "_parallel": "/parallel/", "_read_committed": "/read-committed/"}
 CASES = {name + suffix: (*recipe, path) for name, recipe in RECIPES.items() for suffix, path in PATHS.items()}
-CASES["http"] = ("Plain HTTP", "visit", b"/home", "/parallel/")
-QUICK_CASES = {"django_read_committed", "sqlalchemy_read_committed", "javascript_serializable", "http"}
+CASES["http"] = ("Plain HTTP", "visit", b"/home", "")
+QUICK_CASES = {"django", "sqlalchemy", "javascript", "http"}
 
 
 def as_script(text):
@@ -94,7 +94,8 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit, path)
     c = ctx.cluster(replicas=2)
     directory, environment = checkout(c), environment_for(c, heading)
     c.start()
-    page = re.sub("/read-committed/|/parallel/", path, read_document(c, "docs/start/connect.md"))
+    page = read_document(c, "docs/start/connect.md")
+    page = re.sub(r'(URL=\S+:8080|"http://[\d.]+:8079)/?', r"\1" + path, page) if path else page
     script = as_script(chapter(page, "Create the tokens")) + "mkdir app; cd app\n" + as_script(chapter(page, heading))
     ports, relay = Ports(0), Proxy((c.address, c.port), fail_over_at_commit)
     try:
@@ -103,6 +104,6 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit, path)
     finally:
         relay.close()
         ports.release()
-    assert re.fullmatch(r"/query|%sv\d/\w+" % path, commit_paths[0])
+    assert re.fullmatch(r"/query|%sv\d/\w+" % (path or "/"), commit_paths[0])
     assert printed == "2" or '"rows":[[2]]' in printed, printed
     assert c.query("SELECT page FROM %s ORDER BY page" % table).rows == [["/home"], ["/other"]]

@@ -27,6 +27,10 @@ def rows(db, sql, *parameters):
     return db.execute(sql, parameters).fetchall()
 
 
+def connect_parallel(c, node=None, **options):
+    return connect(c, url_of(c, node) + "/parallel/", **options)
+
+
 @contextlib.contextmanager
 def raises(kind, text=""):
     """The block must raise exactly this class. It yields a list that gets the exception."""

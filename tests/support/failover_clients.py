@@ -52,8 +52,7 @@ class ThroughProxy:
 
     def __init__(self, c, relay, cleanup, path=""):
         self.c, self.faults, self.prefix = c, None, path.rstrip("/")
-        options = ["--path", path] if path == "/" else []
-        self.proxy = cleanup.enter_context(LocalProxy(c, *options, urls=[relay.url]))
+        self.proxy = cleanup.enter_context(LocalProxy(c, urls=[relay.url]))
 
     def connect(self):
         client = PlainClient(self.proxy.client(keep_alive=True), self.shape, self.prefix)

@@ -9,6 +9,7 @@ from .transport import Transport
 
 PAUSE_S_MIN = 0.005
 PAUSE_S_MAX = 0.5
+URGENT_PAUSE_S_MAX = 0.05  # A new master lets replays go first for only 0.1 s.
 DOUBTFUL_RETRIES_MAX = 8
 PROXY_RETRIES_MAX = 3
 
@@ -28,8 +29,9 @@ class Retries:
         self._count = self._doubtful_count = self._proxy_count = 0
         self._refusals = 0  # of certificates, in a row
 
-    def wait(self, failure: Failure, *, is_in_doubt: bool = False) -> bool:
-        """Returns False to give up. is_in_doubt: only a retry can tell the outcome of a write."""
+    def wait(self, failure: Failure, *, is_in_doubt: bool = False, is_urgent: bool = False) -> bool:
+        """Returns False to give up. is_in_doubt: only a retry can tell the outcome of a write. is_urgent: other
+        clients could take the rows and keys of an open transaction."""
         transport = self._transport
         host_count = len(transport.hosts.addresses)
         if self._count == 0:
@@ -54,5 +56,6 @@ class Retries:
         if time.monotonic() >= self._deadline:
             return False
         if (rounds := self._count - host_count - 1) > 0:
-            transport.network.sleep(min(PAUSE_S_MIN * 2 ** min(rounds, 10), PAUSE_S_MAX) * random.uniform(0.5, 1))
+            pause_s_max = URGENT_PAUSE_S_MAX if is_urgent else PAUSE_S_MAX
+            transport.network.sleep(min(PAUSE_S_MIN * 2 ** min(rounds, 10), pause_s_max) * random.uniform(0.5, 1))
         return True

@@ -35,7 +35,6 @@ _SAVEPOINT = re.compile(
     rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) {_ANY_NAME}")
 _LOCK_CLAUSE = re.compile(r" FOR (?:NO KEY )?UPDATE(?: |$)")
 _CONTROL_TOKENS_MAX = 8
-_CREATE_HEAD_TOKENS_MAX = 8  # CREATE VIRTUAL TABLE IF NOT EXISTS temp .
 _STORED_PRAGMAS = ("USER_VERSION", "APPLICATION_ID")
 # The driver follows these settings. Each query returns whether its setting is on.
 _SWITCHES = {"FOREIGN_KEYS": "PRAGMA foreign_keys", "CASE_SENSITIVE_LIKE": "SELECT 'a' NOT LIKE 'A'"}
@@ -197,13 +196,6 @@ def may_write_remote_table(bound: str) -> bool:
     tokens = list(_tokens(json.loads(bound + "}")["sql"]))
     return any(_PORT.search(token) and (token[0] not in QUOTES or previous in _BEFORE_WRITTEN_TABLE)
                for previous, token in zip(tokens, tokens[1:]))
-
-
-def creates_temporary(bound: str) -> bool:
-    """Takes the result of Statement.bind() for a CREATE."""
-    head = itertools.islice(_tokens(json.loads(bound + "}")["sql"]), _CREATE_HEAD_TOKENS_MAX)
-    words = [unquote(token) for token in head]
-    return words[1:2] in (["TEMP"], ["TEMPORARY"]) or ("TEMP", ".") in zip(words, words[1:])
 
 
 def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:

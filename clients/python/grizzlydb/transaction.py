@@ -26,10 +26,10 @@ class LogEntry:
 
 
 def _entry_of(statements: Sequence[str], response: Response) -> LogEntry | None:
-    """Leaves out a read that the server has marked. It also leaves out a failed NOWAIT, which has shown and changed
-    nothing, and would hardly meet the same lock again."""
+    """Leaves out a read that the server has marked. It also leaves out a statement that has not got its lock, which has
+    shown and changed nothing, and would hardly meet the same lock again."""
     values, error = response.replay_values, response.error
-    if not response.ends_with_marked_read and not (error is not None and error.is_row_locked):
+    if not response.ends_with_marked_read and not (error is not None and error.is_locked):
         return LogEntry(statements, isinstance(response, CursorResponse), values, response.replay_digest())
     count = len(values) if error is not None else len(values) - 1
     return LogEntry(statements[:count], False, values[:count], response.digest_of_first(count)) if count else None

@@ -9,26 +9,21 @@ import urllib.request
 
 import grizzlydb
 
-FRAMEWORK = sys.argv[1]
-PATH = sys.argv[2] if sys.argv[2].startswith("/") else ""
-LEVEL = "READ COMMITTED" if PATH else sys.argv[2] or None
+FRAMEWORK, PATH = sys.argv[1:3]
+LEVEL_OPTION = sys.argv[3] or None
+LEVEL = "READ COMMITTED" if "read-committed" in PATH else LEVEL_OPTION
 URL, TOKEN = os.environ["GRIZZLY_URL"], os.environ["GRIZZLY_TOKEN"]
 ROWS_URL = os.environ.get("ROWS_URL", URL)  # of the partition that has the tables
 # The connections of each framework: URL, token and timeout. The shortest timeout is above the cluster's turn_ms.
 ALIASES = {
     "default": (URL + PATH, TOKEN, 60),
     "impatient": (URL + PATH, TOKEN, 1),
-    "concurrent": (URL + "/concurrent", TOKEN, 60),
     "reader": (URL + PATH, os.environ.get("READ_TOKEN", TOKEN), 60),
 }
 JOBS = range(1, 9)
 
 raises = unittest.TestCase().assertRaisesRegex
-outsider = grizzlydb.connect(isolation_level=None)
-
-
-def level_option(url):
-    return None if "/read-committed" in url else LEVEL
+outsider = grizzlydb.connect(URL + "/parallel/", isolation_level=None)
 
 
 def fill_tables():
@@ -74,6 +69,12 @@ def nobody_waits():
     assert count_waits() == before
 
 
+def count_blocked():
+    queries = outsider.execute("SHOW QUERIES")
+    column = [name for name, *_ in queries.description].index("blocked_by")
+    return sum(row[column] is not None for row in queries)
+
+
 def start(run, function, *arguments):
     """Has a framework's run() call the function in a new thread, and so on connections of its own."""
     thread = concurrent.futures.ThreadPoolExecutor(1)
@@ -82,10 +83,10 @@ def start(run, function, *arguments):
     return future
 
 
-def waiting(run, function, *arguments):
+def waiting(run, function, *arguments, count=count_waits):
     """Like start(), but it returns once the master lets the function wait."""
-    before = count_waits()
+    before = count()
     future = start(run, function, *arguments)
-    while count_waits() == before:
+    while count() == before:
         assert not concurrent.futures.wait([future], 0.01).done, ("it has not waited", future.result())
     return future

@@ -2,7 +2,8 @@
 import threading
 
 import grizzlydb
-from common import JOBS, LEVEL, committed, count_waits, locked, nobody_waits, outsider, raises, start, waiting
+from common import (JOBS, LEVEL, committed, count_blocked, count_waits, locked, nobody_waits, outsider, raises, start,
+                    waiting)
 
 
 def lock(db, job, alias="default", **options):
@@ -25,7 +26,24 @@ def outlast_the_turn(db, job):
     assert count_waits() <= before + 1
 
 
-# ---- at every level
+# ---- in the default kind of transaction
+
+def a_slow_job_keeps_the_write_lock(db):
+    with db.atomic() as t:
+        assert t.lock(1) == 0
+        second = waiting(db.run, lambda: lock(db, 1, skip_locked=True), count=count_blocked)
+        error = start(db.run, lock, db, 2, "impatient").exception()
+        assert isinstance(error, db.OperationalError) and error.__cause__.error_code == "SQLITE_BUSY", error
+        t.set(1, 1)
+    assert second.result() == 1
+
+
+def no_locked_update_fails(db):
+    threads = [start(db.run, lambda: [increment(db, 1) for _ in range(10)]) for _ in range(8)]
+    assert sorted(n for thread in threads for n in thread.result()) == list(range(1, 81))
+
+
+# ---- with row locks
 
 def an_order_is_charged_once(db):
     with db.atomic() as t:
@@ -68,17 +86,11 @@ def a_waiter_for_the_write_lock_stops_nobody(db):
 
 
 def a_lock_is_refused_only_with_a_level(db):
-    for alias, words in ("concurrent", "CONCURRENT"), ("reader", "role"):
-        if LEVEL:
-            with raises(db.DatabaseError, words):
-                lock(db, 1, alias)
-        else:
-            assert lock(db, 1, alias, nowait=True) == 0
-
-
-def skip_locked_needs_group_claims(db):
-    with raises(db.OperationalError, "SKIP LOCKED.*group_claims"):
-        lock(db, 1, skip_locked=True)
+    if LEVEL:
+        with raises(db.DatabaseError, "role"):
+            lock(db, 1, "reader")
+    else:
+        assert lock(db, 1, "reader", nowait=True) == 0
 
 
 # ---- without a level
@@ -209,20 +221,3 @@ def a_large_read_goes_on_after_the_first_write(db):
         t.set(1, 1)
         assert len(list(rows)) == 63 and committed(1) == 0
     assert committed(1) == 1
-
-
-def only_a_pragma_of_the_transaction_begins_it(db):
-    with db.atomic() as t:
-        t.execute("PRAGMA foreign_keys = ON")
-        t.get(1)
-        outsider.execute("UPDATE job SET n = 7 WHERE id = 1")
-        assert t.get(1) == 7
-        t.execute("PRAGMA defer_foreign_keys = ON")
-        t.execute("INSERT INTO job VALUES (9, 3, 1)")
-        t.execute("INSERT INTO team VALUES (3, 'c')")
-    assert committed(9) == 1
-    with db.atomic() as t:
-        t.execute("PRAGMA foreign_keys = OFF")
-    with db.atomic() as t:
-        t.execute("UPDATE job SET n = 10 + (SELECT * FROM pragma_foreign_keys) WHERE id = 9")
-    assert committed(9) == 11

@@ -8,11 +8,11 @@ from django.db import DatabaseError, OperationalError, connection, connections, 
 from django.db.models import Count, F, Window
 from django.db.models.functions import RowNumber
 
-from common import ALIASES, LEVEL, PATH, URL, committed, level_option, locked, raises, start, waiting
+from common import ALIASES, LEVEL, LEVEL_OPTION, PATH, URL, committed, locked, raises, start, waiting
 
 settings.configure(DATABASES={
     alias: {"ENGINE": "grizzlydb.django", "HOST": url, "PASSWORD": token,
-            "OPTIONS": {"timeout": timeout, "isolation_level": level_option(url), "transaction_mode": "IMMEDIATE"}}
+            "OPTIONS": {"timeout": timeout, "isolation_level": LEVEL_OPTION}}
     for alias, (url, token, timeout) in ALIASES.items()})
 django.setup()
 
@@ -119,10 +119,11 @@ def the_path_sets_the_level():
         wrapper(HOST=URL, NAME="read-committed/").ensure_connection()
     for host, has_level in (["a", "b" + PATH], True), ("http://read-committed/", False):
         assert wrapper(HOST=host).features.has_select_for_update == has_level
-    for own_path, path in ("", "/read-committed"), ("/parallel", "/parallel"):
-        tests = wrapper(TEST={"HOST": URL + own_path})
+    for path, own_path, expected in ((PATH, "", "/read-committed"), (PATH, "/parallel", "/parallel"),
+                                     ("/parallel/", "/", "/parallel")):
+        tests = wrapper(HOST=URL + path, TEST={"HOST": URL + own_path})
         tests.use_test_target(tests.creation._test_target(), "tests")
-        assert tests.endpoint().urls == URL + path and tests.features.has_select_for_update == (not own_path)
+        assert tests.endpoint().urls == URL + expected and tests.features.has_select_for_update == (not own_path)
 
 
 def a_lock_begins_a_manual_transaction():

@@ -11,7 +11,7 @@ from sqlalchemy import orm
 from sqlalchemy.exc import DatabaseError, InvalidRequestError, OperationalError  # noqa: F401
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from common import ALIASES, FRAMEWORK, LEVEL, PATH, TOKEN, URL, level_option, locked, outsider, raises
+from common import ALIASES, FRAMEWORK, LEVEL, LEVEL_OPTION, PATH, TOKEN, URL, locked, outsider, raises
 
 local = threading.local()
 
@@ -62,7 +62,7 @@ class Transaction:
 
 def engine(alias="default"):
     if alias not in local.engines:
-        options = {"isolation_level": level_option(ALIASES[alias][0]),
+        options = {"isolation_level": LEVEL_OPTION,
                    "connect_args": dict(zip(("url", "token", "timeout"), ALIASES[alias]))}
         if FRAMEWORK == "asyncio":
             local.engines[alias] = create_async_engine("grizzly+async://", **options).sync_engine

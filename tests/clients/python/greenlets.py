@@ -48,6 +48,7 @@ def collect_in_the_event_loop():
 time_out_a_first_statement()
 kill_after_each_turn()
 collect_in_the_event_loop()
-left_at_exit = grizzlydb.connect(), holding(1), holding(2)
-left_at_exit[2].rollback()
+left_at_exit = grizzlydb.connect(), holding(2)
+left_at_exit[1].rollback()
+left_at_exit += holding(1),
 print("ok")

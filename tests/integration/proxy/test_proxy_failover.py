@@ -19,7 +19,7 @@ LOCK = "SELECT n FROM t WHERE id = %d FOR UPDATE"
 PROBE = {"stmt": {"sql": "SELECT 1"}, "condition": {"type": "is_autocommit"}}  # as Turso's drivers send it
 
 
-def stream(proxy, prefix="/v3"):
+def stream(proxy, prefix="/parallel/v3"):
     return open_stream(proxy, prefix=prefix)
 
 
@@ -76,8 +76,8 @@ def a_transaction_survives_a_kill_after_each_statement(c):
 def each_drivers_kind_of_transaction_survives(c):
     c.ok(TABLE)
     with LocalProxy(c) as proxy:
-        client, turso, rust, script, reader, idle = (stream(proxy, prefix) for prefix in
-                                                     ("/v2", "/v3", "/parallel//v3", "/parallel/v3", "/v3", "/v2"))
+        client, turso, rust, script, reader, idle = (stream(proxy, prefix) for prefix in (
+            "/parallel/v2", "/parallel/v3", "/parallel//v3", "/v3", "/v3", "/v2"))
         all_ok(client.pipeline(store(1, "SAVEPOINT a"), store(2, "RELEASE a"), store(3, ADD % 1),
                                execute("BEGIN IMMEDIATE"), stored(1), stored(3), stored(2)))
         for sql in "BEGIN", ADD % 2:
@@ -98,6 +98,25 @@ def each_drivers_kind_of_transaction_survives(c):
         kill_master(c)
         script.run("RELEASE outer")
         assert values(c) == [2, 1, 1, 1] and proxy.count("lost_transactions_total") == 0
+
+
+@scenario(cases={"default": ("/v3", LOCK % 1), "parallel": ("/parallel/v3", LOCK % 1),
+                 "read_committed": ("/read-committed/v3", "UPDATE t SET n = 0 WHERE id = 1")})
+def a_script_that_has_locked_rows_is_not_replayed(c, prefix, sql):
+    c.ok(TABLE)
+    with LocalProxy(c) as proxy:
+        holder = stream(proxy, prefix).run("BEGIN")
+        holder.ask({"type": "sequence", "sql": "SELECT 1;" + sql})
+        pid = c.freeze_pid(proxy.process.pid)
+        kill_master(c)
+        stream(c, prefix).run("BEGIN", LOCK % 1, "COMMIT")
+        c.thaw(pid)
+        with fails("STREAM_EXPIRED"):
+            holder.run(ADD % 1)
+        holder.run("ROLLBACK", "BEGIN", ADD % 2)
+        kill_master(c)
+        holder.run("COMMIT")
+        assert values(c) == [0, 1, 0, 0]
 
 
 @scenario()
@@ -394,13 +413,13 @@ def in_a_group_a_transaction_survives_the_master_of_the(ctx, failing):
         assert sum(values(g[1])) == 2
 
 
-@scenario(long=True)
-def twelve_clients_on_one_row_see_no_kill(c):
+@scenario(long=True, cases={"default": ("/v3",), "parallel": ("/parallel/v3",)})
+def twelve_clients_on_one_row_see_no_kill(c, prefix):
     c.ok(TABLE)
     stop = threading.Event()
 
     def work(proxy):
-        s, count = stream(proxy), 0
+        s, count = stream(proxy, prefix), 0
         while not stop.is_set():
             n = s.run("BEGIN").value(LOCK % 1)
             s.rows("UPDATE t SET n = ? WHERE id = 1", n + 1)

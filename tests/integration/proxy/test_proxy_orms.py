@@ -23,9 +23,9 @@ EVERY_MOMENT = [(BEFORE, "update" + NAME % "product"),
                 (AFTER, r"\bcommit\b"),
                 (AFTER, r"(?<![\w.])%d\b" % SINGLE_STOCK),
                 (AFTER, r"(?<![\w.])%d\b" % BATCH_STOCKS[-1])]
-PATHS = {"": "", "_at_read_committed": "/read-committed/"}
+PATHS = {"": "", "_at_parallel": "/parallel/"}
 CASES = {program + suffix: (program, path) for program in BUYERS for suffix, path in PATHS.items()}
-CASES |= {"drizzle_at_parallel": ("drizzle", "/parallel/"), "libsql_at_root": ("libsql", "/")}
+CASES |= {name + "_at_read_committed": (name, "/read-committed/") for name in ("knex", "prisma")}
 
 
 class Killer:
@@ -53,9 +53,9 @@ class Killer:
 
 def check_failovers(c, program, path, buyers, moments):
     """Returns the number of replayed transactions."""
-    killer, options = Killer(c, moments), ["--path", "/"] if path else []
+    killer = Killer(c, moments)
     relay = Proxy((c.address, c.port), killer)
-    with contextlib.closing(relay), LocalProxy(c, *options, urls=[relay.url]) as proxy:
+    with contextlib.closing(relay), LocalProxy(c, urls=[relay.url]) as proxy:
         check_shop(c, program, proxy.url + path, buyers)
         assert killer.moments == []
         assert (proxy.count("lost_transactions_total"), proxy.count("unknown_outcomes_total")) == (0, 0)
@@ -70,4 +70,4 @@ def the_master_dies_in_each_kind_of_write_of(c, program, path):
 @scenario(timeout_s=180, settings=PATIENT, cases={name: (name,) for name in BUYERS}, long=True)
 def the_master_dies_under_overlapping_transactions_of(c, program):
     """Every buyer has inserted a sale before the first one reads the stock."""
-    assert check_failovers(c, program, "", BUYERS[program], [(BEFORE, READ_STOCK)]) == BUYERS[program]
+    assert check_failovers(c, program, "/parallel/", BUYERS[program], [(BEFORE, READ_STOCK)]) == BUYERS[program]

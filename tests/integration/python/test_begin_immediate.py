@@ -1,7 +1,9 @@
-"""At /read-committed/, a Python program that asks for SQLite's protection of its reads gets it, or else a warning."""
+"""A Python program that asks for SQLite's protection of its reads gets it at every path."""
 import contextlib
+import os
+import sqlite3
 
-from support.driver import connect, grizzlydb, rows, url_of
+from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.group import Group
 from support.harness import scenario
 from support.local_proxy import LocalProxy
@@ -65,9 +67,9 @@ def the_pragma_for_the_write_lock_protects_them_too(c):
     assert not loses_update(c, db)
 
 
-@scenario(start=False, cases={"claims": (True,), "key_locks": (False,)})
-def it_protects_them_in_a_group_with(ctx, has_claims):
-    c = Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": has_claims}})[2]
+@scenario(start=False)
+def it_protects_them_in_a_group(ctx):
+    c = Group(ctx, settings=SHORT_TURN)[2]
     c.ok(TABLES)
     db = connect(c, url_of(c) + PATH)
     db.execute("BEGIN IMMEDIATE")
@@ -88,17 +90,52 @@ def a_replay_keeps_the_protection_if_it_begins_with_a(c, first):
 
 
 @scenario(replicas=0)
-def the_drivers_own_transaction_keeps_the_level_of_the_path(c):
+def only_the_url_and_read_committed_choose_the_path(c):
     def note(request):
-        heads.append(request.head)
+        if b"trial" in request.body:
+            paths.add(request.head.split()[1].decode().partition("v3/")[0])
+            modes.add(b"BEGIN IMMEDIATE" in request.body)
         return request.forward()
 
     c.ok(TABLES)
-    heads = []
-    with contextlib.closing(Proxy((c.address, c.port), note)) as relay:
-        connect(c, relay.url + PATH, isolation_level=None).executemany("INSERT INTO trial VALUES (?)", [[1], [2]])
-    assert c.query("SELECT count(*) FROM trial").value == 2
-    assert {head.split()[1] for head in heads} == {b"/read-committed/v3/pipeline"}
+    with contextlib.closing(Proxy((c.address, c.port), note)) as relay, LocalProxy(c, urls=[relay.url]) as proxy:
+        for url in relay.url, proxy.url:
+            for path, level, expected in (("", "", "/"), ("/", None, "/"), ("/parallel", None, "/parallel/"),
+                                          (PATH, None, PATH), ("", "read committed", PATH),
+                                          ("/parallel/", "READ COMMITTED", PATH)):
+                paths, modes = set(), set()
+                with connect(c, url + path, isolation_level=level) as db:
+                    db.executemany("INSERT INTO trial VALUES (?)", [[None]] * 2)
+                    db.execute("SELECT * FROM trial")
+                assert (paths, modes) == ({expected}, {False}), (url, path, level)
+
+
+@scenario(replicas=0, settings=SHORT_TURN)
+def another_level_applies_from_the_next_transaction(c):
+    c.ok(TABLES)
+    db = connect(c)
+    for level, is_lost in ("READ COMMITTED", False), ("", True), ("", False):
+        db.execute("BEGIN")
+        db.isolation_level = level
+        assert loses_update(c, db) == is_lost, level
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 600000}})
+def by_default_it_takes_the_write_lock_at_once_as_on_a_file(c):
+    file = os.path.join(c.ctx.directory, "file.db")
+    for connect_to in lambda: sqlite3.connect(file), lambda: connect(c):
+        holder, other = connect_to(), connect_to()
+        holder.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t(n)")
+        other.execute("PRAGMA busy_timeout = 10")
+        holder.execute("BEGIN IMMEDIATE")
+        for sql, stays_open in ("BEGIN IMMEDIATE", False), ("DROP TABLE t", False), ("INSERT INTO t VALUES (1)", True):
+            with raises(sqlite3.OperationalError, "database is locked"):
+                other.execute(sql)
+            assert other.in_transaction == stays_open, sql
+        holder.commit()
+        with other:
+            other.execute("INSERT INTO t VALUES (2)")
+        assert rows(holder, "SELECT n FROM t") == [(2,)]
 
 
 # ---- frameworks
@@ -152,7 +189,7 @@ def transaction():
 DJANGO = """
 import contextlib, django.conf, django.db.transaction
 
-django.conf.settings.configure(DATABASES={"default": {"ENGINE": "grizzlydb.django", "OPTIONS": %r}}, LOGGING=%r)
+django.conf.settings.configure(DATABASES={"default": {"ENGINE": "grizzlydb.django", "OPTIONS": %r}})
 django.setup()
 
 @contextlib.contextmanager
@@ -162,63 +199,36 @@ def transaction():
     django.db.connection.close()
 """
 IMMEDIATE_LEVEL, IMMEDIATE_MODE = {"isolation_level": "IMMEDIATE"}, {"transaction_mode": "immediate"}
-LOCK_OTHER_ROW = "SELECT n FROM job WHERE id = 2 FOR UPDATE"
+READ_COMMITTED = {"isolation_level": "READ COMMITTED"}
 
 
 def with_sqlalchemy(*sqls, handler="", **options):
     return SQLALCHEMY % (options, handler, sqls)
 
 
-def with_django(logging=None, **options):
-    return DJANGO % (options, logging)
+def with_django(**options):
+    return DJANGO % options
 
 
-def run(c, program, path):
-    return run_python(c, "-W", "error::UserWarning", "-W", "error::RuntimeWarning", "-c", program,
-                      GRIZZLY_URL=url_of(c) + path)
+def check_programs(c, outcome, *programs, path=PATH):
+    for program in programs:
+        done = run_python(c, "-c", program + LOSE_UPDATES, GRIZZLY_URL=url_of(c) + path)
+        assert (done.stdout.split(), done.stderr) == ([outcome] * 2, ""), program
 
 
-def check_programs(c, protected, warned):
+@scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, long=True)
+def sqlalchemy_loses_updates_only_at_read_committed(c):
     c.ok(TABLES)
-    for program, path in protected:
-        done = run(c, program + LOSE_UPDATES, path)
-        assert (done.stdout.split(), done.stderr) == (["protected"] * 2, ""), program
-    for program, path, request in warned:
-        done = run(c, program + LOSE_UPDATES, path)
-        (warning,) = done.stderr.splitlines()
-        assert done.stdout.split() == ["lost"] * 2 and request in warning and "/parallel/" in warning, program
+    check_programs(c, "protected", with_sqlalchemy("BEGIN IMMEDIATE"), with_sqlalchemy(READ, "BEGIN IMMEDIATE"),
+                   with_sqlalchemy(handler="BEGIN IMMEDIATE"), with_sqlalchemy(**IMMEDIATE_LEVEL),
+                   with_sqlalchemy(connect_args=IMMEDIATE_LEVEL), with_sqlalchemy(isolation_level="EXCLUSIVE"), ASYNCIO)
+    check_programs(c, "protected", with_sqlalchemy(), path="")
+    check_programs(c, "lost", with_sqlalchemy(**READ_COMMITTED), with_sqlalchemy(connect_args=READ_COMMITTED), path="")
 
 
 @scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, long=True)
-def sqlalchemy_is_protected_or_warned_once(c):
-    check_programs(c, protected=[
-        (with_sqlalchemy("BEGIN IMMEDIATE"), PATH),
-        (with_sqlalchemy(READ, "PRAGMA busy_timeout = 1", "BEGIN IMMEDIATE"), PATH),
-        (with_sqlalchemy(handler="BEGIN IMMEDIATE"), PATH),
-        (with_sqlalchemy(isolation_level="EXCLUSIVE"), PATH),
-        (with_sqlalchemy(LOCK_OTHER_ROW, "BEGIN EXCLUSIVE"), PATH),
-        (with_sqlalchemy(**IMMEDIATE_LEVEL), "/parallel/"),
-        (ASYNCIO, PATH),
-    ], warned=[
-        (with_sqlalchemy(**IMMEDIATE_LEVEL), PATH, "isolation_level IMMEDIATE"),
-        (with_sqlalchemy(connect_args=IMMEDIATE_LEVEL), PATH, "isolation_level IMMEDIATE"),
-        (with_sqlalchemy(LOCK_OTHER_ROW, "BEGIN IMMEDIATE"), PATH, "BEGIN IMMEDIATE after other statements"),
-    ])
-    both = with_sqlalchemy("BEGIN IMMEDIATE", **IMMEDIATE_LEVEL)
-    assert run(c, both + LOSE_UPDATES, PATH).stdout.split() == ["protected"] * 2
-
-
-@scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, long=True)
-def django_is_protected_or_warned_once(c):
-    check_programs(c, protected=[
-        (with_django(transaction_mode="EXCLUSIVE"), PATH),
-        (with_django(**IMMEDIATE_MODE), "/parallel/"),
-    ], warned=[
-        (with_django(**IMMEDIATE_MODE), PATH, "transaction_mode IMMEDIATE"),
-        (with_django(**IMMEDIATE_MODE, isolation_level="READ COMMITTED"), "/parallel/", "transaction_mode IMMEDIATE"),
-    ])
-    migrate = "import django.core.management\ndjango.core.management.call_command('migrate')"
-    no_log = {"version": 1, "handlers": {"none": {"class": "logging.NullHandler"}}, "root": {"handlers": ["none"]}}
-    for logging in None, no_log:
-        assert run(c, with_django(logging, **IMMEDIATE_MODE) + migrate, PATH).stderr.count("transaction_mode") == 1
-    assert run(c, with_django() + migrate, PATH).stderr == ""
+def django_loses_updates_only_at_read_committed(c):
+    c.ok(TABLES)
+    check_programs(c, "protected", with_django(transaction_mode="EXCLUSIVE"), with_django(**IMMEDIATE_MODE))
+    check_programs(c, "protected", with_django(), with_django(**IMMEDIATE_MODE, **READ_COMMITTED), path="")
+    check_programs(c, "lost", with_django(**READ_COMMITTED), path="")

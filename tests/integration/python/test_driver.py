@@ -62,7 +62,8 @@ def random_call(rng):
         ("rollback", lambda db: db.rollback())), (25, 1, 2, 1, 1))[0]
 
 
-@scenario(replicas=0, cases={"implicit": ("", ""), "autocommit": (None, ""), "plain_url": ("", "/")},
+@scenario(replicas=0, cases={"implicit": ("", ""), "autocommit": (None, ""), "parallel": ("", "/parallel/"),
+                             "immediate": ("IMMEDIATE", "")},
           quick=["implicit"])
 def does_what_sqlite3_does(c, isolation_level, path):
     seed = int(os.environ.get("GRIZZLY_DRIVER_SEED", 1))
@@ -203,7 +204,7 @@ def wrong_settings_get_clear_errors_without_the_token(ctx):
     for url, options, text in (
             (c.token, {}, "must look like"), ("http://:%s@%s" % (c.token, dead), {}, "pass the token separately"),
             ("http://127.0.0.1:" + c.token, {}, "invalid host or port"), ("http://" + dead, {}, "cannot connect to"),
-            ("http://%s/,http://%s/parallel/" % (dead, dead), {}, "same path"),
+            ("http://%s/read-committed/,http://%s/parallel/" % (dead, dead), {}, "same path"),
             ("http://" + no_path.address, {}, no_path.address + ": no such path"),
             ("http://" + other.address, {}, "not a Grizzly"),
             (url_of(c), {}, "certificate is not trusted"), (url_of(c), {"ca_file": "/nowhere"}, "cannot read the CA"),

@@ -1,8 +1,9 @@
-"""As in sqlite3, a BEGIN EXCLUSIVE that fails opens no transaction. So nobody has a reason to roll back."""
+"""As in sqlite3, a BEGIN that fails opens no transaction. Unlike there, a failed COMMIT can end one."""
 import unittest.mock
 
-from support.driver import connect, grizzlydb, raises, rows
+from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.harness import scenario
+from support.lock_replays import cancel_all
 from support.proxy import Proxy, response
 from support.python_tools import run_python
 
@@ -41,6 +42,27 @@ def the_connection_goes_on(c):
     with unittest.mock.patch("grizzlydb.stream.PipelineResponse", side_effect=LookupError), raises(LookupError):
         db.execute("BEGIN EXCLUSIVE")
     assert not db.in_transaction and rows(db, "SELECT 1") == [(1,)]
+
+
+@scenario(replicas=0, cases={"default": ("",), "parallel": ("/parallel/",)})
+def a_second_commit_fails_like_the_first(c, path):
+    c.ok("CREATE TABLE t(n)")
+    db = connect(c, url_of(c) + path)
+    for commit in db.commit, lambda: db.execute("COMMIT"), lambda: db.execute("RELEASE s"):
+        for go_on in db.rollback, lambda: db.execute("ROLLBACK"), lambda: db.executescript("SELECT 1"):
+            db.executescript("SAVEPOINT s; INSERT INTO t VALUES (1)")
+            cancel_all(c)
+            for call in commit, db.commit, lambda: db.execute("END"), db.commit:
+                with raises(grizzlydb.TransactionLost, "cancelled"):
+                    call()
+            go_on()
+            db.commit()
+    db.execute("INSERT INTO t VALUES (1)")
+    with unittest.mock.patch("grizzlydb.stream.PipelineResponse", side_effect=LookupError), raises(LookupError):
+        db.commit()
+    with raises(grizzlydb.OutcomeUnknown, "interrupted"):
+        db.commit()
+    assert rows(db, "SELECT * FROM t") == []
 
 
 @scenario(replicas=0)

@@ -1,6 +1,6 @@
 """The Python driver hides a failover, applies nothing twice, and never goes on with a result that has changed."""
 from support import certs
-from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.driver import connect, connect_parallel, grizzlydb, raises, rows, url_of
 from support.fakes import Relay
 from support.harness import scenario
 from support.hosts import Hosts
@@ -46,7 +46,7 @@ def interfering(c, path="", **options):
 def a_transaction_goes_on_with_the_next_master(ctx, fault, node):
     c = certs.serve(ctx, replicas=2)
     c.ok(TABLES)
-    db = connect(c, url_of(c, node) + "," + url_of(c) if node else None)
+    db = connect(c, (url_of(c, node) + "," if node else "") + url_of(c) + "/parallel/")
     db.execute("PRAGMA recursive_triggers = ON")
     inserted = rows(db, "INSERT INTO t(n) VALUES (1), (2) RETURNING *")
     with raises(grizzlydb.IntegrityError):
@@ -54,7 +54,7 @@ def a_transaction_goes_on_with_the_next_master(ctx, fault, node):
     for sql in "SAVEPOINT a", ADD, "ROLLBACK TO a", "SELECT random(), julianday('now')":
         db.execute(sql)
     fault(c)
-    with connect(c) as other:
+    with connect_parallel(c) as other:
         other.execute("INSERT INTO t(n) VALUES (3)")
     assert rows(db, ADD) == [(1,)]
     fault(c)

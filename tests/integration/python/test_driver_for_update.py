@@ -1,10 +1,10 @@
-"""FOR UPDATE and the late BEGIN in the Python driver itself."""
+"""FOR UPDATE in the Python driver itself."""
 import concurrent.futures
 import random
 from unittest import mock
 
 from support.claims import claim_metric
-from support.driver import connect, grizzlydb, raises, rows
+from support.driver import connect, connect_parallel, grizzlydb, raises, rows
 from support.harness import scenario
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)"
@@ -14,8 +14,8 @@ NOWAIT = "SELECT id FROM t WHERE id = ? FOR UPDATE NOWAIT"
 @scenario()
 def a_replay_leaves_out_a_failed_nowait(c):
     c.ok(TABLE)
-    db = connect(c)
-    with connect(c) as holder:
+    db = connect_parallel(c)
+    with connect_parallel(c) as holder:
         assert rows(holder, NOWAIT, 1) == [(1,)] and holder.in_transaction
         for sql in NOWAIT, "UPDATE t SET n = 9 WHERE id IN (%s)" % NOWAIT, NOWAIT:
             db.execute("SAVEPOINT attempt")
@@ -30,12 +30,11 @@ def a_replay_leaves_out_a_failed_nowait(c):
 
 
 @scenario()
-def a_replay_leaves_out_the_reads_before_a_late_begin(c):
+def the_level_read_committed_leaves_plain_reads_out_of_a_replay(c):
     c.ok(TABLE)
-    db = connect(c)
-    db._session.is_read_committed = True
-    db.execute("BEGIN")
+    db = connect(c, isolation_level="READ COMMITTED")
     db.execute("PRAGMA recursive_triggers = ON")
+    db.execute("BEGIN")
     assert rows(db, "SELECT n FROM t WHERE id = 1") == [(0,)] and db.in_transaction
     db.executemany("UPDATE t SET n = ? WHERE id = 2", (rows(db, "SELECT ?", n)[0] for n in (1, 2)))
     c.ok("UPDATE t SET n = 7 WHERE id = 1")
@@ -48,7 +47,7 @@ def a_replay_leaves_out_the_reads_before_a_late_begin(c):
 @scenario(replicas=0)
 def a_retry_does_not_meet_the_lock_of_its_lost_attempt(c):
     c.ok(TABLE)
-    db = connect(c)
+    db = connect_parallel(c)
     transport = db._transport
 
     def lose_response():
@@ -60,7 +59,7 @@ def a_retry_does_not_meet_the_lock_of_its_lost_attempt(c):
     patch.start()
     assert rows(db, "SELECT id FROM t WHERE id = 1 FOR UPDATE") == [(1,)] and claim_metric(c, "waits_total") == 0
     with raises(grizzlydb.OperationalError, "NOWAIT"):
-        rows(connect(c), NOWAIT, 1)
+        rows(connect_parallel(c), NOWAIT, 1)
 
 
 @scenario(replicas=0)
@@ -74,7 +73,7 @@ def errors_have_the_sqlstate_of_postgresql(c):
         return "ok"
 
     c.ok(TABLE + "; CREATE TABLE u(x UNIQUE NOT NULL CHECK (x > 0) REFERENCES t); INSERT INTO u VALUES (1)")
-    a, b = connect(c), connect(c)
+    a, b = connect_parallel(c), connect_parallel(c)
     assert [sqlstate(a, "INSERT INTO u VALUES (?)", x) for x in (1, None, 0, 9)] == ["23505", "23502", "23514", "23503"]
     assert sqlstate(a, "INSERT INTO t VALUES (1, 0)") == "23505" and sqlstate(a, "SELECT nothing") is None
     a.rollback()
@@ -82,10 +81,10 @@ def errors_have_the_sqlstate_of_postgresql(c):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         assert set(pool.map(sqlstate, (a, b), [NOWAIT.removesuffix("NOWAIT")] * 2, (2, 1))) == {"ok", "40P01"}
     a.close(), b.close()
-    outdated = connect(c, isolation_level="CONCURRENT")
-    outdated.execute("UPDATE t SET n = n + 1 RETURNING n")
+    outdated = connect(c)
+    outdated.executescript("BEGIN; SELECT n FROM t")
     c.ok("UPDATE t SET n = 7")
-    assert sqlstate(outdated, "COMMIT") == "40001"
+    assert sqlstate(outdated, "UPDATE t SET n = 1") == "40001"
     assert grizzlydb.errors.Failure("SQLITE_BUSY", "").to_exception(grizzlydb.OutcomeUnknown).pgcode == "08007"
 
 

@@ -7,7 +7,7 @@ import threading
 
 from support.claims import claim_metric
 from support.console import token_command
-from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.driver import connect, connect_parallel, grizzlydb, raises, rows, url_of
 from support.group import Group
 from support.harness import scenario
 from support.python_tools import run_python
@@ -60,8 +60,8 @@ def interrupt_when(c, condition, call):
     watcher.result()
 
 
-def interrupt_a_waiting_write(c, db, begin="BEGIN", key=1):
-    holder = connect(c)
+def interrupt_a_waiting_write(c, db, begin="BEGIN", key=1, path=""):
+    holder = connect(c, url_of(c) + path)
     holder.execute(begin)
     (held,), = rows(holder, HOLD + " RETURNING n", key)
     interrupt_when(c, lambda row: row["blocked_by"], lambda: db.execute(ADD, [key]))
@@ -76,18 +76,18 @@ def interrupt_a_waiting_write(c, db, begin="BEGIN", key=1):
 @scenario(settings=PATIENT, cases={"master": (None,), "replica": ("node3",)})
 def a_waiting_write_does_not_commit_later(c, node):
     c.ok(TABLE)
-    for path, level in ("", None), ("", ""), ("/", None), ("/", ""), ("/concurrent/", None):
+    for path, level in ("", None), ("", ""), ("/parallel/", None), ("/parallel/", ""):
         db = connect(c, url_of(c, node) + path, isolation_level=level)
-        for begin in "BEGIN", "BEGIN EXCLUSIVE":
+        for begin in "BEGIN CONCURRENT", "BEGIN EXCLUSIVE":
             interrupt_a_waiting_write(c, db, begin)
 
 
 @scenario(replicas=0, settings=PATIENT)
 def a_waiting_commit_does_not_take_effect_later(c):
     c.ok(TABLE)
-    holder, db = connect(c), connect(c, url_of(c) + "/concurrent/")
+    holder, db = connect(c), connect_parallel(c)
     db.execute(ADD, [1])
-    holder.execute(HOLD + " RETURNING n", [1])
+    holder.execute(HOLD, [2])
     interrupt_when(c, lambda row: row["blocked_by"], db.commit)
     holder.rollback()
     c.wait(lambda: not queries(c), 10, "the end of the COMMIT")
@@ -98,7 +98,7 @@ def a_waiting_commit_does_not_take_effect_later(c):
 def a_waiter_for_a_lock_frees_its_other_locks(c):
     c.ok(TABLE)
     lock = "SELECT id FROM t WHERE id = ? FOR UPDATE"
-    holder, db = connect(c), connect(c, url_of(c, "node3"))
+    holder, db = connect_parallel(c), connect_parallel(c, "node3")
     holder.execute(lock, [1])
     db.execute(lock, [2])
     interrupt_when(c, lambda row: row["blocked_by"], lambda: db.execute(lock, [1]))
@@ -111,7 +111,7 @@ def so_does_a_waiter_in_another_partition(ctx):
     g = Group(ctx, settings={"query": {"turn_ms": 100}})
     g.ok(TABLE)
     lock = "SELECT n FROM t WHERE id = ? FOR UPDATE"
-    holder, db, alone = connect(g[1]), connect(g[2]), connect(g[2], isolation_level=None)
+    holder, db, alone = connect_parallel(g[1]), connect_parallel(g[2]), connect(g[2], isolation_level=None)
     holder.execute(lock, [1])
     db.execute(lock, [2])
     for call in lambda: db.execute(lock, [1]), lambda: alone.execute(ADD, [1]):
@@ -121,13 +121,13 @@ def so_does_a_waiter_in_another_partition(ctx):
     assert rows(holder, lock, 1) == [(0,)]
 
 
-@scenario(start=False)
-def a_write_that_waits_in_any_partition_does_not_commit_later(ctx):
+@scenario(start=False, cases={"parallel": ("/parallel/",), "default": ("",)})
+def a_write_that_waits_in_any_partition_does_not_commit_later(ctx, path):
     c = Group(ctx, settings=PATIENT)[1]
     c.ok(TABLE.replace("INSERT", "ALTER TABLE t PARTITION BY (id); INSERT"))
     for level in None, "":
         for key in range(1, 5):
-            interrupt_a_waiting_write(c, connect(c, isolation_level=level), key=key)
+            interrupt_a_waiting_write(c, connect(c, url_of(c) + path, isolation_level=level), key=key, path=path)
 
 
 @scenario(settings=PATIENT)

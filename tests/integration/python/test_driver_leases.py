@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 from support import certs, tokens
-from support.driver import connect, grizzlydb, rows, url_of
+from support.driver import connect_parallel, grizzlydb, rows, url_of
 from support.group import Group
 from support.harness import scenario
 from support.hrana import HranaError, fails, open_stream
@@ -59,7 +59,7 @@ def outlast_a_lease(c, lease_ms):
     await_free(c, 9)
 
 
-def kill_a_holder(c, sql, path=""):
+def kill_a_holder(c, sql, path="/parallel"):
     c.ok(TABLE)
     lease_ms = LEASE_MS * c.ctx.slow
     environment = os.environ | {"GRIZZLY_URL": url_of(c) + path, "GRIZZLY_TOKEN": c.token,
@@ -76,11 +76,11 @@ def kill_a_holder(c, sql, path=""):
 
 @scenario(replicas=0, cases={"explicit": (LOCK,), "advisory": (ADVISORY,),
                              "write": ("DELETE FROM job WHERE id = %d", "/read-committed")})
-def only_a_killed_process_loses_its_lock(c, sql, path=""):
+def only_a_killed_process_loses_its_lock(c, sql, path="/parallel"):
     kill_a_holder(c, sql, path)
 
 
-@scenario(start=False, cases={"a_row_lock": (2, LOCK), "an_advisory_lock": (1, ADVISORY)})
+@scenario(start=False, cases={"explicit": (2, LOCK), "advisory": (1, ADVISORY)})
 def the_same_holds_in_a_group_with(ctx, router, sql):
     kill_a_holder(Group(ctx, settings={"query": {"turn_ms": 100}})[router], sql)
 
@@ -91,8 +91,9 @@ def a_blocked_event_loop_keeps_its_lock(c, loop):
         c.ctx.skip("needs gevent, which scripts/run-tests.sh fetches with micromamba")
     c.ok(TABLE)
     lease_ms = LEASE_MS * c.ctx.slow
+    environment = python_environment(c, GRIZZLY_URL=url_of(c) + "/parallel/")
     path = os.path.join(c.ctx.source_dir, "tests", "clients", "python", "blocked_loop.py")
-    with subprocess.Popen([need_python(c.ctx), path, loop, str(lease_ms)], env=python_environment(c),
+    with subprocess.Popen([need_python(c.ctx), path, loop, str(lease_ms)], env=environment,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as program:
         assert program.stdout.readline() == b"locked\n", program.communicate()
         outlast_a_lease(c, lease_ms)
@@ -105,7 +106,7 @@ def a_blocked_event_loop_keeps_its_lock(c, loop):
 def heartbeats_pass_tls_and_a_replica_until_the_connection_is_garbage(ctx):
     c = certs.serve(ctx, replicas=2, query={"stream_idle_ms": LEASE_MS * ctx.slow})
     c.ok(TABLE)
-    transport = grizzlydb.Transport(url_of(c, c.replicas()[0]), c.token, context=c.tls)
+    transport = grizzlydb.Transport(url_of(c, c.replicas()[0]) + "/parallel/", c.token, context=c.tls)
     db = grizzlydb.connect(transport=transport)  # With a borrowed transport, it sends no last ROLLBACK.
     db.execute("BEGIN")
     assert rows(db, LOCK % 1) == [(1,)]
@@ -119,7 +120,7 @@ def heartbeats_pass_tls_and_a_replica_until_the_connection_is_garbage(ctx):
 @scenario(replicas=0, settings={"query": {"turn_ms": 500}})
 def heartbeats_do_not_keep_ordinary_claims(c):
     c.ok(TABLE)
-    db = connect(c)
+    db = connect_parallel(c)
     db.execute("BEGIN")
     db.execute(ADVISORY % 1)
     parallel(c).run("BEGIN", "DELETE FROM job WHERE id = 1", "COMMIT")

@@ -1,5 +1,5 @@
 """A transaction that has lost its locks goes on exactly if nobody else has had them."""
-from support.driver import connect, grizzlydb, raises, rows
+from support.driver import connect_parallel, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
 from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, check_head_start_for_locks,
@@ -84,7 +84,7 @@ def the_write_lock_is_checked_too(c):
 @scenario(cases={"advisory": ("BEGIN", ADVISORY % 1), "exclusive": ("BEGIN EXCLUSIVE", "SELECT 1")})
 def a_key_from_under_a_lock_is_refused_after_a_higher_one(c, *sqls):
     c.ok(TABLES)
-    db = connect(c)
+    db = connect_parallel(c)
     for sql in *sqls, "INSERT INTO trial DEFAULT VALUES":
         db.execute(sql)
     kill_master(c)

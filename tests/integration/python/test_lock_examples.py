@@ -2,7 +2,7 @@
 import subprocess
 
 from support.documents import blocks, read_document
-from support.driver import connect
+from support.driver import connect_parallel
 from support.harness import scenario
 from support.npm import client_environment, provide_clients
 from support.python_tools import run_python
@@ -53,7 +53,7 @@ def python_worker(c, model, example):
 
 def node_worker(c, _, example):
     recipe = example_with(c, "../start/connect", "createClient")
-    client = recipe.split("async function")[0].replace(":8079", ":8080")
+    client = recipe.split("async function")[0].replace(":8079", ":8080/parallel/")
     return run_node(c, client + example + "const send = console.log; while (await workOnce());")
 
 
@@ -63,7 +63,7 @@ def node_worker(c, _, example):
     "sqlalchemy": ("sqlalchemy", python_worker, SQLALCHEMY_MODEL)})
 def a_worker_skips_a_locked_job_in(c, page, worker, model):
     create_queue(c)
-    with connect(c) as other_worker:
+    with connect_parallel(c) as other_worker:
         other_worker.execute("SELECT * FROM job WHERE id = 1 FOR UPDATE")
         assert worker(c, model, example_with(c, page, "send(job.recipient)")).split() == ["bob", "cem"]
     assert c.query("SELECT state FROM job ORDER BY id").rows == [["new"], ["done"], ["done"]]
@@ -90,7 +90,7 @@ def the_queue_without_locks_works_with_the_rust_driver(c):
     create_queue(c)
     printed = run_node(c, """
         import Database from "libsql";
-        const db = new Database(process.env.GRIZZLY_URL + "/parallel/", { authToken: process.env.GRIZZLY_TOKEN });
+        const db = new Database(process.env.GRIZZLY_URL, { authToken: process.env.GRIZZLY_TOKEN });
         for (let job; [job] = db.prepare(`%s`).all(), job;) console.log(job.recipient);
         """ % example_with(c, "locks", "RETURNING"))
     assert printed.split() == ["ann", "bob", "cem"]

@@ -15,7 +15,7 @@ from support.proxy import INTERIM, NO_ROUTE, OWN_ERRORS, Proxy, without_date
 
 ADD = "UPDATE account SET n = n + 1 WHERE id = 1 RETURNING n"
 IDS = range(1, 5)  # in both partitions
-PATHS = {"root": "/", "concurrent": "/concurrent/", "read_committed": "/read-committed/", "group_root": "/"}
+PATHS = {"parallel": "/parallel/", "read_committed": "/read-committed/", "group_parallel": "/parallel/"}
 
 
 def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
@@ -70,7 +70,7 @@ def an_intermediarys_error_hides_no_commit(c, relay, client):
         assert balance(c) == 3 * count
 
 
-@case(["cluster", "group", "concurrent"])
+@case(["cluster", "group", "parallel"])
 def the_late_copy_of_a_failed_write_has_no_effect(c, relay, client):
     run = client.connect()
     writes = [("SQLITE_CONSTRAINT", "UPDATE account SET n = n - 30 WHERE id = %d" % account) for account in IDS]
@@ -103,6 +103,17 @@ def a_copy_that_overtakes_the_revocation_is_a_success(c, relay, client):
         caught = relay.intercept(b"UPDATE", hold_back)
         assert run("UPDATE account SET n = n - 30 RETURNING n") == [(70,)] * len(IDS)
         assert balance(c) == 70
+
+
+@case(["cluster"], settings={"query": {"turn_ms": 600000}})
+def a_busy_write_does_not_wait_again_for_its_revocation(c, relay, client):
+    holder, run = connect(c), client.connect()
+    holder.execute("BEGIN IMMEDIATE")
+    revocations = relay.intercept(b"idempotency_key", forward)
+    with fails("SQLITE_BUSY", "database is locked"):
+        run("PRAGMA busy_timeout = 10", ADD)
+    holder.commit()
+    assert not revocations and run(ADD) == [(1,)]
 
 
 @case(["cluster"])
@@ -188,7 +199,7 @@ def a_lost_response_applies_nothing_twice(c, relay, client):
         assert caught and balance(c) == total
 
 
-@case(["cluster", "group", "root", "group_root"], replicas=2)
+@case(["cluster", "group", "parallel", "group_parallel"], replicas=2)
 def a_commit_in_doubt_whose_replay_differs_is_settled(c, relay, client):
     for count, has_committed in enumerate((True, False), 1):
         def fail_over(request):
@@ -224,7 +235,7 @@ def a_write_to_a_quoted_name_is_applied_once(c, relay, client):
     assert balance(c) == 1
 
 
-@case(["cluster"], replicas=2)
+@case(["parallel"], replicas=2)
 def a_replay_fetches_remote_rows_again(c, _, client):
     """A new remote value ends only the transactions that have shown the old one to the program."""
     c.ok("CREATE TABLE rate(id INTEGER PRIMARY KEY, n); INSERT INTO rate SELECT id, 10 FROM account")
@@ -253,7 +264,7 @@ def a_transaction_goes_on_after_a_remote_error(c, _, client):
     assert balance(c) == 2
 
 
-@case(["cluster", "root"], replicas=2)
+@case(["cluster", "parallel"], replicas=2)
 def the_commit_of_reads_needs_no_replay(c, _, client):
     run = client.connect()
     run("BEGIN", "SELECT n FROM account")
@@ -263,7 +274,7 @@ def the_commit_of_reads_needs_no_replay(c, _, client):
     assert run("COMMIT", "SELECT n FROM account WHERE id = 1") == [(1,)]
 
 
-@case(["cluster"], replicas=2)
+@case(["parallel"], replicas=2)
 def a_key_from_the_gap_is_still_free_after_the_next_failover(c, _, client):
     kill_master(c)
     run = client.connect()
@@ -274,7 +285,7 @@ def a_key_from_the_gap_is_still_free_after_the_next_failover(c, _, client):
     assert run("COMMIT", "SELECT * FROM account WHERE n > 0") == inserted
 
 
-@case(["cluster"], replicas=2)
+@case(["cluster", "parallel"], replicas=2)
 def a_replay_does_not_take_a_lock_that_was_cancelled_and_passed_on(c, _, client):
     c.ok(TABLES)
     run = client.connect()
@@ -286,7 +297,7 @@ def a_replay_does_not_take_a_lock_that_was_cancelled_and_passed_on(c, _, client)
         run("COMMIT")
 
 
-@case(["cluster"], replicas=2)
+@case(["parallel"], replicas=2)
 def skip_locked_picks_the_same_rows_again(c, _, client):
     c.ok(TABLES)
     first, second, third = runs = [client.connect() for _ in range(3)]

@@ -2,10 +2,7 @@
 import json
 
 from support import hrana
-from support.driver import connect, raises, rows, url_of
-from support.failover_clients import CLIENTS, Driver, at_paths, fails
-from support.group import Group
-from support.harness import scenario
+from support.failover_clients import CLIENTS, at_paths, fails
 from support.lock_replays import LOCK, TABLES, kill_master
 
 PATH = "/read-committed/"
@@ -34,8 +31,7 @@ def only_a_change_of_a_locked_row_fails_the_replay(c, relay, client):
     c.ok(TABLES)
     heads, relay.handle = [], note_path
     worker, counter, locker = (client.connect() for _ in range(3))
-    begin = "BEGIN" if isinstance(client, Driver) else "BEGIN IMMEDIATE"  # The driver would make that serializable.
-    assert worker(begin, READ % 9, LOCK % 1, ADD % 2, "SAVEPOINT s", READ % 9, ADD % 2, READ % 2) == [(2,)]
+    assert worker("BEGIN", READ % 9, LOCK % 1, ADD % 2, "SAVEPOINT s", READ % 9, ADD % 2, READ % 2) == [(2,)]
     with fails("SQLITE_ERROR", "JSON"):
         worker(FAILING_READ)
     assert counter("BEGIN", ADD % 3, READ % 3) == [(1,)]
@@ -182,17 +178,6 @@ def conditions_and_stored_sql_of_reads_stay_as_they_were(c, _, client):
     assert stream.run("COMMIT").rows("SELECT n FROM job WHERE id <= 2") == [(2,), (2,)]
 
 
-@at_paths(PATH, clients=["proxy"], replicas=2)
-def the_reads_after_a_script_are_compared(c, _, client):
-    c.ok(TABLES)
-    stream = open_stream(client).run("BEGIN")
-    stream.ask({"type": "sequence", "sql": ADD % 1 + ";" + ADD % 2})
-    assert stream.value(READ % 1) == 1
-    fail_over_and_run(c, client, ADD % 1)
-    with hrana.fails("STREAM_EXPIRED", "another result"):
-        stream.run("COMMIT")
-
-
 @at_paths(PATH, clients=CLIENTS, replicas=2)
 def a_skipping_insert_after_ddl_is_replayed(c, _, client):
     """Only a master that expects replays locks the duplicates, so the first run has no lock receipt."""
@@ -201,19 +186,3 @@ def a_skipping_insert_after_ddl_is_replayed(c, _, client):
     migration("BEGIN", "CREATE TABLE added(n)", "INSERT OR IGNORE INTO job(id, n) VALUES (1, 7), (1000, 7)")
     fail_over_and_run(c, client, ADD % 9)
     assert migration("COMMIT", "SELECT id FROM job WHERE n = 7") == [(1000,)]
-
-
-@scenario(start=False)
-def the_driver_begins_late_in_a_group(ctx):
-    c = Group(ctx)[1]
-    c.ok(TABLES)
-    db = connect(c, url_of(c) + PATH, isolation_level="READ COMMITTED")
-    db.execute("BEGIN")
-    for n in range(2):
-        assert rows(db, READ % 1) == [(n,)]
-        c.ok(ADD % 1)
-    db.execute(ADD % 1)
-    db.commit()
-    assert rows(db, READ % 1) == [(3,)] and db.cluster_id()
-    with raises(ValueError, "isolation_level"):
-        db.isolation_level = "SERIALIZABLE"
