@@ -81,22 +81,26 @@ async function withKysely(configure, lock) {
     });
 }
 
-async function countWaits() {
-  const response = await fetch(process.env.METRICS_URL, { headers: { Authorization: `Bearer ${authToken}` } });
-  const counts = [...(await response.text()).matchAll(/^grizzly_claim_waits_total\S* (\d+)/gm)];
-  return counts.reduce((sum, [, count]) => sum + Number(count), 0);
+async function anyWaits() {
+  const { rows } = await observer.execute("SHOW QUERIES");
+  return rows.some((row) => row.blocked_by !== null);
 }
 
 const clients = [];
 while (clients.length < CLIENTS) clients.push(await idioms[process.argv[2]]());
 
-const waitsBefore = await countWaits();
+const observer = createClient({ url, authToken });
 let reads = 0;
 async function pause() {
   reads++;
-  while (reads < CLIENTS && (await countWaits()) === waitsBefore);
+  while (reads < CLIENTS && !(await anyWaits()));
 }
 await Promise.all(clients.map(async (transact) => {
-  for (let round = 0; round < ROUNDS; round++) await transact(pause, round);
+  for (let round = 0; round < ROUNDS; round++) {
+    await transact(pause, round).catch((error) => {
+      if (!error.message.includes("database is locked")) throw error;
+      console.log("busy");
+    });
+  }
 }));
 process.exit(); // The clients' pools would keep the process alive.

@@ -36,21 +36,19 @@ def run_in_application(c, script, **variables):
     return done.stdout
 
 
-def count_with(c, idiom, path):
-    """Returns the counter after four clients have each added 1 in each round. No call may fail."""
-    provide_clients(c.ctx)
-    shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
-    c.ok("DROP TABLE IF EXISTS acct; CREATE TABLE acct(id INTEGER PRIMARY KEY, n); INSERT INTO acct VALUES (1, 0)")
-    with LocalProxy(c) as proxy:
-        run_in_application(c, "node --require ../sqlite-preload.cjs read_then_write.mjs " + idiom, ROUNDS=str(ROUNDS),
-                           GRIZZLY_URL=proxy.url + path, METRICS_URL=url_of(c) + "/metrics")
-    return c.query("SELECT n FROM acct").value
-
-
 @scenario(timeout_s=120, replicas=0, settings={"query": {"turn_ms": 60000}}, long=["prisma_serializable"],
           cases={idiom: (idiom, client) for idiom, client in IDIOMS.items()})
 def no_update_is_lost_with(c, idiom, client):
-    assert count_with(c, idiom, recommended_path(c.ctx.source_dir, client)) == 4 * ROUNDS
+    """Four clients add 1 in each round. After a plain BEGIN, some fail until the master expects their write."""
+    provide_clients(c.ctx)
+    shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
+    c.ok("CREATE TABLE acct(id INTEGER PRIMARY KEY, n); INSERT INTO acct VALUES (1, 0)")
+    with LocalProxy(c) as proxy:
+        failures = run_in_application(c, "node --require ../sqlite-preload.cjs read_then_write.mjs " + idiom,
+                                      GRIZZLY_URL=proxy.url + recommended_path(c.ctx.source_dir, client),
+                                      ROUNDS=str(ROUNDS)).count("busy")
+    assert c.query("SELECT n FROM acct").value == 4 * ROUNDS - failures
+    assert failures <= (10 if client in ("knex", "prisma") else 0)
 
 
 @scenario(timeout_s=120, replicas=0)

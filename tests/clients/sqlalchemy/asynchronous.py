@@ -52,7 +52,7 @@ async def tasks_wait_for_each_others_rows(engine):
     """A task that blocked the loop while it waits would keep the holder of the row from committing."""
     async def append():
         async with AsyncSession(engine) as session, session.begin():
-            (await session.get(Author, 1)).name += "x"
+            (await session.get(Author, 1, with_for_update=True)).name += "x"
 
     async with engine.begin() as connection:
         await connection.execute(adding(""))

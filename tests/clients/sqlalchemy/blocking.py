@@ -122,8 +122,13 @@ def toggling_autocommit_keeps_the_isolation_level(_):
 
 def threads_lose_no_update(engine):
     def append(_):
-        with orm.Session(engine) as session, session.begin():
-            session.get(Author, 1).name += "x"
+        while True:
+            try:
+                with orm.Session(engine) as session, session.begin():
+                    session.get(Author, 1).name += "x"
+                return
+            except exc.OperationalError as error:
+                assert error.orig.error_code == "SQLITE_BUSY", error
 
     with engine.begin() as connection:
         add(connection, "")
@@ -168,14 +173,14 @@ def a_forked_process_leaves_the_parents_transaction_alone(engine):
         if (child := os.fork()) == 0:
             try:
                 with engine.begin() as own:
-                    add(own, "child")
+                    assert own.scalars(NAMES).all() == []
                 connection.close()
                 os._exit(0)
             finally:
                 os._exit(1)
         assert os.waitpid(child, 0)[1] == 0
         connection.commit()
-    assert names(engine) == ["child", "parent"]
+    assert names(engine) == ["parent"]
 
 
 main(it_is_sqlite_with_the_servers_version, objects_are_stored_and_loaded, values_keep_their_types,

@@ -19,7 +19,7 @@ def connections(engine):
 def assert_waits(engine, statement):
     impatient = sa.create_engine(engine.url, connect_args={"timeout": 0.3})
     impatient.dialect.initialize = lambda connection: None  # Only the statement may run out of time.
-    with impatient.connect() as connection, raises(exc.OperationalError, "TIMEOUT"):
+    with impatient.connect() as connection, raises(exc.OperationalError, "database is locked"):
         connection.execute(statement)
 
 
@@ -50,7 +50,7 @@ def begin_does_not_weaken_the_isolation_level(engine):
             connection.execute(ADD)
 
 
-def reads_around_begin_immediate_keep_their_claims(engine):
+def begin_immediate_protects_the_reads_around_it(engine):
     begin = sa.text("BEGIN IMMEDIATE")
     for level, statements in zip(LEVELS, ((NAMES, begin), (NAMES, begin, NAMES))):
         with engine.execution_options(isolation_level=level).connect() as connection:
@@ -81,6 +81,7 @@ def vacuum_may_be_the_first_statement(engine):
 
 
 def leading_pragmas_take_no_write_lock(engine):
+    engine = sa.create_engine(engine.url.set(database="parallel"))
     with engine.begin() as first, engine.begin() as second:
         for number, connection in enumerate((first, second)):
             connection.exec_driver_sql("PRAGMA foreign_keys = ON;")
@@ -115,6 +116,6 @@ async def asyncio_has_the_same_features(engine):
 
 
 main(begin_joins_a_transaction_that_has_not_written, begin_does_not_weaken_the_isolation_level,
-     reads_around_begin_immediate_keep_their_claims, begin_exclusive_takes_the_write_lock_after_a_read,
+     begin_immediate_protects_the_reads_around_it, begin_exclusive_takes_the_write_lock_after_a_read,
      vacuum_may_be_the_first_statement, leading_pragmas_take_no_write_lock,
      a_url_can_have_the_scheme_of_sqlite_and_a_level, asyncio_has_the_same_features)

@@ -67,7 +67,7 @@ def a_group_has_the_same_locks_in(ctx, framework, path, level):
 def a_group_has_one_holder_by_default_in(ctx, framework):
     need_python(ctx)
     g = Group(ctx, settings=SHORT_TURN)
-    check(g[2], framework, "", "", "an_order_is_charged_once", "no_locked_update_fails",
+    check(g[2], framework, "", "", "a_slow_job_keeps_the_write_lock", "no_locked_update_fails",
           "unusual_forms_are_not_refused", ROWS_URL=url_of(g[1]))
 
 

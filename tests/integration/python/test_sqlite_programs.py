@@ -114,7 +114,7 @@ def sqlalchemy_accepts_their_statements_and_options(c):
 
 def check_write_lock(c, db):
     db.executescript("BEGIN; SELECT * FROM t WHERE id = 1; PRAGMA grizzly_write_lock")
-    with raises(grizzlydb.TransactionLost, "TIMEOUT"), connect(c, timeout=0.5) as other:
+    with raises(grizzlydb.OperationalError, "database is locked"), connect(c, timeout=0.5) as other:
         other.execute("INSERT INTO t VALUES (2, 'b')")
     with db:
         db.execute("REPLACE INTO t VALUES (1, 'a')")
@@ -136,7 +136,7 @@ def an_open_transaction_takes_the_write_lock_only_if_it_may_write(c):
 def a_group_has_the_write_lock_and_case_sensitive_like(ctx):
     c = Group(ctx)[2]
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, s); ALTER TABLE t PARTITION BY (id)")
-    db = connect(c)
+    db = connect(c, url_of(c) + "/parallel/")
     check_write_lock(c, db)
     db.execute(SENSITIVE)
     assert rows(db, "SELECT max(s) LIKE 'A', sum(s LIKE ?) FROM t WHERE s NOT LIKE 'A'", "a") == [(0, 1)]
