@@ -4,16 +4,15 @@ import re
 import select
 import time
 
-from interleavings.history import (ABORTS, CHECK, CONFLICT, DEADLOCK, FOREIGN_KEY, LOCKED, UNIQUE, Event, Result,
-                                   sorted_rows)
+from interleavings.history import (ABORTS, CHECK, CONFLICT, DEADLOCK, FOREIGN_KEY, LOCKED, LOST, TIMEOUT, UNIQUE,
+                                   Event, Result, sorted_rows)
 from interleavings.interleaving import SESSIONS
 from interleavings.schemas import SCHEMAS
-from interleavings.statements import BEGIN, WRITE
+from interleavings.statements import WRITE
 from support import hrana
 from support.claims import PATIENT
 from support.cluster import MissedDeadline
 
-READ_COMMITTED, PARALLEL = "/read-committed/", "/parallel/"
 SETTINGS = {"query": PATIENT, "http": {"idle_timeout_ms": 3600000}}
 POLL_S = 0.008  # Asking for the waiters costs as much as several statements.
 ERRORS = {"SQLITE_CONSTRAINT_PRIMARYKEY": UNIQUE, "SQLITE_CONSTRAINT_UNIQUE": UNIQUE, "SQLITE_CONSTRAINT_CHECK": CHECK,
@@ -24,6 +23,8 @@ ERRORS = {"SQLITE_CONSTRAINT_PRIMARYKEY": UNIQUE, "SQLITE_CONSTRAINT_UNIQUE": UN
 def error_name(error):
     if error["code"] == "SQLITE_BUSY":
         return {"locked": LOCKED, "deadlock": DEADLOCK}.get(error.get("reason"), CONFLICT)
+    if error["code"] in ("STREAM_EXPIRED", "SQLITE_ABORT", "TIMEOUT"):
+        return TIMEOUT if error["code"] == "TIMEOUT" else LOST
     return ERRORS.get(error.get("extended_code"), "%(code)s: %(message)s" % error)
 
 
@@ -32,18 +33,25 @@ class Connection:
         self.socket, self.token = c.client(timeout_s=30).open_socket(), c.token
         self.fileno = self.socket.fileno
 
-    def send(self, target, body=""):
+    def send(self, target, body="", headers=""):
         self.socket.sendall(f"{target} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {self.token}\r\n"
-                            f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+                            f"{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode())
 
     def receive(self):
+        is_ok, body = self.receive_any()
+        assert is_ok, body
+        return body
+
+    def receive_any(self):
+        """Returns whether the status is 200, and the body."""
         data = b""
         while more := self.socket.recv(1 << 16):
             data += more
             head, separator, body = data.partition(b"\r\n\r\n")
-            if separator and len(body) == int(re.search(rb"Content-Length: (\d+)", head)[1]):
-                assert head.startswith(b"HTTP/1.1 200"), data
-                return body.decode()
+            length = re.search(rb"Content-Length: (\d+)", head)
+            if separator and (len(body) == int(length[1]) if length else body.endswith(b"\r\n0\r\n\r\n")):
+                body = body if length else b"".join(body.split(b"\r\n")[1::2])  # JSON has no CR.
+                return head.startswith(b"HTTP/1.1 200"), body.decode()
         raise ConnectionError("Grizzly has closed the connection")
 
 
@@ -52,24 +60,29 @@ class Session(Connection):
         super().__init__(c)
         self.path, self.baton = path, None
 
-    def send_pipeline(self, *requests):
-        self.send("POST %sv3/pipeline" % self.path, json.dumps({"baton": self.baton, "requests": requests}))
+    def send_pipeline(self, *requests, headers=""):
+        self.send("POST %sv3/pipeline" % self.path, json.dumps({"baton": self.baton, "requests": requests}), headers)
 
     def receive_pipeline(self):
-        response = json.loads(self.receive())
-        self.baton = response["baton"]
-        return response["results"][0]
+        is_ok, body = self.receive_any()
+        response = json.loads(body)
+        self.baton = response.get("baton")
+        return response["results"][0] if is_ok else {"error": response | {"code": "HTTP " + response["code"]}}
+
+    def ask(self, *requests):
+        self.send_pipeline(*requests)
+        return self.receive_pipeline()
 
     def finish(self, statement):
         response = self.receive_pipeline()
         if "error" not in response:
             result = response["response"]["result"]
+            key = getattr(statement, "table", None) and result["last_insert_rowid"]
             return Result(sorted_rows(hrana.rows_of(result)),
-                          result["affected_row_count"] if statement.role == WRITE else None)
+                          result["affected_row_count"] if statement.role == WRITE else None, key=key and int(key))
         error = error_name(response["error"])
-        if error in ABORTS or (statement.sql == "COMMIT" and self.path == PARALLEL):  # That stays open there.
-            self.send_pipeline(hrana.execute("ROLLBACK"), hrana.CLOSE)
-            self.receive_pipeline()
+        if error in ABORTS or statement.sql == "COMMIT":  # A failed COMMIT may leave the transaction open.
+            self.ask(hrana.execute("ROLLBACK"))
         return Result(error=error)
 
 
@@ -95,10 +108,7 @@ class Grizzly:
 
     def send(self, step):
         session, had_waiters, deadlocks_before = self.sessions[step.session], bool(self.pending), self.deadlocks
-        sql = step.statement.sql
-        if step.statement.role == BEGIN and session.path == PARALLEL:  # SAVEPOINT would take the write lock there.
-            sql = "BEGIN"
-        session.send_pipeline(hrana.execute(self.schema.rename(sql)))
+        session.send_pipeline(hrana.execute(self.schema.rename(step.statement.sql)))
         self.pending[session] = step
         responses, deadline = {}, time.monotonic() + self.patience_s
         while True:
@@ -109,3 +119,6 @@ class Grizzly:
                 return Event(step, responses, self.deadlocks > deadlocks_before)
             if time.monotonic() > deadline:
                 raise MissedDeadline("a request neither ends nor waits for rows")
+
+    def await_waiters(self):
+        raise AssertionError("all sessions wait, and Grizzly has not found the deadlock")

@@ -3,12 +3,13 @@ import collections
 import random
 
 from interleavings.schemas import FOREIGN_KEYS, SCHEMAS
-from interleavings.statements import BEGIN, END, KEY_COUNT, SAVEPOINT, Grammar, Statement
+from interleavings.statements import BEGIN, END, KEY_COUNT, READ, SAVEPOINT, Grammar, Statement
 
 SESSIONS = "ABCD"
 SET_SAVEPOINT, ROLLBACK_TO, RELEASE = "SAVEPOINT s", "ROLLBACK TO s", "RELEASE s"
 
-Interleaving = collections.namedtuple("Interleaving", "schema contents steps")
+# `final_steps` read the stored rows. `paths` has the URL path of each session, if those differ.
+Interleaving = collections.namedtuple("Interleaving", "schema contents steps final_steps paths", defaults=[None])
 # `transaction` is a name that is unique in the interleaving, or None for a statement outside a transaction.
 Step = collections.namedtuple("Step", "session transaction statement")
 
@@ -23,7 +24,7 @@ def draw_transaction(rng, grammar):
         first, last = sorted(rng.sample(range(len(body) + 1), 2))
         body.insert(last, control(SAVEPOINT, rng.choice((ROLLBACK_TO, ROLLBACK_TO, RELEASE))))
         body.insert(first, control(SAVEPOINT, SET_SAVEPOINT))
-    begin = rng.choice(("BEGIN", "BEGIN", "BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT t"))
+    begin = rng.choice(("BEGIN", "BEGIN", "BEGIN", "BEGIN DEFERRED", "SAVEPOINT t"))
     return [control(BEGIN, begin), *body, control(END, "COMMIT" if rng.random() < 0.8 else "ROLLBACK")]
 
 
@@ -35,6 +36,12 @@ def draw_session(rng, grammar, session):
             yield from (Step(session, session + str(number), s) for s in draw_transaction(rng, grammar))
 
 
+def shuffled(rng, queues):
+    turns = [queue for queue in queues for _ in queue]
+    rng.shuffle(turns)
+    return [queue.pop(0) for queue in turns]
+
+
 def draw(seed):
     rng = random.Random(seed)
     schema = rng.choice(SCHEMAS)
@@ -43,9 +50,8 @@ def draw(seed):
     contents = {schema.account: [(*schema.key(i), grammar.number(), *schema.account_extra(rng, i)) for i in accounts],
                 schema.entry: [(*schema.key(i), grammar.number(), *schema.key(rng.choice(accounts))) for i in entries]}
     queues = [list(draw_session(rng, grammar, session)) for session in SESSIONS[:rng.randint(2, len(SESSIONS))]]
-    turns = [queue for queue in queues for _ in queue]
-    rng.shuffle(turns)
-    return Interleaving(schema, contents, [queue.pop(0) for queue in turns])
+    return Interleaving(schema, contents, shuffled(rng, queues), [
+        Step(SESSIONS[0], None, Statement(READ, "stored rows", "SELECT * FROM " + t.name)) for t in schema.tables])
 
 
 def fewer_steps(steps):
@@ -58,11 +64,13 @@ def fewer_steps(steps):
 
 
 def smaller(interleaving):
-    schema, contents, steps = interleaving
-    yield from (Interleaving(schema, contents, fewer) for fewer in fewer_steps(steps) if len(fewer) < len(steps))
+    schema, contents, steps, *_ = interleaving
+    yield from (interleaving._replace(steps=fewer) for fewer in fewer_steps(steps) if len(fewer) < len(steps))
+    if not contents:
+        return
     width = len(schema.account.key)
     referenced = {row[-width:] for row in contents[schema.entry] if schema.feature in FOREIGN_KEYS}
     for table in reversed(schema.tables):
         for row in contents[table]:
             if table is schema.entry or row[:width] not in referenced:
-                yield Interleaving(schema, contents | {table: [r for r in contents[table] if r != row]}, steps)
+                yield interleaving._replace(contents=contents | {table: [r for r in contents[table] if r != row]})

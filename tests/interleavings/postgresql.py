@@ -10,7 +10,7 @@ import signal
 import socket
 import struct
 
-from interleavings.history import CHECK, DEADLOCK, FOREIGN_KEY, LOCKED, UNIQUE, Event, Result, sorted_rows
+from interleavings.history import CHECK, CONFLICT, DEADLOCK, FOREIGN_KEY, LOCKED, UNIQUE, Event, Result, sorted_rows
 from interleavings.interleaving import SESSIONS
 from interleavings.schemas import SCHEMAS
 from interleavings.statements import BEGIN, END, SAVEPOINT
@@ -20,7 +20,7 @@ INT32 = struct.Struct(">i")
 STARTUP = b"\0\3\0\0user\0postgres\0deadlock_timeout\0001h\0synchronous_commit\0off\0log_min_messages\0fatal\0\0"
 CANCELLED = "cancelled"
 ERRORS = {b"23505": UNIQUE, b"23503": FOREIGN_KEY, b"23001": FOREIGN_KEY, b"23514": CHECK, b"55P03": LOCKED,
-          b"57014": CANCELLED}
+          b"57014": CANCELLED, b"40001": CONFLICT}
 UNDO_STATEMENT = "ROLLBACK TO one; RELEASE one"
 # Once a page is full, PostgreSQL reuses the places of dead rows, which would change the order of its scans.
 RESETS_PER_TRUNCATE = 8
@@ -83,10 +83,12 @@ class Connection:
 
 
 class PostgreSQL:
-    def __init__(self, directory):
+    def __init__(self, directory, schemas=SCHEMAS, level="READ COMMITTED"):
         self.monitor, self.sessions = Connection(directory), {name: Connection(directory) for name in SESSIONS}
-        self.monitor.run(";".join(schema.rename(sql) for schema in SCHEMAS for sql in schema.for_postgresql()))
+        self.monitor.run(";".join(schema.rename(sql) for schema in schemas for sql in schema.for_postgresql()))
         self.monitor.run("PREPARE blockers(int) AS SELECT unnest(pg_blocking_pids($1))")
+        for session in self.sessions.values():
+            session.run("SET default_transaction_isolation = '%s'" % level)
         self.resets = collections.Counter()
         self.schema, self.locks_keys = None, True
         self.pending, self.in_transaction = {}, set()
@@ -144,6 +146,9 @@ class PostgreSQL:
 
     def finish(self, step):
         result = self.settle(step.session)
+        if result and result.error == CONFLICT:
+            self.abort(step.session)
+            return result
         if result and result.error and has_savepoint(step):
             self.sessions[step.session].run(UNDO_STATEMENT)
         if result and step.statement.role == END:
@@ -154,7 +159,7 @@ class PostgreSQL:
         """Returns the step's result, or None if it waits."""
         sql = step.statement.sql
         if step.statement.role == BEGIN:
-            sql = "BEGIN ISOLATION LEVEL READ COMMITTED"
+            sql = "BEGIN"
             self.in_transaction.add(step.session)
         self.start(step, "SAVEPOINT one; %s; RELEASE one" % sql if has_savepoint(step) else sql)
         return self.finish(step)
@@ -172,6 +177,9 @@ class PostgreSQL:
         self.cancel(step.session)
         self.sessions[step.session].run(UNDO_STATEMENT if step.transaction else "ROLLBACK")
         return result
+
+    def await_waiters(self):
+        raise AssertionError("all sessions wait in PostgreSQL, without a deadlock")
 
     def send(self, step, first=(), victims=()):
         """Woken sessions continue in the order of `first`, and then of their arrival. A deadlock aborts one of
