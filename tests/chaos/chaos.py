@@ -3,7 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S | --faults N] [--workload NAME|all] [--runs R] [--keep DIR]
              [--beside RELEASE]
-             [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
+             [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default]
              [--parallel] [--drop-claims PERCENT] [--driver] [--proxy] [--path PATH] [--long-writes PERCENT]
     chaos.py --check HISTORY       judges a register's history once more
 
@@ -528,7 +528,6 @@ def main():
         if options.workload not in ("all", "register"):
             parser.error("--path has its own workloads")
         options.driver, options.workload = True, "register"
-        options.reserve_rowids = "off"  # That setting gives up the order of keys at /.
     driver_clients.apply_options(options)
     claims.apply_options(options)
     if options.check:

@@ -50,14 +50,14 @@ def batches(build_dir, seed, seconds, is_sample):
                             for path in ("/read-committed/", "/"))
     disasters = [os.path.join(HERE, "disasters.py"), "--build-dir", build_dir, "--seed", str(seed)]
     invariants = [os.path.join(HERE, "invariants.py"), "--build-dir", build_dir, "--seed", str(seed)]
-    changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
-    groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
-                                              ["--workload", "locks", *changing_claims])]
+    dropped_claims = ["--drop-claims", "30"]
+    groups = [group + options for options in ([], ["--parallel"], dropped_claims,
+                                              ["--workload", "locks", *dropped_claims])]
     if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
         dice = random.Random(seed)
         pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [dice.choice(groups), lifecycle]]
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
-                              *changing_claims)
+                              *dropped_claims)
         client = dice.choice([driver, proxy, *read_committed, *root])
         return [dice.choice(pairs) + [soak, disasters + dice.choice([[], ["--hosts"]])],
                 [dice.choice(parallel), client, small_group],

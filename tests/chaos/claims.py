@@ -41,11 +41,6 @@ def await_waits(hosts):
     print("\tclaims on the last master: " + ", ".join("%s %d" % pair for pair in zip(COUNTERS, counts)))
 
 
-def await_lock_waits(partitions):
-    """Without query.group_claims, a group locks keys instead."""
-    partitions[0].wait(lambda: total(partitions, "grizzly_partition_lock_waiters"), 30, "a wait for a key's lock")
-
-
 def await_group_waits(partitions):
     partitions[0].wait(lambda: total(partitions, "grizzly_claim_waits_total"), 30, "a wait for a claim", interval_s=0.1)
 

@@ -57,7 +57,6 @@ class WatchedTransport(grizzlydb.Transport):
 class Connection:
     """What the workloads do with a connection in autocommit mode. A subclass has run(), rollback() and close(), and
     raises the tests' HranaError. Its `watch` has the two members of WatchedTransport."""
-    serializes_immediate = False  # whether BEGIN IMMEDIATE is serializable at /read-committed/
 
     def rows(self, sql, *args):
         return self.run(sql, args)["rows"]
@@ -106,7 +105,6 @@ class Connection:
 
 class Client(Connection):
     """The driver's connection to several addresses of a cluster."""
-    serializes_immediate = True
 
     def __init__(self, dice, c, addresses, prefix=transactions.PARALLEL):
         timeout_s, tls, self.relay = TIMEOUT_S * c.ctx.slow, c.tls, None
@@ -131,7 +129,7 @@ class Client(Connection):
             return {"rows": cursor.fetchall(), "rows_affected": cursor.rowcount, "last_insert_id": cursor.lastrowid}
         except grizzlydb.Error as e:
             code = "PROXY" if "HTTP status" in str(e) else getattr(e, "error_code", type(e).__name__)
-            raise HranaError(200, {"code": code, "message": str(e),
+            raise HranaError(200, {"code": code, "message": str(e), "reason": getattr(e, "error_reason", None),
                                    "outcome": "unknown" if isinstance(e, grizzlydb.OutcomeUnknown) else None}) from e
 
     def rollback(self):
@@ -212,7 +210,7 @@ class ProgramWorkload(workloads.Workload):
 
 
 def fits(transaction, options):
-    """grizzly-proxy sends the requests of / to /parallel/."""
+    """With its --path, grizzly-proxy sends the requests of / to /parallel/."""
     if options.proxy and transaction.url != transactions.PARALLEL:
         return False
     return transaction.mode not in (None, transactions.ONE_REQUEST)

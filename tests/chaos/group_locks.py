@@ -13,7 +13,6 @@ import transactions
 import workloads
 from findings import VIOLATION
 
-SKIP_LOCKED_REFUSAL = "SKIP LOCKED cannot be used in a transaction of a group that locks whole keys"
 COMMITTED = "transactions with row locks"
 
 
@@ -49,8 +48,7 @@ class LockClients:
 
     def judge(self, ops: list[history.Op]) -> None:
         for op in ops:
-            is_refused = self.options.group_claims != "on" and SKIP_LOCKED_REFUSAL in repr(op.result)
-            if op.result.get("wrong") and not is_refused:
+            if op.result.get("wrong"):
                 self.run.check_error(op.result["err"].split()[-1], repr(op))
         workload = self.workload
         tables = end_state.final_rows(self.cluster, workload.name, workload.final_queries, self.findings)

@@ -290,7 +290,7 @@ class Run:
 
     def repeat(self, number, action, pause_s):
         dice, self.local.clients = random.Random(self.options.seed * 100 + number), {}
-        is_client = action not in (self.fault, self.move, self.change_setting)
+        is_client = action not in (self.fault, self.move)
         with self.findings.during(action.__name__, is_check=is_client), contextlib.suppress(history.Closed):
             while not self.stopping.wait(dice.random() * 2 * pause_s) and not self.findings.found:
                 name = "w%d" % next(self.names)
@@ -332,17 +332,6 @@ class Run:
             self.counts["fault: " + kind] += 1
             for c in clusters:
                 c.wait_all_up(end_state.RECOVERY_S)
-
-    def change_setting(self, dice, _):
-        """Each partition changes on its own, so they mostly disagree."""
-        with self.members:
-            c = dice.choice(list(self.group.clusters.values()))
-            is_on = not c.config["query"]["group_claims"]
-            self.log_fault("query.group_claims = %s at %s" % (is_on, address(c)))
-            c.config["query"] = c.config["query"] | {"group_claims": is_on}
-            c.write_config()
-            c.wait(lambda: c.command("reload").returncode == 0, end_state.recovery_s(self.findings), "the reload")
-            self.counts["changes of the setting"] += 1
 
     def await_masters(self):
         """A move may take minutes, but an election may not."""
@@ -460,7 +449,7 @@ class Run:
         settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed),
                     "archive": self.archive.settings | {"interval_ms": 1000}}
         if o.parallel:
-            settings["query"] |= {"turn_ms": transactions.TURN_MS, "group_claims": o.group_claims != "off",
+            settings["query"] |= {"turn_ms": transactions.TURN_MS,
                                   "stream_idle_ms": driver_clients.STREAM_IDLE_MS * self.ctx.slow}
         if o.driver:  # The bound also applies to the records of request_ids, which must outlast their retries.
             settings |= driver_clients.prepare(o.seed, 2 << 20)
@@ -489,8 +478,6 @@ class Run:
             actions = [(self.fault, min(3 * self.ctx.slow, o.seconds / 4))] + [(self.random_transaction, pause_s)] * 8
         if o.workload == "locks":
             actions = [(self.fault, self.ctx.slow), (self.move, move_pause_s), (self.random_transaction, 0.5)]
-        if o.group_claims == "changing":
-            actions.append((self.change_setting, 0.5))
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
                    for i, (action, pause) in enumerate(actions)]
         if o.parallel:
@@ -519,10 +506,8 @@ class Run:
                 if self.proxies:
                     self.proxies.await_replays()
                 transactions.await_evictions(list(self.group.clusters.values()))
-                if self.options.group_claims != "off":
+                if self.options.parallel:
                     claims.await_group_waits(list(self.group.clusters.values()))
-                elif self.options.parallel:
-                    claims.await_lock_waits(list(self.group.clusters.values()))
 
     def judge_transactions(self, ops):
         tables = end_state.final_rows(self.group[1], "the transactions", transactions.GROUP_FINAL_QUERIES,
@@ -592,20 +577,17 @@ def main():
     parser.add_argument("--workload", choices=("serial", "locks", "all"), default="all",
                         help="serial: random transactions, with fewer faults and no moves; locks: mostly row locks, "
                         "which implies --parallel (all)")
-    parser.add_argument("--group-claims", choices=("on", "off", "changing"), default="off",
-                        help="query.group_claims; on and changing imply --parallel (off)")
     transactions.add_options(parser)
     claims.add_options(parser)
     driver_clients.add_options(parser)
     options = parser.parse_args()
     use_sqlite_of(options.build_dir)
-    options.parallel |= options.group_claims != "off" or options.workload == "locks"
+    options.parallel |= options.workload == "locks"
     driver_clients.apply_options(options)
     claims.apply_options(options)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))
-    name = "partitions, group of %d%s, claims %s, seed %d" % (
-        options.partitions, claims.describe(options), options.group_claims, options.seed)
+    name = "partitions, group of %d%s, seed %d" % (options.partitions, claims.describe(options), options.seed)
     print("%s: %g s" % (name, options.seconds), flush=True)
     try:
         with run.findings.during("the run"):

@@ -91,8 +91,7 @@ class ReadCommitted(PathWorkload):
 
     def run(self, client, dice, number, program):
         begin = dice.choice(("BEGIN", "BEGIN IMMEDIATE"))
-        is_serializable = begin == "BEGIN IMMEDIATE" and client.serializes_immediate
-        acknowledged = dict(self.acknowledged) if is_serializable else self.acknowledged
+        acknowledged = dict(self.acknowledged) if begin == "BEGIN IMMEDIATE" else self.acknowledged
 
         def steps():
             entries = program(client.rows, dice, acknowledged)

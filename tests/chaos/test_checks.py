@@ -227,8 +227,8 @@ class Serial(unittest.TestCase):
         self.assertIn("belongs to None", self.violations([[inserts(7, "a")]], {}, {("t", 8): "a"}))
 
     def test_immediate_has_no_conflicts(self):
-        for mode, count in ("BEGIN CONCURRENT", 0), ("BEGIN IMMEDIATE", 1):
-            made = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY")
+        for mode, reason, count in ("BEGIN", None, 0), ("BEGIN IMMEDIATE", None, 1), ("BEGIN IMMEDIATE", "locked", 0):
+            made = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY", reason=reason)
             self.assertEqual(count, len(checks.check_conflicts(made.ops)))
 
     def test_the_parallel_url_excuses_conflicts_of_immediate_only(self):

@@ -29,7 +29,7 @@ GROUP_TABLES = [*TABLES, *PARTITIONING, *(TABLES[0].replace("journal", table) fo
                 "ALTER TABLE reference_journal COPY TO ALL PARTITIONS"]
 GROUP_FINAL_QUERIES = [" UNION ALL ".join("SELECT k, elements FROM " + table for table in JOURNALS), *FINAL_QUERIES[1:]]
 ONE_REQUEST, READONLY = "/query", "BEGIN READONLY"
-MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 8, "BEGIN IMMEDIATE": 3, "BEGIN": 2, "BEGIN EXCLUSIVE": 1}
+MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 4, "BEGIN IMMEDIATE": 5, "BEGIN": 4, "BEGIN EXCLUSIVE": 1}
 PARALLEL = "/parallel"
 PARALLEL_MODES = {"BEGIN": 12, "BEGIN DEFERRED": 4, "BEGIN IMMEDIATE": 12, "BEGIN CONCURRENT": 1, "BEGIN EXCLUSIVE": 1,
                   READONLY: 1}
@@ -63,15 +63,11 @@ BROKEN = (OSError, http.client.HTTPException)
 
 def add_options(parser):
     parser.add_argument("--pool", choices=("tiny", "default"), help="of the transactions' connections (by the seed)")
-    parser.add_argument("--reserve-rowids", choices=("on", "off"), help="(by the seed: on in three runs of four)")
 
 
 def query_settings(options, seed):
-    dice = random.Random(seed)
-    pool, reserves = dice.choice(("tiny", "default")), draw(dice, {"on": 3, "off": 1})
-    settings = {"reserve_rowids": (options.reserve_rowids or reserves) == "on"}
-    if (options.pool or pool) == "tiny":
-        settings["transaction_connections"] = 1
+    pool = options.pool or random.Random(seed).choice(("tiny", "default"))
+    settings = {"transaction_connections": 1} if pool == "tiny" else {}
     print("\tquery settings: %s" % settings)
     return settings
 
@@ -294,7 +290,7 @@ class RandomTransaction:
 
 
 def describe(error):
-    return {"err": error.code, "message": error.message}
+    return {"err": error.code, "message": error.message, "reason": error.reason}
 
 
 def send_pipeline(stream, statements):

@@ -149,7 +149,7 @@ class Worker(threading.Thread):
             return self.finish(n, transaction, "ok", v=seen)
         except HranaError as e:
             unknown = e.outcome == "unknown"
-            what = {"err": e.code} if e.code in EXCUSED else {"err": e.code, "wrong": e.message}
+            what = {"err": e.code, "reason": e.reason} | ({} if e.code in EXCUSED else {"wrong": e.message})
         except (OSError, http.client.HTTPException) as e:
             unknown, what = True, {"err": type(e).__name__}
         if stream.baton is not None:

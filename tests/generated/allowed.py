@@ -1,7 +1,6 @@
 """The refusals and differences that the manual states. Each is allowed only under the manual's conditions."""
 import re
 
-from generated import generated_keys
 from generated.application import SECRET_TABLE
 from generated.calls import LOG
 from generated.case import REMOTE_PLACES, REQUEST, TRANSACTION
@@ -46,7 +45,6 @@ def refusal(case, script, statements, error):
         # lock-rules.md
         "FOR UPDATE with a remote table": ("FOR UPDATE cannot be used", is_federated and script.locks),
         "NOWAIT": (r"\(locked\)", "NOWAIT" in text and script is not case.scripts[0]),
-        "SKIP LOCKED with key locks": ("locks whole keys", not schema.has_group_claims),
         "SKIP LOCKED with a join or subquery": ("SKIP LOCKED cannot be used with", not is_single_table),
     })
 
@@ -57,11 +55,7 @@ def abort(case, script, error):
     has_other_clusters = case.schema.home == GROUP or case.schema.places_of(script.tables) & REMOTE_PLACES
     selects_elsewhere = has_other_clusters and any(" SELECT " in s.template for s in script.statements)
     lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_elsewhere)
-    # group-differences.md. Such ids ascend in commit order, so a replay cannot have the old ones.
-    has_ids_under_key_locks = not case.schema.has_group_claims and PARTITIONED in case.schema.places_of(
-        script.written_tables & {generated_keys.TABLE})
     return first_match(error, {
-        "a replay with other ids, under key locks": ("another result", script.kill_before and has_ids_under_key_locks),
         "a replay with other random values": ("another result|lock_lost", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })

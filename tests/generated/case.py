@@ -70,7 +70,7 @@ class Case:
         schema, lines = self.schema, []
         for site, part in schema.parts().items():
             lines += ["-- " + site, *(sql + ";" for sql in part.create() + part.analyze())]
-        remarks = ", with the feed" * schema.has_feed + ", without group_claims" * (not schema.has_group_claims)
+        remarks = ", with the feed" * schema.has_feed
         remarks += ", with all writes treated as long" * schema.has_long_writes
         remarks += ", with the extension" * schema.has_extension
         for script in self.scripts:

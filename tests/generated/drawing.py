@@ -198,7 +198,7 @@ class Drawing:
             for _ in range(25)))]
 
     def row_locks(self):
-        has_holder = self.chance(0.4) and self.schema.has_group_claims
+        has_holder = self.chance(0.4)
         ways = (PARALLEL, PARALLEL, CURSOR, REPLICA, PROXY, DRIVER) + (PLAIN_URL,) * (not has_holder)
         scripts = []
         for _ in range(1 + has_holder):

@@ -13,7 +13,6 @@ WRITES_IN_MOVE = 250
 RESTARTS_MAX = 2    # in one move, after the first
 OLD_COPY = "the copy of a moving row with another key still has the id"  # a refusal that the manual states
 STOP = "STOP REBALANCE;"
-SETTINGS = {"query": {"group_claims": True}}
 PATHS = {"/query": 12, "/v2": 1, "/parallel/v2": 3}  # with their weights
 MOVES, WRITTEN, HELD = "moves", "writes", "writes while a step is held"
 
@@ -36,7 +35,7 @@ class MoveRound:
         self.findings, self.history, self.serial = {}, [], 10 ** 6
         self.db = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         self.db.executescript("PRAGMA foreign_keys = ON;" + SCHEMA)
-        alone = Group(ctx, 1, settings=SETTINGS)
+        alone = Group(ctx, 1)
         alone.ok(SCHEMA)
         alone.ok(PARTITIONING)
         self.g, self.owed = HeldGroup(ctx, alone[1], *alone.start_empty()), 0

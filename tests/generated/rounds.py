@@ -12,7 +12,6 @@ from generated.checks import Checker
 from generated.coverage import Coverage
 from generated.drawing import Drawing
 from generated.migration_drawing import MigratedApplication, MigrationDrawing
-from generated.schema import GROUP
 from generated.shrinking import Shrinker, signature
 from generated.verdict import excuse
 from support.long_writes import outcomes
@@ -24,8 +23,7 @@ ADOPTED, FEED_ROUNDS = "adopted writes", "rounds with adopted writes and the fee
 def draw_application(seed, layouts=LAYOUTS, needs_statistics=False):
     rng, layout = random.Random(seed), layouts[seed % len(layouts)]
     cycle = seed // len(layouts) % 4  # Each layout soon meets the statistics and the feed.
-    surroundings = {"has_feed": cycle == 1 or rng.random() < 0.15, "has_long_writes": seed % 7 in (0, 2, 4),
-                    "has_group_claims": layout.home != GROUP or rng.random() < 0.7}
+    surroundings = {"has_feed": cycle == 1 or rng.random() < 0.15, "has_long_writes": seed % 7 in (0, 2, 4)}
     if layout in MIGRATION_LAYOUTS:
         return MigratedApplication(rng, layout, has_extension=seed % 3 > 0, **surroundings)
     has_statistics = cycle == 0 or rng.random() < 0.1 or needs_statistics  # The seed draws the same either way.

@@ -43,7 +43,6 @@ class Schema:
     definitions: tuple = ()
     has_statistics: bool = False
     has_feed: bool = False
-    has_group_claims: bool = True
     has_long_writes: bool = False
     has_extension: bool = False
     history: tuple = ()  # of a MigratedSchema: the SQL of each transaction since the tables were created

@@ -105,7 +105,6 @@ def smaller_tables(table):
 def simpler_schemas(schema):
     yield replace(schema, has_statistics=False)
     yield replace(schema, has_feed=False)
-    yield replace(schema, has_group_claims=True)
     yield replace(schema, has_long_writes=False)
     yield replace(schema, has_extension=False)
     yield from (replace(schema, definitions=rest) for rest in without_parts(schema.definitions))

@@ -19,7 +19,6 @@ from support.protocols import json_rows
 PERMITTED = [first + "*" for first in string.ascii_lowercase + "_é?" if first != SECRET_PREFIX]
 SETTINGS = {
     "roles": {"app": dict.fromkeys(("select", "insert", "update", "delete"), PERMITTED)},
-    "query": {"group_claims": True},
     "heartbeat": {"interval_ms": 250, "misses": 40, "stall_ms": 60000},  # Only a kill may cause a failover.
 }
 ONLINE_DROP_BYTES = 16 << 20  # A database of this size drops its indexes online.
@@ -71,7 +70,7 @@ class Home(Site):
         self.proxy = LocalProxy(self.first)
         self.replica = self.first.replicas()[0]
         self.copy = None
-        self.has_group_claims, self.started_for = True, (Schema, False, False)
+        self.started_for = Schema, False, False
         if partitions == 1:
             self.run(["CREATE TABLE ballast AS SELECT zeroblob(%d) FROM generate_series(1, 16)" %
                       (ONLINE_DROP_BYTES // 16), "DROP TABLE ballast"])
@@ -88,12 +87,6 @@ class Home(Site):
             c.environment = lambda: environment_for(ctx, schema)
             c.start()
         self.await_recovery()
-
-    def set_group_claims(self, value):
-        if value != self.has_group_claims:
-            for c in self.clusters.values():
-                tokens.reload_with(c, query=c.config["query"] | {"group_claims": value})
-        self.has_group_claims = value
 
     def set_feed(self, is_on, has_extension):
         """The site must have no tables."""
@@ -154,7 +147,6 @@ class Sites(dict):
             self[site].first.ok(";".join(part.drop() + ["DROP TABLE IF EXISTS sqlite_stat1"] * part.has_statistics))
         self[schema.home].restart_for(schema)
         self[schema.home].set_feed(schema.has_feed, schema.has_extension)
-        self[schema.home].set_group_claims(schema.has_group_claims)
         for site, part in schema.parts().items():
             for sqls in part.requests():
                 self[site].run(sqls)

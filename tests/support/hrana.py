@@ -14,7 +14,7 @@ class HranaError(AssertionError):
     def __init__(self, http, error):
         super().__init__("HTTP %d %s" % (http, error))
         self.http, self.code, self.message = http, error["code"], error["message"]
-        self.outcome = error.get("outcome")
+        self.outcome, self.reason = error.get("outcome"), error.get("reason")
 
 
 @contextlib.contextmanager
