@@ -1,5 +1,6 @@
 """The faults of invariants.py. Each begins while the holders have their locks, and raises an exception if it has not
-happened. `stage` has the holders and their rivals; a fault may release the holders early."""
+happened. `probe` is a write that only the cluster c stores. `stage` has the holders and their rivals; a fault may
+release the holders early."""
 import contextlib
 
 from support.cluster import ClusterError, MissedDeadline
@@ -8,7 +9,9 @@ from support.lock_replays import open_transactions
 COMMIT_TIMEOUT_MS = 500
 LEASE_MS = 1500  # A switchover first waits 1 s for the holders.
 RIVALS_AFTER_FAILOVER_S, RIVALS_AFTER_TIMEOUT_S, RIVALS_AFTER_EXPIRY_S = 0.5, 0.4, 0.2
-PROBE = "UPDATE account SET balance = balance + 1 WHERE id = 0"
+TABLES = "CREATE TABLE probe(id INTEGER PRIMARY KEY, n)"
+PARTITIONING = "ALTER TABLE probe PARTITION BY (id)"
+PROBE = "INSERT INTO probe VALUES (%d, 0) ON CONFLICT DO UPDATE SET n = n + 1"
 
 
 def settings(slow):
@@ -28,40 +31,40 @@ def stopped(c, pids):
         yield
 
 
-def await_next_master(c, term, stage):
-    c.wait(lambda: (status := c.status())["master"] and status["term"] > term and c.query(PROBE).ok, 20, "a new master")
+def await_next_master(c, probe, term, stage):
+    c.wait(lambda: (status := c.status())["master"] and status["term"] > term and c.query(probe).ok, 20, "a new master")
     stage.await_rivals(RIVALS_AFTER_FAILOVER_S)
 
 
-def none(c, stage):
+def none(c, probe, stage):
     """The rivals have already had their time."""
 
 
-def kill(c, stage):
+def kill(c, probe, stage):
     status = c.status()
     c.kill(status["master"])
-    await_next_master(c, status["term"], stage)
+    await_next_master(c, probe, status["term"], stage)
 
 
-def switchover(c, stage):
+def switchover(c, probe, stage):
     term = c.status()["term"]
     done = c.command("switchover", "--to", c.replicas()[0])
     if done.returncode != 0:
         raise MissedDeadline("the switchover has not happened: " + done.stderr)
-    await_next_master(c, term, stage)
+    await_next_master(c, probe, term, stage)
 
 
-def stall(c, stage):
+def stall(c, probe, stage):
     """The holders commit without a quorum. Their time limits end shortly after that of the probe."""
     with stopped(c, [c.pid(node) for node in c.replicas()]):
         stage.release()
-        response = c.query(PROBE)
+        response = c.query(probe)
         if response.code != "NO_QUORUM":
             raise ClusterError("a write without replicas has not reached its time limit: " + response.text)
         stage.await_rivals(RIVALS_AFTER_TIMEOUT_S)
 
 
-def pause(c, stage):
+def pause(c, probe, stage):
     with stopped(c, stage.holder_pids):
         transactions = set(open_transactions(c))
         if not transactions:

@@ -49,7 +49,8 @@ def batches(build_dir, seed, seconds, is_sample):
     read_committed, root = ([client + ["--path", path] for client in (driver, proxy)]
                             for path in ("/read-committed/", "/"))
     disasters = [os.path.join(HERE, "disasters.py"), "--build-dir", build_dir, "--seed", str(seed)]
-    invariants = [os.path.join(HERE, "invariants.py"), "--build-dir", build_dir, "--seed", str(seed)]
+    invariants = [[os.path.join(HERE, "invariants.py"), "--build-dir", build_dir, "--seed", str(seed), "--kind", kind]
+                  for kind in ("default", "parallel", "read-committed")]
     dropped_claims = ["--drop-claims", "30"]
     groups = [group + options for options in ([], ["--parallel"], dropped_claims,
                                               ["--workload", "locks", *dropped_claims])]
@@ -59,11 +60,13 @@ def batches(build_dir, seed, seconds, is_sample):
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
                               *dropped_claims)
         client = dice.choice([driver, proxy, *read_committed, *root])
+        dice.choice(invariants).append("--group")
         return [dice.choice(pairs) + [soak, disasters + dice.choice([[], ["--hosts"]])],
                 [dice.choice(parallel), client, small_group],
-                [invariants + ["--faults", "8", "--transactions", "1000"]]]
+                [each + ["--faults", "4", "--transactions", "400"] for each in invariants]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
-            [three_hosts + ["--parallel"], proxy], read_committed, root, [invariants],
+            [three_hosts + ["--parallel"], proxy], read_committed, root, invariants,
+            *([each + ["--group"]] for each in invariants),
             [disasters + ["--disasters", "24"], disasters + ["--disasters", "12", "--hosts"]],
             *([variant] for variant in groups)]
 

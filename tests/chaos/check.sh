@@ -7,7 +7,7 @@
 # CHAOS_SAMPLE: if set, the seed chooses one chaos run and one lifecycle run, of which one has a group. The soak test
 # and six disasters run beside them. Three short runs at /parallel/ follow: on a cluster, on a group, and through the Python driver
 # or grizzly-proxy, as the seed chooses. That last run may use /read-committed/ or / instead.
-# The test of the applications' invariants comes last, and has half as many faults then.
+# The test of the applications' invariants comes last, with four faults for each kind of transaction, one of them in a group.
 # GRIZZLY_SKIP_INTEGRATION: left out (exit 77, automake's "skipped"), for callers that run it themselves.
 if [ -n "${GRIZZLY_SKIP_INTEGRATION:-}" ]; then
 	echo "GRIZZLY_SKIP_INTEGRATION is set"

@@ -4,7 +4,6 @@ Each language has one process for the holders, which a fault may stop, and one f
 of JSON. A process gets tasks, each of which is one transaction, and reports "ok", "fail" or "info" (unknown) for each.
 A task with `holds` first reports "held" while it has its locks, and continues after the message `release`.
 """
-import collections
 import contextlib
 import itertools
 import json
@@ -15,33 +14,26 @@ import subprocess
 import sys
 import threading
 
-from idioms import READ_COMMITTED
 from support import npm, python_tools
 from support.cluster import ClusterError, MissedDeadline, Skip
-from support.documents import recommended_path
 from support.driver import url_of
 from support.local_proxy import LocalProxy
 
 PYTHON, NODE = "python", "node"
 RESPONSE_S = 40
 
-# `recipe` is the client whose URL the manual gives, or None for /read-committed/. Node's clients use the proxy.
-Client = collections.namedtuple("Client", "language module recipe")
-CLIENTS = {"grizzlydb": Client(PYTHON, "grizzlydb", "grizzlydb"),
-           "grizzlydb-read-committed": Client(PYTHON, "grizzlydb", None),
-           **{name: Client(PYTHON, name, name) for name in ("django", "sqlalchemy")},
-           "libsql": Client(NODE, "libsql", "proxy"),
-           "libsql-read-committed": Client(NODE, "libsql", None),
-           **{name: Client(NODE, name, name) for name in ("knex", "kysely", "drizzle", "prisma")}}
+# Node's clients use the proxy.
+LANGUAGES = {**dict.fromkeys(("grizzlydb", "django", "sqlalchemy"), PYTHON),
+             **dict.fromkeys(("libsql", "knex", "kysely", "drizzle", "prisma"), NODE)}
 
 
 def available(ctx, names):
     """Prints why it leaves a client out."""
     for name in names:
         try:
-            if CLIENTS[name].language == NODE:
+            if LANGUAGES[name] == NODE:
                 npm.provide_clients(ctx)
-            elif CLIENTS[name].module != "grizzlydb":
+            elif name != "grizzlydb":
                 python_tools.need_python(ctx)
             yield name
         except Skip as reason:
@@ -93,38 +85,35 @@ class Process:
 
 
 class Clients(contextlib.ExitStack):
-    """`checkout` has the manual, the Python driver and the script that Knex preloads."""
+    """`checkout` has the Python driver and the script that Knex preloads. In a group, the holders and their rivals use
+    different partitions. The URL of the default kind has no path, not even a slash."""
 
-    def __init__(self, c, names, checkout):
+    def __init__(self, clusters, names, path, checkout):
         super().__init__()
-        self.c, self.checkout = c, checkout
-        self.paths = {name: recommended_path(checkout, CLIENTS[name].recipe) if CLIENTS[name].recipe else READ_COMMITTED
-                      for name in names}
+        self.clusters, self.names, self.path, self.checkout = clusters, names, path, checkout
         self.holders, self.rivals = {}, {}  # the process of each client
 
     def start(self):
         for language, prepare in ((PYTHON, self.prepare_python), (NODE, self.prepare_node)):
-            names = [name for name in self.paths if CLIENTS[name].language == language]
+            names = [name for name in self.names if LANGUAGES[name] == language]
             if not names:
                 continue
-            words, url, options = prepare()
-            words.append(json.dumps({name: (CLIENTS[name].module, url + self.paths[name]) for name in names}))
-            for role, processes in (("holders", self.holders), ("rivals", self.rivals)):
-                process = Process(self.c.ctx, "%s-%s" % (language, role), words, **options)
+            words, urls, options = prepare(self.clusters[0])
+            for role, processes, url in ("holders", self.holders, urls[0]), ("rivals", self.rivals, urls[-1]):
+                clients = json.dumps(dict.fromkeys(names, url + self.path))
+                process = Process(self.clusters[0].ctx, "%s-%s" % (language, role), [*words, clients], **options)
                 self.callback(process.close)
                 processes.update(dict.fromkeys(names, process))
 
-    def prepare_python(self):
-        """Returns the command, the URL without a path, and the options of the process."""
-        ctx = self.c.ctx
-        path = python_tools.package_path(self.checkout, os.path.join(ctx.directory, "driver"))
-        words = [python_tools.find_python(ctx.source_dir) or sys.executable, "-B",
-                 os.path.join(ctx.source_dir, "tests/clients/invariants/serve.py")]
-        return words, url_of(self.c), {"env": python_tools.python_environment(self.c, PYTHONPATH=path)}
+    def prepare_python(self, c):
+        """Returns the command, the URLs without a path, and the options of the process."""
+        path = python_tools.package_path(self.checkout, os.path.join(c.ctx.directory, "driver"))
+        words = [python_tools.find_python(c.ctx.source_dir) or sys.executable, "-B",
+                 os.path.join(c.ctx.source_dir, "tests/clients/invariants/serve.py")]
+        return words, list(map(url_of, self.clusters)), {"env": python_tools.python_environment(c, PYTHONPATH=path)}
 
-    def prepare_node(self):
-        directory = self.c.ctx.directory
-        shutil.copy(os.path.join(self.checkout, "packaging/sqlite-preload.cjs"), directory)
-        proxy = self.enter_context(LocalProxy(self.c, "--path", "/"))
-        options = {"env": npm.client_environment(self.c), "cwd": os.path.join(directory, "clients")}
-        return ["node", "invariants/serve.mjs"], proxy.url, options
+    def prepare_node(self, c):
+        shutil.copy(os.path.join(self.checkout, "packaging/sqlite-preload.cjs"), c.ctx.directory)
+        urls = [self.enter_context(LocalProxy(each)).url for each in reversed(self.clusters)]
+        options = {"env": npm.client_environment(c), "cwd": os.path.join(c.ctx.directory, "clients")}
+        return ["node", "invariants/serve.mjs"], urls, options

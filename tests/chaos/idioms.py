@@ -6,6 +6,7 @@ it or adds it to a balance. So the final rows show which transactions were commi
 import collections
 
 READ_COMMITTED = "/read-committed/"
+SHOP = "shop"
 KEY_STEP = 2  # A trial also has the account and the post after its key.
 
 TABLES = """
@@ -22,6 +23,7 @@ TABLES = """
     CREATE INDEX post_topic ON post(topic);
     CREATE INDEX post_body ON post(body);
     CREATE TABLE note(id INTEGER PRIMARY KEY, topic INTEGER, mark INTEGER)"""
+PARTITIONING = ["ALTER TABLE account PARTITION BY (id)", "ALTER TABLE note PARTITION BY (topic)"]
 
 # The first column is the trial's key.
 FINAL_QUERIES = {"account": "SELECT id, balance FROM account",
@@ -186,6 +188,16 @@ class Read(Idiom):
                     yield "read %d has missed the acknowledged update %d" % (op.value, add.value)
 
 
+class Programs(Idiom):
+    """shop_trials.py draws and judges these transactions."""
+
+    def first_rows(self, key, dice):
+        return []
+
+    def check(self, ops, rows):
+        return []
+
+
 # A rival's lock can make the holder's replay fail, which would hide a single write that has passed the holder.
 IDIOMS = {"reload-beside-writes": Reload("deposit", ("add",), ("add",)),
           "reload-beside-locks": Reload("deposit", ("deposit", "deposit"), ("deposit", "add")),
@@ -194,4 +206,5 @@ IDIOMS = {"reload-beside-writes": Reload("deposit", ("add",), ("add",)),
           "queue-partial": Queue(is_partial=True),
           "queue-expression": Queue(is_partial=False),
           "read": Read(writes=False),
-          "read-after-write": Read(writes=True)}
+          "read-after-write": Read(writes=True),
+          SHOP: Programs(SHOP, (SHOP, SHOP), (SHOP, SHOP), (SHOP,))}

@@ -3,19 +3,20 @@ import concurrent.futures
 import itertools
 import time
 
-from idioms import IDIOMS
+from idioms import IDIOMS, SHOP
 
 
 class Transaction:
     """One task of a client's process. `actor` is 0 for the holder."""
 
-    def __init__(self, run, trial, actor, action, mark):
-        self.history, clients = run.history, run.clients
+    def __init__(self, run, trial, actor, action, mark, visit):
+        self.history, clients, self.mark, self.visit = run.history, run.clients, mark, visit
+        arguments = visit.arguments(mark) if visit else IDIOMS[trial.idiom].arguments(trial.key, mark)
         self.process = (clients.rivals if actor else clients.holders)[trial.client]
         self.number = self.history.invoke(actor, f=action, k=trial.key, v=mark, via=trial.client,
-                                          url=clients.paths[trial.client])
+                                          url=clients.path)
         self.id = self.process.start(client=trial.client, action=action, key=trial.key, mark=mark, holds=not actor,
-                                     **IDIOMS[trial.idiom].arguments(trial.key, mark))
+                                     **arguments)
         self.is_held, self.has_ended, self.times = False, False, {}
 
     def advance(self):
@@ -26,6 +27,8 @@ class Transaction:
             self.has_ended = True
             self.history.complete(self.number, message["event"], v=message.get("value"), err=message.get("error"),
                                   **self.times)
+            if self.visit:
+                self.visit.add(self.mark, message)
 
     def release(self):
         if self.is_held:
@@ -34,11 +37,14 @@ class Transaction:
 
 
 class Stage:
-    """`run` has the history, the clients and a pool of threads."""
+    """`run` has the history, the clients, the shops and a pool of threads."""
 
     def __init__(self, run, trials):
         self.run = run
-        self.holders = [Transaction(run, trial, 0, IDIOMS[trial.idiom].holder, mark=1) for trial in trials]
+        self.visits = {trial: run.shops.enter(trial, IDIOMS[SHOP].transaction_count)
+                       for trial in trials if trial.idiom == SHOP}
+        self.holders = [Transaction(run, trial, 0, IDIOMS[trial.idiom].holder, 1, self.visits.get(trial))
+                        for trial in trials]
         self.holder_pids = {holder.process.process.pid for holder in self.holders}
         for holder in self.holders:
             holder.advance()
@@ -50,7 +56,7 @@ class Stage:
 
     def run_rival(self, trial, actor, steps):
         for action, mark in steps:
-            Transaction(self.run, trial, actor, action, mark).advance()
+            Transaction(self.run, trial, actor, action, mark, self.visits.get(trial)).advance()
 
     def await_rivals(self, limit_s):
         """Most rivals should wait for their holder, so this only gives them the time to pass it wrongly."""
@@ -67,3 +73,5 @@ class Stage:
                 holder.advance()
         for rival in self.rivals:
             rival.result()
+        for visit in self.visits.values():
+            self.run.shops.leave(visit)

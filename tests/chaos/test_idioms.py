@@ -110,7 +110,7 @@ class Rounds(unittest.TestCase):
         rounds = trials.draw_rounds(seed, list(IDIOMS), clients, faults, 5000)
         self.assertEqual(len(faults) - faults.count(trials.NO_FAULT), 16)
         self.assertEqual(len({trial[1:] for this in rounds for trial in this.aimed}),
-                         len(IDIOMS) * len(clients) * len(trials.FAULTS))
+                         (len(IDIOMS) - 1) * len(clients) * len(trials.FAULTS))
         self.assertGreaterEqual(
             sum(IDIOMS[trial.idiom].transaction_count for this in rounds for trial in this.aimed + this.others), 5000)
 

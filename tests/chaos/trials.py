@@ -5,11 +5,12 @@ import random
 import re
 
 from findings import HARNESS_ERROR, VIOLATION
-from idioms import IDIOMS, KEY_STEP
+from idioms import IDIOMS, KEY_STEP, SHOP
 
 NO_FAULT = "none"
 FAULTS = (NO_FAULT, "kill", "switchover", "stall", "pause")
 IDIOMS_PER_CLIENT = 2  # in each round
+SQL_CLIENTS = "grizzlydb", "libsql"  # Only these can run the programs of a shop.
 OUTCOMES = {"ok": "acknowledged", "fail": "failed", "info": "unknown"}
 # A conflict or a fault explains these. Any other error means that a client's idiom does not work.
 EXPECTED_ERROR = re.compile("SQLITE_BUSY|database is locked|STREAM_EXPIRED|TransactionLost|TIMEOUT|NO_QUORUM|NO_MASTER|"
@@ -30,20 +31,28 @@ def draw_faults(dice, kinds, count):
     return faults
 
 
-def draw_rounds(seed, idioms, clients, faults, transaction_count):
-    """A fault is aimed at each client. The clients take the idioms in turn, so that each pair meets each fault."""
+def draw_rounds(seed, idioms, clients, faults, transaction_count, has_one_holder=False):
+    """A fault is aimed at each client. The clients take the idioms in turn, so that each pair meets each fault.
+
+    The write lock has only one holder, so `has_one_holder` aims at one trial. Half of the others use a shop."""
     dice, keys = random.Random("trials %d" % seed), itertools.count(KEY_STEP, KEY_STEP)
-    idioms, clients = dice.sample(idioms, len(idioms)), dice.sample(clients, len(clients))
+    clients = dice.sample(clients, len(clients))
+    idioms = dice.sample(idioms, len(idioms))
+    idioms_of = {client: [name for name in idioms if name != SHOP or client in SQL_CLIENTS] for client in clients}
+    pairs = [(own[(turn + i) % len(own)], client) for turn in range(len(idioms))
+             for i, (client, own) in enumerate(idioms_of.items()) if own]
+    sources = itertools.cycle(map(itertools.cycle, (pairs, [pair for pair in pairs if pair[0] == SHOP] or pairs)))
     turns = {fault: itertools.count(dice.randrange(len(idioms)), IDIOMS_PER_CLIENT) for fault in FAULTS}
     rounds, planned = [], 0
     for number, fault in enumerate(faults, 1):
         turn = next(turns[fault])
-        aimed = [Trial(next(keys), idioms[(turn + i) % len(idioms)], client, fault)
-                 for first, client in enumerate(clients) for i in range(first, first + IDIOMS_PER_CLIENT)]
+        due = {(own[(turn + i) % len(own)], client) for first, (client, own) in enumerate(idioms_of.items())
+               for i in range(first, first + IDIOMS_PER_CLIENT) if own}
+        aimed = [Trial(next(keys), *pair, fault) for pair in ([next(next(sources))] if has_one_holder else sorted(due))]
         planned += sum(IDIOMS[trial.idiom].transaction_count for trial in aimed)
         others = []
         while planned < transaction_count * number / len(faults):
-            others.append(Trial(next(keys), dice.choice(idioms), dice.choice(clients), fault))
+            others.append(Trial(next(keys), *next(next(sources)), fault))
             planned += IDIOMS[others[-1].idiom].transaction_count
         rounds.append(Round(number, fault, aimed, others))
     return rounds

@@ -100,7 +100,7 @@ class Judge:
     """The sessions share one connection, so their temporary objects have the session's name there."""
 
     def __init__(self):
-        self.db = sqlite3.connect(":memory:", isolation_level=None, cached_statements=1000)
+        self.db = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
         self.db.executescript("%s; CREATE TRIGGER audited AFTER UPDATE ON item WHEN has_trigger() BEGIN %s; END" % (
             ";".join(Shop().for_sqlite()), AUDIT))
         self.db.create_function("has_trigger", 0, lambda: self.shop.has_trigger)

@@ -21,7 +21,7 @@ ITEMS = 1, 2
 # of the query `seen_keys` has the keys of orders on which the statement's effect or result depends.
 Statement = collections.namedtuple("Statement", "role kind sql table item seen_keys", defaults=[None] * 3)
 
-COLUMNS = {"item": "id INTEGER PRIMARY KEY, price INTEGER CHECK (price >= 0), at BIGINT",
+COLUMNS = {"item": "id INTEGER PRIMARY KEY, price INTEGER, stock INTEGER CHECK (stock >= 0), at BIGINT",
            "orders": "id INTEGER PRIMARY KEY AUTOINCREMENT, mark INTEGER, at BIGINT",
            "line": "id INTEGER PRIMARY KEY, ref BIGINT, mark INTEGER",
            "history": "id INTEGER PRIMARY KEY, item INTEGER NOT NULL, mark INTEGER",
@@ -68,7 +68,7 @@ class Shop:
                   ] * self.has_trigger]
 
     def inserts(self, _contents=None):
-        return ["INSERT INTO item VALUES " + ", ".join("(%d, 0, 0)" % item for item in ITEMS),
+        return ["INSERT INTO item VALUES " + ", ".join("(%d, 0, 0, 0)" % item for item in ITEMS),
                 "INSERT INTO orders(mark) VALUES (0)", "INSERT INTO line(ref, mark) VALUES (0, 0)",
                 "INSERT INTO note(name, mark) VALUES ('first', 0)"]
 
@@ -172,7 +172,7 @@ class Grammar:
 
     def fail(self):
         """The program catches the error, if there is one."""
-        return [self.pick(self.update(self.item(), "price = price - 100"),
+        return [self.pick(self.update(self.item(), self.pick("stock = stock - 1", "stock = stock - 1", "stock = 1")),
                           self.insert("INSERT", "note", "name, mark", "VALUES ('shared', {})"))]
 
     def temporary_objects(self):

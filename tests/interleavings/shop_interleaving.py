@@ -22,14 +22,14 @@ def steps_of(session, number, statements):
     return [Step(session, transaction, statement) for statement in statements]
 
 
-def draw_session(rng, grammar, session, kind, is_plain):
+def draw_session(rng, grammar, session, kind, is_plain, shop):
     """A session with temporary objects may lose a request or its write lock before it uses them."""
     def transaction(*more):
         return grammar.transaction("BEGIN" if is_plain else rng.choice(BEGINS[kind]), *more)
 
     parts = [grammar.statements() if session != SESSIONS[0] and rng.random() < 0.3 else transaction()
              for _ in range(rng.choice((1, 1, 2)))]
-    if not is_plain and rng.random() < 0.1:
+    if not is_plain and not shop.is_partitioned and rng.random() < 0.1:
         create, use, _ = grammar.temporary_objects()
         mishap = rng.choice(([], [], [grammar.time_out()], [transaction(grammar.time_out())],
                              [transaction(grammar.order(), grammar.pause())]))
@@ -61,7 +61,7 @@ def draw(seed, kind, shops, is_plain=False):
         shop, steps = shops[0], large_commit(rng, grammar)
         paths = {"A": PATHS[PARALLEL], "B": PATHS[PARALLEL], "C": PATHS[kind]}
     else:
-        steps = shuffled(rng, [draw_session(rng, grammar, session, kind, is_plain) for session in sessions])
+        steps = shuffled(rng, [draw_session(rng, grammar, session, kind, is_plain, shop) for session in sessions])
     return Interleaving(shop, None, steps, [Step(READER, None, statement) for statement in STORED_ROWS], paths)
 
 

@@ -7,12 +7,26 @@ async function firstRow(db, sql, ...args) {
 }
 
 const BALANCE = "SELECT balance FROM account WHERE id = ?";
+const now = () => Number(process.hrtime.bigint()) / 1e9;
+
+// tests/chaos/shop_trials.py describes the reports.
+async function report(reports, send) {
+  const sent = now();
+  try {
+    const { rows = [], rowsAffected, lastInsertRowid } = (await send()) ?? {};
+    const key = lastInsertRowid === undefined ? null : Number(lastInsertRowid);
+    reports.push([rows.map((row) => Array.from(row)), rowsAffected, key, null, sent, now()]);
+  } catch (error) {
+    if (!error.code?.startsWith("SQLITE_CONSTRAINT")) throw error;
+    reports.push([null, null, null, error.message, sent, now()]);
+  }
+}
 
 export function connect(url, authToken) {
   const db = createClient({ url, authToken });
 
   async function transaction(steps) {
-    const tx = await db.transaction("write");
+    const tx = await db.transaction(url.endsWith("/read-committed/") ? "deferred" : "write");
     try {
       const result = await steps((...statement) => firstRow(tx, ...statement));
       await tx.commit();
@@ -23,6 +37,20 @@ export function connect(url, authToken) {
   }
 
   return {
+    async shop({ statements: [first, ...others], holdsAfter, reports }, hold) {
+      if (!others.length) return report(reports, () => db.execute(first));
+      const tx = await db.transaction(first === "BEGIN" ? "deferred" : "write");
+      try {
+        await report(reports, () => {}); // The client sends BEGIN with the next statement.
+        for (const sql of others) {
+          await report(reports, { COMMIT: () => tx.commit(), ROLLBACK: () => tx.rollback() }[sql] ?? (() => tx.execute(sql)));
+          if (reports.length === holdsAfter + 1) await hold();
+        }
+      } finally {
+        tx.close();
+      }
+    },
+
     add: ({ key, mark }) => firstRow(db, "UPDATE account SET balance = balance + ? WHERE id = ?", mark, key),
 
     deposit: ({ key, mark }, hold) => transaction(async (run) => {

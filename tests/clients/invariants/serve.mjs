@@ -14,22 +14,22 @@ async function run(client, task) {
   }
 
   try {
-    tell({ id: task.id, event: "ok", value: await client[task.action](task, hold) });
+    tell({ id: task.id, event: "ok", value: await client[task.action](task, hold), reports: task.reports });
   } catch (error) {
     const text = describe(error);
-    tell({ id: task.id, event: text.includes("may have been committed") ? "info" : "fail", error: text });
+    tell({ id: task.id, event: text.includes("may have been committed") ? "info" : "fail", error: text, reports: task.reports });
   }
 }
 
 const clients = {};
-for (const [name, [module, url]] of Object.entries(JSON.parse(process.argv[2]))) {
-  const { connect } = await import(`./${module}.mjs`);
+for (const [name, url] of Object.entries(JSON.parse(process.argv[2]))) {
+  const { connect } = await import(`./${name}.mjs`);
   clients[name] = await connect(url, process.env.GRIZZLY_TOKEN);
 }
 tell({ event: "ready" });
 for await (const line of createInterface({ input: process.stdin })) {
   const message = JSON.parse(line);
   if ("release" in message) releases.get(message.release)();
-  else run(clients[message.client], message);
+  else run(clients[message.client], { ...message, reports: [] });
 }
 process.exit();

@@ -32,24 +32,24 @@ def run(client, task):
             releases[task.id].wait()
 
     try:
-        tell(id=task.id, event="ok", value=getattr(client, task.action)(task, hold))
+        tell(id=task.id, event="ok", value=getattr(client, task.action)(task, hold), reports=task.reports)
     except Exception as error:
         # Like an application, it looks only at the driver's exception that the framework has wrapped.
         is_unknown = any(isinstance(e, grizzlydb.OutcomeUnknown) for e in (error, error.__cause__))
         text = "; ".join("%s %s: %s" % (type(e).__name__, getattr(e, "error_code", ""), e) for e in causes(error))
-        tell(id=task.id, event="info" if is_unknown else "fail", error=text)
+        tell(id=task.id, event="info" if is_unknown else "fail", error=text, reports=task.reports)
 
 
 def main():
-    clients = {name: importlib.import_module("with_" + module).Client(url)
-               for name, (module, url) in json.loads(sys.argv[1]).items()}
+    clients = {name: importlib.import_module("with_" + name).Client(url)
+               for name, url in json.loads(sys.argv[1]).items()}
     pool = concurrent.futures.ThreadPoolExecutor(THREADS)
     tell(event="ready")
     for message in map(json.loads, sys.stdin):
         if "release" in message:
             releases[message["release"]].set()
             continue
-        task = types.SimpleNamespace(**message)
+        task = types.SimpleNamespace(**message, reports=[])
         if task.holds:
             releases[task.id] = threading.Event()
         pool.submit(run, clients[task.client], task)

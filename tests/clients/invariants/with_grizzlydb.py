@@ -1,6 +1,7 @@
 """The idioms in plain SQL, with the Python driver."""
 import contextlib
 import threading
+import time
 
 import grizzlydb
 
@@ -9,11 +10,31 @@ class Client:
     def __init__(self, url):
         self.url, self.local = url, threading.local()
 
-    def run(self, sql, *parameters):
-        """Returns the first row."""
+    def connection(self):
         if not hasattr(self.local, "db"):
             self.local.db = grizzlydb.connect(self.url, isolation_level=None)
-        return self.local.db.execute(sql, parameters).fetchone()
+        return self.local.db
+
+    def run(self, sql, *parameters):
+        """Returns the first row."""
+        return self.connection().execute(sql, parameters).fetchone()
+
+    def shop(self, task, hold):
+        """tests/chaos/shop_trials.py describes the reports."""
+        db = self.connection()
+        try:
+            for at, sql in enumerate(task.statements):
+                sent = time.monotonic()
+                try:
+                    cursor = db.execute(sql)
+                    report = cursor.fetchall(), cursor.rowcount, cursor.lastrowid, None
+                except grizzlydb.IntegrityError as error:
+                    report = None, None, None, str(error)
+                task.reports.append([*report, sent, time.monotonic()])
+                if at == task.holdsAfter:
+                    hold()
+        finally:
+            db.rollback()
 
     @contextlib.contextmanager
     def transaction(self):
