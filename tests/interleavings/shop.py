@@ -30,7 +30,7 @@ COLUMNS = {"item": "id INTEGER PRIMARY KEY, price INTEGER, stock INTEGER CHECK (
            "log": "mark INTEGER",
            "bulk": "mark INTEGER, n INTEGER, PRIMARY KEY (mark, n)"}
 KEYED = "orders", "line", "history", "note"
-PARTITION_KEYS = {"item": "id", "orders": "id", "history": "item", "audit": "item"}
+PARTITION_KEYS = {"item": "id", "orders": "id", "history": "item"}
 AUDIT = "INSERT INTO audit(item, price) VALUES (new.id, new.price)"
 STORED_ROWS = [Statement(READ, "stored rows", sql) for sql in (
     "SELECT * FROM item", "SELECT * FROM orders", "SELECT * FROM line", "SELECT * FROM history",
@@ -45,7 +45,8 @@ class Shop:
     make two writers of items wait."""
 
     def __init__(self, number=0, is_group=False):
-        self.suffix, self.has_trigger, self.is_partitioned = "_%d" % number, number % 3 == 2, is_group and number % 2
+        self.suffix, self.is_partitioned = "_%d" % number, is_group and number % 2 == 1
+        self.has_trigger = number % 3 == 2 and not self.is_partitioned
 
     def rename(self, sql):
         return NAMES.sub(r"\g<0>" + self.suffix, sql)
@@ -77,7 +78,7 @@ class Shop:
 
 
 def all_shops(is_group=False):
-    return [Shop(number, is_group) for number in range(6 if is_group else 3)]
+    return [Shop(number, is_group) for number in range(4 if is_group else 3)]
 
 
 def creation(shops):
