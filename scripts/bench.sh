@@ -15,7 +15,7 @@ print_help() {
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
 	                        [--beside REVISION] [--rounds N] [--workload NAME]… [--parallel-only] [--transactions N]
-	                        [--case NAME]… [--match TEXT] [--key-locks]
+	                        [--case NAME]… [--match TEXT]
 
 	Prints a table: what was measured, the baseline measured in the same run, the ratio of both, p50 and p99.
 
@@ -45,8 +45,8 @@ print_help() {
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary, order-entry or keys; may be repeated
 	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries, long-writes:
 	                   measure only the lines whose title contains TEXT
-	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs"
-	  --key-locks      group-rates: also measure a group without query.group_claims
+	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs";
+	                   "targets" selects the workloads that have a target
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
@@ -120,7 +120,7 @@ while [ $# -gt 0 ]; do
 		arguments+=("$1")
 		shift
 		;;
-	--quick | --keep | --parallel-only | --key-locks)
+	--quick | --keep | --parallel-only)
 		arguments+=("$1")
 		shift
 		;;

@@ -856,7 +856,6 @@ def main():
     parser.add_argument("--match", default="",
                         help="cost, transactions, group-*, streams, driver-failover, long-writes: "
                         "only the titles with this text")
-    parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
     if {"streams", "scans", "index", "idle", "archived"} & set(args.only or ()) and not args.beside:

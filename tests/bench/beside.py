@@ -32,7 +32,7 @@ STREAMS = {"SELECT": ("/", [[SELECT]]),  # the URL, and the statements of each r
            "UPDATE": ("/", [[UPDATE]]),
            "transaction in one request": ("/", [sum(TRANSACTION, [])]),
            "BEGIN IMMEDIATE": ("/", [["BEGIN IMMEDIATE", SELECT], *TRANSACTION[1:]]),
-           **{"transaction at " + url: (url, TRANSACTION) for url in ("/", "/concurrent/", "/parallel/")}}
+           **{"transaction at " + url: (url, TRANSACTION) for url in ("/", "/parallel/")}}
 INDEXES = {"ascending numbers": "(n)", "random texts": "(name)",
            "partial, NOCASE": "(name COLLATE NOCASE) WHERE n > 9"}
 OURS, OTHER = "this build", "other build"

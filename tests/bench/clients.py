@@ -117,10 +117,10 @@ class Clients:
 
     def beside_postgres(self):
         title = "SELECT, UPDATE, INSERT, COMMIT, %d clients" % CLIENTS
-        candidates = {"concurrent": lambda: self.transactions("/concurrent/v2/pipeline"),
-                      "concurrent, text keys": lambda: self.transactions("/concurrent/v2/pipeline", table="named"),
-                      "write turn": lambda: self.transactions("/v2/pipeline"),
-                      "write turn, generated keys": lambda: self.transactions("/v2/pipeline", generated_keys=True)}
+        candidates = {"parallel": lambda: self.transactions("/parallel/v2/pipeline"),
+                      "parallel, text keys": lambda: self.transactions("/parallel/v2/pipeline", table="named"),
+                      "write lock": lambda: self.transactions("/v2/pipeline"),
+                      "write lock, generated keys": lambda: self.transactions("/v2/pipeline", generated_keys=True)}
         if not postgres.is_installed():
             self.compare(title, "", None, candidates)
             print("    --postgres installs PostgreSQL and compares with it")

@@ -46,8 +46,8 @@ def time_page_ms(db):
 def open_clients(listed):
     urls = [url_of(host) for host in listed]
     with LocalProxy(listed[0], urls=urls) as proxy, \
-            contextlib.closing(connect(listed[0], ",".join(urls))) as direct, \
-            contextlib.closing(grizzlydb.connect(proxy.url, proxy.token)) as proxied:
+            contextlib.closing(connect(listed[0], ",".join(url + "/parallel/" for url in urls))) as direct, \
+            contextlib.closing(grizzlydb.connect(proxy.url + "/parallel/", proxy.token)) as proxied:
         yield {"grizzlydb": direct, "proxy": proxied}
 
 

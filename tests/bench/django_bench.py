@@ -65,7 +65,7 @@ class Shop:
 
     def setting(self, port: int) -> dict[str, Any]:
         if isinstance(self.db, Grizzly):
-            return {"ENGINE": "grizzlydb.django", "NAME": "grizzly", "HOST": "http://127.0.0.1:%d" % port,
+            return {"ENGINE": "grizzlydb.django", "NAME": "grizzly", "HOST": "http://127.0.0.1:%d/parallel/" % port,
                     "PASSWORD": self.db.clusters[0].token()}
         return {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "HOST": "127.0.0.1", "PORT": port,
                 "USER": "bench"}

@@ -43,6 +43,7 @@ class PythonLoad(DriverLoad):
     wrong = {}
 
     def __init__(self, c, url, row_use):
+        url = ",".join(host + "/parallel/" for host in url.split(","))
         super().__init__(c, url, threads=0, generates_keys=row_use == "generated keys")
         self.shares_row = row_use == "one row"
         self.programs = [(SharingProgram if self.shares_row else Program)(self, number) for number in range(WORKERS)]

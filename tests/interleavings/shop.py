@@ -45,7 +45,7 @@ class Shop:
     make two writers of items wait."""
 
     def __init__(self, number=0, is_group=False):
-        self.suffix, self.is_partitioned = "_%d" % number, is_group and number % 2 == 1
+        self.suffix, self.is_in_group, self.is_partitioned = "_%d" % number, is_group, is_group and number % 2 == 1
         self.has_trigger = number % 3 == 2 and not self.is_partitioned
 
     def rename(self, sql):

@@ -23,17 +23,21 @@ def steps_of(session, number, statements):
 
 
 def draw_session(rng, grammar, session, kind, is_plain, shop):
-    """A session with temporary objects may lose a request or its write lock before it uses them."""
+    """A session with temporary objects may lose a request or its write lock before it uses them. A group keeps those
+    only within a transaction."""
     def transaction(*more):
         return grammar.transaction("BEGIN" if is_plain else rng.choice(BEGINS[kind]), *more)
 
     parts = [grammar.statements() if session != SESSIONS[0] and rng.random() < 0.3 else transaction()
              for _ in range(rng.choice((1, 1, 2)))]
     if not is_plain and not shop.is_partitioned and rng.random() < 0.1:
-        create, use, _ = grammar.temporary_objects()
+        create, use, drop = grammar.temporary_objects()
         mishap = rng.choice(([], [], [grammar.time_out()], [transaction(grammar.time_out())],
                              [transaction(grammar.order(), grammar.pause())]))
-        parts = [create, *mishap, *parts, rng.choice((use, transaction(use)))]
+        if shop.is_in_group or rng.random() < 0.2:
+            parts.insert(0, transaction(create, use, drop))
+        else:
+            parts = [create, *mishap, *parts, rng.choice((use, transaction(use)))]
     return [step for number, part in enumerate(parts) for step in steps_of(session, number, part)]
 
 

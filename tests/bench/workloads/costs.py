@@ -12,7 +12,7 @@ from bench_cluster import BenchError, memory_kib
 from workloads.databases import Grizzly
 from workloads.report import Recorder, heading, line, median, ratio
 from workloads.rounds import Figures
-from workloads.sessions import PLAIN, Mode
+from workloads.sessions import PARALLEL, Mode
 
 BATCH, ABANDONED, POSTS = 5000, 10000, 100000
 EVENTS = ("event", "tenant INT, id INT, body TEXT, PRIMARY KEY(tenant, id)", "PARTITION BY (tenant)")
@@ -72,7 +72,7 @@ class Costs:
             line(title, str(fetched), median(ours, "cpu_ms"), median(one, "cpu_ms"), ratio(ours, one, "cpu_ms"))
 
     def abandoned(self, port: int) -> None:
-        heading("%d abandoned transactions" % ABANDONED, "masters' MB")
+        heading("%d abandoned parallel transactions" % ABANDONED, "masters' MB")
         self.abandon(port, "cluster, after a read", 1, "SELECT * FROM event WHERE tenant = ? AND id = ? AND body = ?")
         self.abandon(port, "cluster, after a write", 1, INSERT)
         self.abandon(port, "group, after a write", 2, INSERT)
@@ -82,11 +82,11 @@ class Costs:
         with contextlib.ExitStack() as stack:
             db = Grizzly(stack, self.bench, port, partitions, stream_idle_ms=600000)
             db.create(*EVENTS)
-            session = stack.enter_context(contextlib.closing(db.session(TENANT, PLAIN)))
+            session = stack.enter_context(contextlib.closing(db.session(TENANT, PARALLEL)))
             before = {pid: memory_kib(pid)[0] for pid in (cluster.master()["pid"] for cluster in db.clusters)}
             for tenant in range(ABANDONED):
                 session.baton = "null"
-                session.add("BEGIN CONCURRENT")
+                session.add("BEGIN")
                 session.execute(sql, tenant, 0, BODY)
             growth_mb = sum(memory_kib(pid)[0] - kib for pid, kib in before.items()) / 1024
         self.recorder.results["abandoned MB, " + title] = growth_mb

@@ -125,7 +125,7 @@ class Grizzly(Database):
         return QuerySession(self.clusters[0].client())
 
     def sqlalchemy_url(self, port: int) -> str:
-        return "grizzly://:%s@127.0.0.1:%d" % (self.clusters[0].token(), port)
+        return "grizzly://:%s@127.0.0.1:%d/parallel/" % (self.clusters[0].token(), port)
 
     def claim_counters(self) -> dict[str, float]:
         return dict(self.counters(CLAIM_COUNTER))

@@ -21,7 +21,7 @@ from workloads.keyed_commits import KeyedCommits
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, heading, line, median, ratio
 from workloads.rounds import Case, Figures, Round
-from workloads.sessions import CONCURRENT, PARALLEL, PLAIN, HranaSession
+from workloads.sessions import PARALLEL, PLAIN, HranaSession
 
 MIGRATIONS = (200, 400, 800)
 IDLE_S = 1.5
@@ -41,7 +41,7 @@ class GroupCost:
         bench.results["group-cost"] = self.recorder.results
         with contextlib.ExitStack() as stack:
             self.cluster = Grizzly(stack, bench, self.args.http_port)
-            self.group = Grizzly(stack, bench, self.args.http_port + 10, 2, group_claims=True)
+            self.group = Grizzly(stack, bench, self.args.http_port + 10, 2)
             self.stack = stack.pop_all()
 
     def run(self) -> None:
@@ -113,10 +113,9 @@ class GroupCost:
     def order_entry(self) -> None:
         workloads = {db: OrderEntry(db) for db in (self.group, self.cluster)}
         numbers, seconds = itertools.count(), 1.0 if self.args.quick else 2.0
-        for mode in CONCURRENT, PARALLEL:
-            if self.args.match in (title := "order entry, " + mode.name):
-                self.compare(title, lambda db: Round(Case(workloads[db], mode), numbers, seconds,
-                                                     self.args.transactions).run())
+        if self.args.match in (title := "order entry, " + PARALLEL.name):
+            self.compare(title, lambda db: Round(Case(workloads[db], PARALLEL), numbers, seconds,
+                                                 self.args.transactions).run())
         for workload in workloads.values():
             if broken := workload.broken_conditions():
                 raise BenchError("order entry: these conditions are broken: " + "; ".join(broken))

@@ -1,8 +1,7 @@
-"""The transactions of a group of two with query.group_claims, against one cluster: bench.py --only group-rates.
+"""The parallel transactions of a group of two, against one cluster: bench.py --only group-rates.
 
 Each workload also runs with a long round trip, because busy processors hide the cost of waiting. No client retries.
-With --beside, a cluster and groups with and without that setting are instead compared with those of the other build,
-which must have that setting.
+With --beside, a cluster and a group are instead compared with those of the other build.
 """
 from __future__ import annotations
 
@@ -22,11 +21,10 @@ from workloads.logins import Logins
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, heading, line, median, per_transaction, ratio, total
 from workloads.rounds import CLIENTS, Case, Figures, Round, Workload
-from workloads.sessions import PARALLEL, READ_COMMITTED
+from workloads.sessions import PARALLEL
 from workloads.transfers import Transfers
 
-CLUSTER, GROUP, KEY_LOCKS = "cluster", "group", "key locks"
-OTHER_CLUSTER, OTHER_GROUP, OTHER_KEY_LOCKS = "other cluster", "other group", "other key locks"
+CLUSTER, GROUP, OTHER_CLUSTER, OTHER_GROUP = "cluster", "group", "other cluster", "other group"
 ROUND_S = {1: 1.2, 10: 2.0}  # by the round trip in ms
 QUICK_ROUND_S, NUMBERS_PER_ROUND = 0.3, 10 ** 7
 
@@ -50,7 +48,7 @@ class Row(NamedTuple):
 
 
 ROWS = {"checkout": Row(Checkout), "order entry": Row(OrderEntry, length=3),
-        "posts": Row(Forum, partial(posting, mode=READ_COMMITTED)), "producers": Row(JobQueue, producers),
+        "posts": Row(Forum, partial(posting, mode=PARALLEL)), "producers": Row(JobQueue, producers),
         "two partitions": Row(Transfers)}
 COSTLY_ROWS = {"the other URL": Row(Checkout, at_other_partition), "a read without a key": Row(Logins),
                "generated ids": Row(Invoices)}
@@ -77,15 +75,11 @@ class GroupRates:
         if self.args.beside:
             start(CLUSTER, 1, OTHER_CLUSTER)
             start(OTHER_CLUSTER, 1, build_dir=self.args.beside)
-            start(GROUP, 2, OTHER_GROUP, group_claims=True)
-            start(OTHER_GROUP, 2, build_dir=self.args.beside, group_claims=True)
-            start(KEY_LOCKS, 2, OTHER_KEY_LOCKS)
-            start(OTHER_KEY_LOCKS, 2, build_dir=self.args.beside)
+            start(GROUP, 2, OTHER_GROUP)
+            start(OTHER_GROUP, 2, build_dir=self.args.beside, group_claims=True)  # which 0.8.0 needs
             return
-        start(GROUP, 2, CLUSTER, group_claims=True)
+        start(GROUP, 2, CLUSTER)
         start(CLUSTER, 1)
-        if self.args.key_locks:
-            start(KEY_LOCKS, 2, CLUSTER)
 
     def run(self) -> None:
         rows = ROWS if self.args.beside else ROWS | COSTLY_ROWS

@@ -21,7 +21,7 @@ from workloads.one_row import compare_one_row
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, Runs, line, print_comparison, ratio
 from workloads.rounds import CLIENTS, Case, Figures, Round
-from workloads.sessions import COMMITTED, CONCURRENT, PARALLEL, PLAIN
+from workloads.sessions import COMMITTED, PARALLEL, PLAIN
 from workloads.whole_rows import WholeRows
 
 POSTGRES, CLUSTER, GROUP = "PostgreSQL", "cluster, /parallel/", "group, /parallel/"
@@ -52,7 +52,7 @@ class Workloads:
 
     @cached_property
     def group(self) -> Grizzly:
-        return Grizzly(self.stack, self.bench, self.port + 10, 2, group_claims=True)
+        return Grizzly(self.stack, self.bench, self.port + 10, 2)
 
     @cached_property
     def current_databases(self) -> dict[str, Database]:
@@ -75,7 +75,7 @@ class Workloads:
         def measure(name: str) -> Figures:
             one = Round(cases[name], self.numbers, seconds, self.args.transactions)
             figures = one.run()
-            if one.failures and cases[name].mode != CONCURRENT:
+            if one.failures:
                 first_errors.setdefault(name, one.first_error)
             return figures
 
@@ -99,21 +99,17 @@ class Workloads:
             return
         cases[GROUP] = Case(OrderEntry(self.group), PARALLEL)
         undeclared = PARALLEL._replace(name="/parallel/, no READONLY", declares_read_only=False)
-        others = {"cluster, " + mode.name: cases[CLUSTER]._replace(mode=mode)
-                  for mode in (undeclared, CONCURRENT, PLAIN)}
+        others = {"cluster, " + mode.name: cases[CLUSTER]._replace(mode=mode) for mode in (undeclared, PLAIN)}
         self.compare("order entry", cases | others, seconds=ORDER_ENTRY_ROUND_S)
         self.compare("order entry, batched", {name: case._replace(is_batched=True) for name, case in cases.items()},
                      seconds=ORDER_ENTRY_ROUND_S)
 
     def checkout(self) -> None:
         cases = {name: Case(self.checkout_in(db), PARALLEL) for name, db in self.databases.items()}
-        with contextlib.ExitStack() as stack:
-            if not self.args.parallel_only:
-                reserving = Grizzly(stack, self.bench, self.port + 30, reserve_rowids=True)
-                cases[GROUP] = Case(Checkout(self.group), PARALLEL)
-                cases["cluster, /concurrent/, reserve_rowids"] = Case(Checkout(reserving), CONCURRENT)
-                cases["cluster, " + PLAIN.name] = cases[CLUSTER]._replace(mode=PLAIN)
-            self.compare("checkout", cases)
+        if not self.args.parallel_only:
+            cases[GROUP] = Case(Checkout(self.group), PARALLEL)
+            cases["cluster, " + PLAIN.name] = cases[CLUSTER]._replace(mode=PLAIN)
+        self.compare("checkout", cases)
 
     def single_writes(self) -> None:
         self.compare("checkout beside single writes", {

@@ -1,4 +1,4 @@
-"""The same transactions at each of the URL's paths, and on PostgreSQL: bench.py --only transactions.
+"""The same transactions of each kind, and on PostgreSQL: bench.py --only transactions.
 
 Each client sends a plain BEGIN with its first statement, as libSQL's drivers do. No client retries.
 """
@@ -18,17 +18,22 @@ from workloads.databases import Database, Grizzly, PostgreSQL
 from workloads.forum import Forum, posting
 from workloads.hot_rows import HotRows
 from workloads.order_entry import OrderEntry
+from workloads.read_then_write import OneRow, SlowPages, TwoRows
 from workloads.report import Recorder, Runs, heading, line, median, print_comparison, ratio, total
 from workloads.rounds import CLIENTS, Case, Figures, Round, Workload
-from workloads.sessions import COMMITTED, CONCURRENT, PARALLEL, Mode
+from workloads.sessions import COMMITTED, DEFAULT, PARALLEL, Mode
 from workloads.slow_jobs import JOBS, RECIPES, run_queues
 from workloads.stored_report import StoredReport
 from workloads.tpc_b import TpcB
 
-POSTGRES, SLOW_JOBS, OTHER_BUILD = "PostgreSQL", "slow jobs", "other build, "
-PATHS = Mode("/", "/"), CONCURRENT, PARALLEL, COMMITTED
+POSTGRES, SLOW_JOBS, TARGETS, OTHER_BUILD = "PostgreSQL", "slow jobs", "targets", "other build, "
+PATHS = DEFAULT, PARALLEL, COMMITTED
 LOCKING = PARALLEL._replace(sends_locks=True)
 QUICK_S, JOB_S = 0.3, 6.0
+# The targets: the most transactions that may fail at /, and the least rate of each kind as a share of PostgreSQL's.
+FAILURES_MAX = {"one row": 0.02, "order entry": 0.02}
+RATES_MIN = {("checkout", DEFAULT): 0.1, ("checkout", PARALLEL): 0.9, ("order entry", PARALLEL): 0.9,
+             ("TPC-B", PARALLEL): 0.8, ("posts beside slow pages", PARALLEL): 0.85}
 
 
 class Row(NamedTuple):
@@ -36,6 +41,7 @@ class Row(NamedTuple):
     case: Callable[[Any, Mode], Case] = Case
     modes: tuple[Mode, ...] = PATHS
     round_s: float = 1.0
+    least_count: int = 0  # of a round's transactions, so that a slow kind shows a small share of failures
 
 
 def batched(workload: Workload, mode: Mode) -> Case:
@@ -57,10 +63,16 @@ def consuming(consumers: Consumers, mode: Mode) -> Case:
 def rows(transactions: int) -> dict[str, Row]:
     return {"checkout": Row(Checkout), "checkout in one request": Row(Checkout, in_one_request),
             "TPC-B": Row(TpcB), "TPC-B in one request": Row(TpcB, batched),
-            "order entry": Row(OrderEntry, round_s=1.5), "order entry, batched": Row(OrderEntry, batched, round_s=1.5),
+            "order entry": Row(OrderEntry, round_s=1.5, least_count=250),
+            "order entry, batched": Row(OrderEntry, batched, round_s=1.5),
+            "one row": Row(OneRow), "transfers": Row(TwoRows), "slow pages": Row(SlowPages),
             "hot rows": Row(HotRows, round_s=2.0), "posts beside slow pages": Row(Forum, posting),
             "updates beside a report": Row(StoredReport, beside_report),
             "consumers": Row(partial(Consumers, transactions=transactions), consuming, (LOCKING, COMMITTED))}
+
+
+def failed_share(rounds: list[Figures]) -> float:
+    return total(rounds, "errors") / (total(rounds, "errors") + total(rounds, "transactions"))
 
 
 def summary_cell(runs: Runs, name: str) -> str:
@@ -68,8 +80,8 @@ def summary_cell(runs: Runs, name: str) -> str:
         return "-"
     own = runs[name]
     rate = ratio(own, runs[POSTGRES], "rate") if POSTGRES in runs else median(own, "rate", "%.0f")
-    failed = total(own, "errors") / (total(own, "errors") + total(own, "transactions"))
-    return rate + ("; %.0f%% fail" % (100 * failed) if failed >= 0.005 else "")
+    failed = failed_share(own)
+    return rate + ("; %.1f%% fail" % (100 * failed) if failed >= 0.0005 else "")
 
 
 def print_summary(runs_by_title: Mapping[str, Runs]) -> None:
@@ -79,6 +91,19 @@ def print_summary(runs_by_title: Mapping[str, Runs]) -> None:
         line(title, median(runs[POSTGRES], "rate", "%.0f") if POSTGRES in runs else "-",
              *(summary_cell(runs, name) for name in names), ratio(runs[PARALLEL.name], runs.get(POSTGRES), "cpu_ms"),
              width=17)
+
+
+def print_targets(runs_by_title: Mapping[str, Runs]) -> None:
+    heading("targets", "measured", "target", "met")
+    for title, limit in FAILURES_MAX.items():
+        if runs := runs_by_title.get(title):
+            failed = failed_share(runs[DEFAULT.name])
+            line("failures at /: " + title, "%.1f%%" % (100 * failed), "below %.0f%%" % (100 * limit),
+                 "yes" if failed < limit else "NO")
+    for (title, mode), limit in RATES_MIN.items():
+        if (runs := runs_by_title.get(title)) and POSTGRES in runs:
+            rate = ratio(runs[mode.name], runs[POSTGRES], "rate")
+            line("rate at %s: %s" % (mode.name, title), rate, "%.2f" % limit, "yes" if float(rate) >= limit else "NO")
 
 
 class Paths:
@@ -95,22 +120,24 @@ class Paths:
 
     def run(self) -> None:
         args, all_rows = self.args, rows(self.args.transactions)
-        titles = [*all_rows, SLOW_JOBS]
-        if not (wanted := [title for title in titles if args.match in title]):
-            raise BenchError("--match selects none of: " + ", ".join(titles))
+        titles, targets = [*all_rows, SLOW_JOBS], [*FAILURES_MAX, *(title for title, _ in RATES_MIN)]
+        if not (wanted := targets if args.match == TARGETS else [title for title in titles if args.match in title]):
+            raise BenchError("--match selects none of: " + ", ".join([*titles, TARGETS]))
         with contextlib.ExitStack() as stack:
             self.cluster = Grizzly(stack, self.bench, args.http_port)
             self.postgres = PostgreSQL(stack, args.http_port + 40) if args.postgres else None
             self.other_build = args.beside and Grizzly(stack, self.bench, args.http_port + 50, build_dir=args.beside)
-            print_summary({title: self.compare_rates(title, row) for title, row in all_rows.items() if title in wanted})
+            runs = {title: self.compare_rates(title, row) for title, row in all_rows.items() if title in wanted}
             if SLOW_JOBS in wanted:
                 self.compare_slow_jobs()
+        print_summary(runs)
+        print_targets(runs)
 
     def targets(self, *modes: Mode) -> dict[str, tuple[Database, Mode]]:
         targets: dict[str, tuple[Database, Mode]] = {POSTGRES: (self.postgres, COMMITTED)} if self.postgres else {}
         for mode in modes:
             targets[mode.name] = self.cluster, mode
-            if self.other_build and mode.path in (PARALLEL.path, COMMITTED.path):
+            if self.other_build:
                 targets[OTHER_BUILD + mode.name] = self.other_build, mode
         return targets
 
@@ -120,7 +147,8 @@ class Paths:
         failures = {name: collections.Counter[str]() for name in cases}
 
         def measure(name: str) -> Figures:
-            one = Round(cases[name], self.numbers, QUICK_S if self.args.quick else row.round_s, self.args.transactions)
+            seconds, count = (QUICK_S, 0) if self.args.quick else (row.round_s, row.least_count)
+            one = Round(cases[name], self.numbers, seconds, max(count, self.args.transactions))
             figures = one.run()
             failures[name] += one.failures
             return figures

@@ -35,14 +35,12 @@ class Mode(NamedTuple):
     begin: str = "BEGIN"
     declares_read_only: bool = True
     sends_locks: bool = False  # PostgreSQL receives FOR UPDATE in any mode
-    begins_late: bool = False  # with the first write or lock, as grizzlydb does at READ COMMITTED
     sends_keys: bool = False  # each request has an idempotency key, which suits only standalone writes
 
 
-PARALLEL, CONCURRENT = Mode("/parallel/", "/parallel/"), Mode("/concurrent/", "/concurrent/")
+DEFAULT, PARALLEL = Mode("/", "/"), Mode("/parallel/", "/parallel/")
 PLAIN = Mode("plain URL, IMMEDIATE", "/", "BEGIN IMMEDIATE")
 COMMITTED = Mode("/read-committed/", "/read-committed/", sends_locks=True)
-READ_COMMITTED = Mode("READ COMMITTED", "/parallel/", sends_locks=True, begins_late=True)
 
 
 class Conflict(BenchError):
@@ -179,19 +177,9 @@ class HranaSession(Session):
         self.client, self.baton = client, "null"  # as JSON
         self.sock = client.sock = connect(client.address[1])
         self.head = http_head(mode.path + "v2/pipeline", client)
-        self.is_begin_due = False
 
     def add(self, sql: str, *args: int | str) -> Rows:
-        plain, lock, _ = sql.partition(" FOR UPDATE")
-        if self.mode.begins_late and sql == "BEGIN":
-            self.is_begin_due = True
-            return []
-        if self.is_begin_due and (lock or not sql.startswith("SELECT")):
-            self.is_begin_due = False
-            if sql == "COMMIT":
-                return []
-            super().add("BEGIN")
-        return super().add(sql if self.mode.sends_locks else plain, *args)
+        return super().add(sql if self.mode.sends_locks else sql.partition(" FOR UPDATE")[0], *args)
 
     def pipeline(self, requests: list[str]) -> bytes:
         body = f'{{"baton":{self.baton},"requests":[{",".join(requests)}]}}'
