@@ -188,9 +188,10 @@ class Judge:
         if call.result.error:
             return None
         if statement.seen_keys and kind != READ_COMMITTED and not self.shop.is_partitioned:
-            own = [c.result.key for c in earlier if c.statement.table == "orders" and not c.result.error]
+            table = re.search(r"FROM (\w+)", statement.seen_keys)[1]
+            own = [c.result.key for c in earlier if c.statement.table == table and not c.result.error]
             if own and any(key > own[0] and key not in own for key, *_ in self.db.execute(statement.seen_keys)):
-                return "a transaction sees a later key", "no order of others above %d" % own[0]
+                return "a transaction sees a later key", "no key of others above %d" % own[0]
         if statement.table == "history" and place.has_effect and any(
                 c.statement.kind == "UPDATE" and c.statement.item == statement.item for c in effective_writes(earlier)):
             last = max((key for other in done if statement.item in other.items

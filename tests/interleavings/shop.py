@@ -18,7 +18,7 @@ LAST_KEY = "last_insert_rowid()"
 ITEMS = 1, 2
 
 # An INSERT generates a key in `table`. `item` is the row that it updates, or whose history it extends. The first column
-# of the query `seen_keys` has the keys of orders on which the statement's effect or result depends.
+# of the query `seen_keys` has the keys, of its first table, on which the statement's effect or result depends.
 Statement = collections.namedtuple("Statement", "role kind sql table item seen_keys", defaults=[None] * 3)
 
 COLUMNS = {"item": "id INTEGER PRIMARY KEY, price INTEGER, stock INTEGER CHECK (stock >= 0), at BIGINT",
@@ -102,7 +102,7 @@ class Grammar:
 
     def __init__(self, rng):
         self.rng, self.marks = rng, itertools.count(101)
-        forms = {self.order: 3, self.order_with_line: 6, self.poll: 3, self.reprice: 6, self.stamp: 3, self.add: 2,
+        forms = {self.order: 3, self.order_with_line: 6, self.poll: 5, self.reprice: 6, self.stamp: 3, self.add: 2,
                  self.read_item: 3, self.note: 2, self.fail: 2}
         self.new_share = self.pick(0, 0, 1)
         self.forms = rng.choices(list(forms), forms.values(), k=rng.randint(2, 4))
@@ -139,9 +139,11 @@ class Grammar:
         return [*first, self.insert("max(id)", "line", "ref, mark", source, seen_keys=highest)]
 
     def poll(self):
-        sql = self.pick("SELECT max(id) FROM orders", "SELECT id, mark FROM orders",
-                        "SELECT id, mark FROM orders WHERE id > (SELECT max(ref) FROM line)")
-        return [Statement(READ, "poll", sql, seen_keys=sql)]
+        count = "SELECT count(*) FROM orders"
+        sql = self.pick("SELECT max(id) FROM orders", "SELECT id FROM orders ORDER BY id DESC LIMIT 1",
+                        "SELECT id, mark FROM orders WHERE id > (SELECT max(ref) FROM line)", count,
+                        "SELECT id, mark FROM history WHERE item = %d" % self.item(), "SELECT id, mark FROM line")
+        return [Statement(READ, "poll", sql, seen_keys="SELECT id FROM orders" if sql == count else sql)]
 
     def history_row(self, item):
         return self.insert("history row", "history", "item, mark", "VALUES (%d, {})" % item, item=item)
@@ -160,8 +162,6 @@ class Grammar:
 
     def read_item(self):
         item, clause = self.item(), self.pick("", "", " FOR UPDATE")
-        if not clause and self.rng.random() < 0.3:
-            return [Statement(READ, "history", "SELECT id, mark FROM history WHERE item = %d" % item)]
         return [Statement(LOCK if clause else READ, "SELECT" + clause,
                           "SELECT price FROM item%s WHERE id = %d%s" % (self.alias(), item, clause))]
 
