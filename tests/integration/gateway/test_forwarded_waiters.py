@@ -10,7 +10,7 @@ SETTINGS = {"query": PATIENT, "remote": {"max_connections": 1}, "http": {"worker
 TABLES = "CREATE TABLE job(n); INSERT INTO job VALUES (0); CREATE TABLE other(n)"
 LOCK = "SELECT n FROM job FOR UPDATE"
 ADD = "UPDATE job SET n = n + 1"
-PREFIXES = "/v2", "/concurrent/v2", "/parallel/v2", "/read-committed/v2"
+PREFIXES = "/v2", "/parallel/v2", "/read-committed/v2"
 WAITERS = 8
 
 

@@ -182,9 +182,8 @@ def roles_hold_and_bad_bodies_change_nothing(c):
                 {"type": "execute", "stmt": {"sql": "SELECT ?", "args": [{"type": "integer", "value": "1.5"}]}},
                 {"type": "batch", "batch": {"steps": [{"stmt": statement("SELECT 1"), "condition": deep}]}}):
         with fails("BAD_REQUEST", http=400):
-            writer.pipeline(execute("DELETE FROM r"), bad)
-    with fails("TOO_LARGE", "statements_max", 413):
-        writer.pipeline(*[execute("DELETE FROM r")] * 10001)
+            open_stream(c).pipeline(execute("DELETE FROM r"), bad)
+    assert "statements_max" in writer.pipeline(*[execute("DELETE FROM r")] * 10001)[0]["error"]["message"]
     writer.headers = {"X-Request-Id": "mine"}
     assert writer.post("/pipeline", requests=[CLOSE]).headers["X-Request-Id"] == "mine"
     assert c.query("SELECT count(*) FROM r").value == 1
@@ -237,7 +236,7 @@ def answer_of_sqlite(db, sql):
         return str(e)
 
 
-@scenario(shared=True, cases={"plain": ("/v2", 1), "concurrent": ("/concurrent/v2", 2)})
+@scenario(shared=True, cases={"plain": ("/v2", 1), "parallel": ("/parallel/v2", 2)})
 def random_pipelines_answer_as_sqlite_does(c, prefix, seed):
     rng = random.Random(seed)
     schema = """DROP TABLE IF EXISTS k; DROP TABLE IF EXISTS p; DROP TABLE IF EXISTS d;
@@ -350,7 +349,7 @@ def a_delete_that_violates_a_foreign_key_is_undone_in_a(ctx, partitions):
     c = Group(ctx, partitions)[1]
     c.ok("CREATE TABLE p(id INTEGER UNIQUE); CREATE TABLE child(p TEXT REFERENCES p(id) ON DELETE CASCADE); "
          "INSERT INTO p VALUES (1); INSERT INTO child VALUES ('01')")
-    for prefix in "/v2", "/concurrent/v2", "/parallel/v2":
+    for prefix in "/v2", "/parallel/v2":
         for before, after in ("SELECT 1", "SELECT 1"), ("BEGIN", "COMMIT"):
             s = open_stream(c, prefix=prefix).run(before)
             with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):

@@ -142,9 +142,6 @@ def a_key_protects_one_commit_of_one_token(c):
                      [{"type": "sequence", "sql": INSERT + ";" + INSERT}]):
         with fails("BAD_REQUEST", "may have one write", 400):
             keyed(c, "k").pipeline(*requests)
-    for prefix in "/v3", "/concurrent/v3":
-        with fails("BAD_REQUEST", "only for pipelines at /parallel/", 400):
-            keyed(c, "k", prefix=prefix).rows(INSERT)
     with fails("BAD_REQUEST", "only for pipelines", 400):
         keyed(c, "k").cursor(INSERT)
     for key in "", "k" * 65, "é":

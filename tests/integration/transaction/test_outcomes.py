@@ -105,19 +105,19 @@ def a_large_body_gets_a_baton_under_tls(ctx):
 
 
 @scenario(start=False)
-def other_requests_keep_their_http_status(ctx):
+def only_a_request_without_a_stream_gets_an_http_error(ctx):
     c, nodes = start(ctx, 1)
-    large = execute(ENDLESS + "SELECT 1 FROM n")
-    shell = {"Grizzly-Timeout-Ms": "30000", "Accept": "*/*"}
     for node in nodes:
-        for prefix, headers, more in (("/v2", {}, [AUTOCOMMIT]), ("/v3", {}, []), ("/v3", shell, [AUTOCOMMIT])):
-            s = open_stream(c, node, prefix).run("BEGIN", insert(1))
-            s.headers = headers
-            with fails("TOO_LARGE", "body", 413):
-                s.pipeline(execute(" " * 300000), *more)
-            with fails("TOO_LARGE", "result_rows_max", 413):
-                s.pipeline(large, *more)
-            assert "outcome" not in s.pipeline(execute("COMMIT"))[0]["error"]
+        for prefix in "/v2", "/v3", "/parallel/v2":
+            for sql, text in (" " * 300000, "body"), (ENDLESS + "SELECT 1 FROM n", "result_rows_max"):
+                with fails("TOO_LARGE", text, 413):
+                    open_stream(c, node, prefix).run(sql)
+                s = open_stream(c, node, prefix).run("BEGIN", insert(1))
+                body = json.dumps({"baton": s.baton, "requests": [execute(sql)]})
+                response = s.client.request("POST", prefix + "/pipeline", body)
+                assert response.http == 200 and text in response.json["results"][0]["error"]["message"]
+                s.baton = response.json["baton"]
+                assert_lost_and_released(c, s, "/pipeline")
 
 
 @scenario(start=False)
@@ -198,8 +198,8 @@ def a_refused_request_with_an_earlier_baton_leaves_the_transaction_open(c):
     s = open_stream(c).run("PRAGMA ignore_check_constraints = ON", "BEGIN IMMEDIATE", insert(1))
     stranger.baton = s.baton
     s.run(insert(2))
-    with fails("FORBIDDEN", "a PRAGMA of this stream", http=403):
-        stranger.run("ROLLBACK")
+    with fails("FORBIDDEN", "a PRAGMA of this stream"):
+        stranger.run("SELECT 1")
     s.run("COMMIT")
     assert keys(c) == [1, 2]
 

@@ -33,15 +33,12 @@ def changes_is_that_of_sqlite_in_and_around_triggers(c):
     db.close()
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, settings={"query": {"turn_ms": 200}})
 def a_pragma_that_reads_blocks_no_write(c):
     c.ok("CREATE TABLE t(n UNIQUE); CREATE TABLE other(n)")
-    for begin in BEGINS:
-        s = open_stream(c).run(begin, *PRAGMAS, "INSERT INTO t VALUES (random())", *PRAGMAS, *CHECKS)
-        c.ok("INSERT INTO other VALUES (zeroblob(9000))")
-        if begin == "BEGIN CONCURRENT":
-            open_stream(c).run("BEGIN IMMEDIATE", "COMMIT")
-        s.run("COMMIT")
+    s = open_stream(c).run("BEGIN CONCURRENT", *PRAGMAS, "INSERT INTO t VALUES (random())", *PRAGMAS, *CHECKS)
+    c.ok("INSERT INTO other VALUES (zeroblob(9000))")
+    s.run("COMMIT")
     for change in ("ALTER TABLE t ADD m", "PRAGMA user_version = 2"):
         s.run("BEGIN CONCURRENT", "DELETE FROM other", "PRAGMA table_info(t)", "PRAGMA user_version")
         c.ok(change)

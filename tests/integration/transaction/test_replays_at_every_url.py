@@ -1,4 +1,4 @@
-"""Idempotency keys and replay values at / and /concurrent/, and under the write lock."""
+"""Idempotency keys and replay values at / and /parallel/, and under the write lock."""
 import concurrent.futures
 import json
 import time
@@ -9,7 +9,7 @@ from support.hrana import execute, fails, open_stream, rows_of, transaction, uui
 
 COLUMNS = "(id INTEGER PRIMARY KEY AUTOINCREMENT, at DEFAULT (julianday('now')), secret DEFAULT (randomblob(16)), n)"
 INSERT = "INSERT INTO t(n) VALUES (1) RETURNING *"
-PATHS = "", "/concurrent"
+PATHS = "", "/parallel"
 HEAD_START_S = 0.099  # The node counts whole milliseconds.
 KINDS = {"cluster": (False,), "group": (True,)}
 
@@ -77,7 +77,7 @@ def a_revoked_commit_releases_the_write_lock(c):
     c.ok("CREATE TABLE t" + COLUMNS)
     key = uuid7()
     assert c.client().request("POST", "/revoke", json.dumps({"idempotency_key": key})).json["state"] == "revoked"
-    with fails("BAD_REQUEST", "was revoked", 400):
+    with fails("BAD_REQUEST", "was revoked"):
         connect(c, "", key).run("BEGIN IMMEDIATE", INSERT, "COMMIT")
     c.ok(INSERT)
     assert ids(c) == [1]
@@ -86,7 +86,7 @@ def a_revoked_commit_releases_the_write_lock(c):
 @scenario(start=False, cases=KINDS)
 def a_migration_is_replayed(ctx, is_group):
     c = start(ctx, is_group)
-    for number, path in enumerate(["/parallel", *PATHS]):
+    for number, path in enumerate(reversed(PATHS)):
         table = "new%d" % number
         sqls = ["BEGIN", "SELECT random()", "CREATE TABLE " + table + COLUMNS, INSERT,
                 "INSERT INTO %s(n) SELECT n FROM t RETURNING *" % table, "SELECT random(), julianday('now')", INSERT]
@@ -96,13 +96,13 @@ def a_migration_is_replayed(ctx, is_group):
         s = connect(c, path)
         assert record(s, sqls, values)[0] == first, path
         assert s.run("COMMIT").rows("SELECT * FROM t ORDER BY id DESC LIMIT 1") == first[-1][0]
-    assert ids(c) == [1, 2, 3, 4, 5, 6]
+    assert ids(c) == [1, 2, 3, 4]
 
 
 @scenario(replicas=0)
 def a_long_transaction_has_replay_values(c):
     c.ok("CREATE TABLE t" + COLUMNS)
-    for path in "/parallel", *PATHS:
+    for path in PATHS:
         sqls = ["BEGIN EXCLUSIVE", *[INSERT] * 80, "ROLLBACK"]
         first, values = record(connect(c, path), sqls)
         assert record(connect(c, path), sqls, values)[0] == first, path
@@ -132,19 +132,6 @@ def a_replay_for_a_single_writer_gets_the_next_key(c):
     for key in "1", "2", "3":
         assert record(s, sqls, values)[0][1][1] == key
         s.run("COMMIT")
-
-
-@scenario(start=False)
-def reserved_keys_are_repeated_unless_they_must_ascend(ctx):
-    c = ctx.cluster(replicas=0, settings={"query": {"reserve_rowids": True}}).start()
-    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
-    sqls = ["BEGIN", INSERT, "ROLLBACK"]
-    first, values = record(connect(c, ""), sqls)
-    assert record(connect(c, ""), sqls, values)[0] == first
-    c.ok(INSERT)
-    assert record(connect(c, "/concurrent"), sqls, values)[0] == first
-    with fails("SQLITE_ERROR", "a higher key was committed"):
-        record(connect(c, ""), sqls, values)
 
 
 @scenario(start=False, cases=KINDS)

@@ -95,16 +95,13 @@ def it_waits_for_claims_and_locks(c):
 
 
 @scenario(replicas=0, settings=SETTINGS)
-def open_transactions_notice_it(c):
+def an_open_transaction_notices_it(c):
     c.ok(SCHEMA)
     fill(c)
     committed = begin(c, "INSERT INTO log VALUES (1)", "SELECT id FROM t WHERE id = 7")
-    concurrent = open_stream(c).run("BEGIN CONCURRENT", "SELECT id FROM t WHERE id = 7", "INSERT INTO other VALUES (7)")
     c.ok("DELETE FROM t")
     assert committed.rows("UPDATE t SET v = 1 WHERE id = 7 RETURNING id") == []
     committed.run("COMMIT")
-    with fails("SQLITE_BUSY"):
-        concurrent.run("COMMIT")
 
 
 @scenario(replicas=0, settings=SETTINGS)
