@@ -64,6 +64,11 @@ bool store_hold_is_outdated(struct store_holds *h, const struct store_hold *hold
 	return hold->is_held && hold->snapshot.lsn < store_visible_lsn(h->store);
 }
 
+bool store_hold_is_at_tip(struct store_holds *h, const struct store_hold *hold)
+{
+	return hold->is_held && hold->snapshot.lsn == store_tip_lsn(h->store);
+}
+
 bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 {
 	struct store_hold *older;

@@ -27,6 +27,7 @@ void store_holds_free(struct store_holds *h);            /* all are released; NU
 void store_hold(struct store_holds *h, struct store_hold *hold);                   /* the visible snapshot */
 void store_release(struct store_holds *h, struct store_hold *hold);                /* not held is fine */
 bool store_hold_is_outdated(struct store_holds *h, const struct store_hold *hold); /* false if it is not held */
+bool store_hold_is_at_tip(struct store_holds *h, const struct store_hold *hold);   /* no record follows it */
 /* Holds the snapshot at lsn, which lies between one that h holds and the visible one. False: its first page is
  * damaged. */
 bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn);

@@ -39,5 +39,5 @@ enum place place_of(const struct place_facts *f)
 		return f->kind == SQL_COMMIT ? PLACE_BATCH : PLACE_PRIVATE;
 	if (!f->writes)
 		return f->here;
-	return f->end_follows ? PLACE_BATCH : for_lasting_write(f);
+	return f->end_follows && f->may_share_batch ? PLACE_BATCH : for_lasting_write(f);
 }

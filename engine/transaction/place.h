@@ -16,6 +16,7 @@ enum place {
 	PLACE_SLOW_PRIVATE, /* the same on a slow-query thread; the segment itself is in PLACE_PRIVATE */
 	PLACE_BATCH,        /* the writer's, in the group commit: no transaction stays open */
 	PLACE_LOCK,         /* the writer's, with the write lock */
+	PLACE_GUESS,        /* nowhere yet: a read waits for the write lock (guessed_lock.h) */
 	PLACE_QUERY,        /* as a request to /query (as_query.h) */
 	PLACE_GROUP,        /* in a group of partitions, where partition/transaction/stream.h decides */
 	PLACE_CLAIMS,       /* nowhere yet: a parallel transaction waits for claims, or needs a newer snapshot */
@@ -29,7 +30,7 @@ enum txn_state {
 	TXN_NONE,
 	TXN_OPEN,    /* between segments it has only read, on a snapshot that the stream holds */
 	TXN_PRIVATE, /* it has written privately, in its log and perhaps on a kept connection */
-	TXN_LOCK,    /* it has the write lock, and the writer has its log */
+	TXN_LOCK,    /* it has the write lock, and is open on the writer's connection */
 	TXN_GROUP,   /* it is in a group of partitions, and the gateway has its state */
 };
 
@@ -39,6 +40,7 @@ struct place_facts {
 	enum txn_kind txn_kind; /* of the open transaction, or of the statement that opens one */
 	bool has_temporaries;
 	bool may_write_privately; /* see private.h */
+	bool may_share_batch;     /* its reads can be checked behind the uncommitted writes of others */
 
 	/* The statement, and what follows it in the request. */
 	enum sql_kind kind;

@@ -16,7 +16,6 @@ bool row_locks_need_writer(const struct stream_run *run, const struct statement_
 bool row_locks_admit(struct stream_run *run, const struct statement_text *text);
 bool row_locks_begin(struct statement_locks *locks, const struct segment *g, const struct query_statement *statement,
 		     const struct statement_text *text);
-void row_locks_keep(const struct statement_locks *locks, const struct segment *g); /* the statement has succeeded */
 void row_locks_end(struct statement_locks *locks);
 
 /* After EXECUTION_WAITS. False: the transaction must be aborted instead. */

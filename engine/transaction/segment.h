@@ -13,6 +13,7 @@ struct segment {
 	struct executor on;
 	struct query_conn *reader; /* the thread's own connection; NULL on the writer */
 	struct txn_log *log;
+	uint64_t earliest_us; /* a client's replay gets no earlier time, so that clock values ascend in commit order */
 	bool is_slow;     /* it runs on a slow-query thread */
 	bool has_entered; /* the connection has the stream's settings and transaction */
 	bool is_over;

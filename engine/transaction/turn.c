@@ -10,9 +10,39 @@
 
 #define NAME "grizzly_turn_ms"
 
+/* A busy_code is 1 + 100 e + m for a timeout of m * 10^e ms, so two digits of it are kept. */
+#define BUSY_DIGITS 100
+
 uint64_t stream_run_turn_ms(const struct stream_run *run)
 {
 	return MAX(run->options.turn_ms, MIN(run->at.state.turn_ms, run->options.turn_max_ms));
+}
+
+/* A lease ends the transaction if its client dies. */
+uint64_t stream_run_idle_ms(const struct stream_run *run)
+{
+	return MAX(stream_run_turn_ms(run), run->pipeline->lease_ms != 0 ? run->options.turn_max_ms : 0);
+}
+
+static uint16_t busy_code_of(uint64_t ms)
+{
+	unsigned exponent = 0;
+
+	for (ms = MIN(ms, INT32_MAX); ms >= BUSY_DIGITS; ms = (ms + 9) / 10)
+		exponent++;
+	return (uint16_t)(1 + BUSY_DIGITS * exponent + ms);
+}
+
+uint64_t stream_run_busy_timeout_ms(const struct stream_run *run)
+{
+	const unsigned code = run->at.state.busy_code;
+	uint64_t ms = (code - 1) % BUSY_DIGITS;
+
+	if (code == 0)
+		return run->options.turn_max_ms;
+	for (unsigned exponent = (code - 1) / BUSY_DIGITS; exponent > 0; exponent--)
+		ms *= 10;
+	return ms;
 }
 
 void turn_announce(const struct stream_run *run)
@@ -58,7 +88,18 @@ static bool set_turn(struct stream_run *run, struct sql_lexer value)
 		run_fail_step_with(run, "SQLITE_AUTH", &error);
 		return false;
 	}
-	run->at.state.turn_ms = (uint32_t)MIN(ms, run->options.turn_max_ms);
+	run->at.state.turn_ms = (uint32_t)MIN(ms, MIN(run->options.turn_max_ms, TURN_MS_MAX));
+	return true;
+}
+
+/* False: the value is no plain number, and SQLite's parser must judge the text. */
+static bool set_busy_timeout(struct stream_run *run, struct sql_lexer value)
+{
+	uint64_t ms;
+
+	if (!read_value(value, &ms))
+		return false;
+	run->at.state.busy_code = busy_code_of(ms);
 	return true;
 }
 
@@ -66,12 +107,23 @@ bool turn_apply_pragma(struct stream_run *run, struct query_statement *statement
 {
 	const char *end = statement->sql + statement->sql_len;
 	struct sql_lexer l = {sql_skip_blank(statement->sql, end), end};
+	const struct pragma *pragma;
 
-	if (run_current(run)->kind == STEP_DESCRIBE || !sql_take(&l, "PRAGMA") || pragma_take(&l) != pragma_find(NAME))
+	if (run_current(run)->kind == STEP_DESCRIBE || !sql_take(&l, "PRAGMA"))
 		return true;
-	if (!is_at_end(l) && !set_turn(run, l))
-		return false;
-	snprintf(select, TURN_SELECT_SIZE, "SELECT %" PRIu64 " AS " NAME, stream_run_turn_ms(run));
+	pragma = pragma_take(&l);
+	if (pragma == pragma_find(NAME)) {
+		if (!is_at_end(l) && !set_turn(run, l))
+			return false;
+		snprintf(select, TURN_SELECT_SIZE, "SELECT %" PRIu64 " AS " NAME, stream_run_turn_ms(run));
+	} else if (pragma == pragma_find("busy_timeout")) {
+		if (!is_at_end(l) && !set_busy_timeout(run, l))
+			return true;
+		snprintf(select, TURN_SELECT_SIZE, "SELECT %" PRIu64 " AS timeout",
+			 run->at.state.busy_code != 0 ? stream_run_busy_timeout_ms(run) : 0);
+	} else {
+		return true;
+	}
 	*statement = (struct query_statement){.sql = select, .sql_len = strlen(select)};
 	return true;
 }

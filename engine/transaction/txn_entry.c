@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/clock.h"
 #include "engine/query/typed_rows.h"
 #include "engine/transaction/read_committed.h"
 
@@ -118,7 +119,8 @@ static struct query_param *unpack_params(struct rd *in, size_t count)
 	return params;
 }
 
-static enum execution_end run_again(const struct txn_entry *e, const struct executor *on, struct query_error *error)
+static enum execution_end run_again(const struct txn_entry *e, const struct executor *on, bool is_now,
+				    struct query_error *error)
 {
 	struct query_statement statement = e->statement;
 	struct random_tape random = {.is_replayed = true};
@@ -140,6 +142,8 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 	rd_init(&in, e->packed, e->packed_len);
 	inserted_rowid = (int64_t)typed_number_read(&in);
 	x.time_us = typed_number_read(&in);
+	if (is_now && e->remote == NULL)
+		x.time_us = clock_wall_us();
 	random.first_rowid = (int64_t)typed_number_read(&in);
 	random.bytes = unpack_bytes(&in);
 	x.calls.bytes = unpack_bytes(&in);
@@ -160,7 +164,8 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 										       : EXECUTION_FAILED;
 }
 
-enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, struct query_error *error)
+enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, bool is_now,
+				    struct query_error *error)
 {
 	struct counter_values counters;
 	enum execution_end end;
@@ -173,5 +178,5 @@ enum execution_end txn_entry_replay(const struct txn_entry *e, const struct exec
 		return EXECUTION_DONE;
 	}
 	end = e->proof != NULL ? read_proof_check(e->proof, on, error) : EXECUTION_FAILED;
-	return end == EXECUTION_FAILED ? run_again(e, on, error) : end;
+	return end == EXECUTION_FAILED ? run_again(e, on, is_now, error) : end;
 }

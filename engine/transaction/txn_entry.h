@@ -27,7 +27,9 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 void txn_entry_free(struct txn_entry *e); /* NULL is fine */
 size_t txn_entry_bytes(const struct txn_entry *e);
 
-/* EXECUTION_FAILED: its result differs. The error is then QUERY_CONFLICT if a generated key does. */
-enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, struct query_error *error);
+/* EXECUTION_FAILED: its result differs. The error is then QUERY_CONFLICT if a generated key does.
+ * is_now: it gets the current time instead of its own. */
+enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, bool is_now,
+				    struct query_error *error);
 
 #endif

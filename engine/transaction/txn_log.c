@@ -170,6 +170,15 @@ size_t txn_log_count_to_last_read(const struct txn_log *log)
 	return count;
 }
 
+size_t txn_log_position_of(const struct txn_log *log, const struct query_statement *statement)
+{
+	size_t position = 0;
+
+	for (const struct txn_entry *e = log->first; e != NULL && &e->statement != statement; e = e->next)
+		position++;
+	return position;
+}
+
 bool txn_log_mentions(const struct txn_log *log, const char *word)
 {
 	const char *last = NULL;
@@ -214,7 +223,7 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 			continue;
 		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
 			renew_memory_limits(&on->conn->guard);
-		end = txn_entry_replay(e, &as_before, error);
+		end = txn_entry_replay(e, &as_before, scope == REPLAY_ALL && log->end.follows_clock, error);
 		if (end == EXECUTION_FAILED)
 			*changed = &e->statement;
 	}

@@ -11,7 +11,7 @@
 #include "engine/transaction/new_tables.h"
 #include "engine/transaction/read_proof.h"
 
-/* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
+/* Up to here a log is short: it can be replayed in about a millisecond. */
 #define TXN_LOG_SHORT_COUNT 64
 #define TXN_LOG_SHORT_OPS   20000
 #define TXN_LOG_SHORT_BYTES ((size_t)256 << 10)
@@ -51,6 +51,7 @@ struct txn_log_mark {
 	size_t replayed;     /* statements that were repeated beside the writer */
 	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
+	bool follows_clock;  /* the default kind has read the clock, and a replay on newer data uses the current time */
 	bool has_schema_sql; /* DDL or a PRAGMA with an effect, which make a connection prepare its statements anew */
 };
 
@@ -101,6 +102,7 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 
 /* The number of statements up to the last one that REPLAY_EFFECTS leaves out. */
 size_t txn_log_count_to_last_read(const struct txn_log *log);
+size_t txn_log_position_of(const struct txn_log *log, const struct query_statement *statement); /* or the count */
 bool txn_log_mentions(const struct txn_log *log, const char *word); /* anywhere in its SQL, in any case */
 
 /* Whether the first `count` statements are short, and show the same behind all that the writer's open batch has done.

@@ -2,10 +2,13 @@
 #include "gateway/hrana/hrana.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/api/only_reads.h"
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "engine/transaction/guessed_lock.h"
 #include "engine/transaction/turn.h"
 #include "federation/reads/reads.h"
 
@@ -41,12 +44,25 @@ static struct trip *trip_create(struct hrana *h)
 
 static void go_to_writer(struct hrana *h);
 
+/* The run has waited for the write lock in vain. */
+static void go_on_without_lock(struct hrana *h)
+{
+	if (h->run.next == PLACE_GUESS)
+		guessed_lock_refuse(&h->run);
+	else
+		stream_run_lock_out(&h->run, h->req->worker->conn);
+	h->req->deadline_ms = h->run.options.limits.deadline_ms;
+	hrana_go_on(h);
+}
+
 static void on_claims(struct front_request *req, const struct query_error *error)
 {
 	struct hrana *h = req->hrana;
 
 	if (error != NULL && error->code == QUERY_NO_MASTER) {
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (error != NULL && h->run.next != PLACE_CLAIMS) {
+		go_on_without_lock(h);
 	} else if (error != NULL) {
 		hrana_fail_with(h, error);
 	} else if (h->run.next == PLACE_CLAIMS) {
@@ -57,8 +73,16 @@ static void on_claims(struct front_request *req, const struct query_error *error
 	}
 }
 
+/* A read keeps half of its time. */
+static uint64_t guess_deadline_ms(const struct hrana *h)
+{
+	return (h->req->started_us / 1000 + h->run.options.limits.deadline_ms) / 2;
+}
+
 static void go_to_claims(struct hrana *h)
 {
+	if (h->run.next == PLACE_GUESS)
+		h->req->deadline_ms = MIN(guess_deadline_ms(h), clock_mono_ms() + LOCK_GUESS_MS);
 	wait_for_claims(h->req, &h->stream->stream.claimant, on_claims);
 }
 
@@ -73,7 +97,12 @@ static void on_written(struct http_task *task)
 	bool is_committed = job->outcome == WRITE_DONE && job->lsn != 0 && h->run.at.state.txn != TXN_PRIVATE;
 
 	log_set_request_id(job->trace_id);
-	if (job->outcome == WRITE_MOVED) {
+	if (job->is_guess && job->outcome == WRITE_DONE) {
+		guessed_lock_grant(&h->run, job->lsn);
+		hrana_go_on(h);
+	} else if (job->is_guess || job->is_blocked) {
+		go_on_without_lock(h);
+	} else if (job->outcome == WRITE_MOVED) {
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 	} else if (is_committed && write_outlasted_lease(h->req)) {
 		hrana_fail_with(h, &(struct query_error){
@@ -107,6 +136,7 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
 	struct trip *t = trip_create(h);
 	struct errmsg em = {0};
+	bool is_locked_out;
 	enum db_err err;
 
 	if (t == NULL)
@@ -115,21 +145,28 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	t->job.stream = &h->run;
 	t->job.claimant = claimant;
 	t->job.blocks_others = claimant_blocks_others(&h->stream->stream.claimant);
-	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
+	t->job.lock_holder = h->run.next != PLACE_BATCH ? h->stream->stream.number : 0;
+	t->job.is_guess = h->run.next == PLACE_GUESS;
+	t->job.busy_timeout_ms = stream_run_busy_timeout_ms(&h->run);
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;
 	h->run.options.limits.deadline_ms += REPLAY_TIME_FACTOR * stream_run_replay_us(&h->run) / 1000;
-	t->job.deadline_ms = h->req->deadline_ms = h->run.options.limits.deadline_ms;
+	h->req->deadline_ms = h->run.options.limits.deadline_ms;
+	t->job.deadline_ms = t->job.is_guess ? guess_deadline_ms(h) : h->req->deadline_ms;
 	t->job.done = on_job_done;
 	h->req->query->activity->is_continuation =
 	    h->has_written || claimant_is_transaction(&h->stream->stream.claimant);
-	h->timing = TIMING_WRITE_WHOLE;
+	if (!t->job.is_guess)
+		h->timing = TIMING_WRITE_WHOLE;
 	turn_announce(&h->run);
 	err = role->submit(role->roles, &t->job, &em);
 	if (err == DB_OK)
 		return;
+	is_locked_out = t->job.is_guess || t->job.is_blocked;
 	free(t);
-	if (err == DB_BUSY)
+	if (is_locked_out)
+		go_on_without_lock(h);
+	else if (err == DB_BUSY)
 		hrana_fail(h, QUERY_OVERLOADED, "too many writes are waiting; try again later");
 	else if (err == DB_FULL && !pipeline_only_ends(&h->pipeline))
 		hrana_fail(h, QUERY_INTERNAL, em.text);
@@ -281,18 +318,22 @@ static void go_to_fetch(struct hrana *h)
 
 static void end_segment(struct hrana *h)
 {
+	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
+
 	if (h->run.met_conflict)
 		front_count(&h->req->worker->counts.conflicts);
 	h->run.met_conflict = false;
 	h->has_written |= h->run.is_repeated;
 	turn_announce(&h->run);
 	stream_run_go_on(&h->run);
+	if (guessed_lock_update(h->run.stream))
+		role->abandon_lock(role->roles, h->run.stream->number);
 }
 
 /* For a run whose next segment is the writer's. Without extensions, a read comes there only for its locks. */
 static bool may_commit_next(const struct hrana *h)
 {
-	return h->req->worker->conn->options.extensions != NULL &&
+	return h->req->worker->conn->options.extensions != NULL && h->run.next != PLACE_GUESS &&
 	       (h->run.next == PLACE_BATCH || pipeline_ends_transaction(&h->pipeline));
 }
 

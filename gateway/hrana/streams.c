@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "engine/transaction/guessed_lock.h"
 #include "gateway/hrana/lost_locks.h"
 #include "partition/entry_points.h"
 
@@ -24,6 +25,7 @@ struct streams {
 	struct store_holds *holds;
 	struct conn_pool *conns;
 	struct claims *claims;
+	struct lock_guesses *guesses;
 	atomic_uint_fast64_t last_number;
 	atomic_size_t releasing;
 	atomic_size_t swept; /* since memory was given back */
@@ -81,7 +83,7 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	if (s == NULL)
 		return NULL;
 	*s = (struct client_stream){
-	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state},
+	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = t->guesses, .number = ++t->last_number, .state = *state},
 	    .table = t,
 	    .term = term};
 	s->stream.claimant.all = t->claims;
@@ -235,7 +237,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 		retire(t, s, false);
 		pthread_mutex_unlock(&t->mutex);
 	}
-	if (s->stream.state.txn == TXN_LOCK)
+	if (s->stream.state.txn == TXN_LOCK || s->stream.guess_state == GUESS_GRANTED)
 		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
 	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term) {
@@ -370,7 +372,7 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (s->term < sweep->term || silent_ms >= sweep->idle_max_ms ||
 	    (s->lease_ms != 0 && silent_ms >= s->lease_ms) || (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
-	if (s->stream.state.txn == TXN_LOCK &&
+	if (s->stream.state.txn == TXN_LOCK && s->lease_ms == 0 &&
 	    claimant_has_expired(&s->stream.claimant, s->idle_since_ms, s->stream.state.turn_ms))
 		return true;
 	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
@@ -389,6 +391,7 @@ static void sweep_list(struct streams *t, const struct sweep *sweep)
 	now_ms = clock_mono_ms();
 	for (s = TAILQ_FIRST(&t->idle); s != NULL; s = next) {
 		next = TAILQ_NEXT(s, idle);
+		guessed_lock_update(&s->stream);
 		if (is_over(t, s, sweep, &memo, now_ms)) {
 			retire(t, s, false);
 			TAILQ_INSERT_TAIL(&over, s, idle);
@@ -434,7 +437,9 @@ struct streams *streams_create(const struct frontend_options *options, struct co
 
 	if (t == NULL)
 		return NULL;
-	if ((t->outcomes = outcomes_create()) == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
+	if ((t->outcomes = outcomes_create()) == NULL || (t->guesses = lock_guesses_create()) == NULL ||
+	    (t->holds = store_holds_create(options->store)) == NULL) {
+		lock_guesses_free(t->guesses);
 		outcomes_free(t->outcomes);
 		free(t);
 		return NULL;
@@ -455,6 +460,7 @@ void streams_free(struct streams *t)
 		return;
 	sweep_list(t, &all);
 	store_holds_free(t->holds);
+	lock_guesses_free(t->guesses);
 	outcomes_free(t->outcomes);
 	pthread_mutex_destroy(&t->mutex);
 	free(t);

@@ -34,13 +34,12 @@ static const struct {
     [JOB_MEASURED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_HOLDS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true},
-    [JOB_BLOCKED] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_KEYS] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_CLAIMS] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_INDEX] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_INDEXING] = {TO(JOB_EXECUTING) | TO(JOB_AWAITS_INDEX) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_PATIENT] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
-    [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) | TO(JOB_AWAITS_TABLES) |
+    [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_AWAITS_TABLES) |
 		       TO(JOB_AWAITS_KEYS) | TO(JOB_AWAITS_CLAIMS) | TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
     [JOB_EXECUTED] = {TO(JOB_SEALED) | TO(JOB_QUEUED) | TO(JOB_ENDED)},
     [JOB_SEALED] = {TO(JOB_ENDED), .expires = true},
@@ -97,7 +96,6 @@ static enum activity_state activity_state_of(const struct write_job *job)
 	case JOB_HOLDS_LOCK:
 		return ACTIVITY_AWAITS_WRITER;
 	case JOB_AWAITS_LOCK:
-	case JOB_BLOCKED:
 	case JOB_AWAITS_INDEX:
 		return ACTIVITY_AWAITS_LOCK;
 	case JOB_AWAITS_KEYS:
@@ -130,8 +128,7 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 {
 	enum job_state from = job->state;
 	/* A job that is sent back through no fault of its own keeps its place before the jobs that came later. */
-	bool first = states[to].waits &&
-		     (from == JOB_EXECUTED || from == JOB_BLOCKED || from == JOB_AWAITS_KEYS || from == JOB_INDEXING);
+	bool first = states[to].waits && (from == JOB_EXECUTED || from == JOB_AWAITS_KEYS || from == JOB_INDEXING);
 
 	assert(job_may_move(from, to));
 	if (from == JOB_MEASURED || (from == JOB_DRY_RUN && to != JOB_MEASURED))
@@ -164,11 +161,10 @@ struct write_job *jobs_take(struct jobs *jobs, enum job_state from, enum job_sta
 	return job;
 }
 
-void jobs_requeue(struct jobs *jobs, enum job_state from)
+void jobs_requeue(struct jobs *jobs)
 {
-	assert(from == JOB_EXECUTED || from == JOB_BLOCKED);
-	while (jobs->in[from].tail != NULL)
-		job_move(jobs, jobs->in[from].tail, JOB_QUEUED);
+	while (jobs->in[JOB_EXECUTED].tail != NULL)
+		job_move(jobs, jobs->in[JOB_EXECUTED].tail, JOB_QUEUED);
 }
 
 void jobs_wake(struct jobs *jobs, const uint64_t *holder)
@@ -320,6 +316,32 @@ void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms,
 				locks_refuse(&job->error);
 				job_end(jobs, job, WRITE_ERROR);
 			}
+		}
+	}
+}
+
+static bool gives_up(const struct write_job *job, const struct write_lock *lock, uint64_t now_us)
+{
+	if (job->is_guess)
+		return write_lock_ends_guesses(lock, now_us);
+	if (now_us / 1000 >= job->deadline_ms)
+		return lock->holder != 0 || job->state == JOB_AWAITS_LOCK;
+	return write_lock_is_busy(lock, job->submitted_us, job->busy_timeout_ms * 1000, now_us);
+}
+
+void jobs_lock_out(struct jobs *jobs, const struct write_lock *lock, uint64_t now_us)
+{
+	static const enum job_state waiting[] = {JOB_QUEUED, JOB_MEASURED, JOB_AWAITS_LOCK};
+	struct write_job *job, *next;
+
+	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++) {
+		for (job = jobs->in[waiting[i]].head; job != NULL; job = next) {
+			next = job->next;
+			if (job->stream == NULL || !gives_up(job, lock, now_us))
+				continue;
+			job->is_blocked = true;
+			query_error_set(&job->error, QUERY_CONFLICT, "another transaction has the write lock");
+			job_end(jobs, job, WRITE_ERROR);
 		}
 	}
 }

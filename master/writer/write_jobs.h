@@ -19,6 +19,7 @@
 #include "common/api/request.h"
 #include "engine/claims/claims.h"
 #include "master/writer/table_claims.h"
+#include "master/writer/write_lock.h"
 #include "partition/participant/step_rules.h"
 
 enum job_state {
@@ -30,7 +31,6 @@ enum job_state {
 	JOB_MEASURED,       /* finished its dry run, and waits for the writer thread */
 	JOB_AWAITS_LOCK,    /* is the first write of an interactive transaction, and waits for the write lock */
 	JOB_HOLDS_LOCK,     /* is a later request of that transaction, and waits for the writer thread */
-	JOB_BLOCKED,        /* conflicts with the holder of the write lock, and waits for the release */
 	JOB_AWAITS_KEYS,    /* waits for keys that a transaction over several partitions has locked */
 	JOB_AWAITS_CLAIMS,  /* waits for rows that a parallel transaction has read */
 	JOB_AWAITS_INDEX,   /* creates or drops an index, and waits for the index builds before it */
@@ -119,6 +119,8 @@ struct write_job {
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */
 	uint64_t lock_holder;                /* if not 0, the job needs the write lock for the stream of this number */
 	bool has_lock;                       /* an earlier job of the stream got the lock */
+	bool is_guess;                       /* it only gets the lock, and runs no segment (guessed_lock.h) */
+	uint64_t busy_timeout_ms;            /* of a stream: how long it waits for one holder of the write lock */
 	bool alone;                          /* runs outside any transaction: QUERY_KIND_WRITE_ALONE */
 	bool uses_reserve;                   /* it may write below store.low_space_bytes */
 	bool is_empty_record;                /* it only appends a record that changes nothing; needs `alone` */
@@ -130,7 +132,7 @@ struct write_job {
 
 	/* The result. */
 	enum write_outcome outcome;
-	bool is_blocked; /* of WRITE_ERROR: see returns_if_blocked */
+	bool is_blocked; /* it has not run: see returns_if_blocked; of a stream, because of the write lock */
 	struct buf answer;
 	struct query_error error;
 	uint64_t lsn; /* of the write; for a repeated request_id, of the first execution */
@@ -189,8 +191,8 @@ bool job_may_move(enum job_state from, enum job_state to);
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to);
 /* Moves the first job of a state and returns it. NULL: there is none. */
 struct write_job *jobs_take(struct jobs *jobs, enum job_state from, enum job_state to);
-/* Moves all jobs of a state to the front of the queue, in their order. */
-void jobs_requeue(struct jobs *jobs, enum job_state from);
+/* Moves the open batch to the front of the queue, in its order. */
+void jobs_requeue(struct jobs *jobs);
 /* Queues the jobs that wait for the keys of that transaction, or behind another job. NULL: all that wait for keys. */
 void jobs_wake(struct jobs *jobs, const uint64_t *holder);
 /* Queues those whose recheck_ms has come. False: there is none. */
@@ -206,6 +208,8 @@ void job_end(struct jobs *jobs, struct write_job *job, enum write_outcome outcom
 void jobs_commit(struct jobs *jobs, uint64_t lsn);
 /* Ends the waiting jobs that are late or cancelled. Without a quorum it also ends those older than commit_timeout_ms. */
 void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms, bool lacks_quorum);
+/* Ends the jobs of streams that have waited for the write lock for long enough. Call it before jobs_expire(). */
+void jobs_lock_out(struct jobs *jobs, const struct write_lock *lock, uint64_t now_us);
 /* Ends all jobs, because the master stops. None may be running. */
 void jobs_abort(struct jobs *jobs);
 

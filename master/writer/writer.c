@@ -48,7 +48,7 @@ static bool is_long_next(const struct writer *w, uint64_t now_us)
 /* Whether jobs may be executed. Without a pipeline they may not while a batch is under way. */
 static bool may_execute(const struct writer *w)
 {
-	return !w->draining && !w->txn.lock.is_exclusive && writer_count(w, JOB_EXECUTED) < BATCH_JOBS_MAX &&
+	return !w->draining && w->txn.lock.holder == 0 && writer_count(w, JOB_EXECUTED) < BATCH_JOBS_MAX &&
 	       (w->options.pipeline_depth > 0 || w->in_flight == 0);
 }
 
@@ -261,6 +261,7 @@ static bool enqueue(struct writer *w, struct write_job *job)
 {
 	thread_note_work(&w->timeout_thread);
 	if (job->lock_holder != 0) {
+		job->has_lock |= write_lock_confirm_guess(&w->txn.lock, job->lock_holder, job->submitted_us);
 		job_move(&w->jobs, job, job->has_lock ? JOB_HOLDS_LOCK : JOB_AWAITS_LOCK);
 		return job->has_lock || writer_count(w, JOB_AWAITS_LOCK) == 1;
 	}
@@ -302,6 +303,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 		err = DB_CLOSED;
 	else if (!writer_admits(w, job))
 		err = DB_BUSY;
+	job->is_blocked = err == DB_BUSY && job->stream != NULL && writer_is_lock_in_way(w, job);
 	wake = err == DB_OK && enqueue(w, job);
 	pthread_mutex_unlock(&w->mutex);
 	if (wake)
@@ -360,7 +362,7 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 		out->adoptions_total[i] = w->adoptions_total[i];
 	out->table_waiters = writer_count(w, JOB_AWAITS_TABLES);
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
-	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
+	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + (w->txn.lock.holder != 0 ? writer_count(w, JOB_QUEUED) : 0);
 	pthread_mutex_unlock(&w->mutex);
 }
 
@@ -421,7 +423,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	w->sealed_lsn = options->first_lsn;
 	claim_note_change(&w->changes, NULL, store_tip_lsn(options->store));
 	w->feed.is_current = options->feed == NULL;
-	w->txn.lock.limit_us = options->lock_wait_ms * 1000;
+	w->txn.lock.wanted_max_us = options->lock_wanted_max_ms * 1000;
 	STAILQ_INIT(&w->batches);
 	work_pulse_init(&w->pulse);
 	pthread_mutex_init(&w->mutex, NULL);
@@ -467,8 +469,7 @@ void writer_stop(struct writer *w)
 	dry_runs_stop(w);
 	if (w->open)
 		query_batch_rollback(w->conn);
-	writer_suspend_txn(w);
-	txn_log_clear(&w->txn.log);
+	writer_undo_txn(w);
 	index_build_free(w->build);
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;

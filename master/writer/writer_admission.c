@@ -12,8 +12,8 @@
 
 unsigned writer_waiting_count(const struct writer *w)
 {
-	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED) +
-	       writer_count(w, JOB_AWAITS_CLAIMS) + writer_count(w, JOB_AWAITS_TABLES);
+	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_AWAITS_CLAIMS) +
+	       writer_count(w, JOB_AWAITS_TABLES);
 }
 
 static bool ends_a_wait(const struct write_job *job)
@@ -43,10 +43,9 @@ static bool crowds_out_holder(const struct writer *w)
 
 bool writer_admits(const struct writer *w, const struct write_job *job)
 {
-	const bool needs_lock = job->lock_holder != 0;
-	const struct job_list *queue = &w->jobs.in[needs_lock ? JOB_AWAITS_LOCK : JOB_QUEUED];
+	const struct job_list *queue = &w->jobs.in[JOB_QUEUED];
 
-	if (ends_a_wait(job))
+	if (ends_a_wait(job) || (job->lock_holder != 0 && job->lock_holder == w->txn.lock.holder))
 		return true;
 	if (writer_waiting_count(w) + writer_count(w, JOB_MEASURED) >= w->options.queue_max)
 		return false;
@@ -54,9 +53,10 @@ bool writer_admits(const struct writer *w, const struct write_job *job)
 		return true;
 	if (job->step == NULL && crowds_out_holder(w))
 		return false;
-	return queue->head == NULL ||
-	       backlog_admits(needs_lock ? &w->backlogs.lock : &w->backlogs.queue, queue->count,
-			      queue->head->submitted_us, due_of(job, job->submitted_us), job->submitted_us);
+	if (queue->head == NULL || writer_is_lock_in_way(w, job)) /* Nothing tells how long the holder will take. */
+		return true;
+	return backlog_admits(&w->backlogs.queue, queue->count, queue->head->submitted_us,
+			      due_of(job, job->submitted_us), job->submitted_us);
 }
 
 bool writer_admits_dry_run(const struct writer *w, const struct write_job *job)
@@ -105,8 +105,6 @@ struct write_job *writer_start_next(struct writer *w, enum job_state from, uint6
 
 	if (from == JOB_MEASURED)
 		backlog_note_start(&w->backlogs.dry_runs, job->submitted_us, now_us);
-	else if (from == JOB_AWAITS_LOCK)
-		backlog_note_start(&w->backlogs.lock, job->submitted_us, now_us);
 	else if (!job->has_started)
 		backlog_note_start(&w->backlogs.queue, job->submitted_us, now_us);
 	job->has_started = true;

@@ -154,7 +154,6 @@ static void reload_schema(struct writer *w)
 static enum adoption_outcome complete_batch(struct writer *w, const struct write_job *job, struct private_result *r)
 {
 	struct query_error error;
-	bool batch_lost;
 
 	reload_schema(w);
 	if (side_effects_apply(&r->effects, w->conn, &r->why) != DB_OK)
@@ -166,7 +165,7 @@ static enum adoption_outcome complete_batch(struct writer *w, const struct write
 	if (r->events != NULL)
 		capture_adopt(w->conn, r->events);
 	conn_state_reset(w->conn);
-	return writer_batch_conflicts(w, &batch_lost) ? ADOPTION_TRANSACTION : ADOPTION_OK;
+	return ADOPTION_OK;
 }
 
 /* False: the job waits. After a wait the pages come first, because a granted request loses its place in the queue for
@@ -256,8 +255,5 @@ void writer_adopt(struct writer *w, struct write_job *job)
 		return;
 	}
 	refuse(w, job, outcome);
-	if (outcome == ADOPTION_TRANSACTION)
-		writer_block(w, job);
-	else
-		writer_move(w, job, JOB_QUEUED); /* behind the jobs that have waited for its tables */
+	writer_move(w, job, JOB_QUEUED); /* behind the jobs that have waited for its tables */
 }

@@ -30,12 +30,14 @@ bool writer_lacks_quorum(const struct writer *w, uint64_t now_ms)
 
 void writer_sweep(struct writer *w)
 {
-	uint64_t now_ms = clock_mono_ms();
+	const uint64_t now_us = clock_mono_us(), now_ms = now_us / 1000;
 	bool sync_is_late, has_woken;
 
 	writer_check_claim_waits(w);
 	pthread_mutex_lock(&w->mutex);
 	has_woken = writer_has(w, JOB_AWAITS_TABLES); /* Their holder may expire. */
+	if (!writer_lacks_quorum(w, now_ms))
+		jobs_lock_out(&w->jobs, &w->txn.lock, now_us);
 	jobs_expire(&w->jobs, now_ms, w->options.commit_timeout_ms, writer_lacks_quorum(w, now_ms));
 	for (enum job_state state = JOB_QUEUED; state < JOB_STATE_COUNT; state++)
 		if (writer_has(w, state))
@@ -121,6 +123,8 @@ void writer_enqueue_batch(struct writer *w, struct batch *batch)
 	batch->overdue_ms = batch->sealed_us / 1000 + w->options.commit_timeout_ms +
 			    store_unseen_log_bytes(w->options.store) / REPLICA_BYTES_PER_MS;
 	batch->job_count = writer_count(w, JOB_EXECUTED);
+	if (batch->lsn == w->open_lsn && batch->job_count > 0 && w->jobs.in[JOB_EXECUTED].tail->trusted_sql == NULL)
+		w->txn.written_us = clock_wall_us();
 	pthread_mutex_lock(&w->mutex);
 	jobs_seal(&w->jobs, batch->lsn, batch->overdue_ms);
 	w->open = false;

@@ -54,13 +54,12 @@ struct time_slice {
 
 /* Interactive transactions (writer_txn.c). */
 struct writer_txn {
-	struct write_lock lock; /* only the writer thread changes holder and is_exclusive */
-	bool own_write_waits;   /* a job with trusted_sql waits, perhaps for the release of the lock */
+	struct write_lock lock; /* only the writer thread changes its holder */
+	bool own_write_waits;   /* a job with trusted_sql waits for the release of the lock */
 	bool is_hurried;
 
 	/* Writer thread only. */
-	struct txn_log log; /* of the holder's transaction */
-	bool checks_each;   /* each job of others is checked against the log, instead of each batch */
+	uint64_t written_us; /* the wall clock when a client's write was last sealed */
 	bool is_running;    /* the executing job is the holder's */
 	bool is_resumable;  /* the holder's transaction is still open on the connection */
 	bool delays_sync;   /* the batch that is being sealed is not synced at once */
@@ -150,7 +149,7 @@ struct writer {
 	pthread_cond_t sealed; /* wakes the sync thread */
 	struct jobs jobs;
 	struct {
-		struct backlog queue, lock, dry_runs;
+		struct backlog queue, dry_runs;
 	} backlogs; /* writer_admission.c */
 	struct slice_history history;
 	_Atomic uint64_t forms_until_us; /* while it knows long writes, jobs are hashed by form; needs no mutex */
@@ -175,7 +174,7 @@ struct writer {
 	uint64_t last_queued_us;
 };
 
-/* Mutex held, as for the next two. */
+/* Mutex held, as for the next three. */
 static inline unsigned writer_count(const struct writer *w, enum job_state state)
 {
 	return w->jobs.in[state].count;
@@ -192,6 +191,11 @@ static inline bool writer_has_ready(const struct writer *w)
 	return writer_has(w, JOB_QUEUED) || writer_has(w, JOB_MEASURED);
 }
 
+static inline bool writer_is_lock_in_way(const struct writer *w, const struct write_job *job)
+{
+	return job->lock_holder != 0 || w->txn.lock.holder != 0;
+}
+
 /* writer.c. Takes db, and adds the options that the writer and its dry runs share. Free *out after an error too. */
 enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
 			   struct query_conn_options options, struct errmsg *em);
@@ -203,7 +207,7 @@ bool writer_admits(const struct writer *w, const struct write_job *job); /* a ne
 bool writer_admits_dry_run(const struct writer *w, const struct write_job *job);
 /* Ends a long job with OVERLOADED if its wait has left it too little time for needed_us. False: it may start. */
 bool writer_shed_if_late(struct writer *w, struct write_job *job, uint64_t needed_us);
-/* Moves the first job of JOB_QUEUED, JOB_MEASURED or JOB_AWAITS_LOCK to JOB_EXECUTING, and notes that queue's speed. */
+/* Moves the first job of JOB_QUEUED or JOB_MEASURED to JOB_EXECUTING, and notes that queue's speed. */
 struct write_job *writer_start_next(struct writer *w, enum job_state from, uint64_t now_us);
 
 /* dry_run.c */
@@ -283,7 +287,7 @@ void writer_fail_batch(struct writer *w, enum query_code code, const char *messa
 bool writer_begin_batch(struct writer *w);
 bool writer_use_stores_reason(struct writer *w, struct query_error *error); /* as job_use_stores_reason() */
 void writer_commit_batch(struct writer *w);
-void writer_seal(struct writer *w); /* commits the open batch, if there is one and it does not conflict */
+void writer_seal(struct writer *w); /* commits the open batch, if there is one */
 /* Sends a long job, which was undone, to its dry run or to a concurrent index build. */
 void writer_defer(struct writer *w, struct write_job *job);
 /* Executes a job in the open batch, or in a new one. */
@@ -361,16 +365,12 @@ enum db_err writer_store_clock(struct writer *w, struct errmsg *em);
 bool writer_txn_is_due(struct writer *w, uint64_t now_us);
 /* Releases the write lock, or executes one job that needs it. */
 void writer_run_txn(struct writer *w);
-/* Rolls back the holder's transaction if it is open on the connection. Its next request replays the log. */
-void writer_suspend_txn(struct writer *w);
+/* Rolls back the holder's transaction if it is open on the connection. */
+void writer_undo_txn(struct writer *w);
 /* True if a delayed sync must start now. Mutex held. */
 bool writer_sync_is_due(const struct writer *w, uint64_t now_us);
 /* True if the holder's running statement must be interrupted. */
 bool writer_txn_must_stop(struct writer *w);
-/* True if the open batch changes a result that the holder's transaction has seen. */
-bool writer_batch_conflicts(struct writer *w, bool *batch_lost);
-/* Blocks a job, which was undone, until the write lock is released. */
-void writer_block(struct writer *w, struct write_job *job);
 
 /* ---- writer_claims.c */
 

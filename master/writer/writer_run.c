@@ -74,7 +74,7 @@ static void retry_batch(struct writer *w, enum job_retry retry)
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
 	jobs_wake(&w->jobs, NULL); /* the locks that they wait for may have gone with the batch */
-	jobs_requeue(&w->jobs, JOB_EXECUTED);
+	jobs_requeue(&w->jobs);
 	pthread_mutex_unlock(&w->mutex);
 }
 
@@ -140,17 +140,8 @@ void writer_commit_batch(struct writer *w)
 
 void writer_seal(struct writer *w)
 {
-	bool batch_lost;
-
-	if (!w->open)
-		return;
-	if (w->txn.checks_each || !writer_batch_conflicts(w, &batch_lost)) {
+	if (w->open)
 		writer_commit_batch(w);
-		return;
-	}
-	w->txn.checks_each = true;
-	query_batch_rollback(w->conn);
-	retry_batch(w, RETRY_TOGETHER);
 }
 
 /* ---- time slices */
@@ -158,8 +149,7 @@ void writer_seal(struct writer *w)
 /* True if another job waits for the executing one. Mutex held. */
 static bool others_wait(const struct writer *w)
 {
-	return writer_has_ready(w) || writer_has(w, JOB_EXECUTED) || writer_has(w, JOB_AWAITS_LOCK) ||
-	       writer_has(w, JOB_HOLDS_LOCK);
+	return writer_has_ready(w) || writer_has(w, JOB_EXECUTED) || writer_has(w, JOB_AWAITS_LOCK);
 }
 
 bool writer_must_preempt(void *arg)
@@ -263,10 +253,6 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 	if (job->trusted_sql != NULL ||
 	    (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_INTAKE)))
 		return true;
-	if (job->alone && w->txn.lock.holder != 0) {
-		writer_block(w, job);
-		return false;
-	}
 	if (job->load != NULL || job->feed != FEED_SWITCH_NONE || job->is_empty_record)
 		return true;
 	if (job->alone && !check_vacuum(w, job))
@@ -516,39 +502,33 @@ static const struct claim_set *execute_with_claims(struct writer *w, struct writ
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
-/* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and now
- * waits. */
+/* As execute(), with a check against claims. False: the job conflicts, and now waits. */
 static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	const struct claim_set *claims = NULL;
 	const struct write_job *holder = NULL;
-	bool is_blocked = false, is_claimed = false, keeps;
+	bool is_claimed = false;
 
 	*batch_lost = query_savepoint_open(w->conn, &job->error) != QUERY_OK;
 	if (!*batch_lost)
 		claims = execute_with_claims(w, job, batch_lost);
 	if (*batch_lost)
 		return true;
-	if (job->error.code == QUERY_OK && w->txn.checks_each)
-		is_blocked = writer_batch_conflicts(w, batch_lost);
-	if (job->error.code == QUERY_OK && claims != NULL && !is_blocked) {
+	if (job->error.code == QUERY_OK && claims != NULL) {
 		holder = writer_find_table_holder(w, claims);
 		is_claimed = holder != NULL || claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
 		if (!is_claimed)
 			writer_note_written_tables(w, claims);
 	}
-	keeps = !is_blocked && !is_claimed;
-	*batch_lost = *batch_lost || query_savepoint_close(w->conn, keeps, &job->error) != QUERY_OK;
-	if (keeps)
+	*batch_lost = *batch_lost || query_savepoint_close(w->conn, !is_claimed, &job->error) != QUERY_OK;
+	if (!is_claimed)
 		return true;
 	/* SQLite would commit the pages that the rollback to the savepoint has restored. */
-	if (*batch_lost || (is_claimed && !writer_has(w, JOB_EXECUTED))) {
+	if (*batch_lost || !writer_has(w, JOB_EXECUTED)) {
 		query_batch_rollback(w->conn);
 		retry_batch(w, RETRY_TOGETHER);
 	}
-	if (is_blocked)
-		writer_block(w, job);
-	else if (holder != NULL)
+	if (holder != NULL)
 		writer_yield_to_run(w, job, holder);
 	else
 		writer_await_claims(w, job);
@@ -567,7 +547,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 	if (writer_has_table_claims(w))
 		writer_require_claims(w, job); /* They show which tables it writes. */
 	writer_note_if_unclaimed(w, job);
-	if (!w->txn.checks_each && job->claimant == NULL)
+	if (job->claimant == NULL)
 		execute_with_locker(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))
 		return;
@@ -614,7 +594,7 @@ void writer_run_job(struct writer *w, struct write_job *job)
 	bool is_first;
 
 	timings_add(w->options.timings, TIMING_WRITE_WAIT, clock_mono_us() - job->submitted_us);
-	writer_suspend_txn(w);
+	assert(w->txn.lock.holder == 0);
 	if (job->adoption.result != NULL) {
 		writer_adopt(w, job);
 		return;

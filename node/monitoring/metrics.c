@@ -134,6 +134,7 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 	metrics_family(m, "write_turn_seconds_total", "counter",
 		       "Time for which the write lock was held in this term.");
 	metrics_sample_ms(m, "", writer->lock_total_us / 1000);
+	metrics_one(m, "write_turn_waiters", "gauge", "Writes that wait for the write lock.", writer->lock_waiters);
 	metrics_family(m, "write_turns_total", "counter", "Write locks of this term, by how they ended.");
 	for (int end = LOCK_FINISHED; end < LOCK_END_COUNT; end++) {
 		snprintf(labels, sizeof(labels), "end=\"%s\"", lock_end_name(end));

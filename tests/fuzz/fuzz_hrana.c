@@ -15,6 +15,7 @@
 #include "engine/query/functions/rowid_counters.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/effects.h"
+#include "engine/transaction/guessed_lock.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/unparsed.h"
 #include "tests/fuzz/fuzz.h"
@@ -28,8 +29,7 @@ static struct conn_pool *conns;
 static struct claims *claims;
 static struct rowid_counters *rowids;
 static struct query_conn *reader, *writer;
-static struct txn_log lock_log;
-static bool is_exclusive;
+static bool has_lock;
 
 static struct query_conn *open_conn(enum db_err (*open_db)(struct store *, sqlite3 **, struct errmsg *))
 {
@@ -89,13 +89,11 @@ static void check_clean(const struct query_conn *c)
 	FUZZ_CHECK(memchr(c->scope.switched, 1, sizeof(c->scope.switched)) == NULL);
 }
 
-static void leave_lock(bool keeps_log)
+static void leave_lock(void)
 {
 	query_batch_rollback(writer);
 	conn_state_reset(writer);
-	is_exclusive = false;
-	if (!keeps_log)
-		txn_log_clear(&lock_log);
+	has_lock = false;
 }
 
 static void run_on_writer(struct stream_run *run)
@@ -105,19 +103,19 @@ static void run_on_writer(struct stream_run *run)
 	enum lock_need need;
 	bool lost;
 
-	FUZZ_CHECK(is_exclusive || query_batch_begin(writer, &em) == DB_OK);
+	FUZZ_CHECK(has_lock || query_batch_begin(writer, &em) == DB_OK);
 	if (run->next == PLACE_BATCH) {
-		FUZZ_CHECK(!is_exclusive && lock_log.first == NULL);
+		FUZZ_CHECK(!has_lock);
 		stream_run_write(run, writer, &error, &lost);
 		query_batch_rollback(writer);
 		check_clean(writer);
 		return;
 	}
 	FUZZ_CHECK(run->stream->state.txn == TXN_LOCK || claimant_claim_write_lock(&run->stream->claimant, 0));
-	need = stream_run_locked(run, writer, &lock_log, is_exclusive);
-	is_exclusive = need == LOCK_NEEDS_CONNECTION;
-	if (!is_exclusive)
-		leave_lock(need == LOCK_NEEDS_LOG);
+	need = stream_run_locked(run, writer, has_lock, 0);
+	has_lock = need == LOCK_NEEDS_CONNECTION;
+	if (!has_lock)
+		leave_lock();
 }
 
 static void run_as_query(struct stream_run *run)
@@ -147,6 +145,8 @@ static void run_to_end(struct stream_run *run)
 		FUZZ_CHECK(++segments < SEGMENTS_MAX);
 		if (run->next == PLACE_BATCH || run->next == PLACE_LOCK)
 			run_on_writer(run);
+		else if (run->next == PLACE_GUESS)
+			guessed_lock_refuse(run);
 		else if (run->next == PLACE_QUERY)
 			run_as_query(run);
 		else if (run->next == PLACE_GROUP) /* It needs the gateway. */
@@ -289,12 +289,14 @@ static void run_input(const uint8_t *data, size_t size, enum url_path url)
 	rowid_counters_reset(rowids, NULL);
 	stream.holds = holds;
 	stream.conns = conns;
+	FUZZ_CHECK((stream.guesses = lock_guesses_create()) != NULL);
 	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, url, p, line_end)) {
 		size -= (size_t)(line_end + 1 - p);
 		p = line_end + 1;
 	}
-	leave_lock(false);
+	leave_lock();
 	stream_fini(&stream);
+	lock_guesses_free(stream.guesses);
 	FUZZ_CHECK(conn_pool_large_bytes(conns) == 0);
 	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0 && claims_get_counters(claims).bytes == 0);
 }

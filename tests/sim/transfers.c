@@ -46,8 +46,7 @@ uint64_t transfers_next_value(struct node *n)
 
 static bool writes_must_wait(const struct bank *bank)
 {
-	return bank->lock.holder != 0 &&
-	       (bank->lock.is_exclusive || (bank->blocks_writes && !bug_planted(BUG_UNGUARDED_TURN)));
+	return bank->lock.holder != 0 && !bug_planted(BUG_UNGUARDED_TURN);
 }
 
 static struct lock_facts facts_of(const struct node *n)
@@ -93,9 +92,8 @@ static bool take_lock(struct node *n, struct transfer *t, const struct job *job)
 		return false;
 	t->waits = false;
 	t->term = n->master.term;
-	bank->blocks_writes = false;
-	bank->lock.limit_us = LOCK_LIMIT_US;
-	write_lock_grant(&bank->lock, job->operation, n->world->now_us);
+	bank->lock.wanted_max_us = 2 * LOCK_LIMIT_US;
+	write_lock_grant(&bank->lock, job->operation, false, n->world->now_us);
 	return true;
 }
 
@@ -112,7 +110,7 @@ void transfers_draw(struct world *w, struct client *client)
 	t->accounts[1] = (t->accounts[0] + 1) % ACCOUNTS;
 }
 
-/* Some clients fall silent afterwards, and some make their turn exclusive. */
+/* Some clients fall silent afterwards. */
 static void read_balance(struct node *n, struct transfer *t, const struct job *job)
 {
 	struct bank *bank = &n->master.bank;
@@ -122,9 +120,8 @@ static void read_balance(struct node *n, struct transfer *t, const struct job *j
 
 	read_tip(n, balances);
 	t->balances[t->reads] = balances[t->accounts[t->reads]];
-	bank->blocks_writes = bank->blocks_writes || t->accounts[t->reads] >= ACCOUNTS - 2;
 	t->reads++;
-	write_lock_on_response(&bank->lock, bank->lock.is_exclusive || rng_once_in(&w->rng, 8), w->now_us);
+	write_lock_on_response(&bank->lock, LOCK_LIMIT_US, w->now_us);
 	w->clients[job->client].arrived_us = 0;
 	node_later(n, EV_REQUEST, silence_us + 2 * network_delay(w), job->client, job->operation);
 }

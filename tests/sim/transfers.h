@@ -31,8 +31,6 @@ struct transfer {
 /* A master's; all zero at first. */
 struct bank {
 	struct write_lock lock;
-	bool blocks_writes;                /* they would change what the holder was shown */
-	const struct transfer *committing; /* with the next record; NULL: none is */
 };
 
 void transfers_draw(struct world *w, struct client *client); /* with each new operation */

@@ -54,7 +54,7 @@ UNIT_TEST(jobs_of_a_lost_batch_run_first_in_their_order_without_their_results)
 
 	execute_three();
 	job_move(&jobs, &later, JOB_QUEUED);
-	jobs_requeue(&jobs, JOB_EXECUTED);
+	jobs_requeue(&jobs);
 	UNIT_EQ(job[2].error.code, QUERY_OK);
 	for (int i = 0; i < 3; i++)
 		CU_ASSERT_PTR_EQUAL(jobs_take(&jobs, JOB_QUEUED, JOB_ENDED), &job[i]);

@@ -1,8 +1,12 @@
 /* test_write_lock.c - when the write lock begins, and when it is taken away (master/writer/write_lock.h). */
 #include "master/writer/write_lock.h"
+
+#include "engine/transaction/lock_guess.h"
 #include "tests/unit/unit.h"
 
-#define LIMIT_US 5000000
+#define LIMIT_US  5000000
+#define WANTED_US 300000000
+#define GUESS_US  (LOCK_GUESS_MS * 1000)
 
 static const struct lock_facts nobody = {0}, a_write = {.writes_wait = true},
 			       a_transaction = {.transactions_wait = true};
@@ -10,10 +14,10 @@ static const struct lock_facts nobody = {0}, a_write = {.writes_wait = true},
 /* Stream 7 has had it, and has been silent, since the time 1. */
 static struct write_lock held(void)
 {
-	struct write_lock t = {.limit_us = LIMIT_US};
+	struct write_lock t = {.wanted_max_us = WANTED_US};
 
-	write_lock_grant(&t, 7, 1);
-	write_lock_on_response(&t, true, 1);
+	write_lock_grant(&t, 7, false, 1);
+	write_lock_on_response(&t, LIMIT_US, 1);
 	return t;
 }
 
@@ -26,37 +30,43 @@ static void test_a_silent_holder_goes_on_until_somebody_waits(void)
 	CU_ASSERT_EQUAL(write_lock_check(&t, &a_transaction, 9 * LIMIT_US), LOCK_EXPIRED);
 }
 
-static void test_a_busy_holder_has_the_limit_from_the_first_wait_on(void)
+UNIT_TEST(an_active_holder_outlasts_its_waiters_up_to_the_limit_from_the_first_wait_on)
 {
 	struct write_lock t = held();
 
-	write_lock_on_request(&t, 1);
-	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 2 * LIMIT_US), LOCK_KEPT);
-	write_lock_on_response(&t, false, 3 * LIMIT_US - 2);
-	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 3 * LIMIT_US - 1), LOCK_KEPT);
-	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 3 * LIMIT_US), LOCK_EXPIRED);
+	write_lock_on_request(&t);
+	UNIT_EQ(write_lock_check(&t, &a_write, LIMIT_US), LOCK_KEPT);
+	UNIT_EQ(write_lock_check(&t, &nobody, 2 * LIMIT_US), LOCK_KEPT);
+	write_lock_on_response(&t, LIMIT_US, WANTED_US + 1);
+	UNIT_EQ(write_lock_check(&t, &a_write, LIMIT_US + WANTED_US - 1), LOCK_KEPT);
+	UNIT_EQ(write_lock_check(&t, &a_write, LIMIT_US + WANTED_US), LOCK_EXPIRED);
+	write_lock_release(&t, LOCK_EXPIRED, LIMIT_US + WANTED_US);
+	UNIT_EQ(t.busy_holder, 7);
 }
 
-static bool expires_as_busy(unsigned request_count, uint64_t pause_us, uint64_t run_us)
+UNIT_TEST(a_busy_timeout_counts_behind_one_holder_that_does_not_guess)
 {
 	struct write_lock t = held();
-	uint64_t now_us = 1;
 
-	for (unsigned i = 0; i < request_count; i++) {
-		write_lock_on_request(&t, now_us += pause_us);
-		write_lock_on_response(&t, true, now_us += run_us);
-	}
-	write_lock_release(&t, LOCK_EXPIRED, 1 + LIMIT_US);
-	return t.busy_holder == 7;
+	CU_ASSERT(!write_lock_is_busy(&t, 10, 100, 109) && write_lock_is_busy(&t, 10, 100, 110));
+	write_lock_release(&t, LOCK_FINISHED, 105);
+	CU_ASSERT(!write_lock_is_busy(&t, 10, 100, 110));
+	write_lock_grant(&t, 8, true, 120);
+	CU_ASSERT(!write_lock_is_busy(&t, 10, 0, 1000));
+	CU_ASSERT(!write_lock_confirm_guess(&t, 7, 1000) && write_lock_confirm_guess(&t, 8, 1000));
+	CU_ASSERT(!write_lock_is_busy(&t, 10, 100, 1099) && write_lock_is_busy(&t, 10, 100, 1100));
 }
 
-UNIT_TEST(a_holder_counts_as_busy_unless_its_pauses_have_used_up_its_time)
+UNIT_TEST(a_guess_ends_soon_unless_it_is_confirmed)
 {
-	CU_ASSERT(expires_as_busy(1, 0, LIMIT_US));
-	CU_ASSERT(expires_as_busy(100, 10000, 40000));
-	CU_ASSERT(expires_as_busy(5000, 950, 50));
-	CU_ASSERT(!expires_as_busy(1000, 950, 50));
-	CU_ASSERT(!expires_as_busy(100, 49950, 50));
+	struct write_lock t = {.wanted_max_us = WANTED_US};
+
+	write_lock_grant(&t, 7, true, 1);
+	UNIT_EQ(write_lock_check(&t, &a_write, GUESS_US), LOCK_KEPT);
+	UNIT_EQ(write_lock_check(&t, &nobody, 1 + GUESS_US), LOCK_FINISHED);
+	CU_ASSERT(write_lock_confirm_guess(&t, 7, 2));
+	UNIT_EQ(write_lock_check(&t, &a_write, 1 + GUESS_US), LOCK_KEPT);
+	CU_ASSERT(write_lock_ends_guesses(&t, 1 + GUESS_US));
 }
 
 static void test_the_cluster_comes_first(void)
@@ -94,11 +104,11 @@ static void test_writes_that_waited_long_get_as_much_time(void)
 /* How many turns of turn_us each share one sync. */
 static unsigned group_size(uint64_t turn_us, unsigned waiting_count)
 {
-	struct write_lock t = {.limit_us = LIMIT_US};
+	struct write_lock t = {.wanted_max_us = WANTED_US};
 	uint64_t now_us = 1;
 
 	do {
-		write_lock_grant(&t, 7, now_us);
+		write_lock_grant(&t, 7, false, now_us);
 		now_us += turn_us;
 		write_lock_release(&t, LOCK_FINISHED, now_us);
 	} while (write_lock_delays_sync(&t, waiting_count, now_us));
@@ -118,8 +128,6 @@ int main(void)
 {
 	static const struct unit_test tests[] = {
 	    {"a silent holder goes on until somebody waits", test_a_silent_holder_goes_on_until_somebody_waits},
-	    {"a busy holder has the limit from the first wait on",
-	     test_a_busy_holder_has_the_limit_from_the_first_wait_on},
 	    {"the cluster comes first", test_the_cluster_comes_first},
 	    {"writes that waited long get as much time", test_writes_that_waited_long_get_as_much_time},
 	    {"short turns share a sync while others wait", test_short_turns_share_a_sync_while_others_wait},
