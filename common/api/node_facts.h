@@ -38,6 +38,7 @@
 	X(FACT_UNFINISHED, "unfinished")                                                                               \
 	X(FACT_MOVE, "move")                                                                                           \
 	X(FACT_CA_EXPIRES_S, "ca_expires_s")                                                                           \
+	X(FACT_LOCK_WAITS, "lock_waits")                                                                               \
 	X(FACT_BUSY_WORKERS, "busy_workers")                                                                           \
 	X(FACT_ROLES_HASH, "roles_hash")                                                                               \
 	X(FACT_ROLES_DIFFER, "roles_differ")                                                                           \

@@ -136,6 +136,9 @@ static const struct kind kinds[] = {
     {"preferred_hosts_suspended", NOTICE,
      "If the master should run elsewhere, move it with `grizzly-supervisor switchover --to`."},
     {"preferred_host_unknown", NOTICE, "List hosts with voters as `grizzly-supervisor status` names them, and reload."},
+    {"lock_waits", NOTICE,
+     "Keep transactions short, or send each in one request. With the path /parallel/ in the application's URL, they "
+     "wait only for the same rows, but behave as in PostgreSQL. See transactions.md."},
     {"workers_busy", NOTICE,
      "Raise `http.workers`, up to one less than that node's `grizzly_cores`, and restart the nodes. See resources.md."},
     {"statistics_missing", NOTICE,
@@ -586,6 +589,9 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		check_certificate(p, node, fact_key(FACT_CA_EXPIRES_S), "CA certificate");
 		if (json_get(node, fact_key(FACT_DOUBLE_QUOTED_STRING)) != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
+			       text_of(node, "id"));
+		if (json_get(node, fact_key(FACT_LOCK_WAITS)) != NULL)
+			report(p, "lock_waits", "most transactions on %s have waited for the write lock, or for key locks",
 			       text_of(node, "id"));
 		if (json_get(node, fact_key(FACT_BUSY_WORKERS)) != NULL)
 			report(p, "workers_busy",

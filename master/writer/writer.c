@@ -262,6 +262,8 @@ static bool enqueue(struct writer *w, struct write_job *job)
 	thread_note_work(&w->timeout_thread);
 	if (job->lock_holder != 0) {
 		job->has_lock |= write_lock_confirm_guess(&w->txn.lock, job->lock_holder, job->submitted_us);
+		w->lockers_total += !job->has_lock;
+		w->lock_waits_total += !job->has_lock && w->txn.lock.holder != 0;
 		job_move(&w->jobs, job, job->has_lock ? JOB_HOLDS_LOCK : JOB_AWAITS_LOCK);
 		return job->has_lock || writer_count(w, JOB_AWAITS_LOCK) == 1;
 	}
@@ -360,6 +362,8 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	out->dry_runs_total = w->dry_runs_total;
 	for (int i = 0; i < ADOPTION_OUTCOME_COUNT; i++)
 		out->adoptions_total[i] = w->adoptions_total[i];
+	out->lockers_total = w->lockers_total;
+	out->lock_waits_total = w->lock_waits_total;
 	out->table_waiters = writer_count(w, JOB_AWAITS_TABLES);
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
 	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + (w->txn.lock.holder != 0 ? writer_count(w, JOB_QUEUED) : 0);

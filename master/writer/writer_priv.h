@@ -164,6 +164,7 @@ struct writer {
 	bool draining;
 	bool stopping;
 	uint64_t batches_total, jobs_total, dry_runs_total;
+	_Atomic uint64_t lockers_total, lock_waits_total;
 	_Atomic uint64_t adoptions_total[ADOPTION_OUTCOME_COUNT];
 	/* The likely size of the next batch: the jobs just committed, whose clients will write again, and those that
 	 * wait already. A short wait for them pays, because a batch costs a sync and a dozen wake-ups on three nodes.

@@ -131,6 +131,8 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	job->clock = run.clock;
 	job->locks_partition = run.locks_partition;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
+	w->lockers_total += run.has_released;
+	w->lock_waits_total += job->step->kind == STEP_KIND_OPEN && run.has_stored && job->recheck_ms != 0;
 	if (job->step->kind == STEP_KIND_RESOLVE && run.has_stored) /* The aborted transaction may itself be waiting. */
 		wake(w, NULL);
 	else if (run.has_released)

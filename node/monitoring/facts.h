@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/monitoring/lock_contention.h"
 #include "node/monitoring/worker_load.h"
 
 struct node_env;
@@ -25,6 +26,7 @@ struct facts {
 	char *written;       /* NULL: the file is not up to date */
 	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
+	struct lock_contention contention;
 	struct worker_load worker_load;
 	int64_t statistics_position; /* of statistics_find_missing() */
 };

@@ -4,7 +4,7 @@ from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction, uuid7
 from support.write_lock import behind_lock
 
-SHARED = {"replicas": 1, "settings": {"query": PATIENT}}
+OWN = {"replicas": 1, "settings": {"query": PATIENT}}
 INSERT = "INSERT INTO t(n) VALUES (1)"
 
 
@@ -18,7 +18,7 @@ def errors_of(results):
     return [(r["error"]["code"], r["error"].get("reason")) if r["type"] == "error" else None for r in results]
 
 
-@scenario(shared=True, cases={"plain": ("/v2",), "parallel": ("/parallel/v2",)})
+@scenario(**OWN, cases={"plain": ("/v2",), "parallel": ("/parallel/v2",)})
 def no_single_write_passes_the_holder_at(c, prefix):
     c.ok("CREATE TABLE orders(id INTEGER PRIMARY KEY AUTOINCREMENT, who); CREATE TABLE line(of_order, who);"
          "CREATE TABLE item(at); INSERT INTO item VALUES (0)")
@@ -34,7 +34,7 @@ def no_single_write_passes_the_holder_at(c, prefix):
     assert c.query("SELECT at FROM item").value >= time_of_ann + 1
 
 
-@scenario(shared=True, cases={"alone": (False,), "with_its_commit": (True,)})
+@scenario(**OWN, cases={"alone": (False,), "with_its_commit": (True,)})
 def a_time_that_was_read_before_another_commit_fails_the_first_write(c, commits):
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); CREATE TABLE item AS SELECT 1 AS id")
 
@@ -52,7 +52,7 @@ def a_time_that_was_read_before_another_commit_fails_the_first_write(c, commits)
     assert write(s) == ("SQLITE_BUSY", None)
 
 
-@scenario(shared=True, cases={"its_time_limit": ({"Grizzly-Timeout-Ms": "200"}, []),
+@scenario(**OWN, cases={"its_time_limit": ({"Grizzly-Timeout-Ms": "200"}, []),
                               "its_busy_timeout": ({}, ["PRAGMA busy_timeout = 20"])})
 def a_waiter_is_busy_after(c, headers, setup):
     holder = hold(c)
@@ -72,7 +72,7 @@ def a_waiter_is_busy_after(c, headers, setup):
     assert c.query("SELECT count(*) FROM t").value == 1
 
 
-@scenario(shared=True)
+@scenario(**OWN)
 def a_repeated_write_that_cannot_get_the_lock_has_its_first_result(c):
     c.ok("CREATE TABLE once(n)")
     s = open_stream(c).run("PRAGMA busy_timeout = 0")
@@ -94,7 +94,7 @@ def a_parallel_transaction_that_cannot_commit_behind_the_holder_is_aborted(c):
     assert s.value("SELECT count(*) FROM own") == 0
 
 
-@scenario(shared=True)
+@scenario(**OWN)
 def the_busy_timeout_keeps_two_digits(c):
     s = open_stream(c, prefix="/v3")
     assert s.value("PRAGMA busy_timeout") == 0
@@ -132,7 +132,7 @@ LONG_READS = {
     "arguments": [("SELECT length(?), count(*) FROM t", "x" * 1000000)] * 20}
 
 
-@scenario(shared=True, cases={name: (name,) for name in LONG_READS})
+@scenario(**OWN, cases={name: (name,) for name in LONG_READS})
 def a_lone_client_writes_after_more_than_a_log_holds_of(c, name):
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
     for prefix, begin in ("/v2", "BEGIN"), ("/parallel/v2", "BEGIN"), ("/parallel/v2", "BEGIN IMMEDIATE"):
@@ -143,10 +143,22 @@ def a_lone_client_writes_after_more_than_a_log_holds_of(c, name):
     assert c.query("SELECT count(*) FROM t").value == 3
 
 
-@scenario(shared=True)
+@scenario(**OWN)
 def a_parallel_immediate_takes_the_write_lock_for_a_read_that_it_cannot_repeat(c):
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)")
     s = parallel(c).run("BEGIN IMMEDIATE", LONG_READS["random_values"][0][0])
     write = behind_lock(c, c.ok, INSERT)
     s.run(INSERT, "COMMIT")
     write.result()
+
+
+@scenario(**OWN)
+def status_advises_the_parallel_path_when_transactions_queue(c):
+    holder, waiter = hold(c), open_stream(c)
+    for _ in range(120):
+        begun = behind_lock(c, waiter.run, "BEGIN IMMEDIATE")
+        holder.run("COMMIT")
+        begun.result()
+        holder, waiter = waiter, holder
+    c.wait(lambda: any("/parallel/" in n["remedy"] for n in c.status()["notices"] if n["code"] == "lock_waits"), 15,
+           "the notice")
