@@ -10,6 +10,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 import trials  # noqa: E402
+from client_processes import LANGUAGES  # noqa: E402
 from findings import HARNESS_ERROR  # noqa: E402
 from history import Op  # noqa: E402
 from idioms import IDIOMS, READ_COMMITTED  # noqa: E402
@@ -113,6 +114,15 @@ class Rounds(unittest.TestCase):
                          (len(IDIOMS) - 1) * len(clients) * len(trials.FAULTS))
         self.assertGreaterEqual(
             sum(IDIOMS[trial.idiom].transaction_count for this in rounds for trial in this.aimed + this.others), 5000)
+
+    def test_the_gate_has_each_idiom_and_each_client(self):
+        for clients, has_one_holder in (list(LANGUAGES), True), (list(LANGUAGES), False), (trials.SQL_CLIENTS, False):
+            for seed in range(100):
+                faults = trials.draw_faults(random.Random(seed), trials.FAULTS, 4)
+                rounds = trials.draw_rounds(seed, list(IDIOMS), clients, faults, 500, has_one_holder)
+                drawn = [trial for this in rounds for trial in this.aimed + this.others]
+                self.assertEqual({trial.idiom for trial in drawn}, set(IDIOMS))
+                self.assertEqual({trial.client for trial in drawn}, set(clients))
 
 
 if __name__ == "__main__":

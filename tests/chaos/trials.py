@@ -34,14 +34,16 @@ def draw_faults(dice, kinds, count):
 def draw_rounds(seed, idioms, clients, faults, transaction_count, has_one_holder=False):
     """A fault is aimed at each client. The clients take the idioms in turn, so that each pair meets each fault.
 
-    The write lock has only one holder, so `has_one_holder` aims at one trial. Half of the others use a shop."""
+    The write lock has only one holder, so `has_one_holder` aims at one trial. Most others use a shop."""
     dice, keys = random.Random("trials %d" % seed), itertools.count(KEY_STEP, KEY_STEP)
     clients = dice.sample(clients, len(clients))
     idioms = dice.sample(idioms, len(idioms))
     idioms_of = {client: [name for name in idioms if name != SHOP or client in SQL_CLIENTS] for client in clients}
-    pairs = [(own[(turn + i) % len(own)], client) for turn in range(len(idioms))
+    pairs = [(own[(turn + 5 * i) % len(own)], client) for turn in range(len(idioms))  # A few turns have all idioms.
              for i, (client, own) in enumerate(idioms_of.items()) if own]
-    sources = itertools.cycle(map(itertools.cycle, (pairs, [pair for pair in pairs if pair[0] == SHOP] or pairs)))
+    shops = [pair for pair in pairs if pair[0] == SHOP] or pairs
+    cheapest = [pair for pair in shops if pair[1] == SQL_CLIENTS[0]] or shops
+    sources = itertools.cycle(map(itertools.cycle, (pairs, cheapest, shops, cheapest)))
     turns = {fault: itertools.count(dice.randrange(len(idioms)), IDIOMS_PER_CLIENT) for fault in FAULTS}
     rounds, planned = [], 0
     for number, fault in enumerate(faults, 1):
