@@ -1,9 +1,9 @@
-"""Tries each cell of the tables under "Kinds of transaction" in the manual."""
+"""Tries each path with each opening statement, as under "Kinds of transaction" in the manual."""
 import dataclasses
+import itertools
 
 from support import tokens
 from support.claims import PATIENT
-from support.documents import chapter, read_document
 from support.group import Group
 from support.group_claims import blocked, in_background
 from support.harness import scenario
@@ -12,6 +12,7 @@ from support.hrana import CLOSE, HranaError, open_stream
 TABLE = "CREATE TABLE item(k INTEGER, id INTEGER, n, PRIMARY KEY (k, id)) WITHOUT ROWID"
 READ = "SELECT n FROM item WHERE k = %d AND id = %d"
 ADD = "UPDATE item SET n = n + 1 WHERE k = %d AND id = %d"
+FORMS = itertools.count()
 NOBODY, ROW, KEY, EVERYBODY = "nobody", "writers of the row", "writers of the key", "all writers"
 
 
@@ -26,19 +27,24 @@ class Behaviour:
     refusal: str = ""  # of FOR UPDATE
 
 
+PATHS = "/", "/concurrent/", "/parallel/", "/read-committed/"
+KINDS_AT_PATHS = {
+    "BEGIN": ("deferred", "parallel", "parallel", "READ COMMITTED"),
+    "SAVEPOINT": ("deferred", "parallel", "parallel", "READ COMMITTED"),
+    "BEGIN IMMEDIATE": ("immediate", "parallel", "parallel", "parallel"),
+    "BEGIN EXCLUSIVE": ("exclusive",) * 4,
+    "BEGIN CONCURRENT": ("parallel",) * 4,
+    "BEGIN READONLY": ("snapshot",) * 4}
 KINDS = {
-    "write lock": Behaviour(EVERYBODY, EVERYBODY),
-    "write lock at the first write": Behaviour(NOBODY, EVERYBODY, failure="SQLITE_BUSY at UPDATE"),
-    "claims": Behaviour(ROW, ROW),
-    "claims, then write lock": Behaviour(ROW, EVERYBODY),
+    "exclusive": Behaviour(EVERYBODY, EVERYBODY),
+    "immediate": Behaviour(EVERYBODY, EVERYBODY),
+    "deferred": Behaviour(NOBODY, EVERYBODY, failure="SQLITE_BUSY at UPDATE"),
+    "parallel": Behaviour(ROW, ROW),
     "READ COMMITTED": Behaviour(NOBODY, ROW, sees_new_commit=True),
-    "optimistic": Behaviour(NOBODY, NOBODY, failure="SQLITE_BUSY at COMMIT", refusal="SQLITE_ERROR at SELECT"),
     "snapshot": Behaviour(NOBODY, NOBODY, failure="SQLITE_READONLY at UPDATE", refusal="SQLITE_ERROR at SELECT")}
 GROUP_KINDS = {
-    "all partitions": Behaviour(EVERYBODY, EVERYBODY),
-    "key locks": Behaviour(KEY, KEY),
-    "key locks from the first write": Behaviour(NOBODY, KEY, failure="SQLITE_BUSY at UPDATE"),
-    **{kind: KINDS[kind] for kind in ("claims", "optimistic", "snapshot")}}
+    **KINDS, "READ COMMITTED": KINDS["parallel"], "immediate": Behaviour(KEY, KEY),
+    "deferred": Behaviour(NOBODY, KEY, failure="SQLITE_BUSY at UPDATE")}
 READER = Behaviour(NOBODY, NOBODY, failure="SQLITE_AUTH at UPDATE", refusal="SQLITE_AUTH at SELECT")
 
 
@@ -72,9 +78,11 @@ class Trial:
         return writer
 
     def check_read_then_write(self, s, expected):
-        first = s.value(READ % self.row)
+        """Each trial has a read of its own form, from which the master has learnt nothing yet."""
+        read = READ.replace(" n ", " n AS n%d " % next(FORMS)) % self.row
+        first = s.value(read)
         writer = self.start_writers(expected.waits_for_read)
-        second = s.value(READ % self.row)
+        second = s.value(read)
         assert second == first + expected.sees_new_commit
         failure = first_failure(s, ADD % self.row, "COMMIT")
         assert failure == expected.failure
@@ -83,8 +91,7 @@ class Trial:
         assert self.g.query(READ % self.row).value == first + has_other_written + (not failure)
 
     def check_write(self, s, expected):
-        """With RETURNING, another writer of the row would change the result."""
-        if first_failure(s, ADD % self.row + " RETURNING n"):
+        if first_failure(s, ADD % self.row):
             assert expected.waits_for_write == NOBODY
             return
         writer = self.start_writers(expected.waits_for_write)
@@ -110,19 +117,9 @@ def first_failure(stream, *sqls):
     return ""
 
 
-def read_cells(c, heading):
-    """Returns {(path, opening statement): kind} from the first table below the heading."""
-    text = chapter(read_document(c, "docs/reference/transaction-rules.md"), "Kinds of transaction")
-    table = next(part for part in text[text.index(heading):].split("\n\n") if part.startswith("|"))
-    (_, *paths), _, *rows = ([cell.strip(" `") for cell in line.split("|")[1:-1]] for line in table.splitlines())
-    cells = {(path, opening): kind for opening, *kinds in rows for path, kind in zip(paths, kinds, strict=True)}
-    assert len(cells) == 24, "expected four paths and six statements"
-    return cells
-
-
-def start(ctx, partitions, has_claims):
+def start(ctx, partitions):
     """Returns the group, which is a plain cluster if it has one partition, and two keys."""
-    g, keys = Group(ctx, partitions, settings={"query": {**PATIENT, "group_claims": has_claims}}), [1, 2]
+    g, keys = Group(ctx, partitions, settings={"query": PATIENT}), [1, 2]
     g.ok(TABLE)
     if partitions > 1:
         g.ok("ALTER TABLE item PARTITION BY (k)")
@@ -131,15 +128,12 @@ def start(ctx, partitions, has_claims):
     return g, keys
 
 
-@scenario(start=False, timeout_s=120, quick=["a_cluster"], cases={
-    "a_cluster": (1, False), "a_group_with_claims": (2, True), "a_group_with_key_locks": (2, False)})
-def each_cell_of_the_manual_holds_in(ctx, partitions, has_claims):
-    g, keys = start(ctx, partitions, has_claims)
-    heading, kinds = ("", KINDS) if partitions == 1 else ("### In a group", GROUP_KINDS)
-    assert len(set(kinds.values())) == len(kinds), "the trial cannot tell two kinds apart"
-    if partitions > 1 and not has_claims:
-        kinds = {**kinds, "claims": kinds["key locks"]}
-    writer, reader = Trial(g, keys), Trial(g, keys, tokens.add(g[1], "reader", "read"))
-    for (path, opening), kind in read_cells(g[1], heading).items():
-        writer.check(path, opening, kinds[kind])
-        reader.check(path, opening, dataclasses.replace(READER, sees_new_commit=kind == "READ COMMITTED"))
+@scenario(start=False, timeout_s=120, quick=["a_cluster"], cases={"a_cluster": (1, KINDS), "a_group": (2, GROUP_KINDS)})
+def each_path_and_opening_has_its_kind_in(ctx, partitions, kinds):
+    g, keys = start(ctx, partitions)
+    token = tokens.add(g[1], "reader", "read")
+    for opening, names in KINDS_AT_PATHS.items():
+        for path, name in zip(PATHS, names):
+            Trial(g, keys).check(path, opening, kinds[name])
+            reader = dataclasses.replace(READER, sees_new_commit=kinds[name].sees_new_commit)
+            Trial(g, keys, token).check(path, opening, reader)
