@@ -1001,7 +1001,7 @@ components:
         reason:
           type: string
           enum: [role, change_in_progress, request_id, key_reused, too_long, stale_index, cut_gone, locked, deadlock,
-                 lock_lost]
+                 lock_lost, temporaries_lost]
           description: |
             Distinguishes errors that have the same code.
             - `role` (FORBIDDEN): the request needs a token with a higher role.
@@ -1012,6 +1012,7 @@ components:
             - `request_id` (TOO_LARGE): the response is too large to be stored with an idempotency key.
             - `key_reused` (BAD_REQUEST): another request has committed with this `request_id` or idempotency key.
             - `too_long` (STREAM_EXPIRED): a retry would hold the write lock for too long again.
+            - `temporaries_lost` (STREAM_EXPIRED): the stream has lost its temporary objects, and must be closed.
             - `stale_index` (OVERLOADED): an index must be rebuilt with this node's libraries.
             - `cut_gone` (REMOTE_ERROR): a partition lost its snapshot during a long read; send the read again.
     ErrorCode:

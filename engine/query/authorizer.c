@@ -206,8 +206,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_ALTER_TABLE:
 		return check_table(a, detail);
 	case SQLITE_CREATE_VTABLE:
-		if (sqlite3_stricmp(schema, "temp") == 0)
-			return authorizer_deny(a, "temporary virtual tables are not allowed: connections are shared");
+		a->makes_temporary |= sqlite3_stricmp(schema, "temp") == 0;
 		return check_module(a, detail);
 	case SQLITE_INSERT:
 		if (name != NULL && trigger == NULL && a->inserts_into[0] == '\0')

@@ -247,13 +247,15 @@ static enum query_code run_named(struct query_conn *c, const struct statement *s
 
 /* ---- temporary things */
 
-/* Drops one of them; *left: there may be more. Triggers first, for they may belong to a table. */
+/* Drops one of them; *left: there may be more. Triggers and virtual tables go first, because other objects may be theirs.
+ * SQLite cannot DROP a trigger whose table is gone. */
 static int drop_one(struct query_conn *c, bool *left)
 {
 	static const char next[] =
-	    "SELECT iif(name = 'sqlite_sequence', %Q, format('DROP %%s temp.\"%%w\"', type, name)) "
+	    "SELECT iif(name = 'sqlite_sequence', %Q, format('DROP %%s IF EXISTS temp.\"%%w\";"
+	    "DELETE FROM temp.sqlite_schema WHERE rowid = %%d', type, name, rowid)) "
 	    "FROM sqlite_temp_schema WHERE type <> 'index' "
-	    "ORDER BY name = 'sqlite_sequence', type = 'table', type = 'view' LIMIT 1";
+	    "ORDER BY name = 'sqlite_sequence', rootpage > 0, type = 'table', type = 'view' LIMIT 1";
 	/* AUTOINCREMENT makes it, and it would hide the database's own. SQLite drops no table of that name. */
 	static const char drop_sequence[] =
 	    "UPDATE temp.sqlite_schema SET name = 'x', tbl_name = 'x', sql = 'CREATE TABLE x(name,seq)';"

@@ -188,7 +188,7 @@ void commit_record_restore(struct stream_run *run, const struct buf *record)
 	state->txn = TXN_NONE;
 	run_apply(run, ON_RECORD_FOUND);
 	if ((h.flags & RECORD_HAS_TEMPORARIES) && run->stream->temporaries.len == 0)
-		run_apply(run, ON_TEMPORARIES_MISSING);
+		state->lacks_temporaries = true;
 	if (!(h.flags & RECORD_BEFORE_COMMIT))
 		return;
 	if (run_statement(run).sql == NULL)

@@ -192,6 +192,17 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 	return NULL;
 }
 
+struct pooled_conn *conn_pool_take_reader(struct conn_pool *pool, uint64_t owner, struct query_error *error)
+{
+	struct pooled_conn *p = conn_pool_take(pool, owner, 0, error);
+
+	if (p != NULL) {
+		conn_rollback(p->conn);
+		release_snapshot(p);
+	}
+	return p;
+}
+
 void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position)
 {
 	struct conn_list evicted = TAILQ_HEAD_INITIALIZER(evicted);
@@ -228,7 +239,8 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 {
 	assert(!p->conn->guard.armed);
-	if (query_conn_is_spent(p->conn) || db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
+	if (p->has_temporaries || query_conn_is_spent(p->conn) ||
+	    db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
 		conn_pool_close(p);
 		return;
 	}

@@ -18,6 +18,7 @@ struct conn_pool;
 struct pooled_conn {
 	struct query_conn *conn;
 	bool is_resumed;        /* it is as the owner left it; otherwise it has only run BEGIN */
+	bool has_temporaries;   /* no rollback would remove them, so the connection never gets another owner */
 	size_t unchecked_count; /* of the transaction's first statements, whose reads may have run elsewhere */
 
 	/* An older snapshot that the owner makes it read. The pool releases it after the rollback. */
@@ -43,6 +44,9 @@ void conn_pool_free(struct conn_pool *pool); /* no connection is taken; NULL is 
  * returns another one, without waiting. NULL: error is set. */
 struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint64_t position,
 				   struct query_error *error);
+
+/* Like conn_pool_take() at position 0, but outside a transaction. */
+struct pooled_conn *conn_pool_take_reader(struct conn_pool *pool, uint64_t owner, struct query_error *error);
 
 /* Like conn_pool_take(), but it returns NULL instead of another connection. */
 struct pooled_conn *conn_pool_resume(struct conn_pool *pool, uint64_t owner, uint64_t position);

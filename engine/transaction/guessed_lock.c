@@ -16,8 +16,7 @@ bool guessed_lock_is_wanted(const struct segment *g, const struct query_statemen
 	if (run->has_begun && run->at.step + 1 < run->last_write) /* It will start again with the lock. */
 		return false;
 	return lock_guess_read(s->guesses, &s->guess, g->log->end.count, statement->sql, statement->sql_len) &&
-	       s->guess_state == GUESS_NONE && g->place == PLACE_READER && txn_log_is_short(g->log) &&
-	       !segment_has_temporaries(g);
+	       s->guess_state == GUESS_NONE && g->place == PLACE_READER && txn_log_is_short(g->log);
 }
 
 bool guessed_lock_is_useful(const struct stream_run *run, struct query_conn *c)
@@ -27,6 +26,8 @@ bool guessed_lock_is_useful(const struct stream_run *run, struct query_conn *c)
 
 	if (!s->snapshot.is_held || store_hold_is_at_tip(s->holds, &s->snapshot))
 		return true;
+	if (s->temporaries.len > 0) /* The check would run without them. */
+		return false;
 	return txn_log_still_holds(&s->log, s->log.end.count, c, &batch_lost);
 }
 

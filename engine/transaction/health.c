@@ -5,15 +5,13 @@
 #include <stddef.h>
 
 /* Sets of states. */
-#define IN(state)               (1u << HEALTH_##state)
-#define ANY_ABORTED             (IN(ABORTED) | IN(ABORTED_OPEN))
-#define ANY_LOST                (IN(LOST) | IN(LOST_WITH_OBJECTS) | IN(LOST_TOLD) | IN(LOST_IN_DOUBT))
-#define ANY_UNSURE_WITH_OBJECTS (IN(UNSURE_WITH_OBJECTS) | IN(UNSURE_WITH_OBJECTS_ENDED))
-#define ANY_UNSURE              (IN(UNSURE) | ANY_UNSURE_WITH_OBJECTS | IN(UNSURE_TOLD) | IN(UNSURE_IN_DOUBT))
-#define ONLY_OBJECTS            (IN(OBJECTS_LOST) | IN(OBJECTS_LOST_ENDED))
-#define ANY_OBJECTS             (ONLY_OBJECTS | IN(LOST_WITH_OBJECTS) | ANY_UNSURE_WITH_OBJECTS)
-#define ANY_IN_DOUBT            (IN(LOST_IN_DOUBT) | IN(UNSURE_IN_DOUBT))
-#define ANY_LOSS                (ANY_LOST | ANY_UNSURE | ONLY_OBJECTS)
+#define IN(state)    (1u << HEALTH_##state)
+#define ANY_ABORTED  (IN(ABORTED) | IN(ABORTED_OPEN))
+#define ANY_LOST     (IN(LOST) | IN(LOST_TOLD) | IN(LOST_IN_DOUBT))
+#define ANY_UNSURE   (IN(UNSURE) | IN(UNSURE_TOLD) | IN(UNSURE_IN_DOUBT))
+#define ANY_OBJECTS  (IN(OBJECTS_LOST) | IN(OBJECTS_LOST_ENDED))
+#define ANY_IN_DOUBT (IN(LOST_IN_DOUBT) | IN(UNSURE_IN_DOUBT))
+#define ANY_LOSS     (ANY_LOST | ANY_UNSURE | ANY_OBJECTS)
 
 /* Sets of events. */
 #define ON(event)     (1u << ON_##event)
@@ -46,8 +44,8 @@ static const struct rule rules[] = {
     /* A tracking driver that saw autocommit mode would run the program's next statement outside the transaction. */
     {ANY_ABORTED, ON(ERROR_KEEPS_OPEN), HEALTH_ABORTED_OPEN, DO_NOTHING},
     {ANY_ABORTED, ON(ERROR), HEALTH_ABORTED, DO_NOTHING},
-    /* Its program may start over without a ROLLBACK. */
-    {IN(ABORTED_OPEN), ON(BEGIN), HEALTH_OK, DO_RUN},
+    /* A program may start over without a ROLLBACK. */
+    {ANY_ABORTED, ON(BEGIN), HEALTH_OK, DO_RUN},
     /* Programs for SQLite, and the shell, ask whether an error has ended the transaction. */
     {IN(ABORTED), ON(AUTOCOMMIT_ASKED), HEALTH_ENDED, DO_NOTHING},
     /* Knex sends no ROLLBACK after a failed COMMIT. */
@@ -62,10 +60,8 @@ static const struct rule rules[] = {
     {ANY_LOSS, ON(ROLLBACK), HEALTH_OK, DO_SUCCEED},
     /* Grizzly's Python driver need not replay a transaction that has only read (3). */
     {IN(LOST) | IN(UNSURE), ON(COMMIT_OF_READS), HEALTH_OK, DO_SUCCEED},
-    {IN(LOST_WITH_OBJECTS) | IN(UNSURE_WITH_OBJECTS) | IN(OBJECTS_LOST), ON(COMMIT_OF_READS), HEALTH_OBJECTS_LOST,
-     DO_SUCCEED},
+    {IN(OBJECTS_LOST), ON(COMMIT_OF_READS), SAME, DO_SUCCEED},
     /* A driver that knows of no transaction sends no ROLLBACK before its next one. */
-    {ANY_UNSURE_WITH_OBJECTS, ON(BEGIN), HEALTH_OBJECTS_LOST, DO_REFUSE},
     {ANY_UNSURE, ON(BEGIN), HEALTH_OK, DO_RUN},
     /* Drivers that prepare their statements describe each one before they execute it, even a ROLLBACK. */
     {ANY_LOSS, ON(DESCRIBE_ROLLBACK) | ON(DESCRIBE_CONTROL), SAME, DO_SUCCEED},
@@ -92,10 +88,6 @@ static const struct rule rules[] = {
     {IN(UNSURE_IN_DOUBT), ON(RECORD_MISSING), HEALTH_UNSURE_TOLD, DO_NOTHING},
     {ANY_ABORTED | IN(LOST) | IN(UNSURE), ON(RECORD_FOUND), HEALTH_OK, DO_NOTHING},
     {IN(LOST_TOLD) | IN(UNSURE_TOLD) | ANY_IN_DOUBT, ON(RECORD_FOUND), HEALTH_ENDED, DO_NOTHING},
-    {IN(LOST_WITH_OBJECTS) | IN(UNSURE_WITH_OBJECTS), ON(RECORD_FOUND), HEALTH_OBJECTS_LOST, DO_NOTHING},
-    {IN(UNSURE_WITH_OBJECTS_ENDED), ON(RECORD_FOUND), HEALTH_OBJECTS_LOST_ENDED, DO_NOTHING},
-    {IN(OK), ON(TEMPORARIES_MISSING), HEALTH_OBJECTS_LOST, DO_NOTHING},
-    {IN(ENDED), ON(TEMPORARIES_MISSING), HEALTH_OBJECTS_LOST_ENDED, DO_NOTHING},
 };
 
 static bool contains(unsigned set, unsigned member)

@@ -8,7 +8,7 @@
  * A stream starts in the state that its baton encodes (baton.c). From then on only health_next() changes it. These are
  * the main moves; ROLLBACK leads from each of these states to OK.
  *
- *   OK --error--> ABORTED <--next error--> ABORTED_OPEN --BEGIN--> OK
+ *   OK --error--> ABORTED <--next error--> ABORTED_OPEN         (BEGIN also leads from both to OK)
  *                    |
  *                    +--the client sees autocommit mode-----------------+
  *                                                                       v
@@ -23,7 +23,9 @@
  *     autocommit mode, or when an idempotency record proves that it has committed.
  * (3) Its COMMIT fails, unless it has only read and none of its statements was refused.
  * (4) Once its outcome was reported as unknown, only the idempotency records can settle it.
- * (5) After the loss of temporary tables or stored SQL, a statement fails before any runs.
+ * (5) If a stream without a transaction is lost, a statement fails before any runs.
+ *
+ * stream_state.lacks_temporaries is independent of all this.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_HEALTH_H
 #define GRIZZLY_ENGINE_TRANSACTION_HEALTH_H
@@ -44,19 +46,16 @@ enum health {
 
 	/* The baton has a transaction that the master lacks. It counts as open, and statements fail with the cause. */
 	HEALTH_LOST,
-	HEALTH_LOST_WITH_OBJECTS, /* temporary tables are gone too */
-	HEALTH_LOST_TOLD,         /* a statement has failed, which has reported both kinds of loss */
-	HEALTH_LOST_IN_DOUBT,     /* its error has said that an earlier request may have committed the transaction */
+	HEALTH_LOST_TOLD,     /* a statement has failed, which has reported the loss */
+	HEALTH_LOST_IN_DOUBT, /* its error has said that an earlier request may have committed the transaction */
 
-	/* Like those four, but the client may have had no transaction, so BEGIN runs. The request with its BEGIN was
+	/* Like those three, but the client may have had no transaction, so BEGIN runs. The request with its BEGIN was
 	 * refused, or a cursor has sent the baton before its end, or the baton has an unknown format. */
 	HEALTH_UNSURE,
-	HEALTH_UNSURE_WITH_OBJECTS,
 	HEALTH_UNSURE_TOLD,
 	HEALTH_UNSURE_IN_DOUBT,
-	HEALTH_UNSURE_WITH_OBJECTS_ENDED, /* the stream was in ENDED before */
 
-	/* No transaction was open, but temporary tables or stored SQL are gone. One request fails to report that. */
+	/* No transaction was open, but the master lacks the stream and its stored SQL. One request fails to report that. */
 	HEALTH_OBJECTS_LOST,
 	HEALTH_OBJECTS_LOST_ENDED, /* the stream was in ENDED before */
 	HEALTH_COUNT
@@ -91,7 +90,6 @@ enum health_event {
 	/* The look-up of the request's idempotency key. */
 	ON_RECORD_MISSING, /* no copy of the request has committed */
 	ON_RECORD_FOUND,
-	ON_TEMPORARIES_MISSING, /* follows that if the copy that committed had temporary tables */
 	HEALTH_EVENT_COUNT
 };
 

@@ -9,9 +9,9 @@ static enum place outside_transaction(const struct place_facts *f)
 
 	if (f->is_for_query)
 		return PLACE_QUERY;
-	if (begins && !f->end_follows && (f->txn_kind == KIND_WRITE_LOCK || f->has_temporaries))
+	if (begins && !f->end_follows && f->txn_kind == KIND_WRITE_LOCK)
 		return PLACE_LOCK;
-	if (f->writes || f->has_temporaries || (begins && f->txn_kind == KIND_WRITE_LOCK && f->write_follows))
+	if (f->writes || (begins && f->txn_kind == KIND_WRITE_LOCK && f->write_follows))
 		return PLACE_BATCH;
 	if (f->here == PLACE_BATCH && (!f->write_follows || (begins && !f->end_follows)))
 		return PLACE_READER;
@@ -21,6 +21,8 @@ static enum place outside_transaction(const struct place_facts *f)
 /* A transaction that cannot end in this request. */
 static enum place for_lasting_write(const struct place_facts *f)
 {
+	if (f->has_temporaries) /* Claims do not cover them, nor the writes of their triggers. */
+		return PLACE_LOCK;
 	return txn_traits_of[f->txn_kind].takes_claims && f->may_write_privately ? PLACE_PRIVATE : PLACE_LOCK;
 }
 

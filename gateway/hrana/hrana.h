@@ -16,8 +16,8 @@
 #define HRANA_SAMPLES_MAX    8
 #define HRANA_MASTER_CHANGED "the master has changed; the open transaction was undone"
 #define HRANA_IN_DOUBT                                                                                                 \
-	"the stream has expired with its temporary tables and stored SQL, and this request was not executed; if its "  \
-	"baton was sent before, its transaction may have been committed"
+	"the stream has expired, and this request was not executed; if its baton was sent before, its transaction "    \
+	"may have been committed"
 
 /* A forwarding node sends this header if hrana.tracks_autocommit is true. */
 #define HRANA_TRACKS_AUTOCOMMIT_HEADER "Grizzly-Drops-Baton"

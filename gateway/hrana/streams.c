@@ -41,11 +41,11 @@ struct streams {
 
 /* ---- the table; mutex held */
 
-static struct client_stream *find(struct streams *t, uint64_t key)
+static struct client_stream *find(struct streams *t, uint64_t key, bool is_remnant)
 {
 	struct client_stream *s = LIST_FIRST(&t->buckets[key % BUCKETS]);
 
-	while (s != NULL && s->key != key)
+	while (s != NULL && (s->key != key || s->is_remnant != is_remnant))
 		s = LIST_NEXT(s, chained);
 	return s;
 }
@@ -62,20 +62,33 @@ static void take_out(struct streams *t, struct client_stream *s)
 	s->id[0] = '\0';
 }
 
-static void retire(struct streams *t, struct client_stream *s, bool is_cancelled)
+static void put_idle(struct streams *t, struct client_stream *s)
 {
-	if (s->id[0] != '\0')
-		take_out(t, s);
-	if (!s->may_have_committed)
-		outcomes_add_rollback(t->outcomes, s->key, is_cancelled);
-	LIST_REMOVE(s, chained);
-	s->key = 0;
+	s->is_idle = true;
+	s->renewed_ms = s->idle_since_ms = clock_mono_ms();
+	TAILQ_INSERT_TAIL(&t->idle, s, idle);
+	t->options->gate->open += stream_has_transaction(&s->stream.state);
+	t->idle_bytes += stream_bytes(&s->stream);
 }
 
-/* ---- a stream */
+static bool has_room(const struct streams *t, size_t bytes)
+{
+	return t->count < t->options->config->query.streams_max &&
+	       t->idle_bytes + bytes <= memory_get_limits()->held_bytes;
+}
 
-struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
-				   const struct stream_state *state)
+static void give_key(struct streams *t, struct client_stream *s, uint64_t key, uint64_t nonce)
+{
+	if (s->key != 0)
+		LIST_REMOVE(s, chained);
+	s->key = s->remnant_key = key;
+	stream_id_format(s->id, key, nonce);
+	LIST_INSERT_HEAD(&t->buckets[key % BUCKETS], s, chained);
+	t->count++;
+}
+
+/* NULL: out of memory. The mutex may be held or not. */
+static struct client_stream *create_stream(struct streams *t, const char *token, uint64_t term)
 {
 	size_t token_size = strlen(token) + 1;
 	struct client_stream *s = malloc(sizeof(*s) + token_size);
@@ -83,11 +96,77 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	if (s == NULL)
 		return NULL;
 	*s = (struct client_stream){
-	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = t->guesses, .number = ++t->last_number, .state = *state},
+	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = t->guesses, .number = ++t->last_number},
 	    .table = t,
 	    .term = term};
 	s->stream.claimant.all = t->claims;
 	memcpy(s->token, token, token_size);
+	return s;
+}
+
+static void move_temporaries(struct client_stream *to, struct client_stream *from)
+{
+	to->stream.temporaries = from->stream.temporaries;
+	from->stream.temporaries = (struct buf){0};
+}
+
+/* Without room for it, the client is told that its temporary objects are gone. */
+static void leave_remnant(struct streams *t, struct client_stream *s)
+{
+	struct client_stream *remnant;
+
+	if (s->stream.temporaries.len == 0 || s->stream.state.is_closed || s->remnant_key == 0 ||
+	    !has_room(t, s->stream.temporaries.cap) || (remnant = create_stream(t, s->token, s->term)) == NULL)
+		return;
+	move_temporaries(remnant, s);
+	remnant->is_remnant = true;
+	give_key(t, remnant, s->remnant_key, STREAM_NONCE_LOST);
+	put_idle(t, remnant);
+}
+
+static void retire(struct streams *t, struct client_stream *s, bool is_cancelled)
+{
+	if (s->id[0] != '\0')
+		take_out(t, s);
+	if (s->key != 0 && !s->may_have_committed && !s->is_remnant)
+		outcomes_add_rollback(t->outcomes, s->key, is_cancelled);
+	if (s->key != 0)
+		LIST_REMOVE(s, chained);
+	leave_remnant(t, s);
+	s->key = s->remnant_key = 0;
+}
+
+/* ---- a stream */
+
+static void inherit_temporaries(struct streams *t, struct client_stream *s)
+{
+	struct stream_state *state = &s->stream.state;
+	struct client_stream *remnant;
+
+	pthread_mutex_lock(&t->mutex);
+	remnant = find(t, state->temporaries_key, true);
+	if (remnant != NULL && remnant->term == s->term && auth_same_token(remnant->token, s->token)) {
+		s->remnant_key = remnant->key;
+		remnant->remnant_key = 0;
+		retire(t, remnant, false);
+		move_temporaries(s, remnant);
+		state->lacks_temporaries = false;
+	}
+	pthread_mutex_unlock(&t->mutex);
+	if (!state->lacks_temporaries)
+		streams_close(t, remnant);
+}
+
+struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
+				   const struct stream_state *state)
+{
+	struct client_stream *s = create_stream(t, token, term);
+
+	if (s == NULL)
+		return NULL;
+	s->stream.state = *state;
+	if (state->lacks_temporaries && term != 0)
+		inherit_temporaries(t, s);
 	return s;
 }
 
@@ -109,7 +188,7 @@ enum baton_status streams_take(struct streams *t, const struct baton *b, const c
 	struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, b->key);
+	s = find(t, b->key, false);
 	status = status_of(s, b, token, term);
 	if (status == BATON_CURRENT) {
 		take_out(t, s);
@@ -126,7 +205,7 @@ bool streams_roll_back(struct streams *t, uint64_t key, const char *id)
 	bool is_found;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, key);
+	s = find(t, key, false);
 	is_found = s != NULL && s->is_idle && (id == NULL || auth_same_token(s->id, id));
 	if (is_found)
 		retire(t, s, false);
@@ -151,22 +230,14 @@ static bool draw(struct streams *t, uint64_t *out)
 
 bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 {
-	size_t count_max = t->options->config->query.streams_max;
 	uint64_t key = s->key, nonce = 0;
 	bool fits;
 
 	assert(!keeps_key || key != 0);
 	pthread_mutex_lock(&t->mutex);
-	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= memory_get_limits()->held_bytes &&
-	       draw(t, &nonce) && (keeps_key || draw(t, &key));
-	if (fits) {
-		if (s->key != 0)
-			LIST_REMOVE(s, chained);
-		s->key = key;
-		stream_id_format(s->id, key, nonce);
-		LIST_INSERT_HEAD(&t->buckets[key % BUCKETS], s, chained);
-		t->count++;
-	}
+	fits = has_room(t, stream_bytes(&s->stream)) && draw(t, &nonce) && (keeps_key || draw(t, &key));
+	if (fits)
+		give_key(t, s, key, nonce);
 	pthread_mutex_unlock(&t->mutex);
 	return fits;
 }
@@ -177,7 +248,7 @@ bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t 
 	bool is_found;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, key);
+	s = find(t, key, false);
 	is_found = s != NULL && s->term == term && auth_same_token(s->token, token);
 	if (is_found && s->lease_ms != 0)
 		s->renewed_ms = clock_mono_ms();
@@ -190,7 +261,7 @@ void streams_list_group_locks(struct streams *t, uint64_t key, struct buf *holde
 	const struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
-	if ((s = find(t, key)) != NULL && s->is_idle)
+	if ((s = find(t, key, false)) != NULL && s->is_idle)
 		stream_txn_list_locks(s->in_group, holders);
 	pthread_mutex_unlock(&t->mutex);
 }
@@ -199,13 +270,9 @@ void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms)
 {
 	stored_sql_free_closed(&s->stream.stored);
 	pthread_mutex_lock(&t->mutex);
-	s->is_idle = true;
 	s->may_have_committed = false; /* A request that has committed has changed the key. */
-	s->renewed_ms = s->idle_since_ms = clock_mono_ms();
 	s->lease_ms = s->stream.state.txn != TXN_NONE ? lease_ms : 0;
-	TAILQ_INSERT_TAIL(&t->idle, s, idle);
-	t->options->gate->open += stream_has_transaction(&s->stream.state);
-	t->idle_bytes += stream_bytes(&s->stream);
+	put_idle(t, s);
 	pthread_mutex_unlock(&t->mutex);
 }
 
@@ -232,7 +299,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 
 	if (s == NULL)
 		return;
-	if (s->key != 0) {
+	if (s->key != 0 || s->remnant_key != 0) {
 		pthread_mutex_lock(&t->mutex);
 		retire(t, s, false);
 		pthread_mutex_unlock(&t->mutex);
@@ -363,14 +430,19 @@ static bool is_token_valid(struct auth *auth, struct auth_memo *memo, const char
 	       auth_check(auth, memo, token, strlen(token), true, name) == AUTH_OK;
 }
 
+/* Then not even a remnant stays. */
+static bool has_expired(const struct client_stream *s, const struct sweep *sweep, uint64_t now_ms)
+{
+	return s->term < sweep->term || now_ms >= s->renewed_ms + sweep->idle_max_ms;
+}
+
 static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, struct auth_memo *memo,
 		    uint64_t now_ms)
 {
 	const struct store_hold *hold = &s->stream.snapshot;
-	const uint64_t silent_ms = now_ms - s->renewed_ms;
 
-	if (s->term < sweep->term || silent_ms >= sweep->idle_max_ms ||
-	    (s->lease_ms != 0 && silent_ms >= s->lease_ms) || (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
+	if (has_expired(s, sweep, now_ms) || (s->lease_ms != 0 && now_ms >= s->renewed_ms + s->lease_ms) ||
+	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
 	if (s->stream.state.txn == TXN_LOCK && s->lease_ms == 0 &&
 	    claimant_has_expired(&s->stream.claimant, s->idle_since_ms, s->stream.state.turn_ms))
@@ -393,6 +465,8 @@ static void sweep_list(struct streams *t, const struct sweep *sweep)
 		next = TAILQ_NEXT(s, idle);
 		guessed_lock_update(&s->stream);
 		if (is_over(t, s, sweep, &memo, now_ms)) {
+			if (has_expired(s, sweep, now_ms))
+				s->remnant_key = 0;
 			retire(t, s, false);
 			TAILQ_INSERT_TAIL(&over, s, idle);
 		}

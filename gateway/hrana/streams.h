@@ -4,6 +4,9 @@
  * An id (baton.h) is good once, with the token and in the term that it was given for. A stream belongs
  * to a request from streams_open() or streams_take() until streams_keep() or streams_close(), and to the table in
  * between. Any thread.
+ *
+ * A stream that is closed against its client's will leaves a remnant, which has only its temporary objects. The stream
+ * that continues with the same baton inherits them. A remnant expires like any idle stream.
  */
 #ifndef GRIZZLY_GATEWAY_HRANA_STREAMS_H
 #define GRIZZLY_GATEWAY_HRANA_STREAMS_H
@@ -33,7 +36,8 @@ struct client_stream {
 	LIST_ENTRY(client_stream) chained; /* while it has a key */
 	TAILQ_ENTRY(client_stream) idle;   /* while is_idle */
 	struct streams *table;
-	bool is_idle;
+	bool is_idle, is_remnant;
+	uint64_t remnant_key; /* in the client's baton; 0: it has none */
 	uint64_t key; /* of its last id, also while a request has the stream; 0: none */
 	uint64_t term, idle_since_ms;
 	uint64_t lease_ms, renewed_ms; /* lease_ms 0: it has no lease */
@@ -44,7 +48,7 @@ struct client_stream {
 struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns, struct claims *claims);
 void streams_free(struct streams *t); /* no request has a stream; NULL is fine */
 
-/* NULL: out of memory. */
+/* With a term other than 0, it inherits the temporary objects that state lacks. NULL: out of memory. */
 struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
 				   const struct stream_state *state);
 

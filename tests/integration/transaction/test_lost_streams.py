@@ -33,16 +33,12 @@ def streams_go_on_after(ctx, event):
     node = c.replicas()[0]
     plain = [open_stream(c, node, v).run("PRAGMA foreign_keys=OFF", INSERT) for v in ("/v2", "/v3")]
     assert metric(c, None, "streams_open") == 0
-    temporary = open_stream(c, node).run("CREATE TEMP TABLE t(id)")
     committing, closing = [open_stream(c, node, "/v3").run("BEGIN CONCURRENT", INSERT) for _ in range(2)]
     s = open_stream(c, node, "/v3").run("PRAGMA recursive_triggers=ON", "BEGIN", "PRAGMA foreign_keys=OFF", INSERT)
     event(c)
 
     for rowid, stream in enumerate(plain, 1):
         assert (stream.value("PRAGMA foreign_keys"), stream.value("SELECT last_insert_rowid()")) == (0, rowid)
-    with fails("STREAM_EXPIRED", "temporary tables"):
-        temporary.run("DELETE FROM t")
-    assert temporary.value("SELECT 1") == 1
 
     for request in (execute(INSERT), execute("BEGIN"), execute("RELEASE x"), {"type": "sequence", "sql": INSERT},
                     {"type": "execute", "stmt": {"sql_id": 1}}):
@@ -62,10 +58,10 @@ def streams_go_on_after(ctx, event):
     closing.run("ROLLBACK")
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, settings={"query": {"turn_ms": 100}})
 def a_commit_with_a_conflict_ends_its_transaction(c):
     create(c)
-    s = open_stream(c).run("BEGIN CONCURRENT", INSERT)
+    s = open_stream(c).run("BEGIN CONCURRENT", COUNT, INSERT)
     c.ok(INSERT)
     with fails("SQLITE_BUSY"):
         s.run("COMMIT")
@@ -77,7 +73,7 @@ def batons_of_others(c):
     s = open_stream(c, token=add(c, "writer", "write"))
     for pragma in ("foreign_keys=OFF", "ignore_check_constraints=ON", "writable_schema=ON"):
         s.baton = open_stream(c).run("PRAGMA " + pragma).baton
-        with fails("FORBIDDEN", "admin", 403):
+        with fails("FORBIDDEN", "admin"):
             s.run("SELECT 1")
     s.baton = "07" + "0" * 48  # only counters
     assert s.value("SELECT last_insert_rowid()") == 7

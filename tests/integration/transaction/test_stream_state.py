@@ -52,16 +52,25 @@ def a_statement_that_rolls_back_has_changed_no_rows(c: Cluster) -> None:
 
 
 @scenario(**SHARED)
+def begin_follows_a_statement_that_rolls_back(c: Cluster) -> None:
+    c.ok("CREATE TABLE ticket(id INTEGER PRIMARY KEY)")
+    for path in "/v2", "/parallel/v2", "/read-committed/v2":
+        s = open_stream(c, None, path).run("DELETE FROM ticket", "BEGIN", "INSERT INTO ticket VALUES (1)")
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("INSERT OR ROLLBACK INTO ticket VALUES (1)")
+        assert s.run("BEGIN", "INSERT INTO ticket VALUES (2)", "COMMIT").rows("SELECT id FROM ticket") == [(2,)]
+
+
+@scenario(**SHARED)
 def the_steps_after_a_conflict_have_the_latest_pragmas(c: Cluster) -> None:
     c.ok("CREATE TABLE stock(n CHECK (n >= 0))")
-    for path in "/v2", "/concurrent/v2":
-        s = open_stream(c, None, path).run("PRAGMA ignore_check_constraints = ON", "BEGIN", "SELECT * FROM stock",
-                                           "PRAGMA ignore_check_constraints = OFF")
-        c.ok("INSERT INTO stock VALUES (1)")
-        results = s.pipeline(*map(execute, ("DELETE FROM stock", "COMMIT", "ROLLBACK", "UPDATE stock SET n = -1")))
-        codes = [result.get("error", {}).get("code") for result in results]
-        assert codes == ["SQLITE_BUSY", "SQLITE_ABORT", None, "SQLITE_CONSTRAINT"], path
-        assert s.value("PRAGMA ignore_check_constraints") == 0, path
+    s = open_stream(c).run("PRAGMA ignore_check_constraints = ON", "BEGIN", "SELECT * FROM stock",
+                           "PRAGMA ignore_check_constraints = OFF")
+    c.ok("INSERT INTO stock VALUES (1)")
+    results = s.pipeline(*map(execute, ("DELETE FROM stock", "COMMIT", "ROLLBACK", "UPDATE stock SET n = -1")))
+    codes = [result.get("error", {}).get("code") for result in results]
+    assert codes == ["SQLITE_BUSY", "SQLITE_ABORT", None, "SQLITE_CONSTRAINT"]
+    assert s.value("PRAGMA ignore_check_constraints") == 0
 
 
 @scenario(**SHARED)

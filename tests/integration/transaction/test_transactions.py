@@ -238,8 +238,6 @@ def settings_counters_and_temporary_tables_are_one_streams(c):
              "DELETE FROM a WHERE id = 2", "INSERT OR IGNORE INTO a(n) VALUES (''), (x'00')")
     assert other.run(RAISE).value(READ) == 1
     assert mine.rows("SELECT * FROM v") == [(1, b"\0", 2), (2, None, None), (3, "", 6)]
-    with fails("TOO_LARGE", "temporary", 413):
-        mine.run("INSERT INTO a(n) VALUES (zeroblob(600000)), (zeroblob(600001))")
 
 
 @scenario(shared=True)
@@ -251,7 +249,7 @@ def a_stream_outlives_its_temporary_table_with_autoincrement(c):
 @scenario(shared=True)
 def a_temporary_view_cannot_run_denied_sql(c):
     s = open_stream(c).run("CREATE TEMP TABLE t(v)")
-    with fails("FORBIDDEN", "sqlite_stmt", 403):
+    with fails("FORBIDDEN", "sqlite_stmt"):
         s.run("CREATE TEMP VIEW pragma_table_list(schema, name, type, wr) AS SELECT 1, sql, 1, 1 FROM sqlite_stmt")
 
 

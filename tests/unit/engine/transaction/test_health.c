@@ -7,38 +7,37 @@
 #include "tests/unit/unit.h"
 
 /* One letter for each state, in the enum's order: usable, aborted, lost, unsure, and only objects lost. */
-#define STATES  "OE AB LWTD lwtde XY"
+#define STATES  "OE AB LTD ltd XY"
 #define ACTIONS ".rsaxd!" /* nothing, run, succeed, abort, refuse, describe, refuse the rest */
-#define NONE    ".. .. .... ..... .."
+#define NONE    ".. .. ... ... .."
 
 /* The columns are those of STATES. A dot means no change, or no action. */
 static const struct {
 	const char *next, *action;
 } expected[HEALTH_EVENT_COUNT] = {
     /* clang-format off */
-    /*                           OE AB LWTD lwtde XY    OE AB LWTD lwtde XY */
-    [ON_READ]                = {NONE,                  "rr aa xxxx xxxxx xx"},
-    [ON_WRITE]               = {".O .. .... ..... ..", "rr aa xxxx xxxxx xx"},
-    [ON_BEGIN]               = {".O .O .... OXOOX ..", "rr ar xxxx rxrrx xx"},
-    [ON_COMMIT]              = {NONE,                  "rr aa xxxx xxxxx xx"},
-    [ON_COMMIT_OF_READS]     = {".. .. OX.. OX... ..", "rr aa ssxx ssxxx sx"},
-    [ON_ROLLBACK]            = {".O OO OXOO OXOOX .X", "rs ss ssss sssss ss"},
-    [ON_DESCRIBE]            = {NONE,                  "rr aa dddd ddddd dd"},
-    [ON_DESCRIBE_ROLLBACK]   = {NONE,                  "rs ss ssss sssss ss"},
-    [ON_DESCRIBE_CONTROL]    = {NONE,                  "rr aa ssss sssss ss"},
-    [ON_UNDONE]              = {"AA .. .... ..... ..", NONE},
-    [ON_ERROR]               = {".. .A .... ..... ..", NONE},
-    [ON_ERROR_KEEPS_OPEN]    = {".. B. .... ..... ..", NONE},
-    [ON_AUTOCOMMIT_ASKED]    = {".. E. .... ..... ..", NONE},
-    [ON_LONE_COMMIT_ENDED]   = {".. EE .... ..... ..", NONE},
-    [ON_CLOSE]               = {".. OO .... ..... ..", NONE},
-    [ON_REFUSED]             = {"E. .. TT.. tt..t EE", "!! .. .... ..... !!"},
-    [ON_COMMIT_REFUSED]      = {"E. .. EEEE EEEEE EE", "!! .. !!!! !!!!! !!"},
-    [ON_OUTCOME_UNKNOWN]     = {".. .. ..D. ..d.. ..", NONE},
-    [ON_BEGIN_DROPPED]       = {".t .. .... ..... ..", NONE},
-    [ON_RECORD_MISSING]      = {".. .. ...T ...t. ..", NONE},
-    [ON_RECORD_FOUND]        = {".. OO OXEE OXEEY ..", NONE},
-    [ON_TEMPORARIES_MISSING] = {"XY .. .... ..... ..", NONE},
+    /*                        OE AB LTD ltd XY    OE AB LTD ltd XY */
+    [ON_READ]              = {NONE,               "rr aa xxx xxx xx"},
+    [ON_WRITE]             = {".O .. ... ... ..", "rr aa xxx xxx xx"},
+    [ON_BEGIN]             = {".O OO ... OOO ..", "rr rr xxx rrr xx"},
+    [ON_COMMIT]            = {NONE,               "rr aa xxx xxx xx"},
+    [ON_COMMIT_OF_READS]   = {".. .. O.. O.. ..", "rr aa sxx sxx sx"},
+    [ON_ROLLBACK]          = {".O OO OOO OOO .X", "rs ss sss sss ss"},
+    [ON_DESCRIBE]          = {NONE,               "rr aa ddd ddd dd"},
+    [ON_DESCRIBE_ROLLBACK] = {NONE,               "rs ss sss sss ss"},
+    [ON_DESCRIBE_CONTROL]  = {NONE,               "rr aa sss sss ss"},
+    [ON_UNDONE]            = {"AA .. ... ... ..", NONE},
+    [ON_ERROR]             = {".. .A ... ... ..", NONE},
+    [ON_ERROR_KEEPS_OPEN]  = {".. B. ... ... ..", NONE},
+    [ON_AUTOCOMMIT_ASKED]  = {".. E. ... ... ..", NONE},
+    [ON_LONE_COMMIT_ENDED] = {".. EE ... ... ..", NONE},
+    [ON_CLOSE]             = {".. OO ... ... ..", NONE},
+    [ON_REFUSED]           = {"E. .. T.. t.. EE", "!! .. ... ... !!"},
+    [ON_COMMIT_REFUSED]    = {"E. .. EEE EEE EE", "!! .. !!! !!! !!"},
+    [ON_OUTCOME_UNKNOWN]   = {".. .. .D. .d. ..", NONE},
+    [ON_BEGIN_DROPPED]     = {".t .. ... ... ..", NONE},
+    [ON_RECORD_MISSING]    = {".. .. ..T ..t ..", NONE},
+    [ON_RECORD_FOUND]      = {".. OO OEE OEE ..", NONE},
     /* clang-format on */
 };
 
@@ -118,8 +117,8 @@ UNIT_TEST(the_predicates_name_their_states)
 		UNIT_EQ(health_is_usable(state), is_one_of(state, "OE"));
 		UNIT_EQ(health_is_aborted(state), is_one_of(state, "AB"));
 		UNIT_EQ(health_has_loss(state), !is_one_of(state, "OEAB"));
-		UNIT_EQ(health_is_lost(state), is_one_of(state, "LWTDlwtde"));
-		UNIT_EQ(health_is_surely_lost(state), is_one_of(state, "LWTD"));
+		UNIT_EQ(health_is_lost(state), is_one_of(state, "LTDltd"));
+		UNIT_EQ(health_is_surely_lost(state), is_one_of(state, "LTD"));
 		UNIT_EQ(health_is_in_doubt(state), is_one_of(state, "Dd"));
 	}
 }
@@ -129,7 +128,6 @@ UNIT_TEST(the_rest_of_an_aborted_transaction_never_commits)
 	const unsigned endings = SET(ON_ROLLBACK) | SET(ON_LONE_COMMIT_ENDED) | SET(ON_CLOSE) | SET(ON_RECORD_FOUND);
 
 	check_blocked("AB", endings | SET(ON_BEGIN) | SET(ON_AUTOCOMMIT_ASKED));
-	check_blocked("A", endings | SET(ON_ERROR_KEEPS_OPEN) | SET(ON_AUTOCOMMIT_ASKED));
 	check_blocked("B", endings | SET(ON_ERROR) | SET(ON_BEGIN));
 }
 
@@ -138,9 +136,9 @@ UNIT_TEST(the_rest_of_a_lost_transaction_never_commits)
 	const unsigned endings = SET(ON_ROLLBACK) | SET(ON_COMMIT_REFUSED) | SET(ON_RECORD_FOUND);
 
 	check_blocked("TD", endings);
-	check_blocked("LW", endings | SET(ON_COMMIT_OF_READS));
-	check_blocked("tde", endings | SET(ON_BEGIN));
-	check_blocked("lw", endings | SET(ON_BEGIN) | SET(ON_COMMIT_OF_READS));
+	check_blocked("L", endings | SET(ON_COMMIT_OF_READS));
+	check_blocked("td", endings | SET(ON_BEGIN));
+	check_blocked("l", endings | SET(ON_BEGIN) | SET(ON_COMMIT_OF_READS));
 }
 
 UNIT_TEST(an_unknown_outcome_lasts_until_the_transaction_ends)
@@ -156,13 +154,13 @@ UNIT_TEST(lost_objects_are_reported_before_a_statement_runs)
 {
 	const unsigned silent = ~(SET(ON_REFUSED) | SET(ON_COMMIT_REFUSED));
 
-	CU_ASSERT_FALSE(may_cause(reachable("WweXY", silent), silent, DO_RUN));
+	CU_ASSERT_FALSE(may_cause(reachable("XY", silent), silent, DO_RUN));
 }
 
 /* ---- batons */
 
-/* Release 0.5.0 writes these states, by the low four bits of the flags, without and with the first bit before them. */
-static const char *const released[] = {"OL-lXW-w--------", "ET-tY--e-D-d----"};
+/* The states by the low four bits of the flags, without and with the first bit before them. */
+static const char *const released[] = {"OL-lXL-l--------", "ET-tYT-t-D-d-D-d"};
 
 UNIT_TEST(a_baton_keeps_its_bits_and_others_are_refused)
 {
@@ -182,6 +180,7 @@ UNIT_TEST(a_baton_keeps_its_bits_and_others_are_refused)
 			continue;
 		}
 		UNIT_EQ(STATES[column_of(b.state.health)], released[told][flags]);
+		UNIT_EQ(b.state.lacks_temporaries, (flags & 5) == 5);
 		run.at.state = b.state;
 		baton_format(again, &run, "");
 		UNIT_STR_EQ(again, text);
