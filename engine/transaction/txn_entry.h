@@ -16,6 +16,7 @@ struct txn_entry {
 	uint64_t shown;
 	uint32_t packed_len;
 	bool wants_rows, hides_rowids, hashes_rows, is_restricted;
+	bool follows_clock; /* a replay on newer data gives it the current time */
 	bool is_empty;   /* see read_committed.h; it has only its struct counter_values packed */
 	bool sets_rowid; /* last_insert_rowid(), which even a failed INSERT may do */
 	uint8_t packed[];

@@ -223,7 +223,7 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 			continue;
 		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
 			renew_memory_limits(&on->conn->guard);
-		end = txn_entry_replay(e, &as_before, scope == REPLAY_ALL && log->end.follows_clock, error);
+		end = txn_entry_replay(e, &as_before, scope == REPLAY_ALL && e->follows_clock, error);
 		if (end == EXECUTION_FAILED)
 			*changed = &e->statement;
 	}

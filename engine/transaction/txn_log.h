@@ -51,7 +51,7 @@ struct txn_log_mark {
 	size_t replayed;     /* statements that were repeated beside the writer */
 	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
-	bool follows_clock;  /* the default kind has read the clock, and a replay on newer data uses the current time */
+	bool follows_clock;  /* one of its entries does */
 	bool has_schema_sql; /* DDL or a PRAGMA with an effect, which make a connection prepare its statements anew */
 };
 

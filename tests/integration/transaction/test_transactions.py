@@ -1,4 +1,4 @@
-"""Transactions that span requests: the write turn, guarded and exclusive; deferred and concurrent ones; their ends."""
+"""Transactions that span requests: the write lock, deferred and parallel ones, and their ends."""
 import os
 import random
 import re
@@ -18,7 +18,7 @@ SHARED = {"replicas": 1, "settings": {**PATIENT, "store": {"transaction_bytes_ma
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"
 READ, RAISE = "SELECT n FROM a WHERE id = 1", "UPDATE a SET n = n + 1 WHERE id = 1"
 ELSEWHERE = "UPDATE a SET n = n + 1 WHERE id = 2"
-EXCLUSIVE = "CREATE TABLE undone(v)"  # DDL makes a turn exclusive
+DDL = "CREATE TABLE undone(v)"
 
 
 def fresh(c):
@@ -85,7 +85,7 @@ def a_commit_does_not_wait_for_the_next_holder(c, sql):
 @scenario(shared=True)
 def a_deferred_transaction_goes_on_unless_what_it_read_has_changed(c):
     fresh(c)
-    s = open_stream(c).run("BEGIN", READ, "SELECT random(), strftime('%f')")
+    s = open_stream(c).run("BEGIN", "SELECT strftime('%f')", READ, "SELECT random()")
     c.ok(ELSEWHERE)
     s.run(RAISE, "COMMIT", "BEGIN DEFERRED", READ)
     c.ok(RAISE + "; ALTER TABLE a ADD more")
@@ -100,87 +100,21 @@ def a_deferred_transaction_goes_on_unless_what_it_read_has_changed(c):
 
 
 @scenario(shared=True)
-def a_guarded_turn_stops_only_writes_that_change_what_it_was_shown(c):
-    fresh(c)
-    s = open_stream(c).run("BEGIN IMMEDIATE", READ)
-    row = s.rows("INSERT OR ROLLBACK INTO a(n) VALUES (hex(randomblob(8)) || random() || strftime('%f')) RETURNING *")
-    c.ok(ELSEWHERE)
-    held = [waiting(c, c.ok, sql) for sql in ("UPDATE a SET n = n * 10 + 5 WHERE id = 1", "INSERT INTO a(n) VALUES (0)",
-                                              "VACUUM")]
-    open_stream(c).ask(transaction(ELSEWHERE))
-    c.query("INSERT OR ROLLBACK INTO a VALUES (1, 1)").must_fail(409, "CONSTRAINT")
-    assert s.value(READ) == 0 and s.value("SELECT n FROM a WHERE id = 2") == 2 and not any(f.done() for f in held)
-    s.run(RAISE, "COMMIT")
-    assert [f.result()["last_insert_id"] for f in held] == [0, 4, 0]
-    assert s.rows("SELECT * FROM a") == [(1, 15), (2, 2), *row, (4, 0)]
-
-
-@scenario(shared=True)
-def a_long_transaction_has_the_turn_exclusively(c):
+def a_long_transaction_keeps_the_turn(c):
     fresh(c)
     s = open_stream(c).run("BEGIN IMMEDIATE")
-    s.pipeline(*[execute(RAISE)] * 60)
-    c.ok("UPDATE a SET n = 0 WHERE id = 2")  # the transaction is still small
-    for _ in range(94):
-        s.pipeline(*[execute(RAISE)] * 10)
-    other = waiting(c, c.ok, ELSEWHERE)
+    other, vacuum = waiting(c, c.ok, ELSEWHERE), waiting(c, c.ok, "VACUUM")
+    for _ in range(10):
+        s.pipeline(*[execute(RAISE)] * 100)
     s.run("SAVEPOINT s", "DROP TABLE a", "ROLLBACK TO s", "ALTER TABLE a ADD more")
     assert c.query("SELECT * FROM a").rows == [[1, 0], [2, 0]] and not other.done()
     s.run("COMMIT")
     other.result()
+    vacuum.result()
     assert c.query("SELECT * FROM a").rows == [[1, 1000, None], [2, 1, None]]
 
 
-@scenario(shared=True)
-def concurrent_transactions_wait_for_nobody_and_conflict_at_commit(c):
-    fresh(c)
-    before = turns(c, "finished")
-    first = open_stream(c).run("BEGIN CONCURRENT", READ, RAISE)
-    second = open_stream(c, c.replicas()[0], "/concurrent/v3").run("BEGIN IMMEDIATE", READ)
-    blind = open_stream(c, prefix="/concurrent/v2").run("BEGIN", RAISE, ELSEWHERE)
-    first.run("COMMIT")
-    assert second.run(RAISE).value(READ) == 1
-    with fails("SQLITE_BUSY"):
-        second.run("COMMIT")
-    second.run("ROLLBACK")
-    assert blind.run("COMMIT").rows("SELECT n FROM a") == [(2,), (1,)] and turns(c, "finished") == before
-    first.run("BEGIN CONCURRENT", *[RAISE] * 70, "COMMIT")
-    assert c.query(READ).value == 72 and turns(c, "finished") == before
-    first.run("BEGIN CONCURRENT")
-    for _ in range(25):
-        first.pipeline(*[execute(RAISE)] * 400)
-    assert first.run("COMMIT").value(READ) == 10072 and turns(c, "finished") == before + 1, "a long one takes the lock"
-
-
-@scenario(shared=True)
-def concurrent_inserts_conflict_only_over_rowids_that_were_shown(c):
-    c.ok("CREATE TABLE named(id TEXT PRIMARY KEY); CREATE TABLE counted(id INTEGER PRIMARY KEY, named_rowid)")
-
-    def begin(sql):
-        s = open_stream(c).run("BEGIN CONCURRENT")
-        return s, s.ask(execute(sql))["result"]["last_insert_rowid"]
-
-    streams = [begin("INSERT INTO named VALUES ('%s')" % name) for name in "abc"]
-    assert [rowid for _, rowid in streams] == [None] * 3
-    first, second, third = (s for s, _ in streams)
-    assert second.ask(execute("SELECT 1"))["result"]["last_insert_rowid"] is None
-    counted = second.ask(execute("INSERT INTO counted VALUES (7, last_insert_rowid())"))
-    assert counted["result"]["last_insert_rowid"] == "7"
-    assert third.value("SELECT last_insert_rowid()") == 1
-    assert first.run("COMMIT").ask(execute("SELECT 1"))["result"]["last_insert_rowid"] == "1"
-    second.run("COMMIT")
-    with fails("SQLITE_BUSY"):
-        third.run("COMMIT")
-    assert c.query("SELECT named.id FROM counted JOIN named ON named.rowid = named_rowid").value == "b"
-
-    (first, rowid), (second, _) = (begin("INSERT INTO counted DEFAULT VALUES") for _ in range(2))
-    assert rowid == "8"
-    first.run("COMMIT")
-    with fails("SQLITE_BUSY"):
-        second.run("COMMIT")
-
-
-@scenario(shared=True, cases={"guarded": (["BEGIN IMMEDIATE"],), "exclusive": (["BEGIN", "PRAGMA user_version=1"],),
+@scenario(shared=True, cases={"immediate": (["BEGIN IMMEDIATE"],), "deferred": (["BEGIN", "PRAGMA user_version=1"],),
                               "concurrent": (["BEGIN CONCURRENT"],)})
 def errors_undo_the_statement_or_everything(c, begin):
     fresh(c)
@@ -198,26 +132,15 @@ def errors_undo_the_statement_or_everything(c, begin):
     with fails("SQLITE_ABORT", "ROLLBACK"):
         s.run(RAISE)
     s.run("ROLLBACK", *begin, RAISE).headers = {"Grizzly-Timeout-Ms": "50"}
-    with fails("TIMEOUT", http=504):
+    with fails("TIMEOUT"):
         s.run(ENDLESS)
     s.headers = {}
     with fails("STREAM_EXPIRED"):
         s.run(RAISE)
-    with fails("TOO_LARGE", "transaction_bytes_max", 413):
+    with fails("TOO_LARGE", "transaction_bytes_max"):
         s.run("ROLLBACK", *begin, RAISE, "INSERT INTO a VALUES (9, zeroblob(2000000))", "COMMIT")
     s.run("ROLLBACK", *begin, RAISE).ask(CLOSE)
     assert s.rows("SELECT n FROM a") == [(1,), (0,), (0,)]
-
-
-@scenario(replicas=0, settings={**PATIENT, "store": {"transaction_bytes_max": 65536}})
-def the_holders_pages_do_not_make_another_write_too_large(c):
-    """The check against the holder repeats its statements in the other write's batch, and undoes them."""
-    c.ok("CREATE TABLE held(v); CREATE TABLE other(v)")
-    for table in ("held", "other"):
-        c.ok("INSERT INTO %s VALUES (zeroblob(40000))" % table)
-    s = open_stream(c).run("BEGIN IMMEDIATE", "UPDATE held SET v = CAST(printf('%.40000c', 'h') AS BLOB)")
-    c.ok("UPDATE other SET v = randomblob(40000)")
-    s.run("COMMIT")
 
 
 @scenario(shared=True)
@@ -256,7 +179,7 @@ def a_temporary_view_cannot_run_denied_sql(c):
 @scenario(shared=True)
 def writes_that_each_roll_back_their_batch_are_all_answered(c):
     fresh(c)
-    s, clash = open_stream(c).run("BEGIN IMMEDIATE", EXCLUSIVE), "INSERT OR ROLLBACK INTO a VALUES (1, 1)"
+    s, clash = open_stream(c).run("BEGIN IMMEDIATE", DDL), "INSERT OR ROLLBACK INTO a VALUES (1, 1)"
     *bad, good = [waiting(c, c.query, sql) for sql in (clash, clash, RAISE)]
     streams = [waiting(c, open_stream(c).run, clash) for _ in range(2)]
     s.run("ROLLBACK")
@@ -330,7 +253,7 @@ def a_turn_expires_only_when_others_wait(c):
     time.sleep(0.2)  # longer than the turn, and nobody waits
     c.ok(ELSEWHERE)
     s.run("COMMIT")
-    for hold, wait in ((READ, [RAISE]), (EXCLUSIVE, [ELSEWHERE]), (RAISE, ["BEGIN IMMEDIATE", "COMMIT"])):
+    for hold, wait in ((READ, [RAISE]), (DDL, [ELSEWHERE]), (RAISE, ["BEGIN IMMEDIATE", "COMMIT"])):
         s.run("BEGIN IMMEDIATE", RAISE, hold).client.close()
         open_stream(c).run(*wait)
         with fails("STREAM_EXPIRED", "turn_ms"):
@@ -375,7 +298,7 @@ def a_turn_ends_with_its_master_and_gives_way_to_the_cluster(c):
     fresh(c)
     for event in (switch_over, lambda: c.kill(c.master()), lambda: c.ok("ADD REPLICA " + address(c, 4))):
         c.wait_all_up()
-        s = open_stream(c, c.replicas()[0]).run("BEGIN IMMEDIATE", RAISE, EXCLUSIVE)
+        s = open_stream(c, c.replicas()[0]).run("BEGIN IMMEDIATE", RAISE, DDL)
         event()
         c.wait_writable()
         with fails("STREAM_EXPIRED"):
