@@ -61,8 +61,6 @@ def others_wait_for_the_claims_of_a_session_with_a_longer_turn(c):
 
 @scenario(replicas=0, settings={"query": {"turn_ms": 300000}}, timeout_s=120)
 def an_online_index_build_that_times_out_names_timeout_ms(c):
-    """The build begins beside a small holder of the write lock, and then waits for it."""
-    c.ok("CREATE TABLE big AS SELECT hex(randomblob(8)) AS name FROM generate_series(1, 200000)")
-    parallel(c).run("BEGIN EXCLUSIVE")
-    c.wait(lambda: "larger timeout_ms" in c.query("CREATE INDEX i ON big(name)", timeout_ms=500).json["message"], 30,
+    c.ok("CREATE TABLE big AS SELECT hex(randomblob(8)) AS name FROM generate_series(1, 1000000)")
+    c.wait(lambda: "larger timeout_ms" in c.query("CREATE INDEX i ON big(name)", timeout_ms=150).json["message"], 30,
            "the error of a build")
