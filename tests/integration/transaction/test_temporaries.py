@@ -5,6 +5,7 @@ import os
 import sqlite3
 
 from support.claims import PATIENT
+from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, HranaError, execute, fails, open_stream, uuid7
 from support.tokens import add, metric
@@ -141,7 +142,7 @@ def a_write_after_an_outdated_read_fails(c):
     for prefix in PREFIXES[1:3]:
         create(c)
         s = open_stream(c, None, prefix).run("CREATE TEMP VIEW total AS SELECT count(*) FROM t", "BEGIN")
-        s.run("SELECT *, %d AS %s FROM total" % (1, "p" + prefix.replace("/", "_")))
+        s.run("SELECT * FROM total AS " + prefix.replace("/", "_"))  # A known form would take the write lock.
         c.ok("INSERT INTO t VALUES (1)")
         with fails("SQLITE_BUSY"):
             s.run("INSERT INTO log VALUES (0)")
@@ -174,8 +175,9 @@ def a_trigger_is_dormant_while_its_table_is_gone(c):
 
 @scenario(replicas=0)
 def virtual_tables_work_as_on_a_file(c):
-    reads = ["SELECT * FROM terms", "SELECT rowid, * FROM notes('b') ORDER BY rank", "SELECT * FROM old WHERE old MATCH 'b'",
-             "SELECT id FROM boxes WHERE x1 > 3", "SELECT name FROM sqlite_temp_schema ORDER BY name"]
+    reads = ["SELECT * FROM terms", "SELECT rowid, * FROM notes('b') ORDER BY rank",
+             "SELECT * FROM old WHERE old MATCH 'b'", "SELECT id FROM boxes WHERE x1 > 3",
+             "SELECT name FROM sqlite_temp_schema ORDER BY name"]
     writes = ["INSERT INTO doc VALUES ('a b'), ('b c')", "INSERT INTO notes VALUES ('a b'), ('b b')", "BEGIN",
               "INSERT INTO notes VALUES ('b')", "INSERT INTO old VALUES ('a b')", "INSERT INTO boxes VALUES (1, 2, 4)",
               "COMMIT", "DELETE FROM notes WHERE rowid = 1", "INSERT INTO old(old) VALUES ('automerge=2')", "BEGIN",
@@ -184,8 +186,23 @@ def virtual_tables_work_as_on_a_file(c):
                "temp.old USING fts4(body)", "temp.boxes USING rtree(id, x0, x1)"]
     compare(c, [(0, "CREATE VIRTUAL TABLE " + sql) for sql in creates] +
             [(0, sql) for write in writes for sql in (write, *reads)] + [(1, sql) for sql in reads])
-    assert c.query("CREATE VIRTUAL TABLE temp.terms USING fts5vocab(main, doc, row); SELECT count(*) FROM terms").http == 200
+    c.ok("CREATE VIRTUAL TABLE %s; SELECT count(*) FROM terms" % creates[1])
     c.query("SELECT * FROM terms").must_fail(400, "SQL_ERROR")
+
+
+@scenario(start=False)
+def a_virtual_table_lasts_for_a_transaction_in_a_group(ctx):
+    g = Group(ctx)
+    g.ok("CREATE VIRTUAL TABLE doc USING fts5(body); INSERT INTO doc VALUES ('a b'), ('b')")
+    for prefix in PREFIXES[1:3]:
+        s = open_stream(g[2], None, prefix).run("BEGIN", "CREATE VIRTUAL TABLE temp.notes USING fts5(body)",
+                                                "CREATE VIRTUAL TABLE temp.terms USING fts5vocab(main, doc, row)")
+        s.run("INSERT INTO notes SELECT term FROM terms WHERE cnt = 2")
+        assert s.rows("SELECT * FROM notes('b')") == [("b",)]
+        with fails("SQLITE_ERROR", "no such table"):
+            s.run("COMMIT", "SELECT * FROM notes")
+        with fails("SQLITE_AUTH", "temporary"):
+            s.run("CREATE VIRTUAL TABLE temp.notes USING fts5(body)")
 
 
 @scenario(replicas=0)
