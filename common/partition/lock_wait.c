@@ -61,9 +61,7 @@ void lock_wait_refuse(const struct lock_wait *wait, struct query_error *error)
 void lock_wait_time_out(struct query_error *error, unsigned decider)
 {
 	if (decider == 0)
-		query_error_set(error, QUERY_TIMEOUT,
-				"the request waited too long for keys that an open transaction has locked, and was not "
-				"executed");
+		query_error_set(error, QUERY_TIMEOUT, KEYS_STAY_LOCKED ", and was not executed");
 	else
 		query_error_set(
 		    error, QUERY_TIMEOUT,

@@ -43,7 +43,8 @@ static unsigned instruction_calls(const struct extensions *extensions, struct sq
 	function = sql_text(q, P4);
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(function, "("), function);
 	calls = sql_function_kind(name);
-	if (sql_token_is_any(&(struct sql_token){SQL_TOKEN_WORD, name, name + strlen(name)}, TIME_FUNCTIONS))
+	if (sql_token_is_any(&(struct sql_token){.kind = SQL_TOKEN_WORD, .start = name, .end = name + strlen(name)},
+			     TIME_FUNCTIONS))
 		calls |= CALLS_TIME;
 	if (extensions_define(extensions, name) || !sql_function_allowed(name))
 		calls |= CALLS_OTHER_STATE;

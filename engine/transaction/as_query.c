@@ -442,6 +442,9 @@ const char *as_query_code_of(const struct stream_run *run, const struct query_er
 {
 	if (is_about_row_locks(error) || (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP))
 		return "SQLITE_BUSY";
+	if (error->code == QUERY_TIMEOUT && !error->outcome_unknown &&
+	    message_is(error->message, MESSAGE_KEYS_STAY_LOCKED))
+		return "SQLITE_BUSY";
 	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
 	/* Drivers would take REMOTE_ERROR for the loss of the transaction, which goes on. */

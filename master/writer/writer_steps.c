@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/partition/key_waits.h"
+#include "common/partition/lock_wait.h"
 #include "common/partition/overdue.h"
 #include "common/sql/table.h"
 #include "engine/locks/locked_rows.h"
@@ -158,6 +159,23 @@ static bool is_nowait(const struct write_job *job)
 	return job->step != NULL ? job->step->is_nowait : locked_text_has_nowait(job->request);
 }
 
+/* 0: it waits until its deadline. */
+static uint64_t busy_timeout_of(const struct write_job *job)
+{
+	if (is_nowait(job))
+		return NOWAIT_MS;
+	return job->step != NULL && job->step->kind == STEP_KIND_OPEN && job->step->query == NULL ? job->step->stamp
+												  : 0;
+}
+
+static void explain_busy(struct write_job *job)
+{
+	if (is_nowait(job))
+		locked_rows_explain_nowait(&job->error, "another transaction has locked the key of these rows");
+	else
+		lock_wait_time_out(&job->error, 0);
+}
+
 static bool take_prepared(void *found, const struct lock_holder *holder)
 {
 	if (holder->prepared != 0)
@@ -183,6 +201,7 @@ bool writer_await_keys(struct writer *w, struct write_job *job)
 {
 	struct lock_holder holder = {0};
 	uint64_t now_ms = clock_mono_ms(), held_ms = 0, left_ms = 0, turn_ms = w->options.lock_wait_ms;
+	uint64_t behind_ms = 0, busy_ms; /* how long it has waited for this holder, and may */
 	bool is_held;
 	int rc = find_blocker(w, job, &holder, &is_held);
 
@@ -192,17 +211,16 @@ bool writer_await_keys(struct writer *w, struct write_job *job)
 	}
 	if (is_held) { /* even an idle holder may keep the job waiting for query.turn_ms */
 		held_ms = (clock_wall_us() - holder.began_us) / 1000;
-		left_ms = turn_ms - MIN(turn_ms, MIN(now_ms - job_waits_since_us(job) / 1000, held_ms));
+		behind_ms = MIN(now_ms - job_waits_since_us(job) / 1000, held_ms);
+		left_ms = turn_ms - MIN(turn_ms, behind_ms);
 		left_ms = holder.prepared != 0 ? UINT32_MAX : left_ms;
 	}
-	if (is_held && holder.prepared == 0 && is_nowait(job)) {
-		const uint64_t end_ms = job_waits_since_us(job) / 1000 + NOWAIT_MS;
-
-		if (now_ms >= end_ms && held_ms >= NOWAIT_MS) {
-			locked_rows_explain_nowait(&job->error, "another transaction has locked the key of these rows");
+	if (is_held && holder.prepared == 0 && (busy_ms = busy_timeout_of(job)) != 0) {
+		if (behind_ms >= busy_ms) {
+			explain_busy(job);
 			return false;
 		}
-		left_ms = NOWAIT_MS;
+		left_ms = MIN(left_ms, busy_ms - behind_ms);
 	}
 	if (is_held && left_ms == 0 && w->options.overdue != NULL) {
 		overdue_note(w->options.overdue, holder.id.random);

@@ -10,6 +10,7 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
+#include "engine/transaction/turn.h"
 #include "engine/transaction/txn_entry.h"
 #include "engine/transaction/row_locks.h"
 #include "partition/plan/plan.h"
@@ -21,18 +22,26 @@
 
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker)
 {
+	struct group_txn *txn;
+
 	if (t == NULL)
 		return;
+	txn = t->txn != NULL ? t->txn : t->guess.txn;
 	if (worker != NULL)
-		group_txn_abort(t->txn, worker);
+		group_txn_abort(txn, worker);
 	else
-		group_txn_free(t->txn);
+		group_txn_free(txn);
 	cut_free_on(t->cut, worker);
 	for (size_t i = 0; i < t->read_count; i++)
 		query_request_free(t->reads[i].request);
 	free(t->reads);
 	free(t->levels);
 	free(t);
+}
+
+void stream_note_use(struct hrana *h)
+{
+	group_txn_note_use(h->stream->in_group->txn, stream_run_turn_ms(&h->run), h->pipeline.lease_ms != 0);
 }
 
 void stream_end_txn(struct hrana *h)
@@ -48,6 +57,8 @@ void stream_end_txn(struct hrana *h)
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
 	state->txn = TXN_NONE;
 	h->run.stream->has_used_partitions = false;
+	if (t->read_count > 0)
+		lock_guess_end(h->run.stream->guesses, &t->guess.reads, t->txn != NULL);
 	stream_txn_free(t, h->req->worker);
 	h->stream->in_group = NULL;
 }
@@ -340,7 +351,10 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 		return call(h, STREAM_READ);
 	if (writes && run->at.state.kind == KIND_SNAPSHOT)
 		return fail_statement(&h->run, "SQLITE_READONLY", "attempt to write in a READONLY transaction", "");
-	return call(h, writes || reads_in_txn ? STREAM_EXECUTE : STREAM_READ);
+	if (writes || reads_in_txn)
+		return call(h, STREAM_EXECUTE);
+	stream_guess_and_read(h);
+	return false;
 }
 
 static bool has_remote_table(const struct hrana *h, const struct query_statement *s, const struct statement_text *text)
@@ -358,6 +372,8 @@ bool hrana_run_in_group(struct hrana *h)
 				    statement.sql + statement.sql_len};
 	const enum statement_need need =
 	    text.locks && is_one_statement(&statement) ? NEEDS_TO_WRITE : statement_need_of(&statement);
+	struct query_statement applied = statement;
+	char select[TURN_SELECT_SIZE];
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
 
 	run->next = PLACE_READER;
@@ -368,7 +384,11 @@ bool hrana_run_in_group(struct hrana *h)
 	if (run->at.state.txn == TXN_GROUP && h->stream->in_group == NULL && !adopt_transaction(h))
 		return false;
 	if (h->stream->in_group != NULL)
-		group_txn_note_use(h->stream->in_group->txn, h->pipeline.lease_ms != 0);
+		stream_note_use(h);
+	if (text.kind == SQL_PRAGMA && !turn_apply_pragma(run, &applied, select))
+		return true;
+	if (applied.sql != statement.sql && try_on_worker(h, &applied))
+		return true;
 	if (!explains && !row_locks_admit(run, &text))
 		return true;
 	if (run->at.state.txn == TXN_NONE && (sql_runs_alone(text.kind) || has_remote_table(h, &statement, &text)) &&

@@ -36,6 +36,14 @@ struct stream_txn {
 		uint64_t hash; /* of its rows, or of its error */
 	} * reads;             /* at the cut */
 	size_t read_count, read_capacity, verified_count;
+
+	struct stream_guess {
+		struct lock_guess reads;
+		struct group_txn *txn; /* has only locks, until until_ms; may be NULL */
+		uint64_t until_ms;
+		size_t locked_count; /* of the reads */
+		bool is_over;
+	} guess;
 };
 
 enum stream_call_kind {
@@ -50,11 +58,18 @@ enum stream_call_kind {
 /* stream_call.c: runs the current statement, and then calls hrana_go_on(). It takes the request. */
 void stream_call(struct hrana *h, enum stream_call_kind kind);
 
+/* stream_guess.c: as stream_call() with STREAM_READ in a transaction, but it may first take locks (lock_guess.h). */
+void stream_guess_and_read(struct hrana *h);
+/* At the first write: returns an empty transaction with those locks, or NULL. */
+struct group_txn *stream_take_guessed_locks(struct hrana *h);
+
 /* stream_read.c: runs the current statement, a read outside a transaction. False: it needs another partition, must
  * wait, is long or fails, and the run is unchanged. */
 bool stream_read_here(struct hrana *h, const struct query_statement *statement);
 
-/* stream.c: aborts the transaction unless it was committed. If an error ends it, ON_UNDONE must come first. */
+/* stream.c: the open transaction runs a statement; see group_txn_is_active(). */
+void stream_note_use(struct hrana *h);
+/* Aborts the transaction unless it was committed. If an error ends it, ON_UNDONE must come first. */
 void stream_end_txn(struct hrana *h);
 
 #endif

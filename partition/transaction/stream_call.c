@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/api/request_copy.h"
 #include "common/base/array.h"
@@ -19,6 +20,7 @@
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/row_locks.h"
+#include "engine/transaction/turn.h"
 #include "partition/router/send.h"
 #include "partition/transaction/replays.h"
 
@@ -347,6 +349,12 @@ static void conflict(struct stream_call *c, const struct query_statement *change
 	finish(c, &error, true);
 }
 
+static void on_outdated(struct stream_call *c, const struct stream_read *read)
+{
+	lock_guess_fail(c->h->run.stream->guesses, &c->t->guess.reads, (size_t)(read - c->t->reads));
+	conflict(c, read->request->statements);
+}
+
 static void execute_next(struct stream_call *c);
 
 static void on_repeated_read_failed(struct stream_call *c)
@@ -356,7 +364,7 @@ static void on_repeated_read_failed(struct stream_call *c)
 	if (read->code != QUERY_OK && group_txn_hash_error(&c->call.error) == read->hash)
 		execute_next(c);
 	else
-		conflict(c, read->request->statements);
+		on_outdated(c, read);
 }
 
 /* Whether a partition has lost the row locks, and the client's receipts may get them back. */
@@ -455,7 +463,7 @@ static void on_verified(struct stream_call *c)
 					: read->code == QUERY_TOO_LARGE && exceeds_limits(c, repeated.size))
 		execute_next(c);
 	else
-		conflict(c, read->request->statements);
+		on_outdated(c, read);
 }
 
 static void on_switched(struct stream_call *c)
@@ -704,6 +712,8 @@ static void start_operation(struct stream_call *c)
 				      .cancelled = h->req->query->cancelled,
 				      .activity = h->req->query->activity,
 				      .done = on_operation_done};
+	if (h->run.at.state.busy_code != 0)
+		c->call.busy_timeout_ms = MAX(stream_run_busy_timeout_ms(&h->run), 1);
 	c->then = c->kind == STREAM_WRITE ? on_written : on_control;
 	h->timing = TIMING_WRITE_WHOLE;
 	if (c->t != NULL) {
@@ -712,11 +722,14 @@ static void start_operation(struct stream_call *c)
 		c->t->cut = NULL;
 		store_release(stream->holds, &stream->snapshot);
 	}
+	if (c->t != NULL && *txn == NULL)
+		*txn = stream_take_guessed_locks(h);
 	if (*txn == NULL && (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) != NULL &&
 	    c->t != NULL)
 		group_txn_set_interactive(*txn, stream_traits(&h->run.at.state)->takes_claims &&
 						    h->run.repeat == REPEAT_NONE);
-	group_txn_note_use(*txn, h->pipeline.lease_ms != 0);
+	if (c->t != NULL)
+		stream_note_use(h);
 	if (stream->log.end.has_gap) {
 		conflict(c, NULL);
 	} else if (*txn == NULL) {

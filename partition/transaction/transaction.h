@@ -35,11 +35,14 @@ struct group_call {
 	struct activity *activity;    /* may be NULL */
 	void (*done)(struct group_call *call);
 	bool wants_advisory_lock;    /* for the only statement of group_txn_execute() */
+	bool only_locks;             /* group_txn_execute() only locks the keys of the statements */
+	uint64_t busy_timeout_ms;    /* the longest wait of a statement for one holder of key locks; 0: no limit */
 	bool commits;                /* group_txn_execute() may also commit; it clears this if it does not */
 	struct batch_replay *replay; /* of group_txn_execute(), which completes it; NULL: none */
 
 	enum group_end end;
-	bool has_waited; /* for an `execute` step, so the caller is not on the stack */
+	bool has_new_locks; /* with only_locks */
+	bool has_waited;    /* for an `execute` step, so the caller is not on the stack */
 	struct query_error error;
 	bool has_failed_counters; /* one partition has run the statement that failed, and OR FAIL may have kept rows */
 	struct result_counters failed_counters;
@@ -95,8 +98,11 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
  * key locks. It keeps those while it waits for more, so its results stay valid unless it is the victim of a deadlock. */
 void group_txn_set_interactive(struct group_txn *t, bool is_parallel);
 
-/* Its client has sent a statement. has_lease: the stream ends if the client fails to renew a lease. NULL is fine. */
-void group_txn_note_use(struct group_txn *t, bool has_lease);
+/* Its client has sent a statement, and may then be idle for turn_ms. has_lease: the stream ends if the client fails to
+ * renew a lease. NULL is fine. */
+void group_txn_note_use(struct group_txn *t, uint64_t turn_ms, bool has_lease);
+/* From that time on, group_txn_is_running() denies the transaction, so that partitions free its locks. 0: never. */
+void group_txn_limit_locks(struct group_txn *t, uint64_t until_ms);
 
 size_t group_txn_batch_max(const struct group_txn *t); /* the most statements for group_txn_execute() */
 
@@ -151,7 +157,7 @@ void group_txn_put_remote(const struct group_txn *t, struct buf *out);
 
 /* Whether this node still runs the attempt or the claimant with that id, even if it is idle. Any thread. */
 bool group_txn_is_running(struct frontend *f, struct txn_id id);
-/* Whether it is in an operation, was used within query.turn_ms, or has row locks and a lease; but only until it is
+/* Whether it is in an operation, was used within its turn, or has row locks and a lease; but only until it is
  * query.timeout_max_ms old. Any thread. */
 bool group_txn_is_active(struct frontend *f, struct txn_id id);
 /* Ends the transaction's wait for claims. False: this node does not run it. Any thread. */

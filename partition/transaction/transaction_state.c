@@ -59,6 +59,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	t->frontend = f;
 	t->role = role;
 	t->began_ms = clock_coarse_ms();
+	t->turn_ms = f->options.config->query.turn_ms;
 	t->batch_max = TXN_BATCH_MAX;
 	t->has_own_catalog = catalog != NULL;
 	t->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
@@ -78,14 +79,18 @@ void group_txn_set_interactive(struct group_txn *t, bool is_parallel)
 	t->claims.of_statements = t->commit.keeps_locks = true;
 }
 
-void group_txn_note_use(struct group_txn *t, bool has_lease)
+void group_txn_note_use(struct group_txn *t, uint64_t turn_ms, bool has_lease)
 {
 	if (t == NULL)
 		return;
+	t->turn_ms = turn_ms;
 	t->has_lease = has_lease;
-	t->active_until_ms = has_lease && group_txn_has_row_locks(t)
-				 ? UINT64_MAX
-				 : clock_coarse_ms() + t->frontend->options.config->query.turn_ms;
+	t->active_until_ms = has_lease && group_txn_has_row_locks(t) ? UINT64_MAX : clock_coarse_ms() + turn_ms;
+}
+
+void group_txn_limit_locks(struct group_txn *t, uint64_t until_ms)
+{
+	t->locks_until_ms = until_ms;
 }
 
 size_t group_txn_batch_max(const struct group_txn *t)
@@ -183,10 +188,13 @@ struct group_txn *txn_find(struct frontend *f, uint64_t id)
 
 bool group_txn_is_running(struct frontend *f, struct txn_id id)
 {
+	const struct group_txn *t;
+	uint64_t until_ms;
 	bool is_running;
 
 	pthread_mutex_lock(&f->mutex);
-	is_running = txn_find(f, id.random) != NULL;
+	t = txn_find(f, id.random);
+	is_running = t != NULL && ((until_ms = t->locks_until_ms) == 0 || clock_coarse_ms() < until_ms);
 	pthread_mutex_unlock(&f->mutex);
 	return is_running;
 }

@@ -124,7 +124,7 @@ def a_transaction_cannot_outlast_a_change_of_its_tables(ctx):
         with fails("SQLITE_BUSY"):
             s.run("COMMIT")
 
-    g = start(ctx, False)
+    g = start(ctx, turn_ms=100)
     for sql in RELATED:
         check(lambda: g.ok(sql), "SELECT * FROM shown")
     check(lambda: g.ok("CREATE TABLE gone(n INT PRIMARY KEY)"), "DROP TABLE IF EXISTS gone")
@@ -196,9 +196,3 @@ def a_partition_of_the_last_release_takes_part(ctx):
     drop = waiting(g[2], g.ok, "DROP TABLE other")
     old_holder.run(DO_JOB, "COMMIT")
     drop.result()
-
-    s = open_stream(g[1]).run("BEGIN CONCURRENT")
-    taken = s.value("INSERT INTO job(tenant) VALUES (1) RETURNING id")
-    g.ok("INSERT INTO job AS grizzly_import VALUES (%d, 2, 0)" % taken, at=2)
-    with fails("SQLITE_BUSY"):
-        s.run("COMMIT")

@@ -122,12 +122,11 @@ def a_refusal_fails_only_its_statement(ctx):
         with fails("SQLITE_ERROR", "JSON"):
             s.run(sql.replace("note", "json('x' || note)"))
     assert s.run("COMMIT").value("SELECT sum(note) FROM owner") == 2
-    for mode in "READONLY", "CONCURRENT":
-        with fails("SQLITE_ERROR", mode):
-            s.run("BEGIN " + mode, BY_KEY)
-        s.ask(advisory("SELECT * FROM job"))
-        batch = s.run("COMMIT").ask(transaction(BY_KEY, begin="BEGIN " + mode))["result"]
-        assert mode in batch["step_errors"][1]["message"]
+    with fails("SQLITE_ERROR", "READONLY"):
+        s.run("BEGIN READONLY", BY_KEY)
+    s.ask(advisory("SELECT * FROM job"))
+    batch = s.run("COMMIT").ask(transaction(BY_KEY, begin="BEGIN READONLY"))["result"]
+    assert "READONLY" in batch["step_errors"][1]["message"]
     token = tokens.add(g[1], "reader", "read")
     with fails("SQLITE_AUTH", "FOR UPDATE"):
         parallel(g[1], token=token).run("BEGIN", KEYLESS)

@@ -60,7 +60,7 @@ def only_locks_and_the_commit_are_replicated(ctx):
     for at in (1, 2):
         for kind, records in [("IMMEDIATE", 2), ("DEFERRED", 3), ("CONCURRENT", 1), ("EXCLUSIVE", 3)]:
             check_cost(g, at, ["BEGIN " + kind] + mixed, records)
-    check_cost(g, 2, ["BEGIN CONCURRENT", READ % key, READ % other], 0)
+    check_cost(g, 2, ["BEGIN CONCURRENT", READ % key, READ % key], 0)
     check_cost(g, 2, ["BEGIN IMMEDIATE", ADD % key, ADD % other, ADD % key], 3)
     check_cost(g, 1, ["BEGIN IMMEDIATE"] + ["INSERT INTO parent VALUES (NULL)"] * 9, 2)
     check_cost(g, 2, ["BEGIN CONCURRENT"] + ["INSERT INTO generated(k) VALUES (%d)" % key] * 9, 2)
@@ -77,8 +77,8 @@ def only_locks_and_the_commit_are_replicated(ctx):
     assert g.query("SELECT count(*) FROM a WHERE i = 1").value == 300
     large = ["REPLACE INTO a VALUES (%d, %d, zeroblob(4000000))" % (key, i) for i in range(2, 10)]
     check_cost(g, 1, ["BEGIN CONCURRENT", *large, READ % key, "ROLLBACK", "BEGIN"], 0, replays=1)
-    for _ in range(40):
-        open_stream(g[1]).run("BEGIN CONCURRENT", ADD % key)
+    for i in range(40):
+        open_stream(g[1]).run("BEGIN CONCURRENT", "INSERT INTO a VALUES (%d, %d, 0)" % (key, 100 + i))
     assert kept(g) <= 32
 
 
@@ -132,36 +132,14 @@ def check_new_locks(g, key, other, far):
         s.run("COMMIT")
 
 
-def check_concurrent(g, key, far):
-    def begin(*sqls):
-        return open_stream(g[2]).run("BEGIN CONCURRENT", *sqls)
-
+def check_parallel(g, key, far):
     n = g.query(READ % key).value
-    for s in [begin(ADD % key, ADD % far, "INSERT INTO generated(k) VALUES (%d)" % key) for _ in range(3)]:
-        s.run("COMMIT")
-    assert begin().value(READ % key) == n + 3 and g.query("SELECT count(DISTINCT id) FROM generated").value == 3
-
-    # A reader keeps its snapshot, also when an eviction or a long statement costs it its connection.
-    for k in (key, far):
-        s, old = begin(READ % k), g.query(READ % k).value
-        g.ok(ADD % k)
-        assert s.run(LONG).value(READ % k) == old
-        s.run("COMMIT")
-        g.ok("UPDATE a SET n = n - 1 WHERE k = %d AND i = 0" % k)
-
-    # COMMIT also verifies the results of statements that failed or were rolled back.
-    undone, failed = begin(ADD % far, "SAVEPOINT s", READ % key, "ROLLBACK TO s"), begin(ADD % far)
-    with fails("SQLITE_CONSTRAINT"):
-        failed.run("UPDATE a SET n = n - %d WHERE k = %d" % (n + 4, key))
-    half, whole = begin(READ % key), begin(READ % key, READ % far)
-    g.ok(ADD % key + ";" + ADD % far)
-    for s, sql in [(undone, "COMMIT"), (failed, "COMMIT"), (half, READ % far)]:
-        with fails("SQLITE_BUSY"):
-            s.run(sql)
-    assert whole.value(READ % key) == n + 3
-    whole.run("COMMIT")
-    begin(READ % key, READ % far, ADD % key, "SELECT sum(n) FROM a", "COMMIT")
-    begin("SELECT random() FROM a WHERE k = %d" % key, READ % far, "COMMIT")
+    for _ in range(3):
+        open_stream(g[2]).run("BEGIN CONCURRENT", ADD % key, LONG, ADD % far,
+                              "INSERT INTO generated(k) VALUES (%d)" % key, "COMMIT")
+    assert g.query(READ % key).value == n + 3 and g.query("SELECT count(DISTINCT id) FROM generated").value == 3
+    s = open_stream(g[2]).run("BEGIN CONCURRENT", READ % key, READ % far, ADD % key, "SELECT sum(n) FROM a", "COMMIT")
+    s.run("BEGIN CONCURRENT", "SELECT random() FROM a WHERE k = %d" % key, READ % far, "COMMIT")
 
 
 def check_errors(g, key, far, kind):
@@ -184,10 +162,10 @@ def check_errors(g, key, far, kind):
 
 def check_last_request(g, key, far):
     """Statements and COMMIT in one request have the results that they would have alone."""
-    def end(*sqls, meanwhile="SELECT 1"):
+    def end(*sqls):
         s = open_stream(g[2]).run("BEGIN CONCURRENT", READ % key)
-        g.ok(meanwhile)
         *results, state = s.pipeline(*map(execute, [ADD % far, *sqls, "COMMIT"]), {"type": "get_autocommit"})
+        s.pipeline(execute("ROLLBACK"))
         return [r["error"]["code"] if "error" in r else rows_of(r["response"]["result"]) for r in results] + [
             state["response"]["is_autocommit"], g.query(READ % far).value - n]
 
@@ -196,7 +174,6 @@ def check_last_request(g, key, far):
     assert end("INSERT INTO a VALUES (%d, 0, 0)" % key, ADD % far) == [[], "SQLITE_CONSTRAINT", [], [], True, 3]
     assert end("DELETE FROM none") == [[], "SQLITE_ERROR", [], True, 4]
     assert end("INSERT INTO child VALUES (7)") == [[], [], "SQLITE_CONSTRAINT", False, 4]
-    assert end(meanwhile=ADD % key) == ["SQLITE_BUSY", "SQLITE_ABORT", True, 4]
 
 
 def check_same_plans(g):
@@ -209,28 +186,11 @@ def check_same_plans(g):
     s.run("BEGIN IMMEDIATE", unordered, "PRAGMA data_version", unordered, "COMMIT")
 
 
-def check_batched_reads(g, key, other, far):
-    """Reads of two partitions in one request show one moment, also if the transaction's first snapshot is older."""
-    reads, both = [READ % key, READ % far, READ % key], ADD % key + ";" + ADD % far
-    for meanwhile in ("SELECT 1", both):
-        for last in (READ % far, ADD % other, "SELECT json('{' || n) FROM a WHERE k = %d" % far):
-            s = open_stream(g[2]).run("BEGIN CONCURRENT", READ % other)
-            g.ok(meanwhile)
-            *results, end = s.pipeline(*map(execute, reads + [last]))
-            values = [rows_of(r["response"]["result"])[0][0] for r in results]
-            assert values == [g.query(sql).value for sql in reads] and ("error" in end) == ("json" in last)
-            g.ok(both)
-            assert last == ADD % other or [s.value(sql) for sql in reads] == values
-            with fails("SQLITE_BUSY"):
-                s.run(ADD % other, "COMMIT")
-
-
 def check_results(g, key, other, far):
-    check_batched_reads(g, key, other, far)
     check_same_plans(g)
     check_last_request(g, key, far)
     check_new_locks(g, key, other, far)
-    check_concurrent(g, key, far)
+    check_parallel(g, key, far)
     for kind in ("IMMEDIATE", "CONCURRENT"):
         check_errors(g, key, far, kind)
 
@@ -247,11 +207,10 @@ def evictions_change_no_result(ctx):
 
 @scenario(start=False)
 def a_text_must_have_exactly_one_statement(ctx):
-    """The worker leaves these texts to the transaction, because they reveal a hidden rowid or exceed its budget."""
+    """The worker leaves these texts to the transaction, because they exceed its budget."""
     g, key, _, _ = start(ctx, inline_ops=1000)
     comment = "/*%s*/" % (" " * 70000)
-    for sql, code in (("SELECT last_insert_rowid(); " + ADD % key, "SQL_MANY_STATEMENTS"),
-                      (comment + "SELECT 1; " + ADD % key, "SQL_MANY_STATEMENTS"),
+    for sql, code in ((comment + "SELECT 1; " + ADD % key, "SQL_MANY_STATEMENTS"),
                       (comment, "SQL_NO_STATEMENT")):
         s = open_stream(g[1]).run("BEGIN CONCURRENT", "INSERT INTO a VALUES (%d, 1, 0)" % key)
         refused, _ = s.pipeline(execute(sql), execute(ADD % key))

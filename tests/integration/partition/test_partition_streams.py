@@ -219,7 +219,7 @@ def transactions_of_streams_are_serializable(ctx):
     assert g.ok("UPDATE a SET n = 1", at=2)["rows_affected"] == 20
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, settings={"query": {"turn_ms": 100}})
 def a_transaction_from_before_the_group_cannot_commit(c):
     c.ok(SCHEMA)
     early = open_stream(c).run("BEGIN CONCURRENT", "INSERT INTO a(n) VALUES (1)")

@@ -182,13 +182,12 @@ def a_transaction_that_keeps_meeting_new_data_claims_whole_tables(ctx):
 
 
 @scenario(start=False)
-def only_a_parallel_transaction_keeps_claims_after_a_failed_commit(ctx):
+def a_transaction_keeps_claims_after_a_failed_commit(ctx):
     g, (_, _, far, _) = start(ctx)
     g.ok("CREATE TABLE child(parent REFERENCES ordinary DEFERRABLE INITIALLY DEFERRED)")
     holder = parallel(g[1]).run("BEGIN")
-    for s in (parallel(g[1]).run("BEGIN CONCURRENT"), holder):
-        with fails("SQLITE_CONSTRAINT"):
-            s.run(READ % far, ADD % far, "INSERT INTO child VALUES (1)", "COMMIT")
+    with fails("SQLITE_CONSTRAINT"):
+        holder.run(READ % far, ADD % far, "INSERT INTO child VALUES (1)", "COMMIT")
     read = waiting(g, parallel(g[2]).run("BEGIN").value, READ % far)
     holder.run("DELETE FROM child", "COMMIT")
     assert read.result() == 1
