@@ -18,10 +18,12 @@ uint64_t stream_run_turn_ms(const struct stream_run *run)
 	return MAX(run->options.turn_ms, MIN(run->at.state.turn_ms, run->options.turn_max_ms));
 }
 
-/* A lease ends the transaction if its client dies. */
+/* A lease ends the transaction if its client dies, and the request's time limit ends a fetch. */
 uint64_t stream_run_idle_ms(const struct stream_run *run)
 {
-	return MAX(stream_run_turn_ms(run), run->pipeline->lease_ms != 0 ? run->options.turn_max_ms : 0);
+	const bool is_alive = run->pipeline->lease_ms != 0 || run->next == PLACE_FETCH;
+
+	return MAX(stream_run_turn_ms(run), is_alive ? run->options.turn_max_ms : 0);
 }
 
 static uint16_t busy_code_of(uint64_t ms)
