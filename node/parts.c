@@ -87,7 +87,7 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	env->has_faulty_sqlite = err == DB_OK && has_faulty_sqlite();
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
-	if (err == DB_OK && (env->rowids = rowid_counters_create(env->config.query.reserve_rowids)) == NULL)
+	if (err == DB_OK && (env->rowids = rowid_counters_create()) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = peer_copies_create(&env->copies, env, em);
@@ -264,8 +264,8 @@ static enum db_err start_links(struct node_env *env, struct errmsg *em)
 enum db_err parts_start(struct node_env *env, struct errmsg *em)
 {
 	static enum db_err (*const steps[])(struct node_env * env, struct errmsg * em) = {
-	    sockets_bind_http, start_store, start_role, start_sinks,
-	    start_gateway, start_http, sockets_join_read_port, start_links};
+	    sockets_bind_http,      start_store, start_role, start_sinks, start_gateway, start_http,
+	    sockets_join_read_port, start_links};
 	enum db_err err = DB_OK;
 	size_t i;
 

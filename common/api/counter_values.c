@@ -27,6 +27,6 @@ bool counter_values_parse(struct counter_values *out, const char *text)
 		return false;
 	if (!integer_parse(text + 1, 0, COUNT_MAX, &total))
 		return false;
-	*out = (struct counter_values){(int64_t)rowid, (int64_t)changes, (int64_t)total, false};
+	*out = (struct counter_values){(int64_t)rowid, (int64_t)changes, (int64_t)total};
 	return true;
 }

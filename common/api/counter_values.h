@@ -14,7 +14,6 @@
 
 struct counter_values {
 	int64_t last_rowid, changes, total_changes;
-	bool rowid_is_hidden;
 };
 
 static inline bool counter_values_are_zero(const struct counter_values *values)

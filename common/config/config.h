@@ -176,7 +176,6 @@ struct cluster_config {
 		unsigned streams_max;
 		unsigned transaction_connections;
 		bool auto_analyze;
-		bool reserve_rowids;
 		bool spread_keys;
 	} query;
 	struct {

@@ -176,9 +176,6 @@ const struct config_key config_keys[] = {
      "writes with each request."},
     {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
      "Lets the master gather the query planner's statistics when they are missing or far off; see statistics.md."},
-    {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
-     "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
-     "The keys then have gaps, and may not ascend in commit order. Transactions at /parallel/ do not need it."},
     {"query", "spread_keys", CONFIG_UNLISTED, FLAG(query.spread_keys, true),
      "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
      "partition that receives the request, which saves a hop if clients use all endpoints."},
@@ -306,6 +303,7 @@ const struct config_key config_retired_keys[] = {
     {"query", "force_auto_analyze", .text = "Automatic statistics depend on query.auto_analyze alone"},
     {"query", "group_claims", .text = "Parallel transactions in a group always claim rows"},
     {"query", "parallel_long_writes", .text = "Long writes always run beside other writes"},
+    {"query", "reserve_rowids", .text = "Parallel transactions always reserve their keys, and others never do"},
     {"tls", "member_name_exact", .text = "A wildcard never matches tls.member_name"},
     {0},
 };

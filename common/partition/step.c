@@ -489,7 +489,7 @@ void step_result_encode(struct buf *out, const struct step_result *result)
 	put_number(out, result->index);
 	put_number(out, result->piece);
 	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1 | result->inserts_zero << 2 |
-				  (result->first_rowid != 0) << 3 | result->hides_rowid << 4));
+				  (result->first_rowid != 0) << 3));
 	if (result->first_rowid != 0)
 		put_number(out, (uint64_t)result->first_rowid);
 	put_number(out, result->shown);
@@ -510,7 +510,6 @@ static void step_result_decode(struct rd *in, struct step_result *result)
 	result->is_everywhere = flags & 1;
 	result->writes = flags & 2;
 	result->inserts_zero = flags & 4;
-	result->hides_rowid = flags & 16;
 	result->first_rowid = flags & 8 ? (int64_t)read_number(in, INT64_MAX) : 0;
 	result->shown = typed_number_read(in);
 	result->changes = (int64_t)typed_number_read(in);

@@ -210,7 +210,6 @@ struct step_result {
 	unsigned index, piece;
 	bool is_everywhere, writes;
 	bool inserts_zero; /* last_rowid is 0 because the last inserted row has that rowid */
-	bool hides_rowid;  /* `shown` omits last_rowid; a replay verifies both if it is given their XOR */
 	uint64_t shown;
 	int64_t changes, last_rowid; /* as in a response: 0 unless this statement has changed or inserted rows */
 	int64_t total_changes;       /* by this statement, with its triggers */

@@ -4,23 +4,35 @@
 #include "engine/claims/finder/finder.h"
 #include "engine/query/step.h"
 
-static bool request_writes(struct claimant *claimant, struct claim_finder *finder)
+static bool request(struct claimant *claimant, const struct claim_set *set)
 {
-	return claimant_request(claimant, STEP_CLAIMS_LOCK, claim_finder_end_commit(finder)) == CLAIMS_GRANTED;
+	return claimant_request(claimant, STEP_CLAIMS_LOCK, set) == CLAIMS_GRANTED;
+}
+
+static bool needs_reads(const struct statement_run *r, const struct claimant *claimant)
+{
+	return claimant_has_keys(claimant) &&
+	       sql_is_read_or_dml(sql_kind_of(r->text->sql, r->text->sql + r->text->sql_len));
 }
 
 static enum execution_end run_watched(struct statement_run *r, struct claimant *claimant, struct claim_finder *finder)
 {
+	const bool finds_reads = needs_reads(r, claimant);
+	const struct claim_set *set;
 	enum execution_end end;
 
-	claim_finder_begin_commit(finder, r->on->conn);
+	if (finds_reads)
+		claim_finder_begin_statement(finder, r->on->conn, r->text, r->statement, false);
+	else
+		claim_finder_begin_commit(finder, r->on->conn);
 	if (conn_in_transaction(r->on->conn))
 		end = executor_run(r);
 	else
 		end = executor_abort(r, QUERY_INTERNAL, "a failed read has undone the transaction");
+	set =
+	    finds_reads ? claim_finder_end_statement(finder, end == EXECUTION_FAILED) : claim_finder_end_commit(finder);
 	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(r->on->conn))
-		return request_writes(claimant, finder) ? end : EXECUTION_WAITS;
-	claim_finder_end_commit(finder);
+		return request(claimant, set) ? end : EXECUTION_WAITS;
 	return end;
 }
 
@@ -49,7 +61,7 @@ static enum execution_end run_ddl(struct statement_run *r, struct claimant *clai
 
 	claim_finder_begin_commit(finder, r->on->conn);
 	rc = step_report_changed_table(r->on->conn, r->statement);
-	if (!request_writes(claimant, finder))
+	if (!request(claimant, claim_finder_end_commit(finder)))
 		return EXECUTION_WAITS;
 	end = rc == SQLITE_OK ? run_watched(r, claimant, finder) : executor_fail(r, rc);
 	if (end != EXECUTION_WAITS)
@@ -65,9 +77,9 @@ enum execution_end write_check_run(struct statement_run *r, struct claimant *cla
 	const bool may_write = s->control == CONTROL_NONE && (s->writes || s->calls_extension);
 	struct claim_finder *finder;
 
-	if (claimant->locks.count > 0 && claimant_request(claimant, STEP_CLAIMS_LOCK, NULL) != CLAIMS_GRANTED)
+	if (claimant->locks.count > 0 && !request(claimant, NULL))
 		return EXECUTION_WAITS;
-	if (!may_write || !claimant_must_watch_write(claimant))
+	if (!needs_reads(r, claimant) && (!may_write || !claimant_must_watch_write(claimant)))
 		return executor_run(r);
 	if ((finder = claim_finder_for_locks(r->on->conn, claimant->all)) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);

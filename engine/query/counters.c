@@ -140,8 +140,7 @@ struct counter_values counters_get(const struct counters *c)
 
 	return (struct counter_values){.last_rowid = last_rowid(c),
 				       .changes = is_set ? c->set_changes : count,
-				       .total_changes = total - c->total_before,
-				       .rowid_is_hidden = c->rowid_is_hidden};
+				       .total_changes = total - c->total_before};
 }
 
 void counters_set(struct counters *c, const struct counter_values *values)
@@ -150,7 +149,6 @@ void counters_set(struct counters *c, const struct counter_values *values)
 	const bool stays_unset = c->is_in_statement && values->last_rowid == c->last_rowid;
 
 	sqlite3_set_last_insert_rowid(c->db, stays_unset ? c->unset : values->last_rowid);
-	c->rowid_is_hidden = values->rowid_is_hidden;
 	c->set_changes = values->changes;
 	c->is_capped = false;
 	c->set_at_total = sqlite3_total_changes64(c->db);

@@ -24,7 +24,6 @@ struct counters {
 	int64_t total_before;         /* SQLite's total_changes when the request began */
 	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
 	int64_t set_at_total;         /* -1: it does not count */
-	bool rowid_is_hidden;         /* the last one; set by streams (engine/transaction/execution.c) */
 	bool is_in_statement;         /* between counters_begin_statement() and its end */
 	bool is_capped;               /* SQLite's count stands for a larger set_changes */
 	int64_t virtual_rows;         /* that change_nothing deletes */

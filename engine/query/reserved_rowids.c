@@ -25,9 +25,9 @@ struct rowid_table {
 
 /* ---- tables */
 
-static bool shows_rowid(const struct sql_table *t)
+static bool has_usable_rowid(const struct sql_table *t)
 {
-	return t->is_user_table && t->key.count == 0 && sql_table_rowid(t) != NULL;
+	return t->is_user_table && sql_table_rowid(t) != NULL;
 }
 
 /* Finds whether the table has this rowid or, for 0, the largest one that it has or AUTOINCREMENT remembers. */
@@ -50,7 +50,7 @@ static char *probe_sql(sqlite3 *db, const struct sql_table *t, int *has_sequence
 {
 	const char *key = sql_table_rowid(t);
 
-	if (!shows_rowid(t))
+	if (!has_usable_rowid(t))
 		return sqlite3_mprintf("SELECT ? FROM main.sqlite_schema WHERE 0");
 	if (sqlite3_table_column_metadata(db, "main", t->name, key, NULL, NULL, NULL, NULL, has_sequence) != SQLITE_OK)
 		return NULL;
@@ -143,20 +143,10 @@ static bool is_writer(const struct query_conn *c)
 	return c->options.next_lsn != NULL && !c->rowids.is_private_run;
 }
 
-static bool is_permanent(const struct query_conn *c)
-{
-	return rowid_counters_are_permanent(c->options.rowids);
-}
-
 /* Whether the statement runs for the first time, in a transaction that holds the counters which it uses. */
 static bool may_hold(const struct query_conn *c)
 {
-	return c->random != NULL && c->random->holds != NULL && c->options.rowids != NULL && !is_permanent(c);
-}
-
-static int hold(struct query_conn *c, uint64_t table)
-{
-	return rowid_holds_add(c->random->holds, c->options.rowids, table) ? SQLITE_OK : SQLITE_NOMEM;
+	return c->random != NULL && c->random->holds != NULL && c->options.rowids != NULL;
 }
 
 static bool leaves_gap(const struct query_conn *c)
@@ -166,15 +156,13 @@ static bool leaves_gap(const struct query_conn *c)
 	return all != NULL && c->rowids.leaves_gap && rowid_counters_have_gap(all, clock_mono_ms());
 }
 
-/* A replay must get its rowids even where the setting is off. */
 static bool must_rewrite(const struct query_conn *c)
 {
 	const struct random_tape *tape = c->random;
 
 	if (tape == NULL)
 		return leaves_gap(c);
-	return tape->first_rowid != 0 ||
-	       (tape->may_reserve && c->options.rowids != NULL && (tape->must_reserve || is_permanent(c)));
+	return tape->first_rowid != 0 || (tape->may_reserve && tape->must_reserve && c->options.rowids != NULL);
 }
 
 static bool may_meet_reservations(const struct query_conn *c, const char *table)
@@ -250,8 +238,6 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 	c->rowids.takes_notes = true;
 	if (original->inserts_into == NULL)
 		return SQLITE_OK;
-	if (may_hold(c) && is_writer(c) && (rc = hold(c, rowid_counters_hash(original->inserts_into))) != SQLITE_OK)
-		return rc;
 	if (c->rowids.is_private_run &&
 	    (rc = begin_private_insert(c, rowid_counters_hash(original->inserts_into))) != SQLITE_OK)
 		return rc;
@@ -265,7 +251,7 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	rc = find_table(c, original->inserts_into, &t, &largest);
 	c->authorizer.phase = AUTHORIZER_STEP;
-	if (rc != SQLITE_OK || t == NULL || !shows_rowid(&t->columns))
+	if (rc != SQLITE_OK || t == NULL || !has_usable_rowid(&t->columns))
 		return rc;
 	if (original->rewritten_for != t->serial && (rc = rewrite(c, original, &t->columns)) != SQLITE_OK)
 		return rc;
@@ -281,7 +267,7 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 		in->end = largest + rows_to_reserve(in);
 	}
 	*s = original->rewritten;
-	return may_hold(c) ? hold(c, t->hash) : SQLITE_OK;
+	return !may_hold(c) || rowid_holds_add(c->random->holds, c->options.rowids, t->hash) ? SQLITE_OK : SQLITE_NOMEM;
 }
 
 /* ---- the rows that were inserted */
@@ -293,8 +279,6 @@ static void count_note(struct query_conn *c, const struct rowid_note *note)
 	n->used = MAX(n->used, note->rowids.last);
 	rowid_set_add(&n->inserted, note->rowids);
 	n->used_lsn = c->options.next_lsn(c->options.next_lsn_arg);
-	if (may_hold(c) && n->holders > 0) /* Other records may pass the write lock's holder. */
-		n->uncommitted = MAX(n->uncommitted, note->rowids.last);
 	rowid_counters_unlock(c->options.rowids);
 }
 
@@ -341,8 +325,6 @@ static int64_t announce_row(struct query_conn *c, uint64_t table, int64_t rowid)
 	if (rowid <= t->announced)
 		return t->announced;
 	n = rowid_counters_lock(c->options.rowids, table);
-	if (!t->has_announced && is_permanent(c)) /* Those reservations may have ended long ago. */
-		t->old_reserved = n->reserved;
 	if (c->random == NULL && rowid > t->old_reserved && rowid <= n->reserved) /* A replay has its own there. */
 		c->rowids.unpublished.has_collided = true;
 	private_table_announce(t, n, rowid + ROWS_OF_SELECT);
@@ -361,27 +343,13 @@ static void note_private_row(void *arg, int op, const char *schema, const char *
 			note->announced = announce_row(c, note->table, note->rowids.last);
 }
 
-static void count_row(void *arg, int op, const char *schema, const char *table, sqlite3_int64 rowid)
-{
-	struct query_conn *c = arg;
-
-	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
-		struct rowid_counter *n = rowid_counters_lock(c->options.rowids, rowid_counters_hash(table));
-
-		n->used = MAX(n->used, rowid);
-		rowid_counters_unlock(c->options.rowids);
-	}
-	if (is_writer(c) || c->options.may_be_adopted)
-		note_row(c, op, schema, table, rowid);
-}
-
 /* ---- rowids */
 
 static int64_t *own_count(const struct query_conn *c, struct rowid_counter *n)
 {
 	if (c->random != NULL)
 		return &n->reserved;
-	return is_permanent(c) || !is_writer(c) ? &n->used : &n->announced;
+	return is_writer(c) ? &n->announced : &n->used;
 }
 
 /* The largest rowid that may be taken although the connection does not see it. A lone transaction on the newest
@@ -392,10 +360,8 @@ static int64_t largest_unseen(struct query_conn *c, const struct rowid_counter *
 
 	if (c->random == NULL)
 		return n->reserved;
-	if (is_permanent(c))
-		return MAX(MAX(n->reserved, n->used), n->private_end);
 	if (n->holders > 1)
-		largest = MAX(largest, MAX(n->reserved, n->uncommitted));
+		largest = MAX(largest, n->reserved);
 	if (!is_writer(c) && conn_snapshot_lsn(c) < n->used_lsn)
 		largest = MAX(largest, n->used);
 	return largest;
@@ -509,7 +475,9 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	*rowid = in->last;
 	if (tape != NULL && tape->first_rowid == 0)
 		tape->first_rowid = *rowid;
-	if (tape != NULL && tape->has_old_rowids && tape->is_under_lock && *rowid <= in->largest) {
+	if (tape != NULL && *rowid <= in->largest)
+		tape->has_higher_row = true;
+	if (tape != NULL && tape->has_old_rowids && tape->is_under_lock && tape->has_higher_row) {
 		query_error_set(&c->refusal, QUERY_SQL_ERROR,
 				"a higher key was committed while the transaction had lost its lock");
 		return STEP_REFUSED;
@@ -543,9 +511,7 @@ static void on_key(sqlite3_context *context, int argc, sqlite3_value **argv)
 
 int reserved_rowids_install(struct query_conn *c)
 {
-	if (c->options.rowids != NULL && is_permanent(c))
-		sqlite3_update_hook(c->db, count_row, c);
-	else if (c->options.rowids != NULL && (is_writer(c) || c->options.may_be_adopted))
+	if (c->options.rowids != NULL && (is_writer(c) || c->options.may_be_adopted))
 		sqlite3_update_hook(c->db, note_row, c);
 	return sqlite3_create_function(c->db, "grizzly_rowid", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, on_key, NULL,
 				       NULL);

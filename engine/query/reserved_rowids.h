@@ -5,16 +5,16 @@
  * above the table's largest, its sqlite_sequence and its counter. The rowids of one statement are consecutive, because
  * ORMs compute them from the last. So a replay needs only the first, which the statement's random_tape keeps.
  *
- * Without query.reserve_rowids, only transactions at /parallel/ begin to reserve, and other INSERTs are rewritten only
- * while their table has a reservation. The writer notes its largest rowids all the same, once for each statement,
- * because the first reservation must avoid the rows that its snapshot lacks.
+ * Only transactions on a private connection begin to reserve, and other INSERTs are rewritten only while their table
+ * has a reservation. The writer notes its largest rowids all the same, once for each statement, because the first
+ * reservation must avoid the rows that its snapshot lacks.
  *
  * The private run of a long write generates the rowids that the writer would, and announces them (private_rowids.h). It
  * is never replayed, so its INSERT … SELECT skips the rowids that transactions reserve while it runs.
  *
  * Triggers and explicit keys can take a reserved rowid. The replay then fails before it touches that row. SQLite still
- * generates the rowids of temporary and virtual tables, of those with another primary key, and of an INSERT whose
- * triggers or upsert add or change keys of its table. Partitioned tables have generated_ids.h.
+ * generates the rowids of temporary and virtual tables, and of an INSERT whose triggers or upsert add or change keys
+ * of its table. Partitioned tables have generated_ids.h.
  * On the connection's thread.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_RESERVED_ROWIDS_H

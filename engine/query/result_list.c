@@ -9,7 +9,7 @@
 #define HEAD_NUMBERS   7
 #define HEAD_BYTES_MAX (HEAD_NUMBERS * TYPED_NUMBER_BYTES_MAX)
 
-enum { RESULT_EVERYWHERE = 1, RESULT_WRITES = 2, RESULT_HIDES_ROWID = 4, RESULT_INSERTS_ZERO = 8 };
+enum { RESULT_EVERYWHERE = 1, RESULT_WRITES = 2, RESULT_INSERTS_ZERO = 8 };
 
 void result_list_begin(struct buf *list, const struct query_request *request)
 {
@@ -23,7 +23,7 @@ void result_list_begin(struct buf *list, const struct query_request *request)
 static size_t store_head(uint8_t head[HEAD_BYTES_MAX], const struct step_result *r)
 {
 	const unsigned flags = (r->is_everywhere ? RESULT_EVERYWHERE : 0) | (r->writes ? RESULT_WRITES : 0) |
-			       (r->hides_rowid ? RESULT_HIDES_ROWID : 0) | (r->inserts_zero ? RESULT_INSERTS_ZERO : 0);
+			       (r->inserts_zero ? RESULT_INSERTS_ZERO : 0);
 	const uint64_t numbers[HEAD_NUMBERS] = {
 	    r->index,   r->piece, flags, (uint64_t)r->changes, (uint64_t)r->last_rowid, (uint64_t)r->total_changes,
 	    r->rows_len};
@@ -66,7 +66,6 @@ void result_list_read(struct rd *in, struct step_result *r)
 	flags = typed_number_read(in);
 	r->is_everywhere = flags & RESULT_EVERYWHERE;
 	r->writes = flags & RESULT_WRITES;
-	r->hides_rowid = flags & RESULT_HIDES_ROWID;
 	r->inserts_zero = flags & RESULT_INSERTS_ZERO;
 	r->changes = (int64_t)typed_number_read(in);
 	r->last_rowid = (int64_t)typed_number_read(in);

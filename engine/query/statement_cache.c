@@ -66,7 +66,7 @@ struct statement_cache {
 	bool ignores_checks; /* see ignore_unusable_checks() */
 	size_t statements_max;
 	size_t statements;
-	size_t bytes; /* of all scripts in the table */
+	size_t bytes;                 /* of all scripts in the table */
 	TAILQ_HEAD(, script) scripts; /* the least recently used is first */
 	size_t bucket_mask;
 	LIST_HEAD(, script) buckets[];
@@ -119,7 +119,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 		return sql == NULL ? SQLITE_OK : SQLITE_NOMEM;
 	*r = *s; /* It borrows the texts. */
 	r->shape = (struct result_shape){0};
-	r->rowid_checked = r->program_checked = r->truncation_checked = 0;
+	r->program_checked = r->truncation_checked = 0;
 	r->counted_steps = 0;
 	r->original_sql = sqlite3_sql(s->stmt);
 	s->rewritten = r;

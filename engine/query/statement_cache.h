@@ -34,11 +34,11 @@ struct statement {
 	enum auth_role needs; /* the least that who runs it must be allowed */
 	size_t bytes;         /* of its program, with the literals of its triggers, views and defaults */
 	bool writes;
-	bool dml;                    /* INSERT, UPDATE, DELETE: counts rows */
-	bool has_head;               /* it creates an object, or fills, renames or drops a table */
-	bool is_conditional_ddl;     /* with the role write, it is not executed but checked: ddl/conditional.h */
-	bool alone;                  /* VACUUM: outside any transaction */
-	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
+	bool dml;                /* INSERT, UPDATE, DELETE: counts rows */
+	bool has_head;           /* it creates an object, or fills, renames or drops a table */
+	bool is_conditional_ddl; /* with the role write, it is not executed but checked: ddl/conditional.h */
+	bool alone;              /* VACUUM: outside any transaction */
+	bool patterns, snippets; /* for the pace: it has LIKE or GLOB in it; snippet() */
 	bool is_pragma;
 	bool pragma_writes;          /* for the authorizer, while it runs */
 	bool optimizes;              /* PRAGMA optimize, which stmt only answers: optimize.h */
@@ -54,11 +54,9 @@ struct statement {
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
 	char *argument;              /* a PRAGMA's value, a savepoint's name */
 	char *inserts_into;          /* the table of an INSERT; else NULL */
-	int rowid_checked;           /* execution.c: for which compilation of stmt, from 1, the next is known */
-	bool rowid_is_hidden;
-	int program_checked; /* likewise, for statement_program_calls() */
+	int program_checked; /* for which compilation of stmt, from 1, statement_program_calls() knows the next */
 	unsigned program_calls;
-	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
+	char *alters; /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
 	uint32_t counted_steps;  /* SQLITE_STMTSTATUS_VM_STEP at the last step_reset() */
 	uint32_t quoted_strings; /* see double_quotes_count_own() */
@@ -88,8 +86,8 @@ struct script_walk {
 
 /* NULL when memory is short. */
 struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *authorizer, size_t statements_max);
-void statement_cache_free(struct statement_cache *c); /* NULL is fine */
-void statement_cache_clear(struct statement_cache *c); /* not during a walk */
+void statement_cache_free(struct statement_cache *c);   /* NULL is fine */
+void statement_cache_clear(struct statement_cache *c);  /* not during a walk */
 void statement_cache_expire(struct statement_cache *c); /* clears it when the walk ends */
 size_t statement_cache_bytes(const struct statement_cache *c);
 

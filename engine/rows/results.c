@@ -163,7 +163,6 @@ static enum query_code merge(struct step_result *merged, struct buf *rows, const
 		merged->is_everywhere = piece->is_everywhere;
 		merged->piece = piece->piece;
 		merged->writes |= piece->writes;
-		merged->hides_rowid |= piece->hides_rowid;
 		merged->changes = (int64_t)((uint64_t)merged->changes + (uint64_t)piece->changes);
 		merged->total_changes = (int64_t)((uint64_t)merged->total_changes + (uint64_t)piece->total_changes);
 		if (results_counters(piece).has_inserted) {

@@ -16,19 +16,6 @@ bool client_replay_is_wanted(const struct segment *g)
 	       run->at.state.txn != TXN_NONE && g->place != PLACE_BATCH;
 }
 
-/* Otherwise keys must have no gaps. A replay then generates them anew, and its client notices if they differ. */
-static bool repeats_keys(const struct segment *g)
-{
-	const struct rowid_counters *counters = g->on.conn->options.rowids;
-
-	return url_path_has_claims(g->run->options.url) || (counters != NULL && rowid_counters_are_permanent(counters));
-}
-
-static bool is_single_writer(const struct stream_state *state)
-{
-	return state->kind == KIND_WRITE_LOCK || state->kind == KIND_DEFERRED;
-}
-
 /* An invalid value leaves the hash of a write that stores nothing. */
 static void apply_write_part(const struct segment *g, const struct execution *x, const char *value)
 {
@@ -52,7 +39,7 @@ void client_replay_begin(const struct segment *g, struct execution *x)
 		replay_value_read(value, x->signer, x->statement, &x->time_us, tape);
 	if (value != NULL && x->read_committed != NULL)
 		apply_write_part(g, x, value);
-	if (!repeats_keys(g)) {
+	if (!stream_traits(&g->run->at.state)->takes_claims) { /* Its client notices if it gets other keys. */
 		tape->first_rowid = 0;
 		tape->has_old_rowids = false;
 		return;
@@ -60,8 +47,7 @@ void client_replay_begin(const struct segment *g, struct execution *x)
 	tape->is_for_client = true;
 	if (x->read_committed != NULL) /* Its keys are like those of a sequence. */
 		return;
-	tape->is_under_lock =
-	    x->locks != NULL || claimant_has_locked(x->claimant) || is_single_writer(&g->run->at.state);
+	tape->is_under_lock = x->locks != NULL || claimant_has_locked(x->claimant);
 }
 
 static const struct query_statement *given_statement(const struct execution *x)
@@ -108,8 +94,13 @@ void client_replay_put_value(const struct execution *x)
 		replay_value_format(out, x->signer, given, x->time_us, x->random);
 }
 
-/* A script has no replay value, so the gap would move the keys of a migration that is replayed. */
+/* A single write leaves it if the transactions of its client would. A script has no replay value, so the gap would move
+ * the keys of a migration that is replayed. */
 bool client_replay_leaves_gap(const struct segment *g)
 {
-	return url_path_has_claims(g->run->options.url) && !(g->run->pipeline->is_replay && g->place == PLACE_LOCK);
+	const struct stream_run *run = g->run;
+
+	if (run->at.state.txn == TXN_NONE)
+		return url_path_has_claims(run->options.url);
+	return stream_traits(&run->at.state)->takes_claims && !(run->pipeline->is_replay && g->place == PLACE_LOCK);
 }

@@ -81,8 +81,7 @@ static bool may_show_provisional(const struct statement_run *r, const struct exe
 		return false;
 	if (x->finder == NULL)
 		return !r->statement->is_pragma;
-	return level->facts.uses_provisional ||
-	       (r->on->conn->counters.rowid_is_hidden && has_token(level->given, "last_insert_rowid"));
+	return level->facts.uses_provisional;
 }
 
 /* Only claims can show that a read needs none of the transaction's writes. */

@@ -128,17 +128,16 @@ static void begin_result(struct step_results *r, const struct result_columns *co
 	step_answer_put_description(&run->answer, run->at.step, &d);
 }
 
-static void put_counters(struct stream_run *run, int64_t changes, bool hides_rowid)
+static void put_counters(struct stream_run *run, int64_t changes)
 {
 	const struct query_statement *s = &run_current(run)->statement;
+	const bool omits_rowid = changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL &&
+				 run->options.omits_bulk_rowid(run, s);
 
-	hides_rowid |= run->at.state.txn == TXN_PRIVATE && run->at.state.conn.counters.rowid_is_hidden;
-	if (changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL)
-		hides_rowid |= run->options.omits_bulk_rowid(run, s);
 	if (run_current(run)->text.kind == SQL_ALTER && run->at.state.is_in_group && run->options.warn_of_alter != NULL)
 		run->options.warn_of_alter(run, s);
 	step_answer_end_result(&run->answer, run->at.step, changes,
-			       hides_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
+			       omits_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
 }
 
 static void put_replay_value(struct step_results *r)
@@ -149,7 +148,7 @@ static void put_replay_value(struct step_results *r)
 	r->run->answer.out.failed |= value->failed;
 }
 
-static void end_result(struct step_results *r, const struct result_counters *result, bool hides_rowid)
+static void end_result(struct step_results *r, const struct result_counters *result)
 {
 	struct stream_run *run = r->run;
 	struct query_statement s;
@@ -169,7 +168,7 @@ static void end_result(struct step_results *r, const struct result_counters *res
 		if (s.sql != NULL && sql_main_kind_of(s.sql, s.sql + s.sql_len) == SQL_DML)
 			counter_values_add(&run->at.state.conn.counters, result);
 		if (is_wanted(r))
-			put_counters(run, result->changes, hides_rowid);
+			put_counters(run, result->changes);
 	}
 	run_pass_statement(run);
 	r->expected--;
@@ -195,7 +194,7 @@ static void put_typed_row(struct step_results *r, const struct rows_reader *read
 static void end_read(struct step_results *r)
 {
 	if (r->is_in_result)
-		end_result(r, &(struct result_counters){0}, false);
+		end_result(r, &(struct result_counters){0});
 }
 
 static void take_typed_rows(struct step_results *r)
@@ -252,17 +251,13 @@ static bool take_listed_rows(struct step_results *r, const struct step_result *r
 static bool take_listed(void *arg, const struct step_result *result)
 {
 	struct step_results *r = arg;
-	struct stream_state *state = &r->run->at.state;
 	const struct result_counters counters = results_counters(result);
-	const bool may_hide = state->txn == TXN_GROUP && stream_traits(state)->takes_claims;
 
 	if (result->rows == NULL)
 		begin_result(r, &(struct result_columns){0});
 	else if (!take_listed_rows(r, result))
 		return false;
-	if (counters.has_inserted)
-		state->conn.counters.rowid_is_hidden = may_hide && result->hides_rowid;
-	end_result(r, &counters, may_hide && state->conn.counters.rowid_is_hidden);
+	end_result(r, &counters);
 	return true;
 }
 
@@ -354,7 +349,7 @@ static void on_json_result(void *arg, const struct answer_result *result)
 
 	if (!r->is_in_result)
 		begin_json_result(r, result);
-	end_result(r, &counters, false);
+	end_result(r, &counters);
 }
 
 void step_results_feed_json(struct step_results *r, const void *bytes, size_t len)

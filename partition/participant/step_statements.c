@@ -190,13 +190,12 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 			      .is_logged = true,
 			      .random = &random,
 			      .time_us = s->time_us,
-			      .hides_rowids = rows != NULL,
 			      .leaves_key_gap = reserves,
 			      .error = error};
 	enum execution_end end;
 	bool is_same;
 
-	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
+	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes});
 	if (s->wants_result && step->replay.flags & REPLAY_FLAG_WANTED)
 		set_up_for_client(&random, &step->replay);
 	end = run_with_claims(&on, &x, step, s, claims);
@@ -210,18 +209,15 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	result->total_changes = x.counters.total_changes;
 	result->last_rowid = x.counters.last_rowid;
 	result->inserts_zero = x.counters.has_inserted && result->last_rowid == 0;
-	result->hides_rowid = result->last_rowid != 0 && c->counters.rowid_is_hidden;
 	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)
 		return end == EXECUTION_WAITS ? STATEMENTS_WAIT : STATEMENTS_STOPPED;
 	if (end == EXECUTION_FAILED && rows != NULL)
 		buf_clear(rows);
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
 		return STATEMENTS_FAILED;
-	is_same = s->shown == 0 || s->shown == x.shown || s->shown == (x.shown ^ (uint64_t)result->last_rowid);
+	is_same = s->shown == 0 || s->shown == x.shown;
 	if (rows != NULL && (!is_same || (s->must_fail && end == EXECUTION_DONE))) {
-		/* The router finds QUERY_REASON_GENERATED_KEY by the hint. */
-		query_error_set(error, QUERY_CONFLICT, RESULT_CHANGED "%s",
-				result->last_rowid != 0 && !s->must_fail ? RESERVED_ROWIDS_HINT : "");
+		query_error_set(error, QUERY_CONFLICT, RESULT_CHANGED);
 		return STATEMENTS_CHANGED;
 	}
 	return end == EXECUTION_DONE || s->must_fail ? STATEMENTS_DONE : STATEMENTS_FAILED;

@@ -25,7 +25,7 @@ struct step_claims {
 	struct claim_finder *finder;      /* NULL: they take only row locks */
 	struct claim_finder *lock_finder; /* needed if one of them locks rows */
 	bool only_of_writes;              /* reads are protected by key locks */
-	struct rowid_holds *rowids;       /* NULL: only query.reserve_rowids makes them reserve */
+	struct rowid_holds *rowids;       /* NULL: they reserve none */
 	unsigned next_index;              /* replayed statements before this one have their claims */
 
 	/* Found. */

@@ -57,7 +57,7 @@ def outlast_a_timeout(c, table):
 
 
 def teach(c, *sqls):
-    """Runs and undoes a transaction until the master no longer guesses its intents."""
+    """Runs and undoes a transaction until the master no longer guesses its intents. None of its reads is the last."""
     s = parallel(c)
     for _ in range(GUESSED_USES):
-        s.run("BEGIN", *sqls, "ROLLBACK")
+        s.run("BEGIN", *sqls, "SELECT 1", "ROLLBACK")

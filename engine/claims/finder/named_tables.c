@@ -1,20 +1,32 @@
 /* named_tables.c - see finder_priv.h: coarse claims for SQL that the probe cannot run. Any name may be a table's. */
 #include "engine/claims/finder/finder_priv.h"
 
+static struct schema_object *push(const struct claim_finder *f, struct schema_object *stack, struct schema_object *o)
+{
+	if (o == NULL || o->read_in == f->read_serial)
+		return stack;
+	o->read_in = f->read_serial;
+	o->next_named = stack;
+	return o;
+}
+
+/* sqlite_sequence shows the largest keys of these tables. */
+static struct schema_object *push_autoincremented(const struct claim_finder *f, struct schema_object *stack)
+{
+	for (struct schema_object *o = f->schema.objects; o < f->schema.objects + f->schema.first_trigger; o++)
+		if (o->type == OBJECT_TABLE && sql_has_token(o->sql, o->sql + strlen(o->sql), "AUTOINCREMENT"))
+			stack = push(f, stack, o);
+	return stack;
+}
+
 static struct schema_object *push_named(const struct claim_finder *f, struct schema_object *stack,
 					struct sql_lexer text)
 {
-	struct sql_token token;
-
-	while (sql_token_next(&text, &token)) {
-		struct schema_object *o = claim_schema_find_token(&f->schema, &token);
-
-		if (o != NULL && o->read_in != f->read_serial) {
-			o->read_in = f->read_serial;
-			o->next_named = stack;
-			stack = o;
-		}
-	}
+	for (struct sql_token token; sql_token_next(&text, &token);)
+		if (f->committed == NULL && sql_token_is_named(&token, "sqlite_sequence"))
+			stack = push_autoincremented(f, stack);
+		else
+			stack = push(f, stack, claim_schema_find_token(&f->schema, &token));
 	return stack;
 }
 

@@ -39,7 +39,7 @@ static void pin(struct row_claim *c, const struct claim_table *t, const struct r
 void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns)
 {
 	pin(c, t, row, columns & t->described, COMPARE_EQUAL);
-	c->shape.pinned &= t->indexed | t->constrained | t->computed;
+	c->shape.pinned &= t->indexed | t->constrained | t->computed | COLUMN_BIT(COLUMN_ROWID);
 }
 
 /* An expression is assumed to differ if its columns do, apart from case. That holds for lower(), the usual one. */

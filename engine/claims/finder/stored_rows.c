@@ -35,7 +35,7 @@ void provisional_columns_add(struct provisional_columns *p, uint64_t table, uint
 /* is_chosen: the statement has set or reserved it. */
 static bool has_stable_rowid(const struct claim_table *t, bool is_chosen)
 {
-	return t->rowid >= 0 && t->sql.key.count == 0 && (is_chosen || !t->trigger_omits_rowid);
+	return t->rowid >= 0 && (is_chosen || !t->trigger_omits_rowid);
 }
 
 static void note_insert(struct stored_rows *s, const struct claim_table *t, bool is_nested)

@@ -2,8 +2,8 @@
  * stored_rows.h - a hash of the old and new values of the rows that a statement writes, also through triggers.
  *
  * At READ COMMITTED no replay repeats the plain reads, so this hash proves that a write stores what the client may have
- * read back. It omits the provisional values, which SQLite generates anew in each replay: the rowids of a table with
- * another primary key, those that triggers generate, and any row that a trigger may have copied one into.
+ * read back. It omits the provisional values, which SQLite generates anew in each replay: the rowids that triggers
+ * generate, and any row that a trigger may have copied one into.
  * It also omits virtual tables, whose shadow tables depend on the rows of others.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_STORED_ROWS_H

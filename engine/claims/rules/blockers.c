@@ -108,6 +108,22 @@ static bool passes_guess(const struct claim_owner *o, const struct row_claim *c,
 	return o->is_replay && (c->shape.kind == CLAIM_GUESS || other->shape.kind == CLAIM_GUESS);
 }
 
+/* A write waits until the order of the row's commits is certain. The commit of a transaction has waited in its
+ * statements, and the writer orders the writes that have no statements. */
+static bool passes_write(const struct claim_owner *o, const struct row_claim *c, const struct claim_entry *other)
+{
+	if (!claims_are_writes(&c->shape, &other->claim->shape))
+		return false;
+	return owner_is_committing(other->owner) ||
+	       (o->step == STEP_CLAIMS_COMMIT && (o->has_written || !other->owner->has_written));
+}
+
+/* After a wait for a higher key, a read such as max(id) would fail. So the other commit waits instead. */
+static bool passes_higher_key(const struct claim_owner *o, const struct row_claim *c, const struct claim_entry *held)
+{
+	return c->shape.pinned == 0 && !owner_is_committing(held->owner) && commit_order_hides(o, c, held->claim);
+}
+
 static enum claim_visit visit_held(struct claim_search *search, const struct claim_entry *e)
 {
 	const struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
@@ -122,8 +138,14 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
 	    !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
+	/* Key locks order these two. Waiting for a claim would cost the winner of their deadlock its locks. */
+	if (!b->is_for_lock && o->has_key_locks && e->owner->has_key_locks && e->owner->ticket == 0 &&
+	    e->claim->shape.table != SCHEMA_TABLE && !owner_is_committing(e->owner))
+		return VISIT_NEXT;
 	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, o, e->claim, e->owner) ||
 	    check_ignores(e->claim, e->owner, search->claim, o))
+		return VISIT_NEXT;
+	if (passes_write(o, search->claim, e) || passes_higher_key(o, search->claim, e))
 		return VISIT_NEXT;
 	/* The writer has executed that commit before this one. */
 	if (search->claim->shape.is_transient && o->step == STEP_CLAIMS_COMMIT && owner_is_committing(e->owner))
@@ -165,7 +187,7 @@ static bool is_reached(const struct claim_entry *wanted)
 {
 	const struct claim_owner *o = wanted->owner;
 
-	return o->reached == 0 || (wanted->position < o->reached && stands_for_row(o, wanted->claim));
+	return o->reached == 0 || (wanted->position - o->held_count < o->reached && stands_for_row(o, wanted->claim));
 }
 
 /* A lock with no_wait may take a free row that a waiter wants together with others, but not again and again. */
@@ -195,7 +217,8 @@ static enum claim_visit visit_wanted(struct claim_search *search, const struct c
 		b->visits = 0;
 		return VISIT_NEXT_GROUP;
 	}
-	if (!is_ahead(e, b->waiter, search->claim) || !row_claims_conflict(search->claim, e->claim))
+	if (!is_ahead(e, b->waiter, search->claim) || !row_claims_conflict(search->claim, e->claim) ||
+	    passes_write(b->waiter, search->claim, e) || passes_higher_key(b->waiter, search->claim, e))
 		return VISIT_NEXT;
 	return find_passed(b->waiter, e->owner) != NULL || may_wait_for(e->owner, b->waiter) ? VISIT_NEXT : VISIT_FOUND;
 }
@@ -297,7 +320,8 @@ struct wait_edge blockers_find(const struct scheduler *s, const struct claim_own
 {
 	const struct wait_edge found = s->has_seen_locks ? find_for_locks(s, o) : (struct wait_edge){0};
 
-	if (found.blocker != NULL || o->has_timed_out || o->passes_claims || o->has_write_lock)
+	if (found.blocker != NULL || o->has_timed_out || o->passes_claims || o->has_write_lock ||
+	    owner_keeps_snapshot(o))
 		return found;
 	return find_for_rows(s, o, false);
 }

@@ -115,7 +115,7 @@ static const struct claim_list *shortest_list(const struct claim_index *x, const
 {
 	const struct claim_list *shortest = &g->all;
 
-	for (uint64_t left = g->shape.pinned & c->shape.pinned; left != 0;) {
+	for (uint64_t left = g->shape.pinned & c->shape.pinned & claim_compared_columns(c, &g->shape); left != 0;) {
 		const struct claim_list *list = &x->values[slot_of(g, c, columns_take(&left))];
 
 		if (list->count < shortest->count)

@@ -23,7 +23,7 @@ struct claim_entry {
 	struct claim_owner *owner;
 	struct claim_entry *next;
 	union {
-		uint64_t position; /* in its request */
+		uint64_t position; /* among its owner's claims */
 		uint64_t commit;   /* in the history: the number of its commit */
 	};
 

@@ -19,6 +19,10 @@ void write_history_forget(struct write_history *h, uint64_t up_to_commit)
 
 		h->oldest = e->next;
 		h->last_forgotten = e->commit;
+		if (e->claim->shape.table == SCHEMA_TABLE)
+			h->last_of_any_table = e->commit;
+		else if (e->claim->shape.ignores_locks && e->claim->shape.columns == ALL_COLUMNS)
+			h->last_of_table[e->claim->shape.table % CLAIM_INDEX_TABLES] = e->commit;
 		h->bytes -= e->bytes;
 		claim_index_remove(e);
 		free(e);
@@ -50,6 +54,11 @@ void write_history_add(struct write_history *h, struct claim_entry *writes)
 		write_history_forget(h, h->last_commit);
 	while (h->bytes > WRITE_HISTORY_BYTES_MAX)
 		write_history_forget(h, h->oldest->commit);
+}
+
+bool write_history_lacks_rows(const struct write_history *h, uint64_t snapshot, uint64_t table)
+{
+	return snapshot < h->last_of_any_table || snapshot < h->last_of_table[table % CLAIM_INDEX_TABLES];
 }
 
 static enum claim_visit visit(struct claim_search *search, const struct claim_entry *e)

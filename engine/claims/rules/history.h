@@ -14,6 +14,8 @@
 /* All zero at first. */
 struct write_history {
 	uint64_t last_commit, last_forgotten;
+	uint64_t last_of_any_table;                 /* the last forgotten commit whose rows are unknown */
+	uint64_t last_of_table[CLAIM_INDEX_TABLES]; /* and that with new rows, by the table's hash */
 	struct claim_entry *oldest, *newest;
 	size_t bytes;
 	struct claim_index index;
@@ -23,5 +25,7 @@ struct write_history {
 void write_history_add(struct write_history *h, struct claim_entry *writes);
 void write_history_forget(struct write_history *h, uint64_t up_to_commit);
 bool write_history_outdates(const struct write_history *h, uint64_t snapshot, const struct row_claim *read);
+/* Whether a forgotten commit after the snapshot may have inserted into the table. */
+bool write_history_lacks_rows(const struct write_history *h, uint64_t snapshot, uint64_t table);
 
 #endif

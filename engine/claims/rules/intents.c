@@ -2,6 +2,7 @@
 #include "engine/claims/rules/intents.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 static struct intent_slot *slot_for(struct intents *all, uint64_t key)
 {
@@ -44,15 +45,35 @@ void intents_learn(struct intents *all, const struct row_claim *earlier, const s
 		learn_read(&slot->intent, &later->shape);
 }
 
-void intents_count_use(struct intents *all, uint64_t key, uint64_t transaction)
+void intents_count_use(struct intents *all, uint64_t key, uint64_t transaction, bool has_written)
 {
 	struct intent_slot *slot = slot_for(all, key);
 
 	if (slot->last_transaction == transaction)
 		return;
 	slot->last_transaction = transaction;
+	slot->write_score = MAX(-INTENT_SCORE_MAX, MIN(slot->write_score + (has_written ? 1 : -1), INTENT_SCORE_MAX));
 	if (++slot->uses >= INTENT_GUESSED_USES)
 		slot->intent.is_known = true;
 	if (++slot->needless_uses > INTENT_KEPT_USES)
 		slot->intent = (struct intent){.is_known = true};
+}
+
+void intents_note_followed(struct intents *all, uint64_t key)
+{
+	slot_for(all, key)->was_followed = true;
+}
+
+bool intents_is_always_last(struct intents *all, uint64_t key)
+{
+	const struct intent_slot *slot = slot_for(all, key);
+
+	return slot->intent.is_known && !slot->was_followed;
+}
+
+bool intents_usually_writes(struct intents *all, uint64_t key, bool if_unknown)
+{
+	const int score = slot_for(all, key)->write_score;
+
+	return score != 0 ? score > 0 : if_unknown;
 }

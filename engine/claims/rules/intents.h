@@ -13,6 +13,7 @@
 #define INTENT_GUESSED_USES 8    /* until then, a read is assumed to precede a write */
 #define INTENT_KEPT_USES    1000 /* an intent is forgotten if so many transactions in a row have not needed it */
 #define INTENT_READS_MAX    2
+#define INTENT_SCORE_MAX    4
 
 #define INTENT_SETS 1024
 #define INTENT_WAYS 8
@@ -33,6 +34,8 @@ struct intents {
 		uint64_t key, used_at, last_transaction;
 		unsigned uses, needless_uses;
 		struct intent intent;
+		bool was_followed; /* by another statement with claims */
+		int write_score;   /* rises with each transaction that has written, and falls with each other */
 	} slots[INTENT_SETS][INTENT_WAYS];
 };
 
@@ -40,6 +43,11 @@ struct intent intents_get(struct intents *all, uint64_t key);
 /* A transaction has made a claim that conflicts with an earlier one of its own. One of them is a read. */
 void intents_learn(struct intents *all, const struct row_claim *earlier, const struct row_claim *later);
 /* A transaction that has used the key has ended. Repeated calls count once. */
-void intents_count_use(struct intents *all, uint64_t key, uint64_t transaction);
+void intents_count_use(struct intents *all, uint64_t key, uint64_t transaction, bool has_written);
+
+/* These are for the reads of transactions that had not written yet. */
+void intents_note_followed(struct intents *all, uint64_t key);
+bool intents_is_always_last(struct intents *all, uint64_t key);
+bool intents_usually_writes(struct intents *all, uint64_t key, bool if_unknown);
 
 #endif

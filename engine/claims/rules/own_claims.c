@@ -100,7 +100,7 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 	e->owner = o;
 	e->next = o->asked;
 	o->asked = e;
-	e->position = o->asked_count;
+	e->position = count;
 	append_asked(o, e->claim, hash);
 	s->counters.bytes += e->bytes;
 	describe_request(&o->request, c, hash);
@@ -162,6 +162,8 @@ static void add(struct scheduler *s, struct claim_owner *o, const struct row_cla
 	if (s->has_seen_locks && c->shape.kind == CLAIM_WRITE && !c->shape.ignores_locks && !is_key_or_lock(c)) {
 		add(s, o, row_claim_key_of(&key_buffer, c));
 		whole_table->shape.ignores_locks = whole_table->shape.has_old_rows = true;
+	} else {
+		whole_table->shape.takes_row = c->shape.takes_row;
 	}
 	add_entry(s, o, whole_table);
 }
@@ -175,7 +177,7 @@ static void add_read_of(struct scheduler *s, struct claim_owner *o, const struct
 
 	c->shape.kind = CLAIM_READ;
 	c->shape.columns = read.columns;
-	c->shape.ignores_locks = false;
+	c->shape.ignores_locks = c->shape.takes_row = false;
 	c->form = 0;
 	add(s, o, c);
 }
@@ -292,13 +294,15 @@ static void note_lock(struct claim_request *r, const struct row_claim *lock)
 
 /* A lock orders the writers of its rows already, so an intent would only hold up their readers. One for missing rows is
  * still needed by those who lock a key and then insert it. */
-static bool is_needless_intent(const struct claim_request *r, const struct claim_shape *shape)
+static bool is_needless_intent(const struct claim_owner *o, const struct claim_shape *shape)
 {
+	const struct claim_request *r = &o->request;
+
 	if (shape->kind != CLAIM_INTENT && shape->kind != CLAIM_GUESS)
 		return false;
 	if (own_claims_lock_in(r, shape->table))
 		return r->no_wait || !shape->is_phantom;
-	return r->no_wait && shape->kind == CLAIM_GUESS;
+	return shape->kind == CLAIM_GUESS && (r->no_wait || (owner_only_reads(o) && !o->announces_write));
 }
 
 void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
@@ -307,8 +311,11 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 	const bool is_new = o->step == STEP_CLAIMS_STATEMENT || !o->has_written;
 	const bool is_exact = may_stay_exact(s, o, c);
 
-	if (is_needless_intent(&o->request, &c->shape))
+	if (is_needless_intent(o, &c->shape))
 		return;
+	if (o->request.form == 0)
+		o->request.form = c->form;
+	commit_order_check_read(s, o, c);
 	if (c->shape.kind == CLAIM_LOCK)
 		note_lock(&o->request, c);
 	s->has_seen_locks |= claim_is_lock(&c->shape) || c->shape.key_check != KEY_CHECK_NONE;

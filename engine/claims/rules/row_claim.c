@@ -67,8 +67,9 @@ uint64_t row_claim_hash(const struct row_claim *c)
 {
 	const struct claim_shape *s = &c->shape;
 	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
-	const uint64_t fields[] = {s->table, s->columns,   s->ranged, s->kind,      s->is_phantom,   s->ignores_locks,
-				   c->form,  c->unsettled, ranges,    s->key_check, s->is_transient, s->has_old_rows};
+	const uint64_t fields[] = {s->table,         s->columns,      s->ranged,    s->kind, s->is_phantom,
+				   s->ignores_locks, c->form,         c->unsettled, ranges,  s->key_check,
+				   s->is_transient,  s->has_old_rows, s->takes_row};
 
 	return XXH3_64bits(fields, sizeof(fields));
 }
@@ -90,7 +91,7 @@ static bool are_similar(const struct claim_shape *a, const struct claim_shape *b
 {
 	return a->table == b->table && a->kind == b->kind && a->ranged == b->ranged && a->is_phantom == b->is_phantom &&
 	       a->ignores_locks == b->ignores_locks && a->key_check == b->key_check &&
-	       a->is_transient == b->is_transient;
+	       a->is_transient == b->is_transient && a->takes_row == b->takes_row;
 }
 
 bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b)
@@ -112,6 +113,8 @@ bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape
 		return false;
 	if (claim_is_lock(a) || claim_is_lock(b))
 		return claim_is_lock(a) ? lock_excludes(a, b) : lock_excludes(b, a);
+	if (claims_are_writes(a, b))
+		return a->takes_row && b->takes_row;
 	if (read->kind != CLAIM_READ || write->kind == CLAIM_READ)
 		return false;
 	return (a->columns & b->columns) != 0 && !(write->is_phantom && (write->ranged & ~read->ranged) != 0);
@@ -141,7 +144,8 @@ bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, ui
 
 bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b)
 {
-	return claim_shapes_conflict(&a->shape, &b->shape) && row_claims_overlap(a, b, ALL_COLUMNS);
+	return claim_shapes_conflict(&a->shape, &b->shape) &&
+	       row_claims_overlap(a, b, claim_compared_columns(a, &b->shape));
 }
 
 /* ---- sets */
@@ -194,13 +198,15 @@ void claim_set_add_all(struct claim_set *set, const struct claim_set *other)
 	for (const struct row_claim *c = NULL; (c = claim_set_next(other, c)) != NULL;)
 		claim_set_add_exact(set, c);
 	set->bytes.failed |= other->bytes.failed;
+	if (other->key.table != 0)
+		set->key = other->key;
 }
 
 void claim_set_clear(struct claim_set *set)
 {
 	buf_clear(&set->bytes);
 	set->count = set->merged_from = 0;
-	set->polled_table = 0;
+	set->polled_table = set->key.table = 0;
 }
 
 struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous)

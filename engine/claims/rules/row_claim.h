@@ -2,7 +2,7 @@
  * row_claim.h - a claim: some columns of those rows of a table whose values lie in given ranges.
  *
  * A read conflicts with a write or an intent if they share a column, unless some column has disjoint ranges in them.
- * A lock conflicts with the locks and writes of its rows, whatever their columns.
+ * Two writes conflict if they update or delete one row, and so does a lock with the locks and writes of its rows.
  * Every approximation here may add a conflict, but never hides one. Pure.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_ROW_CLAIM_H
@@ -61,6 +61,7 @@ struct claim_shape {
 	bool is_phantom;
 	bool ignores_locks : 1; /* a write of new rows, or of rows that have key claims too */
 	bool has_old_rows : 1;  /* it may be the latter */
+	bool takes_row : 1;     /* an UPDATE or DELETE, for which other such writes of the row wait */
 	uint8_t key_check;      /* an enum key_check */
 	bool is_transient;      /* its statement waits for it, but does not keep it */
 };
@@ -96,10 +97,21 @@ static inline bool claim_is_lock(const struct claim_shape *shape)
 	return shape->kind >= CLAIM_LOCK;
 }
 
+static inline bool claims_are_writes(const struct claim_shape *a, const struct claim_shape *b)
+{
+	return a->kind == CLAIM_WRITE && b->kind == CLAIM_WRITE;
+}
+
+/* The columns whose ranges can tell c from a claim of that shape. Two writes may see different versions of a row. */
+static inline uint64_t claim_compared_columns(const struct row_claim *c, const struct claim_shape *other)
+{
+	return claims_are_writes(&c->shape, other) ? c->key : ALL_COLUMNS;
+}
+
 struct row_claim *row_claim_init(union claim_buffer *b, enum row_claim_kind kind, uint64_t table, uint64_t columns);
 /* Copies a claim, with the ranges of the given columns only. */
 struct row_claim *row_claim_copy(union claim_buffer *b, const struct row_claim *from, uint64_t ranged);
-/* The key claim of a write has no columns, so it conflicts only with locks. It stays exact when the write is widened,
+/* The key claim of a write has no columns, so it conflicts with no read. It stays exact when the write is widened,
  * because nobody can pass a lock after a false conflict. */
 struct row_claim *row_claim_key_of(union claim_buffer *b, const struct row_claim *write);
 /* c is in a buffer. False: no row can match any more. */
@@ -116,6 +128,14 @@ bool claim_shapes_exclude(const struct claim_shape *a, const struct claim_shape 
 bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns); /* in those ranges */
 bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b);
 
+/* The first key that an INSERT has reserved. */
+struct generated_key {
+	uint64_t table; /* 0: there is none */
+	int column;
+	int64_t rowid;
+	bool has_higher_row; /* already, because a client's replay has brought the key */
+};
+
 /* The claims of a statement or a commit. All zero: empty. The owner frees `bytes`. */
 struct claim_set {
 	struct buf bytes;
@@ -123,6 +143,7 @@ struct claim_set {
 	size_t merged_from;    /* the offset behind the exact claims */
 	bool is_large;         /* CLAIM_SET_LARGE_MAX applies, also after claim_set_clear() */
 	uint64_t polled_table; /* SKIP LOCKED has found no row in it, which any newer write outdates; 0: none */
+	struct generated_key key;
 };
 
 static inline bool claim_set_is_full(const struct claim_set *set)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/base/container.h"
+#include "common/base/array.h"
 
 #define SMALL_REQUEST_MAX 64 /* claims */
 
@@ -220,8 +220,9 @@ static void check(struct scheduler *s, struct claim_owner *o)
 {
 	struct wait_edge b;
 
-	if (wants_taken_row(s, o)) {
-		scheduler_refuse(s, o, FAILURE_NONE);
+	if (o->next_failure != FAILURE_NONE || wants_taken_row(s, o)) {
+		scheduler_refuse(s, o, o->next_failure);
+		o->next_failure = FAILURE_NONE;
 		return;
 	}
 	b = blockers_find(s, o);
@@ -272,6 +273,9 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 		o->began_ms = now_ms;
 	if (o->ticket == 0)
 		o->ticket = ++s->last_ticket;
+	if (o->last_read != 0)
+		intents_note_followed(&s->intents, o->last_read);
+	o->last_read = 0;
 	o->step = step;
 	scheduler_note_activity(o, now_ms);
 }
@@ -283,6 +287,7 @@ static void complete_step(struct claim_owner *o)
 	o->holds_locks |= o->request.has_locks;
 	if (o->step >= STEP_CLAIMS_COMMIT)
 		return;
+	commit_order_keep_key(o);
 	o->held_key_count += o->request.key_count;
 	while (o->asked != NULL) {
 		struct claim_entry *e = o->asked;
@@ -322,6 +327,26 @@ static void ask_for_set(struct scheduler *s, struct claim_owner *o, const struct
 		own_claims_ask(s, o, c);
 	o->request.is_incomplete |= set->bytes.failed;
 	o->request.polled_table = set->polled_table;
+	if (set->key.table != 0 && !ARRAY_RESERVE(o->keys, o->key_capacity, o->key_count + 1))
+		o->next_failure = FAILURE_MEMORY;
+	o->request.key = set->key;
+}
+
+/* Others need not wait for a reader that will probably end now, nor write after a commit that is on its way. */
+static void release_waiters(struct scheduler *s, struct claim_owner *o)
+{
+	if (owner_only_reads(o)) {
+		o->last_read = o->request.form;
+		o->is_abandoned =
+		    o->is_passed || (o->last_read != 0 && intents_is_always_last(&s->intents, o->last_read));
+	}
+	if (owner_is_committing(o))
+		commit_order_mark_passed(s, o);
+	else if (!o->is_abandoned)
+		return;
+	move_queue(o, s->now_ms);
+	scheduler_uncheck_dependents(s, o);
+	scheduler_check_all(s);
 }
 
 enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
@@ -348,6 +373,7 @@ enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o,
 	if (o->verdict == CLAIMS_GRANTED) {
 		drop_transient_claims(s, o);
 		complete_step(o);
+		release_waiters(s, o);
 	}
 	return o->verdict;
 }
@@ -377,10 +403,14 @@ void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms)
 
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 {
-	if (o->has_snapshot)
-		TAILQ_REMOVE(&s->by_snapshot, o, by_snapshot);
-	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
+	if (o->key_count == 0 || !o->has_snapshot) {
+		if (o->has_snapshot)
+			TAILQ_REMOVE(&s->by_snapshot, o, by_snapshot);
+		TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
+		o->history_from = s->history.last_commit;
+	}
 	o->has_snapshot = true;
+	o->is_passed = false;
 	o->snapshot = s->history.last_commit;
 	o->snapshot_locks = o->verdict < CLAIMS_WAIT ? o->request.lock_hash : 0;
 }
@@ -424,7 +454,7 @@ static void update_history(struct scheduler *s, struct claim_owner *leaving)
 	oldest = TAILQ_FIRST(&s->by_snapshot);
 	if (oldest != NULL && owner_is_committing(leaving))
 		write_history_add(&s->history, take_chain(s, &leaving->asked));
-	write_history_forget(&s->history, oldest != NULL ? oldest->snapshot : s->history.last_commit);
+	write_history_forget(&s->history, oldest != NULL ? oldest->history_from : s->history.last_commit);
 }
 
 /* Such owners do not count as progress of a queue, or slow pages that only read one row would run strictly in turn. */
@@ -446,7 +476,8 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	move_to(o, NULL);
 	for (const struct claim_entry *e = o->held; e != NULL; e = e->next)
 		if (e->claim->form != 0)
-			intents_count_use(&s->intents, e->claim->form, o->number);
+			intents_count_use(&s->intents, e->claim->form, o->number,
+					  o->has_written || o->step >= STEP_CLAIMS_COMMIT);
 	if (o->has_write_lock)
 		TAILQ_REMOVE(&s->write_lockers, o, in_write_lockers);
 	if (o->excludes_writers)
@@ -456,6 +487,7 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	free_chain(s, &o->held);
 	free(o->own);
 	free(o->passed);
+	free(o->keys);
 	scheduler_uncheck_dependents(s, o);
 	scheduler_check_all(s);
 	assert(TAILQ_EMPTY(&o->dependents));

@@ -52,7 +52,9 @@ enum claim_failure {
 	FAILURE_DEADLOCK,
 	FAILURE_EXPIRED, /* it has the write lock and waits for a row, while lockers wait for it */
 	FAILURE_MEMORY,
-	FAILURE_LOST, /* it is a replay, and another client may have had one of its locks; see claims.h */
+	FAILURE_LOST,        /* it is a replay, and another client may have had one of its locks; see claims.h */
+	FAILURE_HIGHER_KEY,  /* see commit_order.c */
+	FAILURE_OVERWRITTEN, /* likewise */
 };
 
 /* The risk if a waiter passes its blocker, in ascending order. Partitions exchange these numbers. */
@@ -82,14 +84,18 @@ struct claim_owner {
 	bool will_lock;         /* the caller sets it for the step BEGIN, if DDL or a move would end its locks */
 	bool has_key_locks;     /* the caller sets it: others also wait for its locks in a group */
 	bool is_read_committed; /* the caller sets it: its writes have locks, and its locks have no reads */
+	bool is_reader;         /* the caller sets it: it has only read, and can stay at its snapshot */
+	bool announces_write;   /* the caller sets it, after BEGIN IMMEDIATE */
 	bool holds_locks;       /* of complete statements */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */
 
 	/* Private. */
 	uint64_t number, blocker_number;
-	uint64_t ticket;   /* its place in the queue; 0: its last step is complete */
-	uint64_t snapshot; /* see history.h */
+	uint64_t ticket;       /* its place in the queue; 0: its last step is complete */
+	uint64_t snapshot;     /* see history.h */
+	uint64_t history_from; /* the snapshot of its first generated key, or else its current one */
+	uint64_t last_read;    /* the form of its last statement, as long as it has only read; else 0 */
 	uint64_t began_ms, active_ms;
 	uint64_t awaited_turn_ms; /* the longest turn_ms in its chain of blockers */
 	uint64_t moved_ms;        /* when its queue last moved */
@@ -103,17 +109,21 @@ struct claim_owner {
 	bool has_moved; /* with claims_tables or is_read_committed: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
-	bool has_write_lock, excludes_writers;          /* it is in the scheduler's lists of those */
-	bool skips_queue;                               /* in its current step, even for locks */
-	bool is_overtaken;                              /* in its current step, by a lock with no_wait */
-	bool yields;                                    /* it waits for everything, but new transactions may begin */
+	bool is_passed; /* since its snapshot, a commit may have changed what it has read, when it had only read */
+	bool reads_largest_key;          /* of a table in which it has generated one */
+	enum claim_failure next_failure; /* it refuses the next request that is checked */
+	bool has_write_lock, excludes_writers; /* it is in the scheduler's lists of those */
+	bool skips_queue;                      /* in its current step, even for locks */
+	bool is_overtaken;                     /* in its current step, by a lock with no_wait */
+	bool yields;                           /* it waits for everything, but new transactions may begin */
 	struct claim_request {
 		bool has_locks, excludes_writers, no_wait, checks_duplicates;
 		bool writes_schema, writes_any_table;
 		bool is_incomplete; /* memory was short for a claim that (4) needs */
 		size_t key_count, locked_table_count;
 		uint64_t locked_tables[8]; /* the first in which it excludes writers; locks precede its other claims */
-		uint64_t polled_table;
+		uint64_t polled_table, form;
+		struct generated_key key;
 		uint64_t lock_hash;       /* of all its locks */
 	} request;                        /* describes `asked` */
 	struct claim_entry *held, *asked; /* those of complete statements, and of the current step */
@@ -126,6 +136,9 @@ struct claim_owner {
 	size_t own_capacity;
 	uint32_t own_buckets[OWN_BUCKET_COUNT]; /* the newest claim of each, counted likewise */
 	size_t unsettled_end;                   /* no claim from this position on has unsettled columns */
+	size_t ordered_count;       /* of the claims that it held when it last generated a key or used the clock */
+	struct generated_key *keys; /* its first one in each table */
+	size_t key_count, key_capacity;
 	const struct row_claim *blocked_claim;
 	size_t reached;      /* see struct wait_edge */
 	bool waits_for_lock; /* so only its deadline ends the wait */
@@ -167,6 +180,8 @@ void scheduler_undo_commit(struct scheduler *s, struct claim_owner *o);
 void scheduler_keep_request(struct claim_owner *o);
 /* The owner is not idle, although it asks for nothing. */
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
+/* The owner's last statement has generated a key or used the clock. */
+void scheduler_note_ordered_value(struct claim_owner *o);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
 /* Whether a commit after the owner's snapshot has changed the schema, or rows that these claims read or lock. For the

@@ -1,7 +1,7 @@
 /*
  * scheduler_priv.h - the parts of the scheduler. scheduler.c keeps the graph of waits, blockers.c finds its edges,
  * timeouts.c ends waits, snapshots.c compares a request with the latest commits, and own_claims.c with the earlier
- * claims of the same owner.
+ * claims of the same owner. commit_order.c fails the owners whose results contradict the order of commits.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
@@ -13,7 +13,7 @@ struct scheduler {
 	uint64_t last_number, last_ticket;
 	struct claim_owners unchecked; /* waiters whose blocker has changed; empty between calls */
 	struct claim_owners woken;
-	struct claim_owners by_snapshot;   /* oldest first */
+	struct claim_owners by_snapshot;   /* by history_from, oldest first */
 	struct claim_owners write_lockers; /* the writer gives them the write lock, one at a time */
 	struct claim_owners row_lockers;   /* they have been granted a lock that excludes writers */
 	bool has_seen_locks;               /* until then, no request needs to look for any */
@@ -32,6 +32,15 @@ void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o);
 void scheduler_check_all(struct scheduler *s);
 /* Drops the owner's request, and ends its wait if it has one. */
 void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure);
+
+/* ---- commit_order.c */
+
+void commit_order_keep_key(struct claim_owner *o); /* of its request; o->keys has room */
+/* Whether the owner's read would show it that the write has a higher key than the owner has generated. */
+bool commit_order_hides(const struct claim_owner *o, const struct row_claim *read, const struct row_claim *write);
+/* These two may set next_failure. */
+void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read);
+void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *committer);
 
 /* ---- snapshots.c */
 
@@ -66,6 +75,17 @@ bool blockers_pass(struct claim_owner *o, const struct claim_owner *blocker, enu
 static inline bool owner_is_committing(const struct claim_owner *o)
 {
 	return o->step >= STEP_CLAIMS_COMMIT && o->ticket == 0;
+}
+
+static inline bool owner_only_reads(const struct claim_owner *o)
+{
+	return o->is_reader && o->step == STEP_CLAIMS_STATEMENT && !o->holds_locks && !o->request.has_locks;
+}
+
+/* A newer snapshot could fail such a reader, and claims cannot help it any more. */
+static inline bool owner_keeps_snapshot(const struct claim_owner *o)
+{
+	return o->is_passed && owner_only_reads(o);
 }
 
 #endif

@@ -77,6 +77,8 @@ bool snapshot_is_stale(const struct scheduler *s, const struct claim_owner *o)
 
 	if (!o->has_snapshot || o->step >= STEP_CLAIMS_COMMIT)
 		return false;
+	if (o->is_passed) /* The replay at its first write tells whether it can go on. */
+		return !owner_keeps_snapshot(o);
 	/* It has held these claims since its snapshot. A long replay could outlast the history again and again. */
 	if (o->has_moved && !(o->is_read_committed ? has_new_locks : o->request.has_locks) &&
 	    o->snapshot < s->history.last_forgotten)

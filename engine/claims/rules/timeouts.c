@@ -11,6 +11,7 @@
 #define IDLE_SHARE 100
 #define OPEN_SHARE 5
 
+#define READER_SHARE    10 /* of turn_ms: others wait so long for an idle reader that is not likely to write */
 #define MIGRATION_TURNS 3
 
 /* ---- passing the holders of ordinary claims */
@@ -34,6 +35,16 @@ static bool has_expired_key_locks(const struct claim_owner *holder, uint64_t tur
 {
 	return holder->has_key_locks && holder->ticket == 0 && !owner_is_committing(holder) &&
 	       holder->active_ms + MAX(turn_ms, holder->turn_ms) <= now_ms;
+}
+
+static bool is_idle_reader(struct scheduler *s, const struct claim_owner *holder, uint64_t turn_ms)
+{
+	if (!owner_only_reads(holder) || holder->ticket != 0 ||
+	    holder->active_ms + MAX(turn_ms / READER_SHARE, holder->turn_ms) > s->now_ms)
+		return false;
+	if (holder->last_read == 0)
+		return !holder->announces_write;
+	return !intents_usually_writes(&s->intents, holder->last_read, holder->announces_write);
 }
 
 /* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
@@ -160,6 +171,12 @@ void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const stru
 	s->now_ms = MAX(s->now_ms, now_ms);
 	if (o->waits_for_lock || (limits->is_writer_busy && limits->is_transaction))
 		o->lock_wait_ms = now_ms;
+	while (!o->waits_for_lock && is_idle_reader(s, o->blocker, limits->turn_ms)) {
+		abandon(s, o->blocker);
+		scheduler_check_all(s);
+		if (o->verdict != CLAIMS_WAIT)
+			return;
+	}
 	follow_queue(o);
 	end_ms = end_of_wait(s, o, limits);
 	if (scheduler_lockers_wait_since(o) <= MIN(turn_ago_ms, now_ms - MIN(o->turn_ms, now_ms))) {

@@ -1,7 +1,6 @@
 /* rowid_counters.c - see rowid_counters.h. A hash table of fixed size, in which a full bucket loses a counter. */
 #include "engine/query/functions/rowid_counters.h"
 
-#include <assert.h>
 #include <ctype.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -15,7 +14,6 @@
 #define BUCKET_SIZE 8
 
 struct rowid_counters {
-	bool are_permanent;
 	_Atomic uint64_t term;
 	_Atomic uint64_t former_term;
 	_Atomic uint64_t gap_until_ms;
@@ -24,13 +22,12 @@ struct rowid_counters {
 	struct rowid_counter buckets[BUCKETS][BUCKET_SIZE];
 };
 
-struct rowid_counters *rowid_counters_create(bool are_permanent)
+struct rowid_counters *rowid_counters_create(void)
 {
 	struct rowid_counters *all = calloc(1, sizeof(*all));
 
 	if (all == NULL)
 		return NULL;
-	all->are_permanent = are_permanent;
 	pthread_mutex_init(&all->mutex, NULL);
 	return all;
 }
@@ -44,11 +41,6 @@ void rowid_counters_free(struct rowid_counters *all)
 			rowid_set_clear(&all->buckets[b][i].inserted);
 	pthread_mutex_destroy(&all->mutex);
 	free(all);
-}
-
-bool rowid_counters_are_permanent(const struct rowid_counters *all)
-{
-	return all->are_permanent;
 }
 
 uint64_t rowid_counters_hash(const char *table)
@@ -157,7 +149,6 @@ bool rowid_counters_miss_history(const struct rowid_counters *all, const struct 
 
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table)
 {
-	assert(!all->are_permanent);
 	for (size_t i = 0; i < holds->count; i++)
 		if (holds->tables[i] == table)
 			return true;
@@ -188,7 +179,7 @@ void rowid_holds_release(struct rowid_holds *holds)
 		if (n->holders > 0) /* A full bucket may have lost the count. */
 			n->holders--;
 		if (n->holders == 0)
-			n->reserved = n->uncommitted = n->promised = 0;
+			n->reserved = n->promised = 0;
 		rowid_counters_unlock(holds->all);
 	}
 	free(holds->tables);

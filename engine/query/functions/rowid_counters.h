@@ -2,11 +2,10 @@
  * rowid_counters.h - a node's counters for generated rowids, one for each table. They are only in memory, and a counter
  * that is lost or too low costs at most a conflict (reserved_rowids.h). Any thread may call these functions.
  *
- * With query.reserve_rowids the counters are permanent: all transactions use them, and they only rise. Otherwise a
- * table's reservations end with the last transaction that holds its counter.
+ * A table's reservations end with the last transaction that holds its counter.
  *
  * After a failover, drivers replay their open transactions, which need the keys that the former master gave them. So for
- * ROWID_GAP_MS, writes at /parallel/ leave a gap of at least ROWID_GAP above the largest key that a table had. Its size
+ * ROWID_GAP_MS, parallel writes leave a gap of at least ROWID_GAP above the largest key that a table had. Its size
  * depends on the term, because the former master may have given out the keys behind its own gap, and committed none.
  *
  * AUTOINCREMENT promises that no two committed rows ever have one key, so a replay must not get a key that a deleted row
@@ -32,7 +31,8 @@
 struct rowid_counter {
 	uint64_t table;        /* rowid_counters_hash() of its name */
 	int64_t reserved;      /* the largest rowid that an open transaction was given */
-	int64_t used;          /* the largest one that the writer has inserted; if permanent, any connection */
+	int64_t used;          /* the largest one that the writer has inserted */
+	uint64_t used_lsn;     /* a snapshot with this record has all rows that count in `used` */
 	int64_t gap_end;       /* the last rowid of the gap */
 	uint64_t gap_until_ms; /* of the failover for which gap_end was set */
 
@@ -42,12 +42,9 @@ struct rowid_counter {
 	int64_t private_end; /* the largest rowid that they have announced */
 	unsigned private_runs;
 
-	/* Unless permanent. */
-	uint64_t used_lsn;   /* a snapshot with this record has all rows that count in `used` */
-	int64_t uncommitted; /* the largest rowid of the write lock's holder */
-	int64_t announced;   /* the largest one that the writer's running statement may generate */
-	int64_t promised;    /* the largest AUTOINCREMENT key in a replay value of the holders */
-	int64_t abandoned;   /* the same, of transactions that their client has not ended */
+	int64_t announced; /* the largest one that the writer's running statement may generate */
+	int64_t promised;  /* the largest AUTOINCREMENT key in a replay value of the holders */
+	int64_t abandoned; /* the same, of transactions that their client has not ended */
 	unsigned holders;
 	bool was_reserved; /* at any time */
 };
@@ -59,9 +56,8 @@ struct rowid_holds {
 	size_t count, capacity;
 };
 
-struct rowid_counters *rowid_counters_create(bool are_permanent); /* NULL: out of memory */
+struct rowid_counters *rowid_counters_create(void); /* NULL: out of memory */
 void rowid_counters_free(struct rowid_counters *all);
-bool rowid_counters_are_permanent(const struct rowid_counters *all);
 
 uint64_t rowid_counters_hash(const char *table);
 /* Returns the table's counter, which is valid until rowid_counters_unlock(). */

@@ -5,7 +5,7 @@ from support.hrana import fails, open_stream
 from support.snapshots import log_of
 from support.statements import refused
 
-STRICT = {"sql": {"double_quoted_strings": False}, "query": {"reserve_rowids": True}}
+STRICT = {"sql": {"double_quoted_strings": False}}
 LEGACY = """
 CREATE TABLE u(k INT PRIMARY KEY, deleted_at, kind DEFAULT "cub" CHECK (kind <> "wolf"), "a""`b");
 CREATE INDEX cubs ON u(k) WHERE kind = "cub"; CREATE VIEW v AS SELECT k, "bear" AS what FROM u;

@@ -15,8 +15,7 @@ SCHEMA = f"""CREATE TABLE t{COLUMNS}; CREATE TABLE other{COLUMNS}; CREATE TABLE 
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) SELECT i FROM n"
 INSERT = "INSERT INTO t(v) VALUES ('short') RETURNING id"
 SEQUENCES = "SELECT rowid, name, seq FROM sqlite_sequence"
-LEVELS = {"parallel": (parallel, False), "read_committed": (read_committed, False),
-          "reserve_rowids": (lambda c: open_stream(c, prefix="/concurrent/v2"), True)}
+LEVELS = {"parallel": [parallel], "read_committed": [read_committed]}
 
 
 def start_site(ctx, percent=100, **options):
@@ -78,8 +77,8 @@ def ddl_leaves_the_sequences_of_sqlite(ctx):
 
 
 @scenario(start=False, tsan=True, cases=LEVELS)
-def transactions_before_and_after_a_private_run_keep_their_keys(ctx, level, reserves):
-    c = start_site(ctx, reserve_rowids=reserves)
+def transactions_before_and_after_a_private_run_keep_their_keys(ctx, level):
+    c = start_site(ctx)
     before, between, after = (level(c).run("BEGIN", "SELECT * FROM other WHERE id = %d" % i) for i in range(3))
     assert before.value(INSERT) == 1
     with has_outcomes(c, adopted=1), before_adoption(c, "INSERT INTO t(v) " + NUMBERS % 50):
@@ -92,9 +91,9 @@ def transactions_before_and_after_a_private_run_keep_their_keys(ctx, level, rese
     assert rows(c, "SELECT count(*), max(id) FROM t") == [[61, 61]]
 
 
-@scenario(start=False, cases={"plain": [False], "reserve_rowids": [True]})
-def a_commit_in_place_raises_the_counter_and_a_failed_run_does_not(ctx, reserves):
-    c = start_site(ctx, reserve_rowids=reserves)
+@scenario(start=False)
+def a_commit_in_place_raises_the_counter_and_a_failed_run_does_not(ctx):
+    c = start_site(ctx)
     older = parallel(c).run("BEGIN", "SELECT * FROM other")
     assert c.query("INSERT INTO t(v) %s; INSERT INTO t(id) VALUES (1)" % (NUMBERS % 5000)).code == "CONSTRAINT"
     with has_outcomes(c, adopted=1):
@@ -104,8 +103,8 @@ def a_commit_in_place_raises_the_counter_and_a_failed_run_does_not(ctx, reserves
 
 
 @scenario(start=False, tsan=True, cases=LEVELS)
-def transactions_insert_during_a_private_run(ctx, level, reserves):
-    c, count, stop = start_site(ctx, 0, reserve_rowids=reserves), 200000, threading.Event()
+def transactions_insert_during_a_private_run(ctx, level):
+    c, count, stop = start_site(ctx, 0), 200000, threading.Event()
 
     def insert(s):
         key = s.run("BEGIN").value(INSERT)
@@ -145,7 +144,7 @@ def a_run_leaves_the_gap_after_a_failover(ctx):
 
 @scenario(start=False)
 def a_preempted_insert_leaves_no_gap(ctx):
-    c = start_site(ctx, 0, reserve_rowids=True)
+    c = start_site(ctx, 0)
     parallel(c).run("BEGIN", INSERT, "COMMIT")
     with has_outcomes(c, adopted=1):
         c.ok("INSERT INTO t(v) %s WHERE i %% 500 = 0" % (NUMBERS % 2000000))

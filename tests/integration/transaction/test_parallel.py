@@ -45,7 +45,7 @@ def run_all(*actions):
 def the_second_reader_of_a_row_waits_and_sees_the_first_ones_write(c):
     t = Table(c)
     by_email = "SELECT n FROM %s WHERE email = ?" % t.name
-    for i, begin in enumerate(["BEGIN", "BEGIN DEFERRED", "BEGIN IMMEDIATE"] * 4):
+    for i, begin in enumerate(["BEGIN IMMEDIATE", "BEGIN", "BEGIN CONCURRENT"] * 4):
         first, second = parallel(c).run(begin, t.read(1)), parallel(c, c.replicas()[0]).run(begin)
         assert at_once(c, second.value, by_email, "e2") == 0
         seen = waiting(c, second.value, by_email, "e1")
@@ -123,15 +123,12 @@ def every_other_kind_of_write_waits(c):
 
 
 @scenario(shared=True)
-def readonly_and_concurrent_transactions_take_no_claims(c):
+def a_readonly_transaction_takes_no_claims(c):
     t = Table(c)
     readonly = parallel(c).run("BEGIN READONLY", t.read(1))
-    optimistic = parallel(c).run("BEGIN CONCURRENT", t.read(1), t.write(2))
     at_once(c, c.ok, t.write(1))
     assert readonly.value(t.read(1)) == 0
     readonly.run("COMMIT")
-    with fails("SQLITE_BUSY"):
-        optimistic.run("COMMIT")
 
 
 @scenario(shared=True, tsan=True)
@@ -203,8 +200,8 @@ def an_idle_holder_delays_others_only_once(c):
 @scenario(replicas=0, settings={"query": {"turn_ms": 20000}}, timeout_s=120, full_only="waits for 20 s")
 def the_waiters_behind_an_abandoned_transaction_go_on_one_by_one(c):
     t = Table(c)
-    parallel(c).run("BEGIN", t.read(1))
-    run_all(*[lambda: parallel(c).run("BEGIN", t.read(1), t.write(1), "COMMIT")] * 8)
+    parallel(c).run("BEGIN IMMEDIATE", t.read(1))
+    run_all(*[lambda: parallel(c).run("BEGIN IMMEDIATE", t.read(1), t.write(1), "COMMIT")] * 8)
     assert t.values()[0] == 8 and claim_metric(c, "timeouts_total") == 1
 
 

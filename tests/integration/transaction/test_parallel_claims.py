@@ -275,8 +275,9 @@ def only_conflicting_writes_wait_for(c, cases):
                               "in_a_trigger": ("DELETE FROM gauge WHERE id = 2",)})
 def an_assignment_that_changes_a_row_only_later_is_claimed(c, assignment):
     c.ok(SCHEMA)
-    holder = parallel(c).run("BEGIN", assignment)
+    holder = parallel(c).run("BEGIN", "SELECT * FROM vip")
     at_once(c, c.ok, "UPDATE job SET state = 'done' WHERE id = 2")
+    holder.run(assignment)
     assert holder.value("SELECT sum(rank) FROM job WHERE state = 'new'") == 10
     later = waiting(c, c.ok, "UPDATE job SET rank = 0 WHERE id = 2")
     holder.run("COMMIT")

@@ -1,10 +1,10 @@
-"""Transactions at /parallel/ reserve their generated keys without query.reserve_rowids."""
+"""Transactions at /parallel/ reserve their generated keys."""
 import concurrent.futures
 import sqlite3
 
 from support.claims import waiting
 from support.harness import scenario
-from support.hrana import fails, open_stream
+from support.hrana import execute, open_stream
 
 SHARED = {"replicas": 0, "settings": {"query": {"turn_ms": 600000}}}
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE)"
@@ -36,9 +36,7 @@ def other_writes_use_the_counter_only_while_a_key_is_reserved(c):
     c.ok("INSERT INTO t VALUES (NULL, 0); CREATE UNIQUE INDEX u ON t(v); INSERT OR IGNORE INTO t(v) VALUES (0), (1)")
     assert keys(c) == [2, 3, 4, 5, 6, 7]
     c.ok("DELETE FROM t")
-    assert [plain.run("BEGIN CONCURRENT").value(INSERT), c.query(INSERT).value] == [1, 1]
-    with fails("SQLITE_BUSY", "query.reserve_rowids"):
-        plain.run("COMMIT")
+    assert c.query(INSERT).value == 1
 
 
 @scenario(shared=True)
@@ -59,7 +57,6 @@ def the_holder_of_the_write_lock_shares_no_key(c):
     """The holder and a parallel transaction wait for each other, and overlap only after query.turn_ms."""
     fresh(c)
     holder, s = open_stream(c).run("BEGIN IMMEDIATE", INSERT), parallel(c)
-    c.ok("INSERT INTO other VALUES (0)")
     assert s.run("BEGIN").value(INSERT) == 2
     assert holder.run("COMMIT", "BEGIN IMMEDIATE").value(INSERT) == 3
     holder.run("COMMIT")
@@ -108,19 +105,30 @@ def transactions_beside_single_writes_get_different_keys(c):
 
 
 @scenario(shared=True)
-def a_hidden_rowid_stays_hidden_after_an_upsert_or_a_failure(c):
+def an_insert_reports_its_rowid_beside_another_primary_key(c):
+    for number, path in enumerate(("/parallel/v2", "/read-committed/v2")):
+        c.ok("CREATE TABLE note{0}(uuid TEXT PRIMARY KEY, body); CREATE VIRTUAL TABLE search{0} USING fts5(body);"
+             "INSERT INTO note{0} VALUES ('old', '')".format(number))
+        streams = {uuid: open_stream(c, prefix=path).run("BEGIN") for uuid in "ab"}
+        add = "INSERT INTO note%d VALUES (?, '')" % number
+        assert [s.ask(execute(add, uuid))["result"]["last_insert_rowid"] for uuid, s in streams.items()] == ["2", "3"]
+        open_stream(c).ask(execute(add, "single"))
+        for uuid, s in reversed(streams.items()):
+            s.run("INSERT INTO search%d(rowid, body) VALUES (last_insert_rowid(), '%s')" % (number, uuid), "COMMIT")
+        assert c.query("SELECT uuid, s.body FROM note{0} n JOIN search{0} s ON n.rowid = s.rowid ORDER BY 1"
+                       .format(number)).rows == [["a", "a"], ["b", "b"]]
+
+
+@scenario(shared=True)
+def a_trigger_waits_for_a_reserved_rowid_beside_another_primary_key(c):
     fresh(c)
-    c.ok("DROP TABLE other; CREATE TABLE other(name TEXT PRIMARY KEY); INSERT INTO t VALUES (1, 0)")
-    upserted = parallel(c).run("BEGIN", "INSERT INTO other VALUES ('a')",
-                               "INSERT INTO t VALUES (1, 0) ON CONFLICT DO UPDATE SET v = v + 1")
-    failed = parallel(c).run("BEGIN")
-    with fails("SQLITE_CONSTRAINT"):
-        failed.run("INSERT OR FAIL INTO other VALUES ('b'), ('b')")
-    failed.run("SELECT 1")
-    c.ok("INSERT INTO other VALUES ('c')")
-    upserted.run("COMMIT")
-    failed.run("COMMIT")
-    assert c.query("SELECT name, v FROM other, t ORDER BY other.rowid").rows == [["c", 1], ["a", 1], ["b", 1]]
+    c.ok("DROP TABLE t; CREATE TABLE t(uuid TEXT PRIMARY KEY);"
+         "CREATE TRIGGER copies AFTER INSERT ON other BEGIN INSERT INTO t VALUES (new.v); END")
+    s = parallel(c).run("BEGIN", "INSERT INTO t VALUES ('a')")
+    written = waiting(c, c.ok, "INSERT INTO other VALUES ('b')")
+    s.run("COMMIT")
+    written.result()
+    assert c.query("SELECT rowid, uuid FROM t ORDER BY 1").rows == [[1, "a"], [2, "b"]]
 
 
 @scenario(shared=True)

@@ -91,9 +91,20 @@ def finish_job(c):
     return c.ok(ADD_JOB + "; DELETE FROM job")["results"][0]["rows"][0][0]
 
 
-@scenario(start=False, cases={"next_master": (1, False), "third_master": (2, False), "permanent": (1, True)})
-def a_replay_does_not_get_the_autoincrement_key_of_a_deleted_row(ctx, failovers, reserves):
-    c = ctx.cluster(settings={"query": {"reserve_rowids": reserves}}).start()
+@scenario()
+def a_replayed_key_shows_no_higher_one(c):
+    c.ok(JOBS)
+    rows, value = run(begin(c), ADD_JOB)
+    c.kill(c.master())
+    c.wait(lambda: c.query("INSERT INTO job(id) VALUES (5000)").ok, 20, "a new master")
+    replay = begin(c)
+    assert run(replay, ADD_JOB, replay=value)[0] == rows
+    with fails("SQLITE_BUSY", "a higher one"):
+        replay.run("SELECT max(id) FROM job")
+
+
+@scenario(cases={"next_master": [1], "third_master": [2]})
+def a_replay_does_not_get_the_autoincrement_key_of_a_deleted_row(c, failovers):
     c.ok(JOBS)
     rows, value = run(begin(c), ADD_JOB)
     fail_over(c)

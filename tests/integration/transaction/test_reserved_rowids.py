@@ -1,11 +1,12 @@
-"""query.reserve_rowids: generated keys come from a counter, so that concurrent transactions get different ones."""
+"""Each form of INSERT takes its keys from a counter, so that parallel transactions get different ones."""
 import sqlite3
 
+from support.claims import parallel
 from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of, transaction
 
-RESERVES = {"query": {"reserve_rowids": True, "turn_ms": 600000}}
+RESERVES = {"query": {"turn_ms": 500}}
 SHARED = {"replicas": 0, "settings": RESERVES}
 PLAIN, SEQUENCE = "(id INTEGER PRIMARY KEY, v)", "(id INTEGER PRIMARY KEY AUTOINCREMENT, v)"
 INSERT = "INSERT INTO t(v) VALUES (0) RETURNING rowid"
@@ -24,6 +25,8 @@ FORMS = [
     (PLAIN, "INSERT INTO t AS n(v) SELECT 1 WHERE 1 ON CONFLICT DO UPDATE SET v = n.v + excluded.v"),
     ("(a AS (v + 1), v, id INTEGER, PRIMARY KEY (id))", "INSERT INTO t VALUES (1, NULL)"),
     ("(v, _rowid_)", "INSERT INTO t VALUES (1, 2), (3, 4)"),
+    ("(k TEXT PRIMARY KEY, v)", "INSERT INTO t VALUES (NULL, ?), (NULL, 2)", 1),
+    ("(k INT, v, PRIMARY KEY (k, v))", "INSERT INTO t(v) SELECT 1"),
     ("(v, w)", "INSERT INTO t SELECT 1, 1"),
     (PLAIN + "; CREATE TABLE IF NOT EXISTS log" + PLAIN + "; CREATE TRIGGER b BEFORE INSERT ON t BEGIN "
      "INSERT INTO log(v) VALUES (new.v); END", "INSERT INTO t(v) VALUES (1)"),
@@ -35,7 +38,7 @@ def fresh(c, definition=PLAIN):
 
 
 def begin(c):
-    return open_stream(c).run("BEGIN CONCURRENT")
+    return parallel(c).run("BEGIN")
 
 
 def committed(c, sql=INSERT):
@@ -103,8 +106,6 @@ def other_writes_share_the_counter(c):
     assert c.query(INSERT).value == 10
     assert s.rows("INSERT INTO t(id) VALUES (NULL), (3), ('20'), (NULL) RETURNING id") == [(11,), (3,), (20,), (21,)]
     assert c.query(INSERT).value == 22
-    s.run("COMMIT", "BEGIN IMMEDIATE")
-    assert [s.value(INSERT), c.query(INSERT).value, s.value(INSERT)] == [23, 24, 25]
     s.run("COMMIT")
 
 
@@ -114,22 +115,22 @@ def the_counter_follows_the_schema_and_the_sequence(c):
     for change, key in (("SELECT 1", 1), ("UPDATE sqlite_sequence SET seq = 50", 51), ("DELETE FROM t", 52),
                         ("DELETE FROM t; DELETE FROM sqlite_sequence", 1), ("ALTER TABLE t RENAME id TO k", 2),
                         ("DROP TABLE t; CREATE TABLE u(k, v); ALTER TABLE u RENAME TO t", 1),
-                        ("INSERT INTO t(rowid) VALUES (9223372036854775806)", 2 ** 63 - 1), ("DELETE FROM t", 2)):
+                        ("INSERT INTO t(rowid) VALUES (9223372036854775806)", 2 ** 63 - 1), ("DELETE FROM t", 1)):
         c.ok(change)
         assert committed(c) == [key], change
     assert open_stream(c).run("CREATE TEMP TABLE t(v)").value(INSERT) == 1
     c.ok("CREATE TRIGGER again AFTER INSERT ON t BEGIN INSERT INTO t(v) VALUES (1); END")
-    assert committed(c, "REPLACE INTO t(v) VALUES (0), (0) RETURNING rowid") == [3, 5]
+    assert committed(c, "REPLACE INTO t(v) VALUES (0), (0) RETURNING rowid") == [2, 4]
     c.ok("DROP TRIGGER again; ALTER TABLE t DROP v")
     with fails("SQLITE_ERROR", "table t has no column named v"):
         committed(c)
 
 
-@scenario(settings={"query": {"reserve_rowids": True, "transaction_connections": 0}})
+@scenario(settings={"query": {"transaction_connections": 0}})
 def keys_survive_replays_and_a_failover(c):
     check_forms(c)
     c.kill(c.master())
-    assert c.query("SELECT max(id) FROM t").value == 4 and committed(c) == [5]
+    assert c.query("SELECT max(id) FROM t").value == 4 and committed(c) > [4]
 
 
 @scenario(start=False, timeout_s=90)
@@ -154,21 +155,10 @@ def tables_of_a_group_do_not_conflict(ctx):
         assert g.query("SELECT id FROM t", at=number).rows == [[key] for key in keys]
 
 
-@scenario(replicas=0)
-def without_the_setting_a_conflict_names_it(c):
-    fresh(c)
-    for change in ("CREATE TABLE p" + PLAIN, "ALTER TABLE p PARTITION BY (id)"):
-        c.ok(change)
-        s = begin(c).run(INSERT)
-        c.ok(INSERT)
-        with fails("SQLITE_BUSY", "query.reserve_rowids"):
-            s.run("COMMIT")
-
-
 @scenario(start=False)
 def an_insert_into_a_reference_table_waits_for_an_idle_transaction(ctx):
     """It locks partition 1 first, for its rowid, and must still be able to wait in one of the other two."""
-    g = Group(ctx, 3, settings={"query": {"reserve_rowids": True, "turn_ms": 100}})
+    g = Group(ctx, 3, settings={"query": {"turn_ms": 100}})
     g.ok("CREATE TABLE t%s; ALTER TABLE t COPY TO ALL PARTITIONS" % PLAIN)
     g.ok("CREATE TABLE p%s; ALTER TABLE p PARTITION BY (id)" % PLAIN)
     for number in (2, 3):

@@ -45,11 +45,11 @@ static void restart_run(struct site *s)
 	reserved_rowids_begin_private_run(s->run, s->counters);
 }
 
-static void open_site(struct site *s, bool are_permanent)
+static void open_site(struct site *s)
 {
 	struct query_conn_options pooled = {.snapshot_lsn = store_snapshot_lsn};
 
-	*s = (struct site){.counters = rowid_counters_create(are_permanent)};
+	*s = (struct site){.counters = rowid_counters_create()};
 	pooled.rowids = s->counters;
 	fixture_new(&s->f);
 	SQL(s->f.w, "CREATE TABLE t(id INTEGER PRIMARY KEY, v UNIQUE); INSERT INTO t VALUES (10, NULL);"
@@ -160,25 +160,23 @@ static void check_counter(struct site *s, int64_t first, int64_t last)
 
 UNIT_TEST(earlier_attempts_leave_no_gap)
 {
-	for (int are_permanent = 0; are_permanent < 2; are_permanent++) {
-		struct site s;
+	struct site s;
 
-		open_site(&s, are_permanent);
-		run_sql(s.run, LONG_INSERT);
-		restart_run(&s);
-		UNIT_EQ(reserve(&s, 0), 11);
-		run_sql(s.writer, LONG_INSERT);
-		run_sql(s.run, LONG_INSERT);
-		UNIT_EQ(largest(s.run), 9511);
-		close_site(&s);
-	}
+	open_site(&s);
+	run_sql(s.run, LONG_INSERT);
+	restart_run(&s);
+	UNIT_EQ(reserve(&s, 0), 11);
+	run_sql(s.writer, LONG_INSERT);
+	run_sql(s.run, LONG_INSERT);
+	UNIT_EQ(largest(s.run), 9511);
+	close_site(&s);
 }
 
 UNIT_TEST(without_a_reservation_an_ignored_row_uses_no_rowid)
 {
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	reserve(&s, 0);
 	rowid_holds_release(&s.holds[0]);
 	run_sql(s.run, NUMBERS "INSERT OR IGNORE INTO t(v) SELECT i / 100 FROM n");
@@ -186,11 +184,11 @@ UNIT_TEST(without_a_reservation_an_ignored_row_uses_no_rowid)
 	close_site(&s);
 }
 
-static void check_skip(bool are_permanent, bool is_first_open)
+static void check_skip(bool is_first_open)
 {
 	struct site s;
 
-	open_site(&s, are_permanent);
+	open_site(&s);
 	UNIT_EQ(reserve(&s, 0), 11);
 	if (!is_first_open)
 		rowid_holds_release(&s.holds[0]);
@@ -199,23 +197,21 @@ static void check_skip(bool are_permanent, bool is_first_open)
 	UNIT_EQ(largest(s.run), 9511 + is_first_open);
 	UNIT_EQ(reserve(&s, 0), largest(s.run) + 1);
 	UNIT_EQ(adopt(&s, s.run), ADOPTION_OK);
-	if (!are_permanent) /* A permanent counter has the transaction's row too. */
-		check_counter(&s, 11 + is_first_open, 9511 + is_first_open);
+	check_counter(&s, 11 + is_first_open, 9511 + is_first_open);
 	close_site(&s);
 }
 
 UNIT_TEST(a_run_skips_exactly_the_rowids_that_are_reserved_meanwhile)
 {
-	check_skip(false, false);
-	check_skip(false, true);
-	check_skip(true, true);
+	check_skip(false);
+	check_skip(true);
 }
 
 UNIT_TEST(the_first_reservation_of_a_table_costs_the_run_a_second_attempt)
 {
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	run_beside_transaction(&s, LONG_INSERT);
 	UNIT_EQ(adopt(&s, s.run), ADOPTION_RESERVED_ROWID);
 	restart_run(&s);
@@ -229,7 +225,7 @@ UNIT_TEST(a_run_is_refused_if_its_trigger_takes_a_reserved_rowid)
 {
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	run_beside_transaction(&s, NUMBERS "INSERT INTO source(v) SELECT i FROM n");
 	UNIT_EQ(adopt(&s, s.run), ADOPTION_RESERVED_ROWID);
 	close_site(&s);
@@ -239,7 +235,7 @@ UNIT_TEST(a_run_leaves_the_gap_after_a_failover)
 {
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	rowid_counters_begin_gap(s.counters, 2, 1, UINT64_MAX / 2);
 	s.run->rowids.leaves_gap = true;
 	run_sql(s.run, LONG_INSERT);
@@ -253,7 +249,7 @@ UNIT_TEST(a_replay_keeps_its_rowids)
 	struct random_tape tape = {.is_replayed = true};
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	reserve(&s, 0);
 	tape.first_rowid = reserve(&s, 1);
 	s.run->random = &tape;
@@ -269,7 +265,7 @@ UNIT_TEST(a_pooled_connection_publishes_the_rows_of_its_last_transaction)
 	struct pooled_conn *p;
 	struct site s;
 
-	open_site(&s, false);
+	open_site(&s);
 	p = conn_pool_take(s.pool, 1, 0, &error);
 	run_sql(p->conn, "INSERT INTO t(id) VALUES (500)");
 	conn_pool_release(s.pool, p);
@@ -289,7 +285,7 @@ UNIT_TEST(a_table_that_the_run_creates_again_counts_from_the_start)
 {
 	struct site s;
 
-	open_site(&s, true);
+	open_site(&s);
 	run_sql(s.run,
 		LONG_INSERT "; DROP TABLE t; CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t VALUES (NULL)");
 	UNIT_EQ(adopt(&s, s.run), ADOPTION_OK);

@@ -1,0 +1,115 @@
+/*
+ * commit_order.c - see scheduler_priv.h: the results that show the order of commits, which no replay checks.
+ *
+ * A replay repeats generated keys and the time, so it accepts an order of commits that contradicts them. An owner fails
+ * instead in two cases: it reads a higher key than its own, or another commit overwrites its row after it has generated
+ * a key or used the clock, as for a row's history. In a group, key locks order their holders instead.
+ */
+#include "engine/claims/rules/scheduler_priv.h"
+
+#include "common/base/container.h"
+
+/* ---- higher keys */
+
+static const struct generated_key *find_key(const struct claim_owner *o, uint64_t table)
+{
+	for (size_t i = 0; i < o->key_count; i++)
+		if (o->keys[i].table == table)
+			return &o->keys[i];
+	return NULL;
+}
+
+void commit_order_keep_key(struct claim_owner *o)
+{
+	if (o->request.key.table != 0 && !o->has_key_locks && find_key(o, o->request.key.table) == NULL)
+		o->keys[o->key_count++] = o->request.key;
+}
+
+/* Returns the part of a read that could show higher keys than its owner's first, or NULL. */
+static const struct row_claim *read_of_higher_keys(union claim_buffer *b, const struct claim_owner *o,
+						   const struct row_claim *read)
+{
+	const struct generated_key *key = read->shape.kind == CLAIM_READ ? find_key(o, read->shape.table) : NULL;
+	struct value_range higher;
+
+	if (key == NULL || !(read->shape.columns & COLUMN_BIT(key->column)))
+		return NULL;
+	higher = value_range_of(COMPARE_ABOVE, &(struct query_value){.type = QUERY_INTEGER, .integer = key->rowid},
+				COLLATION_BINARY);
+	return row_claim_narrow(row_claim_copy(b, read, ALL_COLUMNS), key->column, &higher) ? &b->claim : NULL;
+}
+
+bool commit_order_hides(const struct claim_owner *o, const struct row_claim *read, const struct row_claim *write)
+{
+	union claim_buffer buffer;
+	const struct row_claim *higher = read_of_higher_keys(&buffer, o, read);
+
+	return higher != NULL && write->shape.kind == CLAIM_WRITE && write->shape.ignores_locks &&
+	       row_claims_conflict(higher, write);
+}
+
+struct key_search {
+	struct claim_search search;
+	const struct claim_owner *reader;
+};
+
+/* An entry of the history has no owner. */
+static enum claim_visit visit_committed(struct claim_search *search, const struct claim_entry *e)
+{
+	const struct claim_owner *o = CONTAINER_OF(search, struct key_search, search)->reader;
+
+	if (e->owner == NULL && e->commit <= o->history_from)
+		return VISIT_NEXT_GROUP;
+	if (e->owner != NULL && (e->owner == o || !owner_is_committing(e->owner)))
+		return VISIT_NEXT;
+	return commit_order_hides(o, search->claim, e->claim) ? VISIT_FOUND : VISIT_NEXT;
+}
+
+static bool may_miss_higher_key(const struct scheduler *s, const struct claim_owner *o, uint64_t table)
+{
+	return find_key(o, table)->has_higher_row || write_history_lacks_rows(&s->history, o->history_from, table);
+}
+
+/* Rows that are unknown count only against a read such as max(id), which asks for no particular value. */
+void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read)
+{
+	union claim_buffer buffer;
+	struct key_search higher = {{read_of_higher_keys(&buffer, o, read), .visit = visit_committed}, o};
+
+	if (higher.search.claim == NULL)
+		return;
+	o->reads_largest_key |= read->shape.pinned == 0;
+	if ((read->shape.pinned == 0 && may_miss_higher_key(s, o, read->shape.table)) ||
+	    claim_index_find(&s->history.index, &higher.search) != NULL ||
+	    claim_index_find(&s->held, &higher.search) != NULL)
+		o->next_failure = FAILURE_HIGHER_KEY;
+}
+
+/* ---- the holders that a commit has passed */
+
+static enum claim_visit visit_passed(struct claim_search *search, const struct claim_entry *e)
+{
+	struct claim_owner *holder = e->owner;
+
+	if (owner_is_committing(holder) || holder->has_key_locks || !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	holder->is_passed |= owner_only_reads(holder);
+	if (e->claim->shape.kind == CLAIM_WRITE && e->position < holder->ordered_count)
+		holder->next_failure = FAILURE_OVERWRITTEN;
+	if (e->claim->shape.table == SCHEMA_TABLE ? holder->reads_largest_key
+						  : commit_order_hides(holder, e->claim, search->claim))
+		holder->next_failure = FAILURE_HIGHER_KEY;
+	return VISIT_NEXT;
+}
+
+void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *committer)
+{
+	for (const struct claim_entry *e = committer->asked; e != NULL; e = e->next)
+		if (e->claim->shape.kind == CLAIM_WRITE)
+			claim_index_find(&s->held, &(struct claim_search){.claim = e->claim, .visit = visit_passed});
+}
+
+void scheduler_note_ordered_value(struct claim_owner *o)
+{
+	o->ordered_count = o->held_count;
+}

@@ -1,0 +1,198 @@
+"""Parallel transactions show no order of keys or times that their commits contradict, and readers delay few others."""
+from support.claims import PATIENT, at_once, attempt, begin, claim_metric, parallel, waiting
+from support.harness import scenario
+from support.hrana import fails, open_stream, transaction
+
+SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+HASTY = {"replicas": 0, "settings": {"query": {"turn_ms": 200}}}
+ORDER = "INSERT INTO {orders}(who) VALUES ('%s')"
+LAST_KEYS = ["SELECT max(id) FROM {orders}", "SELECT id FROM {orders} ORDER BY id DESC LIMIT 1",
+             "SELECT seq FROM sqlite_sequence WHERE name = '{orders}'"]
+COPIES = ["INSERT INTO {line} SELECT (%s), 'ann'" % sql for sql in LAST_KEYS] + ["INSERT INTO {note} VALUES ('ann')"]
+
+
+class Shop:
+    """Its tables have new names, so the master has learned nothing about their statements."""
+
+    def __init__(self, c):
+        number = c.query("SELECT count(*) FROM sqlite_schema").value
+        self.c, self.names = c, {name: name + str(number) for name in ("orders", "line", "note", "item", "history")}
+        c.ok(self.sql("""
+            CREATE TABLE {orders}(id INTEGER PRIMARY KEY AUTOINCREMENT, who); CREATE TABLE {line}(of_order, who);
+            CREATE TABLE {note}(who); CREATE TABLE {history}(id INTEGER PRIMARY KEY, price);
+            CREATE TABLE {item}(id INTEGER PRIMARY KEY, price, stock); CREATE INDEX {item}_price ON {item}(price);
+            CREATE TRIGGER {note}_copies AFTER INSERT ON {note} BEGIN
+                INSERT INTO {line} SELECT max(id), new.who FROM {orders};
+            END;
+            INSERT INTO {item} VALUES (1, 0, 0), (2, 0, 0)"""))
+
+    def sql(self, text):
+        return text.format(**self.names)
+
+    def run(self, s, *texts):
+        return s.run(*map(self.sql, texts))
+
+    def begin(self, *texts):
+        return self.run(parallel(self.c), "BEGIN", *texts)
+
+    def rows(self, text):
+        return self.c.query(self.sql(text)).rows
+
+    def owners_of_lines(self):
+        return self.rows("SELECT o.who FROM {line} JOIN {orders} o ON id = of_order")
+
+
+def reprice(price, item=1):
+    return "UPDATE {item} SET price = %s WHERE id = %d" % (price, item), "INSERT INTO {history}(price) VALUES (%s)" % price
+
+
+@scenario(shared=True, quick=True)
+def two_writes_of_one_row_wait_for_each_other(c):
+    for first_write in ("UPDATE {item} SET price = price WHERE id = 1", "UPDATE {item} SET stock = 1 WHERE id = 1",
+                        "DELETE FROM {item} WHERE id = 1"):
+        shop = Shop(c)
+        first, second = shop.begin(first_write), shop.begin()
+        at_once(c, shop.run, second, *reprice(9, item=2))
+        writes = [waiting(c, shop.run, second, "UPDATE {item} SET stock = stock WHERE id = 1", "COMMIT"),
+                  waiting(c, c.ok, shop.sql(reprice(7)[0])),
+                  waiting(c, parallel(c).ask, transaction(*map(shop.sql, reprice(8))))]
+        at_once(c, shop.run, first, reprice(0)[1], "COMMIT")
+        for write in writes:
+            write.result()
+
+
+@scenario(shared=True)
+def a_write_waits_although_its_snapshot_has_another_version_of_the_row(c):
+    shop = Shop(c)
+    late = shop.begin("INSERT INTO {line} VALUES (0, 'ann')")
+    c.ok(shop.sql(reprice(5)[0]))
+    first = shop.begin(reprice(6)[0])
+    written = waiting(c, shop.run, late, *reprice(7))
+    shop.run(first, reprice(6)[1], "COMMIT")
+    written.result().run("COMMIT")
+    assert shop.rows("SELECT price FROM {history} ORDER BY id") == [[6], [7]]
+    assert shop.rows("SELECT price FROM {item} WHERE id = 1") == [[7]]
+
+
+@scenario(shared=True)
+def a_deadlock_of_writes_fails_a_transaction_only_if_a_history_would_show_it(c):
+    for has_history in False, True:
+        shop, count = Shop(c), 1 + has_history
+        first, second = shop.begin(*reprice(1)[:count]), shop.begin(*reprice(2, item=2)[:count])
+        ends = [waiting(c, shop.run, first, *reprice(1, item=2)[:count], "COMMIT"),
+                attempt(c, shop.run, second, *reprice(2)[:count], "COMMIT")]
+        assert [end.exception().code for end in ends if end.exception()] == ["SQLITE_BUSY"] * has_history
+        assert len(shop.rows("SELECT price FROM {item} UNION SELECT price FROM {history}")) == 1
+
+
+@scenario(**HASTY)
+def an_idle_writer_whose_row_was_overwritten_cannot_commit_its_history(c):
+    for writes in reprice(1), ["UPDATE {item} SET price = julianday() WHERE id = 1"]:
+        shop = Shop(c)
+        idle = shop.begin(*writes)
+        shop.begin(*reprice(2), "COMMIT")
+        with fails("SQLITE_BUSY", "a row that this one has written"):
+            idle.run("COMMIT")
+        assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
+
+
+@scenario(shared=True, quick=True)
+def a_transaction_sees_no_higher_key_than_its_own(c):
+    for move in [], ["SELECT stock FROM {item} WHERE id = 1"], ["CREATE TABLE {line}_copy(n)"]:
+        for use in LAST_KEYS + COPIES:
+            shop = Shop(c)
+            ann = shop.begin(ORDER % "ann")
+            shop.begin(ORDER % "bob", "UPDATE {item} SET stock = 1 WHERE id = 1", "COMMIT")
+            shop.run(ann, *move)
+            with fails("SQLITE_BUSY", "a higher one"):
+                shop.run(ann, use)
+            ann.run("ROLLBACK")
+
+
+@scenario(shared=True)
+def the_commit_of_a_higher_key_waits_for_a_reader_of_the_largest(c):
+    for copy in COPIES:
+        shop = Shop(c)
+        ann, bob = shop.begin(ORDER % "ann"), shop.begin(ORDER % "bob")
+        at_once(c, shop.run, ann, copy)
+        committed = waiting(c, bob.run, "COMMIT")
+        ann.run("COMMIT")
+        committed.result()
+        assert shop.owners_of_lines() == [["ann"]]
+
+
+@scenario(**HASTY)
+def a_replay_copies_no_higher_key_that_has_passed_an_idle_transaction(c):
+    for open_bob in parallel, open_stream:
+        for before, after in (COPIES[:1], []), ([], COPIES[:1]), (COPIES[3:], []):
+            shop = Shop(c)
+            ann = shop.begin(ORDER % "ann", *before)
+            shop.run(open_bob(c), "BEGIN", ORDER % "bob", "COMMIT")
+            with fails("SQLITE_BUSY", "a higher one"):
+                shop.run(ann, *after, "COMMIT")
+            assert shop.owners_of_lines() == []
+
+
+@scenario(shared=True)
+def checkouts_that_read_only_their_own_rows_neither_wait_nor_fail(c):
+    shop, before = Shop(c), claim_metric(c, "waits_total")
+    streams = {who: shop.begin(ORDER % who) for who in ("ann", "bob", "cy")}
+    for who, s in reversed(streams.items()):
+        shop.run(s, "INSERT INTO {line} SELECT id, who FROM {orders} WHERE id = last_insert_rowid()",
+                 "UPDATE {item} SET stock = stock + 1 WHERE id = 1", "SELECT stock FROM {item} WHERE id = 1",
+                 "SELECT max(id) FROM {orders} WHERE who = '%s'" % who, "COMMIT")
+    assert shop.owners_of_lines() == [["cy"], ["bob"], ["ann"]] and claim_metric(c, "waits_total") == before
+
+
+@scenario(shared=True, timeout_s=180)
+def read_committed_sees_what_a_large_commit_has_written_in_its_replay(c):
+    shop, price = Shop(c), "SELECT price FROM {item} WHERE id = 1"
+    large = shop.begin("INSERT INTO {line} VALUES (0, 'ann')")
+    c.ok(shop.sql("UPDATE {item} SET price = 5; INSERT INTO {orders}(who) VALUES ('bob')"))
+    shop.run(large, reprice(0)[0], "SELECT who FROM {orders}",
+             "INSERT INTO {line} SELECT value, 0 FROM generate_series(1, 200000)")
+    other = begin(c, shop.sql("INSERT INTO {history}(price) VALUES (1)"))
+    large.run("COMMIT")
+    assert other.value(shop.sql(price) + " FOR UPDATE") == 0
+    other.run("COMMIT")
+
+
+@scenario(shared=True, quick=True)
+def two_readers_with_the_same_new_select_do_not_wait(c):
+    shop = Shop(c)
+    readers = [at_once(c, shop.begin, "SELECT price FROM {item} WHERE id = 1") for _ in range(2)]
+    for s in readers:
+        s.run("COMMIT")
+
+
+@scenario(shared=True, quick=True)
+def nobody_waits_for_a_read_that_has_always_been_the_last(c):
+    shop, page = Shop(c), ("SELECT price FROM {item} WHERE id = 1", "SELECT count(*) FROM {orders}")
+    for _ in range(8):
+        shop.begin(*page, "COMMIT")
+    reader = shop.begin(*page)
+    at_once(c, shop.begin, ORDER % "bob", reprice(1)[0], "UPDATE {item} SET stock = 1", "COMMIT")
+    assert reader.rows(shop.sql("SELECT price, stock FROM {item}")) == [(0, 0), (0, 0)]
+    with fails("SQLITE_BUSY"):
+        shop.run(reader, "INSERT INTO {line} VALUES (0, 'ann')")
+    reader = shop.run(reader, "ROLLBACK", "BEGIN", *page)
+    written = waiting(c, c.ok, shop.sql(ORDER % "cy"))
+    reader.run("COMMIT")
+    written.result()
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 3000}})
+def an_idle_reader_is_passed_early_and_keeps_its_snapshot_unless_it_usually_writes(c):
+    count = "SELECT count(*) FROM {orders}"
+    for open_writer in parallel, open_stream:
+        shop = Shop(c)
+        reader = shop.begin(count)
+        shop.run(open_writer(c), "BEGIN", ORDER % "bob", reprice(1)[0], "COMMIT")
+        assert reader.rows(shop.sql("SELECT (%s), price FROM {item} WHERE id = 1" % count)) == [(0, 0)]
+        reader.run("COMMIT")
+        assert claim_metric(c, "timeouts_total") == 0
+    shop = Shop(c)
+    shop.begin(count, reprice(1)[0], "COMMIT")
+    shop.begin(count)
+    c.ok(shop.sql(ORDER % "bob"))
+    assert claim_metric(c, "timeouts_total") == 1
