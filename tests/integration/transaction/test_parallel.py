@@ -238,6 +238,7 @@ def long_transactions_get_through_a_stream_of_short_ones_with_the_feed_on(c):
     rows, is_over, added = 20, threading.Event(), []
     t = Table(c, rows)
     c.ok("START FEED")
+    teach(c, t.read(1), t.write(1))
 
     def short(step):
         s = parallel(c)
