@@ -296,6 +296,7 @@ static void release_locks(void *arg)
 void streams_close(struct streams *t, struct client_stream *s)
 {
 	const struct role_functions *role = &t->options->role;
+	uint64_t holder = 0;
 
 	if (s == NULL)
 		return;
@@ -305,7 +306,7 @@ void streams_close(struct streams *t, struct client_stream *s)
 		pthread_mutex_unlock(&t->mutex);
 	}
 	if (s->stream.state.txn == TXN_LOCK || s->stream.guess_state == GUESS_GRANTED)
-		role->abandon_lock(role->roles, s->stream.number);
+		holder = s->stream.number;
 	stream_txn_free(s->in_group, NULL);
 	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term) {
 		claims_expect_replays(t->claims);
@@ -314,6 +315,8 @@ void streams_close(struct streams *t, struct client_stream *s)
 	} else {
 		free_stream(s);
 	}
+	if (holder != 0) /* Only now, so that the record of its loss precedes the next holder's commit. */
+		role->abandon_lock(role->roles, holder);
 }
 
 bool streams_are_releasing(const struct streams *t)

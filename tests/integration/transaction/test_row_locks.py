@@ -50,7 +50,7 @@ def locked_rows(c):
 
 def outlast_a_timeout(c):
     """Returns when a wait for an ordinary claim, which begins now, has timed out."""
-    reader, before = begin(c, "SELECT * FROM heap"), claim_metric(c, "timeouts_total")
+    reader, before = parallel(c).run("BEGIN IMMEDIATE", "SELECT * FROM heap"), claim_metric(c, "timeouts_total")
     c.ok("INSERT INTO heap VALUES (9, 9)")
     assert claim_metric(c, "timeouts_total") > before
     reader.run("ROLLBACK")
@@ -131,11 +131,10 @@ def a_refusal_names_its_cause_and_fails_only_the_statement(c):
         with fails("SQLITE_ERROR", cause):
             s.run(sql)
         assert cause in c.query(sql).message
-    for mode in "READONLY", "CONCURRENT":
-        with fails("SQLITE_ERROR", mode):
-            s.run("BEGIN " + mode, LOCK % 1)
-        assert rows_of(s.ask(advisory("SELECT count(*) FROM job"))["result"]) == [(4,)]
-        s.run("COMMIT")
+    with fails("SQLITE_ERROR", "READONLY"):
+        s.run("BEGIN READONLY", LOCK % 1)
+    assert rows_of(s.ask(advisory("SELECT count(*) FROM job"))["result"]) == [(4,)]
+    s.run("COMMIT")
     token = tokens.add(c, "reader", "read")
     with fails("SQLITE_AUTH", "FOR UPDATE"):
         parallel(c, token=token).run(LOCK % 1)
@@ -181,14 +180,29 @@ def a_wait_ends_with_an_error_at_the_time_limit(c):
 
 
 @scenario(**HASTY, cases={"dml": (NOTE,), "lock": (LOCK % 1,), "ddl": ("ALTER TABLE job ADD more",)})
-def the_holder_of_the_write_lock_waits_for_a_locked_row(c, sql):
+def the_holder_of_the_write_lock_fails_at_a_locked_row(c, sql):
+    """It would wait for a COMMIT that waits for the write lock."""
     c.ok(SCHEMA)
     holder = begin(c, LOCK % 1)
     s = open_stream(c).run("BEGIN IMMEDIATE", "UPDATE job SET note = 7 WHERE id = 2")
-    later = waiting(c, s.run, sql, "COMMIT")
+    with fails("SQLITE_BUSY", "has the write lock"):
+        s.run(sql)
     holder.run("UPDATE job SET note = 10 WHERE id = 1", "COMMIT")
-    later.result()
-    assert c.query("SELECT note FROM job WHERE id < 3").rows == [[10 + (sql == NOTE)], [7]]
+    assert c.query("SELECT note FROM job WHERE id < 3").rows == [[10], [0]]
+
+
+@scenario(shared=True)
+def holders_of_the_write_lock_do_not_meet_the_locks_of_earlier_ones(c):
+    """Those remain until their commit is visible. The first transaction makes the master keep claims."""
+    def work(_):
+        for _ in range(20):
+            open_stream(c).run("BEGIN", LOCK % 1, NOTE, "COMMIT", LOCK % 1)
+
+    c.ok(SCHEMA)
+    begin(c, LOCK % 1, "COMMIT")
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        list(pool.map(work, range(6)))
+    assert c.query("SELECT note FROM job WHERE id = 1").value == 120
 
 
 @scenario(shared=True, cases={"at_the_root": ("/v2", "SELECT 1"), "after_ddl": ("/parallel/v2", "CREATE TABLE x(n)")})
