@@ -32,6 +32,8 @@ class Retries:
     def wait(self, failure: Failure, *, is_in_doubt: bool = False, is_urgent: bool = False) -> bool:
         """Returns False to give up. is_in_doubt: only a retry can tell the outcome of a write. is_urgent: other
         clients could take the rows and keys of an open transaction."""
+        if failure.has_lost_temporaries:
+            return False
         transport = self._transport
         host_count = len(transport.hosts.addresses)
         if self._count == 0:

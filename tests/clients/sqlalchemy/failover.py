@@ -3,7 +3,7 @@ import sqlalchemy as sa
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from common import Author, Book, main
+from common import Author, Book, main, raises
 
 
 def lose_master():
@@ -23,8 +23,13 @@ def work(session):
 
 
 def blocking(engine):
-    with orm.Session(engine) as session:
+    with engine.connect() as scratch, orm.Session(engine) as session:
+        scratch.exec_driver_sql("CREATE TEMP TABLE book(id)")
+        scratch.commit()
         work(session)
+        with raises(sa.exc.OperationalError, "temporary"):
+            scratch.execute(sa.delete(Book))
+        assert scratch.invalidated
 
 
 async def asynchronous(engine):

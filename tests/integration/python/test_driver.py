@@ -222,14 +222,27 @@ def wrong_settings_get_clear_errors_without_the_token(ctx):
     assert url_of(c) in repr(db)
 
 
-@scenario(replicas=0)
-def a_failed_request_does_not_hide_the_loss_of_temporary_tables(c):
+@scenario(replicas=0, settings={"query": {"turn_ms": 200}})
+def temporary_objects_outlast_failed_requests(c):
+    def fail(sql, kind, text):
+        with raises(kind, text):
+            db.execute(sql)
+        db.rollback()
+        assert rows(db, "SELECT count(*) FROM t") == [(3,)], sql
+
     c.ok("CREATE TABLE t AS " + SERIES.replace("?", "30000"))
-    db = connect(c, isolation_level=None)
-    db.execute("CREATE TEMP TABLE t AS SELECT value FROM main.t")
-    with raises(grizzlydb.TransactionLost, "temporary tables"):
-        db.execute("DELETE FROM t RETURNING *")  # This is too large for an idempotency record.
-    assert c.query("SELECT count(*) FROM t").value == 30000
+    db = connect(c, isolation_level=None, timeout=2 * c.ctx.slow)
+    db.execute("CREATE TEMP TABLE t AS SELECT value FROM main.t LIMIT 3")
+    assert len(rows(db, "UPDATE main.t SET value = value RETURNING *")) == 30000  # It exceeds an idempotency record.
+    too_large = "SELECT '%s'" % ("x" * (17 << 20))
+    fail(too_large, grizzlydb.DataError, "")
+    fail("SELECT max(value) FROM generate_series(1, 1e15)", grizzlydb.OperationalError, "TIMEOUT")
+    db.executescript("BEGIN; DELETE FROM t")
+    fail(too_large, grizzlydb.DataError, "")
+    db.executescript("BEGIN; DELETE FROM t")
+    c.ok("INSERT INTO t(value) VALUES (0)")  # The write lock expires.
+    fail("DELETE FROM t", grizzlydb.TransactionLost, "cannot replay")
+    assert c.query("SELECT count(*) FROM t").value == 30001
 
 
 @scenario(replicas=0)

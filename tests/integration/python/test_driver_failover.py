@@ -143,11 +143,15 @@ def a_lost_temporary_table_and_a_large_transaction_are_reported(c):
     temporary.execute("CREATE TEMP TABLE counter(id, n)")
     large.executemany("INSERT INTO t(n) VALUES (length(?) + ?)", (("x" * (1 << 20), n) for n in range(17)))
     kill_master(c)
-    with raises(grizzlydb.OperationalError, "temporary tables"):
-        temporary.execute(ADD)
+    for sqls in [ADD], [READ], ["BEGIN", ADD], [ADD]:
+        with raises(grizzlydb.OperationalError, "temporary") as caught:
+            for sql in sqls:
+                temporary.execute(sql)
+        assert caught[0].error_reason == "temporaries_lost"
+        temporary.rollback()
     with raises(grizzlydb.TransactionLost):
         large.commit()
-    assert rows(temporary, READ) == rows(large, "SELECT count(*) FROM t") == [(0,)]
+    assert rows(large, READ) == rows(large, "SELECT count(*) FROM t") == [(0,)]
 
 
 @scenario(replicas=0, cases={"alone": (False,), "in_a_transaction": (True,)})

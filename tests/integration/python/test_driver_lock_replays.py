@@ -1,5 +1,5 @@
 """A transaction that has lost its locks goes on exactly if nobody else has had them."""
-from support.driver import connect_parallel, grizzlydb, raises, rows
+from support.driver import connect, connect_parallel, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
 from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, check_head_start_for_locks,
@@ -74,8 +74,12 @@ def a_lock_must_be_replayed_on_each_master(c):
 def the_write_lock_is_checked_too(c):
     c.ok(TABLES)
     db = begin(c, LOCK % 1, path="/")
+    with raises(grizzlydb.OperationalError, "database is locked"):  # The job outlasts query.turn_ms.
+        connect(c, timeout=0.5).execute("BEGIN IMMEDIATE")
+    kill_master(c)
     lock_briefly(c, 2)
     db.execute("SELECT 1")
+    kill_master(c)
     lock_briefly(c, 1)
     with raises(grizzlydb.TransactionLost, LOST):
         db.execute("SELECT 1")

@@ -75,7 +75,7 @@ def a_lost_first_request_leaves_no_lock(c, relay, client):
     c.wait(lambda: caught and not open_transactions(c), 10, "the first attempt to be cancelled")
 
 
-@at_paths("/", "/concurrent/", clients=("driver",))
+@at_paths("/", "/parallel/", clients=("driver",))
 def rows_that_exceed_an_idempotency_record_cost_no_temporary_table(c, _, client):
     c.ok(EVENTS)
     for create in "create temp table scratch", 'CREATE TABLE IF NOT EXISTS "temp".scratch':

@@ -11,7 +11,7 @@ from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 from sqlalchemy.engine import URL, Engine
 
 import grizzlydb
-from grizzlydb.errors import CONNECTION
+from grizzlydb.errors import CONNECTION, TEMPORARIES_LOST
 from grizzlydb.sql_text import READ_COMMITTED, begin_of, enforce_lock_hints
 
 from .compiler import Compiler
@@ -112,7 +112,9 @@ class Dialect(SQLiteDialect_pysqlite):
 
     def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:
         """The driver reconnects by itself, so it reports CONNECTION only when it has given up on all hosts."""
-        return getattr(e, "error_code", None) == CONNECTION or bool(super().is_disconnect(e, connection, cursor))
+        if getattr(e, "error_code", None) == CONNECTION or getattr(e, "error_reason", None) == TEMPORARIES_LOST:
+            return True
+        return bool(super().is_disconnect(e, connection, cursor))
 
     # ---- transactions
 
