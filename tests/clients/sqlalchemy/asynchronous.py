@@ -138,18 +138,6 @@ async def a_collected_connection_frees_its_rows(engine):
     assert await names(engine) == ["a"]
 
 
-async def asking_for_a_hidden_rowid_does_not_lose_the_transaction(engine):
-    async with engine.begin() as connection:
-        await connection.exec_driver_sql("CREATE TABLE tag(name TEXT PRIMARY KEY)")
-    async with engine.begin() as connection:
-        await connection.execute(adding("a"))
-        result = await connection.exec_driver_sql("INSERT INTO tag VALUES ('t')")
-        with raises(exc.MissingGreenlet):
-            print(result.lastrowid)
-        assert await connection.run_sync(lambda _: result.lastrowid) == 1
-    assert await names(engine) == ["a"]
-
-
 def an_engine_serves_one_loop_after_another(_):
     engine = create_async_engine(URL, pool_pre_ping=True)
     assert asyncio.run(names(engine)) == asyncio.run(names(engine)) == []
@@ -158,4 +146,4 @@ def an_engine_serves_one_loop_after_another(_):
 main(objects_are_stored_and_loaded, a_large_result_outlives_its_connection, rows_arrive_before_the_result_ends,
      tasks_wait_for_each_others_rows, tasks_take_turns_on_one_connection, a_cancelled_transaction_frees_its_rows,
      a_cancelled_write_does_not_commit_later, a_cancelled_read_ends, a_collected_connection_frees_its_rows,
-     asking_for_a_hidden_rowid_does_not_lose_the_transaction, an_engine_serves_one_loop_after_another)
+     an_engine_serves_one_loop_after_another)

@@ -246,15 +246,13 @@ def temporary_objects_outlast_failed_requests(c):
 
 
 @scenario(replicas=0)
-def a_transaction_survives_bad_text_and_tells_hidden_rowids(c):
+def a_transaction_survives_bad_text_and_tells_each_rowid(c):
     c.ok("CREATE TABLE t(name TEXT PRIMARY KEY); INSERT INTO t VALUES ('a')")
-    db = connect(c)
+    db = connect(c, url_of(c) + "/parallel/")
     first, second = [db.execute("INSERT INTO t VALUES (?)", [name]) for name in "bc"]
     with raises(UnicodeEncodeError):
         db.execute("INSERT INTO t VALUES (?)", ["\ud800"])
-    assert second.lastrowid == 3
-    with raises(grizzlydb.ProgrammingError, "before the next INSERT"):
-        print(first.lastrowid)
+    assert (first.lastrowid, second.lastrowid) == (2, 3)
     for name, value in ("autocommit", True), ("text_factory", bytes):
         with raises(grizzlydb.NotSupportedError):
             setattr(db, name, value)

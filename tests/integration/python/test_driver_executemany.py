@@ -2,7 +2,7 @@
 import contextlib
 import sqlite3
 
-from support.driver import connect, grizzlydb, raises, rows
+from support.driver import connect, rows
 from support.harness import scenario
 from support.proxy import Proxy
 
@@ -66,16 +66,6 @@ def an_iterator_may_use_the_connection(c):
         for iterator in counts_rows, skips_stored_rows, writes_too, commits, ignores_errors, ignores_the_last_error:
             got, expected = outcome(ours, iterator), outcome(theirs, iterator)
             assert got == expected, (level, iterator.__name__, got, expected)
-
-
-@scenario(replicas=0)
-def later_rows_do_not_replace_a_hidden_rowid(c):
-    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); CREATE TABLE names(name TEXT PRIMARY KEY)")
-    db = connect(c)
-    cursor = db.cursor()
-    db.executemany(INSERT, ((7, cursor.execute("INSERT INTO names VALUES (?)", [name]).rowcount) for name in "a"))
-    with raises(grizzlydb.ProgrammingError, "before the next INSERT"):
-        print(cursor.lastrowid)
 
 
 @scenario(replicas=0)
