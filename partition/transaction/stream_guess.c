@@ -178,7 +178,7 @@ static bool list_reads(struct guess_call *c)
 
 static bool wants_locks(struct hrana *h)
 {
-	const struct stream_run *run = &h->run;
+	struct stream_run *run = &h->run;
 	const struct query_statement s = run_statement(run);
 	struct stream_txn *t = h->stream->in_group;
 	bool is_guessed;

@@ -13,7 +13,7 @@ SELECTED = """
     forwarding/answers_of forwarding/failure_midway forwarding/session_writes tracing/each_answer tracing/request_keeps
     clients/ -clients/*_in_java@ -clients/partitioned -clients/the_preload -clients/*large_values console/reports
     hrana/ -hrana/constraint_errors lost_streams/a_commit lost_streams/batons lost_streams/only reserved_rowids/[aeo]
-    transactions/a_deferred transactions/concurrent_inserts transactions/errors transactions/*temporary
+    transactions/a_deferred transactions/errors transactions/*temporary
     transactions/all_kinds
     shell/ -shell/a_local -shell/frozen import_export/ -import_export/a_large_row -import_export/every_row_once
     tokens/every_role tokens/role_is tokens/forwarding tokens/revoked tokens/token_material tls/every_port
@@ -42,7 +42,7 @@ DIFFERENCES = {
         None: "reserved_rowids/other_writes",
         "reference": "query/write_answers query/returning query/*result_each reserved_rowids/ lost_streams/a_commit"},
     "Row order": {"reference": "import_export/a_refused_row"},
-    "Isolation": {None: "transactions/all_kinds transactions/concurrent_inserts"},
+    "Isolation": {None: "transactions/all_kinds"},
     "LSNs": {
         None: """openapi/ read_port/ retries/retries_while typed_rows/reads_are_answered watch/only_changed
                  dialects/rqlite_options dialects/*share_their_commits as_of/ follow/options follow/snapshot

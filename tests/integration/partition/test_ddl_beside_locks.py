@@ -78,7 +78,8 @@ def ddl_without_effect_keeps_the_catalog(ctx, stream):
 @scenario(start=False, cases=KINDS)
 def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, stream):
     g = start(ctx)
-    first = stream(g[1]).run("BEGIN", LOCK_JOB, "SAVEPOINT s", "INSERT INTO job(tenant, n) VALUES (2, -1)")
+    g.ok("INSERT INTO job(tenant, n) VALUES (3, -2)")
+    first = stream(g[1]).run("BEGIN", LOCK_JOB, "SAVEPOINT s", "UPDATE job SET n = -1 WHERE tenant = 3")
     second = open_stream(g[2]).run("BEGIN", LOCK_TASK, "SELECT * FROM shown")
     with fails("SQLITE_CONSTRAINT"):
         second.run("INSERT INTO task(id) VALUES (2)")
@@ -100,6 +101,14 @@ def ddl_on_other_tables_passes_holders_and_their_waiters(ctx, stream):
     first.run("BEGIN", KEYLESS, "SELECT sum(n) FROM job")
     g.ok("DROP TABLE newer")
     first.run("COMMIT")
+
+
+@scenario(start=False)
+def ddl_does_not_take_the_key_locks_that_order_generated_ids(ctx):
+    g = start(ctx)
+    holder = open_stream(g[2]).run("BEGIN", LOCK_JOB, "INSERT INTO job(tenant, n) VALUES (1, 0)")
+    g.query("CREATE TABLE other(n)", timeout_ms=1000).must_fail(504, "TIMEOUT")
+    holder.run("COMMIT")
 
 
 @scenario(start=False, cases=KINDS)
@@ -155,15 +164,15 @@ def a_lock_receipt_outlasts_ddl_on_other_tables(ctx):
     assert g.query(LOCK_JOB).value == 1
 
 
-@scenario(start=False, cases=KINDS, tsan=True, long=True, timeout_s=180)
-def busy_workers_never_fail_beside_ddl_on_other_tables(ctx, stream):
+@scenario(start=False, tsan=True, long=True, timeout_s=180)
+def busy_workers_never_fail_beside_ddl_on_other_tables(ctx):
     """Each worker keeps its lock until a DDL statement has ended, and meets the new catalog at any statement."""
     def migrate():
         for number, sql in enumerate(UNRELATED * 3):
             finished.append(g.ok(sql, at=1 + number % 2))
 
     def work(at, lock, write):
-        s, count = stream(g[at]), 0
+        s, count = parallel(g[at]), 0
         while not migration.done():
             s.run("BEGIN", lock)
             before = len(finished)

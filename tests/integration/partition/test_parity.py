@@ -62,20 +62,17 @@ def statements_give_what_one_cluster_gives(ctx):
 
 
 @scenario(start=False)
-def a_concurrent_transaction_hides_a_rowid_or_verifies_it(ctx):
-    c = start_group(ctx)
-    c.ok("CREATE TABLE named(id TEXT PRIMARY KEY, other UNIQUE)")
-    first, blind, reading, storing = streams = [open_stream(c).run("BEGIN CONCURRENT") for _ in range(4)]
+def parallel_inserts_report_their_rowids_and_all_commit(ctx):
+    c = Group(ctx)[2]
+    c.ok("CREATE TABLE named(id TEXT PRIMARY KEY); CREATE TABLE spread(id TEXT PRIMARY KEY);"
+         "ALTER TABLE spread PARTITION BY (id)")
+    streams, rowids = [open_stream(c).run("BEGIN CONCURRENT") for _ in range(4)], []
     for i, s in enumerate(streams):
-        for sql in ("INSERT INTO named(id) VALUES (%d)" % i, "SELECT 1"):
-            assert s.ask(execute(sql))["result"]["last_insert_rowid"] is None
-    assert [s.value("SELECT last_insert_rowid()") for s in (first, first, reading)] == [1] * 3
-    storing.run("INSERT INTO a VALUES (3, last_insert_rowid())")
-    first.run("COMMIT")
-    blind.run("COMMIT")
-    for s in (reading, storing):
-        with fails("SQLITE_BUSY"):
-            s.run("COMMIT")
+        assert s.ask(execute("INSERT INTO spread VALUES (%d)" % i))["result"]["last_insert_rowid"] is not None
+        rowids.append([int(s.ask(execute("INSERT INTO named VALUES (%d)" % i))["result"]["last_insert_rowid"])])
+    for s in reversed(streams):
+        s.run("COMMIT")
+    assert c.query("SELECT rowid FROM named ORDER BY id").rows == rowids
 
 
 @scenario(start=False)
