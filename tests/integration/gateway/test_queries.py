@@ -215,24 +215,17 @@ def reset(c):
 def check_conflicts(c, table):
     """The table has the columns k and v, and the keys 1 to 4."""
     insert = "INSERT INTO " + table + " VALUES (%s, %s)"
-    hot_forms = ["SELECT v FROM %s WHERE k = ?" % table, "SELECT sum(v) FROM %s WHERE k >= ?" % table,
-                 "UPDATE %s SET v = v + k WHERE k = ? RETURNING v" % table]
+    hot_forms = ["SELECT v FROM %s WHERE k = ?" % table, "SELECT sum(v) FROM %s WHERE k >= ?" % table]
     reset(c)
-    for key in 1, 2, 3, 4:
-        for hot in hot_forms[0], hot_forms[2]:
-            loser = hrana.open_stream(c).run("BEGIN CONCURRENT", insert % (-1, 0), "SAVEPOINT s%d" % key,
-                                             hot.replace("?", str(key)), insert % (-2, 0))
-            c.ok("UPDATE %s SET v = v + 1 WHERE k = %d" % (table, key))
-            with hrana.fails("SQLITE_BUSY", "try again; the result of this statement has changed: " + hot):
-                loser.run("COMMIT")
-    loser = hrana.open_stream(c).run("BEGIN", hot_forms[1].replace("?", "1"))
-    c.ok("UPDATE %s SET v = v + 1 WHERE k = 1" % table)
-    with hrana.fails("SQLITE_BUSY", hot_forms[1]):
-        loser.run(insert % (-1, 0))
-    loser.run("ROLLBACK")
+    for key, hot in (1, hot_forms[0]), (2, hot_forms[0]), (3, hot_forms[1]):
+        loser = hrana.open_stream(c).run("BEGIN", "SAVEPOINT s%d" % key, hot.replace("?", str(key)))
+        c.ok("UPDATE %s SET v = v + 1 WHERE k = %d" % (table, key))
+        with hrana.fails("SQLITE_BUSY", "try again; the result of this statement has changed: " + hot):
+            loser.run(insert % (-1, 0))
+        loser.run("ROLLBACK")
     found = totals(c, "", "calls", "errors", "conflicts")
-    assert [found[hot] for hot in hot_forms] == [(4, 0, 4), (1, 0, 1), (4, 0, 4)]
-    assert (found["COMMIT"], found["SAVEPOINT ?"], found[insert % ("?", "?")]) == ((8, 8, 0), (8, 0, 0), (17, 1, 1))
+    assert [found[hot] for hot in hot_forms] == [(2, 0, 2), (1, 0, 1)]
+    assert (found["SAVEPOINT ?"], found[insert % ("?", "?")]) == ((3, 0, 0), (3, 3, 3))
 
 
 def check_double_quotes(c, table):

@@ -109,7 +109,7 @@ def only_a_request_without_a_stream_gets_an_http_error(ctx):
     c, nodes = start(ctx, 1)
     for node in nodes:
         for prefix in "/v2", "/v3", "/parallel/v2":
-            for sql, text in (" " * 300000, "body"), (ENDLESS + "SELECT 1 FROM n", "result_rows_max"):
+            for sql, text in (" " * 300000, "body"), (" " * 5000, "sql_length_max"):
                 with fails("TOO_LARGE", text, 413):
                     open_stream(c, node, prefix).run(sql)
                 s = open_stream(c, node, prefix).run("BEGIN", insert(1))

@@ -103,9 +103,12 @@ def a_migration_is_replayed(ctx, is_group):
 def a_long_transaction_has_replay_values(c):
     c.ok("CREATE TABLE t" + COLUMNS)
     for path in PATHS:
-        sqls = ["BEGIN EXCLUSIVE", *[INSERT] * 80, "ROLLBACK"]
-        first, values = record(connect(c, path), sqls)
-        assert record(connect(c, path), sqls, values)[0] == first, path
+        sqls, lost, s = ["BEGIN EXCLUSIVE", *[INSERT] * 80], connect(c, path), connect(c, path)
+        first, values = record(lost, sqls)
+        s.baton = lost.baton
+        lost.run("SELECT 1")  # As if its response were lost.
+        assert record(s.run("ROLLBACK"), sqls, values)[0] == first, path
+        s.run("ROLLBACK")
 
 
 @scenario()

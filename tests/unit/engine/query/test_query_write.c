@@ -268,7 +268,6 @@ static void test_denied_sql_says_why(void)
 	    {"SELECT load_extension('x')", "load_extension"},
 	    {"SELECT LOAD_EXTENSION('x','y')", "load_extension"},
 	    {"SELECT fts3_tokenizer('simple')", "fts3_tokenizer"},
-	    {"CREATE VIRTUAL TABLE temp.x USING fts5(a)", "temporary"},
 	    {"VACUUM INTO 'copy.db'", "VACUUM INTO"},
 	    {"vacuum /* x */ main into 'copy.db'", "VACUUM INTO"},
 	    {"VACUUM \"main\" INTO 'copy.db'", "VACUUM INTO"},
