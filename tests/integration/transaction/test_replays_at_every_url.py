@@ -107,7 +107,8 @@ def a_long_transaction_has_replay_values(c):
         first, values = record(lost, sqls)
         s.baton = lost.baton
         lost.run("SELECT 1")  # As if its response were lost.
-        assert record(s.run("ROLLBACK"), sqls, values)[0] == first, path
+        s.run("ROLLBACK").baton = None
+        assert record(s, sqls, values)[0] == first, path
         s.run("ROLLBACK")
 
 
