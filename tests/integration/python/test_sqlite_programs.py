@@ -4,6 +4,7 @@ import json
 import os
 import random
 import sqlite3
+import unittest
 
 from support import tokens
 from support.driver import connect, grizzlydb, raises, rows, url_of
@@ -114,8 +115,9 @@ def sqlalchemy_accepts_their_statements_and_options(c):
 
 def check_write_lock(c, db):
     db.executescript("BEGIN; SELECT * FROM t WHERE id = 1; PRAGMA grizzly_write_lock")
-    with raises(grizzlydb.OperationalError, "database is locked"), connect(c, timeout=0.5) as other:
+    with unittest.TestCase().assertRaises(grizzlydb.OperationalError) as caught, connect(c, timeout=0.5) as other:
         other.execute("INSERT INTO t VALUES (2, 'b')")
+    assert caught.exception.error_code == "SQLITE_BUSY"
     with db:
         db.execute("REPLACE INTO t VALUES (1, 'a')")
     assert c.ok("SELECT * FROM t")["rows"] == [[1, "a"]]
