@@ -524,7 +524,9 @@ static void replace_owner(struct scheduler *s, struct claim_owner *o, struct cla
 
 void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir)
 {
-	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
+	if (o->verdict == CLAIMS_WAIT) /* A holder of the write lock has been aborted instead of waiting. */
+		scheduler_refuse(s, o, FAILURE_NONE);
+	move_to(o, NULL);
 	if (heir != o)
 		replace_owner(s, o, heir);
 	heir->turn_ms = 0;

@@ -170,7 +170,7 @@ void scheduler_free(struct scheduler *s); /* all owners have left; NULL is fine 
 void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label);
 /* The owner has ended, even if it waits. Its commit, if it had one, is visible. */
 void scheduler_leave(struct scheduler *s, struct claim_owner *o);
-/* The heir takes the place of an owner that does not wait, and may be the same. It delays only those who need a lock. */
+/* The heir takes the owner's place without its request, and may be the same. It delays only those who need a lock. */
 void scheduler_hand_over(struct scheduler *s, struct claim_owner *o, struct claim_owner *heir);
 /* The owner takes back its granted step LOCK. */
 void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o);

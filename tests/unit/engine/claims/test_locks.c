@@ -323,6 +323,23 @@ UNIT_TEST(an_heir_keeps_the_locks_the_waiters_and_the_writes_of_a_commit)
 	close_world(&w);
 }
 
+UNIT_TEST(an_heir_does_not_wait_for_what_an_aborted_owner_has_asked_for)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+	struct claim_owner heir;
+
+	UNIT_EQ(ask(&w, &c[0], CLAIM_LOCK, 1), CLAIMS_GRANTED);
+	UNIT_EQ(ask(&w, &c[1], CLAIM_LOCK, 1), CLAIMS_WAIT);
+	scheduler_hand_over(w.s, &c[1].owner, &heir);
+	scheduler_join(w.s, &c[1].owner, 0);
+	UNIT_EQ(scheduler_counters(w.s).waiters, 0);
+	end(&w, &c[0]);
+	UNIT_EQ(ask(&w, &c[2], CLAIM_LOCK, 1), CLAIMS_GRANTED);
+	scheduler_leave(w.s, &heir);
+	close_world(&w);
+}
+
 UNIT_TEST(a_waiter_for_many_rows_is_overtaken_only_once)
 {
 	struct world w;
