@@ -33,8 +33,14 @@ class Client:
                 task.reports.append([*report, sent, time.monotonic()])
                 if at == task.holdsAfter:
                     hold()
+        except grizzlydb.OperationalError as error:
+            if getattr(error, "error_reason", None) == "temporaries_lost":
+                db.close()
+                del self.local.db
+            raise
         finally:
-            db.rollback()
+            if hasattr(self.local, "db"):
+                db.rollback()
 
     @contextlib.contextmanager
     def transaction(self):
