@@ -21,7 +21,6 @@ static void pack(struct buf *out, const struct execution *x, size_t call_bytes)
 {
 	const struct query_statement *s = x->statement;
 
-	typed_rows_put_number(out, (uint64_t)x->inserted_rowid);
 	typed_rows_put_number(out, x->time_us);
 	typed_rows_put_number(out, (uint64_t)x->random->first_rowid);
 	pack_bytes(out, x->random->bytes.data, x->random->bytes.len);
@@ -63,11 +62,9 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 					.remote = x->remote,
 					.packed_len = (uint32_t)packed.len,
 					.wants_rows = x->wants_rows,
-					.hides_rowids = x->hides_rowids,
 					.hashes_rows = x->hashes_rows,
 					.is_restricted = x->is_restricted,
-					.is_empty = is_empty,
-					.sets_rowid = x->counters.has_inserted};
+					.is_empty = is_empty};
 		memcpy(e->packed, packed.data, packed.len);
 		e->statement.sql = shares_sql ? earlier->statement.sql : (const char *)e->packed + sql_at;
 		e->statement.sql_len = s->sql_len;
@@ -131,16 +128,13 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 			      .is_logged = true,
 			      .random = &random,
 			      .calls.is_replayed = true,
-			      .hides_rowids = e->hides_rowids,
 			      .hashes_rows = e->hashes_rows,
 			      .error = error};
 	struct query_param *params;
 	enum execution_end end;
-	int64_t inserted_rowid;
 	struct rd in;
 
 	rd_init(&in, e->packed, e->packed_len);
-	inserted_rowid = (int64_t)typed_number_read(&in);
 	x.time_us = typed_number_read(&in);
 	if (is_now && e->remote == NULL)
 		x.time_us = clock_wall_us();
@@ -158,8 +152,6 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 	free(params);
 	if (end == EXECUTION_OVER_BUDGET || end == EXECUTION_FATAL)
 		return end;
-	if (x.inserted_rowid != inserted_rowid && x.inserted_rowid != 0 && inserted_rowid != 0)
-		query_error_set(error, QUERY_CONFLICT, "a generated key has changed");
 	return x.shown == e->shown && !random.ran_out && conn_in_transaction(on->conn) ? EXECUTION_DONE
 										       : EXECUTION_FAILED;
 }
@@ -172,8 +164,6 @@ enum execution_end txn_entry_replay(const struct txn_entry *e, const struct exec
 
 	if (e->is_empty) {
 		memcpy(&counters, e->packed, sizeof(counters));
-		if (!e->sets_rowid) /* This replay may have given an earlier INSERT another hidden rowid. */
-			counters.last_rowid = counters_get(&on->conn->counters).last_rowid;
 		counters_set(&on->conn->counters, &counters);
 		return EXECUTION_DONE;
 	}

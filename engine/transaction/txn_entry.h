@@ -15,10 +15,9 @@ struct txn_entry {
 	struct remote_reads *remote;      /* held; may be NULL */
 	uint64_t shown;
 	uint32_t packed_len;
-	bool wants_rows, hides_rowids, hashes_rows, is_restricted;
+	bool wants_rows, hashes_rows, is_restricted;
 	bool follows_clock; /* a replay on newer data gives it the current time */
-	bool is_empty;   /* see read_committed.h; it has only its struct counter_values packed */
-	bool sets_rowid; /* last_insert_rowid(), which even a failed INSERT may do */
+	bool is_empty;      /* see read_committed.h; it has only its struct counter_values packed */
 	uint8_t packed[];
 };
 
@@ -28,7 +27,7 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 void txn_entry_free(struct txn_entry *e); /* NULL is fine */
 size_t txn_entry_bytes(const struct txn_entry *e);
 
-/* EXECUTION_FAILED: its result differs. The error is then QUERY_CONFLICT if a generated key does.
+/* EXECUTION_FAILED: its result differs.
  * is_now: it gets the current time instead of its own. */
 enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, bool is_now,
 				    struct query_error *error);

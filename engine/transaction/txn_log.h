@@ -96,7 +96,7 @@ enum replay_scope {
 };
 
 /* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now, which
- * is *changed, or NULL if the log has a gap. The error is then QUERY_CONFLICT if a generated key differs. */
+ * is *changed, or NULL if the log has a gap. */
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
 				  const struct query_statement **changed, struct query_error *error);
 

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 
-#include "common/base/known_texts.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/bind.h"
@@ -217,7 +216,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 		return STATEMENTS_FAILED;
 	is_same = s->shown == 0 || s->shown == x.shown;
 	if (rows != NULL && (!is_same || (s->must_fail && end == EXECUTION_DONE))) {
-		query_error_set(error, QUERY_CONFLICT, RESULT_CHANGED);
+		query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed");
 		return STATEMENTS_CHANGED;
 	}
 	return end == EXECUTION_DONE || s->must_fail ? STATEMENTS_DONE : STATEMENTS_FAILED;

@@ -345,7 +345,7 @@ static void conflict(struct stream_call *c, const struct query_statement *change
 	struct query_error error;
 
 	front_count(&c->h->req->worker->counts.conflicts);
-	stream_run_explain_conflict(&c->h->run, changed, c->call.is_key_conflict, &error);
+	stream_run_explain_conflict(&c->h->run, changed, &error);
 	finish(c, &error, true);
 }
 

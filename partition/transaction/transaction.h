@@ -57,7 +57,6 @@ struct group_call {
 	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
 	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
 	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job */
-	bool is_key_conflict;           /* of GROUP_CONFLICT: the result of an INSERT has changed */
 };
 
 /* NULL: memory is short. With catalog NULL the transaction uses this node's. A caller that supplies a catalog may

@@ -1,4 +1,4 @@
-// drizzle-orm and Knex at /concurrent/ with query.reserve_rowids. Their transactions overlap, and none is retried.
+// drizzle-orm and Knex at /concurrent/. Their transactions overlap, and none is retried.
 import assert from "node:assert/strict";
 import client from "@libsql/knex-libsql";
 import { drizzle } from "drizzle-orm/libsql";

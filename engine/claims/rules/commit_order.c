@@ -25,14 +25,21 @@ void commit_order_keep_key(struct claim_owner *o)
 		o->keys[o->key_count++] = o->request.key;
 }
 
-/* Returns the part of a read that could show higher keys than its owner's first, or NULL. */
+/* Only a read such as max(id) is assumed to meet rows that are unknown, or that a claim has merged into a range. */
+static bool asks_for_any_row(const struct row_claim *read)
+{
+	return read->shape.pinned == 0;
+}
+
+/* Returns the part of a read that could show higher keys than its owner's first, or NULL. A lookup of one key does not
+ * count, because that may be the owner's own, which another commit has inserted and undone. */
 static const struct row_claim *read_of_higher_keys(union claim_buffer *b, const struct claim_owner *o,
 						   const struct row_claim *read)
 {
 	const struct generated_key *key = read->shape.kind == CLAIM_READ ? find_key(o, read->shape.table) : NULL;
 	struct value_range higher;
 
-	if (key == NULL || !(read->shape.columns & COLUMN_BIT(key->column)))
+	if (key == NULL || !(read->shape.columns & ~read->shape.pinned & COLUMN_BIT(key->column)))
 		return NULL;
 	higher = value_range_of(COMPARE_ABOVE, &(struct query_value){.type = QUERY_INTEGER, .integer = key->rowid},
 				COLLATION_BINARY);
@@ -44,8 +51,11 @@ bool commit_order_hides(const struct claim_owner *o, const struct row_claim *rea
 	union claim_buffer buffer;
 	const struct row_claim *higher = read_of_higher_keys(&buffer, o, read);
 
-	return higher != NULL && write->shape.kind == CLAIM_WRITE && write->shape.ignores_locks &&
-	       row_claims_conflict(higher, write);
+	if (higher == NULL || write->shape.kind != CLAIM_WRITE || !write->shape.ignores_locks)
+		return false;
+	if (!asks_for_any_row(read) && !(write->shape.pinned & COLUMN_BIT(find_key(o, read->shape.table)->column)))
+		return false;
+	return row_claims_conflict(higher, write);
 }
 
 struct key_search {
@@ -70,7 +80,6 @@ static bool may_miss_higher_key(const struct scheduler *s, const struct claim_ow
 	return find_key(o, table)->has_higher_row || write_history_lacks_rows(&s->history, o->history_from, table);
 }
 
-/* Rows that are unknown count only against a read such as max(id), which asks for no particular value. */
 void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read)
 {
 	union claim_buffer buffer;
@@ -78,8 +87,8 @@ void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, c
 
 	if (higher.search.claim == NULL)
 		return;
-	o->reads_largest_key |= read->shape.pinned == 0;
-	if ((read->shape.pinned == 0 && may_miss_higher_key(s, o, read->shape.table)) ||
+	o->reads_largest_key |= asks_for_any_row(read);
+	if ((asks_for_any_row(read) && may_miss_higher_key(s, o, read->shape.table)) ||
 	    claim_index_find(&s->history.index, &higher.search) != NULL ||
 	    claim_index_find(&s->held, &higher.search) != NULL)
 		o->next_failure = FAILURE_HIGHER_KEY;

@@ -48,7 +48,7 @@ def master_is_killed_under_the_clients(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=120, replicas=0, settings={"query": {"reserve_rowids": True}})
+@scenario(timeout_s=120, replicas=0)
 def generated_keys_of_orms_do_not_conflict(c):
     run_program(c, "concurrent")
 

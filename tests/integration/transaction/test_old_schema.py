@@ -18,10 +18,10 @@ def the_error_is_a_conflict_that_names_the_level(c):
     c.ok(SCHEMA)
     requests = [*map(execute, NEEDS_MIGRATION), {"type": "describe", "sql": "SELECT * FROM pool"},
                 {"type": "sequence", "sql": "SELECT 1; SELECT * FROM pool"}]
-    cases = [(begin(c, "/concurrent", *writes), request)
-             for writes in ([], ["INSERT INTO log VALUES (random())"]) for request in requests]
+    cases = [(begin(c, "/parallel"), request) for request in requests]
     # If a connection still knows the new schema, the statement's claims move it to a new snapshot instead.
-    parallel = [(begin(c, "/parallel"), sql) for sql in (*NEEDS_MIGRATION, "SELECT * FROM pool FOR UPDATE")]
+    parallel = [(begin(c, "/parallel", "INSERT INTO log VALUES (random())"), sql)
+                for sql in (*NEEDS_MIGRATION, "SELECT * FROM pool FOR UPDATE")]
     c.ok(MIGRATION + "".join("; CREATE TABLE other%d(a UNIQUE, b UNIQUE)" % n for n in range(300)))
     for s, sql in parallel:
         error = s.pipeline(execute(sql), execute("ROLLBACK"))[0].get("error")
@@ -39,7 +39,7 @@ def the_error_is_a_conflict_that_names_the_level(c):
 def other_errors_leave_the_transaction_on_its_snapshot(c):
     c.ok(SCHEMA)
     plain = begin(c, "")
-    streams = plain, begin(c, "/concurrent", "SAVEPOINT s"), begin(c, "/concurrent", "INSERT INTO log VALUES (1)")
+    streams = plain, begin(c, "/concurrent", "SAVEPOINT s")
     c.ok(MIGRATION + "; DELETE FROM t")
     with fails("SQLITE_ERROR", "no such table: pool"):
         plain.run("SELECT * FROM pool")

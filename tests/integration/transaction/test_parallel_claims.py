@@ -142,7 +142,7 @@ QUEUES = [
      "RETURNING *", PRODUCE, TAKE),
 ]
 WRITES = [
-    (bump(3), bump(3), "DELETE FROM person WHERE id = 3"),
+    (bump(3), bump(2), "DELETE FROM person WHERE id = 3"),
     (bump(1) + " RETURNING n", bump(2), bump(1)),
     (named("UPDATE person SET zip = :zip WHERE id = :id AND n = 0", zip=2, id=1), bump(2), bump(1)),
     ("UPDATE job SET rank = (SELECT n FROM person WHERE id = 1) WHERE id = 2", bump(2), bump(1)),
@@ -152,7 +152,7 @@ WRITES = [
     (["SAVEPOINT s", bump(1) + " RETURNING n", "ROLLBACK TO s"], bump(2), bump(1)),
     ([PRODUCE, "SELECT * FROM job WHERE id = last_insert_rowid()"], PRODUCE, "DROP VIEW signed"),
     (execute("UPDATE job SET state = ? WHERE id = 2", "x" * 1100000), PRODUCE, TAKE),
-    ("UPDATE person SET zip = json(zip) WHERE id = 1", bump(1), "UPDATE person SET zip = '{' WHERE id = 1"),
+    ("UPDATE person SET zip = json(zip) WHERE id = 1", bump(2), "UPDATE person SET zip = '{' WHERE id = 1"),
     ("INSERT INTO job(id) " + MANY, "INSERT INTO job(id) VALUES (900)", "REPLACE INTO job(id) VALUES (790)"),
 ]
 CONSTRAINTS = [
@@ -188,10 +188,10 @@ FAILURES = [
     (adjust("n = 10 / n"), adjust("n = 0", 2), adjust("n = 0")),
     (adjust("n = CASE WHEN n > 0 THEN n - 1 END"), adjust("n = 0", 2), adjust("n = 0")),
     (adjust("n = n * 1.5"), adjust("n = 1", 2), adjust("n = 1")),
-    (adjust("data = data ->> 0"), adjust("n = 1"), adjust("data = '{'")),
-    (adjust("n = abs(n)"), adjust("data = ''"), adjust("n = 1 << 63")),
-    (adjust("a = 5"), adjust("n = 1"), adjust("b = 5 - a")),
-    (adjust("n = CAST(coalesce(n, 0) + 1 AS INT)"), adjust("n = n - 1"), "DELETE FROM gauge"),
+    (adjust("data = data ->> 0"), adjust("n = 1", 2), adjust("data = '{'")),
+    (adjust("n = abs(n)"), adjust("data = ''", 2), adjust("n = 1 << 63")),
+    (adjust("a = 5"), adjust("n = 1", 2), adjust("b = 5 - a")),
+    (adjust("n = CAST(coalesce(n, 0) + 1 AS INT)"), adjust("n = n - 1", 2), "DELETE FROM gauge"),
     # Another row has the key.
     (signup("a@x") + " ON CONFLICT DO UPDATE SET email = 'c@x'", bump(3), "DELETE FROM person WHERE id = 3"),
     ("INSERT INTO tag(name, place) VALUES ('A', 3)", bump(1), UNTAG),

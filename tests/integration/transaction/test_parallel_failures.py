@@ -157,7 +157,7 @@ def a_replica_serves_the_holder_beside_waiters_numbering(c, count):
           settings={"query": PATIENT, "remote": {"max_connections": 1}, "http": {"connections_max": 64}})
 def waiters_without_claims_leave_forwarding_connections_to_the_holder(c):
     c.ok(TABLE + "; " + INSERT)
-    holder, *waiters = [open_stream(c, c.replicas()[0], V2).run("BEGIN") for _ in range(25)]
+    holder, *waiters = [open_stream(c, c.replicas()[0], V2).run("BEGIN IMMEDIATE") for _ in range(25)]
     check_hot_row(c, holder, waiters, 9, lambda: holder.run(READ))
 
 

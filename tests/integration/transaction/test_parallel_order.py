@@ -144,6 +144,23 @@ def checkouts_that_read_only_their_own_rows_neither_wait_nor_fail(c):
     assert shop.owners_of_lines() == [["cy"], ["bob"], ["ann"]] and claim_metric(c, "waits_total") == before
 
 
+@scenario(shared=True)
+def a_key_that_another_transaction_has_undone_is_free(c):
+    shop = Shop(c)
+    ann = shop.begin(ORDER % "ann")
+    shop.begin(ORDER % "bob", "SAVEPOINT s", ORDER % "undone", "ROLLBACK TO s", "COMMIT")
+    shop.run(ann, ORDER % "ann", "SELECT * FROM {orders} WHERE id = last_insert_rowid()", "COMMIT")
+
+
+@scenario(shared=True)
+def a_large_insert_fails_no_transaction_that_goes_on_inserting(c):
+    shop = Shop(c)
+    ann = shop.begin("INSERT INTO {history}(price) VALUES (-1)", "INSERT INTO {line} VALUES (0, 'ann')")
+    c.ok(shop.sql("INSERT INTO {history} SELECT value, 0 FROM generate_series(2, 25000)"))
+    shop.run(ann, "INSERT INTO {history}(price) VALUES (-1)", "COMMIT")
+    assert shop.rows("SELECT id FROM {history} WHERE price < 0") == [[1], [25001]]
+
+
 @scenario(shared=True, timeout_s=180)
 def read_committed_sees_what_a_large_commit_has_written_in_its_replay(c):
     shop, price = Shop(c), "SELECT price FROM {item} WHERE id = 1"

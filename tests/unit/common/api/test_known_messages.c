@@ -5,8 +5,6 @@
 #include "common/partition/step.h"
 #include "tests/unit/unit.h"
 
-#define KEY_HINT " (if both have generated the same key, see the setting query.reserve_rowids)"
-
 /* Returns the error as another node sees it after a response. */
 static struct query_error through_response(const struct query_error *error)
 {
@@ -45,10 +43,7 @@ UNIT_TEST(a_receiver_restores_the_reasons_that_are_not_sent)
 {
 	check_reason(QUERY_UNAUTHORIZED, "a valid token is needed: Authorization: Bearer <token>",
 		     QUERY_REASON_TOKEN_NEEDED);
-	check_reason(QUERY_CONFLICT, "the result of an earlier statement has changed" KEY_HINT,
-		     QUERY_REASON_GENERATED_KEY);
 	check_reason(QUERY_REMOTE_ERROR, "partition 1: a valid token is needed", QUERY_REASON_TOKEN_NEEDED);
-	check_reason(QUERY_CONFLICT, "the result of an earlier statement has changed", QUERY_REASON_NONE);
 }
 
 UNIT_TEST(a_reused_key_is_recognised_without_its_reason)
@@ -72,7 +67,6 @@ UNIT_TEST(only_a_response_carries_the_reason_of_a_reused_key)
 UNIT_TEST(a_clients_words_give_no_reason)
 {
 	check_reason(QUERY_SQL_ERROR, "no such column: a valid token is needed", QUERY_REASON_NONE);
-	check_reason(QUERY_CONFLICT, "the table \"" KEY_HINT "\" has changed", QUERY_REASON_NONE);
 }
 
 UNIT_TEST(a_client_does_not_see_an_unsent_reason)

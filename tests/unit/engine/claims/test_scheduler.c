@@ -265,6 +265,40 @@ UNIT_TEST(a_reader_does_not_overtake_a_waiting_writer)
 	scheduler_free(s);
 }
 
+static enum claim_verdict update(struct scheduler *s, struct claim_owner *o, enum claim_step step)
+{
+	struct claim_set set = {0};
+	enum claim_verdict verdict;
+
+	add_claim(&set, CLAIM_WRITE, 1);
+	claim_set_next(&set, NULL)->key = COLUMN_BIT(KEY);
+	claim_set_next(&set, NULL)->shape.takes_row = true;
+	verdict = scheduler_request(s, o, step, &set, 1);
+	buf_fini(&set.bytes);
+	return verdict;
+}
+
+/* Otherwise each write of a hot row would need a round trip to the replicas of its own. */
+UNIT_TEST(a_write_waits_for_another_only_until_its_commit_is_granted)
+{
+	struct scheduler *s = scheduler_create();
+	struct claim_owner o[4];
+
+	for (unsigned i = 0; i < 4; i++) {
+		scheduler_join(s, &o[i], i);
+		UNIT_EQ(update(s, &o[i], i < 2 ? STEP_CLAIMS_STATEMENT : STEP_CLAIMS_COMMIT) == CLAIMS_WAIT, i > 0);
+	}
+	UNIT_EQ(update(s, &o[0], STEP_CLAIMS_COMMIT), CLAIMS_GRANTED);
+	CU_ASSERT_PTR_EQUAL(scheduler_take_woken(s), &o[1]);
+	UNIT_EQ(update(s, &o[1], STEP_CLAIMS_STATEMENT), CLAIMS_GRANTED);
+	UNIT_EQ(scheduler_counters(s).waiters, 2);
+	UNIT_EQ(update(s, &o[1], STEP_CLAIMS_COMMIT), CLAIMS_GRANTED);
+	UNIT_EQ(scheduler_counters(s).waiters, 0);
+	for (unsigned i = 0; i < 4; i++)
+		scheduler_leave(s, &o[i]);
+	scheduler_free(s);
+}
+
 UNIT_TEST(after_a_timeout_only_an_idle_holder_loses_its_claims)
 {
 	for (uint64_t is_idle = 0; is_idle < 2; is_idle++) {
