@@ -166,7 +166,9 @@ static void run_statement(struct world *w, struct client *c)
 	const enum claim_verdict verdict =
 	    ask_in(w, c, c->kind == WRITE_LOCKER ? STEP_CLAIMS_LOCK : STEP_CLAIMS_STATEMENT, wish);
 
-	if (verdict == CLAIMS_WAIT || c->owner.failure != FAILURE_NONE)
+	if (verdict == CLAIMS_STALE)
+		scheduler_note_snapshot(w->s, &c->owner);
+	if (verdict == CLAIMS_STALE || verdict == CLAIMS_WAIT || c->owner.failure != FAILURE_NONE)
 		return;
 	if (verdict == CLAIMS_REFUSED) {
 		w->violations += !wish.no_wait;
@@ -213,6 +215,8 @@ static void take_turn(struct world *w, struct client *c)
 		commit(w, c);
 	} else if (request(w, c, c->kind == WRITE_LOCKER ? STEP_CLAIMS_LOCK : STEP_CLAIMS_BEGIN, NULL) ==
 		   CLAIMS_GRANTED) {
+		if (c->kind == TRANSACTION)
+			scheduler_note_snapshot(w->s, &c->owner);
 		c->phase = RUNS;
 	}
 }
