@@ -27,7 +27,7 @@ import history  # noqa: E402
 import idioms  # noqa: E402
 import trials  # noqa: E402
 from findings import EXIT_SKIPPED, HARNESS_ERROR, VIOLATION, Findings, command_line  # noqa: E402
-from interleavings.shop import DEFAULT, KINDS, PATHS, READ_COMMITTED  # noqa: E402
+from interleavings.shop import DEFAULT, KINDS, PATHS, READ_COMMITTED, kind_of  # noqa: E402
 from shop_trials import Shops  # noqa: E402
 from stage import Stage  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
@@ -51,6 +51,7 @@ class Run:
         self.history_path = os.path.join(ctx.directory, evidence.HISTORY)
         self.history = history.History(self.history_path)
         self.pool = concurrent.futures.ThreadPoolExecutor(128)
+        self.served_kind = kind_of(options.kind, None, options.group)
         self.cluster = self.probes = self.clients = self.shops = None
 
     def start(self):
@@ -60,7 +61,7 @@ class Run:
         self.fill_tables()
         self.probes = {c: aimed_faults.PROBE % (group.keys_of(number, "probe", "id")[0] if options.group else 1)
                        for number, c in group.clusters.items()}
-        self.shops = Shops(self.cluster, options.kind, options.seed, options.group)
+        self.shops = Shops(self.cluster, self.served_kind, options.seed, options.group)
         self.shops.create()
         path = "" if options.kind == DEFAULT else PATHS[options.kind]
         self.clients = client_processes.Clients(list(self.probes), self.client_names, path, options.checkout)

@@ -4,6 +4,7 @@ import itertools
 import time
 
 from idioms import IDIOMS, SHOP
+from interleavings.shop import PATHS
 
 
 class Transaction:
@@ -14,7 +15,7 @@ class Transaction:
         arguments = visit.arguments(mark) if visit else IDIOMS[trial.idiom].arguments(trial.key, mark)
         self.process = (clients.rivals if actor else clients.holders)[trial.client]
         self.number = self.history.invoke(actor, f=action, k=trial.key, v=mark, via=trial.client,
-                                          url=clients.path)
+                                          url=PATHS[run.served_kind])
         self.id = self.process.start(client=trial.client, action=action, key=trial.key, mark=mark, holds=not actor,
                                      **arguments)
         self.is_held, self.has_ended, self.times = False, False, {}

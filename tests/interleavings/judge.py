@@ -71,7 +71,8 @@ def places_of(transaction, has_commit_order):
         for at, call in enumerate(calls):
             if call.statement.kind not in ("SAVEPOINT", "ROLLBACK TO", "RELEASE"):
                 yield Place(transaction, [call], call.sent, call.ended, False, effective_writes(calls[:at]))
-        yield Place(transaction, [], last.sent, end, commits, effective_writes(calls))
+        if commits:
+            yield Place(transaction, [], last.sent, end, commits, effective_writes(calls))
         return
     writes = any(call.statement.role == WRITE and not call.result.error for call in calls)
     is_at_commit = has_commit_order and transaction.kind == DEFAULT and writes and commits

@@ -89,11 +89,12 @@ def control(role, sql):
     return Statement(role, sql.removesuffix(" s"), sql)
 
 
-def kind_of(path_kind, begin):
+def kind_of(path_kind, begin, is_in_group):
     """The kind of a transaction, or of a single statement if `begin` is None."""
     if begin == "BEGIN EXCLUSIVE":
         return DEFAULT
-    is_parallel = begin == "BEGIN CONCURRENT" or (path_kind, begin) == (READ_COMMITTED, "BEGIN IMMEDIATE")
+    is_parallel = begin == "BEGIN CONCURRENT" or (path_kind == READ_COMMITTED and (
+        begin == "BEGIN IMMEDIATE" or is_in_group))
     return PARALLEL if is_parallel else path_kind
 
 

@@ -93,7 +93,8 @@ class Comparison:
             groups.setdefault((step.session, step.transaction or call.sent), []).append(call)
         for (session, _), calls in groups.items():
             first, last = calls[0].statement, calls[-1]
-            kind = kind_of(KIND_OF_PATH[interleaving.paths[session]], first.sql if first.role == BEGIN else None)
+            kind = kind_of(KIND_OF_PATH[interleaving.paths[session]], first.sql if first.role == BEGIN else None,
+                           self.is_group)
             if not last.result.error and last.statement.sql != "ROLLBACK":
                 yield judge.Transaction(session, kind, calls, judge.COMMITTED)
             elif not self.is_group and kind != PARALLEL:
