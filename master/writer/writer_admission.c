@@ -44,6 +44,7 @@ static bool crowds_out_holder(const struct writer *w)
 bool writer_admits(const struct writer *w, const struct write_job *job)
 {
 	const struct job_list *queue = &w->jobs.in[JOB_QUEUED];
+	struct response_due due;
 
 	if (ends_a_wait(job) || (job->lock_holder != 0 && job->lock_holder == w->txn.lock.holder))
 		return true;
@@ -53,10 +54,12 @@ bool writer_admits(const struct writer *w, const struct write_job *job)
 		return true;
 	if (job->step == NULL && crowds_out_holder(w))
 		return false;
-	if (queue->head == NULL || writer_is_lock_in_way(w, job)) /* Nothing tells how long the holder will take. */
-		return true;
-	return backlog_admits(&w->backlogs.queue, queue->count, queue->head->submitted_us,
-			      due_of(job, job->submitted_us), job->submitted_us);
+	due = due_of(job, job->submitted_us);
+	/* Nothing tells how long the holder will take, so only a client that keeps leaving early is refused. */
+	if (writer_is_lock_in_way(w, job))
+		due = (struct response_due){.leaves_ms = due.leaves_ms};
+	return queue->head == NULL ||
+	       backlog_admits(&w->backlogs.queue, queue->count, queue->head->submitted_us, due, job->submitted_us);
 }
 
 bool writer_admits_dry_run(const struct writer *w, const struct write_job *job)
