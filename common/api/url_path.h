@@ -2,19 +2,10 @@
 #ifndef GRIZZLY_COMMON_API_URL_PATH_H
 #define GRIZZLY_COMMON_API_URL_PATH_H
 
-#include <stdbool.h>
-
 enum url_path { URL_PLAIN, URL_CONCURRENT, URL_PARALLEL, URL_READ_COMMITTED };
 #define URL_PATH_COUNT (URL_READ_COMMITTED + 1)
 
 const char *url_path_text(enum url_path path); /* without a final slash, so that of URL_PLAIN is empty */
 enum url_path url_path_of(const char *text);   /* by the beginning of a request's path */
-
-/* Whether requests at the path may wait for claims. Each release that has such a path takes idempotency keys there,
- * and reports a lost stream with status 200. */
-static inline bool url_path_has_claims(enum url_path path)
-{
-	return path == URL_PARALLEL || path == URL_READ_COMMITTED;
-}
 
 #endif

@@ -101,6 +101,6 @@ bool client_replay_leaves_gap(const struct segment *g)
 	const struct stream_run *run = g->run;
 
 	if (run->at.state.txn == TXN_NONE)
-		return url_path_has_claims(run->options.url);
+		return txn_traits_of[txn_kind_of_path(run->options.url)].takes_claims;
 	return stream_traits(&run->at.state)->takes_claims && !(run->pipeline->is_replay && g->place == PLACE_LOCK);
 }

@@ -41,7 +41,7 @@ static const struct txn_traits *likely_kind(const struct hrana *h)
 	for (const struct pipeline_step *s = p->steps; s < p->steps + p->step_count; s++)
 		if (step_executes(s) && s->text.kind == SQL_BEGIN)
 			return &txn_traits_of[txn_kind_choose(h->url, &s->text, true)];
-	return &txn_traits_of[txn_kind_choose(h->url, &(struct statement_text){.kind = SQL_BEGIN}, true)];
+	return &txn_traits_of[txn_kind_of_path(h->url)];
 }
 
 static bool writes_with_locks(const struct hrana *h)
