@@ -53,18 +53,19 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 	const bool is_lost = keeps_lost_sql(h);
 	const struct plan *plan = &h->outcome.plan;
 	struct journal *j = h->journal;
-	const struct journal_update update = {
-	    .body = h->job.body.p,
-	    .len = span_len(h->job.body),
-	    .step_count = h->pipeline.step_count,
-	    .form = h->pipeline.form,
-	    .hash = response_scan_replay_hash(&h->scan),
-	    .hints = &h->scan.hints,
-	    .is_replayable = !plan->may_commit && !plan->as_pipeline && !plan->hides_locks && !h->scan.is_aborted && is_whole,
-	    .is_omitted = j->prefix == URL_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
-	    .changes_stored_sql = plan->changes_stored_sql,
-	    .baton = h->scan.baton,
-	    .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
+	const struct journal_update update = {.body = h->job.body.p,
+					      .len = span_len(h->job.body),
+					      .step_count = h->pipeline.step_count,
+					      .form = h->pipeline.form,
+					      .hash = response_scan_replay_hash(&h->scan),
+					      .hints = &h->scan.hints,
+					      .is_replayable = !plan->may_commit && !plan->as_pipeline &&
+							       !plan->hides_locks && !h->scan.is_aborted && is_whole,
+					      .is_omitted = j->prefix == URL_READ_COMMITTED &&
+							    plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
+					      .changes_stored_sql = plan->changes_stored_sql,
+					      .baton = h->scan.baton,
+					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
 
 	if (!baton_names_stream(update.baton) || !baton_names_stream(update.clients_baton))
 		return;

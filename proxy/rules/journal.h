@@ -43,8 +43,8 @@ struct journal {
 	bool can_replay; /* The entries are complete. */
 	bool knows_stored_sql, may_have_temporaries;
 	bool is_in_transaction, began_with_begin, has_locks, has_group_locks;
-	unsigned bucket; /* that the stream's last response has suggested for the key of its COMMIT; 0: none */
-	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
+	unsigned bucket;     /* that the stream's last response has suggested for the key of its COMMIT; 0: none */
+	uint64_t generation; /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */
 	uint64_t used_ms, transaction_began_ms;
 	uint64_t unanswered_ms;        /* when one of its requests last got no response; 0: never */

@@ -39,6 +39,7 @@ class Transaction:
     def __init__(self, begin: str, first_baton: str | None) -> None:
         self.first_baton = first_baton  # of the stream before the transaction
         self.queued = [begin]  # statements that cannot fail, and travel with the next one
+        self.is_read_committed = False  # Its writes lock their rows, and its reads protect nothing.
         self.savepoints: list[str] = []
         self.began_by_savepoint = False
         self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.

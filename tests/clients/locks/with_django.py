@@ -8,6 +8,7 @@ from django.db import DatabaseError, OperationalError, connection, connections, 
 from django.db.models import Count, F, Window
 from django.db.models.functions import RowNumber
 
+import grizzlydb
 from common import ALIASES, LEVEL, LEVEL_OPTION, PATH, URL, committed, locked, raises, start, waiting
 
 settings.configure(DATABASES={
@@ -138,10 +139,17 @@ def update_or_create_makes_one_row():
     def store(n):
         return Job.objects.update_or_create(pk=20, defaults={"n": n})[1]
 
+    def store_team(name):
+        try:
+            return Team.objects.update_or_create(name=name)[1]
+        except grizzlydb.TransactionLost:
+            assert LEVEL != "READ COMMITTED"  # As in PostgreSQL, serializable transactions can lose this race.
+            return store_team(name)
+
     with transaction.atomic():
         assert store(1)
         second = waiting(run, store, 2)
     assert not second.result() and committed(20) == 2
     for name in "cdefg":
-        threads = [start(run, lambda: Team.objects.update_or_create(name=name)[1]) for _ in range(4)]
+        threads = [start(run, store_team, name) for _ in range(4)]
         assert sum(thread.result() for thread in threads) == 1
