@@ -12,7 +12,6 @@ from unittest import TestCase, mock
 import django
 from django.db import DatabaseError, IntegrityError, OperationalError, close_old_connections, connection, transaction
 from django.db.models import Count, F, StdDev
-from django.db.models.expressions import RawSQL
 from django.db.models.functions import MD5, TruncDay
 from django.test import Client
 from django.test.utils import CaptureQueriesContext
@@ -270,13 +269,13 @@ def reports_a_lost_transaction():
 
 
 def reports_an_expired_migration():
-    """The scenario passes a short query.turn_ms."""
+    """The scenario passes a short query.timeout_max_ms."""
     def write_until(is_over):
         with contextlib.closing(connection):
             while not is_over:
-                Item.objects.update(stock=1)
+                with contextlib.suppress(OperationalError):  # It waits for as long as the migration may work.
+                    Item.objects.update(stock=1)
 
-    endless = RawSQL("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n", ())
     Item.objects.create(name="honey")
     is_over = []
     with concurrent.futures.ThreadPoolExecutor(1) as thread, contextlib.ExitStack() as cleanup:
@@ -284,9 +283,10 @@ def reports_an_expired_migration():
         with raises(grizzlydb.TransactionLost) as caught, connection.schema_editor() as editor:
             editor.execute("ALTER TABLE shop_item ADD extra")
             writes = thread.submit(write_until, is_over)
-            Item.objects.update(stock=endless)
+            while True:
+                Item.objects.update(stock=2)
     writes.result()
-    assert "grizzly_turn_ms" in str(caught.exception) and not connection.in_atomic_block
+    assert "query.timeout_max_ms" in str(caught.exception) and not connection.in_atomic_block
     assert connection.cursor().execute("PRAGMA foreign_keys").fetchall() == [(1,)]
 
 

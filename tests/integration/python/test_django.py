@@ -359,10 +359,9 @@ def status_200_means_a_row_over_50_kills(c):
     order_during_kills(c, 50)
 
 
-@scenario(replicas=0, settings={"query": {"turn_ms": 300}})
+@scenario(replicas=0, settings={"query": {"timeout_ms": 2000, "timeout_max_ms": 2000}})
 def a_migration_that_works_for_too_long_reports_that_instead_of_being_replayed(c):
     manage(c, "migrate", "shop")
     before = sum(metrics(c)["grizzly_write_turns_total"].values())
     check(c, "reports_an_expired_migration")
-    # A busy machine can make the first attempt look idle.
-    assert sum(metrics(c)["grizzly_write_turns_total"].values()) - before <= 3
+    assert sum(metrics(c)["grizzly_write_turns_total"].values()) - before == 1
