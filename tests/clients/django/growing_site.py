@@ -1,5 +1,6 @@
-"""A shop whose pages lock and change several rows. Its argument is the database's OPTIONS."""
+"""A shop whose pages lock and change several rows. Its argument is the database's OPTIONS, and any path."""
 import json
+import os
 import sys
 
 import django
@@ -12,6 +13,7 @@ from django.urls import path
 
 CUSTOMERS, PRODUCTS = 11, 3
 OPTIONS = json.loads(sys.argv[1])
+os.environ["GRIZZLY_URL"] += OPTIONS.pop("path", "")
 
 settings.configure(
     DATABASES={"default": {"ENGINE": "grizzlydb.django", "ATOMIC_REQUESTS": True, "OPTIONS": OPTIONS}},

@@ -188,7 +188,7 @@ def threads_gevent_and_asyncio_outlast_isolation_and_power_loss_with_tls(ctx):
             hosts.net.heal()
             hosts.wait_all_up()
             master = hosts.master()
-            exchange(",".join(map(url_of, [master, *hosts.others(master)])), "ready")
+            exchange(",".join(map(url_of, [master, *hosts.others(master)])) + "/parallel/", "ready")
             fault(master)
             exchange("", "done")
         for program in programs:

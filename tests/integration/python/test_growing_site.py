@@ -11,7 +11,7 @@ LATER_TABLE = "CREATE TABLE visits(customer PRIMARY KEY); ALTER TABLE visits PAR
 
 
 @scenario(start=False, timeout_s=120, cases={
-    "serializable": ({}, True),
+    "parallel": ({"path": "/parallel/"}, True),
     "row_locks": ({"isolation_level": "READ COMMITTED"}, True),
     "ordinary_tables": ({"isolation_level": "SERIALIZABLE"}, False)})
 def no_request_fails(ctx: Context, options: dict[str, str], declares_keys: bool) -> None:
