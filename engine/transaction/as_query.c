@@ -52,7 +52,7 @@ enum statement_need statement_need_of(const struct query_statement *s)
 }
 
 /* Whether the step has the same effect in a transaction at /query as in one of the stream. */
-static bool fits_query(const struct stream_run *run, const struct pipeline_step *step)
+static bool fits_query(const struct pipeline_step *step)
 {
 	const struct query_statement *s = &step->statement;
 
@@ -120,7 +120,7 @@ static struct batch_facts examine_batch(struct stream_run *run, struct query_con
 			break;
 		}
 		note_tables(&b, c, &p->steps[i]);
-		b.fits_group = b.fits_group && fits_query(run, &p->steps[i]);
+		b.fits_group = b.fits_group && fits_query(&p->steps[i]);
 	}
 	return b;
 }
@@ -438,12 +438,17 @@ static bool is_about_row_locks(const struct query_error *error)
 	return error->reason == QUERY_REASON_ROW_LOCKED || error->reason == QUERY_REASON_DEADLOCK;
 }
 
+static bool is_locked_out(const struct query_error *error)
+{
+	return error->code == QUERY_TIMEOUT && !error->outcome_unknown &&
+	       message_is(error->message, MESSAGE_KEYS_STAY_LOCKED);
+}
+
 const char *as_query_code_of(const struct stream_run *run, const struct query_error *error)
 {
 	if (is_about_row_locks(error) || (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP))
 		return "SQLITE_BUSY";
-	if (error->code == QUERY_TIMEOUT && !error->outcome_unknown &&
-	    message_is(error->message, MESSAGE_KEYS_STAY_LOCKED))
+	if (is_locked_out(error))
 		return "SQLITE_BUSY";
 	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
@@ -493,6 +498,9 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = as_query_code_of(run, error);
 
 	run->error = *error;
+	if (is_locked_out(error))
+		query_error_set(&run->error, QUERY_CONFLICT,
+				"database is locked: another transaction has locked its keys");
 	if (error->outcome_unknown && run->options.activity != NULL) /* for CANCEL QUERY */
 		run->options.activity->may_have_committed = true;
 	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results.expected > 0)

@@ -159,7 +159,7 @@ def a_waiter_fails_behind_a_holder_that_has(ctx, has_lease):
         failure = in_background(waiter.run, *sqls)
         while not has_lease and not failure.done():
             holder.run(READ % a)
-        with fails("SQLITE_BUSY"):
+        with fails("SQLITE_BUSY", "database is locked"):
             failure.result()
         waiter.pipeline(execute("ROLLBACK"))
         holder.run("COMMIT")
