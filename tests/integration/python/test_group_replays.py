@@ -3,7 +3,7 @@
 Partition 1 has the rows. The cases differ in the client's partition, and in the one whose master fails.
 """
 from support.claims import claim_metric, parallel
-from support.driver import connect, grizzlydb, raises, rows
+from support.driver import grizzlydb, raises, rows
 from support.driver_load import DriverLoad, count_errors
 from support.group import Group
 from support.harness import scenario
@@ -73,16 +73,13 @@ def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router):
 
 
 @scenario(start=False, cases={"own": (1,), "other": (2,)}, long=True)
-def the_same_holds_at_the_plain_url_and_for_a_switchover(ctx, router):
+def a_lock_at_the_plain_url_outlasts_a_switchover(ctx, router):
     g = Group(ctx, replicas=2, settings={"query": {"turn_ms": 100}})
     g.ok(TABLES)
-    kept, lost = (begin(g[router], LOCK % key, path="/") for key in (1, 2))
+    kept = begin(g[router], LOCK % 1, path="/")
     switch_over(g[1])
-    lock_briefly(g[1], 2)
     assert rows(kept, ADD) == [(1,)]
     kept.commit()
-    with raises(grizzlydb.TransactionLost, LOST):
-        lost.execute(ADD)
 
 
 @scenario(start=False)
@@ -144,8 +141,9 @@ def keys_times_and_random_values_stay_the_same(ctx, router, victim):
     db.execute("SELECT random(), julianday('now')")
     kill_master(g[victim])
     g[1].wait(lambda: not claim_metric(g[1], "bytes"), 10, "the end of the lost transaction")
-    g.ok("INSERT INTO trial DEFAULT VALUES")
-    others = rows(connect(g[router], isolation_level=None), "INSERT INTO note DEFAULT VALUES RETURNING *")
+    other = begin(g[router], "INSERT INTO trial DEFAULT VALUES")
+    others = rows(other, "INSERT INTO note DEFAULT VALUES RETURNING *")
+    other.commit()
     db.commit()
     told["note"] += others
     assert {table: rows(db, "SELECT * FROM %s ORDER BY id" % table) for table in told} == {

@@ -158,8 +158,10 @@ class Clients:
     "group_from_the_first": ((1, 2), URLS), "group_from_the_last": ((2, 1), URLS)},
     full_only={"group_from_the_last": "only another order"})
 def open_transactions_commit_whole_or_not_at_all(ctx, order, urls):
-    """A cluster needs two runs, because its write lock would wait for the claims of /parallel/."""
-    g = start(ctx, order)
+    """A cluster needs two runs, because its write lock would wait for the claims of /parallel/. In a group, each
+    INSERT over partitions claims the whole table, and the next one passes that claim after query.turn_ms."""
+    short_turn = {**SETTINGS, "query": {**SETTINGS["query"], "turn_ms": 100}}
+    g = start(ctx, order, short_turn if len(order) > 1 else SETTINGS)
     clients = Clients(g)
     for step, changed in upgrade_steps(g, order):
         waiting = [(c, client) for c in g.clusters.values() for client in clients.all_at(c, urls)]
