@@ -80,7 +80,7 @@ def places_of(transaction, has_commit_order):
 
 
 def check_sequences(transactions, tables):
-    """Each INSERT reports a key. Of two committed ones, the later has the higher key."""
+    """Each INSERT reports a key. It is higher than the keys that were committed before its request."""
     inserts = [(transaction, call) for transaction in transactions for call in transaction.calls
                if call.statement.table and not call.result.error]
     for transaction, call in inserts:
@@ -89,8 +89,8 @@ def check_sequences(transactions, tables):
     kept = [(transaction, call) for transaction in transactions if transaction.outcome == COMMITTED
             for call in effective_writes(transaction.calls) if call.statement.table in tables]
     for transaction, call in kept:
-        for _, other in kept:
-            if other.statement.table == call.statement.table and other.ended < call.sent and (
+        for earlier, other in kept:
+            if other.statement.table == call.statement.table and earlier.calls[-1].ended < call.sent and (
                     other.result.key >= call.result.key):
                 return Mismatch("a later INSERT has a lower key", transaction.session, call,
                                 "a key above %d" % other.result.key)
