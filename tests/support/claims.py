@@ -50,10 +50,10 @@ def at_once(c, action, *arguments):
 
 def outlast_a_timeout(c, table):
     """Returns when a write of the table's column n has passed a claim, as all earlier waiters for one have then."""
-    reader, before = parallel(c).run("BEGIN", "SELECT * FROM " + table), claim_metric(c, "timeouts_total")
+    holder, before = parallel(c).run("BEGIN", "UPDATE %s SET n = n" % table), claim_metric(c, "timeouts_total")
     c.ok("UPDATE %s SET n = n + 1" % table)
     assert claim_metric(c, "timeouts_total") > before
-    reader.run("ROLLBACK")
+    holder.run("ROLLBACK")
 
 
 def teach(c, *sqls):

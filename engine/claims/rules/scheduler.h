@@ -110,8 +110,8 @@ struct claim_owner {
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
 	bool is_passed; /* since its snapshot, a commit may have changed what it has read, when it had only read */
-	bool reads_largest_key;          /* of a table in which it has generated one */
-	enum claim_failure next_failure; /* it refuses the next request that is checked */
+	bool reads_largest_key;                /* of a table in which it has generated one */
+	enum claim_failure next_failure;       /* it refuses the next request that is checked */
 	bool has_write_lock, excludes_writers; /* it is in the scheduler's lists of those */
 	bool skips_queue;                      /* in its current step, even for locks */
 	bool is_overtaken;                     /* in its current step, by a lock with no_wait */

@@ -43,7 +43,8 @@ class Shop:
 
 
 def reprice(price, item=1):
-    return "UPDATE {item} SET price = %s WHERE id = %d" % (price, item), "INSERT INTO {history}(price) VALUES (%s)" % price
+    return ("UPDATE {item} SET price = %s WHERE id = %d" % (price, item),
+            "INSERT INTO {history}(price) VALUES (%s)" % price)
 
 
 @scenario(shared=True, quick=True)
@@ -152,7 +153,7 @@ def a_key_that_another_transaction_has_undone_is_free(c):
     shop.run(ann, ORDER % "ann", "SELECT * FROM {orders} WHERE id = last_insert_rowid()", "COMMIT")
 
 
-@scenario(shared=True)
+@scenario(**HASTY)
 def a_large_insert_fails_no_transaction_that_goes_on_inserting(c):
     shop = Shop(c)
     ann = shop.begin("INSERT INTO {history}(price) VALUES (-1)", "INSERT INTO {line} VALUES (0, 'ann')")

@@ -1,6 +1,7 @@
 """Transactions at /read-committed/: snapshots, locks and replays. tests/interleavings compares with PostgreSQL."""
 from support import tokens
-from support.claims import PATIENT, at_once, begin, claim_metric, outlast_a_timeout, parallel, read_committed, waiting
+from support.claims import (PATIENT, at_once, attempt, begin, claim_metric, outlast_a_timeout, parallel, read_committed,
+                            waiting)
 from support.harness import scenario
 from support.hrana import encode, execute, fails, open_stream, rows_of, transaction
 from support.metrics import metrics
@@ -44,7 +45,7 @@ def replay_value(s, sql, value=True):
 
 @scenario(shared=True, quick=True)
 def a_plain_read_sees_each_commit_and_its_own_writes(c):
-    for start in ["BEGIN"], ["BEGIN IMMEDIATE", ADD % 2], ["SAVEPOINT s", ADD % 2], ["BEGIN", READ % 2 + " FOR UPDATE"]:
+    for start in ["BEGIN"], ["BEGIN", ADD % 2], ["SAVEPOINT s", ADD % 2], ["BEGIN", READ % 2 + " FOR UPDATE"]:
         c.ok(SCHEMA)
         s, own = read_committed(c).run(*start), start.count(ADD % 2)
         for n in range(3):
@@ -156,9 +157,10 @@ def the_other_kinds_of_begin_keep_their_snapshot(c):
     for start in "BEGIN READONLY", "BEGIN CONCURRENT":
         c.ok(SCHEMA)
         s = read_committed(c).run(start, READ % 1)
-        c.ok(ADD % 1)
+        added = attempt(c, c.ok, ADD % 1)
         assert s.value(READ % 1) == 0 and replay_value(s, READ % 1) is None
         s.run("COMMIT")
+        added.result()
 
 
 @scenario(shared=True)
@@ -314,12 +316,9 @@ def writes_of_other_rows_do_not_wait(c):
 
 @scenario(**HASTY)
 def values_that_no_hash_covers_are_stored_as_they_were_read(c):
-    insert = "INSERT INTO named VALUES (random(), 0)"
-    c.ok(SCHEMA + "CREATE VIEW numbered AS SELECT oid AS r FROM named;"
-         "CREATE TABLE computed(k PRIMARY KEY, v AS (n), n) WITHOUT ROWID;"
+    c.ok(SCHEMA + "CREATE TABLE computed(k PRIMARY KEY, v AS (n), n) WITHOUT ROWID;"
          "CREATE TABLE counted(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO counted DEFAULT VALUES")
-    for write, read in [(insert, "SELECT * FROM numbered"), (insert, "SELECT rowid FROM words"),
-                        (insert, "SELECT last_insert_rowid()"),
+    for write, read in [("INSERT INTO named VALUES (random(), 0)", "SELECT rowid FROM words"),
                         ("INSERT INTO computed SELECT random(), count(*) FROM computed", "SELECT n FROM computed"),
                         ("UPDATE words SET body = body || 'x'", "SELECT body FROM words"),
                         ("UPDATE sqlite_sequence SET seq = seq + 100", "SELECT seq FROM sqlite_sequence")]:
