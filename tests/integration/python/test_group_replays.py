@@ -3,7 +3,7 @@
 Partition 1 has the rows. The cases differ in the client's partition, and in the one whose master fails.
 """
 from support.claims import claim_metric, parallel
-from support.driver import grizzlydb, raises, rows
+from support.driver import grizzlydb, raises, rows, url_of
 from support.driver_load import DriverLoad, count_errors
 from support.group import Group
 from support.harness import scenario
@@ -208,7 +208,7 @@ def a_replay_does_not_get_a_key_that_another_row_has_had(ctx):
 @scenario(start=False, cases=FAULTS, long=True)
 def failovers_under_load_raise_no_exception(ctx, router, victim):
     g = Group(ctx, replicas=2)
-    load = DriverLoad(g[router], threads=4, generates_keys=True)
+    load = DriverLoad(g[router], url_of(g[router]) + "/parallel/", threads=4, generates_keys=True)
     for fault in kill_master, switch_over:
         load.await_progress()
         fault(g[victim])
