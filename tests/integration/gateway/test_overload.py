@@ -55,7 +55,7 @@ def status_or_leave(connection):
         connection.close()
 
 
-def check_shedding(c, table, path, body_of, node=None):
+def check_shedding(c, table, path, body_of, node=None, refusal=429):
     token = new_token(c, table, node)
     holder = stall_writer(c, table)
     numbers = itertools.count()
@@ -67,7 +67,7 @@ def check_shedding(c, table, path, body_of, node=None):
     for waiting in range(1, 4):
         assert write() is None
         await_queue(c, waiting)
-    assert c.wait(write, 60, "a response") == 429
+    assert c.wait(write, 60, "a response") == refusal
     refused = next(numbers) - 1
     waiting = queue_length(c)
     patient = send(c, c.token, "/query", {"sql": "INSERT INTO %s VALUES ('patient')" % table})
@@ -83,7 +83,8 @@ def check_shedding(c, table, path, body_of, node=None):
 def writes_are_refused_once_their_clients_have_been_leaving(c):
     check_shedding(c, "direct", "/query", lambda sql: {"sql": sql})
     check_shedding(c, "forwarded", "/query", lambda sql: {"sql": sql}, c.replicas()[0])
-    check_shedding(c, "hrana", "/v2/pipeline", lambda sql: {"requests": [hrana.execute(sql), hrana.CLOSE]})
+    check_shedding(c, "hrana", "/v2/pipeline", lambda sql: {"requests": [hrana.execute(sql), hrana.CLOSE]},
+                   refusal=200)  # The statement fails with SQLITE_BUSY.
 
 
 @scenario(start=False, timeout_s=120)
