@@ -62,7 +62,7 @@ static void open_all(void)
 	fuzz_path(dir, "store");
 	FUZZ_CHECK(store_init_sqlite(&em) == DB_OK && store_open(&store, &options, &em) == DB_OK);
 	store_set_term(store, 1);
-	FUZZ_CHECK((rowids = rowid_counters_create(true)) != NULL);
+	FUZZ_CHECK((rowids = rowid_counters_create()) != NULL);
 	writer = open_conn(store_open_writer);
 	FUZZ_CHECK(
 	    conn_run(

@@ -9,7 +9,7 @@ SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 
 
 @scenario(**SHARED)
-def a_write_without_changes_keeps_the_rowid_that_a_replay_has_given(c: Cluster) -> None:
+def a_write_without_changes_keeps_the_rowid_of_the_last_insert(c: Cluster) -> None:
     c.ok("CREATE TABLE doc(name TEXT PRIMARY KEY); CREATE TABLE tag(doc NOT NULL)")
     for empty_write in "DELETE FROM tag WHERE doc = 0", "INSERT INTO tag VALUES (NULL)":
         for tags in False, True:
@@ -19,11 +19,9 @@ def a_write_without_changes_keeps_the_rowid_that_a_replay_has_given(c: Cluster) 
             if tags:
                 s.run("INSERT INTO tag VALUES (last_insert_rowid())")
             c.ok("INSERT INTO doc VALUES ('other')")
-            if tags:  # It would otherwise tag the other client's row.
-                with fails("SQLITE_BUSY"):
-                    s.run("COMMIT")
-            else:
-                assert s.run("COMMIT").value("SELECT name FROM doc WHERE rowid = last_insert_rowid()") == "mine"
+            assert s.run("COMMIT").value("SELECT name FROM doc WHERE rowid = last_insert_rowid()") == "mine"
+            if tags:
+                assert s.rows("DELETE FROM tag RETURNING (SELECT name FROM doc WHERE rowid = tag.doc)") == [("mine",)]
 
 
 @scenario(**SHARED)
