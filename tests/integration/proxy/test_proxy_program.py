@@ -190,7 +190,7 @@ def a_client_that_leaves_loses_its_transaction(c):
     c.ok(TABLE)
     holder = open_stream(c, prefix="/parallel/v3").run("BEGIN", ADD)
     with LocalProxy(c) as proxy:
-        s = open_stream(proxy).run("BEGIN", "INSERT INTO t VALUES (2, 0)")
+        s = open_stream(proxy, prefix="/parallel/v3").run("BEGIN", "INSERT INTO t VALUES (2, 0)")
         request = waiting(c, s.run, ADD)
         s.client.connection.sock.shutdown(socket.SHUT_RDWR)
         assert isinstance(request.exception(), OSError)

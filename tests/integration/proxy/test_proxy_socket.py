@@ -41,7 +41,7 @@ def a_lock_holder_commits_on_a_new_connection_and_later_clients_wait(c):
         watch, idle = proxy.client().open_connection(), open_stream(proxy).run("SELECT 1")
         watch.request("POST", "/watch", json.dumps({"sql": "SELECT 1"}), {"Authorization": "Bearer " + c.token})
         assert watch.getresponse().readline()
-        holder = Stream(proxy.client()).run("BEGIN", LOCK)
+        holder = Stream(proxy.client(), prefix="/parallel/v3").run("BEGIN", LOCK)
         write = waiting(c, open_stream(proxy).run, ADD)
         terminate(proxy)
         holder.run(ADD, "COMMIT")
