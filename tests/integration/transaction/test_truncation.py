@@ -2,7 +2,7 @@
 from support import feed, long_writes
 from support.claims import PATIENT, at_once, begin, parallel, read_committed, waiting
 from support.harness import scenario
-from support.hrana import fails, open_stream
+from support.hrana import open_stream
 
 ROWS = 1500
 # Deleting these rows one by one exceeds the limit.
