@@ -86,7 +86,7 @@ struct step {
 	bool qualifies_columns; /* as in struct query_request */
 	bool is_rejoin;         /* of a write or `describe`: it comes from partition/rebalance/rejoin.c */
 	unsigned flags;         /* of enum step_flag */
-	uint64_t stamp;         /* of `open` and `execute` with a query: the current time for that */
+	uint64_t stamp;         /* of `open` and `execute`: the time for their query; else busy_timeout_ms, or 0 */
 	uint64_t timeout_ms;
 	const struct step_statement *statements;
 	size_t statement_count;
