@@ -54,8 +54,8 @@ def two_writes_of_one_row_wait_for_each_other(c):
         shop = Shop(c)
         first, second = shop.begin(first_write), shop.begin()
         at_once(c, shop.run, second, *reprice(9, item=2))
-        writes = [waiting(c, shop.run, second, "UPDATE {item} SET stock = stock WHERE id = 1", "COMMIT"),
-                  waiting(c, c.ok, shop.sql(reprice(7)[0])),
+        writes = [waiting(c, c.ok, shop.sql(reprice(7)[0])),
+                  waiting(c, shop.run, second, "UPDATE {item} SET stock = stock WHERE id = 1", "COMMIT"),
                   waiting(c, parallel(c).ask, transaction(*map(shop.sql, reprice(8))))]
         at_once(c, shop.run, first, reprice(0)[1], "COMMIT")
         for write in writes:
