@@ -183,6 +183,16 @@ def two_readers_with_the_same_new_select_do_not_wait(c):
         s.run("COMMIT")
 
 
+@scenario(shared=True)
+def a_new_select_that_locks_a_missing_row_is_expected_to_insert_it(c):
+    shop, lock = Shop(c), "SELECT id FROM {orders} WHERE who = 'ann' FOR UPDATE"
+    first, second = shop.begin(lock), shop.begin()
+    found = waiting(c, second.rows, shop.sql(lock))
+    shop.run(first, ORDER % "ann", "COMMIT")
+    assert found.result() == [(1,)]
+    second.run("COMMIT")
+
+
 @scenario(shared=True, quick=True)
 def nobody_waits_for_a_read_that_has_always_been_the_last(c):
     shop, page = Shop(c), ("SELECT price FROM {item} WHERE id = 1", "SELECT count(*) FROM {orders}")
