@@ -2,7 +2,8 @@
  * write_check.h - keeps the holder of the write lock from changing rows that others have locked.
  *
  * It may have passed them after a timeout, and its COMMIT claims nothing. So each of its writes is checked.
- * If it has generated keys as a parallel transaction, so are its reads (engine/claims/rules/commit_order.c).
+ * The order of commits (engine/claims/rules/commit_order.c) also needs its writes if it has passed a transaction that
+ * has generated keys, and its reads if it has generated some as a parallel transaction.
  */
 #ifndef GRIZZLY_ENGINE_LOCKS_WRITE_CHECK_H
 #define GRIZZLY_ENGINE_LOCKS_WRITE_CHECK_H

@@ -439,7 +439,7 @@ static bool has_expired(const struct client_stream *s, const struct sweep *sweep
 	return s->term < sweep->term || now_ms >= s->renewed_ms + sweep->idle_max_ms;
 }
 
-static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, struct auth_memo *memo,
+static bool is_over(struct streams *t, struct client_stream *s, const struct sweep *sweep, struct auth_memo *memo,
 		    uint64_t now_ms)
 {
 	const struct store_hold *hold = &s->stream.snapshot;
@@ -447,8 +447,9 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (has_expired(s, sweep, now_ms) || (s->lease_ms != 0 && now_ms >= s->renewed_ms + s->lease_ms) ||
 	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
-	if (s->stream.state.txn == TXN_LOCK && s->lease_ms == 0 &&
-	    claimant_has_expired(&s->stream.claimant, s->idle_since_ms, s->stream.state.turn_ms))
+	if (s->stream.state.txn == TXN_LOCK &&
+	    claimant_has_expired(&s->stream.claimant, s->lease_ms != 0 ? now_ms : s->idle_since_ms,
+				 s->stream.state.turn_ms, t->options->config->query.timeout_max_ms))
 		return true;
 	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
 		claimant_has_locked(&s->stream.claimant)) &&

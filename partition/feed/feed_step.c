@@ -167,7 +167,7 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 		collector_notify(f->collector, step->router);
 	if (step->feed_op == FEED_STEP_PIN) {
 		kept_cuts_release(f->cuts, step->id);
-		if (kept_cuts_pin(f->cuts, step->id, step->keep_ms, &view.hold) == NULL)
+		if (!kept_cuts_pin(f->cuts, step->id, step->keep_ms, &view.hold))
 			code = query_error_set(error, QUERY_OVERLOADED, "a partition keeps too many snapshots");
 	} else if (step->id.time_us != 0 && kept_cuts_borrow(f->cuts, step->id, step->keep_ms, &view, error)) {
 		code = query_error_set(error, QUERY_REMOTE_ERROR, "a partition has lost the snapshot; begin again");

@@ -350,7 +350,7 @@ void kept_cuts_return(struct kept_cuts *k, struct cut_view *view)
 	free(view->replays);
 }
 
-struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold)
+bool kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold)
 {
 	struct kept_cut *cut;
 	bool is_held;
@@ -368,7 +368,7 @@ struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_
 		cut->expires_ms = clock_mono_ms() + keep_ms;
 	is_held = cut != NULL && cut->hold.is_held && store_hold_at(k->holds, hold, cut->hold.snapshot.lsn);
 	pthread_mutex_unlock(&k->mutex);
-	return is_held ? k->holds : NULL;
+	return is_held;
 }
 
 /* ---- life */

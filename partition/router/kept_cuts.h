@@ -42,8 +42,8 @@ enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t
 				 struct query_error *error);
 void kept_cuts_return(struct kept_cuts *k, struct cut_view *view);
 
-/* Keeps the visible snapshot under that id, or the one kept already, for keep_ms from now on. Returns the list in which
- * `hold` then holds it too; NULL if there is no room. */
-struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold);
+/* Keeps the visible snapshot under that id, or the one kept already, for keep_ms from now on. `hold` then holds it
+ * too. False: there is no room. */
+bool kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_t keep_ms, struct store_hold *hold);
 
 #endif

@@ -227,6 +227,8 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	if (f->committed != NULL && (p.is_repeated || p.list_term >= 0)) /* The rows of its values are ties. */
 		p.is_unique = false;
 	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
+	if (q->names_rowid && t->rowid >= 0) /* SQLite does not report it among the used columns. */
+		p.reads |= COLUMN_BIT(t->rowid);
 	p.has_ties = ordering_columns(&p) != 0;
 	if (!q->is_unchecked && has_ties_by_rowid(&p))
 		p.order[p.order_count++].column = t->rowid;

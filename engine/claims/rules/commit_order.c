@@ -122,3 +122,13 @@ void scheduler_note_ordered_value(struct claim_owner *o)
 {
 	o->ordered_count = o->held_count;
 }
+
+bool scheduler_has_other_ordered_values(const struct scheduler *s, const struct claim_owner *o)
+{
+	const struct claim_owner *other;
+
+	TAILQ_FOREACH(other, &s->by_snapshot, by_snapshot)
+		if (other != o && other->ordered_count > 0 && !owner_is_committing(other))
+			return true;
+	return false;
+}

@@ -122,7 +122,6 @@ static void note_locks(struct scheduler *s, struct claim_owner *o)
 	}
 	if (writes_unknown_rows(o) && !o->has_write_lock) {
 		o->has_write_lock = true;
-		o->write_lock_ms = s->now_ms;
 		TAILQ_INSERT_TAIL(&s->write_lockers, o, in_write_lockers);
 	}
 }

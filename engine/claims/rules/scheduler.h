@@ -50,7 +50,6 @@ enum claim_verdict {
 enum claim_failure {
 	FAILURE_NONE,
 	FAILURE_DEADLOCK,
-	FAILURE_EXPIRED, /* it has the write lock and waits for a row, while lockers wait for it */
 	FAILURE_MEMORY,
 	FAILURE_LOST,        /* it is a replay, and another client may have had one of its locks; see claims.h */
 	FAILURE_HIGHER_KEY,  /* see commit_order.c */
@@ -100,7 +99,6 @@ struct claim_owner {
 	uint64_t awaited_turn_ms; /* the longest turn_ms in its chain of blockers */
 	uint64_t moved_ms;        /* when its queue last moved */
 	uint64_t lock_wait_ms;    /* when it last waited because of a lock, or of a busy writer */
-	uint64_t write_lock_ms;   /* when it got the write lock */
 	uint64_t lock_ticket;     /* of its last step that got a lock */
 	uint64_t snapshot_locks;  /* the lock_hash that its current step had been granted before the snapshot */
 	enum claim_step step;
@@ -182,6 +180,8 @@ void scheduler_keep_request(struct claim_owner *o);
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* The owner's last statement has generated a key or used the clock. */
 void scheduler_note_ordered_value(struct claim_owner *o);
+/* Whether another open transaction has done so, and must fail if its rows are overwritten. */
+bool scheduler_has_other_ordered_values(const struct scheduler *s, const struct claim_owner *o);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
 /* Whether a commit after the owner's snapshot has changed the schema, or rows that these claims read or lock. For the
@@ -209,8 +209,8 @@ struct wait_limits {
 /* Applies the rules of time to an owner that waits. Call it every few milliseconds, for the oldest waiter first. */
 void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const struct wait_limits *limits,
 			  uint64_t now_ms);
-/* Since when somebody waits for the write lock's holder because of a lock; UINT64_MAX: nobody does. */
-uint64_t scheduler_lockers_wait_since(const struct claim_owner *holder);
+/* Whether the owner has the write lock, and somebody waits for it because of a lock. */
+bool scheduler_blocks_lockers(const struct claim_owner *holder);
 /* Ends the owner's wait for ordinary claims.
  * Blockers that have not asked for anything after idle_since_ms are abandoned. Returns whether there was one. */
 bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms);

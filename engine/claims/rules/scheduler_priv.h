@@ -79,7 +79,7 @@ static inline bool owner_is_committing(const struct claim_owner *o)
 
 static inline bool owner_only_reads(const struct claim_owner *o)
 {
-	return o->is_reader && o->step == STEP_CLAIMS_STATEMENT && !o->holds_locks && !o->request.has_locks;
+	return o->is_reader && o->step <= STEP_CLAIMS_STATEMENT && !o->holds_locks && !o->request.has_locks;
 }
 
 /* A newer snapshot could fail such a reader, and claims cannot help it any more. */

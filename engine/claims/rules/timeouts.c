@@ -149,17 +149,14 @@ static void yield_if_blocked(struct scheduler *s, struct claim_owner *o, uint64_
 		scheduler_uncheck_dependents(s, o);
 }
 
-uint64_t scheduler_lockers_wait_since(const struct claim_owner *holder)
+bool scheduler_blocks_lockers(const struct claim_owner *holder)
 {
-	uint64_t since_ms = UINT64_MAX;
 	const struct claim_owner *waiter;
 
-	if (!holder->has_write_lock)
-		return since_ms;
 	TAILQ_FOREACH(waiter, &holder->dependents, listed)
 		if (waiter->waits_for_lock && waiter->harm != HARM_QUEUE)
-			since_ms = MIN(since_ms, waiter->asked_ms);
-	return MAX(since_ms, holder->write_lock_ms);
+			return holder->has_write_lock;
+	return false;
 }
 
 void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const struct wait_limits *limits, uint64_t now_ms)
@@ -179,9 +176,7 @@ void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const stru
 	}
 	follow_queue(o);
 	end_ms = end_of_wait(s, o, limits);
-	if (scheduler_lockers_wait_since(o) <= MIN(turn_ago_ms, now_ms - MIN(o->turn_ms, now_ms))) {
-		scheduler_refuse(s, o, FAILURE_EXPIRED);
-	} else if (!o->waits_for_lock && has_expired_key_locks(o->blocker, limits->turn_ms, now_ms)) {
+	if (!o->waits_for_lock && has_expired_key_locks(o->blocker, limits->turn_ms, now_ms)) {
 		abandon(s, o->blocker);
 	} else if (!o->waits_for_lock && now_ms >= end_ms) {
 		if (scheduler_time_out(s, o, turn_ago_ms))

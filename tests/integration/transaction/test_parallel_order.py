@@ -1,12 +1,16 @@
 """Parallel transactions show no order of keys or times that their commits contradict, and readers delay few others."""
+import concurrent.futures
+import itertools
+
 from support.claims import PATIENT, at_once, attempt, begin, claim_metric, parallel, waiting
 from support.harness import scenario
-from support.hrana import fails, open_stream, transaction
+from support.hrana import execute, fails, open_stream, transaction
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 HASTY = {"replicas": 0, "settings": {"query": {"turn_ms": 200}}}
 ORDER = "INSERT INTO {orders}(who) VALUES ('%s')"
-LAST_KEYS = ["SELECT max(id) FROM {orders}", "SELECT id FROM {orders} ORDER BY id DESC LIMIT 1",
+LAST_KEYS = ["SELECT max(id) FROM {orders}", "SELECT max(rowid) FROM {orders}",
+             "SELECT id FROM {orders} ORDER BY id DESC LIMIT 1",
              "SELECT seq FROM sqlite_sequence WHERE name = '{orders}'"]
 COPIES = ["INSERT INTO {line} SELECT (%s), 'ann'" % sql for sql in LAST_KEYS] + ["INSERT INTO {note} VALUES ('ann')"]
 
@@ -88,10 +92,11 @@ def a_deadlock_of_writes_fails_a_transaction_only_if_a_history_would_show_it(c):
 
 @scenario(**HASTY)
 def an_idle_writer_whose_row_was_overwritten_cannot_commit_its_history(c):
-    for writes in reprice(1), ["UPDATE {item} SET price = julianday() WHERE id = 1"]:
+    stamp = ["UPDATE {item} SET price = julianday() WHERE id = 1"]
+    for writes, open_other in itertools.product((reprice(1), stamp), (parallel, open_stream)):
         shop = Shop(c)
         idle = shop.begin(*writes)
-        shop.begin(*reprice(2), "COMMIT")
+        shop.run(open_other(c), "BEGIN", *reprice(2), "COMMIT")
         with fails("SQLITE_BUSY", "a row that this one has written"):
             idle.run("COMMIT")
         assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
@@ -111,6 +116,30 @@ def a_transaction_sees_no_higher_key_than_its_own(c):
 
 
 @scenario(shared=True)
+def a_transaction_sees_no_higher_rowid_beside_another_key(c):
+    c.ok("CREATE TABLE memo(uuid TEXT PRIMARY KEY); CREATE VIEW last_memo AS SELECT max(_rowid_) FROM memo")
+    for number, use in enumerate(["SELECT uuid FROM memo ORDER BY rowid DESC LIMIT 1", "SELECT * FROM last_memo"]):
+        ann = parallel(c).run("BEGIN", "INSERT INTO memo VALUES ('ann')")
+        c.ok("INSERT INTO memo VALUES (%d)" % number)
+        with fails("SQLITE_BUSY", "a higher one"):
+            ann.run(use)
+        ann.run("ROLLBACK")
+
+
+@scenario(shared=True)
+def inserts_that_cannot_reserve_their_rowids_wait_for_each_other(c):
+    c.ok("""CREATE TABLE twin(name TEXT PRIMARY KEY, is_first);
+            CREATE TRIGGER twins AFTER INSERT ON twin WHEN new.is_first BEGIN
+                INSERT INTO twin VALUES (new.name || '2', 0);
+            END""")
+    ann = parallel(c).run("BEGIN", "INSERT INTO twin VALUES ('ann', 1)")
+    bob = waiting(c, parallel(c).run, "BEGIN", "INSERT INTO twin VALUES ('bob', 1)", "COMMIT")
+    ann.run("COMMIT")
+    bob.result()
+    assert c.query("SELECT name FROM twin ORDER BY rowid").rows == [["ann"], ["ann2"], ["bob"], ["bob2"]]
+
+
+@scenario(shared=True)
 def the_commit_of_a_higher_key_waits_for_a_reader_of_the_largest(c):
     for copy in COPIES:
         shop = Shop(c)
@@ -125,7 +154,7 @@ def the_commit_of_a_higher_key_waits_for_a_reader_of_the_largest(c):
 @scenario(**HASTY)
 def a_replay_copies_no_higher_key_that_has_passed_an_idle_transaction(c):
     for open_bob in parallel, open_stream:
-        for before, after in (COPIES[:1], []), ([], COPIES[:1]), (COPIES[3:], []):
+        for before, after in (COPIES[:1], []), ([], COPIES[:1]), (COPIES[-1:], []):
             shop = Shop(c)
             ann = shop.begin(ORDER % "ann", *before)
             shop.run(open_bob(c), "BEGIN", ORDER % "bob", "COMMIT")
@@ -224,3 +253,24 @@ def an_idle_reader_is_passed_early_and_keeps_its_snapshot_unless_it_usually_writ
     shop.begin(count)
     c.ok(shop.sql(ORDER % "bob"))
     assert claim_metric(c, "timeouts_total") == 1
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 3000}})
+def a_reader_of_a_pragma_is_passed_early_and_keeps_its_snapshot(c):
+    shop = Shop(c)
+    reader = shop.begin("PRAGMA table_info({item})")
+    c.ok(shop.sql("ALTER TABLE {item} ADD COLUMN weight"))
+    assert reader.rows(shop.sql("SELECT * FROM {item} WHERE id = 1")) == [(1, 0, 0)]
+    reader.run("COMMIT")
+    assert claim_metric(c, "timeouts_total") == 0
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 500, "timeout_ms": 2000, "timeout_max_ms": 2000}})
+def an_endless_holder_of_the_write_lock_expires_although_only_lockers_wait(c):
+    shop = Shop(c)
+    holder, lock = open_stream(c).run("BEGIN IMMEDIATE"), execute(shop.sql("SELECT price FROM {item} FOR UPDATE"))
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        locked = pool.submit(c.wait, lambda: begin(c).pipeline(lock)[0]["type"] == "ok", 30, "the lock")
+        with fails("STREAM_EXPIRED"):
+            c.wait(lambda: not holder.run("SELECT 1"), 30, "the holder to expire")
+        locked.result()
