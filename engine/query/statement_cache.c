@@ -5,7 +5,8 @@
  * statements counts those of all scripts in the table; (3) a script that is not in the table is owned by its walk; (4)
  * an EXPLAIN or PRAGMA is not kept beyond its walk: what it answers was taken from the schema when it was prepared, and
  * SQLite does not look whether that has changed. Nor is DDL with double quotes, whose names can be checked only
- * before it runs (double_quotes.h), nor a read that misses the changes of a view.
+ * before it runs (double_quotes.h), nor a read that misses the changes of a view. Nor is DDL that creates a temporary
+ * object, because for the next client its table may be one of the main database.
  */
 #include "engine/query/statement_cache.h"
 
@@ -694,7 +695,7 @@ static int prepare_kept(struct script_walk *w)
 	w->next = script->rest;
 	if (rc != SQLITE_OK)
 		return rc;
-	script->is_transient |= shows_schema(s, sql, w->next) || s->misses_view_changes;
+	script->is_transient |= shows_schema(s, sql, w->next) || s->misses_view_changes || s->makes_temporary;
 	script->is_transient |= s->writes && !s->dml && memchr(sql, '"', (size_t)(w->next - sql)) != NULL;
 	script->kept++;
 	w->cache->statements++;

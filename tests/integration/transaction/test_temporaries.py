@@ -48,6 +48,15 @@ def compare(c, steps):
 
 
 @scenario(shared=True)
+def another_session_indexes_the_table_that_one_has_hidden(c):
+    create(c)
+    index = "CREATE INDEX i ON t(x)"
+    open_stream(c).run("CREATE TEMP TABLE t(x)", index).ask(CLOSE)
+    c.ok(index)
+    assert c.query("SELECT tbl_name FROM sqlite_schema WHERE name = 'i'").value == "t"
+
+
+@scenario(shared=True)
 def they_outlast_a_failed_request(c):
     failures = [("TIMEOUT", ENDLESS + "SELECT count(*) FROM n"), ("TOO_LARGE", ENDLESS + "SELECT i FROM n"),
                 ("TIMEOUT", ENDLESS + "INSERT INTO t SELECT count(*) FROM n"), ("TOO_LARGE", " " * 5000)]
