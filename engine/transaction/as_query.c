@@ -521,7 +521,8 @@ static void fail(struct as_query *q, const struct query_error *error)
 
 void as_query_end(struct as_query *q, const struct query_error *error)
 {
-	q->run->next = PLACE_READER;
+	/* The writer must learn that the lock's holder is idle again. */
+	q->run->next = q->run->at.state.txn == TXN_LOCK ? PLACE_LOCK : PLACE_READER;
 	if (error != NULL) {
 		fail(q, error);
 	} else {

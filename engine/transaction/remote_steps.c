@@ -69,7 +69,7 @@ static enum remote_step create_reads(struct segment *g, const struct query_state
 /* ---- the decision */
 
 /* In a transaction that is on the connection but has not read yet, the lookup would begin its snapshot. The
- * lock's holder must be replayed in any case. */
+ * lock's holder goes to the writer in any case. */
 bool remote_step_is_known_early(const struct segment *g, const struct statement_text *text)
 {
 	const enum txn_state txn = g->run->at.state.txn;

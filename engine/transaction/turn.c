@@ -19,10 +19,10 @@ uint64_t stream_run_turn_ms(const struct stream_run *run)
 	return MAX(run->options.turn_ms, MIN(run->at.state.turn_ms, run->options.turn_max_ms));
 }
 
-/* A lease ends the transaction if its client dies, and the request's time limit ends a fetch. */
+/* A lease ends the transaction if its client dies, and the request's time limit ends a read of remote tables. */
 uint64_t stream_run_idle_ms(const struct stream_run *run)
 {
-	const bool is_alive = run->pipeline->lease_ms != 0 || run->next == PLACE_FETCH;
+	const bool is_alive = run->pipeline->lease_ms != 0 || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
 
 	return MAX(stream_run_turn_ms(run), is_alive ? run->options.turn_max_ms : 0);
 }

@@ -53,6 +53,19 @@ def a_commit_stores_the_remote_rows_that_were_read(ctx):
     assert e.query("SELECT sum(n) FROM other").value == 3 * (len(URLS) - 1)
 
 
+@scenario(start=False, cases={"only_remote": ("SELECT min(k) FROM R@event",), "joined": (SUM,)})
+def the_write_locks_holder_is_idle_only_after_its_read(ctx, read):
+    e = Events(ctx, query={"turn_ms": 1000})
+    s, waiter = open_stream(e.near).run("BEGIN IMMEDIATE"), open_stream(e.near).run("PRAGMA busy_timeout = 1500")
+    results = []
+    e.once_during_fetch(lambda: results.extend(waiter.pipeline(execute("DELETE FROM few"))))
+    s.run(e.sql(read))
+    assert results[0]["error"]["code"] == "SQLITE_BUSY"
+    e.ok("DELETE FROM few")
+    with fails("STREAM_EXPIRED"):
+        s.run("COMMIT")
+
+
 @scenario(start=False)
 def a_replay_keeps_its_plan_when_the_remote_table_grows(ctx):
     e = Events(ctx)
