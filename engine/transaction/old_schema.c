@@ -10,7 +10,7 @@ static bool may_have_old_schema(const struct segment *g)
 {
 	const struct stream_run *run = g->run;
 
-	if (g->reader == NULL || g->is_over || run->options.url == URL_PLAIN ||
+	if (g->reader == NULL || g->is_over || !stream_traits(&run->at.state)->takes_claims ||
 	    stream_traits(&run->at.state)->renews_snapshot)
 		return false;
 	/* Its own DDL may be the cause. */

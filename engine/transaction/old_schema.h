@@ -2,7 +2,7 @@
  * old_schema.h - finds out whether a statement has failed only because its transaction's snapshot has an old schema.
  *
  * "no such table" would mislead a program that has just created the table on another connection, so that is a conflict.
- * The path / keeps SQLite's own error.
+ * The default kind keeps SQLite's own error.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_OLD_SCHEMA_H
 #define GRIZZLY_ENGINE_TRANSACTION_OLD_SCHEMA_H
