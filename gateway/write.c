@@ -13,8 +13,9 @@
 #include "common/feed/sink_table.h"
 #include "common/file/audit.h"
 #include "engine/query/result_list.h"
+#include "engine/transaction/turn.h"
 #include "federation/reads/reads.h"
-#include "gateway/destinations.h"
+#include "gateway/hrana/hrana.h"
 
 struct write {
 	struct write_job job;
@@ -151,6 +152,9 @@ static struct write *write_create(struct front_request *req)
 	w->job.trace_id = req->query->trace_id;
 	w->job.deadline_ms = req->deadline_ms;
 	w->job.done = on_job_done;
+	w->job.is_of_stream = req->query->is_of_stream;
+	if (w->job.is_of_stream)
+		w->job.busy_timeout_ms = stream_run_busy_timeout_ms(&hrana_of_subrequest(req->http)->run);
 	front_request_limit_wait(req, &w->job);
 	return w;
 }
@@ -199,14 +203,16 @@ static void submit(struct write *w)
 		front_count(&req->worker->counts.writes);
 		return;
 	}
-	write_free(w);
 	claimant_release(&req->claimant);
-	if (err == DB_BUSY)
+	if (w->job.is_blocked)
+		front_request_fail_with(req, &stream_lock_out_error);
+	else if (err == DB_BUSY)
 		front_request_fail(req, QUERY_OVERLOADED, "too many writes are waiting; try again later");
 	else if (err == DB_FULL)
 		front_request_fail(req, QUERY_INTERNAL, em.text);
 	else
 		park_request(req);
+	write_free(w);
 }
 
 /* Makes the job of REMOVE SINK. The sink's thread notices that the row is gone. */

@@ -147,6 +147,7 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	t->job.blocks_others = claimant_blocks_others(&h->stream->stream.claimant);
 	t->job.lock_holder = h->run.next != PLACE_BATCH ? h->stream->stream.number : 0;
 	t->job.is_guess = h->run.next == PLACE_GUESS;
+	t->job.is_of_stream = true;
 	t->job.busy_timeout_ms = stream_run_busy_timeout_ms(&h->run);
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;

@@ -24,7 +24,7 @@ struct private_start_facts {
 	bool is_shared;      /* see struct slice_text */
 	bool is_spoiled;     /* likewise */
 	bool others_wait;    /* for the writer thread */
-	bool lock_is_in_use; /* it is held or awaited, and its holders ignore table claims */
+	bool lock_is_in_use; /* it is awaited, and its holders ignore table claims */
 };
 
 enum private_start {

@@ -136,6 +136,8 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 	if (from != JOB_IDLE)
 		unlink_job(&jobs->in[from], job);
 	job->state = to;
+	if (job->trusted_sql != NULL)
+		jobs->own_count += (unsigned)((to == JOB_QUEUED) - (from == JOB_QUEUED));
 	if (to != JOB_IDLE)
 		link_job(&jobs->in[to], job, first,
 			 to == JOB_AWAITS_KEYS || from == JOB_AWAITS_CLAIMS || from == JOB_AWAITS_TABLES);
@@ -337,10 +339,10 @@ void jobs_lock_out(struct jobs *jobs, const struct write_lock *lock, uint64_t no
 	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++) {
 		for (job = jobs->in[waiting[i]].head; job != NULL; job = next) {
 			next = job->next;
-			if (job->stream == NULL || !gives_up(job, lock, now_us))
+			if (!job->is_of_stream || !gives_up(job, lock, now_us))
 				continue;
 			job->is_blocked = true;
-			query_error_set(&job->error, QUERY_CONFLICT, "another transaction has the write lock");
+			job->error = stream_lock_out_error;
 			job_end(jobs, job, WRITE_ERROR);
 		}
 	}

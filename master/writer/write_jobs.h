@@ -120,7 +120,8 @@ struct write_job {
 	uint64_t lock_holder;                /* if not 0, the job needs the write lock for the stream of this number */
 	bool has_lock;                       /* an earlier job of the stream got the lock */
 	bool is_guess;                       /* it only gets the lock, and runs no segment (guessed_lock.h) */
-	uint64_t busy_timeout_ms;            /* of a stream: how long it waits for one holder of the write lock */
+	bool is_of_stream;                   /* it runs a segment, or a statement of as_query.h */
+	uint64_t busy_timeout_ms;            /* how long such a job waits for one holder of the write lock */
 	bool alone;                          /* runs outside any transaction: QUERY_KIND_WRITE_ALONE */
 	bool uses_reserve;                   /* it may write below store.low_space_bytes */
 	bool is_empty_record;                /* it only appends a record that changes nothing; needs `alone` */
@@ -175,6 +176,7 @@ struct job_list {
 /* All zero at first. */
 struct jobs {
 	struct job_list in[JOB_STATE_COUNT];
+	unsigned own_count;   /* of the queued jobs that have trusted_sql */
 	uint64_t unknown_lsn; /* the last record whose job has a request_id and timed out with an unknown outcome */
 };
 

@@ -70,8 +70,8 @@ struct lock_facts {
 
 bool write_lock_may_grant(const struct write_lock *l, const struct lock_facts *f, uint64_t now_us);
 void write_lock_grant(struct write_lock *l, uint64_t holder, bool is_guess, uint64_t now_us);
-/* The transaction writes. False: it does not have the lock by a guess, and must wait for it. */
-bool write_lock_confirm_guess(struct write_lock *l, uint64_t holder, uint64_t now_us);
+/* The stream asks for the lock. False: it must wait, because it does not have it by a guess, or only guesses again. */
+bool write_lock_confirm_guess(struct write_lock *l, uint64_t holder, bool is_guess, uint64_t now_us);
 
 /* A request of the holder has arrived; it has got its response, and the transaction continues. */
 void write_lock_on_request(struct write_lock *l);

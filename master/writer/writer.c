@@ -155,8 +155,6 @@ static void run_queue(struct writer *w)
 		if (must_seal(w, now_us))
 			break;
 		job = writer_start_next(w, is_long_next(w, now_us) ? JOB_MEASURED : JOB_QUEUED, now_us);
-		if (job->trusted_sql != NULL)
-			w->txn.own_write_waits = false;
 		pthread_mutex_unlock(&w->mutex);
 		work_pulse_begin(&w->pulse);
 		log_set_request_id(job->trace_id);
@@ -261,7 +259,8 @@ static bool enqueue(struct writer *w, struct write_job *job)
 {
 	thread_note_work(&w->timeout_thread);
 	if (job->lock_holder != 0) {
-		job->has_lock |= write_lock_confirm_guess(&w->txn.lock, job->lock_holder, job->submitted_us);
+		job->has_lock |=
+		    write_lock_confirm_guess(&w->txn.lock, job->lock_holder, job->is_guess, job->submitted_us);
 		w->lockers_total += !job->has_lock;
 		w->lock_waits_total += !job->has_lock && w->txn.lock.holder != 0;
 		job_move(&w->jobs, job, job->has_lock ? JOB_HOLDS_LOCK : JOB_AWAITS_LOCK);
@@ -272,8 +271,6 @@ static bool enqueue(struct writer *w, struct write_job *job)
 		return true;
 	}
 	job_move(&w->jobs, job, JOB_QUEUED);
-	if (job->trusted_sql != NULL && w->txn.lock.holder != 0)
-		w->txn.own_write_waits = true;
 	w->last_queued_us = job->submitted_us;
 	/* The jobs that the batch expects may be those of the waiting clients. */
 	if (job->blocks_others || (job->step != NULL && step_is_urgent(job->step))) {
@@ -305,7 +302,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 		err = DB_CLOSED;
 	else if (!writer_admits(w, job))
 		err = DB_BUSY;
-	job->is_blocked = err == DB_BUSY && job->stream != NULL && writer_is_lock_in_way(w, job);
+	job->is_blocked = err == DB_BUSY && job->is_of_stream && writer_is_lock_in_way(w, job);
 	wake = err == DB_OK && enqueue(w, job);
 	pthread_mutex_unlock(&w->mutex);
 	if (wake)

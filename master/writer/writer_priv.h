@@ -55,7 +55,6 @@ struct time_slice {
 /* Interactive transactions (writer_txn.c). */
 struct writer_txn {
 	struct write_lock lock; /* only the writer thread changes its holder */
-	bool own_write_waits;   /* a job with trusted_sql waits for the release of the lock */
 	bool is_hurried;
 
 	/* Writer thread only. */

@@ -107,7 +107,7 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	f.has_run = job->dry_runs > 0;
 	f.is_shared = known != NULL && known->is_shared;
 	f.is_spoiled = known != NULL && known->spoiled_until_us > now_us;
-	f.lock_is_in_use = w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_LOCK);
+	f.lock_is_in_use = writer_has(w, JOB_AWAITS_LOCK);
 	start = private_start_choose(&f);
 	if (start == PRIVATE_START_NOW)
 		job->adoption.hold_us = w->slice.allowed_us;

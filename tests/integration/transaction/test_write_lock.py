@@ -61,6 +61,8 @@ def a_waiter_is_busy_after(c, headers, setup):
     locked = ("SQLITE_BUSY", "locked")
     assert errors_of(s.pipeline(execute("BEGIN IMMEDIATE"))) == [locked]
     assert errors_of(s.pipeline(execute(INSERT), execute("SELECT 1"), execute(INSERT))) == [locked, None, locked]
+    for alone in "CREATE INDEX i ON t(n)", "VACUUM":
+        assert errors_of(s.pipeline(execute(alone))) == [locked]
     assert s.ask(transaction(INSERT, begin="BEGIN IMMEDIATE"))["result"]["step_errors"][0]["code"] == "SQLITE_BUSY"
     assert errors_of(s.pipeline(execute("BEGIN IMMEDIATE"), execute(INSERT))) == [("SQLITE_BUSY", None),
                                                                                   ("SQLITE_ABORT", None)]

@@ -62,6 +62,16 @@ UNIT_TEST(jobs_of_a_lost_batch_run_first_in_their_order_without_their_results)
 	UNIT_EQ(jobs.in[JOB_QUEUED].count, 0);
 }
 
+UNIT_TEST(the_nodes_own_jobs_are_counted_while_they_are_queued)
+{
+	execute_three();
+	job[0].trusted_sql = "";
+	jobs_requeue(&jobs);
+	UNIT_EQ(jobs.own_count, 1);
+	jobs_expire(&jobs, DEADLINE_MS, DEADLINE_MS, false);
+	UNIT_EQ(jobs.own_count, 0);
+}
+
 UNIT_TEST(a_commit_ends_the_jobs_of_its_records)
 {
 	execute_three();

@@ -53,7 +53,7 @@ UNIT_TEST(a_busy_timeout_counts_behind_one_holder_that_does_not_guess)
 	CU_ASSERT(!write_lock_is_busy(&t, 10, 100, 110));
 	write_lock_grant(&t, 8, true, 120);
 	CU_ASSERT(!write_lock_is_busy(&t, 10, 0, 1000));
-	CU_ASSERT(!write_lock_confirm_guess(&t, 7, 1000) && write_lock_confirm_guess(&t, 8, 1000));
+	CU_ASSERT(!write_lock_confirm_guess(&t, 7, false, 1000) && write_lock_confirm_guess(&t, 8, false, 1000));
 	CU_ASSERT(!write_lock_is_busy(&t, 10, 100, 1099) && write_lock_is_busy(&t, 10, 100, 1100));
 }
 
@@ -64,7 +64,7 @@ UNIT_TEST(a_guess_ends_soon_unless_it_is_confirmed)
 	write_lock_grant(&t, 7, true, 1);
 	UNIT_EQ(write_lock_check(&t, &a_write, GUESS_US), LOCK_KEPT);
 	UNIT_EQ(write_lock_check(&t, &nobody, 1 + GUESS_US), LOCK_FINISHED);
-	CU_ASSERT(write_lock_confirm_guess(&t, 7, 2));
+	CU_ASSERT(!write_lock_confirm_guess(&t, 7, true, 2) && write_lock_confirm_guess(&t, 7, false, 2));
 	UNIT_EQ(write_lock_check(&t, &a_write, 1 + GUESS_US), LOCK_KEPT);
 	CU_ASSERT(write_lock_ends_guesses(&t, 1 + GUESS_US));
 }
