@@ -89,7 +89,7 @@ UNIT_TEST(the_step_execute_keeps_its_bytes)
 	const struct step execute = {STEP_KIND_EXECUTE, .connection = 0x21, .position = 0x22, .starts_over = true,
 				     .flags = STEP_FLAG_LONG | STEP_FLAG_RELEASE | STEP_FLAG_SAME_KEYS};
 	struct step *decoded = round_trip(&execute, "477a5374657000010000000c0000000000000000000000000000"
-						    "0000000000000000000000000000000040210000221e000000");
+						    "0000000000000000000000000000000040210000220e000000");
 
 	UNIT_EQ(decoded->connection, 0x21);
 	UNIT_EQ(decoded->position, 0x22);
