@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/base/clock.h"
+#include "engine/transaction/temporaries.h"
 
 bool guessed_lock_is_wanted(const struct segment *g, const struct query_statement *statement, enum sql_kind kind)
 {
@@ -22,11 +23,12 @@ bool guessed_lock_is_wanted(const struct segment *g, const struct query_statemen
 bool guessed_lock_is_useful(const struct stream_run *run, struct query_conn *c)
 {
 	const struct stream *s = run->stream;
+	struct query_error error; /* The transaction's first write would report it. */
 	bool batch_lost;
 
 	if (!s->snapshot.is_held || store_hold_is_at_tip(s->holds, &s->snapshot))
 		return true;
-	if (s->temporaries.len > 0) /* The check would run without them. */
+	if (temporaries_may_be_used(run, c) && temporaries_restore(c, &s->temporaries, &error) != QUERY_OK)
 		return false;
 	return txn_log_still_holds(&s->log, s->log.end.count, c, &batch_lost);
 }

@@ -12,7 +12,7 @@
 /* Before each statement that is not known to write: whether the run must go to PLACE_GUESS first. */
 bool guessed_lock_is_wanted(const struct segment *g, const struct query_statement *statement, enum sql_kind kind);
 
-/* On the writer's connection, in an empty batch: whether the transaction's earlier reads are still valid. */
+/* On the writer's connection, in a batch that is then rolled back: whether the earlier reads are still valid. */
 bool guessed_lock_is_useful(const struct stream_run *run, struct query_conn *c);
 
 /* These leave PLACE_GUESS. lsn is the last record before the lock was granted, and is visible. */

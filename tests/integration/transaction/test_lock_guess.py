@@ -78,6 +78,16 @@ def a_guess_after_an_outdated_read_keeps_its_snapshot(c):
 
 
 @scenario(replicas=0, settings=SETTINGS)
+def a_guess_checks_the_earlier_reads_of_temporary_objects(c):
+    teach(c, USER, READ)
+    s = open_stream(c).run("CREATE TEMP TABLE user AS SELECT 'own' AS name", "BEGIN", USER)
+    c.ok(ADD)
+    assert s.value(READ) == 2
+    s.run(ADD, "COMMIT")
+    assert (c.query(READ).value, c.query(USER).value, s.value(USER)) == (3, "ann", "own")
+
+
+@scenario(replicas=0, settings=SETTINGS)
 def guesses_stop_when_most_such_transactions_only_read(c):
     teach(c, READ)
     before, s = locks_ended(c), open_stream(c)

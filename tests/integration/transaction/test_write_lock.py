@@ -53,7 +53,7 @@ def a_time_that_was_read_before_another_commit_fails_the_first_write(c, commits)
 
 
 @scenario(**OWN, cases={"its_time_limit": ({"Grizzly-Timeout-Ms": "200"}, []),
-                              "its_busy_timeout": ({}, ["PRAGMA busy_timeout = 20"])})
+                        "its_busy_timeout": ({}, ["PRAGMA busy_timeout = 20"])})
 def a_waiter_is_busy_after(c, headers, setup):
     holder = hold(c)
     s = open_stream(c, c.replicas()[0]).run(*setup)
