@@ -828,7 +828,7 @@ x-other-protocols:
       - {path: /parallel//v3/cursor, methods: [post], role: read}
       - {path: /read-committed//v3/pipeline, methods: [post], role: read}
       - {path: /read-committed//v3/cursor, methods: [post], role: read}
-      # The same protocol, with optimistic concurrency for every transaction.
+      # Another name for /parallel/.
       - {path: /concurrent/v2/pipeline, methods: [post], role: read}
       - {path: /concurrent/v3/pipeline, methods: [post], role: read}
       - {path: /concurrent/v3/cursor, methods: [post], role: read}

@@ -24,13 +24,12 @@ bool guessed_lock_is_useful(const struct stream_run *run, struct query_conn *c)
 {
 	const struct stream *s = run->stream;
 	struct query_error error; /* The transaction's first write would report it. */
-	bool batch_lost;
 
 	if (!s->snapshot.is_held || store_hold_is_at_tip(s->holds, &s->snapshot))
 		return true;
 	if (temporaries_may_be_used(run, c) && temporaries_restore(c, &s->temporaries, &error) != QUERY_OK)
 		return false;
-	return txn_log_still_holds(&s->log, s->log.end.count, c, &batch_lost);
+	return txn_log_still_holds(&s->log, s->log.end.count, c);
 }
 
 void guessed_lock_grant(struct stream_run *run, uint64_t lsn)

@@ -236,7 +236,7 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	return replay(log, on, scope, SIZE_MAX, changed, error);
 }
 
-bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c, bool *batch_lost)
+bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c)
 {
 	const struct executor on = {.conn = c, .pace = QUERY_PATIENT, .may_write = true};
 	const struct query_statement *changed;
@@ -244,13 +244,10 @@ bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_c
 	bool holds;
 
 	assert(log->deferred_count == 0);
-	*batch_lost = query_savepoint_open(c, &error) != QUERY_OK;
-	if (*batch_lost)
-		return false;
 	guard_arm(&c->guard, CHECK_OPS_MAX, 0, NULL);
 	holds = replay(log, &on, REPLAY_ALL, count, &changed, &error) == EXECUTION_DONE;
 	guard_disarm(&c->guard);
-	*batch_lost = query_savepoint_close(c, false, &error) != QUERY_OK;
+	query_batch_rollback(c);
 	conn_state_reset(c);
-	return holds && !*batch_lost;
+	return holds;
 }

@@ -105,8 +105,7 @@ size_t txn_log_count_to_last_read(const struct txn_log *log);
 size_t txn_log_position_of(const struct txn_log *log, const struct query_statement *statement); /* or the count */
 bool txn_log_mentions(const struct txn_log *log, const char *word); /* anywhere in its SQL, in any case */
 
-/* Whether the first `count` statements are short, and show the same behind all that the writer's open batch has done.
- * Changes nothing, unless *batch_lost is set as by query_write(). */
-bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c, bool *batch_lost);
+/* Whether the first `count` statements are short, and show the same in the writer's open batch. Rolls that back. */
+bool txn_log_still_holds(const struct txn_log *log, size_t count, struct query_conn *c);
 
 #endif

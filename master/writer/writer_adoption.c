@@ -113,13 +113,7 @@ static bool yields_to_run(struct writer *w, struct write_job *job)
 
 static bool earlier_reads_hold(struct writer *w, const struct txn_log *log, struct private_result *r)
 {
-	bool holds, batch_lost;
-
-	if (query_batch_begin(w->conn, &r->why) != DB_OK)
-		return false;
-	holds = txn_log_still_holds(log, r->unchecked_count, w->conn, &batch_lost);
-	query_batch_rollback(w->conn);
-	return holds;
+	return query_batch_begin(w->conn, &r->why) == DB_OK && txn_log_still_holds(log, r->unchecked_count, w->conn);
 }
 
 /* Checks all that the validation of the pages leaves out. */
