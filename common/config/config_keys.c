@@ -140,7 +140,8 @@ const struct config_key config_keys[] = {
     {"query", "timeout_ms", 0, NUMBER(query.timeout_ms, 1, DAY_MS, 30000),
      "The timeout for requests that do not set `timeout_ms`. It must not exceed `query.timeout_max_ms`."},
     {"query", "timeout_max_ms", 0, NUMBER(query.timeout_max_ms, 1, DAY_MS, 300000),
-     "The maximum timeout. A larger `timeout_ms` in a request is reduced to this value."},
+     "The maximum timeout. A larger `timeout_ms` in a request is reduced to this value. Also the longest that an "
+     "active holder of the write lock keeps others waiting."},
     {"query", "sql_length_max", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(query.sql_length_max, KIB, GIB, GIB),
      "The maximum size of one SQL text in bytes. A longer text fails with TOO_LARGE. By default, only the size of "
      "the request body limits it."},
@@ -164,7 +165,7 @@ const struct config_key config_keys[] = {
     {"query", "write_queue_max", CONFIG_UNLISTED, NUMBER(query.write_queue_max, 1, 1000000, 4096),
      "The maximum number of queued writes. Further ones fail with OVERLOADED."},
     {"query", "turn_ms", 0, NUMBER(query.turn_ms, 10, 3600000, 5000),
-     "How long an interactive transaction may hold the write lock while other writes wait. It is then rolled back. "
+     "How long the holder of the write lock may be idle while other writes wait. It is then rolled back. "
      "Also the longest wait for the claims of a transaction at /parallel/."},
     {"query", "stream_idle_ms", 0, NUMBER(query.stream_idle_ms, 100, 86400000, 60000),
      "How long a stream (a client's session) may be idle before it loses its transaction, temporary tables and "
