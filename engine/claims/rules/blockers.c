@@ -124,13 +124,6 @@ static bool passes_higher_key(const struct claim_owner *o, const struct row_clai
 	return c->shape.pinned == 0 && !owner_is_committing(held->owner) && commit_order_hides(o, c, held->claim);
 }
 
-/* An earlier holder of the write lock, or a single write, keeps its locks until its commit is visible. The next holder
- * sees that commit already. */
-static bool precedes_write_lock(const struct claim_owner *o)
-{
-	return !o->has_snapshot && (o->has_write_lock || owner_is_committing(o));
-}
-
 static enum claim_visit visit_held(struct claim_search *search, const struct claim_entry *e)
 {
 	const struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
@@ -145,7 +138,8 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
 	    !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
-	if (o->has_write_lock && o->step == STEP_CLAIMS_LOCK && precedes_write_lock(e->owner))
+	/* The writer orders an earlier holder of the write lock, or a single write, before or after this holder. */
+	if (o->has_write_lock && o->step == STEP_CLAIMS_LOCK && !e->owner->has_snapshot)
 		return VISIT_NEXT;
 	/* Key locks order these two. Waiting for a claim would cost the winner of their deadlock its locks. */
 	if (!b->is_for_lock && o->has_key_locks && e->owner->has_key_locks && e->owner->ticket == 0 &&

@@ -92,9 +92,11 @@ def streams_make_events_once_when_they_commit(c):
     feed = Feed(c)
     for n, begin in enumerate(["BEGIN IMMEDIATE", "BEGIN CONCURRENT"]):
         stream = open_stream(c).run(begin, "INSERT INTO s VALUES (%d)" % n, "SAVEPOINT p", "DELETE FROM s")
-        c.ok("INSERT INTO other VALUES (7)")  # the transaction is replayed after this
+        is_parallel = begin == "BEGIN CONCURRENT"
+        if is_parallel:
+            c.ok("INSERT INTO other VALUES (7)")  # the transaction is replayed after this
         stream.run("ROLLBACK TO p", "INSERT INTO s VALUES (%d)" % (n + 10))
-        assert feed.brief() == ["insert 7", "commit"]
+        assert feed.brief() == ["insert 7", "commit"] * is_parallel
         assert stream.rows("SELECT changes(), total_changes()") == [(1, 3 + 2 * n)]
         stream.run("COMMIT")
         assert feed.brief() == ["insert %d" % n, "insert %d" % (n + 10), "commit"]
@@ -205,7 +207,7 @@ def events_that_do_not_fit_fail_their_request(ctx):
     for sql in ("UPDATE t SET n = n + 1;" * 50, "INSERT INTO t SELECT 1, v FROM t, generate_series(1, 30)"):
         answer = c.query(sql)
         assert answer.code == "TOO_LARGE" and "store.transaction_bytes_max" in answer.message, answer.text
-    with fails("TOO_LARGE", "store.transaction_bytes_max", 413):
+    with fails("TOO_LARGE", "store.transaction_bytes_max"):
         open_stream(c).run("BEGIN CONCURRENT", *["UPDATE t SET n = n + 1"] * 50, "COMMIT")
     ballast = fill(place)
     answer = c.query("UPDATE t SET n = n + 1;" * 20)

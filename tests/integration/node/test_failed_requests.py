@@ -70,11 +70,12 @@ def a_timeout_with_status_200_is_in_the_metrics_and_the_history(c):
 
 @scenario(replicas=0, settings={"query": {"write_queue_max": 1, "turn_ms": 300000, "auto_analyze": False}})
 def a_refusal_with_status_200_is_counted(c):
-    c.ok("CREATE TABLE t(n)")
-    holder = open_stream(c).run("BEGIN IMMEDIATE", "CREATE TABLE stall(n)")
+    c.ok("CREATE TABLE t(n); INSERT INTO t VALUES (0)")
+    holder = open_stream(c, prefix=PARALLEL).run("BEGIN", "SELECT n FROM t FOR UPDATE")
     s = open_stream(c, prefix=PARALLEL).run("PRAGMA foreign_keys = OFF")  # which gives it a baton
-    with c.open_query("INSERT INTO t VALUES (1)"):
-        c.wait(lambda: sum(metrics(c)["grizzly_write_queue_length"].values()) == 1, 20, "the write to wait")
+    with c.open_query("UPDATE t SET n = 1"):
+        c.wait(lambda: sum(metrics(c)["grizzly_claim_waiters"].values()) == 1, 20, "the write to wait")
+        c.wait(lambda: sum(metrics(c)["grizzly_write_queue_length"].values()) == 1, 20, "it to join the queue")
         with counts(c, OVERLOADED=1), fails("OVERLOADED"):
             s.run("INSERT INTO t VALUES (2)")
         holder.run("ROLLBACK")

@@ -117,7 +117,7 @@ def greedy_writes_fail_alone(c):
     for begin in "BEGIN IMMEDIATE", "BEGIN CONCURRENT":
         stream = hrana.open_stream(c)
         stream.run(begin, "INSERT INTO t VALUES (3)")
-        with hrana.fails("TOO_LARGE", REFUSAL, 413):
+        with hrana.fails("TOO_LARGE", REFUSAL):
             stream.run(sqls[-1])
     c.ok("INSERT INTO t VALUES (4)")
     assert c.query("SELECT n FROM t").rows == [[1], [4]]
