@@ -591,7 +591,8 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
 		if (json_get(node, fact_key(FACT_LOCK_WAITS)) != NULL)
-			report(p, "lock_waits", "most transactions on %s have waited for the write lock, or for key locks",
+			report(p, "lock_waits",
+			       "most transactions on %s have waited for the write lock, or for key locks",
 			       text_of(node, "id"));
 		if (json_get(node, fact_key(FACT_BUSY_WORKERS)) != NULL)
 			report(p, "workers_busy",

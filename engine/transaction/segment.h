@@ -14,8 +14,8 @@ struct segment {
 	struct query_conn *reader; /* the thread's own connection; NULL on the writer */
 	struct txn_log *log;
 	uint64_t earliest_us; /* a client's replay gets no earlier time, so that clock values ascend in commit order */
-	bool is_slow;     /* it runs on a slow-query thread */
-	bool has_entered; /* the connection has the stream's settings and transaction */
+	bool is_slow;         /* it runs on a slow-query thread */
+	bool has_entered;     /* the connection has the stream's settings and transaction */
 	bool is_over;
 	bool is_lost;        /* SQLite has rolled back the connection's whole transaction */
 	bool is_over_budget; /* a statement was stopped; run->error says why */

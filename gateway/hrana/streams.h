@@ -38,7 +38,7 @@ struct client_stream {
 	struct streams *table;
 	bool is_idle, is_remnant;
 	uint64_t remnant_key; /* in the client's baton; 0: it has none */
-	uint64_t key; /* of its last id, also while a request has the stream; 0: none */
+	uint64_t key;         /* of its last id, also while a request has the stream; 0: none */
 	uint64_t term, idle_since_ms;
 	uint64_t lease_ms, renewed_ms; /* lease_ms 0: it has no lease */
 	char token[];

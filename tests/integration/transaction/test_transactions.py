@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from support.disk_space import STORE, fill, small_disk
 from support.federation import ROWS
 from support.harness import scenario
-from support.hrana import CLOSE, HranaError, execute, fails, open_stream, transaction
+from support.hrana import CLOSE, HranaError, execute, fails, open_stream
 from support.members import address, lose_quorum
 from support.tokens import add, metric, revoke
 
