@@ -33,7 +33,7 @@ def it_waits_for_a_parallel_transaction(c: Cluster, founder: str) -> None:
 def it_passes_a_claim_but_no_row_lock(c: Cluster, founder: str) -> None:
     c.ok(SCHEMA)
     locker = parallel(c).run("BEGIN", "SELECT n FROM t WHERE id = 1 FOR UPDATE")
-    reader = parallel(c).run("BEGIN", "SELECT n FROM t WHERE id = 2")
+    reader = parallel(c).run("BEGIN IMMEDIATE", "SELECT n FROM t WHERE id = 2")
     founding = waiting(c, c.ok, founder.format(address(c)))
     c.ok("UPDATE t SET n = 5 WHERE id = 2")  # It takes query.turn_ms.
     assert claim_metric(c, "timeouts_total") > 0
