@@ -29,6 +29,10 @@ enum claim_flag {
 	CLAIM_FLAG_END = 128,       /* with STEP_FLAG_RELEASE: the transaction is over */
 };
 
+/* A trusted statement of `prepare` and `decide`: at its time, the transaction has generated a key or used the clock, after
+ * it had updated or deleted rows of this partition. */
+#define STEP_ORDERED_SQL "/* ordered */"
+
 /* The flags of struct step_replay. */
 enum replay_flag {
 	REPLAY_FLAG_WANTED = 1,       /* the client keeps replay values */

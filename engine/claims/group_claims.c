@@ -46,6 +46,15 @@ void claimant_undo_commit(struct claimant *c)
 	claims_unlock(c->all);
 }
 
+void claimant_order_commit(struct claimant *c, uint64_t unwatched_since_us)
+{
+	pthread_mutex_lock(&c->all->mutex);
+	c->unwatched_since_us = unwatched_since_us;
+	if (c->owner.is_overwritten)
+		scheduler_fail_overwritten(&c->owner);
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
 void claimant_keep_request(struct claimant *c)
 {
 	pthread_mutex_lock(&c->all->mutex);

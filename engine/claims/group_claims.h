@@ -26,4 +26,8 @@ void claims_each_group_wait(struct claims *all, void (*visit)(void *arg, const s
 /* Ends a wait that is part of a deadlock, unless it has changed meanwhile. */
 void claims_end_deadlock(struct claims *all, const struct group_wait *victim);
 
+/* A key or a time follows the transaction's writes, so its commit fails if another has overwritten one of them.
+ * unwatched_since_us is the time of that value if it may have lacked its claims since then, or else 0. */
+void claimant_order_commit(struct claimant *c, uint64_t unwatched_since_us);
+
 #endif

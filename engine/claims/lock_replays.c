@@ -37,6 +37,13 @@ void claimant_note_counted_write(struct claimant *c)
 {
 	claimant_note_grant(c, NULL);
 	lock_grants_add_unknown_use(c->all->grants);
+	lock_grants_add_unknown_write(c->all->grants, clock_wall_us());
+}
+
+void claimant_check_old_write(struct claimant *c, const struct row_claim *write, uint64_t since_us)
+{
+	if (lock_grants_find_write(c->all->grants, write, since_us))
+		scheduler_fail_overwritten(&c->owner);
 }
 
 static void expect_replays(struct claims *all, uint64_t for_ms)
@@ -83,8 +90,10 @@ bool claimant_must_watch_write(const struct claimant *c)
 	pthread_mutex_lock(&all->mutex);
 	must_watch = scheduler_has_other_locker(all->scheduler, &c->owner) ||
 		     (c->role >= CLAIMANT_WRITE && claims_await_replays(all));
-	if (!must_watch)
+	if (!must_watch) {
 		lock_grants_add_unknown_use(all->grants);
+		lock_grants_add_unknown_write(all->grants, clock_wall_us());
+	}
 	pthread_mutex_unlock(&all->mutex);
 	return must_watch;
 }

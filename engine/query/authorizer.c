@@ -15,6 +15,7 @@
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/ddl/listings.h"
 #include "engine/query/functions/django/django_functions.h"
+#include "engine/query/functions/rowid_counters.h"
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/idempotency/receipts.h"
 
@@ -229,6 +230,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		if (name != NULL && strcasecmp(name, "sqlite_stmt") == 0)
 			return authorizer_deny(a, "sqlite_stmt cannot be read: it shows other clients' statements");
 		a->reads = true;
+		a->read_tables |= name != NULL ? authorizer_table_bit(name) : 0;
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
 			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
@@ -270,6 +272,11 @@ void authorizer_expire_statements(struct authorizer *a, sqlite3 *db)
 	sqlite3_set_authorizer(db, authorize, a);
 }
 
+uint64_t authorizer_table_bit(const char *name)
+{
+	return strcasecmp(name, "sqlite_sequence") == 0 ? UINT64_MAX : (uint64_t)1 << rowid_counters_hash(name) % 64;
+}
+
 void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 {
 	a->phase = phase;
@@ -283,6 +290,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->snippets = false;
 	a->reads = a->calls_extension = false;
 	a->calls = a->lists = a->selects = 0;
+	a->read_tables = 0;
 	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
 	a->started_statements = 0;

@@ -68,6 +68,7 @@ struct authorizer {
 	bool pragma_writes_allowed; /* in phase STEP: the running statement is such a PRAGMA itself */
 	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */
 	bool needs_sqlite_rowids;   /* seen while preparing: that table is temporary, or gets keys in another way */
+	uint64_t read_tables;       /* seen while preparing; see authorizer_table_bit() */
 	const char *rowid_name;     /* of that table, for finding an UPDATE of it; may be NULL */
 	bool allows_quoted_strings; /* whatever the setting: a database is loaded, or a prepared transaction commits */
 	char reason[192];           /* of the last denial, for the client */
@@ -82,5 +83,8 @@ int authorizer_deny(struct authorizer *a, const char *format, ...) PRINTF_LIKE(2
 
 /* Forgets the last statement and enters a phase. */
 void authorizer_enter(struct authorizer *a, enum authorizer_phase phase);
+
+/* Stands for a table in a set of 64 bits, which others may share. sqlite_sequence stands for all. */
+uint64_t authorizer_table_bit(const char *name);
 
 #endif

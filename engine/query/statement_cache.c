@@ -382,6 +382,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->calls_extension = c->authorizer->calls_extension;
 	s->calls = c->authorizer->calls;
 	s->reads = c->authorizer->reads;
+	s->selected_tables = c->authorizer->selects > 0 ? c->authorizer->read_tables : 0;
 	s->lists = c->authorizer->lists;
 	s->checks_integrity = c->authorizer->checks_integrity;
 	/* DDL counts as writing even when SQLite finds nothing to do (DROP TABLE IF EXISTS): its answer has one shape.

@@ -45,6 +45,7 @@ struct statement {
 	bool makes_temporary;        /* a table, view or trigger */
 	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
 	bool reads;                  /* a table */
+	uint64_t selected_tables;    /* all that it reads, if it has a SELECT; see authorizer_table_bit() */
 	unsigned calls;              /* CALLS_… of its first compilation, with views and triggers, without defaults */
 	unsigned lists;              /* see listings_named() */
 	bool checks_integrity;       /* see full_text_refresh() */

@@ -113,6 +113,7 @@ struct write_job {
 	struct claimant *locker;             /* if set, it gets the request's row locks, even without claims */
 	struct group_claimant *part;         /* the submitter's: see partition/claims/job_claims.h */
 	struct rowid_holds *rowids;          /* if set, the step's INSERTs reserve their rowids */
+	unsigned watched_end;                /* as in struct step_claims */
 	bool returns_if_blocked;             /* by claims; the submitter then waits for them */
 	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
 	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
@@ -145,18 +146,18 @@ struct write_job {
 	uint64_t sql_hash; /* see job_hash_sql() */
 	bool has_started;  /* the writer thread has taken it before */
 	enum job_retry retry;
-	unsigned dry_runs;      /* how many it has had */
-	uint64_t measured_us;   /* the CPU time of the last one */
-	unsigned yields;        /* how often other jobs ran while the disk read a page for it */
-	uint32_t awaited_pgno;  /* the last of these pages */
-	bool in_one_piece;      /* its index cannot be built concurrently (index_build.h) */
-	bool has_tried_removal; /* of an unfinished index that was in its way */
-	uint64_t blocker;       /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
-	unsigned decider;       /* of that holder; 0: it is not prepared */
-	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */
-	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
-	bool locks_partition;   /* as in struct step_run, when it last ran */
-	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or RUN_WAITS */
+	unsigned dry_runs;            /* how many it has had */
+	uint64_t measured_us;         /* the CPU time of the last one */
+	unsigned yields;              /* how often other jobs ran while the disk read a page for it */
+	uint32_t awaited_pgno;        /* the last of these pages */
+	bool in_one_piece;            /* its index cannot be built concurrently (index_build.h) */
+	bool has_tried_removal;       /* of an unfinished index that was in its way */
+	uint64_t blocker;             /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
+	unsigned decider;             /* of that holder; 0: it is not prepared */
+	uint64_t recheck_ms;          /* when it runs again even if no holder has ended */
+	uint64_t holds_back_ms;       /* until when it keeps new transactions from its keys */
+	bool locks_partition;         /* as in struct step_run, when it last ran */
+	bool keeps_nothing;           /* it is an `open` step that has taken no new lock, or RUN_WAITS */
 	struct writer *claims_writer; /* set once it has waited for claims */
 	bool has_claims;              /* that wait is over */
 	struct claims_heir *heir;     /* owned; set by jobs_expire() if the job's claims must outlast it */

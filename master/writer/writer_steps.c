@@ -117,6 +117,7 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 			       .out = &job->answer,
 			       .changes = &w->changes,
 			       .rowids = job->rowids,
+			       .watched_end = job->watched_end,
 			       .lsn = w->open_lsn};
 	const struct sql_work before = w->conn->work;
 	enum query_code code;

@@ -21,6 +21,9 @@ struct group_claimant {
 	struct claimant claimant; /* its group_id is the step's claimant, or 0 if it serves only that step */
 	struct rowid_holds rowids;
 	unsigned next_index;        /* as in struct step_claims */
+	unsigned watched_end;       /* likewise */
+	uint64_t higher_tables;     /* likewise */
+	bool was_unwatched;         /* some of its writes have lacked their claims for a time */
 	size_t replayed;            /* statements that it has repeated on new snapshots */
 	bool has_run;               /* an `execute` has got past the prepared transactions */
 	bool was_blocked;           /* in its last step */

@@ -107,6 +107,8 @@ struct step_claims execute_claims_for(const struct write_job *job, struct query_
 	claims.rowids = &g->rowids;
 	claims.claimant = &g->claimant;
 	claims.next_index = g->next_index;
+	claims.watched_end = g->watched_end;
+	claims.higher_tables = g->higher_tables;
 	claims.only_of_writes = !claims_statements(step) || step->is_nowait;
 	if (step->claim_flags & CLAIM_FLAG_OWN_SCHEMA) {
 		claims.lock_finder = claim_finder_for_locks(c, g->claimant.all);
@@ -135,6 +137,15 @@ enum step_status execute_claims_await(const struct write_job *job, const struct 
 	return job_claims_are_granted(job, reply) ? STEP_STATUS_EVICTED : reply->status;
 }
 
+static bool leaves_writes_unwatched(const struct step *step, const struct group_claimant *g)
+{
+	for (size_t i = 0; !g->has_run && i < step->statement_count; i++)
+		if (step->statements[i].shown != 0) /* It has run under a claimant that is lost. */
+			return true;
+	return step->replay.flags & REPLAY_FLAG_IS_REPLAY || step->claim_flags & CLAIM_FLAG_OWN_SCHEMA ||
+	       !claims_statements(step);
+}
+
 void execute_claims_end(struct write_job *job, const struct step_claims *claims, struct step_reply *reply)
 {
 	struct group_claimant *g = job->part;
@@ -142,7 +153,11 @@ void execute_claims_end(struct write_job *job, const struct step_claims *claims,
 	reply->claims.is_present = job->step->claimant != 0;
 	if (g == NULL)
 		return;
+	g->was_unwatched |= leaves_writes_unwatched(job->step, g);
 	g->has_run |= claims->claimant != NULL;
+	g->higher_tables |= claims->higher_tables;
+	if (claims->count > 0 && job->step->flags & STEP_FLAG_LOCKLESS)
+		g->watched_end = MAX(g->watched_end, claims->last_index + 1);
 	if (claims->count > 0)
 		g->next_index = MAX(g->next_index, claims->last_index + (reply->connection != 0));
 	reply->claims.holds_locks = claimant_holds_locks(&g->claimant);

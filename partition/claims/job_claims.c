@@ -111,9 +111,31 @@ static bool reserves_rowids(const struct step *step)
 	return false;
 }
 
+/* Returns the time of the step's STEP_ORDERED_SQL, or 0. */
+static uint64_t ordered_time(const struct step *step)
+{
+	for (size_t i = 0; i < step->statement_count; i++)
+		if (step->statements[i].is_trusted && strcmp(step->statements[i].statement.sql, STEP_ORDERED_SQL) == 0)
+			return step->statements[i].time_us;
+	return 0;
+}
+
+static void order_commit(const struct write_job *job)
+{
+	struct group_claimant *g = job->part;
+	const uint64_t time_us = ordered_time(job->step);
+
+	if (time_us == 0)
+		return;
+	claimant_begin_write(&g->claimant, job_claims_label(job));
+	if (claimant_is_counted(&g->claimant))
+		claimant_stop_counting(&g->claimant, job_claims_label(job));
+	claimant_order_commit(&g->claimant, g->was_unwatched || !g->has_run ? time_us : 0);
+}
+
 static enum claimant_need need_of(const struct step *step)
 {
-	if (reserves_rowids(step) || scope_of(step) != SCOPE_ROWS)
+	if (reserves_rowids(step) || scope_of(step) != SCOPE_ROWS || ordered_time(step) != 0)
 		return CLAIMANT_ALWAYS;
 	return step->kind != STEP_KIND_OPEN ? CLAIMANT_FOR_WRITE : CLAIMANT_IF_KNOWN;
 }
@@ -134,6 +156,8 @@ bool job_claims_begin_write(struct frontend *f, struct write_job *job)
 		return true;
 	claimant = &job->part->claimant;
 	job->rowids = reserves_rowids(step) ? &job->part->rowids : NULL;
+	job->watched_end = job->part->watched_end;
+	order_commit(job);
 	if (step->kind == STEP_KIND_OPEN || !claimant_begin_write(claimant, job_claims_label(job)))
 		return true;
 	claimant->passes_claims = claimant->scope != SCOPE_ROWS; /* It has waited for the others already. */

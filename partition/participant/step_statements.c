@@ -160,6 +160,16 @@ static void set_up_for_client(struct random_tape *random, const struct step_repl
 	random->old_term = replay->rowid_term;
 }
 
+/* The scheduler cannot watch a statement without claims, or one under key locks, which may have been lost. Its reads are
+ * known only by their tables. The rows of a repeated SELECT are compared anyway. */
+static bool may_see_higher_key(const struct step *step, const struct step_statement *s, const struct execution *x,
+			       const struct step_claims *claims)
+{
+	if (s->index < claims->watched_end || (x->finder != NULL && step->flags & STEP_FLAG_LOCKLESS))
+		return false;
+	return (x->selected_tables & claims->higher_tables) != 0 && (x->has_effect || s->wants_result);
+}
+
 /* rows is NULL in a replay. */
 static enum statements_end run_clients(struct query_conn *c, const struct step *step, const struct step_statement *s,
 				       struct step_claims *claims, struct step_result *result, struct buf *rows,
@@ -214,7 +224,8 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 		buf_clear(rows);
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
 		return STATEMENTS_FAILED;
-	is_same = s->shown == 0 || s->shown == x.shown;
+	is_same = (s->shown == 0 || s->shown == x.shown) && !may_see_higher_key(step, s, &x, claims);
+	claims->higher_tables |= random.has_higher_row ? x.filled_table : 0;
 	if (rows != NULL && (!is_same || (s->must_fail && end == EXECUTION_DONE))) {
 		query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed");
 		return STATEMENTS_CHANGED;

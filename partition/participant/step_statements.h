@@ -27,6 +27,10 @@ struct step_claims {
 	bool only_of_writes;              /* reads are protected by key locks */
 	struct rowid_holds *rowids;       /* NULL: they reserve none */
 	unsigned next_index;              /* replayed statements before this one have their claims */
+	unsigned watched_end;             /* and before this one, the scheduler watches their reads for higher keys */
+
+	/* Given, and then updated: the tables that have a higher key than the transaction's (authorizer_table_bit()). */
+	uint64_t higher_tables;
 
 	/* Found. */
 	unsigned count, last_index; /* of the statements that have asked for claims */

@@ -94,7 +94,8 @@ static void note_change(const struct step_run *run, const struct step *step)
 	bool is_checked = step->kind != STEP_KIND_INTAKE;
 
 	for (size_t i = 0; i < step->statement_count; i++)
-		is_checked &= !step->statements[i].is_trusted;
+		is_checked &=
+		    !step->statements[i].is_trusted || strcmp(step->statements[i].statement.sql, STEP_ORDERED_SQL) == 0;
 	if (run->changes != NULL && (step->statement_count > 0 || !is_checked))
 		claim_note_change(run->changes, is_checked ? &step->claim : NULL, run->lsn);
 }
@@ -155,7 +156,7 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 {
 	const struct step *step = w->step;
 	struct query_conn *c = w->c;
-	struct step_claims claims = {.rowids = w->run->rowids};
+	struct step_claims claims = {.rowids = w->run->rowids, .watched_end = w->run->watched_end};
 	enum statements_end end = step_statements_run(c, step, &claims, &w->results, error);
 
 	*status = end == STATEMENTS_CHANGED ? STEP_STATUS_CHANGED : STEP_STATUS_FAILED;

@@ -20,6 +20,7 @@ struct step_run {
 	struct claim_changes *changes; /* gets the step's writes, with that LSN; NULL in a dry run */
 	uint64_t lsn;
 	struct rowid_holds *rowids; /* as in struct write_job */
+	unsigned watched_end;       /* likewise */
 
 	/* Found. */
 	struct step_clock clock;

@@ -75,7 +75,7 @@ void group_txn_set_interactive(struct group_txn *t, bool is_parallel)
 {
 	assert(t->state == ROUTER_IDLE && t->count == 0);
 	t->mode = is_parallel ? GROUP_LOCKLESS : GROUP_PRIVATE;
-	t->commit.is_lockless = is_parallel;
+	t->commit.is_lockless = t->claims.is_parallel = is_parallel;
 	t->claims.of_statements = t->commit.keeps_locks = true;
 }
 

@@ -3,7 +3,7 @@
  *
  * A replay repeats generated keys and the time, so it accepts an order of commits that contradicts them. An owner fails
  * instead in two cases: it reads a higher key than its own, or another commit overwrites its row after it has generated
- * a key or used the clock, as for a row's history. In a group, key locks order their holders instead.
+ * a key or used the clock, as for a row's history. partition/claims/README.md has what a group adds.
  */
 #include "engine/claims/rules/scheduler_priv.h"
 
@@ -100,10 +100,11 @@ static enum claim_visit visit_passed(struct claim_search *search, const struct c
 {
 	struct claim_owner *holder = e->owner;
 
-	if (owner_is_committing(holder) || holder->has_key_locks || !row_claims_conflict(search->claim, e->claim))
+	if (owner_is_committing(holder) || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
-	holder->is_passed |= owner_only_reads(holder);
-	if (e->claim->shape.kind == CLAIM_WRITE && e->position < holder->ordered_count)
+	holder->is_passed |= owner_only_reads(holder) && !holder->has_key_locks;
+	holder->is_overwritten |= e->claim->shape.kind == CLAIM_WRITE;
+	if (e->claim->shape.kind == CLAIM_WRITE && e->position < holder->ordered_count && !holder->has_key_locks)
 		holder->next_failure = FAILURE_OVERWRITTEN;
 	if (e->claim->shape.table == SCHEMA_TABLE ? holder->reads_largest_key
 						  : commit_order_hides(holder, e->claim, search->claim))
@@ -121,6 +122,11 @@ void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *com
 void scheduler_note_ordered_value(struct claim_owner *o)
 {
 	o->ordered_count = o->held_count;
+}
+
+void scheduler_fail_overwritten(struct claim_owner *o)
+{
+	o->next_failure = FAILURE_OVERWRITTEN;
 }
 
 bool scheduler_has_other_ordered_values(const struct scheduler *s, const struct claim_owner *o)

@@ -6,13 +6,14 @@
 
 #define BUCKETS     8192
 #define BUCKET_SIZE 8
+#define WRITE_SLOTS 65536
 
 /* The uses that one request notes by row. More would displace the locks. */
 #define USES_MAX            4096
 #define UNEXPECTED_USES_MAX 64
 
 enum table_part { ANY_ROW, ALL_ROWS };
-enum row_use { LOCKED, MET_AS_DUPLICATE, WRITTEN_UNCHANGED };
+enum row_use { LOCKED, MET_AS_DUPLICATE, WRITTEN_UNCHANGED, WRITTEN };
 
 struct grant {
 	uint64_t subject; /* the hash of a row, or of a table_part */
@@ -31,6 +32,7 @@ struct lock_grants {
 	uint64_t first_known;                              /* the rows of earlier ones may have had unknown uses */
 	uint64_t last_attempt_us;
 	struct bucket buckets[BUCKETS];
+	uint64_t unknown_write_us, write_us[WRITE_SLOTS]; /* the last ones; subjects may share a slot */
 };
 
 static bool names_one_row(const struct row_claim *c)
@@ -181,6 +183,53 @@ bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set 
 			return true;
 	}
 	return false;
+}
+
+static bool writes_old_rows(const struct row_claim *c)
+{
+	return c->shape.kind == CLAIM_WRITE && (c->shape.takes_row || c->shape.has_old_rows);
+}
+
+static uint64_t hash_written(const struct row_claim *c)
+{
+	union claim_buffer buffer;
+	const struct row_claim *row = row_claim_copy(&buffer, c, c->key & c->shape.pinned);
+
+	return names_one_row(row) ? hash_row(row, WRITTEN) : hash_table(row, ALL_ROWS, WRITTEN);
+}
+
+void lock_grants_add_writes(struct lock_grants *g, const struct claim_set *set, uint64_t now_us)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
+		if (c->shape.table == ANY_TABLE) {
+			lock_grants_add_unknown_write(g, now_us);
+		} else if (writes_old_rows(c)) {
+			g->write_us[hash_table(c, ANY_ROW, WRITTEN) % WRITE_SLOTS] = now_us;
+			g->write_us[hash_written(c) % WRITE_SLOTS] = now_us;
+		}
+	}
+}
+
+void lock_grants_add_unknown_write(struct lock_grants *g, uint64_t now_us)
+{
+	g->unknown_write_us = now_us;
+}
+
+static bool was_written(const struct lock_grants *g, uint64_t subject, uint64_t since_us)
+{
+	return g->write_us[subject % WRITE_SLOTS] > since_us;
+}
+
+bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us)
+{
+	uint64_t row, all_rows;
+
+	if (!writes_old_rows(c))
+		return false;
+	row = hash_written(c);
+	all_rows = hash_table(c, ALL_ROWS, WRITTEN);
+	return g->unknown_write_us > since_us || was_written(g, all_rows, since_us) ||
+	       was_written(g, row != all_rows ? row : hash_table(c, ANY_ROW, WRITTEN), since_us);
 }
 
 void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previous_term, uint64_t now_us)

@@ -39,4 +39,9 @@ void lock_grants_note_loss(struct lock_grants *g);
 bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since,
 			    bool counts_uses);
 
+/* The same for the rows that commits update or delete, by the wall clock. A replay's keys and times must be newer. */
+void lock_grants_add_writes(struct lock_grants *g, const struct claim_set *set, uint64_t now_us);
+void lock_grants_add_unknown_write(struct lock_grants *g, uint64_t now_us);
+bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us);
+
 #endif

@@ -86,6 +86,7 @@ struct claim_owner {
 	bool is_reader;         /* the caller sets it: it has only read, and can stay at its snapshot */
 	bool announces_write;   /* the caller sets it, after BEGIN IMMEDIATE */
 	bool holds_locks;       /* of complete statements */
+	bool is_overwritten;    /* another commit has passed one of its writes */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */
 
@@ -180,6 +181,8 @@ void scheduler_keep_request(struct claim_owner *o);
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* The owner's last statement has generated a key or used the clock. */
 void scheduler_note_ordered_value(struct claim_owner *o);
+/* Such a value contradicts another commit, so the owner's next request is refused. */
+void scheduler_fail_overwritten(struct claim_owner *o);
 /* Whether another open transaction has done so, and must fail if its rows are overwritten. */
 bool scheduler_has_other_ordered_values(const struct scheduler *s, const struct claim_owner *o);
 /* Call this before the owner takes a snapshot. */

@@ -3,8 +3,10 @@ import concurrent.futures
 import itertools
 
 from support.claims import PATIENT, at_once, attempt, begin, claim_metric, parallel, waiting
+from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
+from support.lock_replays import kill_master
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 HASTY = {"replicas": 0, "settings": {"query": {"turn_ms": 200}}}
@@ -274,3 +276,96 @@ def an_endless_holder_of_the_write_lock_expires_although_only_lockers_wait(c):
         with fails("STREAM_EXPIRED"):
             c.wait(lambda: not holder.run("SELECT 1"), 30, "the holder to expire")
         locked.result()
+
+
+def start_shop(ctx, kind, settings=PATIENT):
+    """Returns a shop, and the cluster of its ordinary tables. In a group, the client uses another partition."""
+    g = Group(ctx, partitions=1 if kind == "cluster" else 2, settings={"query": settings})
+    shop = Shop(g[1 if kind == "cluster" else 2])
+    if kind == "partitioned":
+        for sql in ("DELETE FROM {item}", "ALTER TABLE {item} PARTITION BY (id)",
+                    "ALTER TABLE {history} PARTITION BY (price)", "INSERT INTO {item} VALUES (1, 0, 0), (2, 0, 0)"):
+            g.ok(shop.sql(sql))
+    return shop, g
+
+
+def run_with_values(shop, texts, values=None):
+    """Begins a transaction as a driver does, or replays it. Returns its stream and its replay values."""
+    s, found = open_stream(shop.c, prefix="/parallel/v3"), []
+    s.fields.update(is_replay=values is not None)
+    s.run("BEGIN")
+    for text, value in zip(texts, values or [None] * len(texts)):
+        request = execute(shop.sql(text))
+        request["stmt"]["replay"] = value or True
+        found.append(s.ask(request)["result"].get("replay"))
+    return s, found
+
+
+@scenario(start=False, cases={kind: (kind,) for kind in ("cluster", "ordinary", "partitioned")})
+def a_replay_keeps_its_keys_only_if_nobody_has_overwritten_its_rows(ctx, kind):
+    shop, g = start_shop(ctx, kind)
+    lost, kept = reprice(1), reprice(2, item=2)
+    values = {texts: run_with_values(shop, texts)[1] for texts in (lost, kept)}
+    for c in g.clusters.values():
+        kill_master(c)
+    shop.begin(*reprice(3), "COMMIT")
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        run_with_values(shop, lost, values[lost])[0].run("COMMIT")
+    run_with_values(shop, kept, values[kept])[0].run("COMMIT")
+    assert shop.rows("SELECT price FROM {item} ORDER BY 1") == shop.rows("SELECT price FROM {history} ORDER BY 1")
+    assert shop.rows("SELECT price FROM {item} ORDER BY id") == [[3], [2]]
+
+
+@scenario(start=False)
+def a_commit_on_the_next_master_of_a_partition_shows_no_later_commit(ctx):
+    shop, g = start_shop(ctx, "ordinary")
+    shops = [Shop(shop.c), Shop(shop.c)]
+    copiers = [other.begin(ORDER % "ann", copy) for other, copy in zip(shops, (COPIES[0], COPIES[-1]))]
+    overwritten, kept = shop.begin(*reprice(1)), shop.begin(ORDER % "ann", *reprice(2, item=2))
+    kill_master(g[1])
+    for other in shop, *shops:
+        other.begin(ORDER % "bob", *reprice(3), "COMMIT")
+    for copier in copiers:
+        with fails("SQLITE_BUSY", "has changed: INSERT INTO"):
+            copier.run("COMMIT")
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        overwritten.run("COMMIT")
+    kept.run("COMMIT")
+
+
+@scenario(start=False)
+def a_statement_that_comes_with_its_commit_copies_no_higher_key_in_a_group(ctx):
+    shop, _ = start_shop(ctx, "ordinary")
+    ann = shop.begin(ORDER % "ann", "INSERT INTO {line} VALUES (0, 'ann')")
+    shop.begin(ORDER % "bob", "COMMIT")
+    batch = transaction(begin=shop.sql("UPDATE {line} SET of_order = (%s)" % LAST_KEYS[0]))
+    assert "a higher one" in str(ann.pipeline(batch))
+    assert shop.owners_of_lines() == []
+
+
+@scenario(start=False)
+def a_transaction_that_has_lost_its_key_locks_copies_no_higher_key(ctx):
+    shop, g = start_shop(ctx, "ordinary")
+    bob = shop.begin(ORDER % "bob")
+    ann = shop.begin("CREATE TEMP TRIGGER logged AFTER INSERT ON {line} BEGIN SELECT 1; END", ORDER % "ann", COPIES[0],
+                     "DROP TRIGGER logged")
+    shop.run(bob, ORDER % "bob", "SELECT * FROM {line}")
+    committed = waiting(g[1], ann.run, "COMMIT")
+    bob.run("COMMIT")
+    with fails("SQLITE_BUSY", "has changed: INSERT INTO line"):
+        committed.result()
+    assert shop.owners_of_lines() == []
+
+
+@scenario(start=False)
+def an_overwritten_writer_cannot_commit_the_ids_of_a_partitioned_history(ctx):
+    shop, g = start_shop(ctx, "partitioned", HASTY["settings"]["query"])
+    for number in 1, 2:
+        price, = g.keys_of(number, shop.names["history"], "price")
+        idle = shop.begin(*reprice(price))
+        shop.begin(*reprice(-number), "COMMIT")
+        with fails("SQLITE_BUSY", "a row that this one has written"):
+            idle.run("COMMIT")
+    idle = shop.begin(*reversed(reprice(7)))
+    shop.begin(*reprice(8), "COMMIT")
+    idle.run("COMMIT")
