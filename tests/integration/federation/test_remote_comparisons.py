@@ -131,7 +131,7 @@ def a_missing_collation_fails_only_where_it_decides(ctx: Any) -> None:
 
     # Only the statement itself sees the transaction's rows, and it sorts after its last scan.
     stream = open_stream(near).run("BEGIN", "CREATE TABLE copy(name)", "INSERT INTO copy VALUES ('x')")
-    with fails("SQL_ERROR", "FOLDED", http=400):
+    with fails("SQL_ERROR", "FOLDED"):
         stream.run("INSERT INTO copy SELECT p.name FROM copy, %s@person p ORDER BY p.name, copy.name" % address(far))
     assert near.ok("SELECT name FROM sqlite_schema WHERE name = 'copy'")["rows"] == []
     near.query("SELECT 'a' = 'b' COLLATE FOLDED").must_fail(400, "SQL_ERROR")

@@ -15,14 +15,14 @@ LINES = """const code = document.querySelector('.held code');
     return Math.round(code.clientHeight / parseFloat(getComputedStyle(code).lineHeight))"""
 
 
-def holding(c, *keys, path=""):
+def holding(c, *keys, path="/parallel/"):
     db = connect(c, url_of(c) + path, timeout=280)
     for key in keys:
         db.execute(LOCK, [key])
     return db
 
 
-def take_turn(c, *keys, path=""):
+def take_turn(c, *keys, path="/parallel/"):
     holding(c, *keys, path=path).close()
 
 
@@ -44,7 +44,8 @@ def cause_a_deadlock(c):
         list(pool.map(go_on, [holding(c, 1), holding(c, 2)], [2, 1]))
 
 
-@scenario(replicas=0, settings=SETTINGS, cases={"rows": ("", "row_waiters"), "write_lock": ("/", "write_lock_waiters")})
+@scenario(replicas=0, settings=SETTINGS,
+          cases={"rows": ("/parallel/", "row_waiters"), "write_lock": ("/", "write_lock_waiters")})
 def history_counts_waiters_deadlocks_and_conflicts(c, path, gauge):
     c.ok(TABLE)
     with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.closing(holding(c, 1, path=path)):
@@ -89,7 +90,7 @@ def show_a_chain(c, b):
 def show_the_write_lock(c, b):
     with concurrent.futures.ThreadPoolExecutor() as pool, contextlib.closing(holding(c, 1)) as holder:
         holder.execute("CREATE TABLE migrated(n)")
-        waiters = [pool.submit(take_turn, c, 2, path=path) for path in ("", "/")]
+        waiters = [pool.submit(take_turn, c, 2, path=path) for path in ("/parallel/", "/")]
         assert "CREATE TABLE migrated" in b.wait_for("blocks 2 requests", "#waits")
         cancel_the_holder(b, holder, waiters)
 

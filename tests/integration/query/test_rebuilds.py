@@ -274,7 +274,7 @@ def a_failover_before_the_transaction_loses_no_child(c):
     c.ok(CREATE + ";" + COPY)
     c.kill(c.master())
     c.query(DROP).must_fail(409, "CONSTRAINT")
-    s = open_stream(c).run("DELETE FROM p2", "BEGIN", COPY)
+    s = open_stream(c).run("DELETE FROM p2", "BEGIN CONCURRENT", COPY)
     c.ok("INSERT INTO log VALUES (7)")  # The open transaction is replayed after this write.
     s.run(DROP, RENAME, "COMMIT")
     assert_like_sqlite(c, ["INSERT INTO log VALUES (7)"])

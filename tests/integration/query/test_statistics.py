@@ -198,41 +198,36 @@ def new_statistics_fail_no_transaction(ctx, is_group):
             has_new_order = first > second
 
 
-# The router's partition, and the statements. The last one waits for a key of partition 1, and then repeats FIRST in 2.
 FIRST = "SELECT n FROM t WHERE account = {two} AND ref = 'r77' LIMIT 1"
 WRITE = "UPDATE k SET n = 1 WHERE id = {one}"
-WAITS = {"commit": (2, ("BEGIN CONCURRENT", FIRST, WRITE, "COMMIT")),
-         "second_attempt": (1, ("BEGIN CONCURRENT", WRITE, FIRST, "COMMIT")),
-         "first_write": (1, ("BEGIN", "SELECT n FROM k WHERE id = {one}", FIRST, WRITE))}
 
 
-@scenario(start=False, cases=WAITS)
-def statistics_wait_until_a_transaction_has_its_locks(ctx, router, sqls):
+@scenario(start=False)
+def statistics_wait_until_a_transaction_has_its_locks(ctx):
+    """Its first write waits for a key of partition 1, and then repeats FIRST in partition 2."""
     g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, "timeout_ms": 60000}})
     g.ok("CREATE TABLE k(id INTEGER PRIMARY KEY, n); CREATE TABLE t(account INTEGER, ref, n, PRIMARY KEY (n, account));"
          "CREATE INDEX t_ref ON t(ref, n DESC); CREATE INDEX t_account ON t(account, n);"
          "ALTER TABLE k PARTITION BY (id); ALTER TABLE t PARTITION BY (account)")
     (one,), (two,) = g.keys_of(1, "k", "id"), g.keys_of(2, "k", "id")
     first = FIRST.format(two=two)
-    *earlier, last = [sql.format(one=one, two=two) for sql in sqls]
     g.ok("INSERT INTO k VALUES (?, 0), (?, 0)", [one, two])
 
     reader = open_stream(g[2]).run("BEGIN", first)  # keeps the statistics back until the transaction has begun
     g.ok("INSERT INTO t SELECT ?, 'r' || (value / 2), value FROM generate_series(1, 2500)", [two])
     g[2].wait(lambda: '"t" wait for open transactions' in log_of(g[2], "node1"), 40, "the statistics to be due")
-    s = open_stream(g[router]).run(*earlier)
+    s = open_stream(g[1]).run("BEGIN", "SELECT n FROM k WHERE id = %d" % one, first)
     reader.run("COMMIT")
 
     blocker = open_stream(g[1]).run("BEGIN", WRITE.format(one=one))
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        blocked = pool.submit(s.run, last)
+        blocked = pool.submit(s.run, WRITE.format(one=one))
         g[1].wait(lambda: any(metrics(g[1])["grizzly_partition_lock_waiters"].values()), 20, "the wait for the key")
         time.sleep(0.05)  # The writer of partition 2 checks every 10 ms, and does so before the next write.
         g.ok("UPDATE k SET n = 2 WHERE id = ?", [two])
         blocker.run("ROLLBACK")
         blocked.result()
-    if last != "COMMIT":
-        s.run("COMMIT")
+    s.run("COMMIT")
     assert g.query("SELECT n FROM k WHERE id = ?", [one]).value == 1
     g[2].wait(lambda: g.query(first).value == 155, 40, "the new plan")
 

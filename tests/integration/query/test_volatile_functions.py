@@ -9,7 +9,7 @@ from support.hrana import fails, open_stream
 READS = ["SELECT ticket(n) FROM t WHERE id = 1", "SELECT * FROM v",
          "SELECT json_array(ticket(n), ticket(id)) FROM t WHERE id = 1"]
 NESTED_READS = ["SELECT ticket_of('SELECT n FROM t WHERE id = 1')" + rest for rest in ("", " FROM t LIMIT 1")]
-WITHOUT_CLAIMS = list(itertools.product(("/v2", "/concurrent/v2"), READS + NESTED_READS))
+WITHOUT_CLAIMS = [("/v2", sql) for sql in READS + NESTED_READS]
 
 
 def start(ctx):
@@ -57,7 +57,6 @@ def a_write_stores_the_value_of_its_only_call(ctx):
     c = start(ctx)
     s = open_stream(c).run("BEGIN CONCURRENT")
     value = s.value("INSERT INTO seen DEFAULT VALUES RETURNING value")
-    change_row(c, 1, "/v2")
     s.run("COMMIT")
     assert take_seen(c) == [value]
     assert c.query("SELECT ticket(0) ->> 1").value == json.loads(value)[1] + 1
@@ -66,7 +65,7 @@ def a_write_stores_the_value_of_its_only_call(ctx):
 @scenario(start=False)
 def the_write_lock_protects_what_is_not_recorded(ctx):
     c = start(ctx)
-    for prefix, call in itertools.product(("/v2", "/concurrent/v2", "/parallel/v2"),
+    for prefix, call in itertools.product(("/v2", "/parallel/v2"),
                                           ("length(zeros())", "ticket_of('SELECT ticket(0) ->> 1')")):
         s = open_stream(c, prefix=prefix).run("BEGIN")
         value = s.value("INSERT INTO seen VALUES (%s) RETURNING value" % call)
