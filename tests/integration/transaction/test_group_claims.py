@@ -16,11 +16,9 @@ def transactions_on_other_rows_do_not_wait(ctx):
     for table in ("ordinary", "line", "copied"):
         ids = [s.value("INSERT INTO %s(item) VALUES (?) RETURNING id" % table, far) for s in streams]
         assert len(set(ids)) == len(streams)
-    for s in streams:
-        s.run(ADD % near, ADD % far)
     g.ok("INSERT INTO ordinary(item) VALUES (0); INSERT INTO copied(item) VALUES (0);" + ADD % far, at=2)
     for s in reversed(streams):
-        s.run("COMMIT")
+        s.run(ADD % near, ADD % far, "COMMIT")
     assert g.query(TOTAL).value == 9
     assert g.query("SELECT count(*) FROM ordinary JOIN copied USING (id)", at=2).value == 5
     wait_until_released(g)
@@ -191,3 +189,19 @@ def a_transaction_keeps_claims_after_a_failed_commit(ctx):
     read = waiting(g, parallel(g[2]).run("BEGIN").value, READ % far)
     holder.run("DELETE FROM child", "COMMIT")
     assert read.result() == 1
+
+
+@scenario(start=False)
+def a_transaction_sees_no_higher_id_of_its_partition_key(ctx):
+    g, (near, other, far, _) = start(ctx)
+    add, last = "INSERT INTO line(item) VALUES (%d)", "SELECT max(id) FROM line WHERE item = %d"
+    for key in near, far:
+        ann = parallel(g[1]).run("BEGIN", add % key)
+        parallel(g[2]).run("BEGIN", add % key, "COMMIT")
+        with fails("SQLITE_BUSY", "a higher one"):
+            ann.run(last % key)
+        ann.run("ROLLBACK")
+    own = ann.run("BEGIN").value(add % near + " RETURNING id")
+    parallel(g[2]).run("BEGIN", add % other, "COMMIT")
+    assert ann.value(last % near) == own
+    ann.run("COMMIT")
