@@ -162,7 +162,7 @@ static bool must_rewrite(const struct query_conn *c)
 
 	if (tape == NULL)
 		return leaves_gap(c);
-	return tape->first_rowid != 0 || (tape->may_reserve && tape->must_reserve && c->options.rowids != NULL);
+	return tape->first_rowid != 0 || (tape->reserves && c->options.rowids != NULL);
 }
 
 static bool may_meet_reservations(const struct query_conn *c, const char *table)

@@ -187,11 +187,10 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	/* A `prepare` is replayed from its own message, which could not hold new rowids. */
 	struct random_tape random = {.is_seeded = true,
 				     .seed = {s->seed, s->time_us},
-				     .may_reserve =
-					 s->may_reserve && s->wants_result && step->kind != STEP_KIND_PREPARE,
+				     .reserves = reserves && s->may_reserve && s->wants_result &&
+						 step->kind != STEP_KIND_PREPARE,
 				     .first_rowid = s->first_rowid,
-				     .holds = uses_counters ? claims->rowids : NULL,
-				     .must_reserve = reserves};
+				     .holds = uses_counters ? claims->rowids : NULL};
 	struct execution x = {.statement = &s->statement,
 			      .wants_rows = rows != NULL,
 			      .rows = s->wants_result ? rows : NULL,

@@ -19,11 +19,10 @@ struct random_tape {
 	bool ran_out;     /* bytes were given out that are not on it */
 	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts blocks of them */
 	uint64_t seed[2];
-	bool may_reserve;          /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
+	bool reserves;             /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
 	int64_t first_rowid;       /* 0: the statement has reserved none */
 	bool has_higher_row;       /* than that rowid, which so comes from an earlier run */
 	struct rowid_holds *holds; /* those of its transaction; NULL: it reserves nothing */
-	bool must_reserve;         /* even if no other transaction has reserved a rowid of the table */
 	/* For the AUTOINCREMENT keys in a client's replay value. A term of 0 is unknown. */
 	bool is_for_client;  /* the statement gets such a value */
 	bool has_old_rowids; /* first_rowid comes from one */

@@ -93,7 +93,7 @@ static int64_t largest(struct query_conn *c)
 /* Returns the rowid that one of two transactions at /parallel/ gets. */
 static int64_t reserve(struct site *s, int transaction)
 {
-	struct random_tape tape = {.may_reserve = true, .must_reserve = true, .holds = &s->holds[transaction]};
+	struct random_tape tape = {.reserves = true, .holds = &s->holds[transaction]};
 	struct query_error error;
 	struct pooled_conn *p = conn_pool_take(s->pool, 1, 0, &error);
 
