@@ -40,9 +40,10 @@ void claimant_note_counted_write(struct claimant *c)
 	lock_grants_add_unknown_write(c->all->grants, clock_wall_us());
 }
 
-void claimant_check_old_write(struct claimant *c, const struct row_claim *write, uint64_t since_us)
+void claimant_check_old_write(struct claimant *c, const struct row_claim *write, uint64_t since_us,
+			      bool may_be_outdated)
 {
-	if (lock_grants_find_write(c->all->grants, write, since_us))
+	if (lock_grants_find_write(c->all->grants, write, since_us, may_be_outdated ? c->all->wait_ms * 1000 : 0))
 		scheduler_fail_overwritten(&c->owner);
 }
 

@@ -220,12 +220,14 @@ static bool was_written(const struct lock_grants *g, uint64_t subject, uint64_t 
 	return g->write_us[subject % WRITE_SLOTS] > since_us;
 }
 
-bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us)
+bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us, uint64_t turn_us)
 {
 	uint64_t row, all_rows;
 
 	if (!writes_old_rows(c))
 		return false;
+	if (turn_us != 0 && since_us + turn_us < g->term_us)
+		return true;
 	row = hash_written(c);
 	all_rows = hash_table(c, ALL_ROWS, WRITTEN);
 	return g->unknown_write_us > since_us || was_written(g, all_rows, since_us) ||

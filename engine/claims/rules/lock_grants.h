@@ -42,6 +42,8 @@ bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set 
 /* The same for the rows that commits update or delete, by the wall clock. A replay's keys and times must be newer. */
 void lock_grants_add_writes(struct lock_grants *g, const struct claim_set *set, uint64_t now_us);
 void lock_grants_add_unknown_write(struct lock_grants *g, uint64_t now_us);
-bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us);
+/* The commits of earlier masters are unknown. Unless turn_us is 0, they count if they had that long to pass the write. */
+bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim *c, uint64_t since_us,
+			    uint64_t turn_us);
 
 #endif

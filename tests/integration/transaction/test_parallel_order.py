@@ -369,3 +369,14 @@ def an_overwritten_writer_cannot_commit_the_ids_of_a_partitioned_history(ctx):
     idle = shop.begin(*reversed(reprice(7)))
     shop.begin(*reprice(8), "COMMIT")
     idle.run("COMMIT")
+
+
+@scenario(start=False, cases={kind: (kind,) for kind in ("cluster", "partitioned")})
+def a_replay_fails_if_the_previous_master_has_let_a_write_pass_it(ctx, kind):
+    shop, g = start_shop(ctx, kind, HASTY["settings"]["query"])
+    values = run_with_values(shop, reprice(1))[1]
+    shop.begin(*reprice(2), "COMMIT")
+    for c in g.clusters.values():
+        kill_master(c)
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        run_with_values(shop, reprice(1), values)[0].run("COMMIT")
