@@ -156,8 +156,8 @@ void group_txn_put_remote(const struct group_txn *t, struct buf *out);
 
 /* Whether this node still runs the attempt or the claimant with that id, even if it is idle. Any thread. */
 bool group_txn_is_running(struct frontend *f, struct txn_id id);
-/* Whether it is in an operation, was used within its turn, or has row locks and a lease; but only until it is
- * query.timeout_max_ms old. Any thread. */
+/* Whether it is a stream's, and is in an operation, was used within its turn, or has row locks and a lease; but only
+ * until it is query.timeout_max_ms old. Any thread. */
 bool group_txn_is_active(struct frontend *f, struct txn_id id);
 /* Ends the transaction's wait for claims. False: this node does not run it. Any thread. */
 bool group_txn_wake(struct frontend *f, uint64_t claimant);

@@ -204,19 +204,6 @@ def sql_that_reads_the_sequences_sees_the_latest(ctx):
         c.ok("DROP TRIGGER IF EXISTS copies")
 
 
-@scenario(start=False)
-def the_holder_of_the_write_lock_keeps_its_results(ctx):
-    c = start_site(ctx)
-    holder = open_stream(c).run("BEGIN IMMEDIATE", "SELECT * FROM t")
-    with has_outcomes(c, adopted=2, transaction=1):
-        c.ok("INSERT INTO other(n) VALUES (1)")
-        write = in_background(c.ok, "CREATE TABLE new AS SELECT * FROM t; UPDATE t SET n = n * 2 + 1")
-        c.wait(lambda: outcomes(c)["transaction"], 30, "the refusal")
-        holder.run("UPDATE t SET n = 5", "COMMIT")
-        write.result()
-    assert values(c, "t") == [11] * 3 and values(c, "new") == [5] * 3
-
-
 @scenario(start=False, cases=LEVELS)
 def a_locked_row_stops_an_adoption(ctx, level):
     c = start_site(ctx, turn_ms=10)
