@@ -380,3 +380,15 @@ def a_replay_fails_if_the_previous_master_has_let_a_write_pass_it(ctx, kind):
         kill_master(c)
     with fails("SQLITE_BUSY", "a row that this one has written"):
         run_with_values(shop, reprice(1), values)[0].run("COMMIT")
+
+
+@scenario(start=False)
+def a_writer_that_has_lost_its_key_locks_cannot_commit_its_history(ctx):
+    shop, g = start_shop(ctx, "ordinary")
+    bob = shop.begin(*reprice(2))
+    ann = shop.begin("CREATE TEMP TABLE cart(n)", "SAVEPOINT s", *reprice(1), "DROP TABLE cart")
+    shop.run(bob, *reprice(3))
+    committed = waiting(g[1], ann.run, "COMMIT")
+    bob.run("COMMIT")
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        committed.result()
