@@ -11,6 +11,7 @@
 #ifndef GRIZZLY_ENGINE_TRANSACTION_LOCK_GUESS_H
 #define GRIZZLY_ENGINE_TRANSACTION_LOCK_GUESS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
