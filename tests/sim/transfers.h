@@ -31,6 +31,7 @@ struct transfer {
 /* A master's; all zero at first. */
 struct bank {
 	struct write_lock lock;
+	const struct transfer *committing; /* with the next record; NULL: none is */
 };
 
 void transfers_draw(struct world *w, struct client *client); /* with each new operation */

@@ -226,7 +226,7 @@ def roles_hold_on_every_path(ctx, layout):
 @scenario(start=False, timeout_s=120, cases=EACH_LAYOUT)
 def result_limits_hold_except_under_key_locks(ctx, layout):
     """In a request with a whole transaction, the rows read under key locks still count for the SELECT after COMMIT."""
-    locks_keys = r"Hrana (/parallel/v2 execute after|/v2 execute after BEGIN IMMEDIATE)"
+    locks_keys = r"Hrana (/(parallel|concurrent)/v2 execute after|/v2 execute after BEGIN IMMEDIATE)"
     too_large = {"query.result_rows_max": "SELECT id FROM a",
                  "query.result_bytes_max": "SELECT hex(zeroblob(3000)) FROM a WHERE id = 1"}
     for c in start(ctx, layout, result_rows_max=5, result_bytes_max=5000):
