@@ -58,15 +58,15 @@ bool commit_order_hides(const struct claim_owner *o, const struct row_claim *rea
 	return row_claims_conflict(higher, write);
 }
 
-struct key_search {
+struct owner_search {
 	struct claim_search search;
-	const struct claim_owner *reader;
+	const struct claim_owner *owner;
 };
 
 /* An entry of the history has no owner. */
 static enum claim_visit visit_committed(struct claim_search *search, const struct claim_entry *e)
 {
-	const struct claim_owner *o = CONTAINER_OF(search, struct key_search, search)->reader;
+	const struct claim_owner *o = CONTAINER_OF(search, struct owner_search, search)->owner;
 
 	if (e->owner == NULL && e->commit <= o->history_from)
 		return VISIT_NEXT_GROUP;
@@ -83,7 +83,7 @@ static bool may_miss_higher_key(const struct scheduler *s, const struct claim_ow
 void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read)
 {
 	union claim_buffer buffer;
-	struct key_search higher = {{read_of_higher_keys(&buffer, o, read), .visit = visit_committed}, o};
+	struct owner_search higher = {{read_of_higher_keys(&buffer, o, read), .visit = visit_committed}, o};
 
 	if (higher.search.claim == NULL)
 		return;
@@ -96,11 +96,19 @@ void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, c
 
 /* ---- the holders that a commit has passed */
 
+/* A transaction that has claimed the write lock may still be in the writer's queue for it. */
+static bool can_be_passed(const struct claim_owner *holder, const struct claim_owner *committer)
+{
+	return !owner_is_committing(holder) ||
+	       (holder->step == STEP_CLAIMS_LOCK && holder->has_snapshot && committer->step == STEP_CLAIMS_COMMIT);
+}
+
 static enum claim_visit visit_passed(struct claim_search *search, const struct claim_entry *e)
 {
+	const struct claim_owner *committer = CONTAINER_OF(search, struct owner_search, search)->owner;
 	struct claim_owner *holder = e->owner;
 
-	if (owner_is_committing(holder) || !row_claims_conflict(search->claim, e->claim))
+	if (!can_be_passed(holder, committer) || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	holder->is_passed |= owner_only_reads(holder) && !holder->has_key_locks;
 	holder->is_overwritten |= e->claim->shape.kind == CLAIM_WRITE;
@@ -114,9 +122,12 @@ static enum claim_visit visit_passed(struct claim_search *search, const struct c
 
 void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *committer)
 {
-	for (const struct claim_entry *e = committer->asked; e != NULL; e = e->next)
+	for (const struct claim_entry *e = committer->asked; e != NULL; e = e->next) {
+		struct owner_search passed = {{.claim = e->claim, .visit = visit_passed}, committer};
+
 		if (e->claim->shape.kind == CLAIM_WRITE)
-			claim_index_find(&s->held, &(struct claim_search){.claim = e->claim, .visit = visit_passed});
+			claim_index_find(&s->held, &passed.search);
+	}
 }
 
 void scheduler_note_ordered_value(struct claim_owner *o)

@@ -7,6 +7,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
 from support.lock_replays import kill_master
+from support.write_lock import behind_lock
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 HASTY = {"replicas": 0, "settings": {"query": {"turn_ms": 200}}}
@@ -102,6 +103,20 @@ def an_idle_writer_whose_row_was_overwritten_cannot_commit_its_history(c):
         with fails("SQLITE_BUSY", "a row that this one has written"):
             idle.run("COMMIT")
         assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
+
+
+@scenario(**HASTY)
+def a_writer_whose_row_is_overwritten_while_it_awaits_the_write_lock_fails(c):
+    shop = Shop(c)
+    first, second = shop.begin(*reprice(1)), shop.begin(*reprice(2))
+    holder = open_stream(c).run("PRAGMA grizzly_turn_ms = 300000", "BEGIN IMMEDIATE")
+    ddl = behind_lock(c, first.run, "CREATE TABLE late(n)", "COMMIT")
+    commit = behind_lock(c, second.run, "COMMIT")
+    holder.run("ROLLBACK")
+    commit.result()
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        ddl.result()
+    assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
 
 
 @scenario(shared=True, quick=True)
