@@ -105,8 +105,9 @@ def a_copy_that_overtakes_the_revocation_is_a_success(c, relay, client):
         assert balance(c) == 70
 
 
-@case(["cluster"], settings={"query": {"turn_ms": 600000}})
+@case(["cluster"], settings={"query": {"turn_ms": 600000, "timeout_ms": 5000}})
 def a_busy_write_does_not_wait_again_for_its_revocation(c, relay, client):
+    """A client that closes its stream after each statement loses the PRAGMA, and waits until the time limit."""
     holder, run = connect(c), client.connect()
     holder.execute("BEGIN IMMEDIATE")
     revocations = relay.intercept(b"idempotency_key", forward)
