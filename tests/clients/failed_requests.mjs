@@ -21,7 +21,7 @@ const failures = {
   },
 };
 const succeeds = (promise) => promise.then(() => true, () => false);
-const cases = [["concurrent", true, true], ["concurrent", false, false], ["parallel", true, false]];
+const cases = [["/concurrent/", true, true], ["/", false, false], ["/parallel/", true, false]];
 
 let key = 0;
 for (const [driver, begin] of Object.entries(drivers)) {
@@ -30,7 +30,7 @@ for (const [driver, begin] of Object.entries(drivers)) {
     test(`${driver}, ${failure}`, async () => {
       for (const [path, writesFirst, commits] of cases) {
         const [a, b] = [++key, ++key];
-        const tx = await begin(`${url}/${path}/`);
+        const tx = await begin(url + path);
         try {
           await tx.run(writesFirst ? `INSERT INTO t VALUES (${a})` : "SELECT 1");
           const error = await fail(tx).then(() => null, (e) => e);
@@ -40,7 +40,7 @@ for (const [driver, begin] of Object.entries(drivers)) {
           const { rows } = await other.execute(`SELECT id FROM t WHERE id >= ${a} ORDER BY id`);
           assert.deepEqual(rows.map((row) => row.id), commits && hasEnded ? [a, b] : []);
           assert.ok(hasEnded || failure !== "an SQL error");
-          assert.ok(hasEnded || commits || path !== "parallel", "ROLLBACK succeeds");
+          assert.ok(hasEnded || commits || path !== "/parallel/", "ROLLBACK succeeds");
         } finally {
           await tx.close();
         }
