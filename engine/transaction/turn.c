@@ -3,13 +3,15 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "engine/transaction/progress.h"
 
-#define NAME "grizzly_turn_ms"
+#define NAME       "grizzly_turn_ms"
+#define VALUE_SIZE 32
 
 /* A busy_code is 1 + 100 e + m for a timeout of m * 10^e ms, so two digits of it are kept. */
 #define BUSY_DIGITS 100
@@ -67,29 +69,31 @@ static bool is_at_end(struct sql_lexer l)
 	return sql_skip_blank(l.p, l.end) == l.end;
 }
 
-/* Reads `= N` or `(N)`, which must end the text. The number may be in quotes. */
-static bool read_value(struct sql_lexer l, uint64_t *ms)
+/* Reads `= VALUE` or `(VALUE)`, which must end the text, without its quotes. The value may have a sign. */
+static bool read_value(struct sql_lexer l, char text[VALUE_SIZE])
 {
 	const bool has_parentheses = sql_take_mark(&l, '(');
 	struct sql_token value;
-	char digits[24];
 
 	if (!has_parentheses && !sql_take_mark(&l, '='))
 		return false;
-	if (!sql_token_next(&l, &value) || (size_t)(value.end - value.start) >= sizeof(digits))
+	if (sql_take_mark(&l, '-'))
+		*text++ = '-';
+	else
+		sql_take_mark(&l, '+');
+	if (!sql_token_next(&l, &value) || value.kind == SQL_TOKEN_MARK || value.end - value.start >= VALUE_SIZE - 1)
 		return false;
-	if (has_parentheses && !sql_take_mark(&l, ')'))
-		return false;
-	sql_unquote(digits, value.start, value.end);
-	return is_at_end(l) && integer_parse(digits, 0, UINT64_MAX, ms);
+	sql_unquote(text, value.start, value.end);
+	return (!has_parentheses || sql_take_mark(&l, ')')) && is_at_end(l);
 }
 
 static bool set_turn(struct stream_run *run, struct sql_lexer value)
 {
 	struct query_error error;
+	char text[VALUE_SIZE];
 	uint64_t ms;
 
-	if (!read_value(value, &ms)) {
+	if (!read_value(value, text) || !integer_parse(text, 0, UINT64_MAX, &ms)) {
 		run_fail_step(run, "SQLITE_ERROR",
 			      "PRAGMA " NAME " needs a number of milliseconds, or 0 for the default");
 		return false;
@@ -103,14 +107,14 @@ static bool set_turn(struct stream_run *run, struct sql_lexer value)
 	return true;
 }
 
-/* False: the value is no plain number, and SQLite's parser must judge the text. */
+/* As in SQLite, only the leading digits count, and a negative value means 0. False: SQLite must judge the syntax. */
 static bool set_busy_timeout(struct stream_run *run, struct sql_lexer value)
 {
-	uint64_t ms;
+	char text[VALUE_SIZE];
 
-	if (!read_value(value, &ms))
+	if (!read_value(value, text))
 		return false;
-	run->at.state.busy_code = busy_code_of(ms);
+	run->at.state.busy_code = busy_code_of((uint64_t)MAX(strtoll(text, NULL, 10), 0));
 	return true;
 }
 

@@ -1,4 +1,6 @@
 """The default kind of transaction gives only what a SQLite file gives."""
+import sqlite3
+
 from support.claims import PATIENT, parallel
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction, uuid7
@@ -97,6 +99,16 @@ def a_parallel_transaction_that_cannot_commit_behind_the_holder_is_aborted(c):
 
 
 @scenario(**OWN)
+def the_busy_timeout_is_read_as_in_sqlite(c):
+    s, file = open_stream(c), sqlite3.connect(":memory:")
+    for text in "5000.0", "-1", "+250", "off", "'1500'", "- 7", "2.9":
+        pragma = "PRAGMA busy_timeout = " + text
+        assert s.value(pragma) == s.value("PRAGMA busy_timeout") == file.execute(pragma).fetchone()[0], text
+    with fails("SQLITE_ERROR"):
+        s.run("PRAGMA busy_timeout = (")
+
+
+@scenario(replicas=0)
 def the_busy_timeout_keeps_two_digits(c):
     s = open_stream(c, prefix="/v3")
     assert s.value("PRAGMA busy_timeout") == 0
