@@ -90,6 +90,7 @@ bool claimant_must_watch_write(const struct claimant *c)
 
 	pthread_mutex_lock(&all->mutex);
 	must_watch = scheduler_has_other_locker(all->scheduler, &c->owner) ||
+		     (c->has_write_lock && scheduler_has_other_ordered_values(all->scheduler, &c->owner)) ||
 		     (c->role >= CLAIMANT_WRITE && claims_await_replays(all));
 	if (!must_watch) {
 		lock_grants_add_unknown_use(all->grants);

@@ -79,8 +79,7 @@ enum execution_end write_check_run(struct statement_run *r, struct claimant *cla
 
 	if (claimant->locks.count > 0 && !request(claimant, NULL))
 		return EXECUTION_WAITS;
-	if (!needs_reads(r, claimant) &&
-	    (!may_write || (!claimant_must_watch_write(claimant) && !claimant_finds_ordered_values(claimant))))
+	if (!needs_reads(r, claimant) && !(may_write && claimant_must_watch_write(claimant)))
 		return executor_run(r);
 	if ((finder = claim_finder_for_locks(r->on->conn, claimant->all)) == NULL)
 		return executor_fail(r, SQLITE_NOMEM);

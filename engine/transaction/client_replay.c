@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/store/store.h"
 #include "engine/transaction/lock_replay.h"
 #include "engine/transaction/read_committed.h"
 
@@ -92,6 +93,17 @@ void client_replay_put_value(const struct execution *x)
 		x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
 	if (x->signer != NULL && x->needs_replay_value)
 		replay_value_format(out, x->signer, given, x->time_us, x->random);
+}
+
+void client_replay_note_ordered_value(const struct execution *x, struct query_conn *c)
+{
+	struct ordered_value v = {.time_us = x->time_us,
+				  .is_for_client = x->random->is_for_client,
+				  .is_repeated = x->claimant->serves_replay || x->random->has_old_rowids,
+				  .may_be_outdated = x->random->has_higher_row || store_stopped_clock_was_read()};
+
+	v.is_revoked = v.is_repeated && lock_replay_may_be_revoked(c, &(struct lock_receipt){.attempt_us = v.time_us});
+	claimant_note_ordered_value(x->claimant, &v);
 }
 
 /* A single write leaves it if the transactions of its client would. A script has no replay value, so the gap would move

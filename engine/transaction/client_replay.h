@@ -11,6 +11,8 @@
 bool client_replay_is_wanted(const struct segment *g);
 void client_replay_begin(const struct segment *g, struct execution *x);
 void client_replay_put_value(const struct execution *x); /* for the end of its result, if it gets one */
+/* Tells the claimant that a parallel statement on c has generated a key or used the clock. */
+void client_replay_note_ordered_value(const struct execution *x, struct query_conn *c);
 
 /* Whether the statement's new keys leave the gap for other clients' replays (rowid_counters.h). */
 bool client_replay_leaves_gap(const struct segment *g);

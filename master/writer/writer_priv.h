@@ -31,8 +31,8 @@ struct batch {
 	STAILQ_ENTRY(batch) entry;
 	uint64_t lsn;
 	uint64_t sealed_us;
-	uint64_t overdue_ms; /* the time from which its quorum counts as lost */
-	unsigned job_count;  /* when it was sealed */
+	uint64_t overdue_ms;       /* the time from which its quorum counts as lost */
+	unsigned job_count;        /* when it was sealed */
 	struct claims_heir *heirs; /* of its jobs that have timed out */
 };
 STAILQ_HEAD(batches, batch);
@@ -59,9 +59,9 @@ struct writer_txn {
 
 	/* Writer thread only. */
 	uint64_t written_us; /* the wall clock when a client's write was last sealed */
-	bool is_running;    /* the executing job is the holder's */
-	bool is_resumable;  /* the holder's transaction is still open on the connection */
-	bool delays_sync;   /* the batch that is being sealed is not synced at once */
+	bool is_running;     /* the executing job is the holder's */
+	bool is_resumable;   /* the holder's transaction is still open on the connection */
+	bool delays_sync;    /* the batch that is being sealed is not synced at once */
 	enum lock_end stopped_by;
 };
 
@@ -115,8 +115,8 @@ struct dry_run_thread {
 struct dry_runs {
 	struct dry_run_thread threads[DRY_RUN_THREADS];
 	pthread_cond_t work;
-	pthread_cond_t pause;    /* is never signalled */
-	bool is_forced;          /* only tests set these two: writer_private.c */
+	pthread_cond_t pause; /* is never signalled */
+	bool is_forced;       /* only tests set these two: writer_private.c */
 	uint64_t forced_percent;
 	unsigned force_seed;
 	atomic_bool others_wait; /* a job is JOB_AWAITS_DRY_RUN, or was until it timed out; read without the mutex */
@@ -385,6 +385,8 @@ bool job_needs_no_watch(const struct write_job *job);
 struct claim_finder *job_begin_claims(const struct write_job *job, struct query_conn *conn);
 /* Outdates the snapshots at READ COMMITTED if a client's job has no row claims. Call it before the job's commit. */
 void writer_note_if_unclaimed(const struct writer *w, const struct write_job *job);
+/* Records the transactions that the open batch overwrites, for the next master. An error rolls the batch back. */
+enum db_err writer_revoke_overwritten(struct writer *w, struct errmsg *em);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);
 /* Passes the claims of an ended job to job->heir, and that to the job's batch. Takes the mutex. */

@@ -114,7 +114,9 @@ void writer_commit_batch(struct writer *w)
 		writer_fail_batch(w, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	err = writer_store_clock(w, &em);
+	err = writer_revoke_overwritten(w, &em);
+	if (err == DB_OK)
+		err = writer_store_clock(w, &em);
 	if (err == DB_OK)
 		err = query_batch_commit(w->conn, &em);
 	store_lift_limit(w->options.store, false);
@@ -516,7 +518,8 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 		return true;
 	if (job->error.code == QUERY_OK && claims != NULL) {
 		holder = writer_find_table_holder(w, claims);
-		is_claimed = holder != NULL || claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
+		is_claimed =
+		    holder != NULL || claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
 		if (!is_claimed)
 			writer_note_written_tables(w, claims);
 	}

@@ -299,7 +299,10 @@ static struct wait_edge find_first_locked_row(const struct scheduler *s, const s
 
 static bool needs_known_writes(const struct claim_owner *o)
 {
-	return o->passes_claims ? o->request.excludes_writers : o->request.has_locks || o->request.checks_duplicates;
+	if (o->passes_claims)
+		return o->request.excludes_writers;
+	return o->request.has_locks || o->request.checks_duplicates ||
+	       ((o->has_taken_row || o->reads_largest_key) && !o->is_read_committed && !o->has_key_locks);
 }
 
 static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)
@@ -321,7 +324,8 @@ static struct wait_edge find_for_locks(const struct scheduler *s, const struct c
 
 struct wait_edge blockers_find(const struct scheduler *s, const struct claim_owner *o)
 {
-	const struct wait_edge found = s->has_seen_locks ? find_for_locks(s, o) : (struct wait_edge){0};
+	const bool may_meet_lock = s->has_seen_locks || !TAILQ_EMPTY(&s->write_lockers);
+	const struct wait_edge found = may_meet_lock ? find_for_locks(s, o) : (struct wait_edge){0};
 
 	if (found.blocker != NULL || o->has_timed_out || o->passes_claims || o->has_write_lock ||
 	    owner_keeps_snapshot(o))

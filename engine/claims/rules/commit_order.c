@@ -97,42 +97,58 @@ void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, c
 /* ---- the holders that a commit has passed */
 
 /* A transaction that has claimed the write lock may still be in the writer's queue for it. */
-static bool can_be_passed(const struct claim_owner *holder, const struct claim_owner *committer)
+static bool may_commit_later(const struct claim_owner *o)
 {
-	return !owner_is_committing(holder) ||
-	       (holder->step == STEP_CLAIMS_LOCK && holder->has_snapshot && committer->step == STEP_CLAIMS_COMMIT);
+	return !owner_is_committing(o) || (o->step == STEP_CLAIMS_LOCK && o->has_snapshot);
+}
+
+struct passed_search {
+	struct claim_search search;
+	struct claim_owner *committer;
+};
+
+static void fail_overwritten(struct claim_owner *holder, struct claim_owner *committer)
+{
+	if (holder->next_failure != FAILURE_OVERWRITTEN && holder->ordered_us != 0)
+		buf_put_u64le(&committer->overwritten, holder->ordered_us);
+	holder->next_failure = FAILURE_OVERWRITTEN;
 }
 
 static enum claim_visit visit_passed(struct claim_search *search, const struct claim_entry *e)
 {
-	const struct claim_owner *committer = CONTAINER_OF(search, struct owner_search, search)->owner;
+	struct claim_owner *committer = CONTAINER_OF(search, struct passed_search, search)->committer;
+	const bool is_schema = e->claim->shape.table == SCHEMA_TABLE;
 	struct claim_owner *holder = e->owner;
 
-	if (!can_be_passed(holder, committer) || !row_claims_conflict(search->claim, e->claim))
+	if (holder == committer || !may_commit_later(holder) || !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	/* Of two claims of the write lock, only the rows show which the writer has served first. */
+	if (is_schema && owner_is_committing(holder) && committer->step == STEP_CLAIMS_LOCK)
 		return VISIT_NEXT;
 	holder->is_passed |= owner_only_reads(holder) && !holder->has_key_locks;
 	holder->is_overwritten |= e->claim->shape.kind == CLAIM_WRITE;
 	if (e->claim->shape.kind == CLAIM_WRITE && e->position < holder->ordered_count && !holder->has_key_locks)
-		holder->next_failure = FAILURE_OVERWRITTEN;
-	if (e->claim->shape.table == SCHEMA_TABLE ? holder->reads_largest_key
-						  : commit_order_hides(holder, e->claim, search->claim))
+		fail_overwritten(holder, committer);
+	if (is_schema ? holder->reads_largest_key : commit_order_hides(holder, e->claim, search->claim))
 		holder->next_failure = FAILURE_HIGHER_KEY;
 	return VISIT_NEXT;
 }
 
-void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *committer)
+void commit_order_mark_passed(struct scheduler *s, struct claim_owner *committer)
 {
 	for (const struct claim_entry *e = committer->asked; e != NULL; e = e->next) {
-		struct owner_search passed = {{.claim = e->claim, .visit = visit_passed}, committer};
+		struct passed_search passed = {{.claim = e->claim, .visit = visit_passed}, committer};
 
 		if (e->claim->shape.kind == CLAIM_WRITE)
 			claim_index_find(&s->held, &passed.search);
 	}
 }
 
-void scheduler_note_ordered_value(struct claim_owner *o)
+void scheduler_note_ordered_value(struct claim_owner *o, uint64_t time_us)
 {
 	o->ordered_count = o->held_count;
+	if (o->ordered_us == 0 && o->has_taken_row)
+		o->ordered_us = time_us;
 }
 
 void scheduler_fail_overwritten(struct claim_owner *o)
@@ -145,7 +161,7 @@ bool scheduler_has_other_ordered_values(const struct scheduler *s, const struct 
 	const struct claim_owner *other;
 
 	TAILQ_FOREACH(other, &s->by_snapshot, by_snapshot)
-		if (other != o && other->ordered_count > 0 && !owner_is_committing(other))
+		if (other != o && other->ordered_count > 0 && may_commit_later(other))
 			return true;
 	return false;
 }

@@ -323,6 +323,7 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 		o->has_wide_writes |= !is_exact || (c->key & ~c->shape.pinned) != 0;
 	add(s, o, c);
 	o->has_written |= o->step == STEP_CLAIMS_STATEMENT && c->shape.takes_row; /* even if no value changes */
+	o->has_taken_row |= c->shape.takes_row || c->shape.has_old_rows;
 	if (is_key_or_lock(c) || c->shape.is_transient)
 		return;
 	if (is_new && is_exact &&

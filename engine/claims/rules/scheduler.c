@@ -487,6 +487,7 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	free(o->own);
 	free(o->passed);
 	free(o->keys);
+	buf_fini(&o->overwritten);
 	scheduler_uncheck_dependents(s, o);
 	scheduler_check_all(s);
 	assert(TAILQ_EMPTY(&o->dependents));
@@ -503,6 +504,7 @@ static void replace_owner(struct scheduler *s, struct claim_owner *o, struct cla
 	struct claim_owner *waiter;
 
 	*heir = *o;
+	o->overwritten = (struct buf){0};
 	for (struct claim_entry *e = heir->held; e != NULL; e = e->next)
 		e->owner = heir;
 	for (struct claim_entry *e = heir->asked; e != NULL; e = e->next)

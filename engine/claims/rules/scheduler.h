@@ -14,8 +14,8 @@
  * (2) The blockers form no cycle, so each chain ends at an owner that does not wait.
  * (3) Two owners hold conflicting claims only after a deadlock or a timeout, or if one asked with no_wait.
  * (4) No lock and no write is granted while another owner holds a lock or key check that excludes it.
- * (5) No statement gets a lock or skips a duplicate while another owner has the write lock, whose earlier writes are
- *     unknown. A granted commit that writes ANY_TABLE counts as such an owner.
+ * (5) No statement gets a lock, skips a duplicate or relies on the order of commits while another owner has the write
+ *     lock, whose earlier writes are unknown. A granted commit that writes ANY_TABLE counts as such an owner.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
@@ -87,6 +87,7 @@ struct claim_owner {
 	bool announces_write;   /* the caller sets it, after BEGIN IMMEDIATE */
 	bool holds_locks;       /* of complete statements */
 	bool is_overwritten;    /* another commit has passed one of its writes */
+	struct buf overwritten; /* the ordered_us of the owners whose writes its commit fails, each a u64 */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */
 
@@ -104,6 +105,7 @@ struct claim_owner {
 	uint64_t snapshot_locks;  /* the lock_hash that its current step had been granted before the snapshot */
 	enum claim_step step;
 	bool has_snapshot, has_written, has_dropped_claim;
+	bool has_taken_row;   /* by an UPDATE or DELETE */
 	bool has_wide_writes; /* which stand for several rows each */
 	bool has_moved; /* with claims_tables or is_read_committed: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
@@ -135,7 +137,8 @@ struct claim_owner {
 	size_t own_capacity;
 	uint32_t own_buckets[OWN_BUCKET_COUNT]; /* the newest claim of each, counted likewise */
 	size_t unsettled_end;                   /* no claim from this position on has unsettled columns */
-	size_t ordered_count;       /* of the claims that it held when it last generated a key or used the clock */
+	size_t ordered_count; /* of the claims that it held when it last generated a key or used the clock */
+	uint64_t ordered_us;  /* the time of its first such value after has_taken_row, if a client may replay it */
 	struct generated_key *keys; /* its first one in each table */
 	size_t key_count, key_capacity;
 	const struct row_claim *blocked_claim;
@@ -179,8 +182,8 @@ void scheduler_undo_commit(struct scheduler *s, struct claim_owner *o);
 void scheduler_keep_request(struct claim_owner *o);
 /* The owner is not idle, although it asks for nothing. */
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
-/* The owner's last statement has generated a key or used the clock. */
-void scheduler_note_ordered_value(struct claim_owner *o);
+/* The owner's last statement has generated a key or used the clock. time_us is 0 unless its client can repeat that. */
+void scheduler_note_ordered_value(struct claim_owner *o, uint64_t time_us);
 /* Such a value contradicts another commit, so the owner's next request is refused. */
 void scheduler_fail_overwritten(struct claim_owner *o);
 /* Whether another open transaction has done so, and must fail if its rows are overwritten. */

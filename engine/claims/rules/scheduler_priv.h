@@ -40,7 +40,7 @@ void commit_order_keep_key(struct claim_owner *o); /* of its request; o->keys ha
 bool commit_order_hides(const struct claim_owner *o, const struct row_claim *read, const struct row_claim *write);
 /* These two may set next_failure. */
 void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read);
-void commit_order_mark_passed(struct scheduler *s, const struct claim_owner *committer);
+void commit_order_mark_passed(struct scheduler *s, struct claim_owner *committer);
 
 /* ---- snapshots.c */
 

@@ -119,6 +119,51 @@ def a_writer_whose_row_is_overwritten_while_it_awaits_the_write_lock_fails(c):
     assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
 
 
+@scenario(**HASTY)
+def a_holder_of_the_write_lock_fails_a_writer_that_queues_behind_it(c):
+    for writes, other, error in ((reprice(1), reprice(2), "a row that this one has written"),
+                                 ((ORDER % "ann", COPIES[0]), [ORDER % "bob"], "a higher one")):
+        shop = Shop(c)
+        first = shop.begin(*writes)
+        holder = open_stream(c).run("PRAGMA grizzly_turn_ms = 300000", "BEGIN IMMEDIATE")
+        ddl = behind_lock(c, first.run, "CREATE TABLE late(n)", "COMMIT")
+        shop.run(holder, *other, "COMMIT")
+        with fails("SQLITE_BUSY", error):
+            ddl.result()
+
+
+def begin_beside_holder(shop, held, *texts):
+    """Returns a holder of the write lock that has run `held`, and a parallel transaction that has passed it since."""
+    holder = shop.run(open_stream(shop.c), "PRAGMA grizzly_turn_ms = 1000", "BEGIN IMMEDIATE", held)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        begun = pool.submit(shop.begin, *texts)
+        shop.c.wait(lambda: holder.run("SELECT 1") and begun.done(), 30, "the transaction to pass the holder")
+    return holder.run("PRAGMA grizzly_turn_ms = 300000"), begun.result()
+
+
+@scenario(cases={"first_claims": (False,), "later_claims": (True,)}, **HASTY)
+def a_write_waits_for_a_holder_of_the_write_lock_whose_rows_are_unknown(c, has_claims):
+    shop = Shop(c)
+    if has_claims:
+        shop.begin(*reprice(0), "ROLLBACK")
+    holder, late = begin_beside_holder(shop, reprice(2)[0], "SELECT stock FROM {item} WHERE id = 2")
+    written = attempt(c, shop.run, late, *reprice(1))
+    shop.run(holder, reprice(2)[1], "COMMIT")
+    written.result().run("COMMIT")
+    assert shop.rows("SELECT price FROM {history} ORDER BY id") == [[2], [1]]
+    assert shop.rows("SELECT price FROM {item} WHERE id = 1") == [[1]]
+
+
+@scenario(**HASTY)
+def a_transaction_copies_no_higher_key_of_a_holder_that_it_has_passed(c):
+    shop = Shop(c)
+    holder, ann = begin_beside_holder(shop, "SELECT 1", ORDER % "ann")
+    copied = attempt(c, shop.run, ann, COPIES[0])
+    shop.run(holder, ORDER % "bob", "COMMIT")
+    with fails("SQLITE_BUSY", "a higher one"):
+        copied.result().run("COMMIT")
+
+
 @scenario(shared=True, quick=True)
 def a_transaction_sees_no_higher_key_than_its_own(c):
     for move in [], ["SELECT stock FROM {item} WHERE id = 1"], ["CREATE TABLE {line}_copy(n)"]:
@@ -395,6 +440,22 @@ def a_replay_fails_if_the_previous_master_has_let_a_write_pass_it(ctx, kind):
         kill_master(c)
     with fails("SQLITE_BUSY", "a row that this one has written"):
         run_with_values(shop, reprice(1), values)[0].run("COMMIT")
+
+
+@scenario(start=False, cases={kind: (kind,) for kind in ("cluster", "ordinary")})
+def a_replay_fails_if_a_commit_on_the_previous_master_has_passed_it_in_a_deadlock(ctx, kind):
+    shop, g = start_shop(ctx, kind)
+    shop.c.ok(shop.sql("INSERT INTO {item} VALUES (3, 0, 0)"))
+    texts = {item: reprice(item, item) for item in (1, 2, 3)}
+    runs = {item: run_with_values(shop, texts[item]) for item in texts}
+    passed = waiting(g[1], shop.run, runs[1][0], reprice(1, item=2)[0])
+    shop.run(runs[2][0], *reprice(0, item=1), "COMMIT")  # It leaves the row as the other has found it.
+    assert passed.exception().code == "SQLITE_BUSY"
+    for c in g.clusters.values():
+        kill_master(c)
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        run_with_values(shop, texts[1], runs[1][1])[0].run("COMMIT")
+    run_with_values(shop, texts[3], runs[3][1])[0].run("COMMIT")
 
 
 @scenario(start=False)
