@@ -121,7 +121,13 @@ void frontend_on_role_change(struct frontend *f)
 /* A master commits a record before it serves, so the log ends in the last term that may have granted a lock. */
 void frontend_begin_term(struct frontend *f, uint64_t term)
 {
-	claims_begin_term(f->claims, term, wal_last(store_wal(f->options.store)).term);
+	struct wal *wal = store_wal(f->options.store);
+	const struct wal_pos last = wal_last(wal);
+	struct wal_record record;
+	const bool is_kept = wal_peek(wal, last.lsn, &record, &(struct errmsg){0}) == DB_OK;
+
+	claims_begin_term(f->claims, term,
+			  (struct previous_master){last.term, is_kept ? record.time_us : clock_wall_us()});
 }
 
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)

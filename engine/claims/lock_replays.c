@@ -55,12 +55,12 @@ static void expect_replays(struct claims *all, uint64_t for_ms)
 
 /* ---- for any caller */
 
-void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term)
+void claims_begin_term(struct claims *all, uint64_t term, struct previous_master previous)
 {
 	pthread_mutex_lock(&all->mutex);
 	all->unclaimed_lsn = 0; /* That record may have been truncated. */
-	lock_grants_begin_term(all->grants, term, previous_term, clock_wall_us());
-	if (previous_term != 0)
+	lock_grants_begin_term(all->grants, term, previous, clock_wall_us());
+	if (previous.term != 0)
 		expect_replays(all, NEW_TERM_MS);
 	pthread_mutex_unlock(&all->mutex);
 }

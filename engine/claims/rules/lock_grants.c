@@ -27,7 +27,8 @@ struct bucket {
 };
 
 struct lock_grants {
-	uint64_t term, previous_term, term_us;
+	uint64_t term, term_us;
+	struct previous_master previous;
 	uint64_t last, last_before_term, last_before_loss; /* numbers of grants */
 	uint64_t first_known;                              /* the rows of earlier ones may have had unknown uses */
 	uint64_t last_attempt_us;
@@ -167,7 +168,7 @@ static bool knows_grants_since(const struct lock_grants *g, const struct lock_re
 {
 	if (r->holder == 0)
 		return false;
-	return r->term == g->term || (r->term == g->previous_term && (r->expiry_us == 0 || g->term_us < r->expiry_us));
+	return r->term == g->term || (r->term == g->previous.term && (r->expiry_us == 0 || g->term_us < r->expiry_us));
 }
 
 bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since,
@@ -226,7 +227,7 @@ bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim 
 
 	if (!writes_old_rows(c))
 		return false;
-	if (turn_us != 0 && since_us + turn_us < g->term_us)
+	if (turn_us != 0 && since_us + turn_us < g->previous.last_commit_us)
 		return true;
 	row = hash_written(c);
 	all_rows = hash_table(c, ALL_ROWS, WRITTEN);
@@ -234,10 +235,10 @@ bool lock_grants_find_write(const struct lock_grants *g, const struct row_claim 
 	       was_written(g, row != all_rows ? row : hash_table(c, ANY_ROW, WRITTEN), since_us);
 }
 
-void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previous_term, uint64_t now_us)
+void lock_grants_begin_term(struct lock_grants *g, uint64_t term, struct previous_master previous, uint64_t now_us)
 {
 	g->term = term;
-	g->previous_term = previous_term;
+	g->previous = previous;
 	g->term_us = now_us;
 	g->last_before_term = g->last_before_loss = ++g->last;
 }

@@ -22,8 +22,11 @@ struct lock_grants;
 struct lock_grants *lock_grants_create(void); /* NULL: out of memory */
 void lock_grants_free(struct lock_grants *g);
 
-/* previous_term is the last one that has had a master. */
-void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previous_term, uint64_t now_us);
+struct previous_master {
+	uint64_t term, last_commit_us;
+};
+
+void lock_grants_begin_term(struct lock_grants *g, uint64_t term, struct previous_master previous, uint64_t now_us);
 uint64_t lock_grants_term(const struct lock_grants *g);
 
 /* Notes the locks among these claims, and updates the receipt of their transaction. */

@@ -442,6 +442,14 @@ def a_replay_fails_if_the_previous_master_has_let_a_write_pass_it(ctx, kind):
         run_with_values(shop, reprice(1), values)[0].run("COMMIT")
 
 
+@scenario(replicas=0, settings={"query": {"turn_ms": 10, "auto_analyze": False}})
+def a_replay_outlasts_a_failover_that_takes_longer_than_a_turn(c):
+    shop, stamp = Shop(c), ["UPDATE {item} SET price = julianday() WHERE id = 1"]
+    values = run_with_values(shop, stamp)[1]
+    kill_master(c)
+    run_with_values(shop, stamp, values)[0].run("COMMIT")
+
+
 @scenario(start=False, cases={kind: (kind,) for kind in ("cluster", "ordinary")})
 def a_replay_fails_if_a_commit_on_the_previous_master_has_passed_it_in_a_deadlock(ctx, kind):
     shop, g = start_shop(ctx, kind)

@@ -87,9 +87,9 @@ UNIT_TEST(only_a_receipt_of_the_previous_master_counts)
 	struct lock_grants *g = lock_grants_create();
 	struct lock_receipt old = {.term = 3, .grant = 99, .holder = 1};
 
-	lock_grants_begin_term(g, 2, 1, NOW_US);
+	lock_grants_begin_term(g, 2, (struct previous_master){.term = 1}, NOW_US);
 	grant(g, TABLE, 1, 0);
-	lock_grants_begin_term(g, 6, 3, NOW_US);
+	lock_grants_begin_term(g, 6, (struct previous_master){.term = 3}, NOW_US);
 	grant(g, TABLE, 2, 0);
 	UNIT_EQ(is_lost(g, 1, old), false);
 	UNIT_EQ(is_lost(g, 2, old), true);
@@ -98,7 +98,7 @@ UNIT_TEST(only_a_receipt_of_the_previous_master_counts)
 	UNIT_EQ(is_lost(g, 1, old), true);
 	old.expiry_us = NOW_US + 1;
 	UNIT_EQ(is_lost(g, 1, old), false);
-	lock_grants_begin_term(g, 7, 6, NOW_US);
+	lock_grants_begin_term(g, 7, (struct previous_master){.term = 6}, NOW_US);
 	UNIT_EQ(is_lost(g, 1, old), true);
 	lock_grants_free(g);
 }
@@ -156,7 +156,7 @@ UNIT_TEST(an_unknown_use_concerns_only_the_locks_from_before_a_loss)
 	lock_grants_add_unknown_use(g);
 	UNIT_EQ(is_lost(g, 1, lost), true);
 	UNIT_EQ(is_lost(g, 2, held), false);
-	lock_grants_begin_term(g, 1, 0, NOW_US);
+	lock_grants_begin_term(g, 1, (struct previous_master){.term = 0}, NOW_US);
 	UNIT_EQ(is_lost(g, 2, held), false);
 	lock_grants_add_unknown_use(g);
 	UNIT_EQ(is_lost(g, 2, held), true);
