@@ -362,6 +362,17 @@ static bool raises_version(struct query_conn *c, struct query_error *error)
 	return true;
 }
 
+/* A temporary table ends with its transaction, and the program's next DELETE would then empty the stored one. */
+static void refuse_hidden_table(struct query_conn *c, struct query_error *error)
+{
+	if (c->group->schema_before >= 0 && !c->commits_prepared)
+		schema_refuse(c, error,
+			      "SELECT format('in a group, a temporary and a stored table or view cannot both have the "
+			      "name \"%%s\"', t.name) FROM temp.sqlite_schema t, main.sqlite_schema m "
+			      "WHERE t.name = m.name COLLATE NOCASE AND t.name NOT GLOB 'sqlite_*' "
+			      "AND t.type IN ('table', 'view') AND m.type IN ('table', 'view')");
+}
+
 /* A trigger may act although no row of its table or view changes. */
 static void note_target(struct query_conn *c, const char *sql, const char *end)
 {
@@ -463,6 +474,7 @@ int group_after_step(struct query_conn *c, const struct statement *s, int rc)
 	if (!g->is_ddl || rc != SQLITE_DONE)
 		return rc;
 	pace_relax(&c->pace);
+	refuse_hidden_table(c, &c->refusal);
 	if (!raises_version(c, &c->refusal) && c->refusal.code == QUERY_OK)
 		return rc;
 	return c->refusal.code == QUERY_OK && group_follow_ddl(c, text_of(s), &c->refusal) == QUERY_OK ? rc

@@ -258,12 +258,12 @@ def a_transaction_in_one_request_meets_no_conflict(ctx):
 def ddl_beside_a_temporary_table_keeps_the_partitions_equal(ctx):
     """Only partition 1 has the temporary tables. If the catalogs' versions differ, no further DDL can run."""
     g = Group(ctx, 2)
-    g.ok("CREATE TABLE o(a); CREATE TABLE hidden(a); CREATE INDEX y ON o(a); CREATE VIEW v AS SELECT 1")
-    before = "DROP TABLE IF EXISTS z; CREATE TEMP TABLE x(a); CREATE TEMP TABLE y(a); CREATE TEMP TABLE hidden(a);"
+    g.ok("CREATE TABLE o(a); CREATE INDEX y ON o(a); CREATE VIEW v AS SELECT 1")
+    before = "DROP TABLE IF EXISTS z; CREATE TEMP TABLE x(a); CREATE TEMP TABLE y(a); CREATE TEMP TABLE t(a);"
     for c in g[1], g[2]:
         for sql in ("DROP TABLE IF EXISTS z", "DROP INDEX IF EXISTS z", "DROP TABLE IF EXISTS temp.z",
-                    "CREATE TABLE IF NOT EXISTS o(a)", "CREATE VIEW IF NOT EXISTS v AS SELECT 1", "DROP TABLE hidden",
-                    "CREATE TEMP TABLE IF NOT EXISTS y(a)", "CREATE INDEX i ON hidden(a)", "ALTER TABLE y RENAME TO z",
+                    "CREATE TABLE IF NOT EXISTS o(a)", "CREATE VIEW IF NOT EXISTS v AS SELECT 1", "DROP TABLE t",
+                    "CREATE TEMP TABLE IF NOT EXISTS y(a)", "CREATE INDEX i ON t(a)", "ALTER TABLE y RENAME TO z",
                     "DROP INDEX main.y; CREATE INDEX y ON o(a)"):
             c.ok(before + sql + "; SELECT * FROM x")
             open_stream(c).run("BEGIN", *(before + sql).split(";"), "SELECT * FROM x", "COMMIT")
