@@ -9,11 +9,9 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/json/json.h"
+#include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
-#include "engine/probe/parameters.h"
-#include "engine/query/bind.h"
 #include "engine/query/partition_rules/group.h"
-#include "partition/plan/write_form.h"
 #include "partition/transaction/stream.h"
 
 /* A connection that has the schema as the stream sees it. */
@@ -26,111 +24,28 @@ static struct query_conn *schema_of(struct hrana *h)
 
 /* ---- bulk inserts */
 
-/* Sets *out to the table if it is partitioned and has generated ids, and else to NULL. */
-static enum query_code find_table_with_ids(struct query_conn *c, const struct sql_token *token,
-					   const struct catalog_table **out, struct query_error *error)
-{
-	const struct catalog_table *table;
-	const struct catalog *catalog;
-	char *name;
-
-	*out = NULL;
-	if (group_catalog(c, &catalog, error) != QUERY_OK)
-		return error->code;
-	if ((name = sql_token_name(token)) == NULL)
-		return query_error_set_memory(error);
-	table = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
-	if (table != NULL && table->id != NULL)
-		*out = table;
-	sqlite3_free(name);
-	return QUERY_OK;
-}
-
-/* Numbers the parameters of a statement as its text is read. */
-struct numbering {
-	struct sql_lexer rest;
-	int highest;
-};
-
-/* The value of a parameter, or NULL if it has none. Each call needs a later token than the one before. */
-static const struct query_param *find_param(const struct query_statement *s, struct numbering *numbering,
-					    const struct sql_token *variable)
-{
-	struct sql_token t;
-	int index = 0;
-
-	if (s->param_count > 0 && s->params[0].name != NULL) {
-		char name[128];
-		struct binder binder;
-
-		sqlite3_snprintf(sizeof(name), name, "%.*s", (int)(variable->end - variable->start), variable->start);
-		binder_init(&binder, s);
-		return binder_find(&binder, name);
-	}
-	while (numbering->rest.p < variable->end && sql_token_next(&numbering->rest, &t))
-		if (t.kind == SQL_TOKEN_VARIABLE)
-			index =
-			    *t.start == '?' ? parameters_index(&t, NULL, &numbering->highest) : ++numbering->highest;
-	return index > 0 && (size_t)index <= s->param_count ? &s->params[index - 1] : NULL;
-}
-
-/* Whether a row of VALUES has NULL at this position, as a literal or as a parameter. */
-static bool has_null_at(const struct query_statement *s, struct sql_lexer rows, int position)
-{
-	struct numbering numbering = {.rest = {s->sql, s->sql + s->sql_len}};
-	struct sql_lexer row, item;
-
-	while (sql_take_row(&rows, &row)) {
-		for (int i = 0; i <= position && sql_take_item(&row, &item); i++) {
-			const struct sql_token value = sql_token_take(&item);
-			const struct query_param *param;
-
-			if (i < position || !clause_is_empty(item))
-				continue;
-			param = value.kind == SQL_TOKEN_VARIABLE ? find_param(s, &numbering, &value) : NULL;
-			if (sql_token_is_word(&value, "NULL") || (param != NULL && param->value.type == QUERY_NULL))
-				return true;
-		}
-	}
-	return false;
-}
-
-/* Sets *out to the table if the statement is an INSERT that generates ids and does not return them, and else to
- * NULL. */
-static enum query_code find_bulk_insert(struct hrana *h, const struct query_statement *s,
-					const struct catalog_table **out, struct query_error *error)
-{
-	struct sql_outline form;
-	struct query_conn *c;
-	int key, id, rc;
-
-	*out = NULL;
-	if (!sql_outline_write(&form, s->sql, s->sql_len) || form.verb != VERB_INSERT ||
-	    !clause_is_empty(form.returning))
-		return QUERY_OK;
-	c = schema_of(h);
-	if (find_table_with_ids(c, &form.name, out, error) != QUERY_OK)
-		return error->code;
-	if (*out == NULL)
-		return QUERY_OK;
-	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
-	if ((rc = write_form_find_columns(&form, c->db, *out, &key, &id)) != SQLITE_OK)
-		return conn_error(c, rc, error);
-	if (id >= 0 && !has_null_at(s, form.source, id))
-		*out = NULL;
-	return QUERY_OK;
-}
-
 bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement)
 {
 	struct hrana *h = CONTAINER_OF(run, struct hrana, run);
-	const struct catalog_table *table;
-	struct query_error error = {0};
+	const struct catalog_table *table = NULL;
+	const struct catalog *catalog;
+	struct query_error error;
+	struct sql_outline form;
+	char *name;
 
-	if (find_bulk_insert(h, statement, &table, &error) == QUERY_OK)
-		return table != NULL;
-	log_warn("cannot tell whether an INSERT has generated ids: %s", error.message);
-	return true;
+	if (!sql_outline_write(&form, statement->sql, statement->sql_len) || form.verb != VERB_INSERT ||
+	    !clause_is_empty(form.returning))
+		return false;
+	if (group_catalog(schema_of(h), &catalog, &error) != QUERY_OK) {
+		log_warn("cannot tell whether an INSERT has generated ids: %s", error.message);
+		return true;
+	}
+	if ((name = sql_token_name(&form.name)) == NULL)
+		return true;
+	if (catalog != NULL)
+		table = catalog_find_table(catalog, name);
+	sqlite3_free(name);
+	return table != NULL && table->id != NULL;
 }
 
 /* ---- PARTITION BY */

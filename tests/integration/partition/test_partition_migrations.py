@@ -345,13 +345,13 @@ def a_bulk_insert_has_no_rowid_to_count_back_from(ctx):
         return stream.ask(execute(sql, *args))["result"]["last_insert_rowid"]
 
     harmless = ("INSERT INTO users(name) VALUES ('a')", "INSERT INTO users(name) VALUES ('a'), ('b') RETURNING id",
-                "REPLACE INTO users(id, name) VALUES (-1, NULL), (-2, NULL)", "UPDATE logs SET line = 1",
-                "INSERT INTO lands(code) VALUES ('a'), ('b')", "INSERT INTO plain(n) VALUES (1), (2)")
+                "UPDATE logs SET line = 1", "INSERT INTO lands(code) VALUES ('a'), ('b')",
+                "INSERT INTO plain(n) VALUES (1), (2)")
     for url, begin in itertools.product(("", "/concurrent", "/parallel", "/read-committed"), ([], ["BEGIN"])):
         stream = open_stream(g[2], prefix=url + "/v2").run(*begin)
         assert rowid(stream, "INSERT INTO users(name) VALUES (?), (?)", "a", "b") is None
         assert rowid(stream, "INSERT INTO users VALUES (NULL, 'a', 1), (NULL, 'b', 1)") is None
-        assert rowid(stream, "INSERT INTO users(name, id) VALUES (?, ?), (?, ?)", "a", None, "b", None) is None
+        assert rowid(stream, "REPLACE INTO users(id, name) VALUES (-1, NULL), (-2, NULL)") is None
         assert rowid(stream, "INSERT INTO posts(user, day) SELECT id, -1 FROM users WHERE id IN (1, 2)") is None
         assert stream.value("SELECT day FROM posts WHERE id = last_insert_rowid()") == -1
         assert None not in [rowid(stream, sql) for sql in harmless]
