@@ -1,4 +1,5 @@
 /* classify.c - query_classify() of exec.h: what a request does, without running it. On a reader connection's thread. */
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/locked_text.h"

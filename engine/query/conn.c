@@ -85,7 +85,7 @@ static void release(struct query_conn *c)
 	group_free(c);
 	generated_ids_fini(&c->ids);
 	reserved_rowids_fini(&c->rowids);
-	table_notes_fini(&c->rebuilds.notes);
+	table_notes_fini(&c->table_notes);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
 	statement_cache_free(c->cache);
@@ -335,6 +335,18 @@ static bool is_about_foreign_keys(int rc, const char *text)
 		(message_is(text, MESSAGE_FOREIGN_KEY_MISMATCH) || message_is(text, MESSAGE_NO_SUCH_MAIN_TABLE)));
 }
 
+/* Python's iterdump() writes tables in the order of their names, and counts on SQLite's default for foreign keys. */
+static enum query_code explain_missing_parent(int rc, const char *text, struct query_error *error)
+{
+	char message[sizeof(error->message)];
+
+	snprintf(message, sizeof(message),
+		 "%s; a dump that fills a table before its parent must begin with PRAGMA foreign_keys=OFF", text);
+	if (rc == SQLITE_ERROR)
+		return query_error_set(error, QUERY_SQL_ERROR, "%s", message);
+	return query_error_set_constraint(error, rc, message);
+}
+
 /* The store's VFS tells the page as its last errno. */
 static enum query_code damaged(struct query_conn *c, struct query_error *error)
 {
@@ -366,6 +378,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	/* A denial comes as SQLITE_AUTH, as SQLITE_ERROR when a function is denied. */
 	if (c->authorizer.reason[0] != '\0' && rc != SQLITE_NOMEM)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", c->authorizer.reason);
+	if (c->foreign_keys_failed && table_notes_find(&c->table_notes, 0, NOTE_CREATED, NULL) != NULL)
+		return explain_missing_parent(rc, text, error);
 	switch (rc & 0xFF) {
 	case SQLITE_ERROR:
 		if (c->authorizer.advice != NULL)

@@ -11,7 +11,7 @@
 #include "common/sql/table.h"
 #include "engine/query/authorizer.h"
 #include "engine/query/counters.h"
-#include "engine/query/ddl/rebuild.h"
+#include "engine/query/ddl/table_notes.h"
 #include "engine/query/exec.h"
 #include "engine/query/functions/guard.h"
 #include "engine/query/functions/random_tape.h"
@@ -64,7 +64,7 @@ struct query_conn {
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];
 	struct receipts receipts;
 	struct script_scope scope;
-	struct rebuilds rebuilds;
+	struct table_notes table_notes;
 	struct vector_check vectors;
 	struct stale_indexes indexes;
 	struct index_libraries libraries;

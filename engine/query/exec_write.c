@@ -137,42 +137,6 @@ static enum query_code begin_request(struct run *r)
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(r->c, rc, r->error);
 }
 
-/* ---- tables that are filled before those they refer to */
-
-/* How many rows of the database refer to one that is not there. */
-static enum query_code count_orphans(struct run *r, uint64_t deadline_ms, int64_t *count)
-{
-	enum query_code code;
-
-	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled);
-	code = conn_ask(r->c, "SELECT count(*) FROM pragma_foreign_key_check", NULL, count, r->error);
-	guard_disarm(&r->c->guard);
-	return code;
-}
-
-/* Foreign keys are looked at when all is done, instead of with each statement. */
-static enum query_code run_unenforced(struct run *r, uint64_t deadline_ms)
-{
-	int64_t before, after;
-
-	if (count_orphans(r, deadline_ms, &before) != QUERY_OK)
-		return r->error->code;
-	scope_enforce(r->c, false);
-	if (run_guarded(r, deadline_ms) != QUERY_OK || count_orphans(r, deadline_ms, &after) != QUERY_OK)
-		return r->error->code;
-	if (after > before)
-		return query_error_set_constraint(r->error, SQLITE_CONSTRAINT_FOREIGNKEY,
-						  "FOREIGN KEY constraint failed");
-	return QUERY_OK;
-}
-
-/* Python's iterdump() writes tables in the order of their names, and does not turn foreign keys off as the sqlite3
- * program does. Such a script runs again, with foreign keys checked at its end. */
-static bool may_be_dump(const struct run *r)
-{
-	return r->made_tables && !r->unenforced && r->c->foreign_keys_failed;
-}
-
 static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 {
 	enum query_code code = group_begin_write(r->c, r->request->claim, false, r->error);
@@ -182,7 +146,7 @@ static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 	if (code == QUERY_OK)
 		code = built_index_finish(r->c, r->error);
 	if (code == QUERY_OK)
-		code = r->unenforced ? run_unenforced(r, deadline_ms) : run_guarded(r, deadline_ms);
+		code = run_guarded(r, deadline_ms);
 	if (code == QUERY_OK)
 		code = scope_check_deferred(r->c, r->error);
 	if (code == QUERY_OK)
@@ -296,7 +260,6 @@ enum query_code run_as_write(const struct run *fresh, uint64_t deadline_ms, bool
 	struct query_error *error = fresh->error;
 	const struct query_error none = *error;
 	struct run r = *fresh;
-	struct query_error first;
 	enum query_code code = write_once(&r, deadline_ms, batch_lost);
 
 	while (code != QUERY_OK && !*batch_lost && pace_runs_again(&c->pace, &c->guard)) {
@@ -304,16 +267,7 @@ enum query_code run_as_write(const struct run *fresh, uint64_t deadline_ms, bool
 		r = *fresh;
 		code = write_once(&r, deadline_ms, batch_lost);
 	}
-	if (code == QUERY_OK || *batch_lost || !may_be_dump(&r))
-		return code;
-	first = *error;
-	*error = none;
-	r = *fresh;
-	r.unenforced = true;
-	code = write_once(&r, deadline_ms, batch_lost);
-	if (code == QUERY_CONSTRAINT || code == QUERY_SQL_ERROR)
-		*error = first;
-	return error->code;
+	return code;
 }
 
 enum query_code query_write(struct query_conn *c, const struct query_request *request, uint64_t deadline_ms,

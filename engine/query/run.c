@@ -7,7 +7,6 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 #include "common/sql/splitter.h"
-#include "engine/query/ddl/write_actions.h"
 #include "engine/query/locked_text.h"
 #include "engine/query/response_limits.h"
 #include "engine/query/run_encoding.h"
@@ -185,8 +184,6 @@ static enum execution_end end_result(struct run *r, struct statement_run *result
 	const struct statement *s = result->statement;
 
 	r->wrote |= s->writes || result->has_nested_write;
-	if (s->writes && s->control == CONTROL_NONE && r->c->scope.depth > 0)
-		r->made_tables |= sqlite3_strlike("CREATE TABLE %", sqlite3_sql(s->stmt), 0) == 0; /* as dumps write it */
 	run_encode(r, &(struct response_part){PART_COUNTERS, .result = result});
 	return piece_done(r, result, RUN_OPEN_RESULTS);
 }
@@ -212,44 +209,6 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
-/* Violations wait for the request's last check. SQLite forgets them when defer_foreign_keys is turned off. */
-static enum execution_end run_with_actions(struct run *r, struct statement_run *result)
-{
-	bool before[SWITCH_COUNT], during[SWITCH_COUNT];
-	enum execution_end end;
-
-	memcpy(before, r->c->scope.switched, sizeof(before));
-	memcpy(during, before, sizeof(during));
-	during[SWITCH_FOREIGN_KEYS] = false;
-	during[SWITCH_DEFER_FOREIGN_KEYS] = true;
-	if (scope_set_switches(r->c, during, r->error) != QUERY_OK)
-		return EXECUTION_FATAL;
-	if ((end = executor_run(result)) != EXECUTION_DONE)
-		return end;
-	during[SWITCH_DEFER_FOREIGN_KEYS] = false;
-	if (scope_set_switches(r->c, during, r->error) != QUERY_OK ||
-	    scope_set_switches(r->c, before, r->error) != QUERY_OK)
-		return EXECUTION_FATAL;
-	return EXECUTION_DONE;
-}
-
-/* Dumps only add rows. Other statements keep their foreign key actions, for which no later check can make up. */
-static enum execution_end run_dump_statement(struct run *r, struct statement_run *result)
-{
-	const struct statement *s = result->statement;
-	struct query_error error = {.statement = -1};
-
-	if (s->control == CONTROL_PRAGMA && s->pragma == pragma_find("foreign_keys"))
-		r->turned_enforcement_off = !pragma_is_on(s->argument);
-	if (!s->dml)
-		r->plain_insert = 0;
-	if (!s->dml || r->turned_enforcement_off || !r->c->scope.switched[SWITCH_FOREIGN_KEYS])
-		return executor_run(result);
-	if (write_needs_actions(r->c, sqlite3_sql(s->stmt), &r->plain_insert, &error))
-		return run_with_actions(r, result);
-	return error.code == QUERY_OK ? executor_run(result) : executor_abort(result, error.code, error.message);
-}
-
 static enum execution_end run_admitted(struct run *r, struct statement_run *result)
 {
 	const struct statement *s = result->statement;
@@ -261,7 +220,7 @@ static enum execution_end run_admitted(struct run *r, struct statement_run *resu
 		return EXECUTION_FATAL;
 	if (s->alone && (r->several || !r->alone_allowed)) /* It would run inside the writer's transaction. */
 		return executor_abort(result, QUERY_BAD_REQUEST, VACUUM_ALONE);
-	end = r->unenforced ? run_dump_statement(r, result) : executor_run(result);
+	end = executor_run(result);
 	if (end == EXECUTION_DONE)
 		end = end_result(r, result);
 	rows = result->statement->dml && end == EXECUTION_DONE ? (uint64_t)result->counters.changes : result->row_count;

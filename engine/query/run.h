@@ -19,10 +19,6 @@ struct run {
 	bool reading;                  /* statements that write are refused */
 	bool typed;                    /* as in typed_rows.h while reading, and else as in result_list.h */
 	bool wrote;                    /* some statement was one that writes */
-	bool made_tables;              /* between BEGIN and COMMIT, as dumps do */
-	bool unenforced;               /* foreign keys need not hold before the request's end */
-	bool turned_enforcement_off;   /* by a PRAGMA foreign_keys of its own */
-	uint64_t plain_insert;         /* see write_needs_actions() */
 	bool alone_allowed;            /* outside a transaction: VACUUM may run, if it is the only statement */
 	/* For each statement, the one whose column names and types its result has. NULL, also in it: its own. */
 	sqlite3_stmt *const *described;

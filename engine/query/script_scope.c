@@ -16,7 +16,7 @@
 
 struct scope_level {
 	struct scope_level *below;
-	size_t note_count; /* of rebuild.h, when it began */
+	size_t note_count; /* of table_notes.h, when it began */
 	char name[];       /* "": BEGIN */
 };
 
@@ -166,7 +166,7 @@ static enum query_code push(struct query_conn *c, const char *name, struct query
 	}
 	memcpy(level->name, name, strlen(name) + 1);
 	level->below = scope->top;
-	level->note_count = c->rebuilds.notes.count;
+	level->note_count = c->table_notes.count;
 	scope->top = level;
 	scope->depth++;
 	return QUERY_OK;
@@ -211,7 +211,7 @@ static void forget_undone(struct query_conn *c, size_t depth)
 {
 	dumped_tables_forget(c);
 	pop_to(&c->scope, depth + 1);
-	table_notes_truncate(&c->rebuilds.notes, c->scope.top->note_count);
+	table_notes_truncate(&c->table_notes, c->scope.top->note_count);
 }
 
 enum query_code scope_roll_back(struct query_conn *c, struct query_error *error)
@@ -404,6 +404,6 @@ void scope_reset(struct query_conn *c)
 	scope->temporary = scope->temporary_last = false;
 	scope->last_switched = NULL;
 	scope->unenforced_inside = false;
-	table_notes_truncate(&c->rebuilds.notes, 0);
+	table_notes_truncate(&c->table_notes, 0);
 	dumped_tables_forget(c);
 }

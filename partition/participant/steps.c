@@ -74,7 +74,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 		return error->code;
 	body->claim.version = catalog->version;
 	c->options.event_bytes_max = 0;
-	c->commits_prepared = c->rebuilds.ignores_stored = c->authorizer.allows_quoted_strings = true;
+	c->commits_prepared = c->authorizer.allows_quoted_strings = true;
 	guard_arm(&c->guard, 0, 0, NULL);
 	memory_meter_stop();
 	if (group_begin(c, &body->claim, error) != QUERY_OK ||
@@ -85,7 +85,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 	guard_disarm(&c->guard);
 	group_end(c);
 	c->options.event_bytes_max = event_bytes_max;
-	c->commits_prepared = c->rebuilds.ignores_stored = c->authorizer.allows_quoted_strings = false;
+	c->commits_prepared = c->authorizer.allows_quoted_strings = false;
 	return close_savepoint(c, code == QUERY_OK, error) == QUERY_OK ? code : error->code;
 }
 

@@ -54,7 +54,6 @@ struct group_call {
 	struct group_txn *txn;
 	struct query_request batch;     /* the request of group_txn_execute(), which may lose its last statements */
 	char refusal[128];              /* why the last attempt was given up */
-	struct query_error dump_error;  /* while a dump runs again, with foreign keys checked at its end */
 	struct query_error first_error; /* ROUTER_FINDING_FIRST_ERROR: the earliest so far */
 	struct slow_fill fill;          /* ROUTER_PLANNING_SLOWLY: the thread's job */
 };

@@ -10,7 +10,6 @@
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
 #include "common/sql/result_names.h"
-#include "engine/query/ddl/child_tables.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
@@ -112,18 +111,7 @@ void draft_put_rows(struct rewrite *r)
 	draft_put_param(&r->write, "(?) AS grizzly_rows", (struct query_value){0});
 }
 
-/* After an error the answer is yes, which can only make a DROP more careful. */
-static bool may_be_copied(struct rewrite *r, const char *table)
-{
-	const struct query_statement *s = &r->plan->statement;
-	const struct sql_lexer text = {s->sql, s->sql + s->sql_len};
-	struct query_error error = {0};
-
-	return children_classify_copy(r->conn, table, r->name, text, &error) != COPIED_SUMMARY ||
-	       error.code != QUERY_OK;
-}
-
-/* Names the source tables without reading them, so that the receivers can recognise a rebuild (rebuild.h). */
+/* Names the source tables without reading them. Otherwise their DROP would cascade in a partition that runs 0.8.0. */
 static void mention_sources(struct rewrite *r)
 {
 	const struct query_statement *s = &r->plan->statement;
@@ -134,7 +122,7 @@ static void mention_sources(struct rewrite *r)
 		char *name = sql_token_name(&token);
 
 		names.outer.failed |= name == NULL;
-		if (name != NULL && sql_table_exists(r->conn->db, "main", name) && may_be_copied(r, name))
+		if (name != NULL && sql_table_exists(r->conn->db, "main", name))
 			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
 				   (int)(token.end - token.start), token.start);
 		sqlite3_free(name);

@@ -18,7 +18,8 @@ struct script {
 	sqlite3 *parser;
 	uint64_t count, bytes, request_bytes, transaction_marks;
 	uint64_t open_begin_line;
-	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_state;
+	bool creates_tables, inserts_rows, has_removals, removes_own_rows;
+	bool is_no_dump;                    /* it may count on foreign key actions, or on existing tables */
 	bool has_new_write, has_new_insert; /* behind the statements of an earlier run */
 	bool is_for_sqlite;                 /* beyond doubt */
 	struct errmsg against_batches;      /* the first reason why the file cannot go in batches */
@@ -104,7 +105,9 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 		job_preview(s->job, "", st->sql, st->len, "");
 	s->bytes += st->len;
 	s->request_bytes += request_bytes;
-	s->has_state |= st->effect == EFFECT_STATEFUL;
+	s->is_no_dump |= st->effect == EFFECT_CHANGE || st->effect == EFFECT_STATEFUL ||
+			 (st->effect == EFFECT_REMOVAL && st->kind == SQL_DML) ||
+			 (st->effect == EFFECT_CREATE_TABLE && st->table[0] == '\0');
 	s->creates_tables |= st->effect == EFFECT_CREATE_TABLE;
 	s->inserts_rows |= st->effect == EFFECT_INSERT;
 	s->has_removals |= st->effect == EFFECT_REMOVAL;
@@ -283,20 +286,15 @@ static void load_script(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
 	struct file_statement st = {0};
-	/* Only between BEGIN and COMMIT does the server let a script fill a table before its parent. */
-	bool needs_begin =
-	    job->loader.is_one_request && s->creates_tables && s->transaction_marks == 0 && !s->has_state;
+	const bool is_dump = s->creates_tables &&
+			     (job->loader.is_one_request ? s->inserts_rows && !s->is_no_dump : !s->removes_own_rows);
 
 	text_stream_rewind(&job->input.text, em);
-	if (needs_begin)
-		loader_prepare(&job->loader, "BEGIN", strlen("BEGIN"));
-	/* Python's dumps count on SQLite's default, and may fill a table many batches before its parent. */
-	if (job->options.no_foreign_keys || (!job->loader.is_one_request && s->creates_tables && !s->removes_own_rows))
+	/* Python's dumps count on SQLite's default, and may fill a table before its parent. */
+	if (job->options.no_foreign_keys || is_dump)
 		loader_ignore_foreign_keys(&job->loader, em);
 	while (statements_next(&job->input.text, &st, em))
 		load_statement(s, &st, em);
-	if (needs_begin)
-		loader_prepare(&job->loader, "COMMIT", strlen("COMMIT"));
 	register_virtual_tables(s, em);
 }
 

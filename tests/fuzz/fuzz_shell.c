@@ -8,7 +8,6 @@
 
 #include "shell/base/screen_text.h"
 #include "common/sql/outline.h"
-#include "common/sql/selected_columns.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table_walk.h"
@@ -57,7 +56,6 @@ static void find_tables(const char *text, size_t len)
 	const struct sql_outline head = sql_outline_head(text, text + len);
 	struct sql_token name;
 
-	FUZZ_CHECK(!sql_may_select_column(names.lexer, "t", "") || sql_may_select_column(names.lexer, "t", "id"));
 	FUZZ_CHECK(head.verb == VERB_OTHER || (text <= head.name.start && head.name.end <= text + len));
 	for (struct sql_lexer list = sql_table_definitions(text, text + len), item; sql_take_item(&list, &item);)
 		FUZZ_CHECK(text < item.p && item.end <= text + len);

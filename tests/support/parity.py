@@ -21,7 +21,7 @@ SELECTED = """
     watch/ -watch/endless -watch/*lost_history as_of/ follow/options follow/snapshot follow/followers_survive
     follow_commands/both feed_state/statements capture/a_wrong capture/scripts capture/rows_
     sink_copies/every sink_copies/tables
-    rebuilds/ -rebuilds/*in_a_group -rebuilds/*restore -rebuilds/a_dry_run
+    rebuilds/ -rebuilds/*in_a_group -rebuilds/*restore -rebuilds/the_notes
     -query/malformed -query/*_bits_are_bad -query/parameter_values -query/*authorization -query/without_the_right
     -query/content_type -query/token_in -query/repeated_keys -query/time_budget -dialects/missing -dialects/mcp_refuses
     -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/commit_without
@@ -34,7 +34,7 @@ SELECTED = """
 DIFFERENCES = {
     "Refusals": {
         None: """dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random capture/*2000
-                 rebuilds/a_rebuild_in rebuilds/a_drop rebuilds/*actions""",
+                 rebuilds/a_rebuild_in rebuilds/a_drop_[ao] rebuilds/*actions""",
         "reference": "watch/[ar] typed_rows/everything_else sql_additions/alter_column rebuilds/ sink_copies/every",
         "ordinary": """*/*vacuum dialects/*stand_alone shell/transaction_of_a_script like_sqlite/same_texts
                        tokens/*kind_of_statement"""},

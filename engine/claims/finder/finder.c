@@ -7,7 +7,6 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "engine/probe/stand_ins.h"
-#include "engine/query/ddl/stored_notes.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/functions/functions.h"
 #include "engine/query/partition_rules/group_priv.h"
@@ -145,15 +144,7 @@ bool finder_schema_is_current(const struct claim_finder *f)
 
 static int count_internal_tables(sqlite3 *db)
 {
-	return sql_table_exists(db, "main", RECEIPTS_TABLE) + sql_table_exists(db, "main", RECEIPTS_KEYS_TABLE) +
-	       sql_table_exists(db, "main", STORED_NOTES_TABLE);
-}
-
-/* A private INSERT may create the table of notes, and a committed schema may then get the same version. */
-static bool has_same_schema(const struct claim_finder *f, sqlite3 *db, int64_t version, int recompilations)
-{
-	return f->has_schema && version == f->version && recompilations == f->recompilations &&
-	       (!f->has_notes_table || sql_table_exists(db, "main", STORED_NOTES_TABLE));
+	return sql_table_exists(db, "main", RECEIPTS_TABLE) + sql_table_exists(db, "main", RECEIPTS_KEYS_TABLE);
 }
 
 static int update_schema(struct claim_finder *f, struct query_conn *c)
@@ -163,14 +154,13 @@ static int update_schema(struct claim_finder *f, struct query_conn *c)
 
 	if (rc == SQLITE_OK && f->sees_uncommitted_ddl)
 		recompilations = sqlite3_stmt_status(c->claims->schema_version, SQLITE_STMTSTATUS_REPREPARE, false);
-	if (rc != SQLITE_OK || has_same_schema(f, c->db, version, recompilations))
+	if (rc != SQLITE_OK || (f->has_schema && version == f->version && recompilations == f->recompilations))
 		return rc;
 	forget_schema(f);
 	f->version = version;
 	f->recompilations = recompilations;
 	rc = claim_schema_read(&f->schema, c->db, c->options.extensions);
 	f->internal_tables = count_internal_tables(c->db);
-	f->has_notes_table = sql_table_exists(c->db, "main", STORED_NOTES_TABLE);
 	f->is_partition = group_has_catalog(c);
 	f->has_schema = rc == SQLITE_OK;
 	return rc;
@@ -507,7 +497,7 @@ void claim_finder_allow_truncation(struct claim_finder *f)
 	f->source->has_hidden_rows = false;
 }
 
-/* The first write with an idempotency key, or the first copy of a table, should not wait for all open transactions. */
+/* The first write with an idempotency key should not wait for all open transactions. */
 static bool has_only_added_internal_tables(const struct claim_finder *f)
 {
 	int64_t version = 0;

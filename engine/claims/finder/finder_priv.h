@@ -131,7 +131,7 @@ struct claim_finder {
 	bool has_schema;
 	int64_t version;
 	int internal_tables; /* that exist; each is created by the first write that needs it */
-	bool is_partition, has_notes_table;
+	bool is_partition;
 	bool sees_uncommitted_ddl; /* so two schemas may have one version */
 	int recompilations;        /* of the statement that reads the version; each rollback of DDL causes one */
 	struct claim_schema schema;

@@ -154,7 +154,6 @@ static int on_rollback_to(sqlite3_vtab *table, int level)
 	cp->repeated_bytes = mark.repeated_bytes;
 	cp->has_barrier = mark.has_barrier;
 	cp->pending = NULL;
-	cp->leaving.has_changed_rows = false;
 	cp->tables_are_stale |= cp->has_ddl;
 	if (!mark.has_failed)
 		cp->error.code = QUERY_OK;

@@ -40,7 +40,6 @@ struct capture_leaving {
 	char *new_name;              /* NULL for a DROP */
 	bool is_emptied;             /* each of its rows has a delete event */
 	struct capture_offset start; /* of those events */
-	bool has_changed_rows;       /* since then, of any table, and no rollback has undone that */
 };
 
 /* The table of a running ALTER that names a column of its key; otherwise all zero. */

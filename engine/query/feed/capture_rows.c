@@ -285,9 +285,6 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	if (cp == NULL)
 		return;
 	capture_finish_pending(cp);
-	if (c->rebuilds.stand_in != NULL && strcmp(name, c->rebuilds.stand_in) == 0)
-		return;
-	cp->leaving.has_changed_rows = cp->leaving.is_emptied;
 	if (cp->leaving.is_emptied && strcmp(name, cp->leaving.table.name) == 0)
 		return; /* SQLite deletes the rows of a parent table before it drops it */
 	/* SQLite reports sqlite3_blob_write() as a DELETE. Only extensions call it, for their own storage. */

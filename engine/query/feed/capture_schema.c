@@ -107,17 +107,6 @@ static void begin_leaving(struct capture *cp, const char *sql)
 	capture_leave(cp, saved);
 }
 
-/* RAISE(FAIL) in a child's trigger stops a DROP TABLE, but keeps its changes so far. So their events must stay, and
- * the table's remaining rows come back as inserts. */
-static void keep_partial_drop(struct capture *cp)
-{
-	const struct capture_saved saved = capture_enter(cp);
-
-	capture_all_rows(cp, cp->leaving.table.name, FEED_INSERT, UINT64_MAX);
-	cp->leaving.is_emptied = false;
-	capture_leave(cp, saved);
-}
-
 /* Follows the schema event. has_left is false if the statement has failed, or was about a temporary table. */
 static void end_leaving(struct capture *cp, bool has_left)
 {
@@ -383,7 +372,7 @@ int capture_after_step(struct query_conn *c, int rc)
 	struct capture *cp = c->capture;
 
 	/* OR FAIL keeps the earlier rows. Selecting the last of them replaces SQLite's message, so save that first. */
-	if (step_is_conflict(rc) && (cp->pending != NULL || cp->leaving.has_changed_rows)) {
+	if (step_is_conflict(rc) && cp->pending != NULL) {
 		conn_error(c, rc, &c->refusal);
 		rc = STEP_REFUSED;
 	}
@@ -391,8 +380,6 @@ int capture_after_step(struct query_conn *c, int rc)
 		end_ddl(cp);
 	else if (rc == SQLITE_DONE || rc == SQLITE_ROW || rc == STEP_REFUSED)
 		capture_finish_pending(cp);
-	if (rc == STEP_REFUSED && c->refusal.code == QUERY_CONSTRAINT && cp->leaving.has_changed_rows)
-		keep_partial_drop(cp);
 	if (cp->ddl.stmt != NULL)
 		end_leaving(cp, false);
 	cp->ddl = (struct capture_ddl){0};

@@ -58,35 +58,6 @@ def each_request_of_a_batch_has_its_commit(c):
 
 
 @scenario(shared=True)
-def dropping_a_temporary_table_keeps_the_events_of_its_triggers(c):
-    c.ok("CREATE TABLE hidden(a); CREATE TABLE dropped(a)")
-    feed = Feed(c)
-    for name in "hidden", "temp.hidden":
-        c.ok("""CREATE TEMP TABLE hidden(a PRIMARY KEY); CREATE TEMP TABLE cub(a REFERENCES hidden ON DELETE CASCADE);
-            CREATE TEMP TRIGGER logs AFTER DELETE ON cub BEGIN INSERT INTO dropped VALUES (old.a); END;
-            INSERT INTO hidden VALUES (1); INSERT INTO cub VALUES (1); DROP TABLE """ + name)
-        assert feed.brief() == ["insert 1", "commit"]
-
-
-@scenario(start=False, cases={"fail": ["FAIL", 1], "abort": ["ABORT", 3]})
-def a_drop_that_a_trigger_stops_has_the_events_of_what_it_keeps(ctx, action, rows):
-    sink = {"name": "kafka", "url": "kafka://%s/db" % MockKafka(ctx).address}  # A DROP then deletes each row.
-    c = ctx.cluster(replicas=0, settings={"feed": {"sinks": [sink]}}).start()
-    feed, copy = Feed(c), Copy()
-    c.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY); CREATE TABLE cub(t REFERENCES t ON DELETE SET NULL);
-        CREATE TRIGGER stops AFTER UPDATE ON cub WHEN old.t = 2 BEGIN SELECT RAISE(%s, 'stop'); END;
-        INSERT INTO t VALUES (1), (2), (3); INSERT INTO cub SELECT id FROM t""" % action)
-    feed.events()
-    s = open_stream(c).run("BEGIN")
-    assert s.pipeline(execute("DROP TABLE t"))[0]["error"]["message"] == "stop"
-    s.run("COMMIT")
-    assert c.query("SELECT count(*) FROM t").value == rows and bool(feed.events()) == (rows < 3)
-    for line in changes(c.client(), after="oldest"):
-        copy.apply(line)
-    copy.compare(c.client())
-
-
-@scenario(shared=True)
 def streams_make_events_once_when_they_commit(c):
     c.ok("CREATE TABLE s(k PRIMARY KEY) WITHOUT ROWID; CREATE TABLE other(n)")
     feed = Feed(c)

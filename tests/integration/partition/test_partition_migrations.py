@@ -99,11 +99,12 @@ def a_rebuild_with_foreign_keys_on_never_loses_a_child(ctx):
     in_transaction(g[2], there_and_back("users", "users_backup"))
     assert state(g) == before
     for rebuild in (there_and_back("users", "x"), copy_and_rename("users", "x")):
-        for send in (in_transaction, one_by_one):
-            with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
-                send(g[2], rebuild)
-            g.ok("DROP TABLE IF EXISTS x")
-            assert state(g) == before
+        with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+            one_by_one(g[2], rebuild)
+        g.ok("DROP TABLE x")
+        assert state(g) == before
+        in_transaction(g[2], rebuild)
+        assert state(g) == before
 
     # The copy refers to a table that is missing while its rows move.
     tree = "(id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES tree ON DELETE CASCADE)"

@@ -5,6 +5,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hrana import CLOSE, fails, open_stream
 from support.released_data import cluster_in, enter
+from support.transfer import grizzly, save
 
 
 def check_placed(g, table, key):
@@ -137,28 +138,23 @@ def a_search_for_a_random_value_finds_one_row(ctx):
 
 
 @scenario(start=False)
-def only_a_dump_runs_again_without_foreign_keys(ctx):
-    g, one = Group(ctx), ctx.cluster(replicas=0).start()
-    schema = "CREATE TABLE p(k INT PRIMARY KEY); CREATE TABLE c(k INT PRIMARY KEY REFERENCES p ON DELETE RESTRICT);"
-    g.ok(schema + "ALTER TABLE p PARTITION BY (k); ALTER TABLE c PARTITION BY (k)")
-    one.ok(schema)
-    for c in g, one:
-        c.ok(series(9) + "INSERT INTO p SELECT i FROM n; INSERT INTO c SELECT * FROM p")
-    swap = "INSERT INTO c VALUES (10); INSERT INTO p(k) VALUES (10); DELETE FROM c WHERE k = 10; " \
-           "DELETE FROM p WHERE k = 10"
-    restricted = "DELETE FROM p WHERE k = 1; INSERT INTO p(k) VALUES (1)"
-    for script, is_dump in [("BEGIN; ALTER TABLE p ADD v; %s; COMMIT" % restricted, False),
-                            ("BEGIN; CREATE TABLE x(a); %s; COMMIT" % restricted, False),
-                            ("BEGIN; CREATE INDEX i ON c(k); %s; COMMIT" % swap, False),
-                            ("BEGIN; %s; CREATE TABLE x(a); COMMIT" % swap, False),
-                            ("CREATE TABLE x(a); BEGIN; %s; COMMIT" % swap, False),
-                            ("BEGIN; COMMIT; CREATE TABLE x(a); " + swap, False),
-                            ("SAVEPOINT s; RELEASE s; CREATE TABLE x(a); " + swap, False),
-                            ("BEGIN; CREATE TABLE x(a); %s; COMMIT" % swap, True),
-                            ("SAVEPOINT s; SAVEPOINT t; RELEASE t; CREATE TABLE y(a); %s; RELEASE s" % swap, True)]:
-        for c in one, g:
-            answer = c.query(script)
-            assert answer.ok if is_dump else answer.code == "CONSTRAINT", (script, answer)
+def a_dump_that_fills_a_child_first_needs_the_pragma_or_the_importer(ctx):
+    source = sqlite3.connect(":memory:")
+    source.executescript("CREATE TABLE user(id INTEGER PRIMARY KEY); CREATE TABLE address(user REFERENCES user);"
+                         "INSERT INTO user VALUES (7); INSERT INTO address VALUES (7)")
+    dump = "\n".join(source.iterdump())
+    source.close()
+    for c in Group(ctx)[1], ctx.cluster(replicas=0).start():
+        assert "PRAGMA foreign_keys=OFF" in c.query(dump).must_fail(400, "SQL_ERROR")["message"]
+        s = open_stream(c)
+        with fails("SQLITE_ERROR", "PRAGMA foreign_keys=OFF"):
+            s.run(*dump.splitlines()[:3])
+        s.run("ROLLBACK")
+        c.ok("PRAGMA foreign_keys=OFF;" + dump)
+        c.query("DROP TABLE user").must_fail(409, "CONSTRAINT")
+        c.ok("DROP TABLE user; DROP TABLE address")
+        grizzly(c, "import", save(c, dump), "--format", "sql")
+        assert c.query("SELECT id FROM address JOIN user ON id = user").rows == [[7]]
 
 
 @scenario(start=False)

@@ -1,9 +1,9 @@
-"""A table rebuild keeps the rows of other tables, and every other DROP TABLE does what it does in SQLite."""
+"""DROP TABLE never changes the rows of other tables. It commits only if these still have their parents."""
 import json
 import os
 import sqlite3
 
-from support import backups, certs, feed, tokens
+from support import backups, certs, feed
 from support.feed_copy import Copy
 from support.group import Group
 from support.harness import scenario
@@ -29,6 +29,7 @@ CREATE, CREATE_AGAIN = "CREATE TABLE p2" + COLUMNS, "CREATE TABLE p" + COLUMNS
 COPY, DROP, RENAME = "INSERT INTO p2 SELECT * FROM p", "DROP TABLE p", "ALTER TABLE p2 RENAME TO p"
 BACKUP, SET_ASIDE = "CREATE TABLE old AS SELECT * FROM p", "ALTER TABLE p RENAME TO old"
 COPY_BACK = [CREATE_AGAIN, "INSERT INTO p SELECT * FROM old", "DROP TABLE old"]
+FILL = "INSERT INTO p VALUES (1, 'a', NULL), (2, 'b', 1)"
 CHILDLESS = "CREATE TABLE p(id INTEGER PRIMARY KEY, name)"
 ADD_CHILD = ["CREATE TABLE tag(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO tag SELECT id FROM p"]
 REBUILDS = [
@@ -38,6 +39,8 @@ REBUILDS = [
     [CREATE, "INSERT INTO p2 VALUES (9, 'z', NULL)", "CREATE VIEW v AS SELECT * FROM p",
      "INSERT INTO p2(id, code, up) SELECT * FROM v", "DROP VIEW v", DROP, RENAME],
     [BACKUP, DROP, *COPY_BACK],
+    [DROP, CREATE_AGAIN, FILL],
+    [CREATE, FILL.replace(" p ", " p2 "), DROP, RENAME],
     [BACKUP.replace("TABLE", "TEMP TABLE"), DROP, *COPY_BACK],
     [SET_ASIDE, *COPY_BACK],
     [CREATE, COPY, SET_ASIDE, RENAME, "DROP TABLE old"],
@@ -46,17 +49,16 @@ REBUILDS = [
      "ALTER TABLE grandchild ADD p REFERENCES p ON DELETE CASCADE", CREATE, COPY, DROP, "DROP TABLE c", RENAME,
      "ALTER TABLE c2 RENAME TO c"],
 ]
-PLAIN_DROPS = [
+ORPHANING_DROPS = [
     [DROP],
     [DROP, CREATE_AGAIN],
-    [BACKUP, DROP],
     [BACKUP, DROP, "DROP TABLE nulled"],
-    [BACKUP, "DROP TABLE old", DROP, CREATE_AGAIN],
-    [CREATE, "SAVEPOINT s", COPY, "ROLLBACK TO s", "RELEASE s", DROP, CREATE_AGAIN],
-    [BACKUP, "SAVEPOINT s", DROP, "ROLLBACK TO s", "RELEASE s"],
-    ["CREATE TABLE d(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO d SELECT id FROM p", DROP, CREATE_AGAIN],
-    ["INSERT INTO log VALUES (0)", "INSERT INTO log SELECT id FROM p", DROP, CREATE_AGAIN],
+    [SET_ASIDE, "DROP TABLE old"],
+    [SET_ASIDE, CREATE_AGAIN, "DROP TABLE old"],
+    [DROP, CREATE_AGAIN, DROP],
+    [DROP, CREATE_AGAIN, SET_ASIDE, "DROP TABLE old"],
 ]
+DROP_CHILDREN = ["DROP TABLE grandchild", "DROP TABLE c", "DROP TABLE nulled"]
 
 
 def reset(c, schema=SCHEMA):
@@ -122,23 +124,70 @@ def rebuilds_work_after_a_restore_with_tls_and_the_feed(ctx):
         assert_like_sqlite(c, [])
 
 
-@scenario()
-def other_drops_run_their_actions(c):
-    for sqls in PLAIN_DROPS:
-        for run in routes(c)[:3]:
-            reset(c)
-            run(sqls)
-            assert_like_sqlite(c, sqls, "ON")
-    for key in ("", "ON DELETE RESTRICT", "DEFERRABLE INITIALLY DEFERRED"):
-        reset(c, SCHEMA + "CREATE TABLE d(p REFERENCES p %s); INSERT INTO d VALUES (1)" % key)
-        c.query(BACKUP + ";" + DROP).must_fail(409, "CONSTRAINT")
+@scenario(replicas=0)
+def a_drop_that_leaves_orphans_is_refused(c):
+    reset(c)
+    for sqls in ORPHANING_DROPS:
+        c.query(";".join(sqls)).must_fail(409, "CONSTRAINT")
+        for begin in "BEGIN", "BEGIN CONCURRENT":
+            s = open_stream(c).run(begin, *sqls)
+            with fails("SQLITE_CONSTRAINT", '"c"'):
+                s.run("COMMIT")
+            s.run("ROLLBACK")
+        assert_like_sqlite(c, [])
+
+
+@scenario(replicas=0)
+def the_ways_out_of_a_refused_drop_work(c):
+    reset(c)
+    message = c.query(DROP).must_fail(409, "CONSTRAINT")["message"]
+    for advice, sqls, foreign_keys in (("children first", [*DROP_CHILDREN, DROP], "OFF"),
+                                       ("or with it", ["BEGIN", DROP, *DROP_CHILDREN[::-1], "COMMIT"], "OFF"),
+                                       ("DELETE its rows first (that cascades)", ["DELETE FROM p", DROP], "ON"),
+                                       ("PRAGMA foreign_keys=OFF", ["PRAGMA foreign_keys=OFF", DROP], "OFF")):
+        assert advice in message
+        reset(c)
+        open_stream(c).run(*sqls)
+        assert_like_sqlite(c, sqls, foreign_keys)
+
+
+@scenario(replicas=0)
+def a_drop_takes_the_deferred_violations_of_its_rows_along(c):
+    c.ok("CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE leaf(c REFERENCES c);"
+         "CREATE TABLE c(id INTEGER PRIMARY KEY, p REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
+    c.ok("INSERT INTO c VALUES (1, 7); DROP TABLE c")
+    assert c.query(TABLES).rows == [["leaf"], ["p"]]
+
+
+@scenario(replicas=0)
+def a_drop_of_a_temporary_table_deletes_no_child(c):
+    s = open_stream(c).run("BEGIN", "CREATE TEMP TABLE p(id INTEGER PRIMARY KEY)", "INSERT INTO p VALUES (1)",
+                           "CREATE TEMP TABLE c(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO c VALUES (1)")
+    with fails("SQLITE_CONSTRAINT", "Drop the children first"):
+        s.run(DROP)
+    assert s.rows("SELECT * FROM c") == [(1,)]
+    s.run("DROP TABLE c", DROP, "COMMIT")
+
+
+@scenario(start=False)
+def the_notes_that_an_older_release_has_stored_are_ignored(ctx):
+    path = os.path.join(ctx.directory, "old.db")
+    db = sqlite3.connect(path)
+    db.executescript(SCHEMA + "CREATE TABLE _grizzly_rebuilds(is_copy, name, other, position, time);"
+                              "INSERT INTO _grizzly_rebuilds VALUES (1, 'p', 'p2', 0, unixepoch())")
+    db.close()
+    c = ctx.cluster(replicas=0)
+    assert backups.restore(c, path).returncode == 0
+    c.start()
+    c.ok(";".join(REBUILDS[0]))
+    assert c.query("SELECT count(*) FROM c").value == 3
 
 
 @scenario()
-def the_feed_reports_only_the_actions_that_ran(c):
+def the_feed_reports_no_actions_of_a_drop(c):
     c.ok("START FEED")
     copy, after = Copy(), feed.newest(c.client())
-    for sqls in (REBUILDS[0], REBUILDS[3], [BACKUP, DROP]):
+    for sqls in (REBUILDS[0], REBUILDS[3], [DROP, *DROP_CHILDREN]):
         for run in routes(c)[:2]:
             reset(c)
             run(sqls)
@@ -252,11 +301,9 @@ def a_drop_alone_after_the_copy_is_refused(c):
     for sql in (DROP, "BEGIN; DROP TABLE p; COMMIT"):
         c.query(sql).must_fail(409, "CONSTRAINT")
     c.ok(DROP + ";" + RENAME)
-    open_stream(c).run(SET_ASIDE, *COPY_BACK)
-    assert_like_sqlite(c, [])
-    sqls = [BACKUP, "DELETE FROM p", DROP]
-    open_stream(c).run(*sqls)
-    assert_like_sqlite(c, sqls, "ON")
+    with fails("SQLITE_CONSTRAINT", "in one transaction"):
+        open_stream(c).run(SET_ASIDE, *COPY_BACK)
+    assert c.query("SELECT count(*) FROM c").value == 3
 
 
 @scenario()
@@ -281,63 +328,11 @@ def a_failover_before_the_transaction_loses_no_child(c):
 
 
 @scenario(replicas=0)
-def a_drop_after_a_restart_finishes_the_rebuild(c):
-    reset(c)
-    s = open_stream(c).run(SET_ASIDE, *COPY_BACK[:2])
-    assert s.rows("SELECT changes(), total_changes(), last_insert_rowid()") == [(2, 2, 2)]
-    c.stop()
-    c.start()
-    c.ok(COPY_BACK[2])
-    assert_like_sqlite(c, [])
-
-
-@scenario(replicas=0, long=True)
-def only_a_table_with_the_keys_is_a_copy(c):
-    summaries = ["count(*) FROM p", "max(id), 2 * sum(p.id) FROM p", "up, count(id) FROM p WHERE id > 0 GROUP BY up",
-                 "* FROM c WHERE id IN (SELECT id FROM p)", "* FROM (SELECT count(*) FROM p) AS x",
-                 "* FROM (WITH x AS (SELECT count(*) FROM p) SELECT * FROM x)"]
-    if c.ctx.tables is None:  # A group counts any copy of rows.
-        summaries.append("DISTINCT up FROM p")
-    for select in summaries:
-        reset(c)
-        sqls = ["CREATE TABLE summary AS SELECT " + select, DROP]
-        open_stream(c).run(*sqls)
-        assert_like_sqlite(c, sqls, "ON")
-    reset(c)
-    for sql in ("CREATE TABLE t1 AS SELECT (SELECT 1 FROM c), CAST(id AS TEXT) AS renamed FROM p",
-                "CREATE TABLE t2 AS SELECT min(rowid) FROM p GROUP BY up",
-                "CREATE TABLE t3 AS SELECT 1, x.* FROM p x",
-                "CREATE TABLE t4 (id INTEGER PRIMARY KEY, up); INSERT INTO t4(up) SELECT up FROM p",
-                "CREATE TABLE t5 (n INTEGER PRIMARY KEY, boss); INSERT INTO t5(boss) SELECT up FROM p",
-                "CREATE TABLE t6 AS WITH x AS (SELECT * FROM p) SELECT * FROM x"):
-        c.ok(sql)
-        c.query(DROP).must_fail(409, "CONSTRAINT")
-        c.ok("DROP TABLE " + sql.split()[2])
-
-
-@scenario(replicas=0)
-def a_child_that_is_newer_than_the_copy_keeps_its_rows(c):
-    c.ok(CHILDLESS + "; INSERT INTO p VALUES (1, 'a'), (2, 'b')")
-    open_stream(c).run(CHILDLESS.replace("p(", "p2("), COPY, *ADD_CHILD)
-    c.query(DROP).must_fail(409, "CONSTRAINT")
-    assert c.query("SELECT count(*) FROM tag").value == 2
-
-
-@scenario(replicas=0)
 def a_rebuild_in_a_transaction_may_generate_the_keys_again(c):
     s = open_stream(c).run(CHILDLESS, "INSERT INTO p VALUES (1, 'a'), (2, 'b')", *ADD_CHILD)
     s.run("BEGIN", "CREATE TEMP TABLE names AS SELECT name FROM p ORDER BY id", DROP, CHILDLESS,
           "INSERT INTO p(name) SELECT name FROM names", "COMMIT")
     assert c.query("SELECT name FROM tag JOIN p ON id = p ORDER BY 1").rows == [["a"], ["b"]]
-
-
-@scenario(tsan=True)
-def a_dry_run_knows_the_copy(c):
-    reset(c)
-    c.ok(CREATE + ";" + COPY)
-    c.ok(";".join([DROP, "SELECT length(randomblob(2e6))", RENAME]))  # A large value causes a dry run.
-    assert tokens.metric(c, c.master(), "write_trials_total") == 1
-    assert_like_sqlite(c, [])
 
 
 @scenario(start=False)
@@ -359,13 +354,15 @@ def a_rebuild_in_a_group_works_or_is_refused(ctx):
         again = [create.replace("p2", "p"), *spread("p"), *COPY_BACK[1:]]
         assert g.query(";".join([SET_ASIDE, *again])).code == "CONSTRAINT"
         out = ["CREATE TABLE old(id)", "INSERT INTO old SELECT * FROM p", DROP]
-        # A copy without a primary key can be a reference table, but cannot be partitioned.
-        assert g.query(";".join(out + again)).code == ("CONSTRAINT" if way == "PARTITION BY (id)" else None)
+        g.ok(";".join(out + again))
         for first in ([create], [create, *spread("p2")]):
             with fails("SQLITE_CONSTRAINT", '"c"'):
                 open_stream(g[1]).run(*first, COPY, DROP)
             g.ok("DROP TABLE p2")
         assert g.query("SELECT count(*) FROM c").value == 1
-        g.ok(BACKUP + ";" + DROP)
-        assert g.query("SELECT count(*) FROM c").value == 0
-        g.ok("DROP TABLE c; DROP TABLE old")
+        assert "children first" in g.query(DROP).must_fail(409, "CONSTRAINT")["message"]
+        anew = [DROP, create.replace("p2", "p"), *spread("p")]
+        g.query(";".join(anew)).must_fail(409, "CONSTRAINT")
+        g.ok(";".join([*anew, "INSERT INTO p SELECT value FROM generate_series(1, 20)"]))
+        assert g.query("SELECT count(*) FROM c").value == 1
+        g.ok(DROP + "; DROP TABLE c")

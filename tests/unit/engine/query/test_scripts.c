@@ -264,79 +264,26 @@ static void test_dumps_load_as_in_sqlite(void)
 					  "CREATE TABLE found AS SELECT rowid, title FROM bf('hello')", NULL});
 }
 
-/* As iterdump() does, in the order of their names and with foreign keys on. */
-static void test_tables_may_be_filled_before_those_they_refer_to(void)
-{
-	static const char dump[] =
-	    "BEGIN TRANSACTION; CREATE TABLE address(id INTEGER PRIMARY KEY, u REFERENCES user, "
-	    "c REFERENCES city(name), up REFERENCES address); INSERT INTO address VALUES(1,7,'x',2); "
-	    "INSERT INTO address VALUES(2,7,NULL,NULL); CREATE TABLE city(name); INSERT INTO city "
-	    "VALUES('x'); CREATE TABLE user(id INTEGER PRIMARY KEY); INSERT INTO user VALUES(7); "
-	    "CREATE UNIQUE INDEX names ON city(name); COMMIT";
-	struct query_fixture b;
-
-	fixture_init(&b);
-	fixture_write_ok(&b, "CREATE TABLE t(a)");
-	fixture_write_ok(&b, dump);
-	assert_fails(&b, "INSERT INTO address VALUES(3,8,NULL,NULL)", QUERY_CONSTRAINT, "FOREIGN KEY");
-	/* They must hold in the end, and the first error is told. */
-	assert_fails(
-	    &b,
-	    "BEGIN; CREATE TABLE one(u REFERENCES two); INSERT INTO one VALUES(5); CREATE TABLE two(id INTEGER "
-	    "PRIMARY KEY); COMMIT",
-	    QUERY_SQL_ERROR, "no such table: main.two");
-	assert_fails(&b, "BEGIN; CREATE TABLE one(u REFERENCES user); INSERT INTO one VALUES(5); COMMIT",
-		     QUERY_CONSTRAINT, "FOREIGN KEY");
-	/* Rows that had none before do not count. */
-	fixture_write_ok(&b, "PRAGMA foreign_keys=OFF; INSERT INTO address VALUES(4,9,NULL,NULL)");
-	fixture_write_ok(&b, "BEGIN; CREATE TABLE one(u REFERENCES user); INSERT INTO one VALUES(5); INSERT INTO user "
-			     "VALUES(5); COMMIT");
-	/* A script that is no dump fails as in SQLite. */
-	assert_fails(&b,
-		     "CREATE TABLE three(u REFERENCES user); INSERT INTO three VALUES(6); INSERT INTO user VALUES(6)",
-		     QUERY_CONSTRAINT, "FOREIGN KEY");
-	fixture_fini(&b);
-}
-
-static int count_checks(unsigned event, void *arg, void *stmt, void *sql)
-{
-	(void)event;
-	(void)stmt;
-	*(int *)arg += strstr(sql, "FROM pragma_foreign_key_check") != NULL;
-	return 0;
-}
-
-/* Foreign keys of the whole database are checked for errors that the order of a dump's tables can cause, and for no
- * others. */
-static void test_only_errors_of_foreign_keys_run_a_dump_again(void)
+static void test_a_missing_parent_of_a_new_table_names_the_pragma(void)
 {
 	static const struct {
-		const char *after_create; /* CREATE TABLE one(u REFERENCES p, n NOT NULL) */
+		const char *after_create; /* CREATE TABLE one(u REFERENCES p) */
 		enum query_code code;
 		const char *words;
-		int checks;
 	} cases[] = {
-	    {"INSERT INTO one VALUES(5,1)", QUERY_SQL_ERROR, "no such table: main.p", 2},
-	    {"CREATE TABLE p(a); INSERT INTO one VALUES(5,1)", QUERY_SQL_ERROR, "foreign key mismatch", 2},
-	    {"CREATE TABLE p(a PRIMARY KEY); INSERT INTO one VALUES(5,1)", QUERY_CONSTRAINT, "FOREIGN KEY", 2},
-	    {"CREATE TABLE p(a PRIMARY KEY); INSERT INTO one VALUES(NULL,NULL)", QUERY_CONSTRAINT, "NOT NULL", 0},
-	    {"INSERT INTO misspelt VALUES(5)", QUERY_SQL_ERROR, "no such table: misspelt", 0},
-	    {"CREATE TABLE one(a)", QUERY_SQL_ERROR, "already exists", 0},
+	    {"INSERT INTO one VALUES(5)", QUERY_SQL_ERROR, "no such table: main.p"},
+	    {"CREATE TABLE p(a); INSERT INTO one VALUES(5)", QUERY_SQL_ERROR, "foreign key mismatch"},
+	    {"CREATE TABLE p(a PRIMARY KEY); INSERT INTO one VALUES(5)", QUERY_CONSTRAINT, "FOREIGN KEY"},
 	};
 	struct query_fixture b;
-	int checks = 0;
 	char sql[200];
-	size_t i;
 
 	fixture_init(&b);
 	fixture_write_ok(&b, "CREATE TABLE t(a)"); /* read after each failure */
-	CU_ASSERT_EQUAL(sqlite3_trace_v2(b.writer_db, SQLITE_TRACE_STMT, count_checks, &checks), SQLITE_OK);
-	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		checks = 0;
-		snprintf(sql, sizeof(sql), "BEGIN; CREATE TABLE one(u REFERENCES p, n NOT NULL); %s; COMMIT",
-			 cases[i].after_create);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		snprintf(sql, sizeof(sql), "BEGIN; CREATE TABLE one(u REFERENCES p); %s; COMMIT", cases[i].after_create);
 		assert_fails(&b, sql, cases[i].code, cases[i].words);
-		CU_ASSERT_EQUAL(checks, cases[i].checks);
+		assert_fails(&b, sql, cases[i].code, "PRAGMA foreign_keys=OFF");
 	}
 	fixture_fini(&b);
 }
@@ -633,9 +580,8 @@ int main(void)
 	    {"transactions in a request are as in SQLite", test_transactions_in_a_request_are_as_in_sqlite},
 	    {"unfinished transactions undo the request", test_unfinished_transactions_undo_the_request},
 	    {"switches end with their request", test_switches_end_with_their_request},
-	    {"only errors of foreign keys run a dump again", test_only_errors_of_foreign_keys_run_a_dump_again},
 	    {"dumps load as in SQLite", test_dumps_load_as_in_sqlite},
-	    {"tables may be filled before those they refer to", test_tables_may_be_filled_before_those_they_refer_to},
+	    {"a missing parent of a new table names the PRAGMA", test_a_missing_parent_of_a_new_table_names_the_pragma},
 	    {"nobody writes the schema", test_nobody_writes_the_schema},
 	    {"harmless PRAGMAs are accepted", test_harmless_pragmas_are_accepted},
 	    {"a switch alone is refused", test_a_switch_alone_is_refused},

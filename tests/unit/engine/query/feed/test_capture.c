@@ -420,7 +420,8 @@ UNIT_TEST(replace_triggers_and_foreign_keys_make_events)
 		      "INSERT INTO p VALUES (1, 'a'), (2, 'b'); INSERT INTO c VALUES (1)");
 	UNIT_STR_EQ(events_of(&r, "REPLACE INTO p VALUES (3, 'a')"), "D(p) D(c) I(p) I(log) C()");
 	events_of(&r, "INSERT INTO n VALUES (1, 3)");
-	UNIT_STR_EQ(events_of(&r, "DROP TABLE p"), "D(p) D(p) U(n) S(DROP TABLE p) C()");
+	UNIT_STR_EQ(events_of(&r, "DELETE FROM p"), "D(p) D(p) U(n) C()");
+	UNIT_STR_EQ(events_of(&r, "DROP TABLE p"), "S(DROP TABLE p) C()");
 	rig_fini(&r);
 }
 
