@@ -5,11 +5,9 @@ import os
 
 from support.disk_space import STORE, fill, small_disk
 from support.federation import address, two
-from support.feed import changes, events, newest
-from support.feed_copy import Copy
+from support.feed import events, newest
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
-from support.receivers import MockKafka
 
 SHARED = {"replicas": 0, "settings": {"query": {"turn_ms": 60000}}}
 
