@@ -13,7 +13,6 @@
 #include "engine/query/schema_conn.h"
 #include "master/index/index_changes.h"
 #include "master/index/index_texts.h"
-#include "master/index/index_trial.h"
 #include "master/index/index_verification.h"
 
 #define OF_UNFINISHED "FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'"
@@ -36,13 +35,6 @@ enum phase {
 	PHASE_GONE,
 };
 
-/* A trial precedes the work of PHASE_BEGUN or PHASE_CLEARING. */
-enum trial_state {
-	TRIAL_NONE,
-	TRIAL_WANTED, /* until readers see the unfinished index */
-	TRIAL_STARTED,
-};
-
 struct index_build {
 	struct index_build_options options;
 	struct index_texts texts;
@@ -57,8 +49,6 @@ struct index_build {
 	bool is_described; /* texts has the statements on entries */
 	bool violated;     /* two rows have the same key, and must not */
 	unsigned catch_up; /* slices of it */
-	enum trial_state trial_state;
-	struct index_trial trial;
 	struct index_verification verification;
 	struct {
 		struct thread thread;
@@ -373,45 +363,6 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 	return DB_OK;
 }
 
-/* ---- the trial */
-
-static void end_trial(struct index_build *b)
-{
-	index_trial_end(&b->trial);
-	b->trial_state = TRIAL_NONE;
-}
-
-/* After a refusal the phase stays, so the next step begins the slices. */
-static void commit_trial(struct index_build *b)
-{
-	const enum adoption_outcome outcome = index_trial_commit(&b->trial, b->db);
-
-	b->options.count_trial(b->options.arg, outcome, b->trial.reason.text);
-	if (outcome == ADOPTION_OK)
-		b->phase = b->phase == PHASE_CLEARING ? PHASE_GONE : PHASE_CATCHING_UP;
-}
-
-static enum db_err step_trial(struct index_build *b, struct errmsg *em)
-{
-	const bool fills = b->phase == PHASE_BEGUN;
-
-	if (b->trial_state == TRIAL_WANTED) {
-		b->trial_state = TRIAL_STARTED;
-		index_trial_start(&b->trial, &b->options, fills ? &b->texts : NULL);
-		return DB_OK;
-	}
-	/* The adoption would not notice a change before the trial's snapshot. */
-	if (fills && !is_unchanged(b)) {
-		b->options.count_trial(b->options.arg, ADOPTION_SCHEMA_CHANGED, NULL);
-		return errmsg_set(em, DB_INVALID, "the table was altered meanwhile");
-	}
-	b->violated = b->trial.has_duplicates;
-	if (!b->violated)
-		commit_trial(b);
-	end_trial(b);
-	return DB_OK;
-}
-
 /* ---- steps */
 
 static enum db_err step_catch_up(struct index_build *b, uint64_t slice_us, struct errmsg *em)
@@ -434,8 +385,6 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 
 	if (b->following.failed && b->phase != PHASE_CLEARING)
 		return errmsg_set(em, DB_IO, "a change made meanwhile could not be noted");
-	if (b->trial_state != TRIAL_NONE)
-		return step_trial(b, em);
 	switch (b->phase) {
 	case PHASE_BEGUN:
 		b->phase = PHASE_SORTING;
@@ -458,9 +407,7 @@ enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct er
 
 bool index_build_is_due(const struct index_build *b, uint64_t committed_lsn)
 {
-	if (b->trial_state == TRIAL_STARTED)
-		return atomic_load(&b->trial.is_done);
-	if (b->phase == PHASE_BEGUN || b->trial_state == TRIAL_WANTED)
+	if (b->phase == PHASE_BEGUN)
 		return committed_lsn >= b->begun_lsn;
 	if (b->phase == PHASE_COMPLETE && index_verification_is_pending(&b->verification))
 		return b->following.backlog >= BACKLOG_MAX ||
@@ -516,7 +463,6 @@ void index_build_end(struct index_build *b)
 	index_changes_stop(&b->following);
 	b->violated = false;
 	index_verification_end(&b->verification);
-	end_trial(b);
 	end_sort(b);
 	forget_statements(b); /* removing the index needs other ones */
 	find_unfinished(b);
@@ -534,7 +480,6 @@ static enum db_err create(struct index_build **out, const struct index_build_opt
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	b->options = *options;
 	b->is_described = true;
-	b->trial_state = options->trial_bytes_max > 0 ? TRIAL_WANTED : TRIAL_NONE;
 	b->schema_version = -1;
 	err = schema_conn_open(&b->db, store_open_helper, options->store, options->extensions, em);
 	if (err == DB_OK)
@@ -550,7 +495,6 @@ void index_build_free(struct index_build *b)
 		return;
 	index_changes_stop(&b->following);
 	index_verification_end(&b->verification);
-	end_trial(b);
 	end_sort(b);
 	forget_statements(b);
 	sqlite3_finalize(b->get_version);
@@ -612,7 +556,6 @@ enum db_err index_build_clear(struct index_build **out, const struct index_build
 		return err;
 	b = *out;
 	b->phase = PHASE_CLEARING;
-	b->begun_lsn = store_tip_lsn(options->store);
 	b->texts.table = sql_query_text(b->db, NULL, "SELECT tbl_name " OF_UNFINISHED);
 	b->texts.condition = sqlite3_mprintf("1");
 	b->texts.result.from = sqlite3_mprintf("%s", BUILT_INDEX_UNFINISHED);

@@ -12,10 +12,7 @@
  * Every slice is an ordinary record, so replicas and archives need no change. An unfinished index, of a
  * build that was given up or of a master that died, is removed in slices as well.
  *
- * With trial_bytes_max, a trial (index_trial.h) replaces steps 2 and 3, and the slices of index_build_clear(). If its
- * pages are refused, the slices do the work.
- *
- * Everything but the sorting, the trial and the check runs on the writer's thread, between its transactions.
+ * Everything but the sorting and the check runs on the writer's thread, between its transactions.
  * index_texts.h says which indexes can be built like this. SQLite must have been compiled with its "preupdate hook".
  */
 #ifndef GRIZZLY_MASTER_INDEX_INDEX_BUILD_H
@@ -24,7 +21,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/store/adoption/outcome.h"
 #include "common/store/store.h"
 #include "engine/query/ddl/built_index.h"
 
@@ -34,10 +30,8 @@ struct index_build_options {
 	struct store *store;
 	const struct extensions *extensions;
 	struct query_conn *writer; /* whose changes are noted */
-	void (*wake)(void *arg);   /* called on another thread when the rows are sorted, or a trial or check is done */
-	uint64_t trial_bytes_max;  /* of an index that a trial may fill; 0: there are no trials */
+	void (*wake)(void *arg);   /* called on another thread when the rows are sorted, or a check is done */
 	uint64_t log_bytes_max;    /* the verification is skipped once the log has grown by more */
-	void (*count_trial)(void *arg, enum adoption_outcome outcome, const char *detail);
 	void *arg;
 };
 

@@ -18,7 +18,7 @@ void index_texts_fini(struct index_texts *t)
 	    &t->result.from, &t->result.name, &t->result.sql, &t->result.no_op, &t->result.original, &t->table,
 	    &t->unfinished,  &t->entries,     &t->sorted,     &t->insert,       &t->remove,          &t->refresh,
 	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->equal_to_row,    &t->violation,
-	    &t->filled,      &t->keys};
+	    &t->filled};
 	size_t i;
 
 	for (i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
@@ -222,8 +222,6 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 
 	t->entries = sqlite3_mprintf("CREATE TABLE " INDEX_ENTRIES "(%sr INTEGER, PRIMARY KEY(%sr)) WITHOUT ROWID",
 				     l[DECLARED], l[KEY]);
-	t->keys = sqlite3_mprintf("SELECT %.*s FROM main.\"%w\" NOT INDEXED WHERE %s", names, l[NAMES], t->table,
-				  t->condition);
 	t->sorted = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" NOT INDEXED WHERE %s ORDER BY %s%s", l[NAMES], rowid,
 				    t->table, t->condition, l[ORDER], rowid);
 	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l[VALUES], last);
@@ -248,7 +246,7 @@ static bool is_written(const struct index_texts *t)
 {
 	return t->entries != NULL && t->sorted != NULL && t->insert != NULL && t->remove != NULL &&
 	       t->refresh != NULL && t->equal != NULL && t->equal_to_row != NULL && t->changes != NULL &&
-	       t->note != NULL && t->violation != NULL && t->keys != NULL;
+	       t->note != NULL && t->violation != NULL;
 }
 
 /* The table must have a named rowid and no generated columns, and the index must have no expressions. */

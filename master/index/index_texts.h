@@ -30,7 +30,6 @@ struct index_texts {
 	unsigned column_count;          /* of its key */
 	int columns[INDEX_COLUMNS_MAX]; /* their places in the table */
 	char *entries;                  /* CREATE TABLE of the imposter */
-	char *keys;                     /* SELECT of the keys of all entries, in any order */
 	char *sorted;                   /* SELECT of all entries, in their order */
 	char *insert;                   /* of one entry into the imposter */
 	char *remove;                   /* likewise, whether it is there or not */

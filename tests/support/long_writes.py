@@ -27,14 +27,6 @@ def start(ctx, percent=100, replicas=0, **query):
     return new_cluster(ctx, percent, replicas, query=query).start()
 
 
-def limit_trials(c, size):
-    """Restarts the cluster. An index of over eight times this size is then dropped in slices."""
-    c.stop()
-    c.config.setdefault("store", {})["transaction_bytes_max"] = size
-    c.write_config()
-    c.start()
-
-
 def outcomes(c):
     samples = metrics(c).get("grizzly_long_writes_total", {})
     return collections.Counter({labels.split('outcome="')[1].split('"')[0]: int(n) for labels, n in samples.items()})

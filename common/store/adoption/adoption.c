@@ -172,16 +172,15 @@ static bool commit_trial(struct adoption *a, sqlite3 *trial, struct refusal *why
 static bool compute_diff(struct adoption *a, const struct db_tracking *tracking, const struct adoption_options *options,
 			 struct refusal *why)
 {
-	const struct pgno_set none = {0};
 	struct pgno_set written = {0};
 	const struct page_txn txn = {.before = &a->before,
 				     .after = &a->after,
 				     .written = &written,
-				     .read = options->ignores_reads ? &none : &tracking->reads,
+				     .read = &tracking->reads,
 				     .exempt_root = options->exempt_root};
 	bool ok;
 
-	if (!options->ignores_reads && (!tracking->is_on || tracking->lacks_reads))
+	if (!tracking->is_on || tracking->lacks_reads)
 		return refuse(why, ADOPTION_FAILED, "the pages that the transaction has read are not known");
 	if (!a->pages.active) /* The transaction has only read. */
 		overlay_begin(&a->pages, a->snapshot.db_size_pages);

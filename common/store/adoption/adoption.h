@@ -21,16 +21,13 @@ struct adoption;
 struct store;
 
 struct adoption_options {
-	/* Only the schema and the pages that the trial has written or freed must be unchanged. The caller guarantees
-	 * that nobody else writes the b-trees that the trial has written. */
-	bool ignores_reads;
 	/* The root of a b-tree whose pages are neither validated nor adopted, or 0. If the trial has created that
 	 * b-tree, it is adopted like any other. */
 	uint32_t exempt_root;
 };
 
 /* Makes each later transaction of a store_open_trial() connection begin with an empty cache, and note the pages that it
- * reads. Call it outside a transaction. An adoption needs it, unless it ignores reads. */
+ * reads. Call it outside a transaction. An adoption needs it. */
 void adoption_track_reads(sqlite3 *trial);
 /* Whether the current transaction has read this page of its snapshot. A progress handler may call it. */
 bool adoption_has_read(sqlite3 *trial, uint32_t pgno);

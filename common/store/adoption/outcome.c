@@ -17,7 +17,6 @@ const char *adoption_outcome_name(enum adoption_outcome outcome)
 	    [ADOPTION_GROUP] = "group",
 	    [ADOPTION_EXTENSIONS] = "extensions",
 	    [ADOPTION_INDEX_BUILD] = "index_build",
-	    [ADOPTION_LARGE_INDEX] = "large_index",
 	    [ADOPTION_TRANSACTION] = "transaction",
 	    [ADOPTION_STATEMENT] = "statement",
 	    [ADOPTION_RESERVED_ROWID] = "reserved_rowid",

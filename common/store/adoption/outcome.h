@@ -20,7 +20,6 @@ enum adoption_outcome {
 	ADOPTION_GROUP,
 	ADOPTION_EXTENSIONS,
 	ADOPTION_INDEX_BUILD,
-	ADOPTION_LARGE_INDEX,
 	ADOPTION_TRANSACTION, /* the write must wait for an open transaction */
 	ADOPTION_STATEMENT,   /* it has SQL that only the writer can run */
 	ADOPTION_RESERVED_ROWID,

@@ -1,4 +1,4 @@
-"""Indexes that take long, built beside other writes: in slices, or in a trial whose pages are adopted."""
+"""Indexes that take long, built beside other writes."""
 import concurrent.futures
 import http.client
 import threading
@@ -7,10 +7,8 @@ from support import tokens
 from support.harness import scenario
 from support.hrana import open_stream
 from support.load import Load
-from support.long_writes import limit_trials, outcomes
 
 ROWS = 200000
-MODES = {"in_slices": (True,), "adopted": (False,)}  # whether the index is too large for a trial
 UNFINISHED = "SELECT count(*) FROM sqlite_schema WHERE name = '_grizzly_building'"
 
 
@@ -24,10 +22,10 @@ def unfinished(c):
     return c.query(UNFINISHED).value
 
 
-@scenario(timeout_s=90, long=True, cases=MODES)
-def an_index_is_built_beside_writes_and_survives_its_master(c, is_large):
+@scenario(timeout_s=90, long=True)
+def an_index_is_built_beside_writes_and_survives_its_master(c):
     """The master dies amid the work: the next one takes out what there is, and does what the client asks again."""
-    create = "CREATE INDEX names ON big(%s)" % ("name, n, id" if is_large else "name")
+    create = "CREATE INDEX names ON big(name, n, id)"
     fill(c)
     load = Load(c)
     answers = []
@@ -56,24 +54,17 @@ def an_index_is_built_beside_writes_and_survives_its_master(c, is_large):
     c.check_integrity()
 
 
-@scenario(long=True, timeout_s=180, replicas=0, cases=MODES)
-def a_column_is_dropped_right_after_its_index(c, is_large):
-    def drop_index(table):
-        refusals = outcomes(c)["large_index"]
-        c.ok("DROP INDEX %s_a" % table, timeout_ms=60000)
-        if is_large:
-            c.wait(lambda: outcomes(c)["large_index"] > refusals, 30, "the slices", interval_s=0.001)
-
+@scenario(long=True, timeout_s=180, replicas=0)
+def a_column_is_dropped_right_after_its_index(c):
     c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)")
-    for table in "t", "u":  # Only the index stores the default, so the table stays within the limit.
+    for table in "t", "u":  # Only the index stores the default.
         c.ok("CREATE TABLE {0}(id INTEGER PRIMARY KEY); INSERT INTO {0} SELECT value FROM generate_series(1, 50000);"
              "ALTER TABLE {0} ADD a DEFAULT '{1}'; CREATE INDEX {0}_a ON {0}(a)"
-             .format(table, "x" * (400 if is_large else 1)), timeout_ms=60000)
-    limit_trials(c, 2 << 20)
+             .format(table, "x" * 400), timeout_ms=60000)
     c.ok("START FEED")
-    drop_index("t")
+    c.ok("DROP INDEX t_a", timeout_ms=60000)
     c.ok("ALTER TABLE t DROP COLUMN a", timeout_ms=60000)
-    drop_index("u")
+    c.ok("DROP INDEX u_a", timeout_ms=60000)
     s = open_stream(c).run("BEGIN IMMEDIATE")
     assert c.query("PRAGMA integrity_check(u)", timeout_ms=60000).rows == [["ok"]]
     s.run("ALTER TABLE u DROP COLUMN a", "COMMIT")
@@ -81,12 +72,11 @@ def a_column_is_dropped_right_after_its_index(c, is_large):
 
 
 @scenario(long=True, tsan=True, timeout_s=180)
-def a_migration_adopts_its_indexes_beside_the_feed(c):
+def a_migration_builds_its_indexes_beside_the_feed(c):
     """These are the statements of a Django migration with atomic = False."""
     fill(c)
     c.ok("INSERT INTO other SELECT zeroblob(1e6) FROM generate_series(1, 12)")  # a small database drops at once
     c.ok("START FEED")
-    before = outcomes(c)["adopted"]
     s = open_stream(c, prefix="/parallel/v2", token=tokens.add(c, "migrations", "migrate"))
     s.run("PRAGMA foreign_keys = OFF")
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -94,11 +84,9 @@ def a_migration_adopts_its_indexes_beside_the_feed(c):
         while not created.done():
             c.ok("UPDATE big SET name = name || '!' WHERE id = 7; INSERT INTO big(name) VALUES (random())")
         created.result()
-    assert outcomes(c)["adopted"] == before + 1
     assert c.query("PRAGMA integrity_check").value == "ok"
     s.run('DROP INDEX "names"')
     c.wait(lambda: unfinished(c) == 0, 30, "the removal")
-    assert outcomes(c)["adopted"] == before + 2
     c.ok("INSERT INTO big(name) VALUES ('name 9')")
     assert c.query("CREATE UNIQUE INDEX names ON big(name)").message == "UNIQUE constraint failed: big.name"
     c.wait(lambda: unfinished(c) == 0, 30, "the removal")

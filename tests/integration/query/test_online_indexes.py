@@ -5,11 +5,9 @@ import os
 
 from support.faults import Faults, place
 from support.harness import build_preloaded, scenario
-from support.long_writes import has_outcomes, limit_trials, outcomes
 from support.snapshots import log_of
 from support.statements import refused
 
-MODES = {"in_slices": (22000, "large_index"), "adopted": (0, "adopted")}  # the padding of keys, and the trials' outcome
 # This condition is true, and so slow that a small table's index is built online.
 SLOW = "length(hex(zeroblob(200000 + id))) > 0"
 # A SELECT rounds this default, but SQLite's own entries do not, so the slices build a wrong index.
@@ -33,22 +31,18 @@ def await_removal(c):
     c.wait(lambda: not c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, 30, "the removal")
 
 
-@scenario(start=False, cases=MODES, tsan=True)
-def a_build_has_our_functions_and_the_collations_of_extensions(ctx, padding, outcome):
+@scenario(start=False, tsan=True)
+def a_build_has_our_functions_and_the_collations_of_extensions(ctx):
     library = os.path.join(ctx.directory, "other_nocase.so")
     build_preloaded(os.path.join(os.path.dirname(__file__), "other_nocase.c"), library)
     c = ctx.cluster(replicas=0, settings={"sql": {"extensions": [library]}}).start()
     fill(c)
-    c.ok("ALTER TABLE t ADD padding DEFAULT '%s'" % ("x" * padding))
-    build_online(c, "CREATE UNIQUE INDEX i ON t(name, padding) WHERE unixepoch(at, 'subsec') > 0 AND " + SLOW)
-    assert outcomes(c)[outcome] == 1, outcomes(c)
+    build_online(c, "CREATE UNIQUE INDEX i ON t(name) WHERE unixepoch(at, 'subsec') > 0 AND " + SLOW)
     assert c.query("PRAGMA integrity_check").rows == [["ok"]]
     refused(c, "INSERT INTO t(name, at) VALUES ('é7', '2026-05-01')", "UNIQUE")
     c.ok(BALLAST)
-    limit_trials(c, 512 << 10)
-    with has_outcomes(c, **{outcome: 1}):
-        c.ok("DROP INDEX i")
-        await_removal(c)
+    c.ok("DROP INDEX i")
+    await_removal(c)
 
 
 @scenario(replicas=0)

@@ -20,22 +20,7 @@ struct rig {
 	pthread_mutex_t mutex;
 	pthread_cond_t woken;
 	uint32_t random;
-	unsigned outcomes[ADOPTION_OUTCOME_COUNT];
 };
-
-#define TRIAL_BYTES_MAX (1 << 20)
-
-static uint64_t suite_trial_bytes_max;
-
-static void count_trial(void *arg, enum adoption_outcome outcome, const char *detail)
-{
-	struct rig *r = arg;
-
-	if (outcome == ADOPTION_BAD_STRUCTURE)
-		fprintf(stderr, "%s\n", detail);
-	UNIT_NE(outcome, ADOPTION_BAD_STRUCTURE);
-	r->outcomes[outcome]++;
-}
 
 static void on_wake(void *arg)
 {
@@ -56,9 +41,7 @@ static void rig_open(struct rig *r)
 	UNIT_OK(store_open_writer(r->store, &r->db, &em), &em);
 	UNIT_OK(query_conn_create(&r->conn, r->db, &conn_options, &em), &em);
 	r->options = (struct index_build_options){.store = r->store, .writer = r->conn, .wake = on_wake, .arg = r};
-	r->options.trial_bytes_max = suite_trial_bytes_max;
 	r->options.log_bytes_max = UINT64_MAX;
-	r->options.count_trial = count_trial;
 }
 
 static void rig_init(struct rig *r, uint32_t seed)
@@ -233,7 +216,7 @@ static void test_an_index_is_complete_whatever_changes_meanwhile(void)
 	struct rig r;
 	uint32_t seed;
 
-	for (seed = 1; seed <= UNIT_MANY(suite_trial_bytes_max > 0 ? 10u : 30u); seed++) {
+	for (seed = 1; seed <= UNIT_MANY(30u); seed++) {
 		rig_init(&r, seed);
 		fill(&r);
 		UNIT_OK(index_build_begin(&b, &r.options, indexes[seed % 6], strlen(indexes[seed % 6]), &em), &em);
@@ -478,7 +461,7 @@ static void test_other_statements_are_left_alone(void)
 	rig_close(&r);
 }
 
-/* Returns when the sort or the trial has read its snapshot. */
+/* Returns when the sort has read its snapshot. */
 static struct index_build *begin_and_read(struct rig *r, const char *sql)
 {
 	struct errmsg em = {0};
@@ -595,7 +578,6 @@ UNIT_TEST(a_planted_bug_leaves_no_wrong_index)
 
 	for (size_t i = 0; i < 2 * sizeof(bugs) / sizeof(bugs[0]); i++) {
 		rig_init(&r, 1);
-		r.options.trial_bytes_max = i % 3 == 0 ? TRIAL_BYTES_MAX : 0;
 		fill(&r);
 		write_ok(&r, "update t set b = 'x' || id");
 		b = begin_and_read(&r, indexes[i % 2]);
@@ -668,80 +650,13 @@ UNIT_TEST(a_condition_that_sqlite_forbids_ends_the_build_before_its_verification
 	rig_close(&r);
 }
 
-/* ---- trials */
-
 #define CHANGE_ROWS                                                                                                    \
 	"delete from t where id % 3 = 0; update t set a = -a, b = upper(b) where id % 5 = 0;"                          \
 	"insert into t(a, b, c) select a, b, zeroblob(5000) from t limit 20"
 
-UNIT_TEST(an_index_is_adopted_unless_it_is_large_or_the_schema_changes)
+UNIT_TEST(a_dropped_index_is_removed_whatever_changes_meanwhile)
 {
-	static const struct {
-		const char *before, *index, *meanwhile;
-		enum adoption_outcome outcome;
-	} cases[] = {
-	    {"analyze", "create index i on t(b desc, d, c collate rtrim)", CHANGE_ROWS, ADOPTION_OK},
-	    {"select 1", "create unique index i on t(u)", CHANGE_ROWS "; reindex", ADOPTION_OK},
-	    {"select 1", "create unique index i on t(c) where id <= 10 and b <> 'it''s' -- few", CHANGE_ROWS,
-	     ADOPTION_OK},
-	    {"select 1", "create index i on t(a) where a < 0", CHANGE_ROWS, ADOPTION_OK},
-	    {"select 1", "create index i on t(a)", "delete from t", ADOPTION_OK},
-	    {"update t set c = randomblob(9000) where id < 30", "create index i on t(c)", CHANGE_ROWS, ADOPTION_OK},
-	    {"update t set c = zeroblob(2000)", "create index i on t(c) where id < 30", CHANGE_ROWS, ADOPTION_OK},
-	    {"update t set c = zeroblob(1010)", "create index i on t(c)", CHANGE_ROWS, ADOPTION_LARGE_INDEX},
-	    {"update t set c = zeroblob(2e6) where id = 800", "create index i on t(c)", CHANGE_ROWS,
-	     ADOPTION_LARGE_INDEX},
-	    {"select 1", "create index i on t(a)", CHANGE_ROWS "; create table other(x)", ADOPTION_SCHEMA_CHANGED},
-	};
-	struct index_build *b;
-	struct rig r;
-
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		rig_init(&r, 1);
-		fill(&r);
-		write_ok(&r, cases[i].before);
-		b = begin_and_read(&r, cases[i].index);
-		write_ok(&r, cases[i].meanwhile);
-		finish_and_check(&r, b);
-		UNIT_EQ(r.outcomes[cases[i].outcome], 1);
-		rig_close(&r);
-	}
-}
-
-/* The trial's edit of sqlite_schema then allocates and frees pages, without a new version of the schema. */
-UNIT_TEST(an_index_with_a_long_condition_is_adopted)
-{
-	struct index_build *b;
-	unsigned count = 0;
-	struct rig r;
-
-	rig_init(&r, 1);
-	fill(&r);
-	for (int length = 3600; length < 9000; length += 450) {
-		char *sql = sqlite3_mprintf("create index i%d on t(a) where b <> '%.*c'", length, length, 'x');
-
-		b = begin_and_read(&r, sql);
-		write_ok(&r, CHANGE_ROWS);
-		finish_and_check(&r, b);
-		count++;
-		sqlite3_free(sql);
-	}
-	UNIT_EQ(r.outcomes[ADOPTION_OK], count);
-	rig_close(&r);
-}
-
-UNIT_TEST(a_dropped_index_is_removed_by_a_trial_or_else_in_slices)
-{
-	static const struct {
-		uint64_t bytes_max;
-		const char *meanwhile;
-		enum adoption_outcome outcome;
-	} cases[] = {
-	    {TRIAL_BYTES_MAX, CHANGE_ROWS, ADOPTION_OK},
-	    {WAL_PAGE_SIZE, CHANGE_ROWS, ADOPTION_LARGE_INDEX},
-	    {TRIAL_BYTES_MAX, "create index i on t(a)", ADOPTION_SCHEMA_CHANGED},
-	    {TRIAL_BYTES_MAX, "drop table t", ADOPTION_SCHEMA_CHANGED},
-	};
+	static const char *const meanwhile[] = {CHANGE_ROWS, "create index i on t(a)", "drop table t"};
 	static const char drop[] = "drop index i";
 	struct query_error error = {0};
 	struct index_texts texts;
@@ -750,24 +665,21 @@ UNIT_TEST(a_dropped_index_is_removed_by_a_trial_or_else_in_slices)
 	struct rig r;
 	sqlite3 *db;
 
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < sizeof(meanwhile) / sizeof(meanwhile[0]); i++) {
 		rig_init(&r, 1);
 		fill(&r);
 		write_ok(&r, "update t set c = zeroblob(9000) where id < 30; create index i on t(c); analyze");
-		write_ok(&r, "create table dbstat(a)"); /* has the name of the module that measures the index */
 		UNIT_OK(store_open_helper(r.store, &db, &em), &em);
 		CU_ASSERT_FATAL(index_texts_parse_drop(&texts, db, drop, strlen(drop)));
 		sqlite3_close(db);
 		UNIT_EQ(write_as(&r, texts.result.no_op, &texts.result, &error), QUERY_OK);
 		index_texts_fini(&texts);
-		r.options.trial_bytes_max = cases[i].bytes_max;
 		UNIT_OK(index_build_clear(&b, &r.options, &em), &em);
 		UNIT_OK(index_build_step(b, 0, &em), &em);
 		await_step(&r, b);
-		write_ok(&r, cases[i].meanwhile);
+		write_ok(&r, meanwhile[i]);
 		CU_ASSERT_PTR_NULL(build(&r, b, 0));
 		index_build_free(b);
-		UNIT_EQ(r.outcomes[cases[i].outcome], 1);
 		UNIT_EQ(value(&r, "select count(*) from sqlite_schema where name like '%building%'"), 0);
 		CU_ASSERT(is_intact(&r));
 		rig_close(&r);
@@ -775,7 +687,7 @@ UNIT_TEST(a_dropped_index_is_removed_by_a_trial_or_else_in_slices)
 }
 
 /* A timeout, a cancellation, VACUUM and a load end a build like this. */
-UNIT_TEST(a_build_is_given_up_before_during_and_after_its_trial)
+UNIT_TEST(a_build_is_given_up_before_during_and_after_its_sort)
 {
 	static const char sql[] = "create index i on t(a)";
 	struct errmsg em = {0};
@@ -797,20 +709,7 @@ UNIT_TEST(a_build_is_given_up_before_during_and_after_its_trial)
 		index_build_free(b);
 		CU_ASSERT(is_intact(&r));
 	}
-	UNIT_EQ(r.outcomes[ADOPTION_OK], 1);
 	rig_close(&r);
-}
-
-static int use_trials(void)
-{
-	suite_trial_bytes_max = TRIAL_BYTES_MAX;
-	return 0;
-}
-
-static int use_slices(void)
-{
-	suite_trial_bytes_max = 0;
-	return 0;
 }
 
 int main(void)
@@ -827,8 +726,7 @@ int main(void)
 	    {"rows from before ADD COLUMN change meanwhile", test_rows_from_before_add_column_change_meanwhile},
 	    {NULL, NULL},
 	};
-	static const struct unit_suite suites[] = {
-	    {"index_trial", tests, use_trials}, {"index_build", tests, use_slices}, {NULL, NULL, NULL}};
+	static const struct unit_suite suites[] = {{"index_build", tests, NULL}, {NULL, NULL, NULL}};
 	struct errmsg em = {0};
 
 	if (store_init_sqlite(&em) != DB_OK) {

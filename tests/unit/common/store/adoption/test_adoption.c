@@ -91,21 +91,6 @@ UNIT_TEST(a_loaded_database_conflicts_even_with_the_same_schema)
 	tear_down(&f, 1);
 }
 
-UNIT_TEST(ignored_reads_do_not_conflict_but_writes_do)
-{
-	const struct adoption_options options = {.ignores_reads = true};
-	sqlite3 *first, *second;
-	struct fixture f;
-
-	set_up(&f);
-	first = begin_trial(&f, "INSERT INTO a SELECT v FROM b");
-	second = begin_trial(&f, GROW_A);
-	SQL(f.w, GROW_B);
-	UNIT_EQ(adopt_with(&f, first, options), ADOPTION_OK);
-	UNIT_EQ(adopt_with(&f, second, options), ADOPTION_PAGE_CHANGED);
-	tear_down(&f, 2);
-}
-
 UNIT_TEST(each_transaction_has_its_own_reads_whatever_the_cache_had)
 {
 	struct fixture f;
