@@ -113,8 +113,6 @@ static void finish(const struct dry_run_thread *t, struct write_job *job, uint64
 	struct writer *w = t->writer;
 	const uint64_t now_us = clock_mono_us();
 	const struct slice_run run = {job->measured_us, now_us - began_us};
-	const struct private_start_sample sample = {
-	    .cpu_us = run.cpu_us, .collect_us = t->collect_us, .rows = t->rows, .is_private = true};
 	enum query_code code = job->error.code;
 	/* The text COMMIT says nothing about the time of the next one. */
 	const bool is_commit = job->adoption.mode != RUN_UNDECIDED && job->stream != NULL &&
@@ -125,7 +123,7 @@ static void finish(const struct dry_run_thread *t, struct write_job *job, uint64
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		w->history.dry_run = run;
 		if (job->adoption.mode == RUN_PRIVATE)
-			writer_note_cost(w, job, sample, run.elapsed_us);
+			time_slice_note_elapsed(&w->history, job->sql_hash, run.elapsed_us);
 	} else if (code == QUERY_TIMEOUT && !is_commit) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}

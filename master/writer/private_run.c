@@ -181,7 +181,6 @@ static void collect(struct private_run *run, struct query_conn *conn)
 {
 	const uint64_t began_us = thread_cpu_us();
 
-	run->thread->rows = (uint64_t)sqlite3_total_changes64(conn->db);
 	run->result->outcome = private_result_collect(run->result, conn, run->job);
 	run->thread->collect_us = thread_cpu_us() - began_us;
 }
@@ -283,7 +282,7 @@ bool private_run_execute(struct dry_run_thread *t, struct write_job *job, struct
 
 		run.excess_count = memory_meter_excess_count();
 		t->began_cpu_us = thread_cpu_us();
-		t->rows = t->collect_us = 0;
+		t->collect_us = 0;
 		run.restarts_until_us = restarts < RESTARTS_MAX ? t->began_cpu_us + RESTART_US : 0;
 		run_once(&run, error);
 		if (!run.must_restart)

@@ -11,13 +11,6 @@
 #define RUNS_IN_TIME_LIMIT  3 /* one that is refused, one on the writer thread, and a reserve */
 #define WINDOW_SHARE        10
 
-/* A private run needs this extra CPU time for each changed row. An UPDATE of one integer in narrow rows measured it. */
-#define WATCH_NS     100
-#define CLAIM_NS     1000 /* only for the first rows; then the finder claims whole tables */
-#define CLAIMED_ROWS 20000
-#define COLLECT_NS   80
-#define EXTRA_SHARE  4
-
 enum private_start private_start_choose(const struct private_start_facts *f)
 {
 	if (!f->has_idle_thread || f->needed_us < MAX(PRIVATE_START_MIN_US, f->schema_bytes / SCHEMA_BYTES_PER_US))
@@ -33,14 +26,4 @@ enum private_start private_start_choose(const struct private_start_facts *f)
 uint64_t private_start_window_us(uint64_t needed_us)
 {
 	return MAX(SLICE_FIRST_US, needed_us / WINDOW_SHARE);
-}
-
-bool private_start_is_too_slow(const struct private_start_sample *s)
-{
-	const uint64_t watch_us =
-	    s->is_counted ? (s->rows * WATCH_NS + MIN(s->rows, CLAIMED_ROWS) * CLAIM_NS) / 1000 : 0;
-	const uint64_t collect_us = s->is_private ? s->collect_us : s->rows * COLLECT_NS / 1000;
-	const uint64_t writer_us = s->cpu_us - (s->is_watched ? MIN(watch_us, s->cpu_us) : 0);
-
-	return watch_us + collect_us > writer_us / EXTRA_SHARE;
 }

@@ -37,17 +37,4 @@ enum private_start private_start_choose(const struct private_start_facts *f);
 /* How much of its work on the writer thread a write may lose in order to run privately. */
 uint64_t private_start_window_us(uint64_t needed_us);
 
-/* A run that has finished, privately or on the writer thread. */
-struct private_start_sample {
-	uint64_t cpu_us;     /* of its SQL */
-	uint64_t collect_us; /* further CPU time for checking its pages, if it was private */
-	uint64_t rows;       /* that it has changed */
-	bool is_private;
-	bool is_watched; /* its rows were, which cpu_us includes */
-	bool is_counted; /* so only a private run has to watch its rows */
-};
-
-/* Whether a private run of such a write takes over a quarter longer than the writer thread. */
-bool private_start_is_too_slow(const struct private_start_sample *s);
-
 #endif

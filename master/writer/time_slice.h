@@ -30,7 +30,7 @@ struct slice_text {
 	uint64_t noted_us;
 	bool is_guess;             /* no run has finished; see time_slice_note_timeout() */
 	bool is_shared;            /* others wrote during its last run, or could have if it had run privately */
-	uint64_t spoiled_until_us; /* a private run is useless or too slow, so the text stays on the writer */
+	uint64_t spoiled_until_us; /* a private run is useless, so the text stays on the writer */
 };
 
 /* How long one execution took. */

@@ -47,7 +47,6 @@ struct time_slice {
 	bool is_load;          /* has no dry run, so it is preempted only when the writer stops */
 	uint64_t window_us;    /* if others wait within this time, the job uses its slice in a private run */
 	bool has_given_way;    /* that has happened */
-	int64_t began_changes; /* SQLite's total_changes */
 	bool is_forced;        /* in tests: it is preempted after LONG_WRITE_US even if nobody waits */
 	bool is_index;         /* is preempted even if nobody waits, and continues as a concurrent build */
 };
@@ -107,7 +106,7 @@ struct dry_run_thread {
 	/* Of the running job; only this thread and its helper use them. */
 	struct write_job *job;
 	uint64_t began_cpu_us, allowed_us;
-	uint64_t rows, collect_us; /* see struct private_start_sample */
+	uint64_t collect_us; /* CPU time for checking the pages */
 	bool has_tables;
 	bool preempted;
 };
@@ -235,9 +234,6 @@ enum adoption_outcome writer_find_obstacle(const struct writer *w, const struct 
 void writer_count_obstacle(struct writer *w, struct write_job *job); /* if a long job may not run privately */
 /* Whether the job, whose slice is set, runs privately instead. If not, it may get a window for that. Mutex held. */
 bool writer_starts_privately(struct writer *w, struct write_job *job, bool others_wait, uint64_t now_us);
-/* Remembers what a run that has finished shows about the next private run of its SQL. Mutex held. */
-void writer_note_cost(struct writer *w, const struct write_job *job, struct private_start_sample sample,
-		      uint64_t elapsed_us);
 /* Whether a private run stands for a time slice, during which nobody could get the write lock. Mutex held. */
 bool writer_delays_lock(const struct writer *w);
 void writer_plan_private_run(struct writer *w, struct write_job *job); /* before its dry run */

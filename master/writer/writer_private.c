@@ -116,16 +116,6 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	return start == PRIVATE_START_NOW;
 }
 
-void writer_note_cost(struct writer *w, const struct write_job *job, struct private_start_sample sample,
-		      uint64_t elapsed_us)
-{
-	sample.is_counted = job->claimant == NULL || job->adoption.was_counted;
-	sample.is_watched = job->claimant != NULL && !job_needs_no_watch(job);
-	time_slice_note_elapsed(&w->history, job->sql_hash, elapsed_us);
-	if (sample.cpu_us >= PRIVATE_START_MIN_US && private_start_is_too_slow(&sample))
-		time_slice_note_spoiled(&w->history, job->sql_hash, clock_mono_us());
-}
-
 bool writer_delays_lock(const struct writer *w)
 {
 	static const enum job_state states[] = {JOB_AWAITS_DRY_RUN, JOB_DRY_RUN, JOB_MEASURED};

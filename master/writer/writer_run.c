@@ -313,12 +313,9 @@ static void end_slice(struct writer *w, struct write_job *job)
 		if (w->slice.allowed_us > SLICE_FIRST_US)
 			time_slice_refute_guess(&w->history, job->sql_hash);
 	} else if (code != QUERY_TIMEOUT) {
-		const uint64_t rows = (uint64_t)(sqlite3_total_changes64(w->db) - w->slice.began_changes);
-		const struct private_start_sample sample = {.cpu_us = run.cpu_us, .rows = rows};
-
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		time_slice_note_shared(&w->history, job->sql_hash, others_wait(w));
-		writer_note_cost(w, job, sample, run.elapsed_us);
+		time_slice_note_elapsed(&w->history, job->sql_hash, run.elapsed_us);
 	} else if (run.cpu_us > SLICE_FIRST_US) {
 		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
 	}
@@ -368,7 +365,6 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	assert(job->state == JOB_EXECUTING && job->error.code == QUERY_OK);
 	w->slice.began_us = clock_mono_us();
 	w->slice.began_cpu_us = thread_cpu_us();
-	w->slice.began_changes = sqlite3_total_changes64(w->db);
 	if (job->trusted_sql != NULL) {
 		if (job->append != NULL)
 			code = writer_append_feed(w, job, batch_lost);

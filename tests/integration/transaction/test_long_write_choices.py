@@ -1,15 +1,13 @@
-"""Which long writes run privately by default. None may do more work, or block more, than on the writer thread."""
+"""Which long writes run privately by default. None may block more than on the writer thread."""
 import contextlib
 import os
 import pathlib
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from support import long_writes
 from support.claims import PATIENT, parallel, read_committed
-from support.cluster import Skip
 from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import open_stream
@@ -19,7 +17,6 @@ SETTINGS = {"query": PATIENT}
 SCHEMA = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); CREATE TABLE other(n); INSERT INTO t VALUES (1, 0), (2, 0)"
 ADD = "UPDATE t SET n = n + (%s > 0) WHERE id = 1" % (COUNT % 1500000)
 VALUE_BYTES = 10 << 20
-CHEAP_ROW_S = 0.4e-6  # half of the limit that follows from private_start.c
 ADD_COUNT = "UPDATE t SET n = %s WHERE id = 1" % COUNT.replace("%d", "?")
 SHORT = "UPDATE t SET n = n + 1 WHERE id = 2"
 ADDS_MAX = 10
@@ -126,21 +123,6 @@ def the_first_transaction_cannot_lock_the_rows_of_an_earlier_write(c: Any) -> No
     write.result()
     locker.run("COMMIT")
     assert outcomes(c)["adopted"] == 1
-
-
-@scenario(replicas=0, settings=SETTINGS)
-def a_write_of_cheap_rows_runs_privately_only_in_place_of_its_dry_run(c: Any) -> None:
-    c.ok(SCHEMA + "; INSERT INTO t SELECT value, 0 FROM generate_series(3, 600000)")
-    cpu_clock = ~c.pid(c.master()) << 3 | 2  # as from clock_getcpuclockid(3)
-    began = time.clock_gettime(cpu_clock)
-    c.ok("UPDATE t SET n = id")
-    if time.clock_gettime(cpu_clock) - began > 600000 * CHEAP_ROW_S:
-        raise Skip("no row is cheap with this build on this machine")
-    before = outcomes(c).total()
-    with repeating(c, lambda: c.ok("INSERT INTO other VALUES (1)")):
-        for _ in range(4):
-            c.ok("UPDATE t SET n = n + 1")
-    assert value(c, 600000) == 600004 and outcomes(c).total() - before <= 1, outcomes(c)
 
 
 @scenario(replicas=0, settings=SETTINGS)

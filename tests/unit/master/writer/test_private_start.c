@@ -39,19 +39,6 @@ UNIT_TEST(the_time_for_a_refusal_is_counted_by_the_clock)
 	UNIT_EQ(CHOOSE(LONG_WRITE, .is_shared = true, .elapsed_us = 11000000), PRIVATE_START_NEVER);
 }
 
-#define IS_TOO_SLOW(...) private_start_is_too_slow(&(struct private_start_sample){__VA_ARGS__})
-
-UNIT_TEST(a_private_run_is_too_slow_for_cheap_rows_or_pages)
-{
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .rows = 400000, .is_counted = true), true);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 800000, .rows = 400000, .is_counted = true), false);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 200000, .rows = 400000), false);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 400000, .rows = 400000, .is_counted = true, .is_watched = true), true);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 400000, .rows = 400000, .is_counted = true), false);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .collect_us = 30000, .rows = 5000, .is_private = true), true);
-	UNIT_EQ(IS_TOO_SLOW(.cpu_us = 100000, .collect_us = 20000, .rows = 5000, .is_private = true), false);
-}
-
 UNIT_TEST(a_write_avoids_the_holder_of_the_write_lock)
 {
 	UNIT_EQ(CHOOSE(LONG_WRITE, .lock_is_in_use = true, .others_wait = true), PRIVATE_START_NEVER);
