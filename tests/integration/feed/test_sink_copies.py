@@ -111,10 +111,10 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
     hook, kafka = Webhook(), MockKafka(ctx)
     c = start(ctx, [sink(hook, tables=["t"]), {"name": "kafka", "url": "kafka://%s/db" % kafka.address}], replicas=1)
     c.ok("CREATE TABLE child(t REFERENCES t); INSERT INTO child VALUES (1)")
-    stream = hrana.open_stream(c).run("BEGIN")
+    stream = hrana.open_stream(c).run("BEGIN", "DROP TABLE t")
     with hrana.fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
-        stream.run("DROP TABLE t")
-    stream.run("DELETE FROM child", "DROP TABLE t", "DROP TABLE child", CREATE % "t", FILL % ("t", 12, 2), "COMMIT")
+        stream.run("COMMIT")
+    stream.run("DROP TABLE child", CREATE % "t", FILL % ("t", 12, 2), "COMMIT")
     for sqls in [[";".join(sqls)] for sqls in MIGRATIONS] + list(MIGRATIONS):
         lsn = max(c.ok(sql)["lsn"] for sql in sqls)
         lines = feed.events(c.client(c.replicas()[0]), after="oldest", tables="t", min_lsn=lsn)
