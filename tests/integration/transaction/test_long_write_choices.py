@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import threading
+from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -20,6 +21,8 @@ VALUE_BYTES = 10 << 20
 ADD_COUNT = "UPDATE t SET n = %s WHERE id = 1" % COUNT.replace("%d", "?")
 SHORT = "UPDATE t SET n = n + 1 WHERE id = 2"
 ADDS_MAX = 10
+SPOILED = "page_changed", "schema_changed", "transaction"
+PRIVATE_RUNS_MAX = 3
 
 
 def value(c: Any, row: int) -> Any:
@@ -56,16 +59,17 @@ def teach_time(c: Any, count: int) -> None:
             c.ok(ADD_COUNT, params=[count])
 
 
-def add_until_none_is_spoiled(c: Any) -> None:
-    """Repeats ADD until two in a row have no spoiled run. A busy machine can slow any run down until it gives up its
-    tables, and it is then spoiled like the first."""
-    totals = []
-    while len(totals) < 3 or totals[-1] != totals[-3]:
-        assert len(totals) < ADDS_MAX, "the spoiled runs so far, after each write: %s" % totals
-        c.ok(ADD)
-        counts = outcomes(c)
-        totals.append(counts["page_changed"] + counts["schema_changed"] + counts["transaction"])
-    assert value(c, 1) == len(totals)
+def add_until_none_is_spoiled(c: Any) -> list[Counter[str]]:
+    """Repeats ADD until two in a row have no spoiled run, and returns the outcomes of each. A busy machine can slow any
+    run down until it gives up its tables, and it is then spoiled like the first."""
+    writes: list[Counter[str]] = []
+    while len(writes) < 3 or any(write[outcome] for write in writes[-2:] for outcome in SPOILED):
+        assert len(writes) < ADDS_MAX, writes
+        before = outcomes(c)
+        c.ok(ADD, timeout_ms=60000)
+        writes.append(outcomes(c) - before)
+    assert value(c, 1) == len(writes)
+    return writes
 
 
 def write_beside(c: Any, endless: Any, before: int, sqls: tuple[str, ...] = ()) -> None:
@@ -153,12 +157,14 @@ def a_write_for_which_nobody_waits_runs_once_on_the_writer_thread(c: Any) -> Non
 @scenario(replicas=0, settings=SETTINGS, tsan=True, quick=True,
           cases={"another_table": ["INSERT INTO other VALUES (1)", set()], "its_table": [SHORT, {"page_changed"}]})
 def long_writes_are_adopted_beside_writers_of(c: Any, sql: str, refusals: set[str]) -> None:
-    """Only the first run of a text holds no tables."""
+    """Only the first run of a text holds no tables. A write takes the writer thread only after its last private run
+    was spoiled, or if nobody came during its start. That happens once, because the text is then known as shared."""
     c.ok(SCHEMA)
     with repeating(c, lambda: c.ok(sql)):
-        add_until_none_is_spoiled(c)
-    counts = +outcomes(c)
-    assert counts["adopted"] >= value(c, 1) - 1 and set(counts) <= {"adopted", *refusals}, counts
+        writes = add_until_none_is_spoiled(c)
+    assert all(set(write) <= {"adopted", *refusals} for write in writes), writes
+    assert all(write["adopted"] == 1 or write.total() in (0, PRIVATE_RUNS_MAX) for write in writes), writes
+    assert writes.count(Counter()) <= 1, writes
     c.check_integrity()
 
 
