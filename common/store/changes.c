@@ -64,7 +64,10 @@ uint64_t store_settled_lsn(struct store *s)
 
 	if (durable < lsn)
 		lsn = durable;
-	return oldest < lsn ? oldest : lsn;
+	if (oldest < lsn)
+		lsn = oldest;
+	/* snapshots_pin() may show an outdated LSN for a moment, at which nobody reads. */
+	return s->recycled != NULL && s->recycled->after.pos.lsn > lsn ? s->recycled->after.pos.lsn : lsn;
 }
 
 void store_recycle_images(struct store *s)

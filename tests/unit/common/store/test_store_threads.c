@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/store/store_internal.h"
 #include "tests/unit/common/store/store_fixture.h"
 
 #define READERS      4
@@ -166,6 +167,30 @@ static const struct unit_test tests[] = {
     {"writer, syncer, checkpointer and readers at once", test_everything_at_once},
     {NULL, NULL},
 };
+
+/* snapshots_pin() shows an outdated LSN in its slot before it tries again. */
+UNIT_TEST(a_checkpoint_never_stops_before_recycled_images)
+{
+	struct pin_slot *slot;
+	struct fixture f;
+	uint64_t outdated;
+
+	fixture_new(&f);
+	SQL(f.w, "create table t(n, padding); insert into t values (0, zeroblob(2000)); update t set n = 1");
+	fixture_commit(&f);
+	outdated = store_tip_lsn(f.s);
+	for (int i = 0; i < 3; i++) {
+		SQL(f.w, "update t set n = n + 1");
+		fixture_commit(&f);
+	}
+	CU_ASSERT_PTR_NOT_NULL_FATAL(slot = snapshots_slot_acquire(&f.s->snapshots));
+	snapshots_keep_lsn(slot, outdated);
+	fixture_checkpoint(&f);
+	UNIT_EQ(f.s->meta.checkpoint.lsn, outdated + 2);
+	snapshots_slot_release(slot);
+	fixture_check_all(&f, "select n from t");
+	fixture_close(&f);
+}
 
 int main(void)
 {
