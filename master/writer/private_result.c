@@ -8,22 +8,16 @@
 #include "engine/transaction/stream.h"
 #include "master/writer/write_jobs.h"
 
-#define SEQUENCE_TABLE "sqlite_sequence"
-
-/* This searches the texts, because SQLite tells no authorizer the source of INSERT INTO a SELECT * FROM b. */
-static bool may_name_sequence(struct query_conn *trial, const struct write_job *job)
+/* This searches the texts, because SQLite tells no authorizer the source of INSERT INTO a SELECT * FROM b. Those of
+ * temporary objects are not at hand. */
+static bool may_name_sequence(const struct write_job *job)
 {
-	struct query_error error;
-	int64_t is_in_schema;
-
-	if (job->stream != NULL && stream_run_mentions(job->stream, SEQUENCE_TABLE))
-		return true;
-	for (size_t i = 0; job->stream == NULL && i < job->request->statement_count; i++)
+	if (job->stream != NULL)
+		return job->stream->stream->temporaries.len > 0 || stream_run_mentions(job->stream, SEQUENCE_TABLE);
+	for (size_t i = 0; i < job->request->statement_count; i++)
 		if (strcasestr(job->request->statements[i].sql, SEQUENCE_TABLE) != NULL)
 			return true;
-	return conn_ask(trial, "SELECT 1 FROM main.sqlite_schema WHERE rootpage = 0 AND instr(lower(sql), ?1)",
-			SEQUENCE_TABLE, &is_in_schema, &error) != QUERY_OK ||
-	       is_in_schema;
+	return false;
 }
 
 enum adoption_outcome private_result_collect(struct private_result *r, struct query_conn *trial,
@@ -33,7 +27,7 @@ enum adoption_outcome private_result_collect(struct private_result *r, struct qu
 
 	if (group_has_catalog(trial))
 		return ADOPTION_GROUP;
-	if ((outcome = side_effects_collect(&r->effects, trial, may_name_sequence(trial, job), &r->why)) != ADOPTION_OK)
+	if ((outcome = side_effects_collect(&r->effects, trial, may_name_sequence(job), &r->why)) != ADOPTION_OK)
 		return outcome;
 	if (trial->capture != NULL && capture_take(trial, &r->events, &r->why) != DB_OK)
 		return ADOPTION_FAILED;

@@ -6,16 +6,20 @@
 #include "common/store/holds.h"
 #include "engine/query/conn.h"
 
+/* If a view or trigger names the table, its pages are validated instead. The run may have dropped that object. */
 static enum db_err find_sequence_changes(struct sequence_changes *s, struct query_conn *trial, struct errmsg *em)
 {
 	sqlite3 *reader;
 	const enum db_err err = store_open_reader_beside(trial->db, &reader, em);
-	int rc;
+	int rc = SQLITE_OK;
 
 	if (err != DB_OK)
 		return err;
 	authorizer_enter(&trial->authorizer, AUTHORIZER_TRUSTED);
-	rc = sequence_changes_find(s, trial->db, reader);
+	if (!sql_query_int(reader, &rc, "SELECT 1 FROM sqlite_schema WHERE rootpage = 0 AND instr(lower(sql), %Q)",
+			   SEQUENCE_TABLE) &&
+	    rc == SQLITE_OK)
+		rc = sequence_changes_find(s, trial->db, reader);
 	trial->authorizer.phase = AUTHORIZER_STEP;
 	sqlite3_close(reader);
 	return rc == SQLITE_OK ? DB_OK : errmsg_set(em, DB_IO, "cannot read sqlite_sequence: %s", sqlite3_errstr(rc));

@@ -11,6 +11,8 @@
 #include "common/store/adoption/outcome.h"
 #include "engine/query/adoption/sequence_changes.h"
 
+#define SEQUENCE_TABLE "sqlite_sequence"
+
 struct query_conn;
 
 /* All zero: none. It does not refer to the private connection. */

@@ -57,6 +57,39 @@ def the_sequences_equal_those_of_sqlite(ctx):
 
 
 @scenario(start=False)
+def a_read_of_the_sequences_through_a_dropped_view_is_validated(ctx):
+    c = start_site(ctx)
+    c.ok("INSERT INTO other(v) VALUES (1); CREATE VIEW counters AS SELECT * FROM sqlite_sequence")
+    with before_adoption(c, "INSERT INTO t(v) SELECT seq FROM counters WHERE name = 'other'; DROP VIEW counters"):
+        c.ok("INSERT INTO other(v) VALUES (2)")
+    assert rows(c, "SELECT v FROM t") == [[2]]
+
+
+@scenario(start=False)
+def a_stream_with_a_temporary_view_may_read_the_sequences(ctx):
+    c = start_site(ctx)
+    c.ok("INSERT INTO other(v) VALUES (1)")
+    s = open_stream(c).run("CREATE TEMP VIEW counters AS SELECT * FROM sqlite_sequence")
+    reader = parallel(c).run("BEGIN", "SELECT * FROM gate")
+    write = waiting(c, s.run, "INSERT INTO gate SELECT seq FROM counters WHERE name = 'other'")
+    c.ok("INSERT INTO other(v) VALUES (2)")
+    reader.run("COMMIT")
+    write.result()
+    assert rows(c, "SELECT v FROM gate") == [[2]]
+
+
+@scenario(start=False)
+def the_writer_can_rank_after_an_adopted_change_of_that_option(ctx):
+    c = start_site(ctx, 0)
+    search = "INSERT INTO gate SELECT rank FROM f('w1')"
+    c.ok("CREATE VIRTUAL TABLE f USING fts5(a, b); INSERT INTO f VALUES ('w1', 'w2');" + search)
+    with has_outcomes(c, adopted=1):
+        c.ok("SELECT count(*) FROM (%s); INSERT INTO f(f, rank) VALUES ('rank', 'bm25(2,5)')" % (NUMBERS % 1500000))
+    c.ok(search)
+    assert rows(c, "SELECT count(DISTINCT v) FROM gate") == [[2]]
+
+
+@scenario(start=False)
 def ddl_leaves_the_sequences_of_sqlite(ctx):
     c, plain = start_site(ctx), sqlite3.connect(":memory:")
     plain.executescript(SCHEMA)
