@@ -43,7 +43,7 @@ struct index_build {
 	sqlite3 *db; /* store_open_helper() */
 	char *schema_of_table;
 	int64_t schema_version; /* for which the statements below hold; -1: none */
-	sqlite3_stmt *get_version, *insert, *remove, *refresh, *changes, *forget, *first, *equal, *equal_to_row,
+	sqlite3_stmt *get_version, *insert, *remove, *refresh, *changes, *forget, *first, *equal, *entry_of_row,
 	    *suspect, *suspects;
 	struct index_changes following;
 	bool is_described; /* texts has the statements on entries */
@@ -95,7 +95,7 @@ static bool is_well_made(struct index_build *b)
 
 static void forget_statements(struct index_build *b)
 {
-	sqlite3_stmt **const all[] = {&b->insert, &b->remove, &b->refresh, &b->first, &b->equal, &b->equal_to_row};
+	sqlite3_stmt **const all[] = {&b->insert, &b->remove, &b->refresh, &b->first, &b->equal, &b->entry_of_row};
 	size_t i;
 
 	for (i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
@@ -185,17 +185,23 @@ static void end_sort(struct index_build *b)
 
 /* ---- slices */
 
+/* Sets *found if another row's entry has the key of the entry in the current row of `from`. */
+static int find_equal(struct index_build *b, sqlite3_stmt *from, bool *found)
+{
+	struct sql_cursor q = sql_open_cached(b->db, &b->equal, b->texts.equal);
+
+	sql_bind_columns(&q, from, 0, (int)b->texts.column_count + 1);
+	*found = sql_next(&q);
+	return sql_close(&q);
+}
+
 static int insert_row(struct index_build *b)
 {
+	const int rc = b->texts.unique ? find_equal(b, b->sort.rows, &b->violated) : SQLITE_OK;
 	struct sql_cursor q;
 
-	if (b->texts.unique) { /* whether the row has the key of the one before */
-		q = sql_open_cached(b->db, &b->equal, b->texts.equal);
-		sql_bind_columns(&q, b->sort.rows, 0, (int)b->texts.column_count);
-		b->violated = sql_next(&q);
-		if (sql_close(&q) != SQLITE_OK)
-			return q.rc;
-	}
+	if (rc != SQLITE_OK)
+		return rc;
 	q = sql_open_cached(b->db, &b->insert, b->texts.insert);
 	sql_bind_columns(&q, b->sort.rows, 0, (int)b->texts.column_count + 1);
 	return sql_run(&q);
@@ -230,14 +236,21 @@ static int remove_entry(struct index_build *b, sqlite3_stmt *from, int first)
 	return sql_run(&q);
 }
 
-/* Sets *found if the statement returns a row. found is NULL for a write. */
-static int run_on_row(struct index_build *b, sqlite3_stmt **stmt, const char *sql, int64_t rowid, bool *found)
+static int run_on_row(struct index_build *b, sqlite3_stmt **stmt, const char *sql, int64_t rowid)
 {
 	struct sql_cursor q = sql_open_cached(b->db, stmt, sql);
 
 	sql_bind_int(&q, rowid);
-	if (sql_next(&q) && found != NULL)
-		*found = true;
+	return sql_run(&q);
+}
+
+static int find_equal_to_row(struct index_build *b, int64_t rowid, bool *found)
+{
+	struct sql_cursor q = sql_open_cached(b->db, &b->entry_of_row, b->texts.entry_of_row);
+
+	sql_bind_int(&q, rowid);
+	if (sql_next(&q))
+		q.rc = find_equal(b, q.stmt, found);
 	return sql_close(&q);
 }
 
@@ -246,11 +259,11 @@ static int run_on_row(struct index_build *b, sqlite3_stmt **stmt, const char *sq
 static int refresh_row(struct index_build *b, sqlite3_int64 rowid)
 {
 	bool found = false;
-	int rc = run_on_row(b, &b->refresh, b->texts.refresh, rowid, NULL);
+	int rc = run_on_row(b, &b->refresh, b->texts.refresh, rowid);
 
 	if (rc == SQLITE_OK && b->texts.unique)
-		rc = run_on_row(b, &b->equal_to_row, b->texts.equal_to_row, rowid, &found);
-	return found ? run_on_row(b, &b->suspect, "INSERT OR IGNORE INTO temp.suspects VALUES(?1)", rowid, NULL) : rc;
+		rc = find_equal_to_row(b, rowid, &found);
+	return found ? run_on_row(b, &b->suspect, "INSERT OR IGNORE INTO temp.suspects VALUES(?1)", rowid) : rc;
 }
 
 /* Looks again at the rows that seemed to have another row's key, now that every entry is up to date. */
@@ -259,7 +272,7 @@ static int check_suspects(struct index_build *b)
 	struct sql_cursor q = sql_open_cached(b->db, &b->suspects, "SELECT r FROM temp.suspects");
 
 	while (!b->violated && sql_next(&q))
-		q.rc = run_on_row(b, &b->equal_to_row, b->texts.equal_to_row, sql_int(&q, 0), &b->violated);
+		q.rc = find_equal_to_row(b, sql_int(&q, 0), &b->violated);
 	return sql_close(&q);
 }
 
@@ -276,7 +289,7 @@ static enum db_err catch_up(struct index_build *b, uint64_t until_us, struct err
 		has_time = n % ROWS_PER_LOOK != 0 || clock_mono_us() < until_us;
 	}
 	if (sql_close(&q) != SQLITE_OK ||
-	    run_on_row(b, &b->forget, "DELETE FROM temp.changes WHERE id <= ?1", done, NULL) != SQLITE_OK ||
+	    run_on_row(b, &b->forget, "DELETE FROM temp.changes WHERE id <= ?1", done) != SQLITE_OK ||
 	    (has_time && check_suspects(b) != SQLITE_OK))
 		return failed(b->db, "changes that were made meanwhile cannot be added to the index", em);
 	b->catch_up++;

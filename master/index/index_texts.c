@@ -17,7 +17,7 @@ void index_texts_fini(struct index_texts *t)
 	char **const texts[] = {
 	    &t->result.from, &t->result.name, &t->result.sql, &t->result.no_op, &t->result.original, &t->table,
 	    &t->unfinished,  &t->entries,     &t->sorted,     &t->insert,       &t->remove,          &t->refresh,
-	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->equal_to_row,    &t->violation,
+	    &t->changes,     &t->note,        &t->condition,  &t->equal,        &t->entry_of_row,    &t->violation,
 	    &t->filled};
 	size_t i;
 
@@ -115,8 +115,8 @@ static bool take_columns(struct index_texts *t, struct sql_lexer *l, const char 
 	from = l->p;
 	if (!sql_take(l, "ON") || !sql_take_name(l, t->table) || !sql_take_parentheses(l))
 		return false;
-	t->unfinished = sqlite3_mprintf("CREATE INDEX " BUILT_INDEX_UNFINISHED "%.*s" NO_ROW, (int)(l->p - from), from);
-	t->filled = sqlite3_mprintf("CREATE %sINDEX " BUILT_INDEX_UNFINISHED "%.*s", t->unique ? "UNIQUE " : "",
+	t->unfinished = sqlite3_mprintf("CREATE INDEX " BUILT_INDEX_UNFINISHED " %.*s" NO_ROW, (int)(l->p - from), from);
+	t->filled = sqlite3_mprintf("CREATE %sINDEX " BUILT_INDEX_UNFINISHED " %.*s", t->unique ? "UNIQUE " : "",
 				    (int)(l->end - from), from);
 	return t->unfinished != NULL && t->filled != NULL;
 }
@@ -168,7 +168,7 @@ bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql,
 		l = (struct sql_lexer){text, text + strlen(text)};
 	ok = text != NULL && take_verb(&l, &unique) && take_columns(t, &l, t->result.from);
 	sqlite3_free(text);
-	if (!ok)
+	if (!ok || sql_exec(db, "EXPLAIN %s", t->unfinished) != SQLITE_OK) /* It would make the schema malformed. */
 		return false;
 	t->condition = sqlite3_mprintf("1");
 	t->result.original = sqlite3_mprintf("%.*s", (int)len, sql);
@@ -188,7 +188,6 @@ enum list {
 	SAME,     /* k0 IS ?1 AND */
 	EQUAL,    /* k0 = ?1 AND: never true of NULL */
 	VALUES,   /* ?1, */
-	PLAIN,    /* k0, */
 	FULL,     /* table.name, */
 	LIST_COUNT,
 };
@@ -211,14 +210,13 @@ static void add_column(struct index_texts *t, sqlite3_str *const *l, const struc
 	sqlite3_str_appendf(l[SAME], "k%u IS ?%u AND ", i, i + 1);
 	sqlite3_str_appendf(l[EQUAL], "k%u = ?%u AND ", i, i + 1);
 	sqlite3_str_appendf(l[VALUES], "?%u, ", i + 1);
-	sqlite3_str_appendf(l[PLAIN], "k%u, ", i);
 	sqlite3_str_appendf(l[FULL], "%s%s.%s", i > 0 ? ", " : "", t->table, name);
 }
 
+/* The condition is compiled only beside its table. A string in double quotes could name a column of the imposter. */
 static void write_texts(struct index_texts *t, char *const *l, const char *rowid)
 {
 	unsigned last = t->column_count + 1;
-	int keys = (int)strlen(l[PLAIN]) - 2, names = (int)strlen(l[NAMES]) - 2; /* without the last comma */
 
 	t->entries = sqlite3_mprintf("CREATE TABLE " INDEX_ENTRIES "(%sr INTEGER, PRIMARY KEY(%sr)) WITHOUT ROWID",
 				     l[DECLARED], l[KEY]);
@@ -226,14 +224,10 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 				    t->table, t->condition, l[ORDER], rowid);
 	t->insert = sqlite3_mprintf("INSERT INTO " INDEX_ENTRIES " VALUES(%s?%u)", l[VALUES], last);
 	t->remove = sqlite3_mprintf("DELETE FROM " INDEX_ENTRIES " WHERE %sr = ?%u", l[SAME], last);
-	t->refresh =
-	    sqlite3_mprintf("INSERT OR IGNORE INTO " INDEX_ENTRIES " SELECT %s%s FROM main.\"%w\" WHERE %s = ?1 AND %s",
-			    l[NAMES], rowid, t->table, rowid, t->condition);
-	t->equal = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES " WHERE %s1 LIMIT 1", l[EQUAL]);
-	t->equal_to_row = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES
-					  " WHERE (%.*s) = (SELECT %.*s FROM main.\"%w\" WHERE %s = ?1 AND %s) "
-					  "AND r <> ?1 LIMIT 1",
-					  keys, l[PLAIN], names, l[NAMES], t->table, rowid, t->condition);
+	t->entry_of_row = sqlite3_mprintf("SELECT %s%s FROM main.\"%w\" WHERE %s = ?1 AND %s", l[NAMES], rowid, t->table,
+					  rowid, t->condition);
+	t->equal = sqlite3_mprintf("SELECT 1 FROM " INDEX_ENTRIES " WHERE %sr <> ?%u LIMIT 1", l[EQUAL], last);
+	t->refresh = sqlite3_mprintf("INSERT OR IGNORE INTO " INDEX_ENTRIES " %s", t->entry_of_row);
 	/* The hook reports an added column's default without its affinity. */
 	t->changes = sqlite3_mprintf("CREATE TEMP TABLE changes(id INTEGER PRIMARY KEY, %sr); "
 				     "CREATE TEMP TABLE suspects(r INTEGER PRIMARY KEY)",
@@ -245,7 +239,7 @@ static void write_texts(struct index_texts *t, char *const *l, const char *rowid
 static bool is_written(const struct index_texts *t)
 {
 	return t->entries != NULL && t->sorted != NULL && t->insert != NULL && t->remove != NULL &&
-	       t->refresh != NULL && t->equal != NULL && t->equal_to_row != NULL && t->changes != NULL &&
+	       t->refresh != NULL && t->equal != NULL && t->entry_of_row != NULL && t->changes != NULL &&
 	       t->note != NULL && t->violation != NULL;
 }
 

@@ -34,8 +34,8 @@ struct index_texts {
 	char *insert;                   /* of one entry into the imposter */
 	char *remove;                   /* likewise, whether it is there or not */
 	char *refresh;                  /* puts the entry of row ?1 there as the row is now */
-	char *equal;                    /* finds an entry with the key of one that is to be inserted */
-	char *equal_to_row;             /* finds another row's entry with the key of row ?1 */
+	char *entry_of_row;             /* SELECT of the entry that row ?1 should have */
+	char *equal;                    /* finds another row's entry with the key of an entry */
 	char *changes;   /* CREATE TEMP TABLE of what changed meanwhile, and of rows that are to be looked at again */
 	char *note;      /* INSERT into the first */
 	char *violation; /* what SQLite says when two rows have the same key */

@@ -14,7 +14,8 @@ void query_use_built_index(struct query_conn *c, const struct built_index *index
 
 enum query_code built_index_finish(struct query_conn *c, struct query_error *error)
 {
-	static const char find[] = "SELECT count(*) FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE";
+	static const char find[] = "SELECT count(*) FROM sqlite_schema WHERE name = ?1 COLLATE NOCASE "
+				   "AND type <> 'trigger'";
 	static const char update[] = "UPDATE sqlite_schema SET name = %Q, sql = %Q WHERE type = 'index' AND name = %Q";
 	const struct built_index *index = c->built;
 	int64_t found;

@@ -650,6 +650,36 @@ UNIT_TEST(a_condition_that_sqlite_forbids_ends_the_build_before_its_verification
 	rig_close(&r);
 }
 
+/* The imposter has a column r. */
+UNIT_TEST(a_string_in_double_quotes_is_no_column_of_ours)
+{
+	struct index_build *b;
+	struct rig r;
+
+	for (int is_equal = 0; is_equal <= 1; is_equal++) {
+		rig_init(&r, 1);
+		write_ok(&r, "create table acl(path, mode); insert into acl values ('p', 'r'), ('p', 'w')");
+		b = begin_and_read(&r, is_equal ? "create unique index i on acl(path) where mode = \"r\""
+						: "create unique index i on acl(path) where mode <> \"r\"");
+		write_ok(&r, "insert into acl values ('p', 'r')");
+		UNIT_EQ(step_until(&r, b, index_build_is_verifying), DB_OK);
+		UNIT_EQ(index_build_violation(b) != NULL, is_equal);
+		index_build_free(b);
+		rig_close(&r);
+	}
+}
+
+UNIT_TEST(a_trigger_may_have_the_name_of_an_index)
+{
+	struct rig r;
+
+	rig_init(&r, 1);
+	fill(&r);
+	write_ok(&r, "create trigger i after delete on t begin select 1; end");
+	finish_and_check(&r, begin_and_read(&r, "create index i on t(a)"));
+	rig_close(&r);
+}
+
 #define CHANGE_ROWS                                                                                                    \
 	"delete from t where id % 3 = 0; update t set a = -a, b = upper(b) where id % 5 = 0;"                          \
 	"insert into t(a, b, c) select a, b, zeroblob(5000) from t limit 20"
@@ -668,7 +698,7 @@ UNIT_TEST(a_dropped_index_is_removed_whatever_changes_meanwhile)
 	for (size_t i = 0; i < sizeof(meanwhile) / sizeof(meanwhile[0]); i++) {
 		rig_init(&r, 1);
 		fill(&r);
-		write_ok(&r, "update t set c = zeroblob(9000) where id < 30; create index i on t(c); analyze");
+		write_ok(&r, "update t set c = zeroblob(9000) where id < 30; create index \"i\"on t(c); analyze");
 		UNIT_OK(store_open_helper(r.store, &db, &em), &em);
 		CU_ASSERT_FATAL(index_texts_parse_drop(&texts, db, drop, strlen(drop)));
 		sqlite3_close(db);
