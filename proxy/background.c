@@ -101,7 +101,8 @@ void background_send_heartbeats(struct proxy *p, uint64_t now_ms)
 		return;
 	p->heartbeat_ms = now_ms;
 	TAILQ_FOREACH(j, &p->journals.list, listed) {
-		if (!journal_needs_heartbeat(j, now_ms))
+		/* The shell's temporary tables last for as long as it runs. */
+		if (!journal_needs_heartbeat(j, now_ms) && !(p->journals.has_one_client && !j->is_in_transaction))
 			continue;
 		for (i = 0; i < count && !auth_same_token(requests[i].token, j->token);)
 			i++;

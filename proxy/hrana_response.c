@@ -47,25 +47,34 @@ static bool keeps_lost_sql(struct hrana_job *h)
 	return true;
 }
 
+/* The shell sends a COMMIT by itself. If that fails and the transaction goes on, it has changed nothing. */
+static bool is_refused_commit(const struct hrana_job *h)
+{
+	return h->job.proxy->options->shells_secret != NULL && h->outcome.plan.may_commit &&
+	       h->outcome.plan.is_in_transaction && h->pipeline.step_count == 3 &&
+	       h->pipeline.steps[1].outcome == STEP_FAILED;
+}
+
 /* is_whole: the scan has seen the entire response, so a replay can be compared with it. */
 static void keep_journal(struct hrana_job *h, bool is_whole)
 {
-	const bool is_lost = keeps_lost_sql(h);
+	const bool is_lost = keeps_lost_sql(h), is_refused = is_refused_commit(h);
 	const struct plan *plan = &h->outcome.plan;
 	struct journal *j = h->journal;
-	const struct journal_update update = {.body = h->job.body.p,
-					      .len = span_len(h->job.body),
-					      .step_count = h->pipeline.step_count,
-					      .form = h->pipeline.form,
-					      .hash = response_scan_replay_hash(&h->scan),
-					      .hints = &h->scan.hints,
-					      .is_replayable = !plan->may_commit && !plan->as_pipeline &&
-							       !plan->hides_locks && !h->scan.is_aborted && is_whole,
-					      .is_omitted = j->prefix == URL_READ_COMMITTED &&
-							    plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
-					      .changes_stored_sql = plan->changes_stored_sql,
-					      .baton = h->scan.baton,
-					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
+	const struct journal_update update = {
+	    .body = h->job.body.p,
+	    .len = span_len(h->job.body),
+	    .step_count = h->pipeline.step_count,
+	    .form = h->pipeline.form,
+	    .hash = response_scan_replay_hash(&h->scan),
+	    .hints = &h->scan.hints,
+	    .is_replayable = (is_refused || (!plan->may_commit && !plan->as_pipeline)) && !plan->hides_locks &&
+			     !h->scan.is_aborted && is_whole,
+	    .is_omitted = is_refused ||
+			  (j->prefix == URL_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints)),
+	    .changes_stored_sql = plan->changes_stored_sql,
+	    .baton = h->scan.baton,
+	    .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
 
 	if (!baton_names_stream(update.baton) || !baton_names_stream(update.clients_baton))
 		return;
@@ -320,8 +329,11 @@ void hrana_response_drop(struct hrana_job *h)
 	const char *baton = is_scan_current ? h->scan.baton : h->journal->baton;
 
 	replay_cancel(h->journal);
-	if (h->has_passed_baton && is_scan_current && response_scan_has_resumed(&h->scan) &&
+	if (h->job.proxy->options->shells_secret != NULL && h->job.began_in_transaction && h->outcome.plan.is_known &&
 	    !h->outcome.plan.may_commit)
+		hrana_job_release_journal(h); /* After Ctrl-C, the shell goes on with its previous baton. */
+	else if (h->has_passed_baton && is_scan_current && response_scan_has_resumed(&h->scan) &&
+		 !h->outcome.plan.may_commit)
 		keep_journal(h, false);
 	else if (strcmp(baton, h->passed_baton) != 0)
 		background_close(h->job.proxy, h->prefix, job_shared_headers(&h->job), baton);

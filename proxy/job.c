@@ -30,7 +30,7 @@ static void copy_headers(struct job *job)
 					      "Content-Encoding",
 					      "Expect",
 					      "Proxy-Connection",
-					      "Proxy-Authorization",
+					      PROXY_SECRET_HEADER,
 					      "Accept-Encoding",
 					      HTTP_REQUEST_ID_HEADER,
 					      NULL};

@@ -7,7 +7,8 @@
 #include "proxy/rules/hosts.h"
 #include "proxy/rules/relay_rules.h"
 
-#define PROXY_URL_MAX 512
+#define PROXY_URL_MAX       512
+#define PROXY_SECRET_HEADER "Proxy-Authorization"
 
 struct host_url {
 	char text[PROXY_URL_MAX];         /* for messages */
@@ -25,7 +26,12 @@ struct proxy_options {
 	unsigned listen_port;
 	bool is_insecure;
 	unsigned long retry_ms;
+	const char
+	    *shells_secret; /* Not NULL: it runs inside the shell, whose requests have this PROXY_SECRET_HEADER. */
 };
+
+/* text has a scheme, and is shorter than PROXY_URL_MAX. False: it is not the URL of a host. */
+bool host_url_parse(struct host_url *url, const char *text);
 
 /* Ends the program after --help, --version, a wrong option or an unusable file. */
 void proxy_options_parse(struct proxy_options *o, int argc, char **argv);

@@ -134,6 +134,7 @@ enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *
 		return em->err;
 	hosts_init(&p->hosts, p->options->url_count, clock_mono_ms());
 	journals_init(&p->journals);
+	p->journals.has_one_client = p->options->shells_secret != NULL;
 	TAILQ_INIT(&p->jobs);
 	evtimer_assign(&p->timer, base, on_timer, p);
 	event_assign(&p->wakeup, base, -1, 0, on_timer, p);

@@ -84,11 +84,14 @@ static void on_metrics(void *arg, struct http_request *http)
 static void on_request(void *arg, struct http_request *http)
 {
 	struct proxy *p = arg;
+	const char *secret = p->options->shells_secret, *shown = http_request_header(http, PROXY_SECRET_HEADER);
 	struct hrana_route route;
 
-	if (strcmp(http_request_method_name(http), "POST") != 0 ||
-	    !path_is_hrana(http_request_path(http), p->options->default_prefix, &route) ||
-	    !hrana_job_start(p, http, route))
+	if (secret != NULL && (shown == NULL || !auth_same_token(shown, secret)))
+		http_reply_errorf(http, QUERY_FORBIDDEN, "this port serves only the shell that has opened it");
+	else if (strcmp(http_request_method_name(http), "POST") != 0 ||
+		 !path_is_hrana(http_request_path(http), p->options->default_prefix, &route) ||
+		 !hrana_job_start(p, http, route))
 		relay_start(p, http);
 }
 

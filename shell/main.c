@@ -57,7 +57,7 @@ static enum shell_status run_arguments(struct session *s, char **words)
 static enum shell_status run_shell(struct client *client, const struct options *o)
 {
 	struct session s = {.client = client,
-			    .transaction.client = client,
+			    .stream.client = client,
 			    .subcommands = subcommands,
 			    .display.style = o->style,
 			    .keep_going = o->keep_going};

@@ -79,6 +79,8 @@ static void take_member(struct answer_reader *r, struct span key, struct span va
 		r->is_ok = span_is(value, "\"ok\"");
 	else if (span_is(key, "statement"))
 		r->error.statement = (int)integer_of(value);
+	else if (span_is(key, "offset"))
+		r->error.position = (unsigned)integer_of(value) + 1;
 	else if (*value.p == '"' && !span_is(key, "node"))
 		take_error_member(&r->error, key, value);
 }

@@ -376,6 +376,8 @@ const struct query_error *step_results_finish(struct step_results *r, bool whole
 	r->json.only_reads = !may_write;
 	if (!r->is_complete || !whole) /* Without a complete JSON response either, this sets the error. */
 		answer_reader_finish(&r->json, whole);
+	if (r->expected > 1) /* The first of these statements gets the error, whichever has failed. */
+		r->json.error.position = 0;
 	return r->json.error.code != QUERY_OK ? &r->json.error : NULL;
 }
 

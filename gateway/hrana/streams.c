@@ -250,7 +250,7 @@ bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t 
 	pthread_mutex_lock(&t->mutex);
 	s = find(t, key, false);
 	is_found = s != NULL && s->term == term && auth_same_token(s->token, token);
-	if (is_found && s->lease_ms != 0)
+	if (is_found && (s->lease_ms != 0 || (s->is_idle && s->stream.state.txn == TXN_NONE)))
 		s->renewed_ms = clock_mono_ms();
 	pthread_mutex_unlock(&t->mutex);
 	return is_found;

@@ -63,7 +63,7 @@ struct journal *journals_find_obsolete(struct journals *t, uint64_t now_ms)
 	struct journal *j;
 
 	TAILQ_FOREACH(j, &t->list, listed) {
-		if (now_ms < j->used_ms + age_ms_max && t->bytes <= JOURNALS_BYTES_MAX)
+		if ((t->has_one_client || now_ms < j->used_ms + age_ms_max) && t->bytes <= JOURNALS_BYTES_MAX)
 			break;
 		if (j->job == NULL && j->replay == NULL)
 			return j;
@@ -170,7 +170,8 @@ static struct journal_entry *add_entry(struct journals *t, struct journal *j, st
 	const size_t bytes = sizeof(struct journal_entry) + span_len(body) + hint_bytes;
 	struct journal_entry *e = NULL;
 
-	if (j->entry_bytes + bytes <= JOURNAL_BYTES_MAX && t->bytes + size_of(j) + bytes <= JOURNALS_BYTES_MAX)
+	if ((t->has_one_client || j->entry_bytes + bytes <= JOURNAL_BYTES_MAX) &&
+	    t->bytes + size_of(j) + bytes <= JOURNALS_BYTES_MAX)
 		e = malloc(sizeof(*e) + span_len(body));
 	if (e == NULL) {
 		journal_overflow(t, j);

@@ -66,7 +66,8 @@ struct journals {
 	LIST_HEAD(, journal) buckets[JOURNAL_BUCKETS];
 	TAILQ_HEAD(journal_list, journal) list; /* least recently used first */
 	size_t count, bytes;
-	uint64_t overflows; /* streams that have lost their protection to a limit */
+	uint64_t overflows;  /* streams that have lost their protection to a limit */
+	bool has_one_client; /* Its journal may then take all the memory, and is never too old. */
 };
 
 /* Like baton_parse(), for the proxy's copies, in which "" stands for a null baton. */

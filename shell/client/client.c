@@ -75,8 +75,10 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	    .url = c->target.urls[c->url_index], .path = call->path, .body = call->body, .once = call->once};
 	struct reply reply = {.sink = resume_begin(&call->resume), .file = call->file};
 	uint64_t delivered = call->resume.delivered.calls;
+	char counters[COUNTER_VALUES_HEADER_SIZE];
 	enum reply_end end;
 
+	x.header = counter_values_format_header(counters, &c->counters);
 	x.never_resends = call->written_ms != 0;
 	if (c->deadline_ms != 0)
 		x.timeout_ms = MAX(1, (long)(c->deadline_ms - clock_mono_ms()));
@@ -90,10 +92,8 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	c->outcome_unknown |= reply.may_be_from_proxy;
 	call->is_in_doubt = reply.may_be_from_proxy;
 	call->doubts += reply.may_be_from_proxy;
-	if (reply.json.last_rowid != 0)
-		c->last_rowid = reply.json.last_rowid;
 	strcpy(c->notice, reply.json.notice);
-	c->lsn_outdated &= reply.lsn == 0;
+	c->lsn_outdated &= reply.lsn == 0 || c->consistency == QUERY_STALE;
 	c->lsn = MAX(c->lsn, reply.lsn);
 	if (call->resume.delivered.calls > delivered)
 		call->retries.failures = 0;
@@ -214,7 +214,8 @@ enum shell_status client_query(struct client *c, const struct buf *members, enum
 	enum shell_status status;
 
 	buf_printf(&body, "{\"timeout_ms\":%lu,\"consistency\":\"%s\",", c->timeout_ms,
-		   client_consistency_names[c->lsn_outdated ? QUERY_LINEARIZABLE : c->consistency]);
+		   client_consistency_names[c->lsn_outdated && c->consistency == QUERY_SESSION ? QUERY_LINEARIZABLE
+											       : c->consistency]);
 	if (c->consistency == QUERY_SESSION)
 		buf_printf(&body, "\"min_lsn\":%" PRIu64 ",", c->lsn);
 	if (c->as_of != NULL)
@@ -247,23 +248,6 @@ static enum repeat repeat_of(const char *sql, const char *end)
 		if (sql_main_kind_of(sql, end) != SQL_READ)
 			return REPEAT_BY_ID;
 	return REPEAT_READ;
-}
-
-enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
-			     struct query_error *error)
-{
-	struct buf members = {0};
-	enum shell_status status;
-
-	buf_puts(&members, "\"sql\":");
-	json_put_string(&members, sql, len);
-	status = client_query(c, &members, repeat_of(sql, sql + len), sink, error);
-	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
-	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID &&
-	    (!c->outcome_unknown || client_revoke(c) == REVOCATION_DONE))
-		status = client_query(c, &members, REPEAT_NEVER, sink, error);
-	buf_fini(&members);
-	return status;
 }
 
 /* ---- other paths */
@@ -306,22 +290,37 @@ enum shell_status client_get_json(struct client *c, const char *path, struct jso
 	return fetch_json(c, path, NULL, document, error);
 }
 
-enum revocation client_revoke(struct client *c)
+/* ---- SQL text */
+
+/* True: the last query has not committed, and never will. */
+static bool revoke_last(struct client *c)
 {
-	enum revocation result = REVOCATION_FAILED;
 	struct json *answer = NULL;
 	struct query_error error;
 	struct buf body = {0};
 
 	buf_printf(&body, "{\"request_id\":\"%s\"}", c->request_id);
-	if (!body.failed && fetch_json(c, "/revoke", &body, &answer, &error) == SHELL_OK) {
-		if (json_string_is(answer, "state", "revoked"))
-			result = REVOCATION_DONE;
-		else if (json_string_is(answer, "state", "committed"))
-			result = REVOCATION_TOO_LATE;
-	}
-	c->outcome_unknown = result != REVOCATION_DONE;
+	if (!body.failed)
+		fetch_json(c, "/revoke", &body, &answer, &error);
+	c->outcome_unknown = !json_string_is(answer, "state", "revoked");
 	json_free(answer);
 	buf_fini(&body);
-	return result;
+	return !c->outcome_unknown;
+}
+
+enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
+			     struct query_error *error)
+{
+	struct buf members = {0};
+	enum shell_status status;
+
+	buf_puts(&members, "\"sql\":");
+	json_put_string(&members, sql, len);
+	status = client_query(c, &members, repeat_of(sql, sql + len), sink, error);
+	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
+	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID &&
+	    (!c->outcome_unknown || revoke_last(c)))
+		status = client_query(c, &members, REPEAT_NEVER, sink, error);
+	buf_fini(&members);
+	return status;
 }

@@ -34,7 +34,7 @@ struct client {
 	const char *as_of;                         /* every query reads this state; NULL: the present */
 	uint64_t lsn;                              /* the highest one seen, for QUERY_SESSION */
 	bool lsn_outdated;                         /* a transaction was committed at an LSN that is not known */
-	int64_t last_rowid;                        /* of the last row inserted */
+	struct counter_values counters;            /* of the session's stream, with which a query begins */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
 	bool may_lack_record;                      /* then no lookup of its request_id can tell its outcome */
@@ -67,11 +67,6 @@ enum shell_status client_download(struct client *c, const char *path, FILE *file
 /* GET path; *document is the caller's, for json_free(). */
 enum shell_status client_get_json(struct client *c, const char *path, struct json **document,
 				  struct query_error *error);
-
-enum revocation { REVOCATION_FAILED, REVOCATION_DONE, REVOCATION_TOO_LATE };
-
-/* Makes sure that the last query never takes effect, unless it has committed. It must have had a request_id. */
-enum revocation client_revoke(struct client *c);
 
 /* The failed attempts of one request; zero-initialise it. */
 struct retries {

@@ -1,21 +1,52 @@
 /* exchange.c - see exchange.h. */
 #include "shell/client/exchange.h"
 
+#include <stdio.h>
+
 #include "common/base/clock.h"
 #include "common/client/between_nodes.h"
+#include "engine/hrana/pipeline.h"
 #include "engine/rows/rows_reader.h"
 
 #define CONNECT_TIMEOUT_MS 3000u
 #define SILENCE_MS         2000
 #define PROBE_TIMEOUT_MS   3000
+#define OUTCOME_WAIT_MS    850
 
 struct run {
 	struct connection *c;
 	struct exchange *x;
-	uint64_t heard_ms;   /* the server's last sign of life */
-	const char *failure; /* what a probe found; NULL: the server works */
-	bool stopped;        /* by on_body() */
+	uint64_t heard_ms;     /* the server's last sign of life */
+	const char *failure;   /* what a probe found; NULL: the server works */
+	bool stopped;          /* by on_body() */
+	uint64_t cancelled_ms; /* 0: it was not */
 };
+
+/* If this fails, the caller gets no response, and reports an unknown outcome. */
+static void cancel(struct run *r)
+{
+	struct buf body = {0};
+
+	r->cancelled_ms = clock_mono_ms();
+	buf_printf(&body, "{\"cancel_key\":\"%s\"}", r->x->cancel_key);
+	if (!body.failed)
+		exchange_run(r->c, &(struct exchange){.url = r->x->url,
+						      .path = "/cancel",
+						      .body = &body,
+						      .secret_header = r->x->secret_header,
+						      .ignores_interrupt = true,
+						      .is_probe = true,
+						      .timeout_ms = OUTCOME_WAIT_MS});
+	buf_fini(&body);
+}
+
+static bool is_interrupted(const struct run *r)
+{
+	if (!interrupt_pending() || r->x->ignores_interrupt)
+		return false;
+	return r->x->cancel_key == NULL ||
+	       (r->cancelled_ms != 0 && clock_mono_ms() >= r->cancelled_ms + OUTCOME_WAIT_MS);
+}
 
 static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 {
@@ -24,7 +55,7 @@ static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 	r->x->http_status = t->status;
 	r->x->has_request_id = http_transfer_header(t, REQUEST_ID_HEADER) != NULL;
 	r->x->content_type = http_transfer_header(t, "Content-Type");
-	r->stopped = interrupt_pending() || (len > 0 && r->x->on_body != NULL && !r->x->on_body(r->x, bytes, len));
+	r->stopped = is_interrupted(r) || (len > 0 && r->x->on_body != NULL && !r->x->on_body(r->x, bytes, len));
 	r->heard_ms = clock_mono_ms();
 	return !r->stopped;
 }
@@ -56,8 +87,10 @@ static bool may_wait(struct http_transfer *t)
 	struct run *r = t->arg;
 	uint64_t silent_ms = clock_mono_ms() - r->heard_ms;
 
-	if (r->failure != NULL || interrupt_pending())
+	if (r->failure != NULL || is_interrupted(r))
 		return false;
+	if (interrupt_pending() && r->x->cancel_key != NULL && r->cancelled_ms == 0)
+		cancel(r);
 	if (r->x->silence_ms != 0 && r->x->http_status != 0)
 		r->failure = silent_ms >= r->x->silence_ms ? "has stopped sending" : NULL;
 	else if (r->x->probe_path != NULL && t->sent && silent_ms >= SILENCE_MS)
@@ -67,7 +100,8 @@ static bool may_wait(struct http_transfer *t)
 
 enum exchange_end exchange_run(struct connection *c, struct exchange *x)
 {
-	const char *const headers[] = {ROWS_ACCEPT_HEADER, CANCEL_HEADER ": 1", x->header, NULL};
+	const char *headers[6] = {ROWS_ACCEPT_HEADER, CANCEL_HEADER ": 1"}, **next = headers + 2;
+	char cancel_header[128];
 	struct run r = {.c = c, .x = x, .heard_ms = clock_mono_ms()};
 	struct http_transfer t = {.base_url = x->url,
 				  .path = x->path,
@@ -84,8 +118,17 @@ enum exchange_end exchange_run(struct connection *c, struct exchange *x)
 				  .on_body = on_body,
 				  .may_wait = may_wait,
 				  .arg = &r};
-	enum db_err err = http_blocking_run(x->is_probe ? &c->probes : &c->requests, &t, &x->why);
+	enum db_err err;
 
+	if (x->header != NULL)
+		*next++ = x->header;
+	if (x->secret_header != NULL)
+		*next++ = x->secret_header;
+	if (x->cancel_key != NULL) {
+		snprintf(cancel_header, sizeof(cancel_header), CANCEL_KEY_HEADER ": %s", x->cancel_key);
+		*next = cancel_header;
+	}
+	err = http_blocking_run(x->is_probe ? &c->probes : &c->requests, &t, &x->why);
 	x->http_status = t.status;
 	if (err == DB_OK)
 		return EXCHANGE_WHOLE;

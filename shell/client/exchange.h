@@ -20,8 +20,12 @@ enum exchange_end {
 
 struct exchange {
 	const char *url, *path;
-	const struct buf *body; /* JSON to POST; NULL: GET */
-	const char *header;     /* one more line; NULL: none */
+	const struct buf *body;    /* JSON to POST; NULL: GET */
+	const char *header;        /* one more line; NULL: none */
+	const char *secret_header; /* that of own_proxy.h, if the request goes there */
+	const char
+	    *cancel_key; /* Not NULL: Ctrl-C cancels the request on the server, and waits briefly for its response. */
+	bool ignores_interrupt;
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
 	bool never_resends;     /* report that as EXCHANGE_BROKEN instead */

@@ -1,6 +1,7 @@
 /* json_answer.c - see json_answer.h. */
 #include "shell/client/json_answer.h"
 
+#include <limits.h>
 #include <math.h>
 #include <stdio.h>
 
@@ -96,7 +97,7 @@ static bool take_columns(struct json_answer *a, struct json_reader *r)
 {
 	if (a->column_count > 0)
 		return false;
-	a->in_result = true;
+	a->in_result = !a->has_lines; /* A cursor's result ends on a later line. */
 	for (; json_reader_next(r); a->column_count++) {
 		const char *name = column_name(r);
 
@@ -115,13 +116,11 @@ static void take_text(struct json_answer *a, const char *text)
 		snprintf(a->notice, sizeof(a->notice), "%s", text);
 	if (same(a->framer.key, "code") && a->error.code == QUERY_OK) {
 		a->error.code = QUERY_SQL_ERROR; /* unless the code is one of ours: Hrana has SQLite's */
-		a->error.statement = -1;
+		a->error.statement = a->step - 1;
 		query_error_read_member(&a->error, a->framer.key, text, strlen(text));
 	} else if ((same(a->framer.key, "message") && a->error.message[0] == '\0') || same(a->framer.key, "outcome") ||
 		   same(a->framer.key, "reason")) {
 		query_error_read_member(&a->error, a->framer.key, text, strlen(text));
-	} else if (same(a->framer.key, "last_insert_rowid")) {
-		json_parse_int(text, strlen(text), &a->last_rowid);
 	} else if (same(a->framer.key, "status")) {
 		a->has_error_status = same(text, "error");
 	} else if (same(a->framer.key, "baton")) {
@@ -134,16 +133,14 @@ static void take_number(struct json_answer *a, int64_t number)
 	if (same(a->framer.key, "rows_affected") || same(a->framer.key, "affected_row_count")) {
 		a->in_result = true;
 		a->rows_affected = number;
-	} else if (same(a->framer.key, "last_insert_id") && number != 0) {
-		a->last_rowid = number;
+	} else if (same(a->framer.key, "step") && number >= 0 && number < INT_MAX) {
+		a->step = (int)number + 1;
 	} else if (same(a->framer.key, "lsn")) {
 		a->lsn = (uint64_t)number;
 	} else if (same(a->framer.key, "statement")) {
 		a->error.statement = (int)number;
 	} else if (same(a->framer.key, "offset")) {
 		a->error.position = (unsigned)number + 1;
-	} else if (same(a->framer.key, "is_autocommit")) {
-		a->autocommit = number != 0;
 	}
 }
 
@@ -152,10 +149,12 @@ static bool take_member(struct json_answer *a, struct json_reader *r)
 	a->recognized |= same(a->framer.key, "status") || same(a->framer.key, "baton");
 	if (r->value.type == JSON_STRING)
 		take_text(a, r->value.text);
-	else if (r->value.type == JSON_INTEGER || r->value.type == JSON_BOOLEAN)
+	else if (r->value.type == JSON_INTEGER)
 		take_number(a, r->value.integer);
 	else if (same(a->framer.key, "columns") || same(a->framer.key, "cols"))
 		return take_columns(a, r);
+	else if (same(a->framer.key, "row"))
+		return take_row(a, r);
 	return true;
 }
 
@@ -184,9 +183,9 @@ static bool end_object(struct json_answer *a)
 	return a->sink->end(a->sink->arg, rows_affected);
 }
 
-bool json_answer_feed(struct json_answer *a, const char *bytes, size_t len)
+static bool take_piece(struct json_answer *a, struct span piece)
 {
-	struct span piece = {bytes, bytes + len}, value;
+	struct span value;
 	enum json_frame frame;
 
 	while ((frame = json_framer_next(&a->framer, answer_enters, &piece, &value)) > JSON_FRAME_INVALID)
@@ -194,6 +193,23 @@ bool json_answer_feed(struct json_answer *a, const char *bytes, size_t len)
 						     : take_value(a, value, frame == JSON_FRAME_MEMBER)))
 			return false;
 	return frame == JSON_FRAME_MORE && a->framer.partial.len <= VALUE_BYTES_MAX;
+}
+
+bool json_answer_feed(struct json_answer *a, const char *bytes, size_t len)
+{
+	for (const char *end = bytes + len, *behind; bytes < end; bytes = behind) {
+		const char *line_feed = a->has_lines ? memchr(bytes, '\n', (size_t)(end - bytes)) : NULL;
+
+		behind = line_feed != NULL ? line_feed + 1 : end;
+		if (a->has_lines && a->framer.is_complete && *bytes == '{') {
+			json_framer_fini(&a->framer);
+			a->framer = (struct json_framer){0};
+			a->step = 0;
+		}
+		if (!take_piece(a, (struct span){bytes, behind}))
+			return false;
+	}
+	return true;
 }
 
 void json_answer_fini(struct json_answer *a)

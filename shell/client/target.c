@@ -21,8 +21,15 @@ static const char *option_or_variable(const char *option, const char *variable)
 static enum shell_status add_url(struct target *t, const char *url, size_t len)
 {
 	bool has_scheme = memmem(url, len, "://", 3) != NULL;
+	const size_t whole_len = len;
+	enum url_path path;
 
 	len = http_url_base_len(url, len);
+	path = len < whole_len ? url_path_of(url + len) : URL_PLAIN;
+	if (path != URL_PLAIN && t->path != URL_PLAIN && path != t->path)
+		return shell_report(SHELL_USAGE, "--url: the addresses have different paths");
+	if (path != URL_PLAIN)
+		t->path = path;
 	if (t->url_count == TARGET_URLS_MAX || len + sizeof("http://") > TARGET_URL_MAX)
 		return shell_report(SHELL_USAGE, "--url takes %d addresses of 500 bytes at most", TARGET_URLS_MAX);
 	snprintf(t->urls[t->url_count], TARGET_URL_MAX, "%s%.*s", has_scheme ? "" : "http://", (int)len, url);

@@ -66,18 +66,6 @@ static enum db_err attempt(struct job *job, struct errmsg *em)
 	return o->dry_run ? em->err : loader_finish(&job->loader, em);
 }
 
-/* The session keeps its PRAGMA without asking the server, so the role may lack the right to it. The server
- * judges it only beside a write. */
-static void follow_session(struct job *job, struct errmsg *em)
-{
-	if (!job->client->foreign_keys_off || job->options.no_foreign_keys || job->options.dry_run)
-		return;
-	job->options.no_foreign_keys = remote_is_allowed(job->client, "PRAGMA foreign_keys=OFF; " BOOKMARK_CREATE, em);
-	if (!job->options.no_foreign_keys && em->err == DB_OK)
-		notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
-			  "foreign keys stay on, because PRAGMA foreign_keys=OFF needs the role migrate (advice only)");
-}
-
 static enum shell_status run(struct job *job)
 {
 	struct import_options *o = &job->options;
@@ -96,9 +84,7 @@ static enum shell_status run(struct job *job)
 			  "the bytes after the gzip data are left out; they may be appended rows, or a damaged part");
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
 		file_format_split_name(o->table = job->default_table, o->path);
-	follow_session(job, &em);
-	if (em.err != DB_OK)
-		return remote_report(shown, &em);
+	o->no_foreign_keys |= job->client->foreign_keys_off;
 	for (int tried = 1; attempt(job, &em) == DB_BUSY; tried++)
 		if (tried == ATTEMPTS_MAX || o->restart)
 			break;

@@ -50,7 +50,7 @@ static const char *prompt_text(EditLine *editor)
 
 	if (in->statement.len > 0)
 		return "    ...> ";
-	return transaction_is_open(&in->session->transaction) ? "grizzly*> " : "grizzly> ";
+	return shell_stream_has_transaction(&in->session->stream) ? "grizzly*> " : "grizzly> ";
 }
 
 /* ---- keys */

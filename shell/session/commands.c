@@ -272,13 +272,12 @@ static enum shell_status run_subcommand(struct session *s, struct command_line *
 	const char *name = ++line->words[0];
 	enum shell_status status;
 
-	if (s->batch.open || transaction_is_open(&s->transaction))
+	if (s->batch.open || shell_stream_has_transaction(&s->stream))
 		return session_report(s, SHELL_FAILED, ".%s cannot run inside a transaction", name);
 	if (s->client->as_of != NULL)
 		return session_report(s, SHELL_FAILED, "--as-of is for SQL, and cannot be used with .%s", name);
 	while (strcmp(sub->name, name) != 0)
 		sub++;
-	s->client->foreign_keys_off = s->pragmas.changed[KEPT_FOREIGN_KEYS];
 	status = sub->run(s->client, line->count, line->words);
 	return status == SHELL_USAGE ? SHELL_FAILED : status;
 }

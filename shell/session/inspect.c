@@ -19,7 +19,7 @@ static enum shell_status list_objects(struct session *s, const struct command_li
 			    " AND name NOT GLOB '_grizzly_*' AND %s AND (tbl_name LIKE %Q OR name LIKE %Q) ORDER BY %s",
 			    column, condition, pattern, pattern, order);
 	const struct output_style plain = {.mode = OUTPUT_LIST};
-	struct submission what = {.sql = sql, .style = &plain, .in_transaction = transaction_is_open(&s->transaction)};
+	struct submission what = {.sql = sql, .style = &plain};
 	enum shell_status status;
 
 	if (sql == NULL)

@@ -5,12 +5,8 @@
 
 #include "common/base/clock.h"
 #include "common/sql/lexer.h"
-#include "common/sql/partition_alter.h"
-#include "common/sql/table_refs.h"
 #include "shell/base/screen_text.h"
 #include "shell/session/hints.h"
-
-#define OUTCOME_WAIT_MS 850
 
 enum shell_status session_report(const struct session *s, enum shell_status status, const char *fmt, ...)
 {
@@ -56,6 +52,7 @@ static enum shell_status find_generated_columns(struct client *c, const char *ta
 enum shell_status session_submit(struct session *s, struct submission *what)
 {
 	struct output_style style = what->style != NULL ? *what->style : s->display.style;
+	const bool had_transaction = shell_stream_has_transaction(&s->stream);
 	uint64_t begun_us, elapsed_us;
 	enum shell_status status = SHELL_OK, shown;
 	struct buf generated = {0};
@@ -67,57 +64,22 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 	style.plans = sql_has_word(what->sql, what->sql + what->len, "EXPLAIN");
 	sink = display_begin(&s->display, &style);
 	begun_us = clock_mono_us();
-	if (status == SHELL_OK && what->in_transaction)
-		status = transaction_run(&s->transaction, what->step, what->sql, what->len, &sink, &what->error);
-	else if (status == SHELL_OK)
-		status = client_sql(s->client, what->sql, what->len, &sink, &what->error);
+	if (status == SHELL_OK)
+		status = shell_stream_run(&s->stream, what->sql, what->len, what->may_commit, &sink, &what->error);
+	what->has_ended_transaction = had_transaction && !shell_stream_has_transaction(&s->stream);
 	elapsed_us = clock_mono_us() - begun_us;
 	shown = display_end(&s->display);
 	buf_fini(&generated);
-	if (status == SHELL_OK && s->client->notice[0] != '\0' &&
-	    (!what->in_transaction || partition_alter_parse(NULL, what->sql, what->sql + what->len) != NULL))
+	if (status == SHELL_OK && s->client->notice[0] != '\0')
 		session_report(s, status, "%s", s->client->notice);
+	if (status == SHELL_OK && what->may_commit && interrupt_pending())
+		shell_report(status, "the write was done: it is committed");
 	if (s->timer)
 		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);
 	if (status != SHELL_OK && what->error.code != QUERY_OK)
 		return status;
 	what->error.code = QUERY_OK;
 	return shown;
-}
-
-/* Settles the last write, of which a copy may still be on its way. NULL: no server tells its outcome. */
-static const char *ask_outcome(struct client *client, uint64_t wait_ms)
-{
-	enum revocation revocation;
-
-	client->deadline_ms = clock_mono_ms() + wait_ms;
-	revocation = client_revoke(client);
-	client->deadline_ms = 0;
-	if (revocation == REVOCATION_FAILED)
-		return NULL;
-	return revocation == REVOCATION_DONE ? "the write was not done" : "the write was done: it is committed";
-}
-
-static void tell_outcome(struct client *client, const struct submission *what, enum shell_status status)
-{
-	const char *outcome = NULL;
-
-	/* Another cluster has the record of a write to its table. */
-	if (client->request_id[0] == '\0' || client->may_lack_record ||
-	    sql_may_have_ref(what->sql, what->sql + what->len)) {
-		shell_report(status,
-			     "it is not known whether the write was done: look at the data before you repeat it");
-		return;
-	}
-	if (status == SHELL_INTERRUPTED)
-		interrupt_clear();
-	if (status != SHELL_UNREACHABLE)
-		outcome = ask_outcome(client, status == SHELL_INTERRUPTED ? OUTCOME_WAIT_MS
-									  : OUTCOME_WAIT_MS + client->retry_ms);
-	if (outcome != NULL)
-		shell_report(status, "%s", outcome);
-	else
-		shell_report(status, "the write may still be committed; GET /writes/%s will tell", client->request_id);
 }
 
 /* Reports the server's message with the line of the fault, a mark under its place, and advice. */
@@ -149,12 +111,17 @@ enum shell_status session_explain(struct session *s, const struct submission *wh
 		session_report(s, status, "interrupted");
 	else
 		report_error(s, what);
-	if (what->writes && s->client->outcome_unknown)
-		tell_outcome(s->client, what, status);
-	else if (what->in_transaction && !transaction_is_open(&s->transaction))
+	if (what->may_commit && s->client->outcome_unknown)
+		shell_report(status,
+			     "it is not known whether the write was done: look at the data before you repeat it");
+	else if (what->has_ended_transaction)
 		shell_report(status, "the transaction is rolled back");
-	else if (what->writes && status == SHELL_INTERRUPTED)
+	else if (what->may_commit && status == SHELL_INTERRUPTED)
 		shell_report(status, "the write was not done");
+	if (s->stream.has_lost_temporaries) { /* The rest of a script would use stored tables of the same names. */
+		shell_report(status, "all temporary tables, views and triggers are gone");
+		s->quit |= s->keep_going && !s->at_prompt;
+	}
 	return status;
 }
 
@@ -162,10 +129,9 @@ enum shell_status session_fini(struct session *s)
 {
 	enum shell_status status = display_restore(&s->display);
 
-	if ((s->batch.open && !s->batch.failed) || transaction_is_open(&s->transaction))
+	if ((s->batch.open && !s->batch.failed) || shell_stream_has_transaction(&s->stream))
 		status = shell_report(SHELL_FAILED, "the transaction did not reach its COMMIT and is rolled back");
-	interrupt_clear();
-	transaction_close(&s->transaction);
+	shell_stream_fini(&s->stream);
 	buf_fini(&s->batch.sql);
 	buf_fini(&s->batch.entries);
 	buf_fini(&s->batch.savepoints);

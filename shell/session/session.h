@@ -7,9 +7,8 @@
 #ifndef GRIZZLY_SHELL_SESSION_SESSION_H
 #define GRIZZLY_SHELL_SESSION_SESSION_H
 
-#include "shell/client/transaction.h"
+#include "shell/client/stream.h"
 #include "shell/session/display.h"
-#include "shell/session/kept_state.h"
 
 /* `grizzly NAME …` and `.NAME …`. run() gets NAME as argv[0], and the arguments without the options of the connection. */
 struct subcommand {
@@ -20,12 +19,11 @@ struct subcommand {
 /* A script's statements from BEGIN on, collected to be sent as one request. */
 struct batch {
 	bool open;
-	bool failed; /* the rest of the transaction is skipped */
-	size_t
-	    idle_pragmas;   /* kept PRAGMAs at its beginning, while no statement writes: the server would refuse them */
-	struct buf sql;     /* not sent yet */
-	struct buf entries; /* struct batch_entry of statements.c, one for each statement in sql */
-	struct buf savepoints; /* their names, each behind a NUL, if the transaction began with SAVEPOINT */
+	bool began_with_savepoint;
+	bool failed;           /* the rest of the transaction is skipped */
+	struct buf sql;        /* not sent yet */
+	struct buf entries;    /* struct batch_entry of statements.c, one for each statement in sql */
+	struct buf savepoints; /* their names, each behind a NUL, if began_with_savepoint */
 };
 
 /* Where a statement or command stands, for messages. */
@@ -37,7 +35,7 @@ struct place {
 /* Zero-initialise it and set the first four fields. */
 struct session {
 	struct client *client;
-	struct transaction transaction;
+	struct shell_stream stream;
 	const struct subcommand *subcommands; /* ends with a NULL name */
 	struct display display;
 	bool keep_going, timer;
@@ -46,8 +44,6 @@ struct session {
 	unsigned script_depth;
 	struct place place;
 	struct batch batch;
-	struct kept_pragmas pragmas;
-	int64_t changes;           /* for kept_counters_put() */
 	struct buf last_statement; /* that was typed */
 	char *null_text, *table;   /* of display.style, when a command has set them */
 };
@@ -55,12 +51,12 @@ struct session {
 struct submission {
 	const char *sql;
 	size_t len;
-	size_t start;        /* in sql, of the statement that stands at session.place */
-	bool in_transaction; /* as a step of the session's transaction; else as a request of its own */
-	enum step_kind step;
-	bool writes;
+	size_t start; /* in sql, of the statement that stands at session.place */
+	bool may_commit;
 	const struct output_style *style; /* NULL: the session's */
-	struct query_error error;         /* result; QUERY_OK with a failure: that is reported already */
+	/* Results. */
+	struct query_error error; /* QUERY_OK with a failure: that is reported already */
+	bool has_ended_transaction;
 };
 
 /* Sends it and shows its results. The caller passes the status to session_explain(), after setting s->place. */

@@ -7,11 +7,9 @@
 #include "common/sql/statement_kind.h"
 
 struct statement_facts {
-	enum sql_kind kind;     /* of the statement after a WITH; SHOW is SQL_READ, and all DDL is SQL_DDL */
-	bool returns_rows;      /* or may */
-	const char *danger;     /* a sentence for the user who must confirm it; NULL: none */
-	struct sql_token name;  /* of the savepoint or PRAGMA */
-	struct sql_token value; /* that a PRAGMA sets; SQL_TOKEN_END: none */
+	enum sql_kind kind;    /* of the statement after a WITH; SHOW is SQL_READ, and all DDL is SQL_DDL */
+	const char *danger;    /* a sentence for the user who must confirm it; NULL: none */
+	struct sql_token name; /* of the savepoint */
 };
 
 struct statement_facts statement_examine(const char *sql, size_t len);

@@ -1,8 +1,7 @@
 /*
- * statements.h - decides how a statement is sent: alone, as a step of a typed transaction, or in a script's batch.
+ * statements.h - runs a statement, or collects it if it belongs to a script's transaction.
  *
- * A script's BEGIN … COMMIT is one request with a request_id. It moves to a stream (transaction.h) only if it grows too
- * large for a request, or has a command in its middle.
+ * A script's BEGIN … COMMIT is one batch, unless it grows too large for a request, or has a command in its middle.
  */
 #ifndef GRIZZLY_SHELL_SESSION_STATEMENTS_H
 #define GRIZZLY_SHELL_SESSION_STATEMENTS_H

@@ -25,7 +25,7 @@ static char *show(const char *text, size_t len, size_t piece, const struct outpu
 	FILE *file = open_memstream(&shown, &shown_len);
 	struct output output;
 	struct result_sink sink = output_init(&output, file, style);
-	struct json_answer answer = {.sink = &sink};
+	struct json_answer answer = {.sink = &sink, .has_lines = style->screen_width % 20 != 0};
 
 	for (size_t at = 0; at < len && json_answer_feed(&answer, text + at, piece);)
 		at += piece;

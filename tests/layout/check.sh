@@ -126,8 +126,12 @@ node/monitoring                common/wire common/archive common/partition gatew
 node/monitoring                node/sinks partition common/sql node/index_scrub
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
+proxy/rules                    common/auth common/sql common/api engine/hrana engine/transaction
+proxy                          common/api common/client common/http common/wire engine/hrana engine/transaction
+proxy                          common/auth proxy/rules
 shell/base                     common/api
 shell/client                   common/auth common/sql common/client engine/rows shell/base
+shell/client                   common/api engine/hrana engine/transaction proxy
 shell/transfer                 common/sql shell/client
 shell/import/read              common/sql engine/query/functions engine/query shell/base shell/transfer
 shell/output                   common/sql common/api shell/base
@@ -142,9 +146,6 @@ shell/import                   common/sql shell/base shell/client shell/transfer
 shell/import                   engine/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/transfer shell/output shell/session
 sink                           common/api common/client common/wire
-proxy/rules                    common/auth common/sql common/api engine/hrana engine/transaction
-proxy                          common/api common/client common/http common/wire engine/hrana engine/transaction
-proxy                          common/auth proxy/rules
 supervisor/cluster             common/wal common/wire
 supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive

@@ -24,7 +24,8 @@ SELECTED = """
     rebuilds/ -rebuilds/*in_a_group -rebuilds/*restore -rebuilds/the_notes
     -query/malformed -query/*_bits_are_bad -query/parameter_values -query/*authorization -query/without_the_right
     -query/content_type -query/token_in -query/repeated_keys -query/time_budget -dialects/missing -dialects/mcp_refuses
-    -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/commit_without
+    -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/temporary
+    -shell/path_of -shell/port_of -shell/a_slowly -shell/remote_tables
     -shell/endless -import_export/sql_of_other -import_export/a_bad_sql -import_export/a_failed -import_export/progress
     -import_export/*cut_short -import_export/a_dump_has -shell/a_replay -typed_rows/long_reads -typed_rows/*fail_late
 """

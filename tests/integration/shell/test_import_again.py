@@ -125,9 +125,9 @@ def an_import_follows_the_sessions_foreign_keys(c):
     grizzly(c, "PRAGMA foreign_keys=OFF", ".import %s %s_sale" % (save(c, "id\n8\n"), t),
             ".import " + save(c, "DELETE FROM %s WHERE id = 1;\n" % t))
     grizzly(c, *token_of(c, "write"), "PRAGMA foreign_keys=OFF", ".import %s %s_sale" % (save(c, "id\n2\n"), t),
-            says=["foreign keys stay on"])
+            code=1, says=["migrate"])
     grizzly(c, "import", save(c, "id\n9\n"), t + "_sale", code=1, says=["FOREIGN KEY"])
-    assert sales(c, t) == [1, 2, 3, 8, 2]
+    assert sales(c, t) == [1, 2, 3, 8]
 
 
 @scenario(shared=True)

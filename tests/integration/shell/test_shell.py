@@ -1,4 +1,5 @@
 """The program grizzly: arguments and scripts, the prompt on a pseudo-terminal, and failovers in the middle of both."""
+import http.client
 import json
 import os
 import pathlib
@@ -12,6 +13,7 @@ import tempfile
 from support import certs
 from support.fakes import FakeNode, Listener, typed_rows
 from support.harness import SANITIZER_MARKS, scenario
+from support.hrana import Stream
 from support.terminal import PROMPT, Terminal
 
 SHARED = {"replicas": 0, "settings": {"heartbeat": {"misses": 100, "stall_ms": 30000}}}
@@ -48,6 +50,17 @@ def scratch(c):
     return pathlib.Path(tempfile.mkdtemp(dir=c.ctx.directory))
 
 
+def run_on_a_file(c, script):
+    """What SQLite's shell prints."""
+    db, statement, rows = sqlite3.connect(scratch(c) / "file.db", isolation_level=None), "", []
+    for piece in script.split(";"):
+        statement += piece + ";"
+        if sqlite3.complete_statement(statement):
+            rows += db.execute(statement)
+            statement = ""
+    return "".join("|".join(map(str, row)) + "\n" for row in rows)
+
+
 def prompt(c, *words, size=(24, 120), **variables):
     environment = {**c.environment(), "TERM": "xterm", "NO_COLOR": "1", "PAGER": "", "HOME": str(scratch(c)),
                    **variables}
@@ -59,6 +72,10 @@ def prompt(c, *words, size=(24, 120), **variables):
 
 def other_requests(c):
     return int(re.search(r"requests_in_flight\{.* (\d+)", c.client().request("GET", "/metrics").text)[1]) - 1
+
+
+def open_streams(c):
+    return int(re.search(r"^grizzly_streams_open\b.* (\d+)$", c.client().request("GET", "/metrics").text, re.M)[1])
 
 
 def response(body, kind="application/json", missing=0):
@@ -215,13 +232,10 @@ def certificates_are_checked(ctx):
 
 
 @scenario(shared=True)
-def transaction_of_a_script_is_one_request(c):
+def transaction_of_a_script_is_atomic(c):
     script = "PRAGMA foreign_keys=OFF;\r\nBEGIN;\r\nCREATE TABLE kid(p REFERENCES gone(id));\r\n" \
              "INSERT INTO kid VALUES('é;');\r\n" \
              "CREATE TRIGGER k AFTER DELETE ON kid BEGIN\r\nSELECT CASE 1 WHEN 1 THEN 2 END;\r\nEND;\r\n"
-    node = FakeNode(lambda _, s: s.sendall(response(b'{"status":"ok"}')))
-    run(c, "--url", node.address, script=script + "COMMIT;")
-    assert len(node.requests) == 1
     assert "rolled back" in fail(c, 1, script=script)
     assert "line 8: no such table" in fail(c, 1, script=(script + "DELETE FROM nowhere;\nCOMMIT;").encode("utf-8-sig"))
     assert run(c, script=(script + "COMMIT; PRAGMA foreign_keys; SELECT * FROM kid").encode("utf-16")) == "0\né;\n"
@@ -233,29 +247,117 @@ def transaction_of_a_script_is_one_request(c):
 
 @scenario(shared=True)
 def session_keeps_counters_and_pragmas_between_requests(c):
-    assert run(c, "PRAGMA foreign_keys=OFF; PRAGMA foreign_keys=+1; PRAGMA foreign_keys") == "1\n"
-    assert "lasts only until" in fail(c, 1, "PRAGMA foreign_keys=00")
-    script = """CREATE TABLE counted(id INTEGER PRIMARY KEY, of); INSERT INTO counted VALUES (6, 0), (7, 0);
-        SELECT last_insert_rowid(), changes(), 'changes()' AS text ORDER BY 1, changes();
-        BEGIN; INSERT INTO counted(of) VALUES (last_insert_rowid()); SELECT changes(); COMMIT;
-        PRAGMA foreign_keys = off; BEGIN; SELECT * FROM counted WHERE id = last_insert_rowid(); COMMIT"""
-    assert run(c, "--csv", script) == "last_insert_rowid(),changes(),text\n7,2,changes()\nchanges()\n1\nid,of\n8,7\n"
-    assert "between BEGIN and COMMIT" in fail(c, 1, "BEGIN; DELETE FROM counted; COMMIT; SELECT changes()")
-    for begin in "BEGIN", "BEGIN CONCURRENT":
-        script = "BEGIN; DELETE FROM counted; COMMIT; %s; INSERT INTO counted(of) VALUES (changes());" \
-                 "INSERT INTO counted(of) VALUES (1); COMMIT; SELECT count(*) FROM counted" % begin
-        out, err = finish(start(c, "--keep-going", script), code=1)
-        assert out == "0\n" and "between BEGIN and COMMIT" in err
-    assert run(c, 'INSERT INTO counted(id) VALUES (4); SELECT "changes"(), [last_insert_rowid]()') == "1|4\n"
-    assert run(c, "INSERT INTO counted(id) VALUES (5); BEGIN; CREATE TEMP TABLE v AS SELECT last_insert_rowid();"
-                  "SELECT * FROM v; COMMIT; CREATE TABLE last AS SELECT last_insert_rowid() AS id; SELECT id FROM last;"
-                  "CREATE VIEW latest AS SELECT last_insert_rowid(); DROP TABLE last") == "5\n5\n"
-    assert "coalesce" not in run(c, ".schema latest", "DROP VIEW latest")
+    script = """CREATE TABLE counted(id INTEGER PRIMARY KEY, of DEFAULT (last_insert_rowid()));
+        CREATE VIEW latest AS SELECT last_insert_rowid();
+        INSERT INTO counted VALUES (6, 0), (7, 0);
+        SELECT last_insert_rowid(), changes(), total_changes(), * FROM latest;
+        INSERT INTO counted(id) VALUES (20);
+        INSERT INTO counted VALUES (0, 0);
+        SELECT last_insert_rowid();
+        CREATE TRIGGER noted AFTER DELETE ON counted
+            BEGIN UPDATE counted SET of = last_insert_rowid() WHERE id = 6; END;
+        INSERT INTO counted VALUES (30, 0);
+        DELETE FROM counted WHERE id = 0;
+        BEGIN; INSERT INTO counted VALUES (31, changes()), (32, total_changes()); SELECT changes(); COMMIT;
+        SELECT changes(), total_changes(), last_insert_rowid();
+        BEGIN; DELETE FROM counted WHERE id > 30; ROLLBACK;
+        SELECT changes(), total_changes();
+        SELECT * FROM counted ORDER BY id;
+        PRAGMA recursive_triggers = +1; PRAGMA recursive_triggers;
+        DROP VIEW latest; DROP TABLE counted;"""
+    for words in (), ("--consistency", "session"):
+        assert run(c, *words, script=script) == run_on_a_file(c, script)
     assert "CHECK" in fail(c, 1, "CREATE TABLE checked(n CHECK (n > 0)); PRAGMA ignore_check_constraints=ON; BEGIN;"
                                  "INSERT INTO checked VALUES (-1); PRAGMA ignore_check_constraints=OFF; COMMIT;"
                                  "INSERT INTO checked VALUES (-2)")
     assert c.ok("SELECT n FROM checked")["rows"] == [[-1]]
     c.ok("DROP TABLE checked")
+
+
+@scenario(replicas=0)
+def temporary_tables_last_for_the_session(c):
+    script = """CREATE TABLE t(a); INSERT INTO t VALUES ('stored'); CREATE TEMP TABLE t(a); INSERT INTO t VALUES (1);
+        BEGIN; INSERT INTO t VALUES (2); ROLLBACK; BEGIN; INSERT INTO t VALUES (3); COMMIT;
+        SELECT *, last_insert_rowid() FROM t; PRAGMA foreign_keys = OFF; DROP TABLE t; SELECT * FROM t;
+        SELECT * FROM pragma_foreign_keys; DROP TABLE t;"""
+    for words in (), ("--consistency", "session"):
+        assert run(c, *words, script=script) == run_on_a_file(c, script)
+
+
+@scenario(replicas=0, settings={"query": {"stream_idle_ms": 1500}})
+def temporary_tables_outlast_an_idle_prompt(c):
+    with prompt(c, "--list") as t:
+        t.enter("CREATE TEMP TABLE kept AS SELECT 7;")
+        for _ in range(2):  # Each of these younger streams outlasts the limit.
+            Stream(c.client()).run("CREATE TEMP TABLE forgotten(a)")
+            c.wait(lambda: open_streams(c) == 1, 20, "the other stream to expire")
+        assert t.enter("SELECT * FROM kept;") == "7\ngrizzly> "
+    assert open_streams(c) == 0
+
+
+@scenario(settings=SHARED["settings"])
+def temporary_tables_are_not_replaced_by_stored_ones_unnoticed(c):
+    c.ok("CREATE TABLE t(a); INSERT INTO t VALUES ('stored')")
+    script = start(c, "--keep-going", bufsize=0)
+    script.stdin.write(b"CREATE TEMP TABLE t(a); SELECT count(*) FROM t;\n")
+    assert script.stdout.readline() == b"0\n"
+    with prompt(c, "--list") as t:
+        t.enter("PRAGMA recursive_triggers = ON; CREATE TEMP TABLE t(a);")
+        fail_over(c)
+        assert "temporary tables, views and triggers are gone" in t.enter("SELECT * FROM t;")
+        assert t.enter("PRAGMA recursive_triggers; SELECT * FROM t;") == "1\nstored\ngrizzly> "
+    assert "are gone" in finish(script, "SELECT 1; DELETE FROM t;", 1)[1]
+    assert c.query("SELECT a FROM t").value == "stored"
+
+
+@scenario(replicas=0)
+def remote_tables_work_alone_and_in_a_scripts_transaction(c):
+    far = "%s:%d@far" % (c.address, c.port)
+    script = """CREATE TABLE far(a); CREATE TABLE near(a); INSERT INTO {0} VALUES (1);
+        BEGIN; INSERT INTO {0} VALUES (2); INSERT INTO {0} VALUES (3); COMMIT;
+        BEGIN; INSERT INTO near SELECT a FROM {0}; SELECT changes(); COMMIT;
+        SELECT count(*), last_insert_rowid() FROM near JOIN {0} USING (a)""".format(far)
+    assert run(c, script=script) == "3\n3|3\n"
+    assert "^" not in fail(c, 1, "BEGIN; INSERT INTO {0} VALUES (4); SELECT nowhere FROM {0}; COMMIT".format(far))
+
+
+@scenario(replicas=0)
+def path_of_the_url_chooses_the_kind(c):
+    def at(path):
+        return "--list", "--url", "127.0.0.1:%d%s" % (c.port, path), "--token-file", os.path.join(c.data_dir, "token")
+
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0)")
+    for path, sees_commits in ("", False), ("/read-committed/", True):
+        with prompt(c, *at(path)) as t:
+            before = t.enter("BEGIN; SELECT n FROM t WHERE id = 1;")
+            c.ok("UPDATE t SET n = n + 1 WHERE id = 1")
+            assert (t.enter("SELECT n FROM t WHERE id = 1;") != before) == sees_commits
+    for path, code in ("/", 1), ("/parallel/", 0), ("/parallel", 0), ("/concurrent/", 0):
+        with prompt(c, *at(path)) as t:
+            t.enter("BEGIN; UPDATE t SET n = n + 1 WHERE id = 1;")
+            finish(start(c, *at(path), "PRAGMA busy_timeout = 50; BEGIN; UPDATE t SET n = 9 WHERE id = 2; COMMIT"),
+                   code=code)
+            assert t.enter("COMMIT;") == "grizzly> "
+            t.send("\x04")
+    assert "different paths" in fail(c, 2, "--url", "127.0.0.1:1/parallel/,127.0.0.1:2/read-committed/", "SELECT 1")
+
+
+@scenario(replicas=0)
+def port_of_the_shells_proxy_serves_no_other_program(c):
+    process = start(c, bufsize=0)
+    process.stdin.write(b"PRAGMA foreign_keys;\n")
+    assert process.stdout.readline() == b"1\n"
+    sockets = {os.readlink(fd) for fd in pathlib.Path("/proc/%d/fd" % process.pid).iterdir()}
+    rows = [row for row in map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines())
+            if "socket:[%s]" % row[9] in sockets]
+    listener, = (row[1] for row in rows if row[3] == "0A")
+    assert listener.startswith("0100007F:")
+    for secret in {}, {"Proxy-Authorization": "0" * 32}:
+        connection = http.client.HTTPConnection("127.0.0.1", int(listener[-4:], 16))
+        connection.request("POST", "/query", '{"sql":"SELECT 1"}', {"Authorization": "Bearer " + c.token, **secret})
+        assert connection.getresponse().status == 403
+    inherited = finish(process, ".shell ls -l /proc/self/fd\n")[0]
+    assert not any("socket:[%s]" % row[9] in inherited for row in rows)
 
 
 @scenario(shared=True)
@@ -280,6 +382,9 @@ def transaction_beyond_one_request_stays_whole(c):
     broken = "BEGIN; DELETE FROM large;\n.mode csv\nSELECT nowhere;\n.mode list\n" \
              "DELETE FROM large; COMMIT; SELECT count(*) FROM large"
     assert finish(start(c, "--keep-going"), broken, 1)[0] == "18\n"
+    many = "BEGIN;\n" + "UPDATE large SET a = 1 WHERE 0;\n" * 10500
+    assert "line 10503: integer overflow" in fail(
+        c, 1, script=many + "DELETE FROM large;\nSELECT abs(-9223372036854775808);\nCOMMIT;")
     assert len(run(c, "DELETE FROM large RETURNING zeroblob(100000)").splitlines()) == 18
 
 
@@ -342,7 +447,7 @@ def ctrl_c_drops_the_text_and_ends_a_statement(c):
         t.send("more\x03")
         assert t.expect(PROMPT).endswith("grizzly> ")
         for verb, said in (("", "interrupted\ngrizzly> "),
-                           ("INSERT INTO endless ", "the write (was not done|may still be)")):
+                           ("INSERT INTO endless ", "the write was not done|not known whether")):
             t.send(ENDLESS + verb + "SELECT max(i) FROM n;\n")
             t.expect(";\n")
             c.wait(lambda: other_requests(c) > 0, 10, "it to run")
@@ -350,6 +455,34 @@ def ctrl_c_drops_the_text_and_ends_a_statement(c):
             assert re.search(said, t.expect(PROMPT))
             assert t.enter("SELECT count(*) FROM endless;") == "0\ngrizzly> "
             c.wait(lambda: other_requests(c) == 0, 10, "it to end")
+
+
+@scenario(shared=True)
+def ctrl_c_keeps_the_transaction(c):
+    c.ok("CREATE TABLE going(a)")
+    c.wait(lambda: other_requests(c) == 0, 10, "earlier requests to end")
+    with prompt(c, "--list") as t:
+        t.enter("BEGIN; INSERT INTO going VALUES (1);")
+        for verb in "", "INSERT INTO going ":
+            t.send(ENDLESS + verb + "SELECT max(i) FROM n;\n")
+            t.expect(";\n")
+            c.wait(lambda: "max(i)" in str(c.ok("SHOW QUERIES")["rows"]), 10, "it to run")
+            t.send("\x03")
+            assert t.expect(PROMPT).endswith("interrupted\ngrizzly*> ")
+            assert t.enter("SELECT count(*) FROM going;") == "1\ngrizzly*> "
+        assert t.enter("COMMIT;") == "grizzly> "
+    assert c.query("SELECT * FROM going").rows == [[1]]
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 200}})
+def a_slowly_typed_transaction_is_replayed(c):
+    c.ok("CREATE TABLE slow(id INTEGER PRIMARY KEY, a); CREATE TABLE other(a)")
+    with prompt(c, "--list") as t:
+        drawn = t.enter("BEGIN; INSERT INTO slow(a) VALUES (random()) RETURNING a;").split()[0]
+        c.ok("INSERT INTO other VALUES (1)")
+        assert t.enter("COMMIT; SELECT a, last_insert_rowid() FROM slow;") == drawn + "|1\ngrizzly> "
+        assert "UNIQUE" in t.enter("BEGIN; DELETE FROM other WHERE a; INSERT OR ROLLBACK INTO slow VALUES (1, 1);")
+        assert t.enter("SELECT count(*) FROM other;") == "1\ngrizzly> "
 
 
 @scenario(shared=True)
@@ -426,20 +559,6 @@ def broken_answer_goes_on_only_if_its_rows_are_the_same(c):
         return out
     assert ask([[1], [2], [3]], 0) == "1\n2\n3\n"
     assert ask([[0], [2], [3]], 1) == ask([], 1) == "1\n2\n"
-
-
-@scenario(shared=True)
-def commit_without_an_answer_is_not_repeated(c):
-    def answer(number, s):
-        if "COMMIT" in json.dumps(node.requests[number - 1][1]):
-            return False
-        s.sendall(response(b'{"baton":"b","results":[]}'))
-        return True
-    node = FakeNode(answer)
-    with prompt(c, "--url", node.address) as t:
-        t.enter("BEGIN;")
-        assert "not known whether the write was done" in t.enter("COMMIT;")
-    assert ["COMMIT" in json.dumps(request[1]) for request in node.requests] == [False, False, True]
 
 
 @scenario(replicas=0, settings={"query": {"turn_ms": 200}},

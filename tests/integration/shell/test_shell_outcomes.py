@@ -28,12 +28,16 @@ def balance(c):
     return c.query("SELECT n FROM account").value
 
 
-@scenario(replicas=0)
-def the_url_may_have_a_drivers_path(c):
+TRANSACTIONS = {"begin": ("BEGIN; %s; SELECT 1; %s; COMMIT",),
+                "savepoint": ("SAVEPOINT a; %s; SAVEPOINT b; %s; RELEASE b; RELEASE a",)}
+
+
+@scenario(replicas=0, cases=TRANSACTIONS)
+def a_scripts_transaction_is_one_request_that_commits_once(c, script):
     proxy = start(c)
-    for path in "/parallel", "/parallel/", "/concurrent/", "/read-committed", "/read-committed/":
-        shell(c, proxy.url + path, ADD % 1)
-    assert balance(c) == 5
+    caught = proxy.intercept(b"UPDATE", lambda request: request.forward() and None)
+    shell(c, proxy.url, script % (ADD % 1, ADD % 2))
+    assert b"COMMIT" in caught[0].body and balance(c) == 3
 
 
 @scenario(replicas=0)
@@ -43,7 +47,7 @@ def a_proxys_error_is_no_refusal(c):
         proxy.intercept(b"UPDATE", lambda request: request.forward() and error)
         shell(c, proxy.url, "SELECT 1; " + ADD % 1)
         proxy.intercept(b"COMMIT", lambda request: request.forward() and error)
-        assert "not known whether" in shell(c, proxy.url, "BEGIN CONCURRENT; %s; COMMIT" % (ADD % 1), 3)
+        shell(c, proxy.url, "BEGIN; %s;\n.mode csv\nCOMMIT" % (ADD % 1))
         assert balance(c) == 2 * count
 
 
@@ -62,13 +66,10 @@ def intercept_all(proxy, text, handle):
 
 
 @scenario(replicas=0, cases=LIKE_OURS)
-def revocation_settles_a_write_if_the_proxy_keeps_failing(c, error):
+def the_outcome_is_unknown_if_the_proxy_keeps_failing(c, error):
     proxy = start(c)
     intercept_all(proxy, b"UPDATE", lambda request: request.forward() and error)
-    assert "it is committed" in shell(c, proxy.url, ADD % 1, 1)
-    caught = intercept_all(proxy, b"UPDATE", lambda _: error)
-    assert "the write was not done" in shell(c, proxy.url, ADD % 1, 1)
-    caught[0].forward()
+    assert "not known whether" in shell(c, proxy.url, ADD % 1, 3, ["--retry-for", "1"])
     assert balance(c) == 1
 
 
@@ -79,22 +80,19 @@ def the_servers_own_timeout_is_final(c):
 
     proxy = start(c)
     options = ["--timeout", "0.2"]
-    for sql, copies_without_header in ("SELECT " + ENDLESS, 1), ("UPDATE account SET n = " + ENDLESS, 2):
+    for sql in "SELECT " + ENDLESS, "UPDATE account SET n = " + ENDLESS:
         message = shell(c, "http://%s:%d" % proxy.far, sql, 1, options)
         assert "time" in message and len(message.splitlines()) == 1
         caught = intercept_all(proxy, b"endless", with_header)
         assert len(shell(c, proxy.url, sql, 1, options).splitlines()) == 1
         assert len(caught) == 1
-        caught = intercept_all(proxy, b"endless", lambda request: request.forward())
-        assert "time" in shell(c, proxy.url, sql, 1, options)
-        assert len(caught) == copies_without_header
 
 
 @scenario(replicas=0)
 def the_late_copy_of_a_failed_write_has_no_effect(c):
     proxy = start(c)
     caught = proxy.intercept(b"UPDATE", lambda _: OWN_ERRORS["504"])
-    assert "the write was not done" in shell(c, proxy.url, ADD % -30, 1)
+    assert "CHECK constraint" in shell(c, proxy.url, ADD % -30, 1)
     c.ok(ADD % 100)
     caught[0].forward()
     assert balance(c) == 100
@@ -104,10 +102,10 @@ def the_late_copy_of_a_failed_write_has_no_effect(c):
 def a_write_whose_record_is_gone_is_not_repeated(c, before):
     def lose_response_and_record(request):
         request.forward()
-        for name in "abc":
-            c.ok(ADD % 0, request_id=name)
+        for _ in range(3):
+            shell(c, "http://%s:%d" % proxy.far, ADD % 0)
 
     proxy = start(c)
     proxy.intercept(b"UPDATE", lose_response_and_record)
-    assert "not known whether" in shell(c, proxy.url, before + ADD % 1, 1)
+    assert "not known whether" in shell(c, proxy.url, before + ADD % 1, 3)
     assert balance(c) == 1
