@@ -38,6 +38,8 @@ static unsigned instruction_calls(const struct extensions *extensions, struct sq
 	char name[FUNCTION_NAME_SIZE];
 	unsigned calls;
 
+	if (strcmp(opcode, "Delete") == 0)
+		return CALLS_DELETE;
 	if (!is_scalar && strcmp(opcode, "AggStep") != 0)
 		return strcmp(opcode, "VOpen") == 0 ? CALLS_OTHER_STATE : 0;
 	function = sql_text(q, P4);

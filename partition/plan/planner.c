@@ -161,6 +161,7 @@ static struct schema_callers find_callers(struct query_conn *c)
 		found.has_random |= sql_text_calls((struct sql_lexer){sql, sql + strlen(sql)}, CALLS_RANDOM);
 		found.has_clock |= text_may_read_clock((struct sql_lexer){sql, sql + strlen(sql)});
 		found.has_trigger |= strcmp(sql_text(&q, 2), "trigger") == 0;
+		found.has_replace |= sql_has_token(sql, sql + strlen(sql), "REPLACE");
 		found.has_condition |= has_condition(c->options.extensions, sql_text(&q, 2), sql);
 	}
 	c->guard.armed = is_armed;
@@ -171,6 +172,7 @@ static struct schema_callers find_callers(struct query_conn *c)
 					       .has_random = true,
 					       .has_clock = true,
 					       .has_trigger = true,
+					       .has_replace = true,
 					       .has_condition = true};
 	return found;
 }
@@ -196,6 +198,8 @@ unsigned planner_find_calls(struct planner *p, struct statement *s)
 		wanted |= CALLS_COUNTER;
 	if (s->dml && (p->callers.has_clock || text_may_read_clock((struct sql_lexer){sql, sql + strlen(sql)})))
 		wanted |= CALLS_TIME;
+	if (s->inserts_into != NULL && (p->callers.has_trigger || p->callers.has_replace))
+		wanted |= CALLS_DELETE;
 	return wanted != 0 ? s->calls | (statement_program_calls(p->conn, s) & wanted) : s->calls;
 }
 

@@ -24,7 +24,7 @@ struct known_plan {
 struct schema_callers {
 	bool are_known;
 	bool has_any, has_table; /* that calls a counter */
-	bool has_random, has_clock, has_trigger;
+	bool has_random, has_clock, has_trigger, has_replace;
 	bool has_condition; /* a view or trigger for which wide_scans_may_call() holds */
 };
 

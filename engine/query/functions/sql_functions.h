@@ -30,6 +30,7 @@ enum {
 	CALLS_VOLATILE = 8,     /* an extension's function that is not deterministic */
 	CALLS_OTHER_STATE = 16, /* any function of an extension, or a virtual table */
 	CALLS_TIME = 32,        /* a function of date and time, which may read the clock */
+	CALLS_DELETE = 64,      /* no call, but the instruction that deletes or replaces a row */
 };
 
 struct marked_function {
