@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/known_texts.h"
 #include "common/partition/locks.h"
 
@@ -68,4 +69,10 @@ void lock_wait_time_out(struct query_error *error, unsigned decider)
 		    "the request waited too long for locked keys, and was not executed: their transaction "
 		    "waits for its outcome from partition %u, unless status reports transactions_unfinished",
 		    decider);
+}
+
+bool lock_wait_has_timed_out(const struct query_error *error)
+{
+	return error->code == QUERY_TIMEOUT && !error->outcome_unknown &&
+	       message_is(error->message, MESSAGE_KEYS_STAY_LOCKED);
 }

@@ -11,6 +11,7 @@
 
 #define LOCK_WAIT_HEADER      "Grizzly-Lock-Wait"
 #define LOCK_WAIT_HEADER_SIZE 64
+#define LOCK_WAIT_BUSY        "database is locked: another transaction has locked its keys"
 
 /* The wait of one request, over all its tries. Zero-initialise it. */
 struct lock_wait {
@@ -33,5 +34,7 @@ bool lock_wait_is_over(uint64_t arrived_ms, uint64_t deadline_ms, uint64_t now_m
 void lock_wait_refuse(const struct lock_wait *wait, struct query_error *error);
 /* The error at the request's deadline. decider is that of the keys' holder, or 0 if it is not prepared. */
 void lock_wait_time_out(struct query_error *error, unsigned decider);
+/* Whether this is that error for a holder that is not prepared. A stream then reports LOCK_WAIT_BUSY. */
+bool lock_wait_has_timed_out(const struct query_error *error);
 
 #endif

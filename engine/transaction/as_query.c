@@ -10,6 +10,7 @@
 #include "common/api/request_copy.h"
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/partition/lock_wait.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -438,17 +439,11 @@ static bool is_about_row_locks(const struct query_error *error)
 	return error->reason == QUERY_REASON_ROW_LOCKED || error->reason == QUERY_REASON_DEADLOCK;
 }
 
-static bool is_locked_out(const struct query_error *error)
-{
-	return error->code == QUERY_TIMEOUT && !error->outcome_unknown &&
-	       message_is(error->message, MESSAGE_KEYS_STAY_LOCKED);
-}
-
 const char *as_query_code_of(const struct stream_run *run, const struct query_error *error)
 {
 	if (is_about_row_locks(error) || (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP))
 		return "SQLITE_BUSY";
-	if (is_locked_out(error))
+	if (lock_wait_has_timed_out(error))
 		return "SQLITE_BUSY";
 	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
@@ -498,9 +493,8 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = as_query_code_of(run, error);
 
 	run->error = *error;
-	if (is_locked_out(error))
-		query_error_set(&run->error, QUERY_CONFLICT,
-				"database is locked: another transaction has locked its keys");
+	if (lock_wait_has_timed_out(error))
+		query_error_set(&run->error, QUERY_CONFLICT, LOCK_WAIT_BUSY);
 	if (error->outcome_unknown && run->options.activity != NULL) /* for CANCEL QUERY */
 		run->options.activity->may_have_committed = true;
 	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results.expected > 0)

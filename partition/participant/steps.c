@@ -404,6 +404,13 @@ static enum query_code execute_intake(struct work *w, struct query_error *error)
 	return code == QUERY_OK ? put_reply(w, error) : code;
 }
 
+/* A `run` with a stamp changes only the node's own records. */
+static bool is_bookkeeping(const struct work *w, int64_t changes_before)
+{
+	return w->step->kind == STEP_KIND_RUN &&
+	       (w->step->stamp != 0 || sqlite3_total_changes64(w->c->db) == changes_before);
+}
+
 enum query_code steps_execute(struct step_run *run, struct query_error *error, bool *batch_lost)
 {
 	const struct step *step = run->step;
@@ -414,12 +421,13 @@ enum query_code steps_execute(struct step_run *run, struct query_error *error, b
 	    .request = {.request_id = step->request_id, .fingerprint = step->fingerprint, .claim = &step->claim},
 	    .reply.error.statement = -1,
 	    .participants = step->participants};
+	const int64_t changes = sqlite3_total_changes64(w.c->db);
 	enum query_code code;
 
 	w.c->pace.outgrown = false;
 	code = step->kind == STEP_KIND_INTAKE ? execute_intake(&w, error) : execute(&w, error);
 	group_end(w.c);
-	if (w.verdict.keeps || step->kind == STEP_KIND_INTAKE)
+	if ((w.verdict.keeps && !is_bookkeeping(&w, changes)) || step->kind == STEP_KIND_INTAKE)
 		note_change(run, step);
 	run->clock = code == QUERY_OK ? w.verdict.clock : (struct step_clock){0};
 	*batch_lost = !conn_in_transaction(w.c);

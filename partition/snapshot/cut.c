@@ -271,8 +271,10 @@ static enum query_code take(struct reading *r)
 	if (run_round(r, STEP_KIND_CLOCK, take_early_clocks(r)) != QUERY_OK)
 		return r->error->code;
 	cut->is_whole = partition_set_count(cut->members) == partition_set_count(catalog->members);
-	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
+	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;) {
 		cut->stamp = MAX(cut->stamp, r->rows[p][CUT_CLOCK]);
+		cut->lsns[p] = r->rows[p][CUT_LSN];
+	}
 	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
 		if (r->rows[p][CUT_CLOCK] < cut->stamp || r->rows[p][CUT_HAS_PREPARED])
 			partition_set_add(&cut->with_prepared, p);
@@ -540,6 +542,11 @@ bool cut_error_is_result(const struct query_error *error)
 bool cut_was_read(const struct cut *cut)
 {
 	return cut->was_read;
+}
+
+uint64_t cut_lsn(const struct cut *cut, unsigned partition)
+{
+	return cut->lsns[partition];
 }
 
 enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,

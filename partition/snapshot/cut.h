@@ -41,6 +41,8 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 bool cut_error_is_result(const struct query_error *error);
 /* Whether a cut_read() has fixed the snapshots. */
 bool cut_was_read(const struct cut *cut);
+/* The partition's snapshot then has all records up to this one; 0: it has no snapshot. */
+uint64_t cut_lsn(const struct cut *cut, unsigned partition);
 
 /* For a backup: takes a cut whose snapshots all have one catalog, and describes it. The partitions keep it for some
  * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. */

@@ -33,6 +33,7 @@ struct cut {
 	struct partition_set members;       /* keep their snapshot of the cut */
 	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
 	struct partition_claim resolved;    /* the members have the outcomes for these keys; never `all` */
+	uint64_t lsns[PARTITIONS_MAX + 1];  /* see cut_lsn() */
 	bool is_whole, was_read;
 	struct early_clocks *early; /* not NULL: cut_begin() has run, and no read yet */
 	struct slow_fill release;

@@ -137,6 +137,8 @@ static void fix_snapshots(struct cut *cut)
 {
 	assert(!cut->is_single && !cut->was_read);
 	cut->stamp = cut->early->rows[cut->catalog->self][CUT_CLOCK];
+	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
+		cut->lsns[p] = cut->early->rows[p][CUT_LSN];
 	cut->is_whole = true;
 	cut->was_read = true;
 	free(cut->early);

@@ -376,6 +376,24 @@ static bool needs_lock_replay(const struct stream_call *c)
 	       group_txn_has_receipts(c->t->txn) && !has_tried_receipt;
 }
 
+/* The first write has not got its locks, so the transaction goes on with its snapshot. */
+static void return_to_cut(struct stream_call *c)
+{
+	struct stream *stream = c->h->run.stream;
+	struct stream_txn *t = c->t;
+
+	group_txn_abort(t->txn, c->call.worker);
+	t->txn = NULL;
+	t->cut = c->left_cut;
+	c->left_cut = NULL;
+	t->verified_count = t->logged_depth = 0;
+	t->guess.is_over = true;
+	memset(t->switched, 0, sizeof(t->switched));
+	stream->has_used_partitions = false;
+	store_hold(stream->holds, &stream->snapshot);
+	finish(c, &c->call.error, false);
+}
+
 static void on_operation(struct http_task *task)
 {
 	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
@@ -386,6 +404,9 @@ static void on_operation(struct http_task *task)
 	log_set_request_id(c->h->req->query->trace_id);
 	if (c->call.end == GROUP_DONE) {
 		c->then(c);
+	} else if (c->call.end == GROUP_STATEMENT_FAILED && error->reason == QUERY_REASON_ROW_LOCKED &&
+		   c->left_cut != NULL) {
+		return_to_cut(c);
 	} else if (c->call.end == GROUP_STATEMENT_FAILED && verifies) {
 		on_repeated_read_failed(c);
 	} else if (c->call.end == GROUP_CONFLICT) {
@@ -451,6 +472,7 @@ static bool exceeds_limits(struct stream_call *c, struct response_size size)
 	return response_check_settings(&c->h->run.options.limits, UNIT_REQUEST, &size, &error) != QUERY_OK;
 }
 
+/* A read of the clock or of random numbers may have another result although no row has changed. */
 static void on_verified(struct stream_call *c)
 {
 	const struct stream_read *read = &c->t->reads[c->t->verified_count++];
@@ -459,7 +481,7 @@ static void on_verified(struct stream_call *c)
 
 	if (results_each(list->data, list->len, take_repeated, &repeated, &c->call.error) != QUERY_OK)
 		finish(c, &c->call.error, true);
-	else if (read->code == QUERY_OK ? repeated.hash == read->hash
+	else if (read->code == QUERY_OK ? repeated.hash == read->hash || group_txn_adopt_cut(c->t->txn, c->left_cut)
 					: read->code == QUERY_TOO_LARGE && exceeds_limits(c, repeated.size))
 		execute_next(c);
 	else
@@ -714,6 +736,9 @@ static void start_operation(struct stream_call *c)
 				      .done = on_operation_done};
 	if (h->run.at.state.busy_code != 0)
 		c->call.busy_timeout_ms = MAX(stream_run_busy_timeout_ms(&h->run), 1);
+	/* On a file, BEGIN IMMEDIATE would have failed, so the rest of a whole transaction must not commit. */
+	c->call.outlasts_wait =
+	    !stream_traits(&h->run.at.state)->takes_claims && !(h->run.has_begun && h->run.at.step < h->run.last_end);
 	c->then = c->kind == STREAM_WRITE ? on_written : on_control;
 	h->timing = TIMING_WRITE_WHOLE;
 	if (c->t != NULL) {

@@ -16,6 +16,7 @@
 #include "gateway/slow_pool.h"
 
 struct batch_replay;
+struct cut;
 struct group_txn;
 
 enum group_end {
@@ -37,6 +38,7 @@ struct group_call {
 	bool wants_advisory_lock;    /* for the only statement of group_txn_execute() */
 	bool only_locks;             /* group_txn_execute() only locks the keys of the statements */
 	uint64_t busy_timeout_ms;    /* the longest wait of a statement for one holder of key locks; 0: no limit */
+	bool outlasts_wait;          /* a single statement that waits too long for key locks fails like NOWAIT */
 	bool commits;                /* group_txn_execute() may also commit; it clears this if it does not */
 	struct batch_replay *replay; /* of group_txn_execute(), which completes it; NULL: none */
 
@@ -114,6 +116,10 @@ bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);
 /* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used.
  * False: no memory. */
 bool group_txn_reopen(struct group_txn *t);
+
+/* Whether nobody has written its locked keys since the cut, so that all reads of them at that cut are still valid. From
+ * then on it fails if that changes. */
+bool group_txn_adopt_cut(struct group_txn *t, const struct cut *cut);
 
 bool group_txn_has_receipts(const struct group_txn *t); /* with which its client can replay its row locks */
 /* The client ends the transaction, so the end of its locks needs no record. NULL is fine. */

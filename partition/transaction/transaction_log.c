@@ -374,6 +374,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	}
 	e->s.shown = r.shown;
 	e->s.first_rowid = r.first_rowid;
+	t->op.relies_on_keys |= r.first_rowid != 0 && !t->commit.is_lockless; /* A replay would keep that rowid. */
 	r.first_rowid = 0; /* It is no part of the results that a decider stores. */
 	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;

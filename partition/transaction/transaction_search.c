@@ -256,7 +256,8 @@ enum txn_need txn_begin_locks(struct group_txn *t)
 	const struct plan_locks *wanted = &t->op.plan->locks;
 	struct txn_locks *locks = &t->op.locks;
 
-	if (wanted->no_wait && !txn_replays_locks(t) && !txn_begin_nowait(t))
+	locks->is_nowait |= wanted->no_wait && !txn_replays_locks(t);
+	if (!txn_save_keys(t))
 		return txn_fail_for_memory(t);
 	if (locks->index != t->op.index)
 		txn_end_searches(locks);

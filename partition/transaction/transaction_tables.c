@@ -84,7 +84,7 @@ void txn_publish_tables(struct group_txn *t)
 	note_log(t, t->count);
 	pthread_mutex_lock(&t->frontend->mutex);
 	t->tables.may_be_passed =
-	    holds_or_waits && may_outlast_ddl(t) && !t->tables.needs_key_locks && !t->has_ordered_values;
+	    holds_or_waits && may_outlast_ddl(t) && !t->tables.needs_key_locks && !t->relies_on_keys;
 	name_set_add_all(&t->tables.published, &t->tables.used);
 	pthread_mutex_unlock(&t->frontend->mutex);
 }

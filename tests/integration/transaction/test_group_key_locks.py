@@ -1,7 +1,10 @@
 """In a group, default transactions hold key locks as they would hold the write lock of a file."""
 import concurrent.futures
+import contextlib
+import itertools
 import random
 
+from support.claims import parallel
 from support.group import Group
 from support.group_claims import in_background, waiting
 from support.harness import scenario
@@ -118,6 +121,67 @@ def the_victim_of_a_deadlock_does_not_commit_late_with(ctx, write):
     won.result()
 
 
+@scenario(start=False, cases={"an_id": ("INSERT INTO line(item) VALUES (%d)",),
+                              "a_time": ("INSERT INTO log VALUES (%d, datetime() || random())",)})
+def one_that_has_waited_for_a_parallel_transaction_does_not_commit_late_with(ctx, write):
+    g, (a, b, far, _) = start(ctx)
+    g.ok("CREATE TABLE log(item INT, at, PRIMARY KEY (item, at)); ALTER TABLE log PARTITION BY (item)")
+    for key, is_overtaken in itertools.product((b, far), (False, True)):
+        blocker, first = parallel(g[1]).run(BEGIN, ADD % key), patient(g[1]).run(BEGIN, write % a)
+        committed = waiting(g, first.run, ADD % key, "COMMIT")
+        if is_overtaken:
+            patient(g[2]).run(BEGIN, write % a, "COMMIT")
+        blocker.run("COMMIT")
+        with fails("SQLITE_BUSY") if is_overtaken else contextlib.nullcontext():
+            committed.result()
+
+
+@scenario(start=False)
+def an_expired_holder_does_not_commit_a_lower_rowid(ctx):
+    g, _ = start(ctx, turn_ms=100)
+    insert = "INSERT INTO ordinary(item) VALUES (0) RETURNING id"
+    reserver, expired = parallel(g[1]).run("BEGIN", insert), patient(g[2]).run(BEGIN)
+    assert expired.value(insert) < patient(g[1]).value(insert)
+    reserver.run("ROLLBACK")
+    with fails("SQLITE_BUSY"):
+        expired.run("COMMIT")
+
+
+@scenario(start=False, cases={
+    "a_trigger": ("id INTEGER PRIMARY KEY, k INT, n",
+                  "CREATE TRIGGER t AFTER INSERT ON price BEGIN UPDATE item SET n = new.n WHERE id = new.k; END"),
+    "a_conflict_clause": ("k INT PRIMARY KEY ON CONFLICT REPLACE, n", "INSERT INTO price SELECT id, 0 FROM item")})
+def a_parallel_history_stays_in_order_if_its_row_is_overwritten_by(ctx, columns, more):
+    g, (a, _, far, _) = start(ctx, turn_ms=100)
+    g.ok("CREATE TABLE price(%s); ALTER TABLE price PARTITION BY (k); %s" % (columns, more))
+    for key in a, far:
+        idle, other = (parallel(g[1]).run("BEGIN", "INSERT INTO price(k, n) VALUES (%d, %d)" % (key, n),
+                                          "INSERT INTO line(item) VALUES (%d)" % key) for n in (1, 2))
+        other.run("COMMIT")
+        with fails("SQLITE_BUSY", "a row that this one has written"):
+            idle.run("COMMIT")
+
+
+@scenario(start=False)
+def a_plain_begin_writes_after_a_read_that_cannot_be_repeated_unless_its_keys_have_changed(ctx):
+    g, (a, b, far, _) = start(ctx)
+    for c in g[1], g[2]:
+        for read in ("SELECT random()", "SELECT n, random() FROM item WHERE id = %d" % far,
+                     "SELECT hex(randomblob(8)) FROM item", "SELECT count(*), random() FROM copied",
+                     "SELECT count(*), julianday('now') FROM ordinary"):
+            s, then = patient(c).run("BEGIN", read), g.query("SELECT julianday('now')").value
+            c.wait(lambda: g.query("SELECT julianday('now')").value > then, 10, "the clock to advance")
+            s.run(ADD % a, "COMMIT")
+    assert total(g) == 10
+
+    unchanged, changed = (patient(g[1]).run("BEGIN", "SELECT n + random() FROM item WHERE id = %d" % key)
+                          for key in (b, far))
+    g.ok(ADD % far)
+    unchanged.run(ADD % a, "COMMIT")
+    with fails("SQLITE_BUSY"):
+        changed.run(ADD % a)
+
+
 @scenario(start=False)
 def times_ascend_with_the_commits_of_a_row(ctx):
     g, (a, _, far, _) = start(ctx)
@@ -193,6 +257,35 @@ def busy_timeout_ends_a_wait(ctx):
         waiter.run("ROLLBACK")
     holder.run("COMMIT")
     assert total(g) == 2
+
+
+@scenario(start=False, cases={"busy_timeout": (False,), "time_limit": (True,)})
+def only_the_statement_of_a_waiter_fails_at_its(ctx, has_time_limit):
+    g, (a, b, far, other) = start(ctx)
+    for key, free in (a, b), (a, other), (far, a), (far, other):
+        holder, waiter = patient(g[2]).run(BEGIN, ADD % key), patient(g[1])
+        before = total(g)
+
+        def fail_to_run(sql):
+            if has_time_limit:
+                waiter.headers["Grizzly-Timeout-Ms"] = str(400 * ctx.slow)
+            else:
+                waiter.run("PRAGMA busy_timeout = 10")
+            with fails("SQLITE_BUSY", "database is locked"):
+                waiter.run(sql)
+            waiter.headers["Grizzly-Timeout-Ms"] = "100000"
+
+        waiter.run(BEGIN, ADD % free)
+        fail_to_run(ADD % key)
+        fail_to_run("UPDATE item SET n = 0")
+        waiter.run(ADD % free, "COMMIT")
+
+        seen = waiter.run("BEGIN").value(READ % key)  # It goes on with its snapshot, and may write later.
+        fail_to_run(ADD % key)
+        assert waiter.value(READ % key) == seen
+        holder.run("ROLLBACK")
+        waiter.run("PRAGMA busy_timeout = 100000", ADD % key, "COMMIT")
+        assert total(g) == before + 3
 
 
 @scenario(start=False)
