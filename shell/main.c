@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <langinfo.h>
 #include <locale.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/sql/library.h"
@@ -63,6 +64,9 @@ static enum shell_status run_shell(struct client *client, const struct options *
 			    .keep_going = o->keep_going};
 	enum shell_status status, closed;
 
+	/* The environment must not change once the proxy's thread runs. */
+	setenv("LESS", "FRX", 0); /* The pager passes colours on, and leaves the text on the screen. */
+	setenv("LESSCHARSET", "utf-8", 0);
 	if (o->word_count > 0)
 		status = run_arguments(&s, o->words);
 	else

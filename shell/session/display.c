@@ -42,11 +42,8 @@ static ssize_t on_write(void *arg, const char *bytes, size_t len)
 	count_lines(p, bytes, len);
 	if (p->lines_left > 0)
 		return (ssize_t)len;
-	if (p->pipe == NULL) {
-		setenv("LESS", "FRX", 0); /* pass colours on, and leave the text on the screen */
-		setenv("LESSCHARSET", "utf-8", 0);
+	if (p->pipe == NULL)
 		p->pipe = popen(p->command, "we");
-	}
 	return p->pipe != NULL && release(p, p->pipe) ? (ssize_t)len : 0;
 }
 

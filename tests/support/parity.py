@@ -25,7 +25,7 @@ SELECTED = """
     -query/malformed -query/*_bits_are_bad -query/parameter_values -query/*authorization -query/without_the_right
     -query/content_type -query/token_in -query/repeated_keys -query/time_budget -dialects/missing -dialects/mcp_refuses
     -shell/addresses -shell/certificates -shell/terminal -shell/history -shell/typed -shell/broken -shell/temporary
-    -shell/path_of -shell/port_of -shell/a_slowly -shell/remote_tables
+    -shell/path_of -shell/port_of -shell/a_slowly -shell/remote_tables -shell/a_write_without
     -shell/endless -import_export/sql_of_other -import_export/a_bad_sql -import_export/a_failed -import_export/progress
     -import_export/*cut_short -import_export/a_dump_has -shell/a_replay -typed_rows/long_reads -typed_rows/*fail_late
 """

@@ -15,6 +15,7 @@ from support.client import Client, raw_exchange
 from support.cluster import rss_kb
 from support.fakes import Listener
 from support.harness import scenario
+from support.transfer import grizzly
 
 
 def shake(c, context, name="localhost", port=None):
@@ -112,6 +113,9 @@ def client_certificates_are(ctx, which):
     c.ok("CREATE TABLE t(a)")
     assert c.ok("INSERT INTO t VALUES (1)", node=c.replicas()[0])["lsn"] > 0  # nodes show theirs
     assert c.command("backup", "--to", os.path.join(ctx.directory, "b.db")).returncode == 0
+    grizzly(c, "DELETE FROM t")
+    grizzly(c, "--ca-file", certs + "/ca.pem", "--cert-file", certs + "/client.pem", "--key-file",
+            certs + "/client.key", "DELETE FROM t")
     if which == "required":
         refused(c, trusting(certs))
     else:

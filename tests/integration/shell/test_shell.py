@@ -187,11 +187,12 @@ def addresses_are_tried_in_turn_and_get_no_local_token(c):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         dead, live = "127.0.0.1:%d" % closed.getsockname()[1], "http://127.0.0.1:%d/" % c.port
-        assert "cannot reach" in fail(c, 3, "--url", dead, "SELECT 1")
+        for sql in "SELECT 1", "DELETE FROM nowhere":
+            assert "cannot reach" in fail(c, 3, "--url", dead, sql)
+            assert "a token is needed" in fail(c, 1, "--url", live, sql)
         assert "does not answer like Grizzly" in fail(c, 3, "--url", stranger.address, "SELECT 1")
         assert c.token not in stranger.requests[0][0]
-        assert "a token is needed" in fail(c, 1, "--url", live, "SELECT 1")
-        assert run(c, "SELECT 1",
+        assert run(c, "BEGIN; SELECT 1; COMMIT",
                    env=dict(c.environment(), GRIZZLY_URL=dead + "," + live, GRIZZLY_TOKEN=c.token)) == "1\n"
 
 
@@ -224,8 +225,9 @@ def frozen_server_is_left_for_the_next(c):
 @scenario(start=False)
 def certificates_are_checked(ctx):
     c = certs.serve(ctx)
-    assert run(c, "--data-dir", c.data_dir, "SELECT 1", cwd=ctx.directory) == "1\n"
-    words = ("--url", "https://127.0.0.1:%d" % c.port, "--token-file", "token", "SELECT 1")
+    sql = "SELECT 1; BEGIN; COMMIT"
+    assert run(c, "--data-dir", c.data_dir, sql, cwd=ctx.directory) == "1\n"
+    words = ("--url", "https://127.0.0.1:%d" % c.port, "--token-file", "token", sql)
     # On a busy machine, loading the system's CAs can outlast the shell's time limit for connecting.
     c.wait(lambda: "certificate" in fail(c, 3, *words), 30, "the shell to refuse the certificate")
     assert run(c, "--ca-file", "certs/ca.pem", *words) == "1\n"
@@ -413,10 +415,11 @@ def endless_output_begins_at_once_and_can_be_ended(c):
         assert all(process.stdout.readline() for _ in range(5))
         process.send_signal(signal.SIGINT)
         finish(process, code=130)
-    process = start(c, ENDLESS + "SELECT i FROM n")
-    assert process.stdout.readline() == b"1\n"
-    process.stdout.close()
-    assert process.wait() == 0 and process.stderr.read() == b""
+    for before in "", "CREATE TEMP TABLE kept(a); ":
+        process = start(c, before + ENDLESS + "SELECT i FROM n")
+        assert process.stdout.readline() == b"1\n"
+        process.stdout.close()
+        assert process.wait() == 0 and process.stderr.read() == b""
 
 
 # ---- the prompt
@@ -629,6 +632,27 @@ def scripts_results_and_transactions_survive_failovers(c):
         run(c, "INSERT INTO t VALUES (2)")
         assert t.enter("DELETE FROM t WHERE a = 1;").endswith("rolled back\ngrizzly> ")
     assert run(c, "SELECT a FROM t") == "0\n1\n2\n"
+
+
+@scenario(settings=SHARED["settings"])
+def a_script_of_several_requests_survives_a_failover(c):
+    c.ok("CREATE TABLE t(a)")
+    rows = "INSERT INTO t VALUES (length('%s'));\n" % ("x" * 1000000) * 18
+    process = start(c)
+    process.stdin.write(("BEGIN;\n" + rows + ".shell echo sent\n").encode())
+    process.stdin.flush()
+    assert process.stdout.readline() == b"sent\n"
+    fail_over(c)
+    assert finish(process, "COMMIT; SELECT count(*), last_insert_rowid() FROM t") == ("18|18\n", "")
+
+
+@scenario(replicas=0)
+def a_write_without_a_cluster_fails_with_its_exit_code(c):
+    process = start(c, "--retry-for", "0.5", bufsize=0)
+    process.stdin.write(b"CREATE TABLE t(a); SELECT 1;\n")
+    assert process.stdout.readline() == b"1\n"
+    c.stop()
+    assert "line 2" in finish(process, "INSERT INTO t VALUES (1);", 3)[1]
 
 
 @scenario(shared=True)

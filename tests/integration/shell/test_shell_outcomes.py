@@ -41,6 +41,15 @@ def a_scripts_transaction_is_one_request_that_commits_once(c, script):
 
 
 @scenario(replicas=0)
+def a_host_that_drains_takes_writes(c):
+    draining = response(503, b'{"status":"error","code":"NO_MASTER","message":"draining","role":"master","term":1}')
+    proxy = start(c)
+    proxy.handle = lambda request: draining if b"/ready " in request.head else request.forward()
+    shell(c, proxy.url, ADD % 1, options=["--retry-for", "5"])
+    assert balance(c) == 1
+
+
+@scenario(replicas=0)
 def a_proxys_error_is_no_refusal(c):
     proxy = start(c)
     for count, error in enumerate(OWN_ERRORS.values(), 1):
