@@ -63,7 +63,7 @@ REQUESTS = [
     "BEGIN CONCURRENT", "DELETE FROM a WHERE id = 5", "INSERT OR ROLLBACK INTO a VALUES (1, 1)", SUM, "ROLLBACK", SUM,
 
     "PRAGMA foreign_keys=OFF", "PRAGMA foreign_keys", "INSERT INTO child VALUES (50, 'orphan')", "BEGIN EXCLUSIVE",
-    "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan')", "CREATE TABLE m(x Text)",
+    "INSERT INTO child VALUES (51, 'orphan'), (52, 'orphan') RETURNING 1", "CREATE TABLE m(x Text)",
     "ALTER TABLE a ADD c DEFAULT 1", describe("SELECT * FROM m"), "INSERT INTO m SELECT sum(c) FROM a",
     "PRAGMA table_info(a)", "PRAGMA user_version = 3", "COMMIT", "PRAGMA foreign_keys=ON",
     "SELECT * FROM m", "PRAGMA user_version", "BEGIN", "DROP TABLE m", "SELECT * FROM m", "ROLLBACK", "SELECT * FROM m",
