@@ -115,7 +115,9 @@ def every_consumer_has_the_rows_after_a_migration(ctx):
     with hrana.fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
         stream.run("COMMIT")
     stream.run("DROP TABLE child", CREATE % "t", FILL % ("t", 12, 2), "COMMIT")
-    for sqls in [[";".join(sqls)] for sqls in MIGRATIONS] + list(MIGRATIONS):
+    # In a group, a temporary table cannot have the name of a stored one.
+    migrations = [sqls for sqls in MIGRATIONS if ctx.tables is None or "TEMP" not in sqls[0]]
+    for sqls in [[";".join(sqls)] for sqls in migrations] + migrations:
         lsn = max(c.ok(sql)["lsn"] for sql in sqls)
         lines = feed.events(c.client(c.replicas()[0]), after="oldest", tables="t", min_lsn=lsn)
         assert copy_of(lines) == RowsByKey(lines).rows("t") == rows(c) != [] and copy_of(lines, "u") == [], sqls
