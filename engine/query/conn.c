@@ -378,7 +378,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	/* A denial comes as SQLITE_AUTH, as SQLITE_ERROR when a function is denied. */
 	if (c->authorizer.reason[0] != '\0' && rc != SQLITE_NOMEM)
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", c->authorizer.reason);
-	if (c->foreign_keys_failed && table_notes_find(&c->table_notes, 0, NOTE_CREATED, NULL) != NULL)
+	if (c->foreign_keys_failed && (rc != SQLITE_ERROR || c->authorizer.inserts_into[0] != '\0') &&
+	    table_notes_find(&c->table_notes, 0, NOTE_CREATED, NULL) != NULL)
 		return explain_missing_parent(rc, text, error);
 	switch (rc & 0xFF) {
 	case SQLITE_ERROR:

@@ -57,7 +57,8 @@ def of_cluster(answer):
     """The same of a cluster's answer to `statements`."""
     if not answer.ok:
         assert answer.json is not None, "not JSON: %r" % answer.body[:300]
-        return ("error", answer.message.split("; this SQL needs")[0], answer.json.get("statement", 0))
+        without_advice = answer.message.split("; this SQL needs")[0].split("; a dump that fills")[0]
+        return ("error", without_advice, answer.json.get("statement", 0))
     results = []
     for one in answer.json["results"]:
         results.append([one.get("columns", []), one.get("rows", []), one.get("rows_affected", 0)])

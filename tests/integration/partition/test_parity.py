@@ -134,13 +134,20 @@ def triggers_views_and_defaults_see_the_counters(ctx):
 
 
 @scenario(start=False)
-def errors_name_an_alternative(ctx):
+def a_rebuild_may_copy_its_rows_in_any_way(ctx):
     c = start_group(ctx)
-    c.ok("CREATE TABLE r(n UNIQUE); CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES a ON DELETE RESTRICT);"
+    c.ok("CREATE TABLE child(id INTEGER PRIMARY KEY REFERENCES a ON DELETE CASCADE);"
          "ALTER TABLE child PARTITION BY (id); INSERT INTO child VALUES (1), (2)")
     for copy in ("WITH x AS (SELECT * FROM a) INSERT INTO b SELECT * FROM x", "INSERT INTO b VALUES (1, 1), (2, 2)"):
-        answer = c.query("CREATE TABLE b(id INTEGER PRIMARY KEY, n);%s; DROP TABLE a; ALTER TABLE b RENAME TO a" % copy)
-        assert "plain INSERT" in answer.message, answer
+        c.ok("CREATE TABLE b(id INTEGER PRIMARY KEY, n);%s; DROP TABLE a; ALTER TABLE b RENAME TO a" % copy)
+        for key in 1, 2:
+            assert c.query("SELECT count(*) FROM child JOIN a USING (id) WHERE id = ?", [key]).value == 1
+
+
+@scenario(start=False)
+def errors_name_an_alternative(ctx):
+    c = start_group(ctx)
+    c.ok("CREATE TABLE r(n UNIQUE)")
     for first in ("SELECT 1", "BEGIN"):
         with fails("SQLITE_CONSTRAINT", "OR FAIL has kept no rows"):
             open_stream(c).run(first, "INSERT OR FAIL INTO r VALUES (1), (1)")
