@@ -16,6 +16,8 @@
 #include "common/base/memory.h"
 #include "common/partition/cut_record.h"
 #include "engine/query/partition_rules/group.h"
+#include "engine/query/typed_rows.h"
+#include "engine/rows/results.h"
 #include "federation/remote/ask.h"
 #include "partition/read/read.h"
 #include "partition/snapshot/brief_read.h"
@@ -592,6 +594,23 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 		fail_gone(error, "a partition has changed its master or its schema since the first read");
 	reading_fini(&r);
 	return outcome;
+}
+
+uint64_t cut_hash_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
+		       const struct counter_values *counters, const struct query_read_limits *limits,
+		       struct query_error *error)
+{
+	struct buf rows = {0};
+	uint64_t hash = 0;
+
+	counters_set(&c->counters, counters);
+	if (cut_read(cut, c, request, limits, NULL, 0, &rows, error) == QUERY_ANSWERED)
+		hash = results_hash(&(struct step_result){.rows = rows.data + TYPED_ROWS_MAGIC_LEN,
+							  .rows_len = rows.len - TYPED_ROWS_MAGIC_LEN},
+				    results_are_ordered(request->statements));
+	counters_set(&c->counters, &(struct counter_values){0});
+	buf_fini(&rows);
+	return hash;
 }
 
 /* ---- backups */

@@ -11,6 +11,7 @@
 
 #include "engine/query/exec.h"
 
+struct counter_values;
 struct cut;
 struct front_worker;
 struct frontend;
@@ -36,6 +37,11 @@ void cut_free(struct cut *cut);
 enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
+
+/* Repeats a typed request's only read with these counters, and returns its results_hash(). 0: it has failed. */
+uint64_t cut_hash_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
+		       const struct counter_values *counters, const struct query_read_limits *limits,
+		       struct query_error *error);
 
 /* Whether an error of cut_read() may depend on the rows. Later reads then get the same snapshots. */
 bool cut_error_is_result(const struct query_error *error);

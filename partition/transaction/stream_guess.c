@@ -12,8 +12,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "engine/query/typed_rows.h"
-#include "engine/rows/results.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
 
@@ -53,32 +51,16 @@ static void finish(struct guess_call *c, bool keeps_locks)
 
 /* ---- the new cut */
 
-static bool has_same_result(struct guess_call *c, const struct stream_read *read, struct query_conn *conn)
-{
-	const struct query_read_limits limits = {.deadline_ms = c->call.deadline_ms, .cancelled = c->call.cancelled};
-	struct query_error error;
-	struct buf rows = {0};
-	bool is_same;
-
-	counters_set(&conn->counters, &read->counters);
-	is_same = cut_read(c->cut, conn, read->request, &limits, NULL, 0, &rows, &error) == QUERY_ANSWERED &&
-		  read->code == QUERY_OK &&
-		  read->hash == results_hash(&(struct step_result){.rows = rows.data + TYPED_ROWS_MAGIC_LEN,
-								   .rows_len = rows.len - TYPED_ROWS_MAGIC_LEN},
-					     results_are_ordered(read->request->statements));
-	counters_set(&conn->counters, &(struct counter_values){0});
-	buf_fini(&rows);
-	return is_same;
-}
-
 static bool repeat_reads(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
 {
 	struct guess_call *c = CONTAINER_OF(fill, struct guess_call, fill);
+	const struct query_read_limits limits = {.deadline_ms = c->call.deadline_ms, .cancelled = c->call.cancelled};
+	struct query_error error;
 
 	(void)sink;
 	c->cut = cut_create(c->h->req->worker->frontend, CUT_ON_MASTER);
-	for (size_t i = 0; i < c->t->read_count && c->cut != NULL; i++) {
-		if (!has_same_result(c, &c->t->reads[i], conn)) {
+	for (struct stream_read *read = c->t->reads; read < c->t->reads + c->t->read_count && c->cut != NULL; read++) {
+		if (cut_hash_read(c->cut, conn, read->request, &read->counters, &limits, &error) != read->hash) {
 			cut_free(c->cut);
 			c->cut = NULL;
 		}

@@ -384,15 +384,10 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 			     (e->is_volatile || (t->has_ddl && locks_group(t) && reads_schema(&e->s.statement)));
 	t->has_written |= r.writes && !e->is_control; /* A function of an extension may write in a SELECT. */
 	if (!t->has_written)
-		e->rows_hash = txn_hash_rows(&e->s.statement, &r);
+		e->rows_hash = results_hash(&r, results_are_ordered(&e->s.statement));
 	r.index -= t->next_index;
 	results_add_by_row(&t->op.results, &r, (const unsigned *)e->row_pieces.data,
 			   e->row_pieces.len / sizeof(unsigned));
-}
-
-uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r)
-{
-	return results_hash(r, results_are_ordered(s));
 }
 
 bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply)

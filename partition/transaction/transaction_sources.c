@@ -7,11 +7,9 @@
 #include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "engine/query/conn.h"
-#include "engine/query/repeatable.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/results.h"
 #include "gateway/destinations.h"
-#include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/transaction/transaction_replay.h"
 #include "partition/write/rewrite_write.h"
@@ -154,7 +152,7 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 	result.rows = t->op.rows.data + TYPED_ROWS_MAGIC_LEN;
 	result.rows_len = t->op.rows.len - TYPED_ROWS_MAGIC_LEN;
 	if (!txn_commits(t) || source->is_replay)
-		source->hash = txn_hash_rows(&statement, &result);
+		source->hash = results_hash(&result, results_are_ordered(&statement));
 	if (!source->is_replay && t->op.locks.plan == NULL)
 		result_list_add(&t->op.results, &result);
 	return QUERY_OK;
@@ -251,32 +249,6 @@ enum txn_need txn_verify_sources(struct group_txn *t, struct planner *own)
 			return TXN_NEEDS_CONFLICT;
 	}
 	return TXN_NEEDS_NOTHING;
-}
-
-bool txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c, const struct query_read_limits *limits)
-{
-	struct buf *rows = &t->op.rows;
-	bool holds = !t->has_written;
-
-	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
-		const struct query_request request = {
-		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
-
-		if (e->is_control || pragma_ignores_data(&e->s.statement))
-			continue;
-		buf_clear(rows);
-		counters_set(&c->counters, &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes});
-		if (cut_read(cut, c, &request, limits, NULL, 0, rows, &t->op.error) != QUERY_ANSWERED)
-			holds = group_txn_hash_error(&t->op.error) == e->failure_hash;
-		else
-			holds = (e->is_source ? e->read_hash : e->rows_hash) ==
-				txn_hash_rows(&e->s.statement,
-					      &(struct step_result){.rows = rows->data + TYPED_ROWS_MAGIC_LEN,
-								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
-	}
-	counters_set(&c->counters, &(struct counter_values){0});
-	buf_fini(rows);
-	return holds;
 }
 
 /* The `execute` steps of a new attempt wait for the query's claims, and restore a connection that is gone. */
