@@ -50,8 +50,7 @@ void claimant_order_commit(struct claimant *c, uint64_t unwatched_since_us)
 {
 	pthread_mutex_lock(&c->all->mutex);
 	c->unwatched_since_us = unwatched_since_us;
-	if (c->owner.is_overwritten)
-		scheduler_fail_overwritten(&c->owner);
+	c->orders_commit = true;
 	pthread_mutex_unlock(&c->all->mutex);
 }
 
