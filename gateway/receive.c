@@ -114,8 +114,10 @@ static void start(struct http_request *http, struct query_request *query)
 	query->typed = (req->kind == REQUEST_SQL || req->kind == REQUEST_LONG_READ) && query->format == QUERY_ROWS &&
 		       !query->qualifies_columns &&
 		       (query->is_of_stream || typed_rows_accepted(http_request_header(http, "Accept")));
-	if (req->is_forwarded || req->sender_version != 0)
+	if (req->is_forwarded || req->sender_version != 0) {
 		query->reports_counters |= http_request_header(http, COUNTERS_HEADER) != NULL;
+		query->leaves_key_gap |= http_request_header(http, KEY_GAP_HEADER) != NULL;
+	}
 	front_request_dispatch(req);
 }
 

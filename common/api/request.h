@@ -79,6 +79,7 @@ struct query_request {
 	bool typed; /* a read is answered as typed rows: the frontend sets it, for QUERY_ROWS only; the body does not */
 	bool is_of_stream;      /* a stream of this process has made it, so it has no body */
 	bool reports_counters;  /* its results have all that a stream needs: see result_put_counters() */
+	bool leaves_key_gap;    /* it is a stream's parallel write: see rowid_counters.h */
 	bool reports_positions; /* its SQL is not rewritten, so an error's position is one in the client's text */
 	const char *request_id; /* NUL-terminated, as query_request_id_ok() has it; NULL: not given */
 	/* The values with which it begins. Only a stream's request with remote tables has others than 0. */

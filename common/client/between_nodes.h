@@ -25,6 +25,8 @@
 
 /* The write comes from a stream: see query_request.reports_counters. */
 #define COUNTERS_HEADER "Grizzly-Counters"
+/* See query_request.leaves_key_gap. */
+#define KEY_GAP_HEADER "Grizzly-Key-Gap"
 
 /* Names the client's request for SHOW QUERIES and CANCEL QUERY (common/api/activity.h). */
 #define ACTIVITY_HEADER "Grizzly-Query"

@@ -244,7 +244,9 @@ static enum query_code write_once(struct run *r, uint64_t deadline_ms, bool *bat
 		return query_error_set(r->error, QUERY_INTERNAL,
 				       "the transaction of this batch was rolled back before");
 	r->alone_allowed = is_alone(c, r->request);
+	c->rowids.leaves_gap = r->request->leaves_key_gap;
 	code = r->alone_allowed ? run_alone(r, deadline_ms) : run_in_savepoint(r, deadline_ms);
+	c->rowids.leaves_gap = false;
 	if (code != QUERY_OK) {
 		run_break_off(r, QUERY_FAILED);
 		if (!r->alone_allowed && !undo(c))

@@ -295,6 +295,9 @@ enum query_code as_query_request(struct as_query *q, struct query_request **out,
 
 	draft.counters = q->run->at.state.conn.counters;
 	draft.reports_counters = q->may_write;
+	draft.leaves_key_gap =
+	    txn_traits_of[q->is_transaction ? q->run->at.state.kind : txn_kind_of_path(q->run->options.url)]
+		.takes_claims;
 	draft.request_id = takes_key(q) ? q->run->options.key->id : NULL;
 	*out = NULL;
 	if (code == QUERY_OK && (*out = query_request_copy(&draft)) == NULL)

@@ -163,6 +163,20 @@ def a_parallel_history_stays_in_order_if_its_row_is_overwritten_by(ctx, columns,
 
 
 @scenario(start=False)
+def a_prepared_commit_that_is_tried_again_overwrites_no_later_write(ctx):
+    g, (a, _, far, _) = start(ctx)
+    lines = "SELECT count(*) FROM line WHERE item = %d"
+    holder, later = patient(g[2]).run(BEGIN, lines % far), parallel(g[1]).run(BEGIN, lines % a)
+    first = parallel(g[1]).run(BEGIN, "UPDATE item SET n = julianday('now') WHERE id = %d" % a, ADD % far)
+    commits = [waiting(g, first.run, "COMMIT"),
+               waiting(g, later.run, "UPDATE item SET n = -1 WHERE id = %d" % a, "COMMIT")]
+    holder.run(lines % a, "COMMIT")  # The first commit is the victim of this deadlock.
+    concurrent.futures.wait(commits)
+    commits[1].result()
+    assert g.query(READ % a).value == -1
+
+
+@scenario(start=False)
 def a_plain_begin_writes_after_a_read_that_cannot_be_repeated_unless_its_keys_have_changed(ctx):
     g, (a, b, far, _) = start(ctx)
     for c in g[1], g[2]:
@@ -209,6 +223,18 @@ def keys_have_no_gaps_after_a_rollback_or_a_failover(ctx):
         second.run("COMMIT")
         kill_master(g[1])
         assert [patient(g[2]).value(insert), patient(g[1]).run(BEGIN, insert, "COMMIT").value(insert)] == [2, 4]
+
+
+@scenario(start=False)
+def a_single_parallel_insert_leaves_the_keys_of_open_transactions_free_after_a_failover(ctx):
+    g, _ = start(ctx)
+    g.ok("CREATE TABLE other(id INTEGER PRIMARY KEY, item INT)")
+    inserts = ["INSERT INTO %s(item) VALUES (0)" % table for table in ("ordinary", "other")]
+    holder = parallel(g[2]).run("BEGIN", *inserts)
+    kill_master(g[1])
+    parallel(g[1]).run(inserts[0])
+    parallel(g[2]).run(inserts[1])
+    holder.run("COMMIT")
 
 
 @scenario(start=False, cases={"statements": (False,), "a_lease": (True,)})

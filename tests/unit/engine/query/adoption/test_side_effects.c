@@ -72,10 +72,11 @@ static void close_site(struct site *s)
 	fixture_close(&s->f);
 }
 
-static void run_sql(struct query_conn *c, const char *sql)
+static void run_write(struct query_conn *c, const char *sql, bool leaves_key_gap)
 {
 	struct query_statement statement = {.sql = sql, .sql_len = strlen(sql)};
-	const struct query_request request = {.statements = &statement, .statement_count = 1, .role = AUTH_ADMIN};
+	const struct query_request request = {
+	    .statements = &statement, .statement_count = 1, .role = AUTH_ADMIN, .leaves_key_gap = leaves_key_gap};
 	struct query_error error = {0};
 	struct buf out = {0};
 	bool is_lost;
@@ -83,6 +84,11 @@ static void run_sql(struct query_conn *c, const char *sql)
 	UNIT_EQ(query_write(c, &request, 0, &out, &error, &is_lost), QUERY_OK);
 	UNIT_STR_EQ(error.message, "");
 	buf_fini(&out);
+}
+
+static void run_sql(struct query_conn *c, const char *sql)
+{
+	run_write(c, sql, false);
 }
 
 static int64_t largest(struct query_conn *c)
@@ -237,8 +243,7 @@ UNIT_TEST(a_run_leaves_the_gap_after_a_failover)
 
 	open_site(&s);
 	rowid_counters_begin_gap(s.counters, 2, 1, UINT64_MAX / 2);
-	s.run->rowids.leaves_gap = true;
-	run_sql(s.run, LONG_INSERT);
+	run_write(s.run, LONG_INSERT, true);
 	UNIT_EQ(adopt(&s, s.run), ADOPTION_OK);
 	check_counter(&s, ROWID_GAP + 11, ROWID_GAP + 9510);
 	close_site(&s);
