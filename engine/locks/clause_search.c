@@ -211,30 +211,18 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 	return rc;
 }
 
-static int lock_all_reads(struct clause_search *s)
+static int lock_named_tables(struct clause_search *s)
 {
-	const struct statement_run *r = s->run;
-	struct query_statement text = {.sql = s->statement.p,
-				       .sql_len = (size_t)(s->statement.end - s->statement.p),
-				       .params = r->binder->params,
-				       .param_count = r->binder->count - r->binder->taken};
-	const struct claim_set *reads;
+	const struct claim_set *reads = claim_finder_named_tables(s->search->finder, s->run->on->conn, s->statement);
 	union claim_buffer buffer;
 
 	s->values.is_incomplete = true;
-	if (r->binder->taken > 0)
-		text.params += r->binder->taken;
-	reads = claim_finder_find_locked_reads(s->search->finder, r->on->conn, &text, r->statement);
 	for (const struct row_claim *c = NULL; (c = claim_set_next(reads, c)) != NULL;) {
 		if (c->shape.table == ANY_TABLE)
 			return SQLITE_NOMEM;
-		if (c->shape.kind != CLAIM_READ)
-			continue;
 		make_lock(s, row_claim_copy(&buffer, c, ALL_COLUMNS));
 		claim_set_add_exact(&s->locks, &buffer.claim);
 	}
-	if (r->on->conn->guard.stop != GUARD_GO)
-		return SQLITE_INTERRUPT;
 	return reads->bytes.failed ? SQLITE_NOMEM : SQLITE_DONE;
 }
 
@@ -436,7 +424,7 @@ enum execution_end clause_search_run(struct clause_search *s)
 		return executor_refuse(s->run, "SQLITE_ERROR", refusal.message);
 	if (s->locks_tables && s->policy != LOCK_SKIP)
 		lock_whole_tables(s);
-	if (s->query.form == KEYS_UNKNOWN && (rc = lock_all_reads(s)) != SQLITE_DONE)
+	if (s->query.form == KEYS_UNKNOWN && (rc = lock_named_tables(s)) != SQLITE_DONE)
 		return executor_fail(s->run, rc);
 	return s->policy == LOCK_NOWAIT ? check_nowait(s) : EXECUTION_DONE;
 }

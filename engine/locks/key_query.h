@@ -34,7 +34,7 @@
 enum key_query_form {
 	KEYS_OF_RESULT,  /* each row of the result has one row of each table */
 	KEYS_OF_MATCHES, /* rows are grouped or chosen at random, so all that match FROM and WHERE are locked */
-	KEYS_UNKNOWN,    /* all that the statement reads is locked */
+	KEYS_UNKNOWN,    /* the tables that the statement names are locked */
 };
 
 struct key_query {

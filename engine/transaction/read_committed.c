@@ -25,20 +25,14 @@ static bool has_unknown_reads(const struct statement_run *r, const struct execut
 	return x->read_committed->facts.has_unknown_reads || (r->statement->calls_extension && !r->statement->writes);
 }
 
-/* SKIP LOCKED reads beyond its LIMIT. */
-static bool may_read_other_rows(const struct execution *x)
+static const struct claim_set *possible_reads(const struct execution *x, const struct claim_set *probed)
 {
-	const struct read_committed *level = x->read_committed;
-
-	return level->facts.has_inexact_reads || (x->locks != NULL && has_token(level->given, "SKIP"));
+	return x->read_committed->facts.has_inexact_reads ? claim_finder_possible_reads(x->finder) : probed;
 }
 
 static bool is_outdated(const struct statement_run *r, const struct execution *x, const struct claim_set *reads)
 {
-	if (has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, reads))
-		return true;
-	return may_read_other_rows(x) &&
-	       claimant_snapshot_is_outdated(x->claimant, claim_finder_possible_reads(x->finder));
+	return has_unknown_reads(r, x) || claimant_snapshot_is_outdated(x->claimant, possible_reads(x, reads));
 }
 
 /* Begins the finder's statement. */
@@ -93,9 +87,7 @@ static bool can_bypass(const struct statement_run *r, const struct execution *x,
 		return false;
 	if (has_unknown_reads(r, x) || may_show_provisional(r, x))
 		return false;
-	if (!level->facts.has_fixed_reads || level->facts.has_inexact_reads)
-		reads = claim_finder_possible_reads(x->finder);
-	return claimant_may_bypass_snapshot(x->claimant, reads);
+	return claimant_may_bypass_snapshot(x->claimant, possible_reads(x, reads));
 }
 
 static enum execution_end run_read(struct statement_run *r, struct execution *x)

@@ -1,8 +1,7 @@
 /*
  * comparisons.c - see finder_priv.h: what the text of a SELECT tells about its comparisons.
  *
- * SQLite gives a virtual table neither the affinity of a comparison, nor the right collation for every IN. Nor does it
- * tell which comparisons belong to an outer join.
+ * SQLite gives a virtual table neither the affinity of a comparison, nor the right collation for every IN.
  */
 #include "engine/claims/finder/finder_priv.h"
 
@@ -64,14 +63,8 @@ static bool is_qualifier(const struct table_walk *w)
 	return sql_token_is_mark(&w->token, '.') || sql_take_mark(&ahead, '.');
 }
 
-/* l is after a column in the result. */
-static bool may_get_alias(struct sql_lexer l)
-{
-	return !sql_take_mark(&l, ',') && !sql_take_keyword(&l, "FROM");
-}
-
 /* Whether the conditions name the column, and compare it only with operands that have no affinity. */
-static bool uses_constants(struct sql_lexer select, const char *column, bool doubts_aliases)
+static bool uses_constants(struct sql_lexer select, const char *column)
 {
 	struct table_walk w = {.lexer = select};
 	bool is_named = false, has_only_constants = true, follows_constant = false;
@@ -89,8 +82,6 @@ static bool uses_constants(struct sql_lexer select, const char *column, bool dou
 			if (clause == CLAUSE_FROM || clause == CLAUSE_WHERE || clause == CLAUSE_HAVING) {
 				is_named = true;
 				has_only_constants = follows_constant || precedes_constant(w.lexer);
-			} else if (clause == CLAUSE_SELECT && doubts_aliases) {
-				has_only_constants = !may_get_alias(w.lexer);
 			}
 		}
 		follows_constant = false;
@@ -107,8 +98,7 @@ static bool is_compared_with_constants(struct scan_plan *p, const struct probe_q
 		const char *sql = sqlite3_sql(q->select);
 
 		p->examined |= COLUMN_BIT(column);
-		if (uses_constants((struct sql_lexer){sql, sql + strlen(sql)}, p->table->sql.all[column].name,
-				   q->is_unchecked && q->is_select))
+		if (uses_constants((struct sql_lexer){sql, sql + strlen(sql)}, p->table->sql.all[column].name))
 			p->compared_with_constants |= COLUMN_BIT(column);
 	}
 	return (p->compared_with_constants & COLUMN_BIT(column)) != 0;
@@ -130,38 +120,31 @@ static bool has_number(sqlite3_value *list)
 	return rc != SQLITE_DONE;
 }
 
-/* A numeric column may hold a text such as a date, and all numbers precede that. */
-static bool is_upper_text(const struct scan_term *term, sqlite3_value *value)
+bool comparisons_mix_types(const struct scan_plan *p, int term, sqlite3_value *value)
 {
-	return (term->op == SQLITE_INDEX_CONSTRAINT_LT || term->op == SQLITE_INDEX_CONSTRAINT_LE) &&
-	       sqlite3_value_type(value) == SQLITE_TEXT;
+	if (claim_column_is_numeric(p->table, p->terms[term].column) || !scan_term_has_value(&p->terms[term]))
+		return false;
+	return term == p->list_term ? has_number(value) : is_number(value);
 }
 
+/* In a trigger, a parameter may stand for a rowid. */
 bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value)
 {
-	const int column = p->terms[term].column;
-	const bool is_unchecked_join = q->is_unchecked && !q->has_one_scan; /* or it has subqueries or views */
-
-	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]))
-		return false;
-	/* In a trigger, a parameter may stand for a rowid. A view or an alias may hide a comparison. */
-	if (term == p->list_term ? has_number(value) : is_number(value))
-		return q->row_parameters != NULL || is_unchecked_join || !is_compared_with_constants(p, q, column);
-	return is_unchecked_join && is_upper_text(&p->terms[term], value) && !is_compared_with_constants(p, q, column);
+	return comparisons_mix_types(p, term, value) &&
+	       (q->row_parameters != NULL || !is_compared_with_constants(p, q, p->terms[term].column));
 }
 
-/* ---- collations and outer joins */
+/* ---- collations */
 
-static bool has_object_with(const struct claim_schema *s, enum object_type type, const char *keyword)
+static bool has_view_with_collation(const struct claim_schema *s)
 {
 	for (const struct schema_object *o = s->objects; o < s->objects + s->count; o++)
-		if (o->type == type && strcasestr(o->sql, keyword) != NULL)
+		if (o->type == OBJECT_VIEW && strcasestr(o->sql, "COLLATE") != NULL)
 			return true;
 	return false;
 }
 
-/* Whether the SELECT has the keyword outside ORDER BY, or may get it from a view. */
-static bool may_have_keyword(struct sql_lexer select, const struct claim_schema *schema, const char *keyword)
+bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
 {
 	struct table_walk w = {.lexer = select};
 	bool found = false, has_view = false;
@@ -171,20 +154,9 @@ static bool may_have_keyword(struct sql_lexer select, const struct claim_schema 
 		const struct schema_object *o = may_be_table ? claim_schema_find_token(schema, &w.token) : NULL;
 
 		has_view |= o != NULL && o->type == OBJECT_VIEW;
-		found = sql_token_is_word(&w.token, keyword) && w.clause != CLAUSE_ORDER;
+		found = sql_token_is_word(&w.token, "COLLATE") && w.clause != CLAUSE_ORDER;
 	}
 	found |= w.outer.failed;
 	buf_fini(&w.outer);
-	return found || (has_view && has_object_with(schema, OBJECT_VIEW, keyword));
-}
-
-bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
-{
-	return may_have_keyword(select, schema, "COLLATE");
-}
-
-bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_schema *schema)
-{
-	return (sql_has_token(select.p, select.end, "OR") || claim_schema_views_have(schema, select, "OR")) &&
-	       has_object_with(schema, OBJECT_TABLE, "COLLATE");
+	return found || (has_view && has_view_with_collation(schema));
 }

@@ -318,7 +318,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
 	f->direct = (struct direct_rows){0};
-	f->keeps_keys = f->is_last_scan_unique = f->has_removed_parent = false;
+	f->keeps_keys = f->is_last_scan_by_key = f->has_removed_parent = false;
 	f->derives_columns = f->has_or_ignore = f->has_nested_ignore = f->has_unprobed_triggers = false;
 	f->own_proposed = (struct proposed_rows){0};
 	f->outer_watch = c->row_watch;
@@ -467,14 +467,11 @@ const struct claim_set *claim_finder_end_unexecuted(struct claim_finder *f)
 	return end(f);
 }
 
-const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, struct query_conn *c,
-						       const struct query_statement *statement,
-						       const struct statement *prepared)
+const struct claim_set *claim_finder_named_tables(struct claim_finder *f, struct query_conn *c, struct sql_lexer text)
 {
-	f->finds_locks = true;
-	claim_finder_begin_statement(f, c, statement, prepared, false);
-	f->finds_locks = false;
-	return claim_finder_end_statement(f, false);
+	begin(f, c, NULL);
+	claim_named_tables(f, text);
+	return end(f);
 }
 
 /* ---- a commit */

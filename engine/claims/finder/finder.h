@@ -50,11 +50,8 @@ struct lru *claim_finder_statements(const struct query_conn *c);
 void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
 				  const struct statement *prepared, bool may_go_slow);
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed);
-/* Does both for a statement that locks all that it reads. The probe may choose another of several tied rows than the
- * real plan, and then reads the wrong rows of other tables. A lock must miss no row, so this claims whole tables. */
-const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, struct query_conn *c,
-						       const struct query_statement *statement,
-						       const struct statement *prepared);
+/* Instead of both: reads of all rows of the tables that the text names, also through views. */
+const struct claim_set *claim_finder_named_tables(struct claim_finder *f, struct query_conn *c, struct sql_lexer text);
 
 /* A statement at READ COMMITTED has no intents, but gets locks for its written rows, and key checks. */
 struct committed_statement {
@@ -63,8 +60,7 @@ struct committed_statement {
 
 	/* Found. */
 	bool uses_provisional;
-	bool has_fixed_reads;   /* they would be the same on any snapshot */
-	bool has_inexact_reads; /* SQLite may read other rows of the same tables than the probe */
+	bool has_inexact_reads; /* it is no lookup by a unique key, so it may read any row of its tables */
 	bool has_unknown_reads; /* of tables whose changes have no claims */
 	bool schema_has_or_fail;
 	const struct claim_table *target; /* of an UPDATE or DELETE that can be restricted to keys; else NULL */
@@ -73,7 +69,7 @@ struct committed_statement {
 	bool has_local_condition;         /* its WHERE depends only on the row that it tests */
 	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
 	struct locked_values skipped;     /* of the rows that an upsert has locked, unless it has updated them all */
-	/* The tables in which triggers may have read rows that have no claims. The snapshot must be recent for them. */
+	/* The tables that its triggers may have read. The snapshot must be recent for them. */
 	const struct claim_set *trigger_reads;
 };
 

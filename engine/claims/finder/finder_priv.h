@@ -27,7 +27,6 @@ struct scan_plan {
 	int list_term;    /* the term that gets a whole IN list; -1: none does */
 	bool is_unique;   /* it finds at most one row */
 	bool is_repeated; /* for each value after an IN */
-	bool has_ties;    /* the real plan may find its rows in another order */
 
 	/* Sets of columns, which comparisons_may_convert() fills as it needs them. */
 	uint64_t examined, compared_with_constants;
@@ -39,7 +38,6 @@ struct probe_query {
 	struct schema_object *target; /* of a write; else NULL */
 	enum sql_verb verb;           /* likewise */
 	bool is_select;
-	bool is_unchecked; /* no replay may check its reads, so nothing may be guessed */
 	bool is_coarse;    /* all tables that it names are claimed */
 	bool omits_reads;  /* likewise, but the probe also runs the rest of it */
 	bool lacks_tables; /* see claim_schema_lacks_tables(); only set at READ COMMITTED */
@@ -47,15 +45,12 @@ struct probe_query {
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
 	bool draws_numbers; /* with random(), unlike keys that are meant to be new */
-	bool has_subquery_values, chooses_rows, has_alternatives; /* see ties.c */
-	bool returns_other_rows; /* by a subquery that sees the effects of the write, unlike the probe */
-	bool shows_order;        /* the order of the rows decides its result, or the keys that it generates */
+	bool shows_order;   /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys, names_rowid;
-	bool names_collation;    /* see comparisons_name_collation() */
-	bool may_take_collation; /* see comparisons_may_take_collation(); only set if it is unchecked */
-	bool may_skip_rows;      /* because of an error or IGNORE, so that the hook does not report them */
-	bool may_omit_rows;      /* of a table, likewise or by an upsert, after their BEFORE triggers have run */
-	bool ends_at_error; /* it is an INSERT that has failed at the latest at its first row that was not reported */
+	bool names_collation; /* see comparisons_name_collation() */
+	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
+	bool may_omit_rows;   /* of a table, likewise or by an upsert, after their BEFORE triggers have run */
+	bool ends_at_error;   /* it is an INSERT that has failed at the latest at its first row that was not reported */
 	bool selects_targets, has_local_condition, reads_other_rows; /* see struct committed_statement */
 	sqlite3_stmt *select;                                        /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
@@ -112,16 +107,6 @@ struct direct_rows {
 	size_t inserted, updated;
 };
 
-/* The scans of one probe query record here the tied rows, which SQLite may visit in another order (ties.c). */
-struct met_ties {
-	bool has_several, has_stopped; /* a scan with ties has found several rows; has stopped before its end */
-	uint64_t last_step;            /* counts the scans that have begun, and the sorted ones that have stopped */
-	uint64_t first_choice;         /* the step after which a scan could first choose among ties, or UINT64_MAX */
-	bool has_left_rows;            /* such a scan has stopped before a further row */
-	bool has_led_to_scans;         /* and others have begun at its rows */
-	bool has_omitted_scans;        /* for other alternatives, or for rows that the probe has dropped */
-};
-
 struct scratch;
 
 struct claim_finder {
@@ -163,7 +148,6 @@ struct claim_finder {
 	uint64_t guesses;                  /* the probe's comparisons by an extension's collation */
 	size_t memory_before;
 	bool may_go_slow;
-	bool finds_locks; /* see claim_finder_find_locked_reads() */
 	struct fired_row *fired;
 	bool has_unprobed_triggers; /* see fired_in */
 	size_t written_count, fired_count;
@@ -171,12 +155,12 @@ struct claim_finder {
 
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
-	bool fetches_rows, is_last_scan_unique;
-	bool has_inexact_values; /* it has used a truncated, unknown or random one */
-	bool has_null_rowid;     /* see rowid_position */
+	bool fetches_rows;
+	bool is_last_scan_by_key; /* a unique one, with one value that needs no conversion */
+	bool has_inexact_values;  /* it has used a truncated, unknown or random one */
+	bool has_null_rowid;      /* see rowid_position */
 	struct proposed_rows proposed;
 	struct buf new_keys; /* of those rows; see duplicates.c */
-	struct met_ties ties;
 };
 
 /* A statement of the client or of a trigger. */
@@ -217,19 +201,6 @@ bool describe_virtual_write(const struct claim_finder *f, const struct probed_sq
 			    const struct sql_outline *write);
 bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *write, bool inherits_ignore);
 uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complete); /* after the probe has run it */
-
-/* ---- ties.c */
-
-void ties_describe_query(const struct claim_schema *schema, struct probe_query *q, struct sql_lexer select);
-/* Whether the statement has rows of its own, for each of which it may begin scans. */
-bool ties_lists_rows(struct sql_lexer statement);
-bool ties_has_alternatives(const struct claim_schema *schema, struct sql_lexer statement);
-bool ties_matter(const struct probe_query *q, const struct scan_plan *p);
-bool ties_may_omit_scans(const struct probe_query *q, const struct scan_plan *stopped);
-bool ties_may_drop_rows(const struct probe_query *q, const struct scan_plan *p, unsigned converting);
-/* Whether a lock of the probe's reads could miss a row; whether a read could. */
-bool ties_may_hide_locked_rows(const struct claim_finder *f);
-bool ties_may_hide_read_rows(const struct claim_finder *f);
 
 /* ---- statement_reads.c */
 
@@ -280,10 +251,9 @@ void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 /* Whether SQLite may convert the texts in the term's column to numbers, as it does if the value comes from a numeric
  * column or a CAST. Then '7', '007' and '7e0' all equal 7. For the plan's list, `value` is that list. */
 bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value);
+bool comparisons_mix_types(const struct scan_plan *p, int term, sqlite3_value *value); /* whatever the SQL says */
 /* Whether a comparison may have a COLLATE, perhaps in a view. */
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
-/* Whether ORed comparisons may take their collation from another table's column. */
-bool comparisons_may_take_collation(struct sql_lexer select, const struct claim_schema *schema);
 
 /* ---- scan_plan.c */
 

@@ -150,8 +150,8 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 	q->has_local_condition = !probe_may_read_rows(o->where) && !sql_text_calls(o->where, CALLS_RANDOM);
 	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit) &&
 			     (q->has_local_condition || !may_shift_keys(o, t));
-	q->returns_other_rows = probe_may_read_rows(o->returning);
-	q->reads_other_rows |= (o->verb == VERB_UPDATE && probe_may_read_rows(o->source)) || q->returns_other_rows;
+	q->reads_other_rows |=
+	    (o->verb == VERB_UPDATE && probe_may_read_rows(o->source)) || probe_may_read_rows(o->returning);
 	sql_put_span(out, "", o->with);
 	buf_puts(out, "SELECT ");
 	if (lists_keys && t != NULL && o->verb == VERB_UPDATE)
@@ -337,7 +337,7 @@ static bool has_one_scan(const struct claim_finder *f, struct sql_lexer select)
 		table = claim_schema_find_token(&f->schema, &name);
 	buf_fini(&walk.outer);
 	return count == 1 && table != NULL && table->type == OBJECT_TABLE &&
-	       !sql_has_token(select.p, select.end, "WITH");
+	       !sql_has_token(select.p, select.end, "WITH UNION VALUES");
 }
 
 static bool is_lone_column(struct sql_lexer l)
@@ -363,26 +363,21 @@ static void compare_negations(struct buf *select)
 	}
 }
 
-static bool prepare(struct claim_finder *f, struct sql_lexer statement, struct sql_lexer select)
+static bool prepare(struct claim_finder *f, struct sql_lexer select)
 {
 	struct probe_query *q = f->query;
 	struct probe_text plain = {0};
 	int rc = SQLITE_NOMEM;
 
-	q->has_one_scan = q->inserted_count == 0 && q->rowid_position == 0 && has_one_scan(f, select) &&
-			  !(q->is_unchecked && ties_lists_rows(statement));
-	q->has_alternatives = q->is_unchecked && ties_has_alternatives(&f->schema, statement);
+	q->has_one_scan = q->inserted_count == 0 && q->rowid_position == 0 && has_one_scan(f, select);
 	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
 	q->has_order = sql_has_token(select.p, select.end, "ORDER");
 	q->names_collation = comparisons_name_collation(select, &f->schema);
-	q->may_take_collation =
-	    q->is_unchecked && !q->has_one_scan && comparisons_may_take_collation(select, &f->schema);
 	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
 	q->draws_numbers = q->inserted_count > 0 && sql_text_calls(select, CALLS_RANDOM) &&
 			   sql_has_token(select.p, select.end, "random rand");
-	ties_describe_query(&f->schema, q, select);
 	probe_text_make(&plain, PROBE_TEXT_VIEW, select.p, (size_t)(select.end - select.p), NULL);
-	if (!q->is_unchecked) /* The two conditions differ for a text, which only a replay would notice. */
+	if (f->committed == NULL) /* The two conditions differ for a text, which only a replay would notice. */
 		compare_negations(&plain.text);
 	parameters_finish(&plain.text);
 	guard_set_preparing(true);
@@ -424,7 +419,6 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 	if (q == NULL)
 		return NULL;
 	q->form = sql_form_hash(sql->text.p, (size_t)(sql->text.end - sql->text.p), 0);
-	q->is_unchecked = f->committed != NULL || f->finds_locks;
 	q->checks_foreign_keys = checks_foreign_keys(sql->text);
 	put_numbered(&numbered, f, sql);
 	if (sql_outline_write(&outline, text_of(&numbered).p, numbered.len)) {
@@ -437,7 +431,7 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 	q->lacks_tables = f->committed != NULL && claim_schema_lacks_tables(&f->schema, sql->text);
 	q->names_rowid = select.len > 0 && names_rowid(f, text_of(&select));
 	if (!q->is_coarse && select.len > 0)
-		q->is_coarse = !prepare(f, sql->text, text_of(&select));
+		q->is_coarse = !prepare(f, text_of(&select));
 	buf_fini(&numbered);
 	buf_fini(&select);
 	return q;

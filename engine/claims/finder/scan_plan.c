@@ -74,19 +74,11 @@ static bool needs_whole_list(const struct scan_plan *p, const struct probe_query
 	return p->order_count > 0 || (!q->has_one_scan && !claim_column_is_numeric(p->table, column));
 }
 
-/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. Nor does it tell
- * that a term is a part of an IN with row values. */
-static bool may_hide_collation(const struct scan_plan *p, const struct probe_query *q, const struct scan_term *term,
-			       bool is_in)
+/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. */
+static bool may_hide_collation(const struct claim_table *t, const struct probe_query *q, const struct scan_term *in)
 {
-	const struct claim_table *t = p->table;
-
-	if (term->collation != t->types[term->column].collation || term->column == t->rowid ||
-	    (!q->is_unchecked && claim_column_is_numeric(t, term->column)))
-		return false;
-	if (is_in)
-		return q->names_collation || q->may_take_collation;
-	return q->names_collation && q->has_alternatives && term->op == SQLITE_INDEX_CONSTRAINT_EQ;
+	return q->names_collation && in->collation == t->types[in->column].collation &&
+	       !claim_column_is_numeric(t, in->column);
 }
 
 static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
@@ -100,7 +92,7 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 			continue;
 		term.collation = collation_named(p->table, sqlite3_vtab_collation(info, i));
 		if (term.collation == COLLATION_UNKNOWN ||
-		    may_hide_collation(p, q, &term, sqlite3_vtab_in(info, i, -1)))
+		    (sqlite3_vtab_in(info, i, -1) && may_hide_collation(p->table, q, &term)))
 			continue;
 		if (needs_whole_list(p, q, term.column) && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
 			p->list_term = p->term_count;
@@ -206,8 +198,7 @@ static uint64_t used_columns(const struct claim_table *t, uint64_t by_cid)
 /* Finders share a connection's statements, so the hash has the table's id instead of its address. */
 static uint64_t hash_plan(const struct scan_plan *p, int64_t version)
 {
-	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, p->has_ties | p->is_repeated << 1,
-				   (uint64_t)version};
+	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, p->is_repeated, (uint64_t)version};
 	uint64_t hash = XXH3_64bits(fields, sizeof(fields));
 
 	hash = XXH3_64bits_withSeed(p->terms, (size_t)p->term_count * sizeof(p->terms[0]), hash);
@@ -224,13 +215,10 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 		take_order(&p, info);
 	take_terms(&p, q, info);
 	estimate(&p, info);
-	if (f->committed != NULL && (p.is_repeated || p.list_term >= 0)) /* The rows of its values are ties. */
-		p.is_unique = false;
 	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
 	if (q->names_rowid && t->rowid >= 0) /* SQLite does not report it among the used columns. */
 		p.reads |= COLUMN_BIT(t->rowid);
-	p.has_ties = ordering_columns(&p) != 0;
-	if (!q->is_unchecked && has_ties_by_rowid(&p))
+	if (has_ties_by_rowid(&p))
 		p.order[p.order_count++].column = t->rowid;
 	p.hash = hash_plan(&p, f->version);
 	while (i < q->plan_count && q->plans[i].hash != p.hash)

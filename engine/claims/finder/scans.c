@@ -29,7 +29,6 @@ struct scan {
 	sqlite3_stmt *rows;  /* on the source, at a row; NULL: the scan has ended */
 	uint64_t rows_hash;
 	size_t row_count;
-	uint64_t first_step; /* see struct met_ties */
 };
 
 /* ---- rows */
@@ -120,29 +119,6 @@ static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 
 /* ---- a scan */
 
-/* This moves a scan that has stopped to its next row. */
-static void note_ties(const struct scan *s)
-{
-	struct claim_finder *f = s->finder;
-	struct met_ties *ties = &f->ties;
-	const bool has_led_to_scans = ties->last_step > s->first_step;
-	bool has_left_rows;
-
-	ties->last_step += s->rows != NULL && s->plan->order_count > 0;
-	ties->has_omitted_scans |= s->rows != NULL && ties_may_omit_scans(f->query, s->plan);
-	if (s->row_count == 0 || !ties_matter(f->query, s->plan))
-		return;
-	ties->has_several |= s->row_count > 1;
-	ties->has_stopped |= s->rows != NULL;
-	if (f->committed == NULL || !(has_led_to_scans || f->query->has_subquery_values))
-		return;
-	has_left_rows = s->rows != NULL && sqlite3_step(s->rows) != SQLITE_DONE;
-	ties->has_left_rows |= has_left_rows;
-	ties->has_led_to_scans |= has_left_rows && has_led_to_scans;
-	if (has_left_rows || s->row_count > 1 || s->plan->is_repeated)
-		ties->first_choice = MIN(ties->first_choice, has_led_to_scans ? s->first_step : ties->last_step);
-}
-
 static void end_scan(struct scan *s)
 {
 	const bool has_stopped = s->rows != NULL && s->plan->order_count > 0;
@@ -163,7 +139,6 @@ static void end_scan(struct scan *s)
 		else
 			scan_claim_add(s->finder, read, &intent);
 	}
-	note_ties(s);
 	close_rows(s);
 	claim_set_clear(&s->reads);
 	s->row_count = 0;
@@ -220,14 +195,14 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	if (s->plan != p)
 		s->intent = scan_intent(s->finder, p->table->id, p->reads);
 	s->plan = p;
-	s->first_step = ++s->finder->ties.last_step;
-	s->finder->is_last_scan_unique = p->is_unique;
+	s->finder->is_last_scan_by_key = p->is_unique && !p->is_repeated && p->list_term < 0;
 	s->converting = 0;
-	for (int i = 0; i < count; i++)
+	for (int i = 0; i < count; i++) {
+		s->finder->is_last_scan_by_key &= !comparisons_mix_types(p, i, values[i]);
 		s->converting |= (unsigned)comparisons_may_convert(p, s->finder->query, i, values[i]) << i;
+	}
 	if (s->converting != 0)
 		claim_converted_texts(s, values);
-	s->finder->ties.has_omitted_scans |= ties_may_drop_rows(s->finder->query, p, s->converting);
 	for (int i = 0; i < count; i++)
 		if (i != p->list_term && !scan_claim_term(read, p, &p->terms[i], values[i]) && s->converting == 0)
 			return SQLITE_OK;

@@ -86,8 +86,7 @@ struct schema_object {
 	uint64_t id;                               /* the hash of its table's name */
 	struct claim_table *table;                 /* NULL until it is needed */
 	uint64_t read_in, written_in, inserted_in; /* the last statements that have claimed all its rows */
-	uint64_t changed_in;                       /* the last that has written any row */
-	uint64_t walked_in[2];                     /* likewise for its triggers, without and with an inherited IGNORE */
+	uint64_t walked_in[2];                     /* likewise its triggers, without and with an inherited IGNORE */
 	uint64_t fired_in;     /* the last statement with too many of its rows to probe their triggers */
 	uint64_t generated_in; /* the last statement whose trigger has generated a rowid */
 	int64_t generated_rowid;

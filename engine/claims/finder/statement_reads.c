@@ -89,10 +89,11 @@ static bool run_without_rows(struct claim_finder *f, const struct fired_row *row
 static bool run_or_widen(struct claim_finder *f, const struct fired_row *row)
 {
 	const struct probe_query *q = f->query;
+	const bool is_worth_a_run = f->committed == NULL || !q->is_select || q->has_one_scan; /* is_lookup_by_key() */
 
 	if (q->has_limit && f->source->guard.ops_max == 0)
 		f->guard.ops_max = SLOW_OPS_MAX;
-	if (run(f, row, true))
+	if (is_worth_a_run && run(f, row, true))
 		return true;
 	if (q->has_limit && f->may_go_slow && f->guard.stop != GUARD_GO && f->source->guard.stop == GUARD_GO)
 		f->source->guard.stop = GUARD_OVER_BUDGET;
@@ -144,60 +145,45 @@ static bool uses_provisional(const struct claim_finder *f)
 	return false;
 }
 
-static void describe_selection(struct claim_finder *f)
+/* Only for this form is the probe known to read the same rows as SQLite. A trigger's values lack their collations. */
+static bool is_lookup_by_key(const struct claim_finder *f, const struct probed_sql *sql)
+{
+	return sql->row == NULL && f->query->has_one_scan && f->is_last_scan_by_key && f->set.count <= 1 &&
+	       !f->query->names_collation && !f->has_inexact_values && !f->source->scope.temporary;
+}
+
+static void describe_selection(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const struct probe_query *q = f->query;
+	const bool is_by_key = is_lookup_by_key(f, sql);
 
 	f->committed->uses_provisional = uses_provisional(f);
-	f->committed->has_fixed_reads = q->has_one_scan;
-	for (size_t i = 0; i < q->plan_count; i++)
-		f->committed->has_fixed_reads &= q->plans[i].order_count == 0;
+	f->committed->has_inexact_reads = q->plan_count > 0 && !is_by_key;
 	f->committed->target = q->selects_targets ? q->target->table : NULL;
 	f->committed->may_skip_targets = q->selects_targets && q->may_skip_rows;
-	f->committed->finds_one_row =
-	    q->has_one_scan && f->is_last_scan_unique && !q->names_collation && f->set.count <= 1 && !q->may_skip_rows;
+	f->committed->finds_one_row = is_by_key && !q->may_skip_rows;
 	f->committed->has_local_condition = q->has_local_condition;
 	f->committed->reads_other_rows = q->reads_other_rows;
 }
 
-static bool reads_changed_table(const struct claim_finder *f)
-{
-	for (size_t i = 0; i < f->query->plan_count; i++)
-		if (claim_schema_find(&f->schema, f->query->plans[i].table->sql.name)->changed_in == f->serial)
-			return true;
-	return false;
-}
-
-/* A trigger is probed after its writes. So each of its rows must have a duplicate by then, if they are still the same. */
-static void claim_skips_of_trigger(struct claim_finder *f, const struct probed_sql *sql)
+/* A trigger is probed after its writes, so each of its rows must have a duplicate by then. */
+static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *sql, bool knows_values)
 {
 	const struct probe_query *q = f->query;
-
-	if (f->proposed.may_skip && !q->inherits_ignore && !sql->has_failed && reads_changed_table(f))
-		claim_any_duplicate(f, q->target, f->proposed.deciding_columns);
-	else
-		claim_unknown_keys(f, &f->proposed);
-}
-
-static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *sql, bool is_complete, bool is_inexact)
-{
-	const struct probe_query *q = f->query;
-	const bool may_differ = is_inexact || (q->has_limit && q->plan_count > 0);
 	struct proposed_rows *proposed = &f->proposed;
 
 	proposed->target = q->verb == VERB_INSERT && q->may_omit_rows ? q->target : NULL;
 	proposed->may_skip = q->may_skip_duplicates;
 	proposed->deciding_columns = q->may_skip_update ? ALL_COLUMNS : 0;
-	proposed->has_unknown_key |= !is_complete || may_differ || q->may_replace;
+	proposed->has_unknown_key |= !knows_values || q->may_replace;
 	proposed->explained_count += count_repeated_keys(f);
-	if (may_differ && sql->row == NULL)
+	if (!knows_values) {
 		proposed->explained_count = 0;
-	if (!is_complete) {
 		proposed->count = q->row_count;
 		proposed->locked.is_incomplete = q->may_skip_update;
 	}
 	if (sql->row != NULL)
-		claim_skips_of_trigger(f, sql);
+		claim_unknown_keys(f, proposed);
 	else
 		f->own_proposed = *proposed;
 }
@@ -206,33 +192,27 @@ static void note_proposed_rows(struct claim_finder *f, const struct probed_sql *
 static void describe_committed(struct claim_finder *f, const struct probed_sql *sql, bool is_complete)
 {
 	const struct probe_query *q = f->query;
-	const bool may_be_shadowed = f->source->scope.temporary && q->plan_count > 0;
-	const bool is_inexact = f->has_inexact_values || q->draws_numbers || q->returns_other_rows || may_be_shadowed ||
-				ties_may_hide_read_rows(f);
+	const bool knows_values = is_complete && q->plan_count == 0 && !f->has_inexact_values && !q->draws_numbers;
 	const uint64_t provisional = virtual_write_provisional(f, is_complete);
 
-	f->committed->has_unknown_reads |= q->lacks_tables;
+	f->committed->has_unknown_reads |= q->lacks_tables || (sql->has_failed && q->plan_count > 0);
 	if (sql->has_failed && q->verb == VERB_INSERT && q->may_omit_rows)
-		f->committed->has_unknown_reads |=
-		    insert_has_unknown_parent(q->target->table, q->listed, is_complete && !is_inexact);
-	if (sql->row == NULL && !sql->has_failed) {
-		describe_selection(f);
-		f->committed->has_inexact_reads = is_inexact && q->plan_count > 0;
-	}
-	if (sql->row != NULL && is_inexact && q->plan_count > 0)
+		f->committed->has_unknown_reads |= insert_has_unknown_parent(q->target->table, q->listed, knows_values);
+	if (sql->row == NULL && !sql->has_failed)
+		describe_selection(f, sql);
+	if (sql->row != NULL && q->plan_count > 0)
 		list_named_tables(f, sql->text, &f->trigger_reads);
 	if (provisional != 0)
 		provisional_columns_add(f->committed->provisional, q->target != NULL ? q->target->id : ANY_TABLE,
 					provisional);
 	if (q->target != NULL && q->target->type == OBJECT_VIRTUAL && q->may_skip_rows)
 		claim_any_duplicate(f, q->target, 0);
-	note_proposed_rows(f, sql, is_complete, is_inexact);
+	note_proposed_rows(f, sql, knows_values);
 }
 
 static uint64_t hash_of(const struct claim_finder *f, const struct probed_sql *sql)
 {
-	const uint64_t flags =
-	    sql->has_failed | (f->committed != NULL) << 1 | sql->inherits_ignore << 2 | f->finds_locks << 3;
+	const uint64_t flags = sql->has_failed | (f->committed != NULL) << 1 | sql->inherits_ignore << 2;
 
 	return XXH3_64bits_withSeed(sql->text.p, (size_t)(sql->text.end - sql->text.p),
 				    (sql->row != NULL ? sql->row->table->id : 0) + flags);
@@ -254,15 +234,12 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	f->assigned = q->assigned;
 	f->has_inexact_values = f->has_null_rowid = false;
 	f->proposed = (struct proposed_rows){0};
-	f->ties = (struct met_ties){.first_choice = UINT64_MAX};
 	buf_clear(&f->new_keys);
 	if (f->committed != NULL && sql->row == NULL)
 		f->has_or_ignore = q->has_or_ignore;
 	if (names_tables(q))
 		claim_named_tables(f, sql->text);
 	is_complete = !q->is_coarse && (q->select == NULL || run_or_widen(f, sql->row));
-	if (f->finds_locks && ties_may_hide_locked_rows(f))
-		claim_named_tables(f, sql->text);
 	if (q->checks_foreign_keys)
 		claim_checked_foreign_keys(f, sql->text);
 	if (q->skipped_columns != 0)

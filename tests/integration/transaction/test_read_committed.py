@@ -128,7 +128,7 @@ def a_writer_sees_commits_in_the_rows_that_sqlite_picks_among_ties(c):
 
 
 @scenario(shared=True)
-def ties_cause_a_replay_only_if_their_order_matters(c):
+def only_a_commit_in_its_own_tables_makes_a_read_replay(c):
     c.ok(SCHEMA + """CREATE TABLE shop(id INTEGER PRIMARY KEY, n); CREATE TABLE maker(id INTEGER PRIMARY KEY, n);
         CREATE TABLE item(id INTEGER PRIMARY KEY, shop INT, maker INT, name);
         CREATE INDEX by_shop ON item(shop, maker); CREATE INDEX by_name ON item(name);
@@ -140,9 +140,12 @@ def ties_cause_a_replay_only_if_their_order_matters(c):
                 "SELECT s.n FROM item i JOIN shop s ON s.id = i.shop WHERE i.name = 'a' LIMIT 1",
                 "SELECT m.n, count(*) FROM item i JOIN maker m ON m.id = i.maker WHERE i.shop = 1 GROUP BY 1",
                 "SELECT (SELECT max(name) FROM item WHERE shop = s.id) FROM shop s WHERE id = 1"]:
-        c.ok("UPDATE shop SET n = n + 1 WHERE id = 3; UPDATE maker SET n = n + 1 WHERE id = 3")
+        c.ok(ADD % 1)
         assert s.rows(sql) == stored(c, sql)
         assert metrics(c)["grizzly_transaction_replays_total"] == before, sql
+    c.ok("UPDATE shop SET n = n + 1 WHERE id = 3")
+    assert s.value("SELECT n FROM shop WHERE id = 1") == 0
+    assert metrics(c)["grizzly_transaction_replays_total"] == before
     for sql in ["SELECT n FROM maker WHERE id = (SELECT maker FROM item WHERE shop = 1)",
                 "SELECT n FROM maker WHERE id = (SELECT maker FROM item WHERE shop = 1 ORDER BY shop + 0)",
                 "SELECT n FROM maker WHERE id = (SELECT substr(group_concat(maker), 1, 1) FROM item WHERE shop = 1)"]:

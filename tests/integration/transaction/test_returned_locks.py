@@ -56,6 +56,7 @@ WIDE = [
     ("account", "SELECT id FROM (SELECT a.id, body FROM first_job JOIN account a ON a.id = acct FOR UPDATE OF a)"),
     ("account", 'SELECT (SELECT id FROM account WHERE id = "acct" FOR UPDATE) FROM job WHERE id = 2'),
     ("account", "SELECT id FROM accounts WHERE id = 10 + 10 * sign(total_changes()) FOR UPDATE"),
+    ("account", f"SELECT id FROM accounts WHERE id = ({NEXT}) FOR UPDATE NOWAIT"),
 ]
 RANDOM = [
     "SELECT id FROM account WHERE id = (SELECT id FROM anyone) FOR UPDATE",
@@ -68,7 +69,6 @@ RANDOM = [
 # Another transaction holds job 1, so these return account 30.
 AFTER_SKIPPING = [
     f"SELECT id FROM account WHERE id = ({NEXT}) FOR UPDATE",
-    f"SELECT id FROM accounts WHERE id = ({NEXT}) FOR UPDATE NOWAIT",
     f"WITH a AS (SELECT id FROM account WHERE id IN j FOR UPDATE), j AS ({NEXT}) SELECT id FROM a",
 ]
 
@@ -111,8 +111,7 @@ def each_returned_row_is_locked(ctx, placing):
     assert not wrong, "\n".join(map(str, wrong))
     parallel(c).run("BEGIN", NEXT)
     for sql in AFTER_SKIPPING:
-        if "accounts" not in sql or placing != PLACES["partitioned"][0]:  # A router locks whole tables for a view.
-            check("account", sql, lambda returned, locked: returned == locked == {30})
+        check("account", sql, lambda returned, locked: returned == locked == {30})
     assert not wrong, "\n".join(map(str, wrong))
 
 

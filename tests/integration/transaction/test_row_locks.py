@@ -27,6 +27,7 @@ INSERT INTO heap VALUES (1, 7), (2, 7);
 LOCK = "SELECT id FROM job WHERE id = %d FOR UPDATE"
 NEXT = "SELECT id FROM job WHERE state = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 NOTE = "UPDATE job SET note = note + 1 WHERE id = 1"
+JOBS, OWNERS = "job1 job2 job3 job4", "owner1 owner2 owner3"
 JOINED = "SELECT j.id FROM job j JOIN owner ON owner.id = owner "
 NESTED = "SELECT j.id FROM job j LEFT JOIN (owner o JOIN heap h ON h.id = o.id) ON o.id = owner WHERE j.id = 3 "
 
@@ -83,16 +84,16 @@ def a_select_locks_the_rows_that_it_returns(c):
         (NESTED + "FOR UPDATE OF j SKIP LOCKED", "job3"),
         (advisory(NESTED + "/*grizzly FOR UPDATE OF j*/"), "job3"),
         ("SELECT 1 FROM job, (SELECT max(name) FROM owner) WHERE id = 2 FOR UPDATE OF job", "job2"),
-        ("SELECT 1 FROM (job j JOIN owner o ON o.id = 2) WHERE j.id = 3 FOR UPDATE OF o", "job3 owner2"),
+        ("SELECT 1 FROM (job j JOIN owner o ON o.id = 2) WHERE j.id = 3 FOR UPDATE OF o", JOBS + " " + OWNERS),
         ("SELECT state FROM json_each('[2]') JOIN job ON job.id = value FOR UPDATE SKIP LOCKED", "job2"),
         ("SELECT id FROM job WHERE owner IN (SELECT id FROM owner WHERE name = 'b') FOR UPDATE", "job3"),
         ("SELECT (SELECT count(*) FROM owner), max(id, 0) FROM job LIMIT 1 FOR UPDATE", "job1"),
         (execute("SELECT count(*) + ? FROM job WHERE owner = ? LIMIT 1 FOR UPDATE", 2, 1), "job1 job2"),
         ("SELECT DISTINCT state FROM job WHERE id > 1 FOR UPDATE", "job2 job3 job4"),
         ("SELECT id FROM job WHERE owner = 1 ORDER BY random() LIMIT 1 FOR UPDATE", "job1 job2"),
-        ("SELECT * FROM shown WHERE id = 2 FOR UPDATE", "job2"),
-        ("SELECT id FROM job WHERE id = 1 UNION SELECT id FROM owner WHERE id = 3 FOR UPDATE", "job1 owner3"),
-        ("WITH job AS (SELECT id FROM owner) SELECT * FROM job WHERE id = 2 FOR UPDATE", "owner2"),
+        ("SELECT * FROM shown WHERE id = 2 FOR UPDATE", JOBS),
+        ("SELECT id FROM job WHERE id = 1 UNION SELECT id FROM owner WHERE id = 3 FOR UPDATE", JOBS + " " + OWNERS),
+        ("WITH job AS (SELECT id FROM owner) SELECT * FROM job WHERE id = 2 FOR UPDATE", JOBS + " " + OWNERS),
         ("WITH w AS (%s) SELECT * FROM w" % NEXT, "job1"),
         ("WITH w AS (%s) UPDATE job SET state = 1 FROM w WHERE w.id = job.id" % NEXT, "job1"),
         ("INSERT INTO heap(id) " + NEXT, "job1"),
@@ -347,7 +348,7 @@ def a_script_locks_and_skips_with_its_own_parameters(c):
     c.ok(SCHEMA)
     holder = begin(c, LOCK % 2)
     answer = c.ok("SELECT ?; UPDATE job SET note = ? WHERE id = (SELECT id FROM job WHERE id > ? ORDER BY id LIMIT 1 "
-                  "FOR UPDATE SKIP LOCKED) RETURNING id, note; SELECT id FROM shown WHERE id = ? FOR UPDATE",
+                  "FOR UPDATE SKIP LOCKED) RETURNING id, note; SELECT id FROM job WHERE id = ? FOR UPDATE",
                   [2, 8, 1, 4])
     assert [result["rows"] for result in answer["results"]] == [[[2]], [[3, 8]], [[4]]]
     assert holder.ask({"type": "describe", "sql": NEXT})["result"]["cols"][0]["name"] == "id"

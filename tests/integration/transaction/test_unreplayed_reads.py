@@ -4,6 +4,7 @@ from typing import Any
 from support.backups import file_in, restore
 from support.claims import PATIENT, at_once, attempt, begin, parallel, waiting
 from support.harness import scenario
+from support.hrana import fails
 
 ALONE = {"replicas": 0, "settings": {"query": PATIENT}}
 RESET = "DROP VIEW IF EXISTS v; DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS u; CREATE TABLE IF NOT EXISTS log(x);"
@@ -196,6 +197,16 @@ def a_trigger_sees_new_commits(c: Any, body: str) -> None:
     c.ok("UPDATE u SET m = 7 WHERE id = 3")
     s.run("INSERT INTO t VALUES (2, 7, 3)", "COMMIT")
     assert s.value("SELECT n FROM t WHERE id = 2") == 7
+
+
+@scenario(**ALONE)
+def a_trigger_compares_by_the_collation_of_its_row(c: Any) -> None:
+    c.ok(RESET + "CREATE TABLE t(name TEXT PRIMARY KEY); CREATE TABLE u(name TEXT COLLATE NOCASE);"
+         "CREATE TRIGGER g BEFORE INSERT ON u BEGIN SELECT RAISE(ABORT, 'banned') FROM t WHERE new.name = t.name; END")
+    s = begin(c, "INSERT INTO log VALUES (1)")
+    c.ok("INSERT INTO t VALUES ('BOB')")
+    with fails("SQLITE_CONSTRAINT", "banned"):
+        s.run("INSERT INTO u VALUES ('bob')")
 
 
 @scenario(**ALONE)
