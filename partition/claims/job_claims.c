@@ -162,6 +162,7 @@ bool job_claims_begin_write(struct frontend *f, struct write_job *job)
 		return true;
 	claimant->passes_claims = claimant->scope != SCOPE_ROWS; /* It has waited for the others already. */
 	claimant->serves_replay = false;
+	claimant->only_prepares = step->kind == STEP_KIND_PREPARE;
 	job->claimant = claimant;
 	job->returns_if_blocked = claimant->group_id != 0;
 	job->blocks_others = claimant_blocks_others(claimant);

@@ -114,6 +114,8 @@ static bool passes_write(const struct claim_owner *o, const struct row_claim *c,
 {
 	if (!claims_are_writes(&c->shape, &other->claim->shape))
 		return false;
+	if (other->owner->only_prepares && o->step == STEP_CLAIMS_STATEMENT)
+		return false;
 	return owner_is_committing(other->owner) ||
 	       (o->step == STEP_CLAIMS_COMMIT && (o->has_written || !other->owner->has_written));
 }

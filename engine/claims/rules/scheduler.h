@@ -82,6 +82,7 @@ struct claim_owner {
 	bool passes_claims;     /* the caller sets it: this step waits only because of locks */
 	bool will_lock;         /* the caller sets it for the step BEGIN, if DDL or a move would end its locks */
 	bool has_key_locks;     /* the caller sets it: others also wait for its locks in a group */
+	bool only_prepares;     /* the caller sets it: its group may yet undo its granted commit */
 	bool is_read_committed; /* the caller sets it: its writes have locks, and its locks have no reads */
 	bool is_reader;         /* the caller sets it: it has only read, and can stay at its snapshot */
 	bool announces_write;   /* the caller sets it, after BEGIN IMMEDIATE */

@@ -163,7 +163,7 @@ def a_parallel_history_stays_in_order_if_its_row_is_overwritten_by(ctx, columns,
 
 
 @scenario(start=False)
-def a_prepared_commit_that_is_tried_again_overwrites_no_later_write(ctx):
+def a_write_waits_for_a_prepared_commit_that_is_tried_again(ctx):
     g, (a, _, far, _) = start(ctx)
     lines = "SELECT count(*) FROM line WHERE item = %d"
     holder, later = patient(g[2]).run(BEGIN, lines % far), parallel(g[1]).run(BEGIN, lines % a)
@@ -171,8 +171,8 @@ def a_prepared_commit_that_is_tried_again_overwrites_no_later_write(ctx):
     commits = [waiting(g, first.run, "COMMIT"),
                waiting(g, later.run, "UPDATE item SET n = -1 WHERE id = %d" % a, "COMMIT")]
     holder.run(lines % a, "COMMIT")  # The first commit is the victim of this deadlock.
-    concurrent.futures.wait(commits)
-    commits[1].result()
+    for commit in commits:
+        commit.result()
     assert g.query(READ % a).value == -1
 
 
