@@ -65,9 +65,8 @@ def stall(c, probe, stage):
 
 
 def pause(c, probe, stage):
+    """A round may have no open transaction: its only holder may hold after a plain BEGIN, which Python sends later."""
     with stopped(c, stage.holder_pids):
         transactions = set(open_transactions(c))
-        if not transactions:
-            raise MissedDeadline("all transactions have expired before the pause")
         c.wait(lambda: transactions.isdisjoint(open_transactions(c)), 20, "the leases to end", interval_s=0.05)
         stage.await_rivals(RIVALS_AFTER_EXPIRY_S)
