@@ -286,13 +286,14 @@ static void load_script(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
 	struct file_statement st = {0};
-	const bool is_dump = s->creates_tables &&
-			     (job->loader.is_one_request ? s->inserts_rows && !s->is_no_dump : !s->removes_own_rows);
+	const bool is_small = job->loader.is_one_request;
 
 	text_stream_rewind(&job->input.text, em);
 	/* Python's dumps count on SQLite's default, and may fill a table before its parent. */
-	if (job->options.no_foreign_keys || is_dump)
+	if (job->options.no_foreign_keys || (!is_small && s->creates_tables && !s->removes_own_rows))
 		loader_ignore_foreign_keys(&job->loader, em);
+	else if (is_small && s->creates_tables && s->inserts_rows && !s->is_no_dump)
+		loader_allow_late_parents(&job->loader);
 	while (statements_next(&job->input.text, &st, em))
 		load_statement(s, &st, em);
 	register_virtual_tables(s, em);

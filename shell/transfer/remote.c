@@ -69,6 +69,11 @@ bool remote_exists(struct client *c, const char *name, struct errmsg *em)
 			      name) != 0;
 }
 
+enum shell_status remote_read_integer(struct client *c, const char *sql, int64_t *value, struct query_error *error)
+{
+	return client_sql(c, sql, strlen(sql), &(struct result_sink){.row = take_integer, .arg = value}, error);
+}
+
 static bool try_integer(struct client *c, const char *sql, int64_t *value, struct errmsg *em)
 {
 	struct query_error error;
@@ -78,7 +83,7 @@ static bool try_integer(struct client *c, const char *sql, int64_t *value, struc
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	if (em->err != DB_OK)
 		return false;
-	status = client_sql(c, sql, strlen(sql), &(struct result_sink){.row = take_integer, .arg = value}, &error);
+	status = remote_read_integer(c, sql, value, &error);
 	if (status == SHELL_FAILED && (error.code == QUERY_FORBIDDEN || error.code == QUERY_SQL_ERROR))
 		return false;
 	return remote_error(status, &error, em) == DB_OK;

@@ -17,6 +17,8 @@ enum shell_status remote_report(const char *subject, const struct errmsg *em);
 enum db_err remote_query(struct client *c, const struct result_sink *sink, struct errmsg *em, const char *fmt, ...);
 /* The integer that a query gives; 0 without a row. */
 int64_t remote_integer(struct client *c, struct errmsg *em, const char *fmt, ...);
+/* The same with the server's own error. Without a row, *value stays. */
+enum shell_status remote_read_integer(struct client *c, const char *sql, int64_t *value, struct query_error *error);
 /* Whether a table, view or index has this name. */
 bool remote_exists(struct client *c, const char *name, struct errmsg *em);
 /* Whether the table is known to have no rows. False also if the server refuses to tell. */

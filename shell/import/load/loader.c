@@ -18,6 +18,9 @@
 
 #define REJECTED_ROWS_MAX 100 /* that are searched for in one batch; each costs a request */
 
+#define FOREIGN_KEYS_OFF "PRAGMA foreign_keys=OFF"
+#define COUNT_ORPHANS    "SELECT count(*) FROM pragma_foreign_key_check"
+
 #define OFFER_RESTART "--restart imports the file from its beginning, and deletes nothing"
 
 /* ---- the batch that is under way */
@@ -33,18 +36,18 @@ static bool add_rows_affected(void *arg, int64_t rows_affected)
 	return true;
 }
 
-/* A trial ends with a statement that fails, so it writes nothing. */
-static void send_request(struct sender *s, bool one_by_one, bool is_trial)
+/* Unless fails_if is NULL, a last statement undoes the request if that SQL expression is 1. */
+static void send_request(struct sender *s, bool one_by_one, const char *fails_if)
 {
 	buf_clear(&s->request);
 	buf_puts(&s->request, "\"statements\":[");
 	batch_put_statements(&s->opening, &s->request, true);
 	batch_put_statements(&s->batch, &s->request, one_by_one);
-	if (is_trial)
-		buf_puts(&s->request, "{\"sql\":\"SELECT abs(-9223372036854775807 - 1)\"},");
+	if (fails_if != NULL)
+		buf_printf(&s->request, "{\"sql\":\"SELECT abs(-9223372036854775807 - (%s))\"},", fails_if);
 	if (!s->request.failed)
 		s->request.data[s->request.len - 1] = ']';
-	if (one_by_one && s->batch.update.len == 0)
+	if (one_by_one && s->batch.update.len == 0 && !s->is_small_dump)
 		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
 	s->rows_affected = 0;
 	s->uncounted = s->opening.count;
@@ -66,12 +69,37 @@ static bool is_rejected(const struct sender *s)
 	       (code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN || code == QUERY_SQL_ERROR);
 }
 
-static bool passes_trial(struct sender *s, bool one_by_one)
+/* Whether the request has passed up to its last statement, which has undone it. */
+static bool is_undone_at_end(struct sender *s, bool one_by_one, const char *fails_if)
 {
-	send_request(s, one_by_one, true);
+	send_request(s, one_by_one, fails_if);
 	return is_rejected(s) && s->error.code == QUERY_SQL_ERROR &&
 	       strstr(s->error.message, "integer overflow") != NULL &&
 	       (!one_by_one || s->error.statement == (int)(s->opening.count + s->batch.count));
+}
+
+static bool passes_trial(struct sender *s, bool one_by_one)
+{
+	return is_undone_at_end(s, one_by_one, "1");
+}
+
+/* Python's dumps count on SQLite's default, and may have a row before its parent. So one check at the end replaces
+ * those of each statement. It reads the whole database, which may have had orphans before. */
+static void send_with_late_check(struct sender *s)
+{
+	char has_more[sizeof(COUNT_ORPHANS) + 32];
+	int64_t before = 0;
+
+	if ((s->status = remote_read_integer(s->client, COUNT_ORPHANS, &before, &s->error)) != SHELL_OK) {
+		s->error.statement = -1;
+		return;
+	}
+	batch_add_statement(&s->opening, FOREIGN_KEYS_OFF, strlen(FOREIGN_KEYS_OFF), 0);
+	snprintf(has_more, sizeof(has_more), "(" COUNT_ORPHANS ") > %" PRId64, before);
+	if (is_undone_at_end(s, true, has_more))
+		query_error_set_constraint(&s->error, SQLITE_CONSTRAINT_FOREIGNKEY,
+					   "FOREIGN KEY constraint failed: the file would leave rows without their "
+					   "parents; correct them, or begin with " FOREIGN_KEYS_OFF);
 }
 
 /* Marks the rows whose update is rejected, or all rows if the errors do not lead to them. True: the batch passes so. */
@@ -99,10 +127,12 @@ static void send_batch(void *arg)
 	bool has_many_rows = s->batch.row_count > 1, was_warned = s->needs_warning;
 
 	s->needs_warning = false;
-	send_request(s, !has_many_rows, false);
+	send_request(s, !has_many_rows, NULL);
 	/* The server names the statement that failed: with one for each row, it names the row. */
 	if (has_failed_in_batch(s) && has_many_rows)
-		send_request(s, true, false);
+		send_request(s, true, NULL);
+	if (s->is_small_dump && is_rejected(s) && strcasestr(s->error.message, "foreign") != NULL)
+		send_with_late_check(s);
 	if (s->batch.update.len > 0 && !was_warned && is_rejected(s)) {
 		s->refusal = s->error;
 		s->needs_warning = find_rows_to_replace(s);
@@ -115,7 +145,7 @@ static enum db_err explain_refusal(const struct sender *s, struct errmsg *em)
 	size_t index = error->statement - s->opening.count;
 	const struct batch_item *item;
 
-	if (error->statement == (int)s->opening.count - 1 && error->code == QUERY_CONSTRAINT)
+	if (error->statement >= 0 && error->statement < (int)s->opening.count && error->code == QUERY_CONSTRAINT)
 		return errmsg_set(em, DB_BUSY, "another import of this file is running");
 	if (error->statement == 0 && s->opening.count > 1 && error->code == QUERY_FORBIDDEN)
 		return errmsg_set(em, DB_INVALID, "%s. Import once as an admin, or let one run: " BOOKMARK_CREATE,
@@ -364,9 +394,13 @@ static enum db_err keep_switch(struct loader *l, const char *sql, size_t len, st
 
 enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em)
 {
-	static const char pragma[] = "PRAGMA foreign_keys=OFF";
+	return keep_switch(l, FOREIGN_KEYS_OFF, strlen(FOREIGN_KEYS_OFF), em);
+}
 
-	return keep_switch(l, pragma, strlen(pragma), em);
+void loader_allow_late_parents(struct loader *l)
+{
+	assert(l->is_one_request);
+	l->sender.is_small_dump = true;
 }
 
 enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em)

@@ -25,6 +25,7 @@ struct sender {
 	struct buf request;
 	enum shell_status status;
 	struct query_error error;
+	bool is_small_dump; /* see loader_allow_late_parents() */
 	bool needs_warning; /* the batch is not written: it passes only if some rows are replaced, not updated */
 	struct query_error refusal; /* then, of the first update */
 };
@@ -72,8 +73,10 @@ enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, st
  * learn that their rows have gone. */
 enum db_err loader_claim_table(struct loader *l, const char *table, struct errmsg *em);
 
-/* Before the first item: rows may come before the rows that they refer to. */
+/* Before the first item: rows need not have the rows that they refer to. */
 enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em);
+/* Likewise, for statements in one request: they must have them only at its end. Foreign key actions may be left out. */
+void loader_allow_late_parents(struct loader *l);
 /* A statement that is not part of the file, for the current batch. */
 void loader_prepare(struct loader *l, const char *sql, size_t len);
 enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em);

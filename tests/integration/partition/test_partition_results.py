@@ -157,6 +157,40 @@ def a_dump_that_fills_a_child_first_needs_the_pragma_or_the_importer(ctx):
         assert c.query("SELECT id FROM address JOIN user ON id = user").rows == [[7]]
 
 
+@scenario(start=False, cases={"cluster": (False,), "group": (True,)})
+def an_imported_dump_leaves_no_orphan_in_a(ctx, is_group):
+    c = Group(ctx)[1] if is_group else ctx.cluster(replicas=0).start()
+    c.ok("CREATE TABLE shop(k INT PRIMARY KEY); CREATE TABLE sale(k INT PRIMARY KEY REFERENCES shop);" +
+         is_group * "ALTER TABLE shop PARTITION BY (k); ALTER TABLE sale PARTITION BY (k)")
+    c.ok("PRAGMA foreign_keys=OFF; INSERT INTO sale VALUES (0)")  # an older orphan, which stops no import
+    source = sqlite3.connect(":memory:")
+    source.executescript("CREATE TABLE user(id INTEGER PRIMARY KEY AUTOINCREMENT, name, boss REFERENCES user);"
+                         "CREATE UNIQUE INDEX names ON user(name); CREATE TABLE address(user REFERENCES user(name));"
+                         "INSERT INTO user VALUES (7, 'Al', 8), (8, 'Bo', NULL); INSERT INTO address VALUES ('Al')")
+    dump = "\n".join(source.iterdump())
+    source.close()
+    broken = dump.replace("'Al',8", "'Al',9")
+    for script in [broken, dump.replace("('Al')", "('Cy')")] + [dump + "INSERT INTO sale VALUES (%d);" % k
+                                                                for k in range(1, 5)]:
+        grizzly(c, "import", save(c, script), code=1, says=["without their parents", "nothing was written"])
+    grizzly(c, "import", save(c, dump + "\nINSERT INTO user(id) VALUES (7);"), code=1,
+            says=["line %d: UNIQUE" % (dump.count("\n") + 2), "nothing was written"])
+    grizzly(c, "import", save(c, dump))
+    assert c.query("SELECT id FROM address JOIN user ON name = user").rows == [[7]]
+    c.ok("DROP TABLE user; DROP TABLE address")
+    grizzly(c, "import", save(c, "PRAGMA foreign_keys=OFF;" + broken))
+    assert c.query("SELECT boss FROM user WHERE id = 7").value == 9
+
+
+@scenario(replicas=0)
+def an_imported_script_runs_the_actions_of_its_triggers(c):
+    script = ("CREATE TABLE bus(id INTEGER PRIMARY KEY); CREATE TABLE seat(bus REFERENCES bus ON DELETE CASCADE);"
+              "CREATE TABLE scrap(n); CREATE TRIGGER s AFTER INSERT ON scrap BEGIN DELETE FROM bus; END;"
+              "INSERT INTO bus VALUES (1); INSERT INTO seat VALUES (1); INSERT INTO scrap VALUES (1);")
+    grizzly(c, "import", save(c, script))
+    assert c.query("SELECT * FROM seat").rows == []
+
+
 @scenario(start=False)
 def cascades_draw_other_random_values_in_each_partition(ctx):
     g = Group(ctx)
