@@ -119,17 +119,20 @@ static enum claim_visit visit_passed(struct claim_search *search, const struct c
 	struct claim_owner *committer = CONTAINER_OF(search, struct passed_search, search)->committer;
 	const bool is_schema = e->claim->shape.table == SCHEMA_TABLE;
 	struct claim_owner *holder = e->owner;
+	/* A write of unknown rows, such as a load, meets each holder only in its read of the schema. */
+	const bool overwrites = e->claim->shape.kind == CLAIM_WRITE ||
+				(is_schema && committer->request.writes_any_table && holder->has_taken_row);
 
 	if (holder == committer || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
-	holder->is_overwritten |= e->claim->shape.kind == CLAIM_WRITE; /* A group may undo a granted commit. */
+	holder->is_overwritten |= overwrites; /* A group may undo a granted commit. */
 	if (!may_commit_later(holder))
 		return VISIT_NEXT;
 	/* Of two claims of the write lock, only the rows show which the writer has served first. */
 	if (is_schema && owner_is_committing(holder) && committer->step == STEP_CLAIMS_LOCK)
 		return VISIT_NEXT;
 	holder->is_passed |= owner_only_reads(holder) && !holder->has_key_locks;
-	if (e->claim->shape.kind == CLAIM_WRITE && e->position < holder->ordered_count && !holder->has_key_locks)
+	if (overwrites && e->position < holder->ordered_count && !holder->has_key_locks)
 		fail_overwritten(holder, committer);
 	if (is_schema ? holder->reads_largest_key : commit_order_hides(holder, e->claim, search->claim))
 		holder->next_failure = FAILURE_HIGHER_KEY;

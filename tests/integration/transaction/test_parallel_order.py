@@ -417,6 +417,18 @@ def a_transaction_that_has_lost_its_key_locks_copies_no_higher_key(ctx):
     assert shop.owners_of_lines() == []
 
 
+@scenario(start=False, cases={kind: (kind,) for kind in ("cluster", "ordinary", "partitioned")})
+def an_idle_writer_cannot_commit_its_history_after_a_load(ctx, kind):
+    shop, g = start_shop(ctx, kind, HASTY["settings"]["query"])
+    idle, without_history = shop.begin(*reprice(1)), shop.begin(reprice(3, item=2)[0])
+    answer = g[1].client().request("POST", "/db/load", shop.sql("; ".join(reprice(2))))
+    assert answer.http == 200 and "error" not in answer.text, answer.text
+    with fails("SQLITE_BUSY", "a row that this one has written"):
+        idle.run("COMMIT")
+    without_history.run("COMMIT")
+    assert shop.rows("SELECT price FROM {item} WHERE id = 1") == shop.rows("SELECT price FROM {history}") == [[2]]
+
+
 @scenario(start=False)
 def an_overwritten_writer_cannot_commit_the_ids_of_a_partitioned_history(ctx):
     shop, g = start_shop(ctx, "partitioned", HASTY["settings"]["query"])
