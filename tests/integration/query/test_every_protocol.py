@@ -90,6 +90,7 @@ DOCUMENTED = [
     # docs/reference/transaction-rules.md
     ("cluster Hrana /(concurrent|parallel)/.* BEGIN", "without rowid", "last_rowid"),
     ("group Hrana", "failure (in|of a deferred)", "last_"),  # docs/shard/group-differences.md: undone rows do not count
+    ("group Hrana", "(insert|insert from select|upsert|trigger)$", "last_rowid"),  # generated-keys.md: bulk
     ("group Hrana", "failure in a trigger", "total_changes"),
     ("group Hrana .* (pipeline|batch|cursor) after BEGIN", "ddl", "types"),  # likewise: the request drops the table
 ]
