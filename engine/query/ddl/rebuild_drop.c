@@ -255,7 +255,8 @@ static void before_drop(struct query_conn *c, const char *table, struct query_er
 		n = table_notes_add(&c->table_notes, NOTE_DROPPED, table, former_name, error);
 	if (n != NULL) {
 		n->mismatched = children_list_mismatched(c, table, error);
-		n->orphans = children_count_orphans(c, table, n->mismatched, NULL, error);
+		if (!scope_has_violation(c)) /* A deferred violation must not count as an older orphan. */
+			n->orphans = children_count_orphans(c, table, n->mismatched, NULL, error);
 	}
 	/* Only with foreign keys on does SQLite subtract the deferred violations of the table's own rows. */
 	scope_enforce(c, child == NULL && scope_has_violation(c));

@@ -160,6 +160,18 @@ def a_drop_takes_the_deferred_violations_of_its_rows_along(c):
 
 
 @scenario(replicas=0)
+def a_deferred_violation_does_not_pass_for_an_older_orphan(c):
+    create = "CREATE TABLE p(id INTEGER PRIMARY KEY)"
+    c.ok(create + "; CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED);"
+         "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)")
+    s = open_stream(c).run("BEGIN", "INSERT INTO c VALUES (5)", DROP, create, "INSERT INTO p VALUES (1)")
+    with fails("SQLITE_CONSTRAINT"):
+        s.run("COMMIT")
+    s.run("ROLLBACK")
+    assert c.query("SELECT * FROM c").rows == [[1]]
+
+
+@scenario(replicas=0)
 def a_drop_of_a_temporary_table_deletes_no_child(c):
     s = open_stream(c).run("BEGIN", "CREATE TEMP TABLE p(id INTEGER PRIMARY KEY)", "INSERT INTO p VALUES (1)",
                            "CREATE TEMP TABLE c(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO c VALUES (1)")
