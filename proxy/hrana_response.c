@@ -187,7 +187,7 @@ bool hrana_response_take(struct upstream *u, struct span piece)
 		return false;
 	response_scan_feed(&h->scan, piece, out);
 	if (out->failed || out->len > HELD_BYTES_MAX) {
-		break_off(h, "grizzly-proxy has no memory for the response");
+		break_off(h, "the proxy has no memory for the response");
 	} else if (h->scan.differs && h->scan.error.code == QUERY_OK) {
 		break_off(h, RESULT_DIFFERS);
 	} else if (out->len >= held_bytes(h) && !h->scan.is_invalid) {

@@ -290,5 +290,5 @@ void job_drop(struct job *job)
 	job_fail(job, &(struct query_error){.code = QUERY_REMOTE_ERROR,
 					    .statement = -1,
 					    .outcome_unknown = true,
-					    .message = "grizzly-proxy is stopping, or is out of memory"});
+					    .message = "the proxy is stopping, or is out of memory"});
 }

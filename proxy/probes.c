@@ -120,7 +120,7 @@ void probes_fini(struct proxy *p)
 
 void probes_explain(const struct proxy *p, char out[ERRMSG_TEXT_MAX])
 {
-	int len = snprintf(out, ERRMSG_TEXT_MAX, "grizzly-proxy has no host that is ready");
+	int len = snprintf(out, ERRMSG_TEXT_MAX, "no host of the cluster is ready");
 
 	for (int i = 0; i < p->hosts.count && len < ERRMSG_TEXT_MAX; i++)
 		len += snprintf(out + len, (size_t)(ERRMSG_TEXT_MAX - len), "; %s: %s", p->options->urls[i].text,

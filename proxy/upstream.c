@@ -163,7 +163,7 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 					 .head = &head,
 					 .body = r->body.p,
 					 .body_len = span_len(r->body)};
-	struct errmsg em = {DB_NOMEM, "grizzly-proxy is out of memory"};
+	struct errmsg em = {DB_NOMEM, "the proxy is out of memory"};
 
 	assert(u->call == NULL && r->body.p != NULL); /* The client would repeat a request without a body by itself. */
 	buf_clear(&u->head);

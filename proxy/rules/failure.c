@@ -52,7 +52,7 @@ void failure_of_status(struct failure *f, int status, bool has_request_id, const
 	}
 	f->kind = status >= 500 || status == 408 ? FAILURE_BROKEN : FAILURE_FOREIGN;
 	query_error_set(&f->error, f->kind == FAILURE_BROKEN ? QUERY_NO_MASTER : code_of_refusal(status),
-			"a server between grizzly-proxy and the cluster has responded with HTTP status %d", status);
+			"a server in front of the cluster has responded with HTTP status %d", status);
 }
 
 bool failure_is_unanswered(const struct failure *f)

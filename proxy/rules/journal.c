@@ -151,7 +151,7 @@ void journal_overflow(struct journals *t, struct journal *j)
 	j->replay_failure.kind = FAILURE_REPORTED;
 	query_error_set(&j->replay_failure.error, QUERY_STREAM_EXPIRED,
 			"the transaction has expired or has met a failover, and was undone; it exceeds the memory that "
-			"grizzly-proxy has for replays. Send ROLLBACK to go on");
+			"the proxy has for replays. Send ROLLBACK to go on");
 	journal_stop(t, j);
 }
 
