@@ -16,10 +16,11 @@
 struct run {
 	struct connection *c;
 	struct exchange *x;
-	uint64_t heard_ms;     /* the server's last sign of life */
-	const char *failure;   /* what a probe found; NULL: the server works */
-	bool stopped;          /* by on_body() */
-	uint64_t cancelled_ms; /* 0: it was not */
+	uint64_t heard_ms;       /* the server's last sign of life */
+	const char *failure;     /* what a probe found; NULL: the server works */
+	bool stopped;            /* by on_body() */
+	uint64_t interrupted_ms; /* 0: it was not */
+	bool is_cancelled;
 };
 
 /* If this fails, the caller gets no response, and reports an unknown outcome. */
@@ -27,7 +28,7 @@ static void cancel(struct run *r)
 {
 	struct buf body = {0};
 
-	r->cancelled_ms = clock_mono_ms();
+	r->is_cancelled = true;
 	buf_printf(&body, "{\"cancel_key\":\"%s\"}", r->x->cancel_key);
 	if (!body.failed)
 		exchange_run(r->c, &(struct exchange){.url = r->x->url,
@@ -40,12 +41,15 @@ static void cancel(struct run *r)
 	buf_fini(&body);
 }
 
-static bool is_interrupted(const struct run *r)
+static bool is_interrupted(struct run *r)
 {
 	if (!interrupt_pending() || r->x->ignores_interrupt)
 		return false;
-	return r->x->cancel_key == NULL ||
-	       (r->cancelled_ms != 0 && clock_mono_ms() >= r->cancelled_ms + OUTCOME_WAIT_MS);
+	if (r->x->cancel_key == NULL && !(r->x->awaits_end && r->x->http_status != 0))
+		return true;
+	if (r->interrupted_ms == 0)
+		r->interrupted_ms = clock_mono_ms();
+	return clock_mono_ms() >= r->interrupted_ms + OUTCOME_WAIT_MS;
 }
 
 static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
@@ -89,7 +93,7 @@ static bool may_wait(struct http_transfer *t)
 
 	if (r->failure != NULL || is_interrupted(r))
 		return false;
-	if (interrupt_pending() && r->x->cancel_key != NULL && r->cancelled_ms == 0)
+	if (interrupt_pending() && r->x->cancel_key != NULL && !r->is_cancelled)
 		cancel(r);
 	if (r->x->silence_ms != 0 && r->x->http_status != 0)
 		r->failure = silent_ms >= r->x->silence_ms ? "has stopped sending" : NULL;

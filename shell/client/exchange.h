@@ -25,6 +25,7 @@ struct exchange {
 	const char *secret_header; /* that of own_proxy.h, if the request goes there */
 	const char
 	    *cancel_key; /* Not NULL: Ctrl-C cancels the request on the server, and waits briefly for its response. */
+	bool awaits_end; /* After Ctrl-C, it waits briefly for the end of a response that has begun. */
 	bool ignores_interrupt;
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */

@@ -8,9 +8,15 @@ static void add(struct resume *r, unsigned kind, const void *bytes, size_t len)
 	r->current.checksum = XXH3_64bits_withSeed(bytes, len, r->current.checksum + kind);
 }
 
+static bool is_unwanted(const struct resume *r)
+{
+	return r->is_unwanted != NULL && r->is_unwanted();
+}
+
 /* Counts a call. True: the receiver is to get it. */
 static bool is_new(struct resume *r)
 {
+	r->abandoned |= is_unwanted(r);
 	if (++r->current.calls > r->delivered.calls) {
 		r->delivered = r->current;
 		return !r->abandoned;
@@ -21,7 +27,7 @@ static bool is_new(struct resume *r)
 
 static bool goes_on(const struct resume *r)
 {
-	return !r->differs && (!r->abandoned || r->read_to_end);
+	return !r->differs && (!r->abandoned || r->read_to_end || is_unwanted(r));
 }
 
 static bool on_columns(void *arg, const char *const *names, size_t count)

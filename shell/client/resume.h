@@ -16,7 +16,8 @@ struct resume_mark {
 /* Zero-initialise it and set receiver. */
 struct resume {
 	struct result_sink receiver;
-	bool read_to_end; /* even when the receiver has abandoned the answer */
+	bool read_to_end;          /* even when the receiver has abandoned the answer */
+	bool (*is_unwanted)(void); /* may be NULL; true: the rest is read, but not delivered */
 	struct resume_mark delivered, current;
 	bool differs;   /* the answer does not begin as the one before did */
 	bool abandoned; /* by the receiver */

@@ -72,7 +72,8 @@ static void locate(struct query_error *error, const char *sql, const char *end)
 		error->position += (unsigned)(at - sql);
 }
 
-/* An interrupted request leaves the old baton, so the proxy replays the transaction without it. */
+/* An interrupted request leaves the old baton, so the proxy replays the transaction without it. That fails if the proxy
+ * has sent the whole response, so the shell briefly reads on. */
 static enum reply_end send_batch(struct shell_stream *s, const char *sql, size_t len, struct exchange x,
 				 struct resume *results, struct query_error *error)
 {
@@ -168,17 +169,22 @@ static enum shell_status start_proxy(struct shell_stream *s, struct query_error 
 static enum shell_status run_on_stream(struct shell_stream *s, const char *sql, size_t len, bool may_commit,
 				       const struct result_sink *sink, struct query_error *error)
 {
-	struct resume results = {.receiver = *sink, .read_to_end = may_commit || shell_stream_has_transaction(s)};
+	/* The master ends a stream whose response is cut off, with its temporary tables. */
+	const bool is_kept = shell_stream_has_transaction(s) || parse(s->baton).id != NULL;
+	struct resume results = {.receiver = *sink,
+				 .read_to_end =
+				     may_commit || shell_stream_has_transaction(s) || (is_kept && s->outlasts_reader),
+				 .is_unwanted = may_commit ? NULL : interrupt_pending};
 	struct client *c = s->client;
 	struct retries retries = {0};
 	char cancel_key[32];
+	const struct exchange x = {.cancel_key = may_commit ? cancel_key : NULL, .awaits_end = is_kept};
 	enum reply_end end;
 
 	c->notice[0] = '\0';
 	snprintf(cancel_key, sizeof(cancel_key), "%08x%08x%08x", arc4random(), arc4random(), arc4random());
 	do
-		end = send_batch(s, sql, len, (struct exchange){.cancel_key = may_commit ? cancel_key : NULL}, &results,
-				 error);
+		end = send_batch(s, sql, len, x, &results, error);
 	while (end == REPLY_REFUSED && error->code == QUERY_OVERLOADED && !error->outcome_unknown &&
 	       !shell_stream_has_transaction(s) && client_prepare_retry(c, &retries));
 	c->lsn_outdated |= may_commit;

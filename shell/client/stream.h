@@ -17,6 +17,7 @@ struct shell_stream {
 	struct own_proxy proxy;                 /* It starts with the first request that needs it. */
 	char baton[JSON_ANSWER_BATON_MAX];      /* "": the stream is new */
 	char idle_baton[JSON_ANSWER_BATON_MAX]; /* the last one without a transaction */
+	bool outlasts_reader;      /* The session goes on if the next result's reader leaves, as a pager may. */
 	bool has_lost_temporaries; /* The last statement has failed for that reason, and the stream goes on without. */
 };
 

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/sql/lexer.h"
+#include "common/sql/statement_kind.h"
 #include "shell/base/screen_text.h"
 #include "shell/session/hints.h"
 
@@ -63,6 +64,7 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 	style.omitted = &generated;
 	style.plans = sql_has_word(what->sql, what->sql + what->len, "EXPLAIN");
 	sink = display_begin(&s->display, &style);
+	s->stream.outlasts_reader = s->at_prompt;
 	begun_us = clock_mono_us();
 	if (status == SHELL_OK)
 		status = shell_stream_run(&s->stream, what->sql, what->len, what->may_commit, &sink, &what->error);
@@ -74,6 +76,11 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 		session_report(s, status, "%s", s->client->notice);
 	if (status == SHELL_OK && what->may_commit && interrupt_pending())
 		shell_report(status, "the write was done: it is committed");
+	else if (status == SHELL_OK && interrupt_pending())
+		shown = session_report(s, SHELL_INTERRUPTED, "%s",
+				       !s->batch.open && sql_main_kind_of(what->sql, what->sql + what->len) == SQL_DML
+					   ? "the write was done: it stays in the transaction"
+					   : "interrupted");
 	if (s->timer)
 		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);
 	if (status != SHELL_OK && what->error.code != QUERY_OK)

@@ -477,6 +477,38 @@ def ctrl_c_keeps_the_transaction(c):
     assert c.query("SELECT * FROM going").rows == [[1]]
 
 
+def interrupt_output(t, sql):
+    """The result fits the buffers on its way, but not the terminal's. Returns the shell's last words."""
+    t.send(sql + "\n")
+    t.expect("0000")
+    t.process.send_signal(signal.SIGINT)
+    return t.expect(PROMPT).lstrip("0\n")
+
+
+@scenario(replicas=0)
+def ctrl_c_during_the_output_keeps_the_session(c):
+    c.ok("CREATE TABLE kept(a)")
+    rows = "SELECT hex(zeroblob(500)) FROM generate_series(1, 200)"
+    with prompt(c, "--list") as t:
+        t.enter("BEGIN; INSERT INTO kept VALUES (1);")
+        assert interrupt_output(t, rows + ";") == "grizzly: interrupted\ngrizzly*> "
+        assert "stays in the transaction" in interrupt_output(t, "INSERT INTO kept %s RETURNING a;" % rows)
+        assert t.enter("COMMIT; SELECT count(*) FROM kept;") == "201\ngrizzly> "
+        if c.ctx.tables is not None:    # in a group, a temporary table ends with its transaction
+            return
+        t.enter("CREATE TEMP TABLE work AS SELECT count(*) FROM kept;")
+        assert interrupt_output(t, rows + ";") == "grizzly: interrupted\ngrizzly> "
+        assert t.enter("SELECT * FROM work;") == "201\ngrizzly> "
+
+
+@scenario(replicas=0)
+def temporary_tables_outlast_a_pager_that_quits(c):
+    with prompt(c, PAGER="head -n 4") as t:
+        t.enter("CREATE TEMP TABLE work AS SELECT 77 AS a;")
+        assert "grizzly:" not in t.enter("SELECT a, value FROM work, generate_series(1, 50000);")
+        assert "77" in t.enter("SELECT * FROM work;")
+
+
 @scenario(replicas=0, settings={"query": {"turn_ms": 200}})
 def a_slowly_typed_transaction_is_replayed(c):
     c.ok("CREATE TABLE slow(id INTEGER PRIMARY KEY, a); CREATE TABLE other(a)")
