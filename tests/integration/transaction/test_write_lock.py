@@ -1,10 +1,12 @@
 """The default kind of transaction gives only what a SQLite file gives."""
+import concurrent.futures
 import sqlite3
 
 from support.claims import PATIENT, parallel
 from support.harness import scenario
-from support.hrana import execute, fails, open_stream, transaction, uuid7
-from support.write_lock import behind_lock
+from support.hrana import execute, fails, open_stream, rows_of, transaction, uuid7
+from support.metrics import metrics
+from support.write_lock import behind_lock, lock_waiters
 
 OWN = {"replicas": 1, "settings": {"query": PATIENT}}
 INSERT = "INSERT INTO t(n) VALUES (1)"
@@ -96,6 +98,27 @@ def a_parallel_transaction_that_cannot_commit_behind_the_holder_is_aborted(c):
     assert errors_of(s.pipeline(execute("COMMIT"))) == [("SQLITE_BUSY", None)]
     holder.run("COMMIT")
     assert s.value("SELECT count(*) FROM own") == 0
+
+
+@scenario(replicas=2, settings={"query": PATIENT})
+def a_row_lock_passes_on_only_with_a_commit_that_a_failover_keeps(c):
+    """Otherwise the replays of two transactions would both need the lock, and one of them would fail."""
+    lock = execute("SELECT n FROM t FOR UPDATE")
+    lock["stmt"]["replay"] = True
+    holder, following = hold(c), open_stream(c).run("BEGIN")
+    holder.ask(lock)
+    locked = behind_lock(c, following.ask, lock)
+    before = metrics(c)["grizzly_write_turns_total"]
+    replicas = [c.freeze(node) for node in c.replicas()]
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        commit = pool.submit(holder.run, "COMMIT")
+        c.wait(lambda: metrics(c)["grizzly_write_turns_total"] != before, 30, "the end of the holder's turn")
+        waiters = lock_waiters(c)
+        for pid in replicas:
+            c.thaw(pid)
+        commit.result()
+    assert waiters == 1
+    assert rows_of(locked.result()["result"]) == [(1,)]
 
 
 @scenario(**OWN)
