@@ -31,8 +31,10 @@ def stopped(c, pids):
         yield
 
 
-def await_next_master(c, probe, term, stage):
-    c.wait(lambda: (status := c.status())["master"] and status["term"] > term and c.query(probe).ok, 20, "a new master")
+def await_next_master(c, term, stage):
+    """A write could wait for ever, because a holder at another partition's router keeps its key locks and its lease."""
+    c.wait(lambda: (status := c.status())["master"] and status["term"] > term and c.query("SELECT 1").ok, 20,
+           "a new master")
     stage.await_rivals(RIVALS_AFTER_FAILOVER_S)
 
 
@@ -43,7 +45,7 @@ def none(c, probe, stage):
 def kill(c, probe, stage):
     status = c.status()
     c.kill(status["master"])
-    await_next_master(c, probe, status["term"], stage)
+    await_next_master(c, status["term"], stage)
 
 
 def switchover(c, probe, stage):
@@ -51,7 +53,7 @@ def switchover(c, probe, stage):
     done = c.command("switchover", "--to", c.replicas()[0])
     if done.returncode != 0:
         raise MissedDeadline("the switchover has not happened: " + done.stderr)
-    await_next_master(c, probe, term, stage)
+    await_next_master(c, term, stage)
 
 
 def stall(c, probe, stage):
