@@ -164,11 +164,11 @@ class Drawing:
         return [self.filled(script, virtual_tables.script(self.queries(script)))]
 
     def with_temporary_table(self, script):
-        """Begins the script with a temporary table, which may hide a stored one."""
+        """Begins the script with a temporary table, which may hide a stored one. A group refuses that."""
         queries = self.queries(script, [PARTITIONED])
         queries.tables = [t for t in queries.tables if self.schema.table(t.name).place != PARTITIONED]
         model = self.application.tables[0]
-        table = model._replace(name=model.name if self.chance(0.3) else TEMPORARY_TABLE)
+        table = model._replace(name=model.name if self.chance(0.3) and self.schema.home != GROUP else TEMPORARY_TABLE)
         declarations = self.schema.table(model.name).columns | {"n": "INTEGER"}  # Its CHECK is already spelled.
         create = "CREATE %s TABLE %s(%s, PRIMARY KEY(%s))" % (
             self.rng.choice(("TEMP", "TEMPORARY")), table.name,
