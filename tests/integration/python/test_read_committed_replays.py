@@ -65,11 +65,10 @@ def a_select_with_locks_may_also_return_rows_that_change(c, _, client):
 @at_paths(PATH, replicas=2)
 def a_row_that_was_locked_and_reloaded_loses_no_update(c, _, client):
     c.ok(TABLES + "; CREATE VIEW jobs AS SELECT * FROM job")
-    runs = {1: client.connect(), 2: client.connect()}
     for key, table in (1, "job"), (2, "jobs"):
-        assert runs[key]("BEGIN", "SELECT id FROM %s WHERE id = %d FOR UPDATE" % (table, key), READ % key) == [(0,)]
-    fail_over_and_run(c, client, "UPDATE job SET n = n + 50")
-    for key, run in runs.items():
+        run = client.connect()
+        assert run("BEGIN", "SELECT id FROM %s WHERE id = %d FOR UPDATE" % (table, key), READ % key) == [(0,)]
+        fail_over_and_run(c, client, "UPDATE job SET n = n + 50 WHERE id = %d" % key)
         with fails():
             run("UPDATE job SET n = 1 WHERE id = %d" % key, "COMMIT")
     assert c.query("SELECT n FROM job WHERE id <= 2").rows == [[50], [50]]
@@ -125,7 +124,7 @@ def neither_own_duplicates_nor_large_writes_of_others_fail_a_replay(c, _, client
         direct = hrana.open_stream(c, prefix=PATH + "v3")
         direct.run("INSERT INTO trial SELECT value FROM generate_series(1, 19000)")
         direct.run("INSERT INTO job SELECT id + 10, 0 FROM trial LIMIT 1000", "UPDATE job SET n = 0 WHERE id > 10",
-                   "INSERT OR IGNORE INTO job SELECT * FROM job WHERE id BETWEEN 10 AND 300")
+                   "INSERT OR IGNORE INTO job SELECT value, 0 FROM generate_series(10, 300)")
         for _ in range(2):
             direct.run("UPDATE trial SET id = id", "UPDATE trial SET id = id + 20000")
     assert run("COMMIT", "SELECT min(id) FROM job") == [(2,)]

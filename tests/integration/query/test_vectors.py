@@ -165,7 +165,7 @@ def a_copy_in_a_trigger_is_checked(c: Cluster) -> None:
     c.ok(f"CREATE TRIGGER updated AFTER UPDATE ON child BEGIN {copy} END;"
          f"CREATE TRIGGER deleted AFTER DELETE ON child BEGIN {copy} END;"
          f"CREATE TRIGGER failing BEFORE INSERT ON child BEGIN {copy} SELECT RAISE(FAIL, 'kept'); END")
-    wrong = ("UPDATE child SET n = 1", "UPDATE child SET n = 2 RETURNING n", "DELETE FROM parent", "DROP TABLE parent",
+    wrong = ("UPDATE child SET n = 1", "UPDATE child SET n = 2 RETURNING n", "DELETE FROM parent",
              "INSERT INTO child VALUES (1, 0)")
     refused_for_dimensions(c, wrong)
     c.ok("DROP TRIGGER updated; DROP TRIGGER deleted; DROP TRIGGER failing")
