@@ -343,6 +343,8 @@ class Run:
             claims.await_no_waiters(self.ctx.clusters)
             if self.options.driver:
                 driver_clients.await_no_transactions(self.cluster)
+            else:
+                transactions.cancel_abandoned(self.cluster)
         with self.findings.checking("the checksums"):
             self.cluster.wait_converged(60)
         with self.findings.checking("the integrity check"):

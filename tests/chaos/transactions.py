@@ -15,6 +15,7 @@ import time
 
 import serial
 from support import hrana
+from support.lock_replays import open_transactions
 from support.metrics import metrics
 
 TABLES = ["CREATE TABLE journal(k INTEGER PRIMARY KEY, elements TEXT NOT NULL)",
@@ -77,6 +78,13 @@ def await_evictions(clusters):
     if "transaction_connections" in clusters[0].config["query"]:
         clusters[0].wait(lambda: any(sum(metrics(c)["grizzly_transaction_evictions_total"].values()) for c in clusters),
                          30, "a transaction to lose its connection", interval_s=0.1)
+
+
+def cancel_abandoned(c):
+    """Their snapshots may need old pages that the other nodes have overwritten, so a scrub could not repair them."""
+    for transaction in open_transactions(c):
+        answer = c.query("CANCEL QUERY '%s'" % transaction)
+        assert answer.ok or answer.code == "NOT_FOUND", answer.text
 
 
 def draw(dice, weights):
