@@ -57,11 +57,12 @@ def switchover(c, probe, stage):
 
 
 def stall(c, probe, stage):
-    """The holders commit without a quorum. Their time limits end shortly after that of the probe."""
+    """The holders commit without a quorum. Their time limits end shortly after that of the probe. A holder of the
+    write lock may be cut off by a stopped replica instead, and the probe then never reaches the log."""
     with stopped(c, [c.pid(node) for node in c.replicas()]):
         stage.release()
-        response = c.query(probe)
-        if response.code != "NO_QUORUM":
+        response = c.query(probe, timeout_ms=6 * c.config["commit_timeout_ms"])
+        if response.code not in ("NO_QUORUM", "TIMEOUT"):
             raise ClusterError("a write without replicas has not reached its time limit: " + response.text)
         stage.await_rivals(RIVALS_AFTER_TIMEOUT_S)
 
