@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/client/between_nodes.h"
 #include "common/sql/splitter.h"
 #include "engine/transaction/baton.h"
 #include "shell/client/reply.h"
@@ -84,7 +85,7 @@ static enum reply_end send_batch(struct shell_stream *s, const char *sql, size_t
 
 	put_baton(&body, s);
 	put_batch(&body, sql, sql + len);
-	snprintf(timeout, sizeof(timeout), "Grizzly-Timeout-Ms: %lu", s->client->timeout_ms);
+	snprintf(timeout, sizeof(timeout), FORWARDED_TIMEOUT_HEADER ": %lu", s->client->timeout_ms);
 	x.url = s->proxy.url;
 	x.path = "/v3/cursor";
 	x.body = &body;
