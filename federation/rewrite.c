@@ -277,7 +277,7 @@ static bool may_use_rowids(const char *sql, size_t len)
 	struct sql_token t;
 
 	while (sql_token_next(&lexer, &t))
-		if (sql_token_is_word(&t, "OR") || token_names_rowid(&t))
+		if (sql_token_is_word(&t, "OR") || sql_token_names_rowid(&t))
 			return true;
 	return false;
 }

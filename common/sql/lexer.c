@@ -422,6 +422,11 @@ static inline bool same_name(struct name a, struct name b)
 	return a.p == a.end && b.p == b.end;
 }
 
+bool sql_token_names_rowid(const struct sql_token *t)
+{
+	return sql_token_is_named(t, "rowid") || sql_token_is_named(t, "oid") || sql_token_is_named(t, "_rowid_");
+}
+
 bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b)
 {
 	return same_name(name_of(a->start, a->end, a->kind == SQL_TOKEN_QUOTED),

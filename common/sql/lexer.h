@@ -119,6 +119,7 @@ bool sql_token_open_quoted_ref(const struct sql_token *t, struct sql_token *ref)
 /* These two ignore quotes and case, as SQL does when it compares names. */
 bool sql_token_is_named(const struct sql_token *t, const char *name);
 bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b);
+bool sql_token_names_rowid(const struct sql_token *t); /* by one of its three names */
 
 /* Copies a name or string without its quotes, and returns its length. out needs end - start + 1 bytes. */
 size_t sql_unquote(char *out, const char *start, const char *end);

@@ -48,11 +48,6 @@ struct probe_slot probe_text_original(const struct probe_text *t, struct sql_lex
 	return t->slots[number - 1];
 }
 
-bool token_names_rowid(const struct sql_token *t)
-{
-	return sql_token_is_named(t, "rowid") || sql_token_is_named(t, "oid") || sql_token_is_named(t, "_rowid_");
-}
-
 bool token_begins_hint(const struct sql_token *previous, const struct sql_token *t, struct sql_lexer *rest)
 {
 	struct sql_lexer hint = {t->start, rest->end};

@@ -48,9 +48,7 @@ struct probe_slot probe_text_original(const struct probe_text *t, struct sql_lex
  * text. False: no constant comes next. */
 bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, struct sql_lexer *literal);
 
-/* Whether the token is one of the rowid's three names. */
-bool token_names_rowid(const struct sql_token *t);
-/* Whether it begins INDEXED BY. If so, *rest, which follows the token, moves past the index's name. */
+/* Whether the token begins INDEXED BY. If so, *rest, which follows the token, moves past the index's name. */
 bool token_begins_hint(const struct sql_token *previous, const struct sql_token *t, struct sql_lexer *rest);
 bool token_is_current_time(const struct sql_token *t);
 bool text_may_read_clock(struct sql_lexer l);

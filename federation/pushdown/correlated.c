@@ -120,7 +120,7 @@ static bool may_be_outer(const struct correlation *c, struct token_range name)
 			return false;
 	if (is_qualified)
 		return true;
-	return select_may_be_column(t) && !token_names_rowid(t) && !c->inner.has_other_columns && !spells_keyword(t) &&
+	return select_may_be_column(t) && !sql_token_names_rowid(t) && !c->inner.has_other_columns && !spells_keyword(t) &&
 	       named_tables_find(c->p->named, t) == NULL && find_inner_column(c, name.from) == NULL;
 }
 

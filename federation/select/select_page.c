@@ -29,7 +29,7 @@ bool page_has_form(const struct select_form *f)
 		if (!range_is_empty(f->clauses[c]))
 			return false;
 	for (size_t i = 0; i < f->count; i++) /* A subquery has no rowid. */
-		if (select_is_word(f, i, "OVER") || token_names_rowid(select_token(f, i)))
+		if (select_is_word(f, i, "OVER") || sql_token_names_rowid(select_token(f, i)))
 			return false;
 	return true;
 }

@@ -102,7 +102,7 @@ static enum query_code refuse_rowid(struct query_error *error)
 /* Whether a name in a list of the target's columns means the rowid. */
 static bool is_rowid(const struct footprint *f, sqlite3 *db, const struct sql_token *name)
 {
-	char *column = f->text.names_rowid && token_names_rowid(name) ? sql_token_name(name) : NULL;
+	char *column = f->text.names_rowid && sql_token_names_rowid(name) ? sql_token_name(name) : NULL;
 	/* After an error the row check still guards the key. */
 	bool found =
 	    column != NULL &&

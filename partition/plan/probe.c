@@ -207,7 +207,7 @@ static bool names_rowid(const char *sql, size_t len)
 	struct sql_token t;
 
 	while (sql_token_next(&l, &t))
-		if (token_names_rowid(&t) && !sql_comes_next(l, "AS GRIZZLY_C0"))
+		if (sql_token_names_rowid(&t) && !sql_comes_next(l, "AS GRIZZLY_C0"))
 			return true;
 	return false;
 }

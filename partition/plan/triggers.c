@@ -49,7 +49,7 @@ static bool is_rowid(const struct proof *p, const struct sql_token *name)
 {
 	if (p->table->id != NULL && sql_token_is_named(name, p->table->id))
 		return true;
-	return token_names_rowid(name) &&
+	return sql_token_names_rowid(name) &&
 	       !schema_has(
 		   p->c, p->error,
 		   "SELECT 1 FROM pragma_table_xinfo(%Q, 'main') WHERE name = trim(%.*Q, '\"''`[]') COLLATE NOCASE",

@@ -257,7 +257,7 @@ static void put_merged(struct splitting *s, struct buf *out, const struct call *
 static bool is_unknown_name(const struct select_form *f, size_t i)
 {
 	return select_is_mark(f, i, '.') ||
-	       (select_may_be_column(select_token(f, i)) && token_names_rowid(select_token(f, i)));
+	       (select_may_be_column(select_token(f, i)) && sql_token_names_rowid(select_token(f, i)));
 }
 
 /* The partitions compute a scalar subquery or an EXISTS for each row. coalesce() hides the column's affinity. An aggregate

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "engine/query/functions/sql_functions.h"
 #include "federation/plan/federated_text.h"
 #include "federation/reads/key_query.h"
 #include "federation/remote/snapshot_header.h"
@@ -218,6 +219,27 @@ static void check_write_form(const char *sql, size_t size)
 	buf_fini(&out);
 }
 
+/* Tables whose name begins with v are a view that uses itself. */
+static bool describe_any(void *arg, struct plain_check *check, const struct plain_table *table)
+{
+	(void)arg;
+	if (table->name.start < table->name.end && *table->name.start == 'v')
+		plain_add_view(check, "CREATE VIEW v(k, n) AS SELECT k, random() FROM a JOIN vv USING (k) ORDER BY n");
+	plain_add_column(check, "k", PLAIN_DISTANT);
+	plain_add_column(check, "n", PLAIN_DISTANT | PLAIN_COLLATED);
+	plain_add_column(check, "v", PLAIN_OPAQUE | PLAIN_HIDDEN);
+	return !table->has_arguments;
+}
+
+static void check_plain(const char *sql, size_t size)
+{
+	const struct plain_schema schema = {.describe = describe_any, .classify = sql_function_classify};
+	const struct plain_verdict v = plain_check((struct sql_lexer){sql, sql + size}, &schema);
+
+	if (!v.is_plain && v.obstacle.kind != SQL_TOKEN_END)
+		FUZZ_CHECK(v.obstacle.start >= sql && v.obstacle.start < v.obstacle.end && v.obstacle.end <= sql + size);
+}
+
 static void check_snapshot_header(const char *text)
 {
 	char line[SNAPSHOT_HEADER_SIZE], type[SNAPSHOT_TYPE_SIZE];
@@ -274,6 +296,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_snapshot_header(sql);
 	check_split(sql, size);
 	check_write_form(sql, size);
+	check_plain(sql, size);
 	check_quoted_names(sql, size);
 	if (federated_text_scan(&f, sql, size, NULL, &error) != QUERY_OK) {
 		FUZZ_CHECK(f == NULL && error.code == QUERY_SQL_ERROR && error.message[0] != '\0');

@@ -398,7 +398,7 @@ static bool names_rowid(const struct claim_finder *f, struct sql_lexer text)
 	struct sql_lexer l = text;
 
 	for (struct sql_token token; sql_token_next(&l, &token);)
-		if (token_names_rowid(&token))
+		if (sql_token_names_rowid(&token))
 			return true;
 	return claim_schema_views_have(&f->schema, text, "rowid _rowid_ oid");
 }

@@ -41,7 +41,7 @@ int claim_table_find_column(const struct claim_table *t, const struct sql_token 
 	for (size_t i = 0; i < t->sql.all_count; i++)
 		if (sql_token_is_named(name, t->sql.all[i].name))
 			return claim_table_column(t, (int)i);
-	return token_names_rowid(name) ? t->rowid : -1;
+	return sql_token_names_rowid(name) ? t->rowid : -1;
 }
 
 uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer text)

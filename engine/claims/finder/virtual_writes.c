@@ -20,7 +20,7 @@ static bool names_rowid(const struct sql_module *m, const struct sql_token *colu
 {
 	if (is_rtree(m))
 		return sql_token_same_name(column, &m->first_column);
-	return token_names_rowid(column) ||
+	return sql_token_names_rowid(column) ||
 	       (sql_token_is_named(column, "docid") && !sql_token_is_named(&m->name, "fts5"));
 }
 

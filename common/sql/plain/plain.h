@@ -1,0 +1,65 @@
+/*
+ * plain.h - the list of plain statements: those that Grizzly may split, send in parts, or run with lookups by keys.
+ *
+ * For all others SQLite must run the unchanged text on whole tables. What the parser does not know is not plain, so a
+ * gap in it costs only time. A form joins the list only with a generated test that compares it with SQLite.
+ *
+ * A plain statement has only:
+ * - SELECT, DISTINCT, VALUES, inner and left joins, GROUP BY, HAVING, ORDER BY, LIMIT, subqueries, views, common table
+ *   expressions that are not recursive, and an outermost UNION ALL without ORDER BY or LIMIT;
+ * - operators, CASE, CAST and listed functions, but no COLLATE, row value or window;
+ * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS;
+ * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;
+ * - random values that are merely returned, stored, or sort the outermost SELECT.
+ * A part of a write that uses only the changed row may have any form, except a random value in WHERE.
+ *
+ * The results are meaningful only for a statement that SQLite accepts, but any text is safe. Pure.
+ */
+#ifndef GRIZZLY_COMMON_SQL_PLAIN_PLAIN_H
+#define GRIZZLY_COMMON_SQL_PLAIN_PLAIN_H
+
+#include <stdbool.h>
+
+#include "common/sql/lexer.h"
+
+/* The traits of a column. */
+enum {
+	PLAIN_COLLATED = 1, /* NOCASE or RTRIM: it may be sorted, grouped, and compared by = outside an OR */
+	PLAIN_OPAQUE = 2,   /* it may be returned or computed with, but never be compared, sorted or grouped */
+	PLAIN_DISTANT = 4,  /* its table is remote or partitioned */
+	PLAIN_HIDDEN = 8,   /* a star leaves it out */
+};
+
+enum plain_function { PLAIN_UNLISTED, PLAIN_DETERMINISTIC, PLAIN_RANDOM };
+
+struct plain_table {
+	struct sql_token schema, name; /* a missing schema is SQL_TOKEN_END */
+	bool has_arguments;
+};
+
+struct plain_check;
+
+struct plain_schema {
+	/* Calls plain_add_column() for each column of the table, or plain_add_view(). False: the table is not plain. */
+	bool (*describe)(void *arg, struct plain_check *check, const struct plain_table *table);
+	void *arg;
+	enum plain_function (*classify)(const void *extensions, const char *function); /* sql_function_classify() */
+	const void *extensions;
+};
+
+struct plain_verdict {
+	bool is_plain;
+	struct sql_token obstacle; /* the token that is not on the list, or the name of the view that has it */
+	/* A condition compares a distant column with a random value. SQLite draws that value once if the column has an
+	 * index, and otherwise for each row, so no copy of the table gives the right result. */
+	bool has_random_lookup;
+};
+
+/* Checks one SELECT, INSERT, UPDATE, DELETE or CREATE TABLE … AS. Without memory, it is not plain. */
+struct plain_verdict plain_check(struct sql_lexer statement, const struct plain_schema *schema);
+
+/* For describe(). The view's tables are described in turn. Further columns add their traits to the view's. */
+void plain_add_column(struct plain_check *check, const char *name, unsigned traits);
+void plain_add_view(struct plain_check *check, const char *create_view);
+
+#endif
