@@ -41,12 +41,17 @@ void sql_put_span(struct buf *out, const char *before, struct sql_lexer span)
 		buf_printf(out, "%s %.*s ", before, (int)(span.end - span.p), span.p);
 }
 
-void sql_put_joined_tables(struct buf *out, struct sql_lexer from)
+void sql_put_changed_rows(struct buf *out, const struct sql_outline *write, const char *schema)
 {
-	const bool nests = sql_joins_without_target(from);
+	const bool nests = sql_joins_without_target(write->from);
 
-	sql_put_span(out, nests ? ", (" : ",", from);
+	buf_printf(out, " FROM %s%s", schema != NULL ? schema : "", schema != NULL ? "." : "");
+	sql_put_span(out, "", (struct sql_lexer){write->name.start, write->name.end});
+	sql_put_span(out, "AS", (struct sql_lexer){write->alias.start, write->alias.end});
+	sql_put_span(out, nests ? ", (" : ",", write->from);
 	buf_puts(out, nests ? ")" : "");
+	sql_put_span(out, "WHERE", write->where);
+	sql_put_span(out, "", write->limit);
 }
 
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix)

@@ -5,7 +5,6 @@
 
 #include "common/base/hex.h"
 #include "common/base/integer.h"
-#include "common/sql/outline.h"
 #include "engine/probe/parameters.h"
 
 /* Each number of keys has its own text in the statement caches, and SQLite needs quadratic time for numbers. */
@@ -24,28 +23,6 @@ static void add_param(struct bound_picks *b, struct query_value value)
 }
 
 /* ---- the client's parameters */
-
-/* The text of an expression is the name of its result column, which numbering would change. */
-static bool may_name_column(struct sql_lexer l)
-{
-	bool has_columns = false;
-
-	for (struct sql_token t; sql_token_next(&l, &t);) {
-		if (has_columns && t.kind == SQL_TOKEN_VARIABLE)
-			return true;
-		has_columns |= sql_token_is_word(&t, "SELECT") || sql_token_is_word(&t, "RETURNING");
-	}
-	return false;
-}
-
-/* The key query has already run with the numbered WHERE. */
-static bool can_number(const struct query_statement *s)
-{
-	struct sql_outline o;
-
-	return sql_outline_write(&o, s->sql, s->sql_len) && !may_name_column((struct sql_lexer){s->sql, o.where.p}) &&
-	       !may_name_column((struct sql_lexer){o.where.end, s->sql + s->sql_len});
-}
 
 /* False: binding would fail, and the statement must report that. */
 static bool add_client_values(struct bound_picks *b, const struct statement *prepared, const struct binder *binder)
@@ -119,7 +96,7 @@ bool bound_picks_make(struct bound_picks *out, const struct query_statement *tex
 		      const struct binder *binder, const struct buf *picks)
 {
 	assert(out->params.len == 0 && binder->taken == 0 && picks->len > 0);
-	if (!can_number(text) || !add_client_values(out, prepared, binder) || !add_keys(out, picks))
+	if (!add_client_values(out, prepared, binder) || !add_keys(out, picks))
 		return false;
 	parameters_number(&out->sql, prepared->stmt, text->sql, text->sql_len);
 	out->statement = (struct query_statement){(const char *)out->sql.data, out->sql.len - 1,

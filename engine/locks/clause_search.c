@@ -422,7 +422,7 @@ enum execution_end clause_search_run(struct clause_search *s)
 		return end;
 	if (key_query_is_refused(&s->query, s->policy, s->search->is_advisory, &refusal))
 		return executor_refuse(s->run, "SQLITE_ERROR", refusal.message);
-	if (s->locks_tables && s->policy != LOCK_SKIP)
+	if (s->query.follows_write && s->policy != LOCK_SKIP)
 		lock_whole_tables(s);
 	if (s->query.form == KEYS_UNKNOWN && (rc = lock_named_tables(s)) != SQLITE_DONE)
 		return executor_fail(s->run, rc);

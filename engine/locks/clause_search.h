@@ -12,7 +12,6 @@ struct clause_search {
 	enum lock_policy policy;
 	struct key_query query;
 	struct claim_set locks;
-	bool locks_tables;  /* as a whole, because no query can find the rows */
 	bool hashes_values; /* of the locked rows */
 	struct locked_values values;
 	uint64_t *hash;                     /* not NULL: that of each row is added to it */

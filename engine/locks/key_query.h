@@ -24,7 +24,6 @@
 #define INEXACT_AGGREGATE  "an aggregate"
 #define INEXACT_CORRELATED "a correlated subquery"
 #define INEXACT_VOLATILE   "an extension's function that is not deterministic"
-#define INEXACT_RENAMED    "a subquery's column that is named after a parameter; give it an alias"
 #define INEXACT_SECOND     "another SKIP LOCKED in its statement"
 #define INEXACT_OFFSET     "an OFFSET above 0, or a LIMIT of NULL"
 #define INEXACT_NULL       "a NULL in a primary key"

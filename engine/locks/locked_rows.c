@@ -9,7 +9,6 @@
 #include "engine/locks/clause_search.h"
 #include "engine/locks/row_proof.h"
 #include "engine/locks/tie_breakers.h"
-#include "engine/probe/column_texts.h"
 #include "engine/probe/parameters.h"
 
 /* The client's statement while its clauses are searched. */
@@ -18,7 +17,6 @@ struct statement_search {
 	struct lock_search *search;
 	struct buf text; /* with the clauses that are left */
 	bool is_rewritten, has_ties, lists_keys, has_proof;
-	bool renames_columns; /* numbering its parameters does, so no key query can find its rows */
 };
 
 /* A temporary table may hide one whose key the tie breakers would name. */
@@ -77,9 +75,6 @@ static enum execution_end search_clause(struct statement_search *all, struct sql
 	s.lists_keys = all->lists_keys || all->has_proof;
 	s.hashes_values = search->wants_keys && !search->is_advisory;
 	rc = clause_search_read(&s, &clause);
-	s.locks_tables = all->renames_columns || s.query.follows_write;
-	if (all->renames_columns)
-		key_query_widen(&s.query, KEYS_UNKNOWN, INEXACT_RENAMED);
 	if (all->has_ties && !skips)
 		key_query_widen(&s.query, KEYS_UNKNOWN, NULL);
 	end = rc == SQLITE_OK ? clause_search_run(&s) : executor_fail(s.run, rc);
@@ -198,7 +193,6 @@ static enum execution_end search_statement(struct statement_run *r, struct lock_
 
 	all.has_proof =
 	    search->wants_keys && !r->statement->writes && !search->is_replay && row_proof_is_useful(search->statement);
-	all.renames_columns = column_texts_need_parameters(text);
 	buf_clear(&search->proof.queries);
 	sql_put_with_result_names(&all.text, text);
 	if (!all.text.failed && (!search->is_advisory || sql_spell_advisory_locks(&all.text, r->statement->dml)))

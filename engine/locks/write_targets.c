@@ -4,7 +4,6 @@
 #include "common/base/container.h"
 #include "common/sql/literal.h"
 #include "engine/locks/clause_search.h"
-#include "engine/probe/column_texts.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/remote_reads.h"
 
@@ -24,11 +23,8 @@ bool write_targets_are_possible(const struct query_statement *s, const struct cl
 {
 	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
 
-	if (!claim_table_has_plain_key(t) || sql_comes_next(head.source, "INDEXED"))
-		return false;
-	if (!clause_is_empty(head.with) && shares_cte(s))
-		return false;
-	return !column_texts_need_parameters((struct sql_lexer){s->sql, s->sql + s->sql_len});
+	return claim_table_has_plain_key(t) && !sql_comes_next(head.source, "INDEXED") &&
+	       (clause_is_empty(head.with) || !shares_cte(s));
 }
 
 /* A unary plus hides the keys from the planner. Even an unused condition stays in the text, for its parameters. */
@@ -67,9 +63,8 @@ static size_t put_select(struct buf *out, const struct statement_run *r)
 	if (!out->failed) {
 		sql_put_span(out, "", o.with);
 		offset = out->len;
-		sql_put_span(out, "SELECT 1 FROM main.", (struct sql_lexer){o.name.start, o.name.end});
-		sql_put_span(out, "AS", (struct sql_lexer){o.alias.start, o.alias.end});
-		sql_put_span(out, "WHERE", o.where);
+		buf_puts(out, "SELECT 1");
+		sql_put_changed_rows(out, &o, "main");
 	}
 	buf_fini(&numbered);
 	return offset;

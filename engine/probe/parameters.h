@@ -15,7 +15,8 @@ int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest
 
 void parameters_put(struct buf *out, int index); /* as ?N */
 
-/* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters, and a NUL. */
+/* Appends sql with each parameter as ?N, where N is its index in stmt, which has the same parameters, and a NUL.
+ * Columns that are named after a parameter keep their names. */
 void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len);
 
 /* Completes a text that was made from a numbered one, and returns how many values it takes. It omits the numbers that

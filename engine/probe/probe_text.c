@@ -8,7 +8,6 @@
 #include "common/api/answer.h"
 #include "common/base/array.h"
 #include "common/sql/outline.h"
-#include "engine/probe/column_texts.h"
 #include "engine/probe/parameters.h"
 
 /* ---- constants */
@@ -154,7 +153,7 @@ struct rewriter {
 	struct sql_lexer l; /* behind the current token */
 	enum role before;
 	int last_param;
-	struct column_texts columns;
+	bool may_name_columns; /* it has a subquery, whose columns may be named after their text */
 };
 
 static char peek(const struct rewriter *r)
@@ -262,16 +261,16 @@ static bool quotes_one_word(const struct sql_token *t)
 	return true;
 }
 
-/* A name that rewriting may have changed gets backticks. So the probe fails, instead of taking it for a string and
- * missing what that column reads. */
+/* A name that rewriting may have changed gets backticks. If its column is gone, the probe then fails, instead of taking
+ * it for a string and missing what that column reads. */
 static void put_token(struct rewriter *r, const struct sql_token *t)
 {
 	struct buf *out = &r->out->text;
 	char *name = NULL;
 
-	if (*t->start == '"' && !quotes_one_word(t) && (name = sql_token_name(t)) == NULL)
+	if (r->may_name_columns && *t->start == '"' && !quotes_one_word(t) && (name = sql_token_name(t)) == NULL)
 		out->failed = true;
-	if (name == NULL || !column_texts_has(&r->columns, name)) {
+	if (name == NULL) {
 		buf_put(out, t->start, (size_t)(t->end - t->start));
 	} else {
 		buf_put_u8(out, '`');
@@ -284,7 +283,9 @@ static void put_token(struct rewriter *r, const struct sql_token *t)
 
 void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)
 {
-	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER, 0, {.statement = {sql, sql + len}}};
+	const char *open = len > 0 ? memchr(sql, '(', len) : NULL;
+	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER,
+			     .may_name_columns = open != NULL && sql_has_word(open, sql + len, "SELECT")};
 	struct sql_token token, previous = {0};
 
 	buf_clear(&t->text);
@@ -308,7 +309,6 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 		r.before = role;
 		previous = token;
 	}
-	column_texts_fini(&r.columns);
 }
 
 void probe_text_fini(struct probe_text *t)

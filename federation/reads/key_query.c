@@ -30,14 +30,7 @@ static void put_change(struct buf *out, const struct sql_outline *o)
 	buf_puts(out, "SELECT 1");
 	while (o->verb == VERB_UPDATE && sql_take_item(&assignments, &assignment))
 		put_assignment(out, assignment);
-	buf_puts(out, " FROM ");
-	if (o->schema != NULL)
-		buf_printf(out, "%s.", o->schema);
-	sql_put_span(out, "", (struct sql_lexer){o->name.start, o->name.end});
-	sql_put_span(out, "AS", (struct sql_lexer){o->alias.start, o->alias.end});
-	sql_put_joined_tables(out, o->from);
-	sql_put_span(out, "WHERE", o->where);
-	sql_put_span(out, "", o->limit);
+	sql_put_changed_rows(out, o, o->schema);
 }
 
 static void put_source(struct buf *out, const struct sql_outline *o)

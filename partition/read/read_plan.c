@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
-#include "common/sql/result_names.h"
 #include "engine/probe/parameters.h"
 #include "engine/rows/rows_reader.h"
 #include "federation/rewrite.h"
@@ -202,19 +201,6 @@ static bool split_whole(struct reading *r, struct read_statement *s)
 	return s->way == WAY_SPLIT;
 }
 
-static void put_numbered(struct buf *out, const struct read_statement *s)
-{
-	const struct query_statement *text = &s->plan->statement;
-	struct buf named = {0};
-
-	sql_put_with_parameter_names(&named, (struct sql_lexer){text->sql, text->sql + text->sql_len});
-	if (named.failed)
-		out->failed = true;
-	else
-		parameters_number(out, s->stmt, (const char *)named.data, named.len);
-	buf_fini(&named);
-}
-
 static enum query_code draw_values(struct reading *r, struct read_statement *s, struct query_error *error)
 {
 	if (r->reader != NULL && read_values(r, s, error) != QUERY_OK)
@@ -244,7 +230,7 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 	struct buf sql = {0};
 
 	s->numbered = s->plan->statement;
-	put_numbered(&sql, s);
+	parameters_number(&sql, s->stmt, s->plan->statement.sql, s->plan->statement.sql_len);
 	sql.len -= !sql.failed; /* its NUL */
 	if (!remote_statement_take(&s->numbered, &sql))
 		return query_error_set_memory(error);

@@ -165,11 +165,7 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 		put_assignment(out, o, t, assignment);
 	if (!clause_is_empty(returning) && sql_take(&returning, "RETURNING"))
 		sql_put_span(out, ",", returning);
-	put_token(out, " FROM main.", &o->name);
-	put_token(out, "AS", &o->alias);
-	sql_put_joined_tables(out, o->from);
-	sql_put_span(out, "WHERE", o->where);
-	sql_put_span(out, "", o->limit);
+	sql_put_changed_rows(out, o, "main");
 }
 
 /* ---- INSERT */

@@ -33,8 +33,8 @@ def a_column_that_is_named_after_a_parameter_keeps_its_name(c: Cluster) -> None:
         s, other, rows = begin(c), begin(c), [(i,) for i in ids]
         assert sorted(s.rows("UPDATE item SET n = 0 WHERE %s RETURNING id" % where, *values)) == rows, where
         s.run("ROLLBACK", "BEGIN")
-        with fails("SQLITE_ERROR", "give it an alias"):
-            s.rows("SELECT id FROM item WHERE %s FOR UPDATE SKIP LOCKED" % where, *values)
+        assert sorted(s.rows("SELECT id FROM item WHERE %s FOR UPDATE SKIP LOCKED" % where, *values)) == rows, where
+        s.run("ROLLBACK", "BEGIN")
         assert sorted(s.rows("SELECT id FROM item WHERE %s FOR UPDATE" % where, *values)) == rows, where
         assert not set(rows) & set(other.rows("SELECT id FROM item FOR UPDATE SKIP LOCKED")), where
         other.run("ROLLBACK")

@@ -60,14 +60,13 @@ UNIT_TEST(keys_of_all_types_give_the_same_text)
 	check(UPDATE, "(t.id) IN ((1), (2))", "(t.id) IN ((?3), (?4))");
 	check(UPDATE, "(t.id) IN (('it''s'), (x'00ff'))", "(t.id) IN ((?3), (?4))");
 	check(UPDATE " RETURNING n", "('t'.id) IN ((-1))", "('t'.id) IN ((-?3))");
+	check(UPDATE " RETURNING :n", "(t.id) IN ((1))", "(t.id) IN ((?3))");
 	check(UPDATE, "(0 = 1)", "(0 = 1)");
 	check(UPDATE, "(t.id) IN ((+CAST(x'e900' AS TEXT)), (2))", "(t.id) IN ((+CAST(x'e900' AS TEXT)), (?3))");
 }
 
-UNIT_TEST(literals_stay_if_a_column_would_be_renamed_or_a_value_is_missing)
+UNIT_TEST(literals_stay_if_a_value_is_missing)
 {
-	check(UPDATE " RETURNING :n", "(t.id) IN ((1))", NULL);
-	check("UPDATE t SET n = (SELECT :n) WHERE owner = :owner", "(t.id) IN ((1))", NULL);
 	check(UPDATE " AND n = :other", "(t.id) IN ((1))", NULL);
 	check(UPDATE " AND n = ?", "(t.id) IN ((1))", NULL);
 }
