@@ -124,11 +124,6 @@ static bool may_be_outer(const struct correlation *c, struct token_range name)
 	       named_tables_find(c->p->named, t) == NULL && find_inner_column(c, name.from) == NULL;
 }
 
-static bool is_table(const struct remote_schema *schema)
-{
-	return schema->rowid_name != NULL || schema->without_rowid;
-}
-
 static bool find_outer_column(const struct correlation *c, struct token_range name, struct outer_column *found)
 {
 	found->name = name;
@@ -224,7 +219,7 @@ static uint64_t find_keys_max(const struct correlation *c)
 		uint64_t of_table = 0;
 
 		if (schema != NULL)
-			of_table = is_table(schema) ? atomic_load(&schema->rows) : VIEW_ROWS;
+			of_table = remote_schema_is_table(schema) ? atomic_load(&schema->rows) : VIEW_ROWS;
 		rows = MAX(rows, of_table);
 	}
 	most = MAX(KEYS_FEW, rows / 2);

@@ -220,7 +220,7 @@ enum query_code remote_choose_join_order(struct remote_query *q, struct query_co
 
 	for (size_t i = 0; i < q->scan_count; i++)
 		q->scans[i]->is_in_first_plan = q->scans[i]->chosen;
-	if (code != QUERY_OK || q->group != NULL || !q->reads_local_rows || largest_scan(q) == NULL)
+	if (code != QUERY_OK || q->group != NULL || q->is_general || !q->reads_local_rows || largest_scan(q) == NULL)
 		return code;
 	q->prefer_keys = true;
 	for (int plans = 0; plans < TRIAL_PLANS_MAX && (largest = largest_scan(q)) != NULL; plans++) {

@@ -81,6 +81,7 @@ struct remote_query {
 	bool may_guess;           /* the result of the passes is the response, so a page can be checked */
 	/* rewrite.c, or partition/read.c: */
 	const struct remote_group *group; /* NULL: the tables are those of other clusters */
+	bool is_general; /* a statement is not plain (common/sql/plain/plain.h), so no table is looked up by keys */
 	struct remote_traits traits;
 	bool holds_output; /* a part may be given up late, so no row is sent before a pass has succeeded */
 	/* join_order.c: */

@@ -26,6 +26,7 @@
 #define COST_SEARCH   2.0  /* one that it finds by an index */
 #define COST_KEY      40.0 /* one of many keys */
 #define ROWS_UNKNOWN  1000
+#define ROWS_DEFAULT  1048576 /* that SQLite assumes in a table without statistics */
 #define ROWS_MAX      ((uint64_t)1 << 48)
 #define LIST_VALUES   25  /* of an IN, as SQLite assumes for a subquery */
 #define FILTER_SHARE  0.1 /* of the rows that pass a pushed filter */
@@ -100,10 +101,14 @@ static bool is_exact(const struct choice *c, int i, const struct remote_column *
 	return sqlite3_value_type(value) == SQLITE_TEXT || sqlite3_value_type(value) == SQLITE_BLOB;
 }
 
-static double rows_of(const struct remote_schema *schema)
+/* A general statement gets the join order that it would have in one database. */
+static double rows_of(const struct choice *c)
 {
+	const struct remote_schema *schema = c->schema;
 	const uint64_t known = atomic_load(&schema->rows);
 
+	if (c->q->is_general && remote_schema_is_table(schema))
+		return ROWS_DEFAULT;
 	if (schema->row_limit > 0 && schema->row_limit < ROWS_UNKNOWN)
 		return (double)schema->row_limit;
 	return known == UINT64_MAX ? ROWS_UNKNOWN : (double)MIN(MAX(known, 1), ROWS_MAX);
@@ -117,7 +122,7 @@ static double share_of_equality(const struct choice *c, const struct remote_cond
 
 	if (per_value == 0)
 		return condition->is_in || (!indexed && !c->schema->in_group) ? 0.05 : 0.01;
-	share = MAX(per_value / rows_of(c->schema), per_value >= REMOTE_SAMPLE_ROWS / 2 ? 0.1 : 0);
+	share = MAX(per_value / rows_of(c), per_value >= REMOTE_SAMPLE_ROWS / 2 ? 0.1 : 0);
 	return MIN(condition->is_in ? LIST_VALUES * share : share, 0.5);
 }
 
@@ -534,7 +539,7 @@ static bool may_be_large(const struct choice *c)
 	for (size_t i = 0; i < c->schema->column_count && !suits_keys; i++)
 		suits_keys = c->schema->columns[i].indexed;
 	return suits_keys && !c->by_key && c->shape.limit < 0 &&
-	       rows_of(c->schema) * (c->searched > 0 ? c->searched : 1) >= LARGE_ROWS;
+	       rows_of(c) * (c->searched > 0 ? c->searched : 1) >= LARGE_ROWS;
 }
 
 /* Whether no other join order would give it more. */
@@ -580,7 +585,7 @@ static bool has_penalty(const struct choice *c, const struct remote_scan *scan)
 static void set_cost(struct choice *c)
 {
 	const struct remote_schema *schema = c->schema;
-	const double table = rows_of(schema);
+	const double table = rows_of(c);
 	const double filtered = schema->filter != NULL && !schema->in_group ? FILTER_SHARE * table : table;
 	const double all = COST_REQUEST + COST_ROW * filtered + COST_LOOK * (table - filtered);
 	const double rows = c->by_key ? 1 : MAX(filtered * c->selected, 1);
@@ -679,6 +684,7 @@ static struct remote_scan *get_scan(struct remote_table *table, struct remote_sh
 	scan->in_loop = true; /* until it is known better */
 	TAILQ_INIT(&scan->results);
 	scan->keyed = remote_shape_key_width(shape) > 0 && !table->schema->is_partial;
+	scan->is_whole = scan->keyed && q->is_general && shape->conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH;
 	snprintf(scan->label, sizeof(scan->label), "#%zu", scan->id);
 	fill_positions(scan);
 	*shape = (struct remote_shape){0};
@@ -735,8 +741,10 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 		add_conditions(&c);
 	else
 		c.exact = false;
-	add_orders(&c);
-	add_limit(&c);
+	if (!c.q->is_general) {
+		add_orders(&c);
+		add_limit(&c);
+	}
 	if (partition_set_count(table->partitions) > 1)
 		interleave(&c);
 	add_columns(&c);

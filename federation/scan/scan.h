@@ -23,6 +23,7 @@ struct remote_scan {
 	char label[16]; /* SQLite's idxStr: "#id" */
 	struct remote_shape shape;
 	bool keyed; /* it has keys, if it stands in a loop: conditions with a value, but for lists */
+	bool is_whole; /* their rows are found in a copy of the table, and never requested by keys */
 	double cost;       /* without a penalty; 0: not estimated yet */
 	uint64_t rows;     /* that one set of values is expected to find */
 	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */

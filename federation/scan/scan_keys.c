@@ -144,6 +144,15 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 
 /* ---- asking for the table */
 
+/* A single key says little about the next ones, unless there is no other way to narrow the request. A view that is not
+ * plain may have other rows in each request. */
+static bool may_fix_conditions(const struct remote_scan *scan)
+{
+	if (scan->is_whole)
+		return !scan->shape.schema->is_general;
+	return scan->whole.rows == NULL && scan->keys->count >= 2;
+}
+
 /* Asks for the table with the conditions that all keys so far have in common; the others are skipped. */
 static enum query_code start_whole(struct remote_scan *scan)
 {
@@ -167,7 +176,7 @@ static enum query_code start_whole(struct remote_scan *scan)
 	for (i = 0; i < count; i++) {
 		fixed[i].value = values[i]; /* its bytes are in keys->values */
 		fixed[i].skip = !remote_condition_is_unary(&conditions[i]) &&
-				(conditions[i].is_in || scan->whole.rows != NULL || keys->count < 2 ||
+				(conditions[i].is_in || !may_fix_conditions(scan) ||
 				 !remote_condition_may_push(&scan->shape, &conditions[i], &values[i]));
 	}
 	for (k = 1; k < keys->count; k++) {
@@ -251,7 +260,7 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 
 bool remote_keys_may_be_missed(const struct remote_scan *scan)
 {
-	return scan->in_loop && scan->keyed && scan->whole.rows == NULL &&
+	return scan->in_loop && scan->keyed && !scan->is_whole && scan->whole.rows == NULL &&
 	       (scan->chosen || (scan->keys != NULL && scan->keys->count > 0));
 }
 
@@ -305,7 +314,9 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 			return QUERY_OK;
 		keys->want_whole = true; /* without what was fixed */
 	}
-	keys->want_whole = keys->want_whole || !is_pushable(scan, arguments);
+	if (scan->is_whole && key_store_find(scan, arguments, room) == NULL) /* for start_whole() */
+		return q->error.code;
+	keys->want_whole |= scan->is_whole || !is_pushable(scan, arguments);
 	if (!keys->want_whole) {
 		key = key_store_find(scan, arguments, room);
 		/* Once rows have gone to the client, no other pass can follow. */
@@ -326,8 +337,9 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 		}
 		keys->want_whole = keys_are_too_many(scan);
 	}
-	if (q->sent) { /* rows have gone to the client, so the table is fetched now */
+	if (q->sent || (scan->is_whole && q->mode == REMOTE_FETCHING)) { /* No other pass can or need follow. */
 		keys->want_whole = false;
+		keys->asked = keys->count;
 		return start_whole(scan) == QUERY_OK ? remote_whole_finish(scan) : q->error.code;
 	}
 	*state = REMOTE_KEY_MISSED;

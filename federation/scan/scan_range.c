@@ -63,7 +63,7 @@ static int choose_column(const struct remote_scan *scan)
 	const struct remote_shape *shape = &scan->shape;
 	const struct remote_schema *schema = shape->schema;
 
-	if (schema->in_group || schema->is_query || schema->is_virtual || shape->other_encoding ||
+	if (schema->is_query || schema->is_virtual || shape->other_encoding ||
 	    (schema->rowid_name == NULL && !schema->without_rowid) || strcmp(schema->encoding, "UTF-8") != 0)
 		return -1;
 	for (const struct remote_condition *c = shape->conditions; c < shape->conditions + shape->condition_count;

@@ -42,7 +42,7 @@ static void note_use(struct remote_scan *scan, const struct bytecode *p, size_t 
 	scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
 	scan->chosen = true;
 	scan->uses++;
-	q->has_keyed = q->has_keyed || (scan->in_loop && scan->keyed);
+	q->has_keyed = q->has_keyed || (scan->in_loop && scan->keyed && !scan->is_whole);
 }
 
 /* is_repeated: the statement may have been studied before, and a use must not count twice. */

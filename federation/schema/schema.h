@@ -57,6 +57,7 @@ struct remote_schema {
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
 	bool is_guessed; /* while it is fetched: only the remote can tell how the columns compare */
+	bool is_general; /* a view or subquery whose rows may be sorted, limited or random: no lookup may use it */
 	unsigned row_traits; /* of another cluster's view, or of a subquery in FROM */
 	uint64_t row_limit;  /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
@@ -77,6 +78,11 @@ struct remote_schema {
 	atomic_uint_fast64_t looked_ms; /* clock_mono_ms() when rows was */
 	struct buf index_names;         /* each with a NUL behind it */
 };
+
+static inline bool remote_schema_is_table(const struct remote_schema *schema) /* and no view or subquery */
+{
+	return schema->rowid_name != NULL || schema->without_rowid;
+}
 
 /* With one reference. source: how the other node finds it. NULL: no memory. */
 struct remote_schema *remote_schema_create(const char *address, const char *source);

@@ -16,6 +16,11 @@ void plain_refuse(struct plain_check *c, struct sql_token obstacle)
 	c->verdict.is_plain = false;
 }
 
+void plain_check_collation(struct plain_check *c, unsigned traits)
+{
+	c->verdict.loses_collation |= (traits & PLAIN_ROWID) && (traits & (PLAIN_COLLATED | PLAIN_OPAQUE));
+}
+
 void plain_give_up(struct plain_check *c, struct sql_lexer *l)
 {
 	plain_refuse(c, plain_peek(*l));

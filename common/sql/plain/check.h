@@ -15,8 +15,8 @@
 
 /* An expression has the traits of plain.h if it is just a column, and these. */
 enum {
-	TRAIT_RANDOM = 16,        /* it may have another value each time that it is computed */
-	TRAIT_RANDOM_LOOKUP = 32, /* it compares a distant column with such a value */
+	TRAIT_RANDOM = 32,        /* it may have another value each time that it is computed */
+	TRAIT_RANDOM_LOOKUP = 64, /* it compares a distant column with such a value */
 };
 
 /* Names are kept as their hashes. */
@@ -70,6 +70,8 @@ static inline struct sql_token plain_peek(struct sql_lexer l)
 }
 
 void plain_refuse(struct plain_check *c, struct sql_token obstacle);
+/* The traits are those of values that are compared by the first collation among them. */
+void plain_check_collation(struct plain_check *c, unsigned traits);
 void plain_give_up(struct plain_check *c, struct sql_lexer *l); /* at its next token; skips the rest of it */
 void plain_expect_end(struct plain_check *c, struct sql_lexer l);
 /* Before a recursion that reads about so many bytes. If it returns true, decrement `depth` afterwards. */

@@ -32,6 +32,8 @@ unsigned plain_compare(struct plain_check *c, struct sql_token operator, unsigne
 
 	if ((left | right) & (is_equality ? PLAIN_OPAQUE : SPECIAL_COLLATION))
 		plain_refuse(c, operator);
+	if (!(left & PLAIN_DISTANT)) /* Without a CAST, a rowid is compared as a number. */
+		plain_check_collation(c, (left & PLAIN_ROWID) | (right & SPECIAL_COLLATION));
 	c->collated_comparisons += ((left | right) & PLAIN_COLLATED) != 0;
 	return ((left | right) & TRAIT_RANDOM) | (is_lookup ? TRAIT_RANDOM_LOOKUP : 0);
 }
@@ -96,6 +98,7 @@ static unsigned take_call(struct plain_check *c, struct sql_lexer *l, const stru
 		traits |= take_list(c, l, scope);
 	if (compares && (traits & SPECIAL_COLLATION))
 		plain_refuse(c, name);
+	plain_check_collation(c, compares ? traits : 0);
 	plain_take_order_and_limit(c, l, scope, 0);
 	expect_mark(c, l, ')');
 	if (sql_take_keyword(l, "FILTER")) {
@@ -141,7 +144,7 @@ static unsigned take_cast(struct plain_check *c, struct sql_lexer *l, const stru
 	expect_keyword(c, l, "AS");
 	sql_take_until(l, 0);
 	expect_mark(c, l, ')');
-	return traits & (SPECIAL_COLLATION | TRAIT_RANDOM);
+	return traits & (SPECIAL_COLLATION | PLAIN_ROWID | TRAIT_RANDOM);
 }
 
 static unsigned take_enclosed(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope)
@@ -212,7 +215,7 @@ static unsigned take_operand(struct plain_check *c, struct sql_lexer *l, const s
 	unsigned kept = ~0u, traits;
 
 	while (sql_take_mark(l, '-') || sql_take_mark(l, '+') || sql_take_mark(l, '~'))
-		kept = SPECIAL_COLLATION | TRAIT_RANDOM;
+		kept = SPECIAL_COLLATION | PLAIN_ROWID | TRAIT_RANDOM;
 	if (!plain_descend(c, l, 1))
 		return 0;
 	traits = take_primary(c, l, scope) & kept;
@@ -220,6 +223,7 @@ static unsigned take_operand(struct plain_check *c, struct sql_lexer *l, const s
 	while (sql_comes_next(*l, "COLLATE")) {
 		plain_refuse(c, sql_token_take(l));
 		sql_token_take(l);
+		traits = (traits & ~(unsigned)PLAIN_ROWID) | PLAIN_COLLATED;
 	}
 	return traits;
 }

@@ -28,6 +28,7 @@ enum {
 	PLAIN_OPAQUE = 2,   /* it may be returned or computed with, but never be compared, sorted or grouped */
 	PLAIN_DISTANT = 4,  /* its table is remote or partitioned */
 	PLAIN_HIDDEN = 8,   /* a star leaves it out */
+	PLAIN_ROWID = 16,   /* it is a distant table's INTEGER PRIMARY KEY, which has no collation */
 };
 
 enum plain_function { PLAIN_UNLISTED, PLAIN_DETERMINISTIC, PLAIN_RANDOM };
@@ -53,6 +54,8 @@ struct plain_verdict {
 	/* A condition compares a distant column with a random value. SQLite draws that value once if the column has an
 	 * index, and otherwise for each row, so no copy of the table gives the right result. */
 	bool has_random_lookup;
+	/* Another operand's collation decides, because a distant rowid has none. Its copy would have BINARY. */
+	bool loses_collation;
 };
 
 /* Checks one SELECT, INSERT, UPDATE, DELETE or CREATE TABLE … AS. Without memory, it is not plain. */

@@ -401,7 +401,7 @@ static struct plain_source take_simple_select(struct plain_check *c, struct sql_
 static void merge_operand(struct plain_check *c, size_t first, size_t operand)
 {
 	for (size_t i = 0; i < MIN(operand - first, plain_column_count(c) - operand); i++)
-		plain_columns(c)[first + i].traits |= plain_columns(c)[operand + i].traits;
+		plain_columns(c)[first + i].traits |= plain_columns(c)[operand + i].traits & ~(unsigned)PLAIN_ROWID;
 	plain_pop(c, operand);
 }
 
@@ -443,7 +443,11 @@ struct plain_source plain_read_select(struct plain_check *c, struct sql_lexer te
 			plain_refuse(c, t);
 		made.is_stored = (made.is_stored && next.is_stored) || !is_union_all;
 		merge_operand(c, first, operand);
+		for (size_t i = first; i < operand && (!is_union_all || next.is_sorted); i++)
+			plain_check_collation(c, plain_columns(c)[i].traits);
 	}
+	for (size_t i = first; i < plain_column_count(c); i++) /* A subquery's column has a collation. */
+		plain_columns(c)[i].traits &= ~(unsigned)PLAIN_ROWID;
 	plain_expect_end(c, text);
 	c->allows_random = allows_random;
 	c->last_cte = visible;

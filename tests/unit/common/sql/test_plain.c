@@ -35,6 +35,7 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 		}
 		plain_add_column(check, column,
 				 (is_far ? PLAIN_DISTANT : 0) | (strcmp(column, "n") == 0 ? PLAIN_COLLATED : 0) |
+				     (is_far && strcmp(column, "id") == 0 ? PLAIN_ROWID : 0) |
 				     (strcmp(column, "x") == 0 ? PLAIN_OPAQUE : 0));
 	}
 	UNIT_EQ(sql_close(&q), SQLITE_OK);
@@ -43,7 +44,7 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 	return !is_odd;
 }
 
-/* Expects the obstacle, or "" for a plain statement, and then " lookup" for a random lookup. */
+/* Expects the obstacle, or "" for a plain statement, and then " lookup" for a random lookup, or " lost". */
 static void expect(const char *sql, const char *expected)
 {
 	struct plain_schema schema = {.describe = describe, .classify = sql_function_classify};
@@ -60,7 +61,7 @@ static void expect(const char *sql, const char *expected)
 	schema.arg = db;
 	v = plain_check((struct sql_lexer){sql, sql + strlen(sql)}, &schema);
 	got = sqlite3_mprintf("%s: %.*s%s", sql, v.is_plain ? 0 : (int)(v.obstacle.end - v.obstacle.start),
-			      v.obstacle.start, v.has_random_lookup ? " lookup" : "");
+			      v.obstacle.start, v.has_random_lookup ? " lookup" : v.loses_collation ? " lost" : "");
 	wanted = sqlite3_mprintf("%s: %s", sql, expected);
 	UNIT_STR_EQ(got, wanted);
 	UNIT_EQ(v.is_plain, *expected == '\0');
@@ -161,6 +162,19 @@ UNIT_TEST(a_random_lookup_is_found_in_any_statement)
 	expect("SELECT * FROM far WHERE id = (SELECT id FROM near ORDER BY random())", "random");
 	expect("SELECT * FROM far WHERE CASE WHEN id > random() THEN 1 END", "random");
 	expect("WITH k AS MATERIALIZED (SELECT random() AS r FROM near) SELECT * FROM k JOIN far ON id = r", "random");
+}
+
+UNIT_TEST(a_distant_rowid_must_not_displace_a_collation)
+{
+	expect("SELECT id FROM far UNION SELECT n FROM far", "UNION lost");
+	expect("SELECT * FROM (SELECT +id AS k FROM far EXCEPT SELECT a COLLATE RTRIM FROM near)", "EXCEPT lost");
+	expect("SELECT id FROM far UNION ALL SELECT n FROM far UNION ALL SELECT 1 ORDER BY 1", "UNION lost");
+	expect("SELECT max(id, n, a) FROM far", "max lost");
+	expect("SELECT CAST(id AS TEXT) < n FROM far", "< lost");
+	expect("SELECT id COLLATE NOCASE FROM far UNION SELECT n FROM far", "COLLATE");
+	expect("SELECT n, a FROM far UNION SELECT id, id FROM far", "UNION");
+	expect("SELECT id FROM simple UNION SELECT n FROM far", "UNION");
+	expect("SELECT id FROM far WHERE id = n UNION ALL SELECT n FROM far", "");
 }
 
 UNIT_TEST(a_statement_that_expands_without_bound_is_not_plain)

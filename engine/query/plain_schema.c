@@ -1,0 +1,65 @@
+/* plain_schema.c - see plain_schema.h. */
+#include "engine/query/plain_schema.h"
+
+#include "common/sql/cursor.h"
+#include "common/sql/table.h"
+
+#define VIEW_SQL "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE"
+
+unsigned plain_collation_traits(const struct extensions *x, const char *collation)
+{
+	const bool is_built_in = sqlite3_stricmp(collation, "NOCASE") == 0 || sqlite3_stricmp(collation, "RTRIM") == 0;
+
+	if (sqlite3_stricmp(collation, "BINARY") == 0)
+		return 0;
+	return is_built_in && !extensions_replace_collation(x, collation) ? PLAIN_COLLATED : PLAIN_OPAQUE;
+}
+
+static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_check *check, const char *name,
+			unsigned traits)
+{
+	struct sql_table t;
+	const bool exists = sql_table_read_columns(&t, db, "main", name) == SQLITE_OK && t.name != NULL;
+
+	for (size_t i = 0; exists && i < t.all_count; i++) {
+		const struct sql_column *column = &t.all[i];
+		const bool is_rowid = column->cid == t.rowid_cid && (traits & PLAIN_DISTANT);
+
+		plain_add_column(check, column->name,
+				 traits | (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_rowid ? PLAIN_ROWID : 0) |
+				     plain_collation_traits(x, sql_column_collation(db, "main", name, column->name)));
+	}
+	sql_table_fini(&t);
+	return exists;
+}
+
+bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain_check *check,
+			   const struct plain_table *table, unsigned traits)
+{
+	char *name = sql_token_is_name(&table->name) ? sql_token_name(&table->name) : NULL, *view = NULL;
+	bool is_known = false;
+	int rc = SQLITE_OK;
+
+	if (name != NULL && !table->has_arguments && !sql_table_exists(db, "main", name))
+		view = sql_query_text(db, &rc, VIEW_SQL, name);
+	if (view != NULL)
+		plain_add_view(check, view);
+	if (name != NULL && rc == SQLITE_OK)
+		is_known = view != NULL || add_columns(db, x, check, name, traits);
+	sqlite3_free(view);
+	sqlite3_free(name);
+	return is_known;
+}
+
+enum query_code plain_refusal(const struct plain_verdict *verdict, struct query_error *error)
+{
+	if (verdict->has_random_lookup)
+		return query_error_set(error, QUERY_SQL_ERROR,
+				       "a column of a remote or partitioned table cannot be compared with a random "
+				       "value; draw the values first, in WITH drawn AS MATERIALIZED (SELECT …)");
+	if (verdict->loses_collation)
+		return query_error_set(error, QUERY_SQL_ERROR,
+				       "the INTEGER PRIMARY KEY of a remote or partitioned table cannot take the "
+				       "collation of another operand; add a COLLATE to that key");
+	return QUERY_OK;
+}

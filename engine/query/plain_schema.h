@@ -1,0 +1,23 @@
+/* plain_schema.h - describes a connection's tables for plain_check(), and turns its verdict into an error. */
+#ifndef GRIZZLY_ENGINE_QUERY_PLAIN_SCHEMA_H
+#define GRIZZLY_ENGINE_QUERY_PLAIN_SCHEMA_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+
+#include "common/api/answer.h"
+#include "common/sql/plain/plain.h"
+#include "engine/query/extensions.h"
+
+/* The traits of a column that has this collation. */
+unsigned plain_collation_traits(const struct extensions *x, const char *collation);
+
+/* For plain_schema.describe: a table, view or table-valued function of the main database. Each column of a table also
+ * gets `traits`. The authorizer of db must allow PRAGMAs. False: it does not exist, or cannot be read. */
+bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain_check *check,
+			   const struct plain_table *table, unsigned traits);
+
+/* SQL_ERROR: no copy of the distant tables would give the statement's result. Otherwise *error is unchanged. */
+enum query_code plain_refusal(const struct plain_verdict *verdict, struct query_error *error);
+
+#endif
