@@ -23,7 +23,7 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
-	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
+	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, long-writes,
 	                   transactions (also called read-committed), cost (counts instructions); may be repeated
 	  --beside REVISION
@@ -31,7 +31,7 @@ print_help() {
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, index, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions,
-	                   group-rates and long-writes, if --only names them
+	                   group-rates, group-queries and long-writes, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
 	                   long-writes, cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
@@ -43,7 +43,7 @@ print_help() {
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary, order-entry or keys; may be repeated
-	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries, long-writes:
+	  --match TEXT     cost, group-*, streams, driver-failover, federated-queries, long-writes:
 	                   measure only the lines whose title contains TEXT
 	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs";
 	                   "targets" selects the workloads that have a target

@@ -46,6 +46,7 @@ from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from workloads.group_cost import GroupCost  # noqa: E402
+from workloads.group_queries import GroupQueries  # noqa: E402
 from workloads.group_rates import GroupRates  # noqa: E402
 from workloads.long_writes import LongWrites  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
@@ -680,6 +681,9 @@ class Bench:
     def group_cost(self):
         GroupCost(self).run()
 
+    def group_queries(self):
+        GroupQueries(self).run()
+
     def group_rates(self):
         GroupRates(self).run()
 
@@ -697,7 +701,8 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost")
+                  "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
+                  "group-queries")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 

@@ -13,7 +13,7 @@ import time
 
 from bench_cluster import BenchError
 from federated import data
-from federated.queries import ANALYTIC, APPLICATION, PUSHDOWN
+from federated.queries import ANALYTIC, APPLICATION, NOT_PLAIN, PUSHDOWN
 from federated.systems import Clusters, ForeignServers
 from workloads.report import heading, line
 
@@ -131,7 +131,7 @@ def print_summary(sets, has_postgres):
 
 SETS = (("application, sales remote", APPLICATION, "crm"), ("application, sales local", APPLICATION, "sales"),
         ("analytic, sales remote", ANALYTIC, "crm"), ("analytic, sales local", ANALYTIC, "sales"),
-        ("pushdown", PUSHDOWN, None))
+        ("pushdown", PUSHDOWN, None), ("not plain", NOT_PLAIN, None))
 
 
 def measure_federated_queries(bench):

@@ -138,3 +138,20 @@ PUSHDOWN = (
           "SELECT l.order_id, l.line, p.name FROM (SELECT order_id, line, part_id FROM {lineitem} l "
           "ORDER BY order_id DESC, line DESC LIMIT 20) AS l LEFT JOIN {part} p ON p.id = l.part_id"),
 )
+
+NOT_PLAIN = (  # Each form reads the small table `supplier`, and then the large table `orders`.
+    Query("small: a window", "SELECT s.name, rank() OVER (PARTITION BY n.region ORDER BY s.balance) FROM {supplier} s "
+          "JOIN {nation} n ON n.id = s.nation_id"),
+    Query("large: a window", "SELECT max(n) FROM (SELECT rank() OVER (PARTITION BY c.segment ORDER BY o.total) AS n" +
+          ORDERS + ") AS t"),
+    Query("small: EXCEPT", "SELECT id FROM {nation} n EXCEPT SELECT nation_id FROM {supplier} s WHERE balance < 50000"),
+    Query("large: EXCEPT", "SELECT id FROM {customer} c EXCEPT SELECT customer_id FROM {orders} o WHERE priority > 1"),
+    Query("small: a FULL JOIN", "SELECT count(*) FROM {nation} n FULL JOIN {supplier} s ON s.nation_id = n.id"),
+    Query("large: a FULL JOIN", "SELECT count(*) FROM {customer} c FULL JOIN {orders} o ON o.customer_id = c.id"),
+    Query("small: a row value", "SELECT s.name, n.name FROM {supplier} s JOIN {nation} n ON n.id = s.nation_id "
+          "WHERE (s.balance, s.id) > (?, ?) ORDER BY s.balance, s.id LIMIT 20", (500000, 0)),
+    Query("large: a row value", "SELECT o.id, c.name" + ORDERS + "WHERE (o.date, o.id) > (?, ?) "
+          "ORDER BY o.date, o.id LIMIT 20", ("2024-03-04", 0)),
+    Query("large: a window, with a filter", "SELECT c.name, o.id, rank() OVER (ORDER BY o.total)" + ORDERS +
+          "WHERE o.customer_id = ?", (77,)),
+)

@@ -17,6 +17,7 @@ from bench_cluster import BenchError, Cluster
 from bucket import wait_for
 from cleanup import children_of
 from postgres import Postgres
+from workloads.delay import running_relay
 from workloads.sessions import TIMEOUT_S, HranaSession, Mode, PostgresSession, QuerySession, Rows, Session
 
 COPIED = "COPY TO ALL PARTITIONS"
@@ -87,26 +88,34 @@ class Grizzly(Database):
     LAST_KEY = "(SELECT max(id) FROM %s)"
 
     def __init__(self, stack: contextlib.ExitStack, bench: Any, port: int, partitions: int = 1,
-                 build_dir: str | None = None, **query: Any) -> None:
-        """`query` has the settings of that section."""
+                 build_dir: str | None = None, replicas: int = 2, has_relays: bool = False, **query: Any) -> None:
+        """`query` has the settings of that section. has_relays: for relayed_bytes(); they slow the group down."""
         settings = {"query": query, "heartbeat": {"misses": 100}}  # a busy machine must not cause a failover
         self.port, self.is_group = port, partitions > 1
         build_dir = build_dir or bench.args.build_dir
-        self.clusters = [Cluster(build_dir, tempfile.mkdtemp(dir=bench.work_dir), port + 10 * i, 2, settings)
+        self.clusters = [Cluster(build_dir, tempfile.mkdtemp(dir=bench.work_dir), port + 10 * i, replicas, settings)
                          for i in range(partitions)]
         for cluster in self.clusters:
             stack.callback(cluster.stop)
+        self.relays = [stack.enter_context(running_relay(cluster.http_port, 0))
+                       for cluster in self.clusters if has_relays and self.is_group]
+        addresses = ["127.0.0.1:%d" % relay.port for relay in self.relays] or [c.endpoint for c in self.clusters]
         self.clusters[0].start()
-        for cluster in self.clusters[1:]:
+        if self.relays:
+            self.query("ALTER PARTITION 1 ADDRESS " + addresses[0])
+        for cluster, address in zip(self.clusters[1:], addresses[1:]):
             shutil.copy(self.clusters[0].token_file, cluster.data_dir)
             cluster.start()
             cluster.client().query("DROP TABLE started")
-            self.query("ADD PARTITION " + cluster.endpoint)
+            self.query("ADD PARTITION " + address)
         if self.is_group:
             self.query("REBALANCE PARTITIONS")
             wait_for(lambda: all(row["state"] == "up" and row["buckets"] > 0
                                  for row in self.response("SHOW PARTITIONS", format="objects")["rows"]), "the move")
         self.parents = [cluster.pids()["supervisor"] for cluster in self.clusters]
+
+    def relayed_bytes(self) -> int:
+        return sum(relay.bytes for relay in self.relays)
 
     def response(self, sql: str, **options: Any) -> Any:
         with contextlib.closing(self.clusters[0].client(TIMEOUT_S)) as client:
