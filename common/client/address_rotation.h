@@ -10,6 +10,8 @@ struct address_rotation {
 	const char *addresses; /* with commas between them; borrowed */
 	unsigned count;
 	_Atomic unsigned current;
+	_Atomic bool knows_cluster; /* until the next reload */
+	char cluster[2 * 16 + 1];   /* the id in hex of the one that has responded; only for the pool's thread */
 };
 
 void address_rotation_init(struct address_rotation *r, const char *addresses);

@@ -69,6 +69,8 @@ bool remote_entries_set(struct remote_entries *e, const struct cluster_config *c
 		ok = nodes[i] != NULL;
 	}
 	if (ok) {
+		for (size_t i = 0; i < config->remote.node_count; i++)
+			nodes[i]->rotation.knows_cluster = false;
 		memcpy(e->nodes, nodes, sizeof(nodes));
 		e->node_count = config->remote.node_count;
 		memcpy(e->allow, config->remote.allow, sizeof(e->allow));

@@ -1,8 +1,8 @@
 /*
  * remote_entries.h - remote.nodes and remote.allow as last reloaded. Any thread.
  *
- * Requests, connections and TLS contexts point into an entry. So a reload never changes or frees one, but makes a new
- * one for settings that it has not seen before. That costs about 2 KiB for each change.
+ * Requests, connections and TLS contexts point into an entry. So a reload never frees one or changes its settings, but
+ * makes a new one for settings that it has not seen before. That costs about 2 KiB for each change.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_REMOTE_ENTRIES_H
 #define GRIZZLY_COMMON_CLIENT_REMOTE_ENTRIES_H

@@ -5,6 +5,9 @@
  * address of a late fetch is probed (address_health.h). A fetch that leaves its address ends as if its connection had
  * broken, and its reader decides whether to send it again (retry.h). Probes have no token, and pass the queues.
  */
+#include <stdio.h>
+#include <string.h>
+
 #include "common/base/clock.h"
 #include "common/client/remote_pool_priv.h"
 #include "common/client/retry.h"
@@ -55,6 +58,33 @@ static bool move_to_better_address(struct remote_fetch *f, uint64_t now_ms)
 		}
 	}
 	return false;
+}
+
+/* ---- the cluster's id */
+
+bool remote_failover_put_cluster(struct remote_fetch *f)
+{
+	if (f->route.rotation == NULL)
+		return true;
+	buf_puts(&f->head, FOLLOW_HEADER ": 1\r\n");
+	f->names_cluster = f->route.rotation->knows_cluster;
+	if (f->names_cluster)
+		buf_printf(&f->head, CLUSTER_HEADER ": %s\r\n", f->route.rotation->cluster);
+	return !f->head.failed;
+}
+
+/* If the request has named a cluster, another id is that of a restored one. Release 0.8.0 sends none. */
+void remote_failover_note_cluster(struct remote_fetch *f)
+{
+	struct address_rotation *r = f->route.rotation;
+	const char *line;
+
+	if (r == NULL || (r->knows_cluster && !f->names_cluster))
+		return;
+	buf_put_u8(&f->response_head, '\0');
+	line = f->response_head.failed ? NULL : strcasestr((const char *)f->response_head.data, CLUSTER_HEADER ":");
+	if (line != NULL && sscanf(line + sizeof(CLUSTER_HEADER), " %32[0-9a-f]", r->cluster) == 1)
+		r->knows_cluster = true;
 }
 
 /* ---- a fetch */

@@ -27,6 +27,7 @@ void remote_fetch_unref(struct remote_fetch *f)
 	if (f->head.data != NULL)
 		explicit_bzero(f->head.data, f->head.len); /* it has the token */
 	buf_fini(&f->head);
+	buf_fini(&f->response_head);
 	free(f->body);
 	spill_close(&f->mapped_body);
 	buf_fini(&f->in);

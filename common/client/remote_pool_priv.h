@@ -59,6 +59,8 @@ struct remote_fetch {
 	uint64_t queued_us;       /* FETCH_QUEUED: since when */
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
+	struct buf response_head; /* only with a rotation */
+	bool names_cluster;       /* the request does */
 	bool was_resent; /* set before head_known, after which the reader may read it */
 	atomic_bool has_begun; /* a call was started for it; any thread */
 	bool withdrawn_unsent;
@@ -158,6 +160,9 @@ void remote_fetch_abandon(struct remote_fetch *f); /* it ends with DB_UNAVAILABL
 /* ---- remote_failover.c, for the pool's thread. These ignore a fetch without spare addresses. */
 
 bool remote_failover_begin(struct remote_fetch *f); /* false: out of memory */
+/* These two keep the requests in the cluster that has responded first. False: out of memory. */
+bool remote_failover_put_cluster(struct remote_fetch *f);
+void remote_failover_note_cluster(struct remote_fetch *f);
 /* Notes the status of a response. True: drop the response, because another address may serve the request. */
 bool remote_failover_rejects(struct remote_fetch *f, int status);
 /* Whether another try of a queued fetch would go to another address. */

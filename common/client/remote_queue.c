@@ -185,6 +185,8 @@ static void on_head(void *arg, int status, const char *content_type)
 	}
 	f->has_progressed = true;
 	event_del(&f->timer);
+	if (status == 200)
+		remote_failover_note_cluster(f);
 	f->was_resent = http_call_was_resent(f->call);
 	note_answered(f->at);
 	remote_fetch_on_head(f, status, content_type);
@@ -284,10 +286,13 @@ static bool gets_own_connection(const struct remote_fetch *f)
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f,
+						  .head = f->route.rotation != NULL ? &f->response_head : NULL};
 	struct errmsg em = {0};
 	enum db_err err = put_patience(f, &em);
 
+	if (err == DB_OK && !remote_failover_put_cluster(f))
+		err = errmsg_set(&em, DB_NOMEM, "%s: request: out of memory", f->address);
 	if (err == DB_OK)
 		err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 	f->has_begun = true;

@@ -463,6 +463,9 @@ static bool is_for_other_cluster(const struct http_request *req)
 	const char *text = own == NULL ? NULL : http_request_header(req, CLUSTER_HEADER);
 	uint8_t id[16];
 
+	if (text != NULL && http_request_header(req, FOLLOW_HEADER) != NULL &&
+	    strcmp(text, req->worker->server->options.restored_from) == 0)
+		return false;
 	return text != NULL && (!hex_parse(id, sizeof(id), text) || memcmp(id, own, sizeof(id)) != 0);
 }
 
@@ -500,6 +503,12 @@ static void dispatch(struct http_request *req)
 		http_reply_add_header(req, "Connection", "close");
 		http_reply_errorf(req, QUERY_NO_MASTER, "the request is for another cluster, and was not executed");
 		return;
+	}
+	if (s->options.cluster_id != NULL && http_request_header(req, FOLLOW_HEADER) != NULL) {
+		char id[sizeof(s->options.restored_from)];
+
+		hex_format(id, s->options.cluster_id, 16);
+		http_reply_add_header(req, CLUSTER_HEADER, id);
 	}
 	if (route == NULL && strcmp(req->path, "*") != 0) {
 		reply_not_found(req);

@@ -81,6 +81,7 @@ struct http_options {
 	const char *name;  /* begins the ids of requests that have none, 20 bytes of it; borrowed; NULL: "http" */
 	const uint8_t
 	    *cluster_id;   /* a request with another one in CLUSTER_HEADER is refused; borrowed; NULL: none is */
+	char restored_from[2 * 16 + 1]; /* in hex, for FOLLOW_HEADER; may be empty */
 	struct auth *auth; /* borrowed, outlives the server; NULL: no token is valid */
 	struct statement_audit *audit;   /* likewise; NULL: no request is audited */
 	const struct http_route *routes; /* borrowed; ends with path NULL */

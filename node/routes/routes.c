@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/file/audit.h"
+#include "common/file/textfile.h"
 #include "config.h"
 #include "console/assets.h"
 #include "gateway/barrier.h"
@@ -275,30 +276,31 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .dir = env->options.id,
 					     .bytes_max = env->config.store.transaction_bytes_max,
 					     .low_space_bytes = env->config.store.low_space_bytes};
-	const struct http_options options = {.worker_count = env->config.http.workers,
-					     .body_bytes_max = env->config.http.body_bytes_max,
-					     .long_paths = "/db/",
-					     .websocket_refusal = LIBSQL_NO_WEBSOCKET,
-					     .connections_max = env->config.http.connections_max,
-					     .address_connections_max = env->config.http.address_connections_max,
-					     .spare_paths = spare_paths,
-					     .requests_bytes_max = env->config.http.requests_bytes_max,
-					     .request_timeout_ms = env->config.http.request_timeout_ms,
-					     .idle_timeout_ms = env->config.http.idle_timeout_ms,
-					     .uploads = uploads,
-					     .refusal = frontend_hrana_refusal_hook(),
-					     .cors = &env->config.http.cors,
-					     .tls = env->tls,
-					     .closes = &env->host_drains,
-					     .name = env->options.id,
-					     .cluster_id = env->config.cluster_id,
-					     .auth = tokens_auth(env->tokens),
-					     .audit = &env->audit,
-					     .routes = routes,
-					     .home_path = CONSOLE_PATH,
-					     .arg = env,
-					     .worker_start = worker_start,
-					     .worker_stop = worker_stop};
+	struct http_options options = {.worker_count = env->config.http.workers,
+				       .body_bytes_max = env->config.http.body_bytes_max,
+				       .long_paths = "/db/",
+				       .websocket_refusal = LIBSQL_NO_WEBSOCKET,
+				       .connections_max = env->config.http.connections_max,
+				       .address_connections_max = env->config.http.address_connections_max,
+				       .spare_paths = spare_paths,
+				       .requests_bytes_max = env->config.http.requests_bytes_max,
+				       .request_timeout_ms = env->config.http.request_timeout_ms,
+				       .idle_timeout_ms = env->config.http.idle_timeout_ms,
+				       .uploads = uploads,
+				       .refusal = frontend_hrana_refusal_hook(),
+				       .cors = &env->config.http.cors,
+				       .tls = env->tls,
+				       .closes = &env->host_drains,
+				       .name = env->options.id,
+				       .cluster_id = env->config.cluster_id,
+				       .auth = tokens_auth(env->tokens),
+				       .audit = &env->audit,
+				       .routes = routes,
+				       .home_path = CONSOLE_PATH,
+				       .arg = env,
+				       .worker_start = worker_start,
+				       .worker_stop = worker_stop};
 
+	textfile_read_start(options.restored_from, sizeof(options.restored_from), RESTORED_FROM_PATH);
 	return http_server_create(out, &options, em);
 }

@@ -73,7 +73,8 @@ static bool is_left_over(const char *name, bool interrupted)
 	return strcmp(name, DATADIR_RUN) == 0 || strcmp(name, RESERVE_FOLDER) == 0 ||
 	       (interrupted &&
 		(strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
-		 strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
+		 strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, RESTORED_FROM_PATH) == 0 ||
+		 strcmp(name, DATADIR_TOKEN) == 0 ||
 		 strcmp(name, DATADIR_TOKENS) == 0 || strcmp(name, DATADIR_RESTORED) == 0 || is_of_partition(name)));
 }
 

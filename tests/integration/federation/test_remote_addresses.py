@@ -4,7 +4,7 @@ import socket
 import threading
 import time
 
-from support import certs
+from support import backups, certs, tokens
 from support.fakes import Listener, Relay
 from support.federation import address, http_answer, rows_answer
 from support.harness import scenario
@@ -67,6 +67,32 @@ def a_write_is_sent_to_the_next_address_only_if_that_is_safe(ctx):
     assert a.ok(add, request_id="once")["remote"][0]["requests"] == 2
     assert a.ok(JOIN)["rows"] == [[33]]
     a.query("ADD PARTITION crm:8080").must_fail(403, "FORBIDDEN")
+
+
+@scenario(start=False, tsan=True)
+def requests_stay_in_their_cluster_or_follow_its_restore(ctx):
+    """The three remote clusters have the same token."""
+    first, other, heir = (ctx.cluster(replicas=0) for _ in range(3))
+    a = reader_of(first.start(), [address(first), address(other), address(heir)])
+    token_file, backup = os.path.join(first.data_dir, "token"), os.path.join(ctx.directory, "first.db")
+    assert a.ok(WHOLE)["rows"] == [[30]]
+    backups.back_up(first, backup)
+    stranger = backups.file_in(other, "other.db", "CREATE TABLE item(id INTEGER PRIMARY KEY, n)",
+                               "INSERT INTO item VALUES (1, 7)")
+    assert backups.restore(other, stranger, "--token-file", token_file).returncode == 0
+    other.start()
+    first.stop()
+    for sql in WHOLE, JOIN, "DELETE FROM " + ITEM:
+        assert a.query(sql, timeout_ms=1000).code == "REMOTE_ERROR", sql
+
+    assert backups.restore(heir, backup, "--token-file", token_file).returncode == 0
+    heir.start()
+    a.wait(lambda: a.query(WHOLE).http == 200, 20, "the restored cluster")
+    assert a.ok(JOIN)["rows"] == [[30]]
+    heir.stop()
+    tokens.reload_with(a)
+    a.wait(lambda: a.query(WHOLE).http == 200, 20, "the other cluster")
+    assert a.ok(WHOLE)["rows"] == [[7]]
 
 
 @scenario(start=False, tsan=True, cases={"whole": [WHOLE], "join": [JOIN]})
