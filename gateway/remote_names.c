@@ -1,6 +1,9 @@
 /* remote_names.c - see remote_names.h. */
 #include "gateway/remote_names.h"
 
+#include <ctype.h>
+
+#include "common/sql/splitter.h"
 #include "engine/query/local_tables.h"
 #include "engine/transaction/effects.h"
 #include "gateway/parsed_size.h"
@@ -51,8 +54,47 @@ static bool may_write(const struct query_request *request)
 	return false;
 }
 
+static bool is_in_remote_nodes(struct remote_access *access, const struct sql_token *name)
+{
+	char address[FEDERATED_ADDRESS_MAX] = "";
+	struct sql_token ref;
+
+	if (!sql_token_open_quoted_ref(name, &ref))
+		return false;
+	for (size_t i = 0; i + 1 < sizeof(address) && ref.start[i] != '@'; i++)
+		address[i] = (char)tolower((unsigned char)ref.start[i]);
+	return remote_access_has_entry(access, address);
+}
+
+enum query_code remote_names_check_new(const struct front_request *req, const struct query_statement *text,
+				       struct query_error *error)
+{
+	const char *p = text->sql, *end = p + text->sql_len;
+
+	for (; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end)) {
+		struct sql_lexer l = {p, end};
+		struct sql_outline head;
+
+		if (!sql_take_keyword(&l, "CREATE") && !sql_take_keyword(&l, "ALTER"))
+			continue;
+		head = sql_outline_head(p, end);
+		if (head.verb == VERB_RENAME_TABLE)
+			head.name = head.new_name;
+		if (head.verb >= VERB_CREATE_TABLE &&
+		    is_in_remote_nodes(frontend_get_options(req->worker->frontend)->access, &head.name))
+			return query_error_set(error, QUERY_SQL_ERROR,
+					       "%.*s is a table of an address in remote.nodes, and a local one would hide "
+					       "it; leave it out of your migrations",
+					       sql_shown_len(head.name.start, head.name.end), head.name.start);
+	}
+	return QUERY_OK;
+}
+
 enum query_code remote_names_find(struct front_request *req, struct query_error *error)
 {
+	for (size_t i = 0; i < req->query->statement_count; i++)
+		if (remote_names_check_new(req, &req->query->statements[i], error) != QUERY_OK)
+			return error->code;
 	if (scan(req, error) != QUERY_OK)
 		return error->code;
 	if (req->federated == NULL || !federated_request_has_quoted(req->federated))

@@ -12,4 +12,8 @@
 enum query_code remote_names_find(struct front_request *req, struct query_error *error); /* at its arrival */
 void remote_names_resolve(struct front_request *req); /* for ROUTE_RESOLVE_NAMES; takes the request */
 
+/* SQL_ERROR: the text gives a table or view the name of a table in remote.nodes, which that would hide. Any thread. */
+enum query_code remote_names_check_new(const struct front_request *req, const struct query_statement *text,
+				       struct query_error *error);
+
 #endif

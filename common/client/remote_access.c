@@ -167,6 +167,11 @@ enum db_err remote_access_route(struct remote_access *a, const char *name, struc
 	return own ? token_from(a, &a->own_cache, a->own_token_path, name, token, em) : check_allowed(a, name, em);
 }
 
+bool remote_access_has_entry(const struct remote_access *a, const char *name)
+{
+	return remote_entries_find(a->entries, name) != NULL;
+}
+
 /* ---- partitions */
 
 /* The key of an entry with `addresses` is only a name, unless it is one of them. */

@@ -43,6 +43,8 @@ void remote_access_set_members(struct remote_access *a, const struct members *me
 enum db_err remote_access_route(struct remote_access *a, const char *name, struct remote_route *route,
 				char token[REMOTE_TOKEN_MAX], struct errmsg *em);
 
+bool remote_access_has_entry(const struct remote_access *a, const char *name); /* in remote.nodes. Any thread. */
+
 /* DB_INVALID: the settings do not allow a partition at this address. */
 enum db_err remote_access_check_partition(const struct remote_access *a, const char *address, struct errmsg *em);
 /* How the partitions of this cluster's group have answered. It lives as long as a. */

@@ -118,7 +118,8 @@ void hrana_ask_query(struct hrana *h);
 
 const struct hrana *hrana_of_subrequest(const struct http_request *sub); /* that hrana_ask_query() has made */
 
-/* For run_options.create_reads. */
+/* For run_options.admits_names and create_reads. */
+bool hrana_admits_names(struct stream_run *run, const struct query_statement *statement);
 struct remote_reads *hrana_create_reads(struct stream_run *run, const struct query_statement *statement,
 					struct query_conn *c, struct remote_reads_options options);
 

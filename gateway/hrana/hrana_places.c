@@ -1,5 +1,6 @@
 /* hrana_places.c - see hrana.h: takes a run to the thread and the connection of its next segment, and back. */
 #include "gateway/hrana/hrana.h"
+#include "gateway/remote_names.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -271,6 +272,11 @@ static void go_to_slow_reader(struct hrana *h)
 }
 
 /* ---- other clusters */
+
+bool hrana_admits_names(struct stream_run *run, const struct query_statement *statement)
+{
+	return remote_names_check_new(CONTAINER_OF(run, struct hrana, run)->req, statement, &run->error) == QUERY_OK;
+}
 
 struct remote_reads *hrana_create_reads(struct stream_run *run, const struct query_statement *statement,
 					struct query_conn *c, struct remote_reads_options options)

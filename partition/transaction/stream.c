@@ -391,6 +391,10 @@ bool hrana_run_in_group(struct hrana *h)
 		return true;
 	if (!explains && !row_locks_admit(run, &text))
 		return true;
+	if (sql_may_change_schema(text.kind) && !hrana_admits_names(run, &statement)) {
+		run_fail_step_with(run, "SQLITE_ERROR", &run->error);
+		return true;
+	}
 	if (run->at.state.txn == TXN_NONE && (sql_runs_alone(text.kind) || has_remote_table(h, &statement, &text)) &&
 	    is_one_statement(&statement))
 		return ask_query(h);

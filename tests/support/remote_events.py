@@ -19,8 +19,8 @@ class Events:
                     "INSERT INTO event SELECT i, 10 * i FROM n")
         self.bytes, self.during_fetch = 0, None
         self.proxy = Proxy((self.far.address, self.far.port), self.forward)
-        nodes = {self.proxy.address: {"token_file": os.path.join(self.far.data_dir, "token")}}
-        self.near = ctx.cluster(replicas=replicas, settings={"remote": {"nodes": nodes}, **settings}).start()
+        self.remote = {"nodes": {self.proxy.address: {"token_file": os.path.join(self.far.data_dir, "token")}}}
+        self.near = ctx.cluster(replicas=replicas, settings={"remote": self.remote, **settings}).start()
         self.near.ok("CREATE TABLE few(id INTEGER PRIMARY KEY, x INT NOT NULL DEFAULT 0);"
                      "INSERT INTO few(id) VALUES (1), (2), (3)")
         self.ok("SELECT k FROM few JOIN R@event USING (id)")

@@ -1,5 +1,6 @@
 """The quoted name "host:port@table" is a remote table, unless a local table, view or CTE has that name."""
 from support import tokens
+from support.group import Group
 from support.harness import scenario
 from support.hrana import fails, open_stream, transaction
 from support.remote_events import EVENTS, Events
@@ -32,6 +33,7 @@ def it_reads_and_writes_on_every_node(ctx):
 @scenario(start=False)
 def a_local_object_hides_the_remote_table(ctx):
     e = Events(ctx)
+    tokens.reload_with(e.near, remote={})
     e.bytes = 0
     create, insert = e.sql('CREATE TABLE "R@event"(k)'), e.sql('INSERT INTO "R@EVENT"(k) VALUES (1)')
     count, drop = e.sql(COUNT), e.sql('DROP TABLE "R@event"')
@@ -52,7 +54,25 @@ def a_local_object_hides_the_remote_table(ctx):
         s.run(create.replace("TABLE", "TEMP TABLE"), insert).ask(transaction(insert))
         assert s.value(count) == 2
     assert e.bytes == 0
+    tokens.reload_with(e.near, remote=e.remote)
     assert e.query('SELECT (WITH "R@event" AS (SELECT 1) %s), (%s)' % (COUNT, COUNT)).rows == [[1, EVENTS]]
+
+
+@scenario(start=False, cases={"cluster": [False], "group": [True]})
+def no_table_may_hide_one_in_remote_nodes(ctx, is_group):
+    settings = {"remote": {"nodes": {"crm:8080": {"addresses": ["127.0.0.1:1"], "token_file": "token"}}}}
+    c = Group(ctx, 2, settings=settings)[1] if is_group else ctx.cluster(replicas=0, settings=settings).start()
+    c.ok('CREATE TABLE t(k); CREATE TABLE "other:8080@customer"(k)')
+    for sql in ('CREATE TABLE IF NOT EXISTS "crm:8080@customer"(k)', "CREATE VIEW main.[CRM:8080@customer] AS SELECT 1",
+                'CREATE VIRTUAL TABLE "crm:8080@customer" USING fts5(k)', "ALTER TABLE t RENAME TO `crm:8080@customer`",
+                'CREATE TEMP TABLE "crm:8080@customer" AS SELECT 1'):
+        assert "remote.nodes" in c.query("SELECT 1;" + sql).must_fail(400, "SQL_ERROR")["message"]
+        for before in (), ("BEGIN",):
+            s = open_stream(c).run("SELECT 1", *before)
+            with fails("SQLITE_ERROR", "remote.nodes"):
+                s.run(sql)
+            s.run(*("COMMIT" for _ in before), "SELECT 1")
+    assert c.query("SELECT count(*) FROM sqlite_schema WHERE name LIKE 'crm%'").value == 0
 
 
 @scenario(start=False)
@@ -69,5 +89,6 @@ def rights_treat_both_spellings_alike(ctx):
         assert s.value("SELECT sum(k) FROM few JOIN %s USING (id)" % table) == 60
         with fails("SQLITE_AUTH"):
             s.run("DELETE FROM few WHERE id IN (SELECT min(id) FROM %s)" % table)
+    tokens.reload_with(e.near, remote={})
     e.ok('CREATE TABLE "R@event"(k)')
     assert tokens.ask(e.near, app, e.sql(COUNT)).value == 0
