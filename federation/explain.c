@@ -2,11 +2,14 @@
 #include "federation/explain.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "federation/run_passes.h"
 #include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_whole.h"
+
+#define STRATEGY_BYTES_MAX 128
 
 bool remote_is_explained(const struct federated_request *fr)
 {
@@ -26,6 +29,8 @@ static const char *strategy_of(const struct remote_scan *scan)
 		return "keys, many in a request, and one value for each; its tables when there are too many";
 	if (scan->table->guess.needed > 0)
 		return "its first rows; the whole join if those do not fill the page";
+	if (scan->in_loop && scan->is_whole)
+		return "fetched once with the conditions that stay the same, kept and searched here";
 	if (scan->in_loop && scan->keyed && scan->query->prefer_keys && scan->table == scan->query->trial.table)
 		return "keys, many in a request; the table once, and perhaps first in the join, when there are too "
 		       "many";
@@ -50,7 +55,9 @@ static void begin_row(struct buf *out, const char *table, const char *address, s
 	json_put_string(out, address, strlen(address));
 	buf_put_u8(out, ',');
 	json_put_string(out, (const char *)sql->data, sql->len);
-	buf_printf(out, ",\"%s\",", strategy);
+	buf_put_u8(out, ',');
+	json_put_string(out, strategy, strlen(strategy));
+	buf_put_u8(out, ',');
 	out->failed = out->failed || sql->failed;
 	buf_fini(sql);
 }
@@ -58,10 +65,14 @@ static void begin_row(struct buf *out, const char *table, const char *address, s
 static void put_scan(struct buf *out, const struct remote_scan *scan)
 {
 	const uint64_t rows = atomic_load(&scan->shape.schema->rows);
+	const struct remote_query *q = scan->query;
+	char strategy[sizeof(q->obstacle) + STRATEGY_BYTES_MAX];
 	struct buf sql = {0};
 
-	remote_sql_put_text(&sql, &scan->shape, scan->in_loop && scan->keyed);
-	begin_row(out, scan->table->name, scan->table->address, &sql, strategy_of(scan));
+	snprintf(strategy, sizeof(strategy), "%s%s%s%s", q->is_general ? "general, because of " : "", q->obstacle,
+		 q->is_general ? "; " : "", strategy_of(scan));
+	remote_sql_put_text(&sql, &scan->shape, scan->in_loop && scan->keyed && !scan->is_whole);
+	begin_row(out, scan->table->name, scan->table->address, &sql, strategy);
 	if (scan->shape.schema->is_query || rows == UINT64_MAX)
 		buf_puts(out, "null]");
 	else

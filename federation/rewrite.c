@@ -7,7 +7,6 @@
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
 #include "federation/pushdown/pushdown.h"
-#include "federation/pushdown/row_order.h"
 #include "federation/pushdown/subquery.h"
 
 /* Rewriting one text. */
@@ -144,31 +143,22 @@ static struct remote_table *get_table(struct rewrite *w, const struct sql_token 
 	return table;
 }
 
-/* A view that has expressions as columns, or sorted rows, becomes a subquery that keeps them so. */
-static void put_with_tables(struct rewrite *w, struct pushdown *p, struct sql_lexer text)
+/* A view that has expressions as columns becomes a subquery that keeps them so. */
+static void put_with_tables(struct rewrite *w, const struct numbered_text *statement, struct sql_lexer text)
 {
-	const struct numbered_text *statement = p->statement;
-	const struct sql_lexer all = text;
 	struct table_walk walk = {.lexer = text};
 
 	for (struct sql_token name; w->code == QUERY_OK && table_walk_next(&walk, USE_READ | USE_WRITE, &name);) {
 		struct remote_table *table = get_table(w, &name, walk.lexer);
 		struct sql_lexer after = walk.lexer;
-		bool needs_order;
 
-		if (table == NULL || table->schema->is_query)
-			continue;
-		needs_order = walk.use == USE_FROM && row_order_keep(p, table, all, name.start);
-		if (!needs_order && !has_expression(table))
+		if (table == NULL || table->schema->is_query || !has_expression(table))
 			continue;
 		numbered_text_restore(&w->out, statement, (struct sql_lexer){text.p, name.start});
 		text.p = name.end;
 		buf_puts(&w->out, "(");
 		subquery_put_results(&w->out, table);
-		if (needs_order)
-			row_order_put_from(&w->out, table, 0);
-		else
-			sql_put_name(&w->out, " FROM ", table->module);
+		sql_put_name(&w->out, " FROM ", table->module);
 		buf_puts(&w->out, ")");
 		/* Directly after a parenthesis, the alias "over" would be a keyword. */
 		if (walk.use == USE_FROM && !sql_comes_next(after, "AS") && sql_take_alias(&after, &name))
@@ -193,7 +183,7 @@ static void push_down(struct rewrite *w, const struct federated_statement *s, co
 	struct buf pushed = {0};
 
 	if (pushdown_run(&p, &pushed) == QUERY_OK && !pushed.failed)
-		put_with_tables(w, &p, select_span_of(&pushed));
+		put_with_tables(w, statement, select_span_of(&pushed));
 	if (p.error.code != QUERY_OK) {
 		*w->error = p.error;
 		w->code = p.error.code;
@@ -231,19 +221,12 @@ static void rewrite_statement(struct rewrite *w, const struct federated_statemen
 static void note_row_lists(struct remote_traits *traits, const char *sql, size_t len)
 {
 	bool comma[FEDERATED_DEPTH_MAX + 1] = {false}, closed = false;
-	struct sql_lexer lexer = {sql, sql + len}, list;
-	const char *examined = sql; /* so that nested lists are not read again */
+	struct sql_lexer lexer = {sql, sql + len};
 	struct sql_token t;
 	size_t depth = 0;
 
 	while (sql_token_next(&lexer, &t)) {
-		if (closed && sql_token_is_word(&t, "IN")) {
-			traits->row_lists = true;
-			if (lexer.p >= examined && sql_take_inside(&(struct sql_lexer){lexer.p, lexer.end}, &list)) {
-				traits->collated_rows |= sql_has_token(list.p, list.end, "COLLATE");
-				examined = list.end;
-			}
-		}
+		traits->row_lists |= closed && sql_token_is_word(&t, "IN");
 		if (sql_token_is_word(&t, "NOT"))
 			continue;
 		closed = sql_token_is_mark(&t, ')') && comma[depth];
@@ -289,8 +272,6 @@ void remote_note_traits(struct remote_traits *traits, const char *sql, size_t le
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
 	traits->rowids = traits->rowids || may_use_rowids(sql, len);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
-	traits->recurses =
-	    traits->recurses || (sql_has_token(sql, sql + len, "WITH") && sql_has_token(sql, sql + len, "UNION"));
 	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
 	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");
 }

@@ -38,12 +38,10 @@ static bool gate_flush(void *arg, struct buf *out)
 
 /* ---- passes */
 
-/* Whether its rows may lead to more of its keys: in a self-join, a recursion, or a LIMIT that WHERE now puts off. */
+/* Whether its rows may lead to more of its keys: in a self-join, or a LIMIT that WHERE now puts off. */
 static bool may_find_own_keys(const struct remote_scan *scan)
 {
-	const struct remote_traits *traits = &scan->query->traits;
-
-	return scan->uses > 1 || traits->recurses || (scan->page_rows > 0 && traits->where);
+	return scan->uses > 1 || (scan->page_rows > 0 && scan->query->traits.where);
 }
 
 /* Keyed scans whose keys the passes so far may not have met all: several may depend on each other. */

@@ -8,7 +8,7 @@
  *    not known yet is recorded and yields no rows; that makes the pass a collecting one, of which nothing reaches the
  *    client. Between passes the keys are asked for, many in a request, and the next pass finds them.
  *  - When a scan has so many keys that they are a good part of the table, the table is fetched once, with the
- *    conditions that are the same for all keys, and found by hash here.
+ *    conditions that are the same for all keys, and found by hash here. A general statement does that at once.
  *
  * Invariants: (1) rows go to the client only in a pass that has missed no key; (2) what was fetched for a scan never
  * changes and stays until the request ends, so every pass sees the same; (3) what a scan yields is a superset of what

@@ -1,6 +1,7 @@
 /* plain_schema.c - see plain_schema.h. */
 #include "engine/query/plain_schema.h"
 
+#include "common/sql/affinity.h"
 #include "common/sql/cursor.h"
 #include "common/sql/table.h"
 
@@ -15,6 +16,11 @@ unsigned plain_collation_traits(const struct extensions *x, const char *collatio
 	return is_built_in && !extensions_replace_collation(x, collation) ? PLAIN_COLLATED : PLAIN_OPAQUE;
 }
 
+static bool is_numeric(enum sql_affinity affinity)
+{
+	return affinity != SQL_AFFINITY_TEXT && affinity != SQL_AFFINITY_BLOB;
+}
+
 static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_check *check, const char *name,
 			unsigned traits)
 {
@@ -23,11 +29,13 @@ static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_ch
 
 	for (size_t i = 0; exists && i < t.all_count; i++) {
 		const struct sql_column *column = &t.all[i];
-		const bool is_rowid = column->cid == t.rowid_cid && (traits & PLAIN_DISTANT);
+		unsigned own = plain_collation_traits(x, sql_column_collation(db, "main", name, column->name));
 
-		plain_add_column(check, column->name,
-				 traits | (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_rowid ? PLAIN_ROWID : 0) |
-				     plain_collation_traits(x, sql_column_collation(db, "main", name, column->name)));
+		own |= (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_numeric(sql_affinity(column->type)) ? PLAIN_NUMERIC : 0);
+		if (traits & PLAIN_DISTANT) /* The type ANY is not numeric if the table is STRICT. */
+			own |= (column->cid == t.rowid_cid ? PLAIN_ROWID : 0) |
+			       (is_numeric(sql_column_affinity(column->type, true)) ? 0 : PLAIN_TEXTUAL);
+		plain_add_column(check, column->name, traits | own);
 	}
 	sql_table_fini(&t);
 	return exists;

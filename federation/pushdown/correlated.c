@@ -7,10 +7,7 @@
 
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
-#include "federation/pushdown/column_origin.h"
 #include "federation/pushdown/effects.h"
-#include "federation/pushdown/order_use.h"
-#include "federation/pushdown/row_order.h"
 #include "federation/schema/schema_local.h"
 
 #define OUTER_MAX        16 /* SQLite checks any further argument against its hidden column */
@@ -41,25 +38,15 @@ struct correlation {
 	struct inner_names inner;
 	struct outer_column {
 		struct token_range name;
-		struct column_origin origin;
+		const struct select_table *table;
+		const struct remote_column *column;
 	} columns[OUTER_MAX];
 	size_t count;
 	enum search search;
-	bool needs_order; /* of sorted rows that it searches; see row_traits.h */
-	struct buf body;  /* the subquery, which takes those columns from "outer row" */
+	struct buf body; /* the subquery, which takes those columns from "outer row" */
 };
 
 /* ---- names */
-
-/* Any other alias without AS is taken for the outer column of its name, and SQLite then refuses the subquery. */
-static bool may_be_alias(const struct sql_token *before, const struct sql_token *t)
-{
-	if (!sql_token_is_name(t))
-		return false;
-	if (sql_token_is_word(before, "AS") || sql_token_is_mark(before, ')'))
-		return true;
-	return *t->start == '\'' && before->kind != SQL_TOKEN_MARK && !sql_token_is_any(before, "WHEN THEN ELSE");
-}
 
 static bool read_inner_names(struct inner_names *names, struct pushdown *p, struct sql_lexer text)
 {
@@ -74,7 +61,8 @@ static bool read_inner_names(struct inner_names *names, struct pushdown *p, stru
 		names->has_other_columns |= w.clause == CLAUSE_VALUES || (w.use != USE_NONE && table == NULL);
 		if (w.use == USE_FROM)
 			sql_take_alias(&ahead, &alias);
-		else if (!may_be_alias(&w.before, &alias))
+		else if (!sql_token_is_name(&alias) ||
+			 !(sql_token_is_word(&w.before, "AS") || sql_token_is_mark(&w.before, ')')))
 			continue;
 		names->all[names->count].alias = alias;
 		names->all[names->count++].schema = table != NULL ? table->schema : NULL;
@@ -100,14 +88,6 @@ static const struct remote_column *find_inner_column(const struct correlation *c
 	return NULL;
 }
 
-/* An alias without AS may be a keyword, and be used in quotes. */
-static bool spells_keyword(const struct sql_token *t)
-{
-	const int quotes = t->kind == SQL_TOKEN_QUOTED && t->end - t->start > 2;
-
-	return sqlite3_keyword_check(t->start + quotes, (int)(t->end - t->start) - 2 * quotes);
-}
-
 static bool may_be_outer(const struct correlation *c, struct token_range name)
 {
 	const bool is_qualified = name.to > name.from + 1;
@@ -120,63 +100,56 @@ static bool may_be_outer(const struct correlation *c, struct token_range name)
 			return false;
 	if (is_qualified)
 		return true;
-	return select_may_be_column(t) && !sql_token_names_rowid(t) && !c->inner.has_other_columns && !spells_keyword(t) &&
+	return select_may_be_column(t) && !sql_token_names_rowid(t) && !c->inner.has_other_columns &&
 	       named_tables_find(c->p->named, t) == NULL && find_inner_column(c, name.from) == NULL;
 }
 
+static bool has_alias(const struct select_form *f, const struct sql_token *alias)
+{
+	for (size_t i = 0; i < f->table_count; i++)
+		if (sql_token_same_name(&f->tables[i].alias, alias))
+			return true;
+	return false;
+}
+
+/* Only the values of a stored table are sure to have their column's affinity already. */
 static bool find_outer_column(const struct correlation *c, struct token_range name, struct outer_column *found)
 {
-	found->name = name;
-	return column_origin_find(&found->origin, c->p, c->outer, &c->f, name) && found->origin.is_stored;
-}
+	const struct sql_token *alias = name.to > name.from + 1 ? select_token(&c->f, name.to - 3) : NULL;
+	const struct remote_schema *schema;
+	struct outer_scope *outer = c->outer;
+	struct column_ref ref;
 
-static bool is_same_column(const struct select_form *f, const struct outer_column *a, const struct outer_column *b)
-{
-	return a->origin.table == b->origin.table &&
-	       sql_token_same_name(select_token(f, a->name.to - 1), select_token(f, b->name.to - 1));
-}
-
-/* Without an alias, x, (x), x COLLATE NOCASE and likely(x) are called x. */
-static bool has_outer_name(const struct correlation *c, struct token_range term)
-{
-	const struct select_form *f = &c->f;
-	struct token_range name = term;
-
-	while (select_is_mark(f, name.from, '(') ||
-	       sql_token_is_any(select_token(f, name.from), "DISTINCT ALL likely unlikely likelihood"))
-		name.from++;
-	name.to = name.from + select_name_length(f, name.from);
-	if (name.to != term.to && !select_is_mark(f, name.to, ')') && !select_is_mark(f, name.to, ',') &&
-	    !select_is_word(f, name.to, "COLLATE"))
+	while (outer != NULL && alias != NULL && !has_alias(&outer->scope.f, alias))
+		outer = outer->parent;
+	if (outer == NULL)
 		return false;
-	return may_be_outer(c, name) && find_outer_column(c, name, &(struct outer_column){0});
+	part_read_local_tables(c->p, outer);
+	if (!scope_find_column(&outer->scope, alias, select_token(&c->f, name.to - 1), &ref))
+		return false;
+	*found = (struct outer_column){name, &outer->scope.f.tables[ref.table], ref.column};
+	schema = outer->scope.tables[ref.table];
+	return remote_schema_is_table(schema) && !schema->is_virtual && ref.column->other_collation == NULL;
 }
 
-/* Whether an outer column gives its name to a column of a nested SELECT. The remote SELECT would lose that name. */
-static bool lends_outer_name(const struct correlation *c, const char *end)
+static bool is_same_column(const struct outer_column *a, const struct outer_column *b)
 {
-	const struct select_form *f = &c->f;
+	return a->table == b->table && a->column == b->column;
+}
 
-	for (size_t i = 1; i < f->count; i++) {
-		const bool is_renamed = select_is_word(f, i - 2, "AS") && select_is_mark(f, i - 3, ')');
-		struct token_range list = {i + 1, i + 1}, term;
+/* Whether an outer column may give its name to a column of a nested SELECT. The remote SELECT would lose that name. */
+static bool may_lend_name(const struct select_form *f, struct token_range name)
+{
+	const struct sql_token *before = select_token(f, name.from - 1);
 
-		if (!select_is_word(f, i, "SELECT") || select_token(f, i - 1)->kind != SQL_TOKEN_MARK || is_renamed)
-			continue;
-		while (list.to < f->count && !select_is_mark(f, list.to, ')') &&
-		       sql_clause_at(select_token(f, list.to - 1), select_token(f, list.to), end) == CLAUSE_NONE)
-			list.to = f->tokens[list.to].next;
-		while (select_take_term(f, &list, &term))
-			if (has_outer_name(c, term))
-				return true;
-	}
-	return false;
+	return (sql_token_is_any(before, "SELECT DISTINCT ALL") || sql_token_is_mark(before, ',')) &&
+	       select_has_word(f, (struct token_range){1, name.from}, "SELECT");
 }
 
 /* ---- the cost */
 
 static enum search search_by(const struct sql_token *op, const struct remote_column *inner,
-			     const struct column_origin *outer)
+			     const struct remote_column *outer)
 {
 	if (inner == NULL)
 		return SEARCH_ALL;
@@ -196,10 +169,10 @@ static void note_search(struct correlation *c, const struct outer_column *outer)
 
 	for (;;) {
 		const enum search left =
-		    search_by(select_token(f, r.from - 1), find_inner_column(c, r.from - 2), &outer->origin);
+		    search_by(select_token(f, r.from - 1), find_inner_column(c, r.from - 2), outer->column);
 		const enum search right =
 		    search_by(select_token(f, r.to), find_inner_column(c, r.to + select_name_length(f, r.to + 1)),
-			      &outer->origin);
+			      outer->column);
 
 		c->search = MAX(c->search, MAX(left, right));
 		if (!select_is_mark(f, r.from - 1, '('))
@@ -225,7 +198,7 @@ static uint64_t find_keys_max(const struct correlation *c)
 	most = MAX(KEYS_FEW, rows / 2);
 	if (c->search == SEARCH_RANGE)
 		return UINT64_MAX;
-	if (c->search == SEARCH_INDEX && !c->needs_order)
+	if (c->search == SEARCH_INDEX)
 		return most;
 	return MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows));
 }
@@ -242,9 +215,9 @@ static bool read_outer_columns(struct correlation *c, struct sql_lexer text)
 		name.to = name.from + select_name_length(&c->f, name.from);
 		if (!may_be_outer(c, name) || !find_outer_column(c, name, &found))
 			continue;
-		while (k < c->count && !is_same_column(&c->f, &c->columns[k], &found))
+		while (k < c->count && !is_same_column(&c->columns[k], &found))
 			k++;
-		if (k == OUTER_MAX)
+		if (k == OUTER_MAX || may_lend_name(&c->f, name))
 			return false;
 		if (k == c->count || name.to == name.from + 1) /* SQLite must see a name that may be ambiguous. */
 			c->columns[k] = found;
@@ -265,7 +238,7 @@ static void put_outer_row(struct buf *out, const struct correlation *c)
 	buf_puts(out, " FROM (SELECT key AS [key number]");
 	for (size_t k = 0; k < c->count; k++)
 		buf_printf(out, ", (SELECT a%zu UNION ALL SELECT CAST(NULL AS %s)) COLLATE %s AS [outer %zu]", k,
-			   c->columns[k].origin.type, c->columns[k].origin.collation, k);
+			   c->columns[k].column->plain_type, c->columns[k].column->collation, k);
 	buf_puts(out, " FROM k) AS [outer row]");
 }
 
@@ -319,8 +292,6 @@ static struct remote_table *add_table(const struct correlation *c, const struct 
 	} else {
 		buf_printf(&select, "SELECT [key number], (%.*s) AS [the value]", (int)c->body.len, c->body.data);
 		put_outer_row(&select, c);
-		if (c->needs_order)
-			buf_puts(&select, " GROUP BY 1");
 	}
 	if (schema != NULL && part_has_local_encoding(c->p, schema) && add_arguments(schema, c->count) &&
 	    part_bind(c->p, schema, &schema->from, &select)) {
@@ -349,32 +320,15 @@ static void replace(const struct correlation *c, const struct subquery *s, const
 	part_replace(c->p, s->text, &out);
 }
 
-static bool may_use_order(struct pushdown *p, const struct subquery *s)
-{
-	struct sql_lexer from = s->text;
-
-	if (s->place == PLACE_EXISTS)
-		return false;
-	sql_take_until(&from, STOP_AT(CLAUSE_FROM));
-	if (!sql_take_keyword(&from, "FROM") || sql_has_token(from.p, from.end, "LIMIT") ||
-	    (effects_of(p->statement, s->text) & EFFECT_ORDER))
-		return true;
-	return order_use_find(p, ROWS_SORTED, s->text, sql_skip_space(from.p, from.end)) != ORDER_UNUSED;
-}
-
 bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_scope *outer)
 {
 	struct correlation c = {.p = p, .outer = outer};
-	struct row_traits_reader traits = row_order_reader(p);
 	const struct remote_table *table = NULL;
 
 	if ((effects_of(p->statement, s->text) & EFFECT_VOLATILE) || subquery_needs_subtype(p, s))
 		return false;
-	if (row_traits_read(&traits, s->text) & ROWS_RANDOM) /* Each batch of keys would see other rows of a view. */
-		return false;
-	c.needs_order = traits.searches_sorted_rows && may_use_order(p, s);
 	if (select_form_read_tokens(&c.f, s->text) && read_inner_names(&c.inner, p, s->text) &&
-	    !lends_outer_name(&c, s->text.end) && read_outer_columns(&c, s->text))
+	    read_outer_columns(&c, s->text))
 		table = add_table(&c, s);
 	if (table != NULL)
 		replace(&c, s, table);

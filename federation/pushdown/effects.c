@@ -6,7 +6,6 @@
 #include "common/sql/call_walk.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
-#include "federation/schema/row_traits.h"
 
 #define TIME_FUNCTIONS "date time datetime julianday unixepoch strftime timediff"
 #define TIME_WORDS     "now subsec subsecond localtime utc"
@@ -17,7 +16,6 @@
 	"json_array json_array_insert json_group_array json_group_object json_insert json_object json_quote "          \
 	"json_replace json_set jsonb_array jsonb_array_insert jsonb_group_array jsonb_group_object jsonb_insert "      \
 	"jsonb_object jsonb_replace jsonb_set subtype"
-#define ORDERED_WINDOWS     "first_value lag last_value lead nth_value ntile row_number"
 #define NAME_BYTES_MAX      63
 #define TIME_CALL_BYTES_MAX 1000 /* a longer call counts as volatile, so that nested ones need linear time */
 
@@ -71,8 +69,6 @@ static unsigned effects_of_call(const struct numbered_text *n, const struct sql_
 		effects |= EFFECT_VOLATILE;
 	if (!sql_token_is_any(&word, INFALLIBLE_FUNCTIONS))
 		effects |= EFFECT_ERROR;
-	if (!is_known || sql_token_is_any(&word, ORDERED_AGGREGATES " " ORDERED_WINDOWS))
-		effects |= EFFECT_ORDER;
 	if (sql_token_is_any(&word, "min max hex octet_length"))
 		effects |= EFFECT_ENCODING;
 	return effects;
@@ -91,8 +87,6 @@ unsigned effects_of(const struct numbered_text *n, struct sql_lexer text)
 			effects |= EFFECT_VOLATILE;
 		else if (sql_token_is_operator(&t, "-> ->>") || sql_token_is_word(&t, "REGEXP"))
 			effects |= EFFECT_CALL | EFFECT_ERROR;
-		else if (sql_token_is_word(&t, "ROWS")) /* Any other frame has all peers of a row. */
-			effects |= EFFECT_ORDER;
 		else if (sql_token_is_operator(&t, "< <= > >=") || sql_token_is_any(&t, "ORDER BETWEEN OVER CAST"))
 			effects |= EFFECT_ENCODING;
 	}

@@ -10,7 +10,6 @@ enum {
 	EFFECT_VOLATILE = 4,  /* it may be random, or depend on the clock, the time zone or the node's libraries */
 	EFFECT_ERROR = 8,     /* it may fail for some rows */
 	EFFECT_ENCODING = 16, /* it may depend on the order of texts, or on their bytes */
-	EFFECT_ORDER = 32,    /* it may have a window or an aggregate that depends on the order of its rows */
 };
 
 /* The text has parameters of n. */

@@ -67,17 +67,16 @@ static bool is_text(const struct filter *x, size_t i)
 					     : *t->start == '\'';
 }
 
-/* Whether scan.c sends the term anyway. A scan by keys leaves out lists, so a short one becomes a filter too. */
+/* Whether scan.c is sure to send the term. A scan by keys leaves out lists, so a short one becomes a filter too. */
 static bool is_sent_by_scan(const struct filter *x, struct token_range term)
 {
 	const struct select_form *f = x->f;
 	struct column_ref ref;
 	size_t op;
 
-	if (!own_column_at(x, term.from, &ref) || ref.column->affinity == REMOTE_NONE)
+	if (x->p->is_general || x->p->q->traits.collates || !own_column_at(x, term.from, &ref) ||
+	    ref.column->affinity == REMOTE_NONE)
 		return false;
-	if (x->outer->scope.tables[x->table]->row_traits & (ROWS_ALWAYS_SORTED | ROWS_UNSTABLE))
-		return false; /* Its scan may get no conditions; see row_order.h. */
 	op = ref.to;
 	if (select_is_word(f, op, "IN") && f->tokens[op + 1].next == term.to)
 		return ref.column->unique || term.to - op > LIST_TOKENS_MAX;

@@ -103,6 +103,6 @@ struct remote_table *named_table_register(const struct named_table *t, struct re
 	}
 	/* RIGHT and FULL JOIN remember by their rowids which rows have found another. */
 	if (q->traits.outer_joins || q->number_rows)
-		table->numbered = schema->rowid_name == NULL && !schema->without_rowid && schema->outer_count == 0;
+		table->numbered = !remote_schema_is_table(schema) && schema->outer_count == 0;
 	return table;
 }

@@ -101,7 +101,8 @@ static struct remote_schema *read_local(struct pushdown *p, const struct sql_tok
 	int rc = SQLITE_OK;
 	char *name;
 
-	if (c == NULL || !sql_token_is_name(token) || may_be_cte(p, token) || (name = sql_token_name(token)) == NULL)
+	if (p->q->has_own_schema || !sql_token_is_name(token) || may_be_cte(p, token) ||
+	    (name = sql_token_name(token)) == NULL)
 		return NULL;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	if (sql_query_int(c->db, &rc,
@@ -125,36 +126,6 @@ void part_read_local_tables(struct pushdown *p, struct outer_scope *outer)
 		if (scope->tables[i] == NULL)
 			scope->tables[i] = read_local(p, &scope->f.tables[i].name);
 	outer->has_local_tables = true;
-}
-
-size_t part_count_cte_uses(const struct pushdown *p)
-{
-	struct table_walk w = {.lexer = select_span_of(&p->statement->text)};
-	size_t count = 0;
-
-	while (p->cte_count > 0 && table_walk_step(&w))
-		count += (w.use & USE_READ) && may_be_cte(p, &w.token);
-	count = w.outer.failed ? SIZE_MAX : count;
-	buf_fini(&w.outer);
-	return count;
-}
-
-char *part_read_local_view(struct pushdown *p, const struct sql_token *token)
-{
-	struct query_conn *c = p->q->local;
-	int rc = SQLITE_OK;
-	char *name, *sql;
-
-	if (c == NULL || !sql_token_is_name(token) || may_be_cte(p, token) || (name = sql_token_name(token)) == NULL)
-		return NULL;
-	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	sql = sql_query_text(c->db, &rc,
-			     "SELECT sql FROM sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE", name);
-	c->authorizer.phase = AUTHORIZER_STEP;
-	sqlite3_free(name);
-	if (rc != SQLITE_OK)
-		conn_error(c, rc, &p->error);
-	return sql;
 }
 
 /* A part is checked against the version of one of its tables, so the others must have the same. */

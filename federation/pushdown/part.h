@@ -26,15 +26,13 @@ struct pushdown {
 
 	/* These begin as zero. */
 	struct query_error error;
+	bool is_general;
 	struct remote_shadow *shadow;
 	struct sql_token *ctes; /* the names that any WITH defines */
 	size_t cte_count, cte_room;
 	size_t subtype_readers; /* see effects.h */
 	uint64_t hash;          /* of the statement and its values */
 	unsigned depth;
-	size_t cte_uses;
-	unsigned order_checks;       /* order_use.c */
-	unsigned definition_lookups; /* column_origin.c */
 	struct edit {
 		struct sql_lexer replaced;
 		struct buf text;
@@ -69,9 +67,6 @@ bool part_has_local_encoding(const struct pushdown *p, const struct remote_schem
 void part_read_remote_tables(struct pushdown *p, struct select_scope *scope);
 /* This runs PRAGMAs, so it is called only when needed. Views and virtual tables stay unknown. */
 void part_read_local_tables(struct pushdown *p, struct outer_scope *outer);
-size_t part_count_cte_uses(const struct pushdown *p); /* in the statement; SIZE_MAX: memory is short */
-/* Its CREATE VIEW, for sqlite3_free(). NULL: the name may mean something else. */
-char *part_read_local_view(struct pushdown *p, const struct sql_token *token);
 /* A database that has the tables of the text, without rows. NULL: one of them is virtual or unknown. */
 sqlite3 *part_shadow(struct pushdown *p, struct sql_lexer text);
 /* Describes the result of a SELECT over the tables in p->shadow, for the cluster of `at`. */

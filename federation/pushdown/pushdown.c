@@ -2,17 +2,19 @@
 #include "federation/pushdown/pushdown.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/conn.h"
+#include "engine/query/functions/sql_functions.h"
+#include "engine/query/plain_schema.h"
 #include "federation/pushdown/correlated.h"
 #include "federation/pushdown/effects.h"
 #include "federation/pushdown/filter.h"
 #include "federation/pushdown/page.h"
-#include "federation/pushdown/row_order.h"
-#include "federation/pushdown/text_bounds.h"
 
 #define DEPTH_MAX 20 /* each level reads its text again */
 
@@ -77,8 +79,7 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 		const struct sql_lexer where = select_span(f, f->clauses[CLAUSE_WHERE]);
 
 		part_read_remote_tables(p, &own->scope);
-		text_bounds_check(p, own);
-		is_page = page_push(p, own, may_guess);
+		is_page = !p->is_general && page_push(p, own, may_guess);
 		for (size_t i = 0; i < f->table_count && !is_page; i++)
 			filter_push(p, own, i);
 		if (is_page && !clause_is_empty(where)) {
@@ -87,7 +88,6 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 		}
 		visit_text(p, text, own);
 	} else {
-		text_bounds_doubt(p, text);
 		visit_text(p, text, NULL);
 	}
 	scope_fini(&own->scope);
@@ -103,7 +103,7 @@ static bool send_whole(struct pushdown *p, struct subquery *s, struct outer_scop
 	if (s->sources.is_mixed)
 		return false;
 	p->q->is_batch |= p->q->keeps_rows && p->q->table_count > REMOTE_BATCH_MIN; /* Each needs its own request. */
-	if (outer != NULL && !s->is_operand && (s->place == PLACE_SCALAR || s->place == PLACE_EXISTS) &&
+	if (outer != NULL && !p->is_general && (s->place == PLACE_SCALAR || s->place == PLACE_EXISTS) &&
 	    correlated_push(p, s, outer))
 		return true;
 	return subquery_push(p, s);
@@ -111,15 +111,10 @@ static bool send_whole(struct pushdown *p, struct subquery *s, struct outer_scop
 
 static void visit_compound(struct pushdown *p, struct subquery s, struct outer_scope *outer)
 {
-	struct sql_lexer all = s.text, rest = all, operand;
+	struct sql_lexer rest = s.text;
 
 	s.is_operand = true;
-	s.compound = all;
-	while (select_take_operand(&rest, &operand))
-		s.is_compared |=
-		    !clause_is_empty(rest) && !sql_comes_next(rest, "UNION ALL") && !sql_comes_next(rest, "LIMIT");
-	s.order = sql_take_clause(&rest, "ORDER BY", STOP_AT(CLAUSE_LIMIT));
-	while (select_take_operand(&all, &s.text))
+	while (select_take_operand(&rest, &s.text))
 		if (!send_whole(p, &s, outer))
 			visit_local(p, s.text, outer, false);
 	visit_text(p, rest, NULL);
@@ -129,8 +124,6 @@ static void visit_query(struct pushdown *p, struct subquery s, struct outer_scop
 {
 	struct sql_lexer with = s.text, rest;
 
-	if (p->depth > DEPTH_MAX)
-		text_bounds_doubt(p, s.text);
 	if (p->depth > DEPTH_MAX || send_whole(p, &s, outer))
 		return;
 	if (sql_comes_next(s.text, "WITH"))
@@ -149,9 +142,6 @@ static void visit_statement(struct pushdown *p, struct sql_lexer text)
 {
 	struct sql_outline o;
 
-	if (sql_take_keyword(&text, "EXPLAIN"))
-		sql_take_keyword(&text, "QUERY PLAN");
-	text = sql_take_until(&text, 0);
 	if (sql_outline_write(&o, text.p, (size_t)(text.end - text.p))) {
 		const bool has_source = o.verb != VERB_UPDATE && o.verb != VERB_DELETE;
 		const struct sql_lexer body = has_source ? o.source : (struct sql_lexer){o.head.p, o.where.end};
@@ -167,7 +157,6 @@ static void visit_statement(struct pushdown *p, struct sql_lexer text)
 	} else if (o.verb == VERB_OTHER && sql_begins_select(text)) {
 		visit_query(p, (struct subquery){.text = text, .place = PLACE_STATEMENT}, NULL);
 	} else {
-		text_bounds_doubt(p, text);
 		visit_text(p, text, NULL);
 	}
 }
@@ -221,17 +210,65 @@ static int compare_edits(const void *a, const void *b)
 	return (x->replaced.p > y->replaced.p) - (x->replaced.p < y->replaced.p);
 }
 
+static bool describe_remote(struct pushdown *p, struct plain_check *check, struct named_table *t)
+{
+	if (named_table_fetch(t, p->q) != QUERY_OK)
+		return false;
+	for (size_t i = 0; i < t->schema->column_count; i++) {
+		const struct remote_column *c = &t->schema->columns[i];
+		const bool is_textual = c->affinity == REMOTE_TEXT || c->affinity == REMOTE_BLOB;
+
+		plain_add_column(check, c->name,
+				 PLAIN_DISTANT | (is_textual ? PLAIN_TEXTUAL : 0) |
+				     (c->affinity == REMOTE_NUMERIC ? PLAIN_NUMERIC : 0) | (c->hidden ? PLAIN_HIDDEN : 0) |
+				     ((int)i == t->schema->rowid_column ? PLAIN_ROWID : 0) |
+				     plain_collation_traits(p->q->extensions, c->collation));
+	}
+	return !t->schema->is_general;
+}
+
+/* A table that the request or its transaction has created is unknown here, and may have any collation. */
+static bool describe(void *arg, struct plain_check *check, const struct plain_table *table)
+{
+	struct pushdown *p = arg;
+	struct named_table *remote = named_tables_find(p->named, &table->name);
+	struct remote_query *q = p->q;
+
+	if (remote != NULL)
+		return describe_remote(p, check, remote);
+	q->traits.collates |= q->has_own_schema;
+	return plain_describe_stored(q->local->db, q->extensions, check, table, 0) || q->has_own_schema;
+}
+
+/* The statements of a request share their scans, so one general statement makes those general. */
+static enum query_code check_statement(struct pushdown *p, struct sql_lexer text)
+{
+	struct remote_query *q = p->q;
+	struct plain_verdict verdict;
+
+	authorizer_enter(&q->local->authorizer, AUTHORIZER_TRUSTED);
+	verdict = plain_check(text, &(struct plain_schema){describe, p, sql_function_classify, q->extensions});
+	q->local->authorizer.phase = AUTHORIZER_STEP;
+	p->is_general = !verdict.is_plain;
+	q->is_general |= p->is_general;
+	if (p->is_general && verdict.obstacle.start != NULL)
+		snprintf(q->obstacle, sizeof(q->obstacle), "%.*s", (int)(verdict.obstacle.end - verdict.obstacle.start),
+			 verdict.obstacle.start);
+	return plain_refusal(&verdict, &p->error);
+}
+
 enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 {
-	struct sql_lexer text = select_span_of(&p->statement->text);
+	struct sql_lexer text = select_span_of(&p->statement->text), body = text;
 
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
 	read_ctes(p, text);
-	p->cte_uses = part_count_cte_uses(p);
-	p->q->traits.aggregates_sorted_rows |= row_order_is_aggregated(p, text);
-	if (!has_open_quote(text))
-		visit_statement(p, text);
+	if (sql_take_keyword(&body, "EXPLAIN"))
+		sql_take_keyword(&body, "QUERY PLAN");
+	body = sql_take_until(&body, 0);
+	if (!has_open_quote(text) && check_statement(p, body) == QUERY_OK)
+		visit_statement(p, body);
 	if (p->edit_count > 0)
 		qsort(p->edits, p->edit_count, sizeof(*p->edits), compare_edits);
 	for (size_t i = 0; i < p->edit_count; i++) {

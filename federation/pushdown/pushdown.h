@@ -4,6 +4,8 @@
  * It visits the SELECTs from the outside in. One that needs a single remote cluster is sent (subquery.h, correlated.h).
  * Any other gives its conditions and its LIMIT to its remote tables (filter.h, page.h). The result depends on schemas
  * and parameters, but never on rows. If a part fails later, the query restarts without it: see remote_table_give_up().
+ *
+ * A statement that is not plain (common/sql/plain/plain.h) sends only filters, and subqueries that cannot run here.
  */
 #ifndef GRIZZLY_FEDERATION_PUSHDOWN_PUSHDOWN_H
 #define GRIZZLY_FEDERATION_PUSHDOWN_PUSHDOWN_H

@@ -8,7 +8,6 @@
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
 #include "federation/pushdown/effects.h"
-#include "federation/pushdown/row_order.h"
 #include "federation/select/select_page.h"
 
 /* A subquery while it is examined. */
@@ -32,21 +31,14 @@ static bool has_reducing_clause(struct sql_lexer text)
 		const enum sql_clause clause = sql_clause_at(&before, &t, text.end);
 
 		if (clause == CLAUSE_GROUP || clause == CLAUSE_HAVING || clause == CLAUSE_LIMIT ||
-		    (clause == CLAUSE_COMPOUND && !sql_comes_next(text, "ALL")) ||
 		    (sql_token_is_word(&before, "SELECT") && sql_token_is_word(&t, "DISTINCT")))
 			return true;
 	}
 	return false;
 }
 
-static bool is_union_all(struct sql_lexer text)
-{
-	const struct sql_lexer first = sql_take_until(&text, STOP_AT(CLAUSE_COMPOUND));
-
-	return sql_comes_next(first, "SELECT") && sql_comes_next(text, "UNION ALL");
-}
-
-/* SQLite merges only a subquery in FROM with the outer query. A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
+/* SQLite merges only a subquery in FROM with the outer query. A function in the results may be an aggregate, or shorten
+ * a large value. filter.c sends most others. */
 static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
@@ -59,7 +51,7 @@ static bool is_plain_selection(const struct candidate *c)
 	if (c->reduces || (c->s->place != PLACE_TABLE && !c->s->is_operand))
 		return false;
 	if (!c->is_simple)
-		return is_union_all(c->s->text) && !(c->effects & EFFECT_CALL); /* Its operands are examined next. */
+		return false;
 	if (f->table_count == 1 && f->tables[0].subquery.p != NULL)
 		return c->s->sources.count == 1 && !(c->effects & EFFECT_CALL);
 	if (f->table_count > 1 || select_has_subquery(f, (struct token_range){1, f->count}))
@@ -87,119 +79,14 @@ bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s)
 	return false;
 }
 
-/* Unlike a single value, the values of such a subquery have their collations. */
-static bool is_row_value(const struct subquery *s)
+/* Outside FROM, a virtual table cannot imitate a COLLATE, or the affinities of a compound. */
+static bool has_simple_results(const struct subquery *s)
 {
-	struct sql_lexer rest = s->text, results, item;
+	struct sql_lexer rest = s->text;
 
-	if (s->place != PLACE_SCALAR)
-		return false;
-	sql_take_with(&rest);
-	results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
-	return sql_take_item(&results, &item) && sql_take_item(&results, &item);
-}
-
-/* Whether replace() repeats the COLLATE at the end of a term. select_without_alias() may have taken its name. */
-static bool repeats_collate(const struct candidate *c, struct token_range term)
-{
-	const struct select_form *f = &c->scope.f;
-
-	if (!select_is_word(f, term.to - 1, "COLLATE") && !select_is_word(f, term.to - 2, "COLLATE"))
-		return false;
-	return c->has_terms && is_row_value(c->s);
-}
-
-static bool keeps_collation(const struct candidate *c, struct token_range term)
-{
-	const struct select_form *f = &c->scope.f;
-
-	if (repeats_collate(c, term))
-		return true;
-	if (select_is_computed(f, term) && !select_is_mark(f, term.to - 1, '*'))
-		return c->has_terms;
-	return term.from + select_name_length(f, term.from) == term.to;
-}
-
-/* A virtual table's column can stand for a column, or for an expression without a collation. But COLLATE takes
- * precedence over the other side of a comparison, and a CAST may leave the choice to that side. */
-static bool keeps_collations(const struct candidate *c)
-{
-	const struct select_form *f = &c->scope.f;
-	struct token_range list = f->clauses[CLAUSE_SELECT], term;
-	struct sql_lexer rest = c->s->text;
-
-	while (c->s->place == PLACE_LIST && sql_token_take(&rest).kind != SQL_TOKEN_END) {
-		const struct sql_lexer results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
-
-		if (sql_has_token(results.p, results.end, "COLLATE"))
-			return false;
-		sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
-	}
-	if (!c->s->is_compared && !is_row_value(c->s))
-		return true;
-	while (c->is_simple && select_take_term(f, &list, &term))
-		if (!keeps_collation(c, select_without_alias(f, term)))
-			return false;
-	return c->is_simple;
-}
-
-static bool mentions(struct sql_lexer text, const struct sql_token *name)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);)
-		if (sql_token_is_name(&t) && sql_token_same_name(&t, name))
-			return true;
-	return false;
-}
-
-/* Whether no other result column of the operand may have the name. A leading star counts only in other operands. */
-static bool has_name_only_at(struct sql_lexer operand, const struct sql_token *name, size_t column, bool is_own)
-{
-	struct sql_lexer results, item;
-
-	sql_token_take(&operand);
-	results = sql_take_until(&operand, STOP_AT_ANY_CLAUSE);
-	for (size_t i = 0; sql_take_item(&results, &item); i++) {
-		struct sql_token last = {0};
-
-		for (struct sql_token t; sql_token_next_outer(&item, &t); last = t)
-			if (i != column && sql_token_is_name(&t) && sql_token_same_name(&t, name))
-				return false;
-		if (sql_token_is_mark(&last, '*') && (i > 0 || !is_own))
-			return false;
-	}
-	return true;
-}
-
-/* The replacement has the name as an alias, and so ends SQLite's search. But in the original, another column's alias
- * takes precedence, and a name that is ambiguous in a join is left to the other operands. */
-static bool is_sorted_by(const struct candidate *c, const struct sql_token *name, size_t column)
-{
-	struct sql_lexer operands = c->is_simple && c->scope.f.table_count == 1 ? c->s->text : c->s->compound, operand;
-
-	while (select_take_operand(&operands, &operand))
-		if (!has_name_only_at(operand, name, column, operand.p == c->s->text.p))
-			return false;
-	return true;
-}
-
-/* The ORDER BY of a compound may repeat an expression of any operand, but the replacement keeps only the names. */
-static bool keeps_order(const struct candidate *c)
-{
-	struct sql_lexer text = c->s->text;
-	const struct sql_lexer results = sql_take_until(&text, STOP_AT(CLAUSE_FROM));
-
-	for (struct sql_lexer list = c->s->order, term; sql_take_item(&list, &term);) {
-		const struct sql_token first = sql_token_take(&term), second = sql_token_take(&term);
-		bool is_kept =
-		    first.kind == SQL_TOKEN_NUMBER || (select_may_be_column(&first) && !mentions(results, &first));
-
-		for (size_t i = 0; i < c->schema->column_count; i++)
-			if (!is_kept && sql_token_is_named(&first, c->schema->columns[i].name))
-				is_kept = !mentions(results, &first) || is_sorted_by(c, &first, i);
-		if (!is_kept || (second.kind != SQL_TOKEN_END && !sql_token_is_any(&second, "ASC DESC NULLS COLLATE")))
-			return false;
-	}
-	return true;
+	sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
+	return (s->place == PLACE_TABLE && !s->is_operand) ||
+	       (clause_is_empty(rest) && !sql_has_token(s->text.p, s->text.end, "COLLATE"));
 }
 
 /* ---- its description */
@@ -252,11 +139,11 @@ static bool keeps_names(const struct candidate *c)
 
 static bool describe(struct candidate *c)
 {
-	sqlite3 *db = part_may_try(c->p) ? part_shadow(c->p, c->s->text) : NULL;
+	sqlite3 *db = part_may_try(c->p) || c->p->is_general ? part_shadow(c->p, c->s->text) : NULL;
 
 	if (db != NULL && select_is_uncorrelated(db, c->s->text)) {
 		c->shadow = db;
-		c->schema = part_describe(c->p, c->s->sources.first, c->s->text);
+		c->schema = c->p->is_general ? NULL : part_describe(c->p, c->s->sources.first, c->s->text);
 	} else if (c->p->error.code == QUERY_OK &&
 		   (db == NULL || !message_is(sqlite3_errmsg(db), MESSAGE_NO_SUCH_COLUMN))) {
 		describe_remotely(c);
@@ -302,8 +189,9 @@ static void inherit_indexes(struct candidate *c)
 		atomic_store(&c->schema->rows, rows);
 }
 
-static bool bind_source(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select, bool renames)
+bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select)
 {
+	const bool renames = !has_plain_names(schema);
 	struct buf from = {0};
 	bool ok;
 
@@ -316,65 +204,17 @@ static bool bind_source(const struct pushdown *p, struct remote_schema *schema, 
 	return ok;
 }
 
-bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select)
-{
-	return bind_source(p, schema, select, !has_plain_names(schema));
-}
-
-/* As a list or a value, a compound compares as its last operand does. `with` is the text before its operands. */
-static bool compare_like_last(const struct candidate *c, struct sql_lexer with, struct sql_lexer operands)
-{
-	struct sql_lexer last = operands;
-	struct remote_schema *own;
-	struct buf select = {0};
-	bool ok;
-
-	for (struct sql_lexer operand; select_take_operand(&operands, &operand);)
-		last = operand;
-	buf_printf(&select, "%.*s %.*s", (int)(with.end - with.p), with.p, (int)(last.end - last.p), last.p);
-	own = select.failed ? NULL : part_describe(c->p, c->s->sources.first, select_span_of(&select));
-	ok = own != NULL && own->column_count == c->schema->column_count;
-	for (size_t i = 0; ok && i < own->column_count; i++) {
-		c->schema->columns[i].affinity = own->columns[i].affinity;
-		c->schema->columns[i].plain_type = own->columns[i].plain_type;
-		c->schema->columns[i].collation = own->columns[i].collation;
-	}
-	remote_schema_release(own);
-	buf_fini(&select);
-	return ok;
-}
-
-/* A compound is sent as a subquery in FROM, where its first operand's affinity would convert the values of the others.
- * So it gets an empty first operand that converts nothing. */
-static void put_neutral_operand(struct buf *out, const struct remote_schema *schema)
-{
-	for (size_t i = 0; i < schema->column_count; i++)
-		buf_puts(out, i > 0 ? ", CAST(NULL AS BLOB)" : " SELECT CAST(NULL AS BLOB)");
-	buf_puts(out, " WHERE 0 UNION ALL ");
-}
-
 static bool bind_for_place(const struct candidate *c)
 {
 	const enum subquery_place place = c->s->place;
-	struct sql_lexer with = c->s->text, body = with, rest;
 	struct buf sent = {0};
-	bool ok = true, renames = !has_plain_names(c->schema);
+	bool ok;
 
-	sql_take_with(&body);
-	with.end = body.p;
-	rest = body;
-	sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
-	buf_put(&sent, with.p, (size_t)(with.end - with.p));
-	if (!clause_is_empty(rest) && place != PLACE_TABLE && place != PLACE_EXISTS) {
-		ok = place == PLACE_STATEMENT || c->shadow == NULL || compare_like_last(c, with, body);
-		put_neutral_operand(&sent, c->schema);
-		renames = true;
-	}
-	buf_put(&sent, body.p, (size_t)(body.end - body.p));
+	buf_put(&sent, c->s->text.p, (size_t)(c->s->text.end - c->s->text.p));
 	if ((place == PLACE_SCALAR || place == PLACE_EXISTS) && !c->s->is_operand && c->is_simple &&
 	    range_is_empty(c->scope.f.clauses[CLAUSE_LIMIT]))
 		buf_puts(&sent, " LIMIT 1");
-	ok = ok && !sent.failed && bind_source(c->p, c->schema, select_span_of(&sent), renames);
+	ok = !sent.failed && subquery_bind(c->p, c->schema, select_span_of(&sent));
 	buf_fini(&sent);
 	return ok;
 }
@@ -426,22 +266,25 @@ static struct sql_cursor prepare_names(const struct candidate *c)
 	return names;
 }
 
-/* A subquery of its own has the clause, because an operand of a compound can have none. */
+/* A sorted or limited source is fetched once for all its uses. The OFFSET keeps SQLite from merging it into a join, and
+ * the LIMIT tells its size. A subquery of its own has those, because an operand of a compound can have none. */
 static void put_from(struct buf *out, const struct candidate *c, struct remote_table *table)
 {
-	const struct sql_lexer statement = select_span_of(&c->p->statement->text);
 	const struct select_form *f = &c->scope.f;
+	struct sql_lexer rest = c->s->text;
 	uint64_t limit = 0;
 
-	if (!row_order_keep(c->p, table, statement, c->s->text.p)) {
+	if (c->is_simple)
+		sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
+	if (c->s->place != PLACE_TABLE || !(c->p->is_general || sql_has_token(rest.p, rest.end, "ORDER LIMIT"))) {
 		sql_put_name(out, " FROM ", table->module);
 		return;
 	}
 	if (c->is_simple && !range_is_empty(f->clauses[CLAUSE_LIMIT]))
 		limit = page_read_limit(select_span(f, page_find_limit(f)), NULL);
-	buf_puts(out, " FROM (SELECT *");
-	row_order_put_from(out, table, limit);
-	buf_put_u8(out, ')');
+	table->numbered = true;
+	sql_put_name(out, " FROM (SELECT * FROM ", table->module);
+	buf_printf(out, " LIMIT %lld OFFSET 0)", limit > 0 ? (long long)limit : -1);
 }
 
 static void replace(const struct candidate *c, struct remote_table *table)
@@ -456,14 +299,10 @@ static void replace(const struct candidate *c, struct remote_table *table)
 		const char *name = names.stmt != NULL ? sqlite3_column_name(names.stmt, (int)i) : NULL;
 
 		buf_puts(&out, i > 0 ? ", " : "SELECT ");
-		if (c->has_terms && select_take_term(f, &list, &term)) {
-			term = select_without_alias(f, term);
-			put_like_term(&out, column, f, term);
-			if (repeats_collate(c, term))
-				buf_printf(&out, " COLLATE %s", column->collation);
-		} else {
+		if (c->has_terms && select_take_term(f, &list, &term))
+			put_like_term(&out, column, f, select_without_alias(f, term));
+		else
 			put_column(&out, column);
-		}
 		sql_put_name(&out, " AS ", name != NULL ? name : column->name);
 	}
 	put_from(&out, c, table);
@@ -475,23 +314,20 @@ static void replace(const struct candidate *c, struct remote_table *table)
 
 static bool push(struct candidate *c)
 {
-	struct row_traits_reader traits = row_order_reader(c->p);
 	const struct subquery *s = c->s;
 	struct remote_table *table;
 
 	if ((c->effects & EFFECT_SESSION) || (s->is_operand && (c->effects & EFFECT_VOLATILE)))
 		return false;
-	if (is_plain_selection(c) || subquery_needs_subtype(c->p, s) || !keeps_collations(c) ||
+	if (is_plain_selection(c) || subquery_needs_subtype(c->p, s) || !has_simple_results(s) ||
 	    !part_can_bind(c->p, s->text))
 		return false;
-	if (!describe(c) || !keeps_names(c) || !keeps_order(c))
+	if (!describe(c) || !keeps_names(c))
 		return false;
 	if ((c->effects & EFFECT_ENCODING) && !part_has_local_encoding(c->p, c->schema))
 		return false;
 	if (!bind_for_place(c))
 		return false;
-	if (s->place == PLACE_TABLE)
-		c->schema->row_traits = row_traits_read(&traits, s->text);
 	inherit_indexes(c);
 	table = part_add_table(c->p, s->sources.first, c->schema,
 			       c->shadow != NULL ? REMOTE_PART_SUBQUERY : REMOTE_PART_NONE);

@@ -22,11 +22,7 @@ struct subquery {
 	struct part_sources sources;
 	enum subquery_place place;
 	bool is_outermost; /* no other parentheses enclose it, so it is no function's argument */
-	/* Of an operand of a compound: */
-	bool is_operand;
-	bool is_compared;       /* the compound sorts its rows, or removes duplicates */
-	struct sql_lexer order; /* the compound's ORDER BY, without those words */
-	struct sql_lexer compound;
+	bool is_operand;   /* of a compound */
 };
 
 /* Replaces the SELECT, unless it is a plain selection in FROM. SQLite merges that with the outer query. */

@@ -120,7 +120,8 @@ static enum query_code rewrite(struct fetched_rows *f, struct query_conn *c, str
 	struct query_request *rewritten = &f->reads.request;
 	struct remote_query *q = &f->query;
 
-	q->local = f->options.has_own_schema ? NULL : c;
+	q->local = c;
+	q->has_own_schema = f->options.has_own_schema;
 	q->extensions = c->options.extensions;
 	q->schemas = f->job.federation->schemas;
 	q->budget = f->budget = budget_of(f);

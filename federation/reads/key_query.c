@@ -165,7 +165,7 @@ bool remote_key_queries_run(struct remote_query *q, struct query_conn *c, const 
 		const char *rest = run_script(q, c, script);
 
 		are_prepared &= rest == NULL;
-		if (rest != NULL && q->local == NULL)
+		if (rest != NULL && q->has_own_schema)
 			run_unprepared(q, c, rest, script->sql + script->sql_len);
 	}
 	pace_relax(&c->pace);

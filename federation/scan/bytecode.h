@@ -1,8 +1,7 @@
 /*
  * bytecode.h - finds the scans and loops in the program that EXPLAIN lists for a statement. Pure.
  *
- * SQLite does not promise that programs keep their form, so the findings may only decide how rows are fetched, and
- * who checks a condition.
+ * SQLite does not promise that programs keep their form, so the findings may only decide how rows are fetched.
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_BYTECODE_H
 #define GRIZZLY_FEDERATION_SCAN_BYTECODE_H
@@ -25,23 +24,12 @@ enum instruction_kind {
 	INSTRUCTION_OFFSET,   /* adds the OFFSET in register p3 to the LIMIT in register p1 */
 	INSTRUCTION_INTEGER,  /* sets register p2 to p1 */
 	INSTRUCTION_VARIABLE, /* sets register p2 to parameter p1 */
-	INSTRUCTION_ROWID,    /* reads the rowid of cursor p1 */
-	INSTRUCTION_CURSOR,   /* opens cursor p1 on a virtual table */
-	INSTRUCTION_ONCE,     /* jumps to p2, except the first time */
-	INSTRUCTION_RANDOM,   /* calls random() or randomblob() */
-	INSTRUCTION_COLUMN,   /* reads column p2 of cursor p1 */
 };
-
-/* What a comparison does to its operands. */
-enum conversion { CONVERTS_NOTHING = 1, CONVERTS_TO_TEXT = 2, CONVERTS_TO_NUMBER = 4 };
 
 struct instruction {
 	enum instruction_kind kind;
 	int p1, p2, p3;
-	bool may_jump;              /* to p2, as a test or the start of a loop does */
-	int target;                 /* the register that it sets, if it sets one */
-	size_t scan;                /* the id, for INSTRUCTION_SCAN */
-	enum conversion conversion; /* if it compares registers p1 and p3; otherwise 0 */
+	size_t scan; /* the id, for INSTRUCTION_SCAN */
 };
 
 struct bytecode {
@@ -62,11 +50,5 @@ bool bytecode_seeks_extreme(const struct bytecode *b, size_t at);
 
 /* Whether the cursor that this INSTRUCTION_OPEN opens reads its whole b-tree. */
 bool bytecode_scans_all(const struct bytecode *b, size_t at);
-/* Whether the program reads the rowids of this INSTRUCTION_SCAN. */
-bool bytecode_reads_rowid(const struct bytecode *b, size_t at);
-/* A bit for each of the first `count` arguments of this INSTRUCTION_SCAN that draws a random value for each scan. */
-uint64_t bytecode_random_arguments(const struct bytecode *b, size_t at, size_t count);
-/* The conversions of the comparisons with that column in the loop of this INSTRUCTION_SCAN. */
-unsigned bytecode_conversions(const struct bytecode *b, size_t at, int column);
 
 #endif

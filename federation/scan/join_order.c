@@ -158,7 +158,7 @@ static bool has_condition(const struct remote_shape *shape, int column, unsigned
 /* Whether the remote probably finds few rows by that column, although the scan's estimate is large. */
 static bool is_narrowed(const struct remote_shape *shape, int column)
 {
-	const bool is_view = shape->schema->rowid_name == NULL && !shape->schema->without_rowid;
+	const bool is_view = !remote_schema_is_table(shape->schema);
 
 	if (is_view && has_condition(shape, column, SQLITE_INDEX_CONSTRAINT_EQ, SQLITE_INDEX_CONSTRAINT_IS))
 		return true;

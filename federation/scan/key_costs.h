@@ -21,8 +21,6 @@ bool keys_overflow_trial(const struct remote_scan *scan);
 /* A missed key gives an inner join no row, so its LIMIT never ends a collecting pass. Returns whether the keys may
  * already fill the page. */
 bool keys_may_fill_page(const struct remote_scan *scan);
-/* Whether so many lookups have missed that a recursion may be waiting for their rows to end it. */
-bool keys_may_end_recursion(const struct remote_scan *scan);
 /* Whether the rows of its last round may fill the page, once another table has caught up. */
 bool keys_are_ahead_in_page(const struct remote_scan *scan);
 /* Whether fetching the table in the middle of this pass may cost less than collecting its keys and running again. */

@@ -27,7 +27,6 @@ struct remote_keys {
 	unsigned rounds;          /* how often keys were asked for */
 	uint64_t found;           /* keys that have rows */
 	uint64_t fetched;         /* rows, for all keys together */
-	uint64_t missed_lookups;  /* since keys were last asked for */
 	bool want_whole;          /* the table is to be fetched instead */
 	bool is_postponed;        /* its new keys are not fetched after this pass */
 	bool tried_whole;         /* by try_small_table() */

@@ -20,19 +20,13 @@
 /* Clauses that the statements may have and that SQLite does not tell a virtual table about. In doubt true. */
 struct remote_traits {
 	bool where; /* so no LIMIT is pushed: SQLite 3.40 offers it beside terms that it does not show (t.a = t.b) */
-	bool row_lists;   /* (a, b) IN (SELECT …) */
-	bool collated_rows; /* such a list has a COLLATE */
+	bool row_lists;      /* (a, b) IN (SELECT …) */
 	bool subquery_lists; /* IN (SELECT …) or IN table, whose column has an affinity and a collation */
-	bool collates;    /* COLLATE, which SQLite does not show if it is in the list of an IN, or in an OR */
-	bool rowids;      /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */
-	bool left_joins;  /* LEFT JOIN */
-	bool outer_joins; /* RIGHT or FULL JOIN, which needs every row's rowid */
-	bool recurses;    /* a recursive CTE, which may never end while rows are missing */
-	bool aggregates_sorted_rows; /* by a window or one of ORDERED_AGGREGATES */
-	bool limited_sources;        /* a remote view or subquery with a LIMIT, which gets no join keys */
-	/* The upper bounds of TEXT columns; see pushdown/text_bounds.h. A group has neither. */
-	bool text_bounds;    /* one is known to have no numeric affinity */
-	bool numeric_bounds; /* one may have it */
+	bool collates;       /* COLLATE, which SQLite does not show if it is in the list of an IN, or in an OR */
+	bool rowids;         /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */
+	bool left_joins;     /* LEFT JOIN */
+	bool outer_joins;    /* RIGHT or FULL JOIN, which needs every row's rowid */
+	bool aggregates_sorted_rows;
 };
 
 /* A table or index of the main database that a statement reads. */
@@ -77,11 +71,13 @@ struct remote_query {
 	bool expects_misses; /* those see other local rows than this thread does */
 	bool is_batch;       /* see REMOTE_BATCH_MIN */
 	bool is_prepared;    /* an earlier run has left its tables, scans and statements: struct remote_prepared */
-	struct query_conn *local; /* has the local schema; NULL: the statements may see another one */
+	struct query_conn *local; /* has the committed local schema */
+	bool has_own_schema;      /* the statements may see another one */
 	bool may_guess;           /* the result of the passes is the response, so a page can be checked */
 	/* rewrite.c, or partition/read.c: */
 	const struct remote_group *group; /* NULL: the tables are those of other clusters */
 	bool is_general; /* a statement is not plain (common/sql/plain/plain.h), so no table is looked up by keys */
+	char obstacle[FEDERATED_NAME_MAX]; /* the token that is not on the list, for EXPLAIN FEDERATED */
 	struct remote_traits traits;
 	bool holds_output; /* a part may be given up late, so no row is sent before a pass has succeeded */
 	/* join_order.c: */

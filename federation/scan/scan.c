@@ -17,7 +17,6 @@
 
 #include "common/base/array.h"
 #include "federation/scan/key_store.h"
-#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan_result.h"
 
 #define COST_REQUEST  1000.0
@@ -33,9 +32,6 @@
 #define LARGE_ROWS    200 /* fewer cost less than planning again */
 #define PREFER_ROWS   2000
 #define PREFER_FACTOR 1048576.0 /* the penalty of query.prefer_keys: the rows that SQLite assumes in a local table */
-
-/* It outweighs the keys of a LIMIT and an automatic index, but not the keys of a whole local table. */
-#define FOLLOW_FACTOR (PREFER_FACTOR / 4)
 
 #define READ_LISTS_MAX 3 /* After so many different lists of an IN, a read collects their values as keys. */
 
@@ -80,8 +76,6 @@ static bool find_collation(const struct choice *c, int i, const struct remote_co
 	    op == SQLITE_INDEX_CONSTRAINT_GLOB || op == SQLITE_INDEX_CONSTRAINT_ISNULL ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || has_collation(column, wanted))
 		return true;
-	if (sqlite3_stricmp(wanted, "BINARY") != 0) /* Any collation finds the rows that BINARY finds. */
-		c->table->recollated |= bit_of((size_t)c->info->aConstraint[i].iColumn);
 	*collation = remote_known_collation(wanted);
 	return *collation != NULL;
 }
@@ -171,25 +165,34 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 	c->by_index = c->by_index || indexed;
 }
 
-/* Whether constraint i ends a range of texts. Without a lower bound, each key would fetch the same rows again. */
-static bool ends_text_range(const struct choice *c, int i)
+/* Whether constraint i is an upper bound of texts whose affinity is unknown. A numeric one converts the texts to numbers,
+ * which sort below any text, so the other node would miss rows. The list of plain statements rules that out. */
+static bool is_text_bound(const struct choice *c, int i, const struct remote_column *column)
+{
+	const unsigned char op = c->info->aConstraint[i].op;
+
+	return (op == SQLITE_INDEX_CONSTRAINT_LT || op == SQLITE_INDEX_CONSTRAINT_LE) && column != NULL &&
+	       column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column);
+}
+
+/* Without a lower bound, each key would fetch the same rows again. */
+static bool has_lower_bound(const struct choice *c, int column)
 {
 	const struct sqlite3_index_constraint *all = c->info->aConstraint;
 
 	for (int k = 0; k < c->info->nConstraint; k++)
-		if (all[k].usable && all[k].iColumn == all[i].iColumn &&
+		if (all[k].usable && all[k].iColumn == column &&
 		    (all[k].op == SQLITE_INDEX_CONSTRAINT_GT || all[k].op == SQLITE_INDEX_CONSTRAINT_GE))
-			return c->q->traits.text_bounds && !c->q->traits.numeric_bounds;
+			return true;
 	return false;
 }
 
 /*
  * Whether pushing constraint i to the remote node could lose rows. That holds for:
  * - LIKE, GLOB and IS NOT NULL in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
- * - An upper bound for texts that may come from a numeric column. That converts the texts to numbers, which
- *   sort below any text.
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
  *   the affinity and the COLLATE of the selected column.
+ * - Any list for a sorted view, because SQLite may scan once for each value.
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
 {
@@ -198,12 +201,12 @@ static bool is_misleading(const struct choice *c, int i, const struct remote_col
 	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB ||
 	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
 		return c->q->traits.outer_joins || c->q->traits.left_joins;
-	if (op == SQLITE_INDEX_CONSTRAINT_EQ && c->q->traits.row_lists && sqlite3_vtab_in(c->info, i, -1) == 0)
-		return column != NULL && (column->affinity != REMOTE_NUMERIC || c->q->traits.collated_rows);
-	if (op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE)
+	if (op != SQLITE_INDEX_CONSTRAINT_EQ)
 		return false;
-	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column) &&
-	       !ends_text_range(c, i);
+	if (sqlite3_vtab_in(c->info, i, -1) != 0)
+		return c->schema->is_general;
+	return c->q->traits.row_lists && column != NULL &&
+	       (column->affinity != REMOTE_NUMERIC || c->q->traits.collates || c->schema->is_general);
 }
 
 /* A range of texts that the other node may put in another order. Of a column of numbers it is known when its value
@@ -221,41 +224,20 @@ static bool needs_order(const struct choice *c, int i, const struct remote_colum
 	return column->affinity != REMOTE_NUMERIC;
 }
 
-/* SQLite shows (a, b) IN (SELECT …) as plain equalities, and then scans once for each row of the list. */
-static bool may_lose_order(const struct choice *c, int i)
+bool remote_list_may_hide_collation(const struct remote_query *q)
 {
-	sqlite3_value *value;
-
-	return c->shape.keeps_order && c->q->traits.row_lists &&
-	       c->info->aConstraint[i].op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) == 0 &&
-	       sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK;
-}
-
-/* SQLite also offers each side of the OR by itself, and then shows its collation; but not in a RIGHT JOIN, and not
- * after is_misleading() has refused one side. */
-bool remote_list_may_hide_collation(const struct remote_table *table, int column)
-{
-	const struct remote_traits *traits = &table->query->traits;
-
-	if (traits->rowids && column >= 0 &&
-	    (traits->outer_joins || traits->row_lists || (table->recollated & bit_of((size_t)column)) != 0))
-		return true;
-	return traits->collates;
+	return q->traits.collates || (q->is_general && q->traits.rowids);
 }
 
 /* SQLite checks a single value of an IN without the affinity and collation of the list. */
-static bool may_split_list(const struct remote_table *table, const struct remote_shape *shape, int column)
+static bool may_split_list(const struct remote_table *table, int column)
 {
 	const struct remote_query *q = table->query;
 
-	if (shape->keeps_order) /* Positions from different requests cannot be compared. */
-		return false;
-	if (column >= 0 && shape->schema->columns[column].affinity != REMOTE_NUMERIC &&
-	    (q->traits.subquery_lists || q->traits.row_lists))
-		return false;
-	if (column >= 0 && q->traits.rowids && sqlite3_stricmp(shape->schema->columns[column].collation, "BINARY") != 0)
-		return false; /* The list may stand for an OR that compares by BINARY. */
-	return !remote_list_may_hide_collation(table, column);
+	if (column < 0 || column == table->schema->rowid_column)
+		return true;
+	return !remote_list_may_hide_collation(q) && (table->schema->columns[column].affinity == REMOTE_NUMERIC ||
+						      !(q->traits.subquery_lists || q->traits.row_lists));
 }
 
 bool remote_scan_splits_lists(const struct remote_scan *scan)
@@ -263,7 +245,7 @@ bool remote_scan_splits_lists(const struct remote_scan *scan)
 	const struct remote_shape *shape = &scan->shape;
 
 	for (size_t i = 0; i < shape->condition_count; i++)
-		if (shape->conditions[i].is_in && may_split_list(scan->table, shape, shape->conditions[i].column))
+		if (shape->conditions[i].is_in && may_split_list(scan->table, shape->conditions[i].column))
 			return remote_results_are_many(scan) || scan->list_changes > READ_LISTS_MAX;
 	return false;
 }
@@ -272,7 +254,7 @@ static bool splits_list(const struct choice *c, int column)
 {
 	for (size_t i = 0; c->q->group == NULL && i < c->q->scan_count; i++)
 		if (c->q->scans[i]->shape.schema == c->schema && remote_scan_splits_lists(c->q->scans[i]))
-			return may_split_list(c->table, &c->shape, column);
+			return may_split_list(c->table, column);
 	return false;
 }
 
@@ -282,6 +264,7 @@ static bool add_condition(struct choice *c, int i)
 	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
 	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
 	struct remote_condition *condition = &c->shape.conditions[c->shape.condition_count];
+	const bool is_bound = is_text_bound(c, i, column);
 
 	if (c->numbered || is_misleading(c, i, column) || !from->usable || remote_operator(from->op) == NULL ||
 	    from->op == SQLITE_INDEX_CONSTRAINT_MATCH || from->iColumn >= (int)c->schema->column_count ||
@@ -290,14 +273,17 @@ static bool add_condition(struct choice *c, int i)
 		return false;
 	condition->column = from->iColumn;
 	condition->op = from->op;
-	if (needs_order(c, i, column, condition) || may_lose_order(c, i))
+	condition->is_local = is_bound && c->q->is_general;
+	if (needs_order(c, i, column, condition) ||
+	    (is_bound && !c->q->is_general && (c->q->has_own_schema || !has_lower_bound(c, from->iColumn))))
 		return false;
 	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0 &&
 			   !splits_list(c, from->iColumn);
 	if (condition->is_in)
 		sqlite3_vtab_in(c->info, i, 1);
 	c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
-	weigh(c, condition, column);
+	if (!is_bound || c->schema->filter == NULL) /* A filter has the constant bounds already. */
+		weigh(c, condition, column);
 	return !condition->is_in && is_exact(c, i, column);
 }
 
@@ -393,15 +379,6 @@ static void add_conditions(struct choice *c)
 	}
 }
 
-/* See pushdown/row_order.h. */
-static bool asks_for_remote_order(const struct choice *c)
-{
-	const sqlite3_index_info *info = c->info;
-
-	return c->schema->row_traits != 0 && c->schema->rowid_name == NULL && !c->numbered && info->nOrderBy == 1 &&
-	       info->aOrderBy[0].iColumn == REMOTE_ROWID && !info->aOrderBy[0].desc;
-}
-
 /* The remote's DISTINCT keeps one of 'a' and 'A', or of 1 and 1.0, but a local condition may accept only the other. */
 static bool may_drop_duplicates(const struct choice *c)
 {
@@ -421,8 +398,7 @@ static void add_orders(struct choice *c)
 	sqlite3_index_info *info = c->info;
 	int i;
 
-	info->orderByConsumed = asks_for_remote_order(c);
-	if (c->numbered || c->shape.keeps_order)
+	if (c->numbered || c->schema->is_general)
 		return;
 	for (i = 0; i < info->nOrderBy; i++) {
 		int column = info->aOrderBy[i].iColumn;
@@ -437,7 +413,7 @@ static void add_orders(struct choice *c)
 		    .column = info->aOrderBy[i].iColumn, .descending = info->aOrderBy[i].desc != 0};
 	info->orderByConsumed = info->nOrderBy > 0;
 	c->shape.distinct =
-	    info->nOrderBy > 0 && !c->q->traits.outer_joins && !c->q->number_rows && sqlite3_vtab_distinct(info) >= 2;
+	    info->nOrderBy > 0 && !c->q->is_general && !c->q->number_rows && sqlite3_vtab_distinct(info) >= 2;
 }
 
 static void add_limit(struct choice *c)
@@ -525,8 +501,6 @@ static void add_columns(struct choice *c)
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
 	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID) || searches_rowid(shape)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
-	if (asks_for_remote_order(c)) /* The scans of an OR get no positions, which could not identify their rows. */
-		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)
 		shape->columns[shape->column_count++] = -2;
 }
@@ -549,21 +523,6 @@ static bool has_all_conditions(const struct choice *c)
 		if (!c->info->aConstraint[i].usable)
 			return false;
 	return true;
-}
-
-/* Whether this scan of a view or subquery forgoes join keys that a limited source could supply. */
-static bool should_follow_limit(const struct choice *c)
-{
-	if (!c->q->traits.limited_sources || c->numbered || c->shape.condition_count > 0 ||
-	    c->schema->rowid_name != NULL || c->schema->without_rowid)
-		return false;
-	for (int i = 0; i < c->info->nConstraint; i++) {
-		const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
-
-		if (!from->usable && from->op == SQLITE_INDEX_CONSTRAINT_EQ)
-			return true;
-	}
-	return false;
 }
 
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
@@ -596,7 +555,7 @@ static void set_cost(struct choice *c)
 		cost += COST_LOOK * (table + COST_REQUEST / COST_ROW);
 	if (plain || cost > all)
 		cost = all;
-	if (!plain && !c->by_index && schema->rowid_name == NULL && !schema->without_rowid && cost < 0.6 * all)
+	if (!plain && !c->by_index && !remote_schema_is_table(schema) && cost < 0.6 * all)
 		cost = 0.6 * all;
 	c->info->estimatedCost = cost;
 	c->info->estimatedRows = (sqlite3_int64)rows;
@@ -645,7 +604,7 @@ static bool is_same_shape(const struct remote_shape *a, const struct remote_shap
 		const struct remote_condition *x = &a->conditions[i], *y = &b->conditions[i];
 
 		same = x->column == y->column && x->op == y->op && x->collation == y->collation &&
-		       x->is_in == y->is_in && x->is_argument == y->is_argument;
+		       x->is_in == y->is_in && x->is_argument == y->is_argument && x->is_local == y->is_local;
 	}
 	for (size_t i = 0; same && i < a->order_count; i++)
 		same = a->orders[i].column == b->orders[i].column && a->orders[i].descending == b->orders[i].descending;
@@ -701,16 +660,6 @@ static bool make_room(struct choice *c)
 	return c->shape.columns != NULL && c->shape.conditions != NULL && c->shape.orders != NULL;
 }
 
-static void omit_random_searches(const struct remote_scan *scan, sqlite3_index_info *info)
-{
-	for (int i = 0; i < info->nConstraint; i++) {
-		struct sqlite3_index_constraint_usage *usage = &info->aConstraintUsage[i];
-
-		if (usage->argvIndex > 0 && random_condition_is_search(scan, (size_t)usage->argvIndex - 1))
-			usage->omit = 1;
-	}
-}
-
 int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 {
 	struct choice c = {.table = table,
@@ -729,7 +678,6 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	c.shape.schema = table->schema;
 	c.shape.other_encoding = strcmp(table->schema->encoding, table->query->encoding) != 0;
 	c.shape.limit = c.shape.offset = -1;
-	c.shape.keeps_order = table->keeps_order || asks_for_remote_order(&c);
 	rc = make_room(&c) ? SQLITE_OK : SQLITE_NOMEM;
 	if (rc == SQLITE_OK && !(c.schema->outer_count > 0 ? add_outer_values(&c) : add_matches(&c)))
 		rc = SQLITE_CONSTRAINT;
@@ -741,10 +689,8 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 		add_conditions(&c);
 	else
 		c.exact = false;
-	if (!c.q->is_general) {
-		add_orders(&c);
-		add_limit(&c);
-	}
+	add_orders(&c);
+	add_limit(&c);
 	if (partition_set_count(table->partitions) > 1)
 		interleave(&c);
 	add_columns(&c);
@@ -755,7 +701,6 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	free_shape(&c.shape);
 	if (scan == NULL)
 		return SQLITE_NOMEM;
-	omit_random_searches(scan, info);
 	/* Other queries update the table's size, but only the first plan finds the rows that were fetched for it. */
 	if (scan->cost == 0 || !c.q->keeps_rows) {
 		scan->cost = info->estimatedCost;
@@ -764,11 +709,6 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	}
 	scan->has_penalty = has_penalty(&c, scan);
 	info->estimatedCost = scan->cost * (scan->has_penalty ? PREFER_FACTOR : 1);
-	if (!scan->has_penalty && should_follow_limit(&c))
-		info->estimatedCost *= FOLLOW_FACTOR;
-	/* A sorted subquery keeps its order only as the outer loop, so a small table must not take that place. */
-	if (c.q->traits.aggregates_sorted_rows && !c.by_key && !has_all_conditions(&c))
-		info->estimatedCost = scan->cost * PREFER_FACTOR;
 	info->estimatedRows = (sqlite3_int64)scan->rows;
 	if (c.q->prefer_keys && scan->is_favored) {
 		info->estimatedCost = COST_KEY;

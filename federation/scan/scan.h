@@ -47,10 +47,6 @@ struct remote_scan {
 	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */
 	bool seeks_extreme; /* min() or max() ends them after one */
 
-	/* random_conditions.c, with a bit for each condition: */
-	unsigned random_conditions, random_searches;
-	unsigned compared_as_is, compared_as_text, compared_as_number; /* by any of the scan's uses */
-
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */
 		struct remote_result *rows;                /* one of the results; NULL: not asked for */
@@ -70,20 +66,12 @@ static inline void remote_scan_stop_at_miss(struct remote_scan *scan)
 	scan->query->missed = scan->query->abort = true;
 }
 
-/* Whether its rowids are positions that count from the start of each request, and SQLite may compare those of several
- * requests. It does if it merges a sorted source into a join. Other traits prevent that; see pushdown/row_order.h. */
-static inline bool remote_scan_may_mix_positions(const struct remote_scan *scan)
-{
-	return scan->shape.keeps_order && !scan->shape.counts_all_rows && scan->in_loop &&
-	       scan->shape.schema->row_traits == ROWS_SORTED;
-}
-
 /* Whether it has needed a request for each of many lists, so that new plans look up each value of an IN as a key. */
 bool remote_scan_splits_lists(const struct remote_scan *scan);
 
-/* Whether an IN on the column may compare by a collation that SQLite does not show. It makes such a list of
+/* Whether an IN may compare by a collation that SQLite does not show. It makes such a list of
  * a = x OR b = x, which compares by the collations of a and b. */
-bool remote_list_may_hide_collation(const struct remote_table *table, int column);
+bool remote_list_may_hide_collation(const struct remote_query *q);
 /* xBestIndex: makes SQLite's offer a remote_scan, whose id is idxNum. An SQLite result code. */
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);
 

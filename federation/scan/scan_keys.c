@@ -123,7 +123,6 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 	enum query_code code = QUERY_OK;
 
 	keys->rounds++;
-	keys->missed_lookups = 0;
 	while (code == QUERY_OK && !is_abandoned(scan) && (keys->asked < keys->count || ended < begun)) {
 		if (keys->asked < keys->count && begun - ended < REQUESTS_AT_ONCE) {
 			struct key_request *r = &requests[begun % REQUESTS_AT_ONCE];
@@ -144,8 +143,8 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 
 /* ---- asking for the table */
 
-/* A single key says little about the next ones, unless there is no other way to narrow the request. A view that is not
- * plain may have other rows in each request. */
+/* A general statement begins with the conditions of its first key, because any of them may be constant. But a view
+ * that is not plain may have other rows in each request. */
 static bool may_fix_conditions(const struct remote_scan *scan)
 {
 	if (scan->is_whole)
@@ -344,10 +343,9 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	}
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
-	keys->missed_lookups++;
 	keys->is_postponed = keys_are_ahead_in_page(scan);
 	if (q->mode == REMOTE_STRICT || keys->want_whole || keys->is_postponed || keys_fail_trial(scan) ||
-	    keys_may_fill_page(scan) || keys_may_end_recursion(scan))
+	    keys_may_fill_page(scan))
 		remote_scan_stop_at_miss(scan);
 	return QUERY_OK;
 }

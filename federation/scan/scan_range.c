@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "federation/scan/scan_whole.h"
+
 #define ROWS_MAX 2000000 /* The index is always in memory. */
 
 #define SHORT_TEXT_BYTES 256 /* bounds the time and the stack that a pattern needs */
@@ -57,20 +59,19 @@ static bool is_lower_bound(const struct remote_condition *c)
 	return c->op == SQLITE_INDEX_CONSTRAINT_GT || c->op == SQLITE_INDEX_CONSTRAINT_GE;
 }
 
-/* Only a stored table is sure to have no text that compares as a number. -1: there is no such column. */
+/* A view's indexes are unknown. -1: there is no such column. */
 static int choose_column(const struct remote_scan *scan)
 {
 	const struct remote_shape *shape = &scan->shape;
 	const struct remote_schema *schema = shape->schema;
 
-	if (schema->is_query || schema->is_virtual || shape->other_encoding ||
-	    (schema->rowid_name == NULL && !schema->without_rowid) || strcmp(schema->encoding, "UTF-8") != 0)
+	if (schema->is_general || schema->is_virtual || shape->other_encoding || strcmp(schema->encoding, "UTF-8") != 0)
 		return -1;
 	for (const struct remote_condition *c = shape->conditions; c < shape->conditions + shape->condition_count;
 	     c++) {
 		const struct remote_column *column = is_bound(c) ? &schema->columns[c->column] : NULL;
 
-		if (column != NULL && column->indexed && column->affinity == REMOTE_NUMERIC &&
+		if (column != NULL && (column->indexed || !remote_schema_is_table(schema)) &&
 		    strcmp(column->collation, "BINARY") == 0 && scan->position[c->column] >= 0 &&
 		    (shape->order_count == 0 || shape->orders[0].column == c->column))
 			return c->column;
@@ -94,6 +95,11 @@ bool remote_range_sort(struct remote_scan *scan, const struct row_store *store, 
 		s->rows[i].row = row_store_next(store, &walk);
 		row_store_values(store, s->rows[i].row, room);
 		s->rows[i].value = room[scan->position[column]];
+		if (remote_text_may_be_number(&s->rows[i].value)) { /* Its place depends on the bound's affinity. */
+			free(s);
+			scan->whole.sorted = NULL;
+			return true;
+		}
 	}
 	if (scan->shape.order_count == 0)
 		qsort(s->rows, count, sizeof(s->rows[0]), compare_rows);
@@ -130,7 +136,7 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 		const bool is_end = is_lower_bound(c) == s->is_descending;
 		size_t at;
 
-		if (!is_bound(c) || c->column != s->column || arguments[i].skip)
+		if (!is_bound(c) || c->column != s->column || (arguments[i].skip && arguments[i].value.type != QUERY_TEXT))
 			continue;
 		at = count_before(s, &arguments[i].value, is_end);
 		if (is_end)

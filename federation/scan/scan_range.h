@@ -1,8 +1,8 @@
 /*
  * scan_range.h - a binary search in a table that was fetched whole (scan_whole.h), for a scan that has only ranges.
  *
- * It takes the place of the remote index on a column with numeric affinity, which includes DATE and DATETIME. It may
- * find too many rows, because SQLite checks the conditions again. Pure.
+ * It takes the place of the remote index on a column with the collation BINARY. It may find too many rows, because
+ * SQLite checks the conditions again. Pure.
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_SCAN_RANGE_H
 #define GRIZZLY_FEDERATION_SCAN_SCAN_RANGE_H

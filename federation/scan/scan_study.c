@@ -5,8 +5,6 @@
 #include <string.h>
 
 #include "federation/scan/bytecode.h"
-#include "federation/scan/key_store.h"
-#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan.h"
 
 static void note_root(struct remote_query *q, const struct bytecode *p, size_t at)
@@ -21,15 +19,6 @@ static bool is_used_often(const struct remote_scan *scan)
 {
 	return scan->query->keeps_rows && scan->uses > REMOTE_BATCH_MIN &&
 	       remote_shape_key_width(&scan->shape) == scan->shape.condition_count;
-}
-
-/* The remote must then sort the whole source for each request, so that is done only if SQLite needs it. */
-static void note_positions(struct remote_scan *scan, const struct bytecode *p, size_t at)
-{
-	const bool has_rows = !TAILQ_EMPTY(&scan->results) || (scan->keys != NULL && scan->keys->fetched > 0);
-
-	if (remote_scan_may_mix_positions(scan) && !has_rows && bytecode_reads_rowid(p, at))
-		scan->shape.counts_all_rows = true;
 }
 
 static void note_use(struct remote_scan *scan, const struct bytecode *p, size_t at)
@@ -59,9 +48,6 @@ static void judge(struct remote_query *q, const struct bytecode *p, bool is_repe
 		q->scan_uses++;
 		if (!is_repeated || !scan->chosen || (!scan->in_loop && bytecode_repeats(p, i)))
 			note_use(scan, p, i);
-		note_positions(scan, p, i);
-		if (!is_repeated) /* A replay must draw as many values as the first execution. */
-			random_conditions_note(scan, p, i);
 	}
 }
 
@@ -114,14 +100,11 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 	struct script_walk walk;
 	struct statement *s;
 	size_t i, index = 0;
-	bool knows_all_uses = true;
-	int rc = SQLITE_OK;
 
 	for (i = 0; i < q->scan_count; i++) { /* those of an earlier study */
 		q->scans[i]->chosen = false;
 		q->scans[i]->uses = 0;
 		q->scans[i]->in_loop = true;
-		q->scans[i]->random_searches = 0;
 	}
 	q->has_keyed = q->holds_output;
 	q->reads_local_rows = false;
@@ -131,19 +114,13 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		if (script_walk_begin(&walk, c->cache, request->statements[i].sql, request->statements[i].sql_len) !=
 		    SQLITE_OK)
 			return query_error_set(error, QUERY_INTERNAL, "out of memory");
-		while (code == QUERY_OK && (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL) {
+		while (code == QUERY_OK && script_walk_next(&walk, &s) == SQLITE_OK && s != NULL) {
 			code = study_statement(q, c, s, &request->statements[i], false, error);
 			if (code != QUERY_OK && (request->from_statements || !s->last || index > 0))
 				error->statement = (int)index;
 			index++;
 		}
-		knows_all_uses = knows_all_uses && rc == SQLITE_OK;
 		script_walk_end(&walk);
-	}
-	for (i = 0; i < q->scan_count; i++) {
-		random_conditions_choose(q->scans[i], knows_all_uses);
-		if (q->scans[i]->random_searches != 0)
-			statement_cache_clear(c->cache);
 	}
 	return code;
 }

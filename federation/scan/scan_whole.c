@@ -75,6 +75,11 @@ static enum text_number number_in(const struct query_value *text, int64_t *integ
 	return !has_digit ? TEXT_NO_NUMBER : is_exact ? TEXT_INTEGER : TEXT_INEXACT_NUMBER;
 }
 
+bool remote_text_may_be_number(const struct query_value *v)
+{
+	return v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) != TEXT_NO_NUMBER;
+}
+
 static uint64_t hash_value(const struct query_value *v, const char *collation)
 {
 	int64_t integer;

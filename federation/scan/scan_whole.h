@@ -1,14 +1,15 @@
 /*
  * scan_whole.h - a table that is fetched once, instead of asking for many keys, and searched here by hash.
  *
- * scan_keys.c decides when, and with which conditions: those whose value is the same in all keys so far. A key that
- * differs there ends that, and the table is fetched again without. What may fail: whatever fetching may.
+ * scan_keys.c decides when, and with which conditions: those whose value is the same in all keys so far. If a key
+ * differs there, the table is fetched again with fewer. What may fail: whatever fetching may.
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_SCAN_WHOLE_H
 #define GRIZZLY_FEDERATION_SCAN_SCAN_WHOLE_H
 
 #include "federation/scan/scan_result.h"
 
+bool remote_text_may_be_number(const struct query_value *v); /* under numeric affinity */
 /* Whether rows can be found by the hash of what the scan's conditions compare. */
 bool remote_scan_has_hashed(const struct remote_scan *scan);
 /* Whether the other node finds them by an index; else each request by keys makes it look through its whole table. */

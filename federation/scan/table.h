@@ -35,10 +35,8 @@ struct remote_table {
 	char name[FEDERATED_NAME_MAX]; /* for messages */
 	struct remote_schema *schema;
 	bool numbered;   /* fetched whole and numbered here: its rows have no rowid, and SQLite needs one */
-	bool keeps_order; /* in every scan; see pushdown/row_order.h */
 	bool cached;     /* its schema was not fetched for this query */
 	bool confirmed;  /* the other node has told in the course of this query that it is the present one */
-	uint64_t recollated; /* a bit for each column that SQLite has offered to compare by a foreign collation */
 	enum remote_part part;
 	uint64_t form_hash, use_hash; /* of the part's SQL; and also of the whole statement with its values */
 	struct remote_guess guess;

@@ -11,7 +11,6 @@
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "federation/scan/missing_collations.h"
-#include "federation/scan/random_conditions.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_range.h"
@@ -37,8 +36,6 @@ struct remote_cursor {
 	const struct query_value *values; /* of the current row, when they are known */
 	struct query_value *room;         /* for them; owned */
 	size_t room_len;
-	struct remote_argument *searched; /* see keep_searched(); owned; NULL: the scan has no random search */
-	size_t searched_count;
 };
 
 static struct remote_table *table_of(sqlite3_vtab *base)
@@ -255,7 +252,6 @@ static int cursor_close(sqlite3_vtab_cursor *base)
 	struct remote_cursor *c = cursor_of(base);
 
 	remote_cursor_clear(c);
-	free_arguments(c->searched, c->searched_count);
 	free(c->room);
 	free(c);
 	return SQLITE_OK;
@@ -279,23 +275,6 @@ static void make_numeric(sqlite3_value *from, struct query_value *to)
 	/* This converts in place, because SQLite 3.53 crashes on a copy from sqlite3_value_dup(). */
 	if (sqlite3_value_numeric_type(from) != SQLITE_TEXT)
 		query_value_from_sqlite(to, from); /* a number needs no memory */
-}
-
-/* Gives a value of a random search the column's affinity, as SQLite would. False: memory is short. */
-static bool apply_affinity(const struct remote_scan *scan, size_t i, sqlite3_value *from, struct query_value *to)
-{
-	const int column = scan->shape.conditions[i].column;
-
-	if (column < 0 || scan->shape.schema->columns[column].affinity == REMOTE_NUMERIC) {
-		make_numeric(from, to);
-	} else if (scan->shape.schema->columns[column].affinity == REMOTE_TEXT && (scan->compared_as_text >> i & 1) &&
-		   (to->type == QUERY_INTEGER || to->type == QUERY_REAL)) {
-		to->type = QUERY_TEXT;
-		to->data.bytes = (const char *)sqlite3_value_text(from);
-		to->data.len = (size_t)sqlite3_value_bytes(from);
-		return to->data.bytes != NULL;
-	}
-	return true;
 }
 
 /* Adds a copy of the value to the argument's list. */
@@ -328,14 +307,12 @@ static int take_list(struct remote_scan *scan, size_t i, sqlite3_value *from, st
 
 	for (rc = sqlite3_vtab_in_first(from, &item); rc == SQLITE_OK && item != NULL;
 	     rc = sqlite3_vtab_in_next(from, &item)) {
-		if (!query_value_from_sqlite(&v, item) ||
-		    (random_condition_is_search(scan, i) && !apply_affinity(scan, i, item, &v)))
+		if (!query_value_from_sqlite(&v, item))
 			return SQLITE_NOMEM;
 		if (v.type == QUERY_NULL)
 			continue;
 		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
-		    (v.type == QUERY_TEXT && condition->collation == NULL &&
-		     remote_list_may_hide_collation(scan->table, condition->column)))
+		    (v.type == QUERY_TEXT && remote_list_may_hide_collation(scan->query)))
 			to->skip = true;
 		if (!add_to_list(to, &room, v))
 			return SQLITE_NOMEM;
@@ -374,10 +351,6 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 		bool numeric =
 		    condition->column < 0 || shape->schema->columns[condition->column].affinity == REMOTE_NUMERIC;
 
-		if (random_condition_is_filter(scan, i)) {
-			*a = (struct remote_argument){.value.type = QUERY_NULL, .skip = true};
-			continue;
-		}
 		if (condition->is_in) {
 			rc = take_list(scan, i, argv[i], a);
 			if (rc != SQLITE_OK)
@@ -388,8 +361,7 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 		}
 		if (remote_condition_is_unary(condition))
 			continue;
-		if (!query_value_from_sqlite(&a->value, argv[i]) ||
-		    (random_condition_is_search(scan, i) && !apply_affinity(scan, i, argv[i], &a->value)))
+		if (!query_value_from_sqlite(&a->value, argv[i]))
 			return SQLITE_NOMEM;
 		if ((a->value.type == QUERY_TEXT || a->value.type == QUERY_BLOB) && a->value.data.bytes == NULL)
 			a->value.data.bytes = "";
@@ -411,50 +383,6 @@ static uint64_t take_limit(const struct remote_shape *shape, sqlite3_value **arg
 	return limit < 0 ? UINT64_MAX : (uint64_t)limit + (uint64_t)(offset > 0 ? offset : 0);
 }
 
-static enum query_code advance(struct remote_cursor *c)
-{
-	follow_store(c);
-	c->values = NULL;
-	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
-		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
-	if (c->row == c->end)
-		c->row = NULL;
-	return c->result != NULL ? step_rows(c) : QUERY_OK;
-}
-
-/* A table that was fetched whole also yields rows that the scan has not asked for. */
-static enum query_code skip_mismatches(struct remote_cursor *c)
-{
-	enum query_code code = QUERY_OK;
-
-	while (c->searched != NULL && code == QUERY_OK && remote_cursor_values(c) != NULL &&
-	       !random_conditions_match(c->scan, c->searched, c->values))
-		code = advance(c);
-	return code;
-}
-
-/* Gives the cursor the values of the random searches, each as a list, since SQLite's own are gone after xFilter. */
-static bool keep_searched(struct remote_cursor *c, const struct remote_scan *scan,
-			  const struct remote_argument *arguments)
-{
-	free_arguments(c->searched, c->searched_count);
-	c->searched = NULL;
-	c->searched_count = scan->shape.condition_count;
-	if (scan->random_searches == 0)
-		return true;
-	if ((c->searched = calloc(c->searched_count, sizeof(*c->searched))) == NULL)
-		return false;
-	for (size_t i = 0; i < c->searched_count; i++) {
-		const bool is_in = scan->shape.conditions[i].is_in;
-		size_t room = 0;
-
-		for (size_t k = 0; random_condition_is_search(scan, i) && k < (is_in ? arguments[i].list_len : 1); k++)
-			if (!add_to_list(&c->searched[i], &room, is_in ? arguments[i].list[k] : arguments[i].value))
-				return false;
-	}
-	return true;
-}
-
 static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, int argc, sqlite3_value **argv)
 {
 	struct remote_cursor *c = cursor_of(base);
@@ -468,22 +396,25 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, i
 	(void)label;
 	(void)argc;
 	rc = arguments != NULL ? take_arguments(scan, argv, arguments, &empty) : SQLITE_NOMEM;
-	if (rc == SQLITE_OK && !keep_searched(c, scan, arguments))
-		rc = SQLITE_NOMEM;
 	if (rc == SQLITE_OK && empty)
 		remote_cursor_clear(c);
 	else if (rc == SQLITE_OK)
 		code = remote_cursor_filter(c, scan, arguments, take_limit(&scan->shape, argv));
 	free_arguments(arguments, scan->shape.condition_count);
-	return rc != SQLITE_OK ? rc : step_result(base, code == QUERY_OK ? skip_mismatches(c) : code);
+	return rc != SQLITE_OK ? rc : step_result(base, code);
 }
 
 static int cursor_next(sqlite3_vtab_cursor *base)
 {
 	struct remote_cursor *c = cursor_of(base);
-	const enum query_code code = advance(c);
 
-	return step_result(base, code == QUERY_OK ? skip_mismatches(c) : code);
+	follow_store(c);
+	c->values = NULL;
+	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
+		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
+	if (c->row == c->end)
+		c->row = NULL;
+	return step_result(base, c->result != NULL ? step_rows(c) : QUERY_OK);
 }
 
 static int cursor_eof(sqlite3_vtab_cursor *base)
@@ -517,8 +448,7 @@ static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 		*rowid = c->row->hash;
 		return SQLITE_OK;
 	}
-	if (values != NULL && at >= 0 && values[at].type == QUERY_INTEGER &&
-	    (!remote_scan_may_mix_positions(c->scan) || q->mode == REMOTE_REPLAYING)) {
+	if (values != NULL && at >= 0 && values[at].type == QUERY_INTEGER) {
 		*rowid = values[at].integer;
 		return SQLITE_OK;
 	}

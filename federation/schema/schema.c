@@ -64,7 +64,6 @@ struct remote_schema *remote_schema_copy(const struct remote_schema *from)
 	memcpy(schema->encoding, from->encoding, sizeof(schema->encoding));
 	schema->is_query = from->is_query;
 	schema->is_general = from->is_general;
-	schema->row_traits = from->row_traits;
 	schema->row_limit = from->row_limit;
 	schema->version = from->version;
 	schema->version_form = from->version_form;

@@ -57,9 +57,8 @@ struct remote_schema {
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
 	bool is_guessed; /* while it is fetched: only the remote can tell how the columns compare */
-	bool is_general; /* a view or subquery whose rows may be sorted, limited or random: no lookup may use it */
-	unsigned row_traits; /* of another cluster's view, or of a subquery in FROM */
-	uint64_t row_limit;  /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
+	bool is_general; /* a view that is not plain, because its rows may be sorted, limited or random */
+	uint64_t row_limit; /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */

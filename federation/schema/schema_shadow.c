@@ -11,6 +11,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/table.h"
 #include "engine/query/authorizer.h"
+#include "engine/query/functions/sql_functions.h"
 #include "engine/query/schema_conn.h"
 #include "federation/schema/schema_types.h"
 
@@ -23,6 +24,7 @@
 #define UNTYPED             "UNTYPED BLOB" /* SQLite reports no type for an untyped column, as for an expression */
 #define ROWS_UNKNOWN        1000
 #define NAMED               "\"the columns by number\""
+#define VIEW_OF_SOURCE      "SELECT sql FROM sqlite_schema WHERE format('main.\"%%w\"', name) = %Q COLLATE NOCASE"
 
 /* Rows come in this order: what makes tables of its own first, then by name, then by column. */
 #define ROWS_OF_USED                                                                                                   \
@@ -43,13 +45,13 @@ struct remote_shadow {
 	struct authorizer authorizer;
 	struct buf create; /* CREATE TABLE of the table whose columns are coming */
 	struct buf name;   /* its name */
-	struct buf views;  /* the name and the text of each, with a NUL after both */
 	struct buf text;   /* the remote's CREATE TABLE for `create` */
 	/* The definitions in that text of the columns that have not come. */
 	struct sql_lexer definitions;
 	size_t column;
 	const char *other_collation; /* the last of an extension's that has compared texts */
 	bool strict;
+	bool has_general_view;
 	bool collates; /* not all is compared by BINARY */
 	unsigned looks, rows;
 };
@@ -116,7 +118,6 @@ void remote_shadow_free(struct remote_shadow *s)
 	sqlite3_close(s->db);
 	buf_fini(&s->create);
 	buf_fini(&s->name);
-	buf_fini(&s->views);
 	buf_fini(&s->text);
 	free(s);
 }
@@ -223,6 +224,11 @@ static bool is_made_by_text(const struct query_value *sql)
 	return begins_with(sql, "CREATE VIEW ") || begins_with(sql, "CREATE VIRTUAL ");
 }
 
+static bool is_general(struct sql_lexer view)
+{
+	return sql_has_token(view.p, view.end, "ORDER LIMIT") || sql_text_calls(view, CALLS_RANDOM);
+}
+
 bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, size_t columns)
 {
 	const struct query_value *type = &v[0], *name = &v[1], *sql = &v[2];
@@ -234,8 +240,8 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 		end_table(s);
 		buf_put(&s->name, name->data.bytes, name->data.len);
 		if (begins_with(sql, "CREATE VIEW "))
-			buf_printf(&s->views, "%.*s%c%.*s%c", (int)name->data.len, name->data.bytes, '\0',
-				   (int)sql->data.len, sql->data.bytes, '\0');
+			s->has_general_view |=
+			    is_general((struct sql_lexer){sql->data.bytes, sql->data.bytes + sql->data.len});
 		if (is_made_by_text(sql)) {
 			run(s, sql->data.bytes, sql->data.len);
 			note_collations(s, sql->data.bytes, sql->data.len);
@@ -248,41 +254,17 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 	return true;
 }
 
-static bool find_view(const struct buf *views, const struct sql_token *wanted, struct sql_lexer *text)
-{
-	for (size_t at = 0; !views->failed && at < views->len;) {
-		const char *name = (const char *)views->data + at, *sql = name + strlen(name) + 1;
-
-		*text = (struct sql_lexer){sql, sql + strlen(sql)};
-		if (sql_token_is_named(wanted, name))
-			return true;
-		at += strlen(name) + strlen(sql) + 2;
-	}
-	return false;
-}
-
-static unsigned traits_of_view(struct row_traits_reader *r, const struct sql_token *name)
-{
-	const struct buf *views = r->arg;
-	struct sql_lexer text;
-
-	if (views->failed)
-		return ROWS_ANY_TRAIT;
-	return find_view(views, name, &text) ? row_traits_read(r, text) : 0;
-}
-
 /* 0: the source is no view, or has no plain number as its LIMIT. */
-static uint64_t limit_of_view(const struct buf *views, struct sql_lexer source)
+static uint64_t limit_of_view(struct remote_shadow *s, const char *source)
 {
-	struct sql_token t = sql_take_qualified(&source, &(struct sql_token){0});
-	struct sql_lexer text;
+	char *sql = sql_query_text(s->db, NULL, VIEW_OF_SOURCE, source);
+	struct sql_lexer text = {sql, sql != NULL ? strchr(sql, '\0') : NULL};
+	uint64_t limit;
 
-	if (!find_view(views, &t, &text))
-		return 0;
 	sql_take_until(&text, STOP_AT(CLAUSE_LIMIT));
-	if (!sql_take_keyword(&text, "LIMIT") || (t = sql_token_take(&text)).kind != SQL_TOKEN_NUMBER)
-		return 0;
-	return clause_is_empty(text) || sql_comes_next(text, "OFFSET") ? strtoull(t.start, NULL, 10) : 0;
+	limit = sql_take_keyword(&text, "LIMIT") ? strtoull(text.p, NULL, 10) : 0;
+	sqlite3_free(sql);
+	return limit;
 }
 
 /* ---- how columns compare */
@@ -381,13 +363,8 @@ static void judge_collations(struct remote_shadow *s, struct remote_schema *sche
 
 void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 {
-	struct row_traits_reader reader = {.of_table = traits_of_view, .arg = &s->views};
-	const struct sql_lexer source = {schema->source, strchr(schema->source, '\0')};
-
-	if (*source.p != '(') { /* The traits of a subquery matter only in some places. */
-		schema->row_traits = row_traits_read(&reader, source);
-		schema->row_limit = limit_of_view(&s->views, source);
-	}
+	schema->is_general = s->has_general_view;
+	schema->row_limit = schema->is_general ? limit_of_view(s, schema->source) : 0;
 	end_table(s);
 	note_collations(s, schema->source, strlen(schema->source));
 	schema->is_guessed = !judge_types(s, schema);
@@ -427,7 +404,7 @@ static void put_view(struct buf *sql, const char *name, const char *table, const
 /* A view's expressions need a view here too, so that they have no affinity. */
 bool remote_shadow_add(struct remote_shadow *s, const char *name, const struct remote_schema *schema)
 {
-	const bool is_view = schema->rowid_name == NULL && !schema->without_rowid;
+	const bool is_view = !remote_schema_is_table(schema);
 	char *table = sqlite3_mprintf(is_view ? "rows of %s" : "%s", name);
 	struct buf sql = {0};
 	bool ok = table != NULL;

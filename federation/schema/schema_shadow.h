@@ -31,7 +31,7 @@ const char *remote_shadow_question(bool is_query);
 /* Takes a row of its answer. False: it is malformed. */
 bool remote_shadow_take(struct remote_shadow *s, const struct query_value *values, size_t columns);
 
-/* Sets affinity, type and collation of the schema's columns, and the traits of a view's rows. What cannot be made here
+/* Sets affinity, type and collation of the schema's columns, and `is_general` of a view. What cannot be made here
  * (a function that this SQLite does not have) is judged by the types that the other node told, and sets is_guessed;
  * see schema_size.h. */
 void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema);

@@ -15,8 +15,8 @@
 
 /* An expression has the traits of plain.h if it is just a column, and these. */
 enum {
-	TRAIT_RANDOM = 32,        /* it may have another value each time that it is computed */
-	TRAIT_RANDOM_LOOKUP = 64, /* it compares a distant column with such a value */
+	TRAIT_RANDOM = 128,       /* it may have another value each time that it is computed */
+	TRAIT_RANDOM_LOOKUP = 256, /* it compares a distant column with such a value */
 };
 
 /* Names are kept as their hashes. */

@@ -29,8 +29,12 @@ unsigned plain_compare(struct plain_check *c, struct sql_token operator, unsigne
 	const bool is_equality = sql_token_is_mark(&operator, '=') || sql_token_is_word(&operator, "USING");
 	const bool is_lookup =
 	    ((left & PLAIN_DISTANT) && (right & TRAIT_RANDOM)) || ((right & PLAIN_DISTANT) && (left & TRAIT_RANDOM));
+	const bool converts =
+	    ((left & PLAIN_TEXTUAL) && (right & PLAIN_NUMERIC)) || ((right & PLAIN_TEXTUAL) && (left & PLAIN_NUMERIC));
 
 	if ((left | right) & (is_equality ? PLAIN_OPAQUE : SPECIAL_COLLATION))
+		plain_refuse(c, operator);
+	if (converts && (sql_token_is_operator(&operator, "< <= > >=") || sql_token_is_word(&operator, "BETWEEN")))
 		plain_refuse(c, operator);
 	if (!(left & PLAIN_DISTANT)) /* Without a CAST, a rowid is compared as a number. */
 		plain_check_collation(c, (left & PLAIN_ROWID) | (right & SPECIAL_COLLATION));
@@ -59,7 +63,7 @@ static unsigned take_subquery(struct plain_check *c, struct sql_lexer *l, const 
 	c->subqueries++;
 	c->outermost_column = SIZE_MAX;
 	plain_read_select(c, sql_take_until(l, 0), scope, ROLE_POSITIONAL);
-	traits = plain_traits(c, first, plain_column_count(c)) & SPECIAL_COLLATION;
+	traits = plain_traits(c, first, plain_column_count(c)) & (SPECIAL_COLLATION | PLAIN_NUMERIC);
 	if (c->outermost_column < first && c->random_calls > random_calls)
 		traits |= TRAIT_RANDOM;
 	c->outermost_column = MIN(c->outermost_column, outermost);

@@ -386,9 +386,10 @@ static struct plain_source take_simple_select(struct plain_check *c, struct sql_
 	plain_take_order_and_limit(c, l, &scope, result_traits);
 
 	const bool is_passed_on = all.count == 1 && !is_filtered && !is_grouped;
+	const bool is_page = all.is_page && !is_filtered; /* A search may use an automatic index. */
 	const bool merges_rows = is_distinct || is_grouped || c->aggregates > aggregates;
 
-	if (all.sorted.kind != SQL_TOKEN_END && !is_passed_on && (merges_rows || !(made.is_sorted || all.is_page)))
+	if (all.sorted.kind != SQL_TOKEN_END && !is_passed_on && (merges_rows || !(made.is_sorted || is_page)))
 		plain_refuse(c, all.sorted);
 	made.is_sorted |= all.sorted.kind != SQL_TOKEN_END;
 	for (size_t i = first_result; i < scope.end; i++)

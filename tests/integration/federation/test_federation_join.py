@@ -91,7 +91,7 @@ def conditions_order_and_limits_are_sent(ctx):
             ("SELECT f.id FROM few f, %s r WHERE r.id BETWEEN ? AND ? AND f.id = 3", [10, 12], 3),
             ("SELECT f.id FROM few f, %s r WHERE r.name LIKE 'name of 499_' AND f.id = 3", None, 10),
             ("SELECT f.id FROM few f, %s r WHERE r.name GLOB 'name of 499*' AND f.id = 3", None, 11),
-            ("SELECT * FROM few f, (SELECT * FROM %s ORDER BY id DESC LIMIT 3 OFFSET 2) r", None, 3),
+            ("SELECT * FROM few f, (SELECT * FROM %s ORDER BY id DESC LIMIT 3 OFFSET 2) r", None, 5),
             ("SELECT f.id FROM few f WHERE EXISTS (SELECT 1 FROM %s r WHERE r.id = f.id AND r.grp = 6)", None, 1),
             ("SELECT f.id, (SELECT count(*) FROM %s) FROM few f", None, 1),
             ("SELECT f.id, g.n FROM few f JOIN (SELECT grp, count(*) AS n FROM %s GROUP BY grp) g ON g.grp = f.x", None,

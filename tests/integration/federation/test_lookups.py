@@ -76,10 +76,10 @@ def overlapping_ranges_fetch_a_view_once(ctx):
 
 
 @scenario(start=False)
-def a_limited_subquery_supplies_the_keys_of_another(ctx):
+def a_limited_subquery_joins_a_grouped_one(ctx):
     top = "(WITH w AS (SELECT id FROM ~event ORDER BY at LIMIT 20) SELECT * FROM w)"
     start(ctx).check("SELECT s.id, n FROM " + top + " JOIN shift s USING (id) "
-                     "JOIN (SELECT id, count(*) AS n FROM ~event GROUP BY id) USING (id)", None, 40, 2)
+                     "JOIN (SELECT id, count(*) AS n FROM ~event GROUP BY id) USING (id)")
 
 
 @scenario(start=False)
@@ -121,7 +121,7 @@ def outer_columns_pass_through_ctes_and_views(ctx):
                 "WITH a(x) AS MATERIALIZED (SELECT at FROM shift), b AS (SELECT x y FROM a) " + latest % ("y", "b"),
                 latest % ("s.began", "shifts s"),
                 latest % ("began", "period, (SELECT * FROM shifts)")):
-        d.check(sql, None, 100, 1)
+        d.check(sql)
     count = "SELECT (SELECT count(*) FROM ~code WHERE t < s.until) FROM s"
     for ctes in ("s(due, until) AS (SELECT until, due FROM period)",
                  "s(since, due, until) AS (SELECT * FROM period)",

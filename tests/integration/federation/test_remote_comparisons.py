@@ -36,7 +36,7 @@ def alternatives_compare_by_their_left_sides(ctx: Any) -> None:
     join = "SELECT g.id, l.mail FROM guest g LEFT JOIN ~login l ON "
     for condition in ("g.mail = l.mail OR g.name = l.mail", "g.padded = l.mail OR l.mail = 'bob'",
                       "g.padded = l.name OR g.name = l.name"):
-        d.check(join + condition, requests=5)
+        d.check(join + condition)
         d.check(join + condition + " WHERE (g.id, 0) NOT IN (SELECT 0, 1)")
     d.check(join.replace("LEFT", "FULL") + "g.mail = l.mail OR l.mail = 'cy'")
 
@@ -168,8 +168,7 @@ def row_values_keep_their_collations(ctx: Any) -> None:
     d.check("SELECT id, (SELECT *, lower(code) FROM ~part) = ('BOB', 1, mail) FROM guest")
     d.check("SELECT id, (name, 1) IS DISTINCT FROM (SELECT code COLLATE NOCASE, 1 FROM ~part LIMIT 1) FROM guest")
     d.check("SELECT size FROM ~part WHERE (code, size) IN (SELECT name COLLATE NOCASE, id FROM guest)")
-    d.check("SELECT id, (name, 2) = (SELECT min(mail) COLLATE NOCASE, count(DISTINCT team) FROM ~login) FROM guest",
-            rows=1)
+    d.check("SELECT id, (name, 2) = (SELECT min(mail) COLLATE NOCASE, count(DISTINCT team) FROM ~login) FROM guest")
 
 
 @scenario(start=False)
@@ -209,8 +208,7 @@ def inner_names_hide_outer_columns(ctx: Any) -> None:
                      "SELECT count(*) FROM ~login NATURAL JOIN (SELECT DISTINCT 1, (g.name) COLLATE BINARY)",
                      "SELECT count(*) FROM ~login l WHERE l.name IN (SELECT name FROM (SELECT g.name UNION SELECT 1))"):
         d.check("SELECT g.id, (%s) AS found FROM guest g" % subquery)
-    d.check("SELECT (WITH c(n) AS (SELECT g.name) SELECT count(*) FROM c, ~login WHERE name = n) AS found FROM guest g",
-            rows=3)
+    d.check("SELECT (WITH c(n) AS (SELECT g.name) SELECT count(*) FROM c, ~login WHERE name = n) AS found FROM guest g")
 
 
 @scenario(start=False)
@@ -223,4 +221,4 @@ def a_compound_is_sorted_by_the_column_that_its_name_means(ctx: Any) -> None:
                      "SELECT a.mail, b.* %s 1, 2, 3, name, id FROM guest" % pairs,
                      "SELECT mail, level AS mail FROM ~login GROUP BY rowid UNION ALL SELECT name, id + 1 FROM guest"):
         d.check(compound + " ORDER BY mail, 1, 2")
-    d.check("SELECT a.mail, b.team %s mail, name FROM guest ORDER BY mail, 2" % pairs, rows=4)
+    d.check("SELECT a.mail, b.team %s mail, name FROM guest ORDER BY mail, 2" % pairs)

@@ -36,6 +36,8 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 		plain_add_column(check, column,
 				 (is_far ? PLAIN_DISTANT : 0) | (strcmp(column, "n") == 0 ? PLAIN_COLLATED : 0) |
 				     (is_far && strcmp(column, "id") == 0 ? PLAIN_ROWID : 0) |
+				     (is_far && strcmp(column, "a") == 0 ? PLAIN_TEXTUAL : 0) |
+				     (strcmp(column, "b") == 0 ? PLAIN_NUMERIC : 0) |
 				     (strcmp(column, "x") == 0 ? PLAIN_OPAQUE : 0));
 	}
 	UNIT_EQ(sql_close(&q), SQLITE_OK);
@@ -117,6 +119,8 @@ UNIT_TEST(a_column_keeps_its_traits_under_other_names)
 	expect("SELECT DISTINCT * FROM far", "DISTINCT");
 	expect("SELECT * FROM near WHERE a IN (SELECT CAST(n AS TEXT) FROM far)", "IN");
 	expect("SELECT * FROM near JOIN near m ON x = m.a JOIN far", "=");
+	expect("SELECT 1 FROM far f, near WHERE f.a = b AND f.a BETWEEN near.a AND date(b) AND near.a < b", "");
+	expect("SELECT 1 FROM far f, near WHERE (SELECT b) >= (f.a)", ">=");
 	expect("SELECT * FROM far NATURAL JOIN simple", "NATURAL");
 	expect("WITH far AS (SELECT a AS x FROM near) SELECT * FROM far WHERE x = 1", "");
 	expect("WITH c AS (SELECT * FROM near), near AS (SELECT x AS a FROM far) SELECT * FROM c WHERE a = 1", "=");
@@ -129,6 +133,7 @@ UNIT_TEST(a_sorted_source_is_plain_if_no_lookup_can_lose_its_order)
 	expect("SELECT * FROM near JOIN sorted USING (id) ORDER BY b", "");
 	expect("SELECT (SELECT json_group_array(a) FROM (SELECT * FROM far WHERE id = b ORDER BY a)) FROM near", "");
 	expect("SELECT * FROM near JOIN sorted USING (id)", "sorted");
+	expect("SELECT (SELECT a FROM (SELECT * FROM far ORDER BY a LIMIT 5) WHERE id = b) FROM near", "(");
 	expect("SELECT * FROM sorted GROUP BY n ORDER BY id", "sorted");
 	expect("SELECT group_concat(id) FROM (SELECT * FROM sorted) WHERE id IN (2, 1)", "(");
 	expect("UPDATE near SET b = 1 FROM sorted WHERE sorted.id = b", "sorted");
