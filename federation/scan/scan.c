@@ -24,6 +24,7 @@
 #define COST_LOOK     0.3  /* one that the other node looks at, for a condition without an index */
 #define COST_SEARCH   2.0  /* one that it finds by an index */
 #define COST_KEY      40.0 /* one of many keys */
+#define COST_FIND     20.0 /* a search in a copy of the table, which stands for one in an index */
 #define ROWS_UNKNOWN  1000
 #define ROWS_DEFAULT  1048576 /* that SQLite assumes in a table without statistics */
 #define ROWS_MAX      ((uint64_t)1 << 48)
@@ -549,7 +550,7 @@ static void set_cost(struct choice *c)
 	const double all = COST_REQUEST + COST_ROW * filtered + COST_LOOK * (table - filtered);
 	const double rows = c->by_key ? 1 : MAX(filtered * c->selected, 1);
 	const bool plain = c->shape.condition_count == 0;
-	double cost = COST_KEY + COST_ROW * rows + COST_SEARCH * table * c->searched;
+	double cost = COST_ROW * rows + (c->q->is_general ? COST_FIND : COST_KEY + COST_SEARCH * table * c->searched);
 
 	if (!c->by_index)
 		cost += COST_LOOK * (table + COST_REQUEST / COST_ROW);
