@@ -176,16 +176,21 @@ static bool is_text_bound(const struct choice *c, int i, const struct remote_col
 	       column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column);
 }
 
-/* Without a lower bound, each key would fetch the same rows again. */
-static bool has_lower_bound(const struct choice *c, int column)
+static bool has_constraint(const struct choice *c, int column, unsigned char op)
 {
 	const struct sqlite3_index_constraint *all = c->info->aConstraint;
 
 	for (int k = 0; k < c->info->nConstraint; k++)
-		if (all[k].usable && all[k].iColumn == column &&
-		    (all[k].op == SQLITE_INDEX_CONSTRAINT_GT || all[k].op == SQLITE_INDEX_CONSTRAINT_GE))
+		if (all[k].usable && all[k].iColumn == column && all[k].op == op)
 			return true;
 	return false;
+}
+
+/* Without a lower bound, each key would fetch the same rows again. */
+static bool has_lower_bound(const struct choice *c, int column)
+{
+	return has_constraint(c, column, SQLITE_INDEX_CONSTRAINT_GT) ||
+	       has_constraint(c, column, SQLITE_INDEX_CONSTRAINT_GE);
 }
 
 /*
@@ -274,6 +279,9 @@ static bool add_condition(struct choice *c, int i)
 		return false;
 	condition->column = from->iColumn;
 	condition->op = from->op;
+	condition->ends_prefix = from->op == SQLITE_INDEX_CONSTRAINT_LT &&
+				 (strcmp(remote_condition_collation(&c->shape, condition), "NOCASE") == 0 ||
+				  has_constraint(c, from->iColumn, SQLITE_INDEX_CONSTRAINT_GLOB));
 	condition->is_local = is_bound && c->q->is_general;
 	if (needs_order(c, i, column, condition) ||
 	    (is_bound && !c->q->is_general && (c->q->has_own_schema || !has_lower_bound(c, from->iColumn))))
@@ -605,7 +613,8 @@ static bool is_same_shape(const struct remote_shape *a, const struct remote_shap
 		const struct remote_condition *x = &a->conditions[i], *y = &b->conditions[i];
 
 		same = x->column == y->column && x->op == y->op && x->collation == y->collation &&
-		       x->is_in == y->is_in && x->is_argument == y->is_argument && x->is_local == y->is_local;
+		       x->is_in == y->is_in && x->is_argument == y->is_argument && x->is_local == y->is_local &&
+		       x->ends_prefix == y->ends_prefix;
 	}
 	for (size_t i = 0; same && i < a->order_count; i++)
 		same = a->orders[i].column == b->orders[i].column && a->orders[i].descending == b->orders[i].descending;

@@ -51,7 +51,7 @@ static int compare_rows(const void *left, const void *right)
 
 static bool is_bound(const struct remote_condition *c)
 {
-	return remote_condition_is_range(c) && c->column >= 0 && c->collation == NULL;
+	return remote_condition_is_range(c) && c->column >= 0 && c->collation == NULL && !c->ends_prefix;
 }
 
 static bool is_lower_bound(const struct remote_condition *c)

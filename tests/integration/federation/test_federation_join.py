@@ -14,6 +14,7 @@ import time
 from support.client import Client
 from support.cluster import rss_kb, wait_until
 from support.harness import scenario
+from support.tokens import reload_with
 
 COUNT_TO = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
 
@@ -201,7 +202,10 @@ def errors_name_node_and_table(ctx):
         answer = a.query(sql)
         answer.must_fail(http, code)
         assert answer.message.startswith(message), answer.text
+    remote = a.config["remote"]
+    reload_with(a, remote={})
     a.ok('CREATE VIEW "%s" AS SELECT 1' % at(b))
+    reload_with(a, remote=remote)
     hidden = a.query("SELECT * FROM few JOIN %s r ON 1" % at(b))
     hidden.must_fail(400, "SQL_ERROR")
     a.ok('DROP VIEW "%s"' % at(b))

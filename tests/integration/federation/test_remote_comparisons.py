@@ -222,3 +222,16 @@ def a_compound_is_sorted_by_the_column_that_its_name_means(ctx: Any) -> None:
                      "SELECT mail, level AS mail FROM ~login GROUP BY rowid UNION ALL SELECT name, id + 1 FROM guest"):
         d.check(compound + " ORDER BY mail, 1, 2")
     d.check("SELECT a.mail, b.team %s mail, name FROM guest ORDER BY mail, 2" % pairs)
+
+
+@scenario(start=False)
+def a_pattern_with_a_prefix_finds_blobs_too(ctx: Any) -> None:
+    """Whether it does depends on SQLite's build, so a local table is the reference. No filter enters these joins."""
+    table = ("CREATE TABLE {0}(id INTEGER PRIMARY KEY, t TEXT, c TEXT COLLATE NOCASE, r REAL);"
+             "INSERT INTO {0} SELECT NULL, column1, column1, column1 FROM (VALUES ('ab'), (x'6162'), ('b'), (x'62'));")
+    d = Compared(ctx, LOCAL + table.format("here"), table.format("there"))
+    for column in "tcr":
+        for match in "LIKE 'A%'", "LIKE 'a%' ESCAPE '!'", "GLOB 'a*'":
+            for ending in "", " UNION SELECT 0":
+                sql = "SELECT x.id FROM (guest CROSS JOIN {} x) WHERE x.%s %s%s ORDER BY 1" % (column, match, ending)
+                assert d.run(sql.format("~there"))["rows"] == d.run(sql.format("here"))["rows"], sql
