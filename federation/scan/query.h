@@ -26,7 +26,6 @@ struct remote_traits {
 	bool rowids;         /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */
 	bool left_joins;     /* LEFT JOIN */
 	bool outer_joins;    /* RIGHT or FULL JOIN, which needs every row's rowid */
-	bool aggregates_sorted_rows;
 };
 
 /* A table or index of the main database that a statement reads. */

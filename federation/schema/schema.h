@@ -14,7 +14,6 @@
 #include <sys/queue.h>
 
 #include "common/base/buf.h"
-#include "federation/schema/row_traits.h"
 #include "federation/schema/schema_types.h"
 #include "federation/schema/schema_version.h"
 

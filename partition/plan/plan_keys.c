@@ -6,10 +6,14 @@
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/functions/vector_index.h"
 #include "engine/query/partition_rules/generated_ids.h"
-#include "partition/plan/random_calls.h"
-#include "partition/plan/random_searches.h"
+#include "partition/plan/bytecode.h"
+#include "partition/plan/plain_form.h"
 
 #define PLAIN_DIGITS_MAX 18 /* an integer of so many digits cannot overflow */
+
+#define IN_PARTITIONED_SQL                                                                                             \
+	"SELECT 1 FROM main.sqlite_schema s JOIN main._grizzly_tables t ON t.name = s.tbl_name COLLATE NOCASE WHERE "  \
+	"kind = 'partitioned' AND iif(%d, type = 'trigger' AND s.name = %Q, rootpage > 0 AND rootpage = %d)"
 
 struct keying {
 	struct planner *p;
@@ -260,74 +264,13 @@ static enum plan_action plan_insert(struct keying *k)
 
 /* ---- other statements */
 
-static bool is_aggregate(struct keying *k, const struct sql_token *function, struct sql_lexer arguments)
+/* Returns whether the statement is plain. */
+static bool check_plain(struct keying *k)
 {
-	static const char sql[] = "SELECT 1 FROM pragma_function_list WHERE name = lower(?1) AND type <> 's'";
-	struct sql_lexer first;
-	int64_t found = 0;
-	char *name;
+	struct plain_verdict verdict;
 
-	if (sql_token_is_named(function, "min") || sql_token_is_named(function, "max"))
-		return sql_take_item(&arguments, &first) && !sql_take_item(&arguments, &first);
-	check_memory(k, (name = sql_token_name(function)) != NULL);
-	if (k->error->code == QUERY_OK)
-		conn_ask(k->p->conn, sql, name, &found, k->error);
-	sqlite3_free(name);
-	return found;
-}
-
-/* Whether SET has a window function or an aggregate outside its subqueries. SQLite allows these only with FROM. */
-static bool combines_rows(struct keying *k)
-{
-	struct sql_lexer l = k->f->form.source, rest, inside;
-	struct sql_token before = {0};
-
-	while (!clause_is_empty(k->f->form.from) && !clause_is_empty(l)) {
-		rest = l;
-		if (sql_take_inside(&rest, &inside) && sql_begins_select(inside))
-			l = rest;
-		else if (rest.p != l.p && sql_token_is_name(&before) && is_aggregate(k, &before, inside))
-			return true;
-		if (!sql_token_next(&l, &before))
-			break;
-	}
-	return false;
-}
-
-static struct random_calls find_random_calls(struct keying *k)
-{
-	struct random_calls calls;
-
-	random_calls_find(k->p->conn, k->p->catalog, &k->plan->statement, &calls, k->error);
-	return calls;
-}
-
-/* A random call that is not in the text belongs to a view of FROM, which may search for its value. */
-static bool has_common_random_value(struct keying *k)
-{
-	const struct query_statement *s = &k->plan->statement;
-	const struct sql_lexer sql = {s->sql, s->sql + s->sql_len};
-	const struct random_calls calls = find_random_calls(k);
-	struct buf text = {0};
-	bool found;
-
-	if (calls.for_all_rows || k->error->code != QUERY_OK)
-		return calls.for_all_rows;
-	if (!sql_text_calls(sql, CALLS_RANDOM))
-		return calls.in_statement && (k->plan->calls & CALLS_RANDOM) && !clause_is_empty(k->f->form.from);
-	random_searches_rewrite(&text, k->p->conn, sql, k->error);
-	found = text.len > 0;
-	buf_fini(&text);
-	return found;
-}
-
-/* Whether each partition would compute its own result where one cluster computes one for all rows. */
-static bool needs_common_value(struct keying *k)
-{
-	const bool may_be_random =
-	    (k->plan->calls & CALLS_RANDOM) || extensions_have_volatile(k->p->conn->options.extensions, NULL);
-
-	return combines_rows(k) || (may_be_random && k->error->code == QUERY_OK && has_common_random_value(k));
+	return k->error->code == QUERY_OK &&
+	       plain_form_check(k->p, &k->plan->statement, &verdict, k->error) == QUERY_OK && verdict.is_plain;
 }
 
 static enum plan_action plan_change(struct keying *k)
@@ -344,19 +287,48 @@ static enum plan_action plan_change(struct keying *k)
 	plan->claim.ordinary = plan->claim.ordinary || count_partitions(k) == 0;
 	if (count_partitions(k) == 1)
 		return PLAN_ONE;
-	if (write_form_repeats_alias(form) || needs_common_value(k))
+	if (!check_plain(k) || write_form_repeats_alias(form))
 		return PLAN_REWRITE;
 	return footprint_follows_root(&k->p->footprint, plan->statement.sql, plan->statement.sql_len) ? PLAN_EACH
 												      : PLAN_REWRITE;
+}
+
+struct random_calls {
+	const struct planner *p;
+	int root;            /* of the table that the current program writes first; 0: none yet */
+	bool in_statement;   /* outside its triggers and cascades */
+	bool in_partitioned; /* in a trigger or a cascade of a partitioned table */
+};
+
+static int note_random_call(void *arg, const struct bytecode *b)
+{
+	struct random_calls *calls = arg;
+	const struct query_conn *c = calls->p->conn;
+	int rc = SQLITE_OK;
+
+	if (b->address == 0)
+		calls->root = 0;
+	else if (calls->root == 0 && bytecode_is(b, "OpenWrite"))
+		calls->root = b->p2;
+	if (b->function == NULL || (sql_function_kind(b->function) != CALLS_RANDOM &&
+				    !extensions_have_volatile(c->options.extensions, b->function)))
+		return SQLITE_OK;
+	if (b->trigger == NULL)
+		calls->in_statement = true;
+	else if (!calls->in_partitioned)
+		calls->in_partitioned = sql_query_int(c->db, &rc, IN_PARTITIONED_SQL, b->trigger[0] != '\0', b->trigger,
+						      calls->root);
+	return rc;
 }
 
 /* The cascades of a reference table reach other rows in each partition, and these must get other random values. So
  * the router computes those of the statement itself. Any that are left in reference tables make the commit fail. */
 static enum plan_action plan_reference_write(struct keying *k)
 {
-	const struct random_calls calls =
-	    planner_get_callers(k->p)->has_random ? find_random_calls(k) : (struct random_calls){0};
+	struct random_calls calls = {.p = k->p};
 
+	if (planner_get_callers(k->p)->has_random)
+		bytecode_walk(k->p->conn, &k->plan->statement, note_random_call, &calls, k->error);
 	k->plan->has_own_seeds = calls.in_partitioned;
 	return calls.in_partitioned && calls.in_statement ? PLAN_REWRITE : PLAN_EVERY;
 }

@@ -22,9 +22,8 @@ static void take_catalog(struct planner *p, const struct catalog *catalog)
 
 	probe_free(p->footprint.probe);
 	p->footprint.probe = NULL;
-	if (p->reads != NULL)
-		p->free_reads(p->reads);
-	p->reads = NULL;
+	read_cache_free(p->reads);
+	p->reads = catalog != NULL ? read_cache_create() : NULL; /* A planner also works without one. */
 	schema_graph_unref(p->graph);
 	p->graph = NULL;
 	p->callers.are_known = false;

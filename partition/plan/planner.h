@@ -4,6 +4,7 @@
 
 #include "partition/plan/footprint.h"
 #include "partition/plan/plan.h"
+#include "partition/plan/read_cache.h"
 
 #define KNOWN_PLANS 256
 
@@ -35,8 +36,7 @@ struct planner {
 	struct footprint footprint; /* its probe is NULL until it is needed */
 	struct partition_claim all; /* of a fork, for its DDL */
 	struct query_conn *spare;   /* an empty connection in memory that read.c keeps; may be NULL */
-	struct read_cache *reads;   /* partition/read/read_cache.h, for this catalog; may be NULL */
-	void (*free_reads)(struct read_cache *reads);
+	struct read_cache *reads;   /* for this catalog; may be NULL */
 	sqlite3_stmt *schema_version;         /* read_plan.c prepares it; may be NULL */
 	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */

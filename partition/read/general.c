@@ -15,10 +15,8 @@
 #include "partition/plan/checks.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
-#include "partition/plan/random_searches.h"
 #include "partition/plan/temporaries.h"
 #include "partition/plan/write_form.h"
-#include "partition/read/sorted_search.h"
 #include "partition/read/subqueries.h"
 #include "partition/read/table_size.h"
 
@@ -355,17 +353,6 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	return code;
 }
 
-static enum query_code note_sorted_aggregate(struct general *g, struct sql_lexer text)
-{
-	bool *is_found = &g->q->traits.aggregates_sorted_rows;
-	int rc;
-
-	if (*is_found || !sql_has_token(text.p, text.end, "OVER " ORDERED_AGGREGATES))
-		return QUERY_OK;
-	rc = sorted_search_find(g->schema->db, (struct sql_lexer){text.p, text.p}, text, is_found);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(g->schema, rc, g->error);
-}
-
 /* Whether put_text() may change a result column. Without an alias, that would change its name too. */
 static bool may_change(const char *column, const char *end)
 {
@@ -381,10 +368,8 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 {
 	struct table_walk w = {.lexer = {text->sql, text->sql + text->sql_len}};
 	struct buf pushed = {0}, named = {0};
-	enum query_code code = note_sorted_aggregate(g, w.lexer);
+	enum query_code code;
 
-	if (code != QUERY_OK)
-		return code;
 	while (table_walk_step(&w)) {
 		g->has_limit |= w.clause == CLAUSE_LIMIT;
 		g->has_join |= w.clause == CLAUSE_FROM &&
@@ -402,33 +387,10 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 	return code;
 }
 
-/* The definition begins with the view's name. */
-static enum query_code put_view(struct general *g, const char *definition, struct buf *out)
-{
-	struct query_statement text = {definition, strlen(definition), NULL, 0};
-	struct sql_lexer select = {definition, definition + text.sql_len};
-	struct buf shared = {0}, whole = {0};
-	enum query_code code;
-
-	sql_token_take(&select);
-	sql_take_parentheses(&select);
-	sql_take(&select, "AS");
-	code = random_searches_rewrite(&shared, g->schema, select, g->error);
-	if (code == QUERY_OK && shared.len > 0) {
-		buf_put(&whole, definition, (size_t)(select.p - definition));
-		buf_put(&whole, shared.data, shared.len);
-		text = (struct query_statement){(const char *)whole.data, whole.len - 1, NULL, 0};
-	}
-	if (code == QUERY_OK)
-		code = whole.failed ? query_error_set_memory(g->error) : put_select(g, &text, true, out);
-	buf_fini(&shared);
-	buf_fini(&whole);
-	return code;
-}
-
 /* It exists already if the request has begun again. */
 static enum query_code create_view(struct general *g, struct general_view *view)
 {
+	const char *definition = view->sql + strlen(VIEW_BEGIN);
 	enum query_code code;
 	struct buf sql = {0};
 	int64_t nothing;
@@ -436,7 +398,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	view->state = VIEW_CREATED;
 	g->has_created_view = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
-	code = put_view(g, view->sql + strlen(VIEW_BEGIN), &sql);
+	code = put_select(g, &(struct query_statement){.sql = definition, .sql_len = strlen(definition)}, true, &sql);
 	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
 		code = sql.failed ? query_error_set_memory(g->error)
@@ -458,7 +420,6 @@ static enum query_code check_temporaries(struct general *g, const struct query_s
 		return query_error_set(g->error, QUERY_FORBIDDEN,
 				       "this statement cannot read a temporary table, because that exists only in "
 				       "partition 1; use a separate SELECT");
-	g->keeps_text |= g->schema->scope.temporary; /* Once a view is inlined, its names may mean temporary tables. */
 	return QUERY_OK;
 }
 

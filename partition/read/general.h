@@ -1,7 +1,7 @@
 /*
  * general.h - the way `general`: any SELECT runs on a connection in memory, where each table of the group is one of
  * federation's virtual tables, under its own name. The views are created there too.
- * subqueries.h first replaces the parts of a text that the partitions can run.
+ * If the request is plain, subqueries.h first replaces the parts of a text that the partitions can run.
  *
  * Only the tables and views whose names occur in the text are added. Used by read.c, on its thread.
  */
@@ -22,7 +22,6 @@ struct general {
 	uint64_t own_lsn, lowest_lsn;    /* of `schema`, and of the lowest of the partitions; 0: unknown */
 	struct query_error *error;
 	struct planner *planner;
-	bool keeps_text;       /* no subquery is pushed down */
 	bool has_spoiled;      /* `here` cannot serve another read */
 	bool has_created_view; /* `here` needs general_drop_views() before another read */
 	bool has_views, has_join, has_limit;

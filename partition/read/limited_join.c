@@ -1,7 +1,6 @@
 /* limited_join.c - see limited_join.h. */
 #include "partition/read/limited_join.h"
 
-#include "partition/read/part_calls.h"
 #include "partition/read/split.h"
 
 /* A subquery is in no schema, so main.t.x becomes t.x. Other subqueries stay as they are, because t may have another
@@ -72,13 +71,13 @@ static bool read_tables(struct select_scope *s, const struct select_context *con
 	return ok && s->tables[0] != NULL;
 }
 
-/* Appends the LIMIT of a guess, a NUL, and the new text. The router sorts again, so the order must not be random. */
+/* Appends the LIMIT of a guess, a NUL, and the new text. */
 static bool compose(struct buf *out, const struct select_context *context, struct sql_lexer select)
 {
 	struct buf subquery = {0}, text = {0};
 	struct select_scope s = {0};
 	bool ok = select_form_read(&s.f, select.p, (size_t)(select.end - select.p)) && s.f.table_count > 1 &&
-		  page_has_form(&s.f) && read_tables(&s, context) && !part_calls(context, select, CALLS_RANDOM) &&
+		  page_has_form(&s.f) && read_tables(&s, context) &&
 		  page_put_subquery(&subquery, context->db, &s, PAGE_TIES_VARY);
 
 	if (ok)

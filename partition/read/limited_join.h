@@ -9,9 +9,9 @@
 #include "federation/select/select_page.h"
 #include "partition/read/rooted_select.h"
 
-/* Fills an empty buffer with the new text of a valid SELECT with numbered parameters. Its columns may have other names.
- * Sets *rows_needed to the LIMIT if the text is a guess, and otherwise to 0. False: the SELECT has another form, or
- * memory is short. */
+/* Fills an empty buffer with the new text of a plain SELECT that has numbered parameters and no random value. Its
+ * columns may have other names. Sets *rows_needed to the LIMIT if the text is a guess, and otherwise to 0. False: the
+ * SELECT has another form, or memory is short. */
 bool limited_join_rewrite(struct buf *out, uint64_t *rows_needed, const struct select_context *context,
 			  struct sql_lexer select);
 

@@ -179,6 +179,7 @@ static enum query_code rewrite_request(struct reading *r, struct remote_query *q
 	enum query_code code = QUERY_OK;
 
 	q->group = &r->group;
+	q->is_general = r->is_general;
 	snprintf(q->encoding, sizeof(q->encoding), "UTF-8"); /* A group has no other. */
 	*out = r->request;
 	out->reports_positions = false;

@@ -1,8 +1,8 @@
 /*
  * read_plan.c - see read_priv.h: chooses the way of each statement of a read, and the text that it runs with.
  *
- * A SELECT is split if possible. If it is a page that cannot be split, its scalar subqueries are read first, and its
- * LIMIT moves into its joins, so that the partitions need not send all their rows.
+ * A plain SELECT is split if possible. If it is a page that cannot be split, its scalar subqueries are read first, and
+ * its LIMIT moves into its joins, so that the partitions need not send all their rows.
  */
 #include "partition/read/read_priv.h"
 
@@ -13,8 +13,8 @@
 #include "engine/probe/parameters.h"
 #include "engine/rows/rows_reader.h"
 #include "federation/rewrite.h"
+#include "partition/plan/plain_form.h"
 #include "partition/plan/planner.h"
-#include "partition/plan/random_searches.h"
 #include "partition/read/limited_join.h"
 #include "partition/read/scalar_values.h"
 #include "partition/read/subqueries.h"
@@ -31,9 +31,6 @@ static enum query_code follow_schema(struct reading *r, struct query_error *erro
 	struct query_conn *c = planner_conn(p);
 	struct sql_cursor q;
 
-	if (p->reads == NULL)
-		p->reads = read_cache_create(); /* A read also works without a cache. */
-	p->free_reads = read_cache_free;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	q = sql_open_cached(c->db, &p->schema_version, "PRAGMA schema_version");
 	read_cache_set_schema(p->reads, sql_next(&q) ? sql_int(&q, 0) : -1);
@@ -201,32 +198,9 @@ static bool split_whole(struct reading *r, struct read_statement *s)
 	return s->way == WAY_SPLIT;
 }
 
-static enum query_code draw_values(struct reading *r, struct read_statement *s, struct query_error *error)
+static enum query_code try_split(struct reading *r, struct read_statement *s, bool reads, struct query_error *error)
 {
-	if (r->reader != NULL && read_values(r, s, error) != QUERY_OK)
-		return error->code;
-	return (r->reader == NULL || s->values != NULL) && bind_values(s) ? QUERY_OK : query_error_set_memory(error);
-}
-
-static enum query_code share_random_values(struct reading *r, struct read_statement *s, struct query_error *error)
-{
-	const struct sql_lexer text = {s->numbered.sql, s->numbered.sql + s->numbered.sql_len};
-	struct buf sql = {0};
-	enum query_code code =
-	    random_searches_bind(&sql, &s->values_sql, s->numbered.param_count, planner_conn(r->planner), text, error);
-
-	if (code == QUERY_OK && s->values_sql.len > 0)
-		code = draw_values(r, s, error);
-	if (code != QUERY_OK || sql.len == 0) {
-		buf_fini(&sql);
-		return code;
-	}
-	sql.len--; /* its NUL */
-	return replace_text(s, &sql) ? QUERY_OK : query_error_set_memory(error);
-}
-
-static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
-{
+	struct plain_verdict verdict = {.is_plain = true};
 	struct buf sql = {0};
 
 	s->numbered = s->plan->statement;
@@ -234,14 +208,14 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 	sql.len -= !sql.failed; /* its NUL */
 	if (!remote_statement_take(&s->numbered, &sql))
 		return query_error_set_memory(error);
-	if ((s->plan->calls & CALLS_RANDOM) && share_random_values(r, s, error) != QUERY_OK)
+	if (reads && plain_form_check(r->planner, &s->plan->statement, &verdict, error) != QUERY_OK)
 		return error->code;
-	if (s->plan->action != PLAN_READ || (s->plan->calls & CALLS_COUNTER) || split_whole(r, s))
+	r->is_general |= !verdict.is_plain;
+	if (s->plan->action != PLAN_READ || !verdict.is_plain || split_whole(r, s))
 		return QUERY_OK;
-	if (s->plan->is_volatile || !sql_has_word(s->numbered.sql, s->numbered.sql + s->numbered.sql_len, "LIMIT"))
+	if ((s->plan->calls & CALLS_RANDOM) ||
+	    !sql_has_word(s->numbered.sql, s->numbered.sql + s->numbered.sql_len, "LIMIT"))
 		return QUERY_OK;
-	if (s->values_sql.len > 0) /* The random values have taken the place of those of subqueries. */
-		return limit_join(r, s, error);
 	if (replace_subqueries(r, s, error) != QUERY_OK)
 		return error->code;
 	return s->values_sql.len > 0 && split_whole(r, s) ? QUERY_OK : limit_join(r, s, error);
@@ -273,6 +247,8 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	if (script_walk_begin(&walk, c->cache, s->plan->statement.sql, s->plan->statement.sql_len) != SQLITE_OK)
 		return query_error_set_memory(error);
 	rc = script_walk_next(&walk, &prepared);
+	const bool reads = s->plan->action == PLAN_READ || (prepared != NULL && prepared->reads);
+
 	if (prepared != NULL && (s->way = way_of(s->plan, prepared)) != WAY_CONTROL) {
 		r->reads_listing = r->reads_listing || prepared->lists != 0;
 		rc = describe(r, s, prepared);
@@ -280,7 +256,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	if (rc != SQLITE_OK)
 		code = conn_error(c, rc, error);
 	script_walk_end(&walk);
-	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, error) : code;
+	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, reads, error) : code;
 }
 
 /* Whether the statement that the walk has just returned is the request's only one. */

@@ -22,7 +22,7 @@ struct read_statement {
 	struct split split;              /* of WAY_SPLIT */
 	char gathered[40];               /* the name of the table that has the partitions' rows */
 
-	/* If scalar_values.h has replaced subqueries, or random_searches.h calls: */
+	/* If scalar_values.h has replaced subqueries: */
 	struct buf values_sql;
 	struct rows_reader *values; /* is at their row */
 	struct query_param *params; /* those of `numbered`, which end with the values */
@@ -41,6 +41,7 @@ struct reading {
 	struct program *program;              /* program.h; may be NULL */
 	bool here_is_spoiled, here_has_views; /* see struct general */
 	bool reads_listing;
+	bool is_general;      /* a statement that reads tables is not plain */
 	bool may_guess;       /* see limited_join.h */
 	uint64_t rows_needed; /* not 0: the only statement is a guess, which is right if it returns so many rows */
 	uint64_t lsn;         /* of the planner's connection */

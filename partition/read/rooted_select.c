@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
@@ -80,7 +79,7 @@ static bool is_partition_wise(const struct rooted_select *s, size_t columns)
 	const struct select_form *f = &s->scope.f;
 	const struct token_range results = f->clauses[CLAUSE_SELECT];
 
-	if (f->is_distinct || rooted_has_limit(s) || select_has_word(f, results, "OVER"))
+	if (f->is_distinct || rooted_has_limit(s))
 		return false;
 	if (!range_is_empty(f->clauses[CLAUSE_GROUP]))
 		return rooted_groups_by_key(s);
@@ -117,6 +116,13 @@ static bool describe(struct rooted_select *s, struct token_range r, struct remot
 	return true;
 }
 
+/* SQLite renames the columns of a subquery whose names repeat, or are TRUE or FALSE. */
+static bool keeps_name(const struct remote_schema *earlier, const char *name)
+{
+	return remote_schema_column(earlier, name) < 0 && sqlite3_stricmp(name, "true") != 0 &&
+	       sqlite3_stricmp(name, "false") != 0;
+}
+
 /* Adds the result columns to the schema, and sets *key to the index of the first that is the root's key. */
 static bool describe_results(struct rooted_select *s, struct remote_schema *schema, int *key)
 {
@@ -131,7 +137,8 @@ static bool describe_results(struct rooted_select *s, struct remote_schema *sche
 		term = select_without_alias(&s->scope.f, term);
 		if (*key < 0 && scope_is_column(&s->scope, term, &ref) && ref.column == s->key)
 			*key = (int)schema->column_count;
-		ok = name != NULL && describe(s, term, &like) && table_schema_add(schema, name, &like);
+		ok = name != NULL && keeps_name(schema, name) && describe(s, term, &like) &&
+		     table_schema_add(schema, name, &like);
 		sqlite3_free(name);
 	}
 	return ok;
@@ -145,7 +152,7 @@ static struct remote_schema *read_subquery(struct rooted_select *s, struct sql_l
 	struct select_context context = s->context;
 
 	if (schema != NULL && inner != NULL && ++context.depth <= SCOPE_DEPTH_MAX &&
-	    rooted_read(inner, &context, select) && !inner->has_unnamed_read && describe_results(inner, schema, key) &&
+	    rooted_read(inner, &context, select) && describe_results(inner, schema, key) &&
 	    is_partition_wise(inner, schema->column_count)) {
 		for (size_t i = 0; i < inner->root_count && s->root_count < SCOPE_ROOTS_MAX; i++)
 			s->roots[s->root_count++] = inner->roots[i];
@@ -305,51 +312,23 @@ static bool put_star(struct rooted_select *s, struct token_range term, int *coun
 	return true;
 }
 
-static bool reads_table(const struct select_form *f, struct token_range term)
-{
-	for (size_t i = term.from; i < term.to; i++)
-		if (select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '('))
-			return true;
-	return select_has_subquery(f, term);
-}
-
-/* Makes a result column end with its name. False: a subquery would name it otherwise, or ORDER BY could mistake the
- * new alias for the other column of a USING. */
-static bool put_name(struct rooted_select *s, struct token_range term, const char *name)
+/* A gathered column may have another name, so a qualified column gets its own as an alias. False: ORDER BY could mistake
+ * that for the other column of a USING. */
+static bool put_name(struct rooted_select *s, struct token_range term)
 {
 	struct column_ref ref;
 
-	if (sql_token_is_named(select_token(&s->scope.f, term.to - 1), name) &&
-	    !select_is_mark(&s->scope.f, term.to - 2, '.'))
+	if (term.to == term.from + 1 || !scope_is_column(&s->scope, term, &ref))
 		return true;
-	s->has_unnamed_read = s->has_unnamed_read || reads_table(&s->scope.f, term);
-	sql_put_name(&s->text, " AS ", name);
-	return scope_is_column(&s->scope, term, &ref) ? !scope_is_joined(&s->scope, &ref)
-						      : select_is_computed(&s->scope.f, term);
-}
-
-/* SQLite renames the columns of a subquery whose names repeat, or are TRUE or FALSE. */
-static bool keeps_names(sqlite3_stmt *stmt)
-{
-	struct remote_schema *seen = remote_schema_create("", "");
-	bool ok = seen != NULL && table_schema_add(seen, "true", NULL) && table_schema_add(seen, "false", NULL);
-
-	for (int i = 0; ok && i < sqlite3_column_count(stmt); i++) {
-		const char *name = sqlite3_column_name(stmt, i);
-
-		ok = name != NULL && remote_schema_column(seen, name) < 0 && table_schema_add(seen, name, NULL);
-	}
-	remote_schema_release(seen);
-	return ok;
+	sql_put_name(&s->text, " AS ", ref.column->name);
+	return !scope_is_joined(&s->scope, &ref);
 }
 
 /* Makes s->text. */
-static bool expand(struct rooted_select *s, struct sql_lexer select)
+static bool expand(struct rooted_select *s)
 {
-	struct sql_cursor q = s->context.depth > 0 ? select_prepare(s->context.db, select) : (struct sql_cursor){0};
-	sqlite3_stmt *stmt = q.stmt;
-	bool ok = s->context.depth == 0 || (stmt != NULL && keeps_names(stmt));
 	struct token_range list = s->scope.f.clauses[CLAUSE_SELECT], term;
+	bool ok = true;
 	int count = 0;
 
 	select_put(&s->text, &s->scope.f, (struct token_range){0, list.from});
@@ -360,13 +339,12 @@ static bool expand(struct rooted_select *s, struct sql_lexer select)
 		}
 		buf_puts(&s->text, count++ > 0 ? ", " : " ");
 		select_put(&s->text, &s->scope.f, term);
-		ok = stmt == NULL ||
-		     (count <= sqlite3_column_count(stmt) && put_name(s, term, sqlite3_column_name(stmt, count - 1)));
+		ok = s->context.depth == 0 || put_name(s, term);
 	}
 	buf_put_u8(&s->text, ' ');
 	select_put(&s->text, &s->scope.f, (struct token_range){list.to, s->scope.f.count});
 	buf_put_u8(&s->text, '\0');
-	return sql_close(&q) == SQLITE_OK && ok && !s->text.failed;
+	return ok && !s->text.failed;
 }
 
 bool rooted_read(struct rooted_select *s, const struct select_context *context, struct sql_lexer select)
@@ -387,7 +365,7 @@ bool rooted_read(struct rooted_select *s, const struct select_context *context, 
 		if (!read_table(s, i, where))
 			return false;
 	read_semijoins(s);
-	if (!expand(s, select))
+	if (!expand(s))
 		return false;
 	free(s->scope.f.tokens);
 	return select_form_read(&s->scope.f, (const char *)s->text.data, s->text.len - 1);

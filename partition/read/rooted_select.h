@@ -3,7 +3,7 @@
  *
  * The root is the first partitioned table, even if that is inside a subquery in FROM. Such a subquery counts as a table
  * if it is partition-wise: its result is the union of its results in the partitions, provided that all its scans follow
- * the root. So it may filter, join and group by the key, but has no other aggregate, DISTINCT, window or LIMIT.
+ * the root. So it may filter, join and group by the key, but has no other aggregate, DISTINCT or LIMIT.
  */
 #ifndef GRIZZLY_PARTITION_READ_ROOTED_SELECT_H
 #define GRIZZLY_PARTITION_READ_ROOTED_SELECT_H
@@ -44,9 +44,6 @@ struct rooted_select {
 	bool has_order;                  /* a subquery in FROM has ORDER BY */
 	bool has_group_order;            /* the first table is a subquery that its GROUP BY sorts */
 	bool has_json;                   /* a computed column may have the JSON subtype, which a sent value loses */
-	/* A result column without an alias reads a table. The probe changes its text, and so its name. SQLite would take
-	 * an outer query's use of that name for a string, and hide the read from the probe. */
-	bool has_unnamed_read;
 };
 
 /* The SELECT has numbered parameters. False: it has another form, is a subquery that is correlated or returns the

@@ -16,7 +16,6 @@
 #include "partition/plan/probe.h"
 #include "engine/probe/probe_text.h"
 #include "partition/plan/write_form.h"
-#include "partition/read/part_calls.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT */
 #define OWN_PREFIX  "_grizzly_"
@@ -79,7 +78,7 @@ static bool call_at(const struct select_form *f, size_t i, struct call *call)
 	return true;
 }
 
-/* Whether the router must call the function: it is another aggregate, a window function, or not deterministic. */
+/* Whether the router must call the function: it is another aggregate, or not deterministic. */
 static bool is_special(struct splitting *s, const struct sql_token *name)
 {
 	if (sql_token_is_named(name, "min") || sql_token_is_named(name, "max"))
@@ -117,27 +116,21 @@ static bool has_replaced_aggregate(const struct extensions *extensions)
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
 	const struct select_form *f = &s->rooted.scope.f;
-	size_t first = call->arguments.from;
 	bool has_column = false;
 	struct column_ref ref;
 
-	for (size_t i = first; i < call->rest.to; i++) {
+	for (size_t i = call->arguments.from; i < call->rest.to; i++) {
 		if (scope_column_at(&s->rooted.scope, i, &ref)) {
 			has_column = true;
 			i = ref.to - 1;
-		} else if (*select_token(f, i)->start == '"' || select_is_word(f, i, "COLLATE") ||
-			   select_is_word(f, i, "ORDER")) {
+		} else if (*select_token(f, i)->start == '"' || select_is_word(f, i, "ORDER")) {
 			return false; /* an alias in double quotes would silently become a string in the partial SELECT */
 		}
 	}
 	if (passes_json(f, call) || has_replaced_aggregate(s->rooted.context.extensions))
 		return false;
-	if (call->is_distinct)
-		return has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&
-		       !text_may_read_clock(select_span(f, call->arguments));
-	/* These forms keep the collation of a column. */
-	return call->aggregate < MIN || !(select_is_mark(f, first, '+') || select_is_mark(f, first, '(') ||
-					  select_is_word(f, first, "CAST") || select_is_word(f, first, "ALL"));
+	return !call->is_distinct || (has_column && call->aggregate < MIN && call->rest.to == call->arguments.to + 1 &&
+				      !text_may_read_clock(select_span(f, call->arguments)));
 }
 
 /* The mode that the calls in a range need. */
@@ -151,9 +144,8 @@ static enum mode mode_of(struct splitting *s, struct token_range r)
 			i = s->rooted.scope.f.tokens[i].next - 1;
 		if (!call_at(&s->rooted.scope.f, i, &call))
 			continue;
-		if (select_is_word(&s->rooted.scope.f, call.rest.to, "OVER") ||
-		    (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->rooted.scope.f, i))
-						    : !has_partial_form(s, &call)))
+		if (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->rooted.scope.f, i))
+						   : !has_partial_form(s, &call))
 			return MODE_ROWS;
 		if (call.aggregate != NO_AGGREGATE)
 			mode = MODE_GROUPS;
@@ -213,7 +205,6 @@ static const char *ship_column(struct splitting *s, const struct column_ref *ref
 /* Ships the call with that aggregate in the place of its own. */
 static const char *ship_aggregate(struct splitting *s, const struct call *call, enum aggregate aggregate)
 {
-	struct remote_column like = {.plain_type = "BLOB", .collation = "BINARY"};
 	struct token_range rest = call->rest;
 	size_t start = s->list.len;
 	struct column_ref ref;
@@ -223,13 +214,12 @@ static const char *ship_aggregate(struct splitting *s, const struct call *call, 
 		buf_put_u8(&s->list, '(');
 		scope_put_column(&s->list, &s->rooted.scope, &ref);
 		rest.from = ref.to;
-		like.collation = ref.column->collation;
 	}
 	if (aggregate >= MIN && s->rooted.context.depth > 0 &&
 	    select_may_use_json(select_span(&s->rooted.scope.f, rest)))
 		s->rooted.has_json = true;
 	select_put(&s->list, &s->rooted.scope.f, rest);
-	return ship(s, start, NULL, &like);
+	return ship(s, start, NULL, NULL);
 }
 
 /* ---- the final SELECT */
@@ -364,7 +354,7 @@ static void put_gathered_table(struct buf *out, const struct remote_schema *gath
 }
 
 static const char *const keywords[SELECT_CLAUSES] = {
-    [CLAUSE_FROM] = " FROM ", " WHERE ", " GROUP BY ", " HAVING ", " WINDOW ", " ORDER BY ", " LIMIT "};
+    [CLAUSE_FROM] = " FROM ", " WHERE ", " GROUP BY ", " HAVING ", [CLAUSE_ORDER] = " ORDER BY ", " LIMIT "};
 
 static void put_final(struct splitting *s)
 {
@@ -581,37 +571,6 @@ static void choose(struct splitting *s)
 		    !scope_is_column(&s->rooted.scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
-/* Many extensions do not declare their functions deterministic, so a call outside the subqueries does not count. */
-static bool has_volatile_subquery(const struct splitting *s)
-{
-	const struct select_form *f = &s->rooted.scope.f;
-
-	if (!extensions_have_volatile(s->rooted.context.extensions, NULL))
-		return false;
-	for (size_t i = 0; i < f->count; i++) {
-		struct token_range part = {i, f->tokens[i].next};
-
-		if (select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '('))
-			part.to = f->count;
-		else if (!select_subquery_at(f, i))
-			continue;
-		if (part_calls(&s->rooted.context, select_span(f, part), CALLS_VOLATILE))
-			return true;
-		i = part.to - 1;
-	}
-	return false;
-}
-
-/* A subquery runs once in each partition, so it must give the same rows in all of them. */
-static bool has_random_subquery(const struct splitting *s)
-{
-	const struct select_form *f = &s->rooted.scope.f;
-
-	if (s->rooted.context.depth == 0 && !select_has_subquery(f, (struct token_range){1, f->count}))
-		return false;
-	return part_calls(&s->rooted.context, select_span(f, (struct token_range){0, f->count}), CALLS_RANDOM);
-}
-
 /* Since SQLite 3.48, if() is another name of iif(). */
 static bool calls_iif(struct sql_lexer text)
 {
@@ -733,8 +692,8 @@ bool split_select(struct split *out, const struct select_context *context, struc
 
 	*out = (struct split){.gathered = remote_schema_create("", gathered_name)};
 	is_split = out->gathered != NULL && rooted_read(&s.rooted, context, select) &&
-		   strcasestr((const char *)s.rooted.text.data, OWN_PREFIX) == NULL && !has_random_subquery(&s) &&
-		   !has_volatile_subquery(&s) && has_movable_subqueries(&s) && compose(&s);
+		   strcasestr((const char *)s.rooted.text.data, OWN_PREFIX) == NULL && has_movable_subqueries(&s) &&
+		   compose(&s);
 	rooted_fini(&s.rooted);
 	buf_fini(&s.special);
 	buf_fini(&s.groups);

@@ -11,7 +11,6 @@
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
-#include "partition/read/part_calls.h"
 
 #define SELECTS_MAX     100    /* that are tried in one text */
 #define INLINED_MAX     64     /* views and CTEs, in one SELECT */
@@ -92,8 +91,8 @@ static bool find_body(const struct pushdown *p, const struct sql_token *name, st
 	return sql_take(body, "AS");
 }
 
-/* False: the text grows too much, as that of a recursive CTE does. Or a name may mean a CTE of the text itself, which
- * the walk does not recognize before its definition. */
+/* False: the text grows too much. Or a name may mean a CTE of the text itself, which the walk
+ * does not recognize before its definition. */
 static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer select, unsigned depth)
 {
 	const struct sql_lexer whole = select;
@@ -123,34 +122,6 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 }
 
 /* ---- one SELECT */
-
-/* Whether SQLite's parser, whose stack is small, takes the text after `before`. The appended parenthesis is a syntax
- * error, which stops SQLite before it resolves any name. */
-static bool ask_parser(sqlite3 *db, const struct buf *sql)
-{
-	struct sql_cursor q = sql_open(db, "%s", sql->data);
-
-	return sql_close(&q) == SQLITE_ERROR && !message_is(sqlite3_errmsg(db), MESSAGE_PARSER_OVERFLOW);
-}
-
-/* Only a success is kept, because a failure may be one of memory or time. */
-static bool fits_parser(const struct select_context *context, const char *before, const struct buf *text)
-{
-	struct read_cache_key key = {.kind = CACHED_PARSER_FIT};
-	struct buf sql = {0}, nothing = {0};
-	bool fits;
-
-	buf_printf(&sql, "%s%.*s (", before, (int)text->len, text->data);
-	parameters_finish(&sql);
-	key.text = select_span_of(&sql);
-	fits = !sql.failed && read_cache_find(context->cache, key) != NULL;
-	if (!fits && !sql.failed && ask_parser(context->db, &sql)) {
-		fits = true;
-		read_cache_add_bytes(context->cache, key, &nothing);
-	}
-	buf_fini(&sql);
-	return fits;
-}
 
 /* One SELECT that is offered to split.c. */
 struct offer {
@@ -187,8 +158,7 @@ static bool split_and_prove(struct split *out, struct pushdown *p, const struct 
 	struct footprint *f = &p->planner->footprint;
 
 	return split_select(out, &p->context, offer->select, offer->gathered_name, offer->subqueries) &&
-	       footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) &&
-	       !part_calls(&p->context, select_span_of(&out->probed), CALLS_COUNTER);
+	       footprint_follows_root(f, (const char *)out->probed.data, out->probed.len);
 }
 
 static bool split_or_recall(struct split *out, struct pushdown *p, const struct offer *offer)
@@ -248,8 +218,7 @@ bool subqueries_split_whole(struct split *out, struct planner *planner, const st
 
 	sql_take_with(&l);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	is_split = read_ctes(&p, all) && try_split(out, &p, l, gathered_name, SPLIT_SEND_SUBQUERIES) && out->has_root &&
-		   fits_parser(&p.context, "SELECT (", &out->final);
+	is_split = read_ctes(&p, all) && try_split(out, &p, l, gathered_name, SPLIT_SEND_SUBQUERIES) && out->has_root;
 	c->authorizer.phase = AUTHORIZER_STEP;
 	return is_split;
 }
@@ -287,7 +256,7 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 		sql_put_name(&from, i == 0 ? "(WITH _grizzly_partial(" : ", ", schema->columns[i].name);
 	buf_printf(&from, ") AS (%s) SELECT * FROM _grizzly_partial)%c", split->partial.data, '\0');
 	schema->param_count = split->partial_params;
-	if (subqueries_bind(schema, p->context.params) && fits_parser(&p->context, "EXPLAIN SELECT * FROM ", &from))
+	if (subqueries_bind(schema, p->context.params))
 		schema->from = (char *)buf_take(&from, &(size_t){0});
 	buf_fini(&from);
 	if (same != NULL && schema->from != NULL) /* other spacing can give it other columns */
@@ -324,22 +293,6 @@ static bool put_final(struct buf *out, struct pushdown *p, struct sql_lexer sele
 	return is_split;
 }
 
-/* Takes the simple SELECT that comes next. The ORDER BY and LIMIT of a compound are no part of its last operand. False:
- * that ORDER BY may repeat an expression of this operand, which must therefore stay as it is. */
-static bool take_select(struct sql_lexer *l, bool follows_operator, struct sql_lexer *select)
-{
-	const unsigned tail = STOP_AT(CLAUSE_ORDER) | STOP_AT(CLAUSE_LIMIT);
-	struct sql_lexer rest, order;
-
-	*select = sql_take_until(l, STOP_AT(CLAUSE_COMPOUND) | (follows_operator ? tail : 0));
-	rest = *l;
-	sql_take_until(&rest, tail);
-	order = sql_take_clause(&rest, "ORDER", tail);
-	while (order.p < order.end && *order.p != '(' && *order.p != '.')
-		order.p++;
-	return clause_is_empty(order);
-}
-
 static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer text)
 {
 	const bool is_statement = p->whole != NULL && p->tried == 0;
@@ -356,8 +309,7 @@ static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer tex
 		if (!sql_token_is_word(&t, "SELECT"))
 			continue;
 		p->tried++;
-		if (!take_select(&rest, sql_token_is_any(&before, "UNION ALL EXCEPT INTERSECT"), &select))
-			continue;
+		select = sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
 		buf_put(out, text.p, (size_t)(t.start - text.p));
 		text.p = t.start;
 		p->context.depth = t.start != p->whole || sql_skip_blank(rest.p, rest.end) < rest.end;
@@ -369,16 +321,6 @@ static void put_pushed(struct buf *out, struct pushdown *p, struct sql_lexer tex
 	buf_put(out, text.p, (size_t)(text.end - text.p));
 }
 
-/* A column without an alias is named by its text, which changes if a subquery in it is replaced. */
-static bool names_subquery(struct sql_lexer l)
-{
-	for (struct sql_token t; sql_token_next(&l, &t);)
-		if (t.kind == SQL_TOKEN_QUOTED && *t.start != '\'' && sql_has_token(t.start + 1, t.end, "SELECT") &&
-		    sql_has_token(t.start + 1, t.end, "FROM"))
-			return true;
-	return false;
-}
-
 void subqueries_push_down(struct buf *out, struct general *g, const struct query_statement *text, bool is_view)
 {
 	struct pushdown p = {g->planner, subqueries_context(g->planner, text), .g = g};
@@ -387,13 +329,11 @@ void subqueries_push_down(struct buf *out, struct general *g, const struct query
 	sql_take_with(&l);
 	p.id = g->q->table_count;
 	p.whole = is_view ? NULL : sql_skip_space(l.p, l.end);
-	g->keeps_text = g->keeps_text || names_subquery(all);
 	authorizer_enter(&g->schema->authorizer, AUTHORIZER_TRUSTED);
-	if (!g->keeps_text && read_ctes(&p, all))
+	/* Once a view is inlined, its names may mean temporary tables. */
+	if (!g->q->is_general && !g->schema->scope.temporary && read_ctes(&p, all))
 		put_pushed(out, &p, all);
-	if (out->len == 0 || !fits_parser(&p.context, is_view ? "CREATE VIEW " : "SELECT (", out)) {
-		out->len = 0;
+	else
 		buf_put(out, text->sql, text->sql_len);
-	}
 	g->schema->authorizer.phase = AUTHORIZER_STEP;
 }

@@ -1,6 +1,6 @@
 /*
- * subqueries.h - offers the SELECTs of a statement to split.c, from the outside in: the statement itself, subqueries,
- * bodies of common table expressions (CTEs), and operands of compounds.
+ * subqueries.h - offers the SELECTs of a plain statement to split.c, from the outside in: the statement itself,
+ * subqueries, bodies of common table expressions (CTEs), and operands of UNION ALL.
  *
  * The views and CTEs that a SELECT reads are first inlined as subqueries. If the SELECT is then split, its final SELECT
  * takes its place, and its partial SELECT becomes the source of a virtual table. Anything else is left to general.c.

@@ -7,7 +7,7 @@
 
 #include "common/partition/catalog.h"
 #include "federation/schema/schema_local.h"
-#include "partition/read/read_cache.h"
+#include "partition/plan/read_cache.h"
 
 /* local_schema_read() with a cache. */
 int table_schema_read(struct read_cache *cache, sqlite3 *db, const struct catalog *catalog, const char *name,

@@ -5,7 +5,7 @@
 
 #include "common/base/clock.h"
 #include "partition/plan/planner.h"
-#include "partition/read/read_cache.h"
+#include "partition/plan/read_cache.h"
 
 #define ROWS_COUNTED  5000   /* of a table in one partition; the size of a larger one is estimated */
 #define ROWS_PER_PAGE 100    /* at most, in that estimate */

@@ -2,9 +2,17 @@
 #include "common/sql/splitter.h"
 #include "engine/query/conn.h"
 #include "gateway/destinations.h"
+#include "partition/plan/plain_form.h"
 #include "partition/read/read.h"
 
 #define ALLOCATIONS_MAX (20 * GUARD_BRIEF_ALLOCATIONS) /* others wait for this thread */
+#define STEPS_SQL                                                                                                      \
+	"SELECT value->>0 AS way, value->>1 AS partitions, value->>2 AS sql, value->>3 AS reason FROM json_each(?1)"
+
+struct steps {
+	struct buf json;
+	struct plain_verdict verdict;
+};
 
 /* Sets *statement to the text behind the two words. */
 static bool take_prefix(const struct query_request *request, struct query_statement *statement)
@@ -28,7 +36,9 @@ bool explain_partitions_is_asked(const struct query_request *request)
 
 static void put_step(void *arg, const char *way, struct partition_set partitions, const char *sql, size_t len)
 {
-	struct buf *json = arg;
+	struct steps *steps = arg;
+	const struct sql_token *obstacle = &steps->verdict.obstacle;
+	struct buf *json = &steps->json;
 	const char *comma = "";
 
 	buf_printf(json, "%s[\"%s\",\"", json->len > 1 ? "," : "", way);
@@ -36,28 +46,40 @@ static void put_step(void *arg, const char *way, struct partition_set partitions
 		buf_printf(json, "%s%u", comma, p);
 	buf_puts(json, "\",");
 	json_put_string(json, sql, len);
+	if (!steps->verdict.is_plain) {
+		buf_put_u8(json, ',');
+		json_put_string(json, obstacle->start, (size_t)(obstacle->end - obstacle->start));
+	}
 	buf_put_u8(json, ']');
 }
 
+static bool uses_plain_list(const struct statement_plan *plan)
+{
+	return (plan->action == PLAN_READ || plan->action == PLAN_REWRITE) && plan->kind != SQL_PRAGMA &&
+	       plan->kind != SQL_ALTER;
+}
+
 /* A write that each partition runs on its own rows counts as split, and a rewritten one as general. */
-static enum query_code put_plan(struct planner *planner, const struct statement_plan *plan, struct buf *json,
+static enum query_code put_plan(struct planner *planner, const struct statement_plan *plan, struct steps *steps,
 				struct query_error *error)
 {
 	struct partition_set partitions = partition_set_union(plan->partitions, plan->receivers);
 	const char *way = plan->action == PLAN_REWRITE ? "general" : "split";
 
-	if (plan->action == PLAN_READ)
-		return group_explain(planner, plan, put_step, json, error);
 	if (partition_set_count(partitions) == 0)
 		partition_set_add(&partitions, planner_catalog(planner)->self);
 	if (partition_set_count(partitions) == 1 && (plan->action != PLAN_REWRITE || plan->with_id != NULL))
 		way = "one";
-	put_step(json, way, partitions, plan->statement.sql, plan->statement.sql_len);
+	else if (uses_plain_list(plan) && plain_form_check(planner, &plan->statement, &steps->verdict, error) != QUERY_OK)
+		return error->code;
+	if (plan->action == PLAN_READ)
+		return group_explain(planner, plan, put_step, steps, error);
+	put_step(steps, way, partitions, plan->statement.sql, plan->statement.sql_len);
 	return QUERY_OK;
 }
 
 /* Nothing is executed, so any role may see the plan of any statement, as with SQLite's EXPLAIN. */
-static enum query_code explain(struct query_conn *c, const struct query_request *asked, struct buf *json,
+static enum query_code explain(struct query_conn *c, const struct query_request *asked, struct steps *steps,
 			       struct query_error *error)
 {
 	struct query_statement s;
@@ -76,12 +98,12 @@ static enum query_code explain(struct query_conn *c, const struct query_request 
 	if (planner_get(c, &planner, error) != QUERY_OK)
 		return error->code;
 	if (planner == NULL) {
-		put_step(json, "one", partition_set_of(1), s.sql, (size_t)(end - s.sql));
+		put_step(steps, "one", partition_set_of(1), s.sql, (size_t)(end - s.sql));
 		return query_classify(c, &request, &kind, error);
 	}
 	code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, error);
 	if (code == QUERY_OK)
-		code = put_plan(planner, plan, json, error);
+		code = put_plan(planner, plan, steps, error);
 	statement_plan_free(plan);
 	return code;
 }
@@ -90,20 +112,19 @@ void explain_partitions(struct front_request *req)
 {
 	struct query_conn *c = req->worker->conn;
 	struct query_error error = {.statement = -1};
-	struct buf json = {0};
+	struct steps steps = {.verdict.is_plain = true};
 	enum query_code code;
 
-	buf_put_u8(&json, '[');
+	buf_put_u8(&steps.json, '[');
 	guard_arm(&c->guard, 0, req->deadline_ms, NULL);
 	c->guard.allocations_max = ALLOCATIONS_MAX;
-	code = explain(c, req->query, &json, &error);
+	code = explain(c, req->query, &steps, &error);
 	guard_disarm(&c->guard);
-	buf_put_u8(&json, ']');
+	buf_put_u8(&steps.json, ']');
 	error.position = 0; /* it would not count the prefix */
 	if (code == QUERY_OK)
-		show_rows(req, "SELECT value->>0 AS way, value->>1 AS partitions, value->>2 AS sql FROM json_each(?1)",
-			  &json, "");
+		show_rows(req, STEPS_SQL, &steps.json, "");
 	else
 		front_request_fail_with(req, &error);
-	buf_fini(&json);
+	buf_fini(&steps.json);
 }

@@ -11,12 +11,11 @@
 
 #include "common/sql/literal.h"
 #include "engine/query/typed_rows.h"
-#include "partition/plan/random_calls.h"
-#include "partition/read/sorted_search.h"
+#include "partition/plan/plain_form.h"
 
 struct change {
 	struct draft select;
-	const char *join;           /* between the target and FROM */
+	struct plain_verdict verdict;
 	struct buf identity, given; /* the two sides of the condition that finds a row again */
 	/* If FROM repeats the target's alias, the SELECT reads the target in a subquery with these further columns. */
 	bool renames;
@@ -140,17 +139,6 @@ static void split_assignment(struct rewrite *r, struct draft *select, struct sql
 	buf_put_u16le(&r->packed, 0);
 }
 
-/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it for each row, unless it follows CROSS JOIN. */
-static bool find_join(struct rewrite *r, const char **join)
-{
-	struct random_calls calls = {0};
-	const bool ok = clause_is_empty(r->form.from) || (!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) ||
-			random_calls_find(r->conn, r->catalog, &r->plan->statement, &calls, r->error) == QUERY_OK;
-
-	*join = calls.for_all_rows ? " CROSS JOIN" : ",";
-	return ok;
-}
-
 static void select_from(const struct rewrite *r, struct change *c)
 {
 	struct draft *select = &c->select;
@@ -163,7 +151,9 @@ static void select_from(const struct rewrite *r, struct change *c)
 	buf_put(&select->sql, f->name.start, (size_t)(f->head.end - f->name.start));
 	if (c->renames)
 		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
-	buf_puts(&select->sql, clause_is_empty(f->from) ? "" : c->join);
+	/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it for each row, unless it follows CROSS JOIN. */
+	if (!clause_is_empty(f->from))
+		buf_puts(&select->sql, c->verdict.is_plain ? "," : " CROSS JOIN");
 	buf_puts(&select->sql, nests ? " (" : "");
 	draft_put(select, r, f->from);
 	buf_puts(&select->sql, nests ? ")" : "");
@@ -203,31 +193,14 @@ static void write_statements(struct rewrite *r, struct change *c)
 /* SQLite computes the values of SET outside the loop over the rows, and so keeps the order of a subquery that they
  * search. A group for each row makes the SELECT do the same. Its first columns identify a row.
  * An UPDATE also keeps the order of a subquery in FROM, which a SELECT does only for a window or an aggregate. */
-static bool keep_sorted_rows(struct rewrite *r, struct draft *select, size_t columns)
+static void keep_sorted_rows(const struct rewrite *r, struct draft *select, size_t columns)
 {
-	const struct sql_outline *f = &r->form;
-	const bool has_from = !clause_is_empty(f->from);
-	const struct sql_lexer text = has_from ? (struct sql_lexer){f->from.p, f->where.end} : f->source;
-	bool is_needed;
+	const bool has_from = !clause_is_empty(r->form.from);
 
-	if (!rewrite_check(r, sorted_search_find(r->conn->db, f->with, text, &is_needed)))
-		return false;
-	if (is_needed && has_from && !sql_comes_next(f->limit, "ORDER"))
+	if (has_from && !sql_comes_next(r->form.limit, "ORDER"))
 		buf_puts(&select->sql, "\nORDER BY row_number() OVER ()");
-	for (size_t i = 1; is_needed && !has_from && i <= columns; i++)
+	for (size_t i = 1; !has_from && i <= columns; i++)
 		buf_printf(&select->sql, "%s %zu COLLATE BINARY", i == 1 ? "\nGROUP BY" : ",", i);
-	return true;
-}
-
-static bool has_subquery(struct sql_lexer text)
-{
-	struct sql_token t;
-
-	while (sql_token_next(&text, &t))
-		if (sql_token_is_any(&t, "SELECT VALUES") ||
-		    (sql_token_is_word(&t, "IN") && !sql_take_mark(&text, '(')))
-			return true;
-	return false;
 }
 
 static int compare_hashes(const void *left, const void *right)
@@ -268,20 +241,22 @@ bool rewrite_change(struct rewrite *r)
 	struct set_place set;
 	bool ok;
 
-	if (!rewrite_find_feedback(r, has_subquery(r->form.source), &set))
+	if (plain_form_check(r->reader->planner, &r->plan->statement, &c.verdict, r->error) != QUERY_OK ||
+	    !rewrite_find_feedback(r, rewrite_has_subquery(r->form.source), &set))
 		return false;
 	c.keeps_set = set.is_in_partitions;
 	draft_put(&c.select, r, r->form.with);
 	if (rewrite_is_partitioned(r))
 		select_column(r, &c, r->table->key);
-	ok = find_identity(r, &c) && find_join(r, &c.join);
+	ok = find_identity(r, &c);
 	if (ok) {
 		const size_t identity_width = r->width;
 
 		write_statements(r, &c);
-		ok = c.keeps_set || keep_sorted_rows(r, &c.select, identity_width);
+		if (r->form.verb == VERB_UPDATE && !c.keeps_set && c.verdict.searches_sorted_source)
+			keep_sorted_rows(r, &c.select, identity_width);
 		draft_put(&c.select, r, r->form.limit);
-		ok = ok && selection_read(&r->selected, r, &c.select);
+		ok = selection_read(&r->selected, r, &c.select);
 	}
 	for (size_t i = 0; ok && rewrite_is_partitioned(r) && i < r->selected.count; i++) {
 		struct query_value key = selection_value(&r->selected, r->selected.rows[i].values, 0);

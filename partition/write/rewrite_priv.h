@@ -81,6 +81,8 @@ static inline bool rewrite_is_partitioned(const struct rewrite *r)
 
 bool rewrite_is_ordinary(const struct rewrite *r); /* whether only partition 1 has the target's rows */
 
+bool rewrite_has_subquery(struct sql_lexer text);
+
 bool rewrite_check(struct rewrite *r, int rc); /* whether an SQLite result code of r->conn is a success */
 
 /* Appends a space and a part of the client's statement. Each parameter in it becomes a new one. */

@@ -15,8 +15,7 @@
 #include "engine/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
-#include "partition/plan/random_calls.h"
-#include "partition/plan/random_searches.h"
+#include "partition/plan/plain_form.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)
@@ -180,9 +179,14 @@ static bool draft_end(struct rewrite *r, struct draft *d, struct query_statement
 
 /* ---- ON CONFLICT and RETURNING, whose values the router cannot compute */
 
-#define NO_COMMON_VALUE                                                                                                \
-	"a subquery of ON CONFLICT or RETURNING cannot compute one random value for the rows of several partitions; "  \
-	"select the value first, and pass it as a parameter"
+bool rewrite_has_subquery(struct sql_lexer text)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);)
+		if (sql_token_is_any(&t, "SELECT VALUES") ||
+		    (sql_token_is_word(&t, "IN") && !sql_take_mark(&text, '(')))
+			return true;
+	return false;
+}
 
 static bool has_several_partitions(const struct selection *s)
 {
@@ -192,63 +196,25 @@ static bool has_several_partitions(const struct selection *s)
 	return false;
 }
 
-/* Finds whether several partitions would each compute a random value that the clause computes only once. */
-static bool find_common_value(struct rewrite *r, struct sql_lexer clause, bool *found)
-{
-	struct random_calls calls = {0};
-	struct query_statement insert; /* It stands for r->write, because r->conn lacks grizzly_rows(). */
-	struct draft d = {0};
-	bool ok;
-
-	*found = false;
-	if ((!(r->plan->calls & CALLS_RANDOM) && !r->plan->is_volatile) || clause_is_empty(clause) ||
-	    !has_several_partitions(&r->selected))
-		return true;
-	draft_put(&d, r, r->form.with);
-	if (r->form.verb == VERB_INSERT)
-		draft_put(&d, r, r->form.head);
-	else
-		sql_put_name(&d.sql, " INSERT INTO main.", r->name);
-	sql_put_name(&d.sql, " (", r->table->key);
-	buf_puts(&d.sql, ") VALUES (NULL)");
-	draft_put(&d, r, clause);
-	ok = draft_end(r, &d, &insert) && random_calls_find(r->conn, r->catalog, &insert, &calls, r->error) == QUERY_OK;
-	draft_fini(&d);
-	*found = calls.for_all_rows;
-	return ok;
-}
-
-/* Gives each DO UPDATE a condition that refuses the statement, so that it still works if no row conflicts. */
-static void put_refusing_upsert(struct rewrite *r)
-{
-	struct sql_lexer rest = r->form.upsert;
-	const char *from = rest.p;
-
-	for (sql_take_until(&rest, STOP_AT(CLAUSE_SET)); sql_take(&rest, "SET");
-	     sql_take_until(&rest, STOP_AT(CLAUSE_SET))) {
-		draft_put(&r->write, r, (struct sql_lexer){from, sql_take_until(&rest, STOP_AT_ANY_CLAUSE).end});
-		buf_puts(&r->write.sql, " WHERE " GENERATED_ID_FUNCTION "('', 0, '" NO_COMMON_VALUE "')");
-		sql_take_clause(&rest, "WHERE", STOP_AT(CLAUSE_UPSERT));
-		from = rest.p;
-	}
-	draft_put(&r->write, r, (struct sql_lexer){from, rest.end});
-}
-
+/* Each partition would draw its own value for a subquery, which SQLite may compute once for all rows. */
 bool draft_put_tail(struct rewrite *r)
 {
-	bool in_upsert, in_returning;
+	const bool is_volatile = (r->plan->calls & CALLS_RANDOM) || r->plan->is_volatile;
+	struct plain_verdict verdict = {.is_plain = true};
 
-	if (!find_common_value(r, r->form.upsert, &in_upsert) ||
-	    !find_common_value(r, r->form.returning, &in_returning))
-		return false;
-	if (in_upsert)
-		put_refusing_upsert(r);
-	else
-		draft_put(&r->write, r, r->form.upsert);
+	draft_put(&r->write, r, r->form.upsert);
 	draft_put(&r->write, r, r->form.returning);
-	if (in_returning)
-		query_error_set(r->error, QUERY_FORBIDDEN, NO_COMMON_VALUE);
-	return !in_returning;
+	if (is_volatile && (rewrite_has_subquery(r->form.upsert) || rewrite_has_subquery(r->form.returning)) &&
+	    has_several_partitions(&r->selected) &&
+	    plain_form_check(r->reader->planner, &r->plan->statement, &verdict, r->error) != QUERY_OK)
+		return false;
+	if (!verdict.is_plain)
+		query_error_set(r->error, QUERY_FORBIDDEN,
+				"a write with \"%.*s\" cannot have a subquery in ON CONFLICT or RETURNING, because several "
+				"partitions cannot compute one random value; select the value first, and pass it as a "
+				"parameter",
+				(int)(verdict.obstacle.end - verdict.obstacle.start), verdict.obstacle.start);
+	return verdict.is_plain;
 }
 
 /* ---- reading the rows */
@@ -701,29 +667,13 @@ static bool keep_column_names(struct rewrite *r, struct query_statement *s, stru
 	return true;
 }
 
-/* The SELECT of an UPDATE may join its tables in another order, in which it would repeat such a call. */
-static bool share_random_values(struct rewrite *r, struct query_statement *s, struct buf *text)
-{
-	const struct sql_lexer sql = {s->sql, s->sql + s->sql_len};
-
-	if (!(r->plan->calls & CALLS_RANDOM) || sql_outline_head(sql.p, sql.end).verb != VERB_UPDATE)
-		return true;
-	if (random_searches_rewrite(text, r->conn, sql, r->error) != QUERY_OK)
-		return false;
-	if (text->len > 0) {
-		s->sql = (const char *)text->data;
-		s->sql_len = text->len - 1;
-	}
-	return true;
-}
-
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
 			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
 			      uint64_t *read_hash, struct query_error *error)
 {
 	struct catalog *catalog = catalog_ref(planner_catalog(reader->planner));
 	struct statement_plan named = *plan;
-	struct buf text = {0}, shared = {0};
+	struct buf text = {0};
 	struct rewrite r = {.reader = reader,
 			    .plan = &named,
 			    .role = role,
@@ -737,8 +687,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			    .id = -1,
 			    .ordered_from = SIZE_MAX,
 			    .keys_are_fixed = true};
-	bool ok = keep_column_names(&r, &named.statement, &text) &&
-		  share_random_values(&r, &named.statement, &shared) && rewrite(&r);
+	bool ok = keep_column_names(&r, &named.statement, &text) && rewrite(&r);
 
 	*read_hash = r.has_asked ? r.selected.hash | REWRITE_HASH_OF_NO_ROWS : 0;
 	selection_fini(&r.selected);
@@ -751,7 +700,6 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	buf_fini(&r.packed);
 	buf_fini(&r.added);
 	buf_fini(&text);
-	buf_fini(&shared);
 	sqlite3_free(r.name);
 	catalog_unref(catalog);
 	return ok ? QUERY_OK : error->code;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/plain_schema.h"
 #include "federation/plan/federated_text.h"
 #include "federation/reads/key_query.h"
 #include "federation/remote/snapshot_header.h"
@@ -155,6 +156,18 @@ static void check_page(sqlite3 *db, const struct catalog *catalog, struct sql_le
 	read_cache_free(context.cache);
 }
 
+static bool describe(void *db, struct plain_check *check, const struct plain_table *table)
+{
+	return plain_describe_stored(db, NULL, check, table, PLAIN_DISTANT);
+}
+
+static bool is_plain(sqlite3 *db, const char *sql, size_t size)
+{
+	const struct plain_schema schema = {describe, db, sql_function_classify, NULL};
+
+	return plain_check((struct sql_lexer){sql, sql + size}, &schema).is_plain;
+}
+
 static void check_split(const char *sql, size_t size)
 {
 	static const char schema[] =
@@ -176,7 +189,8 @@ static void check_split(const char *sql, size_t size)
 		   sqlite3_exec(db, schema, NULL, NULL, NULL) == SQLITE_OK);
 	FUZZ_CHECK(catalog_read(db, &catalog) == SQLITE_OK);
 	check_footprint(db, catalog, sql, size);
-	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select && sqlite3_stmt_readonly(stmt))
+	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select && sqlite3_stmt_readonly(stmt) &&
+	    is_plain(db, sql, size))
 		parameters_number(&numbered, stmt, sql, size);
 	for (unsigned i = 0; i < 4 && numbered.len > 0 && !numbered.failed; i++) {
 		const struct select_context context = {.db = db, .catalog = catalog, .depth = i / 2};

@@ -94,7 +94,7 @@ gateway                        engine/query/functions engine/claims engine/hrana
 partition                      common/feed common/partition gateway
 partition/claims               common/partition engine/claims engine/query/functions engine/transaction gateway
 partition/claims               partition/participant
-partition/router               partition/claims
+partition/router               partition/claims partition/plan
 partition/router               common/sql common/api common/partition engine/query partition/read gateway
 partition/router               common/client common/store engine/transaction federation/remote partition/participant
 partition/snapshot             common/sql common/api common/partition engine/query common/store engine/query/functions

@@ -52,6 +52,7 @@ struct plain_check {
 	bool allows_random;
 	size_t outermost_column; /* the lowest that a name has referred to */
 	size_t subqueries, random_calls, aggregates, collated_comparisons; /* read so far */
+	struct sql_token aggregate;                                        /* the last one */
 };
 
 static inline struct plain_column *plain_columns(const struct plain_check *c)

@@ -95,7 +95,10 @@ static unsigned take_call(struct plain_check *c, struct sql_lexer *l, const stru
 	unsigned traits = check_function(c, name);
 	struct sql_token next;
 
-	c->aggregates += sql_token_is_any(&name, AGGREGATES);
+	if (sql_token_is_any(&name, AGGREGATES)) {
+		c->aggregates++;
+		c->aggregate = name;
+	}
 	sql_take_keyword(l, "ALL");
 	next = plain_peek(*l);
 	if (!sql_take_mark(l, '*') && !sql_token_is_mark(&next, ')'))

@@ -59,17 +59,22 @@ static void read_upserts(struct plain_check *c, struct sql_lexer upserts, const 
 	}
 }
 
+/* With FROM, an aggregate in SET may combine all changed rows. */
 static void read_joined_update(struct plain_check *c, const struct sql_outline *o, struct plain_scope scope)
 {
 	struct sql_lexer assignments = o->source, where = o->where;
 
 	plain_read_update_from(c, o->from, &scope);
+	const size_t aggregates = c->aggregates;
+
 	c->allows_random = true;
 	for (struct sql_lexer item; sql_take_item(&assignments, &item);) {
 		sql_take_assigned(&item);
 		plain_take_expression(c, &item, &scope);
 		plain_expect_end(c, item);
 	}
+	if (c->aggregates > aggregates)
+		plain_refuse(c, c->aggregate);
 	c->allows_random = false;
 	if (!clause_is_empty(where))
 		plain_take_condition(c, &where, &scope);

@@ -58,6 +58,7 @@ struct plain_verdict {
 	bool has_random_lookup;
 	/* Another operand's collation decides, because a distant rowid has none. Its copy would have BINARY. */
 	bool loses_collation;
+	bool searches_sorted_source; /* in a way that is not on the list */
 };
 
 /* Checks one SELECT, INSERT, UPDATE, DELETE or CREATE TABLE … AS. Without memory, it is not plain. */

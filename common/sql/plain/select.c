@@ -107,6 +107,7 @@ static struct plain_source read_cte(struct plain_check *c, size_t number, const 
 struct plain_source plain_take_table(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope)
 {
 	const bool was_plain = c->verdict.is_plain;
+	const size_t first = plain_column_count(c);
 	struct plain_table table = {0};
 	struct plain_source source;
 	struct sql_lexer arguments;
@@ -125,7 +126,10 @@ struct plain_source plain_take_table(struct plain_check *c, struct sql_lexer *l,
 		c->verdict.obstacle = table.name;
 	source = c->view;
 	while (table.has_arguments && !has_ended(arguments)) {
-		plain_take_expression(c, &arguments, scope);
+		const unsigned random = plain_take_expression(c, &arguments, scope) & TRAIT_RANDOM;
+
+		for (size_t i = first; i < plain_column_count(c); i++)
+			plain_columns(c)[i].traits |= random;
 		if (!sql_take_mark(&arguments, ','))
 			plain_expect_end(c, arguments);
 		if (c->has_given_up)
@@ -223,6 +227,12 @@ static void read_join_conditions(struct plain_check *c, struct sql_lexer from, c
 	}
 }
 
+static void refuse_sorted(struct plain_check *c, const struct sources *all)
+{
+	plain_refuse(c, all->sorted);
+	c->verdict.searches_sorted_source = true;
+}
+
 void plain_read_update_from(struct plain_check *c, struct sql_lexer from, struct plain_scope *scope)
 {
 	struct sources all = {0};
@@ -230,7 +240,7 @@ void plain_read_update_from(struct plain_check *c, struct sql_lexer from, struct
 	read_sources(c, from, scope, &all);
 	read_join_conditions(c, from, scope);
 	if (all.sorted.kind != SQL_TOKEN_END)
-		plain_refuse(c, all.sorted);
+		refuse_sorted(c, &all);
 }
 
 /* ---- result columns */
@@ -390,7 +400,7 @@ static struct plain_source take_simple_select(struct plain_check *c, struct sql_
 	const bool merges_rows = is_distinct || is_grouped || c->aggregates > aggregates;
 
 	if (all.sorted.kind != SQL_TOKEN_END && !is_passed_on && (merges_rows || !(made.is_sorted || is_page)))
-		plain_refuse(c, all.sorted);
+		refuse_sorted(c, &all);
 	made.is_sorted |= all.sorted.kind != SQL_TOKEN_END;
 	for (size_t i = first_result; i < scope.end; i++)
 		plain_columns(c)[scope.first + i - first_result] = plain_columns(c)[i];

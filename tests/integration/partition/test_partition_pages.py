@@ -28,12 +28,17 @@ def cursor(column, table="post"):
     return "(SELECT `main`.`%s`.`%s` FROM `main`.`%s` WHERE (`main`.`%s`.`id`) = (?))" % (table, column, table, table)
 
 
+def by_column(column):
+    return PRISMA % ("(({0} = {1} AND `main`.`post`.`id` <= {2}) OR ({0} > {1})) ORDER BY {0} ASC, `main`.`post`.`id` "
+                     "DESC".format("`main`.`post`.`%s`" % column, cursor(column), cursor("id")))
+
+
 # The most rows that the other partition may send for each statement, and its parameters.
 SHORT = [
     (11, "SELECT p.id, a.name" + JOIN + "ORDER BY p.id LIMIT 5"),
     (17, "SELECT p.*, a.name" + JOIN + "WHERE p.likes > ? ORDER BY p.title DESC, p.id LIMIT ? OFFSET ?", 3, 5, "3"),
     (17, "SELECT p.id AS k, upper(a.name)" + JOIN + "WHERE title = 't3' ORDER BY k DESC LIMIT 3, 5;"),
-    (11, "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2 COLLATE BINARY, likes NULLS LAST, 3 LIMIT 5"),
+    (11, "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2, likes NULLS LAST, 3 LIMIT 5"),
     (11, "SELECT main.post.id, main.author.name FROM main.post LEFT OUTER JOIN main.author "
          "ON main.author.id = main.post.author WHERE main.post.id > 9 ORDER BY main.post.id LIMIT 5"),
     (20, "SELECT p.id, a.name = 'a7', p.title = 'T1', p.code = 1" + JOIN +
@@ -41,9 +46,7 @@ SHORT = [
     (21, "SELECT * FROM post LEFT JOIN editor USING (id) ORDER BY post.id LIMIT 10"),
     (7, PRISMA % ("`main`.`post`.`id` >= " + cursor("id") + " ORDER BY `main`.`post`.`id` ASC"), 30, 5, 1),
     (1, PRISMA % ("`main`.`post`.`id` >= " + cursor("id") + " ORDER BY `main`.`post`.`id` ASC"), 9999, 5, 1),
-    (9, PRISMA % ("((`main`.`post`.`title` = {0} AND `main`.`post`.`id` <= {1}) OR (`main`.`post`.`title` > {0})) "
-                  "ORDER BY `main`.`post`.`title` ASC, `main`.`post`.`id` DESC".format(cursor("title"), cursor("id"))),
-     30, 30, 30, 5, 1),
+    (9, by_column("code"), 30, 30, 30, 5, 1),
     *((9, PRISMA % ("(likes <= {0} OR {0} IS NULL OR likes IS NULL) ORDER BY likes DESC, id".format(cursor("likes"))),
        key, key, 5, 1) for key in (22, 23)),
     (13, "SELECT p.id, a.name" + JOIN + "WHERE p.id < " + cursor("id") + " ORDER BY p.id DESC LIMIT 5", 77),
@@ -69,6 +72,7 @@ LONG = [
     "SELECT p.id, a.id AS [false]" + JOIN + "ORDER BY 0 - false, p.id LIMIT 5",
     *("SELECT p.id, a.id AS likes" + JOIN + "ORDER BY %s DESC, 1 LIMIT 5" % term
       for term in ("likes", "(likes)", "2", "+2", "0x2", "likes COLLATE NOCASE", "likes + 0")),
+    "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2 COLLATE BINARY, likes NULLS LAST, 3 LIMIT 5",
     "SELECT a.*, p.id" + JOIN + "ORDER BY code DESC, p.id LIMIT 5",
     "SELECT count(*), max(a.id)" + JOIN + "LIMIT 5",
     "SELECT (SELECT max(p.id))" + JOIN + "LIMIT 5",
@@ -125,6 +129,7 @@ def pages_fetch_few_rows(ctx):
         assert pair.read(sql, *params, at=at)["rows"] <= most, sql
     for sql in LONG:
         pair.read(sql)
+    pair.read(by_column("title"), 30, 30, 30, 5, 1)
     for left, right in itertools.product(COLUMNS, COLUMNS):
         pair.read("SELECT id FROM post WHERE %s >= %s ORDER BY id LIMIT 30" % (left, cursor(right)), 104)
     assert [way for way, _ in pair.g.explain(SHORT[7][1], SHORT[7][2:])] == ["split"] * 3

@@ -50,7 +50,7 @@ SELECTS = [
     ("general", "SELECT title, count(no) FROM item LEFT JOIN ord ON item = item.id GROUP BY 1 ORDER BY 1"),
     ("split", "SELECT city, title, sum(q) FROM cust c JOIN ord ON cid = c.id JOIN item i ON i.id = item GROUP BY 1, 2"),
     ("split", "SELECT c.*, c.name FROM cust c ORDER BY score DESC LIMIT 3 OFFSET 2"),
-    ("split", "SELECT id, rank() OVER (PARTITION BY city ORDER BY id DESC) FROM cust ORDER BY id"),
+    ("general", "SELECT id, rank() OVER (PARTITION BY city ORDER BY id DESC) FROM cust ORDER BY id"),
     ("general", "SELECT rowid, main.cust.name FROM cust ORDER BY 1 LIMIT 2"),
     ("general", "SELECT * FROM (SELECT no FROM ord ORDER BY q DESC LIMIT 4 OFFSET 3) ORDER BY 1"),
     ("general", "SELECT count(*) FROM (SELECT DISTINCT item FROM ord ORDER BY item)"),
@@ -94,19 +94,28 @@ SELECTS = [
     ("general", "SELECT (SELECT sum(q+1) + sum(q+1) + max(no) FROM ord), "
                 "(SELECT sum(q+1) + sum(q + 1) + max(no) FROM ord)"),
     ("general", "SELECT " + ", ".join("(SELECT count(*) FROM ord WHERE q > %d)" % n for n in range(110))),
+    ("general", "SELECT lower(max(k)), max(k || ''), lower(max(+k)), max(k COLLATE BINARY) FROM tag"),
+    ("general", "SELECT id, sum(id) OVER w FROM cust WINDOW w AS (ORDER BY id) ORDER BY 1 LIMIT 2"),
+    ("general", "SELECT * FROM (SELECT rank() OVER (ORDER BY id) AS r FROM cust)"),
+    ("general", "SELECT * FROM (SELECT count(), sum(q) FROM ord)"),
+    ("general", "SELECT * FROM (SELECT item, sum(q + 1) FROM ord WHERE q > 2 GROUP BY item) WHERE item = 3"),
+    ("general", "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > 7 ORDER BY 1"),
+    ("general", "SELECT * FROM (SELECT a.id, b.id, a.city AS [true] FROM cust a JOIN cust b USING (id)) ORDER BY 1"),
+    ("general", 'SELECT "id:1" FROM (SELECT c.id, i.id FROM cust c, item i ORDER BY c.score, i.id LIMIT 4)'),
+    *((None, "SELECT * FROM (" * n + "SELECT avg(q) AS a FROM ord" + ")" * n) for n in (8, 14, 60, 99, 120, 250)),
     *((None, "SELECT * FROM (" * n + "SELECT avg(q) FROM ord" + ")" * n) for n in range(8, 15)),
 ]
 # The most rows that another partition may send for each statement, and its parameters.
 PUSHED_DOWN = [
-    (1, "SELECT * FROM (SELECT count(), sum(q) FROM ord)"),
+    (1, "SELECT * FROM (SELECT count() AS n, sum(q) AS s FROM ord)"),
     (1, "SELECT count(*) FROM ord a JOIN ord b USING (cid)"),
     (1, "WITH big AS (SELECT q * 2 AS x FROM ord WHERE q > ?) SELECT sum(x) FROM big", 5),
     (1, "SELECT max(s) FROM spent JOIN cust ON id = cid"),
     (1, "SELECT count(*) FROM cust WHERE id NOT IN (SELECT cid FROM ord GROUP BY cid HAVING sum(q) > 9999)"),
     (1, "SELECT ?, s FROM sold WHERE item = ?", "x", 3),
-    (1, "SELECT * FROM (SELECT item, sum(q + ?) FROM ord WHERE q > ? GROUP BY item) WHERE item = ?", 1, 2, 3),
+    (1, "SELECT * FROM (SELECT item, sum(q + ?) AS s FROM ord WHERE q > ? GROUP BY item) WHERE item = ?", 1, 2, 3),
     (5, "SELECT * FROM sold WHERE s = (SELECT max(s) FROM sold)"),
-    (2, "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > ? ORDER BY 1", 7),
+    (2, "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > ?", 7),
     (6, "SELECT item FROM ord GROUP BY item HAVING avg(q) > (SELECT avg(q) FROM ord)"),
     (10, "SELECT (SELECT sum(q) FROM ord WHERE ord.q = q.id) FROM cust q ORDER BY id DESC LIMIT 2"),
     # Prisma's count(), aggregate() and findMany() with _count
@@ -180,3 +189,38 @@ def selects_answer_as_one_cluster_does(ctx):
     for sql in ("SELECT count(*) FROM ord", "SELECT * FROM head"):
         answer = g.query(sql)
         assert answer.code == "REMOTE_ERROR" and "partition 3" in answer.message, answer
+
+
+@scenario(start=False)
+def a_statement_that_is_not_plain_fetches_its_tables_once(ctx):
+    g, plain = Group(ctx, 3), ctx.cluster(replicas=0).start()
+    plain.ok(SCHEMA + ROWS)
+    g.ok(SCHEMA + SPREAD)
+    g.ok(ROWS)
+    g.ok("CREATE VIEW ranked AS SELECT id, rank() OVER (ORDER BY score) AS r FROM cust")
+    for sql, way, reason in [
+            ("SELECT rank() OVER () FROM cust WHERE id = 3", "one", None),
+            ("SELECT count(*) FROM cust", "split", None),
+            ("SELECT * FROM cust JOIN ord ON q = id", "general", None),
+            ("SELECT id FROM cust UNION SELECT cid FROM ord", "general", "UNION"),
+            ("SELECT * FROM ranked", "general", "ranked"),
+            ("UPDATE cust SET score = random() WHERE city = 'a' COLLATE NOCASE", "split", None),
+            ("DELETE FROM cust WHERE random() % 10 = 0", "general", "random"),
+            ("INSERT INTO lone(k) SELECT row_number() OVER () FROM ord", "general", "OVER")]:
+        rows = g.ok("EXPLAIN PARTITIONS " + sql, format="objects")["rows"]
+        assert {(row["way"], row["reason"]) for row in rows} == {(way, reason)}, sql
+
+    # The most rows and requests for each other partition.
+    key, = g.keys_of(3, "cust", "id")
+    for rows, requests, sql, *params in [
+            (1060, 4, "SELECT count(*) FROM cust JOIN ord ON q = id WHERE (city, no) > ('a', 0)"),
+            (1060, 4, "SELECT sum((SELECT count(*) FROM ord WHERE q = id COLLATE BINARY)) FROM cust"),
+            (9, 3, "SELECT no, rank() OVER (ORDER BY no) FROM ord WHERE no < ?", 10),
+            (1, 3, "SELECT x FROM lone UNION SELECT name FROM cust WHERE id = ? AND city > ''", key)]:
+        answer = g.query(sql, params)
+        assert essence(answer) == essence(plain.query(sql, params)), sql
+        assert all(node["rows"] <= rows + 1 and node["requests"] <= requests for node in answer.json["remote"]), sql
+
+    write = "DELETE FROM ord WHERE no IN (SELECT no FROM (SELECT no, row_number() OVER (PARTITION BY item ORDER BY q) "\
+            "AS n FROM ord) WHERE n > 2); SELECT * FROM ord ORDER BY no"
+    assert g.ok(write)["results"][1]["rows"] == plain.ok(write)["results"][1]["rows"]

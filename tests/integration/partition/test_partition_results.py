@@ -69,8 +69,8 @@ def a_value_for_all_rows_is_computed_once(ctx):
             ("UPDATE job SET v = id WHERE id IN (SELECT x FROM ref WHERE x <= 20 ORDER BY random() LIMIT 7)",
              "general", 7, 7),
             ("UPDATE job SET v = 1 + (row_number() OVER ()) FROM ref WHERE x = id", "general", 20, 20),
-            ("UPDATE job SET v = max(x, 0) + (SELECT count(*) OVER ()) FROM ref WHERE x = id", "split", 20, 20),
-            ("UPDATE job SET v = (SELECT random() FROM ref WHERE x = id)", "split", 20, 20),
+            ("UPDATE job SET v = max(x, 0) + (SELECT count(*) OVER ()) FROM ref WHERE x = id", "general", 20, 20),
+            ("UPDATE job SET v = (SELECT random() FROM ref WHERE x = id)", "general", 20, 20),
             ("UPDATE job SET v = random() WHERE id IN (SELECT x FROM ref)", "split", 20, 20)]:
         assert g.explain(sql) == [(way, "1,2")], sql
         g.ok("UPDATE job SET v = NULL;" + sql, at=2)
@@ -88,12 +88,10 @@ def a_value_for_all_rows_is_computed_once(ctx):
                     "(id) DO UPDATE SET v = (SELECT r FROM pick) WHERE id > ?1 ON CONFLICT DO NOTHING RETURNING ?1"):
         sql = "INSERT INTO job(id) SELECT x FROM ref WHERE x <= 20 ON CONFLICT " + clauses
         refused(g.query(sql, [0]), "one random value")
-        g.ok("DELETE FROM job")
-        assert g.ok(sql, [0])["rows_affected"] == 20  # No row conflicts.
 
 
 @scenario(start=False)
-def a_search_for_a_random_value_finds_one_row(ctx):
+def a_search_for_a_random_value_is_refused(ctx):
     g = Group(ctx)
     any_id = "abs(random() % 20) + 1"
     g.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, v); CREATE INDEX t_name ON t(name);
@@ -115,24 +113,21 @@ def a_search_for_a_random_value_finds_one_row(ctx):
                 "UPDATE plain SET v = (SELECT name FROM t WHERE id = x) WHERE x = {0} RETURNING x",
                 "INSERT INTO plain(v) SELECT name FROM t WHERE id = {0} RETURNING v",
                 "BEGIN; DELETE FROM t WHERE id = {0} RETURNING id; ROLLBACK"]:
-        for i in range(12):
-            answer = g.ok(sql.format(any_id), at=1 + i % 2)
-            assert len((answer["results"][1] if "BEGIN" in sql else answer)["rows"]) == 1, sql
-    assert g.explain("UPDATE t SET v = x FROM any_ref") == [("general", "1,2")]
+        assert "AS MATERIALIZED" in g.query(sql.format(any_id)).must_fail(400, "SQL_ERROR")["message"], sql
+    assert "AS MATERIALIZED" in g.query("EXPLAIN PARTITIONS UPDATE t SET v = x FROM any_ref").message
 
-    # The partitions apply the LIMIT to one bound.
-    for where in "id >= abs(random() % :n)", "id >= :n - instr('0123456789ABCDEF', substr(hex(randomblob(1)), 2))":
-        sql = "SELECT id FROM t WHERE %s ORDER BY id LIMIT 3" % where
-        answers = [g.ok(sql, {"n": 16}, at=1 + i % 2) for i in range(30)]
-        for answer in answers:
-            first = answer["rows"][0][0]
-            assert answer["rows"] == [[first], [first + 1], [first + 2]] and answer["remote"][0]["rows"] <= 3, answer
-        assert len({answer["rows"][0][0] for answer in answers}) > 3
+    drawn = "WITH drawn AS MATERIALIZED (SELECT %s AS n) " % any_id
+    for sql in ["SELECT id FROM t, drawn WHERE id = n", "SELECT id FROM t WHERE id = (SELECT n FROM drawn)",
+                "SELECT id FROM t WHERE name = (SELECT 'n' || (%s))" % any_id,
+                "UPDATE t SET v = 1 FROM drawn WHERE id = n RETURNING id",
+                "UPDATE t SET v = 2 WHERE id IN drawn RETURNING id"]:
+        answers = [g.ok(drawn + sql, at=1 + i % 2)["rows"] for i in range(20)]
+        assert all(len(rows) == 1 for rows in answers) and len({rows[0][0] for rows in answers}) > 2, sql
 
     # SQLite draws a value for each row here.
-    for sql in ["SELECT id FROM t WHERE random() % 2", "DELETE FROM t WHERE id IN (1, 2, 3, 4, 5) AND random() % 2",
-                "UPDATE t SET v = random() WHERE name = 'n1'"]:
-        assert g.explain(sql)[0][0] == "split", sql
+    assert g.explain("UPDATE t SET v = random() WHERE name = 'n1'")[0][0] == "split"
+    for sql in "SELECT id FROM t WHERE random() % 2", "UPDATE t SET v = 0 WHERE random() % 2 RETURNING id":
+        assert any(0 < len(g.ok(sql)["rows"]) < 20 for _ in range(5)), sql
     for source in "t a, t b", "(SELECT a.id FROM t a, t b GROUP BY a.id, b.id)", "(SELECT 1 FROM t a, t b LIMIT 400)":
         assert 0 < g.query("SELECT count(*) FROM %s WHERE random() %% 2" % source).value < 400, source
 

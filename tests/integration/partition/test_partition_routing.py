@@ -136,7 +136,7 @@ def a_partition_that_is_away_or_replaced_fails_only_its_own_keys(ctx):
 
 @scenario(replicas=0, settings={"query": {"slow_threads": 1}})
 def a_group_of_one_refuses_the_same_forms_and_plans_again_after_ddl(c):
-    assert c.query("EXPLAIN PARTITIONS SELECT 1").rows == [["one", "1", "SELECT 1"]]
+    assert c.query("EXPLAIN PARTITIONS SELECT 1").rows == [["one", "1", "SELECT 1", None]]
     c.ok(SCHEMA + "; CREATE TABLE pair(k INTEGER, x, PRIMARY KEY (k, x)); ALTER TABLE pair PARTITION BY (k)")
     for sql in ("SELECT rowid FROM pair", "UPDATE OR FAIL acct SET n = 1",
                 "INSERT INTO acct VALUES (1, 0); UPDATE acct SET id = 2 WHERE id = 1",

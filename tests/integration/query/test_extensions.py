@@ -258,4 +258,4 @@ def a_group_evaluates_a_volatile_subquery_once(ctx):
     for _ in range(20):
         for pick in "= (SELECT i FROM ref ORDER BY draw() LIMIT 1)", "IN (SELECT i FROM pick)", "IN pick":
             assert g.query("SELECT count(*) FROM t WHERE k " + pick).value == 1, pick
-    assert g.explain("SELECT count(*) FROM t WHERE draw() AND k IN (SELECT i FROM ref)")[0][0] == "split"
+    assert g.explain("SELECT count(*) FROM t WHERE draw() AND k IN (SELECT i FROM ref)")[0][0] == "general"

@@ -169,6 +169,12 @@ UNIT_TEST(a_random_lookup_is_found_in_any_statement)
 	expect("WITH k AS MATERIALIZED (SELECT random() AS r FROM near) SELECT * FROM k JOIN far ON id = r", "random");
 }
 
+UNIT_TEST(an_update_with_from_has_no_aggregate)
+{
+	expect("UPDATE far SET a = sum(b) FROM near WHERE b = far.id", "sum");
+	expect("UPDATE far SET a = s FROM (SELECT b, sum(id) AS s FROM near GROUP BY b) WHERE b = id", "");
+}
+
 UNIT_TEST(a_distant_rowid_must_not_displace_a_collation)
 {
 	expect("SELECT id FROM far UNION SELECT n FROM far", "UNION lost");

@@ -1,5 +1,5 @@
 /* read_cache.c - see read_cache.h: a hash table with a list by last use. */
-#include "partition/read/read_cache.h"
+#include "partition/plan/read_cache.h"
 
 #include <assert.h>
 #include <stdlib.h>

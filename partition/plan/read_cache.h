@@ -8,8 +8,8 @@
  *
  * Every function accepts NULL for the cache, which then keeps nothing.
  */
-#ifndef GRIZZLY_PARTITION_READ_READ_CACHE_H
-#define GRIZZLY_PARTITION_READ_READ_CACHE_H
+#ifndef GRIZZLY_PARTITION_PLAN_READ_CACHE_H
+#define GRIZZLY_PARTITION_PLAN_READ_CACHE_H
 
 #include <sqlite3.h>
 
@@ -21,11 +21,10 @@
 
 enum read_cache_kind {
 	CACHED_ROWS,          /* read_cache_put_rows() */
+	CACHED_PLAIN,         /* plain_form.c */
 	CACHED_TABLE,         /* table_schema.c */
-	CACHED_CALLS,         /* part_calls.c */
 	CACHED_SIZE,          /* table_size.c */
 	CACHED_SPLIT,         /* subqueries.c */
-	CACHED_PARSER_FIT,    /* likewise */
 	CACHED_STATEMENT,     /* read_plan.c */
 	CACHED_PROGRAM,       /* program.c */
 	CACHED_LIMITED_JOIN,  /* limited_join.c */

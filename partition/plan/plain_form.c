@@ -1,0 +1,35 @@
+/* plain_form.c - see plain_form.h. */
+#include "partition/plan/plain_form.h"
+
+#include "engine/query/plain_schema.h"
+#include "partition/plan/planner.h"
+
+static bool describe(void *arg, struct plain_check *check, const struct plain_table *table)
+{
+	const struct query_conn *c = arg;
+
+	return plain_describe_stored(c->db, c->options.extensions, check, table, PLAIN_DISTANT);
+}
+
+/* Only a plain statement is kept, because another verdict may come from a lack of memory or time. */
+enum query_code plain_form_check(struct planner *p, const struct query_statement *s, struct plain_verdict *out,
+				 struct query_error *error)
+{
+	const struct read_cache_key key = {CACHED_PLAIN, {s->sql, s->sql + s->sql_len}};
+	struct query_conn *c = p->conn;
+	const enum authorizer_phase phase = c->authorizer.phase;
+
+	*out = (struct plain_verdict){.is_plain = true};
+	if (read_cache_find(p->reads, key) != NULL)
+		return QUERY_OK;
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	*out = plain_check(key.text, &(struct plain_schema){describe, c, sql_function_classify, c->options.extensions});
+	c->authorizer.phase = phase;
+	if (c->guard.stop != GUARD_GO)
+		return conn_error(c, SQLITE_INTERRUPT, error);
+	if (plain_refusal(out, error) != QUERY_OK)
+		return error->code;
+	if (out->is_plain)
+		read_cache_add_bytes(p->reads, key, &(struct buf){0});
+	return QUERY_OK;
+}
