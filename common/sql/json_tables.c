@@ -31,3 +31,8 @@ bool sql_is_portable_json_table(const struct sql_token *name)
 {
 	return is_among(name, portable_names);
 }
+
+bool sql_may_use_json(struct sql_lexer text)
+{
+	return sql_has_word(text.p, text.end, "json") || memmem(text.p, (size_t)(text.end - text.p), "->", 2) != NULL;
+}

@@ -82,10 +82,11 @@ static void add_column(struct sql_table *t, struct sql_cursor *q)
 	    .key_position = (int)sql_int(q, COLUMN_KEY),
 	    .is_real = sql_affinity(sql_text(q, COLUMN_TYPE)) == SQL_AFFINITY_REAL,
 	    .is_hidden = sql_int(q, COLUMN_KIND) == KIND_HIDDEN,
+	    .is_virtual = sql_int(q, COLUMN_KIND) == KIND_VIRTUAL,
 	    .is_not_null = sql_int(q, COLUMN_NOT_NULL) != 0,
 	    .has_default = sqlite3_column_type(q->stmt, COLUMN_DEFAULT) != SQLITE_NULL,
 	};
-	t->virtual_columns += sql_int(q, COLUMN_KIND) == KIND_VIRTUAL;
+	t->virtual_columns += t->all[cid].is_virtual;
 	if (sql_int(q, COLUMN_KIND) == KIND_PLAIN)
 		t->columns[t->count++] = t->all[cid];
 	if (t->all[cid].key_position > 0 && t->key.count == 0)

@@ -27,6 +27,7 @@ struct sql_column {
 	int key_position; /* in the primary key, from 1; 0 for other columns */
 	bool is_real;     /* it has REAL affinity */
 	bool is_hidden;   /* a virtual table's column that * leaves out */
+	bool is_virtual;  /* it is generated, and not stored */
 	bool is_not_null, has_default;
 };
 

@@ -3,9 +3,10 @@
 
 #include "common/sql/affinity.h"
 #include "common/sql/cursor.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/table.h"
 
-#define VIEW_SQL "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE"
+#define TEXT_SQL "SELECT sql FROM main.sqlite_schema WHERE type = %Q AND name = %Q COLLATE NOCASE"
 
 unsigned plain_collation_traits(const struct extensions *x, const char *collation)
 {
@@ -21,17 +22,29 @@ static bool is_numeric(enum sql_affinity affinity)
 	return affinity != SQL_AFFINITY_TEXT && affinity != SQL_AFFINITY_BLOB;
 }
 
+/* The answer is yes if the lookup fails. */
+static bool may_use_json(sqlite3 *db, const char *table)
+{
+	char *sql = sql_query_text(db, NULL, TEXT_SQL, "table", table);
+	const bool may = sql == NULL || sql_may_use_json((struct sql_lexer){sql, sql + strlen(sql)});
+
+	sqlite3_free(sql);
+	return may;
+}
+
 static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_check *check, const char *name,
 			unsigned traits)
 {
 	struct sql_table t;
 	const bool exists = sql_table_read_columns(&t, db, "main", name) == SQLITE_OK && t.name != NULL;
+	const bool has_json = t.virtual_columns > 0 && (traits & PLAIN_DISTANT) && may_use_json(db, name);
 
 	for (size_t i = 0; exists && i < t.all_count; i++) {
 		const struct sql_column *column = &t.all[i];
 		unsigned own = plain_collation_traits(x, sql_column_collation(db, "main", name, column->name));
 
 		own |= (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_numeric(sql_affinity(column->type)) ? PLAIN_NUMERIC : 0);
+		own |= has_json && column->is_virtual ? PLAIN_JSON : 0;
 		if (traits & PLAIN_DISTANT) /* The type ANY is not numeric if the table is STRICT. */
 			own |= (column->cid == t.rowid_cid ? PLAIN_ROWID : 0) |
 			       (is_numeric(sql_column_affinity(column->type, true)) ? 0 : PLAIN_TEXTUAL);
@@ -49,7 +62,7 @@ bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain
 	int rc = SQLITE_OK;
 
 	if (name != NULL && !table->has_arguments && !sql_table_exists(db, "main", name))
-		view = sql_query_text(db, &rc, VIEW_SQL, name);
+		view = sql_query_text(db, &rc, TEXT_SQL, "view", name);
 	if (view != NULL)
 		plain_add_view(check, view);
 	if (name != NULL && rc == SQLITE_OK)

@@ -12,10 +12,6 @@
 #define INFALLIBLE_FUNCTIONS                                                                                           \
 	TIME_FUNCTIONS " coalesce ifnull iif instr length likely lower ltrim max min nullif round rtrim sign substr "  \
 		       "substring trim typeof unicode unlikely upper"
-#define SUBTYPE_READERS                                                                                                \
-	"json_array json_array_insert json_group_array json_group_object json_insert json_object json_quote "          \
-	"json_replace json_set jsonb_array jsonb_array_insert jsonb_group_array jsonb_group_object jsonb_insert "      \
-	"jsonb_object jsonb_replace jsonb_set subtype"
 #define NAME_BYTES_MAX      63
 #define TIME_CALL_BYTES_MAX 1000 /* a longer call counts as volatile, so that nested ones need linear time */
 

@@ -222,6 +222,7 @@ static bool describe_remote(struct pushdown *p, struct plain_check *check, struc
 				 PLAIN_DISTANT | (is_textual ? PLAIN_TEXTUAL : 0) |
 				     (c->affinity == REMOTE_NUMERIC ? PLAIN_NUMERIC : 0) | (c->hidden ? PLAIN_HIDDEN : 0) |
 				     ((int)i == t->schema->rowid_column ? PLAIN_ROWID : 0) |
+				     (c->may_be_json ? PLAIN_JSON : 0) |
 				     plain_collation_traits(p->q->extensions, c->collation));
 	}
 	return !t->schema->is_general;

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/api/known_messages.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "common/sql/statement_kind.h"
 #include "federation/pushdown/effects.h"
@@ -72,7 +73,7 @@ bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s)
 	if (p->subtype_readers == effects_count_subtype_readers(s->text))
 		return false;
 	do {
-		if (select_may_use_json(sql_take_until(&rest, STOP_AT(CLAUSE_WHERE))))
+		if (sql_may_use_json(sql_take_until(&rest, STOP_AT(CLAUSE_WHERE))))
 			return true;
 		sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
 	} while (sql_token_take(&rest).kind != SQL_TOKEN_END);

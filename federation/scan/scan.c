@@ -504,9 +504,13 @@ static void add_columns(struct choice *c)
 	struct remote_shape *shape = &c->shape;
 	size_t i;
 
-	for (i = 0; i < c->schema->column_count; i++)
-		if (wants_column(c, i))
-			shape->columns[shape->column_count++] = (int)i;
+	for (i = 0; i < c->schema->column_count; i++) {
+		if (!wants_column(c, i))
+			continue;
+		shape->columns[shape->column_count++] = (int)i;
+		if (c->q->is_general && c->schema->columns[i].may_be_json) /* A plain statement has no use for it. */
+			shape->columns[shape->column_count++] = REMOTE_SUBTYPE;
+	}
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
 	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID) || searches_rowid(shape)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
@@ -664,7 +668,7 @@ static bool make_room(struct choice *c)
 {
 	size_t constraints = (size_t)c->info->nConstraint, orders = (size_t)c->info->nOrderBy;
 
-	c->shape.columns = calloc(c->schema->column_count + 2, sizeof(*c->shape.columns));
+	c->shape.columns = calloc(2 * c->schema->column_count + 2, sizeof(*c->shape.columns));
 	c->shape.conditions = calloc(constraints + 1, sizeof(*c->shape.conditions));
 	c->shape.orders = calloc(orders + 1, sizeof(*c->shape.orders));
 	return c->shape.columns != NULL && c->shape.conditions != NULL && c->shape.orders != NULL;

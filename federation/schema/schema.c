@@ -41,6 +41,7 @@ static bool copy_column(struct remote_schema *schema, const struct remote_column
 	c->collation = from->collation;
 	c->hidden = from->hidden;
 	c->lacks_affinity = from->lacks_affinity;
+	c->may_be_json = from->may_be_json;
 	c->indexed = from->indexed;
 	c->unique = from->unique;
 	c->is_sampled = from->is_sampled;

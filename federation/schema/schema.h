@@ -28,6 +28,7 @@ struct remote_column {
 	char *other_collation; /* for sqlite3_free(): the quoted name of an extension's, which `collation` is then */
 	bool hidden;               /* a virtual table's, which * leaves out */
 	bool lacks_affinity;       /* in a group: a subquery's expression, which is read as +column */
+	bool may_be_json;          /* it is generated on each read, and may have the JSON subtype */
 	bool indexed;              /* an index over all rows begins with it, in its collation; or it is the rowid */
 	bool unique;               /* no two rows have the same */
 	bool is_sampled;           /* the remote can read its values in order from an index */

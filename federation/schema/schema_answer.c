@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/sql/json_tables.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
 #include "common/sql/outline.h"
@@ -102,6 +103,7 @@ static bool take_text(struct remote_draft *d, const struct query_value *sql)
 	if (d->has_text)
 		return false; /* a table has one text */
 	d->has_text = true;
+	d->may_use_json = sql_may_use_json((struct sql_lexer){sql->data.bytes, sql->data.bytes + sql->data.len});
 	schema->is_strict = remote_ddl_is_strict(sql->data.bytes, sql->data.len);
 	schema->is_fts5 = schema->is_virtual && sql_has_word(sql->data.bytes, sql->data.bytes + sql->data.len, "fts5");
 	return schema->is_virtual || take_collations(schema, sql);
@@ -146,6 +148,7 @@ static bool take_info(struct remote_draft *d, const struct query_value *v, size_
 	at = remote_schema_find_column(schema, &v[0]);
 	if (at < 0)
 		return v[3].integer != 1 || take_hidden(schema, &v[0]);
+	schema->columns[at].may_be_json = v[3].integer == 2 && d->may_use_json; /* 2: it is virtual */
 	if (v[2].integer <= 0)
 		return true;
 	schema->columns[at].key_place = (uint64_t)v[2].integer;

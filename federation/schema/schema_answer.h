@@ -16,6 +16,7 @@ struct remote_draft {
 	struct remote_schema *schema;
 	struct remote_shadow *shadow; /* a view's or subquery's */
 	bool has_text;                /* its CREATE TABLE has come */
+	bool may_use_json; /* in the table's text */
 	bool has_info;                /* and a row of its table_xinfo */
 };
 

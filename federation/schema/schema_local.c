@@ -1,6 +1,7 @@
 /* schema_local.c - see schema_local.h. */
 #include "federation/schema/schema_local.h"
 
+#include "common/sql/json_tables.h"
 #include "common/sql/table.h"
 #include "federation/schema/schema_answer.h"
 #include "federation/schema/schema_types.h"
@@ -35,6 +36,7 @@ static bool take_column(struct remote_schema *schema, const struct sql_column *f
 	if (c == NULL)
 		return false;
 	c->hidden = from->is_hidden;
+	c->may_be_json = from->is_virtual && sql != NULL && sql_may_use_json((struct sql_lexer){sql, sql + strlen(sql)});
 	if (from->key_position > 0)
 		c->key_place = ++schema->key_count;
 	return remote_column_set_collation(c, collation);

@@ -105,11 +105,6 @@ size_t select_name_length(const struct select_form *f, size_t i)
 	return last + 1 - i;
 }
 
-bool select_may_use_json(struct sql_lexer l)
-{
-	return sql_has_word(l.p, l.end, "json") || memmem(l.p, (size_t)(l.end - l.p), "->", 2) != NULL;
-}
-
 /* A name in single quotes is a string unless it is qualified, and a few keywords never name a column. */
 bool select_may_be_column(const struct sql_token *t)
 {

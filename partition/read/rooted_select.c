@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
@@ -110,7 +111,7 @@ static bool describe(struct rooted_select *s, struct token_range r, struct remot
 	else if (!select_is_computed(f, r))
 		return false;
 	else
-		s->has_json = s->has_json || select_may_use_json(select_span(f, r));
+		s->has_json = s->has_json || sql_may_use_json(select_span(f, r));
 	if (type != NULL)
 		*like = (struct remote_column){.plain_type = type, .collation = like->collation};
 	return true;

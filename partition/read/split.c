@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "common/sql/cursor.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/extensions.h"
@@ -95,11 +96,11 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 /* min() and max() pass on the JSON subtype, which an enclosing JSON function would miss in a gathered column. */
 static bool passes_json(const struct select_form *f, const struct call *call)
 {
-	if (call->aggregate < MIN || !select_may_use_json(select_span(f, call->arguments)))
+	if (call->aggregate < MIN || !sql_may_use_json(select_span(f, call->arguments)))
 		return false;
 	for (size_t i = 1; i < call->arguments.from; i++)
 		if (f->tokens[i].next > call->arguments.to &&
-		    select_may_use_json(select_span(f, (struct token_range){i - 1, i})))
+		    sql_may_use_json(select_span(f, (struct token_range){i - 1, i})))
 			return true;
 	return false;
 }
@@ -216,7 +217,7 @@ static const char *ship_aggregate(struct splitting *s, const struct call *call, 
 		rest.from = ref.to;
 	}
 	if (aggregate >= MIN && s->rooted.context.depth > 0 &&
-	    select_may_use_json(select_span(&s->rooted.scope.f, rest)))
+	    sql_may_use_json(select_span(&s->rooted.scope.f, rest)))
 		s->rooted.has_json = true;
 	select_put(&s->list, &s->rooted.scope.f, rest);
 	return ship(s, start, NULL, NULL);
@@ -258,7 +259,7 @@ static void put_sent_subquery(struct splitting *s, struct buf *out, struct token
 
 	s->ok = select_is_computed(&s->rooted.scope.f, r) && !select_is_word(&s->rooted.scope.f, r.from - 1, "IN") &&
 		(s->mode == MODE_PLAIN || !range_is_empty(s->rooted.scope.f.clauses[CLAUSE_GROUP]));
-	s->rooted.has_json = s->rooted.has_json || select_may_use_json(select_span(&s->rooted.scope.f, r));
+	s->rooted.has_json = s->rooted.has_json || sql_may_use_json(select_span(&s->rooted.scope.f, r));
 	buf_puts(&s->list, ", ");
 	select_put(&s->list, &s->rooted.scope.f, r);
 	buf_printf(out, " coalesce(%s, NULL)", ship(s, start, NULL, NULL));
@@ -652,7 +653,7 @@ static bool is_lossy(const struct splitting *s)
 	       (s->rooted.has_group_order && s->mode != MODE_GROUPS &&
 		(s->mode == MODE_ROWS || range_is_empty(s->rooted.scope.f.clauses[CLAUSE_ORDER]))) ||
 	       (s->rooted.has_json &&
-		(s->rooted.context.depth > 0 || select_may_use_json(final) ||
+		(s->rooted.context.depth > 0 || sql_may_use_json(final) ||
 		 sql_has_token(final.p, final.end, "THEN") ||
 		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->rooted)))));
 }

@@ -20,7 +20,7 @@ struct change {
 	/* If FROM repeats the target's alias, the SELECT reads the target in a subquery with these further columns. */
 	bool renames;
 	struct buf renamed;
-	bool keeps_set; /* the partitions compute the values, because triggers may change what these depend on */
+	bool keeps_set; /* the partitions compute the values */
 };
 
 static void put_column(struct buf *out, const struct rewrite *r, const char *name)

@@ -143,7 +143,7 @@ bool rewrite_emit_counter(struct rewrite *r, const struct selection *counter);
 
 struct set_place {
 	bool has_feedback;     /* triggers or cascades may change a column that SET reads, in another row */
-	bool is_in_partitions; /* they can compute SET, and must, because earlier rows may change what it reads */
+	bool is_in_partitions; /* they compute SET, instead of the router */
 };
 
 /* has_subquery: SET has one. */

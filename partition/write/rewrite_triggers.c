@@ -1,11 +1,14 @@
 /*
- * rewrite_triggers.c - see rewrite_priv.h: what the triggers of an UPDATE do to the rows that it has yet to change.
+ * rewrite_triggers.c - see rewrite_priv.h: whether the router may compute the SET of an UPDATE.
  *
- * Without FROM, SQLite computes a row's values when it reaches that row. The router computes them all beforehand.
+ * Without FROM, SQLite computes a row's values when it reaches that row. The router computes them all beforehand, so it
+ * misses what triggers do to later rows. And a value that it sends loses its JSON subtype.
  */
 #include "partition/write/rewrite_priv.h"
 
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
+#include "common/sql/plain/plain.h"
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
 #include "partition/plan/bytecode.h"
@@ -50,25 +53,30 @@ static bool reads_only_others(const struct rewrite *r)
 	return holds;
 }
 
+/* Appends the target, and a WHERE that computes all values of SET. */
+static void put_search_of_values(struct buf *sql, const struct sql_outline *f)
+{
+	buf_printf(sql, " main.%.*s WHERE 1", (int)(f->head.end - f->name.start), f->name.start);
+	for (struct sql_lexer list = f->source, value; sql_take_item(&list, &value);) {
+		sql_take_assigned(&value);
+		buf_printf(sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p, (int)(value.end - value.p),
+			   value.p);
+	}
+}
+
 /* Whether the name always belongs to the table of a subquery. Otherwise a second table with the target's alias and that
  * column makes it ambiguous, unless it has a schema. */
 static bool is_of_subqueries(const struct rewrite *r, const char *column)
 {
 	const struct sql_outline *f = &r->form;
-	struct sql_lexer list = f->source, value;
 	struct sql_cursor q;
 	struct buf sql = {0};
 	bool compiles;
 
 	buf_put(&sql, f->with.p, (size_t)(f->with.end - f->with.p));
 	sql_put_name(&sql, " SELECT 1 FROM (SELECT 1 AS ", column);
-	buf_printf(&sql, ") AS %.*s, main.%.*s WHERE 1", (int)(f->alias.end - f->alias.start), f->alias.start,
-		   (int)(f->head.end - f->name.start), f->name.start);
-	while (sql_take_item(&list, &value)) {
-		sql_take_assigned(&value);
-		buf_printf(&sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p,
-			   (int)(value.end - value.p), value.p);
-	}
+	buf_printf(&sql, ") AS %.*s,", (int)(f->alias.end - f->alias.start), f->alias.start);
+	put_search_of_values(&sql, f);
 	q = sql_open(r->conn->db, "%.*s", sql.failed ? 0 : (int)sql.len, sql.data);
 	compiles = sql_close(&q) == SQLITE_OK && !sql.failed;
 	buf_fini(&sql);
@@ -202,6 +210,58 @@ static bool find_local_set(struct rewrite *r, bool *is_local)
 	return ok;
 }
 
+/* Whether RETURNING passes an assigned column to one of SUBTYPE_READERS, without json() around it. */
+static bool returns_nested_column(const struct rewrite *r)
+{
+	const struct sql_lexer update = {r->form.head.end, r->form.source.end};
+	struct sql_lexer l = r->form.returning;
+	const char *reader_end = l.p;
+	bool found = false;
+
+	for (struct sql_token t; !found && sql_token_next(&l, &t);) {
+		struct sql_lexer call = l;
+		char *name = t.start < reader_end && sql_token_is_name(&t) && *t.start != '\'' ? sql_token_name(&t) : NULL;
+
+		if (sql_token_is_any(&t, "json jsonb json_extract jsonb_extract"))
+			sql_take_parentheses(&l);
+		else if (t.start >= reader_end && sql_token_is_any(&t, SUBTYPE_READERS) && sql_take_parentheses(&call))
+			reader_end = call.p;
+		found = name != NULL && assigns(update, name);
+		sqlite3_free(name);
+	}
+	return found;
+}
+
+static int note_json_call(void *found, const struct bytecode *b)
+{
+	*(bool *)found |= sql_may_use_json((struct sql_lexer){b->p4, b->p4 + strlen(b->p4)});
+	return SQLITE_OK;
+}
+
+/* The bytecode also has the calls of views and generated columns. */
+static bool check_subtypes(struct rewrite *r)
+{
+	const struct sql_outline *f = &r->form;
+	bool has_json = sql_may_use_json((struct sql_lexer){r->plan->statement.sql, f->source.end}), ok;
+	struct buf sql = {0};
+
+	if (!returns_nested_column(r))
+		return true;
+	buf_put(&sql, f->with.p, (size_t)(f->with.end - f->with.p));
+	buf_puts(&sql, " SELECT 1 FROM");
+	put_search_of_values(&sql, f);
+	const struct query_statement select = {.sql = (const char *)sql.data, .sql_len = sql.len};
+
+	ok = rewrite_check(r, sql.failed ? SQLITE_NOMEM : SQLITE_OK) &&
+	     bytecode_walk(r->conn, &select, note_json_call, &has_json, r->error) == QUERY_OK;
+	buf_fini(&sql);
+	if (ok && has_json)
+		query_error_set(r->error, QUERY_FORBIDDEN,
+				"a JSON function in RETURNING cannot tell whether SET has computed JSON or a text from "
+				"other partitions; put json() around the column, or use a separate SELECT");
+	return ok && !has_json;
+}
+
 bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_place *out)
 {
 	struct feedback f = {.r = r};
@@ -213,9 +273,12 @@ bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_plac
 	    (f.has_cascade && !note_cascades(&f)))
 		return false;
 	out->has_feedback = f.reaches_others && f.changes_input;
-	out->is_in_partitions = out->has_feedback && !has_subquery;
 	/* Each partition would draw its own value for a subquery, and has its own counters. */
-	if (!has_subquery || (r->plan->calls & (CALLS_RANDOM | CALLS_COUNTER)) || r->plan->is_volatile)
-		return true;
-	return (!f.has_program && reads_only_others(r)) || find_local_set(r, &out->is_in_partitions);
+	if ((r->plan->calls & (CALLS_RANDOM | CALLS_COUNTER)) || r->plan->is_volatile)
+		out->is_in_partitions = out->has_feedback && !has_subquery;
+	else if (!has_subquery)
+		out->is_in_partitions = true;
+	else if ((f.has_program || !reads_only_others(r)) && !find_local_set(r, &out->is_in_partitions))
+		return false;
+	return out->is_in_partitions || check_subtypes(r);
 }

@@ -15,8 +15,8 @@
 
 /* An expression has the traits of plain.h if it is just a column, and these. */
 enum {
-	TRAIT_RANDOM = 128,       /* it may have another value each time that it is computed */
-	TRAIT_RANDOM_LOOKUP = 256, /* it compares a distant column with such a value */
+	TRAIT_RANDOM = 256,        /* it may have another value each time that it is computed */
+	TRAIT_RANDOM_LOOKUP = 512, /* it compares a distant column with such a value */
 };
 
 /* Names are kept as their hashes. */
@@ -52,7 +52,8 @@ struct plain_check {
 	bool allows_random;
 	size_t outermost_column; /* the lowest that a name has referred to */
 	size_t subqueries, random_calls, aggregates, collated_comparisons; /* read so far */
-	struct sql_token aggregate;                                        /* the last one */
+	size_t json_columns;                                               /* likewise, unless they are parsed */
+	struct sql_token aggregate;                                        /* the last one that was read */
 };
 
 static inline struct plain_column *plain_columns(const struct plain_check *c)

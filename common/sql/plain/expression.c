@@ -92,6 +92,7 @@ static unsigned take_call(struct plain_check *c, struct sql_lexer *l, const stru
 			  struct sql_token name)
 {
 	const bool compares = sql_take_keyword(l, "DISTINCT") || sql_token_is_any(&name, "min max nullif");
+	const size_t json_columns = c->json_columns;
 	unsigned traits = check_function(c, name);
 	struct sql_token next;
 
@@ -105,6 +106,10 @@ static unsigned take_call(struct plain_check *c, struct sql_lexer *l, const stru
 		traits |= take_list(c, l, scope);
 	if (compares && (traits & SPECIAL_COLLATION))
 		plain_refuse(c, name);
+	if (c->json_columns > json_columns && sql_token_is_any(&name, SUBTYPE_READERS))
+		plain_refuse(c, name);
+	if (sql_token_is_any(&name, "json jsonb json_extract jsonb_extract"))
+		c->json_columns = json_columns;
 	plain_check_collation(c, compares ? traits : 0);
 	plain_take_order_and_limit(c, l, scope, 0);
 	expect_mark(c, l, ')');
@@ -186,6 +191,7 @@ static unsigned take_column(struct plain_check *c, struct sql_lexer *l, const st
 	traits = plain_resolve(c, scope, table, &name);
 	if ((traits & TRAIT_RANDOM) && !c->allows_random)
 		plain_refuse(c, name);
+	c->json_columns += (traits & PLAIN_JSON) != 0;
 	return traits & ~(unsigned)PLAIN_HIDDEN;
 }
 

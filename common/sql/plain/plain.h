@@ -10,6 +10,7 @@
  * - operators, CASE, CAST and listed functions, but no COLLATE, row value or window;
  * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS;
  * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;
+ * - a generated JSON column in one of SUBTYPE_READERS only inside json() or json_extract();
  * - random values that are merely returned, stored, or sort the outermost SELECT.
  * A part of a write that uses only the changed row may have any form, except a random value in WHERE.
  *
@@ -31,7 +32,14 @@ enum {
 	PLAIN_ROWID = 16,   /* it is a distant table's INTEGER PRIMARY KEY, which has no collation */
 	PLAIN_NUMERIC = 32, /* it may have numeric affinity, which turns a text that it is compared with into a number */
 	PLAIN_TEXTUAL = 64, /* it is distant and not numeric, so no numeric column may be a bound of it */
+	PLAIN_JSON = 128,   /* its table computes it on each read, perhaps with the JSON subtype */
 };
+
+/* The functions that treat an argument differently if it has the JSON subtype. A sent value loses that. */
+#define SUBTYPE_READERS                                                                                                \
+	"json_array json_array_insert json_group_array json_group_object json_insert json_object json_quote "          \
+	"json_replace json_set jsonb_array jsonb_array_insert jsonb_group_array jsonb_group_object jsonb_insert "      \
+	"jsonb_object jsonb_replace jsonb_set subtype"
 
 enum plain_function { PLAIN_UNLISTED, PLAIN_DETERMINISTIC, PLAIN_RANDOM };
 

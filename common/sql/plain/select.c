@@ -271,7 +271,9 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 {
 	struct sql_lexer column = *l;
 	const struct sql_token start = plain_peek(*l);
+	const size_t json_columns = c->json_columns;
 	const unsigned traits = plain_take_expression(c, l, scope);
+	const unsigned json = c->json_columns > json_columns ? PLAIN_JSON : 0;
 	const bool has_as = sql_comes_next(*l, "AS");
 	struct sql_token name = sql_token_take(&column);
 
@@ -285,7 +287,7 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 		if (role == ROLE_SOURCE)
 			plain_refuse(c, start);
 	}
-	plain_push(c, (struct plain_column){.name = plain_hash(&name), .traits = traits});
+	plain_push(c, (struct plain_column){.name = plain_hash(&name), .traits = traits | json});
 }
 
 /* ---- SELECT */

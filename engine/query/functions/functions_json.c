@@ -8,13 +8,13 @@
 #include <string.h>
 
 #include "common/json/framer.h"
+#include "common/sql/json_tables.h"
 #include "engine/query/functions/builtins.h"
 #include "engine/query/functions/functions.h"
 
 #define KEY_PAIRS_MAX        ((uint64_t)1 << 24) /* 0.1 s, about */
 #define BINARY_KEY_PAIRS_MAX ((uint64_t)1 << 30) /* a few seconds; programs may rely on more than the above */
 #define STEPS_OF_A_PAIR      4
-#define JSON_SUBTYPE         'J' /* marks a text as JSON, for json_array() and the like */
 
 /* At least as many as the value has keys. */
 static uint64_t estimate_keys(sqlite3_value *value)

@@ -6,9 +6,10 @@
 #include "engine/query/functions/sql_functions.h"
 #include "tests/unit/unit.h"
 
-/* The table `far` is distant. A column `n` is NOCASE, and a column `x` is opaque. */
+/* The table `far` is distant. A column `n` is NOCASE, and a column `x` is opaque. `j` may be JSON. */
 static const char schema_sql[] =
     "CREATE TABLE far(id INTEGER PRIMARY KEY, a TEXT, n TEXT COLLATE NOCASE, x, \"left\" INT);"
+    "CREATE TABLE doc(id, j);"
     "CREATE TABLE near(id INTEGER PRIMARY KEY, a TEXT, b INT);"
     "CREATE TABLE odd(id);"
     "CREATE VIEW simple AS SELECT id, n AS name FROM far;"
@@ -38,6 +39,7 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 				     (is_far && strcmp(column, "id") == 0 ? PLAIN_ROWID : 0) |
 				     (is_far && strcmp(column, "a") == 0 ? PLAIN_TEXTUAL : 0) |
 				     (strcmp(column, "b") == 0 ? PLAIN_NUMERIC : 0) |
+				     (strcmp(column, "j") == 0 ? PLAIN_JSON : 0) |
 				     (strcmp(column, "x") == 0 ? PLAIN_OPAQUE : 0));
 	}
 	UNIT_EQ(sql_close(&q), SQLITE_OK);
@@ -167,6 +169,13 @@ UNIT_TEST(a_random_lookup_is_found_in_any_statement)
 	expect("SELECT * FROM far WHERE id = (SELECT id FROM near ORDER BY random())", "random");
 	expect("SELECT * FROM far WHERE CASE WHEN id > random() THEN 1 END", "random");
 	expect("WITH k AS MATERIALIZED (SELECT random() AS r FROM near) SELECT * FROM k JOIN far ON id = r", "random");
+}
+
+UNIT_TEST(a_json_column_is_not_nested)
+{
+	expect("SELECT json_array(coalesce(j, 0)) FROM doc", "json_array");
+	expect("SELECT json_quote(k) FROM (SELECT iif(id, j, 0) AS k FROM (SELECT * FROM doc))", "json_quote");
+	expect("SELECT j, json_array(id, json(j), json_extract(j, '$.a')) FROM doc WHERE j > ''", "");
 }
 
 UNIT_TEST(an_update_with_from_has_no_aggregate)
