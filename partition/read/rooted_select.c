@@ -131,7 +131,8 @@ static bool describe_results(struct rooted_select *s, struct remote_schema *sche
 	bool ok = true;
 
 	while (ok && select_take_term(&s->scope.f, &list, &term)) {
-		char *name = sql_token_name(select_token(&s->scope.f, term.to - 1));
+		const bool is_named = select_is_word(&s->scope.f, term.to - 2, "AS") || term.to == term.from + 1;
+		char *name = is_named ? sql_token_name(select_token(&s->scope.f, term.to - 1)) : NULL;
 		struct remote_column like;
 		struct column_ref ref;
 

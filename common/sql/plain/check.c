@@ -95,6 +95,7 @@ unsigned plain_resolve(struct plain_check *c, const struct plain_scope *scope, u
 	const bool is_rowid = sql_token_names_rowid(name);
 	const uint64_t hash = plain_hash(name);
 
+	c->may_use_unnamed |= name->end > name->start && memchr(name->start, '(', (size_t)(name->end - name->start));
 	for (; scope != NULL && spend(c, scope->end - scope->first); scope = scope->outer) {
 		bool is_found = false;
 		unsigned traits = 0;

@@ -49,6 +49,10 @@ struct plain_check {
 	size_t last_cte;    /* the innermost visible one, counted from 1; 0: none */
 	struct plain_source view;
 
+	/* Without AS, an aggregate in a source is named after its text, which a split changes. */
+	struct sql_token unnamed; /* where the last one begins; SQL_TOKEN_END: there is none */
+	bool may_use_unnamed;     /* a column's name has a parenthesis, or a join is NATURAL */
+
 	bool allows_random;
 	size_t outermost_column; /* the lowest that a name has referred to */
 	size_t subqueries, random_calls, aggregates, collated_comparisons; /* read so far */

@@ -128,6 +128,8 @@ struct plain_verdict plain_check(struct sql_lexer statement, const struct plain_
 		read_write(&c, &outline);
 	else
 		plain_read_select(&c, statement, NULL, ROLE_OUTERMOST);
+	if (c.unnamed.kind != SQL_TOKEN_END && c.may_use_unnamed)
+		plain_refuse(&c, c.unnamed);
 	if (c.columns.failed || c.work_left == 0)
 		plain_give_up(&c, &statement);
 	buf_fini(&c.columns);

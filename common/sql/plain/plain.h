@@ -8,7 +8,8 @@
  * - SELECT, DISTINCT, VALUES, inner and left joins, GROUP BY, HAVING, ORDER BY, LIMIT, subqueries, views, common table
  *   expressions that are not recursive, and an outermost UNION ALL without ORDER BY or LIMIT;
  * - operators, CASE, CAST and listed functions, but no COLLATE, row value or window;
- * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS;
+ * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS, and
+ *   aggregates whose names nothing can use;
  * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;
  * - a generated JSON column in one of SUBTYPE_READERS only inside json() or json_extract();
  * - random values that are merely returned, stored, or sort the outermost SELECT.

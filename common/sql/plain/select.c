@@ -219,6 +219,7 @@ static void read_join_conditions(struct plain_check *c, struct sql_lexer from, c
 			for (struct sql_token column; sql_take_item(&inside, &name) && sql_token_next(&name, &column);)
 				compare_by_name(c, t, plain_resolve(c, scope, 0, &column));
 		while (sql_token_next(&from, &t) && !sql_token_is_mark(&t, ',') && !sql_token_is_word(&t, "JOIN")) {
+			c->may_use_unnamed |= sql_token_is_word(&t, "NATURAL");
 			if (sql_token_is_word(&t, "NATURAL"))
 				compare_by_name(c, t, plain_traits(c, scope->first, scope->end));
 			else if (!sql_token_is_any(&t, "LEFT OUTER INNER CROSS"))
@@ -271,7 +272,7 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 {
 	struct sql_lexer column = *l;
 	const struct sql_token start = plain_peek(*l);
-	const size_t json_columns = c->json_columns;
+	const size_t json_columns = c->json_columns, aggregates = c->aggregates;
 	const unsigned traits = plain_take_expression(c, l, scope);
 	const unsigned json = c->json_columns > json_columns ? PLAIN_JSON : 0;
 	const bool has_as = sql_comes_next(*l, "AS");
@@ -284,7 +285,9 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 			plain_refuse(c, name);
 	} else if (column.p < l->p) {
 		name = (struct sql_token){0};
-		if (role == ROLE_SOURCE)
+		if (role == ROLE_SOURCE && c->aggregates > aggregates)
+			c->unnamed = start;
+		else if (role == ROLE_SOURCE)
 			plain_refuse(c, start);
 	}
 	plain_push(c, (struct plain_column){.name = plain_hash(&name), .traits = traits | json});

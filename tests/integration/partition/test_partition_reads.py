@@ -97,8 +97,8 @@ SELECTS = [
     ("general", "SELECT lower(max(k)), max(k || ''), lower(max(+k)), max(k COLLATE BINARY) FROM tag"),
     ("general", "SELECT id, sum(id) OVER w FROM cust WINDOW w AS (ORDER BY id) ORDER BY 1 LIMIT 2"),
     ("general", "SELECT * FROM (SELECT rank() OVER (ORDER BY id) AS r FROM cust)"),
-    ("general", "SELECT * FROM (SELECT count(), sum(q) FROM ord)"),
-    ("general", "SELECT * FROM (SELECT item, sum(q + 1) FROM ord WHERE q > 2 GROUP BY item) WHERE item = 3"),
+    ("general", "SELECT * FROM (SELECT cid, sum(q), max(no) + cid FROM ord GROUP BY cid) ORDER BY 2, 1"),
+    ("general", 'SELECT "sum(q)" FROM (SELECT sum(q) FROM ord)'),
     ("general", "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > 7 ORDER BY 1"),
     ("general", "SELECT * FROM (SELECT a.id, b.id, a.city AS [true] FROM cust a JOIN cust b USING (id)) ORDER BY 1"),
     ("general", 'SELECT "id:1" FROM (SELECT c.id, i.id FROM cust c, item i ORDER BY c.score, i.id LIMIT 4)'),
@@ -107,13 +107,13 @@ SELECTS = [
 ]
 # The most rows that another partition may send for each statement, and its parameters.
 PUSHED_DOWN = [
-    (1, "SELECT * FROM (SELECT count() AS n, sum(q) AS s FROM ord)"),
+    (1, "SELECT * FROM (SELECT count(), sum(q) FROM ord)"),
     (1, "SELECT count(*) FROM ord a JOIN ord b USING (cid)"),
     (1, "WITH big AS (SELECT q * 2 AS x FROM ord WHERE q > ?) SELECT sum(x) FROM big", 5),
     (1, "SELECT max(s) FROM spent JOIN cust ON id = cid"),
     (1, "SELECT count(*) FROM cust WHERE id NOT IN (SELECT cid FROM ord GROUP BY cid HAVING sum(q) > 9999)"),
     (1, "SELECT ?, s FROM sold WHERE item = ?", "x", 3),
-    (1, "SELECT * FROM (SELECT item, sum(q + ?) AS s FROM ord WHERE q > ? GROUP BY item) WHERE item = ?", 1, 2, 3),
+    (1, "SELECT * FROM (SELECT item, sum(q + ?) FROM ord WHERE q > ? GROUP BY item) WHERE item = ?", 1, 2, 3),
     (5, "SELECT * FROM sold WHERE s = (SELECT max(s) FROM sold)"),
     (2, "SELECT count(*) FROM ord UNION ALL SELECT count(*) FROM cust WHERE id > ?", 7),
     (6, "SELECT item FROM ord GROUP BY item HAVING avg(q) > (SELECT avg(q) FROM ord)"),

@@ -178,6 +178,13 @@ UNIT_TEST(a_json_column_is_not_nested)
 	expect("SELECT j, json_array(id, json(j), json_extract(j, '$.a')) FROM doc WHERE j > ''", "");
 }
 
+UNIT_TEST(an_aggregate_needs_no_name_unless_that_is_used)
+{
+	expect("SELECT * FROM (SELECT count(*), 1 + sum(id) FROM far)", "");
+	expect("SELECT [count(*)] FROM (SELECT count(*) FROM far)", "count");
+	expect("SELECT * FROM (SELECT max(id) FROM far) NATURAL JOIN near", "max");
+}
+
 UNIT_TEST(an_update_with_from_has_no_aggregate)
 {
 	expect("UPDATE far SET a = sum(b) FROM near WHERE b = far.id", "sum");

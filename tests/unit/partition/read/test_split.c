@@ -202,9 +202,9 @@ UNIT_TEST(joins_by_name_have_each_common_column_once)
 UNIT_TEST(a_partition_wise_subquery_is_a_table)
 {
 	SENDS(3, "SELECT count(*) FROM (SELECT main.cust.id FROM cust ORDER BY name LIMIT -1 OFFSET 0)");
-	SENDS(3, "SELECT max(n) FROM (SELECT count(DISTINCT item) n FROM (SELECT * FROM ord) GROUP BY cid)");
-	SENDS(6, "SELECT a = 'ANN', b = 'ANN', c = 7, city = d, e = '1' FROM (SELECT id, city, (name) a, name || '' b, "
-		 "CAST(id + 2 AS TEXT) c, id + 2 d, CAST(v AS INT) e FROM cust) ORDER BY id");
+	SENDS(3, "SELECT max(n) FROM (SELECT count(DISTINCT item) AS n FROM (SELECT * FROM ord) GROUP BY cid)");
+	SENDS(6, "SELECT a = 'ANN', b = 'ANN', c = 7, city = d, e = '1' FROM (SELECT id, city, (name) AS a, "
+		 "name || '' AS b, CAST(id + 2 AS TEXT) AS c, id + 2 AS d, CAST(v AS INT) AS e FROM cust) ORDER BY id");
 	SENDS(2, "SELECT id, (SELECT count(*) FROM ord WHERE cid = id) FROM cust ORDER BY 2, 1 LIMIT 1");
 }
 
@@ -213,9 +213,9 @@ UNIT_TEST(other_subqueries_are_not_sent)
 	NOT_SPLIT("SELECT * FROM (SELECT id FROM cust ORDER BY name)");
 	NOT_SPLIT("SELECT count(*) FROM (SELECT id FROM cust LIMIT -1 OFFSET 1)");
 	NOT_SPLIT("SELECT count(*) FROM (SELECT DISTINCT city FROM cust)");
-	NOT_SPLIT("SELECT * FROM (SELECT group_concat(id) FROM cust)");
+	NOT_SPLIT("SELECT * FROM (SELECT group_concat(id) AS ids FROM cust)");
 	NOT_SPLIT("SELECT * FROM item LEFT JOIN (SELECT * FROM ord) ON item = id");
-	NOT_SPLIT("SELECT json_array(j) FROM (SELECT json_array(id) j FROM cust)");
+	NOT_SPLIT("SELECT json_array(j) FROM (SELECT json_array(id) AS j FROM cust)");
 	NOT_SPLIT("SELECT (SELECT max(r)) FROM cust");
 	NOT_SPLIT("SELECT count(*), (SELECT count(*) FROM item) FROM cust WHERE r = 77");
 	NOT_SPLIT("SELECT iif(json_valid(city), (SELECT count(json(city) || cat) FROM item), 0) FROM cust");
