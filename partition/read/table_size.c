@@ -80,6 +80,8 @@ enum query_code table_size_estimate(struct general *g, struct remote_table *tabl
 	const struct size *kept = read_cache_find(g->planner->reads, key);
 	struct size size = {asks ? lowest : self, asks ? g->lowest_lsn : g->own_lsn, clock_mono_ms(), 0};
 
+	if (g->q->is_general) /* Its plan ignores sizes. */
+		return QUERY_OK;
 	if (kept != NULL && still_holds(kept, &size))
 		size = *kept;
 	else if (count_rows(g, table->schema, asks, &size.rows) == QUERY_OK)
