@@ -416,6 +416,9 @@ static void add_orders(struct choice *c)
 		    (column >= 0 && c->schema->columns[column].affinity == REMOTE_NONE) ||
 		    !remote_shape_orders_alike(&c->shape, column, NULL))
 			return;
+		/* An order at no cost would make SQLite begin a join with this table, unlike in one database. */
+		if (i == 0 && c->q->is_general && column >= 0 && !c->schema->columns[column].indexed && c->limit_at < 0)
+			return;
 	}
 	for (i = 0; i < info->nOrderBy; i++)
 		c->shape.orders[c->shape.order_count++] = (struct remote_order){
