@@ -70,6 +70,11 @@ struct statement_plan {
 	struct plan_locks locks;
 };
 
+static inline bool statement_plan_is_random(const struct statement_plan *plan)
+{
+	return (plan->calls & CALLS_RANDOM) || plan->is_volatile;
+}
+
 struct planner;
 struct schema_graph;
 

@@ -153,7 +153,7 @@ static void select_from(const struct rewrite *r, struct change *c)
 		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
 	/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it for each row, unless it follows CROSS JOIN. */
 	if (!clause_is_empty(f->from))
-		buf_puts(&select->sql, c->verdict.is_plain ? "," : " CROSS JOIN");
+		buf_puts(&select->sql, statement_plan_is_random(r->plan) && !c->verdict.is_plain ? " CROSS JOIN" : ",");
 	buf_puts(&select->sql, nests ? " (" : "");
 	draft_put(select, r, f->from);
 	buf_puts(&select->sql, nests ? ")" : "");

@@ -274,7 +274,7 @@ bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_plac
 		return false;
 	out->has_feedback = f.reaches_others && f.changes_input;
 	/* Each partition would draw its own value for a subquery, and has its own counters. */
-	if ((r->plan->calls & (CALLS_RANDOM | CALLS_COUNTER)) || r->plan->is_volatile)
+	if (statement_plan_is_random(r->plan) || (r->plan->calls & CALLS_COUNTER))
 		out->is_in_partitions = out->has_feedback && !has_subquery;
 	else if (!has_subquery)
 		out->is_in_partitions = true;

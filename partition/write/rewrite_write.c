@@ -199,13 +199,12 @@ static bool has_several_partitions(const struct selection *s)
 /* Each partition would draw its own value for a subquery, which SQLite may compute once for all rows. */
 bool draft_put_tail(struct rewrite *r)
 {
-	const bool is_volatile = (r->plan->calls & CALLS_RANDOM) || r->plan->is_volatile;
 	struct plain_verdict verdict = {.is_plain = true};
 
 	draft_put(&r->write, r, r->form.upsert);
 	draft_put(&r->write, r, r->form.returning);
-	if (is_volatile && (rewrite_has_subquery(r->form.upsert) || rewrite_has_subquery(r->form.returning)) &&
-	    has_several_partitions(&r->selected) &&
+	if (statement_plan_is_random(r->plan) && has_several_partitions(&r->selected) &&
+	    (rewrite_has_subquery(r->form.upsert) || rewrite_has_subquery(r->form.returning)) &&
 	    plain_form_check(r->reader->planner, &r->plan->statement, &verdict, r->error) != QUERY_OK)
 		return false;
 	if (!verdict.is_plain)

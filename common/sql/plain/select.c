@@ -457,6 +457,7 @@ struct plain_source plain_read_select(struct plain_check *c, struct sql_lexer te
 		next = take_operand(c, &text, outer, role);
 		if (next.is_sorted || next.is_limited)
 			plain_refuse(c, t);
+		made.is_sorted |= next.is_sorted;
 		made.is_stored = (made.is_stored && next.is_stored) || !is_union_all;
 		merge_operand(c, first, operand);
 		for (size_t i = first; i < operand && (!is_union_all || next.is_sorted); i++)
