@@ -83,8 +83,8 @@ enum query_code remote_names_check_new(const struct front_request *req, const st
 		if (head.verb >= VERB_CREATE_TABLE &&
 		    is_in_remote_nodes(frontend_get_options(req->worker->frontend)->access, &head.name))
 			return query_error_set(error, QUERY_SQL_ERROR,
-					       "%.*s is a table of an address in remote.nodes, and a local one would hide "
-					       "it; leave it out of your migrations",
+					       "%.*s is a table of an address in remote.nodes, and a local one would "
+					       "hide it; leave it out of your migrations",
 					       sql_shown_len(head.name.start, head.name.end), head.name.start);
 	}
 	return QUERY_OK;

@@ -112,6 +112,15 @@ static bool has_alias(const struct select_form *f, const struct sql_token *alias
 	return false;
 }
 
+static bool has_rtrim_column(const struct inner_names *names)
+{
+	for (size_t i = 0; i < names->count; i++)
+		for (size_t k = 0; names->all[i].schema != NULL && k < names->all[i].schema->column_count; k++)
+			if (strcmp(names->all[i].schema->columns[k].collation, "RTRIM") == 0)
+				return true;
+	return false;
+}
+
 /* Only the values of a stored table are sure to have their column's affinity already. */
 static bool find_outer_column(const struct correlation *c, struct token_range name, struct outer_column *found)
 {
@@ -129,6 +138,8 @@ static bool find_outer_column(const struct correlation *c, struct token_range na
 		return false;
 	*found = (struct outer_column){name, &outer->scope.f.tables[ref.table], ref.column};
 	schema = outer->scope.tables[ref.table];
+	if (ref.column - schema->columns == schema->rowid_column && has_rtrim_column(&c->inner))
+		return false; /* A rowid has no collation, but a key would have BINARY. */
 	return remote_schema_is_table(schema) && !schema->is_virtual && ref.column->other_collation == NULL;
 }
 

@@ -166,8 +166,8 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 	c->by_index = c->by_index || indexed;
 }
 
-/* Whether constraint i is an upper bound of texts whose affinity is unknown. A numeric one converts the texts to numbers,
- * which sort below any text, so the other node would miss rows. The list of plain statements rules that out. */
+/* Whether constraint i is an upper bound of texts whose affinity is unknown. A numeric one converts the texts to
+ * numbers, which sort below any text, so the other node would miss rows. A plain statement has no such bound. */
 static bool is_text_bound(const struct choice *c, int i, const struct remote_column *column)
 {
 	const unsigned char op = c->info->aConstraint[i].op;

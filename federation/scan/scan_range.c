@@ -136,7 +136,8 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 		const bool is_end = is_lower_bound(c) == s->is_descending;
 		size_t at;
 
-		if (!is_bound(c) || c->column != s->column || (arguments[i].skip && arguments[i].value.type != QUERY_TEXT))
+		if (!is_bound(c) || c->column != s->column ||
+		    (arguments[i].skip && arguments[i].value.type != QUERY_TEXT))
 			continue;
 		at = count_before(s, &arguments[i].value, is_end);
 		if (is_end)

@@ -79,12 +79,13 @@ static enum db_err write_term(const struct cluster_config *config, struct errmsg
 	return err;
 }
 
-static enum db_err write_restored_from(const uint8_t cluster_id[16], struct errmsg *em)
+static enum db_err write_restored_from(const struct restore_source *source, struct errmsg *em)
 {
 	char text[2 * 16 + 1];
+	const struct buf content = {.data = (uint8_t *)text, .len = sizeof(text) - 1};
 
-	hex_format(text, cluster_id, 16);
-	return textfile_write(RESTORED_FROM_PATH, &(struct buf){.data = (uint8_t *)text, .len = strlen(text)}, NULL, em);
+	hex_format(text, source->origin.lsn > 0 ? source->origin.cluster_id : source->info.cluster_id, 16);
+	return textfile_write(RESTORED_FROM_PATH, &content, NULL, em);
 }
 
 enum db_err restore_nodes(struct restore_source *source, const struct cluster_config *config, struct errmsg *em)
@@ -100,7 +101,7 @@ enum db_err restore_nodes(struct restore_source *source, const struct cluster_co
 	for (unsigned node = 1; node <= config_node_count(config) && err == DB_OK; node++)
 		err = make_node(source, config->cluster_id, node, em);
 	if (err == DB_OK && (source->origin.lsn > 0 || source->is_backup))
-		err = write_restored_from(source->origin.lsn > 0 ? source->origin.cluster_id : source->info.cluster_id, em);
+		err = write_restored_from(source, em);
 	if (err == DB_OK && source->tokens.count > 0)
 		err = token_file_store(&source->tokens, DATADIR_TOKENS, config->cluster_id, em);
 	if (err == DB_OK)

@@ -235,3 +235,9 @@ def a_pattern_with_a_prefix_finds_blobs_too(ctx: Any) -> None:
             for ending in "", " UNION SELECT 0":
                 sql = "SELECT x.id FROM (guest CROSS JOIN {} x) WHERE x.%s %s%s ORDER BY 1" % (column, match, ending)
                 assert d.run(sql.format("~there"))["rows"] == d.run(sql.format("here"))["rows"], sql
+
+
+@scenario(start=False)
+def a_local_rowid_displaces_no_collation(ctx: Any) -> None:
+    d = Compared(ctx, LOCAL, "CREATE TABLE code(t TEXT COLLATE RTRIM); INSERT INTO code VALUES ('1 '), ('2');")
+    d.check("SELECT id, (SELECT count(*) FROM ~code WHERE CAST(g.id AS TEXT) = t) AS n FROM guest g")
