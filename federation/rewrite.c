@@ -6,6 +6,7 @@
 
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
+#include "engine/query/functions/sql_functions.h"
 #include "federation/pushdown/pushdown.h"
 #include "federation/pushdown/subquery.h"
 
@@ -271,6 +272,7 @@ void remote_note_traits(struct remote_traits *traits, const char *sql, size_t le
 	traits->subquery_lists = traits->subquery_lists || has_subquery_list((struct sql_lexer){sql, sql + len});
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
 	traits->rowids = traits->rowids || may_use_rowids(sql, len);
+	traits->is_random = traits->is_random || sql_text_calls((struct sql_lexer){sql, sql + len}, CALLS_RANDOM);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
 	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
 	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");

@@ -24,6 +24,7 @@ struct remote_traits {
 	bool subquery_lists; /* IN (SELECT …) or IN table, whose column has an affinity and a collation */
 	bool collates;       /* COLLATE, which SQLite does not show if it is in the list of an IN, or in an OR */
 	bool rowids;         /* a name of the rowid, or OR, for which SQLite may merge several scans by their rowids */
+	bool is_random;      /* it calls a random function */
 	bool left_joins;     /* LEFT JOIN */
 	bool outer_joins;    /* RIGHT or FULL JOIN, which needs every row's rowid */
 };

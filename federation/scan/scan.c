@@ -197,7 +197,7 @@ static bool has_lower_bound(const struct choice *c, int column)
  * Whether pushing constraint i to the remote node could lose rows. That holds for:
  * - LIKE, GLOB and IS NOT NULL in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
- *   the affinity and the COLLATE of the selected column.
+ *   the affinity and the COLLATE of the selected column. It also runs that SELECT once for each column.
  * - Any list for a sorted view, because SQLite may scan once for each value.
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
@@ -211,6 +211,8 @@ static bool is_misleading(const struct choice *c, int i, const struct remote_col
 		return false;
 	if (sqlite3_vtab_in(c->info, i, -1) != 0)
 		return c->schema->is_general;
+	if (c->q->traits.row_lists && c->q->traits.is_random)
+		return true;
 	return c->q->traits.row_lists && column != NULL &&
 	       (column->affinity != REMOTE_NUMERIC || c->q->traits.collates || c->schema->is_general);
 }

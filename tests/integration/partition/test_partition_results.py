@@ -124,6 +124,9 @@ def a_search_for_a_random_value_is_refused(ctx):
         answers = [g.ok(drawn + sql, at=1 + i % 2)["rows"] for i in range(20)]
         assert all(len(rows) == 1 for rows in answers) and len({rows[0][0] for rows in answers}) > 2, sql
 
+    sample = "SELECT count(*) FROM t WHERE (id, id + 1) IN (SELECT id, id + 1 FROM t ORDER BY random() LIMIT 3)"
+    assert [g.query(sample).value for _ in range(5)] == [3] * 5
+
     # SQLite draws a value for each row here.
     assert g.explain("UPDATE t SET v = random() WHERE name = 'n1'")[0][0] == "split"
     for sql in "SELECT id FROM t WHERE random() % 2", "UPDATE t SET v = 0 WHERE random() % 2 RETURNING id":
