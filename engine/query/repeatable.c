@@ -55,26 +55,19 @@ static unsigned instruction_calls(const struct extensions *extensions, struct sq
 	return calls;
 }
 
-int sql_program_calls(sqlite3 *db, const struct extensions *extensions, const char *sql, unsigned *calls)
-{
-	struct sql_cursor q = sql_open(db, "EXPLAIN %s", sql);
-
-	*calls = 0;
-	while (sql_next(&q))
-		*calls |= instruction_calls(extensions, &q);
-	return sql_close(&q);
-}
-
 static unsigned explain(struct query_conn *c, const char *sql)
 {
 	const enum authorizer_phase phase = c->authorizer.phase;
-	unsigned calls;
-	int rc;
+	struct sql_cursor q;
+	unsigned calls = 0;
 
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	rc = sql_program_calls(c->db, c->options.extensions, sql, &calls);
+	for (q = sql_open(c->db, "EXPLAIN %s", sql); sql_next(&q);)
+		calls |= instruction_calls(c->options.extensions, &q);
+	if (sql_close(&q) != SQLITE_OK)
+		calls = CALLS_UNKNOWN;
 	c->authorizer.phase = phase;
-	return rc == SQLITE_OK ? calls : CALLS_UNKNOWN;
+	return calls;
 }
 
 unsigned statement_program_calls(struct query_conn *c, struct statement *s)

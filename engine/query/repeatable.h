@@ -16,9 +16,8 @@ bool pragma_ignores_data(const struct query_statement *text); /* false for any o
 
 #define CALLS_UNKNOWN (~0u) /* all kinds, because the lookup has failed */
 
-/* These find the kinds of calls in a program. That needs a second compilation, but includes the defaults and CHECKs,
- * which the authorizer does not see. The first returns an SQLite result code, and its extensions may be NULL. */
-int sql_program_calls(sqlite3 *db, const struct extensions *extensions, const char *sql, unsigned *calls);
+/* Finds the kinds of calls in its program. That needs a second compilation, but includes the defaults and CHECKs, which
+ * the authorizer does not see. */
 unsigned statement_program_calls(struct query_conn *c, struct statement *s);
 
 /* Whether it calls an extension's function that is not deterministic, perhaps in a view, a trigger or a default. The

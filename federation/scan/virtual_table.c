@@ -435,8 +435,9 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
 		query_value_to_result(context, &values[at], c->source != SOURCE_STREAM);
 	else
 		sqlite3_result_null(context);
-	if (at >= 0 && (size_t)at + 1 < c->scan->shape.column_count && c->scan->shape.columns[at + 1] == REMOTE_SUBTYPE &&
-	    values[at + 1].type == QUERY_INTEGER && values[at + 1].integer == JSON_SUBTYPE)
+	if (at >= 0 && (size_t)at + 1 < c->scan->shape.column_count &&
+	    c->scan->shape.columns[at + 1] == REMOTE_SUBTYPE && values[at + 1].type == QUERY_INTEGER &&
+	    values[at + 1].integer == JSON_SUBTYPE)
 		sqlite3_result_subtype(context, JSON_SUBTYPE);
 	return SQLITE_OK;
 }

@@ -29,7 +29,7 @@ bool page_has_form(const struct select_form *f)
 		if (!range_is_empty(f->clauses[c]))
 			return false;
 	for (size_t i = 0; i < f->count; i++) /* A subquery has no rowid. */
-		if (select_is_word(f, i, "OVER") || sql_token_names_rowid(select_token(f, i)))
+		if (sql_token_names_rowid(select_token(f, i)))
 			return false;
 	return true;
 }
@@ -204,14 +204,12 @@ static bool put_order_term(struct buf *out, struct join *j, struct token_range t
 {
 	const struct select_form *f = j->f;
 	const struct sql_token *first = select_token(f, term.from);
-	const size_t after = term.from + (select_is_word(f, term.from + 1, "COLLATE") ? 3 : 1);
+	const size_t after = term.from + 1;
 	const bool is_alone = after == term.to || sql_token_is_any(select_token(f, after), "ASC DESC NULLS");
 	const struct token_range results = f->clauses[CLAUSE_SELECT];
 	struct token_range result;
 
 	if (first->kind == SQL_TOKEN_MARK || sql_token_is_any(first, "likely unlikely likelihood"))
-		return false;
-	if (select_is_word(f, after, "COLLATE"))
 		return false;
 	/* A star changes the numbers, and its names count as aliases. A lone one begins with the first table's. */
 	if (is_alone && j->has_star && (first->kind == SQL_TOKEN_NUMBER || results.to > results.from + 1))

@@ -24,7 +24,7 @@ enum page_ties {
 	PAGE_TIES_STABLE, /* one database sorts them, and breaks ties alike for any LIMIT */
 };
 
-/* Whether it has a LIMIT, and no DISTINCT, groups or windows. The other functions need such a form. */
+/* Whether a plain SELECT has a LIMIT, and no DISTINCT or groups. The other functions need such a form. */
 bool page_has_form(const struct select_form *f);
 bool page_is_guess(const struct select_form *f);
 /* Fills an empty buffer with the subquery. The first table is known, and the caller rules out random functions.

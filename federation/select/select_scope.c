@@ -101,27 +101,15 @@ void select_put_strict(struct buf *out, struct sql_lexer text)
 	buf_put(out, copied, (size_t)(text.end - copied));
 }
 
-struct sql_cursor select_prepare(sqlite3 *db, struct sql_lexer select)
-{
-	struct sql_cursor q = {.rc = SQLITE_NOMEM};
-	struct buf sql = {0};
-
-	buf_put(&sql, select.p, (size_t)(select.end - select.p));
-	parameters_finish(&sql);
-	if (!sql.failed)
-		q = sql_open(db, "%s", sql.data);
-	buf_fini(&sql);
-	return q;
-}
-
 bool select_is_uncorrelated(sqlite3 *db, struct sql_lexer select)
 {
 	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	struct buf strict = {0};
 
 	select_put_strict(&strict, select);
+	parameters_finish(&strict);
 	if (!strict.failed)
-		q = select_prepare(db, select_span_of(&strict));
+		q = sql_open(db, "%s", strict.data);
 	buf_fini(&strict);
 	return sql_close(&q) == SQLITE_OK;
 }

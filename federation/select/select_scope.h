@@ -35,7 +35,6 @@ bool scope_is_joined(const struct select_scope *s, const struct column_ref *ref)
 
 /* Appends the text with backticks for double quotes, so that an unknown name is an error instead of a string. */
 void select_put_strict(struct buf *out, struct sql_lexer text);
-struct sql_cursor select_prepare(sqlite3 *db, struct sql_lexer select);
 /* Whether SQLite can prepare a SELECT by itself. */
 bool select_is_uncorrelated(sqlite3 *db, struct sql_lexer select);
 /* Whether a list of `count` expressions needs only the columns of one row: no aggregate and no alias. */

@@ -314,8 +314,8 @@ static bool put_star(struct rooted_select *s, struct token_range term, int *coun
 	return true;
 }
 
-/* A gathered column may have another name, so a qualified column gets its own as an alias. False: ORDER BY could mistake
- * that for the other column of a USING. */
+/* A gathered column may have another name, so a qualified column gets its own as an alias. False: ORDER BY could
+ * mistake that for the other column of a USING. */
 static bool put_name(struct rooted_select *s, struct token_range term)
 {
 	struct column_ref ref;

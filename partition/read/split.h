@@ -26,8 +26,8 @@ struct split {
 	bool reduces;                   /* the partitions aggregate, or apply DISTINCT or LIMIT */
 };
 
-/* The SELECT is part of a plain statement, and has numbered parameters. The final SELECT reads the table `gathered_name`.
- * False: it is not split, perhaps because memory is short. Call split_fini() in any case. */
+/* The SELECT is part of a plain statement, and has numbered parameters. The final SELECT reads the table
+ * `gathered_name`. False: it is not split, perhaps because memory is short. Call split_fini() in any case. */
 bool split_select(struct split *out, const struct select_context *context, struct sql_lexer select,
 		  const char *gathered_name, enum split_subqueries subqueries);
 /* Copies all of a split but `probed`. False: memory is short. Call split_fini() in any case. */

@@ -70,7 +70,8 @@ static enum query_code put_plan(struct planner *planner, const struct statement_
 		partition_set_add(&partitions, planner_catalog(planner)->self);
 	if (partition_set_count(partitions) == 1 && (plan->action != PLAN_REWRITE || plan->with_id != NULL))
 		way = "one";
-	else if (uses_plain_list(plan) && plain_form_check(planner, &plan->statement, &steps->verdict, error) != QUERY_OK)
+	else if (uses_plain_list(plan) &&
+		 plain_form_check(planner, &plan->statement, &steps->verdict, error) != QUERY_OK)
 		return error->code;
 	if (plan->action == PLAN_READ)
 		return group_explain(planner, plan, put_step, steps, error);

@@ -151,7 +151,7 @@ static void select_from(const struct rewrite *r, struct change *c)
 	buf_put(&select->sql, f->name.start, (size_t)(f->head.end - f->name.start));
 	if (c->renames)
 		buf_printf(&select->sql, "\n) AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
-	/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it for each row, unless it follows CROSS JOIN. */
+	/* An UPDATE evaluates a subquery of FROM once. A SELECT may repeat it, unless it follows CROSS JOIN. */
 	if (!clause_is_empty(f->from))
 		buf_puts(&select->sql, statement_plan_is_random(r->plan) && !c->verdict.is_plain ? " CROSS JOIN" : ",");
 	buf_puts(&select->sql, nests ? " (" : "");

@@ -220,13 +220,14 @@ static bool returns_nested_column(const struct rewrite *r)
 
 	for (struct sql_token t; !found && sql_token_next(&l, &t);) {
 		struct sql_lexer call = l;
-		char *name = t.start < reader_end && sql_token_is_name(&t) && *t.start != '\'' ? sql_token_name(&t) : NULL;
+		const bool may_be_column = t.start < reader_end && sql_token_is_name(&t) && *t.start != '\'';
+		char *name = may_be_column ? sql_token_name(&t) : NULL;
 
 		if (sql_token_is_any(&t, "json jsonb json_extract jsonb_extract"))
 			sql_take_parentheses(&l);
 		else if (t.start >= reader_end && sql_token_is_any(&t, SUBTYPE_READERS) && sql_take_parentheses(&call))
 			reader_end = call.p;
-		found = name != NULL && assigns(update, name);
+		found = may_be_column && (name == NULL || assigns(update, name));
 		sqlite3_free(name);
 	}
 	return found;

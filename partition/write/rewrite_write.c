@@ -209,9 +209,9 @@ bool draft_put_tail(struct rewrite *r)
 		return false;
 	if (!verdict.is_plain)
 		query_error_set(r->error, QUERY_FORBIDDEN,
-				"a write with \"%.*s\" cannot have a subquery in ON CONFLICT or RETURNING, because several "
-				"partitions cannot compute one random value; select the value first, and pass it as a "
-				"parameter",
+				"a write with \"%.*s\" cannot have a subquery in ON CONFLICT or RETURNING, because "
+				"several partitions cannot compute one random value; select the value first, and pass "
+				"it as a parameter",
 				(int)(verdict.obstacle.end - verdict.obstacle.start), verdict.obstacle.start);
 	return verdict.is_plain;
 }

@@ -6,7 +6,6 @@
  */
 #include <stdlib.h>
 
-#include "common/api/known_messages.h"
 #include "engine/query/conn.h"
 #include "federation/pushdown/pushdown.h"
 #include "federation/scan/scan.h"
@@ -20,11 +19,6 @@
 	"CREATE TABLE a" A "CREATE TABLE \"h:1@a\"" A "CREATE TABLE b" B "CREATE TABLE \"h:1@b\"" B                    \
 	"CREATE TABLE c(id INTEGER PRIMARY KEY, x TEXT, v)"
 
-static void check_valid(sqlite3 *db, struct sql_cursor *q)
-{
-	FUZZ_CHECK(sql_close(q) == SQLITE_OK || message_is(sqlite3_errmsg(db), MESSAGE_PARSER_OVERFLOW));
-}
-
 /* The columns of a correlated subquery's keys vary, and its SQL has been prepared for its description. */
 static void check_part(sqlite3 *db, const struct remote_schema *schema)
 {
@@ -34,7 +28,7 @@ static void check_part(sqlite3 *db, const struct remote_schema *schema)
 		return;
 	q = sql_open(db, "SELECT * FROM %s AS t WHERE %s", schema->from, schema->filter != NULL ? schema->filter : "1");
 	FUZZ_CHECK(q.stmt == NULL || (size_t)sqlite3_bind_parameter_count(q.stmt) == schema->param_count);
-	check_valid(db, &q);
+	FUZZ_CHECK(sql_close(&q) == SQLITE_OK);
 }
 
 static void check_rewritten(struct remote_query *q, sqlite3_stmt *original, const struct buf *sql)
@@ -53,7 +47,7 @@ static void check_rewritten(struct remote_query *q, sqlite3_stmt *original, cons
 			FUZZ_CHECK(sqlite3_stricmp(sqlite3_bind_parameter_name(rewritten.stmt, i),
 						   sqlite3_bind_parameter_name(original, i)) == 0);
 	}
-	check_valid(db, &rewritten);
+	FUZZ_CHECK(sql_close(&rewritten) == SQLITE_OK);
 	remote_vtab_unregister(q, db);
 }
 

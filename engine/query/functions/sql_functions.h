@@ -26,7 +26,7 @@ enum {
 	CALLS_LAST_ROWID = 2,
 	CALLS_CHANGES = 4, /* or total_changes() */
 	CALLS_COUNTER = CALLS_LAST_ROWID | CALLS_CHANGES,
-	/* Only sql_program_calls() finds these. */
+	/* Only statement_program_calls() finds these. */
 	CALLS_VOLATILE = 8,     /* an extension's function that is not deterministic */
 	CALLS_OTHER_STATE = 16, /* any function of an extension, or a virtual table */
 	CALLS_TIME = 32,        /* a function of date and time, which may read the clock */

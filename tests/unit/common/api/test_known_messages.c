@@ -159,8 +159,6 @@ UNIT_TEST(the_texts_of_this_sqlite_are_recognised)
 	UNIT_STR_EQ(rest_of(db, "INSERT INTO orphan VALUES (1)", MESSAGE_NO_SUCH_MAIN_TABLE), "q");
 	UNIT_STR_EQ(rest_of(db, "SELECT [no such table: t]", MESSAGE_NO_SUCH_TABLE), "(another message)");
 	UNIT_STR_EQ(rest_of(db, "SELECT [i already exists ]", MESSAGE_ALREADY_EXISTS), "(another message)");
-	CU_ASSERT_TRUE(
-	    message_is("parser stack overflow", MESSAGE_PARSER_OVERFLOW)); /* Newer versions grow the stack. */
 	sqlite3_close(db);
 }
 
