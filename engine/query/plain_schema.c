@@ -5,8 +5,20 @@
 #include "common/sql/cursor.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/table.h"
+#include "engine/query/functions/sql_functions.h"
 
 #define TEXT_SQL "SELECT sql FROM main.sqlite_schema WHERE type = %Q AND name = %Q COLLATE NOCASE"
+
+/* The functions with those prefixes tell of one node. */
+enum plain_function sql_function_classify(const void *extensions, const char *name)
+{
+	const unsigned kind = sql_function_kind(name);
+
+	if (!sql_function_allowed(name) || extensions_provide(extensions, name) || (kind & CALLS_COUNTER) ||
+	    strncasecmp(name, "sqlite_", 7) == 0 || strncasecmp(name, "grizzly_", 8) == 0)
+		return PLAIN_UNLISTED;
+	return kind == CALLS_RANDOM ? PLAIN_RANDOM : PLAIN_DETERMINISTIC;
+}
 
 unsigned plain_collation_traits(const struct extensions *x, const char *collation)
 {

@@ -9,6 +9,9 @@
 #include "common/sql/plain/plain.h"
 #include "engine/query/extensions.h"
 
+/* For plain_schema.classify, with a struct extensions. */
+enum plain_function sql_function_classify(const void *extensions, const char *name);
+
 /* The traits of a column that has this collation. */
 unsigned plain_collation_traits(const struct extensions *x, const char *collation);
 

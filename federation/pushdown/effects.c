@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/sql/call_walk.h"
+#include "common/sql/plain/plain.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
 

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/query/functions/sql_functions.h"
 #include "engine/query/plain_schema.h"
 #include "federation/plan/federated_text.h"
 #include "federation/reads/key_query.h"

@@ -15,6 +15,7 @@ common/file                    common/json
 common/config                  common/json common/file
 common/auth
 common/sql
+common/sql/plain               common/sql
 common/api                     common/auth common/sql
 common/wal
 common/store                   common/wal
@@ -32,7 +33,7 @@ engine/query/functions         common/sql common/api common/zone
 common/wire                    common/auth common/wal
 engine/probe                   common/sql common/api
 engine/query                   common/auth common/sql common/api common/feed engine/query/functions
-engine/query                   common/partition
+engine/query                   common/partition common/sql/plain
 engine/query/adoption          common/sql common/store common/store/adoption engine/query engine/query/functions
 engine/query/diagnostics       common/sql common/api engine/query
 engine/query/dump              common/sql common/api common/partition engine/query
@@ -59,19 +60,19 @@ federation/select              common/sql engine/probe federation/schema
 federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
 federation/pushdown            common/sql common/api engine/probe engine/query engine/query/functions
-federation/pushdown            federation/schema federation/select federation/scan
+federation/pushdown            federation/schema federation/select federation/scan common/sql/plain
 federation                     federation/pushdown
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
 federation                     federation/remote federation/schema federation/scan engine/query/functions engine/probe
 federation/reads               common/sql common/api common/store engine/query engine/probe federation/plan
 federation/reads               federation/scan federation federation/pushdown
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
-partition/plan                 engine/probe
+partition/plan                 engine/probe common/sql/plain
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan
 partition/read                 federation partition/plan engine/probe engine/query/functions engine/rows
 partition/read                 federation/select
 partition/write                common/sql common/api common/partition engine/query engine/rows federation/remote
-partition/write                partition/plan partition/read engine/probe
+partition/write                partition/plan partition/read engine/probe common/sql/plain
 partition/locks                common/sql common/api common/partition engine/query engine/rows engine/locks
 partition/locks                engine/probe partition/plan
 partition/participant          common/sql common/api common/partition engine/query engine/query/dump engine/rows

@@ -9,7 +9,6 @@
 #include "common/base/buf.h"
 #include "common/sql/call_walk.h"
 #include "common/sql/cursor.h"
-#include "engine/query/extensions.h"
 #include "engine/query/functions/django/django_functions.h"
 
 /* In the order of strcasecmp(). The functions of django_functions.h are allowed too. */
@@ -262,17 +261,6 @@ bool sql_function_allowed(const char *name)
 		return strcasecmp(name, "sqlite_log") != 0;
 	return bsearch(name, allowed, sizeof(allowed) / sizeof(allowed[0]), sizeof(allowed[0]), compare) != NULL ||
 	       django_function_find(name) != NULL;
-}
-
-/* The functions with those prefixes tell of one node. */
-enum plain_function sql_function_classify(const void *extensions, const char *name)
-{
-	const unsigned kind = sql_function_kind(name);
-
-	if (!sql_function_allowed(name) || extensions_provide(extensions, name) || (kind & CALLS_COUNTER) ||
-	    strncasecmp(name, "sqlite_", 7) == 0 || strncasecmp(name, "grizzly_", 8) == 0)
-		return PLAIN_UNLISTED;
-	return kind == CALLS_RANDOM ? PLAIN_RANDOM : PLAIN_DETERMINISTIC;
 }
 
 static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)

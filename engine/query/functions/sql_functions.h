@@ -16,7 +16,7 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
-#include "common/sql/plain/plain.h"
+#include "common/sql/lexer.h"
 
 bool sql_function_allowed(const char *name); /* pure */
 
@@ -42,9 +42,6 @@ struct marked_function {
 extern const struct marked_function sql_marked_functions[]; /* ends with a NULL name */
 
 unsigned sql_function_kind(const char *name); /* 0: it is not marked */
-
-/* For plain_schema.classify, with a struct extensions. */
-enum plain_function sql_function_classify(const void *extensions, const char *name);
 
 /* Whether the text itself has a call of one of these kinds. It sees no views, triggers or defaults, so use it only if
  * the place of a call matters, or if there is no schema. Otherwise see `calls` in struct statement. */

@@ -3,7 +3,7 @@
 
 #include "common/base/buf.h"
 #include "common/sql/cursor.h"
-#include "engine/query/functions/sql_functions.h"
+#include "engine/query/plain_schema.h"
 #include "tests/unit/unit.h"
 
 /* The table `far` is distant. A column `n` is NOCASE, and a column `x` is opaque. `j` may be JSON. */
