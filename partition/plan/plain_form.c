@@ -2,6 +2,7 @@
 #include "partition/plan/plain_form.h"
 
 #include "engine/query/plain_schema.h"
+#include "engine/query/typed_rows.h"
 #include "partition/plan/planner.h"
 
 static bool describe(void *arg, struct plain_check *check, const struct plain_table *table)
@@ -9,6 +10,14 @@ static bool describe(void *arg, struct plain_check *check, const struct plain_ta
 	const struct query_conn *c = arg;
 
 	return plain_describe_stored(c->db, c->options.extensions, check, table, PLAIN_DISTANT);
+}
+
+/* grizzly_owns() must run in the partition that has the row. The other one is part of a rewritten UPDATE. */
+static enum plain_function classify(const void *extensions, const char *name)
+{
+	if (sqlite3_stricmp(name, "grizzly_owns") == 0 || sqlite3_stricmp(name, TYPED_ROWS_PACK_FUNCTION) == 0)
+		return PLAIN_DETERMINISTIC;
+	return sql_function_classify(extensions, name);
 }
 
 /* Only a plain statement is kept, because another verdict may come from a lack of memory or time. */
@@ -23,7 +32,7 @@ enum query_code plain_form_check(struct planner *p, const struct query_statement
 	if (read_cache_find(p->reads, key) != NULL)
 		return QUERY_OK;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	*out = plain_check(key.text, &(struct plain_schema){describe, c, sql_function_classify, c->options.extensions});
+	*out = plain_check(key.text, &(struct plain_schema){describe, c, classify, c->options.extensions});
 	c->authorizer.phase = phase;
 	if (c->guard.stop != GUARD_GO)
 		return conn_error(c, SQLITE_INTERRUPT, error);
