@@ -4,14 +4,26 @@ import re
 from generated.application import SECRET_TABLE
 from generated.calls import LOG
 from generated.case import REMOTE_PLACES, REQUEST, TRANSACTION
-from generated.schema import GROUP, PARTITIONED, REFERENCE
+from generated.schema import GROUP, PARTITIONED, REFERENCE, REMOTE_GROUP
 
 GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
 INVALID_COLUMN = "generated column|no such column|has no column named"
+RANDOM_LOOKUP = re.compile(r"= (iif\()?random\(")
+RANDOM_ERROR, COLLATION_ERROR = NOT_PLAIN_ERRORS = "AS MATERIALIZED", "cannot take the collation"
+GROUP_PLACES = {PARTITIONED, REMOTE_GROUP}
 
 
 def first_match(error, rules):
     return next((name for name, (pattern, applies) in rules.items() if applies and re.search(pattern, error)), None)
+
+
+def mixes_collations(schema, text):
+    """Whether a rowid may meet an operand that is not BINARY, where SQLite takes the first collation that it finds."""
+    views = [view.statement.template for view in schema.definitions if re.search(r"\b%s\b" % view.name, text)]
+    text = " ".join([text, *views])
+    declarations = [declaration for table in schema.tables for declaration in table.columns.values()]
+    return (re.search(r"UNION|EXCEPT|INTERSECT|\b(min|max|nullif|CAST)\(|\([-+~] ", text) and
+            any("COLLATE" in sql for sql in (text, *declarations)))
 
 
 def refusal(case, script, statements, error):
@@ -20,6 +32,7 @@ def refusal(case, script, statements, error):
     tables = set().union(*(statement.tables for statement in statements))
     places = schema.places_of(tables)
     is_federated = places & REMOTE_PLACES
+    is_distant = is_federated or PARTITIONED in places
     written = {statement.written_table for statement in statements} - {None}
     written_places = schema.places_of(written)
     text = " ".join(statement.template for statement in statements)
@@ -33,11 +46,16 @@ def refusal(case, script, statements, error):
                                             written_places & REMOTE_PLACES),
         "a remote write that reads another cluster": ("may name tables of that node only", len(places) > 1 and
                                                       written_places & REMOTE_PLACES),
+        # federation-rules.md
+        "a lookup by a random value": (RANDOM_ERROR, is_distant and RANDOM_LOOKUP.search(text)),
+        "a rowid beside another collation": (COLLATION_ERROR, is_distant and mixes_collations(schema, text)),
         # partitioning-rules.md
         "a remote table in a group": (GROUP_REFUSAL % "with host:port@table runs in one partition", is_federated and (
             PARTITIONED in places or REFERENCE in written_places or "CREATE" in text)),
         "a remote table in a group's transaction": (GROUP_REFUSAL % "transaction of a group", is_federated and
                                                     script.form == TRANSACTION and schema.home == GROUP),
+        "an UPDATE or DELETE with LIMIT in a group": ("DELETE with LIMIT", written_places & GROUP_PLACES and any(
+            re.match(r"(UPDATE|DELETE).* LIMIT [^()]*$", statement.template) for statement in statements)),
         "a temporary and a partitioned table": ("temporary tables cannot use partitioned", script.temporary_tables and
                                                 PARTITIONED in schema.places_of(script.tables)),
         "a temporary table and a counter in a write to a reference table": (

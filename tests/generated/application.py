@@ -13,6 +13,7 @@ from generated.values import VALUES, Column, computed
 KINDS = {"p": "int", "q": "int", "n": "int", "s": "text", "t": "text", "r": "real", "u": "any", "j": "json", "x": "odd"}
 TYPES = {"int": ("INTEGER",), "real": ("REAL",), "text": ("TEXT",), "any": ("",), "json": ("TEXT",),
          "odd": ("", "", "INT", "TEXT", "REAL", "NUMERIC", "BLOB", "VARCHAR(9) COLLATE NOCASE", "FLOATING POINT")}
+GENERATED = {"g": "(q * 2)", "h": "(json_extract(j, '$.o'))"}
 # home: the site that receives the statements. places: of the four tables. cases: in a round; cheap ones get more.
 Layout = collections.namedtuple("Layout", "home places cases")
 MIGRATION_LAYOUTS = (  # These have one table, in one of the places.
@@ -30,12 +31,15 @@ LAYOUTS = (
     Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 170),
     *MIGRATION_LAYOUTS,
 )
-FEDERATED_LAYOUTS = (
-    Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 170),
-    Layout(CLUSTER, (LOCAL, REMOTE, REMOTE, REMOTE), 170),
-    Layout(CLUSTER, (LOCAL, REMOTE, REMOTE_GROUP, REMOTE_GROUP), 80),
-    Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 170),
-    Layout(GROUP, (LOCAL, REFERENCE, REMOTE, REMOTE_GROUP), 60),
+DISTRIBUTED_LAYOUTS = (
+    Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 100),
+    Layout(GROUP, (PARTITIONED, PARTITIONED, PARTITIONED, PARTITIONED), 100),
+    Layout(CLUSTER, (LOCAL, REMOTE, REMOTE, REMOTE), 100),
+    Layout(GROUP, (PARTITIONED, PARTITIONED, REFERENCE, LOCAL), 100),
+    Layout(CLUSTER, (LOCAL, REMOTE, REMOTE_GROUP, REMOTE_GROUP), 60),
+    Layout(GROUP, (PARTITIONED, PARTITIONED, PARTITIONED, REFERENCE), 100),
+    Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 100),
+    Layout(GROUP, (LOCAL, REFERENCE, REMOTE, REMOTE_GROUP), 30),
 )
 SECRET_TABLE, SECRET_PREFIX = "t3", "z"  # The role has rights on the names with all other first letters.
 TEMPORARY_TABLE = "t5"
@@ -44,7 +48,7 @@ RANDOM_VIEW = "v4"
 
 def draw_names(rng, are_keywords):
     names = {}
-    for name in ["id", "g", *KINDS, *(letter + str(i) for letter in "tvc" for i in range(10))]:
+    for name in ["id", *GENERATED, *KINDS, *(letter + str(i) for letter in "tvc" for i in range(10))]:
         names[name] = keyword_name(rng, names.values()) if are_keywords else name
     names[SECRET_TABLE] = SECRET_PREFIX + names[SECRET_TABLE]
     return names
@@ -99,13 +103,16 @@ class Application:
         columns = [Column("@id", "int")]
         for column, kind in KINDS.items():
             collation = rng.choice(("", "", "", self.collation, " COLLATE RTRIM")) if kind == "text" else ""
-            columns.append(Column("@" + column, kind, bool(collation) or kind == "odd"))
-            declarations[column] = rng.choice(TYPES[kind]) + collation + " NOT NULL" * (column in required)
+            declared = rng.choice(TYPES[kind]) + collation
+            columns.append(Column("@" + column, kind, bool(collation) or kind == "odd", "COLLATE" not in declared))
+            declarations[column] = declared + " NOT NULL" * (column in required)
         if rng.random() < 0.2:
             declarations["n"] += " " + self.spelled("CHECK (n <> -2)")
         if rng.random() < 0.15:
-            declarations["g"] = "INTEGER AS %s%s" % (self.spelled("(q * 2)"), rng.choice(("", " STORED")))
+            declarations["g"] = "INTEGER AS %s%s" % (self.spelled(GENERATED["g"]), rng.choice(("", " STORED")))
             columns.append(Column("@g", "int"))
+        if rng.random() < 0.15:
+            declarations["h"] = "%s AS %s" % (rng.choice(("", "TEXT")), self.spelled(GENERATED["h"]))
         table = Table(name, place, declarations, key, " WITHOUT ROWID" * (rng.random() < 0.2), self.draw_rows(required),
                       rng.choice((0, 0, 0, 400, 2000, 2000)), self.draw_filler(required))
         if outer_key:
@@ -113,7 +120,7 @@ class Application:
                                         outer_key=outer_key)
         self.add(self.with_parent(table) if rng.random() < 0.2 and not self.outer_keys else table)
         self.tables.append(Relation(name, columns, [self.add_index(table, columns) for _ in range(rng.randint(0, 5))],
-                                    key, outer_key))
+                                    key, outer_key, table.rowid, "h" in declarations))
         if rng.random() < 0.2:
             self.define("r" + name, "CREATE TRIGGER r{0} AFTER UPDATE OF q ON {0} BEGIN UPDATE {0} SET r = r + 1 "
                         "WHERE {1}; END".format(name, " AND ".join("{0} = NEW.{0}".format(column) for column in key)))
@@ -151,8 +158,8 @@ class Application:
         weights = (1, 5, 4, 3, 3, 2, 1, 1, 1, 2, 1)[:len(columns)]
         chosen = dict.fromkeys(rng.choices(columns, weights, k=rng.choice((1, 1, 2, 2, 3))))
         keys = [computed(rng, c) if c.kind == "json" or rng.random() < 0.2 else c for c in chosen]
-        keys = [Column(key.sql + self.collation, "text", True) if key.kind == "text" and rng.random() < 0.15 else key
-                for key in keys]
+        keys = [Column(key.sql + self.collation, "text", True, False)
+                if key.kind == "text" and rng.random() < 0.15 else key for key in keys]
         condition = None
         if rng.random() < 0.2:
             condition = rng.choice(("@n = 1", "@q IS NULL", "@p IS NOT NULL", "@n > 1", "@s = 'a'", "@q IN (1, 2)"))
@@ -168,7 +175,8 @@ class Application:
 
     def add_view(self, name):
         sites = [self.schema.site_of(self.rng.choice(self.tables).name)]
-        sql, columns = Queries(self.rng, self.at(sites, self.tables), self.at(sites, self.views)).subquery(1)
+        queries = Queries(self.rng, self.at(sites, self.tables), self.at(sites, self.views), self.rng.random() < 0.6)
+        sql, columns = queries.subquery(1)
         self.views.append(Relation(name, columns, []))
         self.define(name, "CREATE VIEW %s AS %s" % (name, sql))
 

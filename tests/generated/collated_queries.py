@@ -17,7 +17,7 @@ JOINS = ("SELECT DISTINCT {1} FROM {0} CROSS JOIN {3} ON {4} = {2}",
 
 class CollatedQueries(FederatedQueries):
     def subquery_condition(self, sources: list[Any], depth: int) -> str:
-        if self.chance(0.9):
+        if not self.leaves_list(0.1):
             return super().subquery_condition(sources, depth)
         rows, inner = self.rows(depth)
         selected = self.term_of(inner, self.rng.choice(("text", "any")), is_binary=True)
@@ -25,7 +25,7 @@ class CollatedQueries(FederatedQueries):
                                                   self.rng.choice(("NOCASE", "RTRIM")))
 
     def read(self) -> Statement:
-        if self.chance(0.96):
+        if not self.leaves_list(0.04):
             return super().read()
         remote, other = self.aliased(self.remote_table()), self.source(0)
         return Statement(self.with_ctes(self.rng.choice(JOINS).format(

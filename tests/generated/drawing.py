@@ -3,13 +3,13 @@ import copy
 import dataclasses
 import re
 
-from generated import (calls, generated_keys, locking_reads, reference, sorted_sources, token_edges, virtual_tables,
-                       writes)
-from generated.application import SECRET_TABLE, TEMPORARY_TABLE
+from generated import (calls, forms, generated_keys, locking_reads, reference, sorted_sources, token_edges,
+                       virtual_tables, writes)
+from generated.allowed import RANDOM_LOOKUP
+from generated.application import GENERATED, SECRET_TABLE, TEMPORARY_TABLE
 from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
                             REQUEST, TRANSACTION, WAYS, WAYS_WITH_PATH, Script)
 from generated.collated_queries import CollatedQueries
-from generated.federated_queries import FederatedQueries
 from generated.queries import Queries
 from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
 from generated.spelling import (COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTED_ADDRESSES, QUOTES,
@@ -19,14 +19,19 @@ from generated.statement import Statement
 PARTITIONS = CLIENTS = 3
 DEFIANT = 0.04  # the share of scripts that ignore what the manual says is refused
 SORTED = 0.06  # the share of statements that rely on the order of a subquery
+FORM = 0.18  # the share of statements from forms.py
+LISTED = 0.55  # the share of scripts that keep to the list of plain statements, if they may use several clusters
 INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FROM %s WHERE",
            "SELECT id FROM %s ORDER BY 2", "SELECT json('{' || count(*)) FROM %s", "SELECT 1 FROM %s WHERE count(*)")
 
 
 class Drawing:
+    READ_COUNTS = 1, 5, 15, 25  # in a script that only reads
+
     def __init__(self, rng, application):
         self.rng, self.application, self.schema = rng, application, application.schema
         self.remote_sites = self.schema.remote_sites()
+        self.distant = self.schema.distant_names()
         self.path_rng = copy.copy(rng)  # A seed's statements do not depend on their paths.
 
     def chance(self, probability):
@@ -74,9 +79,10 @@ class Drawing:
         hidden = SECRET_TABLE if script.has_role and self.chance(0.6) else None
         tables, views = ([r for r in relations if self.schema.places_of([r.name]) <= places and r.name != hidden]
                          for relations in (self.application.tables, self.application.views))
+        keeps_to_list = bool(self.distant) and self.chance(LISTED)
         if any(table.name in self.remote_sites for table in tables):
-            return CollatedQueries(self.rng, tables, views, self.remote_sites)
-        return Queries(self.rng, tables or self.application.tables[:1], views)
+            return CollatedQueries(self.rng, tables, views, self.remote_sites, keeps_to_list)
+        return Queries(self.rng, tables or self.application.tables[:1], views, keeps_to_list)
 
     def home_tables(self, queries):
         return self.application.at([self.schema.home], queries.tables)
@@ -99,13 +105,16 @@ class Drawing:
 
     def statements(self, queries, count, write_share):
         targets = self.targets(queries) or queries.tables
+        weights = SORTED, FORM, 1 - SORTED - FORM
 
         def write():
-            draw = sorted_sources.update if queries.tables[1:] and self.chance(SORTED) else writes.write
+            draw = writes.write
+            if queries.tables[1:]:
+                draw = self.rng.choices((sorted_sources.update, forms.write, draw), weights)[0]
             return draw(queries, self.rng.choice(targets))
 
         def read():
-            return sorted_sources.read(queries) if self.chance(SORTED) else queries.read()
+            return self.rng.choices((sorted_sources.read, forms.read, type(queries).read), weights)[0](queries)
 
         return [self.chosen(queries, write if self.chance(write_share) else read) for _ in range(count)]
 
@@ -114,7 +123,9 @@ class Drawing:
     def reads(self):
         script = self.empty_script()
         queries = self.queries(script)
-        statements = self.statements(queries, self.rng.choice((1, 5, 15, 25)), 0)
+        statements = self.statements(queries, self.rng.choice(self.READ_COUNTS), 0)
+        if script.form == REQUEST and len(statements) > 5:  # One refusal would leave all the others unchecked.
+            statements = [statement for statement in statements if not RANDOM_LOOKUP.search(statement.template)]
         script = dataclasses.replace(script, is_pipelined=len(statements) > 5)
         if len(statements) <= 5 and self.chance(0.1):
             statements.append(Statement(self.rng.choice(INVALID) % self.rng.choice(queries.tables).name))
@@ -163,6 +174,10 @@ class Drawing:
         script = script or self.empty_script()
         return [self.filled(script, virtual_tables.script(self.queries(script)))]
 
+    def copied_table(self):
+        script = dataclasses.replace(self.empty_script(forms=(TRANSACTION, AUTOCOMMIT)), has_role=False)
+        return [self.filled(script, forms.copy(self.queries(script)))]
+
     def with_temporary_table(self, script):
         """Begins the script with a temporary table, which may hide a stored one. A group refuses that."""
         queries = self.queries(script, [PARTITIONED])
@@ -172,7 +187,7 @@ class Drawing:
         declarations = self.schema.table(model.name).columns | {"n": "INTEGER"}  # Its CHECK is already spelled.
         create = "CREATE %s TABLE %s(%s, PRIMARY KEY(%s))" % (
             self.rng.choice(("TEMP", "TEMPORARY")), table.name,
-            ", ".join("g AS (q * 2)" if name == "g" else "%s %s" % (name, text)
+            ", ".join("%s %s" % (name, "AS " + GENERATED[name] if name in GENERATED else text)
                       for name, text in declarations.items()), ", ".join(table.key))
         fill = "INSERT OR IGNORE INTO %s %s" % (table.name, writes.new_rows(queries, table, 5))
         queries.tables = [table] + [other for other in queries.tables if other.name != table.name]
@@ -228,10 +243,14 @@ class Drawing:
             scripts += [self.concurrent_script()] * self.rng.randint(1, CLIENTS)
         return scripts[:CLIENTS]
 
+    def kinds(self):
+        """With their weights."""
+        return {self.reads: 42, self.reads_and_writes: 24, self.hidden_call: 6, self.temporary_table: 4,
+                self.edges_of_tokens: 3, self.row_locks: 12, self.concurrent_writes: 10, self.new_keys: 4,
+                self.virtual_table: 5, self.copied_table: 1}
+
     def scripts(self):
-        kinds = {self.reads: 42, self.reads_and_writes: 24, self.hidden_call: 6, self.temporary_table: 4,
-                 self.edges_of_tokens: 3, self.row_locks: 12, self.concurrent_writes: 10, self.new_keys: 4,
-                 self.virtual_table: 5}
+        kinds = self.kinds()
         return self.rng.choices(list(kinds), kinds.values())[0]()
 
     def scripts_with_kill(self):
@@ -248,29 +267,39 @@ class Drawing:
         return [dataclasses.replace(script, kill_before=before, is_pipelined=False), *others]
 
 
-class FederatedDrawing(Drawing):
-    """Draws reads and writes that name a remote table. Only those that prepare or check them may lack one."""
+class DistributedDrawing(Drawing):
+    """Draws statements that name a remote or partitioned table. Only those that prepare or check them may lack one.
+
+    Its scripts are longer, and most only read, because each script and each check of the stored rows takes time.
+    """
+    READ_COUNTS = 1, 5, 25, 40, 40, 40
 
     def empty_script(self, *arguments, **options):
         script = super().empty_script(*arguments, **options)
         return dataclasses.replace(script, has_role=self.chance(DEFIANT / 2))
 
     def places_for(self, script):
-        if not self.may_use_remote_tables(script) and not script.has_role:
+        if not self.remote_sites or not self.may_use_remote_tables(script) and not script.has_role:
             return set(PLACES) - REMOTE_PLACES
         place = self.rng.choice(list(self.remote_sites.values()))
         return {place} if self.chance(0.05) else set(PLACES) - {PARTITIONED}
 
     def chosen(self, queries, draw):
         """It prefers statements with several sites, because the others are only forwarded."""
+        has_choice = any(table.name in self.distant for table in queries.tables)
         while True:
             statement = draw()
-            sites = {self.remote_sites.get(name) for name in re.findall(r"\b[tv]\d\b", statement.template)}
-            if not isinstance(queries, FederatedQueries) or len(sites) > 1 or any(sites) and self.chance(0.2):
+            names = set(re.findall(r"\b[tv]\d\b", statement.template))
+            is_forwarded = self.remote_sites and len(set(map(self.remote_sites.get, names))) == 1
+            if not has_choice or names & self.distant and (not is_forwarded or self.chance(0.1)):
                 return statement
+
+    def kinds(self):
+        return super().kinds() | {self.reads: 60, self.reads_and_writes: 40, self.edges_of_tokens: 0.5,
+                                  self.row_locks: 2, self.concurrent_writes: 3}
 
     def scripts(self):
         while True:
             scripts = super().scripts()
-            if any(script.tables & self.remote_sites.keys() for script in scripts):
+            if any(script.tables & self.distant for script in scripts):
                 return scripts

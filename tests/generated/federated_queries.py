@@ -2,7 +2,7 @@
 import contextlib
 import re
 
-from generated.queries import ALL_COLUMNS, COMPOUNDS, JOINS, Queries, Relation, listed
+from generated.queries import ALL_COLUMNS, COMPOUNDS, Queries, Relation, listed
 from generated.statement import Statement
 from generated.values import Column, computed
 
@@ -25,9 +25,9 @@ REPORTS = ("SELECT count(*), sum({1}) FROM {0}", "SELECT count(*), sum({1}) FROM
 
 
 class FederatedQueries(Queries):
-    def __init__(self, rng, tables, views, sites):
+    def __init__(self, rng, tables, views, sites, keeps_to_list=False):
         """sites: the site of each remote table and view."""
-        super().__init__(rng, tables, views)
+        super().__init__(rng, tables, views, keeps_to_list)
         self.sites = sites
 
     def remote_table(self):
@@ -131,7 +131,7 @@ class FederatedQueries(Queries):
                                 "SELECT c0, id FROM {0} {4} {1} ON {2} WHERE {3}",
                                 "SELECT c0 AS o0, id FROM {1} {4} {0} ON {2} WHERE {3} AND p < o0 OR q = «1»"))
         sql = form.format(other.sql, remote.sql, self.correlation(remote, [other]), self.filter(remote),
-                          self.rng.choice(JOINS))
+                          self.join_kind())
         return Statement(re.sub(r"\b(%s|%s)\." % (other.alias, remote.alias), "", sql))
 
     def paged_rows(self, first):

@@ -5,16 +5,19 @@ The remote tables keep their filler rows here, so that a lookup and a scan diffe
 import collections
 import dataclasses
 import random
+import re
 
 from generated import reference
+from generated.allowed import NOT_PLAIN_ERRORS
 from generated.application import Application, Layout
 from generated.case import QUERY, REQUEST, Script
-from generated.drawing import FederatedDrawing
+from generated.drawing import DistributedDrawing
 from generated.reference import ORDINARY
 from generated.schema import CLUSTER, LOCAL, REMOTE
 from generated.sites import SETTINGS, Site
 from generated.spelling import LITERALS
 from support import federation, releases
+from support.plans import FEDERATED, reason_in
 
 LAYOUTS = Layout(CLUSTER, (LOCAL, LOCAL, REMOTE, REMOTE), 300), Layout(CLUSTER, (LOCAL, LOCAL, LOCAL, REMOTE), 300)
 REMOTE_ROWS = 5000
@@ -46,10 +49,18 @@ def fetched_by(site, sql):
 
 def fixed_scans(site, sql):
     """The SQL of the statement's scans, without their columns. None if one depends on a local value."""
-    scans = [row[2] for row in site.admin.query("EXPLAIN FEDERATED " + sql).rows]
+    scans = [row[2] for row in site.admin.query(FEDERATED + sql).rows]
     if any("?" in scan or "…" in scan for scan in scans):
         return None
     return sorted(scan.partition(" FROM ")[2] for scan in scans)
+
+
+def may_lack_keys(schema, statement):
+    """A subquery gets no outer value from a view, a CTE or FROM's subquery, and no rowid beside an RTRIM column."""
+    declarations = [text for table in schema.tables_behind(statement.tables) if table.place == REMOTE
+                    for text in table.columns.values()]
+    columns = r"c\d|column1|value" + "|id" * any("RTRIM" in text for text in declarations)
+    return bool(re.search(r"(,|EXISTS|[<=>]) \(SELECT .*\b(%s)\b" % columns, statement.template))
 
 
 def with_large_remote_tables(schema):
@@ -77,6 +88,9 @@ class Fetches:
         prefixes = schema.prefixes({REMOTE: federation.address(self.remote.first)})
         for statement in self.cheap_reads(application, schema):
             sql, _ = statement.for_grizzly(prefixes)
+            if may_lack_keys(schema, statement) or not self.is_plain(sql):
+                self.counts["skipped: not plain, or its subquery gets no keys"] += 1
+                continue
             if loss := self.find_loss(sql):
                 yield "-- seed %d\n%s;\n-- %s" % (seed, sql, loss)
             self.counts[COMPARED] += 1
@@ -84,7 +98,7 @@ class Fetches:
             site.run(part.drop())
 
     def cheap_reads(self, application, schema):
-        drawing, script = FederatedDrawing(application.rng, application), Script(QUERY, REQUEST, spelling=(LITERALS,))
+        drawing, script = DistributedDrawing(application.rng, application), Script(QUERY, REQUEST, spelling=(LITERALS,))
         with reference.connect(reference.image_of(schema, schema.create() + schema.fill()), ORDINARY) as db:
             db.set_progress_handler(lambda: True, 10 * reference.STEPS_MAX)
             for _ in range(application.cases):
@@ -94,6 +108,13 @@ class Fetches:
                         yield statement
                 except reference.TooExpensive:
                     self.counts["skipped: too many rows or steps"] += 1
+
+    def is_plain(self, sql):
+        """Any other statement may fetch whole tables, or be refused."""
+        plan = self.new.admin.query(FEDERATED + sql)
+        if plan.ok:
+            return not reason_in(plan.json["columns"], plan.rows)
+        return not re.search("|".join(NOT_PLAIN_ERRORS), plan.text)
 
     def requests_same_rows(self, sql):
         scans = fixed_scans(self.new, sql)

@@ -15,7 +15,7 @@ def add_function(db, name, count, function):
 def install(db, has_extension):
     add_function(db, "md5", 1, lambda text: hashlib.md5(text.encode()).hexdigest())
     add_function(db, "reverse", 1, lambda text: text[::-1])
-    add_function(db, "regexp", 2, lambda pattern, text: bool(re.search(pattern, text)))
+    add_function(db, "regexp", 2, lambda pattern, text: bool(re.search(pattern, str(text))))
     add_function(db, "bitxor", 2, lambda one, other: one ^ other)
     if has_extension:
         for collation, function in ("NOCASE", "lower"), ("FOLDED", "fold"):

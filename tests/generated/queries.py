@@ -10,14 +10,16 @@ from generated.statement import Statement
 from generated.values import VALUES, Column, computed, constant
 
 DIRECTIONS = ("", "", "", " DESC", " DESC", " NULLS LAST", " DESC NULLS FIRST", " DESC NULLS LAST")
-JOINS = ("JOIN",) * 8 + ("LEFT JOIN",) * 11 + ("CROSS JOIN", "LEFT OUTER JOIN", "RIGHT JOIN", "FULL JOIN")
+JOINS = ("JOIN",) * 8 + ("LEFT JOIN",) * 11 + ("CROSS JOIN", "LEFT OUTER JOIN")
 COMPOUNDS = (" UNION ALL ", " UNION ALL ", " UNION ", " EXCEPT ", " INTERSECT ")
 ALL_COLUMNS = 1000
 
 # The SQL of columns, keys and conditions has "@" in the place of the table's alias and its dot.
 Index = collections.namedtuple("Index", "keys condition")
 # Only tables have keys, which are those of schema.Table.
-Relation = collections.namedtuple("Relation", "name columns indexes key outer_key", defaults=((), None))
+# rowid: "id" if that column is the rowid, "hidden" if there is another. has_json_column: the generated column h.
+Relation = collections.namedtuple("Relation", "name columns indexes key outer_key rowid has_json_column",
+                                  defaults=((), None, None, False))
 
 
 class Source:
@@ -25,7 +27,7 @@ class Source:
 
     def __init__(self, rng, relation, alias):
         def named(column):
-            return Column(column.sql.replace("@", self.alias + "."), column.kind, column.is_collated)
+            return Column(column.sql.replace("@", self.alias + "."), *column[1:])
 
         index = rng.choice(relation.indexes) if relation.indexes else None
         self.relation, self.alias = relation, alias or relation.name
@@ -44,12 +46,19 @@ def listed(columns):
 
 
 class Queries:
-    def __init__(self, rng, tables, views):
-        self.rng, self.tables, self.views = rng, tables, views
+    def __init__(self, rng, tables, views, keeps_to_list=False):
+        """keeps_to_list: most statements are plain. Otherwise few large ones would be, and get no pushdown or split."""
+        self.rng, self.tables, self.views, self.keeps_to_list = rng, tables, views, keeps_to_list
+        if keeps_to_list:
+            self.tables = [table._replace(indexes=[index for index in table.indexes
+                                                   if all(key.is_listed for key in index.keys)]) for table in tables]
         self.aliases, self.ctes = 0, []
 
     def chance(self, probability):
         return self.rng.random() < probability
+
+    def leaves_list(self, probability):
+        return not self.keeps_to_list and self.chance(probability)
 
     @contextlib.contextmanager
     def limited_to(self, is_usable):
@@ -73,6 +82,8 @@ class Queries:
         if self.chance(0.5):
             return self.rng.choice(source.keys)
         column = self.rng.choice(source.columns)
+        if self.keeps_to_list and not column.is_listed and self.chance(0.9):
+            return self.term(sources)
         return computed(self.rng, column) if self.chance(0.1) else column
 
     def term_of(self, sources, kind=None, is_binary=False):
@@ -103,7 +114,7 @@ class Queries:
         return "%s %s" % (self.collated(term), form.format(self.constant(term), self.constant(term)))
 
     def collated(self, term):
-        if term.kind in ("text", "odd") and self.chance(0.1):
+        if term.kind in ("text", "odd") and self.leaves_list(0.1):
             return "%s COLLATE %s" % (term.sql, self.rng.choice(("NOCASE", "RTRIM", "BINARY")))
         return term.sql
 
@@ -133,7 +144,7 @@ class Queries:
             return self.key_search(self.rng.choice(sources))
         if draw < 0.35:
             return self.index_search(self.rng.choice(sources))
-        if draw < 0.39:
+        if draw < 0.39 and not self.keeps_to_list:
             return self.row_comparison(self.rng.choice(sources))
         if draw < 0.42:
             return "%s %s %s" % (self.term(sources).sql, self.rng.choice(("=", "<", "<>", "IS NOT")),
@@ -156,7 +167,7 @@ class Queries:
         term = self.term(sources)
         rows, inner = self.rows(depth)
         selected = self.term_of(inner, term.kind, is_binary=True).sql
-        if self.chance(0.1):
+        if self.leaves_list(0.1):
             return "(%s, %s) %sIN (SELECT %s, %s %s)" % (term.sql, self.term_of(sources, "int").sql, negation, selected,
                                                          self.term_of(inner, "int").sql, rows)
         if self.chance(0.25):
@@ -218,7 +229,7 @@ class Queries:
     def series(self):
         """A relation of integers that is no plain SELECT."""
         name, table = "w%d" % (len(self.ctes) + 1), self.rng.choice(self.tables).name
-        if self.chance(0.4):
+        if not self.leaves_list(0.6):
             return self.rng.choice((Relation("json_each(«'[1,2,2,null]'»)", [Column("@value", "int")], []),
                                     Relation("(VALUES («1»), («3»), («3»))", [Column("@column1", "int")], [])))
         self.ctes.append("{0}(c0) AS (SELECT «1» UNION SELECT p FROM {1} JOIN {0} ON id = c0)".format(name, table))
@@ -258,8 +269,11 @@ class Queries:
     def correlation(self, source, outer):
         return self.link(source, outer)
 
+    def join_kind(self):
+        return self.rng.choice(("RIGHT JOIN", "FULL JOIN") if self.leaves_list(0.09) else JOINS)
+
     def join(self, source, others):
-        kind = self.rng.choice(JOINS)
+        kind = self.join_kind()
         if len(others) == 1 and source.primary_key and others[0].primary_key and self.chance(0.1):
             if self.chance(0.15):
                 return " NATURAL %s %s" % (kind, source.sql)
@@ -281,7 +295,7 @@ class Queries:
             elif self.chance(0.04):
                 joined.append(self.source(1))
                 sql += " %s (%s %s %s ON %s) ON %s" % (
-                    self.rng.choice(JOINS), joined[0].sql, self.rng.choice(JOINS), joined[1].sql,
+                    self.join_kind(), joined[0].sql, self.join_kind(), joined[1].sql,
                     self.link(joined[1], joined[:1]), self.link(joined[0], sources))
             else:
                 sql += self.join(joined[0], sources)
@@ -322,7 +336,7 @@ class Queries:
         if form in ("group", "total"):
             columns += [self.aggregate(sources, is_binary) for _ in range(self.rng.choice((1, 1, 2)))]
         elif form == "extra":
-            columns.append(self.window(sources) if self.chance(0.5) else self.scalar(sources, depth + 1))
+            columns.append(self.window(sources) if self.leaves_list(0.5) else self.scalar(sources, depth + 1))
         elif depth == 0 and all(source.relation in self.tables for source in sources) and self.chance(0.05):
             columns.append(Column("json_array(%s)" % self.term_of(sources, is_binary=True).sql, "json"))
         elif depth == 0 and self.chance(0.02):
@@ -380,7 +394,7 @@ class Queries:
         parts = []
         for _ in range(self.rng.choice((2, 2, 3))):
             source = self.aliased(self.rng.choice(self.tables))
-            parts += [self.rng.choice(COMPOUNDS), "SELECT %s AS o0 %s" % (self.rng.choice(source.columns[1:]).sql,
+            parts += [self.rng.choice(COMPOUNDS), "SELECT %s AS o0 %s" % (self.rng.choice(source.columns).sql,
                                                                           self.rows(1, first=source)[0])]
         return Statement("".join(parts[1:]), is_collated=True)
 
@@ -405,7 +419,7 @@ class Queries:
         return form % self.rng.choice((0, 1, 1, 2, 2, 5, 5, 21))
 
     def subquery(self, depth):
-        sql, columns = self.compound() if self.chance(0.2) else self.select(depth)
+        sql, columns = self.compound() if self.leaves_list(0.2) else self.select(depth)
         if self.chance(0.25) and not any(column.is_collated for column in columns):
             sql += self.order(range(1, len(columns) + 1))
             sql += self.rng.choice(("", " LIMIT 6", " LIMIT «6»", " LIMIT «-1» OFFSET «2»"))
@@ -421,7 +435,7 @@ class Queries:
         if self.chance(0.04):
             return Statement(self.with_ctes("SELECT count(*) FROM " + self.derived().name))
         if self.chance(0.17):
-            return self.page() if self.chance(0.85) else self.mixed_compound()
+            return self.mixed_compound() if self.leaves_list(0.15) else self.page()
         sql, columns = self.rng.choices(
             (lambda: self.select(0), self.select_by_index, self.select_related, self.compound), (70, 15, 12, 3))[0]()
         count = self.rng.choice((0, 1, len(columns), len(columns)))

@@ -1,23 +1,18 @@
 """A round is one seed: a schema, and the cases that run on it one after the other."""
-import collections
 import pathlib
 import random
-import sqlite3
 from dataclasses import replace
 
-from generated import reference
+from generated import obstacles, reference
 from generated.application import LAYOUTS, MIGRATION_LAYOUTS, Application
-from generated.case import Case, Finding
+from generated.case import REQUEST, Case, Finding
 from generated.checks import Checker
-from generated.coverage import Coverage
 from generated.drawing import Drawing
 from generated.migration_drawing import MigratedApplication, MigrationDrawing
 from generated.shrinking import Shrinker, signature
+from generated.tally import ADOPTED, DISTRIBUTED, EXPLAINED, FEED_ROUNDS, OFF_LIST, ONLINE_BUILDS, REFUSALS, Tally
 from generated.verdict import excuse
 from support.long_writes import outcomes
-
-FEDERATED = "statements with a remote table"
-ADOPTED, FEED_ROUNDS = "adopted writes", "rounds with adopted writes and the feed"
 
 
 def draw_application(seed, layouts=LAYOUTS, needs_statistics=False):
@@ -32,32 +27,36 @@ def draw_application(seed, layouts=LAYOUTS, needs_statistics=False):
 
 
 class Rounds:
-    def __init__(self, sites, shrunk_max):
-        """shrunk_max: for each kind of finding."""
-        self.checker, self.shrunk_max = Checker(sites), shrunk_max
-        self.coverage, self.counts = Coverage(), collections.Counter()
-        self.seeds_of_findings = collections.defaultdict(list)
+    def __init__(self, sites, shrunk_max, explained_max=None):
+        """shrunk_max: for each kind of finding. explained_max: for each script."""
+        self.checker, self.shrunk_max, self.explained_max = Checker(sites), shrunk_max, explained_max
+        self.tally = Tally()
+        self.counts = self.tally.counts
         self.schema = None  # with the rows after the last case that passed
+        self.distant = set()  # its distant_names()
 
     def run(self, seed, application, drawing_class=Drawing):
         """Yields the shrunk script of each new finding."""
         if isinstance(application, MigratedApplication):
             drawing_class = MigrationDrawing
         drawing, self.schema = drawing_class(application.rng, application), application.schema
+        self.distant = self.schema.distant_names()
         for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
             if draw == drawing.scripts_with_kill:  # The next master counts from 0.
                 self.count_adoptions()
             case, finding = self.check(Case(self.schema, tuple(drawing.with_paths(draw()))))
             if not finding:
                 continue
-            seeds = self.seeds_of_findings[signature(finding)]
+            seeds = self.tally.seeds_of_findings[signature(finding)]
             seeds.append(seed)
             if len(seeds) <= self.shrunk_max and seeds.count(seed) == 1:
                 yield "-- seed %d\n%s" % (seed, Shrinker(self.checker, case, finding).run())
+        if isinstance(application, MigratedApplication):
+            self.counts[ONLINE_BUILDS] = self.count_online_builds()
         try:
             self.checker.sites.check_integrity()
         except Finding as finding:
-            self.seeds_of_findings[signature(finding)].append(seed)
+            self.tally.seeds_of_findings[signature(finding)].append(seed)
             yield "-- seed %d\n-- %s" % (seed, finding)
 
     def count_adoptions(self):
@@ -90,23 +89,27 @@ class Rounds:
             return None
         self.schema = self.checker.schema
         self.counts.update("refused: " + rule for rule in self.checker.refusals)
+        self.counts[REFUSALS] += len(self.checker.refusals)
         for executed in self.checker.executed:
-            self.coverage.add(case, executed)
+            self.tally.coverage.add(case, executed)
             self.counts["statements"] += len(executed.outcomes)
             self.counts["statements with statistics"] += len(executed.outcomes) * case.schema.has_statistics
-            self.counts[FEDERATED] += sum(not statement.tables.isdisjoint(self.checker.prefixes)
-                                          for statement in executed.script.statements)
+            self.count_paths(*executed)
             self.counts["statements with rows or changes"] += sum(bool(o.rows or o.changes) for o in executed.outcomes)
             self.counts["statements with SQLite's error"] += sum(bool(o.error) for o in executed.outcomes)
         return None
 
+    def count_paths(self, script, outcomes):
+        if script.form == REQUEST and outcomes[0].error:  # It is unknown which of its statements have run.
+            return
+        distant = self.distant - script.temporary_tables
+        statements = [statement for statement in script.statements if statement.tables & distant]
+        self.counts[DISTRIBUTED] += len(statements)
+        if explained := statements[:self.explained_max]:
+            kinds = obstacles.find(self.checker, explained)
+            self.counts.update({EXPLAINED: len(explained), OFF_LIST: len(kinds)})
+            self.counts.update("off the list: " + kind for kind in kinds)
+
     def count_online_builds(self):
         return sum(pathlib.Path(path).read_bytes().count(b"is built beside other writes")
                    for path in self.checker.sites.ctx.logs())
-
-    def summary(self):
-        return "\n".join(["SQLite " + sqlite3.sqlite_version, "%8d online index builds" % self.count_online_builds(),
-                          *("%8d %s" % (count, name) for name, count in sorted(self.counts.items())),
-                          *("%8d FOUND: %s %s, seeds %s" % (len(seeds), kind, text, sorted(set(seeds))[:8])
-                            for (kind, _, text), seeds in self.seeds_of_findings.items()),
-                          "pairs that never ran: " + "; ".join(map(" + ".join, self.coverage.missing()))])

@@ -9,6 +9,7 @@ LOCAL, REMOTE, REMOTE_GROUP, PARTITIONED, REFERENCE = PLACES = (
     "local", "remote", "remote group", "partitioned", "reference")
 CLUSTER, GROUP = "cluster", "group"  # The sites are these two, which receive statements, and the remote places.
 FILLER_ID = 100000
+COPY = "t9"  # A script creates and drops it.
 
 # An index, a view or a trigger. tables: those that it uses, also through views.
 Definition = collections.namedtuple("Definition", "name tables statement")
@@ -28,6 +29,15 @@ class Table:
     module: str = None  # of a virtual table
     generated_key: str = None  # "" or " AUTOINCREMENT" if the database chooses each id, which is then not compared
     outer_key: str = None  # a partition key outside the primary key, which can be NULL. Only a dump may choose its ids.
+
+    @property
+    def rowid(self):
+        """As in queries.Relation. A partitioned table has only an INTEGER PRIMARY KEY."""
+        if self.options:
+            return None
+        if self.key == ("id",) and self.columns["id"].startswith("INTEGER"):
+            return "id"
+        return None if self.place in (PARTITIONED, REMOTE_GROUP) else "hidden"
 
     @property
     def stored_columns(self):
@@ -64,6 +74,11 @@ class Schema:
         """The site of each remote table and view."""
         names = [table.name for table in self.tables] + [d.name for d in self.definitions if d.name[0] == "v"]
         return {name: site for name in names if (site := self.site_of(name)) != self.home}
+
+    def distant_names(self):
+        """The tables and views that are remote, or have partitioned rows."""
+        return {item.name for item in (*self.tables, *self.definitions)
+                if item.name[0] in "tv" and self.places_of([item.name]) & {REMOTE, REMOTE_GROUP, PARTITIONED}}
 
     def prefixes(self, addresses):
         return {name: addresses[site] + "@" for name, site in self.remote_sites().items()}
@@ -137,7 +152,8 @@ class Schema:
         return [*self.with_chosen_ids(self.fill()), "ANALYZE", *self.trim()] if self.has_statistics else []
 
     def drop(self):
-        return [*("DROP VIEW " + self.spelled(d.name) for d in reversed(self.definitions) if d.name[0] == "v"),
+        return ["DROP TABLE IF EXISTS " + self.spelled(COPY),
+                *("DROP VIEW " + self.spelled(d.name) for d in reversed(self.definitions) if d.name[0] == "v"),
                 *("DROP TABLE " + self.spelled(table.name) for table in reversed(self.tables))]
 
 

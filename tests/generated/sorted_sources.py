@@ -77,7 +77,7 @@ def read(queries):
             sql += " WHERE " + queries.comparison(source.columns[0])
         if not is_numbered and queries.chance(0.6):
             sql += " GROUP BY %s.c0" % source.alias
-    return Statement(queries.with_ctes(sql), relies_on_inner_order=True)
+    return Statement(queries.with_ctes(sql), relies_on_plan=True)
 
 
 def update(queries, table):
@@ -85,4 +85,4 @@ def update(queries, table):
     target = Source(queries.rng, table, "b1")
     with queries.limited_to(lambda relation: relation.key and relation is not table):
         sql = "UPDATE %s SET t = coalesce(%s, 'a')" % (target.sql, correlated(queries, target))
-    return Statement(queries.with_ctes(sql), written_table=table.name, relies_on_inner_order=True)
+    return Statement(queries.with_ctes(sql), written_table=table.name, relies_on_plan=True)

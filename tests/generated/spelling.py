@@ -17,7 +17,7 @@ from generated.values import literal
 LITERALS, PARAMETERS, QUOTES, COMMENTS, NO_SPACES, KEYWORD_NAMES, QUOTED_ADDRESSES = STYLES = (
     "literals", "parameters", "quotes", "comments", "no spaces", "keywords in names", "quoted addresses")
 
-TOKEN = re.compile(r"(?:«.*?»|'(?:[^']|'')*'|\d+\.\d+|\w+|->>|[<>]=|<>|\|\||\S) *")
+TOKEN = re.compile(r"(?:«.*?»|'(?:[^']|'')*'|\d+\.\d+|\w+|->>?|[<>=!]=|<>|<<|>>|\|\||\S) *")
 CLAUSE_WORDS = """select from where join on in with as into update delete insert replace set values union order group
                   limit for of left full returning""".split()
 OTHER_WORDS = """window row rows key plan query temp view offset first desc filter over trigger begin end commit like

@@ -46,7 +46,7 @@ class Statement:
     locked_table: str = None  # The result begins with the keys of locked rows of this table.
     shows_random: bool = False  # The result is the value that random() has had in this script.
     is_arbitrary: bool = False  # SQL does not even define the number of rows.
-    relies_on_inner_order: bool = False  # The result depends on the ORDER BY of a subquery in FROM.
+    relies_on_plan: bool = False  # SQLite keeps a subquery's ORDER BY, or JSON's subtype, only in some plans.
 
     def with_tokens(self, tokens):
         return dataclasses.replace(self, tokens=tuple(tokens), template="".join(token.template for token in tokens))

@@ -3,7 +3,8 @@ import collections
 import math
 
 # kind: a key of VALUES. is_collated: different values can be equal, as with NOCASE, or as 1 and 1.0 are.
-Column = collections.namedtuple("Column", "sql kind is_collated", defaults=(False,))
+# is_listed: a plain statement may compare it in any way.
+Column = collections.namedtuple("Column", "sql kind is_collated is_listed", defaults=(False, True))
 
 VALUES = {
     "int": (0, 1, 1, 2, 2, 3, 3, 4, 5, 7, 12, -1),
@@ -28,6 +29,17 @@ FUNCTIONS = {
     "odd": (("typeof(%s)", "text"), ("hex(%s)", "text"), ("CAST(%s AS TEXT)", "odd"), ("CAST(%s AS INTEGER)", "odd"),
             ("CAST(%s AS REAL)", "odd"), ("CAST(%s AS BLOB)", "odd"), ("(+ %s)", "odd")),
 }
+# The functions of the list are too many to give each the weight of those above.
+RARE_FUNCTIONS = {
+    "int": (("(%s & 3 | 4)", "int"), ("(~ %s)", "int"), ("(%s << 1 >> 2)", "int"), ("(%s / 2)", "int"),
+            ("max(%s, 2)", "int"), ("sign(%s)", "int"), ("iif(%s, 1, 2)", "int"), ("(NOT %s)", "int"),
+            ("date('2024-02-27', %s || ' days')", "text"), ("strftime('%%d', %s * 86400, 'unixepoch')", "text"),
+            ("printf('%%02d', %s)", "text"), ("CAST(%s AS REAL)", "real"), ("pow(%s, 2)", "real")),
+    "real": (("floor(%s)", "real"), ("round(%s, 1)", "real"), ("CAST(%s AS TEXT)", "text")),
+    "text": (("trim(%s)", "text"), ("instr(%s, 'b')", "int"), ("unicode(%s)", "int"), ("concat(%s, 'b')", "text"),
+             ("quote(%s)", "text"), ("(%s LIKE 'a%%')", "int"), ("CAST(%s AS INTEGER)", "int")),
+    "json": (("json_type(%s, '$.o')", "text"), ("json_array_length(%s, '$.o')", "int"), ("(%s -> 'o')", "json")),
+}
 
 
 def literal(value):
@@ -47,5 +59,6 @@ def constant(value):
 
 
 def computed(rng, column):
-    form, kind = rng.choice(FUNCTIONS[column.kind])
-    return Column(form % column.sql, kind, kind == "odd")
+    is_rare = column.kind in RARE_FUNCTIONS and rng.random() < 0.3
+    form, kind = rng.choice((RARE_FUNCTIONS if is_rare else FUNCTIONS)[column.kind])
+    return Column(form % column.sql, kind, kind == "odd", column.is_listed or kind != "odd")

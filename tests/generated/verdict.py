@@ -7,11 +7,14 @@ from generated.reference import ORDINARY, SIMPLE
 
 UNDEFINED = "undefined: the result depends on the order of a scan"
 UNDEFINED_ERROR = "undefined: SQLite raises the error for a value that no row has"
-UNDEFINED_ORDER = "undefined: with its indexes, plain SQLite loses the order of that subquery too"
+UNDEFINED_ORDER = "undefined: with its indexes, plain SQLite loses that order or subtype too"
+CONVERTED = "undefined: SQLite returns a subquery's number as text, after IN has compared it with texts"
 
 REVERSED = SIMPLE._replace(pragmas=SIMPLE.pragmas + "; PRAGMA reverse_unordered_selects = ON")
 # With `j = 'a'` in WHERE, SQLite may evaluate json_extract(j, …) for that constant, although no row has it.
 WITHOUT_CONSTANT_PROPAGATION = SIMPLE._replace(off=SIMPLE.off | 0x8000)
+# If SQLite moves such a term into an aggregate subquery, IN applies its affinity to the value that is then returned.
+WITHOUT_PUSHDOWN = SIMPLE._replace(off=SIMPLE.off | 0x1000)
 
 
 def results(executed, schema, image, planner):
@@ -26,7 +29,7 @@ def results(executed, schema, image, planner):
 def without_other_sorted_reads(executed, finding):
     """Omits the reads, except the finding's, that rely on a subquery's order. Another plan may lose that order."""
     def keeps(s):
-        return finding.statement in (None, s) or not s.relies_on_inner_order or s.written_table
+        return finding.statement in (None, s) or not s.relies_on_plan or s.written_table
 
     return [e._replace(script=dataclasses.replace(e.script, statements=tuple(filter(keeps, e.script.statements))),
                        outcomes=[o for s, o in zip(e.script.statements, e.outcomes) if keeps(s)]) for e in executed]
@@ -51,7 +54,7 @@ def indexed_images(schema, statistics):
 def loses_inner_order(checker, case, finding):
     """Whether plain SQLite's indexes change a result that relies on a subquery's order. Other reads do not count."""
     executed = without_other_sorted_reads(checker.executed, finding)
-    if not any(s.relies_on_inner_order for script, _ in executed for s in script.statements):
+    if not any(s.relies_on_plan for script, _ in executed for s in script.statements):
         return False
     expected = results(executed, case.schema, checker.image, SIMPLE)
     return any(results(executed, case.schema, image, ORDINARY) != expected
@@ -69,4 +72,7 @@ def excuse(checker, case, finding):
         return UNDEFINED_ORDER
     if finding.kind == "wrong error" and agrees(checker, case, checker.image, WITHOUT_CONSTANT_PROPAGATION):
         return UNDEFINED_ERROR
+    has_in = finding.kind == "wrong rows" and " IN " in finding.statement.template
+    if has_in and agrees(checker, case, checker.image, WITHOUT_PUSHDOWN):
+        return CONVERTED
     return None

@@ -5,25 +5,27 @@ from generated.application import LAYOUTS
 from generated.coverage import PAIRS, REFUSED
 from generated.fetches import COMPARED, Fetches
 from generated.moves import HELD, WRITTEN, MoveRound
-from generated.rounds import ADOPTED, FEED_ROUNDS, Rounds, draw_application
+from generated.rounds import Rounds, draw_application
 from generated.sites import Sites
+from generated.tally import ADOPTED, EXPLAINED, FEED_ROUNDS, OFF_LIST, ONLINE_BUILDS
 from support.harness import scenario
 from support.releases import last_release
 
 
 @scenario(start=False, timeout_s=600, long=True, tsan=True)
 def all_features_agree_with_sqlite(ctx):
-    rounds, scripts = Rounds(Sites(ctx), shrunk_max=1), []
+    rounds, scripts = Rounds(Sites(ctx), shrunk_max=1, explained_max=1), []
     for seed in range(len(LAYOUTS) * (1 if ctx.sanitizer else 2)):
         application = draw_application(seed)
         application.cases //= ctx.slow
         scripts += rounds.run(seed, application)
-    ctx.note(rounds.summary())
+    ctx.note(rounds.tally.summary())
     assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
     assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
+    assert 0 < rounds.counts[OFF_LIST] < rounds.counts[EXPLAINED] / 2
     assert rounds.counts[ADOPTED] > 0 and (ctx.sanitizer or rounds.counts[FEED_ROUNDS] > 0)
-    assert ctx.sanitizer or rounds.count_online_builds() > 0  # A sanitizer's rounds are too short to be sure of one.
-    assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
+    assert ctx.sanitizer or rounds.counts[ONLINE_BUILDS] > 0  # A sanitizer's rounds are too short to be sure of one.
+    assert ctx.sanitizer or len(set(rounds.tally.coverage.missing()) - REFUSED) < len(PAIRS) / 10
 
 
 @scenario(start=False, timeout_s=300, long=True)
