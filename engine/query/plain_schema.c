@@ -7,7 +7,7 @@
 #include "common/sql/table.h"
 #include "engine/query/functions/sql_functions.h"
 
-#define TEXT_SQL "SELECT sql FROM main.sqlite_schema WHERE type = %Q AND name = %Q COLLATE NOCASE"
+#define TEXT_SQL "SELECT sql FROM %s.sqlite_schema WHERE type = %Q AND name = %Q COLLATE NOCASE"
 
 /* The functions with those prefixes tell of one node. */
 enum plain_function sql_function_classify(const void *extensions, const char *name)
@@ -35,25 +35,25 @@ static bool is_numeric(enum sql_affinity affinity)
 }
 
 /* The answer is yes if the lookup fails. */
-static bool may_use_json(sqlite3 *db, const char *table)
+static bool may_use_json(sqlite3 *db, const char *database, const char *table)
 {
-	char *sql = sql_query_text(db, NULL, TEXT_SQL, "table", table);
+	char *sql = sql_query_text(db, NULL, TEXT_SQL, database, "table", table);
 	const bool may = sql == NULL || sql_may_use_json((struct sql_lexer){sql, sql + strlen(sql)});
 
 	sqlite3_free(sql);
 	return may;
 }
 
-static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_check *check, const char *name,
-			unsigned traits)
+static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_check *check, const char *database,
+			const char *name, unsigned traits)
 {
 	struct sql_table t;
-	const bool exists = sql_table_read_columns(&t, db, "main", name) == SQLITE_OK && t.name != NULL;
-	const bool has_json = t.virtual_columns > 0 && (traits & PLAIN_DISTANT) && may_use_json(db, name);
+	const bool exists = sql_table_read_columns(&t, db, database, name) == SQLITE_OK && t.name != NULL;
+	const bool has_json = t.virtual_columns > 0 && (traits & PLAIN_DISTANT) && may_use_json(db, database, name);
 
 	for (size_t i = 0; exists && i < t.all_count; i++) {
 		const struct sql_column *column = &t.all[i];
-		unsigned own = plain_collation_traits(x, sql_column_collation(db, "main", name, column->name));
+		unsigned own = plain_collation_traits(x, sql_column_collation(db, database, name, column->name));
 
 		own |= (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_numeric(sql_affinity(column->type)) ? PLAIN_NUMERIC : 0);
 		own |= has_json && column->is_virtual ? PLAIN_JSON : 0;
@@ -69,16 +69,18 @@ static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_ch
 bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain_check *check,
 			   const struct plain_table *table, unsigned traits)
 {
+	const bool is_temporary = table->schema.kind != SQL_TOKEN_END && sql_token_is_named(&table->schema, "temp");
+	const char *database = is_temporary ? "temp" : "main";
 	char *name = sql_token_is_name(&table->name) ? sql_token_name(&table->name) : NULL, *view = NULL;
 	bool is_known = false;
 	int rc = SQLITE_OK;
 
-	if (name != NULL && !table->has_arguments && !sql_table_exists(db, "main", name))
-		view = sql_query_text(db, &rc, TEXT_SQL, "view", name);
+	if (name != NULL && !table->has_arguments && !sql_table_exists(db, database, name))
+		view = sql_query_text(db, &rc, TEXT_SQL, database, "view", name);
 	if (view != NULL)
 		plain_add_view(check, view);
 	if (name != NULL && rc == SQLITE_OK)
-		is_known = view != NULL || add_columns(db, x, check, name, traits);
+		is_known = view != NULL || add_columns(db, x, check, database, name, traits);
 	sqlite3_free(view);
 	sqlite3_free(name);
 	return is_known;

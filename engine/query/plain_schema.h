@@ -15,8 +15,8 @@ enum plain_function sql_function_classify(const void *extensions, const char *na
 /* The traits of a column that has this collation. */
 unsigned plain_collation_traits(const struct extensions *x, const char *collation);
 
-/* For plain_schema.describe: a table, view or table-valued function of the main database. Each column of a table also
- * gets `traits`. The authorizer of db must allow PRAGMAs. False: it does not exist, or cannot be read. */
+/* For plain_schema.describe: a table, view or table-valued function, which is in main unless its schema is temp. Each
+ * column of a table also gets `traits`. The authorizer must allow PRAGMAs. False: it is missing, or cannot be read. */
 bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain_check *check,
 			   const struct plain_table *table, unsigned traits);
 

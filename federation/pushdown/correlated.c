@@ -336,7 +336,7 @@ bool correlated_push(struct pushdown *p, const struct subquery *s, struct outer_
 	struct correlation c = {.p = p, .outer = outer};
 	const struct remote_table *table = NULL;
 
-	if ((effects_of(p->statement, s->text) & EFFECT_VOLATILE) || subquery_needs_subtype(p, s))
+	if ((effects_of(p, s->text) & EFFECT_VOLATILE) || subquery_needs_subtype(p, s))
 		return false;
 	if (select_form_read_tokens(&c.f, s->text) && read_inner_names(&c.inner, p, s->text) &&
 	    read_outer_columns(&c, s->text))

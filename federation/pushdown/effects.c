@@ -7,6 +7,7 @@
 #include "common/sql/plain/plain.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/plain_schema.h"
 
 #define TIME_FUNCTIONS "date time datetime julianday unixepoch strftime timediff"
 #define TIME_WORDS     "now subsec subsecond localtime utc"
@@ -23,7 +24,7 @@ static struct sql_token unquoted(struct sql_token t)
 	return t;
 }
 
-static bool may_read_clock(const struct numbered_text *n, const struct sql_token *function, struct sql_lexer rest)
+static bool may_read_clock(const struct pushdown *p, const struct sql_token *function, struct sql_lexer rest)
 {
 	struct sql_lexer arguments = {rest.p, rest.p + MIN(rest.end - rest.p, TIME_CALL_BYTES_MAX)};
 
@@ -33,7 +34,7 @@ static bool may_read_clock(const struct numbered_text *n, const struct sql_token
 	    text_may_read_clock((struct sql_lexer){function->start, rest.end}))
 		return true;
 	for (struct sql_token t; sql_token_next(&rest, &t);) {
-		const struct query_value *v = t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(n, &t) : NULL;
+		const struct query_value *v = t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(p->statement, &t) : NULL;
 		struct sql_token word = unquoted(t);
 
 		if (v != NULL && v->type == QUERY_TEXT && v->data.len > 0)
@@ -45,24 +46,21 @@ static bool may_read_clock(const struct numbered_text *n, const struct sql_token
 	return false;
 }
 
-static unsigned effects_of_call(const struct numbered_text *n, const struct sql_token *function, struct sql_lexer rest)
+static unsigned effects_of_call(const struct pushdown *p, const struct sql_token *function, struct sql_lexer rest)
 {
 	const struct sql_token word = unquoted(*function);
 	char name[NAME_BYTES_MAX + 1] = "";
 	unsigned effects = EFFECT_CALL;
-	bool is_known;
 
 	if (function->end - function->start <= NAME_BYTES_MAX)
 		sql_unquote(name, function->start, function->end);
-	is_known = sql_function_allowed(name);
-	if (!is_known && sqlite3_keyword_check(function->start, (int)(function->end - function->start)))
+	if (!sql_function_allowed(name) && sqlite3_keyword_check(function->start, (int)(function->end - function->start)))
 		return 0;
 	if (sql_function_kind(name) & CALLS_COUNTER)
 		effects |= EFFECT_SESSION;
-	if (!is_known || sql_function_kind(name) != 0 || sqlite3_strlike("sqlite_%", name, 0) == 0 ||
-	    sqlite3_strlike("grizzly_%", name, 0) == 0)
+	if (sql_function_classify(p->q->extensions, name) != PLAIN_DETERMINISTIC)
 		effects |= EFFECT_VOLATILE;
-	if (sql_token_is_any(&word, TIME_FUNCTIONS) && may_read_clock(n, function, rest))
+	if (sql_token_is_any(&word, TIME_FUNCTIONS) && may_read_clock(p, function, rest))
 		effects |= EFFECT_VOLATILE;
 	if (!sql_token_is_any(&word, INFALLIBLE_FUNCTIONS))
 		effects |= EFFECT_ERROR;
@@ -71,16 +69,26 @@ static unsigned effects_of_call(const struct numbered_text *n, const struct sql_
 	return effects;
 }
 
-unsigned effects_of(const struct numbered_text *n, struct sql_lexer text)
+static bool is_replaced_operator(const struct pushdown *p, const struct sql_token *t)
+{
+	static const char *const operators[] = {"LIKE", "GLOB", "REGEXP"};
+
+	for (size_t i = 0; i < sizeof(operators) / sizeof(operators[0]); i++)
+		if (sql_token_is_word(t, operators[i]))
+			return extensions_provide(p->q->extensions, operators[i]);
+	return false;
+}
+
+unsigned effects_of(const struct pushdown *p, struct sql_lexer text)
 {
 	struct call_walk calls = call_walk_of(text);
 	unsigned effects = 0;
 	struct sql_token t;
 
 	while (call_walk_next(&calls, &t))
-		effects |= effects_of_call(n, &t, calls.rest);
+		effects |= effects_of_call(p, &t, calls.rest);
 	while (sql_token_next(&text, &t)) {
-		if (token_is_current_time(&t))
+		if (token_is_current_time(&t) || is_replaced_operator(p, &t))
 			effects |= EFFECT_VOLATILE;
 		else if (sql_token_is_operator(&t, "-> ->>") || sql_token_is_word(&t, "REGEXP"))
 			effects |= EFFECT_CALL | EFFECT_ERROR;

@@ -2,7 +2,7 @@
 #ifndef GRIZZLY_FEDERATION_PUSHDOWN_EFFECTS_H
 #define GRIZZLY_FEDERATION_PUSHDOWN_EFFECTS_H
 
-#include "federation/pushdown/numbered_text.h"
+#include "federation/pushdown/part.h"
 
 enum {
 	EFFECT_CALL = 1,      /* it calls any function */
@@ -12,8 +12,8 @@ enum {
 	EFFECT_ENCODING = 16, /* it may depend on the order of texts, or on their bytes */
 };
 
-/* The text has parameters of n. */
-unsigned effects_of(const struct numbered_text *n, struct sql_lexer text);
+/* The text is a part of the statement. */
+unsigned effects_of(const struct pushdown *p, struct sql_lexer text);
 /* Counts the calls that treat an argument differently if it has the JSON subtype. A sent value loses that. */
 size_t effects_count_subtype_readers(struct sql_lexer text);
 bool effects_have_parameter(struct sql_lexer text);

@@ -187,7 +187,7 @@ static void add_term(struct filter *x, struct token_range term, bool sees_nulls)
 	if (x->count == SELECT_TERMS_MAX || select_has_subquery(x->f, term) || is_sent_by_scan(x, term) ||
 	    (sees_nulls && !rejects_null(x, term)))
 		return;
-	effects = effects_of(x->p->statement, text);
+	effects = effects_of(x->p, text);
 	buf_puts(&x->text, x->count > 0 ? " AND (" : "(");
 	if ((effects & EFFECT_VOLATILE) || !put_term(&x->text, x, term) || !part_can_bind(x->p, text)) {
 		x->text.len = start;

@@ -41,7 +41,7 @@ static struct remote_table *add_table(struct pushdown *p, const struct named_tab
 	struct remote_table *table = NULL;
 	struct remote_schema *schema;
 
-	if (part_find_sources(p, subquery).is_mixed || (effects_of(p->statement, subquery) & EFFECT_VOLATILE))
+	if (part_find_sources(p, subquery).is_mixed || (effects_of(p, subquery) & EFFECT_VOLATILE))
 		return NULL;
 	schema = part_describe(p, first, subquery);
 	if (schema != NULL && subquery_bind(p, schema, subquery))

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
@@ -210,57 +211,88 @@ static int compare_edits(const void *a, const void *b)
 	return (x->replaced.p > y->replaced.p) - (x->replaced.p < y->replaced.p);
 }
 
-static bool describe_remote(struct pushdown *p, struct plain_check *check, struct named_table *t)
+/* ---- the list of plain statements */
+
+struct visible_tables {
+	struct remote_query *q;
+	struct query_conn *local;
+	const struct named_tables *named; /* NULL: the text has been rewritten, and names the tables of q */
+};
+
+static bool describe_remote(struct plain_check *check, const struct remote_schema *schema, const struct extensions *x)
 {
-	if (named_table_fetch(t, p->q) != QUERY_OK)
-		return false;
-	for (size_t i = 0; i < t->schema->column_count; i++) {
-		const struct remote_column *c = &t->schema->columns[i];
+	for (size_t i = 0; i < schema->column_count; i++) {
+		const struct remote_column *c = &schema->columns[i];
 		const bool is_textual = c->affinity == REMOTE_TEXT || c->affinity == REMOTE_BLOB;
 
 		plain_add_column(check, c->name,
 				 PLAIN_DISTANT | (is_textual ? PLAIN_TEXTUAL : 0) |
 				     (c->affinity == REMOTE_NUMERIC ? PLAIN_NUMERIC : 0) | (c->hidden ? PLAIN_HIDDEN : 0) |
-				     ((int)i == t->schema->rowid_column ? PLAIN_ROWID : 0) |
-				     (c->may_be_json ? PLAIN_JSON : 0) |
-				     plain_collation_traits(p->q->extensions, c->collation));
+				     ((int)i == schema->rowid_column ? PLAIN_ROWID : 0) |
+				     (c->may_be_json ? PLAIN_JSON : 0) | plain_collation_traits(x, c->collation));
 	}
-	return !t->schema->is_general;
+	return !schema->is_general;
 }
 
-/* A table that the request or its transaction has created is unknown here, and may have any collation. */
+/* A name that both main and temp have is not plain, because its meaning depends on the view that it stands in. */
+static bool describe_local(struct plain_check *check, struct query_conn *c, const struct plain_table *table)
+{
+	static const char temp[] = "temp";
+	const struct plain_table in_temp = {{.kind = SQL_TOKEN_WORD, .start = temp, .end = temp + strlen(temp)},
+					    .name = table->name};
+	const bool is_temporary = c->scope.temporary && table->schema.kind == SQL_TOKEN_END && !table->has_arguments &&
+				  plain_describe_stored(c->db, c->options.extensions, check, &in_temp, 0);
+
+	return plain_describe_stored(c->db, c->options.extensions, check, table, 0) != is_temporary;
+}
+
 static bool describe(void *arg, struct plain_check *check, const struct plain_table *table)
 {
-	struct pushdown *p = arg;
-	struct named_table *remote = named_tables_find(p->named, &table->name);
-	struct remote_query *q = p->q;
+	const struct visible_tables *v = arg;
+	struct named_table *remote = v->named != NULL ? named_tables_find(v->named, &table->name) : NULL;
+	struct remote_query *q = v->q;
 
 	if (remote != NULL)
-		return describe_remote(p, check, remote);
-	q->traits.collates |= q->has_own_schema;
-	return plain_describe_stored(q->local->db, q->extensions, check, table, 0) || q->has_own_schema;
+		return named_table_fetch(remote, q) == QUERY_OK && describe_remote(check, remote->schema, q->extensions);
+	for (size_t i = 0; v->named == NULL && i < q->table_count; i++)
+		if (sql_token_is_named(&table->name, q->tables[i]->module))
+			return describe_remote(check, q->tables[i]->schema, q->extensions);
+	/* What only the statement's own connection has is left to pushdown_check_again(). */
+	return describe_local(check, v->local, table) || (v->named != NULL && q->has_own_schema);
 }
 
 /* The statements of a request share their scans, so one general statement makes those general. */
-static enum query_code check_statement(struct pushdown *p, struct sql_lexer text)
+static struct plain_verdict check_statement(struct visible_tables v, struct sql_lexer text)
 {
-	struct remote_query *q = p->q;
+	struct remote_query *q = v.q;
 	struct plain_verdict verdict;
 
-	authorizer_enter(&q->local->authorizer, AUTHORIZER_TRUSTED);
-	verdict = plain_check(text, &(struct plain_schema){describe, p, sql_function_classify, q->extensions});
-	q->local->authorizer.phase = AUTHORIZER_STEP;
-	p->is_general = !verdict.is_plain;
-	q->is_general |= p->is_general;
-	if (p->is_general && verdict.obstacle.start != NULL)
+	authorizer_enter(&v.local->authorizer, AUTHORIZER_TRUSTED);
+	verdict = plain_check(text, &(struct plain_schema){describe, &v, sql_function_classify, q->extensions});
+	v.local->authorizer.phase = AUTHORIZER_STEP;
+	q->is_general |= !verdict.is_plain;
+	if (!verdict.is_plain && verdict.obstacle.start != NULL)
 		snprintf(q->obstacle, sizeof(q->obstacle), "%.*s", (int)(verdict.obstacle.end - verdict.obstacle.start),
 			 verdict.obstacle.start);
-	return plain_refusal(&verdict, &p->error);
+	return verdict;
+}
+
+enum query_code pushdown_check_again(struct remote_query *q, struct query_conn *c, const char *sql,
+				     struct query_error *error)
+{
+	struct sql_lexer text = {sql, sql + strlen(sql)};
+	const bool was_general = q->is_general;
+	const struct plain_verdict verdict =
+	    check_statement((struct visible_tables){q, c, NULL}, sql_take_until(&text, 0));
+
+	q->stale |= q->is_general && !was_general;
+	return plain_refusal(&verdict, error);
 }
 
 enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 {
 	struct sql_lexer text = select_span_of(&p->statement->text), body = text;
+	struct plain_verdict verdict;
 
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
@@ -268,7 +300,9 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	if (sql_take_keyword(&body, "EXPLAIN"))
 		sql_take_keyword(&body, "QUERY PLAN");
 	body = sql_take_until(&body, 0);
-	if (!has_open_quote(text) && check_statement(p, body) == QUERY_OK)
+	verdict = check_statement((struct visible_tables){p->q, p->q->local, p->named}, body);
+	p->is_general = p->q->has_own_schema ? p->q->is_general : !verdict.is_plain;
+	if (!has_open_quote(text) && plain_refusal(&verdict, &p->error) == QUERY_OK)
 		visit_statement(p, body);
 	if (p->edit_count > 0)
 		qsort(p->edits, p->edit_count, sizeof(*p->edits), compare_edits);

@@ -16,4 +16,9 @@
 enum query_code pushdown_run(struct pushdown *p, struct buf *out);
 void pushdown_fini(struct pushdown *p);
 
+/* Checks a rewritten statement on a connection that has temporary tables or uncommitted DDL. If it is general only
+ * there, q becomes stale, and must be rewritten as a general query. SQL_ERROR: see plain_refusal(). */
+enum query_code pushdown_check_again(struct remote_query *q, struct query_conn *c, const char *sql,
+				     struct query_error *error);
+
 #endif

@@ -61,7 +61,7 @@ static bool is_plain_selection(const struct candidate *c)
 		return false;
 	if (c->scope.tables[0]->is_virtual || !part_has_local_encoding(c->p, c->scope.tables[0]))
 		return range_is_empty(f->clauses[CLAUSE_WHERE]) && !(c->effects & EFFECT_CALL);
-	return !(effects_of(c->p->statement, select_span(f, f->clauses[CLAUSE_SELECT])) & EFFECT_CALL);
+	return !(effects_of(c->p, select_span(f, f->clauses[CLAUSE_SELECT])) & EFFECT_CALL);
 }
 
 bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s)
@@ -340,7 +340,7 @@ static bool push(struct candidate *c)
 bool subquery_push(struct pushdown *p, const struct subquery *s)
 {
 	struct candidate c = {
-	    .p = p, .s = s, .reduces = has_reducing_clause(s->text), .effects = effects_of(p->statement, s->text)};
+	    .p = p, .s = s, .reduces = has_reducing_clause(s->text), .effects = effects_of(p, s->text)};
 	struct token_range list, term;
 	bool is_pushed;
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/store/store.h"
+#include "federation/pushdown/pushdown.h"
 #include "federation/reads/key_query.h"
 #include "federation/run_passes.h"
 #include "federation/scan/scan_study.h"
@@ -134,13 +135,20 @@ enum execution_end attached_run(struct remote_reads *reads, struct statement_run
 	struct query_conn *c = r->on->conn;
 	const struct counter_values counters = counters_get(&c->counters);
 	const size_t random_read = f->random.read;
+	struct query_error refusal;
 	enum execution_end end;
 
 	begin_pass(&f->query, f->mode);
 	if (f->mode == REMOTE_REPLAYING)
 		return run(r);
 	/* Its plan may differ from that of the first fetch, which may not even have known its tables. */
-	remote_study_statement(&f->query, c, r->statement, r->text);
+	if (remote_study_statement(&f->query, c, r->statement, r->text) && f->options.has_own_schema &&
+	    pushdown_check_again(&f->query, c, sqlite3_sql(r->statement->stmt), &refusal) != QUERY_OK)
+		return executor_refuse(r, "SQLITE_ERROR", refusal.message);
+	if (f->query.stale) {
+		report_miss(f, r->error);
+		return EXECUTION_FATAL;
+	}
 	end = run(r);
 	if (end == EXECUTION_DONE && f->query.error.code != QUERY_OK) /* See scan/missing_collations.h. */
 		return executor_abort(r, f->query.error.code, f->query.error.message);

@@ -199,18 +199,24 @@ static bool has_lower_bound(const struct choice *c, int column)
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
  *   the affinity and the COLLATE of the selected column. It also runs that SELECT once for each column.
  * - Any list for a sorted view, because SQLite may scan once for each value.
+ * - LIKE and GLOB if an extension replaces them here, because another cluster may lack it.
+ * A list of texts whose collation is unknown could not be used. Without it, SQLite searches for each term of an OR.
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
 {
 	unsigned char op = c->info->aConstraint[i].op;
+	const bool is_pattern = op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB;
 
-	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB ||
-	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
+	if (is_pattern && c->q->group == NULL &&
+	    extensions_provide(c->q->extensions, op == SQLITE_INDEX_CONSTRAINT_LIKE ? "like" : "glob"))
+		return true;
+	if (is_pattern || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
 		return c->q->traits.outer_joins || c->q->traits.left_joins;
 	if (op != SQLITE_INDEX_CONSTRAINT_EQ)
 		return false;
 	if (sqlite3_vtab_in(c->info, i, -1) != 0)
-		return c->schema->is_general;
+		return c->schema->is_general ||
+		       (column != NULL && column->affinity == REMOTE_TEXT && remote_list_may_hide_collation(c->q));
 	if (c->q->traits.row_lists && c->q->traits.is_random)
 		return true;
 	return c->q->traits.row_lists && column != NULL &&
@@ -285,8 +291,7 @@ static bool add_condition(struct choice *c, int i)
 				 (strcmp(remote_condition_collation(&c->shape, condition), "NOCASE") == 0 ||
 				  has_constraint(c, from->iColumn, SQLITE_INDEX_CONSTRAINT_GLOB));
 	condition->is_local = is_bound && c->q->is_general;
-	if (needs_order(c, i, column, condition) ||
-	    (is_bound && !c->q->is_general && (c->q->has_own_schema || !has_lower_bound(c, from->iColumn))))
+	if (needs_order(c, i, column, condition) || (is_bound && !c->q->is_general && !has_lower_bound(c, from->iColumn)))
 		return false;
 	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0 &&
 			   !splits_list(c, from->iColumn);

@@ -14,6 +14,7 @@
 struct sorted_rows {
 	int column;
 	bool is_descending;
+	bool has_numbers; /* as texts, which a bound with numeric affinity would convert */
 	size_t count;
 	struct sorted_row {
 		struct query_value value;
@@ -90,16 +91,13 @@ bool remote_range_sort(struct remote_scan *scan, const struct row_store *store, 
 		return true;
 	if ((s = scan->whole.sorted = malloc(sizeof(*s) + count * sizeof(s->rows[0]))) == NULL)
 		return false;
-	*s = (struct sorted_rows){column, scan->shape.order_count > 0 && scan->shape.orders[0].descending, count};
+	*s = (struct sorted_rows){column, scan->shape.order_count > 0 && scan->shape.orders[0].descending,
+				  .count = count};
 	for (size_t i = 0; i < count; i++) {
 		s->rows[i].row = row_store_next(store, &walk);
 		row_store_values(store, s->rows[i].row, room);
 		s->rows[i].value = room[scan->position[column]];
-		if (remote_text_may_be_number(&s->rows[i].value)) { /* Its place depends on the bound's affinity. */
-			free(s);
-			scan->whole.sorted = NULL;
-			return true;
-		}
+		s->has_numbers |= remote_text_may_be_number(&s->rows[i].value);
 	}
 	if (scan->shape.order_count == 0)
 		qsort(s->rows, count, sizeof(s->rows[0]), compare_rows);
@@ -125,6 +123,15 @@ static size_t count_before(const struct sorted_rows *s, const struct query_value
 	return low;
 }
 
+/* Whether numeric affinity may move rows into the range. A converted text sorts below any text, so it passes no lower
+ * bound of that type. An upper bound that had such an affinity would not be a text of digits. */
+static bool may_convert_rows(const struct remote_scan *scan, const struct remote_condition *c,
+			     const struct query_value *bound)
+{
+	return scan->whole.sorted->has_numbers && (scan->shape.schema->columns[c->column].affinity == REMOTE_NUMERIC ||
+						   !(is_lower_bound(c) || remote_text_is_integer(bound)));
+}
+
 void remote_range_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **first, const struct stored_row **end)
 {
@@ -136,7 +143,7 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 		const bool is_end = is_lower_bound(c) == s->is_descending;
 		size_t at;
 
-		if (!is_bound(c) || c->column != s->column ||
+		if (!is_bound(c) || c->column != s->column || may_convert_rows(scan, c, &arguments[i].value) ||
 		    (arguments[i].skip && arguments[i].value.type != QUERY_TEXT))
 			continue;
 		at = count_before(s, &arguments[i].value, is_end);

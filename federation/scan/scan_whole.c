@@ -8,6 +8,7 @@
 #include "federation/scan/scan_whole.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -78,6 +79,11 @@ static enum text_number number_in(const struct query_value *text, int64_t *integ
 bool remote_text_may_be_number(const struct query_value *v)
 {
 	return v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) != TEXT_NO_NUMBER;
+}
+
+bool remote_text_is_integer(const struct query_value *v)
+{
+	return v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) == TEXT_INTEGER;
 }
 
 static uint64_t hash_value(const struct query_value *v, const char *collation)
@@ -260,6 +266,12 @@ bool remote_whole_has(const struct remote_scan *scan, const struct remote_argume
 	return true;
 }
 
+/* Text affinity turns an infinity into a text that is no number. */
+static bool is_finite_number(const struct query_value *v)
+{
+	return v->type == QUERY_INTEGER || (v->type == QUERY_REAL && isfinite(v->real));
+}
+
 bool remote_whole_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **row)
 {
@@ -270,7 +282,7 @@ bool remote_whole_find(const struct remote_scan *scan, const struct remote_argum
 	for (size_t i = 0; i < scan->shape.condition_count; i++) {
 		if (!is_hashed(scan, &scan->shape.conditions[i]))
 			continue;
-		if (arguments[i].skip && (arguments[i].value.type != QUERY_INTEGER || scan->whole.has_inexact_numbers))
+		if (arguments[i].skip && (!is_finite_number(&arguments[i].value) || scan->whole.has_inexact_numbers))
 			return false;
 		hash = mix(hash, scan, &scan->shape.conditions[i], &arguments[i].value);
 	}

@@ -10,6 +10,7 @@
 #include "federation/scan/scan_result.h"
 
 bool remote_text_may_be_number(const struct query_value *v); /* under numeric affinity */
+bool remote_text_is_integer(const struct query_value *v);    /* certainly, and exactly */
 /* Whether rows can be found by the hash of what the scan's conditions compare. */
 bool remote_scan_has_hashed(const struct remote_scan *scan);
 /* Whether the other node finds them by an index; else each request by keys makes it look through its whole table. */

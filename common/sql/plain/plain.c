@@ -126,6 +126,8 @@ struct plain_verdict plain_check(struct sql_lexer statement, const struct plain_
 
 	if (sql_outline_write(&outline, statement.p, len))
 		read_write(&c, &outline);
+	else if (outline.verb == VERB_CREATE_TABLE && outline.selects) /* a temporary one */
+		plain_read_select(&c, outline.source, NULL, ROLE_OUTERMOST);
 	else
 		plain_read_select(&c, statement, NULL, ROLE_OUTERMOST);
 	if (c.unnamed.kind != SQL_TOKEN_END && c.may_use_unnamed)

@@ -1,7 +1,7 @@
 """A statement that is not plain runs on whole copies of its remote tables. ~ marks a remote table."""
 from support.federated_reference import NUMBERS, Compared
 from support.harness import scenario
-from support.hrana import open_stream
+from support.hrana import fails, open_stream
 
 ROWS = 40000  # A join that compares each row with each other one would exceed the request's time limit.
 COLUMNS = "(id INTEGER PRIMARY KEY, k INT, day TEXT, name TEXT, mail TEXT COLLATE NOCASE, note TEXT);"
@@ -47,12 +47,18 @@ def only_the_needed_columns_and_rows_are_fetched(ctx):
 def joins_and_subqueries_search_the_copy(ctx):
     d = start(ctx, ROWS)
     d.reference.execute("CREATE INDEX by_k ON there(k)")
+    codes = "CREATE TABLE code(zip TEXT PRIMARY KEY);" + NUMBERS % ROWS + "INSERT INTO code SELECT 100000 + i FROM n"
+    d.far.ok(codes)
+    d.reference.executescript(codes)
     for sql in ("SELECT count(*) FROM here h CROSS JOIN ~there t ON t.name = h.name",
                 "SELECT count(*) FROM here h LEFT JOIN ~there t ON t.mail = lower(h.mail)",
                 "SELECT count(*) FROM here h FULL JOIN ~there t ON t.id = h.id + 5",
                 "SELECT count(*) FROM here h CROSS JOIN ~there t ON t.id IN (h.id, h.k + 1)",
                 "SELECT count(*) FROM here h CROSS JOIN ~there t ON t.id = h.id OR t.k = h.k + 1",
                 "SELECT count(*) FROM here h CROSS JOIN ~there t ON t.day BETWEEN h.day AND date(h.day, '+1 day')",
+                "SELECT count(*) FROM here h CROSS JOIN ~there t ON t.day = h.day OR t.day = h.name",
+                "SELECT count(*) FROM here CROSS JOIN ~code ON zip BETWEEN (100000 + k) || '' AND (100002 + k) || ''",
+                "SELECT count(*) FROM here CROSS JOIN ~code ON zip = k + 0.5",
                 "SELECT count(*) FROM here h LEFT JOIN ~sorted s ON s.id = h.id",
                 "SELECT sum((SELECT k FROM ~there WHERE day < h.day ORDER BY day DESC LIMIT 1)) FROM here h",
                 "SELECT count(*) FROM here h WHERE EXISTS (SELECT 1 FROM ~there t WHERE t.k = h.k + 9)",
@@ -98,3 +104,49 @@ def a_remote_rowid_displaces_no_collation(ctx):
         assert "COLLATE" in refusal["message"]
         for key in "t.id COLLATE NOCASE", "t.rowid", "t.k":
             d.check(sql % (key + (" AS id" if "UNION" in sql else "")))
+
+
+@scenario(start=False)
+def uncommitted_and_temporary_objects_are_checked_too(ctx):
+    d = start(ctx, 3000)
+    d.run("DELETE FROM here WHERE id > 20")
+    lookup = "INSERT INTO copy SELECT t.k FROM v CROSS JOIN %sthere t ON t.id = v.n" % d.prefix
+    drawn = "VIEW v AS SELECT abs(random()) % 3000 + 1 AS n FROM here"
+    refusal = d.near.query("CREATE %s; %s" % (drawn, lookup)).must_fail(400, "SQL_ERROR")
+    assert "AS MATERIALIZED" in refusal["message"]
+    for steps in (("BEGIN", "CREATE " + drawn), ("BEGIN CONCURRENT", "CREATE TEMP " + drawn),
+                  ("BEGIN IMMEDIATE", "CREATE TABLE v(n)", "CREATE TEMP " + drawn)):
+        stream = open_stream(d.near).run(*steps)
+        with fails("SQLITE_ERROR", "AS MATERIALIZED"):
+            stream.run(lookup)
+        stream.run("ROLLBACK")
+    with fails("SQLITE_ERROR", "AS MATERIALIZED"):
+        open_stream(d.near).run("CREATE TEMP TABLE x AS SELECT t.k FROM here h CROSS JOIN %sthere t "
+                                "ON t.id = abs(random()) %% 3000" % d.prefix)
+
+    # A plain statement keeps its lookups there. The others find a collation in an OR, and a numeric bound.
+    d.far.ok("UPDATE there SET name = '5' WHERE id = 1")
+    table = "CREATE TABLE own(a TEXT COLLATE NOCASE, b TEXT COLLATE NOCASE, due DATE);"
+    table += "INSERT INTO own VALUES ('N7', 'N8', '2000-01-01');"
+    for on, count, is_plain in (("t.name = lower(a)", 1, True), ("t.name BETWEEN 'n999' AND 'n999' || b", 1, True),
+                                ("a = t.name OR b = t.name", 2, False), ("t.name BETWEEN '1' AND due", None, False),
+                                ("t.name > +due AND t.name < due", None, False), ("t.name < due", 1, False)):
+        select = "SELECT t.id FROM own CROSS JOIN ~there t ON " + on
+        d.reference.executescript("UPDATE there SET name = '5' WHERE id = 1;" + table)
+        expected = len(d.reference.execute(select.replace("~", "")).fetchall())
+        d.reference.execute("DROP TABLE own")
+        assert count in (None, expected)
+        response = d.run(table + "INSERT INTO copy " + select + "; DROP TABLE own")
+        assert response["results"][2]["rows_affected"] == expected, on
+        assert not is_plain or response["remote"][0]["rows"] == count, on
+
+
+@scenario(start=False)
+def ordinary_conditions_are_sent(ctx):
+    d = start(ctx, 3000)
+    for where, params in (("t.mail IN (?, ?)", ["m1", "m2"]), ("t.mail > ?", ["m998"]),
+                          ("t.k = ? OR t.mail = ?", [1, "m2"])):
+        for sql in ("SELECT t.k FROM ~there t JOIN here h USING (id) WHERE {0}",
+                    "SELECT t.k, rank() OVER (ORDER BY h.day) FROM ~there t LEFT JOIN here h USING (id) WHERE {0}",
+                    "SELECT k FROM ~there t WHERE {0} UNION SELECT k FROM here WHERE id = 9"):
+            d.check(sql.format(where), params, 2, 1)

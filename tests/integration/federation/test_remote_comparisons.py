@@ -117,6 +117,21 @@ def a_column_keeps_the_collation_of_an_extension(ctx: Any) -> None:
 
 
 @scenario(start=False)
+def a_function_that_an_extension_replaces_runs_locally(ctx: Any) -> None:
+    libraries = [os.path.join(ctx.directory, name + ".so") for name in ("other_like", "same_names")]
+    for library in libraries:
+        source = os.path.basename(library).replace(".so", ".c")
+        build_preloaded(os.path.join(os.path.dirname(__file__), "..", "query", source), library)
+    near, far = two(ctx, sql={"extensions": libraries})
+    far.ok("CREATE TABLE word(w TEXT); INSERT INTO word VALUES ('É')")
+    near.ok("CREATE TABLE one(n); INSERT INTO one VALUES (1)")
+    assert near.query("SELECT md5('É')").value != far.query("SELECT md5('É')").value
+    for where in "md5(w) = md5('É') AND md5(w) = ?1", "w LIKE 'é' AND ?1 NOTNULL", "w || '' LIKE 'é' AND ?1 NOTNULL":
+        sql = "SELECT w FROM one, %s@word WHERE %s" % (address(far), where)
+        assert near.ok(sql, [near.query("SELECT md5('É')").value])["rows"] == [["É"]], where
+
+
+@scenario(start=False)
 def a_missing_collation_fails_only_where_it_decides(ctx: Any) -> None:
     near, far = two(ctx, b_settings=with_folded(ctx))
     far.ok(FOLDED)
