@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/sql/literal.h"
+#include "common/sql/result_names.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
 #include "federation/pushdown/pushdown.h"
@@ -67,21 +68,6 @@ static void put_name(void *arg, struct buf *out, const struct federated_ref *ref
 		federated_ref_put_local(NULL, out, ref);
 }
 
-static bool may_end_with_alias(struct sql_lexer result)
-{
-	struct sql_token before = {0}, last = {0};
-	ptrdiff_t open_cases = 0;
-
-	for (struct sql_token t; sql_token_next_outer(&result, &t); before = last, last = t)
-		open_cases += sql_token_is_word(&t, "CASE") - sql_token_is_word(&t, "END");
-	if (!sql_token_is_name(&last) || sql_token_is_any(&last, "NULL ISNULL NOTNULL"))
-		return false;
-	if (sql_token_is_word(&last, "END"))
-		return open_cases < 0;
-	return before.kind == SQL_TOKEN_MARK ? sql_token_is_mark(&before, '(')
-					     : !sql_token_is_any(&before, "AND OR IS IN COLLATE ESCAPE");
-}
-
 /* SQLite names a result column by its text, so one that is going to change gets the client's text as its alias. */
 static void put_with_names(struct buf *out, struct rewrite *w, const struct federated_statement *s)
 {
@@ -100,7 +86,7 @@ static void put_with_names(struct buf *out, struct rewrite *w, const struct fede
 
 			while (ref < refs_end && ref->start < start)
 				ref++;
-			if (ref == refs_end || ref->end > end || may_end_with_alias(item))
+			if (ref == refs_end || ref->end > end || sql_column_has_alias(item))
 				continue;
 			federated_text_rewrite(out, w->text, w->plain, copied, end, put_name, w);
 			buf_puts(out, " AS ");

@@ -20,7 +20,7 @@ struct naming {
 };
 
 /* An alias is a last name that stands where an operator could. END, LIKE and others can be names too. */
-static bool has_alias(struct sql_lexer column)
+bool sql_column_has_alias(struct sql_lexer column)
 {
 	bool wants_operand = true;
 	size_t open_cases = 0;
@@ -77,7 +77,7 @@ static void name_column(struct naming *n, struct sql_lexer column)
 	const size_t start = (size_t)(column.p - n->plain.p), end = (size_t)(column.end - n->plain.p);
 	const char *name_end = sql_skip_space(column.end, n->plain.end);
 
-	if (!n->needs_name(n->given + start, n->given + end) || has_alias(column))
+	if (!n->needs_name(n->given + start, n->given + end) || sql_column_has_alias(column))
 		return;
 	while (name_end > column.end && isspace((unsigned char)name_end[-1]))
 		name_end--;

@@ -10,6 +10,8 @@
 #include "common/base/buf.h"
 #include "common/sql/lexer.h"
 
+bool sql_column_has_alias(struct sql_lexer column);
+
 /* Appends a valid statement. Each column with a LIMIT or a lock clause, and no alias, gets one: the name that it has
  * after sql_put_without_locks(). */
 void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);

@@ -121,8 +121,3 @@ bool sql_has_quoted_ref(const char *sql, const char *end)
 	}
 	return false;
 }
-
-bool sql_may_have_ref(const char *sql, const char *end)
-{
-	return sql_has_ref(sql, end) || sql_has_quoted_ref(sql, end);
-}

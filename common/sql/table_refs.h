@@ -44,7 +44,5 @@ struct table_refs sql_find_refs(struct local_names *names, const char *sql, cons
 
 /* Whether a table of the text has a quoted name that may be remote. */
 bool sql_has_quoted_ref(const char *sql, const char *end);
-/* The same for either spelling. */
-bool sql_may_have_ref(const char *sql, const char *end);
 
 #endif

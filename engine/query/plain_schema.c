@@ -69,8 +69,7 @@ static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_ch
 bool plain_describe_stored(sqlite3 *db, const struct extensions *x, struct plain_check *check,
 			   const struct plain_table *table, unsigned traits)
 {
-	const bool is_temporary = table->schema.kind != SQL_TOKEN_END && sql_token_is_named(&table->schema, "temp");
-	const char *database = is_temporary ? "temp" : "main";
+	const char *database = sql_token_is_named(&table->schema, "temp") ? "temp" : "main";
 	char *name = sql_token_is_name(&table->name) ? sql_token_name(&table->name) : NULL, *view = NULL;
 	bool is_known = false;
 	int rc = SQLITE_OK;

@@ -34,7 +34,8 @@ static bool may_read_clock(const struct pushdown *p, const struct sql_token *fun
 	    text_may_read_clock((struct sql_lexer){function->start, rest.end}))
 		return true;
 	for (struct sql_token t; sql_token_next(&rest, &t);) {
-		const struct query_value *v = t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(p->statement, &t) : NULL;
+		const struct query_value *v =
+		    t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(p->statement, &t) : NULL;
 		struct sql_token word = unquoted(t);
 
 		if (v != NULL && v->type == QUERY_TEXT && v->data.len > 0)
@@ -54,7 +55,8 @@ static unsigned effects_of_call(const struct pushdown *p, const struct sql_token
 
 	if (function->end - function->start <= NAME_BYTES_MAX)
 		sql_unquote(name, function->start, function->end);
-	if (!sql_function_allowed(name) && sqlite3_keyword_check(function->start, (int)(function->end - function->start)))
+	if (!sql_function_allowed(name) &&
+	    sqlite3_keyword_check(function->start, (int)(function->end - function->start)))
 		return 0;
 	if (sql_function_kind(name) & CALLS_COUNTER)
 		effects |= EFFECT_SESSION;

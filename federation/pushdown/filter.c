@@ -20,7 +20,6 @@ struct filter {
 	struct buf text;
 	size_t count; /* of its terms */
 	unsigned effects;
-	bool is_never_true;
 	struct select_terms moved; /* those that the local statement need not check again */
 };
 
@@ -108,16 +107,6 @@ static bool rejects_null(const struct filter *x, struct token_range term)
 	return sql_token_is_operator(op, COMPARISONS " <> !=") || sql_token_is_any(op, "LIKE GLOB BETWEEN");
 }
 
-static bool equates_with_null(const struct filter *x, struct token_range term)
-{
-	const struct sql_token *last = select_token(x->f, term.to - 1);
-
-	if (!sql_token_is_operator(select_token(x->f, term.to - 2), "= == <> !=") || select_has_word(x->f, term, "OR"))
-		return false;
-	return last->kind == SQL_TOKEN_VARIABLE ? numbered_text_value(x->p->statement, last)->type == QUERY_NULL
-						: sql_token_is_word(last, "NULL");
-}
-
 /* Appends the term for a table that is called t. False: it has no column of the table, or also other names. */
 static bool put_term(struct buf *out, const struct filter *x, struct token_range term)
 {
@@ -196,7 +185,6 @@ static void add_term(struct filter *x, struct token_range term, bool sees_nulls)
 	buf_put_u8(&x->text, ')');
 	x->count++;
 	x->effects |= effects;
-	x->is_never_true |= equates_with_null(x, term);
 	if (!sees_nulls && !must_stay(x, term))
 		x->moved.all[x->moved.count++] = term;
 }
@@ -236,8 +224,6 @@ static void add_table(const struct filter *x, const struct named_table *at)
 	struct remote_schema *schema = remote_schema_copy(at->schema);
 	const struct remote_table *table = NULL;
 
-	if (schema != NULL && x->is_never_true) /* A join should begin with this table, and so end at once. */
-		atomic_store(&schema->rows, 0);
 	if (schema != NULL && part_bind(x->p, schema, &schema->filter, &x->text))
 		table = part_add_table(x->p, at, schema, REMOTE_PART_FILTER);
 	if (table != NULL)

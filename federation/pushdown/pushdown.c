@@ -217,6 +217,7 @@ struct visible_tables {
 	struct remote_query *q;
 	struct query_conn *local;
 	const struct named_tables *named; /* NULL: the text has been rewritten, and names the tables of q */
+	bool sees_temp;
 };
 
 static bool describe_remote(struct plain_check *check, const struct remote_schema *schema, const struct extensions *x)
@@ -234,21 +235,27 @@ static bool describe_remote(struct plain_check *check, const struct remote_schem
 	return !schema->is_general;
 }
 
-/* A name that both main and temp have is not plain, because its meaning depends on the view that it stands in. */
-static bool describe_local(struct plain_check *check, struct query_conn *c, const struct plain_table *table)
+/* A temporary table hides one in main, except from the views there. */
+static bool describe_local(struct plain_check *check, struct visible_tables *v, const struct plain_table *table)
 {
 	static const char temp[] = "temp";
 	const struct plain_table in_temp = {{.kind = SQL_TOKEN_WORD, .start = temp, .end = temp + strlen(temp)},
 					    .name = table->name};
-	const bool is_temporary = c->scope.temporary && table->schema.kind == SQL_TOKEN_END && !table->has_arguments &&
-				  plain_describe_stored(c->db, c->options.extensions, check, &in_temp, 0);
+	const bool saw_temp = v->sees_temp;
+	bool is_known;
 
-	return plain_describe_stored(c->db, c->options.extensions, check, table, 0) != is_temporary;
+	if (saw_temp && !table->has_arguments && !sql_token_is_named(&table->schema, "main") &&
+	    plain_describe_stored(v->local->db, v->q->extensions, check, &in_temp, 0))
+		return true;
+	v->sees_temp = false;
+	is_known = plain_describe_stored(v->local->db, v->q->extensions, check, table, 0);
+	v->sees_temp = saw_temp;
+	return is_known;
 }
 
 static bool describe(void *arg, struct plain_check *check, const struct plain_table *table)
 {
-	const struct visible_tables *v = arg;
+	struct visible_tables *v = arg;
 	struct named_table *remote = v->named != NULL ? named_tables_find(v->named, &table->name) : NULL;
 	struct remote_query *q = v->q;
 
@@ -258,7 +265,7 @@ static bool describe(void *arg, struct plain_check *check, const struct plain_ta
 		if (sql_token_is_named(&table->name, q->tables[i]->module))
 			return describe_remote(check, q->tables[i]->schema, q->extensions);
 	/* What only the statement's own connection has is left to pushdown_check_again(). */
-	return describe_local(check, v->local, table) || (v->named != NULL && q->has_own_schema);
+	return describe_local(check, v, table) || (v->named != NULL && q->has_own_schema);
 }
 
 /* The statements of a request share their scans, so one general statement makes those general. */
@@ -283,7 +290,7 @@ enum query_code pushdown_check_again(struct remote_query *q, struct query_conn *
 	struct sql_lexer text = {sql, sql + strlen(sql)};
 	const bool was_general = q->is_general;
 	const struct plain_verdict verdict =
-	    check_statement((struct visible_tables){q, c, NULL}, sql_take_until(&text, 0));
+	    check_statement((struct visible_tables){q, c, NULL, c->scope.temporary}, sql_take_until(&text, 0));
 
 	q->stale |= q->is_general && !was_general;
 	return plain_refusal(&verdict, error);
@@ -300,7 +307,7 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	if (sql_take_keyword(&body, "EXPLAIN"))
 		sql_take_keyword(&body, "QUERY PLAN");
 	body = sql_take_until(&body, 0);
-	verdict = check_statement((struct visible_tables){p->q, p->q->local, p->named}, body);
+	verdict = check_statement((struct visible_tables){p->q, p->q->local, p->named, false}, body);
 	p->is_general = p->q->has_own_schema ? p->q->is_general : !verdict.is_plain;
 	if (!has_open_quote(text) && plain_refusal(&verdict, &p->error) == QUERY_OK)
 		visit_statement(p, body);

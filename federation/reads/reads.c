@@ -15,8 +15,9 @@ void fetched_rows_clear(struct fetched_rows *f)
 	remote_scans_free(&f->query);
 	remote_tables_free(&f->query);
 	remote_rewrite_fini(&f->reads.request);
-	f->query = (struct remote_query){
-	    .number_rows = f->query.number_rows, .is_general = f->query.is_general, .beginnings = f->query.beginnings};
+	f->query = (struct remote_query){.number_rows = f->query.number_rows,
+					 .is_general = f->query.is_general && f->query.has_own_schema,
+					 .beginnings = f->query.beginnings};
 }
 
 static void hold(struct remote_reads *reads)

@@ -8,8 +8,6 @@
 
 #include "federation/scan/scan.h"
 
-/* Call this for each fetched row. It may set scan->keys->have_common_rows. False: memory is short. */
-bool keys_check_overlap(struct remote_scan *scan, const struct query_value *row);
 /* Whether the scan looks for overlapping ranges, so that it fetches more rows than its table has. */
 bool keys_repeat_rows(const struct remote_scan *scan);
 /* Whether the table had better be fetched once. */

@@ -30,7 +30,6 @@ struct remote_keys {
 	bool want_whole;          /* the table is to be fetched instead */
 	bool is_postponed;        /* its new keys are not fetched after this pass */
 	bool tried_whole;         /* by try_small_table() */
-	bool have_common_rows;    /* many of them; see keys_check_overlap() */
 };
 
 /* Creates scan->keys at the first call. NULL: no memory. */

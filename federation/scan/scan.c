@@ -3,7 +3,7 @@
  *
  * xBestIndex turns what SQLite offers into a remote_scan, and idxNum is its id. It pushes every condition it can write,
  * and lets SQLite check each again: what the other node compares is at least what SQLite would find (scan_sql.h). LIMIT
- * is pushed only when all conditions are, with constants whose comparison is known to be exact, and none can be hidden.
+ * is pushed only if there is no condition.
  *
  * Costs are in SQLite's measure, about one for a row stepped over here: a remote row costs some for its way, a request
  * far more; a scan in a loop asks for many keys at once, so that a key costs little.
@@ -42,7 +42,6 @@ struct choice {
 	const struct remote_schema *schema;
 	sqlite3_index_info *info;
 	struct remote_shape shape;
-	bool exact;      /* all that SQLite offered is pushed, and the other node decides as SQLite would */
 	double selected; /* share of the rows that remain */
 	double searched; /* share of the rows that the best sampled index finds; 0: unknown */
 	bool by_index;
@@ -79,21 +78,6 @@ static bool find_collation(const struct choice *c, int i, const struct remote_co
 		return true;
 	*collation = remote_known_collation(wanted);
 	return *collation != NULL;
-}
-
-/* Whether the comparison has one meaning, known now. */
-static bool is_exact(const struct choice *c, int i, const struct remote_column *column)
-{
-	unsigned char op = c->info->aConstraint[i].op;
-	sqlite3_value *value;
-
-	if (op == SQLITE_INDEX_CONSTRAINT_ISNULL || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
-		return true;
-	if (sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK || value == NULL)
-		return false;
-	if (column == NULL || column->affinity == REMOTE_NUMERIC)
-		return true;
-	return sqlite3_value_type(value) == SQLITE_TEXT || sqlite3_value_type(value) == SQLITE_BLOB;
 }
 
 /* A general statement gets the join order that it would have in one database. */
@@ -171,9 +155,13 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 static bool is_text_bound(const struct choice *c, int i, const struct remote_column *column)
 {
 	const unsigned char op = c->info->aConstraint[i].op;
+	sqlite3_value *value;
 
-	return (op == SQLITE_INDEX_CONSTRAINT_LT || op == SQLITE_INDEX_CONSTRAINT_LE) && column != NULL &&
-	       column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column);
+	if ((op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE) || column == NULL ||
+	    column->affinity == REMOTE_NUMERIC)
+		return false;
+	return sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK ||
+	       (sqlite3_value_type(value) != SQLITE_TEXT && sqlite3_value_type(value) != SQLITE_BLOB);
 }
 
 static bool has_constraint(const struct choice *c, int column, unsigned char op)
@@ -272,8 +260,7 @@ static bool splits_list(const struct choice *c, int column)
 	return false;
 }
 
-/* Returns whether the condition is pushed, and the other node decides it as SQLite would. */
-static bool add_condition(struct choice *c, int i)
+static void add_condition(struct choice *c, int i)
 {
 	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
 	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
@@ -284,15 +271,16 @@ static bool add_condition(struct choice *c, int i)
 	    from->op == SQLITE_INDEX_CONSTRAINT_MATCH || from->iColumn >= (int)c->schema->column_count ||
 	    (column == NULL && c->schema->rowid_name == NULL) || (column != NULL && column->affinity == REMOTE_NONE) ||
 	    !find_collation(c, i, column, &condition->collation))
-		return false;
+		return;
 	condition->column = from->iColumn;
 	condition->op = from->op;
 	condition->ends_prefix = from->op == SQLITE_INDEX_CONSTRAINT_LT &&
 				 (strcmp(remote_condition_collation(&c->shape, condition), "NOCASE") == 0 ||
 				  has_constraint(c, from->iColumn, SQLITE_INDEX_CONSTRAINT_GLOB));
 	condition->is_local = is_bound && c->q->is_general;
-	if (needs_order(c, i, column, condition) || (is_bound && !c->q->is_general && !has_lower_bound(c, from->iColumn)))
-		return false;
+	if (needs_order(c, i, column, condition) ||
+	    (is_bound && !c->q->is_general && !has_lower_bound(c, from->iColumn)))
+		return;
 	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0 &&
 			   !splits_list(c, from->iColumn);
 	if (condition->is_in)
@@ -300,7 +288,6 @@ static bool add_condition(struct choice *c, int i)
 	c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
 	if (!is_bound || c->schema->filter == NULL) /* A filter has the constant bounds already. */
 		weigh(c, condition, column);
-	return !condition->is_in && is_exact(c, i, column);
 }
 
 /* Whether only the other node's virtual table can check the condition: MATCH, and = with the FTS5 column that is named
@@ -389,24 +376,9 @@ static void add_conditions(struct choice *c)
 			c->limit_at = i;
 		else if (op == SQLITE_INDEX_CONSTRAINT_OFFSET && c->info->aConstraint[i].usable)
 			c->offset_at = i;
-		else if (op == SQLITE_INDEX_CONSTRAINT_LIMIT || op == SQLITE_INDEX_CONSTRAINT_OFFSET ||
-			 !add_condition(c, i))
-			c->exact = false;
+		else
+			add_condition(c, i);
 	}
-}
-
-/* The remote's DISTINCT keeps one of 'a' and 'A', or of 1 and 1.0, but a local condition may accept only the other. */
-static bool may_drop_duplicates(const struct choice *c)
-{
-	for (size_t i = 0; i < c->shape.column_count; i++) {
-		const struct remote_column *column =
-		    c->shape.columns[i] >= 0 ? &c->schema->columns[c->shape.columns[i]] : NULL;
-
-		if (column != NULL && (strcmp(column->collation, "BINARY") != 0 ||
-				       (column->affinity != REMOTE_TEXT && column->affinity != REMOTE_NUMERIC)))
-			return false;
-	}
-	return true;
 }
 
 static void add_orders(struct choice *c)
@@ -431,26 +403,20 @@ static void add_orders(struct choice *c)
 		c->shape.orders[c->shape.order_count++] = (struct remote_order){
 		    .column = info->aOrderBy[i].iColumn, .descending = info->aOrderBy[i].desc != 0};
 	info->orderByConsumed = info->nOrderBy > 0;
-	c->shape.distinct =
-	    info->nOrderBy > 0 && !c->q->is_general && !c->q->number_rows && sqlite3_vtab_distinct(info) >= 2;
 }
 
 static void add_limit(struct choice *c)
 {
 	sqlite3_index_info *info = c->info;
-	int arguments = (int)c->shape.condition_count, i;
 
-	if (c->limit_at < 0 || c->numbered || c->q->traits.where || !c->exact ||
+	if (c->limit_at < 0 || c->numbered || c->q->traits.where || info->nConstraint > 1 + (c->offset_at >= 0) ||
 	    (info->nOrderBy > 0 && !info->orderByConsumed))
 		return;
-	for (i = 0; i < info->nConstraint; i++)
-		if (info->aConstraintUsage[i].argvIndex > 0)
-			info->aConstraintUsage[i].omit = 1;
-	c->shape.limit = arguments;
-	info->aConstraintUsage[c->limit_at].argvIndex = ++arguments;
+	c->shape.limit = 0;
+	info->aConstraintUsage[c->limit_at].argvIndex = 1;
 	if (c->offset_at >= 0) {
-		c->shape.offset = arguments;
-		info->aConstraintUsage[c->offset_at].argvIndex = ++arguments;
+		c->shape.offset = 1;
+		info->aConstraintUsage[c->offset_at].argvIndex = 2;
 	}
 }
 
@@ -458,29 +424,11 @@ static void add_limit(struct choice *c)
 static void interleave(struct choice *c)
 {
 	c->info->orderByConsumed = 0;
-	c->shape.distinct = false;
 	if (c->shape.limit < 0)
 		c->shape.order_count = 0;
 }
 
 /* ---- what is asked for */
-
-/* Whether the ORDER BY of a SELECT DISTINCT has the column. */
-static bool orders_distinct(const struct remote_shape *shape, int column)
-{
-	for (size_t i = 0; shape->distinct && i < shape->order_count; i++)
-		if (shape->orders[i].column == column)
-			return true;
-	return false;
-}
-
-static bool searches_rowid(const struct remote_shape *shape)
-{
-	for (size_t i = 0; i < shape->condition_count; i++)
-		if (shape->conditions[i].column == REMOTE_ROWID)
-			return true;
-	return false;
-}
 
 static bool wants_column(const struct choice *c, size_t column)
 {
@@ -500,7 +448,7 @@ static bool wants_column(const struct choice *c, size_t column)
 	for (i = 0; schema->without_rowid && i < schema->key_count; i++)
 		if (schema->key_columns[i] == column)
 			return true; /* SQLite tells rows apart by it */
-	return orders_distinct(&c->shape, (int)column);
+	return false;
 }
 
 /* SQLite does not say whether it needs them. If it does after all, the statement restarts with number_rows. */
@@ -521,8 +469,7 @@ static void add_columns(struct choice *c)
 		if (c->q->is_general && c->schema->columns[i].may_be_json) /* A plain statement has no use for it. */
 			shape->columns[shape->column_count++] = REMOTE_SUBTYPE;
 	}
-	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
-	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID) || searches_rowid(shape)))
+	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)
 		shape->columns[shape->column_count++] = -2;
@@ -620,8 +567,8 @@ void remote_scans_free(struct remote_query *q)
 static bool is_same_shape(const struct remote_shape *a, const struct remote_shape *b)
 {
 	bool same = a->column_count == b->column_count && a->condition_count == b->condition_count &&
-		    a->order_count == b->order_count && a->distinct == b->distinct && a->limit == b->limit &&
-		    a->offset == b->offset && memcmp(a->columns, b->columns, a->column_count * sizeof(int)) == 0;
+		    a->order_count == b->order_count && a->limit == b->limit && a->offset == b->offset &&
+		    memcmp(a->columns, b->columns, a->column_count * sizeof(int)) == 0;
 
 	for (size_t i = 0; same && i < a->condition_count; i++) {
 		const struct remote_condition *x = &a->conditions[i], *y = &b->conditions[i];
@@ -689,7 +636,6 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	struct choice c = {.table = table,
 			   .schema = table->schema,
 			   .info = info,
-			   .exact = true,
 			   .selected = 1,
 			   .q = table->query,
 			   .numbered = table->numbered || table->statement.len > 0,
@@ -711,14 +657,11 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	}
 	if (c.shape.condition_count == 0 && table->part != REMOTE_PART_PAGE) /* Its rows are counted. */
 		add_conditions(&c);
-	else
-		c.exact = false;
 	add_orders(&c);
 	add_limit(&c);
 	if (partition_set_count(table->partitions) > 1)
 		interleave(&c);
 	add_columns(&c);
-	c.shape.distinct = c.shape.distinct && may_drop_duplicates(&c);
 	set_cost(&c);
 	is_large = may_be_large(&c);
 	scan = get_scan(table, &c.shape);

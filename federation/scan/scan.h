@@ -45,7 +45,6 @@ struct remote_scan {
 	bool chosen;  /* a prepared statement has it */
 	bool in_loop; /* and may scan more than once in a pass */
 	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */
-	bool seeks_extreme; /* min() or max() ends them after one */
 
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */

@@ -24,15 +24,10 @@ struct key_request {
 
 static enum query_code take_row(const struct key_request *r, const struct query_value *values)
 {
-	enum query_code code;
-
 	if (values[0].type != QUERY_INTEGER || values[0].integer < 0 || (uint64_t)values[0].integer >= r->count)
 		return remote_table_fail(r->scan->table, QUERY_REMOTE_ERROR,
 					 "its answer is damaged: a key that was not asked for");
-	code = key_store_add_row(r->scan, r->first + (size_t)values[0].integer, values + 1);
-	if (code == QUERY_OK && !keys_check_overlap(r->scan, values + 1))
-		return remote_query_no_memory(r->scan->query);
-	return code;
+	return key_store_add_row(r->scan, r->first + (size_t)values[0].integer, values + 1);
 }
 
 static bool is_abandoned(const struct remote_scan *scan)

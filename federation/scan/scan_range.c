@@ -9,7 +9,6 @@
 
 #define ROWS_MAX 2000000 /* The index is always in memory. */
 
-#define SHORT_TEXT_BYTES 256 /* bounds the time and the stack that a pattern needs */
 
 struct sorted_rows {
 	int column;
@@ -154,38 +153,4 @@ void remote_range_find(const struct remote_scan *scan, const struct remote_argum
 	}
 	*first = from < to ? s->rows[from].row : NULL;
 	*end = to < s->count ? s->rows[to].row : NULL;
-}
-
-/* False: the value is no text, or a long one. */
-static bool copy_short_text(char out[SHORT_TEXT_BYTES], const struct query_value *v)
-{
-	if (v->type != QUERY_TEXT || v->data.len >= SHORT_TEXT_BYTES)
-		return false;
-	sqlite3_snprintf(SHORT_TEXT_BYTES, out, "%.*s", (int)v->data.len, v->data.bytes);
-	return true;
-}
-
-static bool may_pass(const struct remote_condition *c, const struct query_value *value, const struct query_value *key)
-{
-	char text[SHORT_TEXT_BYTES], pattern[SHORT_TEXT_BYTES];
-
-	if (is_bound(c))
-		return is_lower_bound(c) ? compare_values(value, key) >= 0 : compare_values(value, key) <= 0;
-	if (!copy_short_text(text, value) || !copy_short_text(pattern, key))
-		return true;
-	if (c->op == SQLITE_INDEX_CONSTRAINT_LIKE)
-		return sqlite3_strlike(pattern, text, 0) == 0;
-	return c->op != SQLITE_INDEX_CONSTRAINT_GLOB || sqlite3_strglob(pattern, text) == 0;
-}
-
-bool remote_range_may_have(const struct remote_scan *scan, const struct query_value *key, const struct query_value *row)
-{
-	for (size_t i = 0; i < scan->shape.condition_count; i++) {
-		const struct remote_condition *c = &scan->shape.conditions[i];
-		const int at = c->column >= 0 ? scan->position[c->column] : -1;
-
-		if (at >= 0 && !may_pass(c, &row[at], &key[i]))
-			return false;
-	}
-	return true;
 }

@@ -16,8 +16,4 @@ bool remote_range_sort(struct remote_scan *scan, const struct row_store *store, 
 void remote_range_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **first, const struct stored_row **end);
 
-/* Whether a fetched row probably fits a key's bounds and patterns. It ignores collations and other conditions. */
-bool remote_range_may_have(const struct remote_scan *scan, const struct query_value *key,
-			   const struct query_value *row);
-
 #endif

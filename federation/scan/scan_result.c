@@ -220,7 +220,7 @@ static struct remote_result *get_result(struct remote_scan *scan, const struct r
 	return r;
 }
 
-/* SQLite checks the conditions again, except for MATCH and those beside a LIMIT. */
+/* SQLite checks the conditions again, except for MATCH. */
 static struct remote_result *get_all_rows(struct remote_scan *scan, const struct remote_argument *arguments,
 					  bool may_start)
 {
@@ -229,7 +229,7 @@ static struct remote_result *get_all_rows(struct remote_scan *scan, const struct
 	struct remote_result *r = NULL;
 
 	for (size_t i = 0; needed != NULL && i < shape->condition_count; i++) {
-		const bool is_checked = shape->conditions[i].op != SQLITE_INDEX_CONSTRAINT_MATCH && shape->limit < 0;
+		const bool is_checked = shape->conditions[i].op != SQLITE_INDEX_CONSTRAINT_MATCH;
 
 		needed[i] = is_checked ? (struct remote_argument){.skip = true} : arguments[i];
 	}

@@ -273,18 +273,19 @@ static bool has_odd_length(void *arg, const struct sql_token *name)
 	return (name->end - name->start) % 2 == 1;
 }
 
-/* sql_may_have_ref() needs no schema, and must return true for every text in which a scan finds a remote table. */
+/* The tests that need no schema must pass every text in which a scan finds a remote table. */
 static void check_quoted_names(const char *sql, size_t size)
 {
 	struct local_names names = {.exists = has_odd_length};
 	const struct table_refs refs = sql_find_refs(&names, sql, sql + size);
+	const bool may_have_ref = sql_has_ref(sql, sql + size) || sql_has_quoted_ref(sql, sql + size);
 	struct query_error error = {0};
 	struct federated_text *f;
 	struct buf out = {0};
 
-	FUZZ_CHECK(!refs.has_remote || sql_may_have_ref(sql, sql + size));
+	FUZZ_CHECK(!refs.has_remote || may_have_ref);
 	if (federated_text_scan(&f, sql, size, &names, &error) == QUERY_OK && f != NULL) {
-		FUZZ_CHECK(f->ref_count == 0 || sql_may_have_ref(sql, sql + size));
+		FUZZ_CHECK(f->ref_count == 0 || may_have_ref);
 		check_refs(f, size);
 		federated_text_rewrite(&out, f, sql, 0, size, federated_ref_put_shipped, NULL);
 		federated_text_free(f);

@@ -68,11 +68,11 @@ def overlapping_ranges_fetch_a_view_once(ctx):
     for sql in ("SELECT count(*)" + join + "> s.at",
                 "SELECT s.mail, count(*)" + join + "BETWEEN s.at AND s.at + 50000 GROUP BY s.mail",
                 "INSERT INTO period(since) SELECT count(*)" + join + "> s.at RETURNING since"):
-        d.check(sql, None, 20000)
+        d.check(sql, None, 30002)
     d.check("SELECT count(*)" + join + "BETWEEN 5000 * s.id AND 5000 * s.id + 4990", None, 5000, 1)
     for match in "LIKE 'M' || s.id || '%'", "GLOB 'm' || s.id || '*'":
         d.check("SELECT count(*) FROM shift s JOIN ~events e ON s.id < 6 AND e.mail " + match, None, 5556)
-    d.check("SELECT count(*) FROM shift s JOIN ~events e ON e.mail LIKE printf('%.*c', s.id, '%')", None, 20000)
+    d.check("SELECT count(*) FROM shift s JOIN ~events e ON e.mail LIKE printf('%.*c', s.id, '%')", None, 30002)
 
 
 @scenario(start=False)
@@ -151,19 +151,17 @@ def an_or_keeps_the_collations_of_its_terms(ctx):
 
 
 @scenario(start=False)
-def a_join_begins_with_a_filter_that_is_never_true(ctx):
+def a_filter_that_is_never_true_fetches_no_rows_of_its_table(ctx):
     start(ctx).check("SELECT s.id FROM shift s JOIN ~event e ON e.id = s.id JOIN ~event f ON f.id = e.at "
-                     "WHERE lower(f.mail) = ?", [None], 0, 1)
+                     "WHERE lower(f.mail) = ?", [None], 100)
 
 
 @scenario(start=False)
-def the_largest_value_ends_a_sorted_scan(ctx):
-    """Like a LIMIT of 1. A lookup would fetch all these ranges, but newer versions of SQLite may prefer that."""
+def the_largest_value_of_overlapping_ranges_is_found(ctx):
     d = start(ctx)
-    rows = 20 if d.near.query("SELECT sqlite_version()").value.startswith("3.40.") else None
     chain = "(WITH s(at) AS (SELECT 1 UNION SELECT shift.at FROM shift JOIN s ON id = s.at) SELECT at FROM s)"
     for local in "shift", chain:
-        d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local, None, rows)
+        d.check("SELECT max(e.id) FROM %s s JOIN ~event e ON e.at BETWEEN s.at AND s.at + 100000" % local)
 
 
 @scenario(start=False)

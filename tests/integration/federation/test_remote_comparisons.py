@@ -27,7 +27,7 @@ def distinct_keeps_the_rows_that_a_condition_tells_apart(ctx: Any) -> None:
     d.check("SELECT DISTINCT l.name FROM ~login l CROSS JOIN guest g ON g.name = l.name")
     d.check("SELECT DISTINCT team FROM ~login WHERE level || '' IN (SELECT id || '' FROM guest)")
     d.check("SELECT DISTINCT l.team FROM many CROSS JOIN ~login l ON l.rowid = many.x")
-    d.check("SELECT DISTINCT team FROM ~login, guest", rows=2)
+    d.check("SELECT DISTINCT team FROM ~login, guest")
 
 
 @scenario(start=False)
