@@ -77,6 +77,14 @@ bool sql_begins_select(struct sql_lexer l)
 	return clause == CLAUSE_SELECT || clause == CLAUSE_VALUES || clause == CLAUSE_WITH;
 }
 
+bool sql_has_subquery(struct sql_lexer l)
+{
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		if (sql_token_is_any(&t, "SELECT VALUES") || (sql_token_is_word(&t, "IN") && !sql_take_mark(&l, '(')))
+			return true;
+	return false;
+}
+
 static bool is_stop(unsigned stops, const struct sql_token *before, const struct sql_token *t, const char *end)
 {
 	const unsigned clauses = stops & STOP_AT_ANY_CLAUSE;

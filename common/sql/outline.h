@@ -37,6 +37,7 @@ enum sql_clause {
 enum sql_clause sql_clause_at(const struct sql_token *before, const struct sql_token *t, const char *end);
 /* Whether a SELECT comes next. It may begin with WITH or VALUES. */
 bool sql_begins_select(struct sql_lexer l);
+bool sql_has_subquery(struct sql_lexer l); /* `IN table` counts too */
 /* Whether the definition of a common table expression (CTE) or of a window comes next. Sets *name. */
 bool sql_begins_definition(struct sql_lexer l, struct sql_token *name);
 

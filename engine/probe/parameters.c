@@ -22,6 +22,11 @@ int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest
 	return index > 0 ? index : -1;
 }
 
+const struct query_value *parameters_value(const struct sql_token *t, const struct query_param *params)
+{
+	return &params[parameters_index(t, NULL, &(int){0}) - 1].value;
+}
+
 void parameters_put(struct buf *out, int index)
 {
 	buf_put_u8(out, '?');

@@ -6,12 +6,16 @@
 
 #include <sqlite3.h>
 
+#include "common/api/request.h"
 #include "common/base/buf.h"
 #include "common/sql/lexer.h"
 
 /* The index that SQLite gives the parameter t of stmt, or -1. *highest is the largest index before t, and is updated.
  * stmt is needed only for a named parameter, and may be NULL. */
 int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest);
+
+/* The value of a parameter that is written ?N. */
+const struct query_value *parameters_value(const struct sql_token *t, const struct query_param *params);
 
 void parameters_put(struct buf *out, int index); /* as ?N */
 

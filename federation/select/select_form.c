@@ -30,11 +30,7 @@ bool select_has_word(const struct select_form *f, struct token_range r, const ch
 
 bool select_has_subquery(const struct select_form *f, struct token_range r)
 {
-	for (size_t i = r.from; i < r.to; i++)
-		if (select_is_word(f, i, "SELECT") || select_is_word(f, i, "VALUES") ||
-		    (select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
-			return true;
-	return false;
+	return sql_has_subquery(select_span(f, r));
 }
 
 bool select_take_term(const struct select_form *f, struct token_range *list, struct token_range *term)
@@ -127,9 +123,6 @@ struct token_range select_without_alias(const struct select_form *f, struct toke
 /* A scalar subquery has the affinity of its result column, so that must begin with a function call. */
 static bool returns_call(const struct select_form *f, struct token_range r)
 {
-	for (size_t i = r.from; i < r.to; i = f->tokens[i].next)
-		if (sql_token_is_any(select_token(f, i), "UNION EXCEPT INTERSECT"))
-			return false;
 	return select_is_word(f, r.from, "SELECT") && select_token(f, r.from + 1)->kind == SQL_TOKEN_WORD &&
 	       select_is_mark(f, r.from + 2, '(') &&
 	       !sql_token_is_any(select_token(f, r.from + 1), "DISTINCT ALL " TRANSPARENT);
@@ -138,16 +131,14 @@ static bool returns_call(const struct select_form *f, struct token_range r)
 bool select_is_computed(const struct select_form *f, struct token_range r)
 {
 	const struct sql_token *first = select_token(f, r.from);
-	size_t last = r.from;
+	const size_t last = r.from + select_name_length(f, r.from) - 1;
 
-	if (select_has_word(f, r, "COLLATE") || sql_token_is_mark(first, '+'))
+	if (sql_token_is_mark(first, '+'))
 		return false;
 	if (sql_token_is_mark(first, '(') && f->tokens[r.from].next == r.to)
 		return returns_call(f, (struct token_range){r.from + 1, r.to - 1});
 	if (select_is_mark(f, r.from + 1, '(') && f->tokens[r.from + 1].next == r.to)
 		return first->kind != SQL_TOKEN_QUOTED && !sql_token_is_any(first, TRANSPARENT);
-	while (select_is_mark(f, last + 1, '.'))
-		last += 2;
 	return last + 1 < r.to || (last == r.from && !select_may_be_column(first));
 }
 

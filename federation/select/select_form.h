@@ -78,7 +78,7 @@ bool select_has_subquery(const struct select_form *f, struct token_range r);
 bool select_subquery_at(const struct select_form *f, size_t i);   /* i is its parenthesis */
 size_t select_name_length(const struct select_form *f, size_t i); /* in tokens, of a name such as main.t.x */
 bool select_may_be_column(const struct sql_token *t);
-/* Whether an expression certainly has no affinity and no collation, unlike a column, a CAST or a COLLATE. */
+/* Whether a plain expression certainly has no affinity and no collation, unlike a column or a CAST. */
 bool select_is_computed(const struct select_form *f, struct token_range r);
 
 /* The expression of a result column. If it is shorter than the term, the term's last token may be an alias. */

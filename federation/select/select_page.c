@@ -1,11 +1,13 @@
 /* select_page.c - see select_page.h. */
 #include "federation/select/select_page.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
+#include "federation/select/select_terms.h"
 
 #define KEY_COLUMNS_MAX 63 /* for a guess */
 
@@ -67,47 +69,23 @@ static bool has_no_aggregate(struct join *j)
 
 /* ---- guesses */
 
-static bool is_unique(const struct join *j, size_t i)
+static bool is_in_table(const struct select_form *f, size_t i, size_t table)
 {
-	struct column_ref ref;
-
-	return scope_column_at(j->scope, i, &ref) && ref.column->unique;
+	return sql_token_same_name(select_token(f, i + select_name_length(f, i) - 3), &f->tables[table].alias);
 }
 
-static bool is_in_table(const struct select_form *f, size_t i, const struct select_table *table)
-{
-	return sql_token_same_name(select_token(f, i + select_name_length(f, i) - 3), &table->alias);
-}
-
-/* Whether the tokens from i on are only `ON t.unique = other.x`, in either order and perhaps in parentheses. */
-static bool finds_one_partner(const struct join *j, const struct select_table *table, size_t i)
-{
-	const struct select_form *f = j->f;
-	const bool is_enclosed = select_is_mark(f, i + 1, '(');
-	const size_t left = i + 1 + is_enclosed, right = left + select_name_length(f, left) + 1;
-	const size_t close = right + select_name_length(f, right), end = close + is_enclosed;
-
-	if (table->subquery.p != NULL || !select_is_word(f, i, "ON") || !select_is_mark(f, right - 1, '=') ||
-	    select_name_length(f, left) == 1 || select_name_length(f, right) == 1 ||
-	    is_enclosed != select_is_mark(f, close, ')'))
-		return false;
-	if (end != f->clauses[CLAUSE_FROM].to && !sql_token_is_any(select_token(f, end), "JOIN LEFT INNER"))
-		return false;
-	return is_in_table(f, left, table) != is_in_table(f, right, table) &&
-	       is_unique(j, is_in_table(f, left, table) ? left : right);
-}
-
+/* Whether each join is only `ON t.unique = other.x`, in either order. */
 static bool joins_to_one(const struct join *j)
 {
 	const struct select_form *f = j->f;
-	size_t i = f->clauses[CLAUSE_FROM].from;
+	struct column_ref ref;
 
-	for (const struct select_table *table = f->tables + 1; table < f->tables + f->table_count; table++) {
-		while (i < f->count && select_token(f, i)->start < table->end)
-			i++;
-		if (!finds_one_partner(j, table, i))
+	for (size_t t = 1, left, right; t < f->table_count; t++)
+		if (f->tables[t].subquery.p != NULL || !select_joins_by_equality(f, t, &left, &right) ||
+		    select_name_length(f, left) == 1 || select_name_length(f, right) == 1 ||
+		    is_in_table(f, left, t) == is_in_table(f, right, t) ||
+		    !scope_column_at(j->scope, is_in_table(f, left, t) ? left : right, &ref) || !ref.column->unique)
 			return false;
-	}
 	return true;
 }
 
@@ -139,24 +117,32 @@ struct token_range page_find_limit(const struct select_form *f)
 	return (struct token_range){i, i + 1 == clause.to || select_is_word(f, i + 1, "OFFSET") ? i + 1 : i};
 }
 
+bool page_take_integer(struct sql_lexer *l, const struct query_param *params, int64_t *number)
+{
+	const char *start = sql_skip_space(l->p, l->end);
+	const bool is_negative = sql_take_mark(l, '-');
+	const struct sql_token t = sql_token_take(l);
+	struct query_value v = {QUERY_TEXT, .data = {start, (size_t)(l->p - start)}};
+	char digits[16], *end;
+
+	if (t.kind == SQL_TOKEN_VARIABLE && !is_negative && params != NULL)
+		v = *parameters_value(&t, params);
+	if (v.type == QUERY_REAL && v.real >= INT32_MIN && v.real <= INT32_MAX && v.real == (int32_t)v.real)
+		v = (struct query_value){QUERY_INTEGER, .integer = (int32_t)v.real};
+	if (v.type == QUERY_TEXT && v.data.len > 0 && v.data.len < sizeof(digits)) {
+		snprintf(digits, sizeof(digits), "%.*s", (int)v.data.len, v.data.bytes);
+		*number = strtoll(digits, &end, 10);
+		return end == digits + v.data.len;
+	}
+	*number = v.integer;
+	return v.type == QUERY_INTEGER;
+}
+
 uint64_t page_read_limit(struct sql_lexer text, const struct query_param *params)
 {
-	struct query_value v = {QUERY_TEXT, .data = {text.p, (size_t)(text.end - text.p)}};
-	const struct sql_token t = sql_token_take(&text);
-	uint64_t limit = 0;
+	int64_t limit;
 
-	if (t.kind == SQL_TOKEN_VARIABLE && params != NULL)
-		v = params[parameters_index(&t, NULL, &(int){0}) - 1].value;
-	if (v.type == QUERY_INTEGER)
-		limit = (uint64_t)v.integer;
-	else if (v.type == QUERY_REAL && v.real >= 1 && v.real <= GUESSED_ROWS_MAX)
-		limit = (uint64_t)v.real;
-	for (size_t i = 0; v.type == QUERY_TEXT && i < v.data.len && limit <= GUESSED_ROWS_MAX; i++) {
-		if (v.data.bytes[i] < '0' || v.data.bytes[i] > '9')
-			return 0;
-		limit = 10 * limit + (uint64_t)(v.data.bytes[i] - '0');
-	}
-	return limit <= GUESSED_ROWS_MAX ? limit : 0;
+	return page_take_integer(&text, params, &limit) && limit > 0 && limit <= GUESSED_ROWS_MAX ? (uint64_t)limit : 0;
 }
 
 /* ---- the subquery */

@@ -31,6 +31,8 @@ bool page_is_guess(const struct select_form *f);
  * False: the LIMIT cannot be applied, or memory is short. */
 bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope, enum page_ties ties);
 
+/* Takes an integer of LIMIT or OFFSET, or a parameter that has one as its value. params may be NULL. */
+bool page_take_integer(struct sql_lexer *l, const struct query_param *params, int64_t *number);
 /* The LIMIT if that is one token, and otherwise an empty range. */
 struct token_range page_find_limit(const struct select_form *f);
 /* The value of that token. params may be NULL. 0: it is not a plain number, or is too large for a guess. */

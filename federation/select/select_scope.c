@@ -35,12 +35,10 @@ bool scope_find_column(const struct select_scope *s, const struct sql_token *ali
 bool scope_column_at(const struct select_scope *s, size_t i, struct column_ref *ref)
 {
 	const struct select_form *f = &s->f;
-	size_t last = i;
+	const size_t last = i + select_name_length(f, i) - 1;
 
 	if (select_is_mark(f, i - 1, '.') || select_is_word(f, i - 1, "AS") || !sql_token_is_name(select_token(f, i)))
 		return false;
-	while (select_is_mark(f, last + 1, '.'))
-		last += 2;
 	ref->to = last + 1;
 	if (last > i)
 		return scope_find_column(s, select_token(f, last - 2), select_token(f, last), ref);

@@ -73,6 +73,16 @@ struct token_range select_find_on(const struct select_form *f, size_t table)
 	return r;
 }
 
+bool select_joins_by_equality(const struct select_form *f, size_t table, size_t *left, size_t *right)
+{
+	const struct token_range on = select_find_on(f, table);
+	const bool is_enclosed = select_is_mark(f, on.from, '(');
+
+	*left = on.from + is_enclosed;
+	*right = *left + select_name_length(f, *left) + 1;
+	return select_is_mark(f, *right - 1, '=') && *right + select_name_length(f, *right) + is_enclosed == on.to;
+}
+
 bool select_is_value(const struct select_form *f, size_t i)
 {
 	return select_token(f, i)->kind == SQL_TOKEN_VARIABLE || sql_token_is_literal(select_token(f, i));

@@ -15,6 +15,8 @@ struct select_terms {
 void select_find_terms(struct select_terms *terms, const struct select_form *f, struct token_range condition);
 /* The condition after a table's ON; empty if there is none. */
 struct token_range select_find_on(const struct select_form *f, size_t table);
+/* Whether that condition is only `a = b`, perhaps in parentheses. Sets the first tokens of the two names. */
+bool select_joins_by_equality(const struct select_form *f, size_t table, size_t *left, size_t *right);
 bool select_is_value(const struct select_form *f, size_t i); /* a literal or a parameter */
 
 #endif

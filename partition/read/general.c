@@ -269,7 +269,7 @@ static void put_with_values(struct buf *out, struct sql_lexer l, const struct qu
 		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
 		buf_printf(out, "%.*s(", (int)(t.start - copied), copied);
-		sql_put_value(out, &params[parameters_index(&t, NULL, &(int){0}) - 1].value, 'x', NULL);
+		sql_put_value(out, parameters_value(&t, params), 'x', NULL);
 		buf_put_u8(out, ')');
 		copied = t.end;
 	}

@@ -5,8 +5,9 @@
 
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
-#include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
+#include "federation/select/select_page.h"
+#include "federation/select/select_terms.h"
 
 bool rooted_groups_by_key(const struct rooted_select *s)
 {
@@ -38,20 +39,11 @@ bool rooted_ends_condition(const struct rooted_select *s, size_t i)
 /* ---- partition-wise subqueries */
 
 /* Takes the number, or a parameter that has it as its value. */
-static bool take_number(const struct select_context *context, struct sql_lexer *l, int number, const char *text)
+static bool take_number(const struct select_context *context, struct sql_lexer *l, int number)
 {
-	const char *start = sql_skip_space(l->p, l->end);
-	struct query_value v = {QUERY_TEXT, .data = {start, 0}};
-	struct sql_token t;
+	int64_t taken;
 
-	sql_take_mark(l, '-');
-	t = sql_token_take(l);
-	v.data.len = (size_t)(l->p - start);
-	if (t.kind == SQL_TOKEN_VARIABLE && t.start == start && context->params != NULL)
-		v = context->params[parameters_index(&t, NULL, &(int){0}) - 1].value;
-	if (v.type == QUERY_TEXT)
-		return v.data.len == strlen(text) && memcmp(v.data.bytes, text, v.data.len) == 0;
-	return v.type == QUERY_INTEGER ? v.integer == number : v.type == QUERY_REAL && v.real == number;
+	return page_take_integer(l, context->params, &taken) && taken == number;
 }
 
 bool rooted_has_limit(const struct rooted_select *s)
@@ -59,8 +51,8 @@ bool rooted_has_limit(const struct rooted_select *s)
 	struct sql_lexer l = select_span(&s->scope.f, s->scope.f.clauses[CLAUSE_LIMIT]);
 
 	return !clause_is_empty(l) &&
-	       !(take_number(&s->context, &l, -1, "-1") &&
-		 (!sql_take(&l, "OFFSET") || take_number(&s->context, &l, 0, "0")) && clause_is_empty(l));
+	       !(take_number(&s->context, &l, -1) &&
+		 (!sql_take(&l, "OFFSET") || take_number(&s->context, &l, 0)) && clause_is_empty(l));
 }
 
 void rooted_put_limit_values(struct buf *out, const struct select_context *context, struct sql_lexer select)
@@ -69,9 +61,9 @@ void rooted_put_limit_values(struct buf *out, const struct select_context *conte
 		struct sql_lexer value = select;
 
 		if (sql_token_is_named(&t, "LIMIT"))
-			buf_put_u8(out, take_number(context, &value, -1, "-1"));
+			buf_put_u8(out, take_number(context, &value, -1));
 		else if (sql_token_is_named(&t, "OFFSET"))
-			buf_put_u8(out, take_number(context, &value, 0, "0"));
+			buf_put_u8(out, take_number(context, &value, 0));
 	}
 }
 
@@ -238,22 +230,13 @@ static void read_semijoins(struct rooted_select *s)
 /* Whether the table is joined by USING, or by an ON that is only `a = b`, on this column and the root's key. */
 static bool joins_root(const struct rooted_select *s, const struct column_ref *key)
 {
-	const struct select_form *f = &s->scope.f;
-	size_t i = f->clauses[CLAUSE_FROM].from;
 	struct column_ref a, b;
-	bool is_enclosed;
+	size_t left, right;
 
 	if (scope_is_joined(&s->scope, key))
 		return key->table == 1 && sqlite3_stricmp(key->column->name, s->key->name) == 0;
-	while (i < f->count && select_token(f, i)->start < f->tables[key->table].end)
-		i = f->tokens[i].next;
-	is_enclosed = select_is_mark(f, i + 1, '(');
-	if (!select_is_word(f, i, "ON") || !scope_column_at(&s->scope, i + 1 + is_enclosed, &a) ||
-	    !select_is_mark(f, a.to, '=') || !scope_column_at(&s->scope, a.to + 1, &b) ||
-	    is_enclosed != select_is_mark(f, b.to, ')'))
-		return false;
-	i = b.to + is_enclosed;
-	return (i == f->clauses[CLAUSE_FROM].to || sql_token_is_any(select_token(f, i), "JOIN LEFT INNER CROSS")) &&
+	return select_joins_by_equality(&s->scope.f, key->table, &left, &right) &&
+	       scope_column_at(&s->scope, left, &a) && scope_column_at(&s->scope, right, &b) &&
 	       ((a.column == s->key && b.column == key->column) || (b.column == s->key && a.column == key->column));
 }
 

@@ -36,6 +36,7 @@ struct splitting {
 	enum mode mode;
 	bool ok;
 	bool has_columns;  /* a base column is shipped */
+	bool has_branch;   /* the final SELECT has a CASE or the like */
 	bool sends_having; /* each group lies in one partition */
 	bool sends_limit;  /* with the ORDER BY */
 	bool groups_for_distinct;
@@ -152,6 +153,24 @@ static enum mode mode_of(struct splitting *s, struct token_range r)
 			mode = MODE_GROUPS;
 	}
 	return mode;
+}
+
+/* Whether what follows token i may be computed only under a condition. Of the later arguments of coalesce(), only
+ * subqueries and their columns count. */
+static bool is_branch(const struct select_scope *scope, size_t i)
+{
+	const struct sql_token *name = select_token(&scope->f, i);
+	struct token_range first;
+	struct column_ref ref;
+	struct call call;
+
+	if (!sql_token_is_any(name, "coalesce ifnull") || !call_at(&scope->f, i, &call))
+		return sql_token_is_any(name, "THEN iif if");
+	select_take_term(&scope->f, &call.arguments, &first);
+	for (size_t j = call.arguments.from; j < call.arguments.to; j++)
+		if (scope_column_at(scope, j, &ref) && scope->f.tables[ref.table].subquery.p != NULL)
+			return true;
+	return select_has_subquery(&scope->f, call.arguments);
 }
 
 /* ---- the gathered columns */
@@ -287,6 +306,7 @@ static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_
 	struct column_ref ref;
 	const char *name = scope_column_at(&s->rooted.scope, i, &ref) ? ship_column(s, &ref) : NULL;
 
+	s->has_branch = s->has_branch || is_branch(&s->rooted.scope, i);
 	if ((name == NULL && is_unknown_name(f, i) && !(in_subquery && select_is_mark(f, i, '.'))) ||
 	    (!in_subquery && select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
 		s->ok = false;
@@ -572,50 +592,6 @@ static void choose(struct splitting *s)
 		    !scope_is_column(&s->rooted.scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
-/* Since SQLite 3.48, if() is another name of iif(). */
-static bool calls_iif(struct sql_lexer text)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);)
-		if ((sql_token_is_named(&t, "iif") || sql_token_is_named(&t, "if")) && sql_take_mark(&text, '('))
-			return true;
-	return false;
-}
-
-/* Whether what follows token i is computed only under a condition. */
-static bool is_branch(const struct select_form *f, size_t i)
-{
-	return select_is_word(f, i, "THEN") || calls_iif(select_span(f, (struct token_range){i, i + 2}));
-}
-
-/* The arguments of a coalesce() or ifnull() at token i that are computed only if the first one is NULL. */
-static struct token_range fallbacks_at(const struct select_form *f, size_t i)
-{
-	const struct sql_token *name = select_token(f, i);
-	struct token_range first;
-	struct call call;
-
-	if (!(sql_token_is_named(name, "coalesce") || sql_token_is_named(name, "ifnull")) || !call_at(f, i, &call))
-		return (struct token_range){0};
-	select_take_term(f, &call.arguments, &first);
-	return call.arguments;
-}
-
-/* Whether such an argument has a column that a subquery in FROM computes. */
-static bool has_fallback_column(const struct rooted_select *rooted)
-{
-	const struct select_form *f = &rooted->scope.f;
-	struct column_ref ref;
-
-	for (size_t i = 0; i < f->count; i++) {
-		if (i == f->clauses[CLAUSE_FROM].from)
-			i = source_end(f);
-		for (struct token_range r = fallbacks_at(f, i); r.from < r.to; r.from++)
-			if (scope_column_at(&rooted->scope, r.from, &ref) && f->tables[ref.table].subquery.p != NULL)
-				return true;
-	}
-	return false;
-}
-
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even
  * for those where CASE, iif() or coalesce() avoids its error. */
 static bool has_movable_subqueries(const struct splitting *s)
@@ -627,8 +603,7 @@ static bool has_movable_subqueries(const struct splitting *s)
 
 	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
 		for (size_t i = f->clauses[c].from; i < f->clauses[c].to; i++) {
-			is_conditional =
-			    is_conditional || is_branch(f, i) || select_has_subquery(f, fallbacks_at(f, i));
+			is_conditional = is_conditional || is_branch(&s->rooted.scope, i);
 			if (!select_subquery_at(f, i))
 				continue;
 			ok = !is_conditional || s->subqueries == SPLIT_KEEP_SUBQUERIES;
@@ -647,15 +622,11 @@ static bool has_movable_subqueries(const struct splitting *s)
  * skips a column whose JSON is malformed. */
 static bool is_lossy(const struct splitting *s)
 {
-	const struct sql_lexer final = select_span_of(&s->out->final);
-
 	return (s->rooted.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
 	       (s->rooted.has_group_order && s->mode != MODE_GROUPS &&
 		(s->mode == MODE_ROWS || range_is_empty(s->rooted.scope.f.clauses[CLAUSE_ORDER]))) ||
 	       (s->rooted.has_json &&
-		(s->rooted.context.depth > 0 || sql_may_use_json(final) ||
-		 sql_has_token(final.p, final.end, "THEN") ||
-		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->rooted)))));
+		(s->rooted.context.depth > 0 || s->has_branch || sql_may_use_json(select_span_of(&s->out->final))));
 }
 
 static bool compose(struct splitting *s)

@@ -242,7 +242,7 @@ bool rewrite_change(struct rewrite *r)
 	bool ok;
 
 	if (plain_form_check(r->reader->planner, &r->plan->statement, &c.verdict, r->error) != QUERY_OK ||
-	    !rewrite_find_feedback(r, rewrite_has_subquery(r->form.source), &set))
+	    !rewrite_find_feedback(r, &set))
 		return false;
 	c.keeps_set = set.is_in_partitions;
 	draft_put(&c.select, r, r->form.with);

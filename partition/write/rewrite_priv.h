@@ -48,13 +48,13 @@ struct rewrite {
 	void *arg;
 	struct query_error *error;
 
-	struct sql_outline form;
+	struct buf numbered;     /* the statement, with numbered parameters */
+	struct sql_outline form; /* of that text */
 	struct query_conn *conn; /* has the schema */
 	const struct catalog *catalog;
 	struct catalog *altered;           /* has `table` if a rebuild has just partitioned it; else NULL */
 	char *name;                        /* of the target */
 	const struct catalog_table *table; /* NULL: it is ordinary */
-	struct buf variables;              /* of struct variable, in the order of the text */
 
 	struct selection selected, defaults; /* the second has default values of the key */
 	struct selection present;            /* in a rebuild: a row that the target has already */
@@ -80,8 +80,6 @@ static inline bool rewrite_is_partitioned(const struct rewrite *r)
 }
 
 bool rewrite_is_ordinary(const struct rewrite *r); /* whether only partition 1 has the target's rows */
-
-bool rewrite_has_subquery(struct sql_lexer text);
 
 bool rewrite_check(struct rewrite *r, int rc); /* whether an SQLite result code of r->conn is a success */
 
@@ -146,8 +144,7 @@ struct set_place {
 	bool is_in_partitions; /* they compute SET, instead of the router */
 };
 
-/* has_subquery: SET has one. */
-bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_place *out);
+bool rewrite_find_feedback(struct rewrite *r, struct set_place *out);
 
 /* ---- rewrite_insert.c and rewrite_change.c */
 

@@ -195,7 +195,7 @@ static bool note_cascades(struct feedback *f)
 static bool find_local_set(struct rewrite *r, bool *is_local)
 {
 	struct footprint f = {.catalog = r->catalog};
-	const char *sql = r->plan->statement.sql;
+	const char *sql = (const char *)r->numbered.data;
 	const size_t len = (size_t)(r->form.source.end - sql);
 	bool ok = planner_need_probe(r->reader->planner, r->error) == QUERY_OK;
 
@@ -243,7 +243,7 @@ static int note_json_call(void *found, const struct bytecode *b)
 static bool check_subtypes(struct rewrite *r)
 {
 	const struct sql_outline *f = &r->form;
-	bool has_json = sql_may_use_json((struct sql_lexer){r->plan->statement.sql, f->source.end}), ok;
+	bool has_json = sql_may_use_json((struct sql_lexer){f->with.p, f->source.end}), ok;
 	struct buf sql = {0};
 
 	if (!returns_nested_column(r))
@@ -263,8 +263,9 @@ static bool check_subtypes(struct rewrite *r)
 	return ok && !has_json;
 }
 
-bool rewrite_find_feedback(struct rewrite *r, bool has_subquery, struct set_place *out)
+bool rewrite_find_feedback(struct rewrite *r, struct set_place *out)
 {
+	const bool has_subquery = sql_has_subquery(r->form.source);
 	struct feedback f = {.r = r};
 
 	*out = (struct set_place){0};

@@ -3,13 +3,12 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
-#include "common/sql/result_names.h"
+#include "common/sql/splitter.h"
 #include "engine/query/partition_rules/generated_ids.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
@@ -31,70 +30,27 @@ bool rewrite_check(struct rewrite *r, int rc)
 
 /* ---- statements */
 
-struct variable {
-	const char *start, *end;
-	size_t index; /* SQLite's, from 1 */
-};
-
 bool rewrite_is_ordinary(const struct rewrite *r)
 {
 	return r->table == NULL && sqlite3_stricmp(r->name, "sqlite_sequence") != 0;
 }
 
-static size_t index_of_name(const struct buf *named, const struct sql_token *t)
-{
-	const struct variable *v = (const struct variable *)named->data;
-
-	for (size_t i = 0; i < named->len / sizeof(*v); i++)
-		if (v[i].end - v[i].start == t->end - t->start &&
-		    memcmp(v[i].start, t->start, (size_t)(t->end - t->start)) == 0)
-			return v[i].index;
-	return 0;
-}
-
-/* Numbers the parameters as SQLite does. */
-static bool find_variables(struct rewrite *r)
-{
-	const struct query_statement *s = &r->plan->statement;
-	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-	struct buf named = {0};
-	struct sql_token t;
-	int largest = 0;
-	bool ok;
-
-	while (s->param_count > 0 && sql_token_next(&l, &t)) {
-		struct variable v = {t.start, t.end, 0};
-
-		if (t.kind != SQL_TOKEN_VARIABLE)
-			continue;
-		v.index = *t.start == '?' ? (size_t)parameters_index(&t, NULL, &largest) : index_of_name(&named, &t);
-		if (v.index == 0) {
-			v.index = (size_t)++largest;
-			buf_put(&named, &v, sizeof(v));
-		}
-		buf_put(&r->variables, &v, sizeof(v));
-	}
-	ok = !named.failed && !r->variables.failed && (size_t)largest <= s->param_count;
-	buf_fini(&named);
-	return ok || rewrite_check(r, SQLITE_NOMEM);
-}
-
 void draft_put(struct draft *d, const struct rewrite *r, struct sql_lexer clause)
 {
-	const struct variable *v = (const struct variable *)r->variables.data;
-
 	if (clause_is_empty(clause))
 		return;
 	buf_puts(&d->sql, " ");
 	write_form_quote_with(&d->sql, &clause);
-	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < clause.end; i++) {
-		if (v[i].start < clause.p)
+	const char *copied = clause.p;
+
+	for (struct sql_token t; sql_token_next(&clause, &t);) {
+		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
-		buf_put(&d->sql, clause.p, (size_t)(v[i].start - clause.p));
-		draft_put_param(d, "?", r->plan->statement.params[v[i].index - 1].value);
-		clause.p = v[i].end;
+		buf_put(&d->sql, copied, (size_t)(t.start - copied));
+		draft_put_param(d, "?", *parameters_value(&t, r->plan->statement.params));
+		copied = t.end;
 	}
-	buf_put(&d->sql, clause.p, (size_t)(clause.end - clause.p));
+	buf_put(&d->sql, copied, (size_t)(clause.end - copied));
 }
 
 void draft_put_param(struct draft *d, const char *sql, struct query_value value)
@@ -179,15 +135,6 @@ static bool draft_end(struct rewrite *r, struct draft *d, struct query_statement
 
 /* ---- ON CONFLICT and RETURNING, whose values the router cannot compute */
 
-bool rewrite_has_subquery(struct sql_lexer text)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);)
-		if (sql_token_is_any(&t, "SELECT VALUES") ||
-		    (sql_token_is_word(&t, "IN") && !sql_take_mark(&text, '(')))
-			return true;
-	return false;
-}
-
 static bool has_several_partitions(const struct selection *s)
 {
 	for (size_t i = 1; i < s->count; i++)
@@ -204,7 +151,7 @@ bool draft_put_tail(struct rewrite *r)
 	draft_put(&r->write, r, r->form.upsert);
 	draft_put(&r->write, r, r->form.returning);
 	if (statement_plan_is_random(r->plan) && has_several_partitions(&r->selected) &&
-	    (rewrite_has_subquery(r->form.upsert) || rewrite_has_subquery(r->form.returning)) &&
+	    (sql_has_subquery(r->form.upsert) || sql_has_subquery(r->form.returning)) &&
 	    plain_form_check(r->reader->planner, &r->plan->statement, &verdict, r->error) != QUERY_OK)
 		return false;
 	if (!verdict.is_plain)
@@ -328,27 +275,18 @@ static bool needs_subquery(struct sql_lexer source)
 	return sql_has_token(order.p, order.end, "COLLATE") && may_read_table(source);
 }
 
-/* The text stays as it is, because a long VALUES may repeat a parameter more often than SQLite allows parameters. */
+/* The parameters keep their numbers, because a long VALUES may repeat one more often than SQLite allows parameters. */
 bool selection_read_source(struct rewrite *r)
 {
 	const struct sql_outline *f = &r->form;
 	bool nests = !clause_is_empty(f->with) && needs_subquery(f->source);
-	const struct variable *v = (const struct variable *)r->variables.data;
 	struct draft select = {0};
-	size_t count = 0;
 
-	if (f->has_ignored_with) { /* Without its parameters, the later ones have other numbers. */
-		draft_put(&select, r, f->with);
-		draft_put(&select, r, f->source);
-		return selection_read(&r->selected, r, &select);
-	}
-	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < f->source.end; i++)
-		count = MAX(count, v[i].index);
-	buf_put(&select.params, r->plan->statement.params, count * sizeof(struct query_param));
 	buf_put(&select.sql, f->with.p, (size_t)(f->with.end - f->with.p));
 	buf_puts(&select.sql, nests ? " SELECT * FROM (" : " ");
 	buf_put(&select.sql, f->source.p, (size_t)(f->source.end - f->source.p));
 	buf_puts(&select.sql, nests ? ")" : "");
+	buf_put(&select.params, r->plan->statement.params, parameters_finish(&select.sql) * sizeof(struct query_param));
 	return selection_read(&r->selected, r, &select);
 }
 
@@ -577,6 +515,8 @@ bool rewrite_send_rows(struct rewrite *r)
 /* The new table is ordinary: every partition creates it, and partition 1 gets the rows. */
 static bool rewrite_create(struct rewrite *r)
 {
+	const struct query_statement *given = &r->plan->statement;
+	const struct sql_lexer source = sql_outline_head(given->sql, given->sql + given->sql_len).source;
 	struct step_statement create = {.wants_result = true};
 	struct draft d = {0};
 	int64_t exists = 0;
@@ -592,9 +532,9 @@ static bool rewrite_create(struct rewrite *r)
 	draft_put(&d, r, r->form.head);
 	buf_puts(&d.sql, " AS SELECT * FROM (");
 	/* The parameters keep their text, because it can be part of a column's name. */
-	buf_put(&d.sql, r->form.source.p, (size_t)(r->form.source.end - r->form.source.p));
-	buf_put(&d.params, r->plan->statement.params, r->plan->statement.param_count * sizeof(struct query_param));
-	buf_puts(&d.sql, ") LIMIT 0");
+	buf_put(&d.sql, source.p, (size_t)(sql_statement_end(source.p, source.end) - source.p));
+	buf_put(&d.params, given->params, given->param_count * sizeof(struct query_param));
+	buf_puts(&d.sql, "\n) LIMIT 0");
 	ok = draft_end(r, &d, &create.statement) && emit_to(r, 0, &create, NULL);
 	draft_fini(&d);
 
@@ -620,13 +560,28 @@ bool rewrite_send_unchanged(struct rewrite *r)
 	return true;
 }
 
+/* Only SQLite knows the number of a named parameter. */
+static bool number_parameters(struct rewrite *r)
+{
+	const struct query_statement *s = &r->plan->statement;
+	struct sql_cursor q = {0};
+
+	if (strpbrk(s->sql, ":@$#") != NULL && s->param_count > 0)
+		q = conn_open_cursor(r->conn, "%s", s->sql);
+	parameters_number(&r->numbered, q.stmt, s->sql, s->sql_len);
+	sql_check(&q, r->numbered.failed ? SQLITE_NOMEM : SQLITE_OK);
+	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK;
+}
+
 static bool rewrite(struct rewrite *r)
 {
 	bool is_local = false;
 
 	if (r->plan->kind == SQL_ALTER)
 		return rewrite_alter(r);
-	if (!sql_outline_write(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
+	if (!number_parameters(r))
+		return false;
+	if (!sql_outline_write(&r->form, (const char *)r->numbered.data, r->numbered.len - 1)) {
 		query_error_set(r->error, QUERY_FORBIDDEN,
 				"this write cannot read tables of other partitions: read them with a SELECT first");
 		return false;
@@ -634,8 +589,6 @@ static bool rewrite(struct rewrite *r)
 	r->name = sql_token_name(&r->form.name);
 	if (r->name == NULL)
 		return rewrite_check(r, SQLITE_NOMEM);
-	if (!find_variables(r))
-		return false;
 	if (r->form.verb == VERB_CREATE_TABLE)
 		return rewrite_create(r);
 	r->table = catalog_find_table(r->catalog, r->name);
@@ -652,29 +605,13 @@ static bool rewrite(struct rewrite *r)
 	       (r->emit == NULL || rewrite_send_rows(r)) && (!r->imports_ids || rewrite_check_ids(r));
 }
 
-/* draft_put() renames the parameters, which would rename the result columns that have them. */
-static bool keep_column_names(struct rewrite *r, struct query_statement *s, struct buf *text)
-{
-	if (s->param_count == 0)
-		return true;
-	sql_put_with_parameter_names(text, (struct sql_lexer){s->sql, s->sql + s->sql_len});
-	buf_put_u8(text, '\0');
-	if (text->failed)
-		return rewrite_check(r, SQLITE_NOMEM);
-	s->sql = (const char *)text->data;
-	s->sql_len = text->len - 1;
-	return true;
-}
-
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
 			      const struct query_read_limits *limits, rewritten_fn *emit, void *arg,
 			      uint64_t *read_hash, struct query_error *error)
 {
 	struct catalog *catalog = catalog_ref(planner_catalog(reader->planner));
-	struct statement_plan named = *plan;
-	struct buf text = {0};
 	struct rewrite r = {.reader = reader,
-			    .plan = &named,
+			    .plan = plan,
 			    .role = role,
 			    .limits = limits,
 			    .emit = emit,
@@ -686,7 +623,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			    .id = -1,
 			    .ordered_from = SIZE_MAX,
 			    .keys_are_fixed = true};
-	bool ok = keep_column_names(&r, &named.statement, &text) && rewrite(&r);
+	bool ok = rewrite(&r);
 
 	*read_hash = r.has_asked ? r.selected.hash | REWRITE_HASH_OF_NO_ROWS : 0;
 	selection_fini(&r.selected);
@@ -695,10 +632,9 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	selection_fini(&r.counter);
 	catalog_unref(r.altered);
 	draft_fini(&r.write);
-	buf_fini(&r.variables);
+	buf_fini(&r.numbered);
 	buf_fini(&r.packed);
 	buf_fini(&r.added);
-	buf_fini(&text);
 	sqlite3_free(r.name);
 	catalog_unref(catalog);
 	return ok ? QUERY_OK : error->code;
