@@ -25,6 +25,14 @@
 #include "partition/read/program.h"
 #include "partition/read/table_schema.h"
 
+static void refuse_owns(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	(void)argv;
+	sqlite3_result_error(
+	    context, "only a partition can compute grizzly_owns(); call it in the WHERE of a split SELECT", -1);
+}
+
 /* The connection has the planner's VFS, so that large sorts go to the data directory. */
 static enum query_code open_here(struct reading *r, struct query_error *error)
 {
@@ -48,7 +56,9 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 		sqlite3_close(db);
 		return query_error_set(error, QUERY_INTERNAL, "%s", em.text[0] != '\0' ? em.text : "out of memory");
 	}
-	return QUERY_OK;
+	r->here_is_spoiled =
+	    sqlite3_create_function(db, "grizzly_owns", 1, SQLITE_UTF8, NULL, refuse_owns, NULL, NULL) != SQLITE_OK;
+	return r->here_is_spoiled ? query_error_set_memory(error) : QUERY_OK;
 }
 
 static enum query_code begin_reading(struct reading *r, struct query_error *error)

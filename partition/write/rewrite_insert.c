@@ -553,7 +553,7 @@ static bool read_source(struct rewrite *r)
 
 bool rewrite_insert(struct rewrite *r)
 {
-	return read_source(r) && (r->emit == NULL || rewrite_insert_selected(r));
+	return read_source(r) && (r->emit == NULL || (rewrite_check_subtypes(r) && rewrite_insert_selected(r)));
 }
 
 bool rewrite_insert_selected(struct rewrite *r)
@@ -575,7 +575,8 @@ bool rewrite_insert_selected(struct rewrite *r)
 			r->key = append_column(r, r->table->key);
 		buf_puts(&r->write.sql, "\n)");
 	}
-	if (r->selected.count == 1 && r->plan->with_id != NULL && r->plan->rebuilds == NULL)
+	if (r->selected.count == 1 && r->plan->rebuilds == NULL &&
+	    (r->plan->with_id != NULL || sql_inserts_one_row(f->source)))
 		draft_put_values(r);
 	else
 		draft_put_select(r);

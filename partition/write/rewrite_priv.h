@@ -25,7 +25,8 @@ struct draft {
 
 /* The result of a SELECT. Zero-initialise it. */
 struct selection {
-	struct buf answer; /* in typed rows */
+	struct buf answer;  /* in typed rows */
+	struct buf is_json; /* for each value of the first row, whether it has that subtype; empty: unknown */
 	size_t width;
 	struct selected_row {
 		const uint8_t *values;      /* in answer */
@@ -145,6 +146,8 @@ struct set_place {
 };
 
 bool rewrite_find_feedback(struct rewrite *r, struct set_place *out);
+/* Refuses the write if a partition may need the JSON subtype of a value that the router sends without it. */
+bool rewrite_check_subtypes(struct rewrite *r);
 
 /* ---- rewrite_insert.c and rewrite_change.c */
 

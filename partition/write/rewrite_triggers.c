@@ -1,8 +1,8 @@
 /*
- * rewrite_triggers.c - see rewrite_priv.h: whether the router may compute the SET of an UPDATE.
+ * rewrite_triggers.c - see rewrite_priv.h: whether the router may compute the values of a write.
  *
- * Without FROM, SQLite computes a row's values when it reaches that row. The router computes them all beforehand, so it
- * misses what triggers do to later rows. And a value that it sends loses its JSON subtype.
+ * An UPDATE without FROM computes a row's values when it reaches that row. The router computes them all beforehand, so
+ * it misses what triggers do to later rows. And a value that it sends loses its JSON subtype.
  */
 #include "partition/write/rewrite_priv.h"
 
@@ -11,8 +11,13 @@
 #include "common/sql/plain/plain.h"
 #include "common/sql/table_walk.h"
 #include "common/sql/trigger.h"
+#include "engine/probe/parameters.h"
 #include "partition/plan/bytecode.h"
 #include "partition/plan/planner.h"
+
+#define DEFINITIONS_SQL                                                                                                \
+	"SELECT sql FROM main.sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE AND "                                   \
+	"(type = 'table' OR type = 'trigger' AND %d)"
 
 struct feedback {
 	struct rewrite *r;
@@ -54,9 +59,9 @@ static bool reads_only_others(const struct rewrite *r)
 }
 
 /* Appends the target, and a WHERE that computes all values of SET. */
-static void put_search_of_values(struct buf *sql, const struct sql_outline *f)
+static void put_search_of_values(struct buf *sql, const char *before, const struct sql_outline *f)
 {
-	buf_printf(sql, " main.%.*s WHERE 1", (int)(f->head.end - f->name.start), f->name.start);
+	buf_printf(sql, "%s main.%.*s WHERE 1", before, (int)(f->head.end - f->name.start), f->name.start);
 	for (struct sql_lexer list = f->source, value; sql_take_item(&list, &value);) {
 		sql_take_assigned(&value);
 		buf_printf(sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p, (int)(value.end - value.p),
@@ -75,8 +80,8 @@ static bool is_of_subqueries(const struct rewrite *r, const char *column)
 
 	buf_put(&sql, f->with.p, (size_t)(f->with.end - f->with.p));
 	sql_put_name(&sql, " SELECT 1 FROM (SELECT 1 AS ", column);
-	buf_printf(&sql, ") AS %.*s,", (int)(f->alias.end - f->alias.start), f->alias.start);
-	put_search_of_values(&sql, f);
+	buf_printf(&sql, ") AS %.*s", (int)(f->alias.end - f->alias.start), f->alias.start);
+	put_search_of_values(&sql, ",", f);
 	q = sql_open(r->conn->db, "%.*s", sql.failed ? 0 : (int)sql.len, sql.data);
 	compiles = sql_close(&q) == SQLITE_OK && !sql.failed;
 	buf_fini(&sql);
@@ -210,11 +215,17 @@ static bool find_local_set(struct rewrite *r, bool *is_local)
 	return ok;
 }
 
-/* Whether RETURNING passes an assigned column to one of SUBTYPE_READERS, without json() around it. */
-static bool returns_nested_column(const struct rewrite *r)
+static bool is_written(const struct rewrite *r, const char *name)
 {
-	const struct sql_lexer update = {r->form.head.end, r->form.source.end};
-	struct sql_lexer l = r->form.returning;
+	if (r->form.verb == VERB_UPDATE)
+		return assigns((struct sql_lexer){r->form.head.end, r->form.source.end}, name);
+	return sqlite3_table_column_metadata(r->conn->db, "main", r->name, name, NULL, NULL, NULL, NULL, NULL) !=
+	       SQLITE_ERROR;
+}
+
+/* Whether the text passes a written column to one of SUBTYPE_READERS, without json() around it. */
+static bool nests_column(const struct rewrite *r, struct sql_lexer l)
+{
 	const char *reader_end = l.p;
 	bool found = false;
 
@@ -227,30 +238,54 @@ static bool returns_nested_column(const struct rewrite *r)
 			sql_take_parentheses(&l);
 		else if (t.start >= reader_end && sql_token_is_any(&t, SUBTYPE_READERS) && sql_take_parentheses(&call))
 			reader_end = call.p;
-		found = may_be_column && (name == NULL || assigns(update, name));
+		found = may_be_column && (name == NULL || is_written(r, name));
 		sqlite3_free(name);
 	}
 	return found;
 }
 
+/* SQLite keeps the subtype for generated columns. For triggers and RETURNING, it first copies the rows of a SELECT. */
+static bool find_nesting(struct rewrite *r, bool *nests)
+{
+	const bool is_copied = r->form.verb == VERB_INSERT && !sql_inserts_one_row(r->form.source);
+	char *sql = sqlite3_mprintf(DEFINITIONS_SQL, r->name, !is_copied);
+	struct buf texts = {0};
+	const bool ok = rewrite_check(
+	    r, sql != NULL ? read_cache_put_rows(r->reader->planner->reads, r->conn->db, sql, &texts) : SQLITE_NOMEM);
+
+	*nests = !is_copied && (nests_column(r, r->form.upsert) || nests_column(r, r->form.returning));
+	for (const char *p = (const char *)texts.data; ok && p < (const char *)texts.data + texts.len; p += strlen(p) + 1)
+		*nests = *nests || nests_column(r, (struct sql_lexer){p, p + strlen(p)});
+	sqlite3_free(sql);
+	buf_fini(&texts);
+	return ok;
+}
+
 static int note_json_call(void *found, const struct bytecode *b)
 {
-	*(bool *)found |= sql_may_use_json((struct sql_lexer){b->p4, b->p4 + strlen(b->p4)});
+	if (!bytecode_is(b, "String8") && strncmp(b->p4, "->>", 3) != 0)
+		*(bool *)found |= sql_may_use_json((struct sql_lexer){b->p4, b->p4 + strlen(b->p4)});
 	return SQLITE_OK;
 }
 
 /* The bytecode also has the calls of views and generated columns. */
-static bool check_subtypes(struct rewrite *r)
+bool rewrite_check_subtypes(struct rewrite *r)
 {
 	const struct sql_outline *f = &r->form;
-	bool has_json = sql_may_use_json((struct sql_lexer){f->with.p, f->source.end}), ok;
 	struct buf sql = {0};
+	bool nests, has_json, ok;
 
-	if (!returns_nested_column(r))
-		return true;
-	buf_put(&sql, f->with.p, (size_t)(f->with.end - f->with.p));
-	buf_puts(&sql, " SELECT 1 FROM");
-	put_search_of_values(&sql, f);
+	if (clause_is_empty(f->source) || (r->selected.is_json.len > 0 && sql_inserts_one_row(f->source)))
+		return true; /* draft_put_values() restores the subtypes. */
+	if (!(ok = find_nesting(r, &nests)) || !nests)
+		return ok;
+	has_json = sql_has_token(f->with.p, f->source.end, "json_each json_tree jsonb_each jsonb_tree");
+	sql_put_span(&sql, "", f->with);
+	if (f->verb == VERB_UPDATE)
+		put_search_of_values(&sql, " SELECT 1 FROM", f);
+	else
+		buf_printf(&sql, " SELECT * FROM (%.*s)", (int)(f->source.end - f->source.p), f->source.p);
+	parameters_finish(&sql);
 	const struct query_statement select = {.sql = (const char *)sql.data, .sql_len = sql.len};
 
 	ok = rewrite_check(r, sql.failed ? SQLITE_NOMEM : SQLITE_OK) &&
@@ -258,8 +293,10 @@ static bool check_subtypes(struct rewrite *r)
 	buf_fini(&sql);
 	if (ok && has_json)
 		query_error_set(r->error, QUERY_FORBIDDEN,
-				"a JSON function in RETURNING cannot tell whether SET has computed JSON or a text from "
-				"other partitions; put json() around the column, or use a separate SELECT");
+				"a JSON function in RETURNING, a trigger or a column of %s cannot tell whether this "
+				"write has computed JSON or a text; put json() around its argument, or pass the "
+				"values as parameters",
+				r->name);
 	return ok && !has_json;
 }
 
@@ -282,5 +319,5 @@ bool rewrite_find_feedback(struct rewrite *r, struct set_place *out)
 		out->is_in_partitions = true;
 	else if ((f.has_program || !reads_only_others(r)) && !find_local_set(r, &out->is_in_partitions))
 		return false;
-	return out->is_in_partitions || check_subtypes(r);
+	return out->is_in_partitions || rewrite_check_subtypes(r);
 }

@@ -101,8 +101,12 @@ void draft_put_values(struct rewrite *r)
 	assert(r->selected.count == 1 && r->width > 0);
 	r->has_values = true;
 	r->rows_param = r->write.params.len / sizeof(struct query_param);
-	for (size_t i = 0; i < r->width; i++)
-		draft_put_param(&r->write, i > 0 ? ",?" : " VALUES (?", (struct query_value){0});
+	for (size_t i = 0; i < r->width; i++) {
+		const bool is_json = i < r->selected.is_json.len && r->selected.is_json.data[i];
+
+		buf_puts(&r->write.sql, i > 0 ? "," : " VALUES (");
+		draft_put_param(&r->write, is_json ? "json(?)" : "?", (struct query_value){0});
+	}
 	buf_puts(&r->write.sql, ")");
 }
 
@@ -203,9 +207,10 @@ bool rewrite_is_plain(const struct query_statement *select)
 }
 
 /* Runs a SELECT without tables, usually VALUES. group_read() would plan it, and prepare it three times. */
-static enum query_outcome read_plain(struct rewrite *r, const struct query_statement *select, struct buf *out)
+static enum query_outcome read_plain(struct rewrite *r, const struct query_statement *select, struct selection *s)
 {
 	struct query_conn *c = r->conn;
+	struct buf *out = &s->answer;
 	sqlite3_stmt *stmt = NULL;
 	int rc;
 
@@ -217,10 +222,14 @@ static enum query_outcome read_plain(struct rewrite *r, const struct query_state
 		rc = bind_value(stmt, (int)i + 1, &select->params[i].value);
 	if (rc == SQLITE_OK)
 		rewrite_begin_rows(out, (size_t)sqlite3_column_count(stmt));
-	while (rc == SQLITE_OK && out->len <= ROWS_BYTES_MAX && (rc = sqlite3_step(stmt)) == SQLITE_ROW)
+	while (rc == SQLITE_OK && out->len <= ROWS_BYTES_MAX && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
+		for (int i = (int)s->is_json.len; i < sqlite3_column_count(stmt) && !s->is_json.failed; i++)
+			buf_put_u8(&s->is_json, sqlite3_column_type(stmt, i) == SQLITE_TEXT &&
+						    sqlite3_value_subtype(sqlite3_column_value(stmt, i)) == 'J');
 		rc = typed_rows_put_row(out, stmt, (size_t)sqlite3_column_count(stmt));
+	}
 	rewrite_end_rows(out, 0); /* find_rows() counts them */
-	if (out->failed)
+	if (out->failed || s->is_json.failed)
 		rc = SQLITE_NOMEM;
 	rewrite_check(r, rc);
 	sqlite3_finalize(stmt); /* repeats the step's error */
@@ -250,7 +259,7 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 	reader.arg = r;
 	if (draft_end(r, select, &statement))
 		outcome = rewrite_is_plain(&statement)
-			      ? read_plain(r, &statement, &s->answer)
+			      ? read_plain(r, &statement, s)
 			      : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
 	draft_fini(select);
 	if (outcome == QUERY_OVER_BUDGET)
@@ -293,6 +302,7 @@ bool selection_read_source(struct rewrite *r)
 void selection_fini(struct selection *s)
 {
 	buf_fini(&s->answer);
+	buf_fini(&s->is_json);
 	free(s->rows);
 	*s = (struct selection){0};
 }

@@ -43,3 +43,34 @@ def a_group_nests_generated_and_assigned_columns(ctx):
         assert sorted(g.ok(sql)["rows"]) == sorted(map(list, model.execute(sql))), sql
     for value in far, "(SELECT h FROM doc d WHERE d.id = doc.id + 1)":
         assert "json()" in g.query(update % (value, "coalesce(v, 0)")).must_fail(403, "FORBIDDEN")["message"]
+
+
+@scenario(start=False)
+def a_group_nests_written_values_or_refuses(ctx):
+    g, model = Group(ctx), sqlite3.connect(":memory:")
+    schema = """CREATE TABLE t(k INTEGER PRIMARY KEY, j, seen); CREATE TABLE gen(k INTEGER PRIMARY KEY, j,
+                kept AS (json_array(j)) STORED); CREATE VIEW list AS SELECT json_group_array(x) AS l FROM pick;"""
+    trigger = "CREATE TRIGGER on_{0} AFTER {0} {1} ON t BEGIN UPDATE t SET seen = json_array({2}) WHERE k = NEW.k; END;"
+    triggers = trigger.format("INSERT", "", "NEW.j") + trigger.format("UPDATE", "OF j", "NEW.j")
+    g.ok(PICK + schema + "ALTER TABLE t PARTITION BY (k); ALTER TABLE gen PARTITION BY (k);" + triggers)
+    model.executescript(PICK + schema + triggers)
+
+    def run(sql, *params):
+        assert g.ok(sql, list(params) or None).get("rows", []) == list(map(list, model.execute(sql, params))), sql
+        for read in "SELECT j, seen FROM t ORDER BY 1, 2", "SELECT j, kept FROM gen ORDER BY 1, 2":
+            assert g.ok(read)["rows"] == list(map(list, model.execute(read))), sql
+    for table in "t", "gen":
+        run("INSERT INTO %s(k, j) VALUES (1 + 0, json('[1]')) RETURNING json_array(j)" % table)
+        for value in '{"a":[2]}', '{"a":"[3]"}':
+            run("INSERT INTO %s(j) VALUES (json_extract(?, '$.a'))" % table, value)
+        run("INSERT INTO %s(k, j) VALUES (-1, 'json -> text'), (-2, '[4]' ->> '$'), (-3, 5)" % table)
+    run("INSERT INTO t(k, j) VALUES (-4, json('[6]')), (-5, json('[7]')), (-6, json('[8]'))")
+    far = "(SELECT json_group_array(x) FROM pick)"
+    for sql in ("INSERT INTO t(j) VALUES (%s)" % far, "UPDATE t SET j = " + far, "UPDATE gen SET j = " + far,
+                "INSERT INTO gen(j) SELECT l FROM list", "INSERT INTO gen(j) VALUES (json('[1]')), (json('[2]'))",
+                "INSERT INTO gen(j) SELECT value FROM json_each('[[1], [2]]')"):
+        assert "json()" in g.query(sql).must_fail(403, "FORBIDDEN")["message"], sql
+    run("DROP TRIGGER on_UPDATE")
+    run("DROP TRIGGER on_INSERT")
+    run(trigger.format("UPDATE", "OF j", "json(NEW.j)"))
+    run("UPDATE t SET j = " + far)

@@ -490,3 +490,13 @@ def ids_that_were_deleted_before_the_partitioning_do_not_return(ctx):
     g.rebalance()
     for at in 1, 2:
         assert min(g.ok("INSERT INTO t VALUES (NULL), (NULL) RETURNING id", at=at)["rows"])[0] > 5000
+
+
+@scenario(start=False)
+def only_a_partition_tells_whether_it_owns_a_row(ctx):
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (k);"
+         + series(20) + "INSERT INTO t SELECT i FROM n")
+    assert g.ok("SELECT count(*) FROM t WHERE grizzly_owns(k)")["rows"] == [[20]]
+    for sql in "SELECT grizzly_owns(k) FROM t", "SELECT k FROM t WHERE NOT grizzly_owns(k) UNION SELECT 0":
+        assert "WHERE of a split SELECT" in g.query(sql).must_fail(400, "SQL_ERROR")["message"]
