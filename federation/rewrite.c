@@ -75,7 +75,7 @@ static void put_with_names(struct buf *out, struct rewrite *w, const struct fede
 	struct sql_lexer l = {w->plain + s->body, w->plain + s->end};
 	size_t copied = s->body;
 
-	for (struct sql_token t; sql_token_next_outer(&l, &t);) {
+	for (struct sql_token t; sql_token_next(&l, &t);) {
 		if (!sql_token_is_any(&t, "SELECT RETURNING"))
 			continue;
 		if (!sql_take_keyword(&l, "DISTINCT"))

@@ -8,12 +8,6 @@
 
 #define UNUSED_BLOCKS (SIZE_MAX / 2) /* A transaction's own tape never gets so far. */
 
-void volatile_values_seed(struct random_tape *tape)
-{
-	*tape = (struct random_tape){.is_seeded = true};
-	sqlite3_randomness(sizeof(tape->seed), tape->seed);
-}
-
 /* The values of a transaction must follow from its seed, so that a replay gets them too. */
 static void choose(struct volatile_values *v, const struct random_tape *of_transaction)
 {
@@ -24,7 +18,8 @@ static void choose(struct volatile_values *v, const struct random_tape *of_trans
 		v->first_block = UNUSED_BLOCKS + of_transaction->read;
 		return;
 	}
-	volatile_values_seed(&v->tape);
+	v->tape = (struct random_tape){.is_seeded = true};
+	sqlite3_randomness(sizeof(v->tape.seed), v->tape.seed);
 	v->time_us = clock_wall_us();
 }
 

@@ -17,8 +17,6 @@ struct volatile_values {
 	uint64_t time_us;
 };
 
-void volatile_values_seed(struct random_tape *tape); /* It then has any number of values, and no memory. */
-
 /* Around a pass, on the connection's thread. A transaction has stopped the clock already. */
 void volatile_values_begin(struct volatile_values *v, struct query_conn *c);
 void volatile_values_end(struct volatile_values *v, struct query_conn *c);

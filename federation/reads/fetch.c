@@ -12,7 +12,6 @@
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
-#include "federation/volatile_values.h"
 
 #define DISK_BYTES_OF_A_BYTE 256 /* so that the limits of a transaction's log also bound its files */
 #define BYTES_OF_A_SCAN      512
@@ -49,16 +48,6 @@ static bool replans(struct remote_query *q)
 
 /* ---- the first fetch */
 
-/* True: the tape cannot repeat all random values on which the keys may depend, so they now come from a seed. */
-static bool outgrows_tape(struct fetched_rows *f)
-{
-	if (!f->random.ran_out || !f->query.has_keyed)
-		return false;
-	buf_fini(&f->random.bytes);
-	volatile_values_seed(&f->random);
-	return true;
-}
-
 static enum query_code run_passes(struct fetched_rows *f, struct query_conn *c, struct query_error *error)
 {
 	const struct query_request *request = &f->reads.request;
@@ -74,10 +63,6 @@ static enum query_code run_passes(struct fetched_rows *f, struct query_conn *c, 
 			return query_error_set(error, QUERY_INTERNAL, "the rewritten statement cannot be prepared");
 		if (q->error.code == QUERY_OK && c->guard.stop != GUARD_GO)
 			return conn_error(c, SQLITE_INTERRUPT, error);
-		if (outgrows_tape(f)) {
-			remote_keys_drop_pending(q);
-			continue;
-		}
 		if (q->error.code != QUERY_OK || !q->missed || remote_keys_fetch(q) != QUERY_OK)
 			break;
 		if (replans(q) && remote_study(q, c, request, error) != QUERY_OK)

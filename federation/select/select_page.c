@@ -243,24 +243,6 @@ static bool put_subquery(struct buf *out, struct join *j)
 	return !out->failed;
 }
 
-/* TRUE and FALSE are constants only if no alias or column has their name. The subquery may lack that one, and SQLite
- * would still prepare it. */
-static bool is_shadowed(const struct join *j, const char *constant)
-{
-	const struct select_form *f = j->f;
-	const size_t after_from = f->clauses[CLAUSE_FROM].to;
-	struct buf probe = {0};
-	bool resolves;
-
-	if (!select_has_word(f, (struct token_range){after_from, f->count}, constant))
-		return false;
-	select_put(&probe, f, (struct token_range){0, after_from});
-	buf_printf(&probe, " WHERE [%s]", constant);
-	resolves = probe.failed || select_is_uncorrelated(j->db, select_span_of(&probe));
-	buf_fini(&probe);
-	return resolves;
-}
-
 /* SQLite prepares the subquery alone only if that needs no other table. */
 bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope, enum page_ties ties)
 {
@@ -270,7 +252,6 @@ bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *
 	if (j.is_guess && (range_is_empty(page_find_limit(f)) || !joins_to_one(&j)))
 		return false;
 	return !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(&j) &&
-	       !is_shadowed(&j, "TRUE") && !is_shadowed(&j, "FALSE") && put_subquery(out, &j) &&
-	       (!j.is_guess || ties == PAGE_TIES_STABLE || is_ordered_by_key(&j)) &&
+	       put_subquery(out, &j) && (!j.is_guess || ties == PAGE_TIES_STABLE || is_ordered_by_key(&j)) &&
 	       select_is_uncorrelated(db, select_span_of(out));
 }

@@ -109,6 +109,8 @@ unsigned plain_resolve(struct plain_check *c, const struct plain_scope *scope, u
 			}
 		}
 		if (is_found) {
+			if (table == 0 && sql_token_is_any(name, "TRUE FALSE")) /* A part would see a constant. */
+				plain_refuse(c, *name);
 			c->outermost_column = MIN(c->outermost_column, scope->first);
 			return traits;
 		}

@@ -283,6 +283,8 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 	if (sql_take_alias(l, &name)) {
 		if (!has_as && role != ROLE_OUTERMOST)
 			plain_refuse(c, name);
+	} else if (sql_token_is_any(&name, "TRUE FALSE") && column.p == l->p) {
+		name = (struct sql_token){0};
 	} else if (column.p < l->p) {
 		name = (struct sql_token){0};
 		if (role == ROLE_SOURCE && c->aggregates > aggregates)

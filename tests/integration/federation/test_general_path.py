@@ -150,3 +150,11 @@ def ordinary_conditions_are_sent(ctx):
                     "SELECT t.k, rank() OVER (ORDER BY h.day) FROM ~there t LEFT JOIN here h USING (id) WHERE {0}",
                     "SELECT k FROM ~there t WHERE {0} UNION SELECT k FROM here WHERE id = 9"):
             d.check(sql.format(where), params, 2, 1)
+
+
+@scenario(start=False)
+def a_source_keeps_the_names_of_its_expressions(ctx):
+    d = start(ctx, 3)
+    select = "SELECT (SELECT max(k) FROM ~there), k IN (SELECT id FROM ~there WHERE id > ?) FROM here"
+    for sql in "SELECT * FROM (%s)", "WITH c AS (%s) SELECT * FROM c UNION SELECT 1, 2":
+        d.check(sql % select, [1])

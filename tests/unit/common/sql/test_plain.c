@@ -91,6 +91,8 @@ UNIT_TEST(ordinary_reads_are_plain)
 
 UNIT_TEST(the_obstacle_is_named)
 {
+	expect("SELECT true FROM far WHERE id = true", "");
+	expect("SELECT x AS [false] FROM far WHERE false", "false");
 	expect("SELECT * FROM far ORDER BY a COLLATE NOCASE", "COLLATE");
 	expect("SELECT * FROM far WHERE (id, a) IN (SELECT id, a FROM near)", ",");
 	expect("SELECT sum(id) OVER w FROM far WINDOW w AS (ORDER BY a)", "OVER");
