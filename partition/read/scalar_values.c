@@ -95,17 +95,6 @@ static void replace_all(struct search *s)
 		select_put(&s->out->select, f, (struct token_range){s->copied, f->count});
 }
 
-/* Sets both texts, or neither. */
-static void search(struct scalar_values *out, const struct select_context *context, struct sql_lexer select,
-		   size_t param_count)
-{
-	struct search s = {.out = out, .param_count = param_count};
-
-	if (rooted_read(&s.rooted, context, select))
-		replace_all(&s);
-	rooted_fini(&s.rooted);
-}
-
 bool scalar_values_find(struct scalar_values *out, const struct select_context *context, struct sql_lexer select,
 			size_t param_count)
 {
@@ -115,8 +104,12 @@ bool scalar_values_find(struct scalar_values *out, const struct select_context *
 		return false;
 	if (!read_cache_find_bytes(context->cache, values, &out->values) ||
 	    !read_cache_find_bytes(context->cache, rest, &out->select)) {
+		struct search s = {.out = out, .param_count = param_count};
+
 		out->values.len = 0;
-		search(out, context, select, param_count);
+		if (rooted_read(&s.rooted, context, select))
+			replace_all(&s); /* sets both texts, or neither */
+		rooted_fini(&s.rooted);
 		read_cache_add_bytes(context->cache, values, &out->values);
 		read_cache_add_bytes(context->cache, rest, &out->select);
 	}
