@@ -254,8 +254,12 @@ static bool find_nesting(struct rewrite *r, bool *nests)
 	    r, sql != NULL ? read_cache_put_rows(r->reader->planner->reads, r->conn->db, sql, &texts) : SQLITE_NOMEM);
 
 	*nests = !is_copied && (nests_column(r, r->form.upsert) || nests_column(r, r->form.returning));
-	for (const char *p = (const char *)texts.data; ok && p < (const char *)texts.data + texts.len; p += strlen(p) + 1)
-		*nests = *nests || nests_column(r, (struct sql_lexer){p, p + strlen(p)});
+	for (size_t at = 0; ok && !*nests && at < texts.len;) {
+		const char *text = (const char *)texts.data + at;
+
+		*nests = nests_column(r, (struct sql_lexer){text, text + strlen(text)});
+		at += strlen(text) + 1;
+	}
 	sqlite3_free(sql);
 	buf_fini(&texts);
 	return ok;

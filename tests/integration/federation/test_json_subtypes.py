@@ -66,8 +66,9 @@ def a_group_nests_written_values_or_refuses(ctx):
         run("INSERT INTO %s(k, j) VALUES (-1, 'json -> text'), (-2, '[4]' ->> '$'), (-3, 5)" % table)
     run("INSERT INTO t(k, j) VALUES (-4, json('[6]')), (-5, json('[7]')), (-6, json('[8]'))")
     far = "(SELECT json_group_array(x) FROM pick)"
-    for sql in ("INSERT INTO t(j) VALUES (%s)" % far, "UPDATE t SET j = " + far, "UPDATE gen SET j = " + far,
-                "INSERT INTO gen(j) SELECT l FROM list", "INSERT INTO gen(j) VALUES (json('[1]')), (json('[2]'))",
+    for sql in ("INSERT INTO t(k, j) VALUES (0 - 7, %s)" % far, "UPDATE t SET j = " + far,
+                "UPDATE gen SET j = " + far, "INSERT INTO gen(j) VALUES (json('[1]')), (json('[2]'))",
+                "INSERT INTO gen(j) SELECT l FROM list",
                 "INSERT INTO gen(j) SELECT value FROM json_each('[[1], [2]]')"):
         assert "json()" in g.query(sql).must_fail(403, "FORBIDDEN")["message"], sql
     run("DROP TRIGGER on_UPDATE")
