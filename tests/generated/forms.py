@@ -51,6 +51,11 @@ LISTED_READS = (
     "SELECT {a.id}, {b.id} FROM {a} JOIN {b} ON {a.text} = {b.text} WHERE {b.text2} = {text}",
     "SELECT {a.text}, count(*) AS o0" + JOINED + " GROUP BY 1" + ANY_OF_EQUALS,
     "SELECT {a.text}, {b.id}" + JOINED + " ORDER BY {a.text} DESC, {a.key}, {b.key} LIMIT «5»" + SORTED,
+    # a row value with constant bounds
+    "SELECT {a.term}, {b.id}" + LEFT_JOINED + " WHERE ({a.term}, {a.id}) > ({odd}, {int}) "
+    "ORDER BY {a.term}, {a.key}, {b.key} LIMIT «5»" + SORTED,
+    "SELECT {a.id}, {b.id}" + JOINED + " WHERE ({b.binary}, {a.int}) <= ({text}, {int}) AND {a.where}",
+    "SELECT {a.id}, {b.id}" + LEFT_JOINED + " WHERE {not} ({b.int}, {b.term}) {operator} ({int}, {odd})",
     # sorted sources
     "SELECT c0, {b.id} FROM (SELECT {a.int} AS c0 FROM {a} ORDER BY {a.term}, {a.key} LIMIT «4» OFFSET «1») "
     "LEFT JOIN {b} ON {b.int} = c0",

@@ -159,20 +159,39 @@ static unsigned take_cast(struct plain_check *c, struct sql_lexer *l, const stru
 	return traits & (SPECIAL_COLLATION | PLAIN_ROWID | TRAIT_RANDOM);
 }
 
+/* Takes what follows the first row value in `(a, b) > (?, ?)`. False: something else follows. */
+static bool take_constant_bound(struct sql_lexer *l)
+{
+	struct sql_lexer rest = *l, values;
+	struct sql_token t = sql_token_take(&rest);
+
+	if (!sql_token_is_operator(&t, "< <= > >=") || !sql_take_inside(&rest, &values))
+		return false;
+	while (sql_token_next(&values, &t))
+		if (!sql_token_is_literal(&t) && t.kind != SQL_TOKEN_VARIABLE && !sql_token_is_operator(&t, ", -"))
+			return false;
+	*l = rest;
+	return true;
+}
+
 static unsigned take_enclosed(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope)
 {
+	struct sql_token comma, operator;
 	unsigned traits;
-	struct sql_token next;
 
 	if (sql_begins_select(*l))
 		return take_subquery(c, l, scope);
 	traits = plain_take_expression(c, l, scope);
-	next = plain_peek(*l);
-	if (sql_take_mark(l, ',')) {
-		plain_refuse(c, next);
+	comma = plain_peek(*l);
+	if (sql_take_mark(l, ','))
 		traits |= take_list(c, l, scope);
-	}
 	expect_mark(c, l, ')');
+	if (!sql_token_is_mark(&comma, ','))
+		return traits;
+	operator = plain_peek(*l);
+	if (take_constant_bound(l))
+		return plain_compare(c, operator, traits, 0);
+	plain_refuse(c, comma);
 	return traits;
 }
 

@@ -7,7 +7,7 @@
  * A plain statement has only:
  * - SELECT, DISTINCT, VALUES, inner and left joins, GROUP BY, HAVING, ORDER BY, LIMIT, subqueries, views, common table
  *   expressions that are not recursive, and an outermost UNION ALL without ORDER BY or LIMIT;
- * - operators, CASE, CAST and listed functions, but no COLLATE, row value or window;
+ * - operators, CASE, CAST and listed functions, but no COLLATE or window, and a row value only in (a, b) > (?, ?);
  * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS, and
  *   aggregates whose names nothing can use;
  * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;

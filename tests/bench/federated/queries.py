@@ -148,10 +148,6 @@ NOT_PLAIN = (  # Each form reads the small table `supplier`, and then the large 
     Query("large: EXCEPT", "SELECT id FROM {customer} c EXCEPT SELECT customer_id FROM {orders} o WHERE priority > 1"),
     Query("small: a FULL JOIN", "SELECT count(*) FROM {nation} n FULL JOIN {supplier} s ON s.nation_id = n.id"),
     Query("large: a FULL JOIN", "SELECT count(*) FROM {customer} c FULL JOIN {orders} o ON o.customer_id = c.id"),
-    Query("small: a row value", "SELECT s.name, n.name FROM {supplier} s JOIN {nation} n ON n.id = s.nation_id "
-          "WHERE (s.balance, s.id) > (?, ?) ORDER BY s.balance, s.id LIMIT 20", (500000, 0)),
-    Query("large: a row value", "SELECT o.id, c.name" + ORDERS + "WHERE (o.date, o.id) > (?, ?) "
-          "ORDER BY o.date, o.id LIMIT 20", ("2024-03-04", 0)),
     Query("large: a window, with a filter", "SELECT c.name, o.id, rank() OVER (ORDER BY o.total)" + ORDERS +
           "WHERE o.customer_id = ?", (77,)),
 )

@@ -77,6 +77,7 @@ static void expect(const char *sql, const char *expected)
 UNIT_TEST(ordinary_reads_are_plain)
 {
 	expect("SELECT 1;", "");
+	expect("SELECT * FROM far WHERE (a, id) >= (?, -1) ORDER BY a, id LIMIT 9", "");
 	expect("SELECT DISTINCT f.a, count(*) total FROM far f LEFT OUTER JOIN near ON near.id = f.left GROUP BY 1 "
 	       "HAVING sum(b) FILTER (WHERE b > 0) > ?1 ORDER BY total DESC NULLS LAST, 1 LIMIT :n OFFSET 2",
 	       "");
@@ -95,6 +96,8 @@ UNIT_TEST(the_obstacle_is_named)
 	expect("SELECT x AS [false] FROM far WHERE false", "false");
 	expect("SELECT * FROM far ORDER BY a COLLATE NOCASE", "COLLATE");
 	expect("SELECT * FROM far WHERE (id, a) IN (SELECT id, a FROM near)", ",");
+	expect("SELECT * FROM far, near WHERE (far.a, far.id) > (?, b)", ",");
+	expect("SELECT * FROM far WHERE (n, id) > (?, ?)", ">");
 	expect("SELECT sum(id) OVER w FROM far WINDOW w AS (ORDER BY a)", "OVER");
 	expect("SELECT * FROM far RIGHT JOIN near USING (id)", "RIGHT");
 	expect("SELECT a FROM far UNION SELECT a FROM near", "UNION");
