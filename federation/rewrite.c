@@ -170,7 +170,7 @@ static void push_down(struct rewrite *w, const struct federated_statement *s, co
 	struct buf pushed = {0};
 
 	if (pushdown_run(&p, &pushed) == QUERY_OK && !pushed.failed)
-		put_with_tables(w, statement, select_span_of(&pushed));
+		put_with_tables(w, statement, sql_span(&pushed));
 	if (p.error.code != QUERY_OK) {
 		*w->error = p.error;
 		w->code = p.error.code;
@@ -192,7 +192,7 @@ static void rewrite_statement(struct rewrite *w, const struct federated_statemen
 	else
 		buf_put(&named, w->plain + s->body, s->end - s->body);
 	if (w->code == QUERY_OK &&
-	    (named.failed || !numbered_text_read(&statement, select_span_of(&named), w->from, &w->taken)))
+	    (named.failed || !numbered_text_read(&statement, sql_span(&named), w->from, &w->taken)))
 		w->code = query_error_set_memory(w->error);
 	if (w->code == QUERY_OK && s->ref_count > 0)
 		push_down(w, s, &statement);
@@ -204,16 +204,32 @@ static void rewrite_statement(struct rewrite *w, const struct federated_statemen
 
 /* ---- the text */
 
-/* Notes any (a, b) IN …: something with a comma in parentheses before IN, be it a function. */
-static void note_row_lists(struct remote_traits *traits, const char *sql, size_t len)
+/* Whether what follows IN is a subquery or a table. */
+static bool is_subquery_list(struct sql_lexer text)
+{
+	bool is_enclosed = false;
+
+	while (sql_take_mark(&text, '('))
+		is_enclosed = true;
+	return !is_enclosed || sql_begins_select(text);
+}
+
+/* Anything with a comma in parentheses before IN counts as a row value, be it a function. */
+void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	bool comma[FEDERATED_DEPTH_MAX + 1] = {false}, closed = false;
 	struct sql_lexer lexer = {sql, sql + len};
-	struct sql_token t;
 	size_t depth = 0;
 
-	while (sql_token_next(&lexer, &t)) {
+	traits->is_random |= sql_text_calls(lexer, CALLS_RANDOM);
+	for (struct sql_token t; sql_token_next(&lexer, &t);) {
 		traits->row_lists |= closed && sql_token_is_word(&t, "IN");
+		traits->subquery_lists |= sql_token_is_word(&t, "IN") && is_subquery_list(lexer);
+		traits->collates |= sql_token_is_word(&t, "COLLATE");
+		traits->rowids |= sql_token_is_word(&t, "OR") || sql_token_names_rowid(&t);
+		traits->left_joins |= sql_token_is_word(&t, "LEFT");
+		traits->outer_joins |= sql_token_is_any(&t, "RIGHT FULL");
+		traits->where |= sql_token_is_word(&t, "WHERE");
 		if (sql_token_is_word(&t, "NOT"))
 			continue;
 		closed = sql_token_is_mark(&t, ')') && comma[depth];
@@ -224,44 +240,6 @@ static void note_row_lists(struct remote_traits *traits, const char *sql, size_t
 		else if (sql_token_is_mark(&t, ','))
 			comma[depth] = true;
 	}
-}
-
-static bool has_subquery_list(struct sql_lexer text)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);) {
-		bool is_enclosed = false;
-
-		if (!sql_token_is_word(&t, "IN"))
-			continue;
-		while (sql_take_mark(&text, '('))
-			is_enclosed = true;
-		if (!is_enclosed || sql_begins_select(text))
-			return true;
-	}
-	return false;
-}
-
-static bool may_use_rowids(const char *sql, size_t len)
-{
-	struct sql_lexer lexer = {sql, sql + len};
-	struct sql_token t;
-
-	while (sql_token_next(&lexer, &t))
-		if (sql_token_is_word(&t, "OR") || sql_token_names_rowid(&t))
-			return true;
-	return false;
-}
-
-void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
-{
-	note_row_lists(traits, sql, len);
-	traits->subquery_lists = traits->subquery_lists || has_subquery_list((struct sql_lexer){sql, sql + len});
-	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
-	traits->rowids = traits->rowids || may_use_rowids(sql, len);
-	traits->is_random = traits->is_random || sql_text_calls((struct sql_lexer){sql, sql + len}, CALLS_RANDOM);
-	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
-	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
-	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");
 }
 
 static enum query_code rewrite_text(struct rewrite *w, size_t len)

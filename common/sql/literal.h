@@ -15,6 +15,13 @@ struct sql_outline;
 
 #define SQL_READ_REAL "SELECT CAST(? AS REAL)"
 
+static inline struct sql_lexer sql_span(const struct buf *text)
+{
+	const char *start = text->len > 0 ? (const char *)text->data : "";
+
+	return (struct sql_lexer){start, start + text->len};
+}
+
 /* The text between quotes, with those inside it doubled. */
 void sql_put_quoted(struct buf *out, const char *text, size_t len, char quote);
 void sql_put_identifier(struct buf *out, const char *name, size_t len);

@@ -25,10 +25,7 @@ struct sql_module sql_module_of(const char *create)
 	m.arguments = arguments;
 	while (sql_take_item(&arguments, &item)) {
 		token = sql_token_take(&item);
-		if (!sql_take_mark(&item, '=')) {
-			if (m.first_column.kind == SQL_TOKEN_END)
-				m.first_column = token;
-		} else if (is_content_option(&m, &token)) {
+		if (sql_take_mark(&item, '=') && is_content_option(&m, &token)) {
 			m.has_content_option = true;
 			m.content = sql_token_take(&item);
 		}

@@ -6,7 +6,7 @@
 
 /* A token that the text lacks is SQL_TOKEN_END. */
 struct sql_module {
-	struct sql_token name, first_column;
+	struct sql_token name;
 	struct sql_lexer arguments; /* for sql_take_item() */
 	bool has_content_option;    /* so its rows are in another table, or nowhere */
 	struct sql_token content;   /* that option's value */

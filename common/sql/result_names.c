@@ -48,7 +48,7 @@ static bool may_be_rewritten(const char *column, const char *end)
 	return sql_has_token(column, end, "SELECT") && sql_has_token(column, end, "LIMIT FOR");
 }
 
-static bool has_parameter(const char *column, const char *end)
+bool sql_has_parameter(const char *column, const char *end)
 {
 	struct sql_lexer l = {column, end};
 
@@ -115,7 +115,7 @@ static void put_named(struct buf *out, struct sql_lexer statement, sql_column_te
 	if (keywords != NULL)
 		sql_put_without_locks(&plain, statement.p, statement.end);
 	if (plain.len > 0 && !plain.failed) {
-		n.plain = (struct sql_lexer){(const char *)plain.data, (const char *)plain.data + plain.len};
+		n.plain = sql_span(&plain);
 		name_columns(&n, n.plain, 0);
 	}
 	buf_put(out, statement.p + n.copied, (size_t)(statement.end - statement.p) - n.copied);
@@ -134,7 +134,7 @@ void sql_put_with_parameter_names(struct buf *out, struct sql_lexer statement)
 {
 	const char *keywords = sql_has_word(statement.p, statement.end, "RETURNING") ? "RETURNING" : NULL;
 
-	put_named(out, statement, has_parameter, may_use_names(statement) ? "SELECT RETURNING" : keywords);
+	put_named(out, statement, sql_has_parameter, may_use_names(statement) ? "SELECT RETURNING" : keywords);
 }
 
 void sql_put_with_result_names(struct buf *out, struct sql_lexer statement)

@@ -18,6 +18,7 @@ void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);
 
 /* The same for the columns that pass a test. It must pass only columns with a subquery or a call. */
 typedef bool sql_column_test(const char *column, const char *end);
+sql_column_test sql_has_parameter;
 void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name);
 
 /* The same for a statement whose parameters are about to be renamed. It names the columns with a parameter in

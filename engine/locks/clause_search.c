@@ -37,9 +37,9 @@ static int compile_query(const struct clause_search *s, struct own_query *q, str
 		return SQLITE_NOMEM;
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
-	rc = sql_open_cached(c->db, &q->stmt, text_of(sql).p).rc;
+	rc = sql_open_cached(c->db, &q->stmt, sql_span(sql).p).rc;
 	guard_set_preparing(false);
-	q->has_quoted_strings = double_quotes_count_own(text_of(sql).p, warnings) > 0;
+	q->has_quoted_strings = double_quotes_count_own(sql_span(sql).p, warnings) > 0;
 	return rc;
 }
 

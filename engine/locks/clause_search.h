@@ -2,6 +2,7 @@
 #ifndef GRIZZLY_ENGINE_LOCKS_CLAUSE_SEARCH_H
 #define GRIZZLY_ENGINE_LOCKS_CLAUSE_SEARCH_H
 
+#include "common/sql/literal.h"
 #include "engine/locks/key_query.h"
 #include "engine/locks/locked_rows.h"
 
@@ -19,11 +20,6 @@ struct clause_search {
 	bool lists_keys;         /* also without SKIP LOCKED; the search clears it if the literals would not be exact */
 	sqlite3_stmt *read_real; /* see key_literal_put() */
 };
-
-static inline struct sql_lexer text_of(const struct buf *b)
-{
-	return (struct sql_lexer){(const char *)b->data, (const char *)b->data + b->len};
-}
 
 int clause_search_read(struct clause_search *s, const struct lock_clause *clause); /* an SQLite result code */
 /* Finds locks that cover the rows of the clause's SELECT, whenever that runs on the same snapshot. */

@@ -29,7 +29,7 @@ static int add_tie_breakers(struct statement_search *all)
 	struct buf ordered = {0};
 
 	if (rc == SQLITE_OK)
-		all->has_ties = !tie_breakers_add(&ordered, text_of(&all->text), &context);
+		all->has_ties = !tie_breakers_add(&ordered, sql_span(&all->text), &context);
 	schema_access_end(c, access);
 	if (c->scope.temporary) {
 		all->has_ties |= ordered.len != all->text.len;
@@ -103,8 +103,8 @@ static enum execution_end search_old_picks(struct statement_search *all, struct 
 	if (restricted.failed) {
 		end = executor_fail(all->run, SQLITE_NOMEM);
 	} else {
-		clause.select = text_of(&restricted).p + (clause.select - statement.p);
-		end = search_clause(all, text_of(&restricted), clause);
+		clause.select = sql_span(&restricted).p + (clause.select - statement.p);
+		end = search_clause(all, sql_span(&restricted), clause);
 	}
 	buf_fini(&restricted);
 	return end;
@@ -117,22 +117,22 @@ static enum execution_end search_next_clause(struct statement_search *all)
 	struct lock_clauses clauses;
 	enum execution_end end;
 
-	parameters_number(&numbered, all->run->statement->stmt, text_of(&all->text).p, all->text.len);
+	parameters_number(&numbered, all->run->statement->stmt, sql_span(&all->text).p, all->text.len);
 	numbered.len -= !numbered.failed; /* the NUL */
 	if (!numbered.failed)
-		sql_put_without_locks(&plain, text_of(&numbered).p, text_of(&numbered).end);
+		sql_put_without_locks(&plain, sql_span(&numbered).p, sql_span(&numbered).end);
 	if (numbered.failed || plain.failed) {
 		end = executor_fail(all->run, SQLITE_NOMEM);
 	} else {
 		struct lock_clause clause;
 
-		sql_find_lock_clauses(&clauses, text_of(&numbered).p, text_of(&numbered).end);
+		sql_find_lock_clauses(&clauses, sql_span(&numbered).p, sql_span(&numbered).end);
 		clause = lock_clauses_next(&clauses);
-		clause.select = text_of(&plain).p + (clause.select - text_of(&numbered).p);
+		clause.select = sql_span(&plain).p + (clause.select - sql_span(&numbered).p);
 		if ((clause.policy == LOCK_SKIP || all->lists_keys) && all->search->old_picks.len > 0)
-			end = search_old_picks(all, text_of(&plain), clause);
+			end = search_old_picks(all, sql_span(&plain), clause);
 		else
-			end = search_clause(all, text_of(&plain), clause);
+			end = search_clause(all, sql_span(&plain), clause);
 	}
 	buf_fini(&numbered);
 	buf_fini(&plain);
@@ -143,11 +143,11 @@ static void remove_clause(struct statement_search *all, struct lock_clause claus
 {
 	struct buf restricted = {0};
 
-	memset(all->text.data + (clause.text.p - text_of(&all->text).p), ' ',
+	memset(all->text.data + (clause.text.p - sql_span(&all->text).p), ' ',
 	       (size_t)(clause.text.end - clause.text.p));
 	if (!has_picked)
 		return;
-	key_query_put_restricted(&restricted, text_of(&all->text), clause.select, &all->search->picks);
+	key_query_put_restricted(&restricted, sql_span(&all->text), clause.select, &all->search->picks);
 	buf_fini(&all->text);
 	all->text = restricted;
 	all->is_rewritten = true;
@@ -160,7 +160,7 @@ static enum execution_end search_clauses(struct statement_search *all)
 
 	if (rc != SQLITE_OK)
 		return executor_fail(all->run, rc);
-	while (!all->text.failed && sql_find_lock_clauses(&clauses, text_of(&all->text).p, text_of(&all->text).end)) {
+	while (!all->text.failed && sql_find_lock_clauses(&clauses, sql_span(&all->text).p, sql_span(&all->text).end)) {
 		const size_t picks_len = all->search->picks.len;
 		enum execution_end end;
 

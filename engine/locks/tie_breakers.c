@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
-#include "engine/locks/scan_order.h"
 
 #define SELECTS_MAX 64 /* that are examined, because each needs a pass over the statement */
 
@@ -37,19 +36,19 @@ static void put_table_terms(struct buf *out, const struct locked_table *t, const
 	}
 }
 
-/* A router merges several scans, so it has no order to follow. */
+/* The terms take the direction of the last one before them, because an index is usually read backward for DESC. */
 static void put_terms(struct buf *out, const struct key_query *q, const struct tie_context *context)
 {
 	struct sql_lexer order = q->order;
+	struct sql_token last = {0};
 
 	sql_take_until(&order, STOP_AT(CLAUSE_ORDER));
+	for (struct sql_token t; sql_token_next_outer(&order, &t);)
+		last = t;
 	for (size_t i = 0; i < q->table_count; i++) {
-		bool is_backward;
-
-		buf_puts(out, i > 0 || sql_comes_next(order, "ORDER") ? ", " : " ORDER BY ");
-		is_backward = context->catalog == NULL && scan_order_put(out, q, context->db);
+		buf_puts(out, i > 0 || last.kind != SQL_TOKEN_END ? ", " : " ORDER BY ");
 		put_table_terms(out, &q->tables[i], context->catalog);
-		buf_puts(out, is_backward ? " DESC" : "");
+		buf_puts(out, context->catalog == NULL && sql_token_is_word(&last, "DESC") ? " DESC" : "");
 	}
 	buf_puts(out, " ");
 }
@@ -202,7 +201,7 @@ bool tie_breakers_add(struct buf *out, struct sql_lexer statement, const struct 
 
 	sql_put_without_locks(&plain, statement.p, statement.end);
 	if (!plain.failed) {
-		s.plain = (struct sql_lexer){(const char *)plain.data, (const char *)plain.data + plain.len};
+		s.plain = sql_span(&plain);
 		find_insertions(&s, statement);
 	}
 	qsort(s.insertions, s.count, sizeof(s.insertions[0]), compare_positions);

@@ -59,7 +59,7 @@ static size_t put_select(struct buf *out, const struct statement_run *r)
 	size_t offset = 0;
 
 	parameters_number(&numbered, r->statement->stmt, r->text->sql, r->text->sql_len);
-	out->failed |= numbered.failed || !sql_outline_write(&o, text_of(&numbered).p, numbered.len - 1);
+	out->failed |= numbered.failed || !sql_outline_write(&o, sql_span(&numbered).p, numbered.len - 1);
 	if (!out->failed) {
 		sql_put_span(out, "", o.with);
 		offset = out->len;
@@ -75,20 +75,6 @@ static bool is_exact(const struct clause_search *s)
 	return s->lists_keys && s->query.table_count == 1 && s->query.form == KEYS_OF_RESULT;
 }
 
-/* Some versions of SQLite compare a row value with the wrong affinities, so the picks must find their rows again. */
-static enum execution_end verify_picks(struct clause_search *s, const struct buf *picks)
-{
-	const size_t count = s->locks.count;
-	enum execution_end end;
-
-	claim_set_clear(&s->locks);
-	buf_clear(&s->keys[0]);
-	s->query.where = text_of(picks);
-	end = clause_search_run_once(s);
-	s->lists_keys &= s->locks.count == count;
-	return end;
-}
-
 static enum execution_end pick(struct clause_search *s, const char *select, struct buf *picks)
 {
 	const int rc = clause_search_read(s, &(struct lock_clause){.select = select, .policy = LOCK_WAIT});
@@ -98,9 +84,7 @@ static enum execution_end pick(struct clause_search *s, const char *select, stru
 	    !is_exact(s))
 		return end;
 	clause_search_put_picks(picks, s);
-	if (picks->failed)
-		return executor_fail(s->run, SQLITE_NOMEM);
-	return s->query.key_count > 1 && s->locks.count > 0 ? verify_picks(s, picks) : EXECUTION_DONE;
+	return picks->failed ? executor_fail(s->run, SQLITE_NOMEM) : EXECUTION_DONE;
 }
 
 /* The key query is not replayed, so its random values stay off the tape. */
@@ -117,7 +101,7 @@ static enum execution_end find(struct statement_run *r, struct claim_finder *fin
 	if (end != EXECUTION_DONE)
 		return end;
 	offset = put_select(&select, r);
-	s.statement = text_of(&select);
+	s.statement = sql_span(&select);
 	r->on->conn->random = NULL;
 	end = select.failed ? executor_fail(r, SQLITE_NOMEM) : pick(&s, s.statement.p + offset, picks);
 	r->on->conn->random = tape;

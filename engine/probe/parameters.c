@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/api/answer.h"
+#include "common/sql/literal.h"
 #include "common/sql/result_names.h"
 
 int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest)
@@ -33,13 +34,16 @@ void parameters_put(struct buf *out, int index)
 	json_put_int(out, index);
 }
 
-static void put_numbered(struct buf *out, sqlite3_stmt *stmt, struct sql_lexer l)
+void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len)
 {
-	const char *sql = l.p;
-	struct sql_token t;
+	struct buf named = {0};
+	struct sql_lexer l;
 	int highest = 0, index;
 
-	while (sql_token_next(&l, &t)) {
+	sql_put_with_parameter_names(&named, (struct sql_lexer){sql, sql + len});
+	l = sql_span(&named);
+	sql = l.p;
+	for (struct sql_token t; sql_token_next(&l, &t);) {
 		if (t.kind != SQL_TOKEN_VARIABLE)
 			continue;
 		index = parameters_index(&t, stmt, &highest);
@@ -49,15 +53,6 @@ static void put_numbered(struct buf *out, sqlite3_stmt *stmt, struct sql_lexer l
 		sql = t.end;
 	}
 	buf_put(out, sql, (size_t)(l.end - sql));
-}
-
-void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len)
-{
-	struct buf named = {0};
-
-	sql_put_with_parameter_names(&named, (struct sql_lexer){sql, sql + len});
-	if (named.len > 0)
-		put_numbered(out, stmt, (struct sql_lexer){(char *)named.data, (char *)named.data + named.len});
 	buf_put_u8(out, '\0');
 	out->failed |= named.failed;
 	buf_fini(&named);

@@ -267,8 +267,8 @@ static struct remote_schema *describe(const struct correlation *c, const struct 
 		   (int)c->body.len, c->body.data);
 	put_outer_row(&select, c);
 	buf_puts(&select, " GROUP BY 1");
-	if (db != NULL && !select.failed && select_is_uncorrelated(db, select_span_of(&select)))
-		schema = part_describe(c->p, s->sources.first, select_span_of(&select));
+	if (db != NULL && !select.failed && select_is_uncorrelated(db, sql_span(&select)))
+		schema = part_describe(c->p, s->sources.first, sql_span(&select));
 	buf_fini(&select);
 	return schema;
 }

@@ -111,11 +111,3 @@ size_t effects_count_subtype_readers(struct sql_lexer text)
 	}
 	return count;
 }
-
-bool effects_have_parameter(struct sql_lexer text)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);)
-		if (t.kind == SQL_TOKEN_VARIABLE)
-			return true;
-	return false;
-}

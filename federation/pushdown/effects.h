@@ -16,6 +16,5 @@ enum {
 unsigned effects_of(const struct pushdown *p, struct sql_lexer text);
 /* Counts the calls that treat an argument differently if it has the JSON subtype. A sent value loses that. */
 size_t effects_count_subtype_readers(struct sql_lexer text);
-bool effects_have_parameter(struct sql_lexer text);
 
 #endif

@@ -89,7 +89,7 @@ bool page_push(struct pushdown *p, struct outer_scope *outer, bool may_guess)
 	part_read_local_tables(p, outer);
 	db = part_shadow(p, select);
 	if (db != NULL && select_is_uncorrelated(db, select) && page_put_subquery(&subquery, db, &outer->scope, ties))
-		table = add_table(p, first, select_span_of(&subquery));
+		table = add_table(p, first, sql_span(&subquery));
 	buf_fini(&subquery);
 	if (table == NULL)
 		return false;

@@ -231,7 +231,7 @@ bool part_can_bind(const struct pushdown *p, struct sql_lexer text)
 
 bool part_bind(const struct pushdown *p, struct remote_schema *schema, char **sql, const struct buf *text)
 {
-	struct sql_lexer l = select_span_of(text);
+	struct sql_lexer l = sql_span(text);
 	struct buf bound = {0}, sent = {0};
 	const char *copied = l.p;
 
@@ -247,7 +247,7 @@ bool part_bind(const struct pushdown *p, struct remote_schema *schema, char **sq
 	}
 	buf_put(&bound, copied, (size_t)(l.end - copied));
 	if (!bound.failed) {
-		part_put_remote(&sent, p, select_span_of(&bound));
+		part_put_remote(&sent, p, sql_span(&bound));
 		buf_put_u8(&sent, '\0');
 	}
 	free(*sql);

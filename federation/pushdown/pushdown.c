@@ -298,7 +298,7 @@ enum query_code pushdown_check_again(struct remote_query *q, struct query_conn *
 
 enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 {
-	struct sql_lexer text = select_span_of(&p->statement->text), body = text;
+	struct sql_lexer text = sql_span(&p->statement->text), body = text;
 	struct plain_verdict verdict;
 
 	p->hash = hash_statement(p->statement);

@@ -7,6 +7,7 @@
 #include "common/api/known_messages.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
+#include "common/sql/result_names.h"
 #include "common/sql/statement_kind.h"
 #include "federation/pushdown/effects.h"
 #include "federation/select/select_page.h"
@@ -44,7 +45,7 @@ static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
 
-	if (c->p->q->is_batch && (effects_have_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
+	if (c->p->q->is_batch && (sql_has_parameter(c->s->text.p, c->s->text.end) || c->s->place == PLACE_STATEMENT))
 		return true;
 	if (c->p->q->is_batch && c->is_simple && f->table_count == 1 && !c->reduces && !(c->effects & EFFECT_CALL) &&
 	    c->s->place == PLACE_SCALAR)
@@ -110,10 +111,10 @@ static void describe_remotely(struct candidate *c)
 
 	numbered_text_put_unbound(&unbound, c->s->text);
 	if (!unbound.failed)
-		part_put_remote(&renamed, c->p, select_span_of(&unbound));
+		part_put_remote(&renamed, c->p, sql_span(&unbound));
 	if (!unbound.failed && !renamed.failed) {
 		buf_put_u8(&source, '(');
-		select_put_strict(&source, select_span_of(&renamed));
+		select_put_strict(&source, sql_span(&renamed));
 		buf_printf(&source, ")%c", '\0');
 		if (!source.failed)
 			c->schema =
@@ -156,7 +157,7 @@ static bool describe(struct candidate *c)
  * So such a subquery gets their size and indexes. */
 static void inherit_indexes(struct candidate *c)
 {
-	const struct sql_lexer all = select_span_of(&c->p->statement->text);
+	const struct sql_lexer all = sql_span(&c->p->statement->text);
 	const struct select_form *f = &c->scope.f;
 	struct token_range list = f->clauses[CLAUSE_SELECT], term;
 	uint64_t rows = 0;
@@ -215,7 +216,7 @@ static bool bind_for_place(const struct candidate *c)
 	if ((place == PLACE_SCALAR || place == PLACE_EXISTS) && !c->s->is_operand && c->is_simple &&
 	    range_is_empty(c->scope.f.clauses[CLAUSE_LIMIT]))
 		buf_puts(&sent, " LIMIT 1");
-	ok = !sent.failed && subquery_bind(c->p, c->schema, select_span_of(&sent));
+	ok = !sent.failed && subquery_bind(c->p, c->schema, sql_span(&sent));
 	buf_fini(&sent);
 	return ok;
 }

@@ -3,11 +3,11 @@
 
 #include "common/sql/literal.h"
 #include "common/sql/outline.h"
+#include "common/sql/result_names.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/crash_list.h"
-#include "federation/pushdown/effects.h"
 #include "federation/scan/scan_study.h"
 
 /* ---- the text */
@@ -142,7 +142,7 @@ static void run_unprepared(struct remote_query *q, struct query_conn *c, const c
 		const char *next = sql_statement_end(sql, end);
 		struct buf select = {0};
 
-		if (!effects_have_parameter((struct sql_lexer){sql, next}))
+		if (!sql_has_parameter(sql, next))
 			remote_key_query_put(&select, sql, (size_t)(next - sql));
 		buf_put_u8(&select, '\0');
 		if (!select.failed && select.len > 1) {

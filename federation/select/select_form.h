@@ -6,7 +6,7 @@
 #ifndef GRIZZLY_FEDERATION_SELECT_SELECT_FORM_H
 #define GRIZZLY_FEDERATION_SELECT_SELECT_FORM_H
 
-#include "common/base/buf.h"
+#include "common/sql/literal.h"
 #include "common/sql/outline.h"
 
 #define SELECT_TABLES_MAX 64     /* SQLite's limit for a join */
@@ -21,11 +21,6 @@ struct token_range {
 static inline bool range_is_empty(struct token_range r)
 {
 	return r.from >= r.to;
-}
-
-static inline struct sql_lexer select_span_of(const struct buf *text)
-{
-	return (struct sql_lexer){(const char *)text->data, (const char *)text->data + text->len};
 }
 
 struct select_table {

@@ -62,7 +62,7 @@ static bool has_no_aggregate(struct join *j)
 			select_put(&list, j->f, term);
 		}
 	}
-	ok = !list.failed && (count == 0 || select_is_per_row(j->db, j->f, select_span_of(&list), count));
+	ok = !list.failed && (count == 0 || select_is_per_row(j->db, j->f, sql_span(&list), count));
 	buf_fini(&list);
 	return ok;
 }
@@ -253,5 +253,5 @@ bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *
 		return false;
 	return !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(&j) &&
 	       put_subquery(out, &j) && (!j.is_guess || ties == PAGE_TIES_STABLE || is_ordered_by_key(&j)) &&
-	       select_is_uncorrelated(db, select_span_of(out));
+	       select_is_uncorrelated(db, sql_span(out));
 }

@@ -122,7 +122,7 @@ bool select_is_per_row(sqlite3 *db, const struct select_form *f, struct sql_lexe
 	select_put(&sql, f, f->clauses[CLAUSE_FROM]);
 	for (size_t i = 1; i <= count; i++)
 		buf_printf(&sql, "%s %zu", i == 1 ? " GROUP BY" : ",", i);
-	is_valid = !sql.failed && select_is_uncorrelated(db, select_span_of(&sql));
+	is_valid = !sql.failed && select_is_uncorrelated(db, sql_span(&sql));
 	buf_fini(&sql);
 	return is_valid;
 }

@@ -117,7 +117,7 @@ void row_search_repeat_picks(struct row_search *s, struct rd condition)
 
 static void put_statement(struct buf *out, const struct row_search *s)
 {
-	const struct sql_lexer text = span_of(&s->spelled.sql);
+	const struct sql_lexer text = sql_span(&s->spelled.sql);
 	struct buf condition = {0};
 
 	if (s->policy == LOCK_SKIP && s->layout.count > 0) {

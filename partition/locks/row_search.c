@@ -82,7 +82,7 @@ static void lock_whole_tables(struct row_search *s)
 	for (size_t i = 0; i < s->layout.count; i++)
 		claim_schema_find_token(&s->schema, &s->layout.tables[i].name)->read_in = OBJECT_NAMED;
 	if (s->numbered.query.form == KEYS_UNKNOWN)
-		mark_named(s, span_of(&s->numbered.sql));
+		mark_named(s, sql_span(&s->numbered.sql));
 	while (expand_views(s))
 		continue;
 	s->partition = partition_set_next(s->catalog->members, 0);
@@ -167,9 +167,9 @@ static void take_clause(struct row_search *s, struct clause_text *text, struct s
 	sql_find_lock_clauses(&clauses, given.p, given.end);
 	next = lock_clauses_next(&clauses);
 	memset(text->sql.data + (next.text.p - given.p), ' ', (size_t)(next.text.end - next.text.p));
-	text->select = next.select = span_of(&text->sql).p + (next.select - given.p);
+	text->select = next.select = sql_span(&text->sql).p + (next.select - given.p);
 	s->policy = next.policy = s->is_advisory ? LOCK_WAIT : next.policy;
-	key_query_read(&text->query, span_of(&text->sql), &next, &s->schema, db);
+	key_query_read(&text->query, sql_span(&text->sql), &next, &s->schema, db);
 	for (size_t i = 0; i < clauses.count; i++)
 		skips += clauses.at[i].policy == LOCK_SKIP;
 	if (skips > 1)
@@ -180,16 +180,16 @@ static int read_text(struct row_search *s, struct clause_text *text, const struc
 {
 	const struct tie_context context = {&s->schema, db, s->catalog, s->is_advisory};
 
-	s->has_ties = !tie_breakers_add(&text->ordered, span_of(given), &context);
+	s->has_ties = !tie_breakers_add(&text->ordered, sql_span(given), &context);
 	if (text->ordered.failed)
 		return SQLITE_NOMEM;
 	if (text == &s->numbered)
-		sql_put_without_locks(&text->sql, span_of(&text->ordered).p, span_of(&text->ordered).end);
+		sql_put_without_locks(&text->sql, sql_span(&text->ordered).p, sql_span(&text->ordered).end);
 	else
 		buf_put(&text->sql, text->ordered.data, text->ordered.len);
 	if (text->sql.failed)
 		return SQLITE_NOMEM;
-	take_clause(s, text, span_of(&text->ordered), db);
+	take_clause(s, text, sql_span(&text->ordered), db);
 	return SQLITE_OK;
 }
 
@@ -217,7 +217,7 @@ static enum query_code read_clause(struct row_search *s, struct query_conn *c, c
 /* The planner only knows that the statement names a reference table. */
 static bool is_local(const struct row_search *s, const struct statement_plan *plan)
 {
-	const struct sql_lexer rest = span_of(&s->spelled.sql);
+	const struct sql_lexer rest = sql_span(&s->spelled.sql);
 
 	for (size_t i = 0; i < s->layout.count; i++)
 		if (key_layout_kind(&s->layout, &s->layout.tables[i]) == TABLE_COPIED)

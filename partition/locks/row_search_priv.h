@@ -3,6 +3,7 @@
 #ifndef GRIZZLY_PARTITION_LOCKS_ROW_SEARCH_PRIV_H
 #define GRIZZLY_PARTITION_LOCKS_ROW_SEARCH_PRIV_H
 
+#include "common/sql/literal.h"
 #include "partition/locks/found_keys.h"
 #include "partition/locks/row_search.h"
 
@@ -67,11 +68,6 @@ struct row_search {
 	struct buf sql;
 	struct query_statement statement; /* has that text */
 };
-
-static inline struct sql_lexer span_of(const struct buf *b)
-{
-	return (struct sql_lexer){(const char *)b->data, (const char *)b->data + b->len};
-}
 
 /* ---- skip_locked.c: both set `inexact` to refuse the clause */
 

@@ -27,7 +27,7 @@ static bool follows_first_table(struct row_search *s, struct planner *planner)
 	probe_put_root(&rooted, catalog_find_table(s->catalog, first->table->sql.name));
 	buf_put(&rooted, rest, (size_t)(from.end - rest));
 	if (!rooted.failed) {
-		q->from = span_of(&rooted);
+		q->from = sql_span(&rooted);
 		probed = row_search_statement(s, 0);
 		q->from = from;
 	}

@@ -1,35 +1,10 @@
 /* name_set.c - see name_set.h. */
 #include "partition/plan/name_set.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
 #include "common/sql/table_walk.h"
-
-#define FNV_BASIS UINT64_C(0xCBF29CE484222325)
-#define FNV_PRIME UINT64_C(0x100000001B3)
-
-/* Names that differ only in quotes get the same hash, which can only add conflicts. */
-static uint64_t hash_span(const char *p, const char *end)
-{
-	uint64_t hash = FNV_BASIS;
-
-	for (; p < end; p++)
-		if (!sql_is_quote(*p) && *p != ']')
-			hash = (hash ^ (uint64_t)tolower((unsigned char)*p)) * FNV_PRIME;
-	return hash;
-}
-
-uint64_t name_hash(const char *name)
-{
-	return hash_span(name, name + strlen(name));
-}
-
-uint64_t name_hash_token(const struct sql_token *token)
-{
-	return hash_span(token->start, token->end);
-}
 
 static bool covers(const struct name_set *set, uint64_t name, bool is_written)
 {
@@ -67,7 +42,7 @@ void name_set_add_tables(struct name_set *set, struct sql_lexer text)
 	struct sql_token table;
 
 	while (table_walk_next(&walk, USE_READ | USE_WRITE, &table)) {
-		name_set_add(set, name_hash_token(&table), walk.use == USE_WRITE);
+		name_set_add(set, sql_token_hash(&table), walk.use == USE_WRITE);
 		if (describes_schema(&table))
 			name_set_add(set, NAME_OF_SCHEMA, false);
 	}

@@ -7,7 +7,7 @@
 #define GRIZZLY_PARTITION_PLAN_NAME_SET_H
 
 #include "common/base/buf.h"
-#include "common/sql/lexer.h"
+#include "common/sql/name_hash.h"
 
 #define NAME_SET_MAX   1024
 #define NAME_OF_SCHEMA 0 /* stands for sqlite_schema and the PRAGMAs, so all DDL writes it */
@@ -24,9 +24,6 @@ struct name_set {
 	bool is_everything;
 };
 
-/* These two ignore case, and the second also quotes. */
-uint64_t name_hash(const char *name);
-uint64_t name_hash_token(const struct sql_token *token);
 
 void name_set_add(struct name_set *set, uint64_t name, bool is_written);
 void name_set_add_all(struct name_set *set, const struct name_set *other);

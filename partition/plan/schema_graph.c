@@ -67,7 +67,7 @@ static bool take_name_after(struct sql_lexer *text, const char *keyword, uint64_
 	while (sql_token_next(text, &token)) {
 		if (sql_token_is_word(&token, keyword)) {
 			token = sql_take_qualified(text, &schema);
-			*name = name_hash_token(&token);
+			*name = sql_token_hash(&token);
 			return true;
 		}
 	}
@@ -93,7 +93,7 @@ static void add_arguments(struct schema_graph *g, uint64_t table, struct sql_lex
 
 	while (sql_token_next(&text, &token))
 		if (sql_token_is_name(&token))
-			add_edge(g, table, EDGE_ON_USE, name_hash_token(&token), false);
+			add_edge(g, table, EDGE_ON_USE, sql_token_hash(&token), false);
 }
 
 /* No statement depends on a plain index, because each partition completes that without a new catalog. */
@@ -118,13 +118,13 @@ static void add_object(struct schema_graph *g, const struct catalog *catalog, st
 	const char *name = sql_text(row, 0), *sql = sql_text(row, 2);
 	const struct catalog_table *spread = catalog_find_table(catalog, name);
 	const uint64_t kind = spread != NULL ? (uint64_t)spread->key_cid << 8 | spread->kind : TABLE_ORDINARY;
-	const struct definition definition = {name_hash(name), XXH3_64bits_withSeed(sql, strlen(sql), kind)};
+	const struct definition definition = {sql_name_hash(name), XXH3_64bits_withSeed(sql, strlen(sql), kind)};
 
 	if (ARRAY_RESERVE(g->definitions, g->definition_capacity, g->definition_count + 1))
 		g->definitions[g->definition_count++] = definition;
 	else
 		sql_check(row, SQLITE_NOMEM);
-	add_edges(g, definition.name, name_hash(sql_text(row, 1)), (struct sql_lexer){sql, sql + strlen(sql)});
+	add_edges(g, definition.name, sql_name_hash(sql_text(row, 1)), (struct sql_lexer){sql, sql + strlen(sql)});
 }
 
 /* No DDL runs during a move, so each version is then a layout of its own. */
@@ -204,11 +204,11 @@ void schema_graph_add_ddl(const struct schema_graph *g, struct name_set *changed
 		return;
 	}
 	name_set_add(changed, NAME_OF_SCHEMA, true);
-	name_set_add(changed, name_hash_token(&head.name), true);
+	name_set_add(changed, sql_token_hash(&head.name), true);
 	if (head.verb == VERB_RENAME_TABLE)
-		name_set_add(changed, name_hash_token(&head.new_name), true);
+		name_set_add(changed, sql_token_hash(&head.new_name), true);
 	if (drops || head.verb == VERB_RENAME_TABLE || sql_comes_next(head.source, "RENAME"))
-		follow(g, name_hash_token(&head.name), EDGE_ON_LOSS, changed);
+		follow(g, sql_token_hash(&head.name), EDGE_ON_LOSS, changed);
 	if ((head.verb == VERB_CREATE_TRIGGER || sql_comes_next(head.source, "ON")) &&
 	    take_name_after(&head.source, "ON", &table))
 		name_set_add(changed, table, head.verb != VERB_CREATE_TRIGGER);

@@ -379,7 +379,7 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 	buf_fini(&w.outer);
 	subqueries_push_down(&pushed, g, text, is_view);
 	if (!pushed.failed)
-		sql_put_with_aliases(&named, select_span_of(&pushed), may_change);
+		sql_put_with_aliases(&named, sql_span(&pushed), may_change);
 	code = pushed.failed || named.failed ? query_error_set_memory(g->error)
 					     : put_text(g, (const char *)named.data, named.len, text->params, out);
 	buf_fini(&pushed);

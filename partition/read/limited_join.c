@@ -81,8 +81,8 @@ static bool compose(struct buf *out, const struct select_context *context, struc
 		  page_put_subquery(&subquery, context->db, &s, PAGE_TIES_VARY);
 
 	if (ok)
-		put_select(&text, &s.f, select_span_of(&subquery));
-	ok = ok && !text.failed && select_is_uncorrelated(context->db, select_span_of(&text));
+		put_select(&text, &s.f, sql_span(&subquery));
+	ok = ok && !text.failed && select_is_uncorrelated(context->db, sql_span(&text));
 	if (ok && page_is_guess(&s.f))
 		select_put(out, &s.f, page_find_limit(&s.f));
 	buf_put_u8(out, '\0');

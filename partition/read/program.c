@@ -50,7 +50,7 @@ void program_take(struct reading *r)
 	put_key(&key, r, s);
 	if (!key.failed)
 		r->program =
-		    read_cache_take(planner->reads, (struct read_cache_key){CACHED_PROGRAM, select_span_of(&key)});
+		    read_cache_take(planner->reads, (struct read_cache_key){CACHED_PROGRAM, sql_span(&key)});
 	if (r->program != NULL) {
 		r->here = r->program->here;
 		r->here_has_views = r->program->has_views;
@@ -155,7 +155,7 @@ void program_return(struct reading *r)
 		p->here = r->here;
 		p->has_views = r->here_has_views;
 		r->here = NULL;
-		read_cache_add(r->planner->reads, (struct read_cache_key){CACHED_PROGRAM, select_span_of(&p->key)},
+		read_cache_add(r->planner->reads, (struct read_cache_key){CACHED_PROGRAM, sql_span(&p->key)},
 			       (struct read_cache_value){p, bytes_of(p), free_program});
 	} else {
 		if (r->here != NULL)

@@ -613,7 +613,7 @@ static bool has_movable_subqueries(const struct splitting *s)
 		}
 	}
 	ok = ok && !list.failed &&
-	     (count == 0 || select_is_per_row(s->rooted.context.db, f, select_span_of(&list), count));
+	     (count == 0 || select_is_per_row(s->rooted.context.db, f, sql_span(&list), count));
 	buf_fini(&list);
 	return ok;
 }
@@ -626,7 +626,7 @@ static bool is_lossy(const struct splitting *s)
 	       (s->rooted.has_group_order && s->mode != MODE_GROUPS &&
 		(s->mode == MODE_ROWS || range_is_empty(s->rooted.scope.f.clauses[CLAUSE_ORDER]))) ||
 	       (s->rooted.has_json &&
-		(s->rooted.context.depth > 0 || s->has_branch || sql_may_use_json(select_span_of(&s->out->final))));
+		(s->rooted.context.depth > 0 || s->has_branch || sql_may_use_json(sql_span(&s->out->final))));
 }
 
 static bool compose(struct splitting *s)

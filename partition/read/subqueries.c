@@ -86,7 +86,7 @@ static bool find_body(const struct pushdown *p, const struct sql_token *name, st
 	if (view->len == 0)
 		return false;
 	view->len--; /* its NUL */
-	*body = select_span_of(view);
+	*body = sql_span(view);
 	sql_token_take(body);
 	return sql_take(body, "AS");
 }
@@ -171,7 +171,7 @@ static bool split_or_recall(struct split *out, struct pushdown *p, const struct 
 	buf_printf(&text, "%u %d %s ", p->context.depth, (int)offer->subqueries, offer->gathered_name);
 	rooted_put_limit_values(&text, &p->context, offer->select);
 	buf_put(&text, offer->select.p, (size_t)(offer->select.end - offer->select.p));
-	key.text = select_span_of(&text);
+	key.text = sql_span(&text);
 	kept = text.failed ? NULL : read_cache_find(p->context.cache, key);
 	if (kept != NULL) {
 		is_split = kept->gathered != NULL && split_copy(out, kept);
@@ -193,7 +193,7 @@ static bool try_split(struct split *out, struct pushdown *p, struct sql_lexer se
 	p->inlined = 0;
 	split_fini(out);
 	is_split = p->tried_bytes < TRIED_BYTES_MAX && put_inlined(&text, p, select, 0) &&
-		   split_or_recall(out, p, &(struct offer){select_span_of(&text), gathered_name, subqueries});
+		   split_or_recall(out, p, &(struct offer){sql_span(&text), gathered_name, subqueries});
 	p->tried_bytes += text.len;
 	buf_fini(&text);
 	return is_split;
@@ -288,7 +288,7 @@ static bool put_final(struct buf *out, struct pushdown *p, struct sql_lexer sele
 		    try_split(&split, p, select, name, SPLIT_KEEP_SUBQUERIES));
 	is_split = is_split && (is_read_whole || split.reduces) && add_gathered(p, &split, name);
 	if (is_split)
-		put_pushed(out, p, select_span_of(&split.final));
+		put_pushed(out, p, sql_span(&split.final));
 	split_fini(&split);
 	return is_split;
 }

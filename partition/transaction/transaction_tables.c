@@ -30,7 +30,7 @@ void txn_note_statement(struct group_txn *t, const struct query_statement *s)
 	if (sql_may_change_schema(kind)) { /* It has failed, is temporary, or has no effect. */
 		const struct sql_outline head = sql_outline_head(text.p, text.end);
 
-		name_set_add(&t->tables.used, head.verb != VERB_OTHER ? name_hash_token(&head.name) : NAME_OF_SCHEMA,
+		name_set_add(&t->tables.used, head.verb != VERB_OTHER ? sql_token_hash(&head.name) : NAME_OF_SCHEMA,
 			     false);
 	}
 }

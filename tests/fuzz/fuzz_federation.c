@@ -193,7 +193,7 @@ static void check_split(const char *sql, size_t size)
 		parameters_number(&numbered, stmt, sql, size);
 	for (unsigned i = 0; i < 4 && numbered.len > 0 && !numbered.failed; i++) {
 		const struct select_context context = {.db = db, .catalog = catalog, .depth = i / 2};
-		struct sql_lexer text = select_span_of(&numbered);
+		struct sql_lexer text = sql_span(&numbered);
 		struct split split;
 
 		text.end--;

@@ -75,7 +75,7 @@ static void check_statement(struct remote_query *q, const struct named_tables *n
 
 	FUZZ_CHECK(numbered_text_read(&statement, sql, &(struct query_statement){0}, &(size_t){0}));
 	if (pushdown_run(&p, &pushed) == QUERY_OK) {
-		numbered_text_restore(&restored, &statement, select_span_of(&pushed));
+		numbered_text_restore(&restored, &statement, sql_span(&pushed));
 		if (original.stmt != NULL)
 			check_rewritten(q, original.stmt, &restored);
 	}

@@ -1,13 +1,10 @@
 /* check.c - see check.h. */
 #include "common/sql/plain/check.h"
 
-#include <ctype.h>
 #include <sys/param.h>
 
 #define DEPTH_MAX       200
 #define WORK_PER_COLUMN 64 /* bounds the memory that stars and views can multiply */
-#define FNV_BASIS       0xCBF29CE484222325u
-#define FNV_PRIME       0x100000001B3u
 
 void plain_refuse(struct plain_check *c, struct sql_token obstacle)
 {
@@ -50,17 +47,6 @@ bool plain_descend(struct plain_check *c, struct sql_lexer *l, size_t bytes)
 	return true;
 }
 
-/* Quotes are left out wherever they stand, so that a doubled one needs no treatment. */
-uint64_t plain_hash(const struct sql_token *name)
-{
-	uint64_t hash = FNV_BASIS;
-
-	for (const char *p = name->kind == SQL_TOKEN_REF ? name->table_start : name->start; p < name->end; p++)
-		if (!sql_is_quote(*p) && *p != ']')
-			hash = (hash ^ (uint64_t)tolower((unsigned char)*p)) * FNV_PRIME;
-	return hash;
-}
-
 void plain_push(struct plain_check *c, struct plain_column column)
 {
 	if (spend(c, WORK_PER_COLUMN))
@@ -69,9 +55,7 @@ void plain_push(struct plain_check *c, struct plain_column column)
 
 void plain_add_column(struct plain_check *check, const char *name, unsigned traits)
 {
-	const struct sql_token word = {.kind = SQL_TOKEN_WORD, .start = name, .end = name + strlen(name)};
-
-	plain_push(check, (struct plain_column){.name = plain_hash(&word), .traits = traits});
+	plain_push(check, (struct plain_column){.name = sql_name_hash(name), .traits = traits});
 }
 
 void plain_pop(struct plain_check *c, size_t first)
@@ -93,7 +77,7 @@ unsigned plain_resolve(struct plain_check *c, const struct plain_scope *scope, u
 		       const struct sql_token *name)
 {
 	const bool is_rowid = sql_token_names_rowid(name);
-	const uint64_t hash = plain_hash(name);
+	const uint64_t hash = sql_token_hash(name);
 
 	c->may_use_unnamed |= name->end > name->start && memchr(name->start, '(', (size_t)(name->end - name->start));
 	for (; scope != NULL && spend(c, scope->end - scope->first); scope = scope->outer) {

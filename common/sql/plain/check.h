@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "common/base/buf.h"
+#include "common/sql/name_hash.h"
 #include "common/sql/plain/plain.h"
 
 /* An expression has the traits of plain.h if it is just a column, and these. */
@@ -83,7 +84,6 @@ void plain_expect_end(struct plain_check *c, struct sql_lexer l);
 /* Before a recursion that reads about so many bytes. If it returns true, decrement `depth` afterwards. */
 bool plain_descend(struct plain_check *c, struct sql_lexer *l, size_t bytes);
 
-uint64_t plain_hash(const struct sql_token *name);
 void plain_push(struct plain_check *c, struct plain_column column);
 void plain_pop(struct plain_check *c, size_t first); /* all columns from that one on */
 unsigned plain_traits(const struct plain_check *c, size_t first, size_t end); /* all that those columns have */

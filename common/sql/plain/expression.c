@@ -202,7 +202,7 @@ static unsigned take_column(struct plain_check *c, struct sql_lexer *l, const st
 	unsigned traits;
 
 	while (sql_take_mark(l, '.')) {
-		table = plain_hash(&name);
+		table = sql_token_hash(&name);
 		name = sql_token_take(l);
 	}
 	if (table == 0 && sql_token_is_literal(&name))

@@ -91,7 +91,7 @@ static void push_target(struct plain_check *c, const struct sql_outline *o)
 	if (!c->schema->describe(c->schema->arg, c, &table) || !c->verdict.is_plain)
 		c->verdict = (struct plain_verdict){.obstacle = o->name};
 	for (size_t i = 0; i < plain_column_count(c); i++)
-		plain_columns(c)[i].table = plain_hash(&o->alias);
+		plain_columns(c)[i].table = sql_token_hash(&o->alias);
 }
 
 static void read_write(struct plain_check *c, const struct sql_outline *o)

@@ -69,7 +69,7 @@ static struct plain_source read_named(struct plain_check *c, struct sql_lexer na
 	for (struct sql_lexer item; first + count < plain_column_count(c) && sql_take_item(&names, &item); count++) {
 		const struct sql_token name = sql_token_take(&item);
 
-		plain_columns(c)[first + count].name = plain_hash(&name);
+		plain_columns(c)[first + count].name = sql_token_hash(&name);
 	}
 	/* A star gives a column of USING only once, so the places of the others are unknown. */
 	if (count > 0 && first + count < plain_column_count(c))
@@ -157,7 +157,7 @@ static void take_source(struct plain_check *c, struct sql_lexer *from, struct pl
 	sql_take_alias(from, &alias);
 	scope->end = plain_column_count(c);
 	for (size_t i = first; i < scope->end; i++) {
-		plain_columns(c)[i].table = plain_hash(&alias);
+		plain_columns(c)[i].table = sql_token_hash(&alias);
 		if (source.is_stored)
 			plain_columns(c)[i].traits &= ~(unsigned)(PLAIN_DISTANT | TRAIT_RANDOM | TRAIT_RANDOM_LOOKUP);
 	}
@@ -252,7 +252,7 @@ static bool take_star(struct plain_check *c, struct sql_lexer *l, const struct p
 	struct sql_lexer ahead = *l;
 	const struct sql_token first = sql_token_take(&ahead);
 	const bool is_qualified = sql_take_mark(&ahead, '.');
-	const uint64_t table = plain_hash(&first);
+	const uint64_t table = sql_token_hash(&first);
 
 	if (is_qualified ? !sql_take_mark(&ahead, '*') : !sql_token_is_mark(&first, '*'))
 		return false;
@@ -292,7 +292,7 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 		else if (role == ROLE_SOURCE)
 			plain_refuse(c, start);
 	}
-	plain_push(c, (struct plain_column){.name = plain_hash(&name), .traits = traits | json});
+	plain_push(c, (struct plain_column){.name = sql_token_hash(&name), .traits = traits | json});
 }
 
 /* ---- SELECT */

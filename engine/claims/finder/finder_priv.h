@@ -69,7 +69,6 @@ struct probe_query {
 	uint64_t conflict_target;               /* the columns that its upsert names */
 	uint64_t assigned;                      /* see claim_table_assigned() */
 	uint64_t provisional; /* the columns of a virtual or unknown table to which a replay may give other values */
-	int rowid_position;   /* of an INSERT there: the SELECT's column with the rowid, counted from 1; else 0 */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
@@ -158,7 +157,6 @@ struct claim_finder {
 	bool fetches_rows;
 	bool is_last_scan_by_key; /* a unique one, with one value that needs no conversion */
 	bool has_inexact_values;  /* it has used a truncated, unknown or random one */
-	bool has_null_rowid;      /* see rowid_position */
 	struct proposed_rows proposed;
 	struct buf new_keys; /* of those rows; see duplicates.c */
 };
@@ -193,14 +191,7 @@ bool probe_may_read_rows(struct sql_lexer expression); /* with a subquery, or IN
 bool write_ignores_conflicts(const struct schema_object *target, const struct sql_outline *write);
 /* Whether it is an INSERT that may skip a row because of a duplicate. */
 bool write_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *write);
-
-/* ---- virtual_writes.c */
-
-/* Describes a write to a virtual table in f->query. Returns whether the probe must yield the rows of its VALUES. */
-bool describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
-			    const struct sql_outline *write);
 bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *write, bool inherits_ignore);
-uint64_t virtual_write_provisional(const struct claim_finder *f, bool is_complete); /* after the probe has run it */
 
 /* ---- statement_reads.c */
 

@@ -6,19 +6,13 @@
 #include "common/base/array.h"
 #include "common/sql/form.h"
 #include "common/sql/literal.h"
+#include "common/sql/module.h"
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
 
 #define SELECT_BYTES_MAX ((size_t)64 << 10)
-
-static struct sql_lexer text_of(const struct buf *b)
-{
-	const char *start = b->len > 0 ? (const char *)b->data : "";
-
-	return (struct sql_lexer){start, start + b->len};
-}
 
 static void put_token(struct buf *out, const char *before, const struct sql_token *t)
 {
@@ -250,6 +244,41 @@ bool write_may_skip_duplicates(const struct schema_object *target, const struct 
 		(!clause_is_empty(o->upsert) && sql_has_token(o->upsert.p, o->upsert.end, "NOTHING WHERE")));
 }
 
+/* A table with the option `content` checks no key. */
+bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *o, bool inherits_ignore)
+{
+	return (inherits_ignore || o->conflict == WRITE_OR_IGNORE) && !sql_module_of(table->sql).has_content_option;
+}
+
+/* Whether it is a trigger's INSERT INTO t(rowid, …) VALUES (NEW.rowid, …), whose NEW.rowid has become a parameter. */
+static bool copies_rowid(const struct probe_query *q, const struct fired_row *row, const struct sql_outline *o)
+{
+	struct sql_lexer source = o->source, values;
+	struct sql_token t;
+
+	return row != NULL && row->table->rowid >= 0 && sql_comes_next(o->columns, "rowid") &&
+	       sql_take_row(&source, &values) && clause_is_empty(source) && sql_token_next(&values, &t) &&
+	       t.kind == SQL_TOKEN_VARIABLE && sql_take_mark(&values, ',') &&
+	       q->row_parameters[parameters_index(&t, NULL, &(int){0}) - 1].column == row->table->rowid;
+}
+
+/* No hash covers a virtual table, so a replay may store other values there. Only a client sees a rowid or a count. */
+static void describe_virtual_write(const struct claim_finder *f, const struct probed_sql *sql,
+				   const struct sql_outline *o)
+{
+	struct probe_query *q = f->query;
+	const bool reads_rows =
+	    !clause_is_empty(o->from) || probe_may_read_rows(o->source) || probe_may_read_rows(o->where);
+	const bool gives_rowid = !reads_rows && sql_has_token(o->columns.p, o->columns.end, "rowid docid");
+
+	q->is_coarse = sql->row == NULL && (sql->is_committed_failure || !gives_rowid);
+	if (f->committed == NULL)
+		return;
+	q->may_skip_rows = virtual_write_may_skip(q->target, o, sql->inherits_ignore);
+	q->omits_reads = reads_rows;
+	q->provisional = !q->may_skip_rows && gives_rowid && copies_rowid(q, sql->row, o) ? 0 : ALL_COLUMNS;
+}
+
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
 		      const struct sql_outline *o)
 {
@@ -263,8 +292,7 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		return;
 	}
 	if (q->target->type == OBJECT_VIRTUAL) {
-		if (describe_virtual_write(f, sql, o))
-			put_source(out, o);
+		describe_virtual_write(f, sql, o);
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
@@ -296,7 +324,7 @@ static void put_trigger_text(struct buf *out, struct probe_query *q, const struc
 	struct probe_text t = {0};
 
 	probe_text_make(&t, PROBE_TEXT_ROW, sql->text.p, (size_t)(sql->text.end - sql->text.p), NULL);
-	sql_put_span(out, sql->is_condition ? "SELECT" : "", text_of(&t.text));
+	sql_put_span(out, sql->is_condition ? "SELECT" : "", sql_span(&t.text));
 	q->row_parameters = calloc(t.slot_count + 1, sizeof(*q->row_parameters));
 	out->failed |= t.text.failed || q->row_parameters == NULL;
 	for (size_t i = 0; i < t.slot_count && !out->failed; i++) {
@@ -348,13 +376,13 @@ static bool is_lone_column(struct sql_lexer l)
 /* SQLite passes only comparisons to a virtual table, so the condition `NOT done` becomes `0 = done`. */
 static void compare_negations(struct buf *select)
 {
-	struct sql_lexer l = text_of(select);
+	struct sql_lexer l = sql_span(select);
 	struct sql_token token;
 	bool begins_term = false;
 
 	while (sql_token_next(&l, &token)) {
 		if (begins_term && sql_token_is_word(&token, "NOT") && is_lone_column(l))
-			memcpy(select->data + (token.start - text_of(select).p), "0 =", strlen("NOT"));
+			memcpy(select->data + (token.start - sql_span(select).p), "0 =", strlen("NOT"));
 		begins_term = sql_token_is_any(&token, "WHERE AND") || sql_token_is_mark(&token, '(');
 	}
 }
@@ -365,7 +393,7 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 	struct probe_text plain = {0};
 	int rc = SQLITE_NOMEM;
 
-	q->has_one_scan = q->inserted_count == 0 && q->rowid_position == 0 && has_one_scan(f, select);
+	q->has_one_scan = q->inserted_count == 0 && has_one_scan(f, select);
 	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
 	q->has_order = sql_has_token(select.p, select.end, "ORDER");
 	q->names_collation = comparisons_name_collation(select, &f->schema);
@@ -417,17 +445,17 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 	q->form = sql_form_hash(sql->text.p, (size_t)(sql->text.end - sql->text.p), 0);
 	q->checks_foreign_keys = checks_foreign_keys(sql->text);
 	put_numbered(&numbered, f, sql);
-	if (sql_outline_write(&outline, text_of(&numbered).p, numbered.len)) {
+	if (sql_outline_write(&outline, sql_span(&numbered).p, numbered.len)) {
 		put_write(&select, f, sql, &outline);
 	} else if (sql_kind_of(sql->text.p, sql->text.end) != SQL_PRAGMA) {
 		q->is_select = q->shows_order = sql->row == NULL;
-		sql_put_span(&select, "", text_of(&numbered));
+		sql_put_span(&select, "", sql_span(&numbered));
 	}
 	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;
 	q->lacks_tables = f->committed != NULL && claim_schema_lacks_tables(&f->schema, sql->text);
-	q->names_rowid = select.len > 0 && names_rowid(f, text_of(&select));
+	q->names_rowid = select.len > 0 && names_rowid(f, sql_span(&select));
 	if (!q->is_coarse && select.len > 0)
-		q->is_coarse = !prepare(f, text_of(&select));
+		q->is_coarse = !prepare(f, sql_span(&select));
 	buf_fini(&numbered);
 	buf_fini(&select);
 	return q;

@@ -61,12 +61,9 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 		else
 			f->has_inexact_values = true;
 	}
-	for (size_t count = 0; !(q->ends_at_error && count > f->direct.inserted) && sql_next(&rows); count++) {
+	for (size_t count = 0; !(q->ends_at_error && count > f->direct.inserted) && sql_next(&rows); count++)
 		if (q->inserted_count > 0)
 			sql_check(&rows, claim_inserted_keys(f));
-		if (q->rowid_position > 0)
-			f->has_null_rowid |= sqlite3_column_type(q->select, q->rowid_position - 1) == SQLITE_NULL;
-	}
 	sql_close(&rows);
 	sqlite3_clear_bindings(q->select);
 	return rows.rc == SQLITE_OK && f->guesses == guesses;
@@ -193,7 +190,6 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 {
 	const struct probe_query *q = f->query;
 	const bool knows_values = is_complete && q->plan_count == 0 && !f->has_inexact_values && !q->draws_numbers;
-	const uint64_t provisional = virtual_write_provisional(f, is_complete);
 
 	f->committed->has_unknown_reads |= q->lacks_tables || (sql->has_failed && q->plan_count > 0);
 	if (sql->has_failed && q->verb == VERB_INSERT && q->may_omit_rows)
@@ -202,9 +198,9 @@ static void describe_committed(struct claim_finder *f, const struct probed_sql *
 		describe_selection(f, sql);
 	if (sql->row != NULL && q->plan_count > 0)
 		list_named_tables(f, sql->text, &f->trigger_reads);
-	if (provisional != 0)
+	if (q->provisional != 0)
 		provisional_columns_add(f->committed->provisional, q->target != NULL ? q->target->id : ANY_TABLE,
-					provisional);
+					q->provisional);
 	if (q->target != NULL && q->target->type == OBJECT_VIRTUAL && q->may_skip_rows)
 		claim_any_duplicate(f, q->target, 0);
 	note_proposed_rows(f, sql, knows_values);
@@ -232,7 +228,7 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	f->query = q;
 	f->form = q->form;
 	f->assigned = q->assigned;
-	f->has_inexact_values = f->has_null_rowid = false;
+	f->has_inexact_values = false;
 	f->proposed = (struct proposed_rows){0};
 	buf_clear(&f->new_keys);
 	if (f->committed != NULL && sql->row == NULL)

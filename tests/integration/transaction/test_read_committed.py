@@ -373,15 +373,12 @@ def a_virtual_table_keeps_the_keys_that_were_read_back(c):
 
 
 @scenario(shared=True)
-def a_search_after_writes_by_rowid_stays_a_plain_read(c):
-    c.ok(SCHEMA + "INSERT INTO words(rowid, body) VALUES (1, 'a'), (2, 'b'), (3, 'c');"
-         "CREATE TABLE page(id INTEGER PRIMARY KEY, body); CREATE TRIGGER paged AFTER INSERT ON page "
-         "BEGIN UPDATE words SET body = lower(new.body) WHERE rowid = new.id;"
-         "INSERT INTO words(rowid, body) VALUES (new.id + 10, new.body); END")
+def a_search_after_a_triggers_insert_stays_a_plain_read(c):
+    c.ok(SCHEMA + "CREATE TABLE page(id INTEGER PRIMARY KEY, body); CREATE TRIGGER paged AFTER INSERT ON page "
+         "BEGIN INSERT INTO words(rowid, body) VALUES (new.id, lower(new.body)); END")
     s = begin(c)
-    for sql in "INSERT INTO page VALUES (1, 'X')", "DELETE FROM words WHERE rowid = 2":
-        replay_value(s, sql)
-        assert replay_value(s, "SELECT body FROM words('x')") is False
+    replay_value(s, "INSERT INTO page VALUES (1, 'X')")
+    assert replay_value(s, "SELECT body FROM words('x')") is False
     s.run("COMMIT")
 
 

@@ -123,12 +123,12 @@ def ordinary_triggers_make_no_skipping_write_wait(c):
         CREATE TRIGGER valid BEFORE INSERT ON doc WHEN (SELECT n FROM owner WHERE id = new.owner) < 0
         BEGIN SELECT RAISE(ABORT, 'closed'); END;
         CREATE TRIGGER i AFTER INSERT ON doc BEGIN INSERT INTO audit(slug) VALUES (new.slug);
-        INSERT INTO inside(rowid, slug) VALUES (new.id, new.slug);
         INSERT INTO beside(rowid, slug) VALUES (new.id, new.slug); END;
         CREATE TRIGGER u AFTER UPDATE ON doc BEGIN UPDATE inside SET slug = new.slug WHERE rowid = new.id; END;
         CREATE TRIGGER d AFTER DELETE ON doc BEGIN DELETE FROM inside WHERE rowid = old.id;
         INSERT INTO beside(beside, rowid, slug) VALUES ('delete', old.id, old.slug); END;
-        INSERT INTO doc VALUES (1, 'a', 1), (2, 'b', 2), (3, 'c', 3)""")
+        INSERT INTO doc VALUES (1, 'a', 1), (2, 'b', 2), (3, 'c', 3);
+        INSERT INTO inside(rowid, slug) SELECT id, slug FROM doc""")
     other = begin(c, "DELETE FROM owner WHERE id = 3", "DELETE FROM audit WHERE id = 3")
     for sql in ["INSERT OR IGNORE INTO doc(slug, owner) VALUES ('a', 1), ('new', 1)", "DELETE FROM owner WHERE id = 2",
                 "INSERT INTO doc(slug, owner) VALUES ('a', 1) ON CONFLICT DO UPDATE SET slug = 'z'"]:

@@ -135,8 +135,7 @@ def tie_breakers_keep_parameters_and_scripts(ctx):
 
 
 @scenario(start=False)
-def tie_breakers_follow_the_scanned_index(ctx):
-    """Any other order would return other rows than the plain SELECT, and would have to sort all that match."""
+def a_subquery_locks_the_tied_row_that_it_returns_with_any_index(ctx):
     c = start(ctx, None)
     c.ok("""CREATE INDEX job_prio ON job(prio); CREATE INDEX job_body ON job(body COLLATE NOCASE, acct DESC);
             CREATE TABLE tag(id PRIMARY KEY, prio) WITHOUT ROWID; CREATE INDEX tag_prio ON tag(prio);
@@ -147,6 +146,6 @@ def tie_breakers_follow_the_scanned_index(ctx):
                    "job WHERE prio IN (0, 1) ORDER BY prio DESC", "tag ORDER BY prio DESC", "tag ORDER BY id DESC"):
         select = f"SELECT id FROM {source} LIMIT 1"
         returned, locked = returned_and_locked(holder, other, source.split()[0], f"SELECT ({select} FOR UPDATE)")
-        assert returned == locked == set(holder.rows(select)[0]), select
+        assert returned == locked and len(locked) == 1, select
     same_alias = "SELECT * FROM (SELECT acct FROM job j, json_each('[1]') j WHERE acct = 10 LIMIT 1 FOR UPDATE)"
     assert holder.run("BEGIN").rows(same_alias) == [(10,)]

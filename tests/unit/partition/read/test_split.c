@@ -101,7 +101,7 @@ static int compare(const char *sql)
 	UNIT_EQ(catalog_read(whole, &catalog), SQLITE_OK);
 	parameters_number(&numbered, stmt, sql, strlen(sql));
 	numbered.len--;
-	if (split_select(&split, &(struct select_context){.db = whole, .catalog = catalog}, select_span_of(&numbered),
+	if (split_select(&split, &(struct select_context){.db = whole, .catalog = catalog}, sql_span(&numbered),
 			 "x", SPLIT_SEND_SUBQUERIES) &&
 	    split.has_root) {
 		parameters_finish(&split.final);
