@@ -187,10 +187,9 @@ struct sql_lexer sql_table_definitions(const char *sql, const char *end)
 struct from_item sql_take_from_item(struct sql_lexer *from)
 {
 	struct from_item item = {0};
-	struct sql_token schema;
 
 	if (!sql_take_parentheses(from)) {
-		item.name = item.alias = sql_take_qualified(from, &schema);
+		item.name = item.alias = sql_take_qualified(from, &item.schema);
 		item.has_arguments = sql_take_parentheses(from);
 	}
 	sql_take_alias(from, &item.alias);

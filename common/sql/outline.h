@@ -79,7 +79,7 @@ struct sql_lexer sql_table_definitions(const char *sql, const char *end);
 #define SQL_JOIN_TABLES_MAX 64 /* SQLite's limit */
 
 struct from_item {
-	struct sql_token name, alias; /* SQL_TOKEN_END for a subquery */
+	struct sql_token schema, name, alias; /* SQL_TOKEN_END for a subquery */
 	bool has_arguments;
 };
 

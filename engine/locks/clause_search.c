@@ -437,23 +437,13 @@ enum execution_end clause_search_run_once(struct clause_search *s)
 	return run_query(s, &sql, lock_rows);
 }
 
-/* name is a token of `from`. */
-static bool follows_main(struct sql_lexer from, const struct sql_token *name)
-{
-	struct sql_token schema = {0}, dot = {0};
-
-	for (struct sql_token t; sql_token_next(&from, &t) && t.start < name->start; dot = t)
-		schema = dot;
-	return sql_token_is_mark(&dot, '.') && sql_token_is_named(&schema, "main");
-}
-
 /* The finder's schema lacks the temporary tables and views, which hide those of the same name. */
 static int look_for_temporaries(struct key_query *q, sqlite3 *db)
 {
 	int rc = SQLITE_OK;
 
 	for (const struct locked_table *t = q->tables; t < q->tables + q->table_count; t++)
-		if (!follows_main(q->from, &t->name) && sql_query_int(db, &rc, TEMPORARY_SQL, t->table->sql.name) != 0)
+		if (!t->is_in_main && sql_query_int(db, &rc, TEMPORARY_SQL, t->table->sql.name) != 0)
 			key_query_widen(q, KEYS_UNKNOWN, INEXACT_SOURCE);
 	return rc;
 }

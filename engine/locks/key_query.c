@@ -13,11 +13,6 @@
 
 #define SPAN(l) (int)((l).end - (l).p), (l).p
 
-static bool has_token(struct sql_lexer span, const char *keywords)
-{
-	return sql_has_token(span.p, span.end, keywords);
-}
-
 void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause)
 {
 	if (form > q->form)
@@ -101,7 +96,8 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 	} else if (!claim_table_has_usable_key(t)) {
 		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
 	} else {
-		q->tables[q->table_count++] = (struct locked_table){t, item->name, item->alias};
+		q->tables[q->table_count++] =
+		    (struct locked_table){t, item->name, item->alias, sql_token_is_named(&item->schema, "main")};
 		q->key_count += __builtin_popcountll(t->key);
 	}
 }
@@ -212,9 +208,9 @@ void key_query_read(struct key_query *q, struct sql_lexer statement, const struc
 	sql_take_with(&statement);
 	q->with = (struct sql_lexer){before.p, statement.p};
 	q->is_main = sql_skip_space(statement.p, statement.end) == clause->select;
-	q->follows_write = has_token(before, "RETURNING");
+	q->follows_write = sql_has_token(before.p, before.end, "RETURNING");
 	sql_take_keyword(&before, "WITH");
-	if (has_token(before, "WITH"))
+	if (sql_has_token(before.p, before.end, "WITH"))
 		key_query_widen(q, KEYS_UNKNOWN, "a WITH that does not begin the statement");
 	take_head(q, &l);
 	q->order = sql_take_until(&l, STOP_AT(CLAUSE_LIMIT) | STOP_AT(CLAUSE_COMPOUND) | STOP_AT_END);

@@ -47,6 +47,7 @@ struct key_query {
 	struct locked_table {
 		const struct claim_table *table;
 		struct sql_token name, alias;
+		bool is_in_main; /* the statement says so */
 	} tables[LOCKED_TABLES_MAX];
 	size_t table_count;
 	bool has_outer_join;

@@ -115,18 +115,13 @@ static void break_ties(struct tie_search *s, const char *select)
 
 /* ---- the SELECTs on which a clause depends */
 
-static bool has_limit(struct sql_lexer span)
-{
-	return sql_has_token(span.p, span.end, "LIMIT");
-}
-
 /* EXISTS does not show which row it has found. */
 static void break_inner_ties(struct tie_search *s, struct sql_lexer span)
 {
 	struct sql_token before = {0};
 
 	s->has_ties_left |= claim_schema_views_have(s->context->schema, span, "LIMIT");
-	if (!has_limit(span))
+	if (!sql_has_token(span.p, span.end, "LIMIT"))
 		return;
 	for (struct sql_token t; sql_token_next(&span, &t); before = t) {
 		if (!sql_token_is_mark(&t, '(') || sql_token_is_word(&before, "EXISTS"))

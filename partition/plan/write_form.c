@@ -79,13 +79,8 @@ int write_form_replaces_null(const struct sql_outline *f, sqlite3 *db, const str
 bool write_form_repeats_alias(const struct sql_outline *f)
 {
 	for (struct sql_lexer l = f->from; !clause_is_empty(l); sql_take_join(&l)) {
-		struct sql_token schema, alias = {0};
+		const struct sql_token alias = sql_take_from_item(&l).alias;
 
-		if (!sql_take_parentheses(&l)) {
-			alias = sql_take_qualified(&l, &schema);
-			sql_take_parentheses(&l);
-		}
-		sql_take_alias(&l, &alias);
 		if (sql_token_is_name(&alias) && sql_token_same_name(&alias, &f->alias))
 			return true;
 	}

@@ -136,27 +136,14 @@ bool comparisons_may_convert(struct scan_plan *p, const struct probe_query *q, i
 
 /* ---- collations */
 
-static bool has_view_with_collation(const struct claim_schema *s)
-{
-	for (const struct schema_object *o = s->objects; o < s->objects + s->count; o++)
-		if (o->type == OBJECT_VIEW && strcasestr(o->sql, "COLLATE") != NULL)
-			return true;
-	return false;
-}
-
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
 {
 	struct table_walk w = {.lexer = select};
-	bool found = false, has_view = false;
+	bool found = false;
 
-	while (!found && table_walk_step(&w)) {
-		const bool may_be_table = w.use != USE_NONE || sql_token_is_mark(&w.before, '.');
-		const struct schema_object *o = may_be_table ? claim_schema_find_token(schema, &w.token) : NULL;
-
-		has_view |= o != NULL && o->type == OBJECT_VIEW;
+	while (!found && table_walk_step(&w))
 		found = sql_token_is_word(&w.token, "COLLATE") && w.clause != CLAUSE_ORDER;
-	}
 	found |= w.outer.failed;
 	buf_fini(&w.outer);
-	return found || (has_view && has_view_with_collation(schema));
+	return found || claim_schema_views_have(schema, select, "COLLATE");
 }
