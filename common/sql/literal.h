@@ -28,7 +28,7 @@ void sql_put_identifier(struct buf *out, const char *name, size_t len);
 void sql_put_name(struct buf *out, const char *before, const char *name); /* plain SQL, then an identifier */
 /* Plain SQL, then the span between spaces. Nothing if the span is empty. */
 void sql_put_span(struct buf *out, const char *before, struct sql_lexer span);
-/* The clauses from FROM on of the SELECT that finds the rows of an UPDATE or DELETE. The target's schema may be NULL. */
+/* The clauses from FROM on of the SELECT that finds the rows of an UPDATE or DELETE. `schema` may be NULL. */
 void sql_put_changed_rows(struct buf *out, const struct sql_outline *write, const char *schema);
 
 /* prefix is the letter before the hexadecimal digits: 'X' in the server's dumps, 'x' in the shell's output. */

@@ -55,7 +55,8 @@ static bool add_columns(sqlite3 *db, const struct extensions *x, struct plain_ch
 		const struct sql_column *column = &t.all[i];
 		unsigned own = plain_collation_traits(x, sql_column_collation(db, database, name, column->name));
 
-		own |= (column->is_hidden ? PLAIN_HIDDEN : 0) | (is_numeric(sql_affinity(column->type)) ? PLAIN_NUMERIC : 0);
+		own |= column->is_hidden ? PLAIN_HIDDEN : 0;
+		own |= is_numeric(sql_affinity(column->type)) ? PLAIN_NUMERIC : 0;
 		own |= has_json && column->is_virtual ? PLAIN_JSON : 0;
 		if (traits & PLAIN_DISTANT) /* The type ANY is not numeric if the table is STRICT. */
 			own |= (column->cid == t.rowid_cid ? PLAIN_ROWID : 0) |

@@ -228,7 +228,8 @@ static bool describe_remote(struct plain_check *check, const struct remote_schem
 
 		plain_add_column(check, c->name,
 				 PLAIN_DISTANT | (is_textual ? PLAIN_TEXTUAL : 0) |
-				     (c->affinity == REMOTE_NUMERIC ? PLAIN_NUMERIC : 0) | (c->hidden ? PLAIN_HIDDEN : 0) |
+				     (c->affinity == REMOTE_NUMERIC ? PLAIN_NUMERIC : 0) |
+				     (c->hidden ? PLAIN_HIDDEN : 0) |
 				     ((int)i == schema->rowid_column ? PLAIN_ROWID : 0) |
 				     (c->may_be_json ? PLAIN_JSON : 0) | plain_collation_traits(x, c->collation));
 	}

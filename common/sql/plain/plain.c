@@ -83,11 +83,10 @@ static void read_joined_update(struct plain_check *c, const struct sql_outline *
 
 static void push_target(struct plain_check *c, const struct sql_outline *o)
 {
-	const size_t schema_len = o->schema != NULL ? strlen(o->schema) : 0;
 	struct plain_table table = {.name = o->name};
 
-	if (schema_len > 0)
-		table.schema = (struct sql_token){.kind = SQL_TOKEN_WORD, .start = o->schema, .end = o->schema + schema_len};
+	if (o->schema != NULL)
+		table.schema = plain_peek((struct sql_lexer){o->schema, o->schema + strlen(o->schema)});
 	if (!c->schema->describe(c->schema->arg, c, &table) || !c->verdict.is_plain)
 		c->verdict = (struct plain_verdict){.obstacle = o->name};
 	for (size_t i = 0; i < plain_column_count(c); i++)
