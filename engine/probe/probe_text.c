@@ -284,8 +284,9 @@ static void put_token(struct rewriter *r, const struct sql_token *t)
 void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)
 {
 	const char *open = len > 0 ? memchr(sql, '(', len) : NULL;
-	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER,
-			     .may_name_columns = open != NULL && sql_has_word(open, sql + len, "SELECT")};
+	struct rewriter r = {t,          mode,
+			     stmt,       {sql, sql + len},
+			     ROLE_OTHER, .may_name_columns = open != NULL && sql_has_word(open, sql + len, "SELECT")};
 	struct sql_token token, previous = {0};
 
 	buf_clear(&t->text);

@@ -181,9 +181,8 @@ static void note_search(struct correlation *c, const struct outer_column *outer)
 	for (;;) {
 		const enum search left =
 		    search_by(select_token(f, r.from - 1), find_inner_column(c, r.from - 2), outer->column);
-		const enum search right =
-		    search_by(select_token(f, r.to), find_inner_column(c, r.to + select_name_length(f, r.to + 1)),
-			      outer->column);
+		const enum search right = search_by(
+		    select_token(f, r.to), find_inner_column(c, r.to + select_name_length(f, r.to + 1)), outer->column);
 
 		c->search = MAX(c->search, MAX(left, right));
 		if (!select_is_mark(f, r.from - 1, '('))

@@ -261,7 +261,8 @@ static bool describe(void *arg, struct plain_check *check, const struct plain_ta
 	struct remote_query *q = v->q;
 
 	if (remote != NULL)
-		return named_table_fetch(remote, q) == QUERY_OK && describe_remote(check, remote->schema, q->extensions);
+		return named_table_fetch(remote, q) == QUERY_OK &&
+		       describe_remote(check, remote->schema, q->extensions);
 	for (size_t i = 0; v->named == NULL && i < q->table_count; i++)
 		if (sql_token_is_named(&table->name, q->tables[i]->module))
 			return describe_remote(check, q->tables[i]->schema, q->extensions);

@@ -9,7 +9,6 @@
 
 #define ROWS_MAX 2000000 /* The index is always in memory. */
 
-
 struct sorted_rows {
 	int column;
 	bool is_descending;

@@ -36,7 +36,8 @@ static bool take_column(struct remote_schema *schema, const struct sql_column *f
 	if (c == NULL)
 		return false;
 	c->hidden = from->is_hidden;
-	c->may_be_json = from->is_virtual && sql != NULL && sql_may_use_json((struct sql_lexer){sql, sql + strlen(sql)});
+	c->may_be_json =
+	    from->is_virtual && sql != NULL && sql_may_use_json((struct sql_lexer){sql, sql + strlen(sql)});
 	if (from->key_position > 0)
 		c->key_place = ++schema->key_count;
 	return remote_column_set_collation(c, collation);

@@ -24,7 +24,6 @@ struct name_set {
 	bool is_everything;
 };
 
-
 void name_set_add(struct name_set *set, uint64_t name, bool is_written);
 void name_set_add_all(struct name_set *set, const struct name_set *other);
 /* Adds the tables and views that the text names, even if they do not exist. */

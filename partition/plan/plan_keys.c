@@ -316,8 +316,8 @@ static int note_random_call(void *arg, const struct bytecode *b)
 	if (b->trigger == NULL)
 		calls->in_statement = true;
 	else if (!calls->in_partitioned)
-		calls->in_partitioned = sql_query_int(c->db, &rc, IN_PARTITIONED_SQL, b->trigger[0] != '\0', b->trigger,
-						      calls->root);
+		calls->in_partitioned =
+		    sql_query_int(c->db, &rc, IN_PARTITIONED_SQL, b->trigger[0] != '\0', b->trigger, calls->root);
 	return rc;
 }
 

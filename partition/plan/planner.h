@@ -32,11 +32,11 @@ struct schema_callers {
 struct planner {
 	struct query_conn *conn; /* a fork owns it, and a guest borrows it; any other planner is owned by it */
 	struct catalog *catalog;
-	uint64_t version;           /* for claims: a fork keeps that of its origin */
-	struct footprint footprint; /* its probe is NULL until it is needed */
-	struct partition_claim all; /* of a fork, for its DDL */
-	struct query_conn *spare;   /* an empty connection in memory that read.c keeps; may be NULL */
-	struct read_cache *reads;   /* for this catalog; may be NULL */
+	uint64_t version;                     /* for claims: a fork keeps that of its origin */
+	struct footprint footprint;           /* its probe is NULL until it is needed */
+	struct partition_claim all;           /* of a fork, for its DDL */
+	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
+	struct read_cache *reads;             /* for this catalog; may be NULL */
 	sqlite3_stmt *schema_version;         /* read_plan.c prepares it; may be NULL */
 	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */

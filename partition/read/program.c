@@ -49,8 +49,7 @@ void program_take(struct reading *r)
 		return;
 	put_key(&key, r, s);
 	if (!key.failed)
-		r->program =
-		    read_cache_take(planner->reads, (struct read_cache_key){CACHED_PROGRAM, sql_span(&key)});
+		r->program = read_cache_take(planner->reads, (struct read_cache_key){CACHED_PROGRAM, sql_span(&key)});
 	if (r->program != NULL) {
 		r->here = r->program->here;
 		r->here_has_views = r->program->has_views;

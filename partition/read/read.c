@@ -29,8 +29,8 @@ static void refuse_owns(sqlite3_context *context, int argc, sqlite3_value **argv
 {
 	(void)argc;
 	(void)argv;
-	sqlite3_result_error(
-	    context, "only a partition can compute grizzly_owns(); call it in the WHERE of a split SELECT", -1);
+	sqlite3_result_error(context,
+			     "only a partition can compute grizzly_owns(); call it in the WHERE of a split SELECT", -1);
 }
 
 /* The connection has the planner's VFS, so that large sorts go to the data directory. */

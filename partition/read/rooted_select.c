@@ -51,8 +51,8 @@ bool rooted_has_limit(const struct rooted_select *s)
 	struct sql_lexer l = select_span(&s->scope.f, s->scope.f.clauses[CLAUSE_LIMIT]);
 
 	return !clause_is_empty(l) &&
-	       !(take_number(&s->context, &l, -1) &&
-		 (!sql_take(&l, "OFFSET") || take_number(&s->context, &l, 0)) && clause_is_empty(l));
+	       !(take_number(&s->context, &l, -1) && (!sql_take(&l, "OFFSET") || take_number(&s->context, &l, 0)) &&
+		 clause_is_empty(l));
 }
 
 void rooted_put_limit_values(struct buf *out, const struct select_context *context, struct sql_lexer select)

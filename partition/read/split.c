@@ -235,8 +235,7 @@ static const char *ship_aggregate(struct splitting *s, const struct call *call, 
 		scope_put_column(&s->list, &s->rooted.scope, &ref);
 		rest.from = ref.to;
 	}
-	if (aggregate >= MIN && s->rooted.context.depth > 0 &&
-	    sql_may_use_json(select_span(&s->rooted.scope.f, rest)))
+	if (aggregate >= MIN && s->rooted.context.depth > 0 && sql_may_use_json(select_span(&s->rooted.scope.f, rest)))
 		s->rooted.has_json = true;
 	select_put(&s->list, &s->rooted.scope.f, rest);
 	return ship(s, start, NULL, NULL);
@@ -612,8 +611,7 @@ static bool has_movable_subqueries(const struct splitting *s)
 			i = f->tokens[i].next - 1;
 		}
 	}
-	ok = ok && !list.failed &&
-	     (count == 0 || select_is_per_row(s->rooted.context.db, f, sql_span(&list), count));
+	ok = ok && !list.failed && (count == 0 || select_is_per_row(s->rooted.context.db, f, sql_span(&list), count));
 	buf_fini(&list);
 	return ok;
 }

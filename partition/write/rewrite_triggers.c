@@ -64,8 +64,8 @@ static void put_search_of_values(struct buf *sql, const char *before, const stru
 	buf_printf(sql, "%s main.%.*s WHERE 1", before, (int)(f->head.end - f->name.start), f->name.start);
 	for (struct sql_lexer list = f->source, value; sql_take_item(&list, &value);) {
 		sql_take_assigned(&value);
-		buf_printf(sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p, (int)(value.end - value.p),
-			   value.p);
+		buf_printf(sql, " AND (%.*s) IS (%.*s)", (int)(value.end - value.p), value.p,
+			   (int)(value.end - value.p), value.p);
 	}
 }
 

@@ -55,7 +55,7 @@ struct plain_check {
 	bool may_use_unnamed;     /* a column's name has a parenthesis, or a join is NATURAL */
 
 	bool allows_random;
-	size_t outermost_column; /* the lowest that a name has referred to */
+	size_t outermost_column;                                           /* the lowest that a name has referred to */
 	size_t subqueries, random_calls, aggregates, collated_comparisons; /* read so far */
 	size_t json_columns;                                               /* likewise, unless they are parsed */
 	struct sql_token aggregate;                                        /* the last one that was read */
@@ -85,7 +85,7 @@ void plain_expect_end(struct plain_check *c, struct sql_lexer l);
 bool plain_descend(struct plain_check *c, struct sql_lexer *l, size_t bytes);
 
 void plain_push(struct plain_check *c, struct plain_column column);
-void plain_pop(struct plain_check *c, size_t first); /* all columns from that one on */
+void plain_pop(struct plain_check *c, size_t first);                          /* all columns from that one on */
 unsigned plain_traits(const struct plain_check *c, size_t first, size_t end); /* all that those columns have */
 unsigned plain_resolve(struct plain_check *c, const struct plain_scope *scope, uint64_t table,
 		       const struct sql_token *name);
@@ -96,7 +96,7 @@ unsigned plain_take_expression(struct plain_check *c, struct sql_lexer *l, const
 void plain_take_condition(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope);
 /* For a write whose only table is its target. Terms without a subquery may have any form. */
 unsigned plain_take_own_terms(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope);
-unsigned plain_compare(struct plain_check *c, struct sql_token operator, unsigned left, unsigned right);
+unsigned plain_compare(struct plain_check *c, struct sql_token op, unsigned left, unsigned right);
 
 /* ---- select.c */
 

@@ -23,19 +23,19 @@ static void expect_keyword(struct plain_check *c, struct sql_lexer *l, const cha
 		plain_give_up(c, l);
 }
 
-/* `operator` may also be a keyword that compares, such as USING. */
-unsigned plain_compare(struct plain_check *c, struct sql_token operator, unsigned left, unsigned right)
+/* `op` may also be a keyword that compares, such as USING. */
+unsigned plain_compare(struct plain_check *c, struct sql_token op, unsigned left, unsigned right)
 {
-	const bool is_equality = sql_token_is_mark(&operator, '=') || sql_token_is_word(&operator, "USING");
+	const bool is_equality = sql_token_is_mark(&op, '=') || sql_token_is_word(&op, "USING");
 	const bool is_lookup =
 	    ((left & PLAIN_DISTANT) && (right & TRAIT_RANDOM)) || ((right & PLAIN_DISTANT) && (left & TRAIT_RANDOM));
 	const bool converts =
 	    ((left & PLAIN_TEXTUAL) && (right & PLAIN_NUMERIC)) || ((right & PLAIN_TEXTUAL) && (left & PLAIN_NUMERIC));
 
 	if ((left | right) & (is_equality ? PLAIN_OPAQUE : SPECIAL_COLLATION))
-		plain_refuse(c, operator);
-	if (converts && (sql_token_is_operator(&operator, "< <= > >=") || sql_token_is_word(&operator, "BETWEEN")))
-		plain_refuse(c, operator);
+		plain_refuse(c, op);
+	if (converts && (sql_token_is_operator(&op, "< <= > >=") || sql_token_is_word(&op, "BETWEEN")))
+		plain_refuse(c, op);
 	if (!(left & PLAIN_DISTANT)) /* Without a CAST, a rowid is compared as a number. */
 		plain_check_collation(c, (left & PLAIN_ROWID) | (right & SPECIAL_COLLATION));
 	c->collated_comparisons += ((left | right) & PLAIN_COLLATED) != 0;
@@ -176,7 +176,7 @@ static bool take_constant_bound(struct sql_lexer *l)
 
 static unsigned take_enclosed(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope)
 {
-	struct sql_token comma, operator;
+	struct sql_token comma, op;
 	unsigned traits;
 
 	if (sql_begins_select(*l))
@@ -188,9 +188,9 @@ static unsigned take_enclosed(struct plain_check *c, struct sql_lexer *l, const 
 	expect_mark(c, l, ')');
 	if (!sql_token_is_mark(&comma, ','))
 		return traits;
-	operator = plain_peek(*l);
+	op = plain_peek(*l);
 	if (take_constant_bound(l))
-		return plain_compare(c, operator, traits, 0);
+		return plain_compare(c, op, traits, 0);
 	plain_refuse(c, comma);
 	return traits;
 }

@@ -9,8 +9,7 @@
 #define WORK_PER_BYTE 16
 
 /* Reads the values of SET, RETURNING or a row. */
-static void read_own_values(struct plain_check *c, struct sql_lexer list, const struct plain_scope *scope,
-			    bool assigns)
+static void read_own_values(struct plain_check *c, struct sql_lexer list, const struct plain_scope *scope, bool assigns)
 {
 	c->allows_random = true;
 	for (struct sql_lexer item; !c->has_given_up && sql_take_item(&list, &item);) {
@@ -120,7 +119,8 @@ static void read_write(struct plain_check *c, const struct sql_outline *o)
 struct plain_verdict plain_check(struct sql_lexer statement, const struct plain_schema *schema)
 {
 	const size_t len = (size_t)(statement.end - statement.p);
-	struct plain_check c = {.schema = schema, .verdict.is_plain = true, .work_left = WORK_MIN + WORK_PER_BYTE * len};
+	struct plain_check c = {
+	    .schema = schema, .verdict.is_plain = true, .work_left = WORK_MIN + WORK_PER_BYTE * len};
 	struct sql_outline outline;
 
 	if (sql_outline_write(&outline, statement.p, len))

@@ -65,7 +65,10 @@ static void expect(const char *sql, const char *expected)
 	schema.arg = db;
 	v = plain_check((struct sql_lexer){sql, sql + strlen(sql)}, &schema);
 	got = sqlite3_mprintf("%s: %.*s%s", sql, v.is_plain ? 0 : (int)(v.obstacle.end - v.obstacle.start),
-			      v.obstacle.start, v.has_random_lookup ? " lookup" : v.loses_collation ? " lost" : "");
+			      v.obstacle.start,
+			      v.has_random_lookup ? " lookup"
+			      : v.loses_collation ? " lost"
+						  : "");
 	wanted = sqlite3_mprintf("%s: %s", sql, expected);
 	UNIT_STR_EQ(got, wanted);
 	UNIT_EQ(v.is_plain, *expected == '\0');

@@ -101,8 +101,8 @@ static int compare(const char *sql)
 	UNIT_EQ(catalog_read(whole, &catalog), SQLITE_OK);
 	parameters_number(&numbered, stmt, sql, strlen(sql));
 	numbered.len--;
-	if (split_select(&split, &(struct select_context){.db = whole, .catalog = catalog}, sql_span(&numbered),
-			 "x", SPLIT_SEND_SUBQUERIES) &&
+	if (split_select(&split, &(struct select_context){.db = whole, .catalog = catalog}, sql_span(&numbered), "x",
+			 SPLIT_SEND_SUBQUERIES) &&
 	    split.has_root) {
 		parameters_finish(&split.final);
 		remote_schema_put_create(&create, split.gathered, split.gathered->column_count);
