@@ -31,8 +31,7 @@ enum {
 	PLAIN_DISTANT = 4,  /* its table is remote or partitioned */
 	PLAIN_HIDDEN = 8,   /* a star leaves it out */
 	PLAIN_ROWID = 16,   /* it is a distant table's INTEGER PRIMARY KEY, which has no collation */
-	PLAIN_NUMERIC =
-	    32, /* it may have numeric affinity, which turns a text that it is compared with into a number */
+	PLAIN_NUMERIC = 32, /* it may have numeric affinity, and so converts a text that it is compared with */
 	PLAIN_TEXTUAL = 64, /* it is distant and not numeric, so no numeric column may be a bound of it */
 	PLAIN_JSON = 128,   /* its table computes it on each read, perhaps with the JSON subtype */
 };
