@@ -50,7 +50,7 @@ static void read_inserted(struct plain_check *c, struct sql_lexer source, const 
 /* The target of a conflict is an index's definition, and WHERE after DO UPDATE searches nothing. */
 static void read_upserts(struct plain_check *c, struct sql_lexer upserts, const struct plain_scope *scope)
 {
-	for (struct sql_token t; sql_token_next_outer(&upserts, &t);) {
+	for (struct sql_token t; !clause_is_empty(upserts) && sql_token_next_outer(&upserts, &t);) {
 		if (sql_token_is_word(&t, "SET")) {
 			read_own_values(c, sql_take_until(&upserts, STOP_AT_ANY_CLAUSE), scope, true);
 			read_own_values(c, sql_take_clause(&upserts, "WHERE", STOP_AT_ANY_CLAUSE), scope, false);
