@@ -18,6 +18,7 @@ static enum instruction_kind kind_of(const char *opcode)
 	    {"Gosub", INSTRUCTION_CALL},         {"Return", INSTRUCTION_RETURN},   {"OpenRead", INSTRUCTION_OPEN},
 	    {"Rewind", INSTRUCTION_REWIND},      {"Last", INSTRUCTION_REWIND},     {"DecrJumpZero", INSTRUCTION_LIMIT},
 	    {"OffsetLimit", INSTRUCTION_OFFSET}, {"Integer", INSTRUCTION_INTEGER}, {"Variable", INSTRUCTION_VARIABLE},
+	    {"AggStep", INSTRUCTION_GATHER},
 	};
 
 	for (size_t i = 0; opcode != NULL && i < sizeof(kinds) / sizeof(kinds[0]); i++)
@@ -40,8 +41,10 @@ bool bytecode_add(struct bytecode *b, sqlite3_stmt *explain)
 	else if (in.kind == INSTRUCTION_SCAN)
 		in.kind = INSTRUCTION_OTHER;
 	/* A Goto to 1 is the end of what is done once, before all else. */
-	if (in.kind == INSTRUCTION_LOOP && (in.p2 <= 1 || (size_t)in.p2 > b->count))
+	if (in.kind == INSTRUCTION_LOOP && in.p2 <= 1)
 		in.kind = INSTRUCTION_OTHER;
+	else if (in.kind == INSTRUCTION_LOOP && (size_t)in.p2 > b->count)
+		in.kind = INSTRUCTION_SKIP;
 	if (!ARRAY_RESERVE(b->all, b->room, b->count + 1))
 		return false;
 	b->all[b->count++] = in;
@@ -125,6 +128,19 @@ uint64_t bytecode_page_rows(const struct bytecode *b, size_t at)
 		if (b->all[i].kind == INSTRUCTION_LIMIT && (size_t)b->all[i].p2 > end)
 			return rows_of_limit(b, i);
 	return 0;
+}
+
+bool bytecode_seeks_extreme(const struct bytecode *b, size_t at)
+{
+	const size_t end = loop_end(b, at);
+	bool has_gathered = false;
+
+	for (size_t i = at; i < end; i++) {
+		has_gathered |= b->all[i].kind == INSTRUCTION_GATHER;
+		if (has_gathered && b->all[i].kind == INSTRUCTION_SKIP && (size_t)b->all[i].p2 > end)
+			return true;
+	}
+	return false;
 }
 
 bool bytecode_scans_all(const struct bytecode *b, size_t at)

@@ -14,6 +14,8 @@ enum instruction_kind {
 	INSTRUCTION_OTHER,
 	INSTRUCTION_SCAN,     /* begins a scan of a remote table */
 	INSTRUCTION_LOOP,     /* jumps back to p2 */
+	INSTRUCTION_SKIP,     /* always jumps forward to p2 */
+	INSTRUCTION_GATHER,   /* adds a row to an aggregate */
 	INSTRUCTION_CALL,     /* calls p2 */
 	INSTRUCTION_RETURN,   /* ends a subroutine */
 	INSTRUCTION_OPEN,     /* opens cursor p1 on root page p2 of database p3 */
@@ -43,6 +45,9 @@ bool bytecode_add(struct bytecode *b, sqlite3_stmt *explain);
 bool bytecode_repeats(const struct bytecode *b, size_t at);
 /* LIMIT plus OFFSET, if these end all loops around the instruction; otherwise, or if they are unknown, 0. */
 uint64_t bytecode_page_rows(const struct bytecode *b, size_t at);
+/* Whether all loops around the instruction end after one row, because it has their min() or max(). */
+bool bytecode_seeks_extreme(const struct bytecode *b, size_t at);
+
 /* Whether the cursor that this INSTRUCTION_OPEN opens reads its whole b-tree. */
 bool bytecode_scans_all(const struct bytecode *b, size_t at);
 

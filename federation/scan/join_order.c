@@ -76,9 +76,12 @@ static bool is_sampled(const struct remote_scan *scan)
 	return false;
 }
 
-/* If each key is known to find many rows, a scan that a LIMIT ends will soon have enough. */
+/* If each key is known to find many rows, a scan that a LIMIT ends will soon have enough. A range may have
+ * any number of rows, and max() needs only the first. */
 static bool fetches_more_than(const struct remote_scan *scan, const struct remote_scan *first)
 {
+	if (scan->seeks_extreme && !remote_scan_has_hashed(first))
+		return false;
 	return scan->chosen && scan->rows > first->rows && !(scan->page_rows > 0 && is_sampled(first));
 }
 
@@ -185,7 +188,8 @@ static bool favor_lookups(const struct remote_query *q, const struct remote_scan
 {
 	bool has_any = false;
 
-	if (!avoided->chosen || avoided->in_loop || avoided->page_rows > 0 || !scans_local_table(q))
+	if (!avoided->chosen || avoided->in_loop || avoided->page_rows > 0 || avoided->seeks_extreme ||
+	    !scans_local_table(q))
 		return false;
 	for (size_t i = 0; i < q->scan_count; i++) {
 		struct remote_scan *scan = q->scans[i];

@@ -22,8 +22,8 @@ struct remote_scan {
 	size_t id;      /* SQLite's idxNum */
 	char label[16]; /* SQLite's idxStr: "#id" */
 	struct remote_shape shape;
-	bool keyed; /* it has keys, if it stands in a loop: conditions with a value, but for lists */
-	bool is_whole; /* their rows are found in a copy of the table, and never requested by keys */
+	bool keyed;        /* it has keys, if it stands in a loop: conditions with a value, but for lists */
+	bool is_whole;     /* their rows are found in a copy of the table, and never requested by keys */
 	double cost;       /* without a penalty; 0: not estimated yet */
 	uint64_t rows;     /* that one set of values is expected to find */
 	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */
@@ -41,10 +41,11 @@ struct remote_scan {
 	uint64_t list_changes;
 
 	/* scan_study.c: */
-	unsigned uses; /* the places in the statements that begin it */
-	bool chosen;  /* a prepared statement has it */
-	bool in_loop; /* and may scan more than once in a pass */
+	unsigned uses;      /* the places in the statements that begin it */
+	bool chosen;        /* a prepared statement has it */
+	bool in_loop;       /* and may scan more than once in a pass */
 	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */
+	bool seeks_extreme; /* min() or max() ends them after one */
 
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */
@@ -74,7 +75,7 @@ bool remote_list_may_hide_collation(const struct remote_query *q);
 /* xBestIndex: makes SQLite's offer a remote_scan, whose id is idxNum. An SQLite result code. */
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);
 
-void remote_scans_free(struct remote_query *q); /* all, with their rows; no cursor is left */
+void remote_scans_free(struct remote_query *q);      /* all, with their rows; no cursor is left */
 void remote_scans_drop_rows(struct remote_query *q); /* likewise, but the scans stay for another run */
 
 #endif

@@ -27,6 +27,7 @@ static void note_use(struct remote_scan *scan, const struct bytecode *p, size_t 
 	const bool in_loop = bytecode_repeats(p, at) || scan->shape.schema->outer_count > 0 || is_used_often(scan);
 
 	scan->page_rows = scan->chosen || q->group != NULL ? 0 : bytecode_page_rows(p, at + 1);
+	scan->seeks_extreme = !scan->chosen && bytecode_seeks_extreme(p, at + 1);
 	scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
 	scan->chosen = true;
 	scan->uses++;

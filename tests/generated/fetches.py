@@ -55,6 +55,12 @@ def fixed_scans(site, sql):
     return sorted(scan.partition(" FROM ")[2] for scan in scans)
 
 
+def is_bounded(site, sql):
+    """Whether the statement has a LIMIT, or one of its scans an equality or a range with two bounds."""
+    conditions = [row[2].partition(" WHERE ")[2] for row in site.admin.query(FEDERATED + sql).rows]
+    return "LIMIT" in sql.upper() or any(re.search(r" (=|IS|IN|MATCH) |>.*<|<.*>", text) for text in conditions)
+
+
 def may_lack_keys(schema, statement):
     """A subquery gets no outer value from a view, a CTE or FROM's subquery, and no rowid beside an RTRIM column."""
     declarations = [text for table in schema.tables_behind(statement.tables) if table.place == REMOTE
@@ -128,5 +134,8 @@ class Fetches:
                 return None
         if new and new.requests <= old.requests and self.requests_same_rows(sql):
             self.counts["the other release requests the same rows, but leaves them unread"] += 1
+            return None
+        if new and old.rows <= 1 and not is_bounded(self.old, sql):
+            self.counts["the other release's plan has no bound, but these rows end it at once"] += 1
             return None
         return "the other release: %s; this one: %s" % (old, new or "an error")
