@@ -117,6 +117,7 @@ enum shell_status import_command(struct client *client, int argc, char **argv)
 		status = run(job);
 		loader_close(&job->loader);
 		input_close(&job->input);
+		buf_fini(&job->notes.options);
 		client->consistency = chosen;
 	}
 	free(job);

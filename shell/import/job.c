@@ -21,7 +21,7 @@ bool job_may_write(struct job *job, struct errmsg *em)
 	progress_clear(&job->checking);
 	if (em->err == DB_OK && job->preview_errno != 0)
 		errmsg_errno(em, job->preview_errno, "cannot write the preview");
-	if (em->err == DB_OK && job->options.strict && job->notes.count > 0)
+	if (notes_refuse_doubts(&job->notes, em) == DB_OK && job->options.strict && job->notes.count > 0)
 		errmsg_set(em, DB_INVALID, "--strict stops at the notes above");
 	return em->err == DB_OK && input_check_unchanged(&job->input, em) == DB_OK && !job->options.dry_run;
 }

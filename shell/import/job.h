@@ -27,7 +27,7 @@ enum db_err import_database(struct job *job, struct errmsg *em); /* a SQLite fil
 
 /* For each row or statement that is checked: shows the progress, and fails after Ctrl-C. */
 enum db_err job_checked(struct job *job, uint64_t count, struct errmsg *em);
-/* Ends the checks. False after an error, with --dry-run, and with --strict if there were notes. */
+/* Ends the checks. False after an error or a doubt, with --dry-run, and with --strict if there were notes. */
 bool job_may_write(struct job *job, struct errmsg *em);
 /* The file creates something that the database has. DB_BUSY if another run of this import has just made it. */
 void job_fail_exists(struct job *job, const char *name, struct errmsg *em);

@@ -16,17 +16,14 @@ const char *notes_example(char out[EXAMPLE_SIZE], const char *text, size_t len)
 	return out;
 }
 
-void notes_add(struct notes *n, const char *column, const struct tally *seen, const char *fmt, ...)
+PRINTF_LIKE(5, 0)
+static void print(FILE *to, const char *kind, const char *column, const struct tally *seen, const char *fmt,
+		  va_list args)
 {
 	char text[ERRMSG_TEXT_MAX], shown[2 * ERRMSG_TEXT_MAX];
 	struct buf line = {0};
-	va_list args;
 
-	if (seen != NULL && seen->count == 0)
-		return;
-	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
 	if (column != NULL)
 		buf_printf(&line, "column \"%.100s\"%s ", column, seen != NULL ? "," : ":");
 	if (seen != NULL) {
@@ -37,7 +34,43 @@ void notes_add(struct notes *n, const char *column, const struct tally *seen, co
 	}
 	buf_put(&line, text, strlen(text) + 1);
 	text_show(shown, sizeof(shown), line.failed ? text : (const char *)line.data);
-	fprintf(n->to, "note: %s\n", shown);
+	fprintf(to, "%s: %s\n", kind, shown);
 	buf_fini(&line);
+}
+
+void notes_add(struct notes *n, const char *column, const struct tally *seen, const char *fmt, ...)
+{
+	va_list args;
+
+	if (seen != NULL && seen->count == 0)
+		return;
+	va_start(args, fmt);
+	print(n->to, "note", column, seen, fmt, args);
+	va_end(args);
 	n->count++;
+}
+
+void notes_doubt(struct notes *n, const char *column, const struct tally *seen, const char *options, const char *fmt,
+		 ...)
+{
+	va_list args;
+
+	if (seen != NULL && seen->count == 0)
+		return;
+	va_start(args, fmt);
+	print(n->to, "problem", column, seen, fmt, args);
+	va_end(args);
+	n->doubts++;
+	if (options != NULL &&
+	    (n->options.len == 0 || memmem(n->options.data, n->options.len, options, strlen(options)) == NULL))
+		buf_printf(&n->options, " %s", options);
+}
+
+enum db_err notes_refuse_doubts(const struct notes *n, struct errmsg *em)
+{
+	if (em->err != DB_OK || n->doubts == 0)
+		return em->err;
+	if (n->options.len > 0 && !n->options.failed)
+		fprintf(n->to, "if these readings are right, add:%.*s\n", (int)n->options.len, n->options.data);
+	return errmsg_set(em, DB_INVALID, "the import stops at the problem%s above", n->doubts == 1 ? "" : "s");
 }

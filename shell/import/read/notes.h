@@ -1,11 +1,16 @@
-/* notes.h - tells the user where an import did not take the file literally: column, first line, and how often. */
+/*
+ * notes.h - tells the user where an import does not take the file literally: column, first line, and how often.
+ *
+ * A note is a remark on a result that is right. A doubt is a place where two readings fit, or where data would be lost.
+ * The checks go on after a doubt, so that one refusal can name them all.
+ */
 #ifndef GRIZZLY_SHELL_IMPORT_READ_NOTES_H
 #define GRIZZLY_SHELL_IMPORT_READ_NOTES_H
 
 #include <stdint.h>
 #include <stdio.h>
 
-#include "common/base/err.h"
+#include "common/base/buf.h"
 
 #define EXAMPLE_SIZE 48
 
@@ -17,7 +22,8 @@ struct tally {
 
 struct notes {
 	FILE *to;
-	unsigned count;
+	unsigned count, doubts;
+	struct buf options; /* that settle the doubts, each after a space; for buf_fini() */
 };
 
 /* The beginning of a value, printable, for a message. Returns out. */
@@ -33,5 +39,10 @@ static inline void tally_add(struct tally *t, uint64_t line, const char *text, s
 
 /* Prints a note, unless seen has counted nothing. column and seen may be NULL. */
 void notes_add(struct notes *n, const char *column, const struct tally *seen, const char *fmt, ...) PRINTF_LIKE(4, 5);
+/* The same for a doubt. `options` has the likeliest remedy, quoted for a shell; NULL: no option is one. */
+void notes_doubt(struct notes *n, const char *column, const struct tally *seen, const char *options, const char *fmt,
+		 ...) PRINTF_LIKE(5, 6);
+/* Prints the options and fails if there has been a doubt. */
+enum db_err notes_refuse_doubts(const struct notes *n, struct errmsg *em);
 
 #endif
