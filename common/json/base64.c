@@ -66,3 +66,13 @@ bool base64_decode_any_padding(uint8_t *out, size_t *out_len, const char *text, 
 	*out_len += rest - 1;
 	return true;
 }
+
+bool base64_is_valid(const char *text, size_t len)
+{
+	uint8_t bytes[3];
+	size_t count = sizeof(bytes);
+
+	for (; len >= 4 && count == sizeof(bytes) && base64_decode(bytes, &count, text, 4); len -= 4)
+		text += 4;
+	return len == 0;
+}

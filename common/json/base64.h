@@ -12,7 +12,10 @@
  * white space, missing padding or bits beyond the end included. */
 bool base64_decode(uint8_t *out, size_t *out_len, const char *text, size_t len);
 
-/* The same, but the padding may be missing; out holds len bytes. */
+/* Whether base64_decode() accepts the text. */
+bool base64_is_valid(const char *text, size_t len);
+
+/* Like base64_decode(), but the padding may be missing; out holds len bytes. */
 bool base64_decode_any_padding(uint8_t *out, size_t *out_len, const char *text, size_t len);
 
 #endif

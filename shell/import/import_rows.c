@@ -276,11 +276,8 @@ static void check_rows(struct rows_job *r, struct errmsg *em)
 			job_preview(r->job, "-- ", r->row.data, r->row.len, "");
 		if (!batch_has_room_for_row(&r->row))
 			stop_at_line(em, r->records->line, "the row is larger than %d MiB", ROW_MIB_MAX);
-		plan_count_kept_numbers(&r->plan);
 		job_checked(r->job, count, em);
 	}
-	if (em->err == DB_OK)
-		plan_note_kept_numbers(&r->plan);
 }
 
 /* Begins anew if the rows of an earlier run have gone, and notes if some may have. */
@@ -307,9 +304,7 @@ static void run(struct rows_job *r, struct errmsg *em)
 	r->plan.table = &r->table;
 	r->plan.options = &r->job->options.plan;
 	r->plan.notes = &r->job->notes;
-	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK ||
-	    plan_note_advice(&r->plan, r->records, em) != DB_OK ||
-	    plan_note_spellings(&r->plan, r->records, em) != DB_OK)
+	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK)
 		return;
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)

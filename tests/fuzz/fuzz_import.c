@@ -1,8 +1,8 @@
 /*
  * fuzz_import.c - the files that `grizzly import` reads. An input is a file, and is read as CSV, as JSON and as SQL.
  *
- * What must hold: a file that passed the survey gives as many rows again; the types chosen for it refuse no value; and
- * each row is valid JSON with a value for each column, so that no file can add anything to a request.
+ * What must hold: a file that passed the survey gives as many rows again; without a doubt, its types refuse no value;
+ * and each row is valid JSON with a value for each column, so that no file can add anything to a request.
  */
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -73,6 +73,7 @@ static void check_rows(struct records *r, const struct plan *plan)
 static void check_records(struct records *r, struct notes *notes)
 {
 	struct parts *p = r != NULL ? calloc(1, sizeof(*p)) : NULL;
+	const unsigned doubts = notes->doubts;
 	struct errmsg em = {0};
 
 	if (p == NULL)
@@ -81,8 +82,7 @@ static void check_records(struct records *r, struct notes *notes)
 		survey_add_row(&p->survey, r);
 	p->plan = (struct plan){
 	    .records = r, .survey = &p->survey, .table = &p->table, .options = &p->options, .notes = notes};
-	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && plan_note_advice(&p->plan, r, &em) == DB_OK &&
-	    plan_note_spellings(&p->plan, r, &em) == DB_OK)
+	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && notes->doubts == doubts)
 		check_rows(r, &p->plan);
 	plan_fini(&p->plan);
 	records_free(r);
@@ -123,6 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		check_text(&s, &notes);
 	text_stream_close(&s);
 	close(fd);
+	buf_fini(&notes.options);
 	fclose(notes.to);
 	return 0;
 }

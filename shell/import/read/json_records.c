@@ -31,7 +31,8 @@ static bool is_wide_number(const char *text, size_t len)
 	struct numeral n;
 
 	if (numeral_parse(&n, text, len, '.'))
-		return (n.is_huge || n.is_infinite) && !n.is_padded && n.group == 0 && !n.odd_minus;
+		return (n.is_huge || n.is_infinite) && !n.has_plus && !n.has_leading_zero && n.group == 0 &&
+		       !n.odd_minus;
 	return word == WORD_INFINITY || word == WORD_MINUS_INFINITY || (len == 3 && memcmp(text, "NaN", 3) == 0);
 }
 
@@ -60,16 +61,6 @@ static bool unwrap(const struct cell *cell, const char *prefix, struct cell *inn
 	return memchr(inner->text, '"', inner->len + 1) == inner->text + inner->len;
 }
 
-static bool is_base64(const char *text, size_t len)
-{
-	uint8_t bytes[3];
-	size_t count = sizeof(bytes);
-
-	for (; len >= 4 && count == sizeof(bytes) && base64_decode(bytes, &count, text, 4); len -= 4)
-		text += 4;
-	return len == 0;
-}
-
 /* A valid array or object becomes its JSON, unless it is a value as in docs/develop/protocol.md. out has room. */
 static struct cell nested_cell(struct buf *out, const char *p, const char *end)
 {
@@ -83,7 +74,7 @@ static struct cell nested_cell(struct buf *out, const char *p, const char *end)
 		p = next;
 	}
 	cell.len = (const char *)out->data + out->len - cell.text;
-	if (unwrap(&cell, "{\"$blob\":\"", &inner) && is_base64(inner.text, inner.len))
+	if (unwrap(&cell, "{\"$blob\":\"", &inner) && base64_is_valid(inner.text, inner.len))
 		cell.kind = CELL_BLOB;
 	if (unwrap(&cell, "{\"$real\":\"", &inner) && is_wide_number(inner.text, inner.len))
 		return inner;

@@ -10,7 +10,7 @@
 
 #include "common/json/json_reader.h"
 
-#define AMOUNT_DIGITS 11 /* with more digits before the mark, a fraction of 16 or 17 digits is tried in a double */
+#define AMOUNT_DIGITS 7 /* with more digits before the mark, a fraction of 16 or 17 digits is tried in a double */
 
 struct cursor {
 	const char *p, *end;
@@ -57,7 +57,7 @@ static bool read_integer_part(struct numeral *n, struct cursor *c, char mark)
 	char group;
 
 	for (; c->end - c->p > 1 && c->p[0] == '0' && c->p[1] >= '0' && c->p[1] <= '9'; c->p++)
-		n->is_padded = n->has_leading_zero = true;
+		n->has_leading_zero = true;
 	digits = copy_digits(c);
 	if (digits == 0) {
 		*c->out++ = '0';
@@ -86,6 +86,22 @@ static void read_fraction(struct numeral *n, struct cursor *c)
 		*c->out++ = '0';
 }
 
+/* Whether a double prints as the same digits again, however many they are. json ends with a NUL. */
+static bool prints_back(const char *json)
+{
+	const char *digit = json + strspn(json, "-0.");
+	const size_t len = strcspn(digit, "e");
+	char printed[NUMERAL_LEN_MAX + sizeof("0.e+308")];
+
+	snprintf(printed, sizeof(printed), "%.*e", (int)len - 1 - (memchr(digit, '.', len) != NULL),
+		 fabs(strtod(json, NULL)));
+	printed[1] = printed[0]; /* over the point */
+	for (const char *p = printed + 1, *end = digit + len; digit < end; digit++)
+		if (*digit != '.' && *digit != *p++)
+			return false;
+	return true;
+}
+
 static bool read_exponent(struct numeral *n, struct cursor *c)
 {
 	bool is_zero;
@@ -104,7 +120,7 @@ static bool read_exponent(struct numeral *n, struct cursor *c)
 	*c->out = '\0';
 	n->value = strtod(n->json, NULL);
 	n->is_infinite = isinf(n->value);
-	n->is_rounded = n->is_rounded || n->is_infinite || (n->value == 0 && !is_zero);
+	n->is_rounded = (n->is_rounded && !prints_back(n->json)) || n->is_infinite || (n->value == 0 && !is_zero);
 	return true;
 }
 
@@ -113,22 +129,19 @@ static void check_range(struct numeral *n, char *end)
 {
 	const char *significant;
 	int64_t value = 0;
+	ptrdiff_t digits;
 
 	*end = '\0';
 	n->is_huge = !json_parse_int(n->json, n->integer_len, &value);
 	n->is_infinite = n->integer_len > DBL_MAX_10_EXP;
 	significant = n->json + strspn(n->json, "-0.");
+	digits = end - significant - (strchr(significant, '.') != NULL);
 	if (n->is_whole && !n->is_huge)
 		n->is_rounded = (double)value >= 0x1p63 || (int64_t)(double)value != value;
-	else
-		n->is_rounded = end - significant - (strchr(significant, '.') != NULL) > DBL_DECIMAL_DIG;
-	if (!n->is_rounded && !n->is_whole && n->integer_len > AMOUNT_DIGITS) { /* 1234567890123456.7 */
-		char stored[NUMERAL_LEN_MAX];
-
-		snprintf(stored, sizeof(stored), "%.*f", (int)(end - n->json - n->integer_len - 1),
-			 strtod(n->json, NULL));
-		n->is_rounded = strcmp(stored, n->json) != 0;
-	}
+	else if (digits > DBL_DECIMAL_DIG)
+		n->is_rounded = !prints_back(n->json);
+	else if (n->integer_len > AMOUNT_DIGITS) /* Digits that make a number below 2^52 always survive. */
+		n->is_rounded = digits > DBL_DIG + (*significant < '4') && !prints_back(n->json);
 }
 
 bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
@@ -143,7 +156,7 @@ bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
 	if (n->odd_minus || take(&c, "-"))
 		*c.out++ = '-';
 	else
-		n->is_padded = take(&c, "+");
+		n->has_plus = take(&c, "+");
 	if (!read_integer_part(n, &c, mark))
 		return false;
 	n->integer_len = c.out - n->json;
@@ -208,28 +221,53 @@ static bool is_unit(const char *word, bool is_apart)
 	       (isupper((uint8_t)word[1]) && is_apart && !is_name);
 }
 
+/* Removes the blanks around an amount. Also removes the minus of (5) and 5-, and returns whether there was one. */
+static bool cut_accounting_minus(struct cursor *c)
+{
+	while (take(c, " "))
+		continue;
+	while (c->p < c->end && c->end[-1] == ' ')
+		c->end--;
+	if (c->end - c->p < 2 || !(c->end[-1] == '-' ? isdigit((uint8_t)c->end[-2]) : c->end[-1] == ')'))
+		return false;
+	if (c->end[-1] == ')' && memchr(c->p, '(', c->end - c->p) == NULL)
+		return false;
+	if (*--c->end == ')')
+		take(c, "(");
+	return true;
+}
+
 bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
 {
-	const char *end = text + len, *prefix = text + (len > 0 && (*text == '-' || *text == '+')), *first = prefix,
-		   *last = end;
+	struct cursor c = {text, text + len, NULL};
 	char before[NUMERAL_UNIT_SIZE / 2], after[NUMERAL_UNIT_SIZE / 2];
+	const char *first, *last, *sign;
+	bool is_negative;
 
-	if (len >= sizeof(q->number))
+	if (len >= sizeof(q->number) - 1)
 		return false;
-	while (first < end && !isdigit((uint8_t)*first) && *first != '-')
+	is_negative = cut_accounting_minus(&c);
+	sign = is_negative || take(&c, "-") || take(&c, "\u2212") ? "-" : take(&c, "+") ? "+" : "";
+	for (first = c.p; first < c.end && !isdigit((uint8_t)*first) && *first != '-';)
 		first++;
-	first -= first > prefix && first[-1] == '.' &&
-		 (first - 1 == prefix || !isalpha((uint8_t)first[-2])); /* $.50, Rs.50 */
-	while (last > first && !isdigit((uint8_t)last[-1]))
+	first -= first > c.p && first[-1] == '.' && (first - 1 == c.p || !isalpha((uint8_t)first[-2])); /* $.5, Rs.5 */
+	for (last = c.end; last > first && !isdigit((uint8_t)last[-1]);)
 		last--;
-	snprintf(q->number, sizeof(q->number), "%.*s%.*s", (int)(prefix - text), text, (int)(last - first), first);
-	if (!pad_word(before, prefix, first) || !pad_word(after, last, end) ||
-	    !numeral_is_number(q->number, strlen(q->number)))
+	snprintf(q->number, sizeof(q->number), "%s%.*s", sign, (int)(last - first), first);
+	if (first > c.p && first + 1 == c.end && *first == '-') { /* A spreadsheet shows $0 as "$ -". */
+		strcpy(q->number, "0");
+		last = c.end;
+	}
+	if (!pad_word(before, c.p, first - (is_negative && first > c.p && first[-1] == '(')) ||
+	    !pad_word(after, last, c.end) || !numeral_is_number(q->number, strlen(q->number)))
 		return false;
-	snprintf(q->unit, sizeof(q->unit), "%s%s", before, after);
-	if (last == end)
-		return is_currency(before);
-	return (first == prefix || is_currency(before)) && is_unit(after, *last == ' ' || *last == '\xc2');
+	snprintf(q->unit, sizeof(q->unit), "%.*s%.*s", (int)strlen(before) - 2, before + 1, (int)strlen(after) - 2,
+		 after + 1);
+	q->is_money = is_currency(before) || is_currency(after);
+	q->is_scaled = (first > c.p && last < c.end) || strstr(" k K M s bn mn million billion ", after) != NULL;
+	if (first > c.p && !is_currency(before))
+		return false;
+	return last == c.end || is_unit(after, *last == ' ' || *last == '\xc2');
 }
 
 /* words: in lower case, up to a NULL. */
@@ -244,11 +282,17 @@ enum numeral_word numeral_word(const char *text, size_t len)
 {
 	static const char *const booleans[] = {"true", "false", NULL};
 	static const char *const infinities[] = {"inf", "+inf", "-inf", "infinity", "+infinity", "-infinity", NULL};
-	static const char *const missing[] = {"n/a",     "na",      "n.a.",  "<na>",   "null",   "none",   "nan",
-					      "-nan",    "\\n",     "-",     "--",     "\u2013", "\u2014", "#n/a",
-					      "#div/0!", "#value!", "#ref!", "#name?", "#num!",  "#null!", NULL};
+	static const char *const missing[] = {
+	    "",        "n/a",     "na",    "n.a.",   "n.a",   "<na>",   "n/d",     "n.d.",    "null",
+	    "(null)",  "nil",     "none",  "nan",    "-nan",  "nat",    "\\n",     "?",       ".",
+	    "..",      "...",     ":",     "-",      "--",    "---",    "\u2013",  "\u2014",  "#n/a",
+	    "#div/0!", "#value!", "#ref!", "#name?", "#num!", "#null!", "missing", "unknown", NULL};
 	char word[sizeof("+infinity")] = "";
 
+	for (; len > 0 && *text == ' '; len--)
+		text++;
+	while (len > 0 && text[len - 1] == ' ')
+		len--;
 	if (len >= sizeof(word))
 		return WORD_OTHER;
 	for (size_t i = 0; i < len; i++) {

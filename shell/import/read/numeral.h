@@ -16,8 +16,7 @@ struct numeral {
 	bool is_real;  /* it has a decimal mark or an exponent */
 	bool is_whole; /* no exponent, and only zeros behind the mark */
 	bool has_mark;
-	bool is_padded; /* a leading zero or plus, as in postal codes and telephone numbers */
-	bool has_leading_zero;
+	bool has_plus, has_leading_zero;
 	bool bare_exponent; /* 1e5, without mark and sign, as in article numbers */
 	bool is_huge;       /* the digits before the mark exceed 64 bits */
 	bool is_rounded;    /* a double cannot hold it */
@@ -39,19 +38,23 @@ bool numeral_is_number(const char *text, size_t len);
 bool numeral_is_inf(const char *text, size_t len);
 
 #define NUMERAL_UNIT_SIZE 24
+#define PHONE_DIGITS_MIN  7
 
-/* "-$1,200.50" as "-1,200.50" and "$". */
+/* "($1,200.50)" as "-1,200.50" and "$". */
 struct quantity {
-	char number[48], unit[NUMERAL_UNIT_SIZE];
+	char number[48], unit[NUMERAL_UNIT_SIZE]; /* unit may be empty */
+	bool is_money;
+	bool is_scaled; /* as 5k and $1.2M may be, so the number alone would be wrong */
 };
 
-/* Whether the text is a number with a currency, a percent sign or a unit. */
+/* Whether the text is a number with a currency, a percent sign, a unit, an accountant's minus, or blanks around it. */
 bool numeral_split_unit(struct quantity *q, const char *text, size_t len);
 
-/* Whether the spelling matters, so that it is better kept as text. In JSON 1e5 is a number beyond doubt. */
+/* Whether the spelling matters, as in postal codes and telephone numbers. In JSON 1e5 is a number beyond doubt. */
 static inline bool numeral_is_code(const struct numeral *n, bool is_json)
 {
-	return n->is_padded || (n->is_huge && !n->is_real) || (n->bare_exponent && !is_json);
+	return n->has_leading_zero || (n->bare_exponent && !is_json) ||
+	       (!n->is_real && (n->is_huge || (n->has_plus && n->len >= PHONE_DIGITS_MIN)));
 }
 
 enum numeral_word {

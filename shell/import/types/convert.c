@@ -13,12 +13,11 @@
 #include "engine/query/functions/vector.h"
 #include "shell/import/read/numeral.h"
 
-#define NOT_A_NUMBER                                                                                                   \
-	"is not a number; mend it, leave the row out (--skip-row), or store it as it is (--type COLUMN=ANY)"
-#define NOT_A_DATE  "is not a date of the form that --date names"
-#define SHORT_YEARS " (a year needs four digits); mend it, or for two digits add the earliest year, as in dmy:1969"
-#define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
-#define ALTERED     "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
+#define NOT_A_NUMBER "is not a number"
+#define NOT_A_DATE   "is not a date of the column's form"
+#define SHORT_YEARS  " (a year needs four digits); mend it, or for two digits add the earliest year, as in dmy:1969"
+#define OR_AS_IT_IS  "; correct it, or store it as it is with --type COLUMN=ANY"
+#define ALTERED      "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
 enum column_kind column_kind_of(const char *type)
 {
@@ -31,7 +30,9 @@ enum column_kind column_kind_of(const char *type)
 												 : KIND_INTEGER;
 	if (affinity != SQL_AFFINITY_NUMERIC)
 		return kinds[affinity];
-	return strncasecmp(type, "NUM", 3) == 0 || strcasestr(type, "DEC") != NULL || strcasestr(type, "BOOL") != NULL
+	return strncasecmp(type, "NUM", 3) == 0 || strcasestr(type, "DEC") != NULL ||
+		       strcasestr(type, "BOOL") != NULL || strcasestr(type, "MONEY") != NULL ||
+		       strcasestr(type, "CURRENCY") != NULL
 		   ? KIND_NUMERIC
 		   : KIND_MIXED;
 }
@@ -74,7 +75,7 @@ static const char *put_word(struct buf *out, const struct cell *cell, const stru
 	else if (word != WORD_OTHER && how->kind != KIND_INTEGER)
 		json_put_real(out, word == WORD_INFINITY ? INFINITY : -INFINITY);
 	else
-		return NOT_A_NUMBER;
+		return NOT_A_NUMBER OR_AS_IT_IS;
 	return NULL;
 }
 
@@ -87,36 +88,23 @@ static bool is_exact_integer(const struct numeral *n)
 static const char *put_number(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
 	bool is_json = cell->kind == CELL_LITERAL;
+	struct quantity q;
 	struct numeral n;
 
-	if (!numeral_parse(&n, cell->text, cell->len, is_json ? '.' : how->mark))
+	if (!numeral_parse(&n, cell->text, cell->len, is_json ? '.' : how->mark) &&
+	    !(numeral_split_unit(&q, cell->text, cell->len) && (how->cuts_unit || q.unit[0] == '\0') &&
+	      numeral_parse(&n, q.number, strlen(q.number), how->mark)))
 		return put_word(out, cell, how);
-	if (how->mark_in_doubt && (n.group != 0 || (n.has_mark && cell->kind != CELL_STRING && !is_json)))
-		return "can be read in two ways; name the decimal mark with --decimal . or --decimal ,";
 	if (!how->is_forced && (numeral_is_code(&n, is_json || how->kind != KIND_INTEGER) ||
 				(how->kind == KIND_REAL && n.is_rounded && !n.is_real)))
 		return ALTERED;
-	if (how->kind != KIND_REAL && n.is_whole && !n.is_huge) {
+	if (how->kind != KIND_REAL && how->kind != KIND_ANY && n.is_whole && !n.is_huge) {
 		buf_put(out, n.json, n.integer_len);
 		return NULL;
 	}
 	if (how->kind == KIND_INTEGER && !is_exact_integer(&n))
 		return "is not an integer of 64 bits; mend it, or store it as it is with --type COLUMN=NUMERIC";
 	return put_numeral(out, &n);
-}
-
-/* The survey has not looked for the decimal mark of such values, so each must show its own. */
-static const char *put_quantity(struct buf *out, const struct quantity *q, struct conversion how)
-{
-	struct cell cell = {.text = q->number, .len = strlen(q->number), .kind = CELL_BARE};
-	struct numeral n;
-
-	if (!how.is_mark_named) {
-		how.mark = numeral_parse(&n, cell.text, cell.len, '.') ? '.' : ',';
-		how.mark_in_doubt =
-		    how.mark == '.' && (n.has_mark || n.group == ',') && numeral_parse(&n, cell.text, cell.len, ',');
-	}
-	return put_number(out, &cell, &how);
 }
 
 /* Whether the text is a prefix of two characters, pairs of hexadecimal digits, and the prefix's closing quote. */
@@ -138,14 +126,15 @@ bool cell_is_blob(const struct cell *cell, bool all_quoted)
 					    (cell->kind != CELL_STRING && is_hex(cell->text, cell->len, "x'"))));
 }
 
-/* Appends the bytes of a cell for which cell_is_blob() holds. */
+/* Appends the bytes of a cell that is in base64, or for which cell_is_blob() holds. */
 static void decode_blob(struct buf *bytes, const struct cell *cell)
 {
-	const size_t head = strlen("{\"$blob\":\""), tail = strlen("\"}");
+	const size_t head = cell->kind == CELL_BLOB ? strlen("{\"$blob\":\"") : 0, tail = head > 0 ? strlen("\"}") : 0;
+	const bool is_base64 = cell->kind == CELL_BLOB || !cell_is_blob(cell, true);
 
-	if (cell->kind == CELL_BLOB && buf_reserve(bytes, cell->len))
+	if (is_base64 && buf_reserve(bytes, cell->len))
 		base64_decode(bytes->data, &bytes->len, cell->text + head, cell->len - head - tail);
-	for (size_t at = 2; cell->kind != CELL_BLOB && at + 1 < cell->len; at += 2)
+	for (size_t at = 2; !is_base64 && at + 1 < cell->len; at += 2)
 		buf_put_u8(bytes, (uint8_t)hex_byte(cell->text + at));
 }
 
@@ -225,18 +214,7 @@ static bool reads_by_named_mark(struct numeral *n, const struct cell *cell, cons
 	return how->is_mark_named && cell->kind != CELL_LITERAL &&
 	       (!is_marked_as_text(cell, how) || ((how->kind == KIND_MIXED || needs_quotes) && !how->exact)) &&
 	       numeral_parse(n, cell->text, cell->len, how->mark) && !numeral_is_code(n, false) &&
-	       (n->has_mark || n->group == ',' || has_affinity(cell->text, cell->len));
-}
-
-bool cell_stays_formatted_number(const struct cell *cell, const struct conversion *how)
-{
-	struct numeral n;
-
-	if (cell->len == 0 || cell->kind == CELL_LITERAL || (cell->kind == CELL_STRING && how->kind == KIND_ANY) ||
-	    has_affinity(cell->text, cell->len) || reads_by_named_mark(&n, cell, how))
-		return false;
-	return (numeral_parse(&n, cell->text, cell->len, '.') || numeral_parse(&n, cell->text, cell->len, ',')) &&
-	       !n.has_leading_zero;
+	       (n->is_real || !n->has_plus) && (n->has_mark || n->group == ',' || has_affinity(cell->text, cell->len));
 }
 
 /* For columns that take every type: each value keeps its own. */
@@ -249,7 +227,7 @@ static const char *put_as_it_is(struct buf *out, const struct cell *cell, const 
 	if (reads_by_named_mark(&n, cell, how))
 		return put_numeral(out, &n);
 	if (numeral_parse(&n, cell->text, cell->len, '.')) {
-		if (n.group == 0 && !n.odd_minus && !numeral_is_code(&n, is_json) &&
+		if (n.group == 0 && !n.odd_minus && !n.has_plus && !numeral_is_code(&n, is_json) &&
 		    (!is_text || how->kind == KIND_MIXED))
 			return put_numeral(out, &n);
 	} else if (is_json || (!is_text && numeral_is_inf(cell->text, cell->len))) {
@@ -271,16 +249,30 @@ static const char *refuse_date(const struct cell *cell, enum date_form form)
 	return form == DATE_TIME ? "is not a time such as 17:05:00 or 5:05 PM; mend it" : NOT_A_DATE "; mend it";
 }
 
+/* Also for 3:45, which may be minutes and seconds, so it gets no seconds appended. */
+static const char *put_padded_time(struct buf *out, const struct cell *cell)
+{
+	char padded[DATE_SIZE];
+	const int len = snprintf(padded, sizeof(padded), "0%.*s", (int)cell->len, cell->text);
+
+	return put_text(out, len < DATE_SIZE ? &(struct cell){.text = padded, .len = len} : cell);
+}
+
+static bool is_null(const struct cell *cell, const struct conversion *how, bool is_number)
+{
+	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
+		return true;
+	if (how->nulls_missing || how->date.form != DATE_NONE || how->vector_shape != 0)
+		return numeral_word(cell->text, cell->len) == WORD_MISSING;
+	return how->nulls_backslash && cell_is_backslash_null(cell);
+}
+
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
-	bool is_number = column_kind_is_number(how->kind);
+	bool is_number = column_kind_is_number(how->kind) || how->has_numbers;
 	char iso[DATE_SIZE];
-	struct quantity q;
 
-	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
-		return put_null(out, how);
-	if ((how->date.form != DATE_NONE || how->vector_shape != 0) &&
-	    (cell->len == 0 || numeral_word(cell->text, cell->len) == WORD_MISSING))
+	if (is_null(cell, how, is_number))
 		return put_null(out, how);
 	if (how->vector_shape != 0)
 		return put_vector(out, cell, how->vector_shape);
@@ -292,10 +284,10 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		return refuse_date(cell, how->date.form);
 	if (how->date.form != DATE_NONE)
 		return put_text(out, &(struct cell){.text = iso, .len = strlen(iso)});
-	if (how->is_binary && cell_is_blob(cell, how->all_quoted))
+	if (how->pads_hour && cell->len > 1 && cell->text[1] == ':')
+		return put_padded_time(out, cell);
+	if (how->is_base64 || (how->is_binary && cell_is_blob(cell, how->all_quoted)))
 		return put_blob(out, cell);
-	if (is_number && how->cuts_unit && numeral_split_unit(&q, cell->text, cell->len))
-		return put_quantity(out, &q, *how);
 	if (is_number)
 		return put_number(out, cell, how);
 	if (how->kind != KIND_TEXT)

@@ -1,57 +1,67 @@
 /* date_survey.c - see date_survey.h. */
 #include "shell/import/types/date_survey.h"
 
-#include <inttypes.h>
-#include <string.h>
+#include <stdlib.h>
+#include <sys/param.h>
 
-#include "common/base/buf.h"
 #include "shell/import/types/date_simplify.h"
-#include "shell/import/types/dates.h"
 #include "shell/import/types/iso_time.h"
 
-#define WORDS_LEAD 8    /* with so many more words than dates, the search ends */
-#define FIRST_YEAR 1969 /* the one that the note suggests, as in POSIX's strptime() */
-#define IS_ISO     (1u << DATE_NONE)
+#define WORDS_LEAD 64 /* with so many more words than dates or times, the search ends */
+#define YEAR_MIN   1000
 
-/* Returns those of the orders that convert the text. */
-static unsigned orders_converting(unsigned orders, int first_year, const char *text, size_t len)
-{
-	char iso[DATE_SIZE];
-
-	for (enum date_form form = DATE_DMY; form <= DATE_YMD; form++)
-		if ((orders & 1u << form) != 0 &&
-		    !(date_convert(iso, text, len, (struct date_format){form, first_year}) &&
-		      iso_is_date(iso, strlen(iso))))
-			orders &= ~(1u << form);
-	return orders;
-}
-
-/* Digits and points alone, as in 1.2.24, are more likely a version. */
-static bool is_unusual_date(const char *text, size_t len)
+/* Whether it looks like a date, even if it is invalid. Digits and points alone, as in 1.2.24, may be a version. */
+static bool is_like_date(const struct cell *cell, bool converts)
 {
 	char plain[DATE_SIMPLE_SIZE];
 	unsigned forms;
 
-	if (!date_simplify(plain, text, len))
+	if (!date_simplify(plain, cell->text, cell->len))
 		return false;
 	forms = date_forms_of(plain, strlen(plain));
-	if (forms != 0)
-		return forms != IS_ISO || strlen(plain) != len;
-	return plain[strspn(plain, "0123456789.,- ")] != '\0' &&
-	       orders_converting(DATE_ANY_ORDER, FIRST_YEAR, text, len) != 0;
+	return converts ? forms != 0 || plain[strspn(plain, "0123456789.,- ")] != '\0' : (forms & DATE_ANY_ORDER) != 0;
 }
 
-static void narrow_orders(struct date_survey *s, const char *text, size_t len, uint64_t line)
+/* Returns the year, or 0. A date with a short year and a month's name is never read with the year first. */
+static int convert(char iso[DATE_SIZE], const struct cell *cell, enum date_form form, bool *is_short)
 {
-	const unsigned remaining = DATE_ANY_ORDER & ~s->wrong_orders;
-	const unsigned with_long_year = orders_converting(remaining & ~s->short_orders, 0, text, len);
-	const unsigned with_short_year = orders_converting(remaining & ~with_long_year, FIRST_YEAR, text, len);
+	int year;
 
-	s->short_orders |= with_short_year;
-	if ((with_long_year | with_short_year) == 0)
-		tally_add(&s->obstacles, line, text, len);
-	else
-		s->wrong_orders = DATE_ANY_ORDER & ~(with_long_year | with_short_year);
+	if (*is_short || !date_convert(iso, cell->text, cell->len, (struct date_format){form, 0})) {
+		if (!date_convert(iso, cell->text, cell->len, (struct date_format){form, DATE_FIRST_YEAR}) ||
+		    (form == DATE_YMD && cell->len > 3 && MAX(cell->text[2], cell->text[3]) >= 'A'))
+			return 0;
+		*is_short = true;
+	}
+	year = atoi(iso);
+	return year >= YEAR_MIN && iso_is_date(iso, strlen(iso)) ? year : 0;
+}
+
+/* False: no remaining order converts the cell. */
+static bool narrow_orders(struct date_survey *s, const struct cell *cell, uint64_t line)
+{
+	char iso[DATE_YMD + 1][DATE_SIZE];
+	struct date_order orders[DATE_YMD + 1];
+	const char *first = NULL;
+
+	memcpy(orders, s->orders, sizeof(orders));
+	for (enum date_form form = DATE_DMY; form <= DATE_YMD; form++) {
+		struct date_order *o = &orders[form];
+		const int year = o->is_wrong ? 0 : convert(iso[form], cell, form, &o->has_short_years);
+
+		o->is_wrong = year == 0;
+		if (o->is_wrong)
+			continue;
+		o->year_min = o->year_min == 0 ? year : MIN(o->year_min, year);
+		o->year_max = MAX(o->year_max, year);
+		o->has_later_days |= memcmp(iso[form] + strlen("2024-01-"), "01", 2) != 0;
+		if (first != NULL && strcmp(first, iso[form]) != 0)
+			tally_add(&s->two_days, line, cell->text, cell->len);
+		first = iso[form];
+	}
+	if (first != NULL)
+		memcpy(s->orders, orders, sizeof(orders));
+	return first != NULL;
 }
 
 /* Within a day, all times after a blank sort before those after a T. */
@@ -64,87 +74,64 @@ static bool is_sortable(struct date_survey *s, const char *text, size_t len)
 	return len == ISO_DAY_LEN || text[ISO_DAY_LEN] == s->separator;
 }
 
-/* For an ISO date. Unlike --date, SQLite also reads the year 0, February 30 and 24:00. */
-static bool surely_converts(const char *text, size_t len)
+/* For an ISO date. Unlike the conversion, SQLite also reads February 30 and 24:00. */
+static bool iso_converts(const char *text, size_t len)
 {
-	return text[0] != '0' && memcmp(text + strlen("2024-01-"), "29", 2) < 0 &&
-	       (len == ISO_DAY_LEN || memcmp(text + ISO_DAY_LEN + 1, "24", 2) < 0);
+	char iso[DATE_SIZE];
+
+	return (text[0] != '0' && memcmp(text + strlen("2024-01-"), "29", 2) < 0 && len < DATE_SIZE / 2 &&
+		(len == ISO_DAY_LEN || memcmp(text + ISO_DAY_LEN + 1, "24", 2) < 0)) ||
+	       date_convert(iso, text, len, (struct date_format){DATE_YMD, 0});
 }
 
-void date_survey_add(struct date_survey *s, const char *text, size_t len, uint64_t line)
+static void add_date(struct date_survey *s, const struct cell *cell, uint64_t line)
 {
-	unsigned forms;
+	bool converts;
 
-	if (s->words >= s->dates.count + s->iso_dates + WORDS_LEAD)
-		return;
-	if (is_sortable(s, text, len)) {
+	if (is_sortable(s, cell->text, cell->len)) {
 		s->iso_dates++;
-		if (!surely_converts(text, len) && orders_converting(1u << DATE_YMD, 0, text, len) == 0)
-			tally_add(&s->obstacles, line, text, len);
-		return;
-	}
-	forms = date_forms_of(text, len);
-	if (forms != IS_ISO && s->plain_lead > -WORDS_LEAD)
-		s->plain_lead += forms != 0 ? 1 : -1;
-	if ((forms & DATE_ANY_ORDER) != 0 || iso_resembles_date(text, len) || is_unusual_date(text, len))
-		tally_add(&s->dates, line, text, len);
-	else if (forms != IS_ISO)
-		s->words++;
-	narrow_orders(s, text, len, line);
-}
-
-/* The usual column of numbers needs no parsing either. */
-void date_survey_add_number(struct date_survey *s, const char *text, size_t len, uint64_t line)
-{
-	if (s->dates.count > 0)
-		narrow_orders(s, text, len, line);
-	else if (len < strlen("20240131"))
-		tally_add(&s->obstacles, line, text, len);
-}
-
-/* Appends "--date day=dmy or =mdy". */
-static void put_option(struct buf *out, const struct date_survey *s, const char *column, const char *quote)
-{
-	const bool is_short = (s->short_orders & ~s->wrong_orders) != 0;
-	const bool is_any_order_right = s->wrong_orders == 0 && !is_short;
-	const char *separator = "";
-
-	buf_printf(out, "--date %s%.100s", quote, column);
-	for (enum date_form form = is_any_order_right ? DATE_YMD : DATE_DMY; form <= DATE_YMD; form++) {
-		if ((s->wrong_orders & 1u << form) != 0)
-			continue;
-		buf_printf(out, "%s=%s", separator, date_form_name(form));
-		if (is_short)
-			buf_printf(out, ":%d", FIRST_YEAR);
-		buf_puts(out, quote);
-		quote = "";
-		separator = " or ";
-	}
-	if (is_short)
-		buf_printf(out, " for the years %d to %d", FIRST_YEAR, FIRST_YEAR + 99);
-}
-
-void date_survey_note(const struct date_survey *s, struct notes *notes, const char *column, const char *quote)
-{
-	/* The unusual forms may be no dates, and they are stored unchanged, so the note about them is only advice. */
-	const bool is_advice = s->plain_lead <= 0;
-	struct notes uncounted = {.to = notes->to};
-	struct buf remedy = {0};
-
-	if (s->dates.count == 0 || s->dates.count + s->iso_dates <= s->words)
-		return;
-	if (s->obstacles.count >= s->dates.count + s->words) {
-		buf_puts(&remedy, "rewrite them like 2024-01-31 17:05:00+01:00");
+		converts = iso_converts(cell->text, cell->len);
+	} else if ((converts = narrow_orders(s, cell, line))) {
+		tally_add(&s->dates, line, cell->text, cell->len);
+		s->has_sure_date = s->has_sure_date || is_like_date(cell, true);
 	} else {
-		if (s->obstacles.count > 0)
-			buf_printf(&remedy, "correct line %" PRIu64 " (\"%s\")%s, then ", s->obstacles.line,
-				   s->obstacles.example, s->obstacles.count > 1 ? " and others" : "");
-		buf_puts(&remedy, "use ");
-		put_option(&remedy, s, column, quote);
+		s->words += !is_like_date(cell, false);
 	}
-	buf_put_u8(&remedy, '\0');
-	notes_add(is_advice ? &uncounted : notes, column, &s->dates,
-		  "SQL cannot sort or read dates in this form; to convert them, %s%s",
-		  remedy.failed ? "see --date" : (const char *)remedy.data, is_advice ? " (advice only)" : "");
-	buf_fini(&remedy);
+	if (!converts)
+		tally_add(&s->obstacles, line, cell->text, cell->len);
+}
+
+static void add_time(struct date_survey *s, const struct cell *cell, uint64_t line)
+{
+	char iso[DATE_SIZE] = "0";
+	const size_t zeros = cell->len > 1 && cell->text[1] == ':', len = MIN(cell->len, sizeof(iso) - 1);
+
+	memcpy(iso + zeros, cell->text, len);
+	if (len > 2 && iso[0] >= '2' && iso[0] <= '9' && iso[1] >= '0' && iso[1] <= '9') /* a timetable's 25:10 */
+		iso[0] = '0';
+	if (len < DATE_SIZE / 2 && iso_is_time(iso, zeros + len)) {
+		s->iso_times += zeros == 0;
+		if (zeros > 0)
+			tally_add(&s->short_times, line, cell->text, cell->len);
+	} else {
+		const bool converts = date_convert(iso, cell->text, cell->len, (struct date_format){DATE_TIME, 0});
+
+		tally_add(converts ? &s->other_times : &s->non_times, line, cell->text, cell->len);
+	}
+}
+
+void date_survey_add(struct date_survey *s, const struct cell *cell, uint64_t line)
+{
+	if (s->words < s->dates.count + s->iso_dates + WORDS_LEAD)
+		add_date(s, cell, line);
+	if (s->non_times.count < s->iso_times + s->short_times.count + s->other_times.count + WORDS_LEAD)
+		add_time(s, cell, line);
+}
+
+void date_survey_add_number(struct date_survey *s, const struct numeral *n, const struct cell *cell, uint64_t line)
+{
+	s->number_digits |= 1u << (n->json[0] == '-' ? 0 : MIN(n->integer_len, 31));
+	tally_add(&s->obstacles, line, cell->text, cell->len);
+	tally_add(&s->non_times, line, cell->text, cell->len);
+	s->words++;
 }

@@ -12,6 +12,7 @@
 
 #define DIGITS         "0123456789"
 #define DAY_S          86400
+#define SECOND_NS      1000000000
 #define SERIAL_OF_1970 25569
 #define SERIAL_MIN     61 /* spreadsheets disagree about the days before March 1900 */
 #define DATE_TEXT_MAX  48
@@ -146,8 +147,7 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 
 static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form)
 {
-	int64_t sign = *p == '-' ? -1 : 1, whole, ms;
-	double fraction = 0;
+	int64_t sign = *p == '-' ? -1 : 1, whole, billionths = 0, ns = 0;
 	time_t seconds;
 	struct tm moment;
 	size_t len;
@@ -155,28 +155,49 @@ static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form
 	p += sign < 0;
 	whole = take_number(&p, 1, form == DATE_SERIAL ? 7 : 15);
 	if (*p == '.' || *p == ',')
-		for (double scale = 10; *++p >= '0' && *p <= '9'; scale *= 10)
-			fraction += (*p - '0') / scale;
+		for (int64_t scale = SECOND_NS / 10; *++p >= '0' && *p <= '9'; scale /= 10)
+			billionths += (*p - '0') * scale;
 	if (whole < 0 || *p != '\0' || (form == DATE_SERIAL && sign * whole < SERIAL_MIN))
 		return false;
-	if (form == DATE_SERIAL)
-		ms = ((whole - SERIAL_OF_1970) * DAY_S + (int64_t)(fraction * DAY_S + 0.5)) * 1000;
-	else
-		ms = sign * (form == DATE_EPOCH ? whole * 1000 + (int64_t)(fraction * 1000 + 0.5) : whole);
-	seconds = ms / 1000 - (ms % 1000 < 0);
+	if (form == DATE_SERIAL) {
+		seconds = (whole - SERIAL_OF_1970) * DAY_S + (billionths * DAY_S + SECOND_NS / 2) / SECOND_NS;
+	} else {
+		ns = sign * (form == DATE_EPOCH ? billionths : whole % 1000 * 1000000 + billionths / 1000);
+		seconds = sign * (form == DATE_EPOCH ? whole : whole / 1000) - (ns < 0);
+		ns += ns < 0 ? SECOND_NS : 0;
+	}
 	if (gmtime_r(&seconds, &moment) == NULL || moment.tm_year <= -1900 || moment.tm_year > 9999 - 1900)
 		return false;
-	len = strftime(out, DATE_SIZE, form == DATE_SERIAL && fraction == 0 ? "%04Y-%m-%d" : "%04Y-%m-%d %T", &moment);
-	if (ms % 1000 != 0)
-		snprintf(out + len, DATE_SIZE - len, ".%03d", (int)(ms - seconds * 1000));
+	len =
+	    strftime(out, DATE_SIZE, form == DATE_SERIAL && billionths == 0 ? "%04Y-%m-%d" : "%04Y-%m-%d %T", &moment);
+	if (ns != 0)
+		snprintf(out + len, DATE_SIZE - len, ".%09d", (int)ns);
+	out[len + (ns % 1000 != 0 ? 10 : ns % 1000000 != 0 ? 7 : 4)] = '\0';
 	return true;
+}
+
+/* False: the month has no such day. */
+static bool put_day(char out[DATE_SIZE], const struct tm *day)
+{
+	static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+	const int year = day->tm_year + 1900;
+	const bool has_leap_day = day->tm_mon == 1 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+	int digits = year * 10000 + (day->tm_mon + 1) * 100 + day->tm_mday;
+
+	for (char *p = stpcpy(out, "0000-00-00"); p-- > out;) {
+		if (*p != '-') {
+			*p = (char)('0' + digits % 10);
+			digits /= 10;
+		}
+	}
+	return day->tm_mday <= days[day->tm_mon] + has_leap_day;
 }
 
 static bool plain_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form, int first_year)
 {
 	char copy[DATE_TEXT_MAX + 1] = {0};
 	const char *p = copy;
-	struct tm day = {0}, normal;
+	struct tm day = {0};
 
 	if (len > DATE_TEXT_MAX)
 		return false;
@@ -190,12 +211,8 @@ static bool plain_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum
 		return count_to_iso(out, p, form);
 	if (strspn(p, DIGITS) > 4 && strspn(p, DIGITS) != 8) /* 2024111 may be January or November */
 		return false;
-	if (!take_day(&p, form_names[form], first_year, &day))
-		return false;
-	normal = day;
-	timegm(&normal); /* turns 30 February into a day of March */
-	strftime(out, DATE_SIZE, "%04Y-%m-%d", &day);
-	return normal.tm_mday == day.tm_mday && (*p == '\0' || append_time(out, p));
+	return take_day(&p, form_names[form], first_year, &day) && put_day(out, &day) &&
+	       (*p == '\0' || append_time(out, p));
 }
 
 bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form)
@@ -211,20 +228,6 @@ bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date
 		return true;
 	return (format.form <= DATE_YMD || format.form == DATE_TIME) && date_simplify(plain, text, len) &&
 	       plain_to_iso(out, plain, strlen(plain), format.form, format.first_year);
-}
-
-bool date_is_rounded(const char *text, size_t len, enum date_form form)
-{
-	size_t at = len > 0 && text[0] == '-';
-
-	while (at < len && text[at] >= '0' && text[at] <= '9')
-		at++;
-	if ((form != DATE_EPOCH && form != DATE_EPOCH_MS) || at == len || (text[at] != '.' && text[at] != ','))
-		return false;
-	for (at += form == DATE_EPOCH ? strlen(".000") : strlen("."); at < len; at++)
-		if (text[at] != '0')
-			return true;
-	return false;
 }
 
 unsigned date_forms_of(const char *text, size_t len)

@@ -1,4 +1,4 @@
-/* dates.h - turns dates of a form that the user has named into ISO 8601. Pure; ignores time zone and locale. */
+/* dates.h - turns dates of a known form into ISO 8601. Pure; ignores time zone and locale. */
 #ifndef GRIZZLY_SHELL_IMPORT_TYPES_DATES_H
 #define GRIZZLY_SHELL_IMPORT_TYPES_DATES_H
 
@@ -36,7 +36,5 @@ const char *date_form_name(enum date_form form);
 bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form);
 /* The same, but it also accepts what date_simplify() does, and short years if the format allows them. */
 bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date_format format);
-/* For a text that converts: whether it counts from 1970, and is more precise than the result's milliseconds. */
-bool date_is_rounded(const char *text, size_t len, enum date_form form);
 
 #endif

@@ -1,4 +1,4 @@
-/* iso_time.h - recognises the dates and times that SQLite reads, and those that only resemble them. Pure. */
+/* iso_time.h - recognises the dates and times that SQLite reads. Pure. */
 #ifndef GRIZZLY_SHELL_IMPORT_TYPES_ISO_TIME_H
 #define GRIZZLY_SHELL_IMPORT_TYPES_ISO_TIME_H
 
@@ -11,8 +11,5 @@
 bool iso_is_time(const char *text, size_t len);
 /* "2024-01-31", perhaps with a blank or a T and such a time. */
 bool iso_is_date(const char *text, size_t len);
-/* These are also true of "9:05 PM", and of "2024-01-31 9.05" or "20240131T0905". */
-bool iso_resembles_time(const char *text, size_t len);
-bool iso_resembles_date(const char *text, size_t len);
 
 #endif

@@ -240,8 +240,9 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 		leave_out_unmatched(p, em);
 	for (size_t i = 0; i < p->options->choice_count && em->err == DB_OK; i++)
 		apply_choice(p, &p->options->choices[i], em);
-	if (em->err != DB_OK || plan_types(p, em) != DB_OK)
+	if (em->err != DB_OK)
 		return em->err;
+	plan_types(p);
 	notes_add(p->notes, NULL, &r->short_rows, "a row is too short; its missing values are NULL");
 	if (r->options.exact)
 		return DB_OK;
@@ -264,7 +265,6 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 
 void plan_fini(struct plan *p)
 {
-	buf_fini(&p->advice);
 	for (size_t i = 0; i < p->column_count; i++) {
 		free(p->columns[i].name);
 		free(p->columns[i].key);

@@ -1,12 +1,15 @@
 /* survey.c - see survey.h. Pure. */
 #include "shell/import/types/survey.h"
 
+#include <ctype.h>
 #include <strings.h>
 #include <sys/param.h>
 
+#include "common/json/base64.h"
 #include "shell/import/types/convert.h"
 
-#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units, the search for these ends */
+#define WORDS_LEAD    64 /* with so many more words than numbers, a text is no longer examined */
+#define IP_DIGITS_MIN 10 /* of an address that looks like a number with points between thousands */
 
 static inline void count_if(bool applies, struct tally *t, const struct cell *cell, uint64_t line)
 {
@@ -14,18 +17,45 @@ static inline void count_if(bool applies, struct tally *t, const struct cell *ce
 		tally_add(t, line, cell->text, cell->len);
 }
 
+/* Whether the text is an identifier or a range rather than a flawed number: 12A, PC 17599, 1.2.3, 10-20 or 3+, but not
+ * <5, ca 5, 1.5* or 12.5O. Nested JSON counts too. */
+static bool is_code_word(const struct cell *cell)
+{
+	size_t digits = 0, points = 0, blanks = 0, small_letters = 0;
+
+	for (const char *p = cell->text; p < cell->text + cell->len; p++) {
+		if (!isalnum((uint8_t)*p) && strchr("-+./:_# ", *p) == NULL)
+			return cell->kind == CELL_STRING && (cell->text[0] == '{' || cell->text[0] == '[');
+		digits += isdigit((uint8_t)*p) != 0;
+		small_letters += islower((uint8_t)*p) != 0;
+		points += *p == '.';
+		blanks += *p == ' ';
+	}
+	return digits > 0 && (blanks == 0 || small_letters == 0) && (points != 1 || isalpha((uint8_t)cell->text[0]));
+}
+
+static bool has_mostly_words(const struct column_survey *c)
+{
+	return c->point.words.count > c->point.numbers.count + c->comma.numbers.count + WORDS_LEAD;
+}
+
+static void count_word(struct reading *r, bool is_code, const struct cell *cell, uint64_t line)
+{
+	tally_add(&r->words, line, cell->text, cell->len);
+	r->code_words += is_code;
+	r->has_other_words = r->has_other_words || strncmp(r->words.example, cell->text, cell->len) != 0;
+}
+
 /* n is NULL if this mark cannot read the cell. */
 static void count_reading(struct reading *r, const struct numeral *n, char mark, bool other_can,
 			  const struct cell *cell, uint64_t line)
 {
-	uint8_t *first_zeros;
-
 	if (n == NULL) {
-		tally_add(&r->words, line, cell->text, cell->len);
+		count_word(r, is_code_word(cell), cell, line);
 		return;
 	}
-	/* Points alone prove nothing: 192.168.100.200 is no number. */
-	count_if(!other_can && (n->has_mark || n->group == ',') && !n->has_leading_zero, &r->proofs, cell, line);
+	r->proofs += !other_can && !n->has_leading_zero &&
+		     (n->has_mark || n->group == ',' || (n->group == '.' && n->integer_len < IP_DIGITS_MIN));
 	if (numeral_is_code(n, cell->kind == CELL_LITERAL)) {
 		tally_add(&r->codes, line, cell->text, cell->len);
 		r->zero_codes += n->has_leading_zero;
@@ -33,120 +63,130 @@ static void count_reading(struct reading *r, const struct numeral *n, char mark,
 		return;
 	}
 	tally_add(&r->numbers, line, cell->text, cell->len);
-	first_zeros = &r->first_zeros[survey_fraction_length(n)];
-	if (*first_zeros != (uint8_t)(n->zeros + 1)) {
-		r->has_other_zeros |= *first_zeros != 0;
-		*first_zeros = *first_zeros != 0 ? *first_zeros : (uint8_t)(n->zeros + 1);
-	}
-	count_if(n->is_real, &r->reals, cell, line);
-	count_if(!n->is_whole, &r->fractions, cell, line);
-	count_if(n->group != 0, &r->grouped, cell, line);
-	count_if(n->group != 0 || n->odd_minus || (n->has_mark && mark == ','), &r->restyled, cell, line);
+	r->reals += n->is_real;
+	r->grouped += n->group != 0;
+	r->pluses += n->has_plus;
+	r->has_end_zeros |= n->zeros > 0;
+	r->has_amounts |=
+	    n->json[0] == '-' || n->group != 0 || (n->is_real && !n->is_whole && n->json[n->integer_len + 1] == '0');
+	count_if(cell->kind != CELL_LITERAL && (n->group != 0 || n->odd_minus || (n->has_mark && mark == ',')),
+		 &r->restyled, cell, line);
 	count_if(n->is_rounded, n->is_real ? &r->rounded : &r->wide, cell, line);
 }
 
-static void count_unit(struct column_survey *c, const struct cell *cell, uint64_t line)
+/* Finds the versions 1.1 and 1.10, which would become one number. */
+static void count_spelling(struct column_survey *c, const struct numeral *n, const struct cell *cell, uint64_t line)
 {
-	/* Accountants write a negative amount as ($5.00). */
-	bool in_brackets = cell->len > 2 && cell->text[0] == '(' && cell->text[cell->len - 1] == ')';
-	struct quantity q;
+	const size_t decimals = n->len - n->integer_len - 1;
+	size_t slot = 0;
+	uint8_t *first;
 
-	if (!numeral_split_unit(&q, cell->text + in_brackets, cell->len - 2 * in_brackets)) {
-		c->plain_words++;
+	if (c->point.has_amounts || n->is_whole || !n->has_mark || decimals > 2 || cell->kind == CELL_LITERAL)
 		return;
-	}
-	if (in_brackets) /* --type cannot convert it */
-		q.unit[0] = '\0';
-	if (strcmp(c->unit, q.unit) != 0)
-		strcpy(c->unit, c->units.count == 0 ? q.unit : "");
-	tally_add(&c->units, line, cell->text, cell->len);
+	for (const char *p = n->json; *p != '\0'; p++)
+		slot = *p == '.' ? slot : (slot * 10 + *p - '0') % SPELLING_SLOTS;
+	first = &c->first_zeros[decimals - 1][slot];
+	if (*first == 0)
+		*first = (uint8_t)(n->zeros + 1);
+	count_if(*first != (uint8_t)(n->zeros + 1), &c->respelled, cell, line);
 }
 
-/* For a text that numeral_word() does not know. */
-static void count_text(struct column_survey *c, const struct cell *cell, uint64_t line)
-{
-	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
-		count_unit(c, cell, line);
-	date_survey_add(&c->dates, cell->text, cell->len, line);
-	time_survey_add(&c->times, cell->text, cell->len, line);
-	if (c->values == 1 && cell->text[0] == '[' && memchr(cell->text, '.', cell->len) != NULL) {
-		c->dimensions = 1;
-		for (size_t i = 1; i < cell->len && c->dimensions > 0; i++)
-			c->dimensions = strchr("0123456789+-.eE, ]", cell->text[i]) != NULL
-					    ? c->dimensions + (cell->text[i] == ',')
-					    : 0;
-	}
-}
-
-static void count_obstacle_to_dates(struct column_survey *c, const struct cell *cell, uint64_t line)
-{
-	tally_add(&c->dates.obstacles, line, cell->text, cell->len);
-	tally_add(&c->times.obstacles, line, cell->text, cell->len);
-}
-
-static void count_word(struct column_survey *c, const struct cell *cell, uint64_t line)
-{
-	enum numeral_word word = numeral_word(cell->text, cell->len);
-
-	count_if(word == WORD_MISSING, &c->missing, cell, line);
-	count_if(word == WORD_INFINITY || word == WORD_MINUS_INFINITY, &c->infinities, cell, line);
-	count_if(word == WORD_TRUE || word == WORD_FALSE, &c->booleans, cell, line);
-	count_if(word == WORD_OTHER, &c->point.words, cell, line);
-	count_if(word == WORD_OTHER, &c->comma.words, cell, line);
-	count_if(word == WORD_MISSING && cell->kind == CELL_BARE && memcmp(cell->text, "\\N", MIN(cell->len, 2)) == 0,
-		 &c->backslash_nulls, cell, line);
-	count_if(cell->text[cell->len - 1] == '\'' && cell_is_blob(cell, false), &c->blobs, cell, line);
-	if (word == WORD_OTHER)
-		count_text(c, cell, line);
-	else if (word != WORD_MISSING)
-		count_obstacle_to_dates(c, cell, line);
-}
-
-static void count_untyped(struct column_survey *c, const struct cell *cell, uint64_t line)
+/* text is the cell's, or its number without the unit. False: it is no number. */
+static bool count_number(struct column_survey *c, const char *text, size_t len, const struct cell *cell, uint64_t line)
 {
 	struct numeral by_point, by_comma;
 	const struct numeral *point = NULL, *comma = NULL;
 
-	if (numeral_parse(&by_point, cell->text, cell->len, '.'))
+	if (numeral_parse(&by_point, text, len, '.'))
 		point = &by_point;
-	if (point != NULL && !point->has_mark && point->group != ',')
+	if (point != NULL && (cell->kind == CELL_LITERAL || (!point->has_mark && point->group != ',')))
 		comma = point;
-	else if (cell->kind != CELL_LITERAL && numeral_parse(&by_comma, cell->text, cell->len, ','))
+	else if (numeral_parse(&by_comma, text, len, ','))
 		comma = &by_comma;
-	if (point == NULL && comma == NULL) {
-		count_word(c, cell, line);
-		return;
-	}
-	date_survey_add_number(&c->dates, cell->text, cell->len, line);
-	time_survey_add(&c->times, cell->text, cell->len, line);
+	if (point == NULL && comma == NULL)
+		return false;
+	if (text == cell->text)
+		date_survey_add_number(&c->dates, point != NULL ? point : comma, cell, line);
 	count_if(point != NULL && comma == &by_comma, &c->two_readings, cell, line);
+	count_if(cell->kind == CELL_STRING, &c->quoted_numbers, cell, line);
+	c->has_quoted_numbers |= cell->kind == CELL_STRING || cell->kind == CELL_QUOTED;
 	count_reading(&c->point, point, '.', comma != NULL, cell, line);
 	count_reading(&c->comma, comma, ',', point != NULL, cell, line);
+	if (point != NULL)
+		count_spelling(c, point, cell, line);
+	return true;
+}
+
+static bool count_quantity(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	struct quantity q;
+
+	if (!numeral_split_unit(&q, cell->text, cell->len))
+		return false;
+	tally_add(&c->dressed, line, cell->text, cell->len);
+	if (q.unit[0] != '\0') {
+		if (c->units.count == 0)
+			c->first_unit = q;
+		c->has_other_units |= q.is_scaled || strcmp(c->first_unit.unit, q.unit) != 0;
+		tally_add(&c->units, line, cell->text, cell->len);
+	}
+	return count_number(c, q.number, strlen(q.number), cell, line);
+}
+
+static void count_text(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	const enum numeral_word word = numeral_word(cell->text, cell->len);
+	const bool is_examined = !has_mostly_words(c);
+	bool is_code;
+
+	count_if(word == WORD_MISSING, &c->missing, cell, line);
+	count_if(cell_is_backslash_null(cell), &c->backslash_nulls, cell, line);
+	if (word == WORD_MISSING)
+		return;
+	date_survey_add(&c->dates, cell, line);
+	if (word == WORD_OTHER && is_examined && count_quantity(c, cell, line))
+		return;
+	if (word != WORD_OTHER && cell->kind != CELL_STRING) {
+		tally_add(word == WORD_TRUE || word == WORD_FALSE ? &c->booleans : &c->infinities, line, cell->text,
+			  cell->len);
+		return;
+	}
+	is_code = is_examined ? is_code_word(cell) : c->point.code_words > 0;
+	count_word(&c->point, is_code, cell, line);
+	count_word(&c->comma, is_code, cell, line);
+	count_if(cell->text[cell->len - 1] == '\'' && cell_is_blob(cell, false), &c->blobs, cell, line);
+}
+
+static void count_encoding(struct column_survey *c, const struct cell *cell)
+{
+	size_t digits = 0;
+
+	if (c->base64 + 1 == c->values && cell->kind != CELL_LITERAL && base64_is_valid(cell->text, cell->len)) {
+		c->base64++;
+		for (size_t i = 0; i < cell->len && !c->has_base64_symbol; i++)
+			c->has_base64_symbol = !isalnum((uint8_t)cell->text[i]);
+	}
+	if (c->hex + 1 != c->values || cell->len % 2 != 0)
+		return;
+	while (digits < cell->len && isxdigit((uint8_t)cell->text[digits]))
+		digits++;
+	c->hex += digits == cell->len;
 }
 
 static void count_cell(struct column_survey *c, const struct cell *cell, uint64_t line)
 {
-	struct numeral n;
-
 	count_if(cell->blanks_cut, &c->blanks_cut, cell, line);
 	count_if(cell->nul_cut, &c->nul_cut, cell, line);
-	c->values += cell->len > 0;
-	if (cell->kind == CELL_STRING) {
-		enum numeral_word word = cell->len > 0 ? numeral_word(cell->text, cell->len) : WORD_MISSING;
-
-		tally_add(&c->strings, line, cell->text, cell->len);
-		count_if(numeral_parse(&n, cell->text, cell->len, '.') && n.group == 0 && !numeral_is_code(&n, false),
-			 &c->quoted_numbers, cell, line);
-		count_if(word == WORD_MISSING, &c->missing_strings, cell, line);
-		if (word == WORD_OTHER)
-			count_text(c, cell, line);
-		else if (word != WORD_MISSING)
-			count_obstacle_to_dates(c, cell, line);
-	} else if (cell->kind == CELL_BLOB) {
+	count_if(cell->kind == CELL_STRING, &c->strings, cell, line);
+	if (cell->len == 0)
+		return;
+	c->values++;
+	c->literals += cell->kind == CELL_LITERAL || cell->kind == CELL_BLOB;
+	count_encoding(c, cell);
+	if (cell->kind == CELL_BLOB)
 		tally_add(&c->blobs, line, cell->text, cell->len);
-	} else if (cell->len > 0) {
-		count_untyped(c, cell, line);
-	}
+	else if (!count_number(c, cell->text, cell->len, cell, line))
+		count_text(c, cell, line);
 }
 
 static bool is_total(const struct cell *cell)

@@ -9,27 +9,27 @@
 #include "shell/import/read/numeral.h"
 #include "shell/import/read/records.h"
 #include "shell/import/types/date_survey.h"
-#include "shell/import/types/time_survey.h"
 
-#define FRACTION_LENGTHS 24
+#define SPELLING_SLOTS 1000
 
 /* A column's values as one decimal mark reads them. */
 struct reading {
 	struct tally numbers;
-	struct tally words;     /* everything that is not counted elsewhere */
-	struct tally codes;     /* 007, +49, 1e5, beyond 64 bits: a number would lose their spelling */
-	struct tally proofs;    /* these and the following are among the numbers: the other mark cannot read them */
-	struct tally reals;     /* with a mark or an exponent */
-	struct tally fractions; /* reals other than 12.0 */
-	struct tally grouped;   /* with separators between thousands */
-	struct tally restyled;  /* not spelled as in SQL */
-	struct tally rounded;   /* reals with more digits than a double */
-	struct tally wide;      /* integers with more digits than a double */
-	uint64_t zero_codes;    /* the codes that begin with a zero */
-	uint64_t real_codes;    /* the codes with a mark or an exponent */
-	uint8_t
-	    first_zeros[FRACTION_LENGTHS]; /* for each survey_fraction_length(): 1 + the zeros of its first number */
-	bool has_other_zeros;              /* so two spellings of one number may occur, as 1.1 and 1.10 */
+	struct tally words;    /* everything that is not counted elsewhere */
+	uint64_t code_words;   /* the words like 12A, 1.2.3 and 10-20 */
+	bool has_other_words;  /* not all equal the first */
+	struct tally codes;    /* 007, +4930123, 1e5, beyond 64 bits: a number would lose their spelling */
+	uint64_t zero_codes;   /* the codes that begin with a zero */
+	uint64_t real_codes;   /* the codes like 1e5 */
+	uint64_t proofs;       /* these and the following are among the numbers: the other mark cannot read them */
+	uint64_t reals;        /* with a mark or an exponent */
+	uint64_t grouped;      /* with separators between thousands */
+	uint64_t pluses;       /* with a plus */
+	bool has_end_zeros;    /* as 1.10 */
+	bool has_amounts;      /* some number is no version, as -1.5 and 1.05 */
+	struct tally restyled; /* not spelled as in SQL */
+	struct tally rounded;  /* reals that a double does not print back */
+	struct tally wide;     /* integers that a double does not hold */
 };
 
 struct column_survey {
@@ -37,18 +37,23 @@ struct column_survey {
 	uint64_t values;           /* neither NULL nor empty */
 	struct tally two_readings; /* 1.234 and 1,234 */
 	struct tally missing, infinities, booleans, blobs;
-	struct tally strings, quoted_numbers; /* JSON: all strings; those that spell a number */
+	struct tally strings;        /* JSON, also the empty ones */
+	uint64_t literals;           /* JSON: the other values */
+	struct tally quoted_numbers; /* the strings that spell a number */
+	bool has_quoted_numbers;     /* in CSV too */
 	struct tally blanks_cut, nul_cut;
 	struct tally backslash_nulls; /* \N */
-	struct tally units;           /* $9.00, 5 kg */
-	uint64_t plain_words;         /* without a unit; no longer counted when they are far more */
-	char unit[NUMERAL_UNIT_SIZE]; /* "": the values have different ones */
-	struct tally missing_strings; /* JSON: "" and "n/a" */
-	uint64_t own_names;           /* values that equal the column's name */
+	struct tally dressed;         /* the numbers that need numeral_split_unit() */
+	struct tally units;           /* those of them with a unit: $9.00, 5 kg */
+	struct quantity first_unit;
+	bool has_other_units;                   /* or scaled ones, as 5k */
+	struct tally respelled;                 /* 1.10 after 1.1; not counted among amounts */
+	uint8_t first_zeros[2][SPELLING_SLOTS]; /* by a number's decimals and last digits: 1 + its zeros at the end */
+	uint64_t own_names;                     /* values that equal the column's name */
 	struct tally non_blobs;
+	uint64_t base64, hex;   /* the first values, as long as they are all in that encoding */
+	bool has_base64_symbol; /* + / or = */
 	struct date_survey dates;
-	struct time_survey times;
-	size_t dimensions; /* of the first value, if it is an array of numbers with a fraction */
 };
 
 struct survey {
@@ -59,12 +64,6 @@ struct survey {
 	struct tally total_row; /* the last row, if it begins with a word like "Total" */
 	struct column_survey columns[COLUMNS_MAX];
 };
-
-/* A class of numbers by the digits behind their mark, without the zeros at the end. Equal numbers have the same one. */
-static inline size_t survey_fraction_length(const struct numeral *n)
-{
-	return n->is_whole ? 0 : 1 + (n->len - n->integer_len) % (FRACTION_LENGTHS - 1);
-}
 
 /* Counts the current row. s is all zero at first. */
 void survey_add_row(struct survey *s, const struct records *r);

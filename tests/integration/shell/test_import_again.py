@@ -189,15 +189,6 @@ def a_rebuild_or_an_update_is_no_reload(c):
 
 
 @scenario(shared=True)
-def a_rounded_epoch_gets_a_note(c):
-    for form, exact, rounded in (("epoch", "1700000000.123000", "1700000000.1234"), ("epoch-ms", "-5.0", "-5.5")):
-        path = save(c, "at\n%s\n2024-01-31 09:00:00.123456\n%s\n" % (exact, rounded))
-        grizzly(c, "import", path, "--date", "at=" + form, "--strict", code=1, says=["only milliseconds"])
-        grizzly(c, "import", path, "--date", "at=" + form,
-                says=['line 4 ("%s"), 1 time: --date keeps only milliseconds' % rounded])
-
-
-@scenario(shared=True)
 def an_appended_statement_does_not_take_the_id_of_an_earlier_run_for_0(c):
     t = fresh_name()
     first = "CREATE TABLE {0}(id INTEGER PRIMARY KEY, parent);\nINSERT INTO {0} VALUES (7, NULL);\n"
@@ -218,24 +209,14 @@ def decimal_applies_to_columns_of_any_type(c):
     assert rows_of(c, t) == [[12.5, 1234, "192.168.100.200"], [1007.25, 7.25, "10.0.0.1"]]
     grizzly(c, "import", save(c, 'price,bare,host\n1,"12,50","7"\n'), t, "--decimal", ",")
     assert rows_of(c, t)[-1] == [1, 12.5, "7"]
-    for price, bare in (('"1,234.50"', "1"), ("1", '"1,234.50"'), ('"12,5"', "1"), ("$5.00", "1")):
-        grizzly(c, "import", save(c, "price,bare,host\n%s,%s,x\n" % (price, bare)), t, "--strict",
-                says=["stays text", "=NUMERIC"])
-    for kind, values, says in (("MONEY", "$ 1 2", "a word among"), ("MONEY", "１２．５ 1", "a word among"),
-                               ("", "n/a 1", "a word among"), ("DATE", "45322", "a date stays a number")):
-        c.ok("CREATE TABLE %s(v %s)" % (other := fresh_name(), kind))
-        grizzly(c, "import", save(c, "\n".join(["v", *values.split()])), other, "--strict", says=[says])
-    notes = grizzly(c, "import", save(c, "Order Date,zip\n45322,45322\n"), "--strict",
-                    says=["'Order Date=serial'"]).stderr
-    assert "zip" not in notes, notes
 
 
 @scenario(shared=True)
 def an_import_continues_only_if_decimal_leaves_its_first_rows_as_they_are(c):
-    for first, code, says, rows in (("1,5", 1, "read differently", [["1,5", 1]]),
+    for first, code, says, rows in (("1.500", 1, "read differently", [[1.5, 1]]),
                                     ("1", 0, "1 already imported", [[1, 1], [2.5, 2]])):
         c.ok("CREATE TABLE %s(price MONEY, bare)" % (t := fresh_name()))
-        grizzly(c, "import", path := save(c, "price;bare\n%s;1\n" % first), t)
+        grizzly(c, "import", path := save(c, "price;bare\n%s;1\n" % first), t, "--decimal", ".")
         with open(path, "a") as f:
             f.write("2,5;2\n")
         grizzly(c, "import", path, t, "--decimal", ",", code=code, says=[says])

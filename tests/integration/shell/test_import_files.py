@@ -58,15 +58,9 @@ def key(texts, values, **more):
 
 
 def dates(cases, options=""):
-    """Each text, in a column of its own, gets a note, and the first --date of that note gives the value."""
+    """Each text, in a column of its own, gives the value."""
     content = "\t".join("c%d" % i for i in range(len(cases))) + "\n" + "\t".join(cases) + "\n"
-
-    def check(c):
-        table, notes = run(c, content, "--tsv " + options, None)
-        assert rows_of(c, table) == [list(cases)]
-        advice = " ".join(re.findall(r"--date \S+", notes))
-        reads(content, [list(cases.values())], options="--tsv --strict " + advice)(c)
-    return check
+    return reads(content, [list(cases.values())], note="ISO dates", options="--tsv " + options)
 
 
 def blob(layout, *values):
@@ -147,24 +141,20 @@ FILES = {
         reads(STRAY, [[1, '"x', 1], [2, "y", 2], [3, 'z 12"', 3]], options="--no-quotes"),
         reads('a,b\n1,"Main St\nOslo, Norway"\n', [[1, "Main St\nOslo, Norway"]])],
     "backslashes": [
-        column(["x", r"\N", r"a\nb"], note="--null"),
         column([r"\N", r"\\N", r"a\nb\t\\", r"C:\dir"], [None, r"\N", "a\nb\t\\", r"C:\dir"], options="--backslash"),
         column(["NA", '"NA"', "", "x"], [None, "NA", "", "x"], options="--null NA"),
         reads("a\n\\N\n\nx\n", [[None], [""], ["x"]], options=r"--null \N"),
         stops('a,b\n"say \\"hi\\"",1\n', "--backslash"),
         reads('a,b\n"say \\"hi\\"",x\\,y\n', [['say "hi"', "x,y"]], options="--backslash")],
     "numbers_with_units": [
-        *(column(texts, note="--type v=REAL") for texts in (
-            ["$9.00", "-$1,200.50"], ["5 %", "7.5%"], ["3,50 €"], ["9mAh"], ["5 A"], ['12"'])),
-        column(["$1.00", "($5.00)"], note="units"), stops("v\n$1\n($5)\n", "not a number", options="--type v=REAL"),
-        column(["5 kg", "300g"], note="units"), key(['"USD 5"'], ["USD 5"], note="unit"),
+        *(column([text], [9], note=unit) for text, unit in (
+            ("9 %", '"%"'), ("9 €", '"€"'), ("9mAh", '"mAh"'), ("9 A", '"A"'), ('9"', "alone"), ("USD 9", '"USD"'))),
+        column(["5 kg", "300g"], note="one kind"),
         column(["$9.00", "-$1,200.50", "$.5", "3"], [9.0, -1200.5, 0.5, 3.0], options="--type v=REAL"),
         stops("a;v\nx;1.200 €\n", "--decimal", options="--type v=REAL"),
         stops("v\n5 kg\n300 g\n", "not a number", options="--type v=REAL"),
         *(column(texts) for texts in (["12 Main", "3 Elm St"], ["1st", "2nd"], ["3A", "12B"], ["SKU 1"], ["1.jpg"]))],
     "spellings_of_one_number": [
-        column(["1.10", "2.5", "1.1"], [1.1, 2.5, 1.1], note="--type v=TEXT"),
-        column(["1.5", "3", "3.0"], [1.5, 3.0, 3.0], note="one number"),
         column(["1.50", "2.5", "1.50", "3", "4.0"], [1.5, 2.5, 1.5, 3.0, 4.0]), key(["1.10", "1.1"], [1.1, 1.1])],
     "a_column_without_values": [
         reads("a,b,c\n1,,n/a\n", [[1, None, "n/a"]], "a INTEGER, b, c"), key(["null"], [None], columns="v"),
@@ -184,7 +174,7 @@ FILES = {
         reads("a\n" + "x" * 254 + "mustard\n", [["x" * 254 + "mustard"]])],
     "quotes": [
         reads('"a","b"\n"1","Åse"\n"2","Bo"\n', ROWS), column(['"say ""hi"""', '5" nail'], ['say "hi"', '5" nail']),
-        column(['"a" b'], options="--no-quotes"), key(['"1"', '"2"'], ["1", "2"], note="in quotes")],
+        column(['"a" b'], options="--no-quotes"), key(['"1"', '"2"'], [1, 2], note="as a number")],
     "blanks": [
         reads('a , b\n 1 , "Åse"\n2, Bo \n', ROWS, "a INTEGER, b TEXT", note='column "b", line 3 ("Bo"), 1 time'),
         column([" x "], options="--keep-blanks"), column(['" x "'], [" x "]), key(['" x "'], [" x "])],
@@ -202,39 +192,34 @@ FILES = {
     "infinity": [
         column(["1", "inf", "-Infinity"], [1.0, INF, MINUS_INF]), key(["1", "-Infinity"], [1.0, MINUS_INF])],
     "units_and_totals": [
-        column(["1.5", "2.5", "(3.5)"], note="TEXT"),
         stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
         reads(CSV + "Total,\n", ROWS, options="--skip-row 4"), stops("a,b\n-,\n1,x\n", "--skip-row 2"),
         reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], note="--skip-row 3")],
-    "words_among_numbers": [
-        stays_text("5 kg", "(5)", "5-", "５", "true", note='column "e"'),
-        key(["1", '"5 kg"', "2.0", '"7"'], [1, "5 kg", 2.0, "7"], columns="v", note="no type")],
     "codes": [
-        stays_text("00601"), column(["+4930123", "+1555"]), column(["+1.5", "+2.5"], note="--type v=NUMERIC"),
-        *(stays_text(word, note="spelling") for word in ("+49", "9223372036854775808", "1e21")),
+        stays_text("00601"), column(["+4930123", "+1555"], note="spelling"),
+        *(stays_text(word, note="spelling") for word in ("+4930123", "9223372036854775808", "1e21")),
         column(["+1,5", "-2"], [1.5, -2], options="--type v=NUMERIC"),
         column(["007"], [7], options="--type v=integer"), column(["7"], options="--type V=TEXT"),
         column(["-9223372036854775808", "9223372036854775807"], [-2 ** 63, 2 ** 63 - 1]),
         key(["18446744073709551615"], ["18446744073709551615"], note="64 bits")],
     "reals": [
         column(["1.2E+03", ".5", "0.30000000000000004"], [1200.0, 0.5, 0.1 + 0.2]),
-        column(["12.0", "3"], [12.0, 3.0], note="REAL"), key(["12.0", "1e5"], [12.0, 1e5]),
-        column(["9007199254740993", "0.5"], note="round"), column(["0.1000000000000000000001"], [0.1], note="round"),
-        column(["1234567890123456.7"], [1234567890123456.8], note="round"),
+        column(["12.0", "3"], [12.0, 3.0]), key(["12.0", "1e5"], [12.0, 1e5]),
+        *(stops("v\n%s\n" % text, "round") for text in ("0.1000000000000000000001", "1234567890123456.7", "1e-999")),
         column(["1706659200123.456"], [1706659200123.456])],
     "decimal_marks": [
         column(["12,5", "1.234,5", "1\u00a0234,5", "1.234"], [12.5, 1234.5, 1234.5, 1234.0], note="decimal comma"),
         column(["1,234.5", "1,234"], [1234.5, 1234.0], note="decimal point"), column(["−5"], [-5], note="number"),
-        column(["2", "2,4"], [2.0, 2.4], note="--type v=TEXT"),
-        column(["1,234"], note="--decimal"), column(["1,234"], [1.234], options="--decimal ,"),
-        column(["192.168.100.200"]), column(["1.5", "2,5", "3.5"], note="TEXT"), key(['"12,5"'], ["12,5"]),
-        reads("a;b\n1,5;1.234\n", [[1.5, "1.234"]], note="--decimal"),
+        column(["2", "2,4"], [2.0, 2.4], note="decimal comma"),
+        column(["1,234"], [1.234], options="--decimal ,"),
+        column(["192.168.100.200"]), key(['"12,5"'], [12.5], note="decimal comma"),
+        stops("a;b\n1,5;1.234\n", "add: --decimal ,"),
         stops("a;b\n1;1,234\n", "line 2", "--decimal", into="a, b REAL")],
     "the_decimal_mark_of_another_column": [
         lambda c: assert_same(grizzly(c, "import", save(c, "a;b\n1,5;1,250\n")).stderr.count("decimal point"), 0),
         reads('a,b\n1.5,"2,300"\n', [[1.5, 2300]], note="decimal point"),
         reads("a;b\n12,5;1.200\n", [[12.5, 1200]], options="--decimal ,"),
-        reads("a;b\n12.5;1,200\n", [[12.5, "1,200"]], note="--decimal"),
+        stops("a;b\n12.5;1,200\n", "add: --decimal ."),
         reads("a;b;c\n1.000,5;2.300;2,300\n", [[1000.5, 2300, 2.3]], note="decimal comma")],
     "vectors": [
         key(["[1, 0.1]", '"[1,1e-1]"', '{"$blob":"%s"}' % FLOATS["$blob"]], [FLOATS] * 3, into="v F32_BLOB(2)"),
@@ -242,15 +227,15 @@ FILES = {
         key(["[1,0.1]"], [DOUBLES], into="v FLOAT64(2)"), key(["[1,0.1]"], [DOUBLES], options="--type v=F64_BLOB(2)"),
         *(stops("k;v\nk;%s\n" % text, "line 2", why, into="k, v F32_BLOB(2)") for text, why in (
             ("[1,2,3]", "more dimensions"), ("x'0000803f'", "fewer"), ("[1,1e39]", "vector"), ("[1,null]", "vector"))),
-        column([str([0.5] * 32)], note="F32_BLOB(32)"), column([str([0.5] * 24)]),
+        column([str([0.5] * 32)]),
         column(["[1]"], into="k, v F16_BLOB(1)", note="not as a blob")],
     "blobs": [
         column([r"\x0aff", r"\x"], [blob("2B", 10, 255), blob("")], into="k, v BLOB"),
-        key([r'"\\x0a"'], [blob("B", 10)], into="v bytea", note="as a blob"), column([r"\x0a"], note="v=BLOB"),
+        key([r'"\\x0a"'], [blob("B", 10)], into="v bytea"),
         column([r"\x0", "AP8="], into="k, v BLOB", note="2 times")],
     "values_that_the_table_changes": [
-        stops("a\n007\n", "altered", into="a ANY"), key(['"1.10"'], [1.1], into="v JSON", note="into a number"),
-        column(["007"], [7], into="k, v INT", options="--type v=TEXT", note="into a number"),
+        stops("a\n007\n", "altered", into="a ANY"), key(['"1.10"'], [1.1], into="v JSON", note="a number"),
+        stops("v\n007\n", "into a number", into="v INT", options="--type v=TEXT"),
         column([""], [1], into="k, v INTEGER PRIMARY KEY", note="new numbers"),
         lambda c: run(c, "a\n1\n1\n", "", "a UNIQUE ON CONFLICT IGNORE", says=["1 row ", "1 skipped"])],
     "comments_that_hide_sql": [
@@ -265,8 +250,8 @@ FILES = {
         column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
     "dates": [
         column(["2024-01-31/2024-02-01", "2024-01-31 report v2"]),
-        column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"], note="--date v=dmy\n"),
-        key(['"1/31/24"'], ["1/31/24"], note="v=mdy"), column(["2024-01-31 10:00:00+01"], note="--date"),
+        column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"],
+               ["2024-02-01", "2024-01-31", "2024-01-31 10:00:00+01:00"], note="as dmy"),
         column(["2024-01-31 10:00:00+01"], ["2024-01-31 10:00:00+01:00"], options="--date v=ymd"),
         key(['"n/a"'], [None], note="NULL", options="--date v=dmy"),
         reads("a,b,c,d\n1.2.24,May 2024,2024-01-31 10:00:00,10.11.12.13\n",
@@ -275,11 +260,11 @@ FILES = {
         key(['"01/02/2024"'], ["2024-01-02"], options="--date v=mdy"),
         stops("v\n30.02.2024\n", "line 2", "not a date", options="--date v=dmy")],
     "years_of_two_digits": [
-        dates({"22.02.18": "2018-02-22", "1/31/69 5:07 PM": "1969-01-31 17:07:00", "31-Jan-68": "2068-01-31",
+        dates({"22/02/18": "2018-02-22", "1/31/69 5:07 PM": "1969-01-31 17:07:00", "31-Jan-39": "2039-01-31",
                "31/12/00": "2000-12-31", "29 Dec 26": "2026-12-29"}),
         column(["22.02.29", "22.02.30", "1.1.1800"], ["2029-02-22", "1930-02-22", "1800-01-01"],
                options="--date v=dmy:1930"),
-        stops("v\n22.02.18\n", "v=dmy:1969 or =ymd:1969", options="--strict"),
+        stops("v\n22.02.18\n", "as dmy or as ymd"),
         stops("v\n22.02.18\n", "dmy:1969", options="--date v=dmy"),
         stops("v\n12/2024\n", "not a date", options="--date v=mdy:1969"),
         lambda c: run(c, "v\n1\n", "--date v=dmy:69", None, code=2)],
@@ -294,15 +279,11 @@ FILES = {
                "Tue Dec 29 17:00:00 2026 -0500": "2026-12-29 17:00:00-05:00",
                "Tue Dec 29 2026 17:00:00 GMT+0100 (Central European Standard Time)": "2026-12-29 17:00:00+01:00",
                "29/Dec/2026:17:00:00 +0100": "2026-12-29 17:00:00+01:00",
-               "2026-12-29 17:00:00 GMT": "2026-12-29 17:00:00Z"}, options="--strict"),
+               "2026-12-29 17:00:00 GMT": "2026-12-29 17:00:00Z"}),
         reads("k,2019.04.19.\nMonday 5,1.2.24.\n", [["Monday 5", "1.2.24."]], options="--strict")],
     "dates_that_no_option_converts": [
-        column(["31/1/2024", "1/31/2024"], note='correct line 3 ("1/31/2024"), then use --date v=dmy'),
-        column(["31.01.2024", "15.02.2024", "2024"], note='correct line 4 ("2024")'),
-        column(["45322", "31.01.2024", "15.02.2024"], note='correct line 2 ("45322")'),
-        column(["0000-00-00", "31.01.2024", "15.02.2024"], note='correct line 2 ("0000-00-00")'),
-        column(["soon", "31.1.2024", "30.2.2024"], note='correct line 2 ("soon") and others'),
-        column(["Tue, 29 Dec 2026 17:00:00 CST"], note="rewrite them", options="--strict")],
+        stops("v\n45322\n31.01.2024\n15.02.2024\n", 'line 2 ("45322")'),
+        column(["Tue, 29 Dec 2026 17:00:00 CST"], note="stays as typed")],
     "titles": [
         reads("Bears\n" + CSV, ROWS, note="skipped"), reads("Bears,\n,\n" + CSV, ROWS, note="skipped"),
         reads("# made today, by me\n#\n" + CSV, ROWS, note="2 times"), reads("#,b\n1,Åse\n2,Bo\n", ROWS),

@@ -1,0 +1,48 @@
+/* plan_column.h - what plan_types.c, plan_numbers.c and plan_dates.c share while they decide about one column. */
+#ifndef GRIZZLY_SHELL_IMPORT_TYPES_PLAN_COLUMN_H
+#define GRIZZLY_SHELL_IMPORT_TYPES_PLAN_COLUMN_H
+
+#include "shell/import/types/plan.h"
+
+/* What the columns of a file prove about its spelling. */
+struct habits {
+	bool point, comma; /* as the decimal mark */
+	bool groups;       /* such a column also separates thousands */
+	bool day_first, month_first;
+	bool backslash_nulls; /* \N stands among numbers */
+};
+
+/* One column and what is known of it. */
+struct evidence {
+	struct plan *plan;
+	struct planned_column *column;
+	const struct column_survey *seen;
+	struct habits file;
+	const struct reading *reading; /* by the column's mark */
+	bool is_mark_in_doubt;
+	bool is_json;
+};
+
+void column_note(const struct evidence *e, const struct tally *seen, const char *text);
+/* A doubt that `option` (--type or --date) with this value settles. */
+void column_doubt(const struct evidence *e, const struct tally *seen, const char *option, const char *value,
+		  const char *text);
+/* The type for --type that stores the column's values as they are. */
+const char *column_literal_type(const struct evidence *e);
+/* Whether the last word of the column's name is one of "a|b|c". */
+bool column_is_named(const struct evidence *e, const char *words);
+/* Whether the name says that its values are labels, even if they look like numbers or dates. */
+bool column_is_named_as_code(const struct evidence *e);
+
+/* plan_numbers.c */
+void plan_choose_mark(struct evidence *e);
+/* The type of a new column that has numbers; NULL if they are not its meaning. */
+const char *plan_number_type(const struct evidence *e);
+/* For a column whose kind is known. */
+void plan_check_numbers(const struct evidence *e);
+
+/* plan_dates.c: chooses how to convert the column's dates or times. Returns the type for a new column, or NULL if it
+ * has none to convert. */
+const char *plan_dates(const struct evidence *e);
+
+#endif
