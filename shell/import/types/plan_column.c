@@ -50,6 +50,6 @@ bool column_is_named(const struct evidence *e, const char *words)
 bool column_is_named_as_code(const struct evidence *e)
 {
 	return column_is_named(
-	    e, "id|uid|key|code|zip|zipcode|postcode|fips|phone|tel|fax|sku|isbn|ean|upc|version|release|"
+	    e, "id|uid|key|code|zip|zipcode|postcode|fips|phone|tel|fax|sku|icd|isbn|ean|upc|version|release|"
 	       "section|chapter|str|chr|chrom|chromosome");
 }

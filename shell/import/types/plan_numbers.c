@@ -66,6 +66,16 @@ static const struct tally *find_words(const struct evidence *e, uint64_t *count)
 					   : &seen->blobs;
 }
 
+/* Whether the only word is where a row of units or of totals would have it. */
+static bool has_word_at_edge(const struct evidence *e, uint64_t words)
+{
+	const struct tally *word = &e->reading->words;
+	const struct survey *s = e->plan->survey;
+
+	return words == 1 && word->count == 1 && !e->is_json && strpbrk(word->example, "0123456789") == NULL &&
+	       (word->line == s->first_line || (word->line == s->last_line && e->column == e->plan->columns));
+}
+
 /* Whether the column is one of numbers with flaws, rather than one of labels some of which look like numbers. */
 static bool has_flawed_numbers(const struct evidence *e, uint64_t words)
 {
@@ -77,22 +87,20 @@ static bool has_flawed_numbers(const struct evidence *e, uint64_t words)
 	if (has_codes || (e->is_json && e->seen->literals == 0))
 		return false;
 	return (numbers > words || (has_placeholder && words <= numbers * WORDS_PER_NUMBER_MAX)) &&
-	       !column_is_named_as_code(e);
+	       (has_word_at_edge(e, words) || !column_is_named_as_code(e));
 }
 
 static void doubt_words(const struct evidence *e, const struct tally *word, uint64_t count)
 {
-	const struct survey *s = e->plan->survey;
 	char option[sizeof("--skip-row 18446744073709551615")];
 
 	snprintf(option, sizeof(option), "--skip-row %" PRIu64, word->line);
-	if (count == 1 && !e->is_json && word->line == s->first_line && strpbrk(word->example, "0123456789") == NULL)
-		notes_doubt(
-		    e->plan->notes, e->column->name, word, option,
-		    "the only word among numbers; leave out a row of units, or keep the column as TEXT with --type");
+	if (has_word_at_edge(e, count))
+		notes_doubt(e->plan->notes, e->column->name, word, option,
+			    "the only word among numbers; leave out a row of units or totals, or use --type TEXT");
 	else
 		column_doubt(e, word, "--type", column_literal_type(e),
-			     "not a number like the others; correct it, or keep the values as they are");
+			     "not a number like the others; correct it, make it NULL with --null, or keep it");
 }
 
 /* Whether the column's spellings mean more than its numbers: 007, +49, a version 1.10, or an id in a JSON string. */
@@ -121,6 +129,8 @@ const char *plan_number_type(const struct evidence *e)
 		column_note(e, &r->codes, "an integer beyond 64 bits is kept as text");
 		return NULL;
 	}
+	if (r->zero_codes > 0 && words == 0 && r->has_amounts && r->grouped == 0 && !column_is_named_as_code(e))
+		column_doubt(e, &r->codes, "--type", "NUMERIC", "a leading zero among amounts; --type TEXT keeps it");
 	if (r->numbers.count + e->seen->infinities.count == 0 || r->zero_codes > 0)
 		return NULL;
 	if (words > 0) {
@@ -131,7 +141,8 @@ const char *plan_number_type(const struct evidence *e)
 		return NULL;
 	}
 	if (r->numbers.count > 0 && has_labels(e)) {
-		column_note(e, &r->codes, "a number would lose this spelling, so the column keeps text");
+		column_note(e, r->codes.count > 0 ? &r->codes : &e->seen->quoted_numbers,
+			    "its spelling or the column's name shows a label, so the column keeps text");
 		return NULL;
 	}
 	if (r->reals + e->seen->infinities.count == 0)

@@ -56,6 +56,8 @@ static void count_reading(struct reading *r, const struct numeral *n, char mark,
 	}
 	r->proofs += !other_can && !n->has_leading_zero &&
 		     (n->has_mark || n->group == ',' || (n->group == '.' && n->integer_len < IP_DIGITS_MIN));
+	r->has_amounts |=
+	    n->json[0] == '-' || n->group != 0 || (n->is_real && !n->is_whole && n->json[n->integer_len + 1] == '0');
 	if (numeral_is_code(n, cell->kind == CELL_LITERAL)) {
 		tally_add(&r->codes, line, cell->text, cell->len);
 		r->zero_codes += n->has_leading_zero;
@@ -67,8 +69,6 @@ static void count_reading(struct reading *r, const struct numeral *n, char mark,
 	r->grouped += n->group != 0;
 	r->pluses += n->has_plus;
 	r->has_end_zeros |= n->zeros > 0;
-	r->has_amounts |=
-	    n->json[0] == '-' || n->group != 0 || (n->is_real && !n->is_whole && n->json[n->integer_len + 1] == '0');
 	count_if(cell->kind != CELL_LITERAL && (n->group != 0 || n->odd_minus || (n->has_mark && mark == ',')),
 		 &r->restyled, cell, line);
 	count_if(n->is_rounded, n->is_real ? &r->rounded : &r->wide, cell, line);

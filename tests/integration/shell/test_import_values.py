@@ -73,7 +73,9 @@ COLUMNS = {
         csv("1,200.5|tbd|3", ["1,200.5", "tbd", 3], into="", says="not a number")],
     "labels": [
         *(csv(texts) for texts in ("12|12A|14", "1|2|3+", "5|10-20|7", "1.2|1.2.3|2.0", "Up|1917|Jaws", "007|x|8")),
-        csv("1|2|X", name="countryCode"), csv("1.9|1.10", name="version")],
+        csv("1|X|2", name="countryCode"), csv("1.9|1.10", name="version"), csv("007|1.5"),
+        csv("-006|12", [-6, 12], says="leading zero"), csv("0012.05|3.5", [12.05, 3.5], says="leading zero"),
+        lambda c: assert_same(import_file(c, "id,n\n1,2\n2,4\nMedian,3\n", says="--skip-row 4")[0], [1, 2])],
     "json_strings": [
         key([1, "9", "n/a", ""], [1, 9, None, None]), key(["9.50", "10"], [9.5, 10.0]), key(["1.1", "1.10"]),
         key(["7", "12"], name="user_id"), key(["04109", "80331"]), key(["Up", 1917, "Jaws"]), key(["n/a", ""]),
