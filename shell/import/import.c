@@ -79,9 +79,10 @@ static enum shell_status run(struct job *job)
 	}
 	if (check_usage(job) != SHELL_OK)
 		return SHELL_USAGE;
-	if (job->input.has_gzip_tail)
-		notes_add(&job->notes, NULL, NULL,
-			  "the bytes after the gzip data are left out; they may be appended rows, or a damaged part");
+	if (job->input.has_gzip_tail && !o->read.accepts[ACCEPT_GZIP_TAIL])
+		notes_doubt(&job->notes, NULL, NULL, "--accept gzip-tail",
+			    "the bytes after the gzip data would be left out; if they are appended rows, import the "
+			    "output of zcat -f < FILE, else use --accept gzip-tail");
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
 		file_format_split_name(o->table = job->default_table, o->path);
 	o->no_foreign_keys |= job->client->foreign_keys_off;

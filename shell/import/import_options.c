@@ -5,6 +5,7 @@
 
 #include "common/base/integer.h"
 #include "engine/query/functions/vector.h"
+#include "shell/import/read/csv_split.h"
 #include "shell/import/read/foreign.h"
 
 /* The letters only tell the options apart. */
@@ -16,6 +17,7 @@ static const struct option known[] = {
     {"encoding", required_argument, NULL, 'e'},
     {"dry-run", no_argument, NULL, 'n'},
     {"strict", no_argument, NULL, 'S'},
+    {"accept", required_argument, NULL, 'A'},
     {"restart", no_argument, NULL, 'r'},
     {"help", no_argument, NULL, 'h'},
     {"csv", no_argument, NULL, 'f'},
@@ -57,6 +59,8 @@ void import_options_print_help(void)
 	     "  --restart           begin at the first row again; deletes nothing\n"
 	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
+	     "  --accept WHAT       go on despite a problem that names this option: extra-columns,\n"
+	     "                      short-rows, line-breaks, last-rows, nul or gzip-tail\n"
 	     "CSV and JSON:\n"
 	     "  --exact             take every row and value as grizzly export wrote it\n"
 	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BOOLEAN, BLOB, ANY, or a vector\n"
@@ -72,7 +76,8 @@ void import_options_print_help(void)
 	     "JSON:\n"
 	     "  --rows PATH         where the rows are: data.items, results.0.rows; . is the top\n"
 	     "CSV:\n"
-	     "  --separator CHAR    one character, or tab (default: , ; tab or | by content)\n"
+	     "  --separator CHAR    one character, the same one twice, tab, or blanks for aligned\n"
+	     "                      columns (default: , ; tab or | by content)\n"
 	     "  --skip N            ignore the first N lines\n"
 	     "  --skip-row N        leave out the row in line N; up to 64 times\n"
 	     "  --keep-blanks       keep blanks around unquoted values and names\n"
@@ -107,6 +112,21 @@ static bool take_choice(struct plan_options *o, const char *value, bool is_type)
 	return is_type ? choice->type != NULL : choice->date.form != DATE_NONE;
 }
 
+static bool take_accepted(struct read_options *o, const char *name)
+{
+	static const char *const names[ACCEPT_COUNT] = {[ACCEPT_EXTRA_COLUMNS] = "extra-columns",
+							[ACCEPT_SHORT_ROWS] = "short-rows",
+							[ACCEPT_LINE_BREAKS] = "line-breaks",
+							[ACCEPT_LAST_ROWS] = "last-rows",
+							[ACCEPT_NUL] = "nul",
+							[ACCEPT_GZIP_TAIL] = "gzip-tail"};
+
+	for (size_t i = 0; i < ACCEPT_COUNT; i++)
+		if (strcmp(name, names[i]) == 0)
+			return o->accepts[i] = true;
+	return false;
+}
+
 static bool take_value(struct import_options *o, int letter, char *value)
 {
 	switch (letter) {
@@ -123,8 +143,9 @@ static bool take_value(struct import_options *o, int letter, char *value)
 		o->on_conflict = strcmp(value, "skip") == 0 ? CONFLICT_SKIP : CONFLICT_REPLACE;
 		return o->on_conflict == CONFLICT_SKIP || strcmp(value, "replace") == 0;
 	case 's':
-		o->read.separator = file_format_separator(value);
-		return o->read.separator != 0;
+		return csv_set_separator(&o->read, value);
+	case 'A':
+		return take_accepted(&o->read, value);
 	case '0':
 		o->read.null_text = value;
 		return true;

@@ -5,6 +5,7 @@
 #include "shell/base/screen_text.h"
 #include "shell/import/job.h"
 #include "shell/import/load/dependents.h"
+#include "shell/import/types/row_check.h"
 
 struct rows_job {
 	struct job *job;
@@ -12,6 +13,7 @@ struct rows_job {
 	struct table table;
 	struct survey survey;
 	struct plan plan;
+	struct notes repeated_notes; /* of a file that is opened again; they are not printed */
 	struct buf row, sql, update;
 };
 
@@ -53,25 +55,39 @@ static enum db_err read_table(struct rows_job *r, struct errmsg *em)
 	    name, name, name);
 }
 
-static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
+static enum db_err survey_rows(struct rows_job *r, const struct read_options *o, struct notes *notes, struct errmsg *em)
 {
 	struct job *job = r->job;
-	struct import_options *o = &job->options;
 	struct input *in = &job->input;
 
-	o->read.is_lines = in->format == FILE_JSONL;
-	o->read.is_row_sure = o->read.json_path != NULL || o->format == FILE_JSONL;
 	if (text_stream_rewind(&in->text, em) != DB_OK)
 		return em->err;
 	if (in->format == FILE_JSON || in->format == FILE_JSONL)
-		r->records = json_records_open(&in->text, &o->read, &job->notes, em);
+		r->records = json_records_open(&in->text, o, notes, em);
 	else
-		r->records = csv_records_open(&in->text, &o->read, &job->notes, em);
+		r->records = csv_records_open(&in->text, o, notes, em);
 	if (r->records == NULL || r->records->rewind(r->records, em) != DB_OK)
 		return em->err;
 	while (r->records->next(r->records, em) && job_checked(job, r->survey.rows, em) == DB_OK)
 		survey_add_row(&r->survey, r->records);
 	progress_clear(&job->checking);
+	return em->err;
+}
+
+static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
+{
+	struct job *job = r->job;
+	struct read_options o = job->options.read;
+
+	o.is_lines = job->input.format == FILE_JSONL;
+	o.is_row_sure = o.json_path != NULL || job->options.format == FILE_JSONL || job->options.plan.choice_count > 0;
+	survey_rows(r, &o, &job->notes, em);
+	while (em->err == DB_OK && row_check(&o, r->records, &r->survey, &r->table, &job->notes, em)) {
+		records_free(r->records);
+		r->records = NULL;
+		memset(&r->survey, 0, sizeof(r->survey));
+		survey_rows(r, &o, &r->repeated_notes, em);
+	}
 	return em->err;
 }
 
@@ -334,6 +350,7 @@ enum db_err import_rows(struct job *job, struct errmsg *em)
 		free(r->table.columns[i].name);
 		free(r->table.columns[i].type);
 	}
+	buf_fini(&r->repeated_notes.options);
 	buf_fini(&r->row);
 	buf_fini(&r->sql);
 	buf_fini(&r->update);

@@ -11,7 +11,7 @@
 #include "common/json/json_reader.h"
 #include "shell/import/read/foreign.h"
 #include "shell/import/read/statements.h"
-#include "shell/import/types/plan.h"
+#include "shell/import/types/row_check.h"
 #include "tests/fuzz/fuzz.h"
 
 struct parts {
@@ -80,6 +80,8 @@ static void check_records(struct records *r, struct notes *notes)
 		return;
 	for (r->rewind(r, &em); r->next(r, &em);)
 		survey_add_row(&p->survey, r);
+	if (em.err == DB_OK)
+		row_check(&(struct read_options){0}, r, &p->survey, &p->table, notes, &em);
 	p->plan = (struct plan){
 	    .records = r, .survey = &p->survey, .table = &p->table, .options = &p->options, .notes = notes};
 	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && notes->doubts == doubts)
@@ -91,7 +93,8 @@ static void check_records(struct records *r, struct notes *notes)
 
 static void check_text(struct text_stream *s, struct notes *notes)
 {
-	static const struct read_options csv[] = {{0}, {.backslash = true, .null_text = "NULL"}};
+	static const struct read_options csv[] = {
+	    {0}, {.backslash = true, .null_text = "NULL"}, {.separator = ',', .separator_form = SEPARATOR_DOUBLED}};
 	static const struct read_options json[] = {{0}, {.json_path = "."}, {.json_path = "a[0].rows"}};
 	struct file_statement statement = {0};
 	struct errmsg em = {0};

@@ -1,6 +1,8 @@
 /* csv_layout.c - see csv_layout.h. */
 #include "shell/import/read/csv_layout.h"
 
+#include <ctype.h>
+#include <inttypes.h>
 #include <strings.h>
 
 #include "shell/import/read/foreign.h"
@@ -14,6 +16,7 @@ struct sampled_row {
 	size_t count, filled; /* of fields */
 	bool first_filled, has_number, before_blank_row;
 	bool has_hash, is_comment; /* it begins with "#"; with "# " or "##" */
+	bool is_labelled;          /* its first field ends with a colon */
 	bool is_prose;             /* a blank follows its first comma, as in "Bears, May 2024" */
 };
 
@@ -33,6 +36,7 @@ static struct sampled_row describe(const struct csv_row *row, const char *start)
 	r.first_filled = row->cells[0].len > 0;
 	r.is_prose = r.first_filled && row->count > 1 && row->cells[1].kind == CELL_BARE && row->cells[1].blanks_cut &&
 		     row->cells[1].text[-1] == ' ' && row->cells[1].text[-2] == ',';
+	r.is_labelled = r.first_filled && row->cells[0].text[row->cells[0].len - 1] == ':';
 	r.has_hash = *start == '#';
 	r.is_comment = r.has_hash && row->cells[0].len > 1 && (start[1] == ' ' || start[1] == '#');
 	for (size_t i = 0; i < row->count && !r.has_number; i++)
@@ -158,6 +162,8 @@ static bool is_title(const struct sampled_row *r, size_t width)
 		return r->count != width || r->filled == 1 || next->is_comment || (r->is_comment && !next->has_number);
 	if (r->count == 1)
 		return true;
+	if (r->count + 1 < width && r->filled <= 2 && (r->is_labelled || (r->before_blank_row && !r->has_number)))
+		return true; /* a detail of the export, such as its date */
 	if (r->count < width && r->before_blank_row)
 		return next->count == width && !next->has_number;
 	if (r->is_prose && !next->is_prose && next->filled == width && !next->has_number)
@@ -167,6 +173,15 @@ static bool is_title(const struct sampled_row *r, size_t width)
 		return false;
 	return next->filled > (r->before_blank_row ? 1 : 2) ||
 	       (next->filled == 1 && next->before_blank_row && width > 2);
+}
+
+/* Whether a title may be the name of a single column, with values such as "Smith, John". */
+static bool is_name_of_prose(const struct sample *sample, size_t index)
+{
+	const struct sampled_row *r = &sample->rows[index];
+
+	return r->count == 1 && !r->has_hash && !r->before_blank_row && r[1].is_prose && sample->width <= 3 &&
+	       !sample->rows[sample->count - 1].has_number;
 }
 
 /* The line of the last row that has more values than all before it, no number, and as many fields as the next one. */
@@ -185,13 +200,35 @@ static uint64_t find_later_header(const struct sample *sample, const struct text
 	return found != NULL ? s->line + text_stream_count_lines(s->p, found) : 0;
 }
 
+/* Blanks, colons and the like also occur within values, so the user must confirm such a separator. */
+static void find_unusual_separator(struct read_options *o, const struct text_stream *s, struct notes *notes)
+{
+	const char *name = foreign_separator(s->p, s->end);
+	const struct tally first = {.count = 1, .line = s->line};
+	char option[32];
+
+	if (!o->no_header && foreign_is_settings(s->p, s->end)) {
+		notes_doubt(
+		    notes, NULL, &first, "--header",
+		    "this looks like YAML, TOML or INI; convert it to CSV or JSON, or use --header for one column");
+		return;
+	}
+	if (name == NULL || (o->no_header && strcmp(name, ":") == 0)) /* times of day */
+		return;
+	csv_set_separator(o, name);
+	snprintf(option, sizeof(option), "--separator '%s'", name);
+	if (!iscntrl((uint8_t)name[0]))
+		notes_doubt(notes, NULL, &first, option,
+			    "the lines seem to have several columns; use %s, or --separator tab if they are one",
+			    option);
+}
+
 enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes *notes, struct errmsg *em)
 {
 	struct read_options *o = &r->options;
 	struct text_stream *s = r->stream;
-	bool is_guess = o->separator == 0 && !o->header && !o->no_header;
+	bool is_guess = o->separator == 0 && !o->header;
 	struct tally titles = {0};
-	const char *lookalike;
 	struct sample sample;
 
 	if (!o->exact)
@@ -207,14 +244,18 @@ enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes
 		if ((o->header || o->no_header) && !sample.rows[i].is_comment)
 			break;
 		text_stream_advance(s, start);
+		if (is_guess && is_name_of_prose(&sample, i))
+			return stop_at_line(em, s->line,
+					    "only the next lines have commas; use --separator tab if the file has one "
+					    "column, or --skip %" PRIu64 " if this is a title",
+					    s->line);
 		tally_add(&titles, s->line, start, csv_line_end(start, s->end) - start);
 		text_stream_advance(s, sample.rows[i + 1].start);
 	}
 	notes_add(notes, NULL, &titles,
 		  "a title or comment above the table is skipped; if it has the names, use --header");
 	r->later_header_line = find_later_header(&sample, s);
-	if (is_guess && sample.width == 1 && (lookalike = foreign_columns(s->p, s->end)) != NULL)
-		notes_add(notes, NULL, NULL,
-			  "the file is read as one column (--header confirms that), but looks like %s", lookalike);
+	if (is_guess && sample.width == 1)
+		find_unusual_separator(o, s, notes);
 	return DB_OK;
 }

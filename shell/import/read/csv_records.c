@@ -3,13 +3,32 @@
 #include <stdlib.h>
 
 #include "shell/import/read/csv_layout.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/read/records.h"
+
+/* How a footnote begins: with a label, or after an empty row with three words. */
+#define FOOTNOTE_LABEL "\\`((data )?sources? ?:|(foot)?notes? ?:|quelle:|©|copyright |\\([0-9]+ rows?( affected)?\\))"
+#define FOOTNOTE_APART FOOTNOTE_LABEL "|\\`[^ ]+ +[^ ]+ +[^ ]"
+
+/* What a pass remembers of the rows above. */
+struct above {
+	uint64_t rows, gaps;    /* gaps: runs of empty rows below the first row */
+	bool is_gap;            /* the previous row was empty */
+	unsigned lone_values;   /* rows that had the shape of a footnote, and were data */
+	bool has_key;           /* the previous short row began with a number or a date */
+	uint64_t single_fields; /* rows of one field, where a row has at least three */
+	size_t fields;          /* of the previous row, if it was short; else 0 */
+	size_t joined_fields;   /* the same, if the short rows up to it were one */
+};
 
 struct csv_records {
 	struct records records; /* first, so that one pointer is both */
 	struct csv_row row;
 	uint64_t table_line; /* of the header, or of the first row if there is none */
+	size_t named_count;  /* of the columns, without the unnamed ones at the end */
 	bool header_quoted;
+	bool header_spaced; /* a blank follows its separators */
+	struct above above;
 };
 
 static enum db_err skip_to_line(struct text_stream *s, uint64_t line, struct errmsg *em)
@@ -66,12 +85,16 @@ static bool split_next(struct csv_records *c, struct errmsg *em)
 
 static bool cut_nuls(struct csv_records *c, struct errmsg *em)
 {
+	const uint64_t before = c->records.odd.nuls.count;
+
 	c->row.filled = 0;
 	for (size_t i = 0; i < c->row.count; i++) {
 		if (records_cut_nul(&c->records, &c->row.cells[i], em) != DB_OK)
 			return false;
 		c->row.filled += c->row.cells[i].len > 0;
 	}
+	if (c->row.filled == 0) /* padding between or after the rows */
+		c->records.odd.nuls.count = before;
 	return true;
 }
 
@@ -102,7 +125,37 @@ static bool read_row(struct csv_records *c, struct errmsg *em)
 			return true;
 		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
 			return true;
+		c->above.gaps += !c->above.is_gap && c->above.rows > 0;
+		c->above.is_gap = true;
 	}
+	return false;
+}
+
+/* Whether the row is a comment or a footnote, and so is to be skipped. Counts it. */
+static bool skips_remark(struct csv_records *c)
+{
+	struct records *r = &c->records;
+	const struct cell *first = &r->cells[0];
+	const bool is_apart = c->above.is_gap && c->above.gaps == 1;
+	const bool is_prose = c->row.count > 1 && r->cells[1].blanks_cut && !c->header_spaced;
+	const bool is_lone = c->row.filled == 1 || (is_prose && c->row.count != r->column_count);
+
+	if (first->len == 0 || (!is_lone && !is_prose) || c->named_count < 2 || r->options.exact)
+		return false;
+	if (c->row.count == 1 && first->kind == CELL_BARE && first->len > 1 && memcmp(first->text, "# ", 2) == 0) {
+		tally_add(&r->odd.comments, r->line, first->text, first->len);
+		return true;
+	}
+	if (r->options.no_footnotes || r->options.accepts[ACCEPT_LAST_ROWS] || c->above.lone_values > 1 ||
+	    c->above.rows == 0)
+		return false;
+	if ((is_lone && r->odd.footnotes.count > 0) ||
+	    foreign_matches(is_lone && is_apart ? FOOTNOTE_APART : FOOTNOTE_LABEL, first->text,
+			    first->text + first->len)) {
+		tally_add(&r->odd.footnotes, r->line, first->text, first->len);
+		return true;
+	}
+	c->above.lone_values++;
 	return false;
 }
 
@@ -123,23 +176,57 @@ static enum db_err fail_too_long(const struct csv_records *c, struct errmsg *em)
 			    c->table_line, r->column_count, remedy);
 }
 
+static bool is_number_or_date(const struct cell *cell)
+{
+	size_t len = 0;
+
+	while (len < cell->len && strchr("0123456789-./: ", cell->text[len]) != NULL)
+		len++;
+	return len > 0 && len == cell->len;
+}
+
+/* A line break without quotes splits a row into short ones; in the first or last column it leaves a single field.
+ * In aligned columns, any value of a short row may be the missing one. */
+static void count_broken_row(struct csv_records *c, size_t count)
+{
+	struct records *r = &c->records;
+	struct above *above = &c->above;
+	const size_t pair = above->fields + count - 1, run = above->joined_fields + count - 1;
+	const bool has_key = is_number_or_date(&r->cells[0]);
+	const bool continues = above->fields > 0 && !(has_key && above->has_key);
+	const bool is_whole = pair == c->named_count || run == c->named_count;
+
+	if ((continues && is_whole) || (count == 1 && c->named_count > 2 && !has_key && ++above->single_fields > 1) ||
+	    r->options.separator_form == SEPARATOR_BLANKS)
+		tally_add(&r->odd.broken_rows, r->line, r->cells[0].text, r->cells[0].len);
+	above->joined_fields = continues && run < c->named_count ? run : count;
+	above->fields = count;
+	above->has_key = has_key;
+}
+
 static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
 {
 	struct records *r = &c->records;
 	size_t count = c->row.count;
+	/* Where the header ends with a separator, so may the row. */
+	const size_t fields = count - (c->named_count < r->column_count && count > 1 && r->cells[count - 1].len == 0);
 
 	for (size_t i = r->column_count; i < count; i++)
 		if (r->cells[i].len > 0)
 			return fail_too_long(c, em);
+	if (fields < c->named_count)
+		count_broken_row(c, fields);
+	else
+		c->above.fields = 0;
 	if (count >= r->column_count)
 		return DB_OK;
 	if (count == 1 && r->cells[0].len == 3 && memcmp(r->cells[0].text, "```", 3) == 0)
 		return stop_at_line(em, r->line, "a code fence (```) is not data; remove it");
-	if (!c->row.has_line_end && r->short_rows.count == 0)
+	if (!c->row.has_line_end && r->odd.short_rows.count == 0)
 		return stop_at_line(em, r->line,
 				    "the file seems cut off after %zu of %zu fields; if it is whole, add a line end",
 				    count, r->column_count);
-	tally_add(&r->short_rows, r->line, r->cells[0].text, r->cells[0].len);
+	tally_add(&r->odd.short_rows, r->line, r->cells[0].text, r->cells[0].len);
 	while (count < r->column_count)
 		r->cells[count++] = (struct cell){.text = ""};
 	return DB_OK;
@@ -156,12 +243,13 @@ static bool is_all_quoted(const struct csv_records *c)
 }
 
 /* The separators of a line within a value; SIZE_MAX if it is prose, with a blank behind a comma. */
-static size_t count_separators(const char *p, const char *end, char separator)
+static size_t count_separators(const struct csv_records *c, const char *p, const char *end)
 {
+	const char separator = c->records.separator;
 	size_t count = 0;
 
 	for (; (p = memchr(p, separator, end - p)) != NULL; p++, count++)
-		if (p + 1 < end && p[1] == ' ' && (separator == ',' || separator == ';'))
+		if (p + 1 < end && p[1] == ' ' && !c->header_spaced && (separator == ',' || separator == ';'))
 			return SIZE_MAX;
 	return count;
 }
@@ -173,14 +261,14 @@ static bool holds_rows(const struct csv_records *c, size_t index)
 	const char *p = r->cells[index].text, *end = p + r->cells[index].len, *line_end = csv_line_end(p, end);
 	size_t last = r->column_count - 1, whole = 0, other = 0;
 
-	if (line_end == end || count_separators(p, line_end, r->separator) != last - index)
+	if (line_end == end || count_separators(c, p, line_end) != last - index)
 		return false;
 	if (c->row.has_line_end && (*line_end == '\r') != (c->row.next[-1] == '\r' || c->row.next[-2] == '\r'))
 		return false; /* rows end otherwise */
 	while ((line_end = csv_line_end(p = line_end + 1, end)) < end)
 		if (line_end > p)
-			++*(count_separators(p, line_end, r->separator) == last ? &whole : &other);
-	return count_separators(p, end, r->separator) == index && whole >= other;
+			++*(count_separators(c, p, line_end) == last ? &whole : &other);
+	return count_separators(c, p, end) == last + index + 1 - c->row.count && whole >= other;
 }
 
 static void find_nulls(struct csv_records *c)
@@ -195,20 +283,34 @@ static void find_nulls(struct csv_records *c)
 			cell->kind = CELL_QUOTED;
 }
 
+static void count_merged_rows(struct csv_records *c)
+{
+	struct records *r = &c->records;
+
+	r->odd.multiline_rows++;
+	for (size_t i = 0; i < r->column_count && r->column_count > 1 && !r->options.no_quotes; i++)
+		if (holds_rows(c, i))
+			tally_add(&r->odd.merged_rows, r->line, r->cells[i].text, r->cells[i].len);
+}
+
 static bool csv_next(struct records *r, struct errmsg *em)
 {
 	struct csv_records *c = (struct csv_records *)r;
 
-	if (!read_row(c, em))
-		return false;
+	do {
+		if (!read_row(c, em))
+			return false;
+	} while (skips_remark(c) || (c->row.count == r->column_count && records_skips_header(r)));
+	c->above.rows++;
+	c->above.is_gap = false;
+	r->odd.has_row_below_footnote |= r->odd.footnotes.count > 0;
 	r->all_quoted = r->all_quoted && is_all_quoted(c);
 	if (c->records.options.null_text != NULL || c->records.options.backslash)
 		find_nulls(c);
 	if (fit_to_header(c, em) != DB_OK)
 		return false;
-	for (size_t i = 0; r->stream->line > r->line + c->row.has_line_end && i < r->column_count; i++)
-		if (r->column_count > 1 && !c->records.options.no_quotes && holds_rows(c, i))
-			tally_add(&r->merged_rows, r->line, r->cells[i].text, r->cells[i].len);
+	if (r->stream->line > r->line + c->row.has_line_end)
+		count_merged_rows(c);
 	return true;
 }
 
@@ -216,7 +318,8 @@ static enum db_err csv_rewind(struct records *r, struct errmsg *em)
 {
 	struct csv_records *c = (struct csv_records *)r;
 
-	r->short_rows.count = r->merged_rows.count = 0;
+	r->odd = (struct oddities){0};
+	c->above = (struct above){0};
 	if (text_stream_rewind(r->stream, em) == DB_OK && skip_to_line(r->stream, c->table_line, em) == DB_OK &&
 	    r->header_line != 0)
 		read_row(c, em);
@@ -249,7 +352,10 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 			return em->err;
 		if (name->blanks_cut && r->header_line != 0)
 			tally_add(&cut, r->line, name->text, name->len);
+		if (name->len > 0)
+			c->named_count = i + 1;
 	}
+	c->header_spaced = c->row.count > 1 && r->cells[1].blanks_cut;
 	r->all_quoted = c->header_quoted = !c->records.options.exact && is_all_quoted(c);
 	notes_add(notes, NULL, &cut, "blanks around a name are cut; --keep-blanks keeps them");
 	return DB_OK;

@@ -15,6 +15,11 @@ static bool ends_field(char c, char separator)
 	return c == separator || (c <= '\r' && (c == '\n' || c == '\r'));
 }
 
+static bool is_half_separator(const struct read_options *o, const char *p, const char *end)
+{
+	return o->separator_form == SEPARATOR_DOUBLED && *p == o->separator && (p + 1 == end || p[1] != *p);
+}
+
 static const char *skip_blanks(const char *p, const char *end, char separator)
 {
 	while (p < end && is_blank(*p, separator))
@@ -80,7 +85,7 @@ static const char *read_bare(struct cell *cell, const struct read_options *o, co
 {
 	const char *field_end = o->backslash ? find_escaped_end(text, end, o->separator, false) : text, *text_end;
 
-	while (field_end < end && !ends_field(*field_end, o->separator))
+	while (field_end < end && (!ends_field(*field_end, o->separator) || is_half_separator(o, field_end, end)))
 		field_end++;
 	text_end = field_end;
 	if (o->keep_blanks)
@@ -118,10 +123,13 @@ enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, co
 	row->count = row->filled = row->quoted = row->unescaped.len = 0;
 	if (!buf_reserve(&row->unescaped, end - p)) /* now, so that it does not move under the cells */
 		return CSV_NOMEM;
-	for (; row->count < COLUMNS_MAX; p++) {
+	for (; row->count < COLUMNS_MAX; p += 1 + (o->separator_form == SEPARATOR_DOUBLED)) {
 		struct cell *cell = &row->cells[row->count++];
-		const char *text = skip_blanks(p, end, o->separator);
+		const char *text;
 
+		if (o->separator_form == SEPARATOR_BLANKS)
+			p = skip_blanks(p, end, 0);
+		text = skip_blanks(p, end, o->separator);
 		if (text < end && *text == '"' && !o->no_quotes) {
 			p = read_quoted(cell, &row->unescaped, text + 1, end, o->backslash);
 			if (p == NULL)
@@ -134,7 +142,7 @@ enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, co
 				undo_backslashes(cell, &row->unescaped);
 		}
 		row->filled += cell->len > 0;
-		if (p == end || *p != o->separator)
+		if (p == end || *p != o->separator || is_half_separator(o, p, end))
 			return end_row(row, p, end, is_last);
 	}
 	return CSV_TOO_WIDE;
@@ -145,4 +153,16 @@ const char *csv_line_end(const char *p, const char *end)
 	while (p < end && *p != '\r' && *p != '\n')
 		p++;
 	return p;
+}
+
+bool csv_set_separator(struct read_options *o, const char *name)
+{
+	if (strcmp(name, "blanks") == 0) {
+		o->separator_form = SEPARATOR_BLANKS;
+		o->separator = ' ';
+	} else {
+		o->separator_form = strlen(name) == 2 && name[0] == name[1] ? SEPARATOR_DOUBLED : SEPARATOR_SINGLE;
+		o->separator = file_format_separator(name + (o->separator_form == SEPARATOR_DOUBLED));
+	}
+	return o->separator != 0;
 }

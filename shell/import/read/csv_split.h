@@ -32,6 +32,9 @@ struct csv_row {
 /* The first CR or LF from p on; end when there is none. */
 const char *csv_line_end(const char *p, const char *end);
 
+/* Takes a name that --separator allows. False: it is none. */
+bool csv_set_separator(struct read_options *o, const char *name);
+
 /* Splits the row at p. is_last: the file ends at end. */
 enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, const char *p, const char *end,
 			   bool is_last);

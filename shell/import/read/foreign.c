@@ -114,22 +114,25 @@ static bool splits_evenly(char separator, const char *p, const char *end)
 	return expected > 1 && lines > 1;
 }
 
-const char *foreign_columns(const char *p, const char *end)
+const char *foreign_separator(const char *p, const char *end)
 {
-	static const char aligned[] = "aligned text, with blanks between its columns" AS_CSV;
-	static const struct format formats[] = {{"\\`[^:]+: .*\n+[^:]+:\\s", "YAML" AS_CSV},
-						{"\\`\\w+ *=.*\n+\\w+ *=", "TOML or INI" AS_CSV},
-						{"\\`(.*[^ ] +[^ ].*\n)?.*[^ ]  +[^ \r]", aligned},
-						{"\\`[^ ]+ [^ ]+ [^ ].*\n(.* )?-?[0-9.]+( |\r?$)", aligned},
-						{NULL, NULL}};
-	const char *what = find_format(formats, p, p + MIN(end - p, 4096));
+	static const char *const unusual[] = {":", "^", "~", "\x01", "\x1f"};
 
-	if (what == NULL && splits_evenly(' ', p, end) && foreign_matches("\\`.*\n(.* )?-?[0-9.]+( |\r?$)", p, end))
-		return aligned;
-	for (const char *c = ":^~\x01\x1f"; what == NULL && *c != '\0'; c++)
-		if (splits_evenly(*c, p, end))
-			return "CSV with an unusual separator; name it with --separator";
-	return what;
+	if (foreign_matches("\\`(.+::.*[\r\n]+){2}", p, end))
+		return "::";
+	/* A gap in the first line, or in each of the next two; or as many words in each line, and a number among them. */
+	if (foreign_matches("\\`(.*[^ ] +[^ ].*\n.*[^ ]  +[^ \r].*\n)?.*[^ ]  +[^ \r]", p, end) ||
+	    (splits_evenly(' ', p, end) && foreign_matches("\\`.*\n(.* )?-?[0-9.]+( |\r?$)", p, end)))
+		return "blanks";
+	for (size_t i = 0; i < sizeof(unusual) / sizeof(unusual[0]); i++)
+		if (splits_evenly(unusual[i][0], p, end))
+			return unusual[i];
+	return NULL;
+}
+
+bool foreign_is_settings(const char *p, const char *end)
+{
+	return foreign_matches("\\`([^:]+: .*\n+[^:]+:\\s|\\w+ *=.*\n+\\w+ *=)", p, p + MIN(end - p, 4096));
 }
 
 /* ---- SQL */

@@ -20,8 +20,10 @@ bool foreign_matches(const char *pattern, const char *p, const char *end);
 enum db_err foreign_refuse_binary(const char *p, const char *end, struct errmsg *em);
 /* Fails for XML, YAML and other text that is no CSV. p is behind the comments. */
 enum db_err foreign_refuse_text(const char *p, const char *end, struct errmsg *em);
-/* For a file that parses as one CSV column: its likely format, with a remedy. NULL: it looks like a single column. */
-const char *foreign_columns(const char *p, const char *end);
+/* For a file that parses as one CSV column: the separator that it seems to have, as --separator names it. Else NULL. */
+const char *foreign_separator(const char *p, const char *end);
+/* For such a file: whether it seems to be settings, as in YAML or INI. */
+bool foreign_is_settings(const char *p, const char *end);
 
 /* Fails if the comments before the first statement are those of a dump of MySQL or PostgreSQL. */
 enum db_err foreign_refuse_dump(const char *p, const char *end, struct errmsg *em);

@@ -6,6 +6,11 @@
 #include "common/json/json_reader.h"
 
 #define NAMES_KEY "columns"
+/* The keys of arrays, and of objects, that describe the rows beside them. */
+#define ABOUT_ARRAYS " bbox fields types "
+#define ABOUT_OBJECTS                                                                                                  \
+	" crs schema links _links info page pages paging pagination page_info pageInfo cursor status header request "  \
+	"query params parameters license source jsonapi "
 
 /* The arrays of rows that a walk has met, at the least depth that has any. */
 struct search {
@@ -231,6 +236,17 @@ static int walk(struct json_frames *f, struct search *search, size_t depth, stru
 	return 0;
 }
 
+/* A doubt that --rows with the present path settles. */
+static void doubt_path(const struct json_frames *f, const struct tally *seen, const char *text)
+{
+	struct buf option = {0};
+
+	notes_doubt(f->notes, NULL, seen, notes_option(&option, "--rows", f->path + 1, NULL),
+		    "%s; --rows imports only the rows in \"%.100s\", and --format jsonl each whole object as a row",
+		    text, f->path + 1);
+	buf_fini(&option);
+}
+
 /* The file begins with an object: the first of many rows, the only row, or a wrapper around the rows. */
 static void examine_object(struct json_frames *f, struct errmsg *em)
 {
@@ -238,9 +254,12 @@ static void examine_object(struct json_frames *f, struct errmsg *em)
 
 	walk(f, &search, 0, em);
 	if (peek(f->stream, em) != EOF) {
-		if (search.count == 1 && search.has_paging)
-			notes_add(f->notes, NULL, NULL,
-				  "each object is a row; if they are pages of rows, use --rows %s", search.list);
+		if (search.count != 1 || !search.has_paging)
+			return;
+		strcpy(f->path, search.found);
+		f->is_lines = false;
+		doubt_path(f, &(struct tally){.count = 1, .line = f->began}, "the objects seem to be pages of rows");
+		f->notes = NULL;
 	} else if (em->err != DB_OK) {
 		return;
 	} else if (search.count == 1) {
@@ -308,6 +327,22 @@ static void check_names(struct json_frames *f, struct errmsg *em)
 	f->names_crc = crc;
 }
 
+/* Whether the member at the stream's place is a plain value, is empty, or describes the rows. */
+static bool is_metadata(const struct text_stream *s, const char *key)
+{
+	const char *inside = s->p + 1;
+
+	if (*s->p != '[' && *s->p != '{')
+		return true;
+	while (inside < s->end && json_is_space(*inside))
+		inside++;
+	if (inside < s->end && (*inside == ']' || *inside == '}'))
+		return true;
+	return *s->p == '[' ? is_among(key, ABOUT_ARRAYS)
+			    : is_among(key, ABOUT_OBJECTS) || strcasestr(key, "metadata") != NULL ||
+				  is_among(key, " meta _meta ");
+}
+
 /* Moves over a value beside the path. What an answer of /query has beside its rows needs no note. */
 static void leave_out(struct json_frames *f, struct errmsg *em)
 {
@@ -318,7 +353,7 @@ static void leave_out(struct json_frames *f, struct errmsg *em)
 	if (strcmp(key, NAMES_KEY) == 0)
 		check_names(f, em);
 	else if (strstr(f->path, ".rows") == NULL || !(is_ok || is_among(key, " types row_count lsn node time_ms ")))
-		tally_add(&f->left_out, s->line, key, strlen(key));
+		tally_add(is_metadata(s, key) ? &f->left_out : &f->lost, s->line, key, strlen(key));
 	if (em->err == DB_OK)
 		walk(f, &(struct search){0}, 0, em);
 }
@@ -382,7 +417,7 @@ static bool next_inside(struct json_frames *f, struct errmsg *em)
 
 enum db_err json_frames_rewind(struct json_frames *f, struct errmsg *em)
 {
-	f->depth = f->left_out.count = f->names_crc = 0;
+	f->depth = f->left_out.count = f->lost.count = f->names_crc = 0;
 	return text_stream_rewind(f->stream, em);
 }
 
@@ -402,11 +437,11 @@ const char *json_frames_next(struct json_frames *f, struct errmsg *em)
 	struct text_stream *s = f->stream;
 
 	if (f->is_lines ? peek(s, em) == EOF : !next_inside(f, em)) {
-		if (f->notes != NULL && em->err == DB_OK)
+		if (f->notes != NULL && em->err == DB_OK) {
 			notes_add(f->notes, NULL, &f->left_out,
-				  "a key beside the rows in \"%.100s\" is left out; --rows PATH names the rows, "
-				  "--format jsonl takes the object itself as a row",
-				  f->path + 1);
+				  "a key that describes the rows in \"%.100s\" is left out", f->path + 1);
+			doubt_path(f, &f->lost, "the data under this key would be left out");
+		}
 		f->notes = NULL;
 		return NULL;
 	}

@@ -18,8 +18,8 @@ struct json_frames {
 	char path[JSON_PATH_SIZE];  /* ".data.0.rows"; "": the file's values themselves */
 	struct buf key;             /* of the current member, with a NUL behind it */
 	/* The rest is private. */
-	struct notes *notes; /* NULL: the keys that are left out need no note, or have had it */
-	struct tally left_out;
+	struct notes *notes;         /* NULL: the keys that are left out need no note, or have had it */
+	struct tally left_out, lost; /* the members beside the rows that describe them; those with other data */
 	bool is_lines, is_path_given;
 	char closing[JSON_LEVELS_MAX]; /* the brackets that are open */
 	size_t depth;

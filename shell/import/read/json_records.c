@@ -116,7 +116,7 @@ static struct cell read_cell(struct json_records *j, const char *row, const char
 			struct cell cell = nested_cell(&j->nested, p, json_value_end(p, end));
 
 			if (cell.kind == CELL_STRING && !j->records.options.is_row_sure)
-				tally_add(&j->records.nested, j->records.line, cell.text, cell.len);
+				tally_add(&j->records.odd.nested, j->records.line, cell.text, cell.len);
 			return cell;
 		}
 	} else if (value->type != JSON_NULL) {
@@ -186,7 +186,7 @@ static bool read_row(struct json_records *j, const char *end, struct errmsg *em)
 	return j->reader.error.err == DB_OK || parse_masked_row(j, row, end - row, em) == DB_OK;
 }
 
-static bool json_next(struct records *r, struct errmsg *em)
+static bool read_next(struct records *r, struct errmsg *em)
 {
 	struct json_records *j = (struct json_records *)r;
 	const char *end = json_frames_next(&j->frames, em);
@@ -198,17 +198,25 @@ static bool json_next(struct records *r, struct errmsg *em)
 		return false;
 	if (j->keys > 0)
 		r->cells[0] =
-		    (struct cell){(const char *)j->frames.key.data, j->frames.key.len - 1, CELL_STRING, false, false};
+		    (struct cell){(const char *)j->frames.key.data, j->frames.key.len - 1, CELL_STRING, false};
 	if (j->row_opening == '[' && j->width < r->column_count)
-		tally_add(&r->short_rows, r->line, r->cells[0].text, r->cells[0].len);
+		tally_add(&r->odd.short_rows, r->line, r->cells[0].text, r->cells[0].len);
 	return true;
+}
+
+static bool json_next(struct records *r, struct errmsg *em)
+{
+	while (read_next(r, em))
+		if (!records_skips_header(r))
+			return true;
+	return false;
 }
 
 static enum db_err json_rewind(struct records *r, struct errmsg *em)
 {
 	struct json_records *j = (struct json_records *)r;
 
-	r->short_rows.count = r->nested.count = 0;
+	r->odd = (struct oddities){0};
 	if (json_frames_rewind(&j->frames, em) == DB_OK && r->header_line != 0)
 		read_row(j, json_frames_next(&j->frames, em), em);
 	return em->err;
@@ -234,7 +242,7 @@ static void take_names(struct json_records *j, struct errmsg *em)
 		free(r->names[i]);
 	r->column_count = j->keys;
 	for (size_t i = j->keys; i < j->width && em->err == DB_OK; i++)
-		if (!j->records.options.header && (r->cells[i].kind != CELL_STRING || r->nested.count > 0))
+		if (!j->records.options.header && (r->cells[i].kind != CELL_STRING || r->odd.nested.count > 0))
 			stop_at_line(
 			    em, r->line,
 			    "the rows are arrays, and the first one is no list of names; say --no-header if it "

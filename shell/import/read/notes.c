@@ -16,6 +16,18 @@ const char *notes_example(char out[EXAMPLE_SIZE], const char *text, size_t len)
 	return out;
 }
 
+const char *notes_option(struct buf *out, const char *option, const char *name, const char *value)
+{
+	const char *quote = strpbrk(name, " \t\r\n!\"#$&'()*;<>?[\\]^`{|}~") != NULL ? "'" : "";
+
+	buf_printf(out, "%s %s", option, quote);
+	for (const char *p = name; *p != '\0'; p++)
+		buf_printf(out, *p == '\'' ? "'\\%c'" : "%c", *p);
+	buf_printf(out, "%s%s%s", value != NULL ? "=" : "", value != NULL ? value : "", quote);
+	buf_put_u8(out, '\0');
+	return out->failed ? NULL : (const char *)out->data;
+}
+
 PRINTF_LIKE(5, 0)
 static void print(FILE *to, const char *kind, const char *column, const struct tally *seen, const char *fmt,
 		  va_list args)
@@ -23,6 +35,8 @@ static void print(FILE *to, const char *kind, const char *column, const struct t
 	char text[ERRMSG_TEXT_MAX], shown[2 * ERRMSG_TEXT_MAX];
 	struct buf line = {0};
 
+	if (to == NULL)
+		return;
 	vsnprintf(text, sizeof(text), fmt, args);
 	if (column != NULL)
 		buf_printf(&line, "column \"%.100s\"%s ", column, seen != NULL ? "," : ":");

@@ -21,13 +21,16 @@ struct tally {
 };
 
 struct notes {
-	FILE *to;
+	FILE *to; /* NULL: they are only counted */
 	unsigned count, doubts;
 	struct buf options; /* that settle the doubts, each after a space; for buf_fini() */
 };
 
 /* The beginning of a value, printable, for a message. Returns out. */
 const char *notes_example(char out[EXAMPLE_SIZE], const char *text, size_t len);
+
+/* Returns "OPTION NAME=VALUE" in out, quoted for a shell; NULL if memory is short. value may be NULL. */
+const char *notes_option(struct buf *out, const char *option, const char *name, const char *value);
 
 static inline void tally_add(struct tally *t, uint64_t line, const char *text, size_t len)
 {

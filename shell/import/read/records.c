@@ -2,6 +2,7 @@
 #include "shell/import/read/records.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 void records_free(struct records *r)
 {
@@ -25,15 +26,38 @@ enum db_err records_add_column(struct records *r, const char *name, size_t len, 
 	return DB_OK;
 }
 
-enum db_err records_cut_nul(const struct records *r, struct cell *cell, struct errmsg *em)
+enum db_err records_cut_nul(struct records *r, struct cell *cell, struct errmsg *em)
 {
-	while (cell->len > 0 && cell->text[cell->len - 1] == '\0') {
+	const size_t len = cell->len;
+
+	while (cell->len > 0 && cell->text[cell->len - 1] == '\0')
 		cell->len--;
-		cell->nul_cut = true;
-	}
+	if (cell->len < len)
+		tally_add(&r->odd.nuls, r->line, cell->text, cell->len);
 	if (cell->len == 0 && cell->kind == CELL_BARE)
 		cell->kind = CELL_NULL;
 	if (memchr(cell->text, '\0', cell->len) != NULL)
 		return stop_at_line(em, r->line, "a value has a NUL inside; remove it, or name the file's --encoding");
 	return DB_OK;
+}
+
+/* Files that were joined with cat may bring their byte-order marks, which also hide the quotes of the first name. */
+static bool is_name(const struct cell *cell, const char *name)
+{
+	size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+	size_t quote = mark > 0 && cell->len >= mark + 2 && cell->text[mark] == '"';
+	size_t len = cell->len - mark - 2 * quote;
+
+	return len == strlen(name) && strncasecmp(cell->text + mark + quote, name, len) == 0;
+}
+
+bool records_skips_header(struct records *r)
+{
+	if (r->header_line == 0 || r->column_count < 2 || r->options.exact)
+		return false;
+	for (size_t i = 0; i < r->column_count; i++)
+		if (!is_name(&r->cells[i], r->names[i]))
+			return false;
+	tally_add(&r->odd.repeated_headers, r->line, r->cells[0].text, r->cells[0].len);
+	return true;
 }

@@ -27,15 +27,35 @@ struct cell {
 	const char *text; /* without quotes and escapes; not NUL-terminated */
 	size_t len;
 	enum cell_kind kind;
-	bool blanks_cut, nul_cut;
+	bool blanks_cut;
+};
+
+/* What --accept can name. */
+enum accepted {
+	ACCEPT_EXTRA_COLUMNS,
+	ACCEPT_SHORT_ROWS,
+	ACCEPT_LINE_BREAKS,
+	ACCEPT_LAST_ROWS,
+	ACCEPT_NUL,
+	ACCEPT_GZIP_TAIL,
+	ACCEPT_COUNT,
+};
+
+enum separator_form {
+	SEPARATOR_SINGLE,
+	SEPARATOR_DOUBLED, /* as in 1::F::10 */
+	SEPARATOR_BLANKS,  /* any number of them, as between aligned columns */
 };
 
 struct read_options {
 	char separator; /* 0: find it */
+	enum separator_form separator_form;
+	bool accepts[ACCEPT_COUNT];
 	bool keep_blanks, no_quotes;
 	bool backslash;         /* \n, \t, \" and the like are escapes, and \N is NULL */
 	const char *null_text;  /* a bare field that stands for NULL, instead of the empty one; NULL: none */
 	bool header, no_header; /* the user says what the first line is */
+	bool no_footnotes;      /* rows that look like footnotes are data */
 	bool exact;             /* the file is an export: it has no titles, and all rows and values count */
 	uint64_t skip_lines;
 	uint64_t skipped_rows[SKIPPED_ROWS_MAX]; /* by their lines */
@@ -43,6 +63,19 @@ struct read_options {
 	const char *json_path; /* to the rows; NULL: find it */
 	bool is_lines;         /* a single JSON object is a row, whatever it has */
 	bool is_row_sure;      /* the user has said what the JSON rows are */
+};
+
+/* The irregular rows and values of one pass. */
+struct oddities {
+	struct tally short_rows;
+	struct tally broken_rows;      /* CSV: short rows that together are a whole one */
+	struct tally merged_rows;      /* CSV: values in quotes whose lines look like rows */
+	uint64_t multiline_rows;       /* CSV: the rows of several lines, including those */
+	struct tally repeated_headers; /* this and the next two are skipped */
+	struct tally comments, footnotes;
+	bool has_row_below_footnote;
+	struct tally nuls;   /* values whose NULs at the end are cut */
+	struct tally nested; /* JSON: values that are arrays or objects, unless is_row_sure */
 };
 
 struct records {
@@ -64,10 +97,8 @@ struct records {
 	struct cell cells[COLUMNS_MAX]; /* of the current row */
 	uint64_t line;                  /* where it begins */
 
-	struct tally short_rows;  /* this and the next two: of the current pass */
-	struct tally merged_rows; /* CSV: values in quotes whose lines look like rows */
-	struct tally nested;      /* JSON: values that are arrays or objects, unless is_row_sure */
-	bool all_quoted;          /* every field so far was in quotes */
+	struct oddities odd; /* of the current pass */
+	bool all_quoted;     /* every field so far was in quotes */
 };
 
 /* Both borrow their arguments, and return NULL after an error. */
@@ -80,6 +111,8 @@ void records_free(struct records *r); /* NULL is fine */
 /* For the implementations. */
 enum db_err records_add_column(struct records *r, const char *name, size_t len, struct errmsg *em);
 /* Cuts the NULs at the cell's end; one elsewhere is an error. */
-enum db_err records_cut_nul(const struct records *r, struct cell *cell, struct errmsg *em);
+enum db_err records_cut_nul(struct records *r, struct cell *cell, struct errmsg *em);
+/* Whether the current row repeats the header, and so is to be skipped. Counts it. */
+bool records_skips_header(struct records *r);
 
 #endif

@@ -1,18 +1,22 @@
 /* plan.c - names the file's columns and matches them with the table's; see plan.h. */
 #include "shell/import/types/plan.h"
 
-#include <fnmatch.h>
-#include <inttypes.h>
+#include <ctype.h>
 #include <locale.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <wctype.h>
 
 #include "common/base/text.h"
 #include "shell/base/screen_text.h"
-#include "shell/import/read/numeral.h"
 
-/* What names are compared by: "Größe_cm" and "GRÖßE CM" have the same key. NULL when memory is short. */
+/* Whether the byte at this place is a hyphen or a dot between words, and no part of a number. */
+static bool joins_words(const char *name, size_t at, size_t len)
+{
+	return (name[at] == '-' || name[at] == '.') && at > 0 && at + 1 < len &&
+	       (isalpha((uint8_t)name[at - 1]) || !isdigit((uint8_t)name[at + 1]));
+}
+
+/* What names are compared by: "Größe_cm" and "GRÖßE-CM" have the same key. NULL when memory is short. */
 static char *key_of(const char *name, size_t len)
 {
 	locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
@@ -21,7 +25,7 @@ static char *key_of(const char *name, size_t len)
 	for (size_t at = 0, size; key != NULL && at < len; at += size) {
 		uint32_t c = screen_decode(name + at, len - at, &size);
 
-		if (c > ' ' && c != '_' && c != 0xa0)
+		if (c > ' ' && c != '_' && c != 0xa0 && !joins_words(name, at, len))
 			out = text_put_utf8(out, unicode != (locale_t)0 ? towlower_l(c, unicode) : towlower(c));
 	}
 	if (unicode != (locale_t)0)
@@ -61,76 +65,6 @@ static enum db_err name_column(struct plan *p, size_t index, struct errmsg *em)
 	c->name = strdup(name);
 	c->key = key_of(name, strlen(name));
 	return c->name != NULL && c->key != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
-}
-
-static bool table_has(const struct table *t, const char *name)
-{
-	for (size_t i = 0; i < t->column_count; i++)
-		if (strcmp(t->columns[i].name, name) == 0)
-			return true;
-	return false;
-}
-
-static bool is_date(const char *text)
-{
-	char iso[DATE_SIZE];
-	size_t len = strlen(text);
-
-	return date_to_iso(iso, text, len, DATE_YMD) || date_to_iso(iso, text, len, DATE_DMY) ||
-	       date_to_iso(iso, text, len, DATE_MDY);
-}
-
-/* Whether the name is an email address or a URL, or recurs among its column's values. A one-letter name does not
- * count if every value equals it. */
-static bool is_like_value(const char *name, const struct column_survey *c, const struct survey *s)
-{
-	return fnmatch("?*@?*.[A-Za-z]*", name, 0) == 0 || fnmatch("http*://*", name, 0) == 0 ||
-	       (c->own_names > s->repeated_headers.count && (name[1] != '\0' || c->own_names < c->values));
-}
-
-static enum db_err check_header(const struct plan *p, struct errmsg *em)
-{
-	uint64_t line = p->records->header_line, names_line = MAX(line + 1, p->records->later_header_line);
-	struct tally dates = {0}, values = {0};
-	size_t unnamed = 0;
-	bool has_word_above_numbers = false;
-
-	for (size_t i = 0; i < p->column_count; i++) {
-		const char *name = p->records->names[i];
-		const struct reading *below = &p->survey->columns[i].point;
-
-		unnamed += name[0] == '\0';
-		has_word_above_numbers |= below->numbers.count > 0 && below->words.count == 0 && name[0] != '\0' &&
-					  numeral_word(name, strlen(name)) == WORD_OTHER;
-		if (is_date(name) && !table_has(p->table, name))
-			tally_add(&dates, line, name, strlen(name));
-		if (!table_has(p->table, name) && is_like_value(name, &p->survey->columns[i], p->survey))
-			tally_add(&values, line, name, strlen(name));
-		if (p->survey->rows == 0 && (strstr(name, "\xc2\x85") != NULL || strstr(name, "\u2028") != NULL))
-			return stop_at_line(em, line,
-					    "the lines end with U+0085 or U+2028; replace these by line feeds");
-		if (numeral_is_number(name, strlen(name)) && !table_has(p->table, name))
-			return stop_at_line(em, line,
-					    "the first row has the number %s; say --header if it has the names of the "
-					    "columns, --no-header if it is data",
-					    name);
-	}
-	if (unnamed > 1)
-		return stop_at_line(em, line,
-				    "%zu columns have no name; use --skip %" PRIu64 " if the names are in line %" PRIu64
-				    ", --header if these are the names",
-				    unnamed, names_line - 1, names_line);
-	if (p->survey->begins_with_dashes)
-		return stop_at_line(em, p->survey->first_line,
-				    "the row below the names has only dashes; use --skip-row %" PRIu64
-				    " if it is a rule or a row of units, else --header",
-				    p->survey->first_line);
-	notes_add(p->notes, NULL, &dates, "a date is taken as a column's name; use --no-header if the row is data");
-	if (!has_word_above_numbers)
-		notes_add(
-		    p->notes, NULL, &values,
-		    "a column's name looks like one of its values; use --no-header if the row is data, else --header");
-	return DB_OK;
 }
 
 /* Gives the table's column to the first free column of the file with its name, or, if given, with its key. */
@@ -178,16 +112,27 @@ static enum db_err match_columns(struct plan *p, struct errmsg *em)
 	return DB_OK;
 }
 
+/* A column in doubt is planned as with --alter, so that the same refusal names the doubts about its values. */
 static enum db_err leave_out_unmatched(struct plan *p, struct errmsg *em)
 {
 	size_t kept = 0;
 
-	for (struct planned_column *c = p->columns; c < p->columns + p->column_count; c++) {
-		c->is_left_out = c->target != NULL ? c->target->is_generated : !p->options->alter;
-		kept += !c->is_left_out;
-		if (c->is_left_out)
+	for (size_t i = 0; i < p->column_count; i++) {
+		struct planned_column *c = &p->columns[i];
+
+		if (c->target != NULL ? !c->target->is_generated : p->options->alter) {
+			kept++;
+		} else if (c->target == NULL && p->records->options.accepts[ACCEPT_EXTRA_COLUMNS]) {
+			c->is_left_out = true;
+		} else if (c->target != NULL || p->survey->columns[i].values == 0) {
+			c->is_left_out = true;
 			notes_add(p->notes, c->name, NULL, "left out: %s",
-				  c->target != NULL ? "the table computes it" : "the table lacks it; --alter adds it");
+				  c->target != NULL ? "the table computes it" : "it is empty, and the table lacks it");
+		} else {
+			notes_doubt(p->notes, c->name, NULL, "--alter",
+				    "the table lacks it; correct its name, add it with --alter, or leave it out with "
+				    "--accept extra-columns");
+		}
 	}
 	if (kept == 0)
 		return errmsg_set(em, DB_INVALID,
@@ -232,35 +177,15 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (count == 0)
 		return errmsg_set(em, DB_INVALID, "the file is empty: it has no rows with columns");
 	p->column_count = count;
-	if (r->header_line != 0 && !r->options.header && !r->options.exact)
-		check_header(p, em);
 	for (size_t i = 0; i < count && em->err == DB_OK; i++)
 		name_column(p, i, em);
 	if (em->err == DB_OK && p->table->column_count > 0 && match_columns(p, em) == DB_OK)
 		leave_out_unmatched(p, em);
 	for (size_t i = 0; i < p->options->choice_count && em->err == DB_OK; i++)
 		apply_choice(p, &p->options->choices[i], em);
-	if (em->err != DB_OK)
-		return em->err;
-	plan_types(p);
-	notes_add(p->notes, NULL, &r->short_rows, "a row is too short; its missing values are NULL");
-	if (r->options.exact)
-		return DB_OK;
-	notes_add(p->notes, NULL, &r->merged_rows,
-		  "the lines of a value in quotes look like rows; if they are, use --no-quotes");
-	if (p->table->column_count == 0 && p->survey->rows == 0 && count == 1)
-		notes_add(p->notes, p->columns[0].name, NULL,
-			  "the file has only this name; is it a message, not a table?");
-	if (p->table->column_count == 0 && p->survey->rows == 1 && p->options->choice_count == 0)
-		notes_add(
-		    p->notes, NULL, &r->nested,
-		    "the only row has arrays or objects, which are stored as JSON; if these hold the rows, name them "
-		    "with --rows PATH (--rows . for all members), else say --format jsonl");
-	notes_add(p->notes, NULL, &p->survey->repeated_headers,
-		  "a row repeats the names; --skip-row LINE leaves it out");
-	notes_add(p->notes, NULL, &p->survey->total_row,
-		  "the last row may be totals; --skip-row %" PRIu64 " leaves it out", p->survey->last_line);
-	return DB_OK;
+	if (em->err == DB_OK)
+		plan_types(p);
+	return em->err;
 }
 
 void plan_fini(struct plan *p)

@@ -40,7 +40,7 @@ struct table {
 
 struct planned_column {
 	char *name;                        /* unique; owned */
-	char *key;                         /* name without case, blanks and _; owned */
+	char *key;                         /* name without case and what joins its words; owned */
 	const struct table_column *target; /* NULL: a new column */
 	const char *type;                  /* as declared */
 	bool is_left_out;

@@ -14,15 +14,9 @@ void column_doubt(const struct evidence *e, const struct tally *seen, const char
 		  const char *text)
 {
 	const char *name = e->column->name;
-	const char *quote = strpbrk(name, " \t\r\n!\"#$&'()*;<>?[\\]^`{|}~") != NULL ? "'" : "";
 	struct buf words = {0};
 
-	buf_printf(&words, "%s %s", option, quote);
-	for (const char *p = name; *p != '\0'; p++)
-		buf_printf(&words, *p == '\'' ? "'\\%c'" : "%c", *p);
-	buf_printf(&words, "=%s%s", value, quote);
-	buf_put_u8(&words, '\0');
-	notes_doubt(e->plan->notes, name, seen, words.failed ? NULL : (const char *)words.data, "%s", text);
+	notes_doubt(e->plan->notes, name, seen, notes_option(&words, option, name, value), "%s", text);
 	buf_fini(&words);
 }
 

@@ -123,7 +123,6 @@ static void plan_type(struct evidence *e)
 		c->type = date_type != NULL ? date_type : how->exact ? "" : new_type(e);
 	describe_type(how, c->type);
 	column_note(e, &e->seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
-	column_note(e, &e->seen->nul_cut, "a NUL at the end of a value is cut");
 	if (how->exact && !how->is_forced)
 		return;
 	if (how->is_binary && e->seen->values > 0)

@@ -176,7 +176,6 @@ static void count_encoding(struct column_survey *c, const struct cell *cell)
 static void count_cell(struct column_survey *c, const struct cell *cell, uint64_t line)
 {
 	count_if(cell->blanks_cut, &c->blanks_cut, cell, line);
-	count_if(cell->nul_cut, &c->nul_cut, cell, line);
 	count_if(cell->kind == CELL_STRING, &c->strings, cell, line);
 	if (cell->len == 0)
 		return;
@@ -189,15 +188,20 @@ static void count_cell(struct column_survey *c, const struct cell *cell, uint64_
 		count_text(c, cell, line);
 }
 
+/* Whether the cell is a word for a total, perhaps with a colon or a bracket after it. */
 static bool is_total(const struct cell *cell)
 {
-	static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt", "totale"};
-	size_t len = cell->len - (cell->text[cell->len - 1] == ':');
+	static const char *const labels[] = {"total",  "totals", "grand total", "sum",      "summe",
+					     "gesamt", "totale", "totaal",      "insgesamt"};
 
-	for (size_t i = 0; cell->text[0] >= 'A' && i < sizeof(labels) / sizeof(labels[0]); i++)
-		if ((cell->text[0] | 0x20) == labels[i][0] && len == strlen(labels[i]) &&
-		    strncasecmp(cell->text, labels[i], len) == 0)
+	for (size_t i = 0; cell->text[0] >= 'A' && i < sizeof(labels) / sizeof(labels[0]); i++) {
+		const size_t len = (cell->text[0] | 0x20) == labels[i][0] ? strlen(labels[i]) : SIZE_MAX;
+
+		if (len <= cell->len && strncasecmp(cell->text, labels[i], len) == 0 &&
+		    (len == cell->len || cell->text[len] == ':' ||
+		     (len + 2 < cell->len && memcmp(cell->text + len, " (", 2) == 0)))
 			return true;
+	}
 	return false;
 }
 
@@ -210,19 +214,10 @@ static bool has_only_dashes(const struct records *r)
 	return true;
 }
 
-/* Files that were joined with cat may bring their byte-order marks. */
-static bool is_name(const struct cell *cell, const char *name)
-{
-	size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-
-	return cell->len - mark == strlen(name) && memcmp(cell->text + mark, name, cell->len - mark) == 0;
-}
-
 void survey_add_row(struct survey *s, const struct records *r)
 {
 	const struct cell *first = NULL;
 	size_t bytes = 0;
-	bool repeats_header = r->header_line != 0 && r->column_count > 1;
 
 	if (s->rows++ == 0)
 		s->first_line = r->line;
@@ -232,18 +227,20 @@ void survey_add_row(struct survey *s, const struct records *r)
 		const struct cell *cell = &r->cells[i];
 
 		count_cell(c, cell, r->line);
-		repeats_header = repeats_header && is_name(cell, r->names[i]);
 		if (cell->len == 0)
 			continue;
 		count_if(!cell_is_blob(cell, r->all_quoted), &c->non_blobs, cell, r->line);
-		c->own_names += cell->text[0] == r->names[i][0] && is_name(cell, r->names[i]);
+		c->own_names += cell->text[0] == r->names[i][0] && cell->len == strlen(r->names[i]) &&
+				memcmp(cell->text, r->names[i], cell->len) == 0;
+		if (c->values == 1)
+			notes_example(c->first, cell->text, cell->len);
 		first = first != NULL ? first : cell;
 		bytes += cell->len;
 	}
 	s->row_bytes_max = MAX(s->row_bytes_max, bytes);
 	if (s->rows == 1)
 		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
-	count_if(repeats_header, &s->repeated_headers, &r->cells[0], r->line);
 	s->total_row.count = 0;
-	count_if(r->separator != 0 && first != NULL && is_total(first), &s->total_row, first, r->line);
+	count_if(first != NULL && is_total(first), &s->total_row, first, r->line);
+	s->total_rows += s->total_row.count;
 }

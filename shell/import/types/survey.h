@@ -41,7 +41,7 @@ struct column_survey {
 	uint64_t literals;           /* JSON: the other values */
 	struct tally quoted_numbers; /* the strings that spell a number */
 	bool has_quoted_numbers;     /* in CSV too */
-	struct tally blanks_cut, nul_cut;
+	struct tally blanks_cut;
 	struct tally backslash_nulls; /* \N */
 	struct tally dressed;         /* the numbers that need numeral_split_unit() */
 	struct tally units;           /* those of them with a unit: $9.00, 5 kg */
@@ -50,6 +50,7 @@ struct column_survey {
 	struct tally respelled;                 /* 1.10 after 1.1; not counted among amounts */
 	uint8_t first_zeros[2][SPELLING_SLOTS]; /* by a number's decimals and last digits: 1 + its zeros at the end */
 	uint64_t own_names;                     /* values that equal the column's name */
+	char first[EXAMPLE_SIZE];               /* the beginning of its first value */
 	struct tally non_blobs;
 	uint64_t base64, hex;   /* the first values, as long as they are all in that encoding */
 	bool has_base64_symbol; /* + / or = */
@@ -60,8 +61,8 @@ struct survey {
 	uint64_t rows, first_line, last_line;
 	size_t row_bytes_max;
 	bool begins_with_dashes; /* the first row has nothing else: a rule, or units */
-	struct tally repeated_headers;
-	struct tally total_row; /* the last row, if it begins with a word like "Total" */
+	struct tally total_row;  /* the last row, if it begins with a word like "Total" */
+	uint64_t total_rows;     /* all such rows */
 	struct column_survey columns[COLUMNS_MAX];
 };
 

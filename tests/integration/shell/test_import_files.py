@@ -1,7 +1,7 @@
 """How `grizzly import` reads CSV and JSON as people save them: docs/reference/import-formats.md."""
 import base64
 import gzip
-import re
+import shlex
 import struct
 
 from support.harness import scenario
@@ -20,7 +20,8 @@ def run(c, content, options, into, **expected):
     table = fresh_name()
     if into:
         c.ok("CREATE TABLE %s(%s)" % (table, into))
-    return table, grizzly(c, "import", save(c, content), table, *options.split(), **expected).stderr
+    words = shlex.split(options.replace("\\", "\\\\"))
+    return table, grizzly(c, "import", save(c, content), table, *words, **expected).stderr
 
 
 def reads(content, rows, columns=None, note=None, options="", into=None):
@@ -37,6 +38,14 @@ def stops(content, *says, options="", into=None):
     def check(c):
         table, _ = run(c, content, options, into, code=1, says=says)
         assert not (rows_of(c, table) if into else columns_of(c, table))
+    return check
+
+
+def settled(content, rows, printed, *says, into=None):
+    """A check that the file is refused, and that the options which the refusal prints give these rows."""
+    def check(c):
+        stops(content, "add: %s\n" % printed, *says, into=into)(c)
+        assert_same(rows_of(c, run(c, content, printed, into)[0]), rows)
     return check
 
 
@@ -95,9 +104,9 @@ FILES = {
     "gzip": [reads(gzip.compress(CSV.encode("utf-16")), ROWS), stops(gzip.compress(CSV.encode())[:-6], "cut off")],
     "gzip_members": [
         reads(gzip.compress(CSV.encode()) + gzip.compress(b"3,x\n") + bytes(70000) + b"\n", ROWS + [[3, "x"]]),
-        *(reads(gzip.compress(CSV.encode()) + tail, ROWS, note="after the gzip data")
+        *(settled(gzip.compress(CSV.encode()) + tail, ROWS, "--accept gzip-tail", "after the gzip data")
           for tail in (b"3,x\n", b"\x1f", b"\0" + gzip.compress(b"3,x\n")[1:])),
-        lambda c: grizzly(c, "import", "-", fresh_name(), "--strict", stdin=gzip.compress(CSV.encode()) + b"3,x\n",
+        lambda c: grizzly(c, "import", "-", fresh_name(), stdin=gzip.compress(CSV.encode()) + b"3,x\n",
                           code=1, says=["after the gzip data"])],
     "line_ends": [
         reads("\na,b\r1,Åse\r\n  \n,\n2,Bo", ROWS), reads(CSV + ",\n\n\x1a", ROWS),
@@ -110,18 +119,29 @@ FILES = {
         reads("[id];begin\n1;x, y, z\n", [[1, "x, y, z"]]),
         stops("Bears\na;b\n1;2\n3;4\nSource: the zoo\n", "--skip"),
         stops("a,b;c\nx,y;z\n", "--separator"), reads("a,b;c\nx,y;z\n", [["x,y", "z"]], options="--separator ;")],
+    "unusual_separators": [
+        settled("1::F::10\n2::M: x::20\n", [[1, "F", 10], [2, "M: x", 20]], "--separator '::' --no-header"),
+        stops("1::F\n2::M\n", "--separator '::'", options="--no-header"),
+        *(settled(text, ROWS, "--separator 'blanks'") for text in ("a b\n1 Åse\n2 Bo\n", " a  b\n 1  Åse\n 2  Bo \n")),
+        stops("a  b  c\n1     3\n", "line 2", "shifted", options="--separator blanks"),
+        settled(CSV.replace(",", "^"), ROWS, "--separator '^'"), reads(CSV.replace(",", "\x1f"), ROWS),
+        reads("a^b\n1^2\n", [["1^2"]], options="--separator tab"),
+        stops("name\nBear, Bo\nYoung, Cy\n", "--separator tab")],
     "json_layouts": [
         reads('{"data":%s}' % JSON, ROWS), reads('{"a":1,"b":"Åse"}', ROWS[:1]),
-        reads('{"n":[2],"data":%s,"next":{}}' % JSON, ROWS, note="left out"),
+        reads('{"n":2,"bbox":[1],"data":%s,"errors":[ ],"meta":{"page":1}}' % JSON, ROWS, note="4 times"),
+        *(settled('{"my rows":%s,"other":%s}' % (JSON, other), ROWS, "--rows 'my rows'", '("other")')
+          for other in ("[2]", '{"x":[1,2]}')),
         stops('{"x":%s,"y":%s}' % (JSON, JSON), "several arrays of rows (x, y)", "--rows"),
         reads(JSON + "[]" + JSON, ROWS * 2), stops(JSON + '{"a":{}}', "line 3"), stops("[1]", "a JSON row"),
-        reads('{"data":{"bears":%s}}' % JSON, ROWS), reads('{"x":{"y":[{}]},"z":%s}' % JSON, ROWS, note='("x")')],
+        reads('{"data":{"bears":%s}}' % JSON, ROWS), settled('{"x":{"y":[{}]},"z":%s}' % JSON, ROWS, "--rows z")],
     "a_path_to_json_rows": [
         reads('{"x":[{}],"y.\\u00e9":[0,{"z":%s}],"w":1}' % JSON, ROWS, options="--rows $.y.é[1].z"),
-        reads('{"data":%s,"next":2}' % JSON * 2, ROWS * 2, options="--rows data"),
-        reads('{"data":[{}],"next":2}' * 2, [["[{}]", 2]] * 2, note="--rows data"),
+        settled('{"data":%s,"next":2}' % JSON * 2, ROWS * 2, "--rows data"),
+        reads('{"data":[{}],"next":2}' * 2, [["[{}]", 2]] * 2, options="--format jsonl"),
         reads('{"id":1,"items":[{}]}' * 2, [[1, "[{}]"]] * 2), stops(JSON, 'at "data"', options="--rows data"),
-        reads('{"p":{"a":1},"q":{"a":2}}', [['{"a":1}', '{"a":2}']], note="--rows ."),
+        settled('{"p":{"a":1},"q":{"a":2}}', [["p", 1], ["q", 2]], "--rows ."),
+        reads('{"id":1,"q":{"a":2}}', [[1, '{"a":2}']], note="--rows PATH"),
         reads('{"p":{"a":1}}', [['{"a":1}']], options="--format jsonl"),
         reads('{"p":{"a":1},"q":{"a":2}}', [["p", 1], ["q", 2]], "key TEXT, a INTEGER", options="--rows .")],
     "arrays_as_json_rows": [
@@ -137,8 +157,11 @@ FILES = {
         reads("[[2,3],[1]]", [[2, 3], [1, None]], note="too short", options="--no-header"),
         reads('{"v":[["a"],["x"]]}', [["x"]], note="--no-header", options="--rows v")],
     "stray_quotes": [
-        reads(STRAY, [[1, "x\t1\n2\ty\t2\n3\tz 12", 3]], note="--no-quotes"),
-        reads(STRAY, [[1, '"x', 1], [2, "y", 2], [3, 'z 12"', 3]], options="--no-quotes"),
+        settled(STRAY, [[1, '"x', 1], [2, "y", 2], [3, 'z 12"', 3]], "--no-quotes", "line 2"),
+        reads(STRAY, [[1, "x\t1\n2\ty\t2\n3\tz 12", 3]], options="--accept line-breaks"),
+        stops('a,b,c\n1,"5 inch,3\n2,x,4\n3,y,5"\n', "--no-quotes"),
+        stops('a, b, c\n1, "5 inch, 3\n2, x, 4\n3, 7", 5\n', "--no-quotes"),
+        reads('a,b\n1,"x\ny,z"\n' + '2,"x\ny"\n' * 2, [[1, "x\ny,z"]] + [[2, "x\ny"]] * 2),
         reads('a,b\n1,"Main St\nOslo, Norway"\n', [[1, "Main St\nOslo, Norway"]])],
     "backslashes": [
         column([r"\N", r"\\N", r"a\nb\t\\", r"C:\dir"], [None, r"\N", "a\nb\t\\", r"C:\dir"], options="--backslash"),
@@ -166,10 +189,8 @@ FILES = {
             ("[[bears]]\nname = 'Bo'\n", "TOML"), ("| a | b |\n|---|---|\n| 1 | 2 |\n", "Markdown"),
             (bytes(8) + b"DUCK@\0", "DuckDB"), (b"ARROW1\0\0\xff", "Arrow"), (b"PGDMP\1\x0e\0", "PostgreSQL"),
             (gzip.compress(b"a.csv".ljust(257, b"\0") + b"ustar\0"), "tar"), (b"abcd\xfe\0\0\0\0", "binary"))),
-        *(reads(head + "\n" + row, [[row]], note=name) for head, row, name in (
-            ("id  name", "1   Bo", "aligned"), ("name kg", "Bo 310", "aligned"), ("id: 1", "name: Bo", "YAML"),
-            ("a^b", "1^2", "--separator"))),
-        reads("404: Not Found", [], note="a message"), reads("full name\nBo Bear\n", [["Bo Bear"]]),
+        stops("id: 1\nname: Bo\n", "YAML"), stops("404: Not Found", "a message"),
+        reads("full name\nBo  Bear\nCy Young\n", [["Bo  Bear"], ["Cy Young"]]),
         reads("<DATE>\t<OPEN>\nx\t1\n", [["x", 1]]), reads("commit;release\nx;y\n", [["x", "y"]]),
         reads("a\n" + "x" * 254 + "mustard\n", [["x" * 254 + "mustard"]])],
     "quotes": [
@@ -180,8 +201,9 @@ FILES = {
         column([" x "], options="--keep-blanks"), column(['" x "'], [" x "]), key(['" x "'], [" x "])],
     "odd_texts": [column(['"%s"' % ODD], [ODD]), key([r'"\u00e9\ud83d\udc3b\n"'], ["é🐻\n"])],
     "nul": [
-        column(["x\0\0"], ["x"], note="NUL"), stops("name\nx\0y\n", "line 2", "NUL"),
-        key([r'"x\u0000"'], ["x"], note="NUL"), stops(r'{"a":"x\u0000y"}', "NUL")],
+        settled("v\nx\0\0\n", [["x"]], "--accept nul", "line 2"), stops("name\nx\0y\n", "line 2", "NUL"),
+        settled(r'{"v":"x\u0000"}', [["x"]], "--accept nul"), stops(r'{"a":"x\u0000y"}', "NUL"),
+        reads("v\nx\0\n", [["x\0"]], options="--exact"), reads(CSV + "\0\0\0", ROWS)],
     "empty_values": [
         column(["x", "", '""'], ["x", None, ""]), column(["1", '""'], [1, None]),
         reads('"a","b"\n"x",""\n"",""\n', [["x", None]]),
@@ -194,7 +216,21 @@ FILES = {
     "units_and_totals": [
         stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
         reads(CSV + "Total,\n", ROWS, options="--skip-row 4"), stops("a,b\n-,\n1,x\n", "--skip-row 2"),
-        reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], note="--skip-row 3")],
+        settled("a,b\nx,1\nTotal,1\n", [["x", 1]], "--skip-row 3"),
+        settled(CSV + "TOTAL (2 bears),\n\nSource: the zoo\n", ROWS, "--skip-row 4"),
+        settled("a,b\nTotal,1\nx,1\nTotal,1\n", [["Total", 1], ["x", 1], ["Total", 1]], "--accept last-rows"),
+        reads("a,b\nx,1\nTotal Recall,1\n", [["x", 1], ["Total Recall", 1]])],
+    "footnotes": [
+        *(reads(CSV + tail, ROWS, "a INTEGER, b TEXT", note="skipped") for tail in (
+            "Source: the zoo, 2024\n", ",\nCounted in May,\nby Bo,\n", "(2 rows)", "# the end\n")),
+        reads("a,b\nx,1\nNote: y,\nz,2\n", [["x", 1], ["Note: y", None], ["z", 2]]),
+        reads("a,b\nx,1\nNote: y,\n", [["x", 1], ["Note: y", None]], options="--accept last-rows"),
+        reads("a,b\nx,1\n\ny,2\n\nBo the bear,\n", [["x", 1], ["y", 2], ["Bo the bear", None]])],
+    "repeated_headers": [
+        *(reads(text, ROWS * 2, "a INTEGER, b TEXT", note="repeats the names") for text in (
+            CSV * 2, CSV + CSV.replace("a,b", '\ufeff"A","B"'), '[["a","b"],[1,"Åse"],[2,"Bo"]]' * 2)),
+        reads(CSV * 2, ROWS * 2, note="line 4", into="a INTEGER, b"),
+        reads("a,b\na,b\n", [["a", "b"]], options="--exact")],
     "codes": [
         stays_text("00601"), column(["+4930123", "+1555"], note="spelling"),
         *(stays_text(word, note="spelling") for word in ("+4930123", "9223372036854775808", "1e21")),
@@ -288,6 +324,8 @@ FILES = {
         reads("Bears\n" + CSV, ROWS, note="skipped"), reads("Bears,\n,\n" + CSV, ROWS, note="skipped"),
         reads("# made today, by me\n#\n" + CSV, ROWS, note="2 times"), reads("#,b\n1,Åse\n2,Bo\n", ROWS),
         stops('Account:,DE00\nPeriod:,March\n\na,b,c\nx,y,1\nx,y,2\n', "use --skip 3"),
+        reads("Source,Zoo\n\nUpdated,May\n\na,b,c,d\n" + "x,y,1,2\n" * 3, [["x", "y", 1, 2]] * 3, note="2 times"),
+        settled("Bears\n" + CSV[4:], ROWS, "--skip 1 --no-header"),
         stops('Account:,DE00,,\nPeriod:,March,,\na,b,c,d\nx,y,1,2\n', "use --skip 2"),
         stops("// bears\n" + JSON, "line 1", "comment")],
     "commas_in_titles": [
@@ -297,10 +335,13 @@ FILES = {
     "doubtful_headers": [
         reads("word,count\nword,2\nbear,1\n", [["word", 2], ["bear", 1]]),
         reads("model,mAP@0.5\nx,0.25\n", [["x", 0.25]]),
-        reads("oak,tall\nfir,tall\n", [["fir", "tall"]], note="--no-header"),
-        reads("Bo,bo@example.org\nCy,cy@example.org\n", [["Cy", "cy@example.org"]], note="--no-header"),
-        reads("2024-01-01,x\n2024-01-02,y\n", [["2024-01-02", "y"]], note="--no-header"),
-        reads("a,b\nx,y\na,b\n", [["x", "y"], ["a", "b"]], note="repeats the names"),
+        *(settled("".join(",".join(row) + "\n" for row in rows), rows, "--no-header") for rows in (
+            [["oak", "tall"], ["fir", "tall"]], [["Bo", "bo@example.org"], ["Cy", "cy@example.org"]],
+            [["2026-01-01", "Anna"], ["2026-01-02", "Bo"]], [["A-1", "Anna"], ["A-20", "Bo"]])),
+        reads("name,2026-01-01\nBo,3\n", [["Bo", 3]]), reads("land,2019,2020\nNO,3,4\n", [["NO", 3, 4]]),
+        stops("Bo,1990,1995\nCy,1991,1999\n", "--no-header"), settled("id,1,2\n7,3,4\n", [[7, 3, 4]], "--header"),
+        reads("5.5,3,x\n4.5,2,y\n", [[5.5, 3, "x"], [4.5, 2, "y"]], note="the first row is data"),
+        settled("5.5,3\n4.5,2\n", [[5.5, 3], [4.5, 2]], "--no-header", into="x, y"),
         stops(CSV.replace("\n", "\x85"), "U+0085")],
     "names": [
         reads("a,b,\n1,2,3\n", [[1, 2, 3]], "a INTEGER, b INTEGER, column3 INTEGER", note="no name"),
@@ -313,7 +354,11 @@ FILES = {
         reads(CSV[4:], ROWS, options="--no-header", into="x INT, y TEXT")],
     "other_columns_than_the_table": [
         reads("ÜBER ALL,id\n007,12.0\n", [[12, "007"]], into="ID INTEGER, über_all TEXT"),
-        reads(CSV, [[1], [2]], into="a INT", note="--alter"), reads(JSON, ROWS, into="a INT", options="--alter"),
+        reads("E-Mail,first.name\nx,y\n", [["x", "y"]], into="email, first_name"),
+        stops("a,t-1.5\n1,2\n", 'column "t-1.5"', into="a, t15"),
+        *(settled(text, ROWS, "--alter", 'column "b"', into="a INT") for text in (CSV, JSON)),
+        reads(CSV, [[1], [2]], into="a INT", options="--accept extra-columns --strict"),
+        reads("a,b\n1,\n", [[1]], into="a INT", note="it is empty"),
         reads("a\n1\n", [[1, None, 7]], into="a INT, b, c DEFAULT 7", note="not in the file"),
         stops(CSV, "no column", into="x")],
     "values_that_do_not_fit_the_table": [
@@ -326,6 +371,10 @@ FILES = {
         reads("a\n1\n", [[1]], into="a REFERENCES later", options="--no-foreign-keys")],
     "short_and_long_rows": [
         reads("a,b\n1\n2,Bo,,\n", [[1, None], [2, "Bo"]], note="too short"),
+        settled("a,b,c\nx,Bo\nBear,y\n", [["x", "Bo", None], ["Bear", "y", None]], "--accept short-rows", "line 3"),
+        *(stops(text, "line break") for text in (
+            "a,b,c,d\n1,x\ny,z\nw,4\n", "a,b,c\n1,2,x\ny\n3,4,x\ny\n", "a,b,c,\n1,x\ny,3,\n")),
+        reads("a,b,c\n1,x\n2,y\n", [[1, "x", None], [2, "y", None]], note="too short"),
         stops('a,b\n1,"x\ny"\n2,Bo,Jr\n', "line 4", "3 fields")],
     "an_empty_last_column": [
         reads(("sep=,\n" + CSV).replace("\n", ",\n"), ROWS), reads('"a","b",\n"x","",\n', [["x", None]])],
