@@ -219,7 +219,7 @@ static void find_unusual_separator(struct read_options *o, const struct text_str
 	snprintf(option, sizeof(option), "--separator '%s'", name);
 	if (!iscntrl((uint8_t)name[0]))
 		notes_doubt(notes, NULL, &first, option,
-			    "the lines seem to have several columns; use %s, or --separator tab if they are one",
+			    "the lines seem to have several columns; use %s, or --separator tab for a single one",
 			    option);
 }
 
@@ -233,6 +233,8 @@ enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes
 
 	if (!o->exact)
 		take_separator_line(o, s);
+	if (o->separator == 0 && !o->exact && foreign_matches("\\`(.+::.+::.*[\r\n]+){2}", s->p, s->end))
+		find_unusual_separator(o, s, notes); /* its values may have the usual ones */
 	if (o->separator == 0 && find_separator(o, s, row, em) != DB_OK)
 		return em->err;
 	if (o->exact)
@@ -255,7 +257,7 @@ enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes
 	notes_add(notes, NULL, &titles,
 		  "a title or comment above the table is skipped; if it has the names, use --header");
 	r->later_header_line = find_later_header(&sample, s);
-	if (is_guess && sample.width == 1)
+	if (is_guess && sample.width == 1 && o->separator_form == SEPARATOR_SINGLE)
 		find_unusual_separator(o, s, notes);
 	return DB_OK;
 }

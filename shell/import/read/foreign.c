@@ -120,8 +120,9 @@ const char *foreign_separator(const char *p, const char *end)
 
 	if (foreign_matches("\\`(.+::.*[\r\n]+){2}", p, end))
 		return "::";
-	/* A gap in the first line, or in each of the next two; or as many words in each line, and a number among them. */
-	if (foreign_matches("\\`(.*[^ ] +[^ ].*\n.*[^ ]  +[^ \r].*\n)?.*[^ ]  +[^ \r]", p, end) ||
+	/* A gap in the first line, or in each of the next two; two quoted names; or as many words in each line, and a
+	 * number among them. */
+	if (foreign_matches("\\`((.*[^ ] +[^ ].*\n.*[^ ]  +[^ \r].*\n)?.*[^ ]  +[^ \r]|\"[^\"]*\" \")", p, end) ||
 	    (splits_evenly(' ', p, end) && foreign_matches("\\`.*\n(.* )?-?[0-9.]+( |\r?$)", p, end)))
 		return "blanks";
 	for (size_t i = 0; i < sizeof(unusual) / sizeof(unusual[0]); i++)

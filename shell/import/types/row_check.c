@@ -11,6 +11,7 @@
 
 #define DIGITS        "0123456789"
 #define YEAR_STEP_MAX 10  /* between the years that name two columns */
+#define LONG_SERIES   4   /* so many years may have any steps */
 #define RARE_VALUE    100 /* a name that is only one of so many values is no sign of a missing header */
 
 struct check {
@@ -29,9 +30,10 @@ struct signs {
 	struct tally values;    /* other names that are like the values below them */
 	struct tally recurring; /* names that are also values of their columns */
 	size_t unnamed;
-	bool has_label;    /* a word above numbers, dates or addresses */
-	bool has_known;    /* the name of a column of the table */
-	bool has_non_year; /* the numbers are no series of years */
+	bool has_label;            /* a word above numbers, dates or addresses */
+	bool has_known;            /* the name of a column of the table */
+	size_t years, years_below; /* among those numbers; among the first values below them */
+	bool has_leap;             /* between two numbers */
 	bool has_fraction, has_descent;
 	double last_number;
 };
@@ -52,7 +54,7 @@ static bool is_address(const char *text)
 
 static bool is_year(const char *text)
 {
-	return fnmatch("1[89][0-9][0-9]", text, 0) == 0 || fnmatch("2[01][0-9][0-9]", text, 0) == 0;
+	return fnmatch("1[5-9][0-9][0-9]", text, 0) == 0 || fnmatch("2[01][0-9][0-9]", text, 0) == 0;
 }
 
 /* Whether both have digits and differ only in numbers of a similar length, as 9:05 and 10:30, or $5 and $12. */
@@ -76,8 +78,9 @@ static void weigh_number(struct signs *s, const char *name, const struct numeral
 	const double number = strtod(n->json, NULL);
 	const bool follows = s->numbers.count > 0;
 
-	s->has_non_year |=
-	    !is_year(name) || is_year(below) || (follows && fabs(number - s->last_number) > YEAR_STEP_MAX);
+	s->years += is_year(name);
+	s->years_below += is_year(below);
+	s->has_leap |= follows && fabs(number - s->last_number) > YEAR_STEP_MAX;
 	s->has_fraction |= !n->is_whole;
 	s->has_descent |= follows && number < s->last_number;
 	s->last_number = number;
@@ -105,6 +108,12 @@ static void weigh_name(struct signs *s, const struct check *k, const char *name,
 		s->has_label |= (below->point.numbers.count > 0 && below->point.words.count == 0) ||
 				is_date(below->first) || is_address(below->first);
 	}
+}
+
+static bool are_years(const struct signs *s)
+{
+	return s->years == s->numbers.count && s->years_below * 2 < s->years &&
+	       (!s->has_leap || s->years >= LONG_SERIES);
 }
 
 /* Both options take the very first line, so they need --skip below a title. */
@@ -146,8 +155,8 @@ static bool check_header(const struct check *k, struct errmsg *em)
 			  "the first row is data, so the columns are named by their numbers");
 		return k->next->no_header = true;
 	}
-	if (!s.has_known && (s.has_non_year || (s.numbers.count == 1 && !s.has_label)))
-		return doubt_header(k, &s.numbers, s.has_label || !s.has_non_year || r->names[0][0] == '\0');
+	if (!s.has_known && s.numbers.count > 0 && (!are_years(&s) || (s.years == 1 && !s.has_label)))
+		return doubt_header(k, &s.numbers, s.has_label || are_years(&s) || r->names[0][0] == '\0');
 	if (!s.has_known && (s.values.count > 0 || (s.recurring.count > 0 && !s.has_label)))
 		return doubt_header(k, s.values.count > 0 ? &s.values : &s.recurring, s.has_label);
 	if (s.unnamed > 1)

@@ -121,6 +121,8 @@ FILES = {
         stops("a,b;c\nx,y;z\n", "--separator"), reads("a,b;c\nx,y;z\n", [["x,y", "z"]], options="--separator ;")],
     "unusual_separators": [
         settled("1::F::10\n2::M: x::20\n", [[1, "F", 10], [2, "M: x", 20]], "--separator '::' --no-header"),
+        settled("a::b::c|d\nx::y::z|w\n", [["x", "y", "z|w"]], "--separator '::'"),
+        settled('"a" "b"\n"x y" "z"\n', [["x y", "z"]], "--separator 'blanks'"),
         stops("1::F\n2::M\n", "--separator '::'", options="--no-header"),
         *(settled(text, ROWS, "--separator 'blanks'") for text in ("a b\n1 Åse\n2 Bo\n", " a  b\n 1  Åse\n 2  Bo \n")),
         stops("a  b  c\n1     3\n", "line 2", "shifted", options="--separator blanks"),
@@ -339,6 +341,7 @@ FILES = {
             [["oak", "tall"], ["fir", "tall"]], [["Bo", "bo@example.org"], ["Cy", "cy@example.org"]],
             [["2026-01-01", "Anna"], ["2026-01-02", "Bo"]], [["A-1", "Anna"], ["A-20", "Bo"]])),
         reads("name,2026-01-01\nBo,3\n", [["Bo", 3]]), reads("land,2019,2020\nNO,3,4\n", [["NO", 3, 4]]),
+        reads("land,1750,1800,1990,2020\nNO,3,4,2000,9\n", [["NO", 3, 4, 2000, 9]]),
         stops("Bo,1990,1995\nCy,1991,1999\n", "--no-header"), settled("id,1,2\n7,3,4\n", [[7, 3, 4]], "--header"),
         reads("5.5,3,x\n4.5,2,y\n", [[5.5, 3, "x"], [4.5, 2, "y"]], note="the first row is data"),
         settled("5.5,3\n4.5,2\n", [[5.5, 3], [4.5, 2]], "--no-header", into="x, y"),
