@@ -142,7 +142,8 @@ static bool skips_remark(struct csv_records *c)
 
 	if (first->len == 0 || (!is_lone && !is_prose) || c->named_count < 2 || r->options.exact)
 		return false;
-	if (c->row.count == 1 && first->kind == CELL_BARE && first->len > 1 && memcmp(first->text, "# ", 2) == 0) {
+	if (is_lone && c->row.count != r->column_count && first->kind == CELL_BARE && first->len > 1 &&
+	    memcmp(first->text, "# ", 2) == 0) {
 		tally_add(&r->odd.comments, r->line, first->text, first->len);
 		return true;
 	}

@@ -7,7 +7,7 @@
 
 #define NAMES_KEY "columns"
 /* The keys of arrays, and of objects, that describe the rows beside them. */
-#define ABOUT_ARRAYS " bbox fields types "
+#define ABOUT_ARRAYS " bbox fields types source sources "
 #define ABOUT_OBJECTS                                                                                                  \
 	" crs schema links _links info page pages paging pagination page_info pageInfo cursor status header request "  \
 	"query params parameters license source jsonapi "

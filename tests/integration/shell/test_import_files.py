@@ -224,7 +224,7 @@ FILES = {
         reads("a,b\nx,1\nTotal Recall,1\n", [["x", 1], ["Total Recall", 1]])],
     "footnotes": [
         *(reads(CSV + tail, ROWS, "a INTEGER, b TEXT", note="skipped") for tail in (
-            "Source: the zoo, 2024\n", ",\nCounted in May,\nby Bo,\n", "(2 rows)", "# the end\n")),
+            "Source: the zoo, 2024\n", ",\nCounted in May,\nby Bo,\n", "(2 rows)", "# the end, at last, now\n")),
         reads("a,b\nx,1\nNote: y,\nz,2\n", [["x", 1], ["Note: y", None], ["z", 2]]),
         reads("a,b\nx,1\nNote: y,\n", [["x", 1], ["Note: y", None]], options="--accept last-rows"),
         reads("a,b\nx,1\n\ny,2\n\nBo the bear,\n", [["x", 1], ["y", 2], ["Bo the bear", None]])],
