@@ -51,7 +51,8 @@ static void count_reading(struct reading *r, const struct numeral *n, char mark,
 			  const struct cell *cell, uint64_t line)
 {
 	if (n == NULL) {
-		count_word(r, is_code_word(cell), cell, line);
+		count_word(r, mark == '.' && memchr(cell->text, ',', cell->len) == NULL, cell,
+			   line); /* 10.100.100.200 */
 		return;
 	}
 	r->proofs += !other_can && !n->has_leading_zero &&
