@@ -283,10 +283,10 @@ enum numeral_word numeral_word(const char *text, size_t len)
 	static const char *const booleans[] = {"true", "false", NULL};
 	static const char *const infinities[] = {"inf", "+inf", "-inf", "infinity", "+infinity", "-infinity", NULL};
 	static const char *const missing[] = {
-	    "",        "n/a",     "na",    "n.a.",   "n.a",   "<na>",   "n/d",     "n.d.",    "null",
-	    "(null)",  "nil",     "none",  "nan",    "-nan",  "nat",    "\\n",     "?",       ".",
-	    "..",      "...",     ":",     "-",      "--",    "---",    "\u2013",  "\u2014",  "#n/a",
-	    "#div/0!", "#value!", "#ref!", "#name?", "#num!", "#null!", "missing", "unknown", NULL};
+	    "",       "n/a",   "na",     "n.a.", "n.a",     "<na>",    "n/d",  "n.d.",    "null",    "(null)",
+	    "nil",    "none",  "nan",    "-nan", "nat",     "\\n",     "?",    ".",       "..",      "...",
+	    ":",      "-",     "--",     "---",  "\u2013",  "\u2014",  "#n/a", "#div/0!", "#value!", "#ref!",
+	    "#name?", "#num!", "#null!", "~",    "missing", "unknown", NULL};
 	char word[sizeof("+infinity")] = "";
 
 	for (; len > 0 && *text == ' '; len--)

@@ -13,11 +13,10 @@
 #include "engine/query/functions/vector.h"
 #include "shell/import/read/numeral.h"
 
-#define NOT_A_NUMBER "is not a number"
-#define NOT_A_DATE   "is not a date of the column's form"
-#define SHORT_YEARS  " (a year needs four digits); mend it, or for two digits add the earliest year, as in dmy:1969"
-#define OR_AS_IT_IS  "; correct it, or store it as it is with --type COLUMN=ANY"
-#define ALTERED      "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
+#define NOT_A_DATE  "is not a date of the column's form"
+#define SHORT_YEARS " (a year needs four digits); mend it, or for two digits add the earliest year, as in dmy:1969"
+#define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
+#define ALTERED     "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
 enum column_kind column_kind_of(const char *type)
 {
@@ -75,7 +74,7 @@ static const char *put_word(struct buf *out, const struct cell *cell, const stru
 	else if (word != WORD_OTHER && how->kind != KIND_INTEGER)
 		json_put_real(out, word == WORD_INFINITY ? INFINITY : -INFINITY);
 	else
-		return NOT_A_NUMBER OR_AS_IT_IS;
+		return "is not a number; correct it, use --skip-row, or store it as it is with --type COLUMN=ANY";
 	return NULL;
 }
 

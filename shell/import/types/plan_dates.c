@@ -111,7 +111,7 @@ static void check_numbers_as_dates(const struct evidence *e)
 
 	if (has_only_dates && s->number_digits == 1u << SERIAL_DIGITS) {
 		column_doubt(e, numbers, "--date", "serial",
-			     "these may be a spreadsheet's day numbers; else use --type");
+			     "these may be a spreadsheet's day numbers; --type INTEGER keeps them");
 	} else if (has_only_dates && strlen(numbers->example) == strlen("20240131") &&
 		   date_to_iso(iso, numbers->example, strlen("20240131"), DATE_YMD)) {
 		column_note(e, numbers, "read as ymd, and stored as ISO dates");

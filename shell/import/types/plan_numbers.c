@@ -4,8 +4,9 @@
 
 #include "shell/import/types/plan_column.h"
 
-#define WORDS_PER_NUMBER_MAX 9 /* with more words it is a column of texts, and a number among them needs no note */
-#define THOUSANDS_SURE       8 /* so many values like 1,234 and none like 1,23 are no fractions */
+#define WORDS_PER_NUMBER_MAX 9  /* with more words it is a column of texts, and a number among them needs no note */
+#define THOUSANDS_SURE       8  /* so many values like 1,234 and none like 1,23 are no fractions */
+#define INTEGERS_SURE        32 /* nor is one among so many integers */
 
 /* The mark of a column whose only separators are like those of 1.200 or 1,200; 0 if both marks fit. Files with decimal
  * commas often have coordinates or versions with points, so those need more evidence. */
@@ -16,6 +17,7 @@ static char infer_mark(const struct evidence *e)
 	const bool is_semicolon = e->plan->records->separator == ';';
 	const bool has_commas = seen->point.grouped > seen->comma.grouped;
 	const bool is_integer = e->column->type != NULL && column_kind_of(e->column->type) == KIND_INTEGER;
+	const bool is_large = seen->two_readings.count >= THOUSANDS_SURE || seen->point.numbers.count >= INTEGERS_SURE;
 	const bool has_integers = seen->point.reals < seen->point.numbers.count;
 
 	if (file->point != file->comma && file->groups)
@@ -26,7 +28,7 @@ static char infer_mark(const struct evidence *e)
 	if (file->comma)
 		return has_commas && !file->point ? ',' : 0;
 	if (has_commas)
-		return !is_semicolon && (file->point || seen->two_readings.count >= THOUSANDS_SURE) ? '.' : 0;
+		return !is_semicolon && (file->point || is_large) ? '.' : 0;
 	/* Who writes 12.500 with its zeros would also write 950.000. */
 	return file->point || !(is_semicolon || is_integer || (has_integers && seen->point.has_end_zeros)) ? '.' : 0;
 }
@@ -150,7 +152,7 @@ const char *plan_number_type(const struct evidence *e)
 	return r->wide.count > 0 ? "NUMERIC" : "REAL";
 }
 
-/* In a column that takes every type, plain numbers and words keep their own. Other spellings need reading. */
+/* A column that takes every type is read like a new one if its values are mostly numbers. */
 static void check_untyped(const struct evidence *e)
 {
 	const struct column_survey *seen = e->seen;
@@ -163,14 +165,14 @@ static void check_untyped(const struct evidence *e)
 	if (r->numbers.count == 0 || has_labels(e))
 		return;
 	if (words > 0) {
-		if (formatted + e->seen->point.proofs * e->seen->comma.proofs > 0 && has_flawed_numbers(e, words))
+		if (seen->blobs.count == 0 && has_flawed_numbers(e, words))
 			doubt_words(e, word, words);
 	} else if (formatted == 0 && seen->quoted_numbers.count > 0 && how->kind == KIND_ANY) {
 		if (seen->quoted_numbers.count < r->numbers.count)
 			column_doubt(e, &seen->quoted_numbers, "--type", "NUMERIC",
 				     "a string among numbers; convert it, or use --exact");
 	} else {
-		how->has_numbers = formatted + seen->missing.count + seen->strings.count > 0;
+		how->has_numbers = formatted + seen->missing.count + seen->infinities.count + seen->strings.count > 0;
 	}
 }
 
@@ -178,12 +180,15 @@ static void check_losses(const struct evidence *e)
 {
 	const struct planned_column *c = e->column;
 	const bool is_declared = c->target != NULL && column_kind_of(c->target->type) != KIND_ANY;
+	/* Versions that reach 1.20 and 1.30 would also have 1.25. */
+	const bool has_padded_tenths = __builtin_popcount(e->seen->padded_tenths) > 2 && !e->seen->has_hundredths;
 
 	if (c->conversion.kind != KIND_INTEGER)
 		column_doubt(
 		    e, &e->reading->rounded, "--type", is_declared ? "NUMERIC" : "TEXT",
 		    "a REAL would round this number; TEXT keeps its digits, and --type NUMERIC accepts the loss");
-	if (e->seen->respelled.count > 0 && !e->reading->has_amounts && e->seen->units.count == 0 && !is_declared &&
+	if (e->seen->respelled.count > 0 && !e->reading->has_amounts && !has_padded_tenths &&
+	    e->seen->units.count == 0 && !is_declared &&
 	    !column_is_named(e, "price|amount|cost|total|fee|rate|weight|kg"))
 		column_doubt(e, &e->seen->respelled, "--type", "TEXT",
 			     "values that differ only by zeros at their end would become one number; if they are, use "

@@ -86,6 +86,8 @@ static void count_spelling(struct column_survey *c, const struct numeral *n, con
 		return;
 	for (const char *p = n->json; *p != '\0'; p++)
 		slot = *p == '.' ? slot : (slot * 10 + *p - '0') % SPELLING_SLOTS;
+	c->has_hundredths |= decimals == 2;
+	c->padded_tenths |= (unsigned)(n->zeros > 0) << slot % 10;
 	first = &c->first_zeros[decimals - 1][slot];
 	if (*first == 0)
 		*first = (uint8_t)(n->zeros + 1);
@@ -102,7 +104,8 @@ static bool count_number(struct column_survey *c, const char *text, size_t len, 
 		point = &by_point;
 	if (point != NULL && (cell->kind == CELL_LITERAL || (!point->has_mark && point->group != ',')))
 		comma = point;
-	else if (numeral_parse(&by_comma, text, len, ','))
+	else if ((point == NULL || !point->has_mark || (len > 4 && text[len - 4] == '.')) && /* as in 1.200 */
+		 numeral_parse(&by_comma, text, len, ','))
 		comma = &by_comma;
 	if (point == NULL && comma == NULL)
 		return false;

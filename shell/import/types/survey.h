@@ -48,6 +48,8 @@ struct column_survey {
 	struct quantity first_unit;
 	bool has_other_units;                   /* or scaled ones, as 5k */
 	struct tally respelled;                 /* 1.10 after 1.1; not counted among amounts */
+	unsigned padded_tenths;                 /* a bit for the digit of each fraction like .30 */
+	bool has_hundredths;                    /* as .25 */
 	uint8_t first_zeros[2][SPELLING_SLOTS]; /* by a number's decimals and last digits: 1 + its zeros at the end */
 	uint64_t own_names;                     /* values that equal the column's name */
 	char first[EXAMPLE_SIZE];               /* the beginning of its first value */

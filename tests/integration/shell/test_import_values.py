@@ -51,7 +51,7 @@ COLUMNS = {
         *(csv("2,400.50|18.25|n/a", [2400.5, 18.25, None], into=kind) for kind in (None, "MONEY", "CURRENCY", "")),
         csv("12,50|7", [12.5, 7], into=""), csv("1 200|7", [1200, 7], separator=";", beside="2,5"),
         csv("1.234.567|950", [1234567, 950], separator=";"), csv(" 12 |7| ", [12, 7, None]),
-        csv("1|?|.|unknown", [1, None, None, None])],
+        csv("1|?|.|~|unknown", [1] + [None] * 4), csv("inf|1", [{"$real": "inf"}, 1], into="")],
     "signs": [
         csv("+1.5|-0.25", [1.5, -0.25]), csv("+3|0|-2", [3, 0, -2]), csv("+49|+1"), csv("+4930123456|5551234"),
         csv("(45.10)|45.10-|3", [-45.1, -45.1, 3.0]), csv("(45.10)|3", [-45.1, 3], into="MONEY")],
@@ -64,12 +64,13 @@ COLUMNS = {
         csv("1.200|12.500|950", [1200, 12500, 950], separator=";", says="--decimal"),
         csv("12.000|7", [12000, 7], into="INTEGER", says="--decimal"), csv("1.125|2.250", [1.125, 2.25]),
         csv("1,234|950", [1234, 950], says="--decimal"), csv("1,234|950", [1234, 950], into="INTEGER"),
+        csv("7|" * 31 + "1,075", [7] * 31 + [1075]),
         csv("|".join(["1,234"] * 8), [1234] * 8), csv("52.52|1.200", [52.52, 1.2], options="--decimal ,")],
     "words_among_numbers": [
         *(csv("900|%s|1000" % word, says="not a number") for word in ("tbd", "<5", "12.5O", "ca 5", "1.2k", "true")),
         csv("900|tbd|1000", name="it's $v", says="not a number"), csv("kg|1|2", [1, 2], says="--skip-row 2"),
         csv("1.05|12A|3.5", says="not a number"), csv("1.5|2,5|3.5", says="not a number"),
-        csv("900|tbd|1000", [900, "tbd", 1000], into=""),
+        csv("900|tbd|1000", [900, "tbd", 1000], into="", says="not a number"),
         csv("1,200.5|tbd|3", ["1,200.5", "tbd", 3], into="", says="not a number")],
     "labels": [
         *(csv(texts) for texts in ("12|12A|14", "1|2|3+", "5|10-20|7", "1.2|1.2.3|2.0", "Up|1917|Jaws", "007|x|8")),
@@ -83,6 +84,7 @@ COLUMNS = {
     "digits_that_a_real_loses": [
         csv("1.1|1.10", says="one number"), csv("1.1|1.10", [1.1, 1.1], into="REAL"), csv("3|3.0", [3.0, 3.0]),
         csv("1.1|1.10|1.2.3", into="", says="one number"), key(["1.1", "1.10"], into=""),
+        csv("38.1|38.10|38.30|39.50", [38.1, 38.1, 38.3, 39.5]),
         csv("1.5|1.50|1.05", [1.5, 1.5, 1.05]), csv("12345678901234567.89", says="round"),
         csv("123456789.12345677", says="round"), csv("9007199254740993|0.5", [2 ** 53 + 1, 0.5]),
         csv("12345678901234567.89", [12345678901234568], into="DECIMAL(20,2)", says="round"),
