@@ -48,8 +48,9 @@ static bool run_statement(struct copy *c, const char *sql)
 	if (!local_schema_lacks_function(c->db, function))
 		return check_written(c, false);
 	if (strncmp(sql, "CREATE TABLE", strlen("CREATE TABLE")) != 0) {
-		notes_add(&(struct notes){.to = stderr}, NULL, NULL,
-			  "left out, because only the server has %s(); a dump as SQL has it: %.200s", function, sql);
+		notes_doubt(&(struct notes){.to = stderr}, NULL, NULL, NULL,
+			    "left out, because only the server has %s(): %.200s", function, sql);
+		c->left_out++;
 		return true;
 	}
 	ok = check_written(c, local_schema_set_stub(c->db, function, true)) && run_statement(c, sql);

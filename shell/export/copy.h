@@ -21,6 +21,7 @@ struct copy {
 	struct errmsg *em;
 	bool has_patterns;         /* a table's name with % is a pattern */
 	uint64_t rows, large_rows; /* the latter: beyond ROW_BYTES_MAX, in db */
+	uint64_t left_out;         /* the indexes that db cannot build */
 	/* The rest is private. */
 	struct buf steps;                /* their texts, each with a NUL */
 	size_t next_step;                /* in steps */

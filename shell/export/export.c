@@ -185,7 +185,7 @@ static void write_copy(struct export_job *e, struct whole_file *file, struct err
 		else
 			copy_tables(&copy, e->subjects, e->subject_count);
 	}
-	e->rows = (struct rows_written){copy.rows, copy.large_rows};
+	e->rows = (struct rows_written){.all = copy.rows, .large = copy.large_rows, .left_out = copy.left_out};
 	sqlite3_close(copy.db);
 }
 
@@ -210,6 +210,21 @@ static void write_file(struct export_job *e, struct errmsg *em)
 	} while (whole_file_close(&file, em) == DB_BUSY && file.temporary[0] != '\0' && ++tried < ATTEMPTS_MAX);
 }
 
+/* The file stays, because it may serve another program. */
+static void fail_if_lossy(const struct rows_written *rows, struct errmsg *em)
+{
+	const uint64_t count = rows->bad_texts > 0 ? rows->bad_texts : rows->large > 0 ? rows->large : rows->left_out;
+
+	if (em->err == DB_OK && count > 0)
+		errmsg_set(em, DB_INVALID,
+			   "the output is written, but import cannot restore it; %s: %" PRIu64
+			   ". --format sql and `grizzly-supervisor backup` keep everything",
+			   rows->bad_texts > 0 ? "texts that are not UTF-8"
+			   : rows->large > 0   ? "rows that are too large"
+					       : "indexes that are left out",
+			   count);
+}
+
 enum shell_status export_command(struct client *client, int argc, char **argv)
 {
 	struct export_job *e = &(struct export_job){.client = client, .is_dump = strcmp(argv[0], "dump") == 0};
@@ -230,13 +245,9 @@ enum shell_status export_command(struct client *client, int argc, char **argv)
 	sqlite3_free(e->query);
 	if (em.err == DB_CLOSED && !interrupt_pending()) /* the reader has left, as `head` does */
 		return SHELL_OK;
-	if (em.err == DB_OK && e->rows.large > 0)
-		fprintf(stderr,
-			"note: rows beyond %d MiB, which import may refuse: %" PRIu64
-			"; a dump as SQL and `grizzly-supervisor backup` carry any row\n",
-			ROW_MIB_MAX, e->rows.large);
 	if (em.err == DB_OK && e->path != NULL)
 		fprintf(stderr, "exported %" PRIu64 " row%s to %s\n", e->rows.all, e->rows.all == 1 ? "" : "s",
 			e->path);
+	fail_if_lossy(&e->rows, &em);
 	return remote_report(argv[0], &em);
 }

@@ -1,14 +1,18 @@
 /* export_rows.c - see export_rows.h. */
 #include "shell/export/export_rows.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
+#include "common/base/text.h"
 #include "common/sql/literal.h"
-#include "shell/base/screen_text.h"
 #include "shell/import/read/numeral.h"
 #include "shell/import/read/records.h"
+#include "shell/import/types/dates.h"
 #include "shell/output/output.h"
 #include "shell/output/value_text.h"
+
+#define EMPTY_TEXT (QUERY_BLOB + 1) /* beside the values of enum query_value_type */
 
 /* Writes the rows, and counts those that the format cannot hold. */
 struct writer {
@@ -19,8 +23,10 @@ struct writer {
 	struct buf line, field;
 	struct rows_written *rows;
 	uint8_t types[COLUMNS_MAX]; /* of each column: a bit for each type seen */
-	uint64_t null_rows, odd_texts, formulas;
-	bool has_bare_name, has_empty_text;
+	uint64_t formulas;
+	bool has_bare_name;
+	const char *for_exact; /* the first thing that only import --exact restores; NULL: none */
+	struct buf names;      /* each with its NUL */
 };
 
 /* Whether an import could take the bare text for a number, a blob, \N, a comment, a rule, or several fields. */
@@ -33,6 +39,60 @@ static bool is_ambiguous(const char *text, size_t len)
 	       (len >= 2 && text[0] == '\\' && (len == 2 || text[1] == 'x')) ||
 	       (len > 2 && (text[0] | 0x20) == 'x' && text[1] == '\'') || numeral_is_number(text, len) ||
 	       numeral_is_inf(text, len);
+}
+
+/* Whether an import that is not exact may store another value for the text, in a column of some type. */
+static bool may_be_converted(const char *text, size_t len)
+{
+	const struct sql_token word = {SQL_TOKEN_WORD, text, .end = text + len};
+	char iso[DATE_SIZE];
+	size_t at = 0;
+
+	if (memchr(text, '\0', len) != NULL ||
+	    (len >= 2 && (memcmp(text, "\\x", 2) == 0 || strncasecmp(text, "x'", 2) == 0)))
+		return true;
+	while (at < len && (text[at] < '0' || text[at] > '9'))
+		at++;
+	if (at == len)
+		return numeral_word(text, len) != WORD_OTHER || sql_token_is_any(&word, "t y yes on f n no off");
+	if (date_convert(iso, text, len, (struct date_format){DATE_YMD, 0}))
+		return strlen(iso) != len || memcmp(iso, text, len) != 0;
+	/* Besides numbers, units and times, this covers the dates that begin with a number. */
+	return at == 0 || !isalpha((uint8_t)text[0]) || numeral_split_unit(&(struct quantity){0}, text, len) ||
+	       date_convert(iso, text, len, (struct date_format){DATE_DMY, 1969}) ||
+	       date_convert(iso, text, len, (struct date_format){DATE_MDY, 1969});
+}
+
+static bool repeats_names(const struct writer *w, const struct query_value *values, size_t count)
+{
+	const char *name = (const char *)w->names.data;
+
+	for (size_t i = 0; i < count && !w->names.failed; name += values[i++].data.len + 1)
+		if (values[i].type != QUERY_TEXT || values[i].data.len != strlen(name) ||
+		    (values[i].data.len > 0 && memcmp(values[i].data.bytes, name, values[i].data.len) != 0))
+			return false;
+	return true;
+}
+
+static void examine_row(struct writer *w, const struct query_value *values, size_t count)
+{
+	const bool is_csv = w->json.arg == NULL;
+	size_t filled = 0;
+
+	for (size_t i = 0; i < count && i < COLUMNS_MAX; i++) {
+		const struct query_value *v = &values[i];
+		const bool is_text = v->type == QUERY_TEXT, is_empty = is_text && v->data.len == 0;
+
+		w->types[i] |= (uint8_t)(1 << (is_empty ? EMPTY_TEXT : v->type));
+		filled += v->type != QUERY_NULL && !is_empty;
+		if (is_text && !is_empty) {
+			w->rows->bad_texts += text_utf8_valid_len(v->data.bytes, v->data.len) != v->data.len;
+			if (w->for_exact == NULL && may_be_converted(v->data.bytes, v->data.len))
+				w->for_exact = "texts that look like other values";
+		}
+	}
+	if (w->for_exact == NULL && is_csv && (filled == 0 || repeats_names(w, values, count)))
+		w->for_exact = filled == 0 ? "rows without values" : "rows that repeat the names";
 }
 
 static void put_field(struct writer *w, const struct query_value *v, bool is_last)
@@ -79,6 +139,7 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 	for (size_t i = 0; i < count; i++) {
 		struct query_value name = value_of_string(names[i]);
 
+		buf_put(&w->names, names[i], name.data.len + 1);
 		w->has_bare_name |= !is_ambiguous(name.data.bytes, name.data.len);
 		if (!w->style->no_header)
 			put_field(w, &name, i + 1 == count);
@@ -89,16 +150,8 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 static bool on_row(void *arg, const struct query_value *values, size_t count)
 {
 	struct writer *w = arg;
-	size_t nulls = 0;
 
-	for (size_t i = 0; i < count && i < COLUMNS_MAX; i++) {
-		w->types[i] |= (uint8_t)(1 << values[i].type);
-		nulls += values[i].type == QUERY_NULL;
-		w->has_empty_text |= values[i].type == QUERY_TEXT && values[i].data.len == 0;
-		w->odd_texts +=
-		    values[i].type == QUERY_TEXT && !screen_is_text(values[i].data.bytes, values[i].data.len);
-	}
-	w->null_rows += nulls == count;
+	examine_row(w, values, count);
 	w->rows->all++;
 	w->rows->large += remote_bytes(values, count) > ROW_BYTES_MAX;
 	if (w->json.arg != NULL)
@@ -115,30 +168,44 @@ static bool on_end(void *arg, int64_t rows_affected)
 	return w->json.arg == NULL || w->json.end(w->json.arg, rows_affected);
 }
 
-static void note_losses(const struct writer *w, bool is_csv)
+static const char *find_reason_for_exact(const struct writer *w, bool is_csv)
 {
-	const int text = 1 << QUERY_TEXT, null = 1 << QUERY_NULL;
-	struct notes notes = {.to = stderr};
+	const int text = 1 << QUERY_TEXT, empty = 1 << EMPTY_TEXT;
 
-	if (w->odd_texts > 0)
-		notes_add(&notes, NULL, NULL,
-			  "texts with a NUL, which needs import --exact, or with bytes that are not UTF-8, "
-			  "which need --format sql: %" PRIu64,
-			  w->odd_texts);
+	if (w->rows->all == 0 && (!is_csv || w->style->no_header))
+		return "neither rows nor names";
+	for (size_t i = 0; w->for_exact == NULL && i < COLUMNS_MAX; i++) {
+		const int types = w->types[i] & ~(1 << QUERY_NULL | empty);
+
+		if ((types & (types - 1)) != 0)
+			return "columns with values of several types";
+		if ((w->types[i] & empty) != 0 && (types != text || (is_csv && !w->has_bare_name)))
+			return "empty texts";
+		if (is_csv && types == 1 << QUERY_BLOB)
+			return "blobs";
+		if (w->style->no_header && w->types[i] == 1 << QUERY_NULL)
+			return "columns without values";
+	}
+	return w->for_exact;
+}
+
+static void note_import(const struct writer *w, bool is_csv)
+{
+	const char *reason = find_reason_for_exact(w, is_csv);
+	struct notes notes = {.to = stderr};
+	char separator[sizeof(" --separator tab")] = "";
+
 	if (w->formulas > 0)
-		notes_add(&notes, NULL, NULL, "texts that begin like a formula, and got a ' before them: %" PRIu64,
-			  w->formulas);
-	if (is_csv && w->null_rows > 0)
-		notes_add(&notes, NULL, NULL, "rows of only NULLs: %" PRIu64 "; import --exact keeps them",
-			  w->null_rows);
-	if (is_csv && w->has_empty_text && !w->has_bare_name)
 		notes_add(&notes, NULL, NULL,
-			  "all names have quotes, so \"\" may be read as NULL; import --exact keeps it");
-	for (size_t i = 0; is_csv && i < COLUMNS_MAX; i++)
-		if ((w->types[i] & text) != 0 && (w->types[i] & ~(text | null)) != 0)
-			notes_add(&notes, NULL, NULL,
-				  "column %zu has texts among other types; import --exact keeps each value's type",
-				  i + 1);
+			  "texts that begin like a formula got a ' before them, which an import keeps: %" PRIu64,
+			  w->formulas);
+	if (is_csv && w->style->separator != ',')
+		snprintf(separator, sizeof(separator),
+			 w->style->separator == '\t' ? " --separator tab" : " --separator '%c'", w->style->separator);
+	if (reason != NULL)
+		notes_add(&notes, NULL, NULL, "the file has %s; to get the same data back, use import --exact%s%s%s",
+			  reason, separator, w->style->decimal == ',' ? " --decimal ," : "",
+			  w->style->no_header ? " --no-header" : "");
 }
 
 enum db_err export_rows(struct client *client, const char *query, struct whole_file *file,
@@ -156,8 +223,9 @@ enum db_err export_rows(struct client *client, const char *query, struct whole_f
 	if (!is_csv && output_fini(&output) != 0)
 		whole_file_fail(file, output.failure, em);
 	if (em->err == DB_OK)
-		note_losses(&w, is_csv);
+		note_import(&w, is_csv);
 	buf_fini(&w.line);
 	buf_fini(&w.field);
+	buf_fini(&w.names);
 	return em->err;
 }

@@ -1,4 +1,4 @@
-/* export_rows.h - writes a query's result as CSV, TSV, JSON or JSON Lines, and notes what an import would not restore. */
+/* export_rows.h - writes a query's result as CSV, TSV, JSON or JSON Lines, and notes if an import needs --exact. */
 #ifndef GRIZZLY_SHELL_EXPORT_EXPORT_ROWS_H
 #define GRIZZLY_SHELL_EXPORT_EXPORT_ROWS_H
 
@@ -15,6 +15,8 @@ struct rows_style {
 
 struct rows_written {
 	uint64_t all, large; /* the latter: beyond ROW_BYTES_MAX */
+	uint64_t bad_texts;  /* that are not UTF-8 */
+	uint64_t left_out;   /* of the schema's statements */
 };
 
 enum db_err export_rows(struct client *client, const char *query, struct whole_file *file,

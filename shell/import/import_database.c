@@ -6,13 +6,16 @@
  */
 #include <inttypes.h>
 
+#include "common/api/sql_value.h"
 #include "common/api/typed_value.h"
 #include "common/base/text.h"
 #include "common/sql/cursor.h"
+#include "common/sql/literal.h"
 #include "shell/import/job.h"
+#include "shell/import/load/kept_rows.h"
 #include "shell/transfer/local_schema.h"
 
-#define TOO_LARGE "makes the row too large for an import"
+#define OFFER_DROP "drop the file's tables to import it again; --restart deletes nothing"
 
 struct database_job {
 	struct job *job;
@@ -20,7 +23,10 @@ struct database_job {
 	sqlite3_stmt *steps;
 	bool is_checking;
 	uint64_t step_count;
+	uint64_t item_count;                        /* of the rows and statements that are checked */
+	struct query_value values[COLUMNS_MAX + 1]; /* of the current row, with its rowid */
 	struct buf row;
+	bool is_sql; /* row is an INSERT, because JSON cannot carry text that is not UTF-8 */
 };
 
 static enum db_err fail_reading(const struct database_job *d, struct errmsg *em)
@@ -28,38 +34,40 @@ static enum db_err fail_reading(const struct database_job *d, struct errmsg *em)
 	return errmsg_set(em, DB_CORRUPT, "SQLite cannot read it: %s", sqlite3_errmsg(d->file));
 }
 
-/* Returns NULL, or why a request cannot carry the value. */
-static const char *put_value(struct buf *out, sqlite3_stmt *row, int column)
+static void put_insert(struct database_job *d, const struct row_target *target)
 {
-	struct query_value v;
-
-	if (!query_value_from_sqlite(&v, sqlite3_column_value(row, column)) ||
-	    (v.type >= QUERY_TEXT && v.data.len > 2 * ROW_BYTES_MAX))
-		return TOO_LARGE;
-	if (v.type == QUERY_TEXT && text_utf8_valid_len(v.data.bytes, v.data.len) != v.data.len)
-		return "has text that is not UTF-8";
-	json_put_value(out, &v);
-	return NULL;
+	sql_put_name(&d->row, "INSERT INTO ", target->table);
+	buf_printf(&d->row, "(%s) VALUES", target->columns);
+	for (size_t i = 0; i < target->column_count; i++) {
+		buf_puts(&d->row, i > 0 ? "," : "(");
+		if (d->values[i].type == QUERY_REAL)
+			sql_put_exact_real(&d->row, d->values[i].real);
+		else
+			sql_put_value(&d->row, &d->values[i], 'x', NULL);
+	}
+	buf_put_u8(&d->row, ')');
 }
 
-static enum db_err encode_row(struct database_job *d, sqlite3_stmt *row, const char *table, uint64_t number,
-			      struct errmsg *em)
+/* False: a request cannot carry the row. */
+static bool encode_row(struct database_job *d, sqlite3_stmt *row, const struct row_target *target)
 {
 	buf_clear(&d->row);
-	for (int i = 0; i < sqlite3_column_count(row); i++) {
-		const char *refusal;
+	d->is_sql = false;
+	for (size_t i = 0; i < target->column_count; i++) {
+		struct query_value *v = &d->values[i];
 
+		if (!query_value_from_sqlite(v, sqlite3_column_value(row, (int)i)) ||
+		    (v->type >= QUERY_TEXT && v->data.len > 2 * ROW_BYTES_MAX))
+			return false;
+		d->is_sql |= v->type == QUERY_TEXT && text_utf8_valid_len(v->data.bytes, v->data.len) != v->data.len;
 		buf_puts(&d->row, i > 0 ? "," : "");
-		refusal = put_value(&d->row, row, i);
-		if (refusal == NULL && d->is_checking && !batch_has_room_for_row(&d->row))
-			refusal = TOO_LARGE;
-		if (refusal != NULL)
-			return errmsg_set(em, DB_INVALID,
-					  "table \"%s\", row %" PRIu64 ": column \"%s\" %s; "
-					  "`grizzly-supervisor restore` takes the file as it is",
-					  table, number, sqlite3_column_name(row, i), refusal);
+		json_put_value(&d->row, v);
 	}
-	return DB_OK;
+	if (!d->is_sql)
+		return !d->is_checking || batch_has_room_for_row(&d->row);
+	buf_clear(&d->row);
+	put_insert(d, target);
+	return batch_statement_bytes((const char *)d->row.data, d->row.len) <= BATCH_ITEM_BYTES_MAX;
 }
 
 static void copy_rows(struct database_job *d, const char *table, const char *select, const char *columns,
@@ -69,19 +77,32 @@ static void copy_rows(struct database_job *d, const char *table, const char *sel
 	struct sql_cursor rows = sql_open(d->file, "%s", select);
 	struct row_target target = {table, columns, sqlite3_column_count(rows.stmt), CONFLICT_STOP, NULL};
 	int indexes = (int)sql_query_int(d->file, &rows.rc, "SELECT count(*) FROM pragma_index_list(%Q)", table);
+	const bool is_data = strcmp(table, "sqlite_sequence") != 0;
+	const bool is_repeated =
+	    d->is_checking && is_data && loader_is_replaying(loader) && loader->bookmark.state == IMPORT_FINISHED;
+	struct kept_rows earlier = {0};
 
+	for (size_t i = 0; is_repeated && i < target.column_count; i++)
+		kept_rows_add_column(&earlier, SQL_AFFINITY_BLOB, true);
 	for (uint64_t number = 1; em->err == DB_OK && sql_next(&rows); number++) {
-		if (encode_row(d, rows.stmt, table, number, em) != DB_OK)
-			break;
-		if (d->is_checking) {
-			loader->total += strcmp(table, "sqlite_sequence") != 0;
+		if (!encode_row(d, rows.stmt, &target)) {
+			errmsg_set(em, DB_INVALID,
+				   "table \"%s\", row %" PRIu64 " is too large for an import; "
+				   "`grizzly-supervisor restore` takes the file as it is",
+				   table, number);
+		} else if (d->is_checking) {
+			if (is_repeated && d->item_count < loader->start.count)
+				kept_rows_add(&earlier, d->values);
+			d->item_count++;
+			loader->total += is_data;
 			job_checked(d->job, loader->total, em);
 		} else if (number > 1 || loader_begin_rows(loader, &target, indexes, em) == DB_OK) {
-			loader_row(loader, &d->row, number, em);
+			(d->is_sql ? loader_row_as_sql : loader_row)(loader, &d->row, number, em);
 		}
 	}
 	if (sql_close(&rows) != SQLITE_OK)
 		fail_reading(d, em);
+	kept_rows_check(&earlier, d->job->client, table, columns, OFFER_DROP, em);
 }
 
 /* Executes the first statement alone: SQLite ignores what follows it in a schema, and the server will refuse it. */
@@ -101,23 +122,35 @@ static void try_statement(struct database_job *d, const char *sql, struct errmsg
 	}
 }
 
+/* sql may set user_version or application_id, which the programs of the database's other tables rely on. */
+static void check_header_number(struct job *job, const char *sql, struct errmsg *em)
+{
+	char name[sizeof("application_id")];
+	int number;
+
+	if (sscanf(sql, "PRAGMA %14[a-z_]=%d", name, &number) == 2 &&
+	    remote_integer(job->client, em, "SELECT %s NOT IN (0, %d) FROM pragma_%s", name, number, name) != 0 &&
+	    remote_integer(job->client, em,
+			   "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' "
+			   "AND name NOT GLOB '_grizzly_*' AND name <> '" BOOKMARK_TABLE "'") != 0)
+		notes_doubt(&job->notes, NULL, NULL, NULL,
+			    "the file's %s would replace that of the database, which has other tables; import the "
+			    "file's tables one by one, or first run %s",
+			    name, sql);
+}
+
 static void check_statement(struct database_job *d, const char *name, const char *sql, struct errmsg *em)
 {
 	struct job *job = d->job;
 
 	job_preview(job, "", sql, strlen(sql), ";");
 	try_statement(d, sql, em);
+	d->item_count++;
 	if (loader_is_replaying(&job->loader))
 		return;
 	if (name[0] != '\0' && remote_exists(job->client, name, em))
 		job_fail_exists(job, name, em);
-	if (strstr(sql, "PRAGMA user_version") == sql && remote_integer(job->client, em, "PRAGMA user_version") != 0)
-		notes_add(&job->notes, NULL, NULL, "the file's user_version replaces the database's");
-	if (strstr(sql, "PRAGMA application_id") == sql &&
-	    remote_integer(job->client, em, "SELECT application_id NOT IN (0, %s) FROM pragma_application_id",
-			   strchr(sql, '=') + 1) != 0)
-		notes_add(&(struct notes){.to = job->notes.to}, NULL, NULL,
-			  "the file's application_id replaces the database's (advice only)");
+	check_header_number(job, sql, em);
 }
 
 static enum db_err walk(struct database_job *d, struct errmsg *em)

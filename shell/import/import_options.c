@@ -10,7 +10,7 @@
 
 /* The letters only tell the options apart. */
 #define CSV_OPTIONS  "sKRbqB0"
-#define ROWS_OPTIONS CSV_OPTIONS "tDdacFxHNp"
+#define ROWS_OPTIONS CSV_OPTIONS "tDdacxHNp"
 
 static const struct option known[] = {
     {"format", required_argument, NULL, 'f'},
@@ -61,6 +61,7 @@ void import_options_print_help(void)
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
 	     "  --accept WHAT       go on despite a problem that names this option: extra-columns,\n"
 	     "                      short-rows, line-breaks, last-rows, nul or gzip-tail\n"
+	     "  --no-foreign-keys   do not check them, for rows that refer to later rows\n"
 	     "CSV and JSON:\n"
 	     "  --exact             take every row and value as grizzly export wrote it\n"
 	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BOOLEAN, BLOB, ANY, or a vector\n"
@@ -71,7 +72,6 @@ void import_options_print_help(void)
 	     "  --decimal .|,       the decimal mark\n"
 	     "  --alter             add the columns that the table lacks\n"
 	     "  --on-conflict skip|replace   for rows whose key is in the table\n"
-	     "  --no-foreign-keys   do not check them, for rows that refer to later rows\n"
 	     "  --header, --no-header   the first line or array has the names, or is data\n"
 	     "JSON:\n"
 	     "  --rows PATH         where the rows are: data.items, results.0.rows; . is the top\n"

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
-#include "shell/base/screen_text.h"
 #include "shell/import/job.h"
 #include "shell/import/load/dependents.h"
 #include "shell/import/types/row_check.h"
+#include "shell/import/load/kept_rows.h"
 
 struct rows_job {
 	struct job *job;
@@ -15,6 +15,7 @@ struct rows_job {
 	struct plan plan;
 	struct notes repeated_notes; /* of a file that is opened again; they are not printed */
 	struct buf row, sql, update;
+	struct kept_rows earlier; /* it has columns if no row is left to import */
 };
 
 static bool take_column(void *arg, const struct query_value *values, size_t count)
@@ -190,43 +191,44 @@ static const char *find_obstacle(struct rows_job *r, const struct dependents *d,
 			  : "an update is refused (it needs the rights select and update, and working UPDATE triggers)";
 }
 
-/* The names of tables may have control characters. */
-static void print_harm(const struct buf *harm)
+static void doubt_replace(struct rows_job *r, const struct dependents *d, const char *obstacle, struct errmsg *em)
 {
-	struct buf shown = {0};
+	struct job *job = r->job;
 
-	screen_put_escaped(&shown, (const char *)harm->data, harm->len);
-	buf_put_u8(&shown, '\0');
-	fprintf(stderr, "if a row cannot be updated, %s\n",
-		shown.failed ? "(out of memory)" : (const char *)shown.data);
-	buf_fini(&shown);
+	if (remote_is_empty(job->client, job->options.table, em))
+		return;
+	if (d->has_delete_trigger)
+		notes_doubt(&job->notes, NULL, NULL, NULL,
+			    "%s, and REPLACE would fire no DELETE trigger%s%.*s; delete the old rows first, and import "
+			    "without --on-conflict replace",
+			    obstacle, d->unsynced.len > 0 ? " for " : "", (int)d->unsynced.len,
+			    d->unsynced.len > 0 ? (const char *)d->unsynced.data : "");
+	if (d->has_child_rows && !job->options.no_foreign_keys)
+		notes_doubt(&job->notes, NULL, NULL, d->has_delete_trigger ? NULL : "--no-foreign-keys",
+			    "%s, and REPLACE would delete or change the child rows in %.*s; --no-foreign-keys leaves "
+			    "them as they are, but checks no foreign key",
+			    obstacle, (int)d->children.len, (const char *)d->children.data);
 }
 
-/* Where REPLACE would harm other tables, gives the target an update, or else warns. */
+/* Where REPLACE would harm other tables, gives the target an update. */
 static void choose_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
 {
 	struct job *job = r->job;
-	struct buf *harm = &job->loader.replace_harm;
 	const char *obstacle;
 
 	if (d->children.len == 0 && !d->has_delete_trigger)
 		return;
 	obstacle = find_obstacle(r, d, em);
-	dependents_put_harm(harm, d);
 	if (obstacle == NULL)
 		put_update(r, d, &r->update, true);
-	if (harm->failed || r->update.failed)
+	else if (em->err == DB_OK)
+		doubt_replace(r, d, obstacle, em);
+	if (r->update.failed)
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	if (em->err != DB_OK)
+	if (em->err != DB_OK || obstacle != NULL)
 		return;
-	if (obstacle != NULL) {
-		notes_add(&job->notes, NULL, NULL, "%s, so %.*s", obstacle, (int)harm->len, (const char *)harm->data);
-		return;
-	}
 	target->update = (const char *)r->update.data;
 	job_preview(job, "-- on a conflict, set ", target->update, strlen(target->update), "");
-	if (job->options.dry_run)
-		print_harm(harm);
 	if (d->unupdated.len > 0)
 		notes_add(&job->notes, NULL, NULL, "old rows are updated, but only INSERT triggers write %.*s",
 			  (int)d->unupdated.len, (const char *)d->unupdated.data);
@@ -239,6 +241,55 @@ static void plan_replace(struct rows_job *r, struct row_target *target, struct e
 	if (dependents_read(&d, r->job->client, target->table, em) == DB_OK)
 		choose_update(r, target, &d, em);
 	dependents_fini(&d);
+}
+
+/* ---- a file that was imported before */
+
+/* Whether each row has a whole key, so that --on-conflict finds it again. */
+static bool rows_have_key(struct rows_job *r, struct errmsg *em)
+{
+	struct buf filled = {0};
+	bool has_key = false;
+
+	for (size_t i = 0; i < r->plan.column_count; i++) {
+		const struct table_column *c = r->plan.columns[i].target;
+
+		if (c != NULL && r->survey.columns[i].values == r->survey.rows) {
+			has_key |= c->is_rowid;
+			sql_put_name(&filled, ",", c->name);
+		}
+	}
+	buf_put_u8(&filled, '\0');
+	if (filled.failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	has_key =
+	    has_key ||
+	    remote_integer(r->job->client, em,
+			   "SELECT 1 FROM pragma_index_list(%Q) i WHERE \"unique\" AND NOT partial AND NOT EXISTS ("
+			   "SELECT 1 FROM pragma_index_info(i.name) c "
+			   "WHERE NOT instr(%Q, printf(',\"%%w\"', c.name)))",
+			   r->job->options.table, filled.failed ? "" : (const char *)filled.data) != 0;
+	buf_fini(&filled);
+	return has_key;
+}
+
+/* Begins anew where that cannot double a row. Else, if no row is left to import, the table must still have them all. */
+static void check_earlier_run(struct rows_job *r, struct errmsg *em)
+{
+	struct loader *loader = &r->job->loader;
+	const struct import_options *o = &r->job->options;
+
+	if ((o->on_conflict != CONFLICT_STOP && loader->bookmark.state == IMPORT_FINISHED && rows_have_key(r, em)) ||
+	    loader_may_refill(loader, o->table, loader_find_fate(loader, o->table, em), em))
+		loader->start = (struct place){0};
+	for (size_t i = 0; loader->start.count == r->survey.rows && i < r->plan.column_count; i++) {
+		const struct table_column *c = r->plan.columns[i].target;
+		const bool gets_numbers = c != NULL && c->is_rowid && r->survey.columns[i].values < r->survey.rows;
+
+		if (!r->plan.columns[i].is_left_out)
+			kept_rows_add_column(&r->earlier, sql_column_affinity(c != NULL ? c->type : "", true),
+					     !gets_numbers);
+	}
 }
 
 /* ---- the rows */
@@ -270,7 +321,6 @@ static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
 	    job->loader.start.count < r->survey.rows)
 		plan_replace(r, &target, em);
 	job->loader.total = r->survey.rows;
-	job->loader.is_strict = job->options.strict;
 	return em->err != DB_OK ? em->err : loader_begin_rows(&job->loader, &target, index_count, em);
 }
 
@@ -292,29 +342,25 @@ static void check_rows(struct rows_job *r, struct errmsg *em)
 			job_preview(r->job, "-- ", r->row.data, r->row.len, "");
 		if (!batch_has_room_for_row(&r->row))
 			stop_at_line(em, r->records->line, "the row is larger than %d MiB", ROW_MIB_MAX);
+		if (r->earlier.column_count > 0 && r->job->notes.doubts == 0)
+			kept_rows_add_json(&r->earlier, &r->row);
 		job_checked(r->job, count, em);
 	}
 }
 
-/* Begins anew if the rows of an earlier run have gone, and notes if some may have. */
-static void check_earlier_run(struct rows_job *r, struct errmsg *em)
+/* The export of an empty table may have no names. */
+static bool is_empty_export(struct rows_job *r, struct errmsg *em)
 {
-	struct loader *loader = &r->job->loader;
-	const char *table = r->job->options.table;
-	enum table_fate fate = loader_find_fate(loader, table, em);
+	struct text_stream *text = &r->job->input.text;
 
-	if (loader_may_refill(loader, table, fate, em))
-		loader->start = (struct place){0};
-	else if (fate == TABLE_KEPT)
-		job_note_missing_rows(r->job, table, loader->start.count, em);
+	return r->job->options.read.exact && r->table.column_count > 0 && text_stream_rewind(text, em) == DB_OK &&
+	       (text->p == text->end || (text->end - text->p == 3 && memcmp(text->p, "[]\n", 3) == 0));
 }
 
 static void run(struct rows_job *r, struct errmsg *em)
 {
-	if (read_table(r, em) != DB_OK || survey_file(r, em) != DB_OK)
+	if (read_table(r, em) != DB_OK || is_empty_export(r, em) || survey_file(r, em) != DB_OK)
 		return;
-	if (loader_is_replaying(&r->job->loader))
-		check_earlier_run(r, em);
 	r->plan.records = r->records;
 	r->plan.survey = &r->survey;
 	r->plan.table = &r->table;
@@ -322,9 +368,13 @@ static void run(struct rows_job *r, struct errmsg *em)
 	r->plan.notes = &r->job->notes;
 	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK)
 		return;
+	if (loader_is_replaying(&r->job->loader))
+		check_earlier_run(r, em);
 	prepare_table(r);
 	if (begin_rows(r, em) == DB_OK)
 		check_rows(r, em);
+	kept_rows_check(&r->earlier, r->job->client, r->job->options.table, (const char *)r->sql.data, OFFER_RESTART,
+			em);
 	if (r->job->options.no_foreign_keys)
 		loader_ignore_foreign_keys(&r->job->loader, em);
 	if (em->err == DB_OK && r->job->options.dry_run && r->table.column_count > 0)

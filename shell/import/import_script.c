@@ -2,32 +2,44 @@
  * import_script.c - imports an SQL file; see job.h.
  *
  * A small file is one request, and so one transaction. A larger one goes in batches without its BEGIN and COMMIT, which
- * cannot be undone, so SQLite parses all of it here first. A dump's virtual tables are then registered after the tables
- * with their data are full: once registered, those tables cannot be written.
+ * cannot be undone, so SQLite parses all of it here first. A transaction that changes stored tables stays in one batch.
+ * A dump's virtual tables are registered after the tables with their data are full: once registered, those tables
+ * cannot be written.
  */
 #include "common/sql/lexer.h"
+#include "common/sql/literal.h"
 #include "shell/import/job.h"
 #include "shell/import/read/foreign.h"
 #include "shell/import/read/script_tables.h"
 
-#define ONE_REQUEST_STATEMENTS_MAX 5000
-#define ONE_REQUEST_BYTES_MAX      ((size_t)4 << 20)
+#define ONE_REQUEST_BYTES_MAX ((size_t)4 << 20)
+#define TRANSACTION_MIB_MAX   8 /* as JSON, it still fits into a request */
+
+/* From a BEGIN of the file to its COMMIT. */
+struct transaction {
+	uint64_t line, bytes; /* line 0: none is open */
+	bool changes_stored_tables;
+	bool is_resumed; /* an earlier run has committed a part of it */
+};
 
 struct script {
 	struct job *job;
 	sqlite3 *parser;
 	uint64_t count, bytes, request_bytes, transaction_marks;
-	uint64_t open_begin_line;
-	bool creates_tables, inserts_rows, has_removals, removes_own_rows;
+	struct transaction open;
+	struct buf kept_whole; /* a bool for each transaction */
+	size_t loaded_transactions;
+	bool is_one_batch; /* although it is not small, so that it can be undone if it leaves orphans */
+	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_references, turns_foreign_keys_off;
 	bool is_no_dump;                    /* it may count on foreign key actions, or on existing tables */
 	bool has_new_write, has_new_insert; /* behind the statements of an earlier run */
 	bool is_for_sqlite;                 /* beyond doubt */
+	bool begins_as_dump;                /* of SQLite, which must come back as it was */
 	struct errmsg against_batches;      /* the first reason why the file cannot go in batches */
 	struct errmsg fault;                /* the first one; in a single request the server reports it */
-	struct tally vacuums, unended, mysql_values, auto_increments;
+	struct tally vacuums, unended, cut_off, mysql_values, serials;
 	struct batch virtual_tables; /* not yet registered */
 	struct script_tables tables;
-	bool has_listed_tables; /* before the check, which otherwise lists them */
 	char last_table[STATEMENT_TABLE_SIZE];
 };
 
@@ -46,14 +58,71 @@ static void check_syntax(sqlite3 *parser, const struct file_statement *st, struc
 		stop_at_line(em, st->line, "%.80s; is the file cut off, or a quote left open?", message);
 }
 
-/* Counts what SQLite accepts from MySQL and PostgreSQL, but with another meaning. */
-static void check_dialect(struct script *s, const struct file_statement *st)
+static bool is_spelled(const struct file_statement *st, const char *sql)
 {
+	return st->len == strlen(sql) && memcmp(st->sql, sql, st->len) == 0;
+}
+
+/* Counts what SQLite accepts from other systems, but with another meaning. t: the statement's table, or NULL. */
+static void check_dialect(struct script *s, const struct file_statement *st, struct script_table *t)
+{
+	if (s->count == 0)
+		s->begins_as_dump = is_spelled(st, "PRAGMA foreign_keys=OFF;") || is_spelled(st, "BEGIN TRANSACTION;");
 	s->is_for_sqlite = s->is_for_sqlite || !statements_count_mysql_values(st, &s->mysql_values);
-	if (st->effect == EFFECT_CREATE_TABLE && !s->is_for_sqlite &&
-	    foreign_matches("\\bAUTO_INCREMENT\\b|[a-z\"] +(big|small)?serial +(PRIMARY|NOT)", st->sql,
-			    st->sql + st->len))
-		tally_add(&s->auto_increments, st->line, "", 0);
+	if (t == NULL)
+		return;
+	if (st->effect == EFFECT_CREATE_TABLE)
+		statements_find_serial(st, t->serial);
+	/* A dump gives each row its value, so the column need not number them. */
+	if (t->serial[0] != '\0' &&
+	    (s->begins_as_dump ? statements_omits_column(st, t->serial) : st->effect == EFFECT_CREATE_TABLE))
+		tally_add(&s->serials, st->line, t->serial, strlen(t->serial));
+}
+
+/* In a file that goes in batches: whether an earlier run has sent the current statement. */
+static bool was_sent(const struct script *s)
+{
+	return s->count - s->transaction_marks < s->job->loader.start.count;
+}
+
+static bool is_new_table(struct script *s, const struct file_statement *st, struct script_table *t, struct errmsg *em)
+{
+	if (t == NULL)
+		return false;
+	if (st->effect == EFFECT_CREATE_TABLE && (!st->may_exist || was_sent(s)))
+		t->is_new = true;
+	else if (!t->is_looked_up)
+		t->is_new = loader_finds_no_table(&s->job->loader, t->name, em);
+	t->is_looked_up = true;
+	return t->is_new;
+}
+
+static void check_transaction(struct script *s, const struct file_statement *st, bool is_new)
+{
+	struct transaction *open = &s->open;
+
+	if (st->kind != SQL_BEGIN && st->kind != SQL_COMMIT && st->kind != SQL_ROLLBACK) {
+		open->bytes += st->len;
+		open->is_resumed |= was_sent(s);
+		open->changes_stored_tables |= !is_new && st->effect != EFFECT_NONE &&
+					       st->effect != EFFECT_VIRTUAL_TABLE && st->effect != EFFECT_CREATE_TABLE;
+		return;
+	}
+	if (open->line != 0) {
+		const bool is_kept_whole = open->changes_stored_tables && !open->is_resumed;
+
+		buf_put_u8(&s->kept_whole, is_kept_whole);
+		if (s->against_batches.err == DB_OK && st->kind == SQL_BEGIN)
+			stop_at_line(&s->against_batches, open->line, "this BEGIN has no COMMIT before the next one");
+		if (s->against_batches.err == DB_OK && is_kept_whole && open->bytes > (size_t)TRANSACTION_MIB_MAX << 20)
+			stop_at_line(
+			    &s->against_batches, open->line,
+			    "this transaction changes existing tables, and is larger than %d MiB; run the file "
+			    "with grizzly -f, or remove BEGIN and COMMIT to import it in batches",
+			    TRANSACTION_MIB_MAX);
+	}
+	*open = (struct transaction){.line = st->kind == SQL_BEGIN ? st->line : 0};
+	s->transaction_marks++;
 }
 
 static void check_for_batches(struct script *s, const struct file_statement *st)
@@ -64,8 +133,8 @@ static void check_for_batches(struct script *s, const struct file_statement *st)
 		stop_at_line(&s->against_batches, st->line,
 			     "a file of this size goes in several requests, which cannot share ROLLBACK, savepoints, "
 			     "temporary tables or last_insert_rowid(); split it, or run it with grizzly -f");
-	else if (st->effect == EFFECT_CREATE_TABLE && !s->has_removals && !loader_is_replaying(&s->job->loader) &&
-		 remote_exists(s->job->client, st->table, em))
+	else if (st->effect == EFFECT_CREATE_TABLE && !st->may_exist && !s->has_removals &&
+		 !loader_is_replaying(&s->job->loader) && remote_exists(s->job->client, st->table, em))
 		job_fail_exists(s->job, st->table, em);
 	else
 		check_syntax(s->parser, st, em);
@@ -91,33 +160,33 @@ static void check_counters(struct script *s, const struct file_statement *st, st
 static void check_statement(struct script *s, const struct file_statement *st, struct errmsg *em)
 {
 	/* The sum matters only while the file may still be one request. */
-	size_t request_bytes = s->count < ONE_REQUEST_STATEMENTS_MAX || st->len > PLAIN_ROW_BYTES_MAX
+	size_t request_bytes = s->count < BATCH_STATEMENTS_MAX || st->len > PLAIN_ROW_BYTES_MAX
 				   ? batch_statement_bytes(st->sql, st->len)
 				   : 0;
+	struct script_table *table = script_tables_add(&s->tables, st);
+	const bool is_new = is_new_table(s, st, table, em);
 
 	if (request_bytes > BATCH_ITEM_BYTES_MAX)
 		stop_at_line(em, st->line, "the statement is too long for a request; import the SQLite file instead");
-	check_dialect(s, st);
+	check_dialect(s, st, table);
 	check_counters(s, st, em);
-	if (!s->has_listed_tables)
-		script_tables_add(&s->tables, st, false);
+	check_transaction(s, st, is_new);
 	if (s->count++ < DRY_RUN_ROWS || st->effect == EFFECT_CREATE_TABLE)
 		job_preview(s->job, "", st->sql, st->len, "");
 	s->bytes += st->len;
 	s->request_bytes += request_bytes;
 	s->is_no_dump |= st->effect == EFFECT_CHANGE || st->effect == EFFECT_STATEFUL ||
 			 (st->effect == EFFECT_REMOVAL && st->kind == SQL_DML) ||
-			 (st->effect == EFFECT_CREATE_TABLE && st->table[0] == '\0');
+			 (st->effect == EFFECT_CREATE_TABLE && !is_new);
 	s->creates_tables |= st->effect == EFFECT_CREATE_TABLE;
 	s->inserts_rows |= st->effect == EFFECT_INSERT;
 	s->has_removals |= st->effect == EFFECT_REMOVAL;
 	s->removes_own_rows |= s->inserts_rows && (st->effect == EFFECT_REMOVAL || st->kind == SQL_ROLLBACK);
-	if (st->kind == SQL_BEGIN || st->kind == SQL_COMMIT || st->kind == SQL_ROLLBACK) {
-		s->open_begin_line = st->kind == SQL_BEGIN ? st->line : 0;
-		s->transaction_marks++;
-	}
+	s->has_references |=
+	    st->effect == EFFECT_CREATE_TABLE && sql_has_token(st->sql, st->sql + st->len, "REFERENCES");
+	s->turns_foreign_keys_off |= st->kind == SQL_PRAGMA && statements_turns_foreign_keys_off(st);
 	if (!st->has_semicolon) {
-		tally_add(&s->unended, st->line, st->sql, st->len);
+		tally_add(statements_seems_cut_off(st) ? &s->cut_off : &s->unended, st->line, st->sql, st->len);
 		check_syntax(s->parser, st, em);
 	}
 	if (s->fault.err == DB_OK)
@@ -130,17 +199,15 @@ static bool list_tables(struct script *s, struct errmsg *em)
 	struct job *job = s->job;
 	struct file_statement st = {0};
 	bool knows_all = true;
-	uint64_t count = 0;
 
 	text_stream_rewind(&job->input.text, em);
 	while (statements_next(&job->input.text, &st, em)) {
 		if (st.table[0] == '\0')
 			knows_all &= st.effect != EFFECT_INSERT && st.effect != EFFECT_CHANGE &&
 				     st.effect != EFFECT_REMOVAL && st.effect != EFFECT_STATEFUL;
-		if (!is_left_out(&st))
-			script_tables_add(&s->tables, &st, count++ < job->loader.start.count);
+		if (!is_left_out(&st) && !st.may_exist)
+			script_tables_add(&s->tables, &st);
 	}
-	s->has_listed_tables = true;
 	return knows_all && !s->tables.list.failed;
 }
 
@@ -170,32 +237,10 @@ static enum db_err restart_if_dropped(struct script *s, struct errmsg *em)
 	return em->err;
 }
 
-static enum db_err note_missing_rows(struct script *s, struct errmsg *em)
-{
-	struct job *job = s->job;
-	const bool has_no_more =
-	    job->loader.bookmark.state != IMPORT_UNFINISHED && job->loader.start.count >= job->loader.total;
-
-	for (size_t i = 0; loader_is_replaying(&job->loader) && i < s->tables.count; i++) {
-		const struct script_table *t = script_tables_get(&s->tables, i);
-
-		if (!t->is_filled || t->gets_other_rows || loader_finds_no_table(&job->loader, t->name, em))
-			continue;
-		if (has_no_more && bookmark_read_fate(&job->loader.bookmark, job->client, t->name, em) != TABLE_KEPT &&
-		    (s->removes_own_rows || t->rows == 0)) /* else the load fails */
-			notes_add(&job->notes, NULL, NULL,
-				  "\"%.100s\" was found empty after this file was imported; --restart imports it again",
-				  t->name);
-		else if (t->rows > 0 && !s->removes_own_rows)
-			job_note_missing_rows(job, t->name, t->rows, em);
-	}
-	return em->err;
-}
-
 /* A table that gets the rows of another one may get back those of other files. */
 static enum db_err claim_tables(struct script *s, struct errmsg *em)
 {
-	if (s->tables.list.failed)
+	if (s->tables.list.failed || s->kept_whole.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < s->tables.count && em->err == DB_OK; i++) {
 		const struct script_table *t = script_tables_get(&s->tables, i);
@@ -204,6 +249,30 @@ static enum db_err claim_tables(struct script *s, struct errmsg *em)
 			loader_claim_table(&s->job->loader, t->name, em);
 	}
 	return em->err;
+}
+
+/* comments_with_cr: see struct file_statement. */
+static void report_findings(struct script *s, const struct tally *comments_with_cr)
+{
+	struct notes *notes = &s->job->notes;
+
+	notes_add(notes, NULL, &s->vacuums, "VACUUM is left out; run it by itself");
+	notes_add(notes, NULL, &s->unended, "the last statement has no semicolon");
+	notes_doubt(notes, NULL, &s->cut_off, NULL,
+		    "the file seems cut off within its last statement; if it is whole, add a semicolon");
+	notes_doubt(notes, NULL, &s->serials, NULL,
+		    "serial, AUTO_INCREMENT and IDENTITY number no rows in SQLite; declare the column as "
+		    "INTEGER PRIMARY KEY");
+	if (s->job->options.format == FILE_SQL)
+		return;
+	if (!s->begins_as_dump)
+		notes_doubt(notes, NULL, comments_with_cr, "--format sql",
+			    "a -- comment continues after CR, up to the next LF; use LF as line ends, or confirm that "
+			    "with --format sql");
+	if (!s->is_for_sqlite)
+		notes_doubt(notes, NULL, &s->mysql_values, "--format sql",
+			    "MySQL reads backslashes and 0x differently; if the file is for MySQL, "
+			    "see " FOREIGN_SQL_PAGE ", else use --format sql");
 }
 
 static enum db_err check_script(struct script *s, struct errmsg *em)
@@ -223,21 +292,13 @@ static enum db_err check_script(struct script *s, struct errmsg *em)
 		return em->err;
 	if (s->count == 0)
 		return errmsg_set(em, DB_INVALID, "the file is empty: it has no statements");
-	if (s->open_begin_line != 0)
-		return stop_at_line(em, s->open_begin_line, "this BEGIN has no COMMIT; is the file cut off?");
+	if (s->open.line != 0)
+		return stop_at_line(em, s->open.line, "this BEGIN has no COMMIT; is the file cut off?");
 	if (st.kind == SQL_ROLLBACK)
 		return stop_at_line(em, st.line,
 				    "the file ends with ROLLBACK, as a dump that failed does; make it again");
-	notes_add(&job->notes, NULL, &st.comments_with_cr, "a -- comment continues after CR, up to the next LF");
-	notes_add(&job->notes, NULL, &s->vacuums, "VACUUM is left out; run it by itself");
-	notes_add(&job->notes, NULL, &s->unended, "the last statement has no semicolon");
-	if (!s->is_for_sqlite)
-		notes_add(&job->notes, NULL, &s->mysql_values,
-			  "backslashes stay as they are, and 0x is an integer; if the file is for MySQL, "
-			  "see " FOREIGN_SQL_PAGE);
-	notes_add(&job->notes, NULL, &s->auto_increments,
-		  "MySQL's AUTO_INCREMENT and PostgreSQL's serial number no rows here; write INTEGER PRIMARY KEY");
-	job->loader.is_one_request = s->count <= ONE_REQUEST_STATEMENTS_MAX && s->bytes <= ONE_REQUEST_BYTES_MAX &&
+	report_findings(s, &st.comments_with_cr);
+	job->loader.is_one_request = s->count <= BATCH_STATEMENTS_MAX && s->bytes <= ONE_REQUEST_BYTES_MAX &&
 				     s->request_bytes <= BATCH_ITEM_BYTES_MAX;
 	job->loader.total = s->count - (job->loader.is_one_request ? 0 : s->transaction_marks);
 	if (!job->loader.is_one_request)
@@ -266,15 +327,24 @@ static void load_statement(struct script *s, const struct file_statement *st, st
 {
 	struct loader *loader = &s->job->loader;
 
-	if (is_left_out(st) || (!loader->is_one_request && (st->kind == SQL_BEGIN || st->kind == SQL_COMMIT)))
+	if (is_left_out(st))
 		return;
+	if (!loader->is_one_request && (st->kind == SQL_BEGIN || st->kind == SQL_COMMIT)) {
+		if (s->is_one_batch)
+			return;
+		if (st->kind == SQL_COMMIT)
+			loader_end_transaction(loader);
+		else if (s->loaded_transactions < s->kept_whole.len && s->kept_whole.data[s->loaded_transactions++])
+			loader_begin_transaction(loader, em);
+		return;
+	}
 	if (!loader->is_one_request && st->effect == EFFECT_VIRTUAL_TABLE) {
 		batch_add_statement(&s->virtual_tables, st->sql, st->len, st->line);
 		return;
 	}
 	if (st->kind == SQL_PRAGMA && sql_has_word(st->sql, st->sql + st->len, "writable_schema"))
 		register_virtual_tables(s, em);
-	if (st->effect == EFFECT_CREATE_TABLE && !s->has_removals && st->table[0] != '\0')
+	if (st->effect == EFFECT_CREATE_TABLE && !st->may_exist && !s->has_removals && st->table[0] != '\0')
 		loader_expect(loader, st->table, false, em);
 	if (st->effect == EFFECT_INSERT && !s->removes_own_rows && st->table[0] != '\0' &&
 	    strcmp(st->table, s->last_table) != 0)
@@ -282,18 +352,40 @@ static void load_statement(struct script *s, const struct file_statement *st, st
 	loader_statement(loader, st->sql, st->len, st->line, em);
 }
 
+/* Python's dumps count on SQLite's default, and may fill a table before its parent. */
+static void choose_foreign_keys(struct script *s, struct errmsg *em)
+{
+	struct loader *loader = &s->job->loader;
+	const bool is_dump =
+	    s->creates_tables && s->inserts_rows && (loader->is_one_request ? !s->is_no_dump : !s->removes_own_rows);
+
+	if (s->job->options.no_foreign_keys || (is_dump && !loader->is_one_request && s->turns_foreign_keys_off)) {
+		loader_ignore_foreign_keys(loader, em);
+	} else if (is_dump && loader->is_one_request) {
+		loader_allow_late_parents(loader);
+	} else if (is_dump && s->has_references && s->bytes <= (size_t)TRANSACTION_MIB_MAX << 20 &&
+		   loader->start.count == 0) {
+		s->is_one_batch = true;
+		loader_allow_late_parents(loader);
+		loader_begin_transaction(loader, em);
+	} else if (is_dump && s->has_references) {
+		loader_ignore_foreign_keys(loader, em);
+		for (size_t i = 0; i < s->tables.count; i++) {
+			const char *name = script_tables_get(&s->tables, i)->name;
+
+			buf_puts(&loader->orphan_tables, i > 0 ? "," : "");
+			sql_put_quoted(&loader->orphan_tables, name, strlen(name), '\'');
+		}
+	}
+}
+
 static void load_script(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
 	struct file_statement st = {0};
-	const bool is_small = job->loader.is_one_request;
 
 	text_stream_rewind(&job->input.text, em);
-	/* Python's dumps count on SQLite's default, and may fill a table before its parent. */
-	if (job->options.no_foreign_keys || (!is_small && s->creates_tables && !s->removes_own_rows))
-		loader_ignore_foreign_keys(&job->loader, em);
-	else if (is_small && s->creates_tables && s->inserts_rows && !s->is_no_dump)
-		loader_allow_late_parents(&job->loader);
+	choose_foreign_keys(s, em);
 	while (statements_next(&job->input.text, &st, em))
 		load_statement(s, &st, em);
 	register_virtual_tables(s, em);
@@ -306,11 +398,12 @@ enum db_err import_script(struct job *job, struct errmsg *em)
 	job->loader.counts_statements = true;
 	if (sqlite3_open(":memory:", &s.parser) != SQLITE_OK)
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	else if (restart_if_dropped(&s, em) == DB_OK && check_script(&s, em) == DB_OK &&
-		 note_missing_rows(&s, em) == DB_OK && job_may_write(job, em) && claim_tables(&s, em) == DB_OK)
+	else if (restart_if_dropped(&s, em) == DB_OK && check_script(&s, em) == DB_OK && job_may_write(job, em) &&
+		 claim_tables(&s, em) == DB_OK)
 		load_script(&s, em);
 	sqlite3_close(s.parser);
 	batch_fini(&s.virtual_tables);
 	buf_fini(&s.tables.list);
+	buf_fini(&s.kept_whole);
 	return em->err;
 }

@@ -2,7 +2,6 @@
 #include "shell/import/job.h"
 
 #include <errno.h>
-#include <inttypes.h>
 
 #include "shell/base/screen_text.h"
 
@@ -24,27 +23,6 @@ bool job_may_write(struct job *job, struct errmsg *em)
 	if (notes_refuse_doubts(&job->notes, em) == DB_OK && job->options.strict && job->notes.count > 0)
 		errmsg_set(em, DB_INVALID, "--strict stops at the notes above");
 	return em->err == DB_OK && input_check_unchanged(&job->input, em) == DB_OK && !job->options.dry_run;
-}
-
-void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows, struct errmsg *em)
-{
-	const uint64_t all_rows = own_rows + bookmark_count_other_rows(&job->loader.bookmark, job->client, table, em);
-	struct notes uncounted = {.to = job->notes.to};
-	struct errmsg why = {0};
-	uint64_t rows;
-
-	if (em->err != DB_OK)
-		return;
-	rows = remote_integer(job->client, &why, "SELECT count(*) FROM (SELECT 1 FROM \"%w\" LIMIT %lld)", table,
-			      (long long)all_rows);
-	if (why.err != DB_OK) /* a huge table may take too long */
-		notes_add(&uncounted, NULL, NULL, "cannot count the rows of \"%.100s\": %s (advice only)", table,
-			  why.text);
-	else if (rows < all_rows)
-		notes_add(&job->notes, NULL, NULL,
-			  "\"%.100s\" has %" PRIu64 " row%s, fewer than the %" PRIu64 " that were imported; if this "
-			  "file's rows are missing, --restart imports them again",
-			  table, rows, rows == 1 ? "" : "s", rows < own_rows ? own_rows : all_rows);
 }
 
 void job_preview(struct job *job, const char *before, const void *text, size_t len, const char *after)

@@ -31,8 +31,6 @@ enum db_err job_checked(struct job *job, uint64_t count, struct errmsg *em);
 bool job_may_write(struct job *job, struct errmsg *em);
 /* The file creates something that the database has. DB_BUSY if another run of this import has just made it. */
 void job_fail_exists(struct job *job, const char *name, struct errmsg *em);
-/* While replaying: notes if the table has fewer rows than earlier imports have put there; own_rows are this file's. */
-void job_note_missing_rows(struct job *job, const char *table, uint64_t own_rows, struct errmsg *em);
 /* With --dry-run, prints a line on stdout. */
 void job_preview(struct job *job, const char *before, const void *text, size_t len, const char *after);
 

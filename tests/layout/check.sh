@@ -137,7 +137,7 @@ shell/transfer                 common/sql shell/client
 shell/import/read              common/sql engine/query/functions engine/query shell/base shell/transfer
 shell/output                   common/sql common/api shell/base
 shell/export                   common/sql engine/query/functions engine/query shell/base shell/client shell/transfer
-shell/export                   common/api shell/import/read shell/output
+shell/export                   common/api shell/import/read shell/import/types shell/output
 shell/session                  common/sql engine/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/base shell/client shell/session
 shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read

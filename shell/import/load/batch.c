@@ -35,7 +35,7 @@ void batch_fini(struct batch *b)
 
 static void add(struct batch *b, const void *text, size_t len, uint64_t line, bool is_row)
 {
-	struct batch_item item = {b->text.len, len, line, is_row, false};
+	struct batch_item item = {b->text.len, len, line, is_row};
 
 	buf_put(&b->text, text, len);
 	buf_put(&b->items, &item, sizeof(item));
@@ -156,13 +156,7 @@ const struct batch_item *batch_item(const struct batch *b, size_t index)
 	return (const struct batch_item *)b->items.data + index;
 }
 
-void batch_set_replaced(struct batch *b, size_t index)
-{
-	assert(index < b->count);
-	((struct batch_item *)b->items.data)[index].is_replaced = true;
-}
-
-static void make_insert(const struct batch *b, struct buf *sql, size_t rows, bool is_replaced)
+static void make_insert(const struct batch *b, struct buf *sql, size_t rows)
 {
 	sql->len = 0;
 	buf_put(sql, b->insert.data, b->insert.len);
@@ -173,7 +167,7 @@ static void make_insert(const struct batch *b, struct buf *sql, size_t rows, boo
 	}
 	if (b->on_conflict == CONFLICT_SKIP) /* OR IGNORE would also drop rows that fail a CHECK */
 		buf_puts(sql, " ON CONFLICT DO NOTHING");
-	if (b->update.len > 0 && !is_replaced) { /* the verb REPLACE still applies to the statements of triggers */
+	if (b->update.len > 0) { /* the verb REPLACE still applies to the statements of triggers */
 		buf_puts(sql, " ON CONFLICT DO UPDATE SET ");
 		buf_put(sql, b->update.data, b->update.len);
 	}
@@ -193,19 +187,16 @@ static void put_rows(const struct batch *b, struct buf *out, const struct buf *s
 void batch_put_statements(const struct batch *b, struct buf *out, bool one_by_one)
 {
 	size_t values_max = one_by_one ? 1 : STATEMENT_VALUES, sql_rows = 0;
-	bool sql_replaces = false;
 	struct buf sql = {0};
 
 	out->failed |= b->text.failed || b->items.failed || b->insert.failed || b->marks.failed || b->update.failed;
 	for (size_t i = 0; i < b->count && !out->failed;) {
-		const bool is_replaced = batch_item(b, i)->is_replaced;
 		size_t rows = 0;
 
-		while (i + rows < b->count && batch_item(b, i + rows)->is_row &&
-		       batch_item(b, i + rows)->is_replaced == is_replaced && rows * b->column_count < values_max)
+		while (i + rows < b->count && batch_item(b, i + rows)->is_row && rows * b->column_count < values_max)
 			rows++;
-		if (rows > 0 && (rows != sql_rows || is_replaced != sql_replaces))
-			make_insert(b, &sql, sql_rows = rows, sql_replaces = is_replaced);
+		if (rows > 0 && rows != sql_rows)
+			make_insert(b, &sql, sql_rows = rows);
 		buf_puts(out, "{\"sql\":");
 		if (rows > 0)
 			put_rows(b, out, &sql, i, rows);
@@ -216,4 +207,13 @@ void batch_put_statements(const struct batch *b, struct buf *out, bool one_by_on
 		i += rows > 0 ? rows : 1;
 	}
 	buf_fini(&sql);
+}
+
+void batch_put_script(const struct batch *b, struct buf *out)
+{
+	out->failed |= b->text.failed || b->items.failed;
+	for (size_t i = 0; i < b->count && !out->failed; i++) {
+		buf_put(out, b->text.data + batch_item(b, i)->from, batch_item(b, i)->len);
+		buf_puts(out, "\n;");
+	}
 }

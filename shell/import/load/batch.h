@@ -9,6 +9,7 @@
 #include "common/base/buf.h"
 
 #define BATCH_ITEM_BYTES_MAX ((size_t)((16 << 20) - (256 << 10))) /* by default a request may have 16 MiB */
+#define BATCH_STATEMENTS_MAX 5000 /* half of what a request's "statements" may have by default */
 
 enum on_conflict { CONFLICT_STOP, CONFLICT_SKIP, CONFLICT_REPLACE };
 
@@ -25,7 +26,6 @@ struct batch_item {
 	size_t from, len; /* in the batch's text */
 	uint64_t line;    /* in the file; 0: none */
 	bool is_row;
-	bool is_replaced; /* the row goes without the target's update */
 };
 
 /* All zero at first. */
@@ -46,7 +46,6 @@ void batch_add_statement(struct batch *b, const char *sql, size_t len, uint64_t 
  * BATCH_ITEM_BYTES_MAX must be the only one. */
 void batch_add_row(struct batch *b, const struct row_target *target, const struct buf *values, uint64_t line);
 const struct batch_item *batch_item(const struct batch *b, size_t index);
-void batch_set_replaced(struct batch *b, size_t index);
 
 /* The bytes that a statement takes in a request. */
 size_t batch_statement_bytes(const char *sql, size_t len);
@@ -56,5 +55,7 @@ bool batch_has_room_for_row(const struct buf *values);
 /* Appends entries of "statements", each followed by a comma; with one_by_one one for each item. A lack of memory, also
  * an earlier one, shows as out->failed. */
 void batch_put_statements(const struct batch *b, struct buf *out, bool one_by_one);
+/* For a batch without rows: appends its statements as SQL text. */
+void batch_put_script(const struct batch *b, struct buf *out);
 
 #endif

@@ -124,12 +124,3 @@ enum db_err bookmark_bury_others(const struct bookmark *b, struct client *c, con
 	sqlite3_free(is_gone);
 	return em->err;
 }
-
-uint64_t bookmark_count_other_rows(const struct bookmark *b, struct client *c, const char *table, struct errmsg *em)
-{
-	return remote_integer(c, em,
-			      "SELECT sum(b.place) FROM " OTHER_BOOKMARKS
-			      " AND b.target = %Q AND NOT EXISTS (SELECT 1 FROM " BOOKMARK_TABLE
-			      " t WHERE " IS_TOMBSTONE_OF_B ")",
-			      b->stored_source, b->target, table);
-}

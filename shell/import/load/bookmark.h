@@ -55,7 +55,5 @@ bool bookmark_move(struct bookmark *b, struct place to, enum import_state state,
 enum table_fate bookmark_read_fate(const struct bookmark *b, struct client *c, const char *table, struct errmsg *em);
 /* If the table is empty or absent, leaves tombstones for the other files. A role that may not read it leaves none. */
 enum db_err bookmark_bury_others(const struct bookmark *b, struct client *c, const char *table, struct errmsg *em);
-/* The rows that the other CSV and JSON files have brought into the table, as far as no tombstone says otherwise. */
-uint64_t bookmark_count_other_rows(const struct bookmark *b, struct client *c, const char *table, struct errmsg *em);
 
 #endif

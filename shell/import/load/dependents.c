@@ -128,7 +128,16 @@ static bool may_ignore_update(const struct buf *links, const char *table)
 	return false;
 }
 
-static void examine(struct dependents *d, const struct buf *links, const char *table)
+static bool have_rows(struct client *c, const struct buf *tables, struct errmsg *em)
+{
+	for (size_t at = 0; at < tables->len; at += strlen((const char *)tables->data + at) + 1)
+		if (!remote_is_empty(c, (const char *)tables->data + at, em))
+			return true;
+	return false;
+}
+
+static void examine(struct dependents *d, const struct buf *links, struct client *c, const char *table,
+		    struct errmsg *em)
 {
 	enum { REPLACED, DELETED, CHILDREN, UNSYNCED, INSERTED, UPDATED, REACHED, NONE, SET_COUNT };
 	struct buf sets[SET_COUNT] = {0};
@@ -140,6 +149,7 @@ static void examine(struct dependents *d, const struct buf *links, const char *t
 	follow_all(links, &sets[DELETED], CHILD_CASCADES);
 	follow(links, &sets[DELETED], CHILD_ANY, &sets[CHILDREN]);
 	put_list(&d->children, &sets[CHILDREN], &sets[NONE]);
+	d->has_child_rows = have_rows(c, &sets[CHILDREN], em);
 	if (d->is_view) { /* its own DELETE triggers have nothing to do with REPLACE */
 		buf_clear(&sets[DELETED]);
 		follow(links, &sets[REPLACED], BEFORE_INSERT, &sets[DELETED]);
@@ -174,7 +184,7 @@ enum db_err dependents_read(struct dependents *d, struct client *c, const char *
 			 "FROM sqlite_schema s, pragma_foreign_key_list(s.name) k "
 			 "WHERE s.type = 'table' AND s.rootpage > 0 AND k.on_delete <> 'NO ACTION'",
 			 CHILD_CASCADES, CHILD_CHANGES) == DB_OK)
-		examine(d, &links, table);
+		examine(d, &links, c, table, em);
 	if (links.failed || d->children.failed || d->unsynced.failed || d->unupdated.failed || d->stamped.failed)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < links.len / sizeof(struct link); i++) {
@@ -196,16 +206,4 @@ void dependents_fini(struct dependents *d)
 bool dependents_is_stamped(const struct dependents *d, const char *column)
 {
 	return has_name(&d->stamped, column);
-}
-
-void dependents_put_harm(struct buf *out, const struct dependents *d)
-{
-	buf_puts(out, "REPLACE deletes the old rows, which ");
-	if (d->children.len > 0)
-		buf_printf(out, "deletes or changes their child rows in %.*s%s", (int)d->children.len,
-			   (const char *)d->children.data, d->has_delete_trigger ? ", and " : "");
-	if (d->has_delete_trigger)
-		buf_puts(out, "fires no DELETE trigger");
-	if (d->unsynced.len > 0)
-		buf_printf(out, " for %.*s", (int)d->unsynced.len, (const char *)d->unsynced.data);
 }

@@ -13,6 +13,7 @@
 struct dependents {
 	bool is_view;        /* then the lists are about the tables into which its triggers insert */
 	struct buf children; /* the tables that ON DELETE actions reach, also through others */
+	bool has_child_rows; /* also if the server refuses to tell */
 	bool has_delete_trigger;
 	struct buf unsynced;  /* the tables that the DELETE triggers write */
 	struct buf unupdated; /* those that triggers write AFTER INSERT, and none at an UPDATE */
@@ -24,7 +25,5 @@ struct dependents {
 enum db_err dependents_read(struct dependents *d, struct client *c, const char *table, struct errmsg *em);
 void dependents_fini(struct dependents *d);
 bool dependents_is_stamped(const struct dependents *d, const char *column);
-/* Appends what REPLACE does to them, as a clause for a note. */
-void dependents_put_harm(struct buf *out, const struct dependents *d);
 
 #endif

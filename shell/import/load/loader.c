@@ -16,12 +16,9 @@
 #define INDEX_COST      3
 #define STATEMENT_COST  10
 
-#define REJECTED_ROWS_MAX 100 /* that are searched for in one batch; each costs a request */
-
 #define FOREIGN_KEYS_OFF "PRAGMA foreign_keys=OFF"
 #define COUNT_ORPHANS    "SELECT count(*) FROM pragma_foreign_key_check"
-
-#define OFFER_RESTART "--restart imports the file from its beginning, and deletes nothing"
+#define FAIL_IF_MORE     "SELECT abs(-9223372036854775807 - ((" COUNT_ORPHANS "%s) > %lld))" /* by an overflow */
 
 /* ---- the batch that is under way */
 
@@ -36,23 +33,48 @@ static bool add_rows_affected(void *arg, int64_t rows_affected)
 	return true;
 }
 
-/* Unless fails_if is NULL, a last statement undoes the request if that SQL expression is 1. */
-static void send_request(struct sender *s, bool one_by_one, const char *fails_if)
+static void put_script(struct sender *s)
 {
-	buf_clear(&s->request);
+	struct buf script = {0};
+
+	batch_put_script(&s->opening, &script);
+	batch_put_script(&s->batch, &script);
+	batch_put_script(&s->closing, &script);
+	buf_puts(&s->request, "\"sql\":");
+	json_put_string(&s->request, (const char *)script.data, script.len);
+	s->request.failed |= script.failed;
+	buf_fini(&script);
+}
+
+static void put_statements(struct sender *s, bool one_by_one)
+{
 	buf_puts(&s->request, "\"statements\":[");
 	batch_put_statements(&s->opening, &s->request, true);
 	batch_put_statements(&s->batch, &s->request, one_by_one);
-	if (fails_if != NULL)
-		buf_printf(&s->request, "{\"sql\":\"SELECT abs(-9223372036854775807 - (%s))\"},", fails_if);
+	batch_put_statements(&s->closing, &s->request, true);
 	if (!s->request.failed)
 		s->request.data[s->request.len - 1] = ']';
-	if (one_by_one && s->batch.update.len == 0 && !s->is_small_dump)
+}
+
+static void send_request(struct sender *s, bool one_by_one)
+{
+	buf_clear(&s->request);
+	if (s->batch.row_count == 0 && s->batch.count > BATCH_STATEMENTS_MAX)
+		put_script(s);
+	else
+		put_statements(s, one_by_one);
+	if (one_by_one && !s->allows_late_parents)
 		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
 	s->rows_affected = 0;
 	s->uncounted = s->opening.count;
 	s->status = client_query(s->client, &s->request, REPEAT_BY_ID,
 				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
+	if (s->closing.count > 0 && s->status == SHELL_FAILED &&
+	    s->error.statement == (int)(s->opening.count + s->batch.count) &&
+	    strstr(s->error.message, "integer overflow") != NULL)
+		query_error_set_constraint(&s->error, SQLITE_CONSTRAINT_FOREIGNKEY,
+					   "FOREIGN KEY constraint failed: the file would leave rows without their "
+					   "parents; correct them, or use --no-foreign-keys");
 }
 
 static bool has_failed_in_batch(const struct sender *s)
@@ -69,25 +91,21 @@ static bool is_rejected(const struct sender *s)
 	       (code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN || code == QUERY_SQL_ERROR);
 }
 
-/* Whether the request has passed up to its last statement, which has undone it. */
-static bool is_undone_at_end(struct sender *s, bool one_by_one, const char *fails_if)
+/* where: a clause for the orphans that count, or "". */
+static void close_with_orphan_check(struct sender *s, const char *where, int64_t allowed)
 {
-	send_request(s, one_by_one, fails_if);
-	return is_rejected(s) && s->error.code == QUERY_SQL_ERROR &&
-	       strstr(s->error.message, "integer overflow") != NULL &&
-	       (!one_by_one || s->error.statement == (int)(s->opening.count + s->batch.count));
-}
+	char *sql = where != NULL ? sqlite3_mprintf(FAIL_IF_MORE, where, (long long)allowed) : NULL;
 
-static bool passes_trial(struct sender *s, bool one_by_one)
-{
-	return is_undone_at_end(s, one_by_one, "1");
+	if (sql != NULL)
+		batch_add_statement(&s->closing, sql, strlen(sql), 0);
+	s->closing.text.failed |= sql == NULL;
+	sqlite3_free(sql);
 }
 
 /* Python's dumps count on SQLite's default, and may have a row before its parent. So one check at the end replaces
  * those of each statement. It reads the whole database, which may have had orphans before. */
 static void send_with_late_check(struct sender *s)
 {
-	char has_more[sizeof(COUNT_ORPHANS) + 32];
 	int64_t before = 0;
 
 	if ((s->status = remote_read_integer(s->client, COUNT_ORPHANS, &before, &s->error)) != SHELL_OK) {
@@ -95,48 +113,29 @@ static void send_with_late_check(struct sender *s)
 		return;
 	}
 	batch_add_statement(&s->opening, FOREIGN_KEYS_OFF, strlen(FOREIGN_KEYS_OFF), 0);
-	snprintf(has_more, sizeof(has_more), "(" COUNT_ORPHANS ") > %" PRId64, before);
-	if (is_undone_at_end(s, true, has_more))
-		query_error_set_constraint(&s->error, SQLITE_CONSTRAINT_FOREIGNKEY,
-					   "FOREIGN KEY constraint failed: the file would leave rows without their "
-					   "parents; correct them, or begin with " FOREIGN_KEYS_OFF);
-}
-
-/* Marks the rows whose update is rejected, or all rows if the errors do not lead to them. True: the batch passes so. */
-static bool find_rows_to_replace(struct sender *s)
-{
-	for (size_t found = 0; found < REJECTED_ROWS_MAX && is_rejected(s) && has_failed_in_batch(s); found++) {
-		size_t index = s->error.statement - s->opening.count;
-
-		if (index >= s->batch.count || batch_item(&s->batch, index)->is_replaced)
-			break;
-		batch_set_replaced(&s->batch, index);
-		if (passes_trial(s, true))
-			return true;
-	}
-	if (!is_rejected(s))
-		return false;
-	for (size_t i = 0; i < s->batch.count; i++)
-		batch_set_replaced(&s->batch, i);
-	return passes_trial(s, false) || (has_failed_in_batch(s) && passes_trial(s, true));
+	close_with_orphan_check(s, "", before);
+	send_request(s, true);
 }
 
 static void send_batch(void *arg)
 {
 	struct sender *s = arg;
-	bool has_many_rows = s->batch.row_count > 1, was_warned = s->needs_warning;
+	bool has_many_rows = s->batch.row_count > 1;
 
-	s->needs_warning = false;
-	send_request(s, !has_many_rows, NULL);
+	send_request(s, !has_many_rows);
 	/* The server names the statement that failed: with one for each row, it names the row. */
 	if (has_failed_in_batch(s) && has_many_rows)
-		send_request(s, true, NULL);
-	if (s->is_small_dump && is_rejected(s) && strcasestr(s->error.message, "foreign") != NULL)
+		send_request(s, true);
+	if (s->allows_late_parents && is_rejected(s) && strcasestr(s->error.message, "foreign") != NULL)
 		send_with_late_check(s);
-	if (s->batch.update.len > 0 && !was_warned && is_rejected(s)) {
-		s->refusal = s->error;
-		s->needs_warning = find_rows_to_replace(s);
-	}
+}
+
+static const char *remedy_for_row(const struct sender *s)
+{
+	if (s->batch.update.len > 0 && is_rejected(s))
+		return "; mend the row, or first delete the old rows with its keys, which REPLACE would do without "
+		       "regard for their child rows and DELETE triggers";
+	return strstr(s->error.message, "UNIQUE") != NULL ? "; mend the row, or use --on-conflict skip or replace" : "";
 }
 
 static enum db_err explain_refusal(const struct sender *s, struct errmsg *em)
@@ -157,15 +156,14 @@ static enum db_err explain_refusal(const struct sender *s, struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "%s", error->message);
 	item = batch_item(&s->batch, index);
 	return errmsg_set(em, DB_INVALID, "%s %" PRIu64 ": %s%s", s->line_word, item->line, error->message,
-			  item->is_row && strstr(error->message, "UNIQUE") != NULL
-			      ? "; mend the row, or use --on-conflict skip or replace"
-			      : "");
+			  item->is_row ? remedy_for_row(s) : "");
 }
 
 static void sender_fini(struct sender *s)
 {
 	batch_fini(&s->opening);
 	batch_fini(&s->batch);
+	batch_fini(&s->closing);
 	buf_fini(&s->request);
 }
 
@@ -190,7 +188,7 @@ void loader_close(struct loader *l)
 {
 	batch_fini(&l->batch);
 	sender_fini(&l->sender);
-	buf_fini(&l->replace_harm);
+	buf_fini(&l->orphan_tables);
 	for (size_t i = 0; i < LOADER_SWITCHES; i++)
 		buf_fini(&l->switches[i]);
 }
@@ -277,19 +275,6 @@ static enum db_err fail_changed(struct errmsg *em)
 
 /* ---- batches */
 
-static void warn_of_replace(struct loader *l)
-{
-	const struct sender *s = &l->sender;
-	struct tally replaced = {0};
-
-	for (size_t i = 0; i < s->batch.count; i++)
-		if (batch_item(&s->batch, i)->is_row && batch_item(&s->batch, i)->is_replaced)
-			tally_add(&replaced, batch_item(&s->batch, i)->line, "", 0);
-	progress_clear(&l->progress);
-	notes_add(&(struct notes){.to = stderr}, NULL, &replaced, "an update is refused (%.100s), so %.*s",
-		  s->refusal.message, (int)l->replace_harm.len, (const char *)l->replace_harm.data);
-}
-
 static enum db_err await_batch(struct loader *l, struct errmsg *em)
 {
 	struct sender *s = &l->sender;
@@ -297,12 +282,6 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	if (!s->thread.started)
 		return em->err;
 	thread_join(&s->thread);
-	if (s->needs_warning) {
-		warn_of_replace(l);
-		if (l->is_strict)
-			return errmsg_set(em, DB_INVALID, "--strict stops at the note above");
-		send_batch(s);
-	}
 	if ((s->status == SHELL_FAILED ? explain_refusal(s, em) : remote_error(s->status, &s->error, em)) != DB_OK)
 		return em->err;
 	if (l->counts_skipped)
@@ -312,6 +291,17 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 		progress_show(&l->progress, l->committed, unit_of(l), "committed",
 			      (double)l->committed / (double)l->total);
 	return DB_OK;
+}
+
+static void check_orphan_tables(struct loader *l)
+{
+	char *where = sqlite3_mprintf(" WHERE \"table\" COLLATE NOCASE IN (%.*s) OR parent COLLATE NOCASE IN (%.*s)",
+				      (int)l->orphan_tables.len, l->orphan_tables.data, (int)l->orphan_tables.len,
+				      l->orphan_tables.data);
+
+	close_with_orphan_check(&l->sender, l->orphan_tables.failed ? NULL : where, 0);
+	sqlite3_free(where);
+	buf_fini(&l->orphan_tables);
 }
 
 static enum db_err flush(struct loader *l, enum import_state state, struct errmsg *em)
@@ -326,6 +316,9 @@ static enum db_err flush(struct loader *l, enum import_state state, struct errms
 	s->batch = full;
 	batch_clear(&l->batch);
 	batch_clear(&s->opening);
+	batch_clear(&s->closing);
+	if (state != IMPORT_UNFINISHED && (l->orphan_tables.len > 0 || l->orphan_tables.failed))
+		check_orphan_tables(l);
 	if (!bookmark_move(&l->bookmark, l->place, state, &s->opening))
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	if (thread_start(&s->thread, "import-send", 0, send_batch, s, em) != DB_OK)
@@ -350,7 +343,8 @@ static bool admit(struct loader *l, const void *text, size_t len, bool is_row, s
 	is_full = is_full && (is_row || partition_alter_parse(NULL, text, (const char *)text + len) == NULL);
 	if (interrupt_pending())
 		errmsg_set(em, DB_CLOSED, "interrupted");
-	if (em->err != DB_OK || (is_full && !l->is_one_request && flush(l, IMPORT_UNFINISHED, em) != DB_OK))
+	is_full = is_full && !l->is_one_request && !l->is_in_transaction;
+	if (em->err != DB_OK || (is_full && flush(l, IMPORT_UNFINISHED, em) != DB_OK))
 		return false;
 	l->place = (struct place){l->place.count + 1, XXH3_64bits_withSeed(text, len, l->place.checksum)};
 	l->taken += is_row ? strcmp(l->target.table, "sqlite_sequence") != 0 : l->counts_statements;
@@ -399,8 +393,20 @@ enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em)
 
 void loader_allow_late_parents(struct loader *l)
 {
-	assert(l->is_one_request);
-	l->sender.is_small_dump = true;
+	l->sender.allows_late_parents = true;
+}
+
+enum db_err loader_begin_transaction(struct loader *l, struct errmsg *em)
+{
+	l->is_in_transaction = true;
+	if (em->err != DB_OK || (l->batch_cost < BATCH_COST_MAX && l->batch.text.len <= BATCH_BYTES_MAX))
+		return em->err;
+	return flush(l, IMPORT_UNFINISHED, em);
+}
+
+void loader_end_transaction(struct loader *l)
+{
+	l->is_in_transaction = false;
 }
 
 enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em)
@@ -428,6 +434,15 @@ enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line
 	return em->err;
 }
 
+enum db_err loader_row_as_sql(struct loader *l, const struct buf *sql, uint64_t line, struct errmsg *em)
+{
+	if (sql->failed)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	if (admit(l, sql->data, sql->len, true, em))
+		batch_add_statement(&l->batch, (const char *)sql->data, sql->len, line);
+	return em->err;
+}
+
 /* A finished pipe is imported again, so it must not count as finished while its last batch is in doubt. A failure here
  * does not fail the import, because the user would repeat it. */
 static void confirm_end(struct loader *l)
@@ -438,8 +453,7 @@ static void confirm_end(struct loader *l)
 		return;
 	progress_clear(&l->progress);
 	notes_add(&(struct notes){.to = stderr}, NULL, NULL,
-		  "the import is complete, but importing the same input again may need --restart: %.200s (advice only)",
-		  why.text);
+		  "the import is complete, but importing the same input again may need --restart: %.200s", why.text);
 }
 
 enum db_err loader_finish(struct loader *l, struct errmsg *em)
@@ -448,6 +462,9 @@ enum db_err loader_finish(struct loader *l, struct errmsg *em)
 
 	if (em->err == DB_OK && loader_is_replaying(l))
 		fail_changed(em);
+	if (em->err == DB_OK && l->counts_statements && l->bookmark.state == IMPORT_FINISHED && l->start.count > 0 &&
+	    l->place.count == l->start.count)
+		errmsg_set(em, DB_INVALID, "this script has already run to its end; --restart runs it again");
 	if (em->err == DB_OK &&
 	    (l->batch.count > 0 || l->bookmark.state == IMPORT_UNFINISHED || l->bookmark.place.count != l->place.count))
 		flush(l, is_pipe(l) ? IMPORT_UNCONFIRMED : IMPORT_FINISHED, em);

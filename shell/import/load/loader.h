@@ -13,6 +13,7 @@
 #include "shell/import/read/notes.h"
 
 #define LOADER_SWITCHES 6 /* PRAGMAs that last until their request ends */
+#define OFFER_RESTART   "--restart imports the file from its beginning, and deletes nothing"
 
 /* A thread sends one batch while the next is filled. Until it is joined, this struct and the client belong to it. */
 struct sender {
@@ -22,12 +23,11 @@ struct sender {
 	size_t uncounted;            /* results of the opening that are still to come */
 	struct thread thread;        /* started: a batch is under way */
 	struct batch opening, batch; /* the bookmark's statements, and what follows them */
+	struct batch closing;        /* a statement that undoes the request if it leaves rows without their parents */
 	struct buf request;
 	enum shell_status status;
 	struct query_error error;
-	bool is_small_dump; /* see loader_allow_late_parents() */
-	bool needs_warning; /* the batch is not written: it passes only if some rows are replaced, not updated */
-	struct query_error refusal; /* then, of the first update */
+	bool allows_late_parents;
 };
 
 struct loader {
@@ -36,9 +36,8 @@ struct loader {
 	bool counts_statements; /* the file is SQL */
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
-	bool is_strict;          /* a row that needs REPLACE stops the import before its batch */
-	struct buf replace_harm; /* for a target with an update: the end of the warning if a row needs REPLACE */
-	struct place start;      /* where this run begins to write; zero it to ignore an earlier run */
+	struct buf orphan_tables; /* as SQL strings with commas: the last batch fails if these have or cause orphans */
+	struct place start;       /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */
 	struct bookmark bookmark;
 	struct place place; /* behind the last item taken */
@@ -46,6 +45,7 @@ struct loader {
 	struct sender sender;
 	struct row_target target;
 	size_t row_cost, batch_cost;
+	bool is_in_transaction;
 	struct buf switches[LOADER_SWITCHES];              /* the last statement for each, to repeat in every batch */
 	uint64_t taken, earlier, sent, committed, skipped; /* counted as total is */
 	uint64_t began_us;
@@ -75,16 +75,22 @@ enum db_err loader_claim_table(struct loader *l, const char *table, struct errms
 
 /* Before the first item: rows need not have the rows that they refer to. */
 enum db_err loader_ignore_foreign_keys(struct loader *l, struct errmsg *em);
-/* Likewise, for statements in one request: they must have them only at its end. Foreign key actions may be left out. */
+/* Likewise, for statements in one batch: they must have them only at its end. Foreign key actions may be left out. */
 void loader_allow_late_parents(struct loader *l);
+/* The statements between these two go into one batch. */
+enum db_err loader_begin_transaction(struct loader *l, struct errmsg *em);
+void loader_end_transaction(struct loader *l);
 /* A statement that is not part of the file, for the current batch. */
 void loader_prepare(struct loader *l, const char *sql, size_t len);
 enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint64_t line, struct errmsg *em);
 /* Borrows the target's texts for the rows that follow. index_count: the table's indexes and triggers. */
 enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em);
 enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line, struct errmsg *em);
+/* The same for a row that only the text of an INSERT can carry. */
+enum db_err loader_row_as_sql(struct loader *l, const struct buf *sql, uint64_t line, struct errmsg *em);
 
-/* Writes the rest unless em has an error, and waits for the last batch. DB_BUSY: another import is running. */
+/* Writes the rest unless em has an error, and waits for the last batch. DB_BUSY: another import is running.
+ * Fails for a script that was finished before and has no new statement. */
 enum db_err loader_finish(struct loader *l, struct errmsg *em);
 /* The last line on stderr: what was written. */
 void loader_print_summary(const struct loader *l, bool succeeded, bool is_restart);

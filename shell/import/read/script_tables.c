@@ -25,32 +25,17 @@ static struct script_table *find_or_add(struct script_tables *t, const struct fi
 	return t->list.failed ? NULL : (struct script_table *)t->list.data + t->count++;
 }
 
-/* The rows that an INSERT … VALUES certainly adds. */
-static uint64_t count_values(struct sql_lexer l)
-{
-	struct sql_token t;
-	uint64_t rows = 0;
-
-	while (sql_token_next_outer(&l, &t) && !sql_token_is_word(&t, "VALUES"))
-		continue;
-	do
-		rows += sql_take_parentheses(&l);
-	while (sql_take_mark(&l, ','));
-	return sql_take(&l, "ON") ? 0 : rows;
-}
-
-void script_tables_add(struct script_tables *t, const struct file_statement *st, bool counts_rows)
+struct script_table *script_tables_add(struct script_tables *t, const struct file_statement *st)
 {
 	const struct sql_lexer l = {st->sql, st->sql + st->len};
 	struct script_table *table;
 
 	if (st->table[0] == '\0' || st->effect == EFFECT_NONE || (table = find_or_add(t, st)) == NULL)
-		return;
-	table->is_created |= st->effect == EFFECT_CREATE_TABLE;
+		return NULL;
+	table->is_created |= st->effect == EFFECT_CREATE_TABLE && !st->may_exist;
 	table->is_filled |=
 	    st->effect == EFFECT_INSERT || (st->effect == EFFECT_CHANGE && !sql_comes_next(l, "UPDATE"));
 	if (st->effect == EFFECT_CREATE_TABLE || (st->effect == EFFECT_CHANGE && table->is_filled))
 		table->gets_other_rows |= sql_has_token(l.p, l.end, "FROM");
-	if (st->effect == EFFECT_INSERT && counts_rows)
-		table->rows += count_values(l);
+	return table;
 }

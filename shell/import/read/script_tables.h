@@ -10,7 +10,9 @@ struct script_table {
 	bool begins_with_rows; /* the first statement for it inserts or updates */
 	bool is_created, is_filled;
 	bool gets_other_rows; /* by INSERT … SELECT … FROM, as the new table of a rebuild does */
-	uint64_t rows;        /* of the plain INSERTs that were counted */
+	/* The caller keeps these. */
+	bool is_looked_up, is_new;         /* the latter: the database lacks it, or the file has created it */
+	char serial[STATEMENT_TABLE_SIZE]; /* see statements_find_serial(); "": none */
 };
 
 /* All zero at first. A lack of memory shows as list.failed. */
@@ -19,7 +21,8 @@ struct script_tables {
 	size_t count;
 };
 
-void script_tables_add(struct script_tables *t, const struct file_statement *st, bool counts_rows);
+/* Returns the statement's table, which is valid until the next call; NULL if it has none. */
+struct script_table *script_tables_add(struct script_tables *t, const struct file_statement *st);
 const struct script_table *script_tables_get(const struct script_tables *t, size_t index);
 
 #endif

@@ -64,7 +64,7 @@ static enum load_effect effect_of_dml(struct sql_lexer l, char table[STATEMENT_T
 	return is_bookkeeping(table) ? EFFECT_BOOKKEEPING : EFFECT_INSERT;
 }
 
-static enum load_effect effect_of_ddl(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
+static enum load_effect effect_of_ddl(struct sql_lexer l, char table[STATEMENT_TABLE_SIZE], bool *may_exist)
 {
 	bool is_table = sql_take(&l, "CREATE TABLE");
 
@@ -76,18 +76,22 @@ static enum load_effect effect_of_ddl(struct sql_lexer l, char table[STATEMENT_T
 	}
 	if (!is_table && !sql_take(&l, "CREATE INDEX"))
 		return sql_take(&l, "CREATE TEMP") || sql_take(&l, "CREATE TEMPORARY") ? EFFECT_STATEFUL : EFFECT_NONE;
-	if (!sql_take(&l, "IF"))
-		take_name(&l, table);
-	return is_bookkeeping(table) ? EFFECT_BOOKKEEPING : is_table ? EFFECT_CREATE_TABLE : EFFECT_NONE;
+	*may_exist = sql_take_keyword(&l, "IF NOT EXISTS");
+	take_name(&l, table);
+	return is_bookkeeping(table) && !*may_exist ? EFFECT_BOOKKEEPING : is_table ? EFFECT_CREATE_TABLE : EFFECT_NONE;
 }
 
-static enum load_effect effect_of(enum sql_kind kind, struct sql_lexer l, char table[STATEMENT_TABLE_SIZE])
+static enum load_effect effect_of(struct file_statement *st)
 {
-	table[0] = '\0';
+	const struct sql_lexer l = {st->sql, st->sql + st->len};
+	const enum sql_kind kind = st->kind;
+
+	st->table[0] = '\0';
+	st->may_exist = false;
 	if (kind == SQL_DML || kind == SQL_WITH)
-		return effect_of_dml(l, table);
+		return effect_of_dml(l, st->table);
 	if (kind == SQL_DDL || kind == SQL_INDEX)
-		return effect_of_ddl(l, table);
+		return effect_of_ddl(l, st->table, &st->may_exist);
 	if (kind == SQL_SAVEPOINT || kind == SQL_RELEASE || kind == SQL_ROLLBACK_TO)
 		return EFFECT_STATEFUL;
 	return kind == SQL_ALTER && partition_alter_parse(NULL, l.p, l.end) == NULL ? EFFECT_REMOVAL : EFFECT_NONE;
@@ -141,7 +145,7 @@ bool statements_next(struct text_stream *s, struct file_statement *out, struct e
 	if (memchr(out->sql, '\0', out->len) != NULL)
 		stop_at_line(em, out->line, "the statement has a NUL; remove it");
 	else
-		out->effect = effect_of(out->kind, (struct sql_lexer){out->sql, end}, out->table);
+		out->effect = effect_of(out);
 	if (em->err == DB_OK && strncmp(out->table, PIECES_TABLE_PREFIX, strlen(PIECES_TABLE_PREFIX)) == 0)
 		out->effect = EFFECT_NONE;
 	return em->err == DB_OK;
@@ -226,4 +230,72 @@ bool statements_count_mysql_values(const struct file_statement *st, struct tally
 			tally_add(values, st->line, t.start, t.end - t.start);
 	}
 	return true;
+}
+
+/* Moves into the parentheses behind a table's name. False: there are none. */
+static bool enter_columns(struct sql_lexer *l)
+{
+	for (struct sql_token t; sql_token_next(l, &t) && !sql_token_is_any(&t, "VALUES SELECT");)
+		if (sql_token_is_mark(&t, '('))
+			return true;
+	return false;
+}
+
+void statements_find_serial(const struct file_statement *st, char column[STATEMENT_TABLE_SIZE])
+{
+	struct sql_lexer l = {st->sql, st->sql + st->len};
+
+	for (bool has_more = enter_columns(&l); has_more;) {
+		bool is_type = !sql_comes_next(l, "CONSTRAINT");
+		struct sql_token t = {0};
+
+		take_name(&l, column);
+		while (sql_token_next_outer(&l, &t) && !sql_token_is_mark(&t, ',') && !sql_token_is_mark(&t, ')')) {
+			is_type = is_type && !sql_token_is_any(&t, "CONSTRAINT DEFAULT REFERENCES COLLATE");
+			if (is_type && sql_token_is_any(&t, "serial smallserial bigserial serial2 serial4 serial8 "
+							    "AUTO_INCREMENT IDENTITY"))
+				return;
+		}
+		has_more = sql_token_is_mark(&t, ',');
+	}
+	column[0] = '\0';
+}
+
+bool statements_omits_column(const struct file_statement *st, const char *column)
+{
+	struct sql_lexer l = {st->sql, st->sql + st->len};
+
+	if (!(sql_comes_next(l, "INSERT") || sql_comes_next(l, "REPLACE")) || !enter_columns(&l))
+		return false;
+	for (struct sql_token t; sql_token_next(&l, &t) && !sql_token_is_mark(&t, ')');)
+		if (sql_token_is_named(&t, column))
+			return false;
+	return true;
+}
+
+bool statements_turns_foreign_keys_off(const struct file_statement *st)
+{
+	struct sql_lexer l = {st->sql, st->sql + st->len};
+	struct sql_token t;
+
+	if (!sql_take_keyword(&l, "PRAGMA"))
+		return false;
+	t = sql_take_qualified(&l, &(struct sql_token){0});
+	if (!sql_token_is_named(&t, "foreign_keys") || !(sql_take_mark(&l, '=') || sql_take_mark(&l, '(')))
+		return false;
+	return sql_take(&l, "off") || sql_take(&l, "no") || sql_take(&l, "false") ||
+	       (sql_token_next(&l, &t) && t.kind == SQL_TOKEN_NUMBER && *t.start == '0');
+}
+
+bool statements_seems_cut_off(const struct file_statement *st)
+{
+	struct sql_lexer l = {st->sql, st->sql + st->len};
+	const char *last = l.end - 1;
+
+	while (last > l.p && (*last == ' ' || *last == '\t'))
+		last--;
+	sql_take_with(&l);
+	/* These two lose a condition with their next line. */
+	return sql_comes_next(l, "DELETE") || sql_comes_next(l, "UPDATE") ||
+	       (*last != '\n' && *last != '\r' && st->kind != SQL_COMMIT);
 }

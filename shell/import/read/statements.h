@@ -29,7 +29,8 @@ struct file_statement {
 	bool has_semicolon;
 	enum sql_kind kind;
 	enum load_effect effect;
-	char table[STATEMENT_TABLE_SIZE]; /* that it creates (without IF NOT EXISTS), changes or drops; "": not known */
+	char table[STATEMENT_TABLE_SIZE]; /* that it creates, changes or drops; "": not known */
+	bool may_exist;                   /* it is a CREATE TABLE IF NOT EXISTS */
 	struct tally comments_with_cr;    /* so far; zero it before the first statement */
 };
 
@@ -43,5 +44,12 @@ bool statements_begin_here(const char *p, const char *end);
 /* Counts the values that MySQL would read differently, if the statement is written as MySQL's tools write. False: it
  * shows that the file is meant for SQLite. */
 bool statements_count_mysql_values(const struct file_statement *st, struct tally *values);
+/* For a CREATE TABLE: finds a column that another system would number, by serial, AUTO_INCREMENT or IDENTITY; else "". */
+void statements_find_serial(const struct file_statement *st, char column[STATEMENT_TABLE_SIZE]);
+/* Whether it is an INSERT with a list of columns that lacks this one. */
+bool statements_omits_column(const struct file_statement *st, const char *column);
+bool statements_turns_foreign_keys_off(const struct file_statement *st);
+/* For a statement without a semicolon: whether the file may have been cut off within it. */
+bool statements_seems_cut_off(const struct file_statement *st);
 
 #endif

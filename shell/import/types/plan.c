@@ -73,7 +73,8 @@ static bool match(struct plan *p, const struct table_column *target, const char 
 	bool by_position = p->records->by_position;
 
 	for (struct planned_column *c = p->columns; c < p->columns + p->column_count; c++) {
-		if (c->target != NULL || (by_position && target->is_generated))
+		if (c->target != NULL ||
+		    (by_position && target->is_generated && p->column_count < p->table->column_count))
 			continue;
 		if (by_position || (key != NULL ? strcmp(c->key, key) : strcasecmp(c->name, target->name)) == 0) {
 			c->target = target;

@@ -1,5 +1,4 @@
 """`grizzly import` into tables with a past: --on-conflict replace beside children and triggers, and reloads."""
-import contextlib
 import os
 import sqlite3
 import subprocess
@@ -61,40 +60,45 @@ def replace_keeps_children_beside_a_timestamp_trigger(c):
         assert "REPLACE" not in grizzly(c, "import", save(c, "id,mail,name\n1,a,Ann\n"), t, *REPLACE).stderr
         assert c.ok("SELECT id, name, level FROM %s WHERE at > 0" % t)["rows"] == [[1, "Ann", 1]]
         assert sales(c, t) == [1, 2, 3]
-        grizzly(c, "import", save(c, "id,mail,at\n2,b,7\n"), t, *REPLACE, says=["current time", '"%s_sale"' % t])
-        assert rows_of(c, t)[1] == [2, "b", None, 1, 7]
+        words = ("import", save(c, "id,mail,at\n2,b,7\n"), t, *REPLACE)
+        grizzly(c, *words, code=1, says=["current time", '"%s_sale"' % t, "add: --no-foreign-keys"])
+        grizzly(c, *words, "--no-foreign-keys")
+        assert rows_of(c, t)[1] == [2, "b", None, 1, 7] and sales(c, t) == [1, 2, 3]
 
 
 @scenario(shared=True, cases={
-    "a_collision_with_two_rows": ("", "1,b,Ann,2\n3,c,Cleo,2\n", [3]),
+    "a_collision_with_two_rows": ("", "3,c,Cleo,2\n1,b,Ann,2\n", "line 3"),
     "a_rejecting_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} WHEN old.id = 1 "
-                            "BEGIN SELECT RAISE(ABORT, 'fixed'); END", "1,a,Ann,2\n3,c,Cleo,2\n", [2, 3]),
+                            "BEGIN SELECT RAISE(ABORT, 'fixed'); END", "1,a,Ann,2\n3,c,Cleo,2\n", "line 2: fixed"),
     "an_ignoring_trigger": ("CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(IGNORE); END",
-                            "1,a,Ann,2\n", [2, 3]),
+                            "1,a,Ann,2\n", '_sale"'),
     "a_trigger_on_its_own_rows": ("CREATE TRIGGER {0}_u AFTER UPDATE OF name ON {0} "
-                                  "BEGIN UPDATE {0} SET level = 9 WHERE id = new.id; END", "1,a,Ann,2\n", [2, 3]),
+                                  "BEGIN UPDATE {0} SET level = 9 WHERE id = new.id; END", "1,a,Ann,2\n", '_sale"'),
     "a_counter_beside_a_time": ("CREATE TRIGGER {0}_u AFTER UPDATE OF id ON {0} BEGIN UPDATE {0} "
-                                "SET name = date('now'), level = level + 1; END", "1,a,Ann,2\n", [2, 3]),
+                                "SET name = date('now'), level = level + 1; END", "1,a,Ann,2\n", '_sale"'),
     "a_deferred_key": ("CREATE TABLE {0}_memo(id REFERENCES {0} ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED);"
-                       "INSERT INTO {0}_memo VALUES (1); DELETE FROM {0}_sale WHERE id = 1", "7,a,Ann,2\n", [2, 3]),
+                       "INSERT INTO {0}_memo VALUES (1); DELETE FROM {0}_sale WHERE id = 1", "7,a,Ann,2\n",
+                       "FOREIGN KEY"),
     "a_view": ("CREATE VIEW {0}_view AS SELECT * FROM {0}; CREATE TRIGGER {0}_i INSTEAD OF INSERT ON {0}_view "
-               "BEGIN INSERT INTO {0} VALUES (new.id, new.mail, new.name, new.level); END", "1,a,Ann,2\n", [2, 3]),
-    "a_role_without_update": (None, "1,a,Ann,2\n", [2, 3])})
-def replace_warns_before_it_deletes_children_for(c, more, rows, kept):
+               "BEGIN INSERT INTO {0} VALUES (new.id, new.mail, new.name, new.level); END", "1,a,Ann,2\n", '_sale"'),
+    "a_role_without_update": (None, "1,a,Ann,2\n", '_sale"')})
+def replace_stops_before_it_deletes_children_for(c, more, rows, says):
     t = family(c, more or "")
     grizzly(c, "import", save(c, "a\n1\n"), fresh_name())  # creates the table of bookmarks
-    before, token = rows_of(c, t), token_of(c, "replacer") if more is None else ()
-    words = (*token, "import", save(c, "id,mail,name,level\n" + rows), t + "_view" * ("VIEW" in str(more)), *REPLACE)
-    warning = ["REPLACE deletes", '"%s_sale"' % t]
-    grizzly(c, *words, "--dry-run", says=warning)
-    grizzly(c, *words, "--strict", code=1, says=warning + ["--strict stops", "nothing was written"])
-    assert rows_of(c, t) == before
-    grizzly(c, *words, says=warning)
-    with contextlib.closing(sqlite3.connect(":memory:")) as db:
-        db.executescript(FAMILY.format("t"))
-        db.executemany("REPLACE INTO t VALUES (?, ?, ?, ? + 0)", [row.split(",") for row in rows.split()])
-        assert rows_of(c, t) == [list(row) for row in db.execute("SELECT * FROM t")]
-    assert sales(c, t) == kept
+    before, token = (rows_of(c, t), sales(c, t)), token_of(c, "replacer") if more is None else ()
+    grizzly(c, *token, "import", save(c, "id,mail,name,level\n" + rows), t + "_view" * ("VIEW" in str(more)), *REPLACE,
+            code=1, says=[says, "nothing was written"])
+    assert (rows_of(c, t), sales(c, t)) == before
+
+
+@scenario(shared=True)
+def replace_deletes_rows_only_if_nothing_depends_on_them(c):
+    t = family(c, "DELETE FROM {0}_sale; CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(IGNORE); END")
+    words = ("import", save(c, "id,mail,name,level\n1,b,Ann,2\n"), t, *REPLACE, "--strict")
+    grizzly(c, *words)
+    assert rows_of(c, t) == [[1, "b", "Ann", 2], [3, "c", "Cy", 5]]
+    c.ok("CREATE TRIGGER {0}_d AFTER DELETE ON {0} BEGIN DELETE FROM {0}_sale; END".format(t))
+    grizzly(c, *words, code=1, says=['no DELETE trigger for "%s_sale"' % t, "nothing was written"])
 
 
 @scenario(shared=True)
@@ -105,18 +109,6 @@ def strict_stops_an_update_that_insert_triggers_would_miss(c):
     grizzly(c, *words, "--strict", code=1, says=["only INSERT triggers"])
     assert rows_of(c, t) == before
     grizzly(c, *words, says=["only INSERT triggers"])
-
-
-@scenario(shared=True)
-def replace_succeeds_with_many_refused_updates_and_later_parents(c):
-    t = fresh_name()
-    c.ok("""CREATE TABLE {0}(id INTEGER PRIMARY KEY, boss REFERENCES {0} ON DELETE SET NULL, name);
-        CREATE TRIGGER {0}_u BEFORE UPDATE ON {0} BEGIN SELECT RAISE(ABORT, 'fixed'); END""".format(t))
-    for rows in ([[i, None, "a"] for i in range(1, 151)], [[i, None, "b"] for i in range(1, 151)],
-                 [[1, 151, "c"], [151, None, "c"]]):
-        text = "".join("%d,%s,%s\n" % (i, boss or "", name) for i, boss, name in rows)
-        grizzly(c, "import", save(c, "id,boss,name\n" + text), t, *REPLACE)
-        assert [row for row in rows_of(c, t) if row[2] == rows[0][2]] == rows
 
 
 @scenario(shared=True)
@@ -139,17 +131,61 @@ def a_reload_imports_every_file(c):
     for clear, files in (("DROP TABLE IF EXISTS ", months), ("DROP TABLE ", months), ("DELETE FROM ", months[::-1]),
                          ("DROP TABLE ", [schema, seed] + months), ("DROP TABLE ", [schema, seed] + months)):
         c.ok(clear + t)
-        for path in files * 2:
+        for path in files + months:
             grizzly(c, "import", path, *[t] * (path in months), "--strict")
         assert sorted(rows_of(c, t)) == [[n] for n in (range(7) if seed in files else range(1, 5))], (clear, files)
     c.ok("DELETE FROM {0}; INSERT INTO {0} VALUES (9)".format(t))
     for words in ([seed], [months[0], t]):
-        grizzly(c, "import", *words, "--strict", code=1, says=["fewer than the 2", "--restart"])
+        grizzly(c, "import", *words, code=1, says=["--restart", "nothing was written"])
     with open(months[0], "a") as log:
         log.write("10\n")
-    grizzly(c, "import", months[0], t, "--strict", code=1, says=["nothing was written"])
-    assert "skipped" not in grizzly(c, "import", months[0], t, says=["fewer than the 2"]).stderr
+    grizzly(c, "import", months[0], t, "--strict", says=["imported 1 row"])
     assert rows_of(c, t) == [[9], [10]]
+
+
+@scenario(shared=True)
+def a_repeated_import_succeeds_only_if_the_table_has_its_rows(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE %s(id INTEGER PRIMARY KEY, n TEXT COLLATE NOCASE, r REAL, b, at DEFAULT (random()))" % t)
+    path = save(c, '[{"id":null,"n":"a","r":2,"b":{"$blob":"AP8="}}, {"n":7,"r":0.1}, {"n":7,"r":0.1}]')
+    grizzly(c, "import", path, t, "--exact")
+    c.ok("INSERT INTO %s(n) VALUES ('other')" % t)
+    grizzly(c, "import", path, t, "--exact", says=["3 already imported"])
+    for change, missing in (("UPDATE {0} SET n = 'A' WHERE id = 1", 1), ("DELETE FROM {0} WHERE id = 2", 2),
+                            ("DELETE FROM {0}; INSERT INTO {0}(n) VALUES (1), (2), (3)", 3)):
+        c.ok(change.format(t))
+        for options in (), REPLACE, ("--dry-run",):  # Without a key, the first of these would double the rows.
+            grizzly(c, "import", path, t, "--exact", *options, code=1, says=["lacks %d of" % missing, "--restart"])
+    grizzly(c, "import", path, t, "--exact", "--restart", says=["imported 3 rows"])
+
+
+@scenario(shared=True)
+def a_finished_import_runs_again_with_on_conflict(c):
+    for columns in ("k INTEGER PRIMARY KEY, n", "k, n, UNIQUE (k)", "k, n, PRIMARY KEY (k)"):
+        c.ok("CREATE TABLE %s(%s)" % (t := fresh_name(), columns))
+        grizzly(c, "import", path := save(c, "k,n\n1,a\n2,b\n", t), *REPLACE)
+        c.ok("UPDATE {0} SET n = 'dirty'; DELETE FROM {0} WHERE k = 2".format(t))
+        grizzly(c, "import", path, "--on-conflict", "skip")
+        assert sorted(rows_of(c, t)) == [[1, "dirty"], [2, "b"]]
+        grizzly(c, "import", path, *REPLACE)
+        assert sorted(rows_of(c, t)) == [[1, "a"], [2, "b"]]
+        grizzly(c, "import", save(c, "k,n\n2,c\n", t), *REPLACE)
+        assert sorted(rows_of(c, t)) == [[1, "a"], [2, "c"]]
+
+
+@scenario(shared=True)
+def a_repeated_sqlite_file_or_script_does_not_pass_over_changed_rows(c):
+    t, path = fresh_name(), save(c, b"")
+    script = save(c, "DROP TABLE IF EXISTS {0}; CREATE TABLE {0}(n); INSERT INTO {0} VALUES (1);".format(t))
+    db = sqlite3.connect(path)
+    db.executescript("CREATE TABLE {0}(n); INSERT INTO {0} VALUES (1)".format(t))
+    db.close()
+    for file in path, script:
+        grizzly(c, "import", file)
+        c.ok("UPDATE %s SET n = 'dirty'" % t)
+        grizzly(c, "import", file, code=1, says=["--restart", "nothing was written"])
+    grizzly(c, "import", script, "--restart")
+    assert rows_of(c, t) == [[1]]
 
 
 @scenario(shared=True)
@@ -165,26 +201,15 @@ def an_update_trigger_does_not_stop_a_reload(c):
 
 
 @scenario(shared=True)
-def a_script_whose_table_was_found_empty_gets_a_note(c):
-    t = fresh_name()
-    c.ok("CREATE TABLE {0}(n); CREATE TABLE {0}_work(n)".format(t))
-    script = save(c, "INSERT INTO {0}_work VALUES (1); INSERT INTO {0} SELECT n FROM {0}_work; "
-                     "DELETE FROM {0}_work;".format(t))
-    grizzly(c, "import", script)
-    grizzly(c, "import", save(c, "n\n2\n"), t + "_work")
-    grizzly(c, "import", script, "--strict", code=1, says=["was found empty"])
-    grizzly(c, "import", script, says=["was found empty", "already imported"])
-    assert rows_of(c, t) == [[1]]
-
-
-@scenario(shared=True)
 def a_rebuild_or_an_update_is_no_reload(c):
     t, rows = fresh_name(), save(c, "n\n1\n")
     double = save(c, "UPDATE %s SET n = 2 * n;" % t)
     c.ok("CREATE TABLE %s(n)" % t)
-    for words in ([double], [rows, t], [double], [save(c, "ALTER TABLE {0} RENAME TO {0}_old;".format(t))],
-                  [save(c, "CREATE TABLE {0}(n); INSERT INTO {0} SELECT n FROM {0}_old;".format(t))], [rows, t]):
-        grizzly(c, "import", *words)
+    for words, code in (([double], 0), ([rows, t], 0), ([double], 1),
+                        ([save(c, "ALTER TABLE {0} RENAME TO {0}_old;".format(t))], 0),
+                        ([save(c, "CREATE TABLE {0}(n); INSERT INTO {0} SELECT n FROM {0}_old;".format(t))], 0),
+                        ([rows, t], 0)):
+        grizzly(c, "import", *words, code=code)
     assert rows_of(c, t) == [[1]]
 
 
@@ -254,8 +279,8 @@ def partitioned_tables_are_replaced_and_reloaded(ctx):
     load("post", "user,title", ["%d,new" % i for i in ids], *REPLACE)
     assert read("SELECT post FROM tag") == [[i + 50] for i in ids]
     load("post", "id,user,title", ["%d,%d,new" % (ids[0] + 50, ids[0]), "999,%d,new" % ids[1]], *REPLACE,
-         says=["REPLACE deletes", '"tag"'])
-    assert read("SELECT id FROM post") == [[ids[0] + 50], [999]] and read("SELECT post FROM tag") == [[ids[0] + 50]]
+         code=1, says=["line 3", "child rows"])
+    assert read("SELECT id FROM post") == read("SELECT post FROM tag") == [[i + 50] for i in ids]
     files = [save(g[2], "id\n%d\n" % i) for i in ids]
     for _ in range(2):
         g.ok("DELETE FROM user")

@@ -108,8 +108,8 @@ def a_script_is_imported_again_only_when_all_its_tables_are_gone(c):
     grizzly(c, "import", path)
     migration = save(c, "CREATE TABLE {0}(n); INSERT INTO {0} SELECT n + 1 FROM {1}; DROP TABLE {1}; "
                         "ALTER TABLE {0} RENAME TO {1};".format(fresh_name(), a))
-    for _ in range(2):
-        grizzly(c, "import", migration)
+    for code in 0, 1:
+        grizzly(c, "import", migration, code=code)
         assert rows_of(c, a) == [[2]]
 
 
@@ -206,8 +206,10 @@ def a_stale_dump_has_the_schema_of_its_rows(c):
 
 @scenario(replicas=0)
 def a_dry_run_escapes_the_names_of_child_tables(c):
-    c.ok('CREATE TABLE t(a PRIMARY KEY); CREATE TABLE "x\x1b[2J"(a REFERENCES t ON DELETE CASCADE)')
-    done = grizzly(c, "import", save(c, "a\n1\n"), "t", "--on-conflict", "replace", "--dry-run", says=["x\\x1b[2J"])
+    c.ok('CREATE TABLE t(a PRIMARY KEY); CREATE TABLE "x\x1b[2J"(a REFERENCES t ON DELETE CASCADE);'
+         'INSERT INTO t VALUES (1); INSERT INTO "x\x1b[2J" VALUES (1);'
+         "CREATE TRIGGER u BEFORE UPDATE ON t BEGIN SELECT RAISE(IGNORE); END")
+    done = grizzly(c, "import", save(c, "a\n1\n"), "t", "--on-conflict", "replace", "--dry-run", code=1, says=["[2J"])
     assert "\x1b" not in done.stderr
 
 
@@ -304,13 +306,16 @@ def sql_of_other_systems_is_named(c):
             grizzly(c, "import", "-", stdin=text.encode() if isinstance(text, str) else text, code=1,
                     says=[system, "grizzly import - t"])
     script = "CREATE TABLE `{0}`(v);\nINSERT INTO `{0}` VALUES ({1});\n"
-    for literal, value, is_noted in ((r"'a\nb'", r"a\nb", True), ("0x10", 16, True), (r"'C:\new'", r"C:\new", False),
-                                     (r"'\n\d'", r"\n\d", False), (r"""'{"a":"\n"}'""", r'{"a":"\n"}', False),
-                                     (r"replace('a\n','\n',char(10))", "a\n", False)):
+    for literal, value, is_doubtful in (
+            (r"'a\nb'", r"a\nb", True), ("0x10", 16, True), (r"'C:\new'", r"C:\new", False),
+            (r"'\n\d'", r"\n\d", False), (r"""'{"a":"\n"}'""", r'{"a":"\n"}', False),
+            (r"replace('a\n','\n',char(10))", "a\n", False)):
         table = fresh_name()
-        stderr = grizzly(c, "import", save(c, script.format(table, literal))).stderr
-        assert ("MySQL" in stderr) == is_noted and rows_of(c, table) == [[value]], (literal, stderr)
-    grizzly(c, "import", save(c, "CREATE TABLE %s(id int AUTO_INCREMENT);" % fresh_name()), says=["MySQL"])
+        path = save(c, script.format(table, literal))
+        if is_doubtful:
+            grizzly(c, "import", path, code=1, says=["MySQL", "add: --format sql", "nothing was written"])
+        grizzly(c, "import", path, "--strict", *["--format", "sql"] * is_doubtful)
+        assert rows_of(c, table) == [[value]], literal
     grizzly(c, "import", save(c, "-- MySQL dump 10.13\n" + script.format(fresh_name(), 1)), "--format", "sql")
 
 
@@ -349,7 +354,8 @@ def a_whole_database_goes_in_and_out(c):
         for name in ("words", "boxes", "book", "author", '"odd ""name"'):
             c.ok("DROP VIEW IF EXISTS names; DROP TABLE IF EXISTS " + name)
         grizzly(c, "import", path, **more)
-        grizzly(c, "import", path, says=["exists" if more else "imported 0"], code=len(more), **more)
+        again = "exists" if more else "imported 0" if path == original else "has already run"
+        grizzly(c, "import", path, says=[again], code=int(again != "imported 0"), **more)
         assert_same([c.ok(question)["rows"] for question in LIBRARY_QUESTIONS], expected)
 
     for (name,) in c.ok("SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%grizzly%'")["rows"]:
@@ -417,13 +423,13 @@ def a_large_row_comes_back_from(c, extension, value):
     c.ok("CREATE TABLE {0}(v, w); INSERT INTO {0} VALUES (1, 2), ({2}, printf('%.300c', 'é')), (3, 4); "
          "CREATE TABLE {1} AS SELECT * FROM {0}".format(table, original, value))
     path = save(c, "", table + "." + extension)
-    assert "beyond" not in grizzly(c, "export", table, "-o", path).stderr
+    grizzly(c, "export", table, "-o", path)
     c.ok("DROP TABLE " + table)
     grizzly(c, "import", path, *["--exact"] * (extension in ("csv", "json")))
     assert c.ok("SELECT count(*) FROM %s a, %s b ON a.v = b.v AND a.w = b.w" % (table, original))["rows"] == [[3]]
     assert not c.ok("SELECT name FROM sqlite_schema WHERE name LIKE '%pieces%'")["rows"]
     if extension == "sql":
-        grizzly(c, "export", table, "-o", path + ".db", says=["beyond 8 MiB", "backup"])
+        grizzly(c, "export", table, "-o", path + ".db", code=1, says=["too large: 1", "backup"])
     c.ok("DROP TABLE %s; DROP TABLE %s" % (table, original))
 
 
@@ -491,7 +497,7 @@ def a_query_is_exported(c):
     for write in ("DELETE FROM ones", "WITH x AS (SELECT 1) DELETE FROM ones", "SELECT 1; DELETE FROM ones"):
         grizzly(c, "export", write, code=1, says=["not a single SELECT"])
     assert_same(rows_of(c, "ones"), [[1.0]])
-    grizzly(c, "export", "SELECT NULL", says=["only NULLs: 1"])
+    grizzly(c, "export", "SELECT NULL", says=["rows without values", "import --exact"])
     grizzly(c, "export", "SELECT '' AS [2024]", says=["import --exact"])
 
 

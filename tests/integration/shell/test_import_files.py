@@ -279,7 +279,7 @@ FILES = {
     "comments_that_hide_sql": [
         script("/* a */ -- b\rCREATE TABLE t(x);\r\n", "CR alone"),
         script("-- a\rSELECT 1;\r", "line 1", "CR alone"), script("SELECT 1;\n/* a\nSELECT 2;", "never closed"),
-        script("SELECT 1 -- a\r, 2\n;", "note:", code=0), script("SELECT '--\r;';\r-- a\r-- b;\r", code=0)],
+        script("SELECT 1 -- a\r, 2\n;", "--format sql"), script("SELECT '--\r;';\r-- a\r-- b;\r", code=0)],
     "faults_in_a_dry_run": [
         stops("a\n1\n", "NOT NULL", into="a, b NOT NULL", options="--dry-run"),
         script("SELECT 1;\nSELEC 2;", "line 2", "syntax error")],

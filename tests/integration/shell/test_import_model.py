@@ -26,7 +26,6 @@ class Tables:
 
     def __init__(self, shape):
         self.shape, self.rows, self.sale, self.memo, self.word = shape, [], [], [], []
-        self.needs_warning = False
 
     def content(self):
         return {name: sorted(getattr(self, name), key=repr) for name in ("rows", "sale", "memo", "word")}
@@ -35,13 +34,12 @@ class Tables:
         self.rows.append(row)
         self.word += [[row[0], row[2]]] * self.shape["triggers"]
 
-    def delete(self, row, keeps_children=False, fires=True):
+    def delete(self, row, keeps_children=False):
         self.rows.remove(row)
         if not keeps_children:
             self.sale = [child for child in self.sale if child != row[:1]]
             self.memo = [[None] if child == row[:1] else child for child in self.memo]
-        if fires:
-            self.word = [word for word in self.word if word[0] != row[0]]
+        self.word = [word for word in self.word if word[0] != row[0]]
 
     def insert(self, row, on_conflict=None):
         hits = [old for old in self.rows
@@ -51,16 +49,17 @@ class Tables:
         if hits and on_conflict == "skip":
             return
         is_update = len(hits) == 1 and (hits[0][0] == row[0] or hits[0][:1] not in self.sale + self.memo)
-        self.needs_warning |= bool(hits) and not is_update and (self.shape["children"] or self.shape["triggers"])
+        if hits and not is_update and (self.shape["children"] or self.shape["triggers"]):
+            raise Conflict
         for old in hits:
-            self.delete(old, keeps_children=is_update, fires=is_update)
+            self.delete(old, keeps_children=is_update)
         self.add(row)
 
 
 class File:
     def __init__(self, kind, rows):
         self.name, self.kind, self.rows = fresh_name() + "." + kind, kind, rows
-        self.done, self.fate = 0, None
+        self.done, self.fate, self.is_finished = 0, None, False
 
     def text(self, table):
         if self.kind == "sql":
@@ -148,15 +147,21 @@ class Round:
         file, restarts = self.rng.choice(self.files), self.rng.random() < 0.15
         on_conflict = self.rng.choice((None, "skip", "replace", "replace")) if file.kind != "sql" else None
         options = ["--on-conflict", on_conflict] * bool(on_conflict)
-        fate = file.done and not restarts and (file.fate or ("emptied" if not self.model.rows else None))
+        runs_again = restarts or bool(on_conflict) and file.is_finished and self.shape["key"]
+        fate = file.done and not runs_again and (file.fate or ("emptied" if not self.model.rows else None))
         if fate == "emptied" and self.shape["triggers"]:  # they may have put its rows elsewhere
             done = self.run_import(file, *options)
             assert done.returncode == 1 and "--restart" in done.stderr, "a file whose rows have gone is not refused"
             self.compare()
             restarts = True
-        start = 0 if fate or restarts else file.done
-        bad = self.rng.randrange(start, len(file.rows)) if start < len(file.rows) and self.rng.random() < 0.3 else None
-        good, lacks_rows = list(file.rows), len(self.model.rows) < start
+        start = 0 if fate or runs_again else file.done
+        if start == len(file.rows):
+            done = self.run_import(file, *options)
+            is_there = file.kind != "sql" and all(row in self.model.rows for row in file.rows)
+            assert (done.returncode == 0) == is_there and "--restart" in done.stderr, "a repeated import is misjudged"
+            return self.compare()
+        bad = self.rng.randrange(start, len(file.rows)) if self.rng.random() < 0.3 else None
+        good = list(file.rows)
         if bad is not None:
             file.rows[bad] = file.rows[bad][:2] + ["bad"]
         done = self.run_import(file, *options, *["--restart"] * restarts)
@@ -165,7 +170,6 @@ class Round:
                 other.fate = other.fate if other is file else other.fate or "emptied"
         self.follow(file, start, on_conflict, done)
         file.rows = good
-        assert not lacks_rows or "fewer than" in done.stderr, "no note says that imported rows are missing"
 
     def follow(self, file, start, on_conflict, done):
         """An import that stops may have committed any number of the rows before the one that is rejected."""
@@ -181,13 +185,11 @@ class Round:
             end = int(committed[1]) if committed else start
         else:
             assert done.returncode == 0, "an import fails"
-        self.model.needs_warning = False
         for row in file.rows[start:end]:
             self.model.insert(row, on_conflict)
         if end > start:
-            file.done, file.fate = end, None
+            file.done, file.fate, file.is_finished = end, None, end == len(file.rows)
         self.compare()
-        assert ("REPLACE deletes" in done.stderr) == self.model.needs_warning, "the warning of REPLACE is wrong"
 
     def compare(self):
         for name, expected in self.model.content().items():
