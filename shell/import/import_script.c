@@ -357,7 +357,7 @@ static void choose_foreign_keys(struct script *s, struct errmsg *em)
 {
 	struct loader *loader = &s->job->loader;
 	const bool is_dump =
-	    s->creates_tables && s->inserts_rows && (loader->is_one_request ? !s->is_no_dump : !s->removes_own_rows);
+	    s->creates_tables && (loader->is_one_request ? s->inserts_rows && !s->is_no_dump : !s->removes_own_rows);
 
 	if (s->job->options.no_foreign_keys || (is_dump && !loader->is_one_request && s->turns_foreign_keys_off)) {
 		loader_ignore_foreign_keys(loader, em);
