@@ -55,7 +55,7 @@ void import_options_print_help(void)
 	     "\n"
 	     "  --table TABLE       instead of the argument, if a file has the same name\n"
 	     "  --dry-run           show the table, the notes and five rows; write nothing\n"
-	     "  --strict            stop if there is a note, unless it is only advice\n"
+	     "  --strict            stop if there is a note\n"
 	     "  --restart           begin at the first row again; deletes nothing\n"
 	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"

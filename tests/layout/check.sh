@@ -135,12 +135,12 @@ shell/client                   common/auth common/sql common/client engine/rows 
 shell/client                   common/api engine/hrana engine/transaction proxy
 shell/transfer                 common/sql shell/client
 shell/import/read              common/sql engine/query/functions engine/query shell/base shell/transfer
+shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read
 shell/output                   common/sql common/api shell/base
 shell/export                   common/sql engine/query/functions engine/query shell/base shell/client shell/transfer
 shell/export                   common/api shell/import/read shell/import/types shell/output
 shell/session                  common/sql engine/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/base shell/client shell/session
-shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read
 shell/import/load              common/sql common/api engine/query shell/transfer shell/import/read
 shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
