@@ -174,6 +174,8 @@ static const char *find_reason_for_exact(const struct writer *w, bool is_csv)
 
 	if (w->rows->all == 0 && (!is_csv || w->style->no_header))
 		return "neither rows nor names";
+	if (w->style->decimal == ',' && w->types[1] == 0 && (w->types[0] & 1 << QUERY_REAL) != 0)
+		return "decimal commas and no separator";
 	for (size_t i = 0; w->for_exact == NULL && i < COLUMNS_MAX; i++) {
 		const int types = w->types[i] & ~(1 << QUERY_NULL | empty);
 

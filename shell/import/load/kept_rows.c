@@ -6,6 +6,7 @@
 
 #include "common/api/sql_value.h"
 #include "common/sql/copy_steps.h"
+#include "engine/query/schema_conn.h"
 
 void kept_rows_add_column(struct kept_rows *k, enum sql_affinity affinity, bool is_compared)
 {
@@ -20,6 +21,8 @@ static int open_database(struct kept_rows *k)
 {
 	int rc = k->definitions.failed || k->compared.failed ? SQLITE_NOMEM : sqlite3_open("", &k->db);
 
+	if (rc == SQLITE_OK && schema_conn_set_up(k->db, NULL, NULL) != DB_OK)
+		rc = SQLITE_NOMEM;
 	if (rc == SQLITE_OK)
 		rc = sql_exec(k->db, "PRAGMA journal_mode=OFF; BEGIN; CREATE TABLE t(%.*s)", (int)k->definitions.len,
 			      k->definitions.data);
