@@ -15,8 +15,9 @@ struct above {
 	uint64_t rows, gaps;    /* gaps: runs of empty rows below the first row */
 	bool is_gap;            /* the previous row was empty */
 	unsigned lone_values;   /* rows that had the shape of a footnote, and were data */
-	bool has_key;           /* the previous short row began with a number or a date */
-	uint64_t single_fields; /* rows of one field, where a row has at least three */
+	bool is_keyed;          /* the first row began with a number or a date */
+	size_t key_len;         /* of such a value at the beginning of the previous short row; else 0 */
+	uint64_t single_fields; /* rows of one field that is hardly a row's first value */
 	size_t fields;          /* of the previous row, if it was short; else 0 */
 	size_t joined_fields;   /* the same, if the short rows up to it were one */
 };
@@ -193,16 +194,18 @@ static void count_broken_row(struct csv_records *c, size_t count)
 	struct records *r = &c->records;
 	struct above *above = &c->above;
 	const size_t pair = above->fields + count - 1, run = above->joined_fields + count - 1;
-	const bool has_key = is_number_or_date(&r->cells[0]);
-	const bool continues = above->fields > 0 && !(has_key && above->has_key);
+	const size_t key_len = is_number_or_date(&r->cells[0]) ? r->cells[0].len : 0;
+	const bool is_next_key = key_len > 0 && above->key_len > 0 && abs((int)key_len - (int)above->key_len) <= 1;
+	const bool continues = above->fields > 0 && !is_next_key;
+	const bool is_fragment = count == 1 && key_len == 0 && (c->named_count > 2 || above->is_keyed);
 	const bool is_whole = pair == c->named_count || run == c->named_count;
 
-	if ((continues && is_whole) || (count == 1 && c->named_count > 2 && !has_key && ++above->single_fields > 1) ||
+	if ((continues && is_whole) || (is_fragment && ++above->single_fields > 1) ||
 	    r->options.separator_form == SEPARATOR_BLANKS)
 		tally_add(&r->odd.broken_rows, r->line, r->cells[0].text, r->cells[0].len);
 	above->joined_fields = continues && run < c->named_count ? run : count;
 	above->fields = count;
-	above->has_key = has_key;
+	above->key_len = key_len;
 }
 
 static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
@@ -302,7 +305,8 @@ static bool csv_next(struct records *r, struct errmsg *em)
 		if (!read_row(c, em))
 			return false;
 	} while (skips_remark(c) || (c->row.count == r->column_count && records_skips_header(r)));
-	c->above.rows++;
+	if (c->above.rows++ == 0)
+		c->above.is_keyed = is_number_or_date(&r->cells[0]);
 	c->above.is_gap = false;
 	r->odd.has_row_below_footnote |= r->odd.footnotes.count > 0;
 	r->all_quoted = r->all_quoted && is_all_quoted(c);

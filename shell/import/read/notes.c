@@ -64,6 +64,16 @@ void notes_add(struct notes *n, const char *column, const struct tally *seen, co
 	n->count++;
 }
 
+static bool has_options(const struct buf *all, const char *options)
+{
+	const size_t len = strlen(options);
+
+	for (size_t at = 0; at + len <= all->len; at++)
+		if (memcmp(all->data + at, options, len) == 0 && (at + len == all->len || all->data[at + len] == ' '))
+			return true;
+	return false;
+}
+
 void notes_doubt(struct notes *n, const char *column, const struct tally *seen, const char *options, const char *fmt,
 		 ...)
 {
@@ -75,8 +85,7 @@ void notes_doubt(struct notes *n, const char *column, const struct tally *seen, 
 	print(n->to, "problem", column, seen, fmt, args);
 	va_end(args);
 	n->doubts++;
-	if (options != NULL &&
-	    (n->options.len == 0 || memmem(n->options.data, n->options.len, options, strlen(options)) == NULL))
+	if (options != NULL && !has_options(&n->options, options))
 		buf_printf(&n->options, " %s", options);
 }
 

@@ -9,10 +9,11 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#define DIGITS        "0123456789"
-#define YEAR_STEP_MAX 10  /* between the years that name two columns */
-#define LONG_SERIES   4   /* so many years may have any steps */
-#define RARE_VALUE    100 /* a name that is only one of so many values is no sign of a missing header */
+#define DIGITS         "0123456789"
+#define YEAR_STEP_MAX  10  /* between the years that name two columns */
+#define LONG_SERIES    4   /* so many years may have any steps */
+#define TOTAL_ROWS_MAX 3   /* more rows at the end that begin like totals are rather data */
+#define RARE_VALUE     100 /* a name that is only one of so many values is no sign of a missing header */
 
 struct check {
 	struct read_options *next;
@@ -50,6 +51,11 @@ static bool is_date(const char *text)
 static bool is_address(const char *text)
 {
 	return fnmatch("?*@?*.[A-Za-z]*", text, 0) == 0 || fnmatch("http*://*", text, 0) == 0;
+}
+
+static bool is_boolean(const char *text)
+{
+	return strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
 }
 
 static bool is_year(const char *text)
@@ -99,8 +105,9 @@ static void weigh_name(struct signs *s, const struct check *k, const char *name,
 	} else if (numeral_parse(&n, name, len, '.') || numeral_parse(&n, name, len, ',')) {
 		weigh_number(s, name, &n, below->first);
 		tally_add(&s->numbers, line, name, len);
-	} else if (have_one_shape(name, below->first) || (is_date(name) && is_date(below->first)) ||
-		   (is_address(name) && is_address(below->first))) {
+	} else if (have_one_shape(name, below->first) ||
+		   (is_date(name) && (is_date(below->first) || k->survey->rows == 0)) ||
+		   (is_boolean(name) && is_boolean(below->first)) || (is_address(name) && is_address(below->first))) {
 		tally_add(&s->values, line, name, len);
 	} else if (below->own_names * RARE_VALUE > below->values && (len > 1 || below->own_names < below->values)) {
 		tally_add(&s->recurring, line, name, len);
@@ -192,13 +199,13 @@ static bool check_total(const struct check *k)
 	bool has_digits = false;
 
 	for (size_t i = 0; i < k->records->column_count; i++)
-		has_digits |= strpbrk(s->columns[i].first, DIGITS) != NULL;
-	if (s->total_row.count == 0 || s->rows == 1 || !has_digits || k->records->separator == 0 ||
-	    k->next->accepts[ACCEPT_LAST_ROWS])
+		has_digits |= s->columns[i].point.numbers.count > 0 || strpbrk(s->columns[i].first, DIGITS) != NULL;
+	if (s->last_totals.count == 0 || s->last_totals.line == s->first_line || !has_digits ||
+	    k->records->separator == 0 || k->next->accepts[ACCEPT_LAST_ROWS])
 		return false;
-	if (s->total_rows == 1)
-		return doubt_row(k, &s->total_row, "the last row seems to have totals", "--accept last-rows");
-	notes_doubt(k->notes, NULL, &s->total_row, "--accept last-rows",
+	if (s->total_rows == s->last_totals.count && s->total_rows <= TOTAL_ROWS_MAX)
+		return doubt_row(k, &s->last_totals, "a row at the end seems to have totals", "--accept last-rows");
+	notes_doubt(k->notes, NULL, &s->last_totals, "--accept last-rows",
 		    "%" PRIu64 " rows seem to have totals; remove them, or keep them with --accept last-rows",
 		    s->total_rows);
 	return k->next->accepts[ACCEPT_LAST_ROWS] = true;

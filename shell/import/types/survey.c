@@ -192,18 +192,17 @@ static void count_cell(struct column_survey *c, const struct cell *cell, uint64_
 		count_text(c, cell, line);
 }
 
-/* Whether the cell is a word for a total, perhaps with a colon or a bracket after it. */
+/* Whether the cell is a word for a total, or begins with "Total". */
 static bool is_total(const struct cell *cell)
 {
-	static const char *const labels[] = {"total",  "totals", "grand total", "sum",      "summe",
-					     "gesamt", "totale", "totaal",      "insgesamt"};
+	static const char *const labels[] = {"total", "totals", "grand total", "subtotal", "sum",      "average",
+					     "summe", "gesamt", "totale",      "totaal",   "insgesamt"};
 
 	for (size_t i = 0; cell->text[0] >= 'A' && i < sizeof(labels) / sizeof(labels[0]); i++) {
 		const size_t len = (cell->text[0] | 0x20) == labels[i][0] ? strlen(labels[i]) : SIZE_MAX;
 
 		if (len <= cell->len && strncasecmp(cell->text, labels[i], len) == 0 &&
-		    (len == cell->len || cell->text[len] == ':' ||
-		     (len + 2 < cell->len && memcmp(cell->text + len, " (", 2) == 0)))
+		    (len == cell->len || cell->text[len] == ':' || (i == 0 && cell->text[len] == ' ')))
 			return true;
 	}
 	return false;
@@ -244,7 +243,10 @@ void survey_add_row(struct survey *s, const struct records *r)
 	s->row_bytes_max = MAX(s->row_bytes_max, bytes);
 	if (s->rows == 1)
 		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
-	s->total_row.count = 0;
-	count_if(first != NULL && is_total(first), &s->total_row, first, r->line);
-	s->total_rows += s->total_row.count;
+	if (first != NULL && is_total(first)) {
+		tally_add(&s->last_totals, r->line, first->text, first->len);
+		s->total_rows++;
+	} else if (first != NULL && bytes > first->len) { /* a single value may be a footnote */
+		s->last_totals.count = 0;
+	}
 }

@@ -62,9 +62,9 @@ struct column_survey {
 struct survey {
 	uint64_t rows, first_line, last_line;
 	size_t row_bytes_max;
-	bool begins_with_dashes; /* the first row has nothing else: a rule, or units */
-	struct tally total_row;  /* the last row, if it begins with a word like "Total" */
-	uint64_t total_rows;     /* all such rows */
+	bool begins_with_dashes;  /* the first row has nothing else: a rule, or units */
+	struct tally last_totals; /* the rows at the end that begin with a word like "Total" */
+	uint64_t total_rows;      /* all such rows */
 	struct column_survey columns[COLUMNS_MAX];
 };
 

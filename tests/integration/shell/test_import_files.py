@@ -221,7 +221,10 @@ FILES = {
         settled("a,b\nx,1\nTotal,1\n", [["x", 1]], "--skip-row 3"),
         settled(CSV + "TOTAL (2 bears),\n\nSource: the zoo\n", ROWS, "--skip-row 4"),
         settled("a,b\nTotal,1\nx,1\nTotal,1\n", [["Total", 1], ["x", 1], ["Total", 1]], "--accept last-rows"),
-        reads("a,b\nx,1\nTotal Recall,1\n", [["x", 1], ["Total Recall", 1]])],
+        settled("a,b\nx,1\nTotal sales,1\nAverage,1\nby Bo,\n", [["x", 1], ["by Bo", None]],
+                "--skip-row 3 --skip-row 4"),
+        settled("a,b\n-,\n" + "1,x\n" * 17 + "Total,\n", [[1, "x"]] * 17, "--skip-row 20 --skip-row 2"),
+        reads("a,b\nx,1\nTotality,1\n", [["x", 1], ["Totality", 1]])],
     "footnotes": [
         *(reads(CSV + tail, ROWS, "a INTEGER, b TEXT", note="skipped") for tail in (
             "Source: the zoo, 2024\n", ",\nCounted in May,\nby Bo,\n", "(2 rows)", "# the end, at last, now\n")),
@@ -339,7 +342,9 @@ FILES = {
         reads("model,mAP@0.5\nx,0.25\n", [["x", 0.25]]),
         *(settled("".join(",".join(row) + "\n" for row in rows), rows, "--no-header") for rows in (
             [["oak", "tall"], ["fir", "tall"]], [["Bo", "bo@example.org"], ["Cy", "cy@example.org"]],
-            [["2026-01-01", "Anna"], ["2026-01-02", "Bo"]], [["A-1", "Anna"], ["A-20", "Bo"]])),
+            [["2026-01-01", "Anna"], ["2026-01-02", "Bo"]], [["A-1", "Anna"], ["A-20", "Bo"]],
+            [["2026-01-01", "Anna"]])),
+        settled("Bo,true\nCy,false\n", [["Bo", 1], ["Cy", 0]], "--no-header"),
         reads("name,2026-01-01\nBo,3\n", [["Bo", 3]]), reads("land,2019,2020\nNO,3,4\n", [["NO", 3, 4]]),
         reads("land,1750,1800,1990,2020\nNO,3,4,2000,9\n", [["NO", 3, 4, 2000, 9]]),
         stops("Bo,1990,1995\nCy,1991,1999\n", "--no-header"), settled("id,1,2\n7,3,4\n", [[7, 3, 4]], "--header"),
@@ -376,7 +381,8 @@ FILES = {
         reads("a,b\n1\n2,Bo,,\n", [[1, None], [2, "Bo"]], note="too short"),
         settled("a,b,c\nx,Bo\nBear,y\n", [["x", "Bo", None], ["Bear", "y", None]], "--accept short-rows", "line 3"),
         *(stops(text, "line break") for text in (
-            "a,b,c,d\n1,x\ny,z\nw,4\n", "a,b,c\n1,2,x\ny\n3,4,x\ny\n", "a,b,c,\n1,x\ny,3,\n")),
+            "a,b,c,d\n1,x\ny,z\nw,4\n", "a,b,c\n1,2,x\ny\n3,4,x\ny\n", "a,b,c,\n1,x\ny,3,\n",
+            "a,b\n1,x\ny\n2,z\nw\n", "a,b,c\n1,Main St\n0150,30\n")),
         reads("a,b,c\n1,x\n2,y\n", [[1, "x", None], [2, "y", None]], note="too short"),
         stops('a,b\n1,"x\ny"\n2,Bo,Jr\n', "line 4", "3 fields")],
     "an_empty_last_column": [
