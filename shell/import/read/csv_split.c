@@ -17,7 +17,7 @@ static bool ends_field(char c, char separator)
 
 static bool is_half_separator(const struct read_options *o, const char *p, const char *end)
 {
-	return o->separator_form == SEPARATOR_DOUBLED && *p == o->separator && (p + 1 == end || p[1] != *p);
+	return *p == o->separator && (p + 1 == end || p[1] != *p);
 }
 
 static const char *skip_blanks(const char *p, const char *end, char separator)
@@ -85,8 +85,12 @@ static const char *read_bare(struct cell *cell, const struct read_options *o, co
 {
 	const char *field_end = o->backslash ? find_escaped_end(text, end, o->separator, false) : text, *text_end;
 
-	while (field_end < end && (!ends_field(*field_end, o->separator) || is_half_separator(o, field_end, end)))
-		field_end++;
+	for (;; field_end++) {
+		while (field_end < end && !ends_field(*field_end, o->separator))
+			field_end++;
+		if (o->separator_form != SEPARATOR_DOUBLED || field_end == end || !is_half_separator(o, field_end, end))
+			break;
+	}
 	text_end = field_end;
 	if (o->keep_blanks)
 		text = p;
@@ -117,17 +121,19 @@ static enum csv_outcome end_row(struct csv_row *row, const char *p, const char *
 enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, const char *p, const char *end,
 			   bool is_last)
 {
+	const enum separator_form form = o->separator_form;
+
 	end -= is_last && p < end && end[-1] == DOS_END_OF_FILE;
 	if (p == end)
 		return is_last ? CSV_END : CSV_MORE;
 	row->count = row->filled = row->quoted = row->unescaped.len = 0;
 	if (!buf_reserve(&row->unescaped, end - p)) /* now, so that it does not move under the cells */
 		return CSV_NOMEM;
-	for (; row->count < COLUMNS_MAX; p += 1 + (o->separator_form == SEPARATOR_DOUBLED)) {
+	for (; row->count < COLUMNS_MAX; p += 1 + (form == SEPARATOR_DOUBLED)) {
 		struct cell *cell = &row->cells[row->count++];
 		const char *text;
 
-		if (o->separator_form == SEPARATOR_BLANKS)
+		if (form == SEPARATOR_BLANKS)
 			p = skip_blanks(p, end, 0);
 		text = skip_blanks(p, end, o->separator);
 		if (text < end && *text == '"' && !o->no_quotes) {
@@ -142,7 +148,7 @@ enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, co
 				undo_backslashes(cell, &row->unescaped);
 		}
 		row->filled += cell->len > 0;
-		if (p == end || *p != o->separator || is_half_separator(o, p, end))
+		if (p == end || *p != o->separator || (form == SEPARATOR_DOUBLED && is_half_separator(o, p, end)))
 			return end_row(row, p, end, is_last);
 	}
 	return CSV_TOO_WIDE;

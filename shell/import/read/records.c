@@ -48,7 +48,8 @@ static bool is_name(const struct cell *cell, const char *name)
 	size_t quote = mark > 0 && cell->len >= mark + 2 && cell->text[mark] == '"';
 	size_t len = cell->len - mark - 2 * quote;
 
-	return len == strlen(name) && strncasecmp(cell->text + mark + quote, name, len) == 0;
+	return (len == 0 || (cell->text[mark + quote] | 0x20) == (name[0] | 0x20)) && len == strlen(name) &&
+	       strncasecmp(cell->text + mark + quote, name, len) == 0;
 }
 
 bool records_skips_header(struct records *r)
