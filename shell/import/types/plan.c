@@ -170,7 +170,8 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 {
 	const struct records *r = p->records;
 	/* In an export without names, a column of only NULL or "" is data, and must not get the table's default. */
-	const size_t kept = r->options.exact && r->by_position ? p->table->column_count : 0;
+	const size_t width = p->table->column_count > 0 ? p->table->column_count : r->column_count;
+	const size_t kept = r->options.exact && r->by_position ? width : 0;
 	size_t count = r->column_count;
 
 	while (count > kept && r->names[count - 1][0] == '\0' && p->survey->columns[count - 1].values == 0)

@@ -166,8 +166,9 @@ def an_exact_import_without_names_keeps_empty_last_columns(c):
     table = fresh_name()
     c.ok("CREATE TABLE %s(n INTEGER, a DEFAULT 'x', b DEFAULT 'y')" % table)
     exported = grizzly(c, "export", "SELECT 1, '', NULL", "--no-header").stdout
-    grizzly(c, "import", "-", table, "--exact", "--no-header", "--strict", stdin=exported)
-    assert rows_of(c, table) == [[1, "", None]]
+    for target in table, fresh_name():
+        grizzly(c, "import", "-", target, "--exact", "--no-header", "--strict", stdin=exported)
+        assert rows_of(c, target) == [[1, "", None]]
 
 
 @scenario(start=False, cases={"cluster": (1,), "group": (2,)})
