@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/base/text.h"
 #include "common/sql/literal.h"
@@ -41,6 +42,13 @@ static bool is_ambiguous(const char *text, size_t len)
 	       numeral_is_inf(text, len);
 }
 
+static bool begins_like_date(const char *text, size_t len)
+{
+	const struct sql_token start = {SQL_TOKEN_WORD, text, .end = text + MIN(len, 3)};
+
+	return sql_token_is_any(&start, "jan feb mar apr may jun jul aug sep oct nov dec mon tue wed thu fri sat sun");
+}
+
 /* Whether an import that is not exact may store another value for the text, in a column of some type. */
 static bool may_be_converted(const char *text, size_t len)
 {
@@ -55,12 +63,10 @@ static bool may_be_converted(const char *text, size_t len)
 		at++;
 	if (at == len)
 		return numeral_word(text, len) != WORD_OTHER || sql_token_is_any(&word, "t y yes on f n no off");
-	if (date_convert(iso, text, len, (struct date_format){DATE_YMD, 0}))
-		return strlen(iso) != len || memcmp(iso, text, len) != 0;
-	/* Besides numbers, units and times, this covers the dates that begin with a number. */
-	return at == 0 || !isalpha((uint8_t)text[0]) || numeral_split_unit(&(struct quantity){0}, text, len) ||
-	       date_convert(iso, text, len, (struct date_format){DATE_DMY, 1969}) ||
-	       date_convert(iso, text, len, (struct date_format){DATE_MDY, 1969});
+	if (isalpha((uint8_t)text[0]))
+		return begins_like_date(text, len) || numeral_split_unit(&(struct quantity){0}, text, len);
+	/* It may be a number, an amount, a time or a date. Only ISO dates surely stay. */
+	return !date_to_iso(iso, text, len, DATE_YMD) || strlen(iso) != len || memcmp(iso, text, len) != 0;
 }
 
 static bool repeats_names(const struct writer *w, const struct query_value *values, size_t count)

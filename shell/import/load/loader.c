@@ -56,6 +56,14 @@ static void put_statements(struct sender *s, bool one_by_one)
 		s->request.data[s->request.len - 1] = ']';
 }
 
+static void post_request(struct sender *s, enum repeat repeat)
+{
+	s->rows_affected = 0;
+	s->uncounted = s->opening.count;
+	s->status = client_query(s->client, &s->request, repeat,
+				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
+}
+
 static void send_request(struct sender *s, bool one_by_one)
 {
 	buf_clear(&s->request);
@@ -65,10 +73,10 @@ static void send_request(struct sender *s, bool one_by_one)
 		put_statements(s, one_by_one);
 	if (one_by_one && !s->allows_late_parents)
 		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
-	s->rows_affected = 0;
-	s->uncounted = s->opening.count;
-	s->status = client_query(s->client, &s->request, REPEAT_BY_ID,
-				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
+	post_request(s, REPEAT_BY_ID);
+	/* It was undone, because the results of so many statements are too large to be recorded with an id. */
+	if (s->status == SHELL_FAILED && s->error.reason == QUERY_REASON_REQUEST_ID && !s->client->outcome_unknown)
+		post_request(s, REPEAT_NEVER);
 	if (s->closing.count > 0 && s->status == SHELL_FAILED &&
 	    s->error.statement == (int)(s->opening.count + s->batch.count) &&
 	    strstr(s->error.message, "integer overflow") != NULL)

@@ -54,6 +54,8 @@ def a_transaction_of_a_large_script_runs_as_one_in_a(ctx, is_group):
     assert rows_of(c, t) == [[7]]
     run(c, reload % 1, t)
     assert count(c, t) == 5101
+    run(c, reload.replace(insert, insert * 6) % 1, t, "--restart")  # Its results do not fit an idempotency record.
+    assert count(c, t) == 30601
 
 
 @scenario(shared=True)
