@@ -361,6 +361,13 @@ static void check_setup(struct pass *p)
 
 /* ---- a node */
 
+/* After a failover, a replica needs a moment to reach the new master. Its lag grows until it does. */
+static bool is_lagging(const struct json *node)
+{
+	return is(node, "state", "catching-up") && !json_get_bool(node, "keeps_up") &&
+	       (json_get_int(node, "lag_ms") >= 1000 || !is(node, "reason", ""));
+}
+
 /* Returns NULL if the node's state is no problem. Without a master, no replica can keep up. */
 static const char *code_of_state(const struct pass *p, const struct json *node)
 {
@@ -372,7 +379,7 @@ static const char *code_of_state(const struct pass *p, const struct json *node)
 		return "node_diverged";
 	if (is(node, "state", "starting"))
 		return "node_starting";
-	if (is(node, "state", "catching-up") && !json_get_bool(node, "keeps_up") && p->has_master)
+	if (is_lagging(node) && p->has_master)
 		return "node_lagging";
 	return is(node, "reason", "") ? NULL : "node_degraded";
 }

@@ -50,6 +50,13 @@ UNIT_TEST(ordinary_work_is_no_problem)
 	check(UP, UP ",'sinks':[{'state':'gone'}]", NULL, "code", ""); /* left over from its time as master */
 }
 
+UNIT_TEST(a_replica_has_a_second_to_reach_a_new_master)
+{
+	check(UP, "'state':'catching-up','keeps_up':false,'lag_ms':45", NULL, "code", "");
+	check(UP, "'state':'catching-up','keeps_up':false,'lag_ms':1000", NULL, "code", "node_lagging");
+	check(UP, "'state':'catching-up','keeps_up':false,'lag_ms':45,'reason':'a'", NULL, "code", "node_lagging");
+}
+
 UNIT_TEST(each_state_of_a_node_has_its_code)
 {
 	check(UP, "'state':'hung'", NULL, "code", "no_quorum node_down");
