@@ -8,7 +8,6 @@ const CELL_ELEMENTS = 20;  // of a vector: more than a cell shows
 const TIMEOUT_MS = 300e3;
 const SILENCE_MS = 10e3;  // a live query sends an empty line every 2 s
 const RECONNECT_MS = 500;
-const REVOKE_TIMEOUT_MS = 8000;
 const TEMPORARY_CODES = ['UNREACHABLE', 'NO_MASTER', 'NO_QUORUM', 'TIMEOUT', 'OVERLOADED'];
 const BROKE_OFF = {code: 'UNREACHABLE', message: 'the answer broke off'};
 
@@ -85,20 +84,6 @@ export async function* streamRows(sql, signal) {
     rest = lines.pop();
     yield lines.filter(Boolean).map(rowOfLine);
   }
-}
-
-// A browser repeats a request by itself when a kept connection breaks, so each write needs an id.
-export const newRequestId = () => [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
-export const isInDoubt = error => error.outcome === 'unknown' || error.code === 'UNREACHABLE';
-
-// A lookup cannot see a copy that is still on its way, so this revokes the write.
-export async function outcomeOf(requestId) {
-  const body = JSON.stringify({request_id: requestId});
-  const {state} = await request('/revoke', {method: 'POST', body, signal: AbortSignal.timeout(REVOKE_TIMEOUT_MS)})
-    .then(response => response.json()).catch(() => ({}));
-  if (state === 'committed') return 'The write was committed.';
-  if (state === 'revoked') return 'Nothing was written.';
-  return `The write may still be committed; GET /writes/${requestId} will tell.`;
 }
 
 // Yields the lines of a response that never ends by itself. A host that has died closes no connection.

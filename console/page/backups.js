@@ -4,6 +4,8 @@ import {banner, button, grouped, html, note, numberCell, report, size, update, w
 import {askAll} from './group.js';
 
 const ARCHIVE_TIMEOUT_MS = 35e3;
+const REFRESH_MS = 3000;
+const BUCKET_REFRESH_MS = 60e3;  // a bucket charges for listings
 
 const isBucket = ({cluster}) => cluster.archive?.startsWith('s3://');
 const time = us => us ? html('time', {}, new Date(us / 1000).toISOString().replace('Z', `${String(us).slice(-3)}Z`)) : 'unknown';
@@ -99,18 +101,24 @@ async function read(prefix) {
   return {cluster, log, backups: backups.sort((a, b) => a.lsn - b.lsn), archivedLsn: archive?.archived_lsn};
 }
 
-// A bucket charges for listings, so the page does not refresh itself.
 export function create() {
-  const content = html('div');
+  const content = html('div', {}, note('Reading the archive…'));
 
-  async function refresh() {
-    update(content, note('Reading the archive…'));
+  async function show() {
     const status = await getStatus().catch(error => ({error}));
     if (!status.error && !['admin', 'backup'].includes(status.tokenRole))
       return update(content, banner('warn', 'This page needs a token with the role admin or backup.'));
     const parts = status.error ? [status] : await askAll(status, read);
     update(content, summary(parts), parts.map(section));
+    page.intervalMs = parts.some(part => part.error || isBucket(part)) ? BUCKET_REFRESH_MS : REFRESH_MS;
   }
 
-  return {element: html('div', {}, html('div', {class: 'title'}, html('h1', {}, 'Backups'), button('Refresh', refresh)), content), refresh};
+  function showAnew() {
+    update(content, note('Reading the archive…'));
+    show();
+  }
+
+  const element = html('div', {}, html('div', {class: 'title'}, html('h1', {}, 'Backups'), button('Refresh', showAnew)), content);
+  const page = {element, refresh: () => document.hidden || show(), intervalMs: REFRESH_MS};
+  return page;
 }

@@ -1,4 +1,5 @@
 // cluster.js - the first page: the diagnosis, a picture of the nodes, and some figures.
+import {resultTable, runSql} from './answer.js';
 import {get} from './api.js';
 import {diagnose, diagnoseFailure, diagnoseGroup} from './diagnosis.js';
 import {counted, duration, grouped, html, moment, note, size, svg, update, withCode} from './dom.js';
@@ -20,7 +21,7 @@ const nodeLevel = node => isSilent(node) ? 'bad' : node.keeps_up && !node.low_sp
 // How many more voting nodes may fail; negative: the majority is gone.
 function spareVoters(cluster) {
   const voters = cluster.nodes.filter(node => node.voting);
-  return voters.filter(node => !isSilent(node) && node.state !== 'diverged').length - Math.floor(voters.length / 2) - 1;
+  return voters.filter(node => ['up', 'catching-up'].includes(node.state)).length - Math.floor(voters.length / 2) - 1;
 }
 
 const icon = level =>
@@ -45,7 +46,7 @@ function nodeCard(node, cluster) {
     html('div', {class: 'title'}, html('span', {}, icon(level), level === 'good' ? 'up' : node.state),
       showsLag && html('span', {}, `lag ${duration(node.lag_ms)}`)),
     (isMaster || cluster.nodes.length <= DETAILED_NODES_MAX) && note(node.http, html('br'),
-      !isSilent(node) && `LSN ${grouped(node.applied_lsn)} · `, counted(node.restarts ?? 0, 'restart')));
+      !isSilent(node) && node.applied_lsn !== null && `LSN ${grouped(node.applied_lsn)} · `, counted(node.restarts ?? 0, 'restart')));
 }
 
 // A curve from the master down to each column; it is dashed where no node of the column answers.
@@ -99,8 +100,7 @@ function figures(cluster, node, events, partition) {
 }
 
 // Only SHOW PARTITIONS knows the partitions that are outdated, and the prepared transactions.
-async function partitionTable() {
-  const {resultTable, runSql} = await import('./answer.js');
+function partitionTable() {
   return runSql({sql: 'SHOW PARTITIONS'}, {timeoutMs: PARTITIONS_TIMEOUT_MS})
     .then(result => resultTable('Partitions', result), error => note(`SHOW PARTITIONS failed: ${error.message}`));
 }
@@ -139,6 +139,7 @@ export function create() {
     const waiting = setTimeout(showFailure, PATIENCE_MS, {message: 'a failover may be under way'});
     const [cluster, node, events] = await Promise.allSettled([get('/cluster'), get('/status'), get('/events')]);
     clearTimeout(waiting);
+    if (cluster.reason?.code === 'FORBIDDEN') throw cluster.reason;
     if (!cluster.value) return showFailure(cluster.reason, node.value);
     if (membersOf(node.value).length > 0) return showGroup(node.value);
     update(verdict, banner(diagnose(cluster.value)));

@@ -58,9 +58,20 @@ export function report(label, columns, rows) {
   return element;
 }
 
+// Shows the outcome of a write whose page is no longer open.
+export const announce = text => setText(document.getElementById('outcome'), text);
+
+// While dialog.closeQuestion() returns a question, the user must confirm it to close the dialog.
 export function showDialog(title, ...content) {
-  const dialog = html('dialog', {class: 'card', 'aria-label': title, onclose: () => dialog.remove()},
-    html('div', {class: 'title'}, html('h2', {}, title), button('Close', () => dialog.close())), content);
+  const close = event => {
+    const question = dialog.closeQuestion?.();
+    event.preventDefault();
+    if (!question || confirm(question)) dialog.close();
+  };
+  // A browser lets a page prevent only the first of several cancel events, so Esc is handled as a key.
+  const dialog = html('dialog', {class: 'card', 'aria-label': title, onclose: () => dialog.remove(), oncancel: close,
+    onkeydown: event => event.key === 'Escape' && !event.isComposing && close(event)},
+  html('div', {class: 'title'}, html('h2', {}, title), button('Close', close)), content);
   document.querySelector('dialog')?.remove();
   document.getElementById('page').append(dialog);
   dialog.showModal();
@@ -68,6 +79,9 @@ export function showDialog(title, ...content) {
 }
 
 export const button = (label, onclick, attributes) => html('button', {type: 'button', onclick, ...attributes}, label);
+// A button that acts once for a double click, or for a key that is held.
+export const onceButton = (label, onclick, attributes) => button(label, event => event.detail > 1 || onclick(),
+  {onkeydown: event => event.repeat && event.key === 'Enter' && event.preventDefault(), ...attributes});
 export const choice = (label, options) => html('select', {'aria-label': label}, options.map(option => html('option', {}, option)));
 export const banner = (level, ...content) => html('p', {class: `banner ${level}`}, content);
 export const numberCell = text => html('td', {class: 'number'}, text);

@@ -1,10 +1,11 @@
 // edit.js - the dialog that adds, changes or deletes one row. Values are always parameters.
-import {isInDoubt, newRequestId, outcomeOf, runSql} from './answer.js';
+import {runSql} from './answer.js';
 import {deleteQuestion} from './cascade.js';
-import {banner, button, html, note, showDialog, update} from './dom.js';
+import {banner, html, note, onceButton, showDialog, update} from './dom.js';
 import {Field} from './field.js';
 import {quoted} from './sql.js';
 import {paramOf} from './values.js';
+import {OUTCOMES, runWrite} from './writes.js';
 
 const NOT_ADDED = 'A trigger has skipped the row';
 const NOT_WRITTEN = 'Not written: the row was changed or deleted meanwhile, or a trigger has skipped it';
@@ -22,6 +23,7 @@ export const isIdentifiable = (table, row) => hasKey(table, row) || Boolean(tabl
 
 class RowEditor {
   isBusy = false;
+  isWriting = false;
   problem = html('div', {role: 'alert'});
 
   constructor(table, row, onEnd) {
@@ -58,21 +60,22 @@ class RowEditor {
     }
   }
 
+  // The dialog stays open only if nothing was written, so that a second Save makes no duplicate.
   async write(done, build) {
     if (this.isBusy) return;
-    const requestId = newRequestId();
-    this.isBusy = true;
+    this.isBusy = this.isWriting = true;
     update(this.problem, note('Writing…'));
     try {
-      const answer = await runSql({...statement(build), request_id: requestId}, {allowWrites: true, byUser: true});
+      const answer = await runWrite(statement(build), {onDoubt: () => update(this.problem, note(OUTCOMES.asking))});
       if (!answer.rows_affected) throw new Error(this.row ? NOT_WRITTEN : NOT_ADDED);
       this.dialog.close();
       this.onEnd(done);
-    } catch (error) {
-      update(this.problem, banner('bad', `${error.message}. `, isInDoubt(error) && await outcomeOf(requestId)));
-      this.onEnd(this.dialog.open ? '' : this.problem.textContent);
+    } catch ({message, settled}) {
+      update(this.problem, banner('bad', `${message}. `, OUTCOMES[settled]));
+      if (settled && settled !== 'revoked') this.dialog.close();
+      this.onEnd(this.dialog.open && this.dialog.isConnected ? '' : this.problem.textContent);
     }
-    this.isBusy = false;
+    this.isBusy = this.isWriting = false;
   }
 
   insert(changed) {
@@ -89,8 +92,13 @@ class RowEditor {
       `UPDATE${this.policy} ${this.target} SET ${assignments(bind)} WHERE ${this.where(guarded, bind)}`);
   }
 
+  get changed() {
+    return this.fields.filter(field => field.isChanged);
+  }
+
   save() {
-    const changed = this.fields.filter(field => field.isChanged);
+    const {changed} = this;
+    if (this.isBusy) return;
     if (!this.row) this.insert(changed);
     else if (changed.length > 0) this.change(changed);
     else this.dialog.close();
@@ -109,15 +117,31 @@ class RowEditor {
       update(this.problem, banner('bad', `Not deleted: ${error.message}.`));
     }
     this.isBusy = false;
-    if (!question || !this.dialog.open || !confirm(question)) return;
+    if (!question || !this.dialog.open || !this.dialog.isConnected || !confirm(question)) return;
     this.write('The row was deleted.', bind => `DELETE FROM ${this.target} WHERE ${this.where(this.stored, bind)}`);
+  }
+
+  // Enter adds a line only with Shift, or to a text that has several already.
+  onKey(event) {
+    const {key, target, shiftKey, ctrlKey, metaKey} = event;
+    if (key !== 'Enter' || event.isComposing || !target.matches('textarea')) return;
+    if (!ctrlKey && !metaKey && (shiftKey || target.value.includes('\n'))) return;
+    event.preventDefault();
+    if (!event.repeat && this.changed.length > 0) this.save();
+  }
+
+  closeQuestion() {
+    if (this.isWriting) return 'The write is under way, and goes on if you close this. Close?';
+    return this.changed.length > 0 && 'Discard your changes to this row?';
   }
 
   open() {
     this.dialog = showDialog(`${this.row ? 'Row' : 'New row'} of ${this.table.name}`,
-      html('div', {class: 'fields'}, this.fields.map(field => field.element)),
+      html('div', {class: 'fields', onkeydown: event => this.onKey(event)}, this.fields.map(field => field.element)),
       html('div', {class: 'foot'}, this.problem, html('div', {class: 'title'},
-        button('Save', () => this.save(), {class: 'primary'}), this.row && button('Delete', () => this.remove()))));
+        html('div', {class: 'toolbar'}, onceButton('Save', () => this.save(), {class: 'primary'}), note('Shift+Enter adds a line.')),
+        this.row && onceButton('Delete', () => this.remove()))));
+    this.dialog.closeQuestion = () => this.closeQuestion();
     this.dialog.querySelector('textarea:enabled')?.focus();
   }
 }

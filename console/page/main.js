@@ -2,10 +2,13 @@
 //
 // A page is a module with create(...the parts of the address behind its name), which returns
 // {element, refresh, intervalMs, close, isPerPartition}; all but the first are optional.
-import {get, hasToken, setToken} from './api.js';
+import {get, hasToken, setToken, signInId} from './api.js';
 import * as cluster from './cluster.js';
-import {setText} from './dom.js';
+import {announce, setText} from './dom.js';
 import {partitionLinks} from './group.js';
+import {isWriting, reportInterrupted} from './writes.js';
+
+const SIGN_OUT_QUESTION = 'A write is under way. If you sign out now, you will not learn whether it was committed. Sign out?';
 
 const byId = id => document.getElementById(id);
 const links = [...document.querySelectorAll('nav a')];
@@ -17,7 +20,8 @@ async function keepFresh(page, ownVisit) {
   try {
     await page.refresh();
   } catch (error) {
-    problem = `This page is not up to date: ${error.message}`;
+    problem = error.code === 'FORBIDDEN' ? 'This page needs a token with the role read.' :
+      `This page is not up to date: ${error.message}`;
   }
   if (visit !== ownVisit) return;
   setText(byId('problem'), problem);
@@ -37,8 +41,13 @@ async function openPage(link, parts, ownVisit) {
 }
 
 function show() {
-  const [hash, ...parts] = location.hash.split('/');
+  const [hash, ...parts] = location.hash.split('?')[0].split('/');
   const current = links.find(link => link.hash === hash) ?? links[0];
+  // An address with a user's data has the id of that sign-in as its state.
+  if (history.state && history.state !== signInId()) {
+    history.replaceState(null, '', current.hash);
+    return show();
+  }
   visit++;
   shown?.close?.();
   for (const link of links) link.setAttribute('aria-current', link === current ? 'page' : 'false');
@@ -46,10 +55,12 @@ function show() {
   byId('sign-in').hidden = hasToken();
   byId('sign-out').hidden = !hasToken();
   setText(byId('problem'), '');
+  announce('');
   byId('page').replaceChildren();
   if (!hasToken()) return byId('token').focus();
-  openPage(current, parts, visit).catch(error => {
-    byId('problem').textContent = `This page could not be opened; reload to try again. ${error.message}`;
+  const ownVisit = visit;
+  openPage(current, parts, ownVisit).catch(error => {
+    if (visit === ownVisit) setText(byId('problem'), `This page could not be opened; reload to try again. ${error.message}`);
   });
 }
 
@@ -64,10 +75,9 @@ byId('sign-in').addEventListener('submit', event => {
   event.preventDefault();
   useToken(byId('token').value.trim());
 });
-byId('sign-out').addEventListener('click', () => {
-  sessionStorage.clear();
-  useToken('');
-});
+byId('sign-out').addEventListener('click', () => (!isWriting() || confirm(SIGN_OUT_QUESTION)) && useToken(''));
 addEventListener('unauthorized', () => useToken('', 'The token is wrong, expired or revoked.'));
+addEventListener('beforeunload', event => document.querySelector('dialog[open]')?.closeQuestion?.() && event.preventDefault());
 addEventListener('hashchange', show);
 show();
+reportInterrupted();

@@ -1,19 +1,18 @@
 // query.js - the page with the SQL editor. Its text and history are kept in sessionStorage; "allow writes" is not.
-import {isInDoubt, newRequestId, outcomeOf, resultTable, runSql, watchSql} from './answer.js';
+//
+// A sign-in has one QueryPage, so a request goes on, and its result stays, while another page is open.
+import {resultTable, runSql, watchSql} from './answer.js';
+import {signInSignal} from './api.js';
 import {saveCsv} from './csv.js';
-import {banner, button, counted, duration, html, note, setText, visible} from './dom.js';
+import {announce, banner, button, counted, duration, html, note, onceButton, setText, visible} from './dom.js';
 import {PLAN_PREFIX, explain, planSection} from './plan.js';
-import {TABLES_SQL, dangerOf, statementsOf} from './sql.js';
+import {DML, TABLES_SQL, dangerOf, mayWrite, statementsOf, verbOf} from './sql.js';
+import {OUTCOMES, runWrite} from './writes.js';
 
 const ROWS_MAX = 1000;
 const CELLS_MAX = 20000;
 const HISTORY_MAX = 30;
 const HISTORY_LENGTH_MAX = 50000;
-const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'CANCEL', 'RESET', 'REBALANCE',
-  'ABANDON'];
-// The record of a write to host:port@table is in that cluster, so a revocation here would prove nothing.
-const KEEPS_NO_RECORD = /:\d+@|^ALTER\s+PARTITION\b/i;
-const OUTCOME_UNKNOWN = 'It is not known whether the write was done; look at the data before you repeat it.';
 
 const readHistory = () => JSON.parse(sessionStorage.getItem('history') ?? '[]');
 
@@ -22,14 +21,20 @@ function remember(sql) {
   sessionStorage.setItem('history', JSON.stringify([...new Set([sql, ...readHistory()])].slice(0, HISTORY_MAX)));
 }
 
-function resultSection({columns, types, rows, row_count: total, rows_affected: changed, message}, i) {
-  if (!columns?.length) return html('p', {}, message ?? `${counted(changed ?? 0, 'row')} changed.`);
+// Only DML counts its rows.
+function changeText(changed, statement) {
+  const verb = statement && verbOf(statement);
+  return changed || !verb || DML.includes(verb) ? `${counted(changed ?? 0, 'row')} changed.` : `${verb} was executed.`;
+}
+
+function resultSection({columns, types, rows, row_count: total, rows_affected: changed, message}, i, statement) {
+  if (!columns?.length) return html('p', {}, message ?? changeText(changed, statement));
   const shown = {columns, types, rows: rows.slice(0, Math.min(ROWS_MAX, Math.ceil(CELLS_MAX / columns.length)))};
   const count = counted(shown.rows.length, 'row');
   return html('div', {},
     html('div', {class: 'title'},
       note(total === shown.rows.length ? count : `The first ${count} only; grizzly export saves all of them.`),
-      button('Save as CSV', () => saveCsv(shown))),
+      onceButton('Save as CSV', () => saveCsv(shown))),
     resultTable(`Result ${i + 1}`, shown));
 }
 
@@ -49,8 +54,9 @@ function placeSection(text, index, {statement, offset}) {
     html('pre', {class: 'card'}, lines.at(-1).length > 60 && '…', lines.at(-1).slice(-60), html('mark', {}, word), behind));
 }
 
-function userConfirms(sql, statements) {
+function userConfirms(sql, statements, isRepeated) {
   const questions = statements.filter(dangerOf).map(statement => `${lineAt(sql, statement.start)}\n${dangerOf(statement)}`);
+  if (isRepeated) questions.unshift('This write was the last thing that you ran. It will be done a second time.');
   return questions.length === 0 || confirm(visible([...questions.slice(0, 5),
     ...questions.length > 5 ? [`… and ${questions.length - 5} more.`] : [], 'Are you sure?'].join('\n\n')));
 }
@@ -68,6 +74,8 @@ function schemaEntry([name, , kind]) {
 class QueryPage {
   running = null;  // the AbortController of the request under way
   watching = null;  // that of the live query
+  written = null;  // the SQL that ran last, if it has changed rows or may have
+  signedIn = signInSignal();
   editor = html('textarea', {
     id: 'sql', rows: 9, spellcheck: 'false', autocapitalize: 'off', 'aria-label': 'SQL', 'data-focus': '',
     placeholder: 'SELECT name FROM sqlite_schema', oninput: () => this.saveText(),
@@ -82,7 +90,7 @@ class QueryPage {
   element = html('div', {tabindex: -1, onkeydown: event => this.onKey(event)},
     html('h1', {}, 'Query'), html('div', {class: 'editor'}, this.editor, this.schema),
     html('div', {class: 'toolbar'},
-      button('Run', () => this.run(), {class: 'primary'}), button('Plan', () => this.explain()), this.cancel,
+      onceButton('Run', () => this.run(), {class: 'primary'}), button('Plan', () => this.explain()), this.cancel,
       html('label', {}, this.allowWrites, ' Allow writes'), html('label', {}, this.live, ' Live'),
       note('Ctrl+Enter runs the text or the selection. Esc cancels.')),
     this.state, this.results, html('details', {}, html('summary', {}, 'History'), this.history));
@@ -90,7 +98,6 @@ class QueryPage {
   constructor() {
     this.editor.value = sessionStorage.getItem('sql') ?? '';
     this.showHistory();
-    this.showSchema();
   }
 
   // What is to run, and where that begins in the editor's text.
@@ -110,11 +117,17 @@ class QueryPage {
   }
 
   showHistory() {
-    this.history.replaceChildren(...readHistory().map(sql => html('li', {}, button(sql, () => {
-      this.editor.value = sql;
-      this.editor.focus();
-      this.saveText();
-    }))));
+    this.history.replaceChildren(...readHistory().map(sql => html('li', {}, onceButton(sql, () => this.recall(sql)))));
+  }
+
+  // The draft joins the history. Only execCommand() makes a change that Ctrl+Z undoes.
+  recall(sql) {
+    const draft = this.editor.value.trim();
+    if (draft && !readHistory().includes(draft)) remember(draft);
+    this.showHistory();
+    this.editor.focus();
+    this.editor.select();
+    document.execCommand('insertText', false, sql);
   }
 
   onKey(event) {
@@ -131,10 +144,13 @@ class QueryPage {
     const allowWrites = this.allowWrites.checked;
     if (this.running) return;
     if (this.live.checked) return this.watch();
-    if (allowWrites && !userConfirms(sql, statements)) return this.say('Not executed.');
-    const requestId = allowWrites && !VERBS_WITHOUT_ID.includes(statements[0]?.tokens[0]) ? newRequestId() : undefined;
+    if (allowWrites && !userConfirms(sql, statements, sql === this.written)) return sql === this.written || this.say('Not executed.');
     const isShow = statements.length === 1 && statements[0].tokens[0] === 'SHOW';  // it may need an admin, but never writes
-    await this.send(options => runSql({sql, request_id: requestId}, {...options, byUser: true}), allowWrites || isShow, resultSection, requestId);
+    const ask = allowWrites && !isShow ? ({signal}) => runWrite({sql}, {signal, onDoubt: () => this.say(OUTCOMES.asking)}) :
+      options => runSql({sql}, {...options, byUser: true});
+    await this.send(ask, allowWrites || isShow, (result, i) => resultSection(result, i, statements[i]));
+    if (this.signedIn.aborted) return;
+    if (allowWrites && !this.element.isConnected) announce(`Query: ${this.state.textContent}`);
     if (allowWrites && statements.some(({tokens}) => ['CREATE', 'ALTER', 'DROP'].includes(tokens[0]))) this.showSchema();
   }
 
@@ -153,13 +169,14 @@ class QueryPage {
 
   close() {
     this.stopWatching();
+    this.allowWrites.checked = this.live.checked = false;
   }
 
   // The new tables keep the scroll positions of the old ones.
   showLive({results, node}) {
     const tables = () => [...this.results.querySelectorAll('.scroll')];
     const places = tables().map(table => [table.scrollLeft, table.scrollTop]);
-    this.results.replaceChildren(...results.map(resultSection));
+    this.results.replaceChildren(...results.map((result, i) => resultSection(result, i)));
     tables().forEach((table, i) => places[i] && table.scrollTo(...places[i]));
     this.say(`Live on ${node}.`);
   }
@@ -180,6 +197,12 @@ class QueryPage {
   }
 
   explain() {
+    if (this.running) return;
+    if (statementsOf(this.chosen.sql).length > 1) {
+      this.stopWatching();
+      this.results.replaceChildren();
+      return this.say('Plan takes one statement. Select it in the editor.', 'banner warn');
+    }
     this.send(options => explain(this.chosen.sql, options), this.allowWrites.checked, planSection);
   }
 
@@ -198,17 +221,18 @@ class QueryPage {
   }
 
   // Without allowWrites the request has lowered its own role, which is the role that the server's message names.
-  async sayFailure(error, allowWrites, requestId, sql) {
-    const isLocked = !allowWrites && error.reason === 'role';
+  sayFailure(error, allowWrites, sql) {
+    const isLocked = !allowWrites && error.reason === 'role' && statementsOf(sql).some(mayWrite);
     if (this.running.signal.aborted) this.say('Cancelled.');
     else if (isLocked) this.say('Not executed: “Allow writes” is off.', 'banner bad');
     else this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
-    const settle = () => KEEPS_NO_RECORD.test(sql) ? OUTCOME_UNKNOWN : outcomeOf(requestId);
-    if (requestId && isInDoubt(error)) this.state.append(` ${await settle()}`);
+    if (error.settled) this.state.append(` ${OUTCOMES[error.settled]}`);
   }
 
   begin(sql) {
     this.stopWatching();
+    this.written = null;
+    announce('');
     remember(sql);
     this.showHistory();
     this.cancel.disabled = false;
@@ -216,7 +240,7 @@ class QueryPage {
     this.say('Running…');
   }
 
-  async send(ask, allowWrites, section, requestId) {
+  async send(ask, allowWrites, section) {
     const {chosen} = this;
     if (this.running || !chosen.sql) return;
     this.begin(chosen.sql);
@@ -224,15 +248,24 @@ class QueryPage {
     try {
       const answer = await ask({allowWrites, signal: this.running.signal});
       this.results.replaceChildren(answer.warning ? banner('warn', answer.warning) : '', ...answer.results.map(section));
-      this.say(answer.cut ? 'The answer is long; only its beginning was read.' :
+      if (answer.results.some(result => result.rows_affected > 0)) this.written = chosen.sql;
+      if (answer.settled) this.say(OUTCOMES[answer.settled]);
+      else this.say(answer.cut ? 'The answer is long; only its beginning was read.' :
         `Done in ${duration(answer.time_ms)} on ${answer.node}.`);
     } catch (error) {
       this.showPlace(error, chosen, section === planSection ? PLAN_PREFIX : '');
-      await this.sayFailure(error, allowWrites, requestId, chosen.sql);
+      this.sayFailure(error, allowWrites, chosen.sql);
+      if (error.settled && error.settled !== 'revoked') this.written = chosen.sql;
     }
     this.running = null;
     this.cancel.disabled = true;
   }
 }
 
-export const create = () => new QueryPage();
+let page = null;
+
+export function create() {
+  if (!page || page.signedIn.aborted) page = new QueryPage();
+  page.showSchema();
+  return page;
+}

@@ -1,38 +1,15 @@
 // rows.js - the rows of one table by page, with sorting, filters, foreign keys as links, and buttons to edit and export.
 import {resultTable, runSql, valueText} from './answer.js';
+import {signInId} from './api.js';
 import {exportCsv} from './csv.js';
-import {button, choice, counted, grouped, html, note, setText} from './dom.js';
+import {announce, button, choice, counted, grouped, html, note, onceButton, setText} from './dom.js';
 import {editRow, isIdentifiable} from './edit.js';
-import {containsSql, literal, quoted} from './sql.js';
-import {NUMBERS, usualKind} from './values.js';
+import {OPERATORS, UNARY, anyColumnCondition, condition, isParsed} from './filter.js';
+import {quoted} from './sql.js';
 
 const PAGE_ROWS = 50;
 const COUNT_TIMEOUT_MS = 10e3;
-const NUMBER_OR_BLOB = /^(-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?|x'([\da-f]{2})*')$/i;
-const UNARY = {'is NULL': 'IS NULL', 'is not NULL': 'IS NOT NULL', 'is empty': "= ''"};
-const OPERATORS = ['contains', 'equals', 'differs from', '<', '<=', '>', '>=', ...Object.keys(UNARY)];
-
-// A column without a type does not convert the text, so a number or blob is also compared as one.
-function operand(text, type) {
-  if (usualKind({type}) === 'boolean' && /^(true|false)$/i.test(text)) return /^t/i.test(text) ? '1' : '0';
-  return NUMBER_OR_BLOB.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : literal(text);
-}
-
-// A text that spells a number, such as strftime('%d') gives, compares as that number: '9' is less than 10.
-const textOrder = (column, operator, number) => `iif(CAST(${column} AS NUMERIC) = ${column},
-  CAST(${column} AS NUMERIC) ${operator} ${number}, CAST(${column} AS TEXT) ${operator} ${literal(number)})`;
-
-function condition({name, type}, operator, text) {
-  const column = `t.${quoted(name)}`;
-  const value = operand(text, type);
-  const equals = `${column} IN (${literal(text)}, ${value})`;
-  // SQLite sorts every text after every number, so a date or a view's text is compared with the text as typed.
-  if (/^[<>]/.test(operator) && value === text && !/^x/i.test(text) && !NUMBERS.includes(usualKind({type}))) {
-    return `iif(typeof(${column}) = 'text', ${textOrder(column, operator, text)}, ${column} ${operator} ${value})`;
-  }
-  return {contains: containsSql(column, text), equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
-    `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
-}
+const SAMPLES = 20;
 
 // Why the user cannot change the table's rows, or undefined.
 function editingHint({obstacle, keys, rowidName}, mayWrite) {
@@ -48,7 +25,8 @@ export class RowBrowser {
   starts = [0];  // the offsets of the pages up to the one shown; a page of large values has fewer rows
   end = 0;
   order = null;  // {column: its index, descending}
-  where = '';
+  applied = [];  // the filters of the rows shown: {column: its name, or '' for any, operator, text}
+  where = null;  // a promise of their SQL
   loading = null;  // the AbortControllers of the requests for the page, the count and the export
   counting = null;
   exporting = null;
@@ -57,49 +35,74 @@ export class RowBrowser {
   total = html('span');
   previous = button('Previous', () => this.turn(this.previous, () => this.starts.pop()));
   next = button('Next', () => this.turn(this.next, () => this.starts.push(this.end)));
-  save = button('Save as CSV', () => this.exporting ? this.exporting.abort() : this.export());
+  save = onceButton('Save as CSV', () => this.exporting ? this.exporting.abort() : this.export());
   filters = html('div');
   outcome = html('span', {role: 'status'});
 
-  // source: see structure.js. wanted: the [column, value] to begin with, or [].
-  constructor(source, {wanted: [column, value], mayWrite, onWrite}) {
+  // source: see structure.js. wanted: the [column, value] that a foreign key leads to, or []. view: the URLSearchParams
+  // of saveView().
+  constructor(source, {wanted: [column, value], view, mayWrite, onWrite}) {
     const hint = editingHint(source, mayWrite);
     const canAdd = mayWrite && !source.obstacle;
     Object.assign(this, {source, onWrite, canEdit: !hint});
     this.element = html('div', {},
-      html('form', {class: 'toolbar', onsubmit: event => this.filter(event)}, this.filters, html('button', {}, 'Filter'),
-        button('Add filter', () => this.addFilter()[0].focus())),
+      html('form', {class: 'toolbar', onsubmit: event => {
+        event.preventDefault();
+        this.filter();
+      }}, this.filters, html('button', {}, 'Filter'),
+        button('Add filter', () => this.addFilter().firstChild.focus())),
       html('div', {class: 'title'}, html('div', {class: 'toolbar'}, canAdd && button('Add row', () => this.edit(null)),
         this.save, this.outcome, hint && note(hint)),
       html('div', {class: 'toolbar'}, html('span', {role: 'status'}, this.range, this.total), this.previous, this.next)), this.content);
-    const [columns, operator, text] = this.addFilter();
-    if (value !== undefined) {
-      columns.selectedIndex = source.columns.findIndex(({name}) => name === column) + 1;
-      operator.value = 'equals';
-      text.value = value;
-    }
+    const filters = value !== undefined ? [{column, operator: 'is exactly', text: value}] :
+      view.getAll('is').map((operator, i) => ({column: view.getAll('column')[i], operator, text: view.getAll('value')[i]}));
+    for (const filter of filters.length > 0 ? filters : [{}]) this.addFilter(filter);
+    const sorted = source.columns.findIndex(({name}) => name === view.get('sort'));
+    if (sorted >= 0) this.order = {column: sorted, descending: view.has('descending')};
     this.filter();
   }
 
-  // Returns its controls.
-  addFilter() {
+  // Returns its element, whose read() returns the filter. An address may name a column that no longer exists.
+  addFilter({column = '', operator = OPERATORS[0], text = ''} = {}) {
     const isFirst = !this.filters.firstChild;
-    const operator = choice('Comparison', OPERATORS);
-    const text = html('input', {id: isFirst && 'filter', type: 'search', placeholder: 'Value', 'aria-label': 'Value',
-      oninput: () => text.value || this.filter()});
-    const row = html('div', {class: 'toolbar', onchange: () => text.disabled = operator.value in UNARY},
-      choice('Column', ['Any column', ...this.source.columns.map(({name}) => name)]), operator, text, !isFirst && button('Remove', () => {
-        row.remove();
-        this.filter();
-      }));
+    const names = [...new Set(['', ...this.source.columns.map(({name}) => name), column])];
+    const columns = choice('Column', names.map(name => name || 'Any column'));
+    const operators = choice('Comparison', OPERATORS);
+    const input = html('input', {id: isFirst && 'filter', type: 'search', placeholder: 'Value', 'aria-label': 'Value',
+      oninput: () => input.value || this.filter()});
+    const row = html('div', {class: 'toolbar'}, columns, operators, input, !isFirst && button('Remove', () => {
+      row.remove();
+      this.filter();
+    }));
+    columns.selectedIndex = names.indexOf(column);
+    operators.selectedIndex = Math.max(0, OPERATORS.indexOf(operator));
+    input.value = text;
+    input.disabled = operators.value in UNARY;
+    columns.onchange = operators.onchange = () => {
+      input.disabled = operators.value in UNARY;
+      this.filter();
+    };
+    row.read = () => ({column: names[columns.selectedIndex], operator: operators.value, text: input.disabled ? '' : input.value});
     this.filters.append(row);
-    return row.children;
+    return row;
+  }
+
+  // Puts the filters and the order into the address. main.js drops them once this sign-in has ended.
+  saveView() {
+    if (!this.element.isConnected) return;
+    const view = new URLSearchParams(this.applied.flatMap(({column, operator, text}) => [['column', column], ['is', operator], ['value', text]]));
+    if (this.order) view.set('sort', this.source.columns[this.order.column].name);
+    if (this.order?.descending) view.set('descending', '1');
+    history.replaceState(signInId(), '', tableLink(this.source.name) + (view.size > 0 ? `?${view}` : ''));
   }
 
   edit(row) {
+    const ownSignIn = signInId();
+    announce('');
     setText(this.outcome, '');
     editRow(this.source, row, async outcome => {
-      await this.show();
+      if (this.element.isConnected) await this.show();
+      if (!this.element.isConnected) return outcome && signInId() === ownSignIn && announce(`${this.source.name}: ${outcome}`);
       setText(this.outcome, outcome);
       this.count();
       if (outcome) this.onWrite();
@@ -113,16 +116,26 @@ export class RowBrowser {
     this.show();
   }
 
-  filter(event) {
-    const {columns} = this.source;
-    const all = [...this.filters.children].flatMap(({children: [{selectedIndex: index}, {value: operator}, {value: text}]}) => {
-      if (!text && !UNARY[operator]) return [];
-      const tests = (index > 0 ? [columns[index - 1]] : columns).map(column => condition(column, operator, text));
-      return tests.length > 1 ? `1 IN (${tests})` : tests;
-    });
-    event?.preventDefault();
-    this.where = all.length > 0 ? `WHERE ${all.join(' AND ')}` : '';
+  async samplesOf({name}) {
+    const column = `t.${quoted(name)}`;
+    const {rows} = await runSql({sql: `SELECT CAST(substr(${column}, 1, 40) AS TEXT) FROM ${quoted(this.source.name)} t
+      WHERE ${column} <> '' LIMIT ${SAMPLES}`}, {timeoutMs: COUNT_TIMEOUT_MS}).catch(error => error.code === 'TIMEOUT' ? {rows: []} : Promise.reject(error));
+    return rows.flat();
+  }
+
+  async conditionOf({column: name, operator, text}) {
+    if (!name) return anyColumnCondition(this.source.columns, operator, text);
+    const column = this.source.columns.find(other => other.name === name);
+    if (!column) throw new Error(`${this.source.name} has no column ${name}`);
+    return condition(column, operator, text, isParsed(column, operator) && await this.samplesOf(column));
+  }
+
+  filter() {
+    this.applied = [...this.filters.children].map(row => row.read()).filter(({operator, text}) => text || operator in UNARY);
+    this.where = Promise.all(this.applied.map(filter => this.conditionOf(filter)))
+      .then(all => all.length > 0 ? `WHERE ${all.join(' AND ')}` : '');
     this.starts = [0];
+    this.saveView();
     this.show();
     this.count();
   }
@@ -132,27 +145,28 @@ export class RowBrowser {
     const before = this.order?.column === column ? this.order : null;
     this.order = before?.descending ? null : {column, descending: Boolean(before)};
     this.starts = [0];
+    this.saveView();
     await this.show();
     this.content.querySelectorAll('th button')[column]?.focus();
   }
 
-  selectSql(what, rest) {
-    return `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where} ${rest}`;
+  async selectSql(what, rest) {
+    return `SELECT ${what} FROM ${quoted(this.source.name)} t ${await this.where} ${rest}`;
   }
 
-  select(what, rest, options) {
-    return runSql({sql: this.selectSql(what, rest)}, options);
+  async select(what, rest, options) {
+    return runSql({sql: await this.selectSql(what, rest)}, options);
   }
 
   // Saves the filtered rows of all pages, in the order shown.
   async export() {
     const columns = this.source.columns.map(({name}) => name);
-    const sql = this.selectSql(columns.map((name, i) => `t.${quoted(name)} AS c${i}`), this.orderBy());
     const {signal} = this.exporting = new AbortController();
     const onProgress = count => setText(this.outcome, `${counted(count, 'row')} so far…`);
     setText(this.save, 'Stop saving');
     onProgress(0);
     try {
+      const sql = await this.selectSql(columns.map((name, i) => `t.${quoted(name)} AS c${i}`), this.orderBy());
       const count = await exportCsv({name: this.source.name, columns, sql}, {signal, onProgress});
       setText(this.outcome, `Saved ${counted(count, 'row')}.`);
     } catch (error) {
@@ -168,7 +182,8 @@ export class RowBrowser {
     const {signal} = this.counting = new AbortController();
     setText(this.total, '');
     const text = await this.select('count(*)', '', {signal, timeoutMs: COUNT_TIMEOUT_MS}).then(
-      ({rows}) => valueText(rows[0][0]) === '0' ? '' : ` of ${grouped(valueText(rows[0][0]))}`, error => ` (not counted: ${error.code})`);
+      ({rows}) => valueText(rows[0][0]) === '0' ? '' : ` of ${grouped(valueText(rows[0][0]))}`,
+      error => error.code ? ` (not counted: ${error.code})` : '');
     if (!signal.aborted) setText(this.total, text);
   }
 
@@ -214,8 +229,13 @@ export class RowBrowser {
     this.loading?.abort();
     const {signal} = this.loading = new AbortController();
     this.previous.ariaDisabled = this.next.ariaDisabled = true;
+    setText(this.outcome, '');
     try {
       const answer = await this.select(this.selected(), `${this.orderBy()} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, {signal});
+      if (answer.rows.length === 0 && offset > 0) {  // the page's rows were deleted
+        this.starts.pop();
+        return this.show();
+      }
       this.end = offset + Math.min(answer.rows.length, PAGE_ROWS);
       setText(this.range, this.end > offset ? `Rows ${grouped(offset + 1)} to ${grouped(this.end)}` : 'No rows');
       this.content.replaceChildren(this.table(answer));

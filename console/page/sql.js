@@ -62,9 +62,13 @@ export function statementsOf(sql) {
   return statements;
 }
 
+export const verbOf = ({tokens}) =>
+  tokens[0] === 'WITH' ? tokens.find((token, i) => tokens[i - 1] === ')' && DML.includes(token)) : tokens[0];
+export const mayWrite = statement => !['SELECT', 'VALUES', 'EXPLAIN', 'SHOW'].includes(verbOf(statement));
+
 // A sentence for the user who must confirm the statement; undefined if it needs no confirmation.
 export function dangerOf({tokens}) {
-  const verb = tokens[0] === 'WITH' ? tokens.find((token, i) => tokens[i - 1] === ')' && DML.includes(token)) : tokens[0];
+  const verb = verbOf({tokens});
   if (verb === 'DROP') return 'DROP removes it with all its content.';
   if (verb === 'ALTER' && tokens.includes('DROP')) return 'DROP removes the column with all its values.';
   if (tokens.includes('WHERE')) return undefined;

@@ -1,7 +1,7 @@
 // tables.js - the page that lists tables and views, and shows the rows, columns and indexes of one.
 import {hex, resultTable, runSql, valueText} from './answer.js';
-import {get, getStatus} from './api.js';
-import {grouped, html, note, setText, size, update, withCode} from './dom.js';
+import {get, getStatus, signInId} from './api.js';
+import {banner, grouped, html, note, setText, size, update, withCode} from './dom.js';
 import {askAll, membersOf} from './group.js';
 import {RowBrowser, tableLink} from './rows.js';
 import {TABLES_SQL, literal, quoted} from './sql.js';
@@ -44,14 +44,23 @@ function placementText({placement, columns, isView}, status) {
   return membersOf(status).length > 0 && 'In partition 1';
 }
 
-async function describe(name, wanted, onWrite) {
+// A view whose table was dropped has no columns, but its definition shows what it lacks.
+async function describeBroken(name, error) {
+  if (error.code !== 'SQL_ERROR') throw error;
+  const {rows} = await runSql({sql: "SELECT sql FROM sqlite_schema WHERE name = ? AND type <> 'trigger'", params: [name]});
+  return html('div', {}, html('div', {class: 'toolbar'}, html('h2', {}, name)), banner('bad', `It cannot be read: ${error.message}`),
+    html('h3', {}, 'Definition'), html('pre', {class: 'card'}, rows[0]));
+}
+
+// options: see RowBrowser.
+async function describe(name, options) {
   const [table, status] = await Promise.all([readStructure(name), getStatus()]);
   const placement = placementText(table, status);
   const bytes = note();
   sizeText(table, status).then(text => setText(bytes, text));
   return html('div', {},
     html('div', {class: 'toolbar'}, html('h2', {}, name), placement && html('span', {}, placement), bytes),
-    new RowBrowser(table, {wanted, mayWrite: !['read', 'backup'].includes(status.tokenRole), onWrite}).element,
+    new RowBrowser(table, {...options, mayWrite: !['read', 'backup'].includes(status.tokenRole)}).element,
     html('h3', {}, 'Columns'), resultTable('Columns', table.columnList),
     html('h3', {}, 'Indexes'), table.indexList.rows.length > 0 ? resultTable('Indexes', table.indexList) : note('None.'),
     html('h3', {}, 'Definition'), html('pre', {class: 'card'}, table.definition));
@@ -68,12 +77,16 @@ async function countRows(names) {
 
 // filter is the column and the value that a foreign key leads to.
 export function create(wanted, ...filter) {
-  const list = html('nav', {'aria-label': 'Tables'});
+  // A link to the address that is open fires no event.
+  const reload = ({target}) => target.closest('a')?.hash === location.hash && dispatchEvent(new Event('hashchange'));
+  const list = html('nav', {'aria-label': 'Tables', onclick: reload});
+  const view = new URLSearchParams(location.hash.split(/\?(.*)/)[1]);
   const detail = html('div');
   const missing = html('p', {class: 'banner warn'});
 
   async function refresh() {
     const {rows} = await runSql({sql: TABLES_SQL});
+    if (list.isConnected) history.replaceState(signInId(), '');
     const names = rows.map(([name]) => name);
     const stored = rows.filter(([, isStored]) => valueText(isStored) === '1').map(([name]) => name);
     const views = new Set(rows.filter(([, , type]) => type === 'view').map(([name]) => name));
@@ -86,7 +99,8 @@ export function create(wanted, ...filter) {
     setText(missing, wanted && chosen !== wanted ? `The list has no table named ${wanted}.` : '');
     detail.replaceChildren(names.length === 0 ?
       html('p', {}, withCode('There are no tables yet. Create one on the Query page, or with `grizzly import FILE`.')) :
-      await describe(chosen, chosen === wanted ? filter : [], showCounts));
+      await describe(chosen, {...chosen === wanted ? {wanted: filter, view} : {wanted: [], view: new URLSearchParams()}, onWrite: showCounts})
+        .catch(error => describeBroken(chosen, error)));
     await showCounts();
   }
 

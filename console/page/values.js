@@ -136,6 +136,29 @@ export function parse(text, kind, column) {
   return param;
 }
 
+// A filter also takes the beginning of a date, such as 2026-01.
+const wholeDate = text => text + ({4: '-01-01', 7: '-01', 13: ':00'}[text.length] ?? '');
+
+// The kind as which a filter reads its text. samples are some of the column's values as text: they tell what a view's
+// column holds, or a DATE with Unix times.
+export function kindToCompare(column, samples) {
+  const usual = usualKind(column);
+  const allAre = test => samples.length > 0 && samples.every(test);
+  if (usual === 'boolean') return usual;
+  if (NUMBERS.includes(usual) || allAre(text => REAL.test(text))) return 'number';
+  if (usual === 'date' || allAre(text => parseDate(wholeDate(text)))) return 'date';
+  return usual === 'time' || allAre(text => TIME.test(text)) ? 'time' : 'text';
+}
+
+// The text that a filter compares with; a number is in SQL's form. It throws an error as parse() does.
+export function comparable(text, kind, column) {
+  if (kind === 'text') return text;
+  const meant = text.trim();
+  const param = PARSERS[kind](kind === 'date' ? wholeDate(meant) : meant);
+  if (param === false) throw new Error(`${column.name} must be ${EXPECTED[kind]}. To find another value, use “is exactly”`);
+  return NUMBERS.includes(kind) ? param.$int ?? meant.replace(/inf/i, '9e999') : meant;
+}
+
 // The storage class of a value in a result.
 export function kindOf(value) {
   if (value === null) return 'NULL';

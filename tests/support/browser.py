@@ -10,7 +10,7 @@ import time
 
 from support.cluster import MissedDeadline
 
-ENTER, ESCAPE, CONTROL = "\ue007", "\ue00c", "\ue009"
+ENTER, ESCAPE, CONTROL, SHIFT = "\ue007", "\ue00c", "\ue009", "\ue008"
 FLAGS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
          "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-component-update"]
 
@@ -74,6 +74,13 @@ class Browser:
     def press(self, label):
         """Uses a link or button by keyboard."""
         self.type('//*[self::a or self::button or self::summary][.="%s"]' % label, ENTER)
+
+    def click(self, selector, count=1):
+        """Uses the mouse. With a count of 2, this is the second click of a double click."""
+        box = self.run("return document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", selector)
+        for kind in ("mousePressed", "mouseReleased"):
+            self.devtools("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count,
+                          x=box["x"] + box["width"] / 2, y=box["y"] + box["height"] / 2)
 
     def wait_for(self, text, selector="main"):
         """Until the element shows text; all that it shows then."""

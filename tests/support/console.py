@@ -4,6 +4,7 @@ import subprocess
 import urllib.parse
 
 from support import browser
+from support.browser import CONTROL, ENTER
 from support.cluster import Skip
 from support.npm import provide_clients
 
@@ -46,7 +47,33 @@ def check_page(c, b):
         assert not found, found
 
 
+def answer(b, reply):
+    """Gives the reply "accept" or "dismiss" to the open question, and returns its text."""
+    question = b.call("/alert/text", "GET")
+    b.call("/alert/" + reply)
+    return question
+
+
+def open_query(b, allows_writes=False):
+    b.press("Query")
+    b.element("#sql")
+    if allows_writes:
+        b.type("#allow-writes", " ")
+
+
+def run_sql(b, sql, awaited):
+    b.run("document.querySelector('#sql').value = arguments[0]", sql)
+    b.type("#sql", " " + CONTROL + ENTER)
+    return b.wait_for(awaited)
+
+
+def discard_row(b):
+    b.press("Close")
+    assert "Discard" in answer(b, "accept")
+
+
 def open_table(c, b, name):
+    """c is a cluster, or a proxy in front of one."""
     b.open("http://127.0.0.1:%d/console#tables/%s" % (c.port, urllib.parse.quote(name, safe="")))
     b.wait_for(name, ".browser h2")
 

@@ -13,7 +13,7 @@ import urllib.parse
 from support.backups import back_up, look_into
 from support.browser import CONTROL, ENTER, ESCAPE
 from support.buckets import Archive, await_backup, insert
-from support.console import MARKUP, check_page, fill, open_table, start_browser, token_command
+from support.console import MARKUP, answer, check_page, fill, open_table, run_sql, start_browser, token_command
 from support.group import Group
 from support.harness import scenario
 from support.proxy import OWN_ERRORS, Proxy, response
@@ -64,13 +64,13 @@ def reports_need_a_token_and_outlive_a_failover(c):
 def page_needs_no_token(c):
     files = list(pathlib.Path(c.ctx.source_dir, "console", "page").iterdir())
     for file in files:
-        answer = c.client().request("GET", "/console/" + file.name, token=None)
-        assert answer.text == file.read_text(encoding="utf-8") and "innerHTML" not in answer.text, file
-        assert answer.headers["content-security-policy"].startswith("default-src 'none'; script-src 'self';")
+        asset = c.client().request("GET", "/console/" + file.name, token=None)
+        assert asset.text == file.read_text(encoding="utf-8") and "innerHTML" not in asset.text, file
+        assert asset.headers["content-security-policy"].startswith("default-src 'none'; script-src 'self';")
     for path in ("/console/../token", "/consoles", "/console/none.js"):
         get(c, path).must_fail(404, "NOT_FOUND")
-    answer = c.client().request("GET", "/", token=None, headers={"Accept": "text/html,*/*;q=0.8"})
-    assert (answer.http, answer.headers["location"]) == (302, "/console")
+    root = c.client().request("GET", "/", token=None, headers={"Accept": "text/html,*/*;q=0.8"})
+    assert (root.http, root.headers["location"]) == (302, "/console")
     c.client().request("GET", "/", headers={"Accept": "*/*"}).must_fail(404, "NOT_FOUND")
     assert get(c, "/slow").json["slow_query_ms"] == 1000
 
@@ -114,12 +114,6 @@ def range_of_a_directory_ends_at_a_gap(c):
 
 # ---- in the browser: the steps share one, because its start costs more than they do
 
-def run_sql(b, sql, awaited):
-    b.run("document.querySelector('#sql').value = arguments[0]", sql)
-    b.type("#sql", " " + CONTROL + ENTER)
-    return b.wait_for(awaited)
-
-
 def sign_in(c, b):
     b.open("http://127.0.0.1:%d/" % c.port)
     check_page(c, b)
@@ -161,9 +155,7 @@ def browse_tables(c, b):
 def answer_question(b, sql, reply):
     b.run("document.querySelector('#sql').value = arguments[0]", sql)
     b.type("#sql", " " + CONTROL + ENTER)
-    question = b.call("/alert/text", "GET")
-    b.call("/alert/" + reply)
-    return question
+    return answer(b, reply)
 
 
 def confirm_what_destroys(c, b):
@@ -296,11 +288,11 @@ def lose_the_login(c, b):
     b.press("Query")
     b.element("#sql")
     token_command(c, "revoke", "viewer")
-    run_sql(b, "SELECT 'kept'", "wrong, expired or revoked")
+    run_sql(b, "SELECT 1", "wrong, expired or revoked")
     b.call("/refresh")
     b.type("#token", c.token + ENTER)
-    b.press("Run")
-    b.wait_for("kept", "#results")
+    b.element("#sql")
+    run_sql(b, "SELECT 'back'", "Done")
 
 
 def diagnose_faults(c, b):

@@ -2,8 +2,8 @@
 import pathlib
 
 from support.browser import ENTER
-from support.console import (MARKUP, PHONE_WIDTH, check_page, delete_row, fill, open_table, question_before_delete,
-                             save_row, start_browser, token_command)
+from support.console import (MARKUP, PHONE_WIDTH, check_page, delete_row, discard_row, fill, open_table,
+                             question_before_delete, save_row, start_browser, token_command)
 from support.group import Group
 from support.harness import scenario
 
@@ -44,7 +44,7 @@ def close_after_conflict(b, values):
     b.run("document.querySelector('#rows table').className = 'old'")
     save_row(b, None, values, CHANGED_MEANWHILE)
     b.element("#rows table:not(.old)")
-    b.press("Close")
+    discard_row(b)
 
 
 def edit_rows(c, b):
@@ -93,7 +93,7 @@ def edit_rows(c, b):
     b.press("Save")
     b.call("/alert/dismiss")
     b.wait_for("Not saved")
-    b.press("Close")
+    discard_row(b)
 
 
 def edit_by_declared_type(c, b):
@@ -123,7 +123,7 @@ def ask_before_a_time_changes_its_form(c, b):
     old = {"at": "2026-01-02 09:00:00", "zoned": "2026-01-02T09:00:00+01:00", "clock": "09:00"}
     c.ok("CREATE TABLE times(at DATETIME, zoned TEXT, clock); INSERT INTO times VALUES (:at, :zoned, :clock)", old)
     open_table(c, b, "times")
-    b.run("window.realConfirm = confirm; window.confirm = () => false")
+    b.run("window.realConfirm = confirm; window.confirm = text => text.startsWith('Discard')")
     for values in ({"at": "2026-01-02T10:00"}, {"at": "2026-01-02"}, {"zoned": "2026-01-02T09:00:00+02:00"},
                    {"clock": "9:30"}):
         save_row(b, "Edit", values, "Not saved")
