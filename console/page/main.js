@@ -64,6 +64,15 @@ function show() {
   });
 }
 
+const closeQuestion = () => document.querySelector('dialog[open]')?.closeQuestion?.();
+
+// Back cannot be prevented, so the old address is put back. A write needs no question, because its outcome is announced.
+function leave({oldURL}) {
+  const question = !isWriting() && closeQuestion();
+  if (question && !confirm(question)) history.pushState(signInId(), '', oldURL);
+  else show();
+}
+
 function useToken(token, refusal = '') {
   setToken(token);
   byId('token').value = '';
@@ -77,7 +86,7 @@ byId('sign-in').addEventListener('submit', event => {
 });
 byId('sign-out').addEventListener('click', () => (!isWriting() || confirm(SIGN_OUT_QUESTION)) && useToken(''));
 addEventListener('unauthorized', () => useToken('', 'The token is wrong, expired or revoked.'));
-addEventListener('beforeunload', event => document.querySelector('dialog[open]')?.closeQuestion?.() && event.preventDefault());
-addEventListener('hashchange', show);
+addEventListener('beforeunload', event => closeQuestion() && event.preventDefault());
+addEventListener('hashchange', leave);
 show();
 reportInterrupted();

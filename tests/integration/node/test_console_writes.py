@@ -164,9 +164,23 @@ def escape_from_an_edited_row(c, b, proxy):
     assert balance(c) == 0
 
 
+def go_back_from_an_edited_row(c, b, proxy):
+    open_table(proxy, b, "cust")
+    b.press("Edit")
+    b.element("dialog[open]")
+    fill(b, {"bal": "5"})
+    b.run("window.confirm = question => !(window.asked = question); history.back()")
+    assert "Discard" in c.wait(lambda: b.run("return window.asked"), 10, "the question")
+    assert b.run("return location.hash === '#tables/cust' && document.querySelector('dialog').open")
+    b.run("window.confirm = () => true; history.back()")
+    b.wait_for("is the master")
+    assert balance(c) == 0
+
+
 STEPS = (click_run_twice, repeat_a_write, leave_the_editor_during_a_write, reload_during_a_write,
          lose_the_response_to_a_new_row, get_a_damaged_response, lose_the_response_to_a_refused_change,
-         lose_the_revocation_too, leave_a_table_during_a_write, save_with_enter, escape_from_an_edited_row)
+         lose_the_revocation_too, leave_a_table_during_a_write, save_with_enter, escape_from_an_edited_row,
+         go_back_from_an_edited_row)
 
 
 def start_afresh(c, b):
