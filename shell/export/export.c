@@ -15,6 +15,8 @@
 
 #define ATTEMPTS_MAX 3 /* a file is begun again when a failover cuts the answer and the rows have changed */
 
+#define KEEP_EVERYTHING "--format sql and `grizzly-supervisor backup` keep everything"
+
 struct export_job {
 	struct client *client;
 	char **subjects; /* tables, or one query */
@@ -185,7 +187,8 @@ static void write_copy(struct export_job *e, struct whole_file *file, struct err
 		else
 			copy_tables(&copy, e->subjects, e->subject_count);
 	}
-	e->rows = (struct rows_written){.all = copy.rows, .large = copy.large_rows, .left_out = copy.left_out};
+	e->rows =
+	    (struct rows_written){copy.rows, {[LOSS_LARGE_ROWS] = copy.large_rows, [LOSS_INDEXES] = copy.left_out}};
 	sqlite3_close(copy.db);
 }
 
@@ -213,16 +216,22 @@ static void write_file(struct export_job *e, struct errmsg *em)
 /* The file stays, because it may serve another program. */
 static void fail_if_lossy(const struct rows_written *rows, struct errmsg *em)
 {
-	const uint64_t count = rows->bad_texts > 0 ? rows->bad_texts : rows->large > 0 ? rows->large : rows->left_out;
+	static const struct {
+		const char *what, *remedy;
+	} texts[LOSS_COUNT] = {
+	    [LOSS_BAD_TEXTS] = {"texts that are not UTF-8", KEEP_EVERYTHING},
+	    [LOSS_LARGE_ROWS] = {"rows that are too large", KEEP_EVERYTHING},
+	    [LOSS_INDEXES] = {"indexes that are left out", KEEP_EVERYTHING},
+	    [LOSS_FORMULAS] = {"texts that begin like a formula, and got a ' before them",
+			       "A spreadsheet needs that; for an import, leave out --bom"},
+	    [LOSS_NAMES] = {"names of columns that are empty or too long", "Rename them with AS"},
+	};
 
-	if (em->err == DB_OK && count > 0)
-		errmsg_set(em, DB_INVALID,
-			   "the output is written, but import cannot restore it; %s: %" PRIu64
-			   ". --format sql and `grizzly-supervisor backup` keep everything",
-			   rows->bad_texts > 0 ? "texts that are not UTF-8"
-			   : rows->large > 0   ? "rows that are too large"
-					       : "indexes that are left out",
-			   count);
+	for (size_t i = 0; i < LOSS_COUNT && em->err == DB_OK; i++)
+		if (rows->losses[i] > 0)
+			errmsg_set(em, DB_INVALID,
+				   "the output is written, but import cannot restore it; %s: %" PRIu64 ". %s",
+				   texts[i].what, rows->losses[i], texts[i].remedy);
 }
 
 enum shell_status export_command(struct client *client, int argc, char **argv)

@@ -15,6 +15,9 @@
 
 #define EMPTY_TEXT (QUERY_BLOB + 1) /* beside the values of enum query_value_type */
 
+#define DATE_WORDS           " jan feb mar apr may jun jul aug sep oct nov dec mon tue wed thu fri sat sun "
+#define CURRENCY_LETTERS_MAX 3
+
 /* Writes the rows, and counts those that the format cannot hold. */
 struct writer {
 	const struct rows_style *style;
@@ -24,7 +27,6 @@ struct writer {
 	struct buf line, field;
 	struct rows_written *rows;
 	uint8_t types[COLUMNS_MAX]; /* of each column: a bit for each type seen */
-	uint64_t formulas;
 	bool has_bare_name;
 	const char *for_exact; /* the first thing that only import --exact restores; NULL: none */
 	struct buf names;      /* each with its NUL */
@@ -42,29 +44,41 @@ static bool is_ambiguous(const char *text, size_t len)
 	       numeral_is_inf(text, len);
 }
 
-static bool begins_like_date(const char *text, size_t len)
+/* Whether the list has the text's first bytes, up to three, in any case. Its words are between spaces. */
+static bool begins_with_any(const char *text, size_t len, const char *list)
 {
-	const struct sql_token start = {SQL_TOKEN_WORD, text, .end = text + MIN(len, 3)};
-
-	return sql_token_is_any(&start, "jan feb mar apr may jun jul aug sep oct nov dec mon tue wed thu fri sat sun");
-}
-
-/* Whether an import that is not exact may store another value for the text, in a column of some type. */
-static bool may_be_converted(const char *text, size_t len)
-{
-	const struct sql_token word = {SQL_TOKEN_WORD, text, .end = text + len};
-	char iso[DATE_SIZE];
+	char word[sizeof(" abc ")] = " ";
 	size_t at = 0;
 
+	for (; at < MIN(len, 3); at++)
+		word[at + 1] = (char)(text[at] | 0x20);
+	word[at + 1] = ' ';
+	return strstr(list, word) != NULL;
+}
+
+/* Whether an import that is not exact may store another value for the text, in a column of some type. This runs for
+ * each text, so the cheap tests come first. */
+static bool may_be_converted(const char *text, size_t len)
+{
+	char iso[DATE_SIZE];
+	size_t letters = 0, at;
+
 	if (memchr(text, '\0', len) != NULL ||
-	    (len >= 2 && (memcmp(text, "\\x", 2) == 0 || strncasecmp(text, "x'", 2) == 0)))
+	    (len >= 2 && ((text[0] == '\\' && text[1] == 'x') || ((text[0] | 0x20) == 'x' && text[1] == '\''))))
 		return true;
-	while (at < len && (text[at] < '0' || text[at] > '9'))
+	while (letters < len && isalpha((uint8_t)text[letters]))
+		letters++;
+	if (letters > 0 && len > NUMERAL_LEN_MAX)
+		return false;
+	for (at = letters; at < len && (text[at] < '0' || text[at] > '9');)
 		at++;
 	if (at == len)
-		return numeral_word(text, len) != WORD_OTHER || sql_token_is_any(&word, "t y yes on f n no off");
-	if (isalpha((uint8_t)text[0]))
-		return begins_like_date(text, len) || numeral_split_unit(&(struct quantity){0}, text, len);
+		return numeral_word(text, len) != WORD_OTHER ||
+		       (len <= 3 && begins_with_any(text, len, " t y yes on f n no off "));
+	if (letters > 0)
+		return begins_with_any(text, len, DATE_WORDS) ||
+		       ((letters <= CURRENCY_LETTERS_MAX || text[letters] == '$') &&
+			numeral_split_unit(&(struct quantity){0}, text, len));
 	/* It may be a number, an amount, a time or a date. Only ISO dates surely stay. */
 	return !date_to_iso(iso, text, len, DATE_YMD) || strlen(iso) != len || memcmp(iso, text, len) != 0;
 }
@@ -92,7 +106,8 @@ static void examine_row(struct writer *w, const struct query_value *values, size
 		w->types[i] |= (uint8_t)(1 << (is_empty ? EMPTY_TEXT : v->type));
 		filled += v->type != QUERY_NULL && !is_empty;
 		if (is_text && !is_empty) {
-			w->rows->bad_texts += text_utf8_valid_len(v->data.bytes, v->data.len) != v->data.len;
+			w->rows->losses[LOSS_BAD_TEXTS] +=
+			    text_utf8_valid_len(v->data.bytes, v->data.len) != v->data.len;
 			if (w->for_exact == NULL && may_be_converted(v->data.bytes, v->data.len))
 				w->for_exact = "texts that look like other values";
 		}
@@ -114,7 +129,7 @@ static void put_field(struct writer *w, const struct query_value *v, bool is_las
 		buf_put_u8(&w->field, '\'');
 		buf_put(&w->field, v->data.bytes, v->data.len);
 		w->line.failed |= w->field.failed;
-		w->formulas++;
+		w->rows->losses[LOSS_FORMULAS]++;
 		text.data.bytes = (const char *)w->field.data;
 		text.data.len = w->field.len;
 	}
@@ -139,6 +154,8 @@ static bool on_columns(void *arg, const char *const *names, size_t count)
 {
 	struct writer *w = arg;
 
+	for (size_t i = 0; i < count && !w->style->no_header; i++)
+		w->rows->losses[LOSS_NAMES] += names[i][0] == '\0' || strlen(names[i]) > COLUMN_NAME_MAX;
 	if (w->json.arg != NULL)
 		return w->json.columns(w->json.arg, names, count);
 	buf_puts(&w->line, w->style->for_spreadsheet ? "\xef\xbb\xbf" : "");
@@ -159,7 +176,7 @@ static bool on_row(void *arg, const struct query_value *values, size_t count)
 
 	examine_row(w, values, count);
 	w->rows->all++;
-	w->rows->large += remote_bytes(values, count) > ROW_BYTES_MAX;
+	w->rows->losses[LOSS_LARGE_ROWS] += remote_bytes(values, count) > ROW_BYTES_MAX;
 	if (w->json.arg != NULL)
 		return w->json.row(w->json.arg, values, count);
 	for (size_t i = 0; i < count; i++)
@@ -203,10 +220,6 @@ static void note_import(const struct writer *w, bool is_csv)
 	struct notes notes = {.to = stderr};
 	char separator[sizeof(" --separator tab")] = "";
 
-	if (w->formulas > 0)
-		notes_add(&notes, NULL, NULL,
-			  "texts that begin like a formula got a ' before them, which an import keeps: %" PRIu64,
-			  w->formulas);
 	if (is_csv && w->style->separator != ',')
 		snprintf(separator, sizeof(separator),
 			 w->style->separator == '\t' ? " --separator tab" : " --separator '%c'", w->style->separator);

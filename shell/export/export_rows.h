@@ -13,10 +13,12 @@ struct rows_style {
 	bool for_spreadsheet; /* with a byte-order mark, and with ' before each text that could be a formula */
 };
 
+/* What no import can restore. */
+enum export_loss { LOSS_BAD_TEXTS, LOSS_LARGE_ROWS, LOSS_INDEXES, LOSS_FORMULAS, LOSS_NAMES, LOSS_COUNT };
+
 struct rows_written {
-	uint64_t all, large; /* the latter: beyond ROW_BYTES_MAX */
-	uint64_t bad_texts;  /* that are not UTF-8 */
-	uint64_t left_out;   /* of the schema's statements */
+	uint64_t all;
+	uint64_t losses[LOSS_COUNT];
 };
 
 enum db_err export_rows(struct client *client, const char *query, struct whole_file *file,

@@ -196,6 +196,8 @@ def the_dump_of_a_virtual_table_has_its_data(ctx: Context) -> None:
         assert "error" not in c.client().request("POST", "/db/load", script).text
         assert c.query(names).rows == before
         assert c.query("SELECT rowid FROM v WHERE drafts MATCH '[1,1]' AND k = 1").rows == [[7]]
+    c.ok("CREATE INDEX by_length ON vectors(vec_length(a))")
+    grizzly(c, "dump", "vectors", "-o", path + ".db", code=1, says=["by_length", "indexes that are left out: 1"])
 
 
 WHOLE_AVG = """#include <sqlite3ext.h>

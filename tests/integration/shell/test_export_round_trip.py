@@ -109,3 +109,25 @@ def text_that_is_not_utf_8_comes_back_or_fails_the_export(c):
         grizzly(c, "import", path, "--strict")
         assert content(c, t) == expected
     grizzly(c, "import", path, says=["3 already imported"])
+
+
+@scenario(shared=True)
+def a_name_that_no_import_keeps_fails_the_export(c):
+    for name in "", "x" * 1025:
+        query = 'SELECT 1 AS "%s"' % name
+        for form in "--csv", "--json":
+            assert grizzly(c, "export", query, form, code=1, says=["cannot restore", "Rename"]).stdout
+        assert grizzly(c, "export", query, "--no-header").stdout == b"1\n"
+
+
+@scenario(replicas=0)
+def a_sqlite_file_keeps_off_the_user_version_of_other_tables(c):
+    c.ok("CREATE TABLE old(n); PRAGMA user_version = 3")
+    grizzly(c, "dump", "-o", path := save(c, "", "old.db"))
+    c.ok("ALTER TABLE old RENAME TO other; PRAGMA user_version = 4")
+    grizzly(c, "import", path, code=1, says=["first run PRAGMA user_version=3", "nothing was written"])
+    grizzly(c, "import", path, "old")
+    assert c.query("PRAGMA user_version").value == 4
+    c.ok("DROP TABLE old; DROP TABLE other")
+    grizzly(c, "import", path)
+    assert c.query("PRAGMA user_version").value == 3

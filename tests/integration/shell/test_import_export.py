@@ -514,7 +514,7 @@ def a_failed_export_leaves_the_old_file(c):
 @scenario(shared=True)
 def exported_text_stays_text(c):
     query = "SELECT column1 AS [=a], -1.5 AS b FROM (VALUES ('=1+1'), ('+1'), ('-x'), ('@a'), (char(9)), ('a=b'), (-2))"
-    assert grizzly(c, "export", query, "--bom", "--decimal", ",").stdout.decode() == (
+    assert grizzly(c, "export", query, "--bom", "--decimal", ",", code=1, says=["them: 6"]).stdout.decode() == (
         "\ufeff'=a;b\n'=1+1;-1,5\n'+1;-1,5\n'-x;-1,5\n'@a;-1,5\n\"'\t\";-1,5\na=b;-1,5\n-2;-1,5\n")
     assert grizzly(c, "export", query, "--separator", "=").stdout.startswith(b'"=a"=b\n"=1+1"=-1.5\n')
     table = fresh_name()
