@@ -308,6 +308,17 @@ static bool revoke_last(struct client *c)
 	return !c->outcome_unknown;
 }
 
+enum shell_status client_query_large(struct client *c, const struct buf *members, enum repeat repeat,
+				     const struct result_sink *sink, struct query_error *error)
+{
+	enum shell_status status = client_query(c, members, repeat, sink, error);
+
+	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID &&
+	    (!c->outcome_unknown || revoke_last(c)))
+		status = client_query(c, members, REPEAT_NEVER, sink, error);
+	return status;
+}
+
 enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
 			     struct query_error *error)
 {
@@ -316,11 +327,7 @@ enum shell_status client_sql(struct client *c, const char *sql, size_t len, cons
 
 	buf_puts(&members, "\"sql\":");
 	json_put_string(&members, sql, len);
-	status = client_query(c, &members, repeat_of(sql, sql + len), sink, error);
-	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
-	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID &&
-	    (!c->outcome_unknown || revoke_last(c)))
-		status = client_query(c, &members, REPEAT_NEVER, sink, error);
+	status = client_query_large(c, &members, repeat_of(sql, sql + len), sink, error);
 	buf_fini(&members);
 	return status;
 }

@@ -60,7 +60,7 @@ void import_options_print_help(void)
 	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
 	     "  --accept WHAT       go on despite a problem that names this option: extra-columns,\n"
-	     "                      short-rows, line-breaks, last-rows, nul or gzip-tail\n"
+	     "                      short-rows, line-breaks, last-rows, nul, gzip-tail or serial\n"
 	     "  --no-foreign-keys   do not check them, for rows that refer to later rows\n"
 	     "CSV and JSON:\n"
 	     "  --exact             take every row and value as grizzly export wrote it\n"
@@ -119,7 +119,8 @@ static bool take_accepted(struct read_options *o, const char *name)
 							[ACCEPT_LINE_BREAKS] = "line-breaks",
 							[ACCEPT_LAST_ROWS] = "last-rows",
 							[ACCEPT_NUL] = "nul",
-							[ACCEPT_GZIP_TAIL] = "gzip-tail"};
+							[ACCEPT_GZIP_TAIL] = "gzip-tail",
+							[ACCEPT_SERIAL] = "serial"};
 
 	for (size_t i = 0; i < ACCEPT_COUNT; i++)
 		if (strcmp(name, names[i]) == 0)

@@ -4,8 +4,8 @@
 #include "common/sql/literal.h"
 #include "shell/import/job.h"
 #include "shell/import/load/dependents.h"
-#include "shell/import/types/row_check.h"
 #include "shell/import/load/kept_rows.h"
+#include "shell/import/types/row_check.h"
 
 struct rows_job {
 	struct job *job;
@@ -150,12 +150,12 @@ static void put_assignment(struct buf *out, const char *name)
 }
 
 /* Sets each stored column as REPLACE would, except a rowid or a trigger's timestamp for which the file has no values. */
-static void put_update(const struct rows_job *r, const struct dependents *d, struct buf *out, bool with_new_columns)
+static void put_update(const struct rows_job *r, const struct dependents *d, struct buf *out)
 {
 	for (const struct table_column *c = r->table.columns; c < r->table.columns + r->table.column_count; c++)
 		if (!c->is_generated && (!(c->is_rowid || dependents_is_stamped(d, c->name)) || file_has_values(r, c)))
 			put_assignment(out, c->name);
-	for (size_t i = 0; with_new_columns && i < r->plan.column_count; i++)
+	for (size_t i = 0; i < r->plan.column_count; i++)
 		if (r->plan.columns[i].target == NULL && !r->plan.columns[i].is_left_out)
 			put_assignment(out, r->plan.columns[i].name);
 	if (out->len == 0)
@@ -164,11 +164,8 @@ static void put_update(const struct rows_job *r, const struct dependents *d, str
 }
 
 /* Why no row can be updated, or NULL. */
-static const char *find_obstacle(struct rows_job *r, const struct dependents *d, struct errmsg *em)
+static const char *find_obstacle(const struct rows_job *r, const struct dependents *d)
 {
-	struct buf probe = {0}, update = {0};
-	bool is_allowed;
-
 	if (d->is_view)
 		return "a view takes no upsert";
 	if (d->update_differs)
@@ -176,70 +173,59 @@ static const char *find_obstacle(struct rows_job *r, const struct dependents *d,
 	for (const struct table_column *c = r->table.columns; c < r->table.columns + r->table.column_count; c++)
 		if (dependents_is_stamped(d, c->name) && file_has_values(r, c))
 			return "the file has a column that a trigger sets to the current time";
-	put_update(r, d, &update, false);
-	sql_put_name(&probe, "EXPLAIN REPLACE INTO ", r->job->options.table);
-	for (size_t i = 0, count = 0; count == 0 && i < r->table.column_count; i++)
-		if (!r->table.columns[i].is_generated)
-			sql_put_name(&probe, count++ == 0 ? "(" : ", ", r->table.columns[i].name);
-	buf_puts(&probe, ") VALUES (1) ON CONFLICT DO UPDATE SET ");
-	buf_put(&probe, update.data, update.len);
-	is_allowed =
-	    remote_is_allowed(r->job->client, probe.failed || update.failed ? NULL : (const char *)probe.data, em);
-	buf_fini(&probe);
-	buf_fini(&update);
-	return is_allowed ? NULL
-			  : "an update is refused (it needs the rights select and update, and working UPDATE triggers)";
+	return NULL;
 }
 
-static void doubt_replace(struct rows_job *r, const struct dependents *d, const char *obstacle, struct errmsg *em)
+static void check_replace(struct rows_job *r, struct row_target *target, const struct dependents *d,
+			  const char *obstacle, struct errmsg *em)
 {
 	struct job *job = r->job;
 
-	if (remote_is_empty(job->client, job->options.table, em))
+	if (!d->has_delete_trigger && (!d->has_child_rows || job->options.no_foreign_keys))
 		return;
-	if (d->has_delete_trigger)
+	if (remote_is_empty(job->client, target->table, em)) {
+		target->on_conflict = CONFLICT_STOP; /* or a row of the file could replace an earlier one */
+		notes_add(&job->notes, NULL, NULL, "%s, so no row is replaced: a key that the file repeats is an error",
+			  obstacle);
+	} else if (d->has_delete_trigger) {
 		notes_doubt(&job->notes, NULL, NULL, NULL,
-			    "%s, and REPLACE would fire no DELETE trigger%s%.*s; delete the old rows first, and import "
-			    "without --on-conflict replace",
-			    obstacle, d->unsynced.len > 0 ? " for " : "", (int)d->unsynced.len,
-			    d->unsynced.len > 0 ? (const char *)d->unsynced.data : "");
-	if (d->has_child_rows && !job->options.no_foreign_keys)
-		notes_doubt(&job->notes, NULL, NULL, d->has_delete_trigger ? NULL : "--no-foreign-keys",
+			    "%s, and REPLACE would fire no DELETE trigger; delete the old rows first", obstacle);
+	} else {
+		notes_doubt(&job->notes, NULL, NULL, "--no-foreign-keys",
 			    "%s, and REPLACE would delete or change the child rows in %.*s; --no-foreign-keys leaves "
 			    "them as they are, but checks no foreign key",
 			    obstacle, (int)d->children.len, (const char *)d->children.data);
+	}
 }
 
-/* Where REPLACE would harm other tables, gives the target an update. */
-static void choose_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
+static void plan_update(struct rows_job *r, struct row_target *target, const struct dependents *d, struct errmsg *em)
 {
-	struct job *job = r->job;
-	const char *obstacle;
-
-	if (d->children.len == 0 && !d->has_delete_trigger)
-		return;
-	obstacle = find_obstacle(r, d, em);
-	if (obstacle == NULL)
-		put_update(r, d, &r->update, true);
-	else if (em->err == DB_OK)
-		doubt_replace(r, d, obstacle, em);
-	if (r->update.failed)
+	put_update(r, d, &r->update);
+	if (r->update.failed) {
 		errmsg_set(em, DB_NOMEM, "out of memory");
-	if (em->err != DB_OK || obstacle != NULL)
 		return;
+	}
 	target->update = (const char *)r->update.data;
-	job_preview(job, "-- on a conflict, set ", target->update, strlen(target->update), "");
+	job_preview(r->job, "-- on a conflict, set ", target->update, strlen(target->update), "");
 	if (d->unupdated.len > 0)
-		notes_add(&job->notes, NULL, NULL, "old rows are updated, but only INSERT triggers write %.*s",
+		notes_add(&r->job->notes, NULL, NULL, "old rows are updated, but only INSERT triggers write %.*s",
 			  (int)d->unupdated.len, (const char *)d->unupdated.data);
 }
 
+/* Where REPLACE would harm other tables, gives the target an update. */
 static void plan_replace(struct rows_job *r, struct row_target *target, struct errmsg *em)
 {
 	struct dependents d;
 
-	if (dependents_read(&d, r->job->client, target->table, em) == DB_OK)
-		choose_update(r, target, &d, em);
+	if (dependents_read(&d, r->job->client, target->table, em) == DB_OK &&
+	    (d.children.len > 0 || d.has_delete_trigger)) {
+		const char *obstacle = find_obstacle(r, &d);
+
+		if (obstacle == NULL)
+			plan_update(r, target, &d, em);
+		else
+			check_replace(r, target, &d, obstacle, em);
+	}
 	dependents_fini(&d);
 }
 
@@ -366,7 +352,7 @@ static void run(struct rows_job *r, struct errmsg *em)
 	r->plan.table = &r->table;
 	r->plan.options = &r->job->options.plan;
 	r->plan.notes = &r->job->notes;
-	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK)
+	if (plan_make(&r->plan, em) != DB_OK)
 		return;
 	if (loader_is_replaying(&r->job->loader))
 		check_earlier_run(r, em);

@@ -35,6 +35,7 @@ struct script {
 	bool has_new_write, has_new_insert; /* behind the statements of an earlier run */
 	bool is_for_sqlite;                 /* beyond doubt */
 	bool begins_as_dump;                /* of SQLite, which must come back as it was */
+	bool is_sqlite_dump;                /* it has both first lines of such a dump */
 	struct errmsg against_batches;      /* the first reason why the file cannot go in batches */
 	struct errmsg fault;                /* the first one; in a single request the server reports it */
 	struct tally vacuums, unended, cut_off, mysql_values, serials;
@@ -63,20 +64,18 @@ static bool is_spelled(const struct file_statement *st, const char *sql)
 	return st->len == strlen(sql) && memcmp(st->sql, sql, st->len) == 0;
 }
 
-/* Counts what SQLite accepts from other systems, but with another meaning. t: the statement's table, or NULL. */
-static void check_dialect(struct script *s, const struct file_statement *st, struct script_table *t)
+/* Counts what SQLite accepts from other systems, but with another meaning. */
+static void check_dialect(struct script *s, const struct file_statement *st)
 {
+	struct sql_token column;
+
 	if (s->count == 0)
 		s->begins_as_dump = is_spelled(st, "PRAGMA foreign_keys=OFF;") || is_spelled(st, "BEGIN TRANSACTION;");
+	if (s->count == 1)
+		s->is_sqlite_dump = s->begins_as_dump && is_spelled(st, "BEGIN TRANSACTION;");
 	s->is_for_sqlite = s->is_for_sqlite || !statements_count_mysql_values(st, &s->mysql_values);
-	if (t == NULL)
-		return;
-	if (st->effect == EFFECT_CREATE_TABLE)
-		statements_find_serial(st, t->serial);
-	/* A dump gives each row its value, so the column need not number them. */
-	if (t->serial[0] != '\0' &&
-	    (s->begins_as_dump ? statements_omits_column(st, t->serial) : st->effect == EFFECT_CREATE_TABLE))
-		tally_add(&s->serials, st->line, t->serial, strlen(t->serial));
+	if (!s->is_sqlite_dump && statements_find_serial(st, &column))
+		tally_add(&s->serials, st->line, column.start, column.end - column.start);
 }
 
 /* In a file that goes in batches: whether an earlier run has sent the current statement. */
@@ -85,8 +84,11 @@ static bool was_sent(const struct script *s)
 	return s->count - s->transaction_marks < s->job->loader.start.count;
 }
 
-static bool is_new_table(struct script *s, const struct file_statement *st, struct script_table *t, struct errmsg *em)
+/* Lists the statement's table, too. */
+static bool is_new_table(struct script *s, const struct file_statement *st, struct errmsg *em)
 {
+	struct script_table *t = script_tables_add(&s->tables, st);
+
 	if (t == NULL)
 		return false;
 	if (st->effect == EFFECT_CREATE_TABLE && (!st->may_exist || was_sent(s)))
@@ -163,12 +165,11 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 	size_t request_bytes = s->count < BATCH_STATEMENTS_MAX || st->len > PLAIN_ROW_BYTES_MAX
 				   ? batch_statement_bytes(st->sql, st->len)
 				   : 0;
-	struct script_table *table = script_tables_add(&s->tables, st);
-	const bool is_new = is_new_table(s, st, table, em);
+	const bool is_new = is_new_table(s, st, em);
 
 	if (request_bytes > BATCH_ITEM_BYTES_MAX)
 		stop_at_line(em, st->line, "the statement is too long for a request; import the SQLite file instead");
-	check_dialect(s, st, table);
+	check_dialect(s, st);
 	check_counters(s, st, em);
 	check_transaction(s, st, is_new);
 	if (s->count++ < DRY_RUN_ROWS || st->effect == EFFECT_CREATE_TABLE)
@@ -260,9 +261,10 @@ static void report_findings(struct script *s, const struct tally *comments_with_
 	notes_add(notes, NULL, &s->unended, "the last statement has no semicolon");
 	notes_doubt(notes, NULL, &s->cut_off, NULL,
 		    "the file seems cut off within its last statement; if it is whole, add a semicolon");
-	notes_doubt(notes, NULL, &s->serials, NULL,
-		    "serial, AUTO_INCREMENT and IDENTITY number no rows in SQLite; declare the column as "
-		    "INTEGER PRIMARY KEY");
+	if (!s->job->options.read.accepts[ACCEPT_SERIAL])
+		notes_doubt(notes, NULL, &s->serials, NULL,
+			    "serial, AUTO_INCREMENT and IDENTITY number no rows in SQLite; declare the column as "
+			    "INTEGER PRIMARY KEY, or use --accept serial if each INSERT has its value");
 	if (s->job->options.format == FILE_SQL)
 		return;
 	if (!s->begins_as_dump)
@@ -352,6 +354,19 @@ static void load_statement(struct script *s, const struct file_statement *st, st
 	loader_statement(loader, st->sql, st->len, st->line, em);
 }
 
+/* Selects the orphans that these tables have or cause. */
+static void put_orphan_filter(struct buf *out, const struct script_tables *tables)
+{
+	buf_puts(out, " WHERE EXISTS (SELECT 1 FROM (VALUES (NULL");
+	for (size_t i = 0; i < tables->count; i++) {
+		const char *name = script_tables_get(tables, i)->name;
+
+		buf_puts(out, "),(");
+		sql_put_quoted(out, name, strlen(name), '\'');
+	}
+	buf_printf(out, ")) WHERE column1 COLLATE NOCASE IN (\"table\", parent))%c", '\0');
+}
+
 /* Python's dumps count on SQLite's default, and may fill a table before its parent. */
 static void choose_foreign_keys(struct script *s, struct errmsg *em)
 {
@@ -370,12 +385,9 @@ static void choose_foreign_keys(struct script *s, struct errmsg *em)
 		loader_begin_transaction(loader, em);
 	} else if (is_dump && s->has_references) {
 		loader_ignore_foreign_keys(loader, em);
-		for (size_t i = 0; i < s->tables.count; i++) {
-			const char *name = script_tables_get(&s->tables, i)->name;
-
-			buf_puts(&loader->orphan_tables, i > 0 ? "," : "");
-			sql_put_quoted(&loader->orphan_tables, name, strlen(name), '\'');
-		}
+		put_orphan_filter(&loader->orphan_filter, &s->tables);
+		if (loader->orphan_filter.failed)
+			errmsg_set(em, DB_NOMEM, "out of memory");
 	}
 }
 

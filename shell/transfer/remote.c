@@ -74,34 +74,24 @@ enum shell_status remote_read_integer(struct client *c, const char *sql, int64_t
 	return client_sql(c, sql, strlen(sql), &(struct result_sink){.row = take_integer, .arg = value}, error);
 }
 
-static bool try_integer(struct client *c, const char *sql, int64_t *value, struct errmsg *em)
+bool remote_is_empty(struct client *c, const char *table, struct errmsg *em)
 {
 	struct query_error error;
 	enum shell_status status;
+	int64_t has_rows = 0;
+	char *sql;
 
-	if (sql == NULL)
-		errmsg_set(em, DB_NOMEM, "out of memory");
 	if (em->err != DB_OK)
 		return false;
-	status = remote_read_integer(c, sql, value, &error);
+	if ((sql = sqlite3_mprintf("SELECT 1 FROM \"%w\" LIMIT 1", table)) == NULL) {
+		errmsg_set(em, DB_NOMEM, "out of memory");
+		return false;
+	}
+	status = remote_read_integer(c, sql, &has_rows, &error);
+	sqlite3_free(sql);
 	if (status == SHELL_FAILED && (error.code == QUERY_FORBIDDEN || error.code == QUERY_SQL_ERROR))
 		return false;
-	return remote_error(status, &error, em) == DB_OK;
-}
-
-bool remote_is_empty(struct client *c, const char *table, struct errmsg *em)
-{
-	char *sql = sqlite3_mprintf("SELECT 1 FROM \"%w\" LIMIT 1", table);
-	int64_t has_rows = 0;
-	bool is_known = try_integer(c, sql, &has_rows, em);
-
-	sqlite3_free(sql);
-	return is_known && has_rows == 0;
-}
-
-bool remote_is_allowed(struct client *c, const char *sql, struct errmsg *em)
-{
-	return try_integer(c, sql, &(int64_t){0}, em);
+	return remote_error(status, &error, em) == DB_OK && has_rows == 0;
 }
 
 size_t remote_bytes(const struct query_value *values, size_t count)

@@ -23,8 +23,6 @@ enum shell_status remote_read_integer(struct client *c, const char *sql, int64_t
 bool remote_exists(struct client *c, const char *name, struct errmsg *em);
 /* Whether the table is known to have no rows. False also if the server refuses to tell. */
 bool remote_is_empty(struct client *c, const char *table, struct errmsg *em);
-/* Whether the server runs the SQL. FORBIDDEN and SQL_ERROR are answers, not errors. */
-bool remote_is_allowed(struct client *c, const char *sql, struct errmsg *em);
 
 /* The bytes of the texts and blobs among the values. */
 size_t remote_bytes(const struct query_value *values, size_t count);

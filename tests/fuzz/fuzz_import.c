@@ -110,8 +110,7 @@ static void check_text(struct text_stream *s, struct notes *notes)
 	for (text_stream_rewind(s, &em); statements_next(s, &statement, &em);) {
 		FUZZ_CHECK(statement.len > 0);
 		statements_count_mysql_values(&statement, &(struct tally){0});
-		statements_find_serial(&statement, (char[STATEMENT_TABLE_SIZE]){0});
-		statements_omits_column(&statement, "id");
+		statements_find_serial(&statement, &(struct sql_token){0});
 		statements_turns_foreign_keys_off(&statement);
 		statements_seems_cut_off(&statement);
 	}

@@ -149,13 +149,12 @@ static void examine(struct dependents *d, const struct buf *links, struct client
 	follow_all(links, &sets[DELETED], CHILD_CASCADES);
 	follow(links, &sets[DELETED], CHILD_ANY, &sets[CHILDREN]);
 	put_list(&d->children, &sets[CHILDREN], &sets[NONE]);
-	d->has_child_rows = have_rows(c, &sets[CHILDREN], em);
+	d->has_child_rows = has_name(&sets[CHILDREN], table) || have_rows(c, &sets[CHILDREN], em);
 	if (d->is_view) { /* its own DELETE triggers have nothing to do with REPLACE */
 		buf_clear(&sets[DELETED]);
 		follow(links, &sets[REPLACED], BEFORE_INSERT, &sets[DELETED]);
 	}
 	d->has_delete_trigger = follow(links, &sets[d->is_view ? DELETED : REPLACED], ON_DELETE, &sets[UNSYNCED]);
-	put_list(&d->unsynced, &sets[UNSYNCED], &sets[NONE]);
 
 	follow(links, &sets[REPLACED], AFTER_INSERT, &sets[INSERTED]);
 	follow(links, &sets[REPLACED], ON_UPDATE, &sets[UPDATED]);
@@ -185,7 +184,7 @@ enum db_err dependents_read(struct dependents *d, struct client *c, const char *
 			 "WHERE s.type = 'table' AND s.rootpage > 0 AND k.on_delete <> 'NO ACTION'",
 			 CHILD_CASCADES, CHILD_CHANGES) == DB_OK)
 		examine(d, &links, c, table, em);
-	if (links.failed || d->children.failed || d->unsynced.failed || d->unupdated.failed || d->stamped.failed)
+	if (links.failed || d->children.failed || d->unupdated.failed || d->stamped.failed)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < links.len / sizeof(struct link); i++) {
 		sqlite3_free(((struct link *)links.data)[i].from);
@@ -198,7 +197,6 @@ enum db_err dependents_read(struct dependents *d, struct client *c, const char *
 void dependents_fini(struct dependents *d)
 {
 	buf_fini(&d->children);
-	buf_fini(&d->unsynced);
 	buf_fini(&d->unupdated);
 	buf_fini(&d->stamped);
 }

@@ -13,10 +13,9 @@
 struct dependents {
 	bool is_view;        /* then the lists are about the tables into which its triggers insert */
 	struct buf children; /* the tables that ON DELETE actions reach, also through others */
-	bool has_child_rows; /* also if the server refuses to tell */
+	bool has_child_rows; /* also if the server refuses to tell, or the table is its own child */
 	bool has_delete_trigger;
-	struct buf unsynced;  /* the tables that the DELETE triggers write */
-	struct buf unupdated; /* those that triggers write AFTER INSERT, and none at an UPDATE */
+	struct buf unupdated; /* the tables that triggers write AFTER INSERT, and none at an UPDATE */
 	struct buf stamped;   /* no list: the table's columns that its triggers set to the current time */
 	bool update_differs;  /* triggers may make its other columns differ between upsert and REPLACE */
 };

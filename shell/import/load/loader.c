@@ -56,14 +56,6 @@ static void put_statements(struct sender *s, bool one_by_one)
 		s->request.data[s->request.len - 1] = ']';
 }
 
-static void post_request(struct sender *s, enum repeat repeat)
-{
-	s->rows_affected = 0;
-	s->uncounted = s->opening.count;
-	s->status = client_query(s->client, &s->request, repeat,
-				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
-}
-
 static void send_request(struct sender *s, bool one_by_one)
 {
 	buf_clear(&s->request);
@@ -73,16 +65,20 @@ static void send_request(struct sender *s, bool one_by_one)
 		put_statements(s, one_by_one);
 	if (one_by_one && !s->allows_late_parents)
 		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
-	post_request(s, REPEAT_BY_ID);
-	/* It was undone, because the results of so many statements are too large to be recorded with an id. */
-	if (s->status == SHELL_FAILED && s->error.reason == QUERY_REASON_REQUEST_ID && !s->client->outcome_unknown)
-		post_request(s, REPEAT_NEVER);
+	s->rows_affected = 0;
+	s->uncounted = s->opening.count;
+	s->status = client_query_large(s->client, &s->request, REPEAT_BY_ID,
+				       &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
 	if (s->closing.count > 0 && s->status == SHELL_FAILED &&
 	    s->error.statement == (int)(s->opening.count + s->batch.count) &&
 	    strstr(s->error.message, "integer overflow") != NULL)
-		query_error_set_constraint(&s->error, SQLITE_CONSTRAINT_FOREIGNKEY,
-					   "FOREIGN KEY constraint failed: the file would leave rows without their "
-					   "parents; correct them, or use --no-foreign-keys");
+		query_error_set(
+		    &s->error, QUERY_CONSTRAINT,
+		    "FOREIGN KEY constraint failed: the file would leave rows without their parents%s; add the "
+		    "parents, or use --no-foreign-keys",
+		    s->allows_late_parents
+			? ""
+			: "; the earlier batches stay, and PRAGMA foreign_key_check lists such rows in them");
 }
 
 static bool has_failed_in_batch(const struct sender *s)
@@ -90,19 +86,10 @@ static bool has_failed_in_batch(const struct sender *s)
 	return s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count;
 }
 
-/* Whether the database rejects what the batch does, so that other statements may pass. */
-static bool is_rejected(const struct sender *s)
+/* filter: a WHERE clause for the orphans that count, or "". */
+static void close_with_orphan_check(struct sender *s, const char *filter, int64_t allowed)
 {
-	const enum query_code code = s->error.code;
-
-	return s->status == SHELL_FAILED && (has_failed_in_batch(s) || s->error.statement < 0) &&
-	       (code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN || code == QUERY_SQL_ERROR);
-}
-
-/* where: a clause for the orphans that count, or "". */
-static void close_with_orphan_check(struct sender *s, const char *where, int64_t allowed)
-{
-	char *sql = where != NULL ? sqlite3_mprintf(FAIL_IF_MORE, where, (long long)allowed) : NULL;
+	char *sql = sqlite3_mprintf(FAIL_IF_MORE, filter, (long long)allowed);
 
 	if (sql != NULL)
 		batch_add_statement(&s->closing, sql, strlen(sql), 0);
@@ -134,13 +121,13 @@ static void send_batch(void *arg)
 	/* The server names the statement that failed: with one for each row, it names the row. */
 	if (has_failed_in_batch(s) && has_many_rows)
 		send_request(s, true);
-	if (s->allows_late_parents && is_rejected(s) && strcasestr(s->error.message, "foreign") != NULL)
+	if (s->allows_late_parents && s->status == SHELL_FAILED && strcasestr(s->error.message, "foreign") != NULL)
 		send_with_late_check(s);
 }
 
 static const char *remedy_for_row(const struct sender *s)
 {
-	if (s->batch.update.len > 0 && is_rejected(s))
+	if (s->batch.update.len > 0 && s->error.reason != QUERY_REASON_ROLE)
 		return "; mend the row, or first delete the old rows with its keys, which REPLACE would do without "
 		       "regard for their child rows and DELETE triggers";
 	return strstr(s->error.message, "UNIQUE") != NULL ? "; mend the row, or use --on-conflict skip or replace" : "";
@@ -196,7 +183,7 @@ void loader_close(struct loader *l)
 {
 	batch_fini(&l->batch);
 	sender_fini(&l->sender);
-	buf_fini(&l->orphan_tables);
+	buf_fini(&l->orphan_filter);
 	for (size_t i = 0; i < LOADER_SWITCHES; i++)
 		buf_fini(&l->switches[i]);
 }
@@ -301,17 +288,6 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 	return DB_OK;
 }
 
-static void check_orphan_tables(struct loader *l)
-{
-	char *where = sqlite3_mprintf(" WHERE \"table\" COLLATE NOCASE IN (%.*s) OR parent COLLATE NOCASE IN (%.*s)",
-				      (int)l->orphan_tables.len, l->orphan_tables.data, (int)l->orphan_tables.len,
-				      l->orphan_tables.data);
-
-	close_with_orphan_check(&l->sender, l->orphan_tables.failed ? NULL : where, 0);
-	sqlite3_free(where);
-	buf_fini(&l->orphan_tables);
-}
-
 static enum db_err flush(struct loader *l, enum import_state state, struct errmsg *em)
 {
 	bool is_large = l->batch.text.len > 2 * BATCH_BYTES_MAX;
@@ -325,8 +301,10 @@ static enum db_err flush(struct loader *l, enum import_state state, struct errms
 	batch_clear(&l->batch);
 	batch_clear(&s->opening);
 	batch_clear(&s->closing);
-	if (state != IMPORT_UNFINISHED && (l->orphan_tables.len > 0 || l->orphan_tables.failed))
-		check_orphan_tables(l);
+	if (state != IMPORT_UNFINISHED && l->orphan_filter.len > 0) {
+		close_with_orphan_check(s, (const char *)l->orphan_filter.data, 0);
+		buf_clear(&l->orphan_filter);
+	}
 	if (!bookmark_move(&l->bookmark, l->place, state, &s->opening))
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	if (thread_start(&s->thread, "import-send", 0, send_batch, s, em) != DB_OK)
@@ -491,7 +469,8 @@ void loader_print_summary(const struct loader *l, bool succeeded, bool is_restar
 	bool in_doubt = l->sent > l->committed && l->sender.client->outcome_unknown;
 	const char *target = l->bookmark.target;
 
-	if (!succeeded && l->committed == l->earlier && !in_doubt) {
+	/* A resumed import whose first batch fails still says what is stored. */
+	if (!succeeded && l->committed == l->earlier && !in_doubt && (l->earlier == 0 || l->sent == l->earlier)) {
 		fputs("nothing was written\n", stderr);
 	} else if (!succeeded) {
 		fprintf(stderr,

@@ -36,7 +36,7 @@ struct loader {
 	bool counts_statements; /* the file is SQL */
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
-	struct buf orphan_tables; /* as SQL strings with commas: the last batch fails if these have or cause orphans */
+	struct buf orphan_filter; /* a WHERE clause with its NUL, for the orphans that fail the last batch */
 	struct place start;       /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */
 	struct bookmark bookmark;

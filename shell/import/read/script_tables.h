@@ -9,10 +9,8 @@ struct script_table {
 	char name[STATEMENT_TABLE_SIZE];
 	bool begins_with_rows; /* the first statement for it inserts or updates */
 	bool is_created, is_filled;
-	bool gets_other_rows; /* by INSERT … SELECT … FROM, as the new table of a rebuild does */
-	/* The caller keeps these. */
-	bool is_looked_up, is_new;         /* the latter: the database lacks it, or the file has created it */
-	char serial[STATEMENT_TABLE_SIZE]; /* see statements_find_serial(); "": none */
+	bool gets_other_rows;      /* by INSERT … SELECT … FROM, as the new table of a rebuild does */
+	bool is_looked_up, is_new; /* the caller's; the latter: the database lacks it, or the file has created it */
 };
 
 /* All zero at first. A lack of memory shows as list.failed. */

@@ -232,45 +232,36 @@ bool statements_count_mysql_values(const struct file_statement *st, struct tally
 	return true;
 }
 
-/* Moves into the parentheses behind a table's name. False: there are none. */
+/* Moves to the first column that a CREATE TABLE or ALTER TABLE defines. False: there is none. */
 static bool enter_columns(struct sql_lexer *l)
 {
-	for (struct sql_token t; sql_token_next(l, &t) && !sql_token_is_any(&t, "VALUES SELECT");)
-		if (sql_token_is_mark(&t, '('))
+	for (struct sql_token t; sql_token_next(l, &t) && !sql_token_is_word(&t, "AS");)
+		if (sql_token_is_mark(&t, '(') || sql_token_is_word(&t, "ADD"))
 			return true;
 	return false;
 }
 
-void statements_find_serial(const struct file_statement *st, char column[STATEMENT_TABLE_SIZE])
+bool statements_find_serial(const struct file_statement *st, struct sql_token *column)
 {
 	struct sql_lexer l = {st->sql, st->sql + st->len};
 
-	for (bool has_more = enter_columns(&l); has_more;) {
+	if ((st->effect != EFFECT_CREATE_TABLE && st->kind != SQL_ALTER) || !enter_columns(&l))
+		return false;
+	sql_take_keyword(&l, "COLUMN");
+	for (bool has_more = true; has_more;) {
 		bool is_type = !sql_comes_next(l, "CONSTRAINT");
 		struct sql_token t = {0};
 
-		take_name(&l, column);
+		*column = sql_token_take(&l);
 		while (sql_token_next_outer(&l, &t) && !sql_token_is_mark(&t, ',') && !sql_token_is_mark(&t, ')')) {
 			is_type = is_type && !sql_token_is_any(&t, "CONSTRAINT DEFAULT REFERENCES COLLATE");
 			if (is_type && sql_token_is_any(&t, "serial smallserial bigserial serial2 serial4 serial8 "
 							    "AUTO_INCREMENT IDENTITY"))
-				return;
+				return true;
 		}
 		has_more = sql_token_is_mark(&t, ',');
 	}
-	column[0] = '\0';
-}
-
-bool statements_omits_column(const struct file_statement *st, const char *column)
-{
-	struct sql_lexer l = {st->sql, st->sql + st->len};
-
-	if (!(sql_comes_next(l, "INSERT") || sql_comes_next(l, "REPLACE")) || !enter_columns(&l))
-		return false;
-	for (struct sql_token t; sql_token_next(&l, &t) && !sql_token_is_mark(&t, ')');)
-		if (sql_token_is_named(&t, column))
-			return false;
-	return true;
+	return false;
 }
 
 bool statements_turns_foreign_keys_off(const struct file_statement *st)
@@ -289,13 +280,12 @@ bool statements_turns_foreign_keys_off(const struct file_statement *st)
 
 bool statements_seems_cut_off(const struct file_statement *st)
 {
-	struct sql_lexer l = {st->sql, st->sql + st->len};
-	const char *last = l.end - 1;
+	const char *end = st->sql + st->len, *last = end - 1;
 
-	while (last > l.p && (*last == ' ' || *last == '\t'))
+	while (last > st->sql && (*last == ' ' || *last == '\t'))
 		last--;
-	sql_take_with(&l);
-	/* These two lose a condition with their next line. */
-	return sql_comes_next(l, "DELETE") || sql_comes_next(l, "UPDATE") ||
-	       (*last != '\n' && *last != '\r' && st->kind != SQL_COMMIT);
+	if (*last != '\n' && *last != '\r')
+		return st->kind != SQL_COMMIT;
+	/* Its next line may have had a condition. */
+	return (st->kind == SQL_DML || st->kind == SQL_WITH) && sql_has_token(st->sql, end, "UPDATE FROM");
 }

@@ -4,6 +4,7 @@
 
 #include <sqlite3.h>
 
+#include "common/sql/lexer.h"
 #include "common/sql/statement_kind.h"
 #include "shell/import/read/notes.h"
 #include "shell/import/read/text_stream.h"
@@ -44,10 +45,8 @@ bool statements_begin_here(const char *p, const char *end);
 /* Counts the values that MySQL would read differently, if the statement is written as MySQL's tools write. False: it
  * shows that the file is meant for SQLite. */
 bool statements_count_mysql_values(const struct file_statement *st, struct tally *values);
-/* For a CREATE TABLE: finds a column that another system would number, by serial, AUTO_INCREMENT or IDENTITY; else "". */
-void statements_find_serial(const struct file_statement *st, char column[STATEMENT_TABLE_SIZE]);
-/* Whether it is an INSERT with a list of columns that lacks this one. */
-bool statements_omits_column(const struct file_statement *st, const char *column);
+/* Whether it defines a column that another system would number, by serial, AUTO_INCREMENT or IDENTITY. */
+bool statements_find_serial(const struct file_statement *st, struct sql_token *column);
 bool statements_turns_foreign_keys_off(const struct file_statement *st);
 /* For a statement without a semicolon: whether the file may have been cut off within it. */
 bool statements_seems_cut_off(const struct file_statement *st);

@@ -81,7 +81,7 @@ def replace_keeps_children_beside_a_timestamp_trigger(c):
                        "FOREIGN KEY"),
     "a_view": ("CREATE VIEW {0}_view AS SELECT * FROM {0}; CREATE TRIGGER {0}_i INSTEAD OF INSERT ON {0}_view "
                "BEGIN INSERT INTO {0} VALUES (new.id, new.mail, new.name, new.level); END", "1,a,Ann,2\n", '_sale"'),
-    "a_role_without_update": (None, "1,a,Ann,2\n", '_sale"')})
+    "a_role_without_update": (None, "1,a,Ann,2\n", 'lacks the right')})
 def replace_stops_before_it_deletes_children_for(c, more, rows, says):
     t = family(c, more or "")
     grizzly(c, "import", save(c, "a\n1\n"), fresh_name())  # creates the table of bookmarks
@@ -98,7 +98,17 @@ def replace_deletes_rows_only_if_nothing_depends_on_them(c):
     grizzly(c, *words)
     assert rows_of(c, t) == [[1, "b", "Ann", 2], [3, "c", "Cy", 5]]
     c.ok("CREATE TRIGGER {0}_d AFTER DELETE ON {0} BEGIN DELETE FROM {0}_sale; END".format(t))
-    grizzly(c, *words, code=1, says=['no DELETE trigger for "%s_sale"' % t, "nothing was written"])
+    grizzly(c, *words, code=1, says=["no DELETE trigger", "nothing was written"])
+
+
+@scenario(shared=True)
+def a_row_does_not_replace_an_earlier_row_of_its_file_with_the_children(c):
+    c.ok("CREATE TABLE {0}(id INTEGER PRIMARY KEY, up REFERENCES {0} ON DELETE CASCADE, at); CREATE TRIGGER {0}_u "
+         "AFTER UPDATE ON {0} BEGIN UPDATE {0} SET at = unixepoch() WHERE id = new.id; END".format(t := fresh_name()))
+    rows = "id,up,at\n1,,5\n2,1,5\n"
+    grizzly(c, "import", save(c, rows + "1,,6\n"), t, *REPLACE, code=1, says=["line 4: UNIQUE", "nothing was written"])
+    grizzly(c, "import", save(c, rows), t, *REPLACE)
+    assert rows_of(c, t) == [[1, None, 5], [2, 1, 5]]
 
 
 @scenario(shared=True)

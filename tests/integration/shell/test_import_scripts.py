@@ -1,6 +1,7 @@
 """`grizzly import` of SQL files: files that are cut off, ids of other systems, transactions and foreign keys."""
 from support.group import Group
 from support.harness import scenario
+from support.proxy import OWN_ERRORS, Proxy
 from support.transfer import columns_of, fresh_name, grizzly, rows_of, save
 
 SHARED = {"replicas": 0}
@@ -21,7 +22,8 @@ def a_script_that_is_cut_off_writes_nothing(c):
     t = fresh_name()
     c.ok("CREATE TABLE {0}(n); INSERT INTO {0} VALUES (1)".format(t))
     for end in ("DELETE FROM {0}", "DELETE FROM {0}\n", "UPDATE {0} SET n = 5\r\n", "DROP TABLE {0}",
-                "WITH x AS (SELECT 1) DELETE FROM {0} WHERE n > 0\n", "INSERT INTO {0} VALUES (3), (4) "):
+                "WITH x AS (SELECT 1) DELETE FROM {0} WHERE n > 0\n", "INSERT INTO {0} VALUES (3), (4) ",
+                "INSERT INTO {0} SELECT n FROM {0}\n", "INSERT INTO {0} VALUES (1) ON CONFLICT DO UPDATE SET n = 5\n"):
         run(c, "INSERT INTO {0} VALUES (2);\n" + end, t, code=1, says=["line 2", "cut off", *REFUSED])
     for whole in "INSERT INTO {0} VALUES (2)\n", "BEGIN; INSERT INTO {0} VALUES (3); COMMIT", "SELECT 1; -- end":
         run(c, whole, t, "--restart")
@@ -34,10 +36,13 @@ def ids_that_only_another_system_would_number_are_refused(c):
     for column in ("id serial PRIMARY KEY", '"id" BIGSERIAL', "id int(11) AUTO_INCREMENT PRIMARY KEY",
                    "[id] int IDENTITY(1, 1) PRIMARY KEY"):
         create = "CREATE TABLE IF NOT EXISTS {0}(n DECIMAL(5, 2), %s);" % column
-        for script in create, "PRAGMA foreign_keys=ON;" + create, "BEGIN TRANSACTION;%s%sEND;" % (create, insert):
-            run(c, script, t, code=1, says=['("id")', "INTEGER PRIMARY KEY", *REFUSED])
+        for script in (create, "PRAGMA foreign_keys=OFF;" + create.replace("{0}", "main.{0}"),
+                       "BEGIN TRANSACTION;%sINSERT INTO {0} VALUES (1, NULL);END;" % create,
+                       "CREATE TABLE {0}(n); ALTER TABLE {0} ADD COLUMN %s;" % column):
+            run(c, script + insert, t, code=1, says=["id", "INTEGER PRIMARY KEY", "--accept serial", *REFUSED])
     run(c, "CREATE TABLE {0}(serial TEXT DEFAULT 'AUTO_INCREMENT', identity, n REFERENCES serial);", t, "--strict")
-    c.ok("DROP TABLE {0}; CREATE TABLE {0}(id serial PRIMARY KEY); INSERT INTO {0} VALUES (7)".format(t))
+    run(c, "DROP TABLE {0}; CREATE TABLE {0}(id serial PRIMARY KEY); INSERT INTO {0} VALUES (7);", t, "--restart",
+        "--accept", "serial")
     dump = grizzly(c, "dump", t).stdout
     c.ok("DROP TABLE " + t)
     grizzly(c, "import", "-", "--strict", stdin=dump)
@@ -54,8 +59,11 @@ def a_transaction_of_a_large_script_runs_as_one_in_a(ctx, is_group):
     assert rows_of(c, t) == [[7]]
     run(c, reload % 1, t)
     assert count(c, t) == 5101
-    run(c, reload.replace(insert, insert * 6) % 1, t, "--restart")  # Its results do not fit an idempotency record.
-    assert count(c, t) == 30601
+    proxy = Proxy((c.address, c.port))
+    lost = proxy.intercept(b"DELETE", lambda _: OWN_ERRORS["502"])
+    # Its results do not fit an idempotency record.
+    grizzly(c, "--url", proxy.url, "import", save(c, (reload.replace(insert, insert * 6) % 1).format(t)))
+    assert lost and count(c, t) == 30601
 
 
 @scenario(shared=True)
@@ -91,7 +99,7 @@ def a_large_script_leaves_no_orphans(c):
         run(c, script, t := fresh_name(), *options)
         assert count(c, t) == 5100
     t = fresh_name()
-    for says in "are committed", "nothing was written":
-        run(c, huge, t, code=1, says=[orphans, says])
+    for _ in range(2):
+        run(c, huge, t, code=1, says=[orphans, "the earlier batches stay", "of 452 statements are committed"])
     run(c, huge + parent, t)
     assert count(c, t) == 450
