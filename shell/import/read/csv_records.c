@@ -3,18 +3,11 @@
 #include <stdlib.h>
 
 #include "shell/import/read/csv_layout.h"
-#include "shell/import/read/foreign.h"
 #include "shell/import/read/records.h"
-
-/* How a footnote begins: with a label, or after an empty row with three words. */
-#define FOOTNOTE_LABEL "\\`((data )?sources? ?:|(foot)?notes? ?:|quelle:|©|copyright |\\([0-9]+ rows?( affected)?\\))"
-#define FOOTNOTE_APART FOOTNOTE_LABEL "|\\`[^ ]+ +[^ ]+ +[^ ]"
 
 /* What a pass remembers of the rows above. */
 struct above {
-	uint64_t rows, gaps;    /* gaps: runs of empty rows below the first row */
-	bool is_gap;            /* the previous row was empty */
-	unsigned lone_values;   /* rows that had the shape of a footnote, and were data */
+	uint64_t rows;
 	bool is_keyed;          /* the first row began with a number or a date */
 	size_t key_len;         /* of such a value at the beginning of the previous short row; else 0 */
 	uint64_t single_fields; /* rows of one field that is hardly a row's first value */
@@ -126,38 +119,7 @@ static bool read_row(struct csv_records *c, struct errmsg *em)
 			return true;
 		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
 			return true;
-		c->above.gaps += !c->above.is_gap && c->above.rows > 0;
-		c->above.is_gap = true;
 	}
-	return false;
-}
-
-/* Whether the row is a comment or a footnote, and so is to be skipped. Counts it. */
-static bool skips_remark(struct csv_records *c)
-{
-	struct records *r = &c->records;
-	const struct cell *first = &r->cells[0];
-	const bool is_apart = c->above.is_gap && c->above.gaps == 1;
-	const bool is_prose = c->row.count > 1 && r->cells[1].blanks_cut && !c->header_spaced;
-	const bool is_lone = c->row.filled == 1 || (is_prose && c->row.count != r->column_count);
-
-	if (first->len == 0 || (!is_lone && !is_prose) || c->named_count < 2 || r->options.exact)
-		return false;
-	if (is_lone && c->row.count != r->column_count && first->kind == CELL_BARE && first->len > 1 &&
-	    memcmp(first->text, "# ", 2) == 0) {
-		tally_add(&r->odd.comments, r->line, first->text, first->len);
-		return true;
-	}
-	if (r->options.no_footnotes || r->options.accepts[ACCEPT_LAST_ROWS] || c->above.lone_values > 1 ||
-	    c->above.rows == 0)
-		return false;
-	if ((is_lone && r->odd.footnotes.count > 0) ||
-	    foreign_matches(is_lone && is_apart ? FOOTNOTE_APART : FOOTNOTE_LABEL, first->text,
-			    first->text + first->len)) {
-		tally_add(&r->odd.footnotes, r->line, first->text, first->len);
-		return true;
-	}
-	c->above.lone_values++;
 	return false;
 }
 
@@ -304,11 +266,9 @@ static bool csv_next(struct records *r, struct errmsg *em)
 	do {
 		if (!read_row(c, em))
 			return false;
-	} while (skips_remark(c) || (c->row.count == r->column_count && records_skips_header(r)));
+	} while (c->row.count == r->column_count && records_skips_header(r));
 	if (c->above.rows++ == 0)
 		c->above.is_keyed = is_number_or_date(&r->cells[0]);
-	c->above.is_gap = false;
-	r->odd.has_row_below_footnote |= r->odd.footnotes.count > 0;
 	r->all_quoted = r->all_quoted && is_all_quoted(c);
 	if (c->records.options.null_text != NULL || c->records.options.backslash)
 		find_nulls(c);

@@ -12,7 +12,7 @@ static bool is_blank(char c, char separator)
 
 static bool ends_field(char c, char separator)
 {
-	return c == separator || (c <= '\r' && (c == '\n' || c == '\r'));
+	return c == separator || ((uint8_t)c <= '\r' && (c == '\n' || c == '\r'));
 }
 
 static bool is_half_separator(const struct read_options *o, const char *p, const char *end)
@@ -85,12 +85,11 @@ static const char *read_bare(struct cell *cell, const struct read_options *o, co
 {
 	const char *field_end = o->backslash ? find_escaped_end(text, end, o->separator, false) : text, *text_end;
 
-	for (;; field_end++) {
-		while (field_end < end && !ends_field(*field_end, o->separator))
-			field_end++;
-		if (o->separator_form != SEPARATOR_DOUBLED || field_end == end || !is_half_separator(o, field_end, end))
-			break;
-	}
+	while (field_end < end && !ends_field(*field_end, o->separator))
+		field_end++;
+	while (o->separator_form == SEPARATOR_DOUBLED && field_end < end &&
+	       (!ends_field(*field_end, o->separator) || is_half_separator(o, field_end, end)))
+		field_end++;
 	text_end = field_end;
 	if (o->keep_blanks)
 		text = p;
@@ -118,8 +117,8 @@ static enum csv_outcome end_row(struct csv_row *row, const char *p, const char *
 	return CSV_ROW;
 }
 
-enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, const char *p, const char *end,
-			   bool is_last)
+enum csv_outcome csv_split(struct csv_row *restrict row, const struct read_options *restrict o, const char *p,
+			   const char *end, bool is_last)
 {
 	const enum separator_form form = o->separator_form;
 

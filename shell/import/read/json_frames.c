@@ -6,11 +6,9 @@
 #include "common/json/json_reader.h"
 
 #define NAMES_KEY "columns"
-/* The keys of arrays, and of objects, that describe the rows beside them. */
-#define ABOUT_ARRAYS " bbox fields types source sources "
-#define ABOUT_OBJECTS                                                                                                  \
-	" crs schema links _links info page pages paging pagination page_info pageInfo cursor status header request "  \
-	"query params parameters license source jsonapi "
+/* The usual keys of what describes the rows: in GeoJSON, pandas and APIs; of objects that do so if they lack arrays. */
+#define ABOUT_ROWS " bbox crs schema fields types "
+#define ABOUT_PAGE " meta _meta metadata links _links paging pagination page_info pageInfo "
 
 /* The arrays of rows that a walk has met, at the least depth that has any. */
 struct search {
@@ -18,7 +16,8 @@ struct search {
 	char found[JSON_PATH_SIZE];
 	char list[200]; /* all of them, for a message */
 	size_t count, depth;
-	bool has_empty, has_paging; /* among the outermost members: an empty array; a key like "next" */
+	bool has_empty, has_paging;     /* among the outermost members: an empty array; a key like "next" */
+	bool has_members, has_elements; /* some object is not empty; some array */
 };
 
 /* Moves over white space and returns the next byte, or EOF. */
@@ -138,7 +137,7 @@ static bool is_among(const char *key, const char *words)
 {
 	char word[EXAMPLE_SIZE];
 
-	snprintf(word, sizeof(word), " %s ", key);
+	snprintf(word, sizeof(word), " %.40s ", key);
 	return strcasestr(words, word) != NULL;
 }
 
@@ -172,6 +171,7 @@ static void walk_members(struct json_frames *f, struct search *search, size_t de
 		bool is_names = strcmp(key, NAMES_KEY) == 0, is_rows = is_among(key, " rows values data ");
 		int first;
 
+		search->has_members = true;
 		search->has_paging |=
 		    depth == 0 && (strcasestr(key, "next") != NULL || strcasestr(key, "cursor") != NULL ||
 				   is_among(key, " page has_more offset data results rows records "));
@@ -225,6 +225,7 @@ static int walk(struct json_frames *f, struct search *search, size_t depth, stru
 	if (*s->p == '[') {
 		s->p++;
 		first = peek(s, em);
+		search->has_elements |= first != ']';
 		return walk_elements(f, search, em) ? 0 : first;
 	}
 	if (*s->p == '{' && depth + 1 < JSON_LEVELS_MAX) {
@@ -327,35 +328,28 @@ static void check_names(struct json_frames *f, struct errmsg *em)
 	f->names_crc = crc;
 }
 
-/* Whether the member at the stream's place is a plain value, is empty, or describes the rows. */
-static bool is_metadata(const struct text_stream *s, const char *key)
-{
-	const char *inside = s->p + 1;
-
-	if (*s->p != '[' && *s->p != '{')
-		return true;
-	while (inside < s->end && json_is_space(*inside))
-		inside++;
-	if (inside < s->end && (*inside == ']' || *inside == '}'))
-		return true;
-	return *s->p == '[' ? is_among(key, ABOUT_ARRAYS)
-			    : is_among(key, ABOUT_OBJECTS) || strcasestr(key, "metadata") != NULL ||
-				  is_among(key, " meta _meta ");
-}
-
 /* Moves over a value beside the path. What an answer of /query has beside its rows needs no note. */
 static void leave_out(struct json_frames *f, struct errmsg *em)
 {
 	struct text_stream *s = f->stream;
-	const char *key = json_frames_is_keyed(f) ? (const char *)f->key.data : "";
-	bool is_ok = strcmp(key, "status") == 0 && s->end - s->p >= 4 && memcmp(s->p, "\"ok\"", 4) == 0;
+	const char *name = json_frames_is_keyed(f) ? (const char *)f->key.data : "";
+	const bool is_ok = strcmp(name, "status") == 0 && s->end - s->p >= 4 && memcmp(s->p, "\"ok\"", 4) == 0;
+	const uint64_t line = s->line;
+	struct search inside = {0};
+	char key[EXAMPLE_SIZE];
 
+	notes_example(key, name, strlen(name));
 	if (strcmp(key, NAMES_KEY) == 0)
 		check_names(f, em);
-	else if (strstr(f->path, ".rows") == NULL || !(is_ok || is_among(key, " types row_count lsn node time_ms ")))
-		tally_add(is_metadata(s, key) ? &f->left_out : &f->lost, s->line, key, strlen(key));
 	if (em->err == DB_OK)
-		walk(f, &(struct search){0}, 0, em);
+		walk(f, &inside, 0, em);
+	if (strcmp(key, NAMES_KEY) == 0 ||
+	    (strstr(f->path, ".rows") != NULL && (is_ok || is_among(key, " types row_count lsn node time_ms "))))
+		return;
+	if ((inside.has_elements || (inside.has_members && !is_among(key, ABOUT_PAGE))) && !is_among(key, ABOUT_ROWS))
+		tally_add(&f->lost, line, key, strlen(key));
+	else
+		tally_add(&f->left_out, line, key, strlen(key));
 }
 
 static void enter(struct json_frames *f)

@@ -64,19 +64,11 @@ void notes_add(struct notes *n, const char *column, const struct tally *seen, co
 	n->count++;
 }
 
-static bool has_options(const struct buf *all, const char *options)
-{
-	const size_t len = strlen(options);
-
-	for (size_t at = 0; at + len <= all->len; at++)
-		if (memcmp(all->data + at, options, len) == 0 && (at + len == all->len || all->data[at + len] == ' '))
-			return true;
-	return false;
-}
-
 void notes_doubt(struct notes *n, const char *column, const struct tally *seen, const char *options, const char *fmt,
 		 ...)
 {
+	struct buf *all = &n->options;
+	const size_t len = all->len;
 	va_list args;
 
 	if (seen != NULL && seen->count == 0)
@@ -85,8 +77,10 @@ void notes_doubt(struct notes *n, const char *column, const struct tally *seen, 
 	print(n->to, "problem", column, seen, fmt, args);
 	va_end(args);
 	n->doubts++;
-	if (options != NULL && !has_options(&n->options, options))
-		buf_printf(&n->options, " %s", options);
+	if (options != NULL)
+		buf_printf(all, "%s ", options);
+	if (len > 0 && memmem(all->data, len, all->data + len, all->len - len) != NULL)
+		all->len = len;
 }
 
 enum db_err notes_refuse_doubts(const struct notes *n, struct errmsg *em)
@@ -94,6 +88,6 @@ enum db_err notes_refuse_doubts(const struct notes *n, struct errmsg *em)
 	if (em->err != DB_OK || n->doubts == 0)
 		return em->err;
 	if (n->options.len > 0 && !n->options.failed)
-		fprintf(n->to, "if these readings are right, add:%.*s\n", (int)n->options.len, n->options.data);
+		fprintf(n->to, "if these readings are right, add: %.*s\n", (int)n->options.len - 1, n->options.data);
 	return errmsg_set(em, DB_INVALID, "the import stops at the problem%s above", n->doubts == 1 ? "" : "s");
 }

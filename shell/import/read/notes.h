@@ -23,7 +23,7 @@ struct tally {
 struct notes {
 	FILE *to; /* NULL: they are only counted */
 	unsigned count, doubts;
-	struct buf options; /* that settle the doubts, each after a space; for buf_fini() */
+	struct buf options; /* that settle the doubts, each before a space; for buf_fini() */
 };
 
 /* The beginning of a value, printable, for a message. Returns out. */

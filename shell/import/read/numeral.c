@@ -86,15 +86,14 @@ static void read_fraction(struct numeral *n, struct cursor *c)
 		*c->out++ = '0';
 }
 
-/* Whether a double prints as the same digits again, however many they are. json ends with a NUL. */
-static bool prints_back(const char *json)
+bool numeral_prints_back(const struct numeral *n)
 {
-	const char *digit = json + strspn(json, "-0.");
+	const char *digit = n->json + strspn(n->json, "-0.");
 	const size_t len = strcspn(digit, "e");
 	char printed[NUMERAL_LEN_MAX + sizeof("0.e+308")];
 
 	snprintf(printed, sizeof(printed), "%.*e", (int)len - 1 - (memchr(digit, '.', len) != NULL),
-		 fabs(strtod(json, NULL)));
+		 fabs(strtod(n->json, NULL)));
 	printed[1] = printed[0]; /* over the point */
 	for (const char *p = printed + 1, *end = digit + len; digit < end; digit++)
 		if (*digit != '.' && *digit != *p++)
@@ -120,7 +119,7 @@ static bool read_exponent(struct numeral *n, struct cursor *c)
 	*c->out = '\0';
 	n->value = strtod(n->json, NULL);
 	n->is_infinite = isinf(n->value);
-	n->is_rounded = (n->is_rounded && !prints_back(n->json)) || n->is_infinite || (n->value == 0 && !is_zero);
+	n->is_rounded = (n->is_rounded && !numeral_prints_back(n)) || n->is_infinite || (n->value == 0 && !is_zero);
 	return true;
 }
 
@@ -138,10 +137,12 @@ static void check_range(struct numeral *n, char *end)
 	digits = end - significant - (strchr(significant, '.') != NULL);
 	if (n->is_whole && !n->is_huge)
 		n->is_rounded = (double)value >= 0x1p63 || (int64_t)(double)value != value;
-	else if (digits > DBL_DECIMAL_DIG)
-		n->is_rounded = !prints_back(n->json);
-	else if (n->integer_len > AMOUNT_DIGITS) /* Digits that make a number below 2^52 always survive. */
-		n->is_rounded = digits > DBL_DIG + (*significant < '4') && !prints_back(n->json);
+	else if (digits <= DBL_DIG + (*significant < '4')) /* Digits that make a number below 2^52 always survive. */
+		n->is_rounded = false;
+	else if (digits > DBL_DECIMAL_DIG || n->integer_len > AMOUNT_DIGITS)
+		n->is_rounded = !numeral_prints_back(n);
+	else
+		n->is_long_fraction = true;
 }
 
 bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
@@ -152,11 +153,13 @@ bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
 		return false;
 	memset(n, 0, offsetof(struct numeral, json));
 	n->is_whole = true;
-	n->odd_minus = take(&c, "\u2212");
-	if (n->odd_minus || take(&c, "-"))
-		*c.out++ = '-';
-	else
-		n->has_plus = take(&c, "+");
+	if (text[0] < '0' || text[0] > '9') {
+		n->odd_minus = take(&c, "\u2212");
+		if (n->odd_minus || take(&c, "-"))
+			*c.out++ = '-';
+		else
+			n->has_plus = take(&c, "+");
+	}
 	if (!read_integer_part(n, &c, mark))
 		return false;
 	n->integer_len = c.out - n->json;
@@ -164,7 +167,7 @@ bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark)
 		read_fraction(n, &c);
 	if (c.out - n->json > DBL_DIG)
 		check_range(n, c.out);
-	if ((take(&c, "e") || take(&c, "E")) && !read_exponent(n, &c))
+	if (c.p < c.end && (take(&c, "e") || take(&c, "E")) && !read_exponent(n, &c))
 		return false;
 	*c.out = '\0';
 	n->len = c.out - n->json;
@@ -250,6 +253,8 @@ bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
 	sign = is_negative || take(&c, "-") || take(&c, "\u2212") ? "-" : take(&c, "+") ? "+" : "";
 	for (first = c.p; first < c.end && !isdigit((uint8_t)*first) && *first != '-';)
 		first++;
+	if (first == c.end)
+		return false;
 	first -= first > c.p && first[-1] == '.' && (first - 1 == c.p || !isalpha((uint8_t)first[-2])); /* $.5, Rs.5 */
 	for (last = c.end; last > first && !isdigit((uint8_t)last[-1]);)
 		last--;
@@ -270,39 +275,29 @@ bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
 	return last == c.end || is_unit(after, *last == ' ' || *last == '\xc2');
 }
 
-/* words: in lower case, up to a NULL. */
-static bool is_listed(const char *const *words, const char *word)
-{
-	while (*words != NULL && (**words != *word || strcmp(*words, word) != 0))
-		words++;
-	return *words != NULL;
-}
-
 enum numeral_word numeral_word(const char *text, size_t len)
 {
-	static const char *const booleans[] = {"true", "false", NULL};
-	static const char *const infinities[] = {"inf", "+inf", "-inf", "infinity", "+infinity", "-infinity", NULL};
-	static const char *const missing[] = {
-	    "",       "n/a",   "na",     "n.a.", "n.a",     "<na>",    "n/d",  "n.d.",    "null",    "(null)",
-	    "nil",    "none",  "nan",    "-nan", "nat",     "\\n",     "?",    ".",       "..",      "...",
-	    ":",      "-",     "--",     "---",  "\u2013",  "\u2014",  "#n/a", "#div/0!", "#value!", "#ref!",
-	    "#name?", "#num!", "#null!", "~",    "missing", "unknown", NULL};
-	char word[sizeof("+infinity")] = "";
+	static const char words[] = " true false inf +inf infinity +infinity -inf -infinity "
+				    " n/a na n.a. n.a <na> n/d n.d. null (null) nil none nan -nan nat \\n ? . .. ... : "
+				    "- -- --- \u2013 \u2014 ~ "
+				    "#n/a #div/0! #value! #ref! #name? #num! #null! missing unknown ";
+	char word[sizeof(" +infinity ")] = " ";
 
 	for (; len > 0 && *text == ' '; len--)
 		text++;
 	while (len > 0 && text[len - 1] == ' ')
 		len--;
-	if (len >= sizeof(word))
+	if (len > strlen("+infinity"))
 		return WORD_OTHER;
 	for (size_t i = 0; i < len; i++) {
 		if ((uint8_t)text[i] <= ' ')
 			return WORD_OTHER;
-		word[i] = text[i] >= 'A' && text[i] <= 'Z' ? (char)(text[i] | 0x20) : text[i];
+		word[i + 1] = text[i] >= 'A' && text[i] <= 'Z' ? (char)(text[i] | 0x20) : text[i];
 	}
-	if (is_listed(booleans, word))
-		return word[0] == 't' ? WORD_TRUE : WORD_FALSE;
-	if (is_listed(infinities, word))
-		return word[0] == '-' ? WORD_MINUS_INFINITY : WORD_INFINITY;
-	return is_listed(missing, word) ? WORD_MISSING : WORD_OTHER;
+	word[len + 1] = ' ';
+	if (strstr(words, word) == NULL)
+		return WORD_OTHER;
+	if (strstr(word, "inf") != NULL)
+		return word[1] == '-' ? WORD_MINUS_INFINITY : WORD_INFINITY;
+	return word[1] == 't' ? WORD_TRUE : word[1] == 'f' ? WORD_FALSE : WORD_MISSING;
 }

@@ -17,22 +17,25 @@ struct numeral {
 	bool is_whole; /* no exponent, and only zeros behind the mark */
 	bool has_mark;
 	bool has_plus, has_leading_zero;
-	bool bare_exponent; /* 1e5, without mark and sign, as in article numbers */
-	bool is_huge;       /* the digits before the mark exceed 64 bits */
-	bool is_rounded;    /* a double cannot hold it */
-	bool is_infinite;   /* beyond the largest double */
-	bool odd_minus;     /* U+2212 */
-	char group;         /* between thousands: ',', '.', '\'', ' ' for any blank; 0: none */
-	double value;       /* set only if it has an exponent */
-	uint8_t zeros;      /* at the end of its fraction; json lacks them */
-	size_t len;         /* of json */
-	size_t integer_len; /* of its part before the point */
+	bool bare_exponent;    /* 1e5, without mark and sign, as in article numbers */
+	bool is_huge;          /* the digits before the mark exceed 64 bits */
+	bool is_rounded;       /* a double cannot hold it */
+	bool is_long_fraction; /* of 16 or 17 digits, as programs print a double; is_rounded is not tried */
+	bool is_infinite;      /* beyond the largest double */
+	bool odd_minus;        /* U+2212 */
+	char group;            /* between thousands: ',', '.', '\'', ' ' for any blank; 0: none */
+	double value;          /* set only if it has an exponent */
+	uint8_t zeros;         /* at the end of its fraction; json lacks them */
+	size_t len;            /* of json */
+	size_t integer_len;    /* of its part before the point */
 	char json[NUMERAL_LEN_MAX + 4];
 };
 
 /* Whether the whole text is a number with the decimal mark '.' or ','. */
 bool numeral_parse(struct numeral *n, const char *text, size_t len, char mark);
-/* Whether it is one with either mark. */
+/* Whether a double prints as the same digits again, however many they are. Slow. */
+bool numeral_prints_back(const struct numeral *n);
+/* Whether the text is a number with either mark. */
 bool numeral_is_number(const char *text, size_t len);
 /* Whether it is Inf or -Inf, exactly as an export writes infinity. */
 bool numeral_is_inf(const char *text, size_t len);

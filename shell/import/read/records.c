@@ -23,6 +23,7 @@ enum db_err records_add_column(struct records *r, const char *name, size_t len, 
 	if (r->names[r->column_count] == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->column_count++;
+	r->name_lengths |= UINT64_C(1) << len % 64;
 	return DB_OK;
 }
 
@@ -42,23 +43,36 @@ enum db_err records_cut_nul(struct records *r, struct cell *cell, struct errmsg 
 }
 
 /* Files that were joined with cat may bring their byte-order marks, which also hide the quotes of the first name. */
-static bool is_name(const struct cell *cell, const char *name)
+static inline bool is_name(struct cell cell, const char *name)
 {
-	size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-	size_t quote = mark > 0 && cell->len >= mark + 2 && cell->text[mark] == '"';
-	size_t len = cell->len - mark - 2 * quote;
+	if (cell.len >= 3 && memcmp(cell.text, "\xef\xbb\xbf", 3) == 0) {
+		const size_t quote = cell.len >= 5 && cell.text[3] == '"';
 
-	return (len == 0 || (cell->text[mark + quote] | 0x20) == (name[0] | 0x20)) && len == strlen(name) &&
-	       strncasecmp(cell->text + mark + quote, name, len) == 0;
+		cell = (struct cell){.text = cell.text + 3 + quote, .len = cell.len - 3 - 2 * quote};
+	}
+	return (cell.len == 0 || (cell.text[0] | 0x20) == (name[0] | 0x20)) && cell.len == strlen(name) &&
+	       strncasecmp(cell.text, name, cell.len) == 0;
 }
 
 bool records_skips_header(struct records *r)
 {
-	if (r->header_line == 0 || r->column_count < 2 || r->options.exact)
+	bool is_in_order = true;
+
+	if (r->header_line == 0 || r->column_count < 2 || r->options.exact ||
+	    (r->name_lengths >> r->cells[1].len % 64 & 1) == 0)
 		return false;
-	for (size_t i = 0; i < r->column_count; i++)
-		if (!is_name(&r->cells[i], r->names[i]))
+	for (size_t i = 0; i < r->column_count; i++) {
+		size_t at = 0;
+
+		if (is_name(r->cells[i], r->names[i]))
+			continue;
+		is_in_order = false;
+		while (at < r->column_count && !is_name(r->cells[at], r->names[i]))
+			at++;
+		if (at == r->column_count || r->options.header)
 			return false;
-	tally_add(&r->odd.repeated_headers, r->line, r->cells[0].text, r->cells[0].len);
+	}
+	tally_add(is_in_order ? &r->odd.repeated_headers : &r->odd.other_headers, r->line, r->cells[0].text,
+		  r->cells[0].len);
 	return true;
 }

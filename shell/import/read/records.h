@@ -56,7 +56,6 @@ struct read_options {
 	bool backslash;         /* \n, \t, \" and the like are escapes, and \N is NULL */
 	const char *null_text;  /* a bare field that stands for NULL, instead of the empty one; NULL: none */
 	bool header, no_header; /* the user says what the first line is */
-	bool no_footnotes;      /* rows that look like footnotes are data */
 	bool exact;             /* the file is an export: it has no titles, and all rows and values count */
 	uint64_t skip_lines;
 	uint64_t skipped_rows[SKIPPED_ROWS_MAX]; /* by their lines */
@@ -72,11 +71,10 @@ struct oddities {
 	struct tally broken_rows;      /* CSV: short rows that together are a whole one */
 	struct tally merged_rows;      /* CSV: values in quotes whose lines look like rows */
 	uint64_t multiline_rows;       /* CSV: the rows of several lines, including those */
-	struct tally repeated_headers; /* this and the next two are skipped */
-	struct tally comments, footnotes;
-	bool has_row_below_footnote;
-	struct tally nuls;   /* values whose NULs at the end are cut */
-	struct tally nested; /* JSON: values that are arrays or objects, unless is_row_sure */
+	struct tally repeated_headers; /* skipped */
+	struct tally other_headers;    /* the same, but with the names in another order */
+	struct tally nuls;             /* values whose NULs at the end are cut */
+	struct tally nested;           /* JSON: values that are arrays or objects, unless is_row_sure */
 };
 
 struct records {
@@ -94,6 +92,7 @@ struct records {
 	bool by_position;           /* the columns have no names */
 	size_t column_count;        /* in JSON it grows during the first pass */
 	char *names[COLUMNS_MAX];   /* as in the file; "": none */
+	uint64_t name_lengths;      /* a bit for each, to tell most rows from the header at once */
 
 	struct cell cells[COLUMNS_MAX]; /* of the current row */
 	uint64_t line;                  /* where it begins */

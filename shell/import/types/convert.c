@@ -199,33 +199,14 @@ static bool has_affinity(const char *text, size_t len)
 	return numeral_parse(&n, text, len, '.') && n.group == 0 && !n.odd_minus;
 }
 
-static bool is_marked_as_text(const struct cell *cell, const struct conversion *how)
-{
-	return cell->kind == CELL_STRING || (cell->kind == CELL_QUOTED && !how->all_quoted);
-}
-
-/* Whether the mark that --decimal names makes a number of a cell in a column that takes every type. Separators of
- * thousands alone may be those of an address or a telephone number. */
-static bool reads_by_named_mark(struct numeral *n, const struct cell *cell, const struct conversion *how)
-{
-	const bool needs_quotes = cell->kind == CELL_QUOTED && memchr(cell->text, how->separator, cell->len) != NULL;
-
-	return how->is_mark_named && cell->kind != CELL_LITERAL &&
-	       (!is_marked_as_text(cell, how) || ((how->kind == KIND_MIXED || needs_quotes) && !how->exact)) &&
-	       numeral_parse(n, cell->text, cell->len, how->mark) && !numeral_is_code(n, false) &&
-	       (n->is_real || !n->has_plus) && (n->has_mark || n->group == ',' || has_affinity(cell->text, cell->len));
-}
-
 /* For columns that take every type: each value keeps its own. */
 static const char *put_as_it_is(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
-	bool is_text = is_marked_as_text(cell, how);
+	bool is_text = cell->kind == CELL_STRING || (cell->kind == CELL_QUOTED && !how->all_quoted);
 	bool is_json = cell->kind == CELL_LITERAL;
 	struct numeral n;
 
-	if (reads_by_named_mark(&n, cell, how))
-		return put_numeral(out, &n);
-	if (numeral_parse(&n, cell->text, cell->len, '.')) {
+	if (numeral_parse(&n, cell->text, cell->len, how->is_mark_named && !is_json ? how->mark : '.')) {
 		if (n.group == 0 && !n.odd_minus && !n.has_plus && !numeral_is_code(&n, is_json) &&
 		    (!is_text || how->kind == KIND_MIXED))
 			return put_numeral(out, &n);

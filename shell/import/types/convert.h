@@ -22,7 +22,6 @@ struct conversion {
 	enum column_kind kind;
 	struct date_format date;
 	char mark;            /* the decimal one */
-	char separator;       /* of the file's cells */
 	bool is_forced;       /* by --type: 007 may become 7 */
 	bool cuts_unit;       /* $9.00 becomes 9.0 */
 	bool has_numbers;     /* a column that takes every type gets only numbers, in any spelling */

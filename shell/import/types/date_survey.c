@@ -4,22 +4,18 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "shell/import/types/date_simplify.h"
 #include "shell/import/types/iso_time.h"
 
 #define WORDS_LEAD 64 /* with so many more words than dates or times, the search ends */
 #define YEAR_MIN   1000
 
-/* Whether it looks like a date, even if it is invalid. Digits and points alone, as in 1.2.24, may be a version. */
-static bool is_like_date(const struct cell *cell, bool converts)
+/* For a cell that converts. Short ones of digits and points alone, as 1.2.24, may be versions, and 1,2,24 a list. */
+static bool is_sure_date(const struct cell *cell)
 {
-	char plain[DATE_SIMPLE_SIZE];
-	unsigned forms;
+	char text[EXAMPLE_SIZE];
 
-	if (!date_simplify(plain, cell->text, cell->len))
-		return false;
-	forms = date_forms_of(plain, strlen(plain));
-	return converts ? forms != 0 || plain[strspn(plain, "0123456789.,- ")] != '\0' : (forms & DATE_ANY_ORDER) != 0;
+	notes_example(text, cell->text, cell->len);
+	return text[strspn(text, cell->len < strlen("1.2.2024") ? "0123456789, ." : "0123456789, ")] != '\0';
 }
 
 /* Returns the year, or 0. A date with a short year and a month's name is never read with the year first. */
@@ -43,6 +39,7 @@ static bool narrow_orders(struct date_survey *s, const struct cell *cell, uint64
 	char iso[DATE_YMD + 1][DATE_SIZE];
 	struct date_order orders[DATE_YMD + 1];
 	const char *first = NULL;
+	bool differs = false;
 
 	memcpy(orders, s->orders, sizeof(orders));
 	for (enum date_form form = DATE_DMY; form <= DATE_YMD; form++) {
@@ -55,10 +52,11 @@ static bool narrow_orders(struct date_survey *s, const struct cell *cell, uint64
 		o->year_min = o->year_min == 0 ? year : MIN(o->year_min, year);
 		o->year_max = MAX(o->year_max, year);
 		o->has_later_days |= memcmp(iso[form] + strlen("2024-01-"), "01", 2) != 0;
-		if (first != NULL && strcmp(first, iso[form]) != 0)
-			tally_add(&s->two_days, line, cell->text, cell->len);
+		differs |= first != NULL && strcmp(first, iso[form]) != 0;
 		first = iso[form];
 	}
+	if (differs)
+		tally_add(&s->two_days, line, cell->text, cell->len);
 	if (first != NULL)
 		memcpy(s->orders, orders, sizeof(orders));
 	return first != NULL;
@@ -93,9 +91,9 @@ static void add_date(struct date_survey *s, const struct cell *cell, uint64_t li
 		converts = iso_converts(cell->text, cell->len);
 	} else if ((converts = narrow_orders(s, cell, line))) {
 		tally_add(&s->dates, line, cell->text, cell->len);
-		s->has_sure_date = s->has_sure_date || is_like_date(cell, true);
+		s->has_sure_date = s->has_sure_date || is_sure_date(cell);
 	} else {
-		s->words += !is_like_date(cell, false);
+		s->words++;
 	}
 	if (!converts)
 		tally_add(&s->obstacles, line, cell->text, cell->len);

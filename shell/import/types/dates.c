@@ -229,34 +229,3 @@ bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date
 	return (format.form <= DATE_YMD || format.form == DATE_TIME) && date_simplify(plain, text, len) &&
 	       plain_to_iso(out, plain, strlen(plain), format.form, format.first_year);
 }
-
-unsigned date_forms_of(const char *text, size_t len)
-{
-	char copy[DATE_TEXT_MAX + 1] = {0};
-	unsigned forms = 0;
-
-	if (len < strlen("1/2/24") || len > DATE_TEXT_MAX)
-		return 0;
-	memcpy(copy, text, len);
-	if (copy[4] == '-' && copy[7] == '-' && strspn(copy, DIGITS "-") == 10) {
-		bool has_odd_end = len > 16 && copy[13] == ':' &&
-				   (strchr("+- U", copy[len - 3]) != NULL || strchr("+-", copy[len - 5]) != NULL);
-
-		return has_odd_end ? DATE_ANY_ORDER : 1u << DATE_NONE;
-	}
-	for (enum date_form form = DATE_DMY; form <= DATE_YMD && strspn(copy, DIGITS) <= 4; form++) {
-		/* 1.2.24 is more likely a version, 10.12.00 (read as the year 100) a time or a code, and
-		 * "May 2024" or 12/2024 has no day. */
-		const char *first = strpbrk(copy, "/.-"), *p = copy;
-		struct tm day = {0};
-		bool has_three_parts = first != NULL && strchr(first + 1, *first) != NULL;
-		bool may_be_short =
-		    form != DATE_YMD && has_three_parts && (*first != '.' || (copy[2] == '.' && copy[5] == '.'));
-
-		if ((has_three_parts || strchr(copy, ' ') != strrchr(copy, ' ')) &&
-		    take_day(&p, form_names[form], may_be_short ? 1 : 0, &day) && day.tm_year + 1900 != 100 &&
-		    (*p == '\0' || (strchr(" ,T", *p) != NULL && strchr(p, ':') != NULL)))
-			forms |= 1u << form;
-	}
-	return forms;
-}

@@ -18,16 +18,12 @@ enum date_form {
 	DATE_TIME,     /* of day, without a date: 6:00:00, 9:05 PM, or 25:10:00 as in timetables */
 };
 
-#define DATE_ANY_ORDER (1u << DATE_DMY | 1u << DATE_MDY | 1u << DATE_YMD)
-
 /* What --date says about a column. */
 struct date_format {
 	enum date_form form;
 	int first_year; /* a year of two digits is this one or one of the next 99; 0: a year needs four digits */
 };
 
-/* A bit for each order in which the text looks like a plain date, or the bit DATE_NONE if it begins like ISO 8601. */
-unsigned date_forms_of(const char *text, size_t len);
 /* Parses "dmy" or "dmy:1969". The form is DATE_NONE if the name is invalid. */
 struct date_format date_format_named(const char *name);
 const char *date_form_name(enum date_form form);

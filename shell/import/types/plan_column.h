@@ -20,24 +20,20 @@ struct evidence {
 	struct habits file;
 	const struct reading *reading; /* by the column's mark */
 	bool is_mark_in_doubt;
-	bool is_json;
 };
 
+/* plan_types.c */
 void column_note(const struct evidence *e, const struct tally *seen, const char *text);
 /* A doubt that `option` (--type or --date) with this value settles. */
 void column_doubt(const struct evidence *e, const struct tally *seen, const char *option, const char *value,
 		  const char *text);
-/* The type for --type that stores the column's values as they are. */
-const char *column_literal_type(const struct evidence *e);
-/* Whether the last word of the column's name is one of "a|b|c". */
-bool column_is_named(const struct evidence *e, const char *words);
-/* Whether the name says that its values are labels, even if they look like numbers or dates. */
-bool column_is_named_as_code(const struct evidence *e);
+/* A doubt that --type settles by keeping the values as they are. */
+void column_doubt_spelling(const struct evidence *e, const struct tally *seen, const char *text);
 
 /* plan_numbers.c */
 void plan_choose_mark(struct evidence *e);
-/* The type of a new column that has numbers; NULL if they are not its meaning. */
-const char *plan_number_type(const struct evidence *e);
+/* Whether a new column, or one that takes every type, is one of numbers. */
+bool plan_finds_numbers(const struct evidence *e);
 /* For a column whose kind is known. */
 void plan_check_numbers(const struct evidence *e);
 

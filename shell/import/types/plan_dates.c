@@ -1,4 +1,5 @@
 /* plan_dates.c - converts a column's dates and times if only one form fits them all; see plan_column.h. */
+#include "shell/import/read/foreign.h"
 #include "shell/import/types/plan_column.h"
 
 #define SURE_YEAR_MIN 1969 /* as in strptime(); an earlier year of two digits may be in the future instead */
@@ -6,7 +7,13 @@
 #define SERIAL_DIGITS 5
 #define JULIAN_DIGITS 7
 
-/* A column that is declared TEXT keeps its spellings. These have the same affinity, and a later import converts too. */
+#define DATE_NAME "date$|datum$|^(born|birthday|dob)$" /* only the name tells 46053 from an amount */
+#define LIKE_DATE                                                                                                      \
+	"^([a-z]+,? )?([0-9]{1,2}(\\.? [^0-9 ]+ |[./-][0-9]+[./-])[12][0-9]{3}|"                                       \
+	"[12][0-9]{3}([./-][0-9]{1,2}){2})([ T][0-9]+:|$)"
+
+/* A later import converts for these too, as it does not for TEXT. They have the affinity of TEXT; with that of DATE,
+ * day < '2026' would compare with a number. */
 #define DATE_TYPE "DATE_TEXT"
 #define TIME_TYPE "TIME_TEXT"
 
@@ -44,6 +51,8 @@ static enum date_form choose_order(const struct evidence *e, enum date_form *riv
 	enum date_form best = DATE_NONE;
 
 	*rival = DATE_NONE;
+	if (s->two_days.count == 0 && !s->orders[DATE_YMD].is_wrong)
+		return DATE_YMD;
 	for (enum date_form form = DATE_DMY; form <= DATE_YMD; form++) {
 		if (s->orders[form].is_wrong)
 			continue;
@@ -64,8 +73,9 @@ static const char *convert_dates(const struct evidence *e)
 
 	snprintf(value, sizeof(value), o->has_short_years ? "%s:%d" : "%s", date_form_name(form), DATE_FIRST_YEAR);
 	if (s->obstacles.count > 0) {
-		column_doubt(e, &s->obstacles, "--type", column_literal_type(e),
-			     "not a date like the others; correct it, or keep all as typed, which SQL cannot sort");
+		column_doubt_spelling(
+		    e, &s->obstacles,
+		    "not a date like the others; correct it, or keep all as typed, which SQL cannot sort");
 	} else if (rival != DATE_NONE) {
 		snprintf(text, sizeof(text), "the dates can be read as %s or as %s; name their form with --date",
 			 date_form_name(form), date_form_name(rival));
@@ -87,8 +97,8 @@ static const char *convert_times(const struct evidence *e)
 
 	if (s->non_times.count > 0) {
 		if (is_sure)
-			column_doubt(
-			    e, &s->non_times, "--type", column_literal_type(e),
+			column_doubt_spelling(
+			    e, &s->non_times,
 			    "not a time like the others; correct it, or keep all as typed, which SQL cannot sort");
 		return NULL;
 	}
@@ -122,24 +132,30 @@ static void check_numbers_as_dates(const struct evidence *e)
 	}
 }
 
+static bool matches(const char *pattern, const char *text)
+{
+	return foreign_matches(pattern, text, strchr(text, '\0'));
+}
+
 const char *plan_dates(const struct evidence *e)
 {
 	const struct date_survey *s = &e->seen->dates;
-	const struct tally *numbers = &e->reading->numbers;
-	const uint64_t odd_times = s->short_times.count + s->other_times.count;
+	const uint64_t numbers = e->reading->numbers.count, odd_times = s->short_times.count + s->other_times.count;
 	const bool is_date = is_declared(e, "DATE") || is_declared(e, "TIMESTAMP");
+	const bool may_be_serial =
+	    e->column->type == NULL && s->number_digits == 1u << SERIAL_DIGITS && numbers == s->obstacles.count;
+	const bool is_unread = s->words > 0 && matches(LIKE_DATE, s->obstacles.example);
 
-	if (s->dates.count > 0 &&
-	    (is_date || (s->has_sure_date && s->dates.count + s->iso_dates > s->words && !column_is_named_as_code(e))))
+	if (s->dates.count > 0 && (is_date || (s->has_sure_date && s->dates.count + s->iso_dates >= s->words)))
 		return convert_dates(e);
 	if (odd_times > 0 && odd_times + s->iso_times > s->non_times.count)
 		return convert_times(e);
-	if (is_date && numbers->count > 0)
+	if (is_date ? numbers > 0 : may_be_serial && matches(DATE_NAME, e->column->name))
 		check_numbers_as_dates(e);
-	else if (e->column->type == NULL && s->number_digits == 1u << SERIAL_DIGITS &&
-		 numbers->count == s->obstacles.count && column_is_named(e, "date|datum|born|birthday|birthdate|dob"))
-		check_numbers_as_dates(e);
-	else if (s->obstacles.count > s->words + s->iso_dates)
+	else if (is_unread && is_date)
+		column_doubt_spelling(e, &s->obstacles,
+				      "no form of --date reads this; correct it, or keep it as typed");
+	else if (is_unread)
 		column_note(e, &s->obstacles, "no form of --date reads this, so it stays as typed");
 	e->column->conversion.nulls_missing = is_date && s->iso_dates > 0 && e->seen->missing.count > 0;
 	return NULL;

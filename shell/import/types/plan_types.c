@@ -1,61 +1,77 @@
 /* plan_types.c - chooses each column's type and conversion, and reports what they do to values; see plan.h. */
 #include "engine/query/functions/vector.h"
+#include "shell/import/read/foreign.h"
 #include "shell/import/types/plan_column.h"
+
+void column_note(const struct evidence *e, const struct tally *seen, const char *text)
+{
+	notes_add(e->plan->notes, e->column->name, seen, "%s", text);
+}
+
+void column_doubt(const struct evidence *e, const struct tally *seen, const char *option, const char *value,
+		  const char *text)
+{
+	const char *name = e->column->name;
+	struct buf words = {0};
+
+	notes_doubt(e->plan->notes, name, seen, notes_option(&words, option, name, value), "%s", text);
+	buf_fini(&words);
+}
+
+void column_doubt_spelling(const struct evidence *e, const struct tally *seen, const char *text)
+{
+	column_doubt(e, seen, "--type", e->column->target != NULL || e->seen->literals > 0 ? "ANY" : "TEXT", text);
+}
 
 static const char *new_type(const struct evidence *e)
 {
 	const struct column_survey *seen = e->seen;
-	const char *type;
+	const char *real = e->reading->has_wide_integers ? "NUMERIC" : "REAL";
 
-	if (seen->missing.count == seen->values && seen->strings.count == 0)
+	if (seen->missing.count == seen->values && seen->strings == 0)
 		return "";
-	if (seen->values > 0 && seen->booleans.count == seen->values)
+	if (seen->values > 0 && seen->booleans == seen->values)
 		return "INTEGER";
 	if (seen->values > 0 && seen->non_blobs.count == 0)
 		return "BLOB";
-	type = plan_number_type(e);
-	if (type != NULL)
-		return type;
+	if (plan_finds_numbers(e))
+		return e->reading->reals + seen->infinities > 0 ? real : "INTEGER";
 	/* JSON values of several types keep them. */
-	return seen->literals > 0 && seen->strings.count + seen->blobs.count + seen->booleans.count > 0 ? "" : "TEXT";
+	return seen->literals > 0 && seen->strings + seen->blobs + seen->booleans > 0 ? "" : "TEXT";
 }
 
 static void check_blobs(const struct evidence *e)
 {
 	const struct column_survey *seen = e->seen;
-	struct conversion *how = &e->column->conversion;
+	const char *first = seen->non_blobs.example;
 
-	how->is_base64 = seen->base64 == seen->values && seen->has_base64_symbol;
-	if (how->is_base64)
+	e->column->conversion.is_base64 = seen->base64 == seen->values && seen->has_base64_symbol;
+	if (e->column->conversion.is_base64)
 		column_note(e, &seen->non_blobs, "read as base64");
-	else if (seen->base64 == seen->values || seen->hex == seen->values || seen->has_base64_symbol)
-		column_doubt(
-		    e, &seen->non_blobs, "--type", "ANY",
-		    "this may be text or an encoded blob; write a blob as x'00ff' or \\x00ff, or keep it as it is");
+	else if (foreign_matches("^(([a-z0-9+/=]{4})+|([a-f0-9]{2})+)(\\.{3})?$", first, strchr(first, '\0')))
+		column_doubt_spelling(
+		    e, &seen->non_blobs,
+		    "this may be text or an encoded blob; write a blob as x'00ff' or \\x00ff, or keep it");
 	else
 		column_note(e, &seen->non_blobs, "stored as it is, not as a blob");
 }
 
 /* Among numbers, \N is NULL like n/a. A file that has it there means the same in its other columns. */
-static void check_nulls(const struct evidence *e, bool is_open)
+static void check_nulls(const struct evidence *e)
 {
 	const struct column_survey *seen = e->seen;
 	struct conversion *how = &e->column->conversion;
 
 	if (column_kind_is_number(how->kind) || how->has_numbers || how->nulls_missing || how->date.form != DATE_NONE ||
-	    how->vector_shape != 0) {
+	    how->vector_shape != 0 || (seen->literals > 0 && seen->strings == 0)) {
 		column_note(e, &seen->missing, "stored as NULL");
-	} else if (e->is_json) {
-		if (seen->strings.count == 0)
-			column_note(e, &seen->missing, "stored as NULL");
-	} else if (!how->exact && !how->is_forced) {
-		how->nulls_backslash = e->file.backslash_nulls;
-		if (how->nulls_backslash || !is_open)
-			column_note(e, &seen->backslash_nulls,
-				    how->nulls_backslash ? "stored as NULL" : "kept, because the column is TEXT");
-		else
-			notes_doubt(
-			    e->plan->notes, e->column->name, &seen->backslash_nulls, "--null '\\N'",
+	} else if (!how->is_forced && e->file.backslash_nulls) {
+		how->nulls_backslash = true;
+		column_note(e, &seen->backslash_nulls, "stored as NULL");
+	} else if (!how->is_forced && e->column->target != NULL && how->kind == KIND_TEXT) {
+		column_note(e, &seen->backslash_nulls, "kept, because the column is TEXT");
+	} else if (!how->is_forced) {
+		notes_doubt(e->plan->notes, e->column->name, &seen->backslash_nulls, "--null '\\N'",
 			    "this may be NULL; --backslash also undoes escapes such as \\n, and --type TEXT keeps it");
 	}
 }
@@ -75,14 +91,6 @@ static void check_target(const struct evidence *e)
 	if (how->is_forced && how->kind == KIND_TEXT)
 		column_doubt(e, &e->seen->point.codes, "--type", "NUMERIC",
 			     "the column's type turns this text into a number; use a TEXT column, or accept that");
-}
-
-static void describe_file(struct conversion *how, const struct plan *p)
-{
-	how->exact = p->records->options.exact;
-	how->is_mark_named = p->options->decimal == how->mark;
-	how->separator = p->records->separator;
-	how->all_quoted = p->records->all_quoted;
 }
 
 static void describe_type(struct conversion *how, const char *type)
@@ -115,8 +123,10 @@ static void plan_type(struct evidence *e)
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
 	if (c->type == NULL && c->target != NULL)
 		c->type = c->target->type;
+	how->exact = e->plan->records->options.exact;
+	how->all_quoted = e->plan->records->all_quoted;
 	plan_choose_mark(e);
-	describe_file(how, e->plan);
+	how->is_mark_named = e->plan->options->decimal == how->mark;
 	if (date_type == NULL && !how->exact && !how->is_forced && takes_dates(c->type))
 		date_type = plan_dates(e);
 	if (c->type == NULL)
@@ -129,7 +139,7 @@ static void plan_type(struct evidence *e)
 		check_blobs(e);
 	else if (how->kind != KIND_TEXT && how->vector_shape == 0 && date_type == NULL && how->date.form == DATE_NONE)
 		plan_check_numbers(e);
-	check_nulls(e, c->target == NULL || how->kind != KIND_TEXT);
+	check_nulls(e);
 	if (c->target != NULL)
 		check_target(e);
 }
@@ -164,6 +174,5 @@ void plan_types(struct plan *p)
 		add_habits(&file, &p->survey->columns[i]);
 	for (size_t i = 0; i < p->column_count; i++)
 		if (!p->columns[i].is_left_out)
-			plan_type(&(struct evidence){p, &p->columns[i], &p->survey->columns[i], file,
-						     .is_json = p->records->separator == 0});
+			plan_type(&(struct evidence){p, &p->columns[i], &p->survey->columns[i], .file = file});
 }

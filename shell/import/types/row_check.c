@@ -4,16 +4,13 @@
 #include <ctype.h>
 #include <fnmatch.h>
 #include <inttypes.h>
-#include <math.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/param.h>
 
-#define DIGITS         "0123456789"
-#define YEAR_STEP_MAX  10  /* between the years that name two columns */
-#define LONG_SERIES    4   /* so many years may have any steps */
-#define TOTAL_ROWS_MAX 3   /* more rows at the end that begin like totals are rather data */
-#define RARE_VALUE     100 /* a name that is only one of so many values is no sign of a missing header */
+#define DIGITS        "0123456789"
+#define YEAR_STEP_MAX 10  /* between two or three years that name columns */
+#define RARE_VALUE    100 /* a name that is only one of so many values is no sign of a missing header */
 
 struct check {
 	struct read_options *next;
@@ -27,16 +24,14 @@ struct check {
 
 /* What the first row shows. */
 struct signs {
-	struct tally numbers;   /* among its names */
-	struct tally values;    /* other names that are like the values below them */
+	struct tally values; /* names that are numbers other than years, or like the values below them */
+	struct tally years;
 	struct tally recurring; /* names that are also values of their columns */
+	size_t years_alike;     /* those of the years that the values below them resemble */
+	bool has_leap;          /* between two years */
+	bool has_label;         /* a word above numbers, dates or addresses; a year above small fractions */
+	bool has_known;         /* the name of a column of the table */
 	size_t unnamed;
-	bool has_label;            /* a word above numbers, dates or addresses */
-	bool has_known;            /* the name of a column of the table */
-	size_t years, years_below; /* among those numbers; among the first values below them */
-	bool has_leap;             /* between two numbers */
-	bool has_fraction, has_descent;
-	double last_number;
 };
 
 static bool is_date(const char *text)
@@ -48,14 +43,10 @@ static bool is_date(const char *text)
 	       date_to_iso(iso, text, len, DATE_MDY);
 }
 
-static bool is_address(const char *text)
+static bool is_address_or_boolean(const char *text)
 {
-	return fnmatch("?*@?*.[A-Za-z]*", text, 0) == 0 || fnmatch("http*://*", text, 0) == 0;
-}
-
-static bool is_boolean(const char *text)
-{
-	return strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
+	return fnmatch("?*@?*.[A-Za-z]*", text, 0) == 0 || fnmatch("http*://*", text, 0) == 0 ||
+	       strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
 }
 
 static bool is_year(const char *text)
@@ -79,48 +70,32 @@ static bool have_one_shape(const char *a, const char *b)
 	return has_digit && *a == *b;
 }
 
-static void weigh_number(struct signs *s, const char *name, const struct numeral *n, const char *below)
+static void weigh_name(struct signs *s, const struct check *k, size_t index)
 {
-	const double number = strtod(n->json, NULL);
-	const bool follows = s->numbers.count > 0;
-
-	s->years += is_year(name);
-	s->years_below += is_year(below);
-	s->has_leap |= follows && fabs(number - s->last_number) > YEAR_STEP_MAX;
-	s->has_fraction |= !n->is_whole;
-	s->has_descent |= follows && number < s->last_number;
-	s->last_number = number;
-}
-
-static void weigh_name(struct signs *s, const struct check *k, const char *name, const struct column_survey *below)
-{
+	const char *name = k->records->names[index], *left = index > 0 ? k->records->names[index - 1] : "";
+	const struct column_survey *below = &k->survey->columns[index];
 	const uint64_t line = k->records->header_line;
 	const size_t len = strlen(name);
-	struct numeral n;
 
 	for (size_t i = 0; i < k->table->column_count; i++)
 		s->has_known |= strcasecmp(k->table->columns[i].name, name) == 0;
 	if (len == 0) {
 		s->unnamed += below->values > 0;
-	} else if (numeral_parse(&n, name, len, '.') || numeral_parse(&n, name, len, ',')) {
-		weigh_number(s, name, &n, below->first);
-		tally_add(&s->numbers, line, name, len);
-	} else if (have_one_shape(name, below->first) ||
+	} else if (is_year(name)) {
+		tally_add(&s->years, line, name, len);
+		s->years_alike += is_year(below->first);
+		s->has_leap |= is_year(left) && abs(atoi(name) - atoi(left)) > YEAR_STEP_MAX;
+		s->has_label |= below->point.reals > 0 && below->dates.number_digits < 1u << strlen("2024");
+	} else if (numeral_is_number(name, len) || have_one_shape(name, below->first) ||
 		   (is_date(name) && (is_date(below->first) || k->survey->rows == 0)) ||
-		   (is_boolean(name) && is_boolean(below->first)) || (is_address(name) && is_address(below->first))) {
+		   (is_address_or_boolean(name) && is_address_or_boolean(below->first))) {
 		tally_add(&s->values, line, name, len);
 	} else if (below->own_names * RARE_VALUE > below->values && (len > 1 || below->own_names < below->values)) {
 		tally_add(&s->recurring, line, name, len);
 	} else if (numeral_word(name, len) == WORD_OTHER) {
 		s->has_label |= (below->point.numbers.count > 0 && below->point.words.count == 0) ||
-				is_date(below->first) || is_address(below->first);
+				is_date(below->first) || is_address_or_boolean(below->first);
 	}
-}
-
-static bool are_years(const struct signs *s)
-{
-	return s->years == s->numbers.count && s->years_below * 2 < s->years &&
-	       (!s->has_leap || s->years >= LONG_SERIES);
 }
 
 /* Both options take the very first line, so they need --skip below a title. */
@@ -144,9 +119,8 @@ static bool check_header(const struct check *k, struct errmsg *em)
 {
 	const struct records *r = k->records;
 	const uint64_t line = r->header_line, names_line = MAX(line + 1, r->later_header_line);
-	/* An earlier run of the same import has named its columns so. */
-	const bool is_own_table = k->table->column_count == 0 || strcmp(k->table->columns[0].name, "column1") == 0;
 	struct signs s = {0};
+	bool are_years_names;
 
 	for (size_t i = 0; i < r->column_count; i++) {
 		const char *name = r->names[i];
@@ -155,17 +129,15 @@ static bool check_header(const struct check *k, struct errmsg *em)
 			return stop_at_line(em, line,
 					    "the lines end with U+0085 or U+2028; replace these by line feeds") ==
 			       DB_OK;
-		weigh_name(&s, k, name, &k->survey->columns[i]);
+		weigh_name(&s, k, i);
 	}
-	if (s.has_fraction && s.has_descent && !s.has_label && !s.has_known && line == 1 && is_own_table) {
-		notes_add(k->notes, NULL, &s.numbers,
-			  "the first row is data, so the columns are named by their numbers");
-		return k->next->no_header = true;
-	}
-	if (!s.has_known && s.numbers.count > 0 && (!are_years(&s) || (s.years == 1 && !s.has_label)))
-		return doubt_header(k, &s.numbers, s.has_label || are_years(&s) || r->names[0][0] == '\0');
-	if (!s.has_known && (s.values.count > 0 || (s.recurring.count > 0 && !s.has_label)))
-		return doubt_header(k, s.values.count > 0 ? &s.values : &s.recurring, s.has_label);
+	are_years_names = s.years_alike * 2 < s.years.count && (s.has_label || s.years.count > (s.has_leap ? 3 : 1));
+	if (!s.has_known && s.values.count > 0)
+		return doubt_header(k, &s.values, s.has_label || r->names[0][0] == '\0');
+	if (!s.has_known && s.years.count > 0 && !are_years_names)
+		return doubt_header(k, &s.years, s.has_label || r->names[0][0] == '\0');
+	if (!s.has_known && s.recurring.count > 0 && !s.has_label)
+		return doubt_header(k, &s.recurring, false);
 	if (s.unnamed > 1)
 		stop_at_line(em, line,
 			     "%zu columns have no name; use --skip %" PRIu64 " if the names are in line %" PRIu64
@@ -180,34 +152,36 @@ static bool check_header(const struct check *k, struct errmsg *em)
 
 /* ---- the other rows */
 
-static bool doubt_row(const struct check *k, const struct tally *row, const char *text, const char *otherwise)
+/* False: --skip-row cannot name so many. */
+static bool doubt_rows(const struct check *k, const struct tally *rows, const uint64_t *lines, const char *text)
 {
-	char option[40];
+	char options[SKIPPED_ROWS_MAX * sizeof(" --skip-row 18446744073709551615")], *end = options;
 
-	snprintf(option, sizeof(option), "--skip-row %" PRIu64, row->line);
-	notes_doubt(k->notes, NULL, row, option, "%s; leave it out with %s, or keep it with %s", text, option,
-		    otherwise);
-	if (k->next->skipped_row_count == SKIPPED_ROWS_MAX)
+	if (rows->count > SKIPPED_ROWS_MAX - k->next->skipped_row_count)
 		return false;
-	k->next->skipped_rows[k->next->skipped_row_count++] = row->line;
+	for (size_t i = 0; i < rows->count; i++) {
+		end += sprintf(end, " --skip-row %" PRIu64, lines[i]);
+		k->next->skipped_rows[k->next->skipped_row_count++] = lines[i];
+	}
+	notes_doubt(k->notes, NULL, rows, options + 1, "%s", text);
 	return true;
 }
 
-static bool check_total(const struct check *k)
+static bool check_totals(const struct check *k)
 {
 	const struct survey *s = k->survey;
 	bool has_digits = false;
 
 	for (size_t i = 0; i < k->records->column_count; i++)
 		has_digits |= s->columns[i].point.numbers.count > 0 || strpbrk(s->columns[i].first, DIGITS) != NULL;
-	if (s->last_totals.count == 0 || s->last_totals.line == s->first_line || !has_digits ||
-	    k->records->separator == 0 || k->next->accepts[ACCEPT_LAST_ROWS])
+	if (s->totals.count == 0 || s->totals.line == s->first_line || !has_digits ||
+	    k->next->accepts[ACCEPT_LAST_ROWS])
 		return false;
-	if (s->total_rows == s->last_totals.count && s->total_rows <= TOTAL_ROWS_MAX)
-		return doubt_row(k, &s->last_totals, "a row at the end seems to have totals", "--accept last-rows");
-	notes_doubt(k->notes, NULL, &s->last_totals, "--accept last-rows",
-		    "%" PRIu64 " rows seem to have totals; remove them, or keep them with --accept last-rows",
-		    s->total_rows);
+	if (doubt_rows(k, &s->totals, s->total_lines,
+		       "this row seems to have totals or a footnote; leave it out, or keep it with --accept last-rows"))
+		return true;
+	notes_doubt(k->notes, NULL, &s->totals, "--accept last-rows",
+		    "many rows seem to have totals; remove them, or keep them");
 	return k->next->accepts[ACCEPT_LAST_ROWS] = true;
 }
 
@@ -249,8 +223,6 @@ static bool check_only_row(const struct check *k)
 static void report_oddities(const struct records *r, struct notes *notes)
 {
 	notes_add(notes, NULL, &r->odd.repeated_headers, "a row that repeats the names is skipped; --exact keeps it");
-	notes_add(notes, NULL, &r->odd.comments, "a comment is skipped; --exact keeps it");
-	notes_add(notes, NULL, &r->odd.footnotes, "a footnote is skipped; --accept last-rows keeps it");
 	if (!r->options.accepts[ACCEPT_NUL])
 		notes_doubt(notes, NULL, &r->odd.nuls, "--accept nul",
 			    "a value ends with NUL; --accept nul removes that, and --exact keeps it");
@@ -270,14 +242,16 @@ bool row_check(struct read_options *next, const struct records *r, const struct 
 	const bool is_header_guessed = r->header_line != 0 && !r->options.header;
 
 	*next = r->options;
-	if (r->odd.has_row_below_footnote)
-		return next->no_footnotes = true;
+	if (r->odd.other_headers.count > 0)
+		return stop_at_line(em, r->odd.other_headers.line,
+				    "the names are repeated in another order; split the file here, or use --header if "
+				    "this is data") == DB_OK;
 	if (!r->options.exact) {
-		if (check_quotes(&k) || check_total(&k))
+		if (check_quotes(&k) || check_totals(&k))
 			return true;
 		if (is_header_guessed && survey->begins_with_dashes &&
-		    doubt_row(&k, &(struct tally){.count = 1, .line = survey->first_line},
-			      "the row below the names has only dashes", "--header"))
+		    doubt_rows(&k, &(struct tally){.count = 1, .line = survey->first_line}, &survey->first_line,
+			       "the row below the names has only dashes; leave it out, or keep it with --header"))
 			return true;
 		if ((is_header_guessed && check_header(&k, em)) || check_only_row(&k))
 			return true;

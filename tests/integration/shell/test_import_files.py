@@ -134,6 +134,8 @@ FILES = {
         reads('{"n":2,"bbox":[1],"data":%s,"errors":[ ],"meta":{"page":1}}' % JSON, ROWS, note="4 times"),
         *(settled('{"my rows":%s,"other":%s}' % (JSON, other), ROWS, "--rows 'my rows'", '("other")')
           for other in ("[2]", '{"x":[1,2]}')),
+        *(settled('{%s,"data":%s}' % (other, JSON), ROWS, "--rows data")
+          for other in ('"info":{"by":"Bo"}', '"meta":{"ids":[1]}')),
         stops('{"x":%s,"y":%s}' % (JSON, JSON), "several arrays of rows (x, y)", "--rows"),
         reads(JSON + "[]" + JSON, ROWS * 2), stops(JSON + '{"a":{}}', "line 3"), stops("[1]", "a JSON row"),
         reads('{"data":{"bears":%s}}' % JSON, ROWS), settled('{"x":{"y":[{}]},"z":%s}' % JSON, ROWS, "--rows z")],
@@ -219,22 +221,28 @@ FILES = {
         stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
         reads(CSV + "Total,\n", ROWS, options="--skip-row 4"), stops("a,b\n-,\n1,x\n", "--skip-row 2"),
         settled("a,b\nx,1\nTotal,1\n", [["x", 1]], "--skip-row 3"),
-        settled(CSV + "TOTAL (2 bears),\n\nSource: the zoo\n", ROWS, "--skip-row 4"),
-        settled("a,b\nTotal,1\nx,1\nTotal,1\n", [["Total", 1], ["x", 1], ["Total", 1]], "--accept last-rows"),
+        settled(CSV + "TOTAL (2 bears),\n\nSource: the zoo\n", ROWS, "--skip-row 4 --skip-row 6"),
+        reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], options="--accept last-rows"),
         settled("a,b\nx,1\nTotal sales,1\nAverage,1\nby Bo,\n", [["x", 1], ["by Bo", None]],
                 "--skip-row 3 --skip-row 4"),
         settled("a,b\n-,\n" + "1,x\n" * 17 + "Total,\n", [[1, "x"]] * 17, "--skip-row 20 --skip-row 2"),
-        reads("a,b\nx,1\nTotality,1\n", [["x", 1], ["Totality", 1]])],
-    "footnotes": [
-        *(reads(CSV + tail, ROWS, "a INTEGER, b TEXT", note="skipped") for tail in (
-            "Source: the zoo, 2024\n", ",\nCounted in May,\nby Bo,\n", "(2 rows)", "# the end, at last, now\n")),
-        reads("a,b\nx,1\nNote: y,\nz,2\n", [["x", 1], ["Note: y", None], ["z", 2]]),
-        reads("a,b\nx,1\nNote: y,\n", [["x", 1], ["Note: y", None]], options="--accept last-rows"),
-        reads("a,b\nx,1\n\ny,2\n\nBo the bear,\n", [["x", 1], ["y", 2], ["Bo the bear", None]])],
+        reads("a,b\nx,1\nTotality,1\n", [["x", 1], ["Totality", 1]]),
+        reads("a,b\nx,1\nNote: y,\nz,2\n", [["x", 1], ["Note: y", None], ["z", 2]])],
+    "sums_of_the_rows_above": [
+        settled("a,b\nx,$0.10\ny,$0.20\n,$0.30\n", [["x", 0.1], ["y", 0.2]], "--skip-row 4"),
+        settled("a,b\n" + "x,50\n" * 3 + "All,150\n", [["x", 50]] * 3, "--skip-row 5"),
+        *(settled("a,b\n" + ("x,1\nx,2\n%s,3\n" % label) * 2 + "x,1\n", [["x", 1], ["x", 2]] * 2 + [["x", 1]],
+                  "--skip-row 4 --skip-row 7") for label in ("Subtotal", "North total", "")),
+        stops("a,b\n" + "x,1\nx,2\nTotal,3\n" * 65, "65 times", "add: --accept last-rows"),
+        settled("a,b\nx,1\nx,2\nx total,3\ny,5\ny total,5\n", [["x", 1], ["x", 2], ["y", 5]],
+                "--skip-row 4 --skip-row 6"),
+        reads("a,b,c\nx,7,1\n,8,2\n,9,3\n", [["x", 7, 1], [None, 8, 2], [None, 9, 3]]),
+        reads("a,b\nx,1\ny,2\nz,3\nw,6\n", [["x", 1], ["y", 2], ["z", 3], ["w", 6]])],
     "repeated_headers": [
         *(reads(text, ROWS * 2, "a INTEGER, b TEXT", note="repeats the names") for text in (
             CSV * 2, CSV + CSV.replace("a,b", '\ufeff"A","B"'), '[["a","b"],[1,"Åse"],[2,"Bo"]]' * 2)),
         reads(CSV * 2, ROWS * 2, note="line 4", into="a INTEGER, b"),
+        stops(CSV + "b,a\nCy,3\n", "line 4", "another order"), reads("a,b\nb,a\n", [["b", "a"]], options="--header"),
         reads("a,b\na,b\n", [["a", "b"]], options="--exact")],
     "codes": [
         stays_text("00601"), column(["+4930123", "+1555"], note="spelling"),
@@ -348,7 +356,7 @@ FILES = {
         reads("name,2026-01-01\nBo,3\n", [["Bo", 3]]), reads("land,2019,2020\nNO,3,4\n", [["NO", 3, 4]]),
         reads("land,1750,1800,1990,2020\nNO,3,4,2000,9\n", [["NO", 3, 4, 2000, 9]]),
         stops("Bo,1990,1995\nCy,1991,1999\n", "--no-header"), settled("id,1,2\n7,3,4\n", [[7, 3, 4]], "--header"),
-        reads("5.5,3,x\n4.5,2,y\n", [[5.5, 3, "x"], [4.5, 2, "y"]], note="the first row is data"),
+        reads("state,2021\nAlabama,-29.61\n", [["Alabama", -29.61]]), stops("Bo,2021\nCy,950\n", "add: --no-header"),
         settled("5.5,3\n4.5,2\n", [[5.5, 3], [4.5, 2]], "--no-header", into="x, y"),
         stops(CSV.replace("\n", "\x85"), "U+0085")],
     "names": [

@@ -67,24 +67,28 @@ COLUMNS = {
         csv("7|" * 31 + "1,075", [7] * 31 + [1075]),
         csv("|".join(["1,234"] * 8), [1234] * 8), csv("52.52|1.200", [52.52, 1.2], options="--decimal ,")],
     "words_among_numbers": [
-        *(csv("900|%s|1000" % word, says="not a number") for word in ("tbd", "<5", "12.5O", "ca 5", "1.2k", "true")),
+        *(csv("900|%s|1000" % word, says="not a number")
+          for word in ("tbd", "<5", "12.5O", "1O0", "l00", "ca 5", "1.2k", "true")),
         csv("900|tbd|1000", name="it's $v", says="not a number"), csv("kg|1|2", [1, 2], says="--skip-row 2"),
+        csv("900|tbd|tba|1000", says="not a number"), csv("1|two|3", name="id", says="not a number"),
         csv("1.05|12A|3.5", says="not a number"), csv("1.5|2,5|3.5", says="not a number"),
         csv("900|tbd|1000", [900, "tbd", 1000], into="", says="not a number"),
         csv("1,200.5|tbd|3", ["1,200.5", "tbd", 3], into="", says="not a number")],
     "labels": [
         *(csv(texts) for texts in ("12|12A|14", "1|2|3+", "5|10-20|7", "1.2|1.2.3|2.0", "Up|1917|Jaws", "007|x|8")),
-        csv("1|X|2", name="countryCode"), csv("1.9|1.10", name="version"), csv("007|1.5"),
+        csv("007|1.5"),
         csv("-006|12", [-6, 12], says="leading zero"), csv("0012.05|3.5", [12.05, 3.5], says="leading zero"),
         lambda c: assert_same(import_file(c, "id,n\n1,2\n2,4\nMedian,3\n", says="--skip-row 4")[0], [1, 2])],
     "json_strings": [
         key([1, "9", "n/a", ""], [1, 9, None, None]), key(["9.50", "10"], [9.5, 10.0]), key(["1.1", "1.10"]),
-        key(["7", "12"], name="user_id"), key(["04109", "80331"]), key(["Up", 1917, "Jaws"]), key(["n/a", ""]),
+        key(["7", "12"], [7, 12], name="id"), key(["04109", "80331"]), key(["Up", 1917, "Jaws"]), key(["n/a", ""]),
         key([1, "tbd", 2], says="not a number"), key([1, "9"], [1, 9], into="", says="a string among numbers")],
     "digits_that_a_real_loses": [
         csv("1.1|1.10", says="one number"), csv("1.1|1.10", [1.1, 1.1], into="REAL"), csv("3|3.0", [3.0, 3.0]),
         csv("1.1|1.10|1.2.3", into="", says="one number"), key(["1.1", "1.10"], into=""),
-        csv("38.1|38.10|38.30|39.50", [38.1, 38.1, 38.3, 39.5]),
+        csv("1.9|1.10", says="versions"), csv("1.25|1.250", says="one number"), csv("4.50|4.2", [4.5, 4.2]),
+        csv("0.12345678901234567|0.5", says="round"), csv("1234567.1234567891", says="round"),
+        csv("0.7999999999999999|" * 10 + "0.12345678901234567", [0.1 + 0.7] * 10 + [0.12345678901234566]),
         csv("1.5|1.50|1.05", [1.5, 1.5, 1.05]), csv("12345678901234567.89", says="round"),
         csv("123456789.12345677", says="round"), csv("9007199254740993|0.5", [2 ** 53 + 1, 0.5]),
         csv("12345678901234567.89", [12345678901234568], into="DECIMAL(20,2)", says="round"),
@@ -102,6 +106,8 @@ COLUMNS = {
         csv("24-01-31|24-02-01", ["2031-01-24", "2001-02-24"], says="as dmy or as ymd"),
         csv("24/01/31|24/02/01", ["2024-01-31", "2024-02-01"], options="--date v=ymd:2000"),
         csv("24/01/31|24/02/01", ["2031-01-24", "2001-02-24"], says="as dmy or as ymd"),
+        *(csv(text, into="DATE", says="no form") for text in ("31. März 2026", "2026-01-31 10:00 CET")),
+        csv("31/01/2026|01/31/2026", says="not a date"), csv("spring 1850|2026-01-31", into="DATE"),
         csv("1/31/55", ["1955-01-31"], says="century"),
         *(csv("31.01.2024|15.02.2024|" + odd, says="not a date")
           for odd in ("1.31.2024", "2024", "0000-00-00", "30.2.2024", "soon"))],
