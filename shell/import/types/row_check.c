@@ -29,7 +29,7 @@ struct signs {
 	struct tally recurring; /* names that are also values of their columns */
 	size_t years_alike;     /* those of the years that the values below them resemble */
 	bool has_leap;          /* between two years */
-	bool has_label;         /* a word above numbers, dates or addresses; a year above small fractions */
+	bool has_label;         /* a word above numbers, dates or addresses; a year above small fractions or texts */
 	bool has_known;         /* the name of a column of the table */
 	size_t unnamed;
 };
@@ -86,6 +86,7 @@ static void weigh_name(struct signs *s, const struct check *k, size_t index)
 		s->years_alike += is_year(below->first);
 		s->has_leap |= is_year(left) && abs(atoi(name) - atoi(left)) > YEAR_STEP_MAX;
 		s->has_label |= below->point.reals > 0 && below->dates.number_digits < 1u << strlen("2024");
+		s->has_label |= below->point.numbers.count == 0 && below->point.words.count > 0;
 	} else if (numeral_is_number(name, len) || have_one_shape(name, below->first) ||
 		   (is_date(name) && (is_date(below->first) || k->survey->rows == 0)) ||
 		   (is_address_or_boolean(name) && is_address_or_boolean(below->first))) {

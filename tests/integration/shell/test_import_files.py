@@ -357,6 +357,7 @@ FILES = {
         reads("land,1750,1800,1990,2020\nNO,3,4,2000,9\n", [["NO", 3, 4, 2000, 9]]),
         stops("Bo,1990,1995\nCy,1991,1999\n", "--no-header"), settled("id,1,2\n7,3,4\n", [[7, 3, 4]], "--header"),
         reads("state,2021\nAlabama,-29.61\n", [["Alabama", -29.61]]), stops("Bo,2021\nCy,950\n", "add: --no-header"),
+        reads("district,2018\nAK-1,R+15.21\n", [["AK-1", "R+15.21"]]),
         settled("5.5,3\n4.5,2\n", [[5.5, 3], [4.5, 2]], "--no-header", into="x, y"),
         stops(CSV.replace("\n", "\x85"), "U+0085")],
     "names": [
