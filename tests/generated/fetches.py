@@ -135,7 +135,7 @@ class Fetches:
         if new and new.requests <= old.requests and self.requests_same_rows(sql):
             self.counts["the other release requests the same rows, but leaves them unread"] += 1
             return None
-        if new and old.rows <= 1 and not is_bounded(self.old, sql):
+        if new and old.rows < ROWS_PER_REQUEST and not is_bounded(self.old, sql):
             self.counts["the other release's plan has no bound, but these rows end it at once"] += 1
             return None
         return "the other release: %s; this one: %s" % (old, new or "an error")
