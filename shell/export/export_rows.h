@@ -13,7 +13,7 @@ struct rows_style {
 	bool for_spreadsheet; /* with a byte-order mark, and with ' before each text that could be a formula */
 };
 
-/* What no import can restore. */
+/* An export counts these losses, because an import of its file cannot undo them. */
 enum export_loss { LOSS_BAD_TEXTS, LOSS_LARGE_ROWS, LOSS_INDEXES, LOSS_FORMULAS, LOSS_NAMES, LOSS_COUNT };
 
 struct rows_written {

@@ -1,8 +1,8 @@
 /*
  * fuzz_import.c - the files that `grizzly import` reads. An input is a file, and is read as CSV, as JSON and as SQL.
  *
- * What must hold: a file that passed the survey gives as many rows again; without a doubt, its types refuse no value;
- * and each row is valid JSON with a value for each column, so that no file can add anything to a request.
+ * The target checks three things. A file that passed the survey gives as many rows again. If the plan has no doubt, its
+ * types refuse no value. Each row is valid JSON with a value for each column, so no file can add anything to a request.
  */
 #include <stdlib.h>
 #include <sys/mman.h>

@@ -5,7 +5,7 @@
 #include "shell/import/read/csv_layout.h"
 #include "shell/import/read/records.h"
 
-/* What a pass remembers of the rows above. */
+/* The CSV reader keeps these facts about earlier rows, to notice a row that a line break has split. */
 struct above {
 	uint64_t rows;
 	bool is_keyed;          /* the first row began with a number or a date */

@@ -16,7 +16,7 @@ static bool joins_words(const char *name, size_t at, size_t len)
 	       (isalpha((uint8_t)name[at - 1]) || !isdigit((uint8_t)name[at + 1]));
 }
 
-/* What names are compared by: "Größe_cm" and "GRÖßE-CM" have the same key. NULL when memory is short. */
+/* Column names are compared by this key: "Größe_cm" and "GRÖßE-CM" have the same. NULL when memory is short. */
 static char *key_of(const char *name, size_t len)
 {
 	locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);

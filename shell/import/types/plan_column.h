@@ -1,10 +1,10 @@
-/* plan_column.h - what plan_types.c, plan_numbers.c and plan_dates.c share while they decide about one column. */
+/* plan_column.h - plan_types.c, plan_numbers.c and plan_dates.c share these while they decide about a column. */
 #ifndef GRIZZLY_SHELL_IMPORT_TYPES_PLAN_COLUMN_H
 #define GRIZZLY_SHELL_IMPORT_TYPES_PLAN_COLUMN_H
 
 #include "shell/import/types/plan.h"
 
-/* What the columns of a file prove about its spelling. */
+/* The file's way of writing numbers, dates and NULL, as far as its unambiguous columns show it. */
 struct habits {
 	bool point, comma; /* as the decimal mark */
 	bool groups;       /* such a column also separates thousands */
@@ -12,7 +12,7 @@ struct habits {
 	bool backslash_nulls; /* \N stands among numbers */
 };
 
-/* One column and what is known of it. */
+/* The planner decides about one column from these facts. */
 struct evidence {
 	struct plan *plan;
 	struct planned_column *column;

@@ -30,7 +30,7 @@ static char infer_mark(const struct evidence *e)
 		return has_commas && !file->point ? ',' : 0;
 	if (has_commas)
 		return !is_semicolon && (file->point || is_large) ? '.' : 0;
-	/* Who writes 12.500 with its zeros would also write 950.000. */
+	/* A file that pads decimals, as in 12.500, would write 950 as 950.000. So a bare 950 puts the point in doubt. */
 	return file->point || !(is_semicolon || is_integer || (has_integers && seen->has_end_zeros)) ? '.' : 0;
 }
 

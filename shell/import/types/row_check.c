@@ -22,7 +22,7 @@ struct check {
 
 /* ---- the header */
 
-/* What the first row shows. */
+/* These signs tell whether the first row is a header or data. */
 struct signs {
 	struct tally values; /* names that are numbers other than years, or like the values below them */
 	struct tally years;
