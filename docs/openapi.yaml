@@ -1537,7 +1537,6 @@ components:
         index_scrub_error: {type: string, description: Why this node could not list the indexes to check them.}
         busy_workers: {type: integer, description: "The number of the node's HTTP workers, if they have been busy."}
         faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
-        double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         backup_sent_us: {type: integer, format: int64, description: When the node last sent a backup file.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
         backup_age_s: {type: [integer, "null"]}

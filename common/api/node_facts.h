@@ -27,7 +27,6 @@
 	X(FACT_UNPARTITIONED, "unpartitioned")                                                                         \
 	X(FACT_FEED_DIFFERS, "feed_differs")                                                                           \
 	X(FACT_PARTITIONS_UNARCHIVED, "partitions_unarchived")                                                         \
-	X(FACT_DOUBLE_QUOTED_STRING, "double_quoted_string")                                                           \
 	X(FACT_FAULTY_OPTIMIZATIONS, "faulty_optimizations")                                                           \
 	X(FACT_STATISTICS_MISSING, "statistics_missing")                                                               \
 	X(FACT_UNVERIFIED, "unverified")                                                                               \

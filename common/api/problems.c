@@ -125,9 +125,6 @@ static const struct kind kinds[] = {
      "NONE`."},
     {"feed_partial", WARNING, "Run `START FEED ON ALL PARTITIONS`, or start or stop the feed in each partition."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
-    {"double_quoted_string", NOTICE,
-     "Search that node's log for \"double-quoted string\", and correct the name or use single quotes. Then set "
-     "`sql.double_quoted_strings` to false."},
     {"master_distant", NOTICE,
      "If the application is near that voter, run `grizzly-supervisor switchover --to` with it, and set "
      "`preferred_hosts`."},
@@ -594,9 +591,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		check_node(p, node);
 		check_certificate(p, node, fact_key(FACT_CERTIFICATE_EXPIRES_S), "certificate");
 		check_certificate(p, node, fact_key(FACT_CA_EXPIRES_S), "CA certificate");
-		if (json_get(node, fact_key(FACT_DOUBLE_QUOTED_STRING)) != NULL)
-			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
-			       text_of(node, "id"));
 		if (json_get(node, fact_key(FACT_LOCK_WAITS)) != NULL)
 			report(p, "lock_waits",
 			       "most transactions on %s have waited for the write lock, or for key locks",

@@ -184,9 +184,9 @@ const struct config_key config_keys[] = {
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "
      "not start if an extension fails to load. Use the same list on all hosts."},
-    {"sql", "double_quoted_strings", 0, FLAG(sql.double_quoted_strings, true),
-     "Takes a name in double quotes for a string if there is no such column, as SQLite does. With false, the statement "
-     "fails instead. Stored tables, views and triggers work either way. Use the same value on all hosts."},
+    {"sql", "double_quoted_strings", CONFIG_NEW_DEFAULT, FLAG(sql.double_quoted_strings, false),
+     "Takes a name in double quotes for a string wherever there is no such column, as SQLite does. A misspelled "
+     "column can then make a DELETE remove every row. Use the same value on all hosts."},
     {"heartbeat", "interval_ms", 0, NUMBER(heartbeat.interval_ms, 10, 60000, 100),
      "The interval between the supervisor's heartbeats to each node."},
     {"heartbeat", "misses", CONFIG_UNLISTED, NUMBER(heartbeat.misses, 1, 100, 3),

@@ -3,19 +3,16 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
-#include "common/base/buf.h"
-#include "common/base/clock.h"
-#include "common/base/log.h"
-#include "common/sql/form.h"
-#include "common/sql/outline.h"
+#include "common/api/known_messages.h"
+#include "common/sql/backticks.h"
 
-#define WARNING   "double-quoted string literal"
-#define NO_COLUMN "no such column: "
+#define WARNING "double-quoted string literal"
+#define ADVICE  "if it is a string, write it in single quotes, or set sql.double_quoted_strings"
 
-#define LOG_INTERVAL_MS 60000 /* so that a program with such strings does not prepare each statement twice */
-#define STRINGS_KEPT    32
+#define STRINGS_KEPT 32
 
 /* SQLite's log does not name the connection, but it is called on the connection's thread. */
 static _Thread_local struct {
@@ -58,53 +55,24 @@ uint64_t double_quotes_count_own(const char *sql, uint64_t before)
 	return count;
 }
 
-static bool was_logged_recently(const struct double_quotes *q)
+/* A dump and a rebuild turn foreign keys off, and must be able to repeat any stored definition. */
+static bool trusts_schema(sqlite3 *db)
 {
-	const uint64_t logged_ms = atomic_load(&q->logged_ms);
+	int enforces = 1;
 
-	return logged_ms != 0 && clock_mono_ms() - logged_ms < LOG_INTERVAL_MS;
-}
-
-/* The log must not contain values, so the text ends before the first quotes that may hold one. */
-static void log_statement(struct double_quotes *q, const char *sql)
-{
-	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
-	const char *from = head.verb != VERB_OTHER && clause_is_empty(head.with) ? head.name.end : sql;
-	struct sql_form form;
-
-	atomic_store(&q->logged_ms, clock_mono_ms());
-	sql_form_of(&form, sql, (size_t)(strchrnul(from, '"') - sql));
-	log_event(LOG_LEVEL_WARN, "double-quoted string", &(const struct log_field){"sql_start", form.text}, 1);
-}
-
-static void put_name(struct buf *out, const struct sql_token *t)
-{
-	buf_put_u8(out, '`');
-	for (const char *p = t->start + 1; p < t->end - 1; p += *p == '"' ? 2 : 1) {
-		if (*p == '`')
-			buf_put_u8(out, '`');
-		buf_put(out, p, 1);
-	}
-	buf_put_u8(out, '`');
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
+	return !enforces;
 }
 
 static int prepare_with_backticks(sqlite3 *db, const char *sql, struct authorizer *a)
 {
 	const struct authorizer saved = *a;
-	struct sql_lexer l = {sql, sql + strlen(sql)};
 	sqlite3_stmt *stmt = NULL;
 	struct buf text = {0};
-	struct sql_token t;
 	int rc;
 
-	while (sql_token_next(&l, &t)) {
-		if (*t.start != '"')
-			continue;
-		buf_put(&text, sql, (size_t)(t.start - sql));
-		put_name(&text, &t);
-		sql = t.end;
-	}
-	buf_put(&text, sql, strlen(sql) + 1);
+	if (!sql_put_with_backticks(&text, sql, trusts_schema(db)))
+		return SQLITE_OK;
 	authorizer_enter(a, AUTHORIZER_PREPARE);
 	rc = text.failed ? SQLITE_NOMEM : sqlite3_prepare_v2(db, (const char *)text.data, -1, &stmt, NULL);
 	*a = saved;
@@ -115,18 +83,20 @@ static int prepare_with_backticks(sqlite3 *db, const char *sql, struct authorize
 
 int double_quotes_check(sqlite3_stmt *stmt, struct authorizer *a)
 {
-	struct double_quotes *q = warnings.node;
 	sqlite3 *db = sqlite3_db_handle(stmt);
-	bool has_string;
+	char *message;
 	int rc;
 
-	assert(q != NULL);
-	if (a->allows_quoted_strings || strchr(sqlite3_sql(stmt), '"') == NULL || was_logged_recently(q))
+	assert(warnings.node != NULL);
+	if (a->allows_quoted_strings || warnings.node->are_allowed)
 		return SQLITE_OK;
 	rc = prepare_with_backticks(db, sqlite3_sql(stmt), a);
-	has_string = rc == SQLITE_ERROR && strncmp(sqlite3_errmsg(db), NO_COLUMN, strlen(NO_COLUMN)) == 0;
-	if (has_string && q->are_allowed)
-		log_statement(q, sqlite3_sql(stmt));
-	/* Any other error in the SQL is for the statement itself to report. */
-	return q->are_allowed || (rc == SQLITE_ERROR && !has_string) ? SQLITE_OK : rc;
+	if (rc != SQLITE_ERROR)
+		return rc;
+	if (!message_is(sqlite3_errmsg(db), MESSAGE_NO_SUCH_COLUMN))
+		return SQLITE_OK; /* Any other error in the SQL is for the statement itself to report. */
+	if ((message = sqlite3_mprintf("%s; " ADVICE, sqlite3_errmsg(db))) != NULL)
+		sqlite3_set_errmsg(db, rc, message);
+	sqlite3_free(message);
+	return rc;
 }

@@ -3,20 +3,18 @@
  *
  * SQLite's own switch for this would also break stored views and triggers. But SQLite logs a warning for each such
  * string. After a warning, the statement is prepared once more with backticks, which never make a string. That shows
- * whether the string is in the statement's own text.
+ * whether the string is in the statement's own text. common/sql/backticks.h says where such a string is accepted.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_DOUBLE_QUOTES_H
 #define GRIZZLY_ENGINE_QUERY_DOUBLE_QUOTES_H
 
-#include <stdatomic.h>
 #include <stdint.h>
 
 #include "engine/query/authorizer.h"
 
 /* One for each node. */
 struct double_quotes {
-	bool are_allowed;           /* sql.double_quoted_strings */
-	_Atomic uint64_t logged_ms; /* when such a statement was last logged, by clock_mono_ms(); 0: never */
+	bool are_allowed; /* sql.double_quoted_strings */
 	/* SQLite has one log for the process, so this gets the code of every message. It may be NULL. */
 	void (*on_log)(void *arg, int rc);
 	void *arg;

@@ -17,6 +17,7 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
+#include "common/sql/backticks.h"
 #include "common/sql/form.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/result_names.h"
@@ -331,6 +332,9 @@ static void check_lock_clauses(const uint8_t *data, size_t size)
 	buf_clear(&plain);
 	sql_put_with_result_names(&plain, (struct sql_lexer){sql, end});
 	FUZZ_CHECK(plain.len >= strlen(sql));
+	buf_clear(&plain);
+	if (sql_put_with_backticks(&plain, sql, false))
+		FUZZ_CHECK(strlen((const char *)plain.data) == plain.len - 1 && plain.len <= 2 * size + 2);
 	buf_fini(&plain);
 	free(sql);
 }

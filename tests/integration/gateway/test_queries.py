@@ -8,7 +8,8 @@ from support.group import Group, address
 from support.harness import scenario
 from support.statements import ENDLESS, refused
 
-SETTINGS = {"query": {"turn_ms": 60000, "timeout_ms": 300000, "stream_idle_ms": 300000, "slow_threads": 1}}
+SETTINGS = {"query": {"turn_ms": 60000, "timeout_ms": 300000, "stream_idle_ms": 300000, "slow_threads": 1},
+            "sql": {"double_quoted_strings": True}}
 SHARED = {"settings": dict(SETTINGS, mcp=True)}
 FOREVER = "(%s SELECT max(n) FROM c)" % ENDLESS
 

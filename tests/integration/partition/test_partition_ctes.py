@@ -86,7 +86,7 @@ def a_column_without_an_alias_reads_all_partitions(ctx):
 
 @scenario(start=False)
 def a_columns_generated_name_in_double_quotes_is_no_string(ctx):
-    g = Group(ctx, 2)
+    g = Group(ctx, 2, settings={"sql": {"double_quoted_strings": True}})
     g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k); CREATE TABLE t(n);" + FILL)
     for column, value in (("(SELECT count(*) FROM s WHERE k > 5)", 15), ("(SELECT  count(*) FROM `s`) /* all */", 20),
                           ("(SELECT max(k) + 1 FROM s)", 21), ("k + 6 IN s", 1), ("k + 1", 2)):

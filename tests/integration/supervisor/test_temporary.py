@@ -235,7 +235,7 @@ def a_copy_with_productions_settings_reaches_neither_its_bucket_nor_its_sinks(ct
     store, hook, others = S3Mock(ctx), Webhook(), Webhook()
     archive = buckets.Archive(ctx, store)
     sinks = [{"name": "hook", "url": "http://" + hook.address}]
-    kept = {"sql": {"double_quoted_strings": False}, "logging": {"audit": ["schema"]},
+    kept = {"sql": {"double_quoted_strings": True}, "logging": {"audit": ["schema"]},
             "roles": {"app": {"select": ["t"]}}}
     c = archive.started(feed={"sinks": sinks}, **kept)
     c.ok("START FEED")
@@ -251,7 +251,7 @@ def a_copy_with_productions_settings_reaches_neither_its_bucket_nor_its_sinks(ct
     connections = hook.connections
 
     variables = {**archive.variables(), "GRIZZLY_SET_FEED_SINKS": json.dumps(sinks), "GRIZZLY_SET_BIND": "0.0.0.0",
-                 "GRIZZLY_SET_SQL_DOUBLE_QUOTED_STRINGS": "false", "GRIZZLY_TOKEN": c.token,
+                 "GRIZZLY_SET_SQL_DOUBLE_QUOTED_STRINGS": "true", "GRIZZLY_TOKEN": c.token,
                  "GRIZZLY_SET_LOGGING_AUDIT": '["schema"]', "GRIZZLY_SET_ROLES": json.dumps(kept["roles"])}
     from_file = ["--settings", os.path.join(c.data_dir, "cluster.json")]
     script = """grizzly 'INSERT INTO t(n) VALUES (9)' >&2 && grizzly 'SELECT group_concat(n) FROM t' &&

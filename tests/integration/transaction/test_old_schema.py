@@ -13,7 +13,7 @@ def begin(c, path, *sqls):
     return open_stream(c, prefix=path + "/v3").run("BEGIN", "SELECT a FROM t", *sqls)
 
 
-@scenario(replicas=0, settings=SETTINGS | {"sql": {"double_quoted_strings": False}})
+@scenario(replicas=0, settings=SETTINGS)
 def the_error_is_a_conflict_that_names_the_level(c):
     c.ok(SCHEMA)
     requests = [*map(execute, NEEDS_MIGRATION), {"type": "describe", "sql": "SELECT * FROM pool"},

@@ -4,7 +4,7 @@ from support.cluster import Cluster
 from support.harness import scenario
 from support.hrana import fails
 
-SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+SHARED = {"replicas": 0, "settings": {"query": PATIENT, "sql": {"double_quoted_strings": True}}}
 ITEMS = """CREATE TABLE item(id INTEGER PRIMARY KEY, n, name TEXT); CREATE INDEX item_name ON item(name DESC);
            WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 50)
            INSERT INTO item SELECT i, i, format('%02d', i) FROM s"""
