@@ -37,15 +37,6 @@ bool claimant_widen_scope(struct claimant *c, enum claim_scope scope, uint64_t l
 	return true;
 }
 
-void claimant_undo_commit(struct claimant *c)
-{
-	if (c->role < CLAIMANT_WRITE)
-		return;
-	pthread_mutex_lock(&c->all->mutex);
-	scheduler_undo_commit(c->all->scheduler, &c->owner);
-	claims_unlock(c->all);
-}
-
 void claimant_order_commit(struct claimant *c, uint64_t unwatched_since_us)
 {
 	pthread_mutex_lock(&c->all->mutex);

@@ -8,7 +8,6 @@
 
 /* Waits for the open transactions, and keeps new ones waiting. Call it again after the wait, until it returns true. */
 bool claimant_widen_scope(struct claimant *c, enum claim_scope scope, uint64_t label);
-void claimant_undo_commit(struct claimant *c);                 /* see scheduler_undo_commit() */
 void claimant_keep_request(struct claimant *c);                /* see scheduler_keep_request() */
 uint64_t claimant_get_blocker_label(const struct claimant *c); /* 0: none */
 

@@ -67,6 +67,7 @@ static void refuse(struct writer *w, struct write_job *job, enum adoption_outcom
 		a->mode = RUN_REFUSED;
 	a->has_failed |= outcome == ADOPTION_FAILED;
 	a->has_released_tables = false;
+	job_undo_commit(job);
 	drop_result(job);
 }
 

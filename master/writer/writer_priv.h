@@ -384,6 +384,8 @@ struct claim_finder *job_begin_claims(const struct write_job *job, struct query_
 void writer_note_if_unclaimed(const struct writer *w, const struct write_job *job);
 /* Records the transactions that the open batch overwrites, for the next master. An error rolls the batch back. */
 enum db_err writer_revoke_overwritten(struct writer *w, struct errmsg *em);
+/* Other jobs pass a granted commit, whose changes they see. Call this, without the mutex, if those are undone. */
+void job_undo_commit(const struct write_job *job);
 void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
 void writer_check_claim_waits(struct writer *w);
 /* Passes the claims of an ended job to job->heir, and that to the job's batch. Takes the mutex. */

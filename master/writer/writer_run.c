@@ -69,8 +69,10 @@ void writer_fail_batch(struct writer *w, enum query_code code, const char *messa
 /* The open batch has been rolled back: its jobs are executed again. */
 static void retry_batch(struct writer *w, enum job_retry retry)
 {
-	for (struct write_job *job = w->jobs.in[JOB_EXECUTED].head; job != NULL; job = job->next)
+	for (struct write_job *job = w->jobs.in[JOB_EXECUTED].head; job != NULL; job = job->next) {
 		job->retry = retry;
+		job_undo_commit(job);
+	}
 	pthread_mutex_lock(&w->mutex);
 	w->open = false;
 	jobs_wake(&w->jobs, NULL); /* the locks that they wait for may have gone with the batch */
@@ -454,6 +456,7 @@ static void lose_batch(struct writer *w, struct write_job *job)
 	bool by_store = writer_use_stores_reason(w, &job->error);
 
 	query_batch_rollback(w->conn);
+	job_undo_commit(job);
 	if (w->slice.yielded_pgno != 0) {
 		retry_batch(w, RETRY_TOGETHER);
 		run_later(w, job);

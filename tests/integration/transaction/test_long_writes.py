@@ -6,7 +6,7 @@ import contextlib
 import itertools
 import threading
 
-from support.claims import parallel, read_committed, waiting
+from support.claims import begin, parallel, read_committed, waiting
 from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, uuid7
@@ -264,6 +264,20 @@ def a_commit_is_replayed_if_another_row_of_its_page_has_changed(ctx):
     with has_outcomes(c, page_changed=1, adopted=1):
         s.run("COMMIT")
     assert values(c, "t") == [1, 2, 0]
+
+
+@scenario(start=False)
+def a_skipped_row_waits_for_a_commit_whose_pages_are_refused(ctx):
+    c = start_site(ctx)
+    c.ok("CREATE TABLE job(id INTEGER PRIMARY KEY, topic UNIQUE); INSERT INTO job VALUES (1, 'mail'), (2, 'other')")
+    worker = begin(c, "UPDATE job SET topic = NULL WHERE id = 1")
+    c.ok("UPDATE job SET topic = 'changed' WHERE id = 2")
+    enqueue = waiting(c, read_committed(c).run, "INSERT INTO job(topic) VALUES ('mail') ON CONFLICT DO NOTHING")
+    before = outcomes(c)
+    worker.run("COMMIT")
+    enqueue.result()
+    assert (outcomes(c) - before)["page_changed"] > 0
+    assert c.query("SELECT * FROM job").rows == [[1, None], [2, "changed"], [3, "mail"]]
 
 
 @scenario(start=False)
