@@ -14,7 +14,7 @@ const WORD = /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\x80-\ufefe]
 const TOKEN = new RegExp(`${COMMENT.source}|(${WORD.source})`, "g");
 const TRIGGER = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER /;
 const TEMPORARY = /^CREATE (?:TEMP(?:ORARY)? \w+(?: TEMP)?|(?:VIRTUAL )?\w+ TEMP) (\S+)/;
-const LOST = /STREAM_EXPIRED|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
+const LOST = /STREAM_(EXPIRED|NOT_FOUND)|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
 const DEFAULTS = { FOREIGN_KEYS: true, IGNORE_CHECK_CONSTRAINTS: false, LEGACY_ALTER_TABLE: false,
                    RECURSIVE_TRIGGERS: false }; // of the PRAGMAs that last as long as a stream
 

@@ -657,6 +657,7 @@ enum query_code pipeline_step_failure(const struct pipeline_step *step)
 	    {"SQLITE_BUSY", QUERY_CONFLICT},      {"SQLITE_CONSTRAINT", QUERY_CONSTRAINT},
 	    {"SQLITE_AUTH", QUERY_FORBIDDEN},     {"SQLITE_TOOBIG", QUERY_TOO_LARGE},
 	    {"SQLITE_MISUSE", QUERY_BAD_REQUEST}, {"ARGS_INVALID", QUERY_BAD_REQUEST},
+	    {"STREAM_NOT_FOUND", QUERY_STREAM_EXPIRED},
 	};
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)

@@ -334,9 +334,15 @@ void step_answer_end_cursor(struct step_answer *a)
 	buf_puts(&a->out, "{\"type\":\"replication_index\",\"replication_index\":null}\n");
 }
 
+const char *step_answer_code_of(const struct query_error *error)
+{
+	return error->code == QUERY_STREAM_EXPIRED && error->outcome_unknown ? "STREAM_NOT_FOUND"
+									     : query_code_name(error->code);
+}
+
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error)
 {
 	buf_puts(out, "{\"type\":\"error\",\"error\":");
-	begin_error(out, query_code_name(error->code), error->message, error->outcome_unknown);
+	begin_error(out, step_answer_code_of(error), error->message, error->outcome_unknown);
 	buf_puts(out, "}}\n");
 }

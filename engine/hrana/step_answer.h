@@ -61,4 +61,7 @@ void step_answer_end_cursor(struct step_answer *a);
 /* The last line of a cursor that fails after its beginning was sent. */
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error);
 
+/* The protocol lets a client repeat its transaction after STREAM_EXPIRED, so an unknown outcome has another code. */
+const char *step_answer_code_of(const struct query_error *error);
+
 #endif

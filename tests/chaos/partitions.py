@@ -72,7 +72,8 @@ SUMS = ["SELECT count(*), sum(balance) FROM accounts",
 RECORD = "INSERT INTO ledger VALUES (?, ?, ?, ?, random())"  # a second execution would add a second row
 LEDGER_QUERIES = ["SELECT name, source, target, amount FROM ledger", "SELECT id, balance FROM accounts"]
 # What a client may be told while something is broken.
-TEMPORARY = {"NO_MASTER", "NO_QUORUM", "TIMEOUT", "OVERLOADED", "REMOTE_ERROR", "STREAM_EXPIRED", "SQLITE_BUSY"}
+TEMPORARY = {"NO_MASTER", "NO_QUORUM", "TIMEOUT", "OVERLOADED", "REMOTE_ERROR", "STREAM_EXPIRED", "STREAM_NOT_FOUND",
+             "SQLITE_BUSY"}
 BROKEN = (OSError, http.client.HTTPException)
 
 

@@ -19,7 +19,7 @@ from support.hrana import CLOSE, HranaError, Stream
 WRITES = ("write", "cas", "append", "transfer", "insert", "bump", "tick", "large")
 FAULTS = {"NO_MASTER", "OVERLOADED", "TOO_LARGE", "NO_QUORUM", "TIMEOUT", "INTERNAL", "REMOTE_ERROR"}
 # The codes with which a fault or another client may end a transaction.
-EXCUSED = FAULTS | {"STREAM_EXPIRED", "SQLITE_BUSY", "CANCELLED"}
+EXCUSED = FAULTS | {"STREAM_EXPIRED", "STREAM_NOT_FOUND", "SQLITE_BUSY", "CANCELLED"}
 
 
 class Request:

@@ -74,7 +74,7 @@ test("no confirmed transaction is lost under load, and none is half done", async
       if (i === 10) killing ??= killMaster().then(() => (hasNewMaster = true));
       await write(`${name} ${i}`).then(
         () => confirmed.push(`${name} ${i}`),
-        (error) => assert.match(error.code, /^(STREAM_EXPIRED|REMOTE_ERROR|NO_QUORUM)$/, error),
+        (error) => assert.match(error.code, /^(STREAM_EXPIRED|STREAM_NOT_FOUND|REMOTE_ERROR|NO_QUORUM)$/, error),
       );
     }
     await write(name);

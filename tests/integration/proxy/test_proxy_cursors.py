@@ -70,7 +70,7 @@ def a_commit_beside_an_open_cursor_is_applied_once(c):
         cursor.check_rest()
         kill_master(c)
         s.baton = baton
-        with fails("STREAM_EXPIRED", outcome="unknown"):
+        with fails("STREAM_NOT_FOUND", outcome="unknown"):
             s.run("COMMIT")
         assert stored(c) == 1 and proxy.count("replays_total") == 0 and not open_transactions(c)
 

@@ -327,7 +327,7 @@ def a_repeated_commit_is_never_told_that_it_was_undone(c):
                 proxy.start()
                 s.client.close()
             s.baton = old  # The master remembers that this stream was rolled back.
-            with fails("STREAM_EXPIRED", "may have been committed", outcome="unknown"):
+            with fails("STREAM_NOT_FOUND", "may have been committed", outcome="unknown"):
                 s.run("COMMIT")
             s.baton = last
             result, = s.pipeline(execute("COMMIT"))

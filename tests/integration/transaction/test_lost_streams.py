@@ -52,7 +52,8 @@ def streams_go_on_after(ctx, event):
     assert (s.value("PRAGMA recursive_triggers"), s.value("PRAGMA foreign_keys")) == (1, 1)
 
     results = committing.pipeline(execute("COMMIT"), execute(INSERT))
-    assert [r["error"]["code"] for r in results] == ["STREAM_EXPIRED"] * 2
+    assert [(r["error"]["code"], r["error"].get("outcome")) for r in results] == [
+        ("STREAM_EXPIRED", None) if event is idle else ("STREAM_NOT_FOUND", "unknown")] * 2
     assert committing.run("BEGIN").value(COUNT) == 2, "Knex sends no ROLLBACK after a failed COMMIT"
     closing.pipeline({"type": "batch", "batch": {"steps": [{"stmt": statement("COMMIT")}]}}, AUTOCOMMIT, CLOSE)
     closing.run("ROLLBACK")

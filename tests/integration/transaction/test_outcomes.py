@@ -147,7 +147,7 @@ def a_repeated_commit_succeeds_in_a(ctx, partitions):
             first, *others = pool.map(lambda s: s.pipeline(*requests), copies)
         assert {r["type"] for r in first} == {"ok"} and others == [first] * 3
         s.baton = baton
-        with fails("STREAM_EXPIRED", "may have been committed", outcome="unknown"):
+        with fails("STREAM_NOT_FOUND", "may have been committed", outcome="unknown"):
             s.run(insert(10))
     stranger = open_stream(c, token=add(c, "other", "admin"))
     stranger.baton = baton
@@ -157,7 +157,7 @@ def a_repeated_commit_succeeds_in_a(ctx, partitions):
     again, after_failover = copy.copy(s), copy.copy(s)
     assert send_as_turso(s, "/cursor", "COMMIT") is send_as_turso(again, "/cursor", "COMMIT") is None
     c.kill(nodes[0])
-    with fails("STREAM_EXPIRED", "may have been committed", outcome="unknown"):
+    with fails("STREAM_NOT_FOUND", "may have been committed", outcome="unknown"):
         after_failover.run("COMMIT")
     assert keys(c) == [0, 1, 2, 3, 4, 9]
 
