@@ -8,6 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/http/upload.h"
+#include "engine/query/idempotency/keys.h"
 #include "gateway/front_request.h"
 
 /* As in rqlite, an error of a script's statement stands in its result, with status 200. Other errors stand there, too,
@@ -108,6 +109,8 @@ void frontend_on_load(struct http_request *http, bool must_be_file)
 	load.bytes = http_request_upload(http, &load.len);
 	if (load.bytes == NULL)
 		query_error_set(&error, QUERY_UNAUTHORIZED, "the token was not valid yet when the request began");
+	else if (http_request_header(http, IDEMPOTENCY_KEY_HEADER) != NULL)
+		query_error_set(&error, QUERY_BAD_REQUEST, IDEMPOTENCY_KEY_HEADER " works only for pipelines; remove it");
 	else if (must_be_file && !query_load_is_file(&load))
 		query_error_set(&error, QUERY_BAD_REQUEST, "invalid SQLite data");
 	else if (start(http, &load, &error) == QUERY_OK)

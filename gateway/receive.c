@@ -8,8 +8,10 @@
 #include "common/api/admin_sql.h"
 #include "common/base/clock.h"
 #include "engine/query/feed/past.h"
+#include "engine/query/idempotency/keys.h"
 #include "engine/query/result_shape.h"
 #include "engine/query/typed_rows.h"
+#include "engine/transaction/effects.h"
 #include "gateway/front_request.h"
 #include "gateway/parsed_size.h"
 #include "gateway/read_kept.h"
@@ -86,6 +88,23 @@ static enum query_code read_counters(struct front_request *req, struct query_err
 	return query_error_set(error, QUERY_BAD_REQUEST, COUNTER_VALUES_HEADER " must have three numbers");
 }
 
+/* The keys of pipelines belong to a token, and are revoked under another name. So the header cannot stand for a
+ * request_id. The other dialects' subrequests have their client's headers. */
+static enum query_code check_key_header(const struct front_request *req, struct query_error *error)
+{
+	const struct query_request *query = req->query;
+
+	if (query->request_id != NULL || query->is_of_stream ||
+	    http_request_header(req->http, IDEMPOTENCY_KEY_HEADER) == NULL)
+		return QUERY_OK;
+	for (size_t i = 0; i < query->statement_count; i++)
+		if (script_effect_of(query->statements[i].sql, query->statements[i].sql_len) != SCRIPT_READS)
+			return query_error_set(error, QUERY_BAD_REQUEST,
+					       IDEMPOTENCY_KEY_HEADER " works only for pipelines; give a write at /query "
+								      "or /db/execute a request_id instead");
+	return QUERY_OK;
+}
+
 /* Takes query. */
 static void start(struct http_request *http, struct query_request *query)
 {
@@ -106,7 +125,7 @@ static void start(struct http_request *http, struct query_request *query)
 		return;
 	}
 	if (look_at_text(req, &error) != QUERY_OK || read_counters(req, &error) != QUERY_OK ||
-	    read_kept_receive(req, &error) != QUERY_OK ||
+	    check_key_header(req, &error) != QUERY_OK || read_kept_receive(req, &error) != QUERY_OK ||
 	    (query->as_of[0] != '\0' && check_as_of(req, &error) != QUERY_OK)) {
 		front_request_fail_with(req, &error);
 		return;

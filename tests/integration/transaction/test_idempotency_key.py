@@ -304,3 +304,20 @@ def a_write_that_is_lost_twice_does_not_commit(c):
         s = keyed(c, uuid7(), baton=s.baton)
         result, = s.pipeline(request)
     assert result["type"] == "error" and result["error"]["code"] == "STREAM_EXPIRED", result
+
+
+@scenario(replicas=1)
+def other_routes_refuse_a_write_with_the_header(c):
+    c.ok("CREATE TABLE once(n)")
+    write, header = "INSERT INTO once VALUES (1)", {"Grizzly-Idempotency-Key": "order-1"}
+    for node in None, c.replicas()[0]:
+        client = c.client(node)
+        for path, body in (("/query", {"sql": write}), ("/db/execute", [write]), ("/db/execute?queue", [write] * 2),
+                           ("/db/request", ["SELECT 1", write]), ("/", {"statements": [write]}),
+                           ("/v1/execute", {"stmt": {"sql": write}}), ("/db/load", write)):
+            response = client.request("POST", path, body if body is write else json.dumps(body), header)
+            assert "works only for pipelines" in response.text, path
+        assert client.request("POST", "/query", '{"sql":"SELECT count(*) FROM once"}', header).rows == [[0]]
+    for _ in range(2):
+        client.request("POST", "/query", json.dumps({"sql": write, "request_id": "order-1"}), header).must()
+    assert c.query("SELECT count(*) FROM once").rows == [[1]]
