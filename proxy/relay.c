@@ -2,6 +2,7 @@
 #include "proxy/relay.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/api/only_reads.h"
 #include "common/base/container.h"
@@ -17,6 +18,7 @@ struct relay {
 	enum relayed_effect effect;
 	bool only_reads; /* The proxy adds ONLY_READS_HEADER. */
 	bool is_in_doubt;
+	char options[]; /* of request */
 };
 
 static struct relay *relay_of(struct upstream *u)
@@ -171,16 +173,19 @@ static void free_relay(struct job *job)
 void relay_start(struct proxy *p, struct http_request *http)
 {
 	static const struct job_kind kind = {resume, fail, free_relay, takes_unready_host};
-	struct relay *r = calloc(1, sizeof(*r));
+	const char *options = http_request_options(http);
+	struct relay *r = calloc(1, sizeof(*r) + (options != NULL ? strlen(options) + 1 : 0));
 
 	if (r == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;
 	}
 	job_init(&r->job, &kind, p, http);
+	if (options != NULL)
+		options_drop_redirect(strcpy(r->options, options));
 	r->request = (struct relayed){.method = http_request_method_name(http),
 				      .path = http_request_path(http),
-				      .options = http_request_options(http),
+				      .options = options != NULL ? r->options : NULL,
 				      .content_type = http_request_header(http, "Content-Type"),
 				      .body = r->job.body};
 	judge_effect(r);

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/metrics_text.h"
 #include "proxy/hrana_job.h"
@@ -81,6 +82,27 @@ static void on_metrics(void *arg, struct http_request *http)
 	http_reply(http, 200, "text/plain; version=0.0.4", &body);
 }
 
+/* gorqlite goes on to use only the addresses in this list, with the scheme of its own URL. Those of the cluster would
+ * make it pass the proxy by, and send its token without TLS. */
+static void reply_nodes(struct http_request *http)
+{
+	const char *host = http_request_header(http, "Host"), *options = http_request_options(http);
+	const bool as_array = options != NULL && strstr(options, "ver=2") != NULL;
+	char url[REMOTE_ADDRESS_MAX + sizeof("http://")];
+	struct buf body = {0};
+
+	if (host == NULL || snprintf(url, sizeof(url), "http://%s", host) >= (int)sizeof(url)) {
+		http_reply_errorf(http, QUERY_BAD_REQUEST, "/nodes needs the proxy's address in the header Host");
+		return;
+	}
+	buf_puts(&body, as_array ? "{\"nodes\":[" : "{\"proxy\":");
+	buf_puts(&body, "{\"id\":\"proxy\",\"voter\":true,\"reachable\":true,\"leader\":true");
+	json_put_member(&body, "api_addr", url);
+	json_put_member(&body, "addr", host);
+	buf_puts(&body, as_array ? "}]}\n" : "}}\n");
+	http_reply(http, 200, "application/json", &body);
+}
+
 static void on_request(void *arg, struct http_request *http)
 {
 	struct proxy *p = arg;
@@ -89,6 +111,8 @@ static void on_request(void *arg, struct http_request *http)
 
 	if (secret != NULL && (shown == NULL || !auth_same_token(shown, secret)))
 		http_reply_errorf(http, QUERY_FORBIDDEN, "this port serves only the shell that has opened it");
+	else if (strncmp(http_request_path(http), "/nodes", strlen("/nodes")) == 0)
+		reply_nodes(http);
 	else if (strcmp(http_request_method_name(http), "POST") != 0 ||
 		 !path_is_hrana(http_request_path(http), p->options->default_prefix, &route) ||
 		 !hrana_job_start(p, http, route))

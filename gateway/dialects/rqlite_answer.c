@@ -129,7 +129,7 @@ static void put_byte_array(struct buf *out, struct span base64)
 static bool put_by_type(struct buf *out, struct span value, struct span type)
 {
 	if (span_is(type, BOOLEAN_TYPE) && strcmp(type_of(value), "integer") == 0) {
-		buf_puts(out, *value.p == '-' || *value.p == '0' ? "false" : "true");
+		buf_puts(out, *value.p == '0' ? "false" : "true");
 		return true;
 	}
 	return is_time_type(type) && rqlite_time_put(out, value);

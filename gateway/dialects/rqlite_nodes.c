@@ -65,6 +65,12 @@ static void get_address(const struct survey *s, const struct members_entry *e, u
 		members_host_address(e, s->config, port, out);
 }
 
+/* A host's endpoint outlasts its nodes, and may be the only port that a firewall lets clients reach. */
+static unsigned port_for_clients(const struct members_entry *e)
+{
+	return e->endpoint_port != 0 ? e->endpoint_port : e->http_port;
+}
+
 /* As seconds, and as Go prints a duration. */
 static void add_time(struct json *node, uint64_t elapsed_us)
 {
@@ -88,9 +94,12 @@ static struct json *describe(const struct survey *s, unsigned index, const char 
 	char address[CONFIG_ADDRESS_MAX], url[CONFIG_ADDRESS_MAX + 16];
 
 	json_add_string(node, "id", id);
-	get_address(s, e, e->http_port, address);
+	get_address(s, e, port_for_clients(e), address);
 	snprintf(url, sizeof(url), "%s://%s", config_has_tls(s->config) ? "https" : "http", address);
 	json_add_string(node, "api_addr", url);
+	get_address(s, e, e->http_port, address);
+	if (e->endpoint_port != 0)
+		json_add_string(node, "node_addr", address);
 	get_address(s, e, e->replication_port, address);
 	json_add_string(node, "addr", address);
 	json_add_string(node, "version", p->status != 0 ? p->version : "");
@@ -230,13 +239,16 @@ static void get_master_address(const struct frontend_options *options, const str
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		const struct members_entry *e = &members.entries[n];
 
-		if (!members_present(e->state) || !members_host_is_name(e->host))
+		if (!members_present(e->state))
 			continue;
 		address_book_dial(e, options->config, e->http_port, out);
-		if (strcmp(out, view->master_http) == 0) {
-			members_address(e, options->config, CONFIG_HTTP, out);
-			return;
-		}
+		if (strcmp(out, view->master_http) != 0)
+			continue;
+		if (members_host_is_name(e->host))
+			members_host_address(e, options->config, port_for_clients(e), out);
+		else
+			address_book_dial(e, options->config, port_for_clients(e), out);
+		return;
 	}
 	snprintf(out, CONFIG_ADDRESS_MAX, "%s", view->master_http);
 }

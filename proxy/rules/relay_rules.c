@@ -76,6 +76,21 @@ static bool has_request_id_option(const char *options)
 	return false;
 }
 
+void options_drop_redirect(char *options)
+{
+	char *out = options;
+
+	for (const char *p = options, *next; *p != '\0'; p = next) {
+		next = p + strcspn(p, "&");
+		next += *next == '&';
+		if (strcspn(p, "=&") == strlen("redirect") && strncmp(p, "redirect", strlen("redirect")) == 0)
+			continue;
+		memmove(out, p, (size_t)(next - p));
+		out += next - p;
+	}
+	*out = '\0';
+}
+
 static enum relayed_effect effect_of_json(const struct relayed *r)
 {
 	enum script_effect effect = SCRIPT_READS;

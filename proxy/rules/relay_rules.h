@@ -36,4 +36,7 @@ enum relayed_effect relayed_effect_of(const struct relayed *r);
 /* Whether an extension's function could write in a SELECT at its path. */
 bool relayed_may_hide_write(const struct relayed *r);
 
+/* Removes rqlite's option `redirect` from a URL's options, because a node would send the client past the proxy. */
+void options_drop_redirect(char *options);
+
 #endif

@@ -93,7 +93,7 @@ def rqlite_values_are_exact(c):
     c.ok("CREATE TABLE flags(n INT, yes BOOLEAN); INSERT INTO flags VALUES (1, 1), (0, 0), (1, NULL), (2, 2), "
          "(-1, -1), (0.5, 0.5)")
     same(results(c, "/db/query", ["SELECT * FROM flags"])[0]["values"],
-         [[1, True], [0, False], [1, None], [2, True], [-1, False], [0.5, 0.5]])
+         [[1, True], [0, False], [1, None], [2, True], [-1, True], [0.5, 0.5]])
     dates = {"2026-01-02": "2026-01-02T00:00:00Z", "2026-01-02 03:04": "2026-01-02T03:04:00Z", "2026-01-02 or so": None,
              "2026-01-02 03:04:05.678": "2026-01-02T03:04:05.678Z", "2026-01-02T03:04:05-08:00": None,
              "2024-02-29 3:04:05.500+00:00": "2024-02-29T03:04:05.5Z", "2026-01-02 03:04Z": "2026-01-02T03:04:00Z",

@@ -46,8 +46,8 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
     assert LONGEST_NAME + ":8083" in succeeds(first.command("status"))
     assert first.query("SELECT host FROM _grizzly_members ORDER BY 1").rows == [[n] for n in sorted(names.values())]
     nodes = get(second, "/nodes").json
-    assert nodes["node3"]["api_addr"] == "https://%s:8083" % LONGEST_NAME and nodes["node3"]["reachable"]
-    assert get(second, "/db/query?redirect&q=SELECT+1").headers["location"].startswith("https://%s:" % first.name)
+    assert nodes["node3"]["api_addr"] == "https://%s:8080" % LONGEST_NAME and nodes["node3"]["reachable"]
+    assert get(second, "/db/query?redirect&q=SELECT+1").headers["location"].startswith("https://%s:8080/" % first.name)
 
     # Another cluster inherits the address of a host, and DNS still leads there.
     third.move(13)

@@ -14,7 +14,7 @@ from support.load import Load
 def commands_work_from_any_host(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}, tls=True).start()
     first, second, third = hosts
-    urls = ["https://%s:%d" % (host.address, host.node_port(host.own_node())) for host in hosts]
+    urls = ["https://%s:%d" % (host.address, host.port) for host in hosts]
     hosts.wait(lambda: urls == [node["api_addr"] for node in third.client().request("GET", "/nodes").json.values()
                                 if node["reachable"]], 20, "/nodes to name the host of each node")
     load = Load(third, writers=1, pause_s=0.02)

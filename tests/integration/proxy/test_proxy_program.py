@@ -97,6 +97,18 @@ def a_wrong_url_or_certificate_fails_requests_with_its_cause(ctx):
         assert open_stream(proxy).value("SELECT 7") == 7
 
 
+@scenario(replicas=1)
+def rqlites_drivers_learn_no_address_but_the_proxys(c):
+    replica = c.replicas()[0]
+    with LocalProxy(c, urls=["http://127.0.0.1:%d" % c.node_port(replica)]) as proxy:
+        client, target = proxy.client(), "/db/query?redirect&q=SELECT+7&redirect=1"
+        node, = client.request("GET", "/nodes?nonvoters").json.values()
+        assert (node["api_addr"], node["leader"], node["reachable"]) == (proxy.url, True, True)
+        assert client.request("GET", "/nodes?ver=2").json == {"nodes": [node]}
+        assert c.client(replica).request("GET", target).http == 301
+        assert client.request("GET", target).json["results"][0]["values"] == [[7]]
+
+
 @scenario(replicas=0, settings={"http": {"cors_origins": ["https://shop.example"]}})
 def other_requests_pass_with_their_headers(c):
     c.ok(TABLE)
