@@ -94,6 +94,7 @@ def requests_have_several_forms_and_clear_errors(c):
                                                  "SELECT * FROM 127.0.0.1:%d@den" % c.port)] +
         [{"sql": "SELECT ?", "params": text} for text in ("", "1", "[1", "[]", '[1],"token":"x"')] +
         [{"sql": "SELECT 1", **more} for more in ({"as_of": lsn}, {"format": "ndjson"}, {"interval_ms": -1}, {"x": 1},
+                                                  {"consistency": "linearizable"}, {"max_lag_ms": 5},
                                                   {"interval_ms": 1 << 62}, {"headers": {"Last-Event-ID": "1-a"}})] +
         [{}, {"sql": "DELETE FROM den", "headers": {"Grizzly-Role-Max": "read"}},
          {"sql": "SELECT 1", "body": '{"sql":"SELECT 2"}'}],
