@@ -1,8 +1,8 @@
 /*
  * envelope.c - see envelope.h.
  *
- * The batch is read from its end, because only the commit line has the time of the events before it. The messages are
- * therefore added in reverse order.
+ * The batch is read from its end, because in the lines of GET /changes only a commit has the time of the events before
+ * it. The messages are therefore added in reverse order.
  */
 #include "sink/envelope.h"
 
@@ -24,6 +24,7 @@ struct translation {
 	struct buf *b; /* out->bytes */
 	const char *prefix;
 	uint64_t ts_ms;
+	bool lacks_rowid; /* of the current row, whose key has NULL */
 	struct line line;
 };
 
@@ -79,26 +80,29 @@ static void put_row(struct buf *b, const struct line_fields *row)
 	buf_puts(b, row != NULL && row->count > 0 ? "}" : "null");
 }
 
-/* The result is null if the line lacks a part of the key. */
+/* The result is null if the line lacks a part of the key. Several rows may have NULL in their primary key, so the rowid
+ * is added to it. */
 static struct envelope_part put_key(struct translation *t, const struct line_fields *row)
 {
 	const struct line *l = &t->line;
-	const struct line_field *f = NULL;
-	size_t at = t->b->len;
+	const struct line_field *rowid = row == &l->old_row ? line_find(&l->members, "old_rowid") : NULL;
+	const size_t at = t->b->len;
+	bool needs_rowid = l->key.count == 0;
 
-	if (l->key.count == 0) {
-		f = row == &l->old_row ? line_find(&l->members, "old_rowid") : NULL;
-		f = f != NULL ? f : line_find(&l->members, "rowid");
-		put_member(t->b, '{', "rowid", f);
-	}
 	for (size_t i = 0; i < l->key.count; i++) {
-		f = l->key.items[i].text != NULL ? line_find(row, l->key.items[i].text) : NULL;
+		const struct line_field *f = l->key.items[i].text != NULL ? line_find(row, l->key.items[i].text) : NULL;
+
 		if (f == NULL)
-			break;
+			return (struct envelope_part){at, 0};
 		put_member(t->b, i == 0 ? '{' : ',', f->name, f);
+		needs_rowid |= f->json_len == strlen("null") && memcmp(f->json, "null", f->json_len) == 0;
 	}
+	rowid = rowid != NULL ? rowid : line_find(&l->members, "rowid");
+	if (needs_rowid && rowid != NULL)
+		put_member(t->b, l->key.count == 0 ? '{' : ',', "rowid", rowid);
+	t->lacks_rowid |= needs_rowid && rowid == NULL;
 	buf_put_u8(t->b, '}');
-	return part_since(t->b, f != NULL ? at : t->b->len);
+	return part_since(t->b, l->key.count > 0 || rowid != NULL ? at : t->b->len);
 }
 
 static void put_if_present(struct translation *t, const char *name)
@@ -140,17 +144,6 @@ static void add_keyed(struct translation *t, size_t topic_at, struct envelope_pa
 	add(t, (struct envelope){topic_at, ENVELOPE_BY_KEY, .key = key, .value = value});
 }
 
-static bool has_null_in_key(const struct line *l, const struct line_fields *row)
-{
-	for (size_t i = 0; i < l->key.count; i++) {
-		const struct line_field *f = line_find(row, l->key.items[i].text);
-
-		if (f->json_len == strlen("null") && memcmp(f->json, "null", f->json_len) == 0)
-			return true;
-	}
-	return false;
-}
-
 static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 {
 	const struct envelope_part null = {0};
@@ -162,8 +155,9 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 	if (table == NULL || (has_old && old_key.len == 0) || (has_new && new_key.len == 0))
 		return false;
 	topic_at = put_topic(t, table);
-	if (has_new && has_null_in_key(&t->line, &t->line.new_row))
+	if (t->lacks_rowid)
 		t->out->null_key_topic_at = topic_at;
+	t->lacks_rowid = false;
 	if (old_key.len == new_key.len && memcmp(t->b->data + old_key.at, t->b->data + new_key.at, new_key.len) == 0) {
 		add_keyed(t, topic_at, new_key, put_change(t, 'u'));
 		return true;
@@ -208,19 +202,16 @@ static bool translate_line(struct translation *t)
 	const char *op = line_text(&t->line, "op"), *time = line_text(&t->line, "time");
 	uint64_t time_us;
 
-	if (op == NULL)
+	if (op == NULL || (time != NULL ? !time_text_parse(time, &time_us) : strcmp(op, "commit") == 0))
 		return false;
+	if (time != NULL)
+		t->ts_ms = time_us / 1000;
 	if (strcmp(op, "insert") == 0 || strcmp(op, "update") == 0 || strcmp(op, "delete") == 0)
 		return add_row_messages(t, op[0] != 'i', op[0] != 'd');
 	if (line_text(&t->line, "truncate") != NULL)
 		add_truncate_message(t, line_text(&t->line, "truncate"));
 	if (strcmp(op, "schema") == 0)
 		add_schema_message(t);
-	if (strcmp(op, "commit") == 0) {
-		if (time == NULL || !time_text_parse(time, &time_us))
-			return false;
-		t->ts_ms = time_us / 1000;
-	}
 	return true;
 }
 

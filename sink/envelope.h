@@ -29,10 +29,10 @@ struct envelopes {
 	struct envelope *items; /* in the order in which they must be sent */
 	size_t count, capacity;
 	struct buf bytes;
-	size_t null_key_topic_at; /* of a topic with NULL in a row's key, which several rows may share; 0: none */
+	size_t null_key_topic_at; /* of a topic with NULL in the key of a row without a rowid; 0: none */
 };
 
-/* An event's ts_ms is the time of its commit if the batch has that line, and otherwise now_ms. DB_INVALID, DB_NOMEM. */
+/* An event's ts_ms is the time in its line, or else in that of its commit, or else now_ms. DB_INVALID, DB_NOMEM. */
 enum db_err envelopes_translate(struct envelopes *out, const struct buf *batch, const char *prefix, uint64_t now_ms,
 				struct errmsg *em);
 void envelopes_fini(struct envelopes *e);

@@ -157,6 +157,14 @@ static void end_line(const struct feed_lines *l, struct buf *out)
 	buf_put(out, "}\n\n", l->is_event_stream ? 3 : 2);
 }
 
+static void put_time(struct output *o, uint64_t time_us)
+{
+	if (o->time[0] == '\0' || o->time_us != time_us)
+		time_text_put(time_us, o->time);
+	o->time_us = time_us;
+	json_put_member(o->out, "time", o->time);
+}
+
 void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
 {
 	begin_line(l, out, "position", &l->position);
@@ -177,6 +185,7 @@ void feed_lines_put_truncate(const struct feed_lines *l, struct buf *out, const 
 	begin_line(l, out, "snapshot", &(struct feed_position){.lsn = lsn});
 	buf_puts(out, ",\"truncate\":");
 	json_put_value(out, table);
+	put_time(&(struct output){.out = out}, l->snapshot_time_us);
 	end_line(l, out);
 }
 
@@ -290,11 +299,7 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 			handle_omitted_rows(o, p);
 	} else if (o->event.op == FEED_COMMIT) {
 		begin_line(o->lines, o->out, "commit", p);
-		if (o->time[0] == '\0' || o->time_us != time_us)
-			time_text_put(time_us, o->time);
-		o->time_us = time_us;
-		buf_puts(o->out, ",\"time\":");
-		json_put_string(o->out, o->time, strlen(o->time));
+		put_time(o, time_us);
 		if (o->event.request_id.type == QUERY_TEXT)
 			put_member(o, ",\"request_id\":", &o->event.request_id);
 		if (o->event.parts > 0) {
@@ -304,6 +309,8 @@ static void put_event(struct output *o, const struct feed_position *p, uint64_t 
 	} else {
 		put_change(o, p);
 	}
+	if (o->lines->has_topics && o->event.op != FEED_COMMIT) /* A batch may end before the commit. */
+		put_time(o, time_us);
 	end_line(o->lines, o->out);
 }
 
@@ -327,14 +334,14 @@ enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out,
 	const struct feed_position p = in_snapshot(l, lsn);
 
 	for (feed_decoder_start(&o.event, data, len); next_event(&o);)
-		put_event(&o, &p, 0);
+		put_event(&o, &p, l->snapshot_time_us);
 	return output_end(&o, QUERY_OK, error);
 }
 
 /* Writes the deletes and inserts in one of a schema event's `keys`, with that event's position. *count numbers them.
  * Returns false if it stopped before their end. */
 static bool put_key_rows(struct output *o, struct feed_lines *l, const struct feed_position *p, struct rd data,
-			 uint64_t *count, size_t len_max)
+			 uint64_t time_us, uint64_t *count, size_t len_max)
 {
 	struct output rows = {.lines = l, .out = o->out};
 	const uint64_t first = *count;
@@ -346,7 +353,7 @@ static bool put_key_rows(struct output *o, struct feed_lines *l, const struct fe
 		if (++*count <= l->keys_done)
 			continue;
 		if (rows.is_selected)
-			put_event(&rows, p, 0);
+			put_event(&rows, p, time_us);
 		if ((is_full = o->out->failed || (len > 0 && o->out->len > len_max)))
 			o->out->len = len;
 		else
@@ -362,12 +369,13 @@ static bool put_key_rows(struct output *o, struct feed_lines *l, const struct fe
 }
 
 /* These lines precede the event's own, so that the position passes it only after all of them. */
-static bool put_keys(struct output *o, struct feed_lines *l, const struct feed_position *p, size_t len_max)
+static bool put_keys(struct output *o, struct feed_lines *l, const struct feed_position *p, uint64_t time_us,
+		     size_t len_max)
 {
 	uint64_t count = 0;
 
 	for (struct rd keys = o->event.keys, data; l->has_topics && feed_take_keys(&keys, &data);)
-		if (!put_key_rows(o, l, p, data, &count, len_max))
+		if (!put_key_rows(o, l, p, data, time_us, &count, len_max))
 			return false;
 	return true;
 }
@@ -391,7 +399,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 								  : l->owes_commit;
 		if (p.seq <= l->position.seq)
 			continue;
-		if (!put_keys(o, l, &p, len_max))
+		if (!put_keys(o, l, &p, row->time_us, len_max))
 			return false;
 		len = o->out->len;
 		is_wanted = op == FEED_COMMIT ? l->owes_commit || !has_filter : op == FEED_SCHEMA || o->is_selected;

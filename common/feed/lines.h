@@ -18,13 +18,14 @@ struct feed_lines {
 	uint64_t role_hash;            /* of that right, for comparing copies that outlive the role */
 	bool integer_texts;
 	bool is_event_stream;
-	bool has_topics;    /* for Kafka, which executes no DDL: the member "truncate" names a table to empty */
+	bool has_topics;    /* for Kafka: the member "truncate" names a table to empty, and all lines have "time" */
 	const char *note;   /* borrowed; a member of `position` lines, or NULL */
 	size_t row_len_max; /* feed_lines_read() stops before a larger stored row; 0 means no limit */
 	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 
 	struct feed_position position; /* after the last event that was written or skipped */
 	uint64_t keys_done;            /* the rows in the next event's `keys` (event.h) that were written or skipped */
+	uint64_t snapshot_time_us;     /* of the last event before a snapshot */
 	bool owes_commit;              /* the current transaction's commit must be written, whatever the filter */
 	bool is_new;                   /* no event has been seen since feed_lines_start() */
 	bool is_at_end;                /* the last read reached the newest event */

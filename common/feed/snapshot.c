@@ -53,16 +53,20 @@ enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, ui
 {
 	struct feed_reader reader = {.db = db};
 	struct feed_position position;
+	struct feed_row last;
 	enum query_code code =
 	    feed_reader_find(&reader, &(struct feed_after){.kind = FEED_AFTER_NOW}, &position, error);
 
 	*out = NULL;
+	if (code == QUERY_OK)
+		code = feed_reader_row(&reader, group != NULL ? group->position.seq : position.seq, 0, &last, error);
 	feed_reader_fini(&reader);
 	if (code != QUERY_OK)
 		return code;
 	if (reader.is_group != (group != NULL))
 		return query_error_set(error, QUERY_NO_MASTER, "the change feed has changed meanwhile; try again");
 	feed_lines_start(lines, group != NULL ? &group->position : &position);
+	lines->snapshot_time_us = last.time_us;
 	*out = malloc(sizeof(**out));
 	if (*out == NULL)
 		return fail(SQLITE_NOMEM, error);

@@ -122,11 +122,14 @@ static enum query_code begin_snapshot(struct sink_snapshot *s, const struct sink
 	if (node->reader.is_group && node->pin_group(node->arg, s->db, &s->group, error) != QUERY_OK)
 		return error->code;
 	rc = sqlite3_exec(s->db, "BEGIN; PRAGMA schema_version", NULL, NULL, NULL);
+	if (rc == SQLITE_OK &&
+	    feed_snapshot_create(&s->source, s->db, store_snapshot_lsn(s->db), &s->after, s->group, error) != QUERY_OK)
+		return error->code;
 	if (rc == SQLITE_OK && options->has_topics)
 		rc = put_truncates(s);
 	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "cannot begin a snapshot: %s", sqlite3_errstr(rc));
-	return feed_snapshot_create(&s->source, s->db, store_snapshot_lsn(s->db), &s->after, s->group, error);
+	return QUERY_OK;
 }
 
 /* Puts the first unconfirmed lines into the batch: as many as fit, or one larger line. */

@@ -1,5 +1,6 @@
 """A consumer's copy stays right through migrations, refusals and restores, or the consumer is told that it does not."""
 import concurrent.futures
+import datetime
 import itertools
 import os
 import pathlib
@@ -166,6 +167,24 @@ def only_kafka_gets_the_rows_of_a_changed_key(ctx):
     for name in *tables, "t", "u":
         assert_topic(c, kafka, name)
     assert sum(value is None for _, _, value in kafka.read("db.t")) == 209 + 204
+
+
+@scenario(start=False, timeout_s=120)
+def kafkas_messages_have_the_time_of_their_change(ctx):
+    kafka = MockKafka(ctx)
+    c = start(ctx, [])
+    c.ok(FILL % ("t", 12, 100000))  # Several batches end before its commit.
+    c.ok("UPDATE t SET v = 0; ALTER TABLE u RENAME id TO n")
+    times = {e["lsn"]: datetime.datetime.fromisoformat(e["time"]).timestamp() * 1000
+             for e in feed.events(c.client(), after="oldest") if e["op"] == "commit"}
+    url = "kafka://%s/" % kafka.address
+    reload(c, {"name": "events", "url": url + "events"}, dict(SNAPSHOT, name="copy", url=url + "copy"))
+    wait_caught_up(c)
+    for topic in "events.t", "events.u", "copy.t":
+        sources = [value["source"] for _, _, value in kafka.read(topic) if value]
+        assert sources
+        for source in sources:
+            assert abs(source["ts_ms"] - times[min(source["lsn"], max(times))]) < 1, (topic, source)
 
 
 @scenario(start=False, timeout_s=120)
