@@ -110,7 +110,8 @@ void frontend_on_load(struct http_request *http, bool must_be_file)
 	if (load.bytes == NULL)
 		query_error_set(&error, QUERY_UNAUTHORIZED, "the token was not valid yet when the request began");
 	else if (http_request_header(http, IDEMPOTENCY_KEY_HEADER) != NULL)
-		query_error_set(&error, QUERY_BAD_REQUEST, IDEMPOTENCY_KEY_HEADER " works only for pipelines; remove it");
+		query_error_set(&error, QUERY_BAD_REQUEST,
+				IDEMPOTENCY_KEY_HEADER " works only for pipelines; remove it");
 	else if (must_be_file && !query_load_is_file(&load))
 		query_error_set(&error, QUERY_BAD_REQUEST, "invalid SQLite data");
 	else if (start(http, &load, &error) == QUERY_OK)

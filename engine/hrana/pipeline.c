@@ -654,9 +654,12 @@ enum query_code pipeline_step_failure(const struct pipeline_step *step)
 		const char *name;
 		enum query_code code;
 	} codes[] = {
-	    {"SQLITE_BUSY", QUERY_CONFLICT},      {"SQLITE_CONSTRAINT", QUERY_CONSTRAINT},
-	    {"SQLITE_AUTH", QUERY_FORBIDDEN},     {"SQLITE_TOOBIG", QUERY_TOO_LARGE},
-	    {"SQLITE_MISUSE", QUERY_BAD_REQUEST}, {"ARGS_INVALID", QUERY_BAD_REQUEST},
+	    {"SQLITE_BUSY", QUERY_CONFLICT},
+	    {"SQLITE_CONSTRAINT", QUERY_CONSTRAINT},
+	    {"SQLITE_AUTH", QUERY_FORBIDDEN},
+	    {"SQLITE_TOOBIG", QUERY_TOO_LARGE},
+	    {"SQLITE_MISUSE", QUERY_BAD_REQUEST},
+	    {"ARGS_INVALID", QUERY_BAD_REQUEST},
 	    {"STREAM_NOT_FOUND", QUERY_STREAM_EXPIRED},
 	};
 

@@ -88,7 +88,8 @@ static enum query_code check_query(struct query_request *query, struct query_err
 		refused = "have \"as_of\"";
 	else if ((query->names_consistency && query->consistency == QUERY_LINEARIZABLE) ||
 		 query->max_lag_ms != UINT64_MAX)
-		refused = "be \"linearizable\" or have \"max_lag_ms\", because it reads its node's copy; use \"min_lsn\"";
+		refused =
+		    "be \"linearizable\" or have \"max_lag_ms\", because it reads its node's copy; use \"min_lsn\"";
 	else if (query->format == QUERY_NDJSON)
 		refused = "have the format \"ndjson\"";
 	federated_request_free(federated);
