@@ -1183,8 +1183,8 @@ components:
         warning:
           type: string
           description: >-
-            The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, the partition that an LSN in `as_of` was
-            taken for, or the ids that an INSERT may no longer supply after PARTITION BY.
+            The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, or the ids that an INSERT may no longer
+            supply after PARTITION BY.
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}
@@ -1201,10 +1201,6 @@ components:
               rows: {type: integer, format: int64}
               bytes: {type: integer, format: int64}
               ms: {type: number}
-              snapshot:
-                type: boolean
-                const: false
-                description: It is present only if the rows may come from several snapshots of that cluster.
     InterruptedResponse:
       description: A streamed read that failed after some of its rows were sent. The rows are incomplete.
       type: object

@@ -51,8 +51,8 @@ struct remote_ask {
 	struct remote_taker taker;
 	struct remote_asker *asker;
 	struct remote_group group;
-	const bool *is_sent;             /* of remote_rows_use; NULL: it does not read the statement's snapshot */
-	const struct row_budget *budget; /* likewise */
+	bool reads_snapshot;             /* of the statement */
+	const struct row_budget *budget; /* of remote_rows_use, or NULL */
 	struct buf statements;
 	size_t count, under_way; /* of sources */
 	size_t current;          /* the only source whose reader may have bytes left to read */
@@ -157,8 +157,6 @@ void remote_tally_put(const struct remote_tally *t, const char *address, struct 
 	put_number(out, ",\"bytes\":", t->bytes);
 	put_number(out, ",\"ms\":", t->us / 1000);
 	put_number(out, t->us % 1000 < 10 ? ".00" : t->us % 1000 < 100 ? ".0" : ".", t->us % 1000);
-	if (t->snapshot.is_mixed)
-		buf_puts(out, ",\"snapshot\":false");
 	buf_puts(out, "}");
 }
 
@@ -243,18 +241,15 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 
 /* ---- the snapshot */
 
-/* A statement that would run out of time after a restart had better go on with several snapshots. */
-static bool may_restart(const struct remote_asker *a, const bool *is_sent)
+/* Sets the error, and has the statement restart if that may help. */
+static enum query_code lose_snapshot(struct remote_asker *a, struct remote_tally *t, const char *name,
+				     struct query_error *error)
 {
-	const uint64_t now_ms = clock_mono_ms();
-
-	return !*is_sent && now_ms + (now_ms - a->began_ms) < a->deadline_ms;
-}
-
-static enum query_code fail_for_restart(struct remote_asker *a, const char *name, struct query_error *error)
-{
-	a->must_restart = true;
-	return query_error_set(error, QUERY_REMOTE_ERROR, "%s: that node does not have the statement's snapshot", name);
+	a->must_restart = a->must_restart || snapshot_use_loss(&t->snapshot);
+	return query_error_set(error, QUERY_REMOTE_ERROR,
+			       "%s: that node has not kept the statement's snapshot; send the statement again, and "
+			       "make sure that all its requests reach one node",
+			       name);
 }
 
 static void put_snapshot_header(struct source *s, char line[SNAPSHOT_HEADER_SIZE])
@@ -264,7 +259,7 @@ static void put_snapshot_header(struct source *s, char line[SNAPSHOT_HEADER_SIZE
 	struct snapshot_header header = {0};
 
 	t->is_stale = a->request->consistency == QUERY_STALE;
-	s->names_snapshot = s->ask->is_sent != NULL && snapshot_use_is_named(&t->snapshot);
+	s->names_snapshot = s->ask->reads_snapshot && snapshot_use_is_named(&t->snapshot);
 	if (s->names_snapshot) {
 		header.id = a->snapshot_id;
 		header.creates = t->snapshot.mode == SNAPSHOT_CREATING;
@@ -279,10 +274,9 @@ static enum query_code check_snapshot(struct source *s, struct query_error *erro
 	const struct remote_ask *ask = s->ask;
 	const uint32_t tag = s->names_snapshot ? s->snapshot_tag : 0;
 
-	if (ask->is_sent == NULL ||
-	    snapshot_use_response(&s->tally->snapshot, tag, may_restart(ask->asker, ask->is_sent)))
+	if (!ask->reads_snapshot || snapshot_use_response(&s->tally->snapshot, tag))
 		return QUERY_OK;
-	return fail_for_restart(ask->asker, s->name, error);
+	return lose_snapshot(ask->asker, s->tally, s->name, error);
 }
 
 /* ---- asking */
@@ -484,7 +478,7 @@ static enum query_code ask_cluster(struct remote_ask **out, struct remote_asker 
 	struct remote_ask *ask = create_ask(a, 1, statements, use.taker);
 
 	if (ask != NULL) {
-		ask->is_sent = use.is_sent;
+		ask->reads_snapshot = use.budget != NULL;
 		ask->budget = use.budget;
 		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", address);
 		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name);
@@ -508,11 +502,10 @@ enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a,
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	while (a->snapshot_id == 0) {
 		sqlite3_randomness(sizeof(a->snapshot_id), &a->snapshot_id);
-		a->began_ms = clock_mono_ms();
 		a->row_memory = use.budget->memory_left;
 	}
-	if (!snapshot_use_request(&t->snapshot, use.is_single, may_restart(a, use.is_sent)))
-		return fail_for_restart(a, name, error);
+	if (!snapshot_use_request(&t->snapshot, use.is_single))
+		return lose_snapshot(a, t, name, error);
 	return ask_cluster(out, a, address, name, statements, use, error);
 }
 
@@ -635,16 +628,6 @@ static enum query_code broken(struct source *s, enum db_err err, const struct er
 /* The node has responded with an error. True: it is asked again. */
 static bool retries_refusal(struct source *s, const struct query_error *theirs)
 {
-	struct remote_asker *a = s->ask->asker;
-
-	if (s->names_snapshot && theirs->reason == QUERY_REASON_CUT_GONE && !s->handed_out) {
-		if (!snapshot_use_loss(&s->tally->snapshot, may_restart(a, s->ask->is_sent))) {
-			a->must_restart = true;
-			return false;
-		}
-		retry_after(s, 0);
-		return true;
-	}
 	/* A node takes the requests that restarts have cancelled for impatient clients, and refuses reads early. */
 	if (s->names_snapshot && theirs->code == QUERY_OVERLOADED && !s->handed_out && s->tries < RETRY_TRIES_MAX) {
 		retry_after(s, FAILOVER_MS);
@@ -837,9 +820,12 @@ enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct quer
 		case ROWS_ROW:
 			return REMOTE_ROW;
 		case ROWS_REFUSED:
-			if (retries_refusal(s, &theirs))
+			if (s->names_snapshot && theirs.reason == QUERY_REASON_CUT_GONE && !s->handed_out)
+				lose_snapshot(ask->asker, s->tally, s->name, error);
+			else if (retries_refusal(s, &theirs))
 				break;
-			fail_refused(s, error, &theirs);
+			else
+				fail_refused(s, error, &theirs);
 			if (refused != NULL)
 				*refused = theirs.code;
 			return failed(ask);

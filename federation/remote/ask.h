@@ -73,7 +73,6 @@ struct remote_asker {
 	uint64_t waited_us;
 	size_t row_memory;    /* that the statement's budget had left before the first request for rows */
 	uint64_t snapshot_id; /* for all addresses, so that two names of a cluster share a snapshot; 0: none yet */
-	uint64_t began_ms;    /* of the first request for rows since the last restart */
 	bool must_restart;    /* a request has failed, but the statement may succeed after remote_asker_restart() */
 };
 
@@ -112,8 +111,7 @@ enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a
 
 struct remote_rows_use {
 	struct remote_taker taker;
-	bool is_single;      /* the statement will probably need no other request for rows */
-	const bool *is_sent; /* the client has a part of the result, so the statement cannot restart */
+	bool is_single; /* the statement will probably need no other request for rows */
 	const struct row_budget *budget;
 };
 

@@ -26,10 +26,17 @@ static int compare(void *arg, int a_len, const void *a, int b_len, const void *b
 	if (m->table == NULL) {
 		sqlite3_interrupt(m->db);
 	} else if (order != 0 && m->table->query->error.code == QUERY_OK) {
-		query_error_set(&error, QUERY_SQL_ERROR,
-				"%s: no such collation sequence in this cluster: %s; load its extension here too, or "
-				"compare with COLLATE BINARY",
-				m->table->name, m->name);
+		if (strcmp(m->name, REMOTE_UNKNOWN_COLLATION) == 0)
+			query_error_set(&error, QUERY_SQL_ERROR,
+					"%s: its columns may have an extension's collation, which an extension's "
+					"function or INDEXED BY hides; name the collation with COLLATE",
+					m->table->name);
+		else
+			query_error_set(
+			    &error, QUERY_SQL_ERROR,
+			    "%s: no such collation sequence in this cluster: %s; load its extension here too, or "
+			    "compare with COLLATE BINARY",
+			    m->table->name, m->name);
 		remote_query_fail(m->table->query, &error);
 	}
 	return order;

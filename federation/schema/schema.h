@@ -19,23 +19,25 @@
 
 #define REMOTE_SAMPLE_ROWS 2000 /* are read from the start of an index */
 
+#define REMOTE_UNKNOWN_COLLATION "unknown to Grizzly"
+
 struct remote_column {
 	char *name;
 	char *type; /* declared, fit for a CREATE TABLE; "": none */
 	enum remote_affinity affinity;
-	const char *plain_type;    /* of the same affinity: remote_plain_type() */
-	const char *collation;     /* "BINARY", "NOCASE", "RTRIM" */
-	char *other_collation; /* for sqlite3_free(): the quoted name of an extension's, which `collation` is then */
-	bool hidden;               /* a virtual table's, which * leaves out */
-	bool lacks_affinity;       /* in a group: a subquery's expression, which is read as +column */
-	bool may_be_json;          /* it is generated on each read, and may have the JSON subtype */
-	bool indexed;              /* an index over all rows begins with it, in its collation; or it is the rowid */
-	bool unique;               /* no two rows have the same */
-	bool is_sampled;           /* the remote can read its values in order from an index */
+	const char *plain_type; /* of the same affinity: remote_plain_type() */
+	const char *collation;  /* "BINARY", "NOCASE", "RTRIM" */
+	char *other_collation;  /* for sqlite3_free(): the quoted name of an extension's, which `collation` is then */
+	bool hidden;            /* a virtual table's, which * leaves out */
+	bool lacks_affinity;    /* in a group: a subquery's expression, which is read as +column */
+	bool may_be_json;       /* it is generated on each read, and may have the JSON subtype */
+	bool indexed;           /* an index over all rows begins with it, in its collation; or it is the rowid */
+	bool unique;            /* no two rows have the same */
+	bool is_sampled;        /* the remote can read its values in order from an index */
 	atomic_uint rows_per_value; /* on average, in that sample; 0: unknown */
-	uint64_t key_place;        /* in the primary key, from 1; 0: it is not in it */
-	const char *key_collation; /* there, of a table WITHOUT ROWID; NULL: unknown */
-	char *expression;          /* what is selected in its place from the table, which is called t; NULL: itself */
+	uint64_t key_place;         /* in the primary key, from 1; 0: it is not in it */
+	const char *key_collation;  /* there, of a table WITHOUT ROWID; NULL: unknown */
+	char *expression;           /* what is selected in its place from the table, which is called t; NULL: itself */
 };
 
 struct remote_schema {
@@ -56,9 +58,10 @@ struct remote_schema {
 	bool is_virtual;        /* full text, an R*Tree: it may take time to find the largest rowid */
 	bool is_fts5;           /* where = with the column of the table's name means MATCH */
 	bool is_strict;
-	bool is_guessed; /* while it is fetched: only the remote can tell how the columns compare */
-	bool is_general; /* a view that is not plain, because its rows may be sorted, limited or random */
-	uint64_t row_limit; /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
+	bool may_hide_collation; /* with is_guessed: any column may have an extension's, which no probe shows */
+	bool is_guessed;         /* while it is fetched: only the remote can tell how the columns compare */
+	bool is_general;         /* a view that is not plain, because its rows may be sorted, limited or random */
+	uint64_t row_limit;      /* the LIMIT of such a view, as an estimate of its size; 0: unknown */
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */

@@ -52,7 +52,9 @@ struct remote_shadow {
 	const char *other_collation; /* the last of an extension's that has compared texts */
 	bool strict;
 	bool has_general_view;
-	bool collates; /* not all is compared by BINARY */
+	bool collates;            /* not all is compared by BINARY */
+	bool has_other_collation; /* a text names one of an extension */
+	bool may_use_json;
 	unsigned looks, rows;
 };
 
@@ -92,8 +94,8 @@ static void add_stand_in(void *arg, sqlite3 *db, int encoding, const char *name)
 
 struct remote_shadow *remote_shadow_create(void)
 {
-	static const char *modules[] = {JSON_TABLES, "fts3",      "fts4",    "fts5",
-					"rtree",     "rtree_i32", "fts5vocab", "geopoly", NULL};
+	static const char *modules[] = {JSON_TABLES, "fts3",      "fts4",    "fts5", "rtree",
+					"rtree_i32", "fts5vocab", "geopoly", NULL};
 	struct remote_shadow *s = calloc(1, sizeof(*s));
 
 	if (s == NULL)
@@ -160,7 +162,17 @@ const char *remote_shadow_question(bool is_query)
 
 static void note_collations(struct remote_shadow *s, const char *sql, size_t len)
 {
-	s->collates = s->collates || sql_has_word(sql, sql + len, "COLLATE");
+	struct sql_lexer l = {sql, sql + len};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) {
+		if (!sql_token_is_word(&t, "COLLATE"))
+			continue;
+		t = sql_token_take(&l);
+		s->collates = true;
+		s->has_other_collation |= !sql_token_is_named(&t, "BINARY") && !sql_token_is_named(&t, "NOCASE") &&
+					  !sql_token_is_named(&t, "RTRIM");
+	}
 }
 
 /* Makes the table whose columns have come. If that fails, what reads it cannot be judged either: see guess_types(). */
@@ -242,6 +254,9 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, si
 		if (begins_with(sql, "CREATE VIEW "))
 			s->has_general_view |=
 			    is_general((struct sql_lexer){sql->data.bytes, sql->data.bytes + sql->data.len});
+		if (sql->type == QUERY_TEXT)
+			s->may_use_json |=
+			    sql_may_use_json((struct sql_lexer){sql->data.bytes, sql->data.bytes + sql->data.len});
 		if (is_made_by_text(sql)) {
 			run(s, sql->data.bytes, sql->data.len);
 			note_collations(s, sql->data.bytes, sql->data.len);
@@ -372,6 +387,9 @@ void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 		guess_types(schema);
 	else if (s->collates)
 		judge_collations(s, schema);
+	schema->may_hide_collation = schema->is_guessed && s->has_other_collation;
+	for (size_t i = 0; i < schema->column_count; i++)
+		schema->columns[i].may_be_json = s->may_use_json;
 }
 
 /* ---- from schemas that are known already */
@@ -410,8 +428,10 @@ bool remote_shadow_add(struct remote_shadow *s, const char *name, const struct r
 	bool ok = table != NULL;
 
 	s->looks = 0;
-	for (size_t i = 0; i < schema->column_count; i++)
+	for (size_t i = 0; i < schema->column_count; i++) {
 		s->collates |= strcmp(schema->columns[i].collation, "BINARY") != 0;
+		s->may_use_json |= schema->columns[i].may_be_json;
+	}
 	if (ok && !sql_table_exists(s->db, "main", table)) {
 		put_table(&sql, table, schema);
 		ok = !sql.failed && run(s, sql.data, sql.len);

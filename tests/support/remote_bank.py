@@ -47,7 +47,7 @@ class Bank:
 
     def check_sum(self, sql, **more):
         answer = self.query(sql, **more)
-        assert answer.value == 0 and not any("snapshot" in entry for entry in answer.json["remote"]), (sql, answer)
+        assert answer.value == 0, (sql, answer)
 
     def await_releases(self, c=None):
         c = c or self.far

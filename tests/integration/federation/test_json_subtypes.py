@@ -17,14 +17,22 @@ READS = [
     "SELECT json_quote(k) FROM (SELECT id, iif(id > 2, h, part) AS k FROM ~doc) ORDER BY id",
     "SELECT length(json_group_array(h)) FROM ~doc",
     "SELECT json_array(json(h)) FROM ~doc ORDER BY id",
+    "SELECT h AS list FROM ~doc WHERE json_array(list) = '[[2]]'",
+    "SELECT json_array(x) AS list FROM pick, ~doc WHERE id = x AND json_array(list) = '[[2]]'",
+    "SELECT json_array(id) AS list FROM ~doc WHERE json_array(list) = '[[2]]'",
 ]
 
 
 @scenario(start=False)
 def a_remote_generated_column_is_nested(ctx):
-    d = Compared(ctx, PICK + "CREATE TABLE copy(j);", DOC + ROWS)
+    d = Compared(ctx, PICK + "CREATE TABLE copy(j);", DOC + ROWS +
+                 "CREATE VIEW lists AS SELECT id, json_array(id) AS made, part FROM doc;"
+                 "CREATE VIEW again AS SELECT * FROM lists;")
     for sql in READS:
         d.check(sql)
+    for view in "~lists", "~again", "(SELECT * FROM ~lists WHERE id > 1)", \
+            "(SELECT made, d.* FROM ~doc d JOIN ~lists USING (id))":
+        d.check("SELECT json_array(made, part) FROM pick JOIN %s ON id = x ORDER BY x" % view)
     d.run("INSERT INTO copy SELECT json_array(h) FROM ~doc WHERE id = 2")
     assert d.run("SELECT j FROM copy")["rows"] == [["[[2]]"]]
 

@@ -39,7 +39,8 @@ def one_token_cannot_take_all_snapshots(c):
     for number in range(1, TOKEN_MAX + 2):
         read(c, c.token, "+", number).must()
     assert kept_snapshots(c) == TOKEN_MAX and tokens.metric(c, None, "kept_snapshot_refusals_total") == 1
-    assert bank.query(JOIN).must()["remote"][0]["snapshot"] is False
+    assert "snapshot" in bank.query(JOIN).must_fail(502, "REMOTE_ERROR")["message"]
+    assert bank.query("SELECT count(*) > 0 FROM (SELECT 1) CROSS JOIN R@account, mine").value == 1
     read(c, tokens.add(c, "other", "read"), "+").must()
     assert kept_snapshots(c) == TOKEN_MAX + 1
     read(c, c.token, "-").must()

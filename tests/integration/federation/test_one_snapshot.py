@@ -1,7 +1,9 @@
 """A statement sees one snapshot of a remote cluster, although a transfer commits between any two of its requests."""
 import dataclasses
+import http.client
 import itertools
 import re
+import unittest
 
 from support.federation import at, two
 from support.group import Group
@@ -111,7 +113,7 @@ def a_repeated_request_reads_the_same_snapshot(c, failure):
 
 
 @scenario()
-def without_a_snapshot_the_statement_runs_and_says_so(c):
+def without_a_snapshot_the_statement_fails(c):
     bank = Bank(c)
     ports = itertools.cycle([c.node_port(node) for node in (c.master(), *c.replicas())])
 
@@ -124,22 +126,22 @@ def without_a_snapshot_the_statement_runs_and_says_so(c):
         return dataclasses.replace(request, head=re.sub(rb"Grizzly-Snapshot:.*\n", b"", request.head)).forward()
 
     for bank.proxy.handle in balance, ignore_header:
-        answer = bank.query(JOIN, consistency="stale")
-        assert answer.value == 0 and answer.json["remote"][0]["snapshot"] is False, answer
+        assert "snapshot" in bank.query(JOIN, consistency="stale").must_fail(502, "REMOTE_ERROR")["message"]
     bank.proxy.handle = balance
     bank.check_sum(JOIN)  # The replicas forward these requests to the master.
 
 
 @scenario(replicas=0)
-def a_streamed_statement_outlives_its_snapshot(c):
+def a_streamed_statement_fails_if_it_loses_its_snapshot(c):
     bank = Bank(c)
 
     def release_first(request):
         return dataclasses.replace(request, head=re.sub(rb"(Snapshot: =(\w+))", rb"\1 -\2", request.head)).forward()
     bank.proxy.handle = release_first
-    answer = bank.query("SELECT id, printf('%100d', id) FROM R@account UNION ALL "
-                        "SELECT id, '' FROM R@account WHERE id = (SELECT max(id) FROM mine)")
-    assert len(answer.rows) == 1501 and answer.json["remote"][0]["snapshot"] is False
+    with unittest.TestCase().assertRaises(http.client.IncompleteRead) as caught:
+        bank.query("SELECT id, printf('%100d', id) FROM R@account UNION ALL "
+                   "SELECT id, '' FROM R@account WHERE id = (SELECT max(id) FROM mine)")
+    assert b"has not kept the statement's snapshot" in caught.exception.partial
 
 
 @scenario(start=False)
