@@ -10,8 +10,6 @@
 #include "common/sql/table.h"
 #include "engine/query/conn.h"
 
-#define RECENT_ROWS  10000     /* of one table of records; the sources get equal shares */
-#define RECENT_BYTES (2 << 20) /* likewise */
 #define PAGE_ROWS    4096
 #define PAGE_BYTES   (256 << 10) /* a page ends with the record that exceeds this */
 #define EXPIRED_ROWS 1000        /* in one call */
@@ -20,9 +18,7 @@
 #define PAGE_SQL                                                                                                       \
 	"SELECT max(r.seq), (SELECT min(seq) FROM %s), group_concat(iif(substr(r.answer, 1, 1) = x'%02x', NULL, "      \
 	"format('(%%d, %%Q, %%d, %%s, %%s)', r.seq, r.request_id, r.lsn, quote(r.fingerprint), quote(r.answer)))) "    \
-	"FROM (SELECT seq, bytes_end - bytes AS start FROM %s WHERE seq > max(%lld, "                                  \
-	"(SELECT max(seq) FROM %s) - %u) AND bytes_end > (SELECT bytes_end FROM %s ORDER BY seq DESC LIMIT 1) - %u "   \
-	"ORDER BY seq LIMIT 1) f "                                                                                     \
+	"FROM (SELECT seq, bytes_end - bytes AS start FROM %s WHERE seq > %lld ORDER BY seq LIMIT 1) f "               \
 	"CROSS JOIN %s r ON r.seq BETWEEN f.seq AND f.seq + %d - 1 AND r.bytes_end - r.bytes < f.start + %d"
 enum { PAGE_LAST, PAGE_OLDEST, PAGE_VALUES, PAGE_COLUMNS };
 
@@ -40,7 +36,6 @@ struct source {
 	unsigned partition, id;
 	const char *table;
 	struct partition_set targets;
-	unsigned rows_max, bytes_max;
 };
 
 static long long wall_ms(void)
@@ -101,8 +96,7 @@ static enum query_code copy_table(const struct source *s)
 
 	while (code == QUERY_OK &&
 	       (code = run(s, partition_set_of(s->partition), false, PAGE_SQL, s->table, RECEIPTS_PIPELINE_MARK,
-			   s->table, seq, s->table, s->rows_max, s->table, s->bytes_max, s->table, PAGE_ROWS,
-			   PAGE_BYTES)) == QUERY_OK &&
+			   s->table, seq, s->table, PAGE_ROWS, PAGE_BYTES)) == QUERY_OK &&
 	       read_row(s, s->partition, page, PAGE_COLUMNS)) {
 		seq = page[PAGE_LAST].integer;
 		if (page[PAGE_VALUES].type == QUERY_TEXT)
@@ -116,18 +110,10 @@ static enum query_code copy_table(const struct source *s)
 enum query_code record_copies_spread(struct group_io *io, const struct catalog *catalog, struct partition_set sources)
 {
 	static const char *const tables[] = {RECEIPTS_TABLE, RECEIPTS_KEYS_TABLE};
-	const unsigned count = partition_set_count(sources);
 
 	for (unsigned i = 0; i < 2; i++) {
 		for (unsigned p = 0; (p = partition_set_next(sources, p)) != 0;) {
-			struct source s = {io,
-					   catalog,
-					   p,
-					   2 * p + i,
-					   tables[i],
-					   catalog->members,
-					   RECENT_ROWS / count,
-					   RECENT_BYTES / count};
+			struct source s = {io, catalog, p, 2 * p + i, tables[i], catalog->members};
 
 			partition_set_remove(&s.targets, p);
 			if (copy_table(&s) != QUERY_OK)

@@ -9,7 +9,7 @@
 
 #include "partition/transaction/group_io.h"
 
-/* Copies the newest records of the sources, unless an earlier call has. io->deadline_ms must be set. */
+/* Copies the records of the sources that no earlier call has copied. io->deadline_ms must be set. */
 enum query_code record_copies_spread(struct group_io *io, const struct catalog *catalog, struct partition_set sources);
 /* Deletes some of this partition's copies that are older than retries.age_max_ms. io must be connected. */
 enum query_code record_copies_expire(struct group_io *io);

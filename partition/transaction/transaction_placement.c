@@ -1,14 +1,12 @@
 /*
  * transaction_placement.c - spreads the idempotency records before DDL that may send a retry to other partitions.
  *
- * A name's placement is what a plan takes from it: a table's kind and key, or the text and triggers of a view of a
- * partitioned table. No retry can use a name that is gone, so only the DDL that reuses the name has something to do. A
- * rebuild usually keeps the placement.
+ * A name's placement is what a plan takes from it: a table's kind and key, or the text and triggers of a view that may
+ * read a partitioned table. No retry can use a table that is gone, so only the DDL that reuses its name has something
+ * to do. Nothing remembers the names of views, so their DROP counts too. A rebuild usually keeps the placement.
  */
 #include <string.h>
-#include <sys/param.h>
 
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
@@ -17,12 +15,12 @@
 #include "partition/transaction/record_copies.h"
 #include "partition/transaction/transaction_priv.h"
 
-#define TIME_SHARE 4 /* the copies get this fraction of the request's time, and of query.turn_ms */
-
 /* Each name with its placement, which is empty if only partition 1 is concerned. */
 #define PLACEMENTS_SQL                                                                                                 \
 	"SELECT lower(s.name), ifnull(t.kind, '') || CASE WHEN s.type = 'view' AND EXISTS (SELECT 1 FROM "             \
-	"_grizzly_tables p WHERE p.key NOT NULL AND instr(lower(s.sql), lower(p.name))) THEN s.sql || ifnull((SELECT " \
+	"_grizzly_tables p WHERE p.key NOT NULL AND (instr(lower(s.sql), lower(p.name)) OR EXISTS (SELECT 1 FROM "     \
+	"main.sqlite_schema v WHERE v.type = 'view' AND v.name <> s.name AND instr(lower(s.sql), lower(v.name))))) "   \
+	"THEN s.sql || ifnull((SELECT "                                                                                \
 	"group_concat(sql) FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = s.name COLLATE NOCASE), '') " \
 	"WHEN t.key NOT NULL THEN (SELECT format('%Q %d %Q %Q %d', name, n, type, dflt_value, pk) FROM (SELECT *, "    \
 	"sum(hidden = 0) OVER (ORDER BY cid) AS n FROM pragma_table_xinfo(s.name, 'main')) "                           \
@@ -59,9 +57,9 @@ static bool may_change_placement(const struct group_txn *t, struct query_conn *c
 			continue;
 		head = sql_outline_head(sql, end);
 		is_ordinary = catalog_is_ordinary_ddl(t->catalog, sql, end);
-		if (head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER)
+		if (head.verb == VERB_DROP_TABLE)
 			has_freed_name |= !is_ordinary;
-		else if (!is_ordinary && (head.verb == VERB_ALTER_OTHER || head.verb == VERB_RENAME_TABLE))
+		else if (!is_ordinary && head.verb >= VERB_ALTER_OTHER && head.verb != VERB_CREATE_TABLE)
 			return true;
 		else if (head.verb >= VERB_CREATE_TABLE && (has_freed_name || takes_former_name(c, &head)))
 			return true;
@@ -78,18 +76,17 @@ static struct partition_set compare_placements(struct query_conn *before, struct
 	struct partition_set sources = {0};
 	struct query_error error = {0};
 
-	for (bool has_old = sql_next(&old); sql_next(&new);) {
-		const char *name = sql_text(&new, PLACEMENT_NAME), *placement = sql_text(&new, PLACEMENT_TEXT);
-		const char *old_placement = "";
+	for (bool has_old = sql_next(&old), has_new = sql_next(&new); has_old || has_new;) {
+		const int order = !has_old   ? 1
+				  : !has_new ? -1
+					     : strcmp(sql_text(&old, PLACEMENT_NAME), sql_text(&new, PLACEMENT_NAME));
+		const char *was = order <= 0 ? sql_text(&old, PLACEMENT_TEXT) : "";
+		const char *is = order >= 0 ? sql_text(&new, PLACEMENT_TEXT) : "";
 
-		while (has_old && strcmp(sql_text(&old, PLACEMENT_NAME), name) < 0)
-			has_old = sql_next(&old);
-		if (has_old && strcmp(sql_text(&old, PLACEMENT_NAME), name) == 0)
-			old_placement = sql_text(&old, PLACEMENT_TEXT);
-		else if (sql_int(&new, PLACEMENT_IS_VIEW))
-			continue;
-		if (strcmp(old_placement, placement) != 0)
-			sources = partition_set_union(sources, old_placement[0] != '\0' ? all : partition_set_of(1));
+		if (strcmp(was, is) != 0 && (order >= 0 || sql_int(&old, PLACEMENT_IS_VIEW)))
+			sources = partition_set_union(sources, was[0] != '\0' ? all : partition_set_of(1));
+		has_old = order <= 0 ? sql_next(&old) : has_old;
+		has_new = order >= 0 ? sql_next(&new) : has_new;
 	}
 	conn_close_cursor(before, &old, &error);
 	conn_close_cursor(after, &new, &error);
@@ -114,27 +111,26 @@ static struct partition_set find_sources(struct group_txn *t, struct planner *ow
 	return compare_placements(planner_conn(own), planner_conn(fork), t->catalog->members);
 }
 
-/* The DDL matters more than the copies. So it goes on without them, and keeps most of its time: a writer that has
- * waited for query.turn_ms would abort it. */
-static enum txn_need spread_records(struct group_txn *t, struct partition_set sources)
+static bool spread_records(struct group_txn *t, struct partition_set sources)
 {
-	const uint64_t now_ms = clock_mono_ms(), left_ms = MAX(t->op.call->deadline_ms, now_ms) - now_ms;
-	const uint64_t turn_ms = t->frontend->options.config->query.turn_ms;
 	struct group_io *io = group_io_create(t->frontend, NULL);
+	bool has_spread;
 
 	if (io == NULL)
-		return txn_fail_for_memory(t);
-	io->deadline_ms = now_ms + MIN(left_ms, turn_ms) / TIME_SHARE;
-	if (record_copies_spread(io, t->catalog, sources) != QUERY_OK)
-		log_warn("partition: a write that is retried after this DDL may run again, because not all idempotency "
-			 "records were copied: %s",
-			 io->error.message);
+		return query_error_set_memory(&t->op.error) == QUERY_OK;
+	io->deadline_ms = t->op.call->deadline_ms;
+	has_spread = record_copies_spread(io, t->catalog, sources) == QUERY_OK;
+	if (!has_spread)
+		query_error_set(&t->op.error, io->error.code,
+				"this DDL must first copy the idempotency records between the partitions, and goes on "
+				"with that if you repeat it: %s",
+				io->error.message);
 	group_io_free(io);
-	return TXN_NEEDS_NOTHING;
+	return has_spread;
 }
 
-/* If the DDL has its locks, no record can follow the copies. A request may take them only in its commit, and an `open`
- * before that would run all its statements once more. */
+/* No record can follow the copies once the DDL has its locks. A request that has none yet copies most records before
+ * it takes them, and comes here again. */
 enum txn_need txn_guard_retries(struct group_txn *t, struct planner *own)
 {
 	struct partition_set sources;
@@ -146,5 +142,11 @@ enum txn_need txn_guard_retries(struct group_txn *t, struct planner *own)
 	if (t->state != ROUTER_PLANNING_SLOWLY)
 		return TXN_NEEDS_THREAD;
 	sources = find_sources(t, own);
-	return partition_set_count(sources) > 0 ? spread_records(t, sources) : TXN_NEEDS_NOTHING;
+	if (partition_set_count(sources) == 0)
+		return TXN_NEEDS_NOTHING;
+	if (!spread_records(t, sources))
+		return TXN_NEEDS_TO_FAIL;
+	if (t->commit.is_lockless || partition_set_count(t->locked) == partition_set_count(t->parts))
+		return TXN_NEEDS_NOTHING;
+	return t->mode == GROUP_ON_WRITERS ? TXN_NEEDS_BARE_OPEN : TXN_NEEDS_OPEN;
 }

@@ -185,6 +185,12 @@ def a_request_id_outlasts_ddl_that_changes_its_partitions(ctx):
     g.ok("CREATE TABLE log(n); CREATE VIEW v AS SELECT count(*) AS n FROM t WHERE j = %d" % g.keys_of(2, "t", "j")[0])
     retries_after(g, ["INSERT INTO log SELECT n FROM v"], "DROP VIEW v; CREATE VIEW v AS SELECT 1 AS n",
                   "SELECT * FROM log")
+    g.ok("CREATE VIEW one AS SELECT * FROM t WHERE j = %d" % g.keys_of(3, "t", "j")[0])
+    for i, replace in enumerate((one_by_one, g.ok)):
+        g.ok("CREATE VIEW w%d AS SELECT count(*) AS n FROM one" % i)
+        retries_after(g, ["INSERT INTO log SELECT n FROM w%d" % i],
+                      lambda: replace("DROP VIEW w{0}; CREATE VIEW w{0} AS SELECT 1 AS n".format(i)),
+                      "SELECT * FROM log")
 
     g.ok("CREATE TABLE f(k INTEGER PRIMARY KEY)")
     retries_after(g, ["INSERT INTO f VALUES (%d)" % k for k in range(1, 20)], lambda: (
@@ -207,26 +213,25 @@ def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
         with own_file(g[1]) as db:
             return db.execute("SELECT count(*) FROM _grizzly_receipt_copies").fetchone()[0]
 
-    for i in range(6):  # Only the last three are recent enough, and they need several pages.
+    for i in range(6):  # They need several pages.
         g.ok("UPDATE accounts SET note = printf('%.*c', 400000, 'x') WHERE id = ? RETURNING note", [b],
              request_id=str(i))
     g.ok("ALTER TABLE accounts ADD more; CREATE VIEW v AS SELECT 1; CREATE TABLE c(name TEXT PRIMARY KEY, value);"
          "ALTER TABLE c COPY TO ALL PARTITIONS; DROP TABLE rates; ALTER TABLE c RENAME TO rates")
     assert copies() == 0
-    for sql in ("ALTER TABLE plain RENAME TO p", "DROP TABLE p", "DROP VIEW v", "CREATE VIEW v AS SELECT * FROM cards",
-                "DROP VIEW v", "DROP TABLE cards"):
+    for sql in "ALTER TABLE plain RENAME TO p", "DROP TABLE p", "DROP VIEW v", "DROP TABLE cards":
         g.ok(sql)
     g.ok("CREATE TABLE d(k INTEGER PRIMARY KEY); ALTER TABLE d PARTITION BY (k)")  # Only partition 1 sends records.
     assert copies() == 0
     g.ok("CREATE TABLE cards(n)")
-    assert copies() == 3 and g.query("SELECT answer FROM _grizzly_receipt_copies").rows == [[None]] * 3
+    assert copies() == 6 and g.query("SELECT answer FROM _grizzly_receipt_copies").rows == [[None]] * 6
     faults.wall(2 * 86400)
     g[1].wait(lambda: copies() == 0, 20, "the copies to expire")
 
 
 @scenario(start=False)
-def ddl_does_not_wait_long_for_copies_of_idempotency_records(ctx):
-    is_held, has_ended, kinds = threading.Event(), threading.Event(), set()
+def ddl_commits_only_after_all_copies_of_idempotency_records(ctx):
+    is_held, may_go, kinds = threading.Event(), threading.Event(), set()
 
     class SlowCopies(HeldGroup):
         def hold(self, stage, is_reply, message):
@@ -234,16 +239,22 @@ def ddl_does_not_wait_long_for_copies_of_idempotency_records(ctx):
                 kinds.add(decode_step(message).kind)
             if b"INTO _grizzly_receipt_copies" in message:
                 is_held.set()
-                has_ended.wait()
+                may_go.wait()
 
     plain = Group(ctx, 1)
-    with contextlib.closing(SlowCopies(ctx, plain[1], *plain.start_empty())) as g:
+    ddl = "DELETE FROM t; ALTER TABLE t PARTITION BY (k)"
+    with contextlib.closing(SlowCopies(ctx, plain[1], *plain.start_empty())) as g, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
         g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY)", request_id="1")
+        writes = ["INSERT INTO t VALUES (%d)" % k for k in range(1, 9)]
         try:
-            g.ok("ALTER TABLE t PARTITION BY (k)", timeout_ms=10000)
+            assert "idempotency records" in g.query(ddl, timeout_ms=500 * ctx.slow).json["message"]
+            is_held.clear()
+            second_try = pool.submit(g[1].ok, ddl)
             g[1].wait(is_held.is_set, 20, "the copies to be sent")
+            retries_after(g, writes, lambda: (may_go.set(), second_try.result()), "SELECT * FROM t")
         finally:
-            has_ended.set()
+            may_go.set()
         assert kinds and OPEN not in kinds  # A long request would take twice its time.
 
 
