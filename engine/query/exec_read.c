@@ -10,22 +10,8 @@
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/run_encoding.h"
 
-/* Nothing tells which partition's response the client has taken an LSN from. */
-static void warn_of_lsn(struct run *r)
-{
-	const unsigned partition = past_partition_of_lsn(r->c, r->request->as_of);
-
-	if (partition != 0)
-		buf_printf(r->out,
-			   ",\"warning\":\"as_of was taken for an LSN of partition %u, but each partition has its own "
-			   "LSNs; send an event's id or a time instead\"",
-			   partition);
-}
-
 static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 {
-	if (run_is_one_object(r) && r->request->as_of[0] != '\0')
-		warn_of_lsn(r);
 	run_encode_trailer(r, lsn, started_us);
 	run_encode_success(r);
 }
@@ -46,8 +32,10 @@ static enum query_code check_partition(struct run *r, bool is_past)
 	const struct catalog *catalog;
 	int rc;
 
+	if (is_past && group_check_local(c, r->request, "\"as_of\"", r->error) != QUERY_OK)
+		return r->error->code;
 	if (is_past)
-		return group_check_local(c, r->request, "\"as_of\"", r->error);
+		return past_check_lsn(c, r->request->as_of, r->error);
 	if (r->sink == NULL && claim == NULL)
 		return QUERY_OK;
 	if (r->sink != NULL && !conn_in_transaction(c) && (rc = conn_control(c, CONN_BEGIN)) != SQLITE_OK)

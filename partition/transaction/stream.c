@@ -406,7 +406,7 @@ bool hrana_run_in_group(struct hrana *h)
 		return ask_query(h);
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);
-	if (run->at.state.txn != TXN_NONE && stream_traits(&run->at.state)->takes_claims &&
+	if (run->at.state.txn != TXN_NONE && run->at.state.kind != KIND_SNAPSHOT && run->options.role >= AUTH_WRITE &&
 	    pragma_takes_write_lock(statement.sql, statement.sql_len) && is_one_statement(&statement))
 		return call(h, STREAM_LOCK_ALL);
 	if (need == NEEDS_NO_ROWS && try_on_worker(h, &statement))

@@ -241,7 +241,7 @@ enum query_code dumped_tables_open(struct query_conn *c, struct query_error *err
 	code = schema_renew(c, error);
 	if (code == QUERY_OK && c->group->is_checking && group_has_catalog(c)) {
 		error->code = QUERY_OK;
-		group_note_old_triggers(c, error);
+		group_note_old_refusals(c, error);
 		code = error->code == QUERY_OK ? group_follow_ddl(c, "", error) : error->code;
 	}
 	while (code == QUERY_OK && c->scope.dumped != NULL) {

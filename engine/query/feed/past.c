@@ -317,38 +317,19 @@ static enum query_code undo_unmerged(struct past *p, struct feed_row *newest, bo
 	return feed_reader_bounds(&p->reader, &(struct feed_row){0}, newest, p->error);
 }
 
-/* Nothing tells which partition an LSN is from. The group's feed mixes those of all, so it accepts only one from before
- * the growth, or that of a local write to a table that the request reads. seq is the last event up to it. */
-static enum query_code check_lsn(struct past *p, uint64_t lsn, uint64_t seq)
+enum query_code past_check_lsn(struct query_conn *c, const char *as_of, struct query_error *error)
 {
-	int rc = SQLITE_OK;
-	const uint64_t last = p->reader.is_group
-				  ? (uint64_t)sql_query_int(p->c->db, &rc, "SELECT lsn FROM _grizzly_merge")
-				  : conn_snapshot_lsn(p->c);
-	enum query_code code;
-	struct feed_row row;
-
-	for (; rc == SQLITE_OK && lsn > last; seq = row.seq - 1) {
-		if (feed_reader_row(&p->reader, seq, SIZE_MAX, &row, p->error) != QUERY_OK)
-			return p->error->code;
-		if (row.lsn != lsn)
-			return query_error_set(p->error, QUERY_BAD_REQUEST,
-					       "this LSN may be another partition's; give \"as_of\" an id or a time");
-		code = collect_undos(p, &row, 0);
-		if (code != QUERY_OK || p->undos.len > 0) /* CONFLICT: the write has created or altered the table. */
-			return code == QUERY_CONFLICT ? QUERY_OK : code;
-	}
-	return check(p, rc);
-}
-
-unsigned past_partition_of_lsn(struct query_conn *c, const char *as_of)
-{
-	const struct catalog *catalog = group_last_catalog(c);
+	const struct catalog *catalog;
 	struct feed_after after;
 
-	if (catalog == NULL || partition_set_count(catalog->members) < 2)
-		return 0;
-	return feed_after_parse(&after, as_of) && after.kind == FEED_AFTER_LSN ? catalog->self : 0;
+	if (!feed_after_parse(&after, as_of) || after.kind != FEED_AFTER_LSN)
+		return QUERY_OK;
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	if (catalog == NULL || catalog->last_number < 2) /* A removed partition has handed out LSNs too. */
+		return QUERY_OK;
+	return query_error_set(error, QUERY_BAD_REQUEST,
+			       "each partition has its own LSNs, so give \"as_of\" an event's id or a time");
 }
 
 /* ---- the request */
@@ -373,9 +354,6 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 	if (code == QUERY_OK && p->reader.is_group && after.kind == FEED_AFTER_ID)
 		code = undo_unmerged(p, &newest, only_checks);
 	if (code != QUERY_OK || feed_reader_find(&p->reader, &after, &position, p->error) != QUERY_OK)
-		return p->error->code;
-	if (after.kind == FEED_AFTER_LSN && !only_checks && sql_table_exists(p->c->db, "main", "_grizzly_group") &&
-	    check_lsn(p, after.number, position.seq) != QUERY_OK)
 		return p->error->code;
 	*lsn = position.origin_lsn != 0 ? position.origin_lsn : position.lsn;
 	*lsn = after.kind == FEED_AFTER_LSN ? after.number : *lsn;

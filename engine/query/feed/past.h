@@ -19,8 +19,8 @@ bool past_may_have_gap(struct query_conn *c, uint64_t term);
 /* Whether c has every event up to as_of. For an LSN, the caller must have waited for it. */
 bool past_has_position(struct query_conn *c, const char *as_of);
 
-/* Returns the partition whose log as_of refers to, if it is an LSN and c is in a group; else 0. Call it after the read. */
-unsigned past_partition_of_lsn(struct query_conn *c, const char *as_of);
+/* Returns BAD_REQUEST if as_of is an LSN and c is in a group, because nothing tells which partition it is from. */
+enum query_code past_check_lsn(struct query_conn *c, const char *as_of, struct query_error *error);
 
 /* Begins a transaction and undoes the events in it. The caller has armed the guard, and rolls back in any case. *lsn is
  * the last log record that the state includes, wholly or in part. */

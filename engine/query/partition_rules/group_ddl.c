@@ -184,23 +184,7 @@ static void warn_of_id(const struct catalog_table *t, struct buf *warning)
 
 	if (t->id == NULL || t->id_cid == t->key_cid)
 		return;
-	if (warning->len > 0 && warning->data[warning->len - 1] != '.')
-		buf_puts(warning, ", ");
-	else
-		buf_printf(warning, "%s%s", warning->len > 0 ? " " : "", advice);
-	buf_printf(warning, "%s.%s", t->name, t->id);
-}
-
-/* The hash of a key unites only the values that SQLite's own collations treat as equal. */
-static void warn_of_collation(struct query_conn *c, const struct catalog_table *t, struct buf *warning)
-{
-	if (t->key != NULL &&
-	    extensions_replace_collation(c->options.extensions, sql_column_collation(c->db, "main", t->name, t->key)))
-		buf_printf(
-		    warning,
-		    "%san extension replaces the collation of %s.%s, so equal keys can be in different partitions, "
-		    "where UNIQUE does not see them; use BINARY.",
-		    warning->len > 0 ? "; " : "", t->name, t->key);
+	buf_printf(warning, "%s%s.%s", warning->len > 0 ? ", " : advice, t->name, t->id);
 }
 
 enum query_code group_warn_of_keys(struct query_conn *c, const struct query_statement *text, struct buf *warning,
@@ -223,10 +207,8 @@ enum query_code group_warn_of_keys(struct query_conn *c, const struct query_stat
 		if ((name = sql_token_name(&a.table)) == NULL)
 			return query_error_set_memory(error);
 		t = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
-		if (t != NULL) {
-			warn_of_collation(c, t, warning);
+		if (t != NULL)
 			warn_of_id(t, warning);
-		}
 		sqlite3_free(name);
 	}
 	return QUERY_OK;

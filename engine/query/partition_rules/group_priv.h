@@ -17,15 +17,15 @@ struct conn_group {
 	struct group_hooks hooks;
 
 	struct catalog *catalog;
-	struct sql_table *tables; /* the columns of catalog->tables, each read when it is needed; or NULL */
-	bool is_known;            /* the catalog has been read since c last changed it */
-	bool is_own;              /* c has changed it in a transaction that may not commit */
-	int64_t mark;             /* the result of one of the next two statements at that time */
+	struct described_table *tables; /* of catalog->tables, each read when it is needed; or NULL */
+	bool is_known;                  /* the catalog has been read since c last changed it */
+	bool is_own;                    /* c has changed it in a transaction that may not commit */
+	int64_t mark;                   /* the result of one of the next two statements at that time */
 	sqlite3_stmt *version, *schema_version;
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
 	bool has_ddl;            /* the schema's rules must be checked at the end */
-	struct buf old_refusals; /* hashes of what the rules refused in triggers before that DDL */
+	struct buf old_refusals; /* hashes of what the rules refused in triggers and keys before that DDL */
 	struct refused_tables {
 		char table[TABLE_KINDS_NAME_MAX], other[TABLE_KINDS_NAME_MAX]; /* truncated */
 	} refused;                                                             /* see group_note_refusal() */
@@ -76,8 +76,12 @@ void group_forget_tables(struct conn_group *g);
 
 /* group_rules.c */
 
-/* Call it before DDL. The rules then accept the triggers that have broken them before the transaction. */
-void group_note_old_triggers(struct query_conn *c, struct query_error *error);
+/* Refuses a key whose column or UNIQUE index has a collation that an extension replaces. */
+void group_check_collation(struct query_conn *c, const struct catalog_table *t, struct query_error *error);
+/* Refuses a trigger of that event which uses a forbidden table, even one that group_note_old_refusals() accepts. */
+void group_check_triggers_of(struct query_conn *c, const char *table, enum sql_verb event, struct query_error *error);
+/* Call it before DDL. The rules then accept the triggers and keys that have broken them before the transaction. */
+void group_note_old_refusals(struct query_conn *c, struct query_error *error);
 
 /* The rules apply at the end of a transaction, but must not miss what it has used and dropped by then. So these
  * follow its writes and its DDL, before that runs. */

@@ -12,6 +12,11 @@
 #include "common/partition/exact_hash.h"
 #include "engine/query/partition_rules/group_priv.h"
 
+struct described_table {
+	struct sql_table columns;
+	unsigned valid_events; /* a bit for each enum sql_verb that check_stored_schema() has accepted */
+};
+
 struct row {
 	struct query_conn *c;
 	int op;
@@ -24,7 +29,7 @@ struct row {
 void group_forget_tables(struct conn_group *g)
 {
 	for (size_t i = 0; g->tables != NULL && i < g->catalog->table_count; i++)
-		sql_table_fini(&g->tables[i]);
+		sql_table_fini(&g->tables[i].columns);
 	free(g->tables);
 	g->tables = NULL;
 }
@@ -42,11 +47,11 @@ static const struct sql_table *describe(struct query_conn *c, const struct catal
 	const enum authorizer_phase phase = c->authorizer.phase;
 	struct sql_table *t;
 
-	if (g->tables == NULL && (g->tables = calloc(g->catalog->table_count, sizeof(*t))) == NULL) {
+	if (g->tables == NULL && (g->tables = calloc(g->catalog->table_count, sizeof(*g->tables))) == NULL) {
 		check(c, SQLITE_NOMEM);
 		return NULL;
 	}
-	t = &g->tables[table - g->catalog->tables];
+	t = &g->tables[table - g->catalog->tables].columns;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (t->name == NULL && !check(c, sql_table_read(t, c->db, table->name)))
 		sql_table_fini(t);
@@ -262,12 +267,33 @@ static void check_key(const struct row *r, const struct sql_column *column, int6
 		fail_misplaced(g, r->table->name);
 }
 
+/* DDL checks these rules too. But an extension may be newer than the table, and a trigger older than its rule. */
+static void check_stored_schema(const struct row *r)
+{
+	const enum sql_verb event = r->op == SQLITE_INSERT ? VERB_INSERT : r->is_old ? VERB_DELETE : VERB_UPDATE;
+	const enum authorizer_phase phase = r->c->authorizer.phase;
+	struct conn_group *g = r->c->group;
+	struct described_table *t = &g->tables[r->table - g->catalog->tables];
+
+	if ((t->valid_events & 1u << event) || r->c->commits_prepared || !catalog_has_others(g->catalog))
+		return;
+	r->c->authorizer.phase = AUTHORIZER_TRUSTED;
+	if (event != VERB_DELETE)
+		group_check_collation(r->c, r->table, &g->error);
+	if (g->catalog->self != 1) /* which has the rows of ordinary tables */
+		group_check_triggers_of(r->c, r->table->name, event, &g->error);
+	r->c->authorizer.phase = phase;
+	if (g->error.code == QUERY_OK)
+		t->valid_events |= 1u << event;
+}
+
 static void check_partitioned(const struct row *r, int64_t old_rowid)
 {
 	struct conn_group *g = r->c->group;
 	const struct sql_table *t = r->columns;
 	struct query_value v;
 
+	check_stored_schema(r);
 	if (r->op == SQLITE_UPDATE && r->table->id != NULL && r->rowid != old_rowid)
 		refuse_change(r, r->table->id_cid == r->table->key_cid ? r->table->key : r->table->id);
 	for (const struct sql_column *column = t->columns; column < t->columns + t->count && g->error.code == QUERY_OK;

@@ -201,6 +201,30 @@ static void refuse_table(struct query_conn *c, const char *const *row, struct qu
 	query_error_set(error, QUERY_FORBIDDEN, "%s", row[1]);
 }
 
+/* The hash of a key unites only the values that SQLite's own collations treat as equal. */
+void group_check_collation(struct query_conn *c, const struct catalog_table *t, struct query_error *error)
+{
+	static const char *const names[] = {"NOCASE", "RTRIM"};
+
+	for (size_t i = 0; i < 2 && t->key != NULL && error->code == QUERY_OK; i++) {
+		if (!extensions_replace_collation(c->options.extensions, names[i]))
+			continue;
+		if (sqlite3_stricmp(sql_column_collation(c->db, "main", t->name, t->key), names[i]) != 0 &&
+		    !schema_has(c, error,
+				"SELECT 1 FROM pragma_index_list(%Q, 'main') l, pragma_index_xinfo(l.name, 'main') x "
+				"WHERE l.\"unique\" AND x.key AND x.cid = %d AND upper(x.coll) = %Q",
+				t->name, t->key_cid, names[i]))
+			continue;
+		group_note_refusal(c, t->name, NULL);
+		query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "the partition key %.60s.%.60s cannot have the collation %s, also not in a UNIQUE index, "
+		    "because an extension replaces it, and equal keys could be in different partitions; "
+		    "use a table whose key is BINARY",
+		    t->name, t->key, names[i]);
+	}
+}
+
 /* The child, the parent, and whether the foreign key pairs their keys. A parent may be created later. */
 static const char foreign_keys[] =
     "SELECT s.name, f.\"table\", ifnull(max(f.\"from\" = c.key COLLATE NOCASE AND p.key COLLATE NOCASE = ifnull("
@@ -259,17 +283,42 @@ static uint64_t hash_refusal(const char *sql, const struct query_error *refusal)
 	return XXH3_64bits_withSeed(sql, strlen(sql), hash_name(refusal->message));
 }
 
-static void note_old_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+/* Takes a refusal out of *error. */
+static void note_old_refusal(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	check_trigger_tables(c, row, error);
 	if (error->code != QUERY_FORBIDDEN)
 		return;
-	buf_put_u64le(&c->group->old_refusals, hash_refusal(row[2], error));
+	buf_put_u64le(&c->group->old_refusals, hash_refusal(sql, error));
 	error->code = QUERY_OK;
 }
 
-/* Releases before 0.8.0 did not follow the triggers of views. What they have stored must not block other DDL. */
-void group_note_old_triggers(struct query_conn *c, struct query_error *error)
+static bool is_old_refusal(const struct query_conn *c, const char *sql, const struct query_error *error)
+{
+	const struct buf *old = &c->group->old_refusals;
+
+	for (size_t at = 0; error->code == QUERY_FORBIDDEN && at < old->len; at += sizeof(uint64_t))
+		if (load_u64le(old->data + at) == hash_refusal(sql, error))
+			return true;
+	return false;
+}
+
+static void excuse_old_refusal(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	if (!is_old_refusal(c, sql, error))
+		return;
+	group_note_refusal(c, "", NULL);
+	error->code = QUERY_OK;
+}
+
+static void note_old_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	check_trigger_tables(c, row, error);
+	note_old_refusal(c, row[2], error);
+}
+
+/* Releases before 0.8.0 did not follow the triggers of views, and an extension may be newer than a key. Neither must
+ * block other DDL. */
+void group_note_old_refusals(struct query_conn *c, struct query_error *error)
 {
 	static const char suspects[] =
 	    "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger' AND EXISTS ("
@@ -282,21 +331,34 @@ void group_note_old_triggers(struct query_conn *c, struct query_error *error)
 	buf_fini(&g->old_refusals);
 	if (g->catalog != NULL && g->catalog->table_count > 0)
 		check_rows(c, suspects, note_old_trigger, error);
+	for (size_t i = 0; g->catalog != NULL && i < g->catalog->table_count && error->code == QUERY_OK; i++) {
+		group_check_collation(c, &g->catalog->tables[i], error);
+		note_old_refusal(c, "", error);
+	}
 	if (g->old_refusals.failed)
 		query_error_set_memory(error);
 }
 
 static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
 {
-	const struct buf *old = &c->group->old_refusals;
-
 	check_trigger_tables(c, row, error);
-	for (size_t at = 0; error->code == QUERY_FORBIDDEN && at < old->len; at += sizeof(uint64_t)) {
-		if (load_u64le(old->data + at) == hash_refusal(row[2], error)) {
-			group_note_refusal(c, "", NULL);
+	excuse_old_refusal(c, row[2], error);
+}
+
+void group_check_triggers_of(struct query_conn *c, const char *table, enum sql_verb event, struct query_error *error)
+{
+	struct sql_cursor q = conn_open_cursor(c, "%s AND tbl_name = %Q COLLATE NOCASE", triggers, table);
+
+	while (error->code == QUERY_OK && sql_next(&q)) {
+		const char *sql = sql_text(&q, 2);
+
+		if (sql_trigger_read(sql).event == event)
+			check_trigger_tables(c, (const char *[]){sql_text(&q, 0), table, sql}, error);
+		/* A migration's own triggers need to keep the rules only at its end. */
+		if (error->code == QUERY_FORBIDDEN && c->group->has_ddl && !is_old_refusal(c, sql, error))
 			error->code = QUERY_OK;
-		}
 	}
+	conn_close_cursor(c, &q, error);
 }
 
 /* The row has a virtual table's name and its text. A full-text table reads its external content itself. */
@@ -330,6 +392,10 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 	if (catalog != NULL && catalog->table_count > 0) {
 		check_rows(c, without_primary_key, refuse_table, error);
 		check_rows(c, unique_without_key, refuse_table, error);
+		for (size_t i = 0; i < catalog->table_count && error->code == QUERY_OK; i++) {
+			group_check_collation(c, &catalog->tables[i], error);
+			excuse_old_refusal(c, "", error);
+		}
 		check_rows(c, foreign_keys, check_foreign_key, error);
 		check_rows(c, triggers, check_trigger, error);
 		check_rows(c, "SELECT name, sql, '' FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0",
@@ -491,7 +557,7 @@ void group_note_ddl(struct query_conn *c, const char *sql, struct query_error *e
 	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
 	const bool drops = head.verb == VERB_DROP_TABLE || head.verb == VERB_DROP_OTHER;
 
-	group_note_old_triggers(c, error);
+	group_note_old_refusals(c, error);
 	if (g->written.len > 0 && g->catalog->table_count > 0) {
 		check_rows(c, unique_without_key, check_used_index, error);
 		check_rows(c, triggers, check_used_trigger, error);

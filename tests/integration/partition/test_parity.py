@@ -92,7 +92,7 @@ def as_of_shows_the_same_past_at_every_endpoint(ctx):
     c.ok("START FEED")
     c.ok(TABLE + "; ALTER TABLE a PARTITION BY (id); CREATE TABLE r(n); CREATE TABLE plain(n)")
     early = c.ok("INSERT INTO r VALUES (1)")["lsn"]
-    assert "warning" not in c.ok("SELECT * FROM r", as_of=early)
+    assert c.query("SELECT * FROM r", as_of=early).rows == [[1]]
     c.ok("ALTER TABLE r COPY TO ALL PARTITIONS")
     group = Group(ctx, partitions=1, first=c)
     group.add(*group.start_empty())
@@ -105,14 +105,12 @@ def as_of_shows_the_same_past_at_every_endpoint(ctx):
     inserts = [e for e in feed.events(c.client(), after="oldest") if e["op"] == "insert" and e["table"] != "a"]
     both = "SELECT count(*) FROM (SELECT n FROM r UNION ALL SELECT n FROM plain)"
     for endpoint in group.clusters.values():
-        endpoint.query("SELECT * FROM r", as_of=other).must_fail(400, "BAD_REQUEST")
-        assert endpoint.query("SELECT * FROM r", as_of=early).rows == [[1]]
+        for lsn in early, own, other, other + 10 ** 6:
+            assert "own LSNs" in endpoint.query(both, as_of=lsn).must_fail(400, "BAD_REQUEST")["message"]
         for count, event in enumerate(inserts, 1):
             c.ok("INSERT INTO plain VALUES (0)")
             assert endpoint.query(both, as_of=event["id"]).value == count
-        assert endpoint.query(both, as_of=own).value == len(inserts) == 4
-        assert "an LSN of partition 1," in endpoint.ok(both, as_of=own)["warning"]
-        assert "warning" not in endpoint.ok(both, as_of=inserts[0]["id"])
+    assert len(inserts) == 4
 
 
 @scenario(start=False)

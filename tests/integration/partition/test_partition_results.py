@@ -313,7 +313,8 @@ def a_trigger_that_0_7_0_has_accepted_blocks_nothing_else(ctx):
     g = Group(ctx, first=c)
     for at in 1, 2:
         refused(g.query(trigger % "new", at=at), '"new"')
-        g.ok("INSERT INTO t(k) VALUES (?)", g.keys_of(at, "t", "k"))
+        g.ok("REPLACE INTO t(k) VALUES (?)", g.keys_of(1, "t", "k"), at=at)
+        refused(g.query("INSERT INTO t(k) VALUES (?)", g.keys_of(2, "t", "k"), at=at), '"old"')  # It would miss rows.
         g.ok("CREATE TABLE u(k INT PRIMARY KEY)", at=at)
         g.ok("ALTER TABLE u PARTITION BY (k)", at=at)
         g.ok("CREATE INDEX by_k ON u(k)", at=at)

@@ -113,11 +113,11 @@ def sqlalchemy_accepts_their_statements_and_options(c):
     assert run_client(c, "sqlalchemy/sqlite_habits.py").stderr == ""
 
 
-def check_write_lock(c, db):
+def check_write_lock(c, db, codes=("SQLITE_BUSY",)):
     db.executescript("BEGIN; SELECT * FROM t WHERE id = 1; PRAGMA grizzly_write_lock")
     with unittest.TestCase().assertRaises(grizzlydb.OperationalError) as caught, connect(c, timeout=0.5) as other:
         other.execute("INSERT INTO t VALUES (2, 'b')")
-    assert caught.exception.error_code == "SQLITE_BUSY"
+    assert caught.exception.error_code in codes
     with db:
         db.execute("REPLACE INTO t VALUES (1, 'a')")
     assert c.ok("SELECT * FROM t")["rows"] == [[1, "a"]]
@@ -132,6 +132,12 @@ def an_open_transaction_takes_the_write_lock_only_if_it_may_write(c):
     token = tokens.add(c, "writer", "write")
     for path in "/parallel/", "/":
         check_write_lock(c, connect(c, url_of(c) + path, token))
+    c.ok("ALTER TABLE t PARTITION BY (id)")
+    for reader, begin in zip(readers, ("BEGIN;", "BEGIN READONLY;", "")):
+        reader.rollback()
+        reader.executescript(begin + "PRAGMA grizzly_write_lock")
+    for path in "/parallel/", "/":
+        check_write_lock(c, connect(c, url_of(c) + path, token), ("SQLITE_BUSY", "TIMEOUT"))
 
 
 @scenario(start=False)

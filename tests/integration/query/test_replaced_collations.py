@@ -53,6 +53,11 @@ def a_federated_join_finds_all_pairs(ctx):
     a.ok(names("here", "é", 1500))
     b.ok(names("there", "É", 300))
     assert a.query("SELECT count(*) FROM here h CROSS JOIN %s t ON t.name = h.name" % at(b, "there")).rows == [[300]]
+    b.ok("CREATE TABLE f(name TEXT COLLATE FOLDED); INSERT INTO f VALUES ('É1'); CREATE INDEX i ON f(name);"
+         "CREATE VIEW hidden AS SELECT name FROM f INDEXED BY i")
+    join = "SELECT count(*) FROM here h CROSS JOIN %s v ON v.name = h.name" % at(b, "hidden")
+    assert "with COLLATE" in a.query(join).must_fail(400, "SQL_ERROR")["message"]
+    assert a.query(join + " COLLATE FOLDED").value == 1
 
 
 @scenario(start=False)
@@ -85,5 +90,25 @@ def a_group_tells_accented_names_apart(ctx):
         assert g.query("SELECT count(*) FROM %sv a JOIN éa b ON a.k < b.k + 1" % table).rows == [[1]]
     twin = g.query("CREATE TABLE Éa(k INT PRIMARY KEY); ALTER TABLE Éa COPY TO ALL PARTITIONS")
     assert '"éa"' in twin.must_fail(403, "FORBIDDEN")["message"]
-    warning = g.ok("CREATE TABLE u(id INTEGER PRIMARY KEY, k TEXT COLLATE NOCASE); ALTER TABLE u PARTITION BY (k)")
-    assert "the collation of u.k," in warning["warning"] and warning["warning"].endswith("partition by them: u.id")
+
+
+@scenario(start=False)
+def a_partition_key_cannot_have_a_replaced_collation(ctx):
+    def refused(sql):
+        assert "an extension replaces it" in g.query(sql).must_fail(403, "FORBIDDEN")["message"]
+
+    g = Group(ctx)
+    g.ok("CREATE TABLE old(k TEXT COLLATE NOCASE PRIMARY KEY); ALTER TABLE old PARTITION BY (k);"
+         "INSERT INTO old VALUES ('é')")
+    for c in g.clusters.values():
+        c.stop()
+        c.config.update(with_other_nocase(ctx))
+        c.write_config()
+        c.start()
+    refused("INSERT INTO old VALUES ('ü')")
+    g.ok("CREATE TABLE t(k TEXT PRIMARY KEY); ALTER TABLE t PARTITION BY (k)")
+    g.ok("INSERT INTO t SELECT k FROM old; DROP TABLE old")
+    refused("CREATE UNIQUE INDEX folded ON t(k COLLATE nocase)")
+    for columns in "k TEXT COLLATE NOCASE, id INTEGER PRIMARY KEY", "k TEXT, PRIMARY KEY (k COLLATE NOCASE)":
+        refused("CREATE TABLE u(%s); ALTER TABLE u PARTITION BY (k)" % columns)
+    g.ok("CREATE INDEX folded ON t(k COLLATE NOCASE); INSERT INTO t VALUES ('É')")

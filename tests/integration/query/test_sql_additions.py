@@ -226,6 +226,8 @@ def no_listing_shows_own_tables(c):
     assert c.query("SELECT ncol FROM pragma_table_list WHERE name = 'sqlite_schema'").rows == [[5]]
     assert c.query('VALUES ("sqlite_master")').rows == [["sqlite_master"]]
     refused(c, 'SELECT "sqlite_master" AS text FROM "sqlite_master" LIMIT 1', "no such column: sqlite_master")
+    for listing in "sqlite_schema", "pragma_table_list", "dbstat":
+        assert c.query("SELECT count(*) > 0 FROM %s WHERE name = 'mine ' COLLATE RTRIM" % listing).value == 1
     c.ok("CREATE TABLE dbstat(sqlite_master); INSERT INTO dbstat VALUES (5)")
     assert c.query("SELECT dbstat.* FROM dbstat, sqlite_schema LIMIT 1").rows == [[5]]
     assert text_of(c, "dbstat") == "CREATE TABLE dbstat(sqlite_master)"
