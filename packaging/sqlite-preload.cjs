@@ -2,7 +2,7 @@
 //
 //   GRIZZLY_URL=http://host:8080 GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
 //
-// Every database that the application opens with require("sqlite3") or require("better-sqlite3") is then the cluster.
+// Every database that the application opens with the package sqlite3 or better-sqlite3 is then the cluster.
 "use strict";
 const Module = require("node:module");
 
@@ -12,6 +12,7 @@ if (!url || !authToken) throw new Error("sqlite-preload.cjs needs GRIZZLY_URL an
 const COMMENT = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/;
 const WORD = /(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\]|[\w$\x80-\ufefe]+|\(\s*\)|;/;
 const TOKEN = new RegExp(`${COMMENT.source}|(${WORD.source})`, "g");
+const ANY_TOKEN = new RegExp(`${COMMENT.source}|(${WORD.source}|\\S)`, "g");
 const TRIGGER = /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP |TEMPORARY )?TRIGGER /;
 const TEMPORARY = /^CREATE (?:TEMP(?:ORARY)? \w+(?: TEMP)?|(?:VIRTUAL )?\w+ TEMP) (\S+)/;
 const LOST = /STREAM_(EXPIRED|NOT_FOUND)|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
@@ -65,19 +66,38 @@ function isWrite(words) {
 
 // ---- what both drivers need
 
+const refuseWrite = () => {
+  throw Object.assign(new Error("attempt to write a readonly database"), { code: "SQLITE_READONLY" });
+};
+
+// Returns the words from the name of the object that a write changes, which a schema may precede.
+function targetOf(words) {
+  const before = isDml(words) ? /^(INTO|UPDATE|DELETE)$/ : /^(TABLE|VIEW|INDEX|TRIGGER)$/;
+  const rest = words.slice(words.findIndex((word) => before.test(word)) + 1);
+  const skipped = /^(FROM |OR \w+ |IF (NOT )?EXISTS )?/.exec(rest.slice(0, 4).join(" "))[0];
+  return rest.slice(skipped.split(" ").length - 1).map(unquote);
+}
+
 // Returns a function that refuses the writes of a read-only database. SQLite allows those to temporary objects, and
-// those that change nothing because of IF EXISTS or IF NOT EXISTS. Only the server could tell, so these pass.
+// those that change nothing because of IF EXISTS or IF NOT EXISTS. For the latter, the function returns queries, and
+// the caller must refuse the statements if one has a row.
 function writeCheck(isReadOnly) {
   const temporaries = new Set();
-  return (statements) => {
-    for (const words of isReadOnly ? statements.filter(isWrite) : []) {
-      const names = words.map(unquote);
-      const created = TEMPORARY.exec(names.join(" ").replace(" IF NOT EXISTS ", " "));
-      if (created) temporaries.add(created[1]);
-      else if (!words.slice(2, 4).includes("IF") && !names.some((name) => temporaries.has(name.split(" ")[0])))
-        throw Object.assign(new Error("attempt to write a readonly database"), { code: "SQLITE_READONLY" });
-    }
-  };
+  return (statements) => (isReadOnly ? statements.filter(isWrite) : []).flatMap((words) => {
+    const names = words.map(unquote);
+    const created = TEMPORARY.exec(names.join(" ").replace(" IF NOT EXISTS ", " "));
+    const [first, second] = targetOf(words);
+    const isIndex = words[0] === "CREATE" && words.slice(1, 3).includes("INDEX");
+    const isTemporary = (name) => first !== "MAIN" && temporaries.has(name);
+    if (created) temporaries.add(created[1]);
+    if (created || (isIndex ? isTemporary(names[words.indexOf("ON") + 1])
+                            : words[0] !== "CREATE" && isTemporary(first === "TEMP" ? second : first)))
+      return [];
+    if (isDml(words) || !words.slice(2, 4).includes("IF")) refuseWrite();
+    const name = (first === "MAIN" ? second : first).replaceAll("'", "''");
+    const lookup = `SELECT 1 FROM sqlite_schema WHERE name = '${name}' COLLATE NOCASE`;
+    return words[0] === "DROP" ? lookup : `SELECT 1 WHERE NOT EXISTS (${lookup})`;
+  });
 }
 
 // Remembers the PRAGMAs that a new stream needs.
@@ -145,7 +165,7 @@ class ReconnectingStream {
   // The caller sends one statement at a time.
   async #send(method, statement) {
     const statements = statementsOf(statement.sql ?? statement);
-    this.#checkWrites(statements);
+    const lookups = this.#checkWrites(statements);
     if (this.#stream.closed && this.#inTransaction && isLoneRollback(statements)) {
       this.#levels = [];
       return { affectedRowCount: 0, rows: [] };
@@ -156,6 +176,7 @@ class ReconnectingStream {
       this.#stream = stream;
     }
     try {
+      for (const lookup of lookups) if ((await this.#stream.query(lookup)).rows.length > 0) refuseWrite();
       const result = await this.#stream[method](statement);
       this.#settings.note(statements, this.#levels);
       this.#levels = statements.reduce(levelsAfter, this.#levels);
@@ -323,7 +344,7 @@ class ClosingStream {
   #isClosed = false;
   #counters = new Map(); // whether each function that a write has set still has its value
 
-  // sendOwn() runs a statement without closing the stream.
+  // sendOwn() returns a statement's rows without closing the stream.
   constructor(sendOwn, isReadOnly) {
     this.#sendOwn = sendOwn;
     this.#checkWrites = writeCheck(isReadOnly);
@@ -333,7 +354,7 @@ class ClosingStream {
   send(statements, { inTransaction, mayClose }, call) {
     const before = inTransaction ? [null] : [];
     const after = statements.reduce(levelsAfter, before);
-    this.#checkWrites(statements);
+    if (this.#checkWrites(statements).some((lookup) => this.#sendOwn(lookup).length > 0)) refuseWrite();
     const counters = this.#countersAfter(statements);
     if (this.#isClosed) this.#restoreSettings(statements);
     this.#counters = counters;
@@ -434,6 +455,19 @@ function checkedArguments(args) {
   return args[0] === null || ArrayBuffer.isView(args[0]) ? [args.flat()] : args;
 }
 
+// The server cannot call JavaScript, and its own function of the same name may have other results.
+function checkedCalls(sql, functions) {
+  const tokens = functions.size > 0 ? [...sql.matchAll(ANY_TOKEN)].map((match) => match[1]).filter(Boolean) : [];
+  tokens.forEach((token, i) => {
+    const name = token.toUpperCase();
+    const isCall = tokens[i + 1]?.startsWith("(") && !/^(INTO|TABLE|EXISTS|REFERENCES)$/i.test(tokens[i - 1]);
+    if (functions.has(unquote(name)) && (isCall || /^(LIKE|GLOB|REGEXP|MATCH)$/.test(name)))
+      throw new Error(`no such function on the server: ${token}, which is written in JavaScript; compute it in the ` +
+                      "program, or do not register it to get the server's own");
+  });
+  return sql;
+}
+
 function forBetterSqlite3() {
   const Driver = require("libsql");
   const prepareInDriver = (database, sql) => Driver.prototype.prepare.call(database, sql);
@@ -497,16 +531,17 @@ function forBetterSqlite3() {
       const assumed = { inTransaction: database.inTransaction, mayClose: true };
       stream.send(statementsOf(sql), assumed, () => Driver.prototype.exec.call(database, sql));
     }
-    // The server cannot call JavaScript. A query gets the server's function of that name, or fails.
-    database.function = () => database;
-    database.prepare = (sql) => prepareStatement(database, { stream, transactions, execute }, sql);
-    database.exec = (sql) => transactions.send(sql, statementsOf(sql), execute);
+    const functions = new Set();
+    database.function = database.aggregate = (name) => (functions.add(name.toUpperCase()), database);
+    database.prepare = (sql) =>
+      prepareStatement(database, { stream, transactions, execute }, checkedCalls(sql, functions));
+    database.exec = (sql) => transactions.send(sql, statementsOf(checkedCalls(sql, functions)), execute);
     return database;
   }
   return Object.assign(Database, { SqliteError: Driver.SqliteError, prototype: Driver.prototype });
 }
 
-// ---- require()
+// ---- require() and import
 
 const replacements = new Map([["sqlite3", forSqlite3], ["better-sqlite3", forBetterSqlite3]]);
 const loaded = {};
@@ -514,3 +549,13 @@ const load = Module._load;
 Module._load = function (name, ...rest) {
   return replacements.has(name) ? (loaded[name] ??= replacements.get(name)()) : load.call(this, name, ...rest);
 };
+
+// Without this, `import` would load an installed driver, and the application would silently use a local file.
+Module.registerHooks({
+  resolve(name, context, resolve) {
+    if (!replacements.has(name) || ![...context.conditions].includes("import")) return resolve(name, context);
+    const source = `import { createRequire } from "node:module";
+                    export default createRequire(${JSON.stringify(__filename)})("${name}");`;
+    return { url: `data:text/javascript,${encodeURIComponent(source)}`, shortCircuit: true };
+  },
+});

@@ -126,6 +126,14 @@ test("better-sqlite3 gets a plain row or a single value", () => {
 test("better-sqlite3 fails only when a query needs a JavaScript function", () => {
   const db = require("better-sqlite3")("unused.db").function("double", (n) => 2 * n);
   assert.throws(() => db.prepare("SELECT double(1)").all(), /no such function/);
+  db.function("Lower", () => "mine").function("regexp", () => 1);
+  for (const sql of ["SELECT lower /* ! */ ('A')", "SELECT 'a' regexp 'b'"])
+    for (const method of ["prepare", "exec"]) assert.throws(() => db[method](sql), /written in JavaScript/);
+  assert.deepEqual(db.prepare("SELECT 'lower(' AS lower, (1) AS n").all(), [{ lower: "lower(", n: 1 }]);
+});
+
+test("import gets the same drivers", async () => {
+  for (const name of ["sqlite3", "better-sqlite3"]) assert.equal((await import(name)).default, require(name));
 });
 
 test("sqlite3 binds typed arrays as blobs, and the integers of a class's object", async (t) => {
@@ -281,13 +289,17 @@ test("a read-only database refuses writes", async (t) => {
   t.after(() => db.close());
   for (const send of [promisify(db.all.bind(db)), async (sql) => better.exec(sql)]) {
     for (const sql of ["DELETE FROM kept", "WITH a AS (SELECT 1) UPDATE kept SET n = 2", "DROP TABLE kept",
-                       "REPLACE INTO kept VALUES (2)", "CREATE TABLE added(temp)", "PRAGMA user_version = 1"])
+                       "REPLACE INTO kept VALUES (2)", "CREATE TABLE added(temp)", "PRAGMA user_version = 1",
+                       "DROP TABLE IF EXISTS main.[kept]", "CREATE TABLE IF NOT EXISTS added(n)",
+                       "CREATE UNIQUE INDEX IF NOT EXISTS added ON kept(n)"])
       await assert.rejects(send(sql), { code: "SQLITE_READONLY" });
     for (const sql of ["BEGIN", "WITH a AS (SELECT 'update') SELECT replace(n, 1, 2) FROM kept", "COMMIT",
-                       "PRAGMA user_version", "CREATE TABLE IF NOT EXISTS kept(n)"])
+                       "PRAGMA user_version", "CREATE TABLE IF NOT EXISTS kept(n)", "DROP VIEW IF EXISTS absent"])
       await send(sql);
   }
   await promisify(db.exec.bind(db))("CREATE TEMP TABLE mine(n); INSERT INTO mine SELECT n FROM kept");
+  await promisify(db.exec.bind(db))("CREATE INDEX i ON mine(n); UPDATE OR IGNORE temp.mine SET n = 1");
+  await assert.rejects(promisify(db.exec.bind(db))("DELETE FROM kept WHERE n IN mine"), { code: "SQLITE_READONLY" });
   assert.throws(() => better.prepare("DELETE FROM kept RETURNING n").get(), { code: "SQLITE_READONLY" });
   assert.deepEqual(column("SELECT n FROM kept"), [1]);
 });

@@ -6,12 +6,12 @@ from __future__ import annotations
 
 import logging
 
+FOREIGN_KEYS_STAY_OFF = (
+    "PRAGMA foreign_keys=ON has no effect after a write, a BEGIN or a SAVEPOINT, even when the transaction has ended, "
+    "so foreign keys are not checked and ON DELETE actions do not run. As on a SQLite file, send it after the commit "
+    "or rollback.")
+
 _given: set[str] = set()
-
-
-def foreign_keys_stay_off(until: str, remedy: str) -> str:
-    return (f"PRAGMA foreign_keys=ON has no effect {until}, so foreign keys are not checked and ON DELETE actions do "
-            f"not run. {remedy}.")
 
 
 def log_once(warning: str) -> None:

@@ -47,6 +47,7 @@ class Transaction:
         self.implicit_mode: str | None = None
         self.is_open_in_sqlite = True  # False: sqlite3 would not have sent the BEGIN yet, even after DDL.
         self.has_started = False  # The server may know it.
+        self.lacks_foreign_keys = False  # The program has turned them on, which it was too late for.
         self.has_written = False
         self.has_locks = False  # It has sent a statement that may lock rows.
         self.has_heartbeats = False

@@ -156,17 +156,20 @@ def an_on_without_effect_is_logged(engine):
         run(db, OFF[0], "DELETE FROM child", ON[0], ON[1])
         db.commit()
         assert not cascades(db)
-    with engine.connect() as db, case.assertLogs("grizzlydb") as later_logs:
+    assert len(logs.output) == 1 and "send it after the commit" in logs.output[0]
+
+
+def no_write_runs_without_the_foreign_keys_that_were_turned_on(engine):
+    with engine.connect() as db:
         run(db, OFF[0], "SELECT * FROM parent FOR UPDATE", ON[0])
-        assert not cascades(db)
+        with unittest.TestCase().assertRaisesRegex(sa.exc.OperationalError, "commit before"):
+            cascades(db)
         db.commit()
         assert cascades(db)
-    (ignored,), (delayed,) = logs.output, later_logs.output
-    assert "send it after the commit" in ignored and "until this transaction ends" in delayed
 
 
 create_tables(sa.create_engine(URL))
-main(an_on_without_effect_is_logged,
+main(an_on_without_effect_is_logged, no_write_runs_without_the_foreign_keys_that_were_turned_on,
      programs_have_the_results_of_a_file, so_have_those_for_asyncio, in_a_transaction_of_sqlite_off_ends_with_it,
      a_session_keeps_the_setting_to_itself, the_pool_restores_the_setting_of_a_connect_handler,
      a_static_pool_keeps_the_setting, the_setting_outlasts_the_transactions_of_alembic,
