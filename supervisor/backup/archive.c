@@ -238,7 +238,7 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	char url[PATH_MAX];
 	struct bucket_source group = {.config = s->config, .asker = s->asker};
 	struct cut_record cut = {0};
-	const bool is_own = o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0;
+	const bool is_own = o->data_dir != NULL && archive_is_same_url(s->url, s->config->archive.url);
 	const struct online_source master = o->data_dir != NULL ? ask_master(s->config) : (struct online_source){0};
 	bool wants_group, has_own = false;
 	enum db_err err;
@@ -263,6 +263,12 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	if (err == DB_OK && o->data_dir != NULL && o->from == NULL && !has_own)
 		err = errmsg_set(em, DB_GAP, "the group that is restored from %s does not have this cluster", s->url);
 	wants_group = err == DB_OK && o->from == NULL && g.parts[1]->file.self > 1 && cut_folder_of(s->url) != 0;
+	if (err == DB_OK && cut.count == 1 && !wants_group && o->from == NULL && g.parts[1]->file.has_others)
+		err = errmsg_set(em, DB_GAP,
+				 "only this partition was verified, because its archive.url is no folder of the "
+				 "group's: verify the group with --from the URL of partition 1, or this partition "
+				 "alone with --from %s",
+				 s->url);
 	if (err == DB_OK && cut.count == 1 && !wants_group)
 		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");
 	for (unsigned p = 0; err == DB_OK && (p = partition_set_next(g.short_archives, p)) != 0;)

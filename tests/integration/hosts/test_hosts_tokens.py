@@ -66,9 +66,8 @@ def changes_on_any_host_reach_all(ctx):
 
     shop = add(hosts[2], "shop")
     assert len(shop) <= 48
-    done = token_command(hosts[3], "revoke", "early")
-    for host in hosts:
-        assert not accepts(host, early) or host.address in done.stderr, done
+    token_command(hosts[3], "revoke", "early")
+    assert not any(accepts(host, early) for host in hosts)
     replace_first(hosts[3])
     wait_in_force(hosts, [shop, REPLACEMENT], [early, first])
     for host in hosts:
@@ -96,7 +95,8 @@ def host_that_was_away_gets_changes_and_brings_its_own(ctx):
     master = hosts.master()
     replica, = hosts.others(master)
 
-    assert away.address in token_command(replica, "revoke", "there").stderr
+    said = token_command(replica, "revoke", "there", code=1).stderr
+    assert away.address in said and "may accept the token" in said
     replace_first(master)
     wait_in_force([master, replica], [kept, REPLACEMENT], [revoked_there, first])
     assert "stored on this host" in token_command(away, "revoke", "here", code=1).stderr

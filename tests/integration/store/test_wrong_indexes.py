@@ -118,7 +118,7 @@ def a_large_index_that_cannot_be_rebuilt_can_be_dropped(ctx):
 @scenario(start=False)
 def an_index_that_cannot_be_checked_is_not_called_intact(ctx):
     c = restore_with(ctx, "CREATE INDEX names ON t(name COLLATE missing)", replicas=0)
-    output = scrub(c, 0)
+    output = scrub(c, 1)
     assert 'index "names" was not checked' in output and "intact" not in output
     c.wait(lambda: reported(c, "index_unchecked"), 10, "the notice")
     assert not reported(c)
