@@ -89,34 +89,36 @@ static bool selects(const struct output *o, const struct query_value *table)
 	return feed_lines_selects(o->lines, table);
 }
 
-enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct errmsg *note,
-					struct query_error *error)
+/* A pattern, a list, or a qualified or quoted name. "order items" may be a table that comes later, or was dropped. */
+static bool looks_mistaken(const char *name)
 {
-	size_t without_events = 0;
-	int rc = SQLITE_OK;
+	return strpbrk(name, ".,*%\"'`[") != NULL || name[0] == ' ' ||
+	       (name[0] != '\0' && name[strlen(name) - 1] == ' ');
+}
 
-	note->text[0] = '\0';
-	for (size_t i = l->table_count; i-- > 0 && rc == SQLITE_OK;) {
+enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+
+	for (size_t i = 0; i < l->table_count && code == QUERY_OK; i++) {
 		const char *name = l->tables[i];
 		struct sql_table t;
+		const int rc = sql_table_read(&t, db, name);
 
-		rc = sql_table_read(&t, db, name);
-		if (t.name != NULL ? !t.is_user_table : sql_name_is_internal(name)) {
-			without_events++;
-			errmsg_set(note, DB_INVALID,
-				   "\"tables\" names \"%.100s\", but views, virtual and internal tables make no events",
-				   name);
-		} else if (t.name == NULL && strpbrk(name, " .,*%\"'`[") != NULL) {
-			errmsg_set(note, DB_NOTFOUND, "\"tables\" names \"%.100s\", but no table has exactly this name",
-				   name);
-		}
+		if (rc != SQLITE_OK)
+			code = query_error_set(error, QUERY_INTERNAL, "cannot read the schema: %s", sqlite3_errstr(rc));
+		else if (t.name != NULL ? !t.is_user_table : sql_name_is_internal(name))
+			code = query_error_set(
+			    error, QUERY_BAD_REQUEST,
+			    "\"tables\" names \"%.100s\", but views, virtual and internal tables make no events", name);
+		else if (t.name == NULL && looks_mistaken(name))
+			code = query_error_set(error, QUERY_BAD_REQUEST,
+					       "\"tables\" names \"%.100s\", but no table has exactly this name; list "
+					       "bare names, or omit the option for all tables",
+					       name);
 		sql_table_fini(&t);
 	}
-	if (rc != SQLITE_OK)
-		return query_error_set(error, QUERY_INTERNAL, "cannot read the schema: %s", sqlite3_errstr(rc));
-	if (without_events > 0 && without_events == l->table_count)
-		return query_error_set(error, QUERY_BAD_REQUEST, "%s", note->text);
-	return QUERY_OK;
+	return code;
 }
 
 /* A position whose seq is 0 gives a line without seq and id. */
@@ -168,7 +170,6 @@ static void put_time(struct output *o, uint64_t time_us)
 void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
 {
 	begin_line(l, out, "position", &l->position);
-	json_put_member(out, "note", l->note);
 	end_line(l, out);
 }
 

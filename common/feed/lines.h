@@ -19,7 +19,6 @@ struct feed_lines {
 	bool integer_texts;
 	bool is_event_stream;
 	bool has_topics;    /* for Kafka: the member "truncate" names a table to empty, and all lines have "time" */
-	const char *note;   /* borrowed; a member of `position` lines, or NULL */
 	size_t row_len_max; /* feed_lines_read() stops before a larger stored row; 0 means no limit */
 	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 
@@ -35,10 +34,9 @@ struct feed_lines {
 /* position comes from feed_reader_find(). */
 void feed_lines_start(struct feed_lines *l, const struct feed_position *position);
 bool feed_lines_selects(const struct feed_lines *l, const struct query_value *table);
-/* Sets *note to a warning about the first name in the filter that gives no rows, or to "". Returns BAD_REQUEST if all
- * names are objects without events. A plain name that does not exist gets no note: its table may come later. */
-enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct errmsg *note,
-					struct query_error *error);
+/* BAD_REQUEST: a name in the filter can give no rows. A plain name that does not exist passes, because its table may come
+ * later. */
+enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct query_error *error);
 
 /*
  * Appends the events after the position, and advances it. out grows to at most len_max bytes, unless it was empty and

@@ -39,7 +39,6 @@ struct follower {
 	struct piece_cache *cache;
 	struct feed_lines lines;
 	struct table_roles *roles; /* has the role of those lines */
-	struct errmsg note;        /* about the option `tables`, for the first `position` line */
 	struct feed_reader reader; /* on the worker's connection */
 	enum { FINDING, COPYING, STREAMING, RELAYING } phase;
 	struct relay relay;
@@ -163,7 +162,6 @@ static void send_position(struct live *l)
 	if (f->phase != STREAMING)
 		return; /* A client that resumed at this id would miss the rest of its snapshot. */
 	feed_lines_put_position(&f->lines, &line);
-	f->lines.note = NULL;
 	live_send(l, &line);
 }
 
@@ -204,8 +202,8 @@ static enum query_code find_position(struct follower *f)
 	    feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error) == QUERY_OK) {
 		feed_lines_start(&f->lines, &position);
 		f->lines.last_lsn = newest.lsn;
-		if (f->phase == FINDING && feed_lines_check_tables(&f->lines, c->db, &f->note, &f->error) == QUERY_OK)
-			f->lines.note = f->note.text[0] != '\0' ? f->note.text : NULL;
+		if (f->phase == FINDING)
+			feed_lines_check_tables(&f->lines, c->db, &f->error);
 	}
 	end_reading(c, &f->reader);
 	return f->error.code;
@@ -291,7 +289,6 @@ static void send_snapshot_text(struct follower *f)
 		return;
 	}
 	close_snapshot(f);
-	f->lines.note = NULL;
 	f->phase = STREAMING;
 	if (f->options.follows)
 		live_again(&f->live);

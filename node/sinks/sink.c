@@ -349,6 +349,7 @@ static enum query_code read_events(struct sink *s, struct feed_reader *reader, s
 /* A name without events does not stop the sink. */
 static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_error *error)
 {
+	struct query_error finding = {0};
 	int rc = SQLITE_OK;
 	int64_t version;
 
@@ -357,8 +358,11 @@ static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_err
 	version = sql_query_int(db, &rc, "SELECT * FROM pragma_schema_version");
 	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
-	if (version != s->note_version && feed_lines_check_tables(&s->feed, db, &s->note, error) == QUERY_INTERNAL)
-		return QUERY_INTERNAL;
+	if (version == s->note_version)
+		return QUERY_OK;
+	if (feed_lines_check_tables(&s->feed, db, &finding) == QUERY_INTERNAL)
+		return (*error = finding).code;
+	errmsg_set(&s->note, DB_INVALID, "%s", finding.message);
 	s->note_version = version;
 	return QUERY_OK;
 }

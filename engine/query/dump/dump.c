@@ -4,9 +4,14 @@
 #include "common/api/sql_value.h"
 #include "common/base/container.h"
 #include "common/sql/copy_steps.h"
+#include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "engine/query/dump/copy_walk.h"
 #include "engine/query/partition_rules/group.h"
+
+#define FIND_TABLE_SQL                                                                                                 \
+	"SELECT count(*) FROM main.sqlite_schema WHERE type IN ('table', 'view') AND name = %Q COLLATE NOCASE "        \
+	"AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*'"
 
 struct script {
 	struct copy_walk walk;
@@ -45,6 +50,26 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 	return flush(s, s->dump->sink.chunk_bytes);
 }
 
+/* A dump that lacks a misspelled table would look complete. */
+static enum query_code check_tables(struct query_conn *c, const struct query_dump *dump, struct query_error *error)
+{
+	int rc = SQLITE_OK;
+	size_t i = 0;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	while (i < dump->table_count && sql_query_int(c->db, &rc, FIND_TABLE_SQL, dump->tables[i]) > 0)
+		i++;
+	c->authorizer.phase = AUTHORIZER_STEP;
+	if (rc != SQLITE_OK)
+		return conn_error(c, rc, error);
+	if (i < dump->table_count)
+		return query_error_set(
+		    error, QUERY_BAD_REQUEST,
+		    "\"tables\" names \"%.100s\", but no table or view of yours has exactly this name",
+		    dump->tables[i]);
+	return QUERY_OK;
+}
+
 enum query_code query_dump(struct query_conn *c, const struct query_dump *dump, struct query_error *error)
 {
 	struct script s = {.walk = {.source = c, .error = error, .on_statement = on_statement, .on_row = on_row},
@@ -58,6 +83,8 @@ enum query_code query_dump(struct query_conn *c, const struct query_dump *dump, 
 	if (code == QUERY_OK)
 		code = (rc = conn_control(c, CONN_BEGIN)) == SQLITE_OK ? group_catalog(c, &catalog, error)
 								       : conn_error(c, rc, error);
+	if (code == QUERY_OK)
+		code = check_tables(c, dump, error);
 	if (catalog != NULL)
 		options |= COPY_FROM_GROUP | COPY_PARTITIONING;
 	if (catalog_has_others(catalog))

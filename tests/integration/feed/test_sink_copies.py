@@ -9,6 +9,7 @@ import select
 import shutil
 import signal
 import socket
+import urllib.parse
 
 from support import backups, feed, hrana
 from support.cluster import alive, process_stat, tagged_pids
@@ -420,10 +421,10 @@ def tables_that_are_added_or_have_no_events_are_noticed(ctx):
     c.ok("CREATE VIEW later AS SELECT 1; CREATE VIRTUAL TABLE words USING fts5(v)")
     wait_state(c, "ok", '"later", but views')
     c.client().request("GET", "/changes?tables=later,words,words_data").must_fail(400, "BAD_REQUEST")
-    for names, options in itertools.product(("t,later", "main.t", "*", "u, t"), ({}, {"snapshot": 1})):
-        notes = [line["note"] for line in feed.changes(c.client(), tables=names, **options) if "note" in line]
-        assert len(notes) == 1 and '"%s"' % names.split(",")[-1] in notes[0]
-    assert "note" not in feed.changes(c.client(), tables="T,u")[0]
+    for names, options in itertools.product(("t,later", "main.t", "*", "u, t"), ({"follow": 0}, {"snapshot": 1})):
+        response = c.client().request("GET", "/changes?" + urllib.parse.urlencode({"tables": names, **options}))
+        assert '"%s"' % names.split(",")[-1] in response.must_fail(400, "BAD_REQUEST")["message"]
+    assert feed.changes(c.client(), tables="T,u,order items")[0]["op"] == "position"
 
     reload(c, sink(hook, tables=["T"], **SNAPSHOT))
     c.wait(lambda: show(c)[0]["error"] is None, 60, "the note to end")

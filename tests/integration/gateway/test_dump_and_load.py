@@ -132,7 +132,10 @@ def everything_comes_back_exactly(c):
         assert present(c) == expected
     c.wait_converged()
 
-    assert get(c, "/db/backup?fmt=sql&tables=missing,%25").body == EMPTY_SCRIPT
+    for path in ("/db/backup?fmt=sql&tables=keyed,missing", "/dump?tables=%25", "/dump?tables=by_value",
+                 "/dump?preserve_row_ids=1", "/db/backup?tables=keyed", "/db/backup?fmt=csv", "/backup?vacuum",
+                 "/backup?fmt=sql", "/backup?tables=keyed"):
+        c.client().request("GET", path).must_fail(400, "BAD_REQUEST")
     some = contents(c, make_file(c, get(c, "/db/backup?fmt=sql&tables=keyed,+WORDS+,").text))
     assert {name for name in some if not name.startswith("words_")} == {
         "keyed", "by_value", "notes", "words", "user_version", "application_id"} and some["words"] == expected["words"]
