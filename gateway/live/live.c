@@ -341,6 +341,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 		else if (l->has_begun && !l->is_blocked && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
 			keep_alive(l);
 		l->wants_poll |= admission_roles_have_changed(l) || g->readiness.membership.code != QUERY_OK;
+		l->wants_poll |= live_is_time_again(l, now_ms);
 		submit(l);
 		enqueue_if_due(l);
 	}

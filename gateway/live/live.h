@@ -48,6 +48,7 @@ struct live {
 	/* The owner may set these. */
 	const struct query_request *query; /* for the audit log; borrowed; NULL: it has no SQL */
 	uint64_t not_before_ms;            /* no poll happens before this clock_mono_ms() */
+	uint64_t again_ms;                 /* each tick from this time on causes a poll; 0: never */
 	uint64_t deadline_ms; /* the response then fails with `overdue`; the first output resets it to 0, for none */
 	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
 	struct slow_pool *pool;            /* for live_run_slowly(); at first the pool of all long reads */
@@ -79,6 +80,11 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 /* Returns FORBIDDEN if this cluster was removed from its group or is joining one, so that its rows are not current. The
  * catalog is read at each start and each tick. While the check fails, each tick causes a poll. */
 enum query_code live_check_member(const struct live *l, struct query_error *error);
+
+static inline bool live_is_time_again(const struct live *l, uint64_t now_ms)
+{
+	return l->again_ms != 0 && now_ms >= l->again_ms;
+}
 
 /* The following functions are for poll() and keep_alive(). They do nothing once the response has ended. */
 

@@ -4,7 +4,7 @@
  * At each poll (live.h), a live query (struct watch) asks its read set whether the pages of its last run have changed.
  * If so, it runs on the HTTP worker, under the budget of any other read. A run that exceeds the budget starts again in
  * a pool that only live queries use, so that they cannot keep other long reads waiting. A result is sent if its hash is
- * new.
+ * new. A query that reads the clock also runs every second.
  */
 #include "gateway/live/watch.h"
 
@@ -30,7 +30,8 @@
  * comparisons together then take about 2% of a core. The rounds of live.c make shorter pauses unnecessary. */
 #define PAUSE_MS_MIN 50
 #define PAUSE_MS_MAX 250
-#define RESUME_MS    700 /* in this time, a replica notices that it lags or has lost its master */
+#define CLOCK_MS     1000 /* between the runs of a query that reads the clock */
+#define RESUME_MS    700  /* in this time, a replica notices that it lags or has lost its master */
 
 struct watch {
 	struct live live;
@@ -41,6 +42,7 @@ struct watch {
 	uint64_t hash;   /* of that result */
 
 	bool is_classified; /* the statements are known to be read-only */
+	bool has_read_clock;
 	struct read_set read_set;
 	uint64_t began_us, ran_us;
 	enum query_outcome outcome;
@@ -89,7 +91,10 @@ static void run(struct watch *w, struct query_conn *c, bool is_inline)
 
 		unrouted.claim = &group_unchecked;
 		read_set_record(&w->read_set, c->db);
+		store_stop_clock(clock_wall_us());
 		w->outcome = query_read(c, &unrouted, &limits, NULL, w->began_us, &w->result, &w->error);
+		w->has_read_clock = store_stopped_clock_was_read();
+		store_stop_clock(0);
 		read_set_record(NULL, c->db);
 	}
 	if (w->outcome == QUERY_ANSWERED && group_check_local(c, w->query, "/watch", &w->error) != QUERY_OK)
@@ -139,6 +144,7 @@ static void end_run(struct watch *w)
 
 	w->is_running = false;
 	w->live.deadline_ms = 0;
+	w->live.again_ms = w->has_read_clock ? w->began_us / 1000 + CLOCK_MS : 0;
 	w->live.not_before_ms = ((due_us > delay_end_us ? due_us : delay_end_us) + 999) / 1000;
 	if (w->outcome == QUERY_WRITES)
 		query_error_set(&w->error, QUERY_BAD_REQUEST, "a live query cannot write");
@@ -209,6 +215,8 @@ static void poll_watch(struct live *l)
 	if (w->is_running) {
 		end_run(w);
 		live_again(l); /* for the commits during the run */
+	} else if (live_is_time_again(l, clock_mono_ms())) {
+		start_run(w);
 	} else if (l->has_begun && lsn == w->lsn) {
 		return;
 	} else if (!l->has_begun && lsn < w->lsn && may_be_behind(l, clock_mono_ms())) {

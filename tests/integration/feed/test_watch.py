@@ -72,6 +72,14 @@ def only_changed_results_are_sent_until_the_table_is_dropped(c):
 
 
 @scenario(shared=True)
+def a_query_that_reads_the_clock_runs_again_without_a_commit(c):
+    c.ok("CREATE TABLE offer(until); CREATE VIEW open_offer AS SELECT 1 FROM offer WHERE until > unixepoch('subsec');"
+         "INSERT INTO offer VALUES (unixepoch('subsec') + 0.5)")
+    with watch(c, "SELECT count(*) FROM open_offer") as stream:
+        await_rows(stream, [[0]])
+
+
+@scenario(shared=True)
 def requests_have_several_forms_and_clear_errors(c):
     lsn = c.ok("CREATE TABLE den(name); INSERT INTO den VALUES ('a' || char(10) || '&é')")["lsn"]
     token = tokens.add(c, "page", "read")
