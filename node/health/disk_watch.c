@@ -20,9 +20,12 @@
 
 #define LOOK_MS     200u
 #define RESERVE_MS  2000u
-#define STOP_S      1     /* how long the end of the thread is waited for */
-#define PROBE_BYTES 512u  /* one sector: overwritten in place it needs no space and no metadata */
+#define STOP_S      1                   /* how long the end of the thread is waited for */
+#define PROBE_BYTES 512u                /* one sector: overwritten in place it needs no space and no metadata */
 #define FREED_BYTES ((uint64_t)1 << 20) /* with so much more room, a log that was full may be able to grow */
+#define DELETED_TEXT                                                                                                   \
+	"the node's directory was deleted, so it takes no more writes; if no other node has the data, save it now "    \
+	"with GET /backup?noleader"
 
 struct disk_watch {
 	char dir[512];
@@ -31,9 +34,9 @@ struct disk_watch {
 	struct disk_pulse pulse;
 	int probe_fd; /* the thread's; -1: not open */
 	uint64_t probes;
-	uint64_t room_ms; /* the thread's: when the space was last above the mark; 0: never */
+	uint64_t room_ms;    /* the thread's: when the space was last above the mark; 0: never */
 	uint64_t reserve_ms; /* the thread's: when the reserves are checked next */
-	atomic_bool low, probe_full;
+	atomic_bool low, probe_full, is_deleted;
 	_Atomic uint64_t log_full_bytes; /* the log counts as full while fewer bytes are free */
 	_Atomic uint64_t free_bytes;
 	struct thread thread;
@@ -89,6 +92,9 @@ static enum db_err look_at_space(struct disk_watch *w, struct errmsg *em)
 	int failed = statvfs(w->dir, &fs) != 0 ? errno : 0;
 
 	disk_pulse_end(&w->pulse, slot, false);
+	if (failed == ENOENT && !atomic_load(&w->is_deleted))
+		log_error(DELETED_TEXT);
+	atomic_store(&w->is_deleted, failed == ENOENT);
 	if (failed != 0)
 		return errmsg_errno(em, failed, "cannot tell how much space is left in \"%s\"", w->dir);
 	note_space(w, (uint64_t)fs.f_bavail * fs.f_frsize);
@@ -201,7 +207,8 @@ struct disk_pulse *disk_watch_pulse(struct disk_watch *w)
 
 bool disk_watch_is_low(struct disk_watch *w)
 {
-	return atomic_load_explicit(&w->low, memory_order_relaxed);
+	return atomic_load_explicit(&w->low, memory_order_relaxed) ||
+	       atomic_load_explicit(&w->is_deleted, memory_order_relaxed);
 }
 
 bool disk_watch_is_log_full(struct disk_watch *w)
@@ -223,7 +230,8 @@ void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
 	out->busy_ms = disk_pulse_busy_ms(&w->pulse, now_ms);
 	out->free_bytes = atomic_load(&w->free_bytes);
 	out->low_space_bytes = w->low_space_bytes;
-	out->low_space = atomic_load(&w->low);
+	out->low_space = disk_watch_is_low(w);
+	out->is_deleted = atomic_load(&w->is_deleted);
 	out->full = atomic_load(&w->probe_full) || disk_watch_is_log_full(w);
 }
 
@@ -234,6 +242,10 @@ void disk_watch_set_log_full(struct disk_watch *w, bool full)
 
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size)
 {
+	if (report->is_deleted) {
+		snprintf(text, size, DELETED_TEXT);
+		return;
+	}
 	snprintf(text, size,
 		 "no space left for writes: %" PRIu64 " bytes are free on the disk, and the low-space mark is %" PRIu64
 		 "; reads go on, writes are taken again once there is room",

@@ -1,7 +1,9 @@
 """A data directory belongs to one supervisor, and a start does the right thing or says what is wrong and what helps."""
+import contextlib
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 import threading
 import time
@@ -100,6 +102,20 @@ def directory_is_known_whatever_is_done_to_it(c):
     remove(os.path.join(copy, "run"))
     code, said = command(c, copy, "run", "--daemon")
     assert code == 1 and "still runs: end it with kill" in said, (code, said)
+
+
+@scenario(replicas=0)
+def a_node_whose_directory_was_deleted_refuses_writes_and_can_be_saved(c):
+    c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (7)")
+    remove(os.path.join(c.data_dir, "node1"))
+    c.wait(lambda: "directory was deleted" in c.query("UPDATE t SET v = 8").text, 20, "a refused write")
+    c.wait(lambda: "disk_low" in [p["code"] for p in c.status()["problems"]], 20, "the problem")
+    saved = os.path.join(c.ctx.directory, "saved.db")
+    with open(saved, "wb") as file:
+        file.write(c.client().request("GET", "/backup?noleader").body)
+    with contextlib.closing(sqlite3.connect(saved)) as db:
+        assert db.execute("SELECT v FROM t").fetchall() == [(c.query("SELECT v FROM t").value,)]
+    c.kill_all()
 
 
 @scenario(timeout_s=60, replicas=0)
