@@ -98,7 +98,8 @@ def a_backup_without_its_json_continues_after_its_idempotency_records(c):
 def ordinary_sqlite_files_are_taken(ctx):
     c = ctx.cluster(replicas=0)
     ddl = ("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES (1, 'one'), (2, x'00ff'), (3, 2.5)",
-           "CREATE INDEX i ON t(v)", "PRAGMA user_version=42")
+           "CREATE INDEX i ON t(v)", "PRAGMA user_version=42",
+           "CREATE TABLE keyless(v, g AS (v))", "INSERT INTO keyless(rowid, v) VALUES (5, 1), (9, 2)")
     plain = file_in(c, "plain.db", "PRAGMA page_size=4096", *ddl)
     small = file_in(c, "small.db", "PRAGMA page_size=1024", *ddl)
     wal = file_in(c, "wal.db", "PRAGMA page_size=8192", "PRAGMA journal_mode=wal", *ddl)
@@ -108,6 +109,7 @@ def ordinary_sqlite_files_are_taken(ctx):
         assert "lsn=1 time=unknown" in said, said
         assert fresh.query("SELECT id, v FROM t ORDER BY id").rows == [[1, "one"], [2, {"$blob": "AP8="}], [3, 2.5]]
         assert fresh.query("PRAGMA user_version").value == 42
+        assert fresh.query("SELECT rowid FROM keyless").rows == [[5], [9]]
         fresh.ok("INSERT INTO t(v) VALUES ('four')")
         fresh.check_integrity()
         fresh.stop()
