@@ -55,7 +55,7 @@ print_help() {
 	  --standby         wait in the background until the cluster gets ADD REPLICA ADDRESS:PORT
 
 	The other options about settings are for the first start; later starts read DIR/cluster.json, and may repeat them.
-	If the cluster runs already, the script says so, and warns of each option that would change it.
+	If the cluster runs already, the script says so, and refuses options that would change it.
 	If only the supervisor has died, a new one takes over the nodes.
 	GRIZZLY_TOKEN sets the access token at the first start; by default a random one is written to DIR/token.
 	Exit codes: 0 running, 1 failed, 2 bad options.
@@ -371,7 +371,7 @@ data_dir=$(cd "$data_dir" && pwd)
 if is_running; then
 	if [ "$joins" = yes ]; then # waits for the vote
 		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon
-	elif [ "${#run_options[@]}" -gt 0 ]; then # warns of the options that are ignored
+	elif [ "${#run_options[@]}" -gt 0 ]; then # refuses options that would change it
 		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon >/dev/null
 	fi
 	[ "$foreground" = no ] || say "warning: --foreground is ignored: stop the cluster first" >&2

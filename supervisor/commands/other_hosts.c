@@ -20,6 +20,7 @@
 
 #define CALL_TIMEOUT_MS    3000u
 #define CONNECT_TIMEOUT_MS 1000u
+#define ORIGINAL_MS        700u /* A start waits this long if its name still leads to a silent, former address. */
 #define STOP_TIMEOUT_MS    (CLUSTER_STOP_MS + LAST_STOP_MS + 10000u)
 #define POLL_MS            50
 #define AGREED_PATH        DATADIR_RUN "/agreed.json" /* the durability and lease_ms of the last start */
@@ -276,6 +277,27 @@ static bool may_run(const struct known *k, const struct members_entry *e)
 		err = host_link_call(NULL, &k->config, e, false, key, host_message_new("report"), CONNECT_TIMEOUT_MS,
 				     NULL);
 	return err == DB_OK || err == DB_TOO_OLD || (err != DB_EXISTS && try_port(e->host, e->http_port) == PORT_OPEN);
+}
+
+enum db_err other_hosts_check_original(struct errmsg *em)
+{
+	char key[HOST_KEY_MAX];
+	struct members_entry own = {0};
+	struct known k;
+
+	/* The start itself reports what cannot be read. Without a name, a copy cannot bind the original's address. */
+	if (load(&k, NULL) != DB_OK || k.config.name[0] == '\0' || others_of(&k) == 0 ||
+	    host_key_load(key, DATADIR_HOSTS_KEY, NULL) != DB_OK)
+		return DB_OK;
+	snprintf(own.host, sizeof(own.host), "%s", k.host);
+	own.endpoint_port = (uint16_t)k.config.http_port;
+	if (host_link_call(NULL, &k.config, &own, false, key, host_message_new("report"), ORIGINAL_MS, NULL) != DB_OK)
+		return DB_OK;
+	return errmsg_set(
+	    em, DB_INVALID,
+	    "host %.150s is running elsewhere, so this data directory is a copy, and would cast that "
+	    "host's votes again. Empty it to join as another host, or restore a backup to copy the cluster",
+	    k.host);
 }
 
 enum db_err other_hosts_check_gone(struct errmsg *em)

@@ -24,6 +24,10 @@ void other_hosts_keep_settings(struct cluster_config *config);
 /* Stops the other hosts without a switchover, and waits for them. Prints a line for each; EXIT_FAILED: one may still run. */
 enum exit_code other_hosts_stop(void);
 
+/* For a supervisor that starts, and does not listen yet. DB_INVALID: another one responds under this host's name and
+ * with this cluster's key, so the data directory is a copy or a clone of its own. */
+enum db_err other_hosts_check_original(struct errmsg *em);
+
 /* DB_BUSY: a node of another host answers; the message names it. */
 enum db_err other_hosts_check_gone(struct errmsg *em);
 

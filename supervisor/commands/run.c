@@ -85,11 +85,40 @@ static void note_refusal(const char *text)
 	timeline_append(NULL, &note, TIMELINE_NOBODY, text);
 }
 
+/* A start by hand, without the service's options, must not end the backups. */
+static enum db_err check_archive_is_kept(const struct cluster_config *config, struct errmsg *em)
+{
+	struct cluster_config last;
+
+	if (config_has_overrides(config) || config->archive.url[0] != '\0' || config->archive.dir[0] != '\0' ||
+	    config_load(&last, DATADIR_CONFIG, NULL) != DB_OK ||
+	    (last.archive.url[0] == '\0' && last.archive.dir[0] == '\0'))
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "the last start had its archive from --settings or a GRIZZLY_SET_ variable, and this one has "
+			  "none: give them again. To stop archiving, delete " CONFIG_OVERRIDES_PATH " in the data directory");
+}
+
+/* Such a cluster would look healthy, with three nodes by default, but not survive the loss of this host. */
+static enum db_err check_peers_in_reach(const struct cluster_config *config, const struct peer_list *peers,
+					struct errmsg *em)
+{
+	if (peers == NULL || !peer_list_is_out_of_reach(peers, config->name, config->bind) || !single_host_is_here())
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "the data directory holds a single-host cluster on a loopback address, such as the package "
+			  "starts by itself, which the hosts of --peers cannot reach. " SINGLE_HOST_ADVICE);
+}
+
 /* With the lock held: the configuration, the user, the tokens. */
 static enum db_err prepare(struct cluster_config *config, const struct run_options *o, struct errmsg *em)
 {
 	enum db_err err = datadir_config(config, &o->config, em);
 
+	if (err == DB_OK)
+		err = check_archive_is_kept(config, em);
+	if (err == DB_OK)
+		err = check_peers_in_reach(config, o->peers, em);
 	if (err == DB_OK)
 		err = owner_become(DATADIR_ROSTER, em);
 	if (err == DB_OK && config_has_tls(config)) /* otherwise nodes would be started and end one after the other */
@@ -102,6 +131,8 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 		err = service_check_archive_dir(config->archive.dir, em);
 	if (err == DB_OK)
 		err = config_save_overrides(config, em);
+	if (err == DB_OK)
+		err = other_hosts_check_original(em);
 	if (err == DB_OK && o->founds && o->peers != NULL)
 		err = membership_found(config, o->peers->count, em);
 	if (err != DB_OK)
@@ -110,11 +141,9 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 	return datadir_token(config, &o->config, em);
 }
 
-static void report_started(int report_fd, const struct cluster_config *config, const struct peer_list *peers,
-			   const char *data_dir, const char *by)
+static void report_started(int report_fd, const struct cluster_config *config, const char *data_dir, const char *by)
 {
-	static const char warning[] = "\nwarning: " SINGLE_HOST_IGNORES_PEERS;
-	char text[CONFIG_ADDRESS_MAX + BIND_TEXT_MAX + PATH_MAX + 64 + sizeof(warning)];
+	char text[CONFIG_ADDRESS_MAX + BIND_TEXT_MAX + PATH_MAX + 64];
 	char endpoint[CONFIG_ADDRESS_MAX], address[BIND_TEXT_MAX];
 
 	config_host_address(config_shown_host(config), config->http_port, endpoint);
@@ -123,8 +152,6 @@ static void report_started(int report_fd, const struct cluster_config *config, c
 		 endpoint, address, data_dir);
 	log_info("%s", text);
 	audit_write("supervisor", "run", data_dir, by, "ok");
-	if (peers != NULL && peer_list_is_out_of_reach(peers, config->name, config->bind) && single_host_is_here())
-		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%s", warning);
 	report(report_fd, EXIT_OK, text);
 }
 
@@ -195,7 +222,7 @@ static enum exit_code run_member(const struct run_options *o, int report_fd, con
 			datadir_remove_new_files(&before);
 		return report_error(report_fd, err, &em);
 	}
-	report_started(report_fd, &config, o->peers, data_dir, by);
+	report_started(report_fd, &config, data_dir, by);
 	err = supervisor_run(s, &em);
 	*rejoins = err == DB_NOTFOUND;
 	if (err != DB_OK && !*rejoins)
@@ -244,10 +271,21 @@ static enum db_err detach(struct errmsg *em)
 
 static enum exit_code report_running(int report_fd, const struct run_options *o, const char *first_line)
 {
+	struct cluster_config running;
+	struct errmsg em = {0};
 	struct buf text = {0};
 
+	/* Otherwise the host waits to join, or the file is being edited. */
+	const bool has_settings = datadir_has_nodes() && config_load(&running, DATADIR_CONFIG, NULL) == DB_OK;
+
+	if (has_settings && (datadir_check_running(&running, &o->config, &em) != DB_OK ||
+			     check_peers_in_reach(&running, o->peers, &em) != DB_OK)) {
+		errmsg_context(&em, "%s, and nothing was changed", first_line);
+		return report(report_fd, EXIT_USAGE, em.text);
+	}
 	buf_puts(&text, first_line);
-	datadir_put_ignored(&text, &o->config);
+	if (has_settings)
+		datadir_put_ignored(&text, &o->config);
 	buf_put_u8(&text, '\0');
 	report(report_fd, EXIT_OK, text.failed ? first_line : (const char *)text.data);
 	buf_fini(&text);

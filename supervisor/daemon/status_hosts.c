@@ -11,8 +11,6 @@
 #include "common/file/textfile.h"
 #include "engine/query/functions/functions.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/datadir/single_host.h"
-#include "supervisor/net/peer_list.h"
 #include "supervisor/net/peers.h"
 
 /* A master uses 0.9 of its lease, and gets its renewal a round trip late. Longer ones than this leave no margin. */
@@ -156,17 +154,6 @@ static void put_distance(struct buf *out, const struct supervisor_env *env, uint
 		   longest_ms, env->config.lease_ms, (3 * longest_ms + 499) / 500 * 500);
 }
 
-/* Such a cluster looks healthy, and has three nodes by default, but does not survive the loss of this host. */
-static void put_ignored_peers(struct buf *out, const struct supervisor_env *env)
-{
-	struct peer_list peers;
-
-	if (env->peer_list != NULL && !members_name_hosts(cluster_members(env->cluster)) &&
-	    peer_list_parse(&peers, env->peer_list, NULL) == DB_OK &&
-	    peer_list_is_out_of_reach(&peers, env->config.name, env->config.bind) && single_host_is_here())
-		buf_puts(out, SINGLE_HOST_IGNORES_PEERS);
-}
-
 /* Adds text to the list unless it is empty, and empties it. The warnings that have no code yet get this one. */
 static void add_warning(struct json *list, struct json *codes, const char *code, struct buf *text)
 {
@@ -294,8 +281,6 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 		buf_printf(&text, "this cluster is new, and serves once all %u hosts of --peers have joined",
 			   m->awaited);
 	add_warning(warnings, codes, "members_changing", &text);
-	put_ignored_peers(&text, env);
-	add_warning(warnings, codes, "host_misconfigured", &text);
 	put_distance(&text, env, now_ms);
 	add_warning(warnings, codes, "host_misconfigured", &text);
 	status_hosts_put_risk(&text, m);

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "common/auth/auth.h"
 #include "common/auth/tls_members.h"
@@ -33,7 +35,9 @@
 #include "common/auth/token.h"
 #include "supervisor/datadir/single_host.h"
 
-#define IGNORED "\nwarning: --%s is ignored: "
+#define CONFIG_ADVICE   "; --config is copied only at the first start, so make the change there too, or use --settings"
+#define GIVEN_HASH_PATH DATADIR_RUN "/config.hash"
+#define IGNORED         "\nwarning: --%s is ignored: "
 
 static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *o, struct errmsg *em)
 {
@@ -44,8 +48,8 @@ static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *
 	return getrandom(id, 16, 0) == 16 ? DB_OK : errmsg_errno(em, errno, "cannot make a cluster id");
 }
 
-/* DB_INVALID: an option has another value than cluster.json. If ignored is not NULL, each gets a warning there. */
-static enum db_err check_options(const struct cluster_config *c, const struct datadir_options *o, struct buf *ignored,
+/* DB_INVALID: an option has another value than cluster.json. Only a stopped host can take a name. */
+static enum db_err check_options(const struct cluster_config *c, const struct datadir_options *o, bool is_running,
 				 struct errmsg *em)
 {
 	const char *edit = "change it there, or leave the option out";
@@ -59,7 +63,8 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 	     o->has_replicas && o->replicas != c->replicas},
 	    {"http-port", "http_port", edit, o->has_http_port && o->http_port != c->http_port},
 	    {"bind", "bind", edit, o->bind != NULL && strcmp(o->bind, c->bind) != 0},
-	    {"name", "name", edit, o->name != NULL && (ignored || c->name[0] != '\0') && strcmp(o->name, c->name) != 0},
+	    {"name", "name", edit,
+	     o->name != NULL && (is_running || c->name[0] != '\0') && strcmp(o->name, c->name) != 0},
 	    {"insecure", "insecure", edit, o->insecure && !c->insecure},
 	    {"ca-file", "tls", edit, o->ca_file[0] != '\0' && !config_has_tls(c)},
 	};
@@ -67,17 +72,14 @@ static enum db_err check_options(const struct cluster_config *c, const struct da
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		if (!rows[i].differs)
 			continue;
-		if (ignored == NULL && o->joins && single_host_is_here())
+		if (o->joins && single_host_is_here())
 			return errmsg_set(
 			    em, DB_INVALID,
 			    "the data directory holds a single-host cluster, such as the package starts by "
 			    "itself, and --%s contradicts \"%s\" in its \"%s\". " SINGLE_HOST_ADVICE,
 			    rows[i].option, rows[i].key, DATADIR_CONFIG);
-		errmsg_set(em, DB_INVALID, "the option for \"%s\" contradicts \"%s\" in the data directory: %s",
-			   rows[i].key, DATADIR_CONFIG, rows[i].remedy);
-		if (ignored == NULL)
-			return DB_INVALID;
-		buf_printf(ignored, IGNORED "%s", rows[i].option, em->text);
+		return errmsg_set(em, DB_INVALID, "the option for \"%s\" contradicts \"%s\" in the data directory: %s",
+				  rows[i].key, DATADIR_CONFIG, rows[i].remedy);
 	}
 	if (o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0')
 		log_warn("--ca-file is not followed: add tls.ca_file to \"%s\"", DATADIR_CONFIG);
@@ -268,7 +270,7 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 	config_init(c);
 	err = config_parse(c, (const char *)whole.data, whole.len, o->config_path, em);
 	if (err == DB_OK)
-		err = check_options(c, o, NULL, em);
+		err = check_options(c, o, false, em);
 	if (err == DB_OK)
 		err = textfile_write(DATADIR_CONFIG, &whole,
 				     &(struct textfile_options){.exclusive = o->config_dir != AT_FDCWD}, em);
@@ -357,13 +359,75 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	if (names.failed || others.failed)
 		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
 	else if (names.len > 0)
-		err = errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s",
-				 o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
+		err =
+		    errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s" CONFIG_ADVICE,
+			       o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
 	else if (others.len > 0)
 		log_warn("\"%s\" is not followed in %.*s: \"%s\" in the data directory has other values",
 			 o->config_path, (int)others.len, (const char *)others.data, DATADIR_CONFIG);
 	buf_fini(&names);
 	buf_fini(&others);
+	return err;
+}
+
+/* The cluster.json of a host that has joined or was restored has more settings than the given file, and another id. So
+ * this compares only those that the file has. */
+static enum db_err compare_listed(const struct cluster_config *c, const struct buf *text,
+				  const struct datadir_options *o, struct errmsg *em)
+{
+	struct cluster_config given = *c;
+	struct buf names = {0};
+	enum db_err err;
+
+	memset(given.sources, 0, sizeof(given.sources));
+	err = config_read_document(&given, text->data, text->len, o->config_path, CONFIG_FROM_FILE, em);
+	if (err == DB_OK)
+		err = config_override(&given, o->settings, em);
+	if (err == DB_OK)
+		err = config_read_partition(&given, DATADIR_CONFIG, em);
+	memcpy(given.cluster_id, c->cluster_id, sizeof(c->cluster_id));
+	given.replicas = c->replicas;
+	config_put_differences(&names, c, &given);
+	if (err == DB_OK && names.failed)
+		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
+	else if (err == DB_OK && names.len > 0)
+		err =
+		    errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s" CONFIG_ADVICE,
+			       o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
+	buf_fini(&names);
+	return err;
+}
+
+/* An edit of cluster.json may leave the file of --config behind. But an edit of that file would have no effect, so it
+ * is refused unless cluster.json has it too. A hash of the file at the last start tells which one was edited. */
+static enum db_err check_given(const struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
+{
+	char last[32] = "";
+	struct cluster_config given;
+	struct buf text = {0}, hash = {0};
+	const bool is_copy = !o->new_cluster && !o->joins;
+	bool is_new, is_edited;
+	enum db_err err;
+
+	if (o->config_path == NULL)
+		return DB_OK;
+	if ((err = read_given(&given, &text, o, em)) != DB_OK) {
+		buf_fini(&text);
+		return is_copy ? err : DB_OK; /* A member does not need the file. */
+	}
+	buf_printf(&hash, "%016" PRIx64, (uint64_t)XXH3_64bits(text.data, text.len));
+	is_new = textfile_read_start(last, sizeof(last), GIVEN_HASH_PATH) == 0 || !datadir_has_nodes();
+	is_edited = !is_new && !hash.failed && memcmp(last, hash.data, hash.len) != 0;
+	if (is_copy)
+		err = compare_given(c, o, is_edited, em);
+	else if (is_edited)
+		err = compare_listed(c, &text, o, em);
+	/* A restore has no such directory yet, and a full disk must not prevent a start. */
+	if (err == DB_OK && (is_new || is_edited) && access(DATADIR_RUN, F_OK) == 0 &&
+	    textfile_write(GIVEN_HASH_PATH, &hash, NULL, em) != DB_OK)
+		log_error("%s", em->text);
+	buf_fini(&text);
+	buf_fini(&hash);
 	return err;
 }
 
@@ -425,13 +489,13 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 		config_set_name(config, o->name);
 	err = is_new_name ? config_check(config, em) : DB_OK;
 	if (err == DB_OK)
-		err = check_options(config, o, NULL, em);
+		err = check_options(config, o, false, em);
 	if (err != DB_OK && config_has_overrides(config))
 		errmsg_context(em, CONFIG_WITH_OVERRIDES);
 	if (err == DB_OK)
 		err = config_check_exposure(config, DATADIR_CONFIG, em);
-	if (err == DB_OK && o->config_path != NULL && !o->new_cluster && !o->joins)
-		err = compare_given(config, o, false, em);
+	if (err == DB_OK)
+		err = check_given(config, o, em);
 	return err == DB_OK && is_new_name ? store_name(o->name, em) : err;
 }
 
@@ -461,22 +525,26 @@ enum db_err datadir_own_config(struct cluster_config *config, const struct datad
 	return err == DB_OK ? config_load_overridden(config, NULL, o->settings, em) : err;
 }
 
+enum db_err datadir_check_running(const struct cluster_config *running, const struct datadir_options *o,
+				  struct errmsg *em)
+{
+	struct cluster_config given;
+	enum db_err err = check_options(running, o, true, em);
+
+	config_init(&given);
+	if (err == DB_OK)
+		err = config_load_overridden(&given, DATADIR_CONFIG, o->settings, em);
+	if (err == DB_OK && config_has_overrides(&given) && !config_equal(running, &given))
+		return errmsg_set(em, DB_INVALID,
+				  "it runs with other values than those of --settings and the GRIZZLY_SET_ variables: "
+				  "stop it first");
+	return err == DB_OK ? check_given(&given, o, em) : err;
+}
+
 void datadir_put_ignored(struct buf *out, const struct datadir_options *o)
 {
-	struct cluster_config running, given;
 	char *token = NULL, *own = NULL;
-	struct errmsg em = {0};
 
-	if (!datadir_has_nodes() || config_load(&running, DATADIR_CONFIG, NULL) != DB_OK)
-		return; /* the host waits to join, or the file is being edited */
-	check_options(&running, o, out, &em);
-	config_init(&given);
-	if (config_load_overridden(&given, DATADIR_CONFIG, o->settings, &em) != DB_OK)
-		buf_printf(out, "\nwarning: %s", em.text);
-	else if (config_has_overrides(&given) && !config_equal(&running, &given))
-		buf_printf(out, IGNORED "stop the cluster first", "settings or a GRIZZLY_SET_ variable");
-	if (o->config_path != NULL && !o->new_cluster && !o->joins && compare_given(&given, o, true, &em) != DB_OK)
-		buf_printf(out, IGNORED "%s", "config", em.text);
 	if (o->token_file[0] != '\0' && token_load(&own, DATADIR_TOKEN, NULL) == DB_OK &&
 	    (token_load(&token, o->token_file, NULL) != DB_OK || strcmp(token, own) != 0))
 		buf_printf(out, IGNORED "the cluster has another token", "token-file");

@@ -7,9 +7,6 @@
 #define SINGLE_HOST_ADVICE                                                                                             \
 	"To join other hosts without its data, stop it, move all but \"log\" out of the data directory, and start "    \
 	"again. To keep its data, or for the commands, see \"From one host to three\" in members.md"
-#define SINGLE_HOST_IGNORES_PEERS                                                                                      \
-	"--peers has no effect: the data directory holds a single-host cluster on a loopback address, such as the "    \
-	"package starts by itself. " SINGLE_HOST_ADVICE
 
 /* In the data directory. False for a founder that awaits its peers, and for a host that has ever had others, because
  * it may hold their last copy. Also false if the members cannot be read, which every start reports. */

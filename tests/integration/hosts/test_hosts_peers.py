@@ -8,6 +8,7 @@ from support.harness import scenario
 from support.host_checks import Rows, await_warning, fails, get, succeeds
 from support.hosts import PORT
 from support.peers import Peers
+from support.recovery import AS_A_SNAPSHOT
 
 
 def await_status(host, *words):
@@ -276,7 +277,8 @@ def the_cluster_that_the_package_starts_is_explained_and_set_aside(ctx):
     advice = ('move all but "log" out of the data directory', '"From one host to three" in members.md')
     succeeds(first.command("run", "--daemon", "--replicas", "0"))
     first.wait(lambda: first.status()["master"], 20, "the single host to serve")
-    succeeds(first.command("run", *peers, "--insecure"), "already running", *advice)
+    for options in [*peers, "--insecure"], hosts.options():
+        fails(first.command("run", *options), 2, "already running")
     succeeds(first.command("stop"))
     for option in (["--ca-file", os.path.join(certificates, "ca.pem")], ["--insecure"], ["--bind", first.address]):
         fails(first.command("run", *peers, *option), 2, "holds a single-host cluster", option[0], *advice)
@@ -286,13 +288,21 @@ def the_cluster_that_the_package_starts_is_explained_and_set_aside(ctx):
         fails(first.command("run", *options, "--insecure"), 2, "a cluster of its own", *advice)
     fails(first.command("run", "--insecure"), 2, 'the option for "insecure" contradicts')
 
-    succeeds(first.command("run", "--daemon", *hosts.options()), "warning: --peers has no effect", *advice)
-    await_status(first, "--peers has no effect", "host_misconfigured")
-    succeeds(first.command("stop"))
+    fails(first.command("run", "--daemon", *hosts.options()), 2, "the hosts of --peers cannot reach", *advice)
     for name in set(os.listdir(first.data_dir)) - {"log"}:
         os.renames(os.path.join(first.data_dir, name), os.path.join(ctx.directory, "aside", name))
     hosts.start()
-    assert "--peers" not in succeeds(first.command("status"))
+
+
+@scenario(start=False)
+def a_clone_of_a_running_host_does_not_start(ctx):
+    hosts = Peers(ctx, 3).start(2)
+    _, original, clone = hosts
+    original.stop()
+    shutil.copytree(original.data_dir, clone.data_dir, ignore=AS_A_SNAPSHOT, symlinks=True)
+    hosts.launch(original)
+    hosts.wait_voters(*hosts.listed)
+    fails(clone.command("run", "--daemon", "--settings", hosts.settings), 2, original.name + " is running elsewhere")
 
 
 @scenario(start=False)

@@ -74,14 +74,17 @@ def commands_find_a_host_that_has_not_joined(ctx, option, reason):
 
 
 @scenario(start=False, timeout_s=120)
-def a_running_cluster_reports_ignored_options_and_a_changed_id(ctx):
+def a_running_cluster_refuses_other_options_and_a_changed_id(ctx):
     c = single_node(ctx).start()
     start = os.path.join(ctx.source_dir, "scripts", "start-cluster.sh")
     assert "warning" not in shell(c, start + " --replicas 0 --token-file data/token --config data/cluster.json").stderr
     pathlib.Path(ctx.directory, "other").write_text('{"http.workers": 7}')
-    options = " --replicas 2 --http-port 1 --config other --settings other --token-file other --foreground"
-    said = shell(c, start + options).stderr
-    assert "add-replica" in said and all("warning: " + o in said for o in options.split() if o.startswith("--"))
+    for option, remedy in (("--replicas 2", "add-replica"), ("--http-port 1", "http_port"),
+                           ("--config other", "http.workers"), ("--settings other", "stop it first")):
+        said = shell(c, start + " " + option, 2).stderr
+        assert "already running" in said and remedy in said
+    said = shell(c, start + " --token-file other --foreground").stderr
+    assert "warning: --token-file" in said and "warning: --foreground" in said
 
     config = pathlib.Path(c.data_dir, "cluster.json")
     original = config.read_text()

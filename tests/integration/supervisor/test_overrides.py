@@ -67,6 +67,43 @@ def file_and_variables_override_cluster_json_and_follow_changes(ctx):
 
 
 @scenario(start=False)
+def a_start_without_its_overrides_does_not_end_the_archive(ctx):
+    c = ctx.cluster(replicas=0)
+    c.start_supervisor("--settings", write_settings(ctx, {"archive": {"dir": "archive"}}))
+    c.wait_ready()
+    c.stop()
+    fails(c.command("run", "--daemon"), 2, "give them again", "run/settings.json")
+    os.remove(os.path.join(c.data_dir, "run", "settings.json"))
+    c.start()
+
+
+@scenario(start=False, cases={"alone": (False,), "with_peers": (True,)})
+def an_edit_of_the_config_file_is_not_ignored(ctx, has_peers):
+    c = ctx.cluster(replicas=0)
+    stored = Path(c.data_dir, "cluster.json")
+    settings = {**c.config, "feed": {"keep_s": 1000}}
+    options = ["--config", write_settings(ctx, settings), *(["--peers", "127.0.0.1:%d" % c.port] * has_peers)]
+    stored.unlink()
+
+    def start_with(keep_s):
+        c.start_supervisor(*options)
+        c.wait_ready()
+        assert json.loads(succeeds(c.command("check-config")))["feed"]["keep_s"] == keep_s
+        c.stop()
+
+    def store(old, new):
+        stored.write_text(stored.read_text().replace('"keep_s": %d' % old, '"keep_s": %d' % new))
+
+    start_with(1000)
+    store(1000, 2000)
+    start_with(2000)
+    write_settings(ctx, {**settings, "feed": {"keep_s": 3000}})
+    fails(c.command("run", "--daemon", *options), 2, "feed.keep_s", "--settings")
+    store(2000, 3000)
+    start_with(3000)
+
+
+@scenario(start=False)
 def wrong_overrides_are_named_and_leave_no_cluster(ctx):
     c = ctx.cluster(replicas=0)
     os.remove(os.path.join(c.data_dir, "cluster.json"))
