@@ -78,7 +78,8 @@ def a_view_hides_the_events_of_the_table_that_had_its_name(c, partitions):
     c.ok("ALTER TABLE orders RENAME TO private; CREATE VIEW ORDERS AS SELECT id FROM private")
     c.ok("DROP TABLE report_dropped; CREATE VIEW report_dropped AS SELECT 1 AS id")
     c.ok("DROP TABLE report_words; CREATE VIRTUAL TABLE report_words USING fts5(v)")
-    for options in {"after": "oldest"}, {"after": "oldest", "tables": "orders,report_kept"}, {"snapshot": 1}:
+    refusal(viewer, after="oldest", tables="orders,report_kept").must_fail(400, "BAD_REQUEST")
+    for options in {"after": "oldest"}, {"after": "oldest", "tables": "report_kept"}, {"snapshot": 1}:
         lines = events(viewer, **options)
         assert [line["new"] for line in lines if "table" in line] == [{"id": 1, "hash": "of report_kept"}], options
     with Stream(viewer, after="oldest") as stream:
