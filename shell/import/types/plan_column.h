@@ -36,6 +36,8 @@ void plan_choose_mark(struct evidence *e);
 bool plan_finds_numbers(const struct evidence *e);
 /* For a column whose kind is known. */
 void plan_check_numbers(const struct evidence *e);
+/* The same with --exact, which converts nothing, and so can only lose digits. */
+void plan_check_exact_numbers(const struct evidence *e);
 
 /* plan_dates.c: chooses how to convert the column's dates or times. Returns the type for a new column, or NULL if it
  * has none to convert. */

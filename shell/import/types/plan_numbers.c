@@ -9,6 +9,8 @@
 #define INTEGERS_SURE        32 /* nor is one among so many integers */
 #define MISPRINTS_RARE       10 /* some programs print a few doubles, at most one of so many, with another last digit */
 
+#define ROUNDING "a REAL would round this number; TEXT keeps its digits, and --type NUMERIC accepts the loss"
+
 /* The mark of a column whose only separators are like those of 1.200 or 1,200; 0 if both marks fit. Files with decimal
  * commas often have coordinates or versions with points, so those need more evidence. */
 static char infer_mark(const struct evidence *e)
@@ -145,12 +147,25 @@ static void check_losses(const struct evidence *e)
 	const bool has_misprints = r->misprinted.count * MISPRINTS_RARE > r->long_fractions;
 
 	if (c->conversion.kind != KIND_INTEGER)
-		column_doubt(
-		    e, has_misprints ? &r->misprinted : &r->rounded, "--type", is_declared ? "NUMERIC" : "TEXT",
-		    "a REAL would round this number; TEXT keeps its digits, and --type NUMERIC accepts the loss");
+		column_doubt(e, has_misprints ? &r->misprinted : &r->rounded, "--type",
+			     is_declared ? "NUMERIC" : "TEXT", ROUNDING);
 	if (!r->has_amounts && e->seen->units.count == 0 && !is_declared)
 		column_doubt(e, &e->seen->versions, "--type", "TEXT",
 			     "these may be versions, and 1.1 and 1.10 would be one number; if not, use --type REAL");
+}
+
+/* Grizzly exports no such number, but the scripts that migrate from other servers do. Without a numeric type, a number
+ * in quotes stays a text, and so does one with a comma unless the user has named that mark. */
+void plan_check_exact_numbers(const struct evidence *e)
+{
+	const struct planned_column *c = e->column;
+	const enum column_kind kind = column_kind_of(c->type);
+	const struct reading *r = e->plan->options->decimal == ',' ? &e->seen->comma : &e->seen->point;
+
+	if (column_kind_is_number(kind))
+		column_doubt(e, &r->shortened, "--type", "NUMERIC", ROUNDING);
+	else if (kind == KIND_ANY && !e->seen->has_quoted_numbers)
+		column_doubt(e, &r->shortened, "--type", "TEXT", ROUNDING);
 }
 
 void plan_check_numbers(const struct evidence *e)

@@ -133,8 +133,10 @@ static void plan_type(struct evidence *e)
 		c->type = date_type != NULL ? date_type : how->exact ? "" : new_type(e);
 	describe_type(how, c->type);
 	column_note(e, &e->seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
-	if (how->exact && !how->is_forced)
+	if (how->exact && !how->is_forced) {
+		plan_check_exact_numbers(e);
 		return;
+	}
 	if (how->is_binary && e->seen->values > 0)
 		check_blobs(e);
 	else if (how->kind != KIND_TEXT && how->vector_shape == 0 && date_type == NULL && how->date.form == DATE_NONE)

@@ -66,6 +66,7 @@ static inline void count_reading(struct reading *r, const struct numeral *n, boo
 	r->has_wide_integers |= n->is_rounded && !n->is_real;
 	count_if(is_restyled || n->group != 0 || n->odd_minus, &r->restyled, cell, line);
 	count_if(n->is_rounded && n->is_real, &r->rounded, cell, line);
+	count_if(n->is_rounded && n->is_real && !n->is_infinite, &r->shortened, cell, line);
 	if (n->is_long_fraction && r->long_fractions < FRACTIONS_TRIED) {
 		r->long_fractions++;
 		count_if(!numeral_prints_back(n), &r->misprinted, cell, line);
