@@ -34,8 +34,8 @@ struct feed_lines {
 /* position comes from feed_reader_find(). */
 void feed_lines_start(struct feed_lines *l, const struct feed_position *position);
 bool feed_lines_selects(const struct feed_lines *l, const struct query_value *table);
-/* BAD_REQUEST: a name in the filter can give no rows. A plain name that does not exist passes, because its table may come
- * later. */
+/* BAD_REQUEST: a name in the filter can give no rows. A plain name that does not exist passes, because its table may
+ * come later. */
 enum query_code feed_lines_check_tables(const struct feed_lines *l, sqlite3 *db, struct query_error *error);
 
 /*

@@ -1,6 +1,7 @@
 /*
  * backup_form.h - what a request for a backup asks for, by its path and options: GET /backup, rqlite's /db/backup, or
- * libSQL's /dump. Unknown options are ignored, as those servers ignore them, but a known one is obeyed or refused. Pure.
+ * libSQL's /dump. Unknown options are ignored, as those servers ignore them, but a known one is obeyed or refused.
+ * Pure.
  */
 #ifndef GRIZZLY_NODE_BACKUP_BACKUP_FORM_H
 #define GRIZZLY_NODE_BACKUP_BACKUP_FORM_H

@@ -96,7 +96,8 @@ static enum db_err check_archive_is_kept(const struct cluster_config *config, st
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "the last start had its archive from --settings or a GRIZZLY_SET_ variable, and this one has "
-			  "none: give them again. To stop archiving, delete " CONFIG_OVERRIDES_PATH " in the data directory");
+			  "none: give them again. To stop archiving, delete " CONFIG_OVERRIDES_PATH
+			  " in the data directory");
 }
 
 /* Such a cluster would look healthy, with three nodes by default, but not survive the loss of this host. */

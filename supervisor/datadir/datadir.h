@@ -25,25 +25,25 @@
 #include "common/config/term_file.h"
 #include "common/json/json.h"
 
-#define DATADIR_CONFIG     "cluster.json"
-#define DATADIR_TOKEN      "token"
-#define DATADIR_TOKENS     "tokens"
-#define DATADIR_TERM       TERM_FILE_PATH
-#define DATADIR_HOSTS_KEY  "hosts.key"
-#define DATADIR_FOUNDED    "founded"
-#define DATADIR_OUTDATED   "outdated"
-#define DATADIR_LOG_LOST   "log-lost"       /* the text of that event, which is a problem until the file is deleted */
-#define DATADIR_PLACEMENT  "placement.json" /* the suspension and the wait of `preferred_hosts` */
-#define DATADIR_ORIGIN     "origin"         /* the cluster in a bucket from which this one was restored */
+#define DATADIR_CONFIG    "cluster.json"
+#define DATADIR_TOKEN     "token"
+#define DATADIR_TOKENS    "tokens"
+#define DATADIR_TERM      TERM_FILE_PATH
+#define DATADIR_HOSTS_KEY "hosts.key"
+#define DATADIR_FOUNDED   "founded"
+#define DATADIR_OUTDATED  "outdated"
+#define DATADIR_LOG_LOST  "log-lost" /* the text of that event, which is a problem until the file is deleted */
+#define DATADIR_PLACEMENT "placement.json" /* the suspension and the wait of `preferred_hosts` */
+#define DATADIR_ORIGIN     "origin"             /* the cluster in a bucket from which this one was restored */
 #define DATADIR_UNFINISHED "restore.unfinished" /* `run --restore-from` is writing the nodes, or was interrupted */
 #define DATADIR_RESTORED   "restored"           /* a restore has made the nodes, and they have not started yet */
-#define DATADIR_RUN        "run"
-#define DATADIR_ROSTER     "run/supervisor.json"
-#define DATADIR_LOCK       "run/supervisor.lock"
-#define DATADIR_CONTROL    "run/supervisor.ctl"
-#define DATADIR_NO_MASTER  "run/no-master" /* why there is no master, while there is none */
-#define DATADIR_LOG        "log/supervisor.log"
-#define DATADIR_RESTORING  "restoring" /* a restore works in it, or was interrupted */
+#define DATADIR_RUN       "run"
+#define DATADIR_ROSTER    "run/supervisor.json"
+#define DATADIR_LOCK      "run/supervisor.lock"
+#define DATADIR_CONTROL   "run/supervisor.ctl"
+#define DATADIR_NO_MASTER "run/no-master" /* why there is no master, while there is none */
+#define DATADIR_LOG       "log/supervisor.log"
+#define DATADIR_RESTORING "restoring" /* a restore works in it, or was interrupted */
 
 #define DATADIR_CONTROL_URL "ipc://" DATADIR_CONTROL
 #define DATADIR_ID_CHANGED  "\"cluster\" has changed in " DATADIR_CONFIG ": put back the id that `status` shows"
@@ -58,7 +58,7 @@ struct datadir_options {
 	const char *name; /* likewise; from bind_take_name() */
 	unsigned replicas;
 	unsigned http_port;
-	bool new_cluster;          /* a "cluster" in config_path is replaced by a new one */
+	bool new_cluster; /* a "cluster" in config_path is replaced by a new one */
 	const uint8_t *cluster_id; /* the id of a new cluster; NULL: a random one */
 	bool insecure;
 	bool joins; /* --join or --standby: cluster.json has the cluster's settings, whatever config_path says */
@@ -123,8 +123,7 @@ void datadir_remove_refused_config(const struct datadir_options *options);
  * option contradicts it; the message names the key. */
 enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em);
 /* Reads the settings as a new start would. */
-enum db_err datadir_reread_config(struct cluster_config *fresh, const struct cluster_config *running,
-				  struct errmsg *em);
+enum db_err datadir_reread_config(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em);
 /* DB_INVALID: a new start with these options would be refused, or would run with other settings. */
 enum db_err datadir_check_running(const struct cluster_config *running, const struct datadir_options *o,
 				  struct errmsg *em);
