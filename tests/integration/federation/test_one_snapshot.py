@@ -144,6 +144,17 @@ def a_streamed_statement_fails_if_it_loses_its_snapshot(c):
     assert b"has not kept the statement's snapshot" in caught.exception.partial
 
 
+@scenario(replicas=0)
+def a_streamed_loop_keeps_a_snapshot_if_later_values_need_requests(c):
+    c.ok("CREATE TABLE word(w TEXT); INSERT INTO word VALUES ('a'), ('c'); CREATE TABLE bound(v INT);"
+         "INSERT INTO bound SELECT iif(value < 500, 5, 'b') FROM generate_series(1, 500)")  # A number is not sent.
+    word = "127.0.0.1:%d@word" % c.port
+    for condition in "w <> v", "w < v", "w > v", "w = v", "w LIKE v", "w IS NOT v":
+        for column in "w", "w COLLATE NOCASE":
+            sql = "SELECT %s, printf('%%1000d', 1) FROM bound LEFT JOIN {} ON %s" % (column, condition)
+            assert c.query(sql.format(word)).rows == c.query(sql.format("word")).rows, sql
+
+
 @scenario(start=False)
 def releases_travel_with_later_requests(ctx):
     a, b = two(ctx)
