@@ -42,7 +42,7 @@ static bool has_written_before(const struct front_request *req)
 		return false;
 	code = receipts_find(c, req->query, LOOKUP_ONLY, &stored, &found, &lsn, &ignored);
 	buf_fini(&stored);
-	return code == QUERY_OK && found;
+	return (code == QUERY_OK || code == QUERY_GONE) && found;
 }
 
 void read_here(struct front_request *req)

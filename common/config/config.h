@@ -34,7 +34,7 @@
 /* A member's request to another member has the cluster's id in this header, and any other cluster refuses it. */
 #define CLUSTER_HEADER "Grizzly-Cluster"
 /* With this one, a cluster that was restored from that one accepts the request too. The response has its own id. */
-#define FOLLOW_HEADER "Grizzly-Follow-Restore"
+#define FOLLOW_HEADER      "Grizzly-Follow-Restore"
 #define RESTORED_FROM_PATH "restored.from" /* in the data directory; it has the id in hex */
 
 #define CONFIG_ORIGINS_MAX 32
@@ -194,6 +194,7 @@ struct cluster_config {
 	} store;
 	struct {
 		uint64_t count_max;
+		uint64_t age_min_ms;
 		uint64_t age_max_ms;
 		uint64_t bytes_max;
 	} retries;

@@ -243,15 +243,16 @@ const struct config_key config_keys[] = {
      "Whether each backup to the bucket is followed by a test restore into a temporary file. The test downloads "
      "the last two backups and the log between them."},
     {"retries", "count_max", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(retries.count_max, 1, 10000000, 100000),
-     "The maximum number of idempotency records, which make it safe to retry a write with a `request_id`. The oldest "
-     "are discarded first. 100000 records take about 15 MB, or more with large responses. The keys of pipelines, "
-     "which the Python driver sends, have as many records again, of about 50 MB."},
+     "The maximum number of idempotency records that are older than `retries.age_min_ms`. The oldest are discarded "
+     "first. The keys of pipelines, which the Python driver sends, have as many records again."},
+    {"retries", "age_min_ms", CONFIG_MAY_DIFFER | CONFIG_UNLISTED, NUMBER(retries.age_min_ms, 0, DAY_MS, 600000),
+     "How long an idempotency record is kept in spite of `retries.count_max` and `retries.bytes_max`."},
     {"retries", "age_max_ms", CONFIG_MAY_DIFFER, NUMBER(retries.age_max_ms, 1000, 366 * DAY_MS, DAY_MS),
-     "How long an idempotency record is kept, unless 100000 newer ones or `retries.bytes_max` displace it first. A "
-     "new or restarted master starts this period again."},
+     "How long an idempotency record is kept. After 10 minutes, newer records may displace it earlier. A new or "
+     "restarted master starts both periods again."},
     {"retries", "bytes_max", CONFIG_MAY_DIFFER, NUMBER(retries.bytes_max, 64 * KIB, 64 * GIB, 64 * MIB),
-     "The maximum total size of the idempotency records, counting the id, the response and 64 bytes for each. The "
-     "oldest are discarded first."},
+     "The total size of the idempotency records, counting the id, the response and 64 bytes for each. Beyond it, the "
+     "oldest are discarded. One that is younger than 10 minutes loses only a response of over 1 KiB."},
     {"feed", "keep_bytes", CONFIG_RELOAD | CONFIG_MAY_DIFFER, NUMBER(feed.keep_bytes, MIB, 1024 * GIB, 256 * MIB),
      "The maximum size of the change feed. The oldest events are pruned first, whether or not they have been read."},
     {"feed", "keep_s", CONFIG_RELOAD | CONFIG_MAY_DIFFER, NUMBER(feed.keep_s, 1, 3660 * (uint64_t)86400, 86400),

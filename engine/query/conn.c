@@ -43,9 +43,8 @@ static const char *const control_sql[CONN_CONTROL_COUNT] = {
 
 /* What stays of the virtual tables that SQLite has built in: some are tables without being created, and would read
  * files. The pragma_... ones come by themselves, and the authorizer is asked about them. */
-static const char *modules[] = {JSON_TABLES, "dbstat",    "sqlite_stmt",
-				"fts3",      "fts4",      "fts5",       "fts4aux",    "fts5vocab", "fts3tokenize",
-				"rtree",     "rtree_i32", "geopoly",    NULL};
+static const char *modules[] = {JSON_TABLES, "dbstat",       "sqlite_stmt", "fts3",      "fts4",    "fts5", "fts4aux",
+				"fts5vocab", "fts3tokenize", "rtree",       "rtree_i32", "geopoly", NULL};
 
 /* The schema is trusted, for SQLite lets an untrusted one use neither full text nor R-trees.
  * Instead, modules and functions that are not on our lists are removed from the connection. */
@@ -144,7 +143,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		c->options.receipts.age_max_ms = RECEIPTS_AGE_MAX_MS;
 	if (c->options.receipts.bytes_max == 0)
 		c->options.receipts.bytes_max = RECEIPTS_BYTES_MAX;
-	receipts_init(&c->receipts, c->options.receipts.age_max_ms);
+	receipts_init(&c->receipts, &c->options.receipts);
 	rc = configure(db);
 	if (rc == SQLITE_OK)
 		rc = listings_install(db);
@@ -369,7 +368,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 	if (c->guard.stop == GUARD_NO_MEMORY) /* a function or a virtual table may have made another error of it */
 		return interrupted(c, error);
 	if (rc == RESULT_ROW_TOO_LARGE)
-		return query_error_set(error, QUERY_TOO_LARGE, "a row is larger than %d MiB", QUERY_VALUE_BYTES_MAX >> 20);
+		return query_error_set(error, QUERY_TOO_LARGE, "a row is larger than %d MiB",
+				       QUERY_VALUE_BYTES_MAX >> 20);
 	if (rc == STEP_REFUSED || rc == STEP_NOT_CAPTURED) {
 		*error = c->refusal;
 		return error->code;

@@ -37,7 +37,7 @@ def prepare(seed, record_bytes):
     """Gives the driver a wrong clock. Returns the settings under which idempotency records last only seconds."""
     relay.JumpingClock(seed).install()
     relay.done.clear()
-    return {"retries": {"bytes_max": record_bytes}}
+    return {"retries": {"age_min_ms": 0, "bytes_max": record_bytes}}
 
 
 class WatchedTransport(grizzlydb.Transport):

@@ -27,3 +27,13 @@ void receipt_ages_note(struct receipt_ages *a, int64_t seq, uint64_t now_ms)
 	}
 	set_mark(a, seq, now_ms);
 }
+
+int64_t receipt_ages_last_older(const struct receipt_ages *a, uint64_t age_ms, uint64_t now_ms)
+{
+	int64_t seq = a->expired_seq;
+
+	for (const struct receipt_mark *m = a->marks; m < a->marks + RECEIPT_AGES_MARKS; m++)
+		if (now_ms - m->time_ms >= age_ms && m->seq > seq)
+			seq = m->seq;
+	return seq;
+}

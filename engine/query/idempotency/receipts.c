@@ -7,7 +7,7 @@
  *   lsn          of the log record that has the write and this row
  *   time_ms      wall clock of the master that wrote it; only informs. For keys instead their horizon: the latest time
  *                of a key before this row, removed ones too. So the first row says which keys may have been removed
- *   bytes        what the row counts for: RECEIPTS_ROW_BYTES and the lengths of request_id and answer
+ *   bytes        what the row counts for: RECEIPTS_ROW_BYTES and the first lengths of request_id and answer
  *   bytes_end    the sum of bytes of this row and all before it, removed ones too
  *   fingerprint  query_request_fingerprint()
  *   answer       the JSON up to its trailer; last, so that its overflow pages are read for a repeat only
@@ -28,6 +28,12 @@
 
 #define PRUNE_ROWS_MIN 4
 #define KEY_SKEW_MS    300000 /* how far a key's time may be ahead of the master's clock */
+/* The horizon refuses a discarded key that has a time, so such a key is young only while drivers retry. */
+#define TIMED_KEY_YOUNG_MS 60000
+#define SMALL_ANSWER_BYTES 1024 /* Dropping a smaller one would free no page. */
+
+/* A stored format, which replaces an answer. It is the beginning of a response, because 0.8.0 sends it as one. */
+#define DROPPED_ANSWER "{\"status\":\"ok\",\"response_dropped\":true"
 
 const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE] = {0};
 
@@ -51,6 +57,10 @@ static const uint8_t no_answer[] = {RECEIPTS_PIPELINE_MARK};
 		    "SELECT seq, bytes_end - bytes, time_ms, request_id FROM " table " ORDER BY seq LIMIT 1",          \
 		[RECEIPTS_INSERT] = "INSERT INTO " table " VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",                    \
 		[RECEIPTS_DELETE] = "DELETE FROM " table " WHERE seq = ?1",                                            \
+		[RECEIPTS_NEXT] = "SELECT seq, bytes_end - bytes, length(answer) FROM " table                          \
+				  " WHERE seq > ?1 ORDER BY seq LIMIT 1",                                              \
+		[RECEIPTS_DROP_ANSWER] =                                                                               \
+		    "UPDATE " table " SET answer = CAST('" DROPPED_ANSWER "' AS BLOB) WHERE seq = ?1",                 \
 	}
 
 static const char *const sql_of_ids[RECEIPTS_STATEMENT_COUNT] = STATEMENT_SQL(RECEIPTS_TABLE);
@@ -89,11 +99,13 @@ static int64_t time_of(const char *id)
 
 /* ---- statements */
 
-void receipts_init(struct receipts *r, uint64_t age_max_ms)
+void receipts_init(struct receipts *r, const struct receipts_bounds *bounds)
 {
-	*r = (struct receipts){.of_ids.name = RECEIPTS_TABLE, .of_keys.name = RECEIPTS_KEYS_TABLE};
-	receipt_ages_init(&r->of_ids.ages, age_max_ms, clock_mono_ms());
-	r->of_keys.ages = r->of_ids.ages;
+	*r = (struct receipts){.of_ids.name = RECEIPTS_TABLE};
+	receipt_ages_init(&r->of_ids.ages, bounds->age_max_ms, clock_mono_ms());
+	receipt_ages_init(&r->of_ids.youth, bounds->age_min_ms, clock_mono_ms());
+	r->of_keys = r->of_ids;
+	r->of_keys.name = RECEIPTS_KEYS_TABLE;
 }
 
 static void forget_statements(struct receipt_table *t)
@@ -218,6 +230,17 @@ enum query_code receipts_refuse_reused_key(struct query_error *error)
 	return error->code;
 }
 
+/* Clients take an error without an outcome for a write that has changed nothing. */
+static enum query_code refuse_dropped(uint64_t lsn, struct query_error *error)
+{
+	query_error_set(error, QUERY_GONE,
+			"the write was committed at lsn %" PRIu64 " and was not repeated, but later responses have "
+			"displaced its own; read its rows instead, or raise retries.bytes_max",
+			lsn);
+	error->outcome_unknown = true;
+	return error->code;
+}
+
 static enum query_code take_answer(struct query_conn *c, const struct query_request *request, sqlite3_stmt *stmt,
 				   struct buf *out, uint64_t *lsn, struct query_error *error)
 {
@@ -241,6 +264,9 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 	answer = sqlite3_column_blob(stmt, 2);
 	if (answer == NULL)
 		return failed(c, SQLITE_NOMEM, error); /* no answer is empty */
+	if (sqlite3_column_bytes(stmt, 2) == strlen(DROPPED_ANSWER) &&
+	    memcmp(answer, DROPPED_ANSWER, strlen(DROPPED_ANSWER)) == 0)
+		return refuse_dropped(*lsn, error);
 	buf_put(out, answer, (size_t)sqlite3_column_bytes(stmt, 2));
 	if (!receipts_is_of_pipeline(answer, 1))
 		buf_puts(out, ",\"repeated\":true");
@@ -395,6 +421,8 @@ static int insert(struct query_conn *c, const struct query_request *request, con
 	e->last_seq++;
 	e->bytes_end += bytes;
 	receipt_ages_note(&t->ages, e->last_seq, clock_mono_ms());
+	receipt_ages_note(&t->youth, e->last_seq, clock_mono_ms());
+	t->trimmed_seq = MIN(t->trimmed_seq, e->last_seq - 1); /* After a rollback a seq comes again. */
 	sql_bind_int(&q, e->last_seq);
 	sql_bind_text(&q, request->request_id);
 	sql_bind_int(&q, (int64_t)lsn);
@@ -407,20 +435,28 @@ static int insert(struct query_conn *c, const struct query_request *request, con
 	return sql_run(&q);
 }
 
-/* Whether the oldest receipt, of which seq and the bytes before it are given, has to go. */
-static bool is_over(const struct query_conn *c, const struct receipt_table *t, const struct ends *e, int64_t seq,
-		    int64_t bytes_before)
-{
-	const struct receipts_bounds *bounds = &c->options.receipts;
-
-	return (uint64_t)(e->last_seq - seq) >= bounds->count_max ||
-	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= t->ages.expired_seq;
-}
-
 struct oldest_row {
 	int64_t seq, bytes_before, horizon_ms;
 	char id[QUERY_REQUEST_ID_MAX + 1];
 };
+
+static bool exceeds_size(const struct query_conn *c, const struct ends *e, int64_t bytes_before)
+{
+	return (uint64_t)(e->bytes_end - bytes_before) > c->options.receipts.bytes_max;
+}
+
+static bool must_go(const struct query_conn *c, const struct receipt_table *t, const struct ends *e,
+		    const struct oldest_row *row)
+{
+	const struct receipts_bounds *bounds = &c->options.receipts;
+	const int64_t key_ms = time_of(row->id);
+	const bool is_timed = key_ms != 0 && key_ms <= e->now_ms + KEY_SKEW_MS;
+	const uint64_t young_ms = is_timed ? MIN(bounds->age_min_ms, TIMED_KEY_YOUNG_MS) : bounds->age_min_ms;
+	const int64_t old_count = receipt_ages_last_older(&t->youth, young_ms, clock_mono_ms()) - row->seq + 1;
+
+	return row->seq <= t->ages.expired_seq ||
+	       (old_count > 0 && ((uint64_t)old_count > bounds->count_max || exceeds_size(c, e, row->bytes_before)));
+}
 
 /* The table must have a row. */
 static int read_oldest(struct query_conn *c, struct receipt_table *t, struct oldest_row *row)
@@ -461,14 +497,38 @@ static int cover_removed(struct query_conn *c, const struct oldest_row *removed,
 	return rc;
 }
 
+/* Drops the large answers of the young rows that exceed the size. It looks at no more than `left` rows. */
+static int trim(struct query_conn *c, struct receipt_table *t, const struct ends *e, int64_t left)
+{
+	int rc = SQLITE_OK;
+
+	while (rc == SQLITE_OK && left-- > 0) {
+		struct sql_cursor q = open_statement(c, t, RECEIPTS_NEXT);
+		bool is_large;
+
+		sql_bind_int(&q, t->trimmed_seq);
+		if (!sql_next(&q) || sql_int(&q, 0) == e->last_seq || !exceeds_size(c, e, sql_int(&q, 1)))
+			return sql_close(&q);
+		t->trimmed_seq = sql_int(&q, 0);
+		is_large = sql_int(&q, 2) > SMALL_ANSWER_BYTES;
+		if ((rc = sql_close(&q)) == SQLITE_OK && is_large) {
+			q = open_statement(c, t, RECEIPTS_DROP_ANSWER);
+			sql_bind_int(&q, t->trimmed_seq);
+			rc = sql_run(&q);
+		}
+	}
+	return rc;
+}
+
 static int prune(struct query_conn *c, struct receipt_table *t, struct ends *e, int64_t bytes)
 {
-	int64_t left = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than RECEIPTS_ROW_BYTES */
-	const int64_t newest = e->last_seq;                         /* stays in any case */
+	const int64_t rows_max = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than that */
+	const int64_t newest = e->last_seq;                                   /* stays in any case */
+	int64_t left = rows_max;
 	struct oldest_row row;
 	int rc = read_oldest(c, t, &row);
 
-	while (rc == SQLITE_OK && left-- > 0 && row.seq < newest && is_over(c, t, e, row.seq, row.bytes_before)) {
+	while (rc == SQLITE_OK && left-- > 0 && row.seq < newest && must_go(c, t, e, &row)) {
 		const struct oldest_row removed = row;
 		struct sql_cursor q = open_statement(c, t, RECEIPTS_DELETE);
 
@@ -478,7 +538,7 @@ static int prune(struct query_conn *c, struct receipt_table *t, struct ends *e, 
 		if (rc == SQLITE_OK && has_keys(c, t))
 			rc = cover_removed(c, &removed, &row, e);
 	}
-	return rc;
+	return rc == SQLITE_OK && exceeds_size(c, e, row.bytes_before) ? trim(c, t, e, rows_max) : rc;
 }
 
 /* Adds a receipt after the last one. */
@@ -577,8 +637,8 @@ int receipts_put_horizon(sqlite3 *db, int64_t seq, struct buf *out)
 static int retire_tombstone(struct query_conn *c, const char *id)
 {
 	uint8_t random[16];
-	struct sql_cursor q = sql_open(c->db, "UPDATE %s SET request_id = char(1) || hex(?) WHERE request_id = ?",
-				       table_of(c, id)->name);
+	struct sql_cursor q =
+	    sql_open(c->db, "UPDATE %s SET request_id = char(1) || hex(?) WHERE request_id = ?", table_of(c, id)->name);
 
 	sqlite3_randomness(sizeof(random), random);
 	sql_bind_blob(&q, random, sizeof(random));

@@ -9,8 +9,8 @@
  * Rows are numbered without gaps (seq) and carry the running sum of their sizes, so that the first and the last row
  * tell how many there are and how large: no look beyond them is ever needed. The oldest ones go when there are too
  * many, too large or too old, a few with each new one: as many as give back what the new one takes, at least
- * PRUNE_ROWS_MIN. Invariant: once below its bounds by count and size, the table stays below them, until a move between
- * partitions brings more.
+ * PRUNE_ROWS_MIN. But a client may still retry a young one, so that stays whatever the count and the size. Beyond the
+ * size it loses a large response, and a repeat then fails with GONE.
  *
  * The idempotency keys of pipelines (keys.h) have a second table with the same bounds, _grizzly_keys, so that a driver
  * which gives each write a key evicts no request_id. That table also knows up to which time it has discarded keys.
@@ -66,11 +66,12 @@ bool receipts_is_revocation(const struct query_request *request);
 
 #define RECEIPTS_NO_TOMBSTONE "length(answer) > 1" /* a condition in SQL */
 
-/* How long receipts stay; 0: the defaults above. */
+/* How long receipts stay; a maximum of 0 means its default above. */
 struct receipts_bounds {
 	uint64_t count_max;
 	uint64_t age_max_ms;
 	uint64_t bytes_max;
+	uint64_t age_min_ms; /* a receipt is young for this long */
 };
 
 /* The receipt of a private run, which the writer stores. All zero: none. The owner frees the answer. */
@@ -88,18 +89,21 @@ enum receipts_statement {
 	RECEIPTS_OLDEST,
 	RECEIPTS_INSERT,
 	RECEIPTS_DELETE,
+	RECEIPTS_NEXT,
+	RECEIPTS_DROP_ANSWER,
 	RECEIPTS_STATEMENT_COUNT
 };
 struct receipts {
 	struct receipt_table {
 		const char *name;
 		sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
-		struct receipt_ages ages;
+		struct receipt_ages ages, youth; /* by age_max_ms, and by age_min_ms */
+		int64_t trimmed_seq;             /* the rows up to it have no large response, unless after a rollback */
 	} of_ids, of_keys;
 	sqlite3_stmt *find_copy;           /* in RECEIPT_COPIES */
 	struct deferred_receipt *deferred; /* if set, receipts_find() finds nothing, and receipts_keep() fills this */
 };
-void receipts_init(struct receipts *r, uint64_t age_max_ms);
+void receipts_init(struct receipts *r, const struct receipts_bounds *bounds);
 void receipts_fini(struct receipts *r);
 
 enum receipt_lookup {
@@ -109,7 +113,7 @@ enum receipt_lookup {
 
 /* Looks for the receipt of request->request_id. *found: the answer (without trailer) is appended to out and *lsn is
  * the write's. BAD_REQUEST: the id belongs to a request that asked something else, or it was revoked and this partition
- * decides the write. GONE: the id is of a key whose receipt may have been discarded. */
+ * decides the write. GONE: the id is of a key whose receipt may have been discarded; with *found, only its answer was. */
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, enum receipt_lookup lookup,
 			      struct buf *out, bool *found, uint64_t *lsn, struct query_error *error);
 /* False: the id has a row or may have had one, or the lookup has failed. */

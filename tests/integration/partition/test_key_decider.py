@@ -239,7 +239,7 @@ def a_key_is_found_or_refused_wherever_its_bucket_has_moved(ctx: Any) -> None:
 
 @scenario(start=False)
 def a_tombstone_does_not_hide_a_commit_whose_record_was_discarded(ctx: Any) -> None:
-    g = Group(ctx, settings={"retries": {"count_max": 5}})
+    g = Group(ctx, settings={"retries": {"age_min_ms": 0, "count_max": 5}})
     account, key = Account(g), new_uuid()
     s, bucket = begin(g[2], account.add)
     commit(s, f"{key}{BUCKET}{bucket}")

@@ -145,7 +145,7 @@ def the_late_copy_of_a_pragma_overwrites_nothing(_, relay, client):
         assert run("PRAGMA " + name) == [(2,)]
 
 
-@case(settings={"retries": {"count_max": 3}})
+@case(settings={"retries": {"age_min_ms": 0, "count_max": 3}})
 def a_write_whose_record_is_gone_is_not_repeated_with_any_clock(c, relay, client):
     relay.handle = lambda request: without_date(request.forward())
     run, other = client.connect(), connect(c, isolation_level=None)
@@ -170,7 +170,7 @@ def a_write_whose_record_is_gone_is_not_repeated_with_any_clock(c, relay, client
         assert balance(c) == 2 * count
 
 
-@case(["cluster"], settings={"retries": {"count_max": 2}})
+@case(["cluster"], settings={"retries": {"age_min_ms": 0, "count_max": 2}})
 def a_clock_that_falls_behind_fails_no_write(c, _, client):
     with client.wrong_clock(0):
         run = client.connect()

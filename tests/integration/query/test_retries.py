@@ -260,7 +260,8 @@ def retries_while_the_master_is_killed_write_exactly_once(c):
     c.wait_converged()
 
 
-@scenario(replicas=2, timeout_s=90, settings={"commit_timeout_ms": 1500, "retries": {"count_max": 100}})
+@scenario(replicas=2, timeout_s=90,
+          settings={"commit_timeout_ms": 1500, "retries": {"age_min_ms": 0, "count_max": 100}})
 def a_write_that_a_deposed_master_cut_is_lost_until_it_is_sent_again(c):
     table(c, "cut", "k TEXT")
     c.ok("INSERT INTO cut VALUES ('kept')", request_id="kept")
@@ -361,7 +362,7 @@ def a_switchover_fails_no_write_with_an_id(c):
     assert c.query("SELECT count(*), count(DISTINCT k) FROM moved").rows == [[len(done), len(done)]]
 
 
-@scenario(replicas=1, settings={"retries": {"count_max": 20, "bytes_max": 65536}})
+@scenario(replicas=1, settings={"retries": {"age_min_ms": 0, "count_max": 20, "bytes_max": 65536}})
 def the_oldest_are_forgotten(c):
     table(c, "few", "k TEXT")
     for n in range(60):

@@ -107,7 +107,8 @@ def the_late_copy_of_a_failed_write_has_no_effect(c):
     assert balance(c) == 100
 
 
-@scenario(replicas=0, settings={"retries": {"count_max": 2}}, cases={"new": ("",), "reused": ("SELECT 1; ",)})
+@scenario(replicas=0, settings={"retries": {"age_min_ms": 0, "count_max": 2}},
+          cases={"new": ("",), "reused": ("SELECT 1; ",)})
 def a_write_whose_record_is_gone_is_not_repeated(c, before):
     def lose_response_and_record(request):
         request.forward()

@@ -165,7 +165,7 @@ def a_key_protects_one_commit_of_one_token(c):
     assert count(c) == 3
 
 
-@scenario(replicas=0, settings={"retries": {"count_max": 10}})
+@scenario(replicas=0, settings={"retries": {"age_min_ms": 0, "count_max": 10}})
 def a_key_older_than_the_records_has_an_unknown_outcome(c):
     c.ok(TABLE)
     c.ok(INSERT, request_id="kept")
@@ -251,7 +251,7 @@ def a_revocation_needs_one_valid_id_and_the_role_write(c):
     assert revoke(c, token=token, request_id="a").code == "FORBIDDEN"
 
 
-@scenario(replicas=0, settings={"retries": {"count_max": 10}})
+@scenario(replicas=0, settings={"retries": {"age_min_ms": 0, "count_max": 10}})
 def a_discarded_key_from_a_clock_that_is_ahead_stays_refused(c):
     c.ok(TABLE)
     ahead = uuid7(time.time() + 200)
@@ -265,7 +265,7 @@ def a_discarded_key_from_a_clock_that_is_ahead_stays_refused(c):
 
 @scenario(start=False)
 def a_discarded_key_stays_refused_after_a_move(ctx):
-    g = Group(ctx, 1, settings={"retries": {"count_max": 3}})
+    g = Group(ctx, 1, settings={"retries": {"age_min_ms": 0, "count_max": 3}})
     g.ok(TABLE + "ALTER TABLE t PARTITION BY (id); INSERT INTO t SELECT value, 0 FROM generate_series(1, 8)")
     keys, add = {row: uuid7(time.time() - 100 + row) for row in range(1, 9)}, "UPDATE t SET n = n + ? WHERE id = ?"
 
@@ -321,3 +321,24 @@ def other_routes_refuse_a_write_with_the_header(c):
     for _ in range(2):
         client.request("POST", "/query", json.dumps({"sql": write, "request_id": "order-1"}), header).must()
     assert c.query("SELECT count(*) FROM once").rows == [[1]]
+
+
+@scenario(start=False, cases={"cluster": (False,), "group": (True,)})
+def a_young_key_outlasts_the_bounds_and_loses_only_a_large_response(ctx, is_group):
+    settings = {"retries": {"count_max": 2, "bytes_max": 65536}}
+    c = Group(ctx, settings=settings)[1] if is_group else ctx.cluster(replicas=0, settings=settings).start()
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)" + "; ALTER TABLE t PARTITION BY (id)" * is_group)
+    c.ok("INSERT INTO t SELECT value, 0 FROM generate_series(1, 8)")
+    small = "UPDATE t SET n = n + 1 RETURNING n"
+    large, timed = small + ", hex(zeroblob(1500))", uuid7(time.time())
+    for key, sql in ("small", small), (timed, small), *(("large %d" % n, large) for n in range(6)):
+        c.ok(sql, request_id=key)
+        keyed(c, key).rows(sql)
+    assert c.ok(small, request_id="small")["rows"] == [[1]] * 8 and c.ok(large, request_id="large 5")["repeated"]
+    assert keyed(c, "small").rows(small) == [(2,)] * 8 and keyed(c, timed).rows(small) == [(4,)] * 8
+    status, code = (502, "REMOTE_ERROR") if is_group else (410, "GONE")
+    error = c.query(large, request_id="large 0").must_fail(status, code)
+    assert error["outcome"] == "unknown" and "was committed" in error["message"]
+    assert "was committed" in keyed(c, "large 0").post(execute(large)).text
+    assert revoke(c, request_id="large 0").json["state"] == "committed"
+    assert c.query("SELECT DISTINCT n FROM t").rows == [[16]]

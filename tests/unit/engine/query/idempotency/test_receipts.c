@@ -345,7 +345,7 @@ static void test_receipts_expire_after_their_age_and_never_before(void)
 	uint64_t now_ms = 777;
 	struct receipt_ages ages;
 	unsigned seed = 1;
-	int64_t seq;
+	int64_t seq, older_seq;
 
 	receipt_ages_init(&ages, AGE_MS, now_ms);
 	for (seq = 1; seq <= INHERITED; seq++)
@@ -356,6 +356,9 @@ static void test_receipts_expire_after_their_age_and_never_before(void)
 		receipt_ages_note(&ages, seq, now_ms);
 		CU_ASSERT_FATAL(ages.expired_seq == 0 || now_ms - written_ms[ages.expired_seq] > AGE_MS);
 		CU_ASSERT_FATAL(now_ms - written_ms[ages.expired_seq + 1] <= AGE_MS + LATE_MS);
+		older_seq = receipt_ages_last_older(&ages, AGE_MS / 10, now_ms);
+		CU_ASSERT_FATAL(older_seq == 0 || now_ms - written_ms[older_seq] >= AGE_MS / 10);
+		CU_ASSERT_FATAL(now_ms - written_ms[older_seq + 1] <= AGE_MS / 10 + LATE_MS);
 		if (rand_r(&seed) % 8 == 0 && seq > 3)
 			seq -= 3; /* a rollback */
 	}
