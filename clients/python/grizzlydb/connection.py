@@ -15,13 +15,15 @@ from .local_settings import LocalSettings
 from .retries import Retries
 from .secret import conceal
 from .session import Session
-from .sql_text import READ_COMMITTED
+from .sql_text import READ_COMMITTED, Statement, parse
 from .transport import FilePath, Transport
 
 _C = TypeVar("_C", bound=Cursor)
 _Self = TypeVar("_Self", bound="Connection")
 
 _ISOLATION_LEVELS = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY", READ_COMMITTED)
+_DEFINITIONS_WITH_LIKE = ("SELECT +sql FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM "
+                          "sqlite_temp_schema) WHERE sql GLOB '*[Ll][Ii][Kk][Ee]*'")
 
 
 class Connection:
@@ -205,6 +207,17 @@ class Connection:
     def _check_open(self) -> None:
         if self._is_closed:
             raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+    def _prepare(self, sql: str) -> Statement:
+        return self._local_settings.prepare(sql, self._definitions_with_like)
+
+    def _definitions_with_like(self) -> list[str]:
+        statement, cursor = parse(_DEFINITIONS_WITH_LIKE), Cursor(self)
+        cursor.row_factory = None
+        with self._lock:
+            cursor._start(statement)
+            cursor._take(statement, self._session.execute(statement, statement.bind(), is_own=True))
+            return [sql for sql, in cursor.fetchall()]
 
     def _value(self, sql: str) -> Any:
         cursor = Cursor(self)

@@ -19,6 +19,9 @@ _TIGHTER_THAN_LIKE = frozenset("( . || -> ->> * / % + - << >> & | < <= > >= COLL
 # After these, a name before a parenthesis is that of a table or a type.
 _BEFORE_NO_CALL = frozenset(". AS EXISTS INTO JOIN RECURSIVE REFERENCES TABLE USING VIEW WITH".split())
 
+# Gives a pattern of the server's REGEXP the classes and the dot of Python's re. (*UCP) is valid only at the start.
+PYTHON_PATTERN = "'(*UCP)(?-s){flags}' || replace({pattern}, '(*UCP)', '')"
+
 
 class Token(NamedTuple):
     text: str  # in upper case

@@ -1,11 +1,13 @@
 """The settings of a sqlite3 connection that the server cannot have, because all sessions share its connections. Pure.
 
-The driver applies them to the text of the session's own statements, so they never affect the schema or other sessions.
+The driver applies them to the text of the session's own statements, so they never affect other sessions. It cannot
+apply them to the schema, so it refuses case-sensitive LIKE together with a LIKE there.
 """
 from __future__ import annotations
 
 import re
 import sqlite3
+from collections.abc import Callable, Iterable
 
 from .expressions import Token, called_functions, make_like_case_sensitive, tokenize
 from .sql_text import Statement, parse
@@ -23,6 +25,12 @@ def _is_stored_in_schema(statement: Statement, tokens: list[Token]) -> bool:
         " ".join(token.text if token.text == unquote(token.text) else "NAME" for token in tokens))
 
 
+def _refuse_stored_like(sql: str) -> None:
+    if "LIKE" in called_functions(tokenize(sql)):
+        raise sqlite3.NotSupportedError("PRAGMA case_sensitive_like cannot apply to a LIKE in the schema; write GLOB "
+                                        f"there, or leave the PRAGMA out: {sql[:100]}")
+
+
 class LocalSettings:
     def __init__(self) -> None:
         self._functions: set[tuple[str, int]] = set()  # names in upper case, with their numbers of arguments
@@ -35,12 +43,16 @@ class LocalSettings:
         else:
             self._functions.add((fold(name), argument_count))
 
-    def prepare(self, sql: str) -> Statement:
-        """Returns the statement to send. It is empty for a PRAGMA that only changes these settings."""
+    def prepare(self, sql: str, read_schema: Callable[[], Iterable[str]]) -> Statement:
+        """Returns the statement to send. It is empty for a PRAGMA that only changes these settings. read_schema()
+        returns the definitions that may have a LIKE."""
         statement = parse(sql)
         if statement.verb == "PRAGMA":
             if statement.argument != "CASE_SENSITIVE_LIKE" or statement.switch is None:
                 return statement
+            if statement.switch and not self._is_like_case_sensitive:
+                for definition in read_schema():
+                    _refuse_stored_like(definition)
             self._is_like_case_sensitive = statement.switch
             return parse("")
         if self._functions:
@@ -49,6 +61,7 @@ class LocalSettings:
             tokens = tokenize(sql)
             if not _is_stored_in_schema(statement, tokens):
                 return parse(make_like_case_sensitive(sql, tokens))
+            _refuse_stored_like(sql)
         return statement
 
     def _refuse_functions(self, sql: str) -> None:

@@ -11,7 +11,7 @@ from unittest import TestCase, mock
 
 import django
 from django.db import DatabaseError, IntegrityError, OperationalError, close_old_connections, connection, transaction
-from django.db.models import Count, F, StdDev
+from django.db.models import Count, F, StdDev, Value
 from django.db.models.functions import MD5, TruncDay
 from django.test import Client
 from django.test.utils import CaptureQueriesContext
@@ -62,6 +62,9 @@ def values():
     at = datetime.datetime(2024, 3, 30, 23, 30, 0, 5000, datetime.timezone.utc)
     Sale.objects.create(item=item, at=at, is_paid=True)
     assert Sale.objects.values_list("at", "is_paid").get(item__name__iregex="^100. 'b") == (at, True)
+    for pattern in r"'\w+'", r"(*UCP)(?-s)\bBär\b":
+        assert Item.objects.filter(pk=item.pk, name__regex=pattern, name__iregex=r"'b\wR").exists(), pattern
+    assert not Item.objects.annotate(text=Value("a\nb")).filter(text__regex="a.b").exists()
     with connection.cursor() as cursor:
         assert cursor.execute("SELECT %s, '%%s', 7 %% 4", [1]).fetchall() == [(1, "%s", 3)]
         assert cursor.execute("SELECT %(a)s + %(a)s", {"a": 2, "unused": 0}).fetchall() == [(4,)]

@@ -35,6 +35,8 @@ def objects_are_stored_and_loaded(engine):
     with orm.Session(engine) as session, session.begin():
         author = session.scalars(sa.select(Author).where(Author.name.regexp_match("^a0+7$")).with_for_update()).one()
         assert [book.title for book in author.books] == ["b7"]
+        name = sa.literal("José")
+        assert session.execute(sa.select(name.regexp_match(r"^\w+$"), ~name.regexp_match(r"\w{4}"))).one() == (1, 0)
         assert session.execute(sa.update(Book).where(Book.author_id != author.id).values(title="")).rowcount == 1199
         upsert = sqlite.insert(Author).values(name="a0007").on_conflict_do_update(["name"], set_={"name": "seven"})
         assert session.scalar(upsert.returning(Author.id)) == author.id

@@ -64,28 +64,34 @@ def case_sensitive_like_gives_the_results_of_sqlite(c):
 def damaged_sql_is_left_for_the_server_to_refuse(_):
     rng = random.Random(SEED)
     settings = grizzlydb.local_settings.LocalSettings()
-    settings.prepare(SENSITIVE)
+    settings.prepare(SENSITIVE, list)
     settings.register_function("a", 1, len)
     pieces = [*" ".join(FORMS + OPERANDS).split(), "ON CONFLICT (", "PRAGMA", "CREATE TABLE", ";", "[", "a("]
     texts = [" ".join(rng.choices(pieces, k=rng.randrange(7))) for _ in range(5000)]
     for sql in texts + [piece * 20000 for piece in ("a LIKE (", "a LIKE ", "CREATE TABLE like ")]:
         with contextlib.suppress(grizzlydb.NotSupportedError):
-            assert settings.prepare(sql).parameter_count == grizzlydb.sql_text.parse(sql).parameter_count, (SEED, sql)
+            assert (settings.prepare(sql, list).parameter_count ==
+                    grizzlydb.sql_text.parse(sql).parameter_count), (SEED, sql)
 
 
 @scenario(replicas=0)
-def case_sensitive_like_affects_neither_the_schema_nor_other_sessions(c):
+def case_sensitive_like_excludes_a_like_in_the_schema_and_affects_no_other_session(c):
     db, matches = connect(c, isolation_level=None), "SELECT s FROM t WHERE s LIKE 'a%' ORDER BY s"
-    db.executescript(SENSITIVE + """
-        CREATE TABLE t(s CHECK (s LIKE '_b'));
-        CREATE UNIQUE INDEX i ON t(s) WHERE s LIKE 'a%';
-        INSERT INTO t VALUES ('ab'), ('AB'), ('AB') ON CONFLICT (s) WHERE s LIKE 'a%' DO NOTHING;
-        CREATE VIEW v AS {0}; CREATE TABLE copy AS {0}""".format(matches))
+    db.executescript("CREATE TABLE t(s, like DEFAULT 'a LIKE b'); INSERT INTO t(s) VALUES ('ab'), ('AB');" + SENSITIVE +
+                     "CREATE TABLE copy AS " + matches)
     assert rows(db, matches) == rows(db, "SELECT * FROM copy") == [("ab",)]
-    assert rows(connect(c), matches) == rows(db, "SELECT * FROM v") == [("AB",), ("ab",)]
+    assert rows(connect(c), matches) == [("AB",), ("ab",)]
     assert db.executemany("DELETE FROM t WHERE s LIKE ?", [["a%"]]).rowcount == 1
-    db.execute("pragma main.case_sensitive_like('off')")
-    assert rows(db, matches) == [("AB",)] and rows(db, "PRAGMA integrity_check") == [("ok",)]
+    for kind, definition in (("VIEW", "VIEW x AS " + matches), ("VIEW", "TEMP VIEW x AS SELECT like('a', 'A')"),
+                             ("INDEX", "INDEX x ON t(s) WHERE s NOT like 'a%'"),
+                             ("TABLE", "TABLE x(s CHECK (s LIKE 1))")):
+        with raises(grizzlydb.NotSupportedError, "LIKE in the schema"):
+            db.execute("CREATE " + definition)
+        db.executescript("pragma main.case_sensitive_like('off'); CREATE " + definition)
+        with raises(grizzlydb.NotSupportedError, "LIKE in the schema"):
+            db.execute(SENSITIVE)
+        assert rows(db, matches) == [("AB",)]
+        db.executescript("DROP %s x; %s" % (kind, SENSITIVE))
 
 
 @scenario(replicas=0)
@@ -151,18 +157,22 @@ def a_group_has_the_write_lock_and_case_sensitive_like(ctx):
 
 
 @scenario(timeout_s=120, replicas=0, long=True)
-def migrate_warns_if_another_project_uses_the_cluster(c):
-    def warnings(name, *words, **variables):
+def migrate_fails_if_another_project_uses_the_cluster(c):
+    def errors(name, *words, **more):
         databases = json.dumps({"default": {"ENGINE": "grizzlydb.django", "NAME": name}})
-        return run_client(c, "django/manage.py", *words, SHOP_DATABASES=databases, **variables).stderr
+        done = run_client(c, "django/manage.py", *words, SHOP_DATABASES=databases, check=False, **more)
+        assert (done.returncode != 0) == ("CommandError" in done.stderr), done.stderr
+        return done.stderr
 
-    assert warnings("shop", "migrate") == warnings("shop", "flush", "--no-input") == ""
-    warning = warnings("blog", "migrate", "--plan")
-    assert "'shop'" in warning and "'blog'" in warning
-    assert "not recorded" in warnings("blog", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
-    assert warnings("shop", "migrate") == ""
-    c.ok(warning.partition("run: ")[2])
-    assert warnings("blog", "migrate") == ""
+    assert errors("store", "migrate") == errors("store", "flush", "--no-input") == ""
+    assert "not recorded" in errors("shop", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
+    assert errors("shop", "migrate") == "", "only the name has changed"
+    c.ok("INSERT INTO django_migrations(app, name, applied) VALUES ('cart', '0001_initial', datetime())")
+    assert errors("shop", "migrate") == "", "the project has removed an application"
+    error = errors("blog", "migrate")
+    assert all(word in error for word in ("CommandError", "'shop'", "'blog'", "cart"))
+    c.ok(error.partition("run: ")[2])
+    assert errors("blog", "migrate") == ""
 
 
 @scenario(replicas=0)

@@ -20,6 +20,7 @@ from django.utils.asyncio import async_unsafe
 
 import grizzlydb
 
+from ..expressions import PYTHON_PATTERN
 from . import project_names, settings, transports
 from .client import DatabaseClient
 from .creation import DatabaseCreation, is_test_command
@@ -32,6 +33,9 @@ if django.VERSION < (4, 2):
     raise ImproperlyConfigured(f"grizzlydb.django needs Django 4.2 or later, but this is Django {django.__version__}.")
 
 _DETECT_TYPES = sqlite3.PARSE_DECLTYPES | sqlite3.PARSE_COLNAMES
+_OPERATORS = {**base.DatabaseWrapper.operators,
+              "regex": "REGEXP " + PYTHON_PATTERN.format(flags="", pattern="%s"),
+              "iregex": "REGEXP " + PYTHON_PATTERN.format(flags="(?i)", pattern="%s")}
 
 
 def _convert_placeholders(sql: str, params: object) -> str:
@@ -108,6 +112,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def choose_features(self) -> None:
         self.features = (sqlite_features.DatabaseFeatures if self.uses_sqlite else self.features_class)(self)
+        self.operators = base.DatabaseWrapper.operators if self.uses_sqlite else _OPERATORS
 
     def use_test_target(self, target: Mapping[str, Any] | None, name: str) -> None:
         """Switches this alias to a test cluster, or to the SQLite database with this name."""

@@ -1,4 +1,4 @@
-"""Lets `migrate` warn if projects with different NAMEs use one cluster, where they share tables such as auth_user.
+"""Lets `migrate` fail if projects with different NAMEs use one cluster, where they would share auth_user.
 
 Each NAME is a row of django_migrations. Django ignores the rows of unknown applications there, `flush` keeps them, and
 the role write may add them.
@@ -8,6 +8,8 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+from django.apps import apps
+from django.core.management import CommandError
 from django.db import DatabaseError
 from django.db.migrations.recorder import MigrationRecorder
 from django.db.models.signals import post_migrate
@@ -23,18 +25,20 @@ def check(connection: Any) -> None:
     if not name or TEST_TARGET in connection.settings_dict:
         return
     recorder = MigrationRecorder(connection)
-    recorded = {other for app, other in recorder.applied_migrations() if app == _APP}
-    if others := sorted(recorded - {name}):
-        print(f"Warning: settings.DATABASES[{connection.alias!r}] has the NAME {name!r}, but its cluster was also "
-              f"migrated with {', '.join(map(repr, others))}. A cluster has one database, so these projects share "
-              "tables such as auth_user, and `flush` in one deletes the other's rows. Give each project its own "
-              f"cluster. If you have only changed the NAME, run: DELETE FROM django_migrations WHERE app = '{_APP}'",
-              file=sys.stderr)
-    if name not in recorded:
-        _record_after_migrations(recorder, name)
+    applied = recorder.applied_migrations()
+    others = sorted(other for app, other in applied if app == _APP and other != name)
+    foreign = sorted({app for app, _ in applied} - {_APP} - {config.label for config in apps.get_app_configs()})
+    if others and foreign:
+        raise CommandError(
+            f"settings.DATABASES[{connection.alias!r}] has the NAME {name!r}, but its cluster was migrated as "
+            f"{', '.join(map(repr, others))}, with applications that this project lacks: {', '.join(foreign)}. A "
+            "cluster has one database, so the projects would share tables such as auth_user. Give each its own "
+            f"cluster. If it is the same project, run: DELETE FROM django_migrations WHERE app = '{_APP}'")
+    if (_APP, name) not in applied:
+        _record_after_migrations(recorder, name, others)
 
 
-def _record_after_migrations(recorder: Any, name: str) -> None:
+def _record_after_migrations(recorder: Any, name: str, former_names: list[str]) -> None:
     alias = recorder.connection.alias
 
     def record(using: str, **_: object) -> None:
@@ -44,6 +48,8 @@ def _record_after_migrations(recorder: Any, name: str) -> None:
         try:
             if recorder.has_table():
                 recorder.record_applied(_APP, name)
+                for former in former_names:
+                    recorder.record_unapplied(_APP, former)
         except DatabaseError as error:  # With nothing to apply, `migrate` also succeeds for the role read.
             print(f"Warning: the NAME {name!r} was not recorded in the cluster: {error}", file=sys.stderr)
 
