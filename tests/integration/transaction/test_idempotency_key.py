@@ -339,6 +339,7 @@ def a_young_key_outlasts_the_bounds_and_loses_only_a_large_response(ctx, is_grou
     status, code = (502, "REMOTE_ERROR") if is_group else (410, "GONE")
     error = c.query(large, request_id="large 0").must_fail(status, code)
     assert error["outcome"] == "unknown" and "was committed" in error["message"]
-    assert "was committed" in keyed(c, "large 0").post(execute(large)).text
+    with fails(code, "was committed", 200 if is_group else status, "unknown"):
+        keyed(c, "large 0").rows(large)
     assert revoke(c, request_id="large 0").json["state"] == "committed"
     assert c.query("SELECT DISTINCT n FROM t").rows == [[16]]
