@@ -41,8 +41,8 @@ void ask_supervisor(struct front_request *req);
 void forward_start(struct front_request *req, const char *master_http);
 /* park.c: until the role changes, a moment passes, or its deadline. */
 void park_request(struct front_request *req);
-/* park.c: until this master has its lease or steps down; for commit_timeout_ms at most. */
-void park_for_lease(struct front_request *req);
+/* park.c: until a majority has confirmed this master, or it steps down; for commit_timeout_ms at most. */
+void park_for_lease(struct front_request *req, const struct roles_view *view);
 /* wait_for_lsn.c: until this node shows min_lsn, or its deadline. */
 void wait_for_lsn(struct front_request *req);
 

@@ -309,7 +309,7 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 			explain_partitions(req);
 		break;
 	case ROUTE_WAIT_FOR_LEASE:
-		park_for_lease(req);
+		park_for_lease(req, view);
 		break;
 	case ROUTE_WAIT_FOR_LSN:
 		wait_for_lsn(req);

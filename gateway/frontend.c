@@ -118,14 +118,58 @@ void frontend_on_role_change(struct frontend *f)
 	collector_wake(f->collector);
 }
 
+static void on_renewal(evutil_socket_t fd, short what, void *arg)
+{
+	struct front_worker *w = arg;
+	const struct role_functions *role = &w->frontend->options.role;
+
+	(void)fd;
+	(void)what;
+	atomic_store(&w->waits_for_lease, true);
+	role->renew_lease(role->roles);
+}
+
+/* A timer of zero runs after the sockets that are ready, so their requests share the round. */
+void front_worker_await_lease(struct front_worker *w)
+{
+	static const struct timeval at_once = {0, 0};
+
+	if (!evtimer_pending(w->renewal, NULL) && evtimer_add(w->renewal, &at_once) != 0)
+		on_renewal(-1, 0, w);
+}
+
+static void on_lease_task(struct http_task *task)
+{
+	struct front_worker *w = CONTAINER_OF(task, struct front_worker, lease_task);
+
+	atomic_store(&w->lease_task_posted, false);
+	step_calls_on_lease(w);
+	front_dispatch_list(&w->parked);
+	log_set_request_id(NULL);
+}
+
+void frontend_on_lease(struct frontend *f)
+{
+	struct front_worker *w;
+
+	pthread_mutex_lock(&f->mutex);
+	LIST_FOREACH(w, &f->workers, listed)
+		if (atomic_exchange(&w->waits_for_lease, false) && !atomic_exchange(&w->lease_task_posted, true))
+			http_worker_post(w->worker, &w->lease_task);
+	pthread_mutex_unlock(&f->mutex);
+}
+
 /* A master commits a record before it serves, so the log ends in the last term that may have granted a lock. */
-void frontend_begin_term(struct frontend *f, uint64_t term)
+void frontend_begin_term(struct frontend *f, uint64_t term, uint64_t early_ms)
 {
 	struct wal *wal = store_wal(f->options.store);
 	const struct wal_pos last = wal_last(wal);
 	struct wal_record record;
 	const bool is_kept = wal_peek(wal, last.lsn, &record, &(struct errmsg){0}) == DB_OK;
 
+	pthread_mutex_lock(&f->mutex);
+	f->head_start.earliest_ms = clock_mono_ms() + early_ms;
+	pthread_mutex_unlock(&f->mutex);
 	claims_begin_term(f->claims, term,
 			  (struct previous_master){last.term, is_kept ? record.time_us : clock_wall_us()});
 }
@@ -225,6 +269,8 @@ static void worker_free(struct front_worker *w)
 {
 	if (w->tick != NULL)
 		event_free(w->tick);
+	if (w->renewal != NULL)
+		event_free(w->renewal);
 	recovery_free(w->recovery);
 	rights_cache_fini(&w->rights);
 	query_conn_free(w->conn);
@@ -245,13 +291,15 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	w->worker = worker;
 	w->activities = activities_next_shard(f->activities);
 	w->role_task.run = on_role_task;
+	w->lease_task.run = on_lease_task;
 	w->visible_task.run = on_visible_task;
 	TAILQ_INIT(&w->parked);
 	TAILQ_INIT(&w->waiting);
 	TAILQ_INIT(&w->claiming);
 	TAILQ_INIT(&w->locked);
 	err = open_conn(w, em);
-	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
+	if (err == DB_OK && ((w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL ||
+			     (w->renewal = evtimer_new(http_worker_base(worker), on_renewal, w)) == NULL))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK && !atomic_exchange(&f->has_recovery, true) && !recovery_start(w))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");

@@ -101,6 +101,7 @@ void frontend_disconnect_slow_clients(struct frontend *f, uint64_t keep_lsn);
 
 /* The role changed: every worker dispatches its waiting requests again. Any thread. */
 void frontend_on_role_change(struct frontend *f);
+void frontend_on_lease(struct frontend *f); /* the master's lease has grown; any thread */
 /* The visible LSN has moved: workers with requests that wait for one look at them. Any thread. */
 void frontend_on_visible(struct frontend *f);
 
@@ -118,7 +119,8 @@ bool frontend_is_removed(struct http_request *http, char *reason, size_t size);
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);
 
-/* Before this node serves as the master of that term. */
-void frontend_begin_term(struct frontend *f, uint64_t term);
+/* Before this node serves as the master of that term. early_ms: by how much the election has preceded the end of the
+ * last master's lease. */
+void frontend_begin_term(struct frontend *f, uint64_t term, uint64_t early_ms);
 
 #endif

@@ -10,14 +10,18 @@
 #include "common/wire/no_master.h"
 #include "gateway/destinations.h"
 
+static void count(struct front_request *req)
+{
+	if (req->parked_ms == 0) {
+		front_count(&req->worker->counts.parked);
+		req->parked_ms = clock_mono_ms();
+	}
+}
+
 static void enlist(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
 
-	if (req->parked_ms == 0) {
-		front_count(&w->counts.parked);
-		req->parked_ms = clock_mono_ms();
-	}
 	activity_enter(front_request_activity(req), ACTIVITY_WAITING);
 	TAILQ_INSERT_TAIL(&w->parked, req, listed);
 	front_worker_arm_tick(w);
@@ -57,13 +61,14 @@ void park_request(struct front_request *req)
 		give_up(req);
 		return;
 	}
+	count(req);
 	enlist(req);
 }
 
-void park_for_lease(struct front_request *req)
+void park_for_lease(struct front_request *req, const struct roles_view *view)
 {
 	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
-	uint64_t waited_ms = (clock_boot_us() - req->lease_asked_us) / 1000;
+	const uint64_t now_us = clock_boot_us(), waited_ms = (now_us - req->lease_asked_us) / 1000;
 
 	if (front_request_is_over(req))
 		return;
@@ -73,6 +78,8 @@ void park_for_lease(struct front_request *req)
 				   "been replaced; the request was not executed");
 		return;
 	}
+	if (now_us >= view->trusted_until_us) /* Otherwise it only waits for the usual round. */
+		count(req);
 	enlist(req);
-	options->role.renew_lease(options->role.roles);
+	front_worker_await_lease(req->worker);
 }

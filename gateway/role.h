@@ -22,7 +22,7 @@ struct roles;
 enum master_contact {
 	MASTER_HEARD,
 	MASTER_LATE, /* nothing more is forwarded: the outcome of a write might stay unknown */
-	MASTER_LOST, /* silent for nearly as long as causes an election */
+	MASTER_LOST, /* silent for nearly as long as causes an election, or its host has failed a probe */
 };
 
 struct roles_view {
@@ -39,7 +39,8 @@ struct roles_view {
 	bool has_hosts;                  /* the cluster has several hosts */
 	enum master_contact contact;     /* replica */
 	bool former_master_lost;         /* the master before the present term was MASTER_LOST in the end */
-	uint64_t lease_until_us;         /* master: see lease_until_us() */
+	uint64_t lease_until_us;         /* master: see lease_until_us(); by default it is always in the past */
+	uint64_t trusted_until_us;       /* master: see lease_trusted_until_us(); no result may depend on it */
 };
 
 /* Lets a switchover wait for interactive transactions. A request adds itself to `open` before it reads `is_closed`. */
@@ -59,7 +60,7 @@ struct role_functions {
 	enum writer_knowledge (*find_write)(struct roles *r, const char *request_id);
 	/* As the master counts them; before the first change, and on a replica of a cluster on one host, those of the configuration. */
 	void (*get_members)(struct roles *r, struct members *out);
-	/* Asks the replicas at once; frontend_on_role_change() follows when the lease has grown. */
+	/* Asks the replicas at once; frontend_on_lease() follows when the lease has grown. */
 	void (*renew_lease)(struct roles *r);
 	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
 	/* As get_members(), but a replica on one host, which is not told of changes, reads them from its database. */

@@ -63,6 +63,7 @@ void kept_cuts_free(struct kept_cuts *k); /* NULL is fine */
 void ship_to_partition(struct front_request *req);
 /* send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
 void step_calls_stop(struct front_worker *w);
+void step_calls_on_lease(struct front_worker *w); /* the master's lease has grown */
 
 /* round.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a row. */
 struct partition_search {

@@ -2,22 +2,42 @@
 #include "replica/promise.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/base/planted.h"
 
+#define FIRM_US      300000u
+#define PROBE_US_MIN 100000u
+#define ADDED_TRIPS  2u /* to both times */
+
 void promise_init(struct promise *p, uint64_t term, uint64_t patience_ms, uint64_t now_us)
 {
-	p->term = term;
-	p->patience_us = patience_ms * 1000;
-	p->bound_until_us = PLANTED(BUG_RESTART_FORGETS) ? 0 : now_us + p->patience_us;
+	*p = (struct promise){.term = term, .patience_us = patience_ms * 1000, .firm_us = patience_ms * 1000};
+	p->bound_until_us = p->firm_until_us = PLANTED(BUG_RESTART_FORGETS) ? 0 : now_us + p->patience_us;
 }
 
-uint64_t promise_on_clock(struct promise *p, uint64_t term, uint64_t clock_us, uint64_t now_us)
+uint64_t promise_on_clock(struct promise *p, uint64_t term, uint64_t clock_us, bool distrusts_clocks, uint64_t now_us)
 {
 	if (term != p->term || clock_us == 0)
 		return 0;
+	p->firm_us = p->patience_us;
+	if (distrusts_clocks && p->patience_us <= CONFIG_LEASE_MS * 1000) /* A raised lease_ms applies in full. */
+		p->firm_us = MIN(p->patience_us, FIRM_US + ADDED_TRIPS * p->round_trip_us);
+	p->firm_until_us = MAX(p->firm_until_us, now_us + p->firm_us);
 	p->bound_until_us = now_us + p->patience_us;
 	return clock_us;
+}
+
+uint64_t promise_probe_us(const struct promise *p, uint64_t now_us)
+{
+	const uint64_t end_us = MAX(p->firm_until_us, now_us + PROBE_US_MIN + ADDED_TRIPS * p->round_trip_us);
+
+	return end_us < p->bound_until_us ? end_us - now_us : 0;
+}
+
+void promise_on_host_lost(struct promise *p)
+{
+	p->bound_until_us = MIN(p->bound_until_us, p->firm_until_us);
 }
 
 uint64_t promise_bound_ms(const struct promise *p, uint64_t now_us)

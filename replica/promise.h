@@ -1,8 +1,12 @@
 /*
  * promise.h - when a node of a cluster over several hosts may promise a term, and become its master.
  *
- * The replica's half of the lease (master/replication/lease.h). A node is bound, and refuses newer terms, for the patience after
- * each clock of its master. It is also bound after its start, because it has forgotten the clocks that it echoed.
+ * The replica's half of the lease (master/replication/lease.h). A node is bound, and refuses newer terms, for the
+ * patience after each clock of its master. It is also bound after its start, because it has forgotten the clocks that
+ * it echoed.
+ *
+ * If the master distrusts clocks, only a part of the patience is firm. The rest spares a busy master an election, and
+ * ends when the master's host turns out to be lost.
  *
  * A pure core. Times are this node's clock_boot_us().
  */
@@ -19,13 +23,18 @@
 struct promise {
 	uint64_t term;
 	uint64_t patience_us;
-	uint64_t bound_until_us;
+	uint64_t round_trip_us; /* to the farthest host; the owner sets it */
+	uint64_t firm_us;       /* the part of the patience that the echo of the last clock promises */
+	uint64_t bound_until_us, firm_until_us;
 };
 
 /* The process starts, with term in its promise file. */
 void promise_init(struct promise *p, uint64_t term, uint64_t patience_ms, uint64_t now_us);
 /* The master of term has sent clock_us. Returns the clock to echo; 0: the node is not bound by it. */
-uint64_t promise_on_clock(struct promise *p, uint64_t term, uint64_t clock_us, uint64_t now_us);
+uint64_t promise_on_clock(struct promise *p, uint64_t term, uint64_t clock_us, bool distrusts_clocks, uint64_t now_us);
+/* For how long the host of a late master gets to accept a connection. 0: its loss would not free the node sooner. */
+uint64_t promise_probe_us(const struct promise *p, uint64_t now_us);
+void promise_on_host_lost(struct promise *p);                        /* only the firm part still binds the node */
 uint64_t promise_bound_ms(const struct promise *p, uint64_t now_us); /* for how much longer; 0: it is not bound */
 
 /* Whether SET_TERM may be carried out. DB_BUSY: the node is bound. */

@@ -24,7 +24,7 @@ print_help() {
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
-	                   django (needs micromamba), temporary, roles, federated-queries, long-writes,
+	                   django (needs micromamba), temporary, roles, federated-queries, long-writes, host-rates,
 	                   transactions (also called read-committed), cost (counts instructions); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):

@@ -142,6 +142,7 @@ struct cluster_config {
 	enum durability durability;
 	uint64_t commit_timeout_ms;
 	uint64_t lease_ms;
+	bool trust_clocks;
 	uint64_t drain_ms;
 	struct config_preferred preferred;
 	unsigned commit_pipeline_depth;

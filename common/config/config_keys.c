@@ -90,10 +90,13 @@ const struct config_key config_keys[] = {
      "Allows a `bind` address that other machines can reach without `tls`. Tokens and data then cross the network "
      "unencrypted, so use it only if you trust every machine on the network."},
     {"", "lease_ms", CONFIG_AGREED, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
-     "In a multi-host cluster, how long the replicas wait for a silent master before they allow an election. This "
-     "determines the failover time after a host failure. With 0, the master contacts a majority before each "
-     "linearizable read, and the replicas wait 500 ms. Use 0 if clocks can stop, as in virtual machines that are "
-     "paused or migrated."},
+     "In a multi-host cluster, how long the replicas wait for a silent master before they allow an election. Up to "
+     "the default, they wait only 300 ms if its host accepts no connection either, unless `trust_clocks` is set. "
+     "Raise it for distant hosts. 0 selects the default."},
+    {"", "trust_clocks", 0, FLAG(trust_clocks, false),
+     "In a multi-host cluster, lets a master rely on its lease instead of asking a majority before it executes "
+     "requests. This saves a round trip. But if a clock stops, as in a virtual machine that is paused or migrated, a "
+     "replaced master can serve outdated reads."},
     {"", "drain_ms", CONFIG_RELOAD, NUMBER(drain_ms, 0, 600000, 0),
      "How long a host keeps serving after SIGTERM or `stop`, so that a load balancer can take it out of service. "
      "During this time, `/ready` returns 503, responses close their connections, and the master moves to another "

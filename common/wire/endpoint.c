@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -124,6 +125,23 @@ enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name,
 	if (rc == EADDRINUSE)
 		return errmsg_set(em, DB_BUSY, "cannot listen at %s: the address is in use", name);
 	return errmsg_errno(em, rc, "cannot listen at %s", name);
+}
+
+enum db_err endpoint_probe(const struct endpoint *e, unsigned timeout_ms, struct errmsg *em)
+{
+	struct pollfd p = {socket(e->at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), POLLOUT, 0};
+	enum db_err err = DB_UNAVAILABLE;
+
+	if (p.fd < 0)
+		return errmsg_set(em, DB_IO, "cannot open a socket: %s", strerror(errno));
+	if (connect(p.fd, (const struct sockaddr *)&e->at, e->len) == 0 || errno == EINPROGRESS) {
+		if (poll(&p, 1, (int)timeout_ms) < 0)
+			err = errmsg_set(em, DB_IO, "cannot wait for a connection: %s", strerror(errno));
+		else if (p.revents == POLLOUT)
+			err = DB_OK;
+	}
+	close(p.fd);
+	return err == DB_UNAVAILABLE ? errmsg_set(em, err, "it accepts no connection") : err;
 }
 
 uint16_t endpoint_port(int fd)

@@ -1,7 +1,7 @@
 /*
  * endpoint.h - where a socket of ours listens, or whom it connects to: a TCP address or a Unix socket's file.
  *
- * Used by link_pull.c and the tunnels' gates. Any thread; nothing blocks but the look-up of a name.
+ * Used by link_pull.c and the tunnels' gates. Any thread; only a probe and the look-up of a name block.
  */
 #ifndef GRIZZLY_COMMON_WIRE_ENDPOINT_H
 #define GRIZZLY_COMMON_WIRE_ENDPOINT_H
@@ -31,6 +31,9 @@ enum db_err endpoint_of_url(struct endpoint *out, const char *url, bool passive,
  */
 enum db_err endpoint_listen(int *fd, const struct endpoint *e, const char *name, struct errmsg *em) MUST_CHECK;
 uint16_t endpoint_port(int fd); /* the TCP port that is bound; 0: none */
+/* Waits for a connection, and closes it. A kernel accepts it even for a process that does not run. DB_UNAVAILABLE: it
+ * was refused, or not accepted in time. DB_IO: this process could not try. */
+enum db_err endpoint_probe(const struct endpoint *e, unsigned timeout_ms, struct errmsg *em) MUST_CHECK;
 
 /* reserve_release() (common/file/reserve.h) for a socket's file, without which a node cannot start on a full disk. */
 bool endpoint_release_space(const char *path);

@@ -7,10 +7,10 @@
 /* The first term has no replays. */
 static void begin(struct head_start *h, uint64_t term, uint64_t now_ms)
 {
-	*h = (struct head_start){.term = term, .began_ms = now_ms};
+	*h = (struct head_start){.term = term, .began_ms = MAX(now_ms, h->earliest_ms)};
 	if (term > 1) {
-		h->claims_from_ms = now_ms + HEAD_START_CLAIMS_MS;
-		h->locks_from_ms = now_ms + HEAD_START_LOCKS_MS;
+		h->claims_from_ms = h->began_ms + HEAD_START_CLAIMS_MS;
+		h->locks_from_ms = h->began_ms + HEAD_START_LOCKS_MS;
 	}
 }
 

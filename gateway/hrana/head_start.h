@@ -26,6 +26,9 @@ enum arrival {
 
 /* All zero at first. */
 struct head_start {
+	/* The owner sets this before a term. A driver needs over half a second to leave a silent host, so the delays of
+	 * a master that was elected sooner count from the time at which the lease would have ended. */
+	uint64_t earliest_ms;
 	uint64_t term, began_ms;
 	uint64_t claims_from_ms, locks_from_ms;
 };

@@ -42,6 +42,7 @@ struct follower {
 	struct feed_reader reader; /* on the worker's connection */
 	enum { FINDING, COPYING, STREAMING, RELAYING } phase;
 	struct relay relay;
+	uint64_t lease_asked_us; /* as in struct front_request */
 	enum piece_permit permit;
 	uint64_t waiting_ms; /* the time of the first retry(); 0: the follower is not waiting */
 	struct query_error overdue;
@@ -344,7 +345,7 @@ static void ask_master(struct follower *f, const char *address)
 	if (f->fetch != NULL || f->master_status == 200 || address[0] == '\0')
 		return;
 	feed_id_format(&(struct feed_position){.seq = f->options.after.number, .tag = f->options.after.tag}, id);
-	snprintf(path, sizeof(path), "/changes?follow=0&timeout_ms=100&after=%s", id);
+	snprintf(path, sizeof(path), "/changes?follow=0&timeout_ms=2000&after=%s", id);
 	if (front_fetch_start(&f->fetch, f->live.worker, &request, &handler, &em) != DB_OK)
 		log_debug("cannot ask the master about a follower's position: %s", em.text);
 }
@@ -359,8 +360,11 @@ static bool may_be_behind(struct follower *f)
 		return view.role != WIRE_ROLE_MASTER && f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS;
 	if (waited_ms < AHEAD_GRACE_MS && !f->is_forwarded)
 		return true;
-	if (view.role == WIRE_ROLE_MASTER)
-		return !view.ready || clock_boot_us() >= view.lease_until_us;
+	if (view.role == WIRE_ROLE_MASTER) {
+		if (f->lease_asked_us == 0)
+			f->lease_asked_us = clock_boot_us();
+		return !view.ready || f->lease_asked_us >= view.lease_until_us;
+	}
 	if (f->master_status == query_code_http_status(QUERY_GONE))
 		return false;
 	if (!f->is_forwarded)

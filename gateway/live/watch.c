@@ -202,7 +202,7 @@ static bool may_be_behind(const struct live *l, uint64_t now_ms)
 	if (!view.ready || now_ms >= l->deadline_ms || waited_ms < RESUME_MS)
 		return true;
 	if (view.role == WIRE_ROLE_MASTER)
-		return clock_boot_us() >= view.lease_until_us;
+		return clock_boot_us() - waited_ms / 2 * 1000 >= view.lease_until_us;
 	return !view.lag_known || view.lag_ms > waited_ms / 2;
 }
 

@@ -1,18 +1,18 @@
 /* lease.c - see lease.h. */
 #include "master/replication/lease.h"
 
+#include <sys/param.h>
+
 #include "common/base/planted.h"
 #include "master/replication/commit.h"
 
 #define INTERVAL_MS_MIN 1u
 #define INTERVAL_MS_MAX 50u
 
-void lease_init(struct lease *l, unsigned self, uint64_t lease_ms)
+void lease_init(struct lease *l, unsigned self, uint64_t patience_ms, bool trusts_clocks)
 {
-	*l = (struct lease){.self = self,
-			    .patience_us = (lease_ms > 0 ? lease_ms : CONFIG_LEASE_MS) * 1000,
-			    .trusts_clocks = lease_ms > 0};
-	l->echoed_us[self] = l->answered_us[self] = LEASE_FOREVER;
+	*l = (struct lease){.self = self, .patience_us = patience_ms * 1000, .trusts_clocks = trusts_clocks};
+	l->echoed_us[self] = l->kept_us[self] = l->answered_us[self] = LEASE_FOREVER;
 }
 
 void lease_set_members(struct lease *l, const struct members *members, uint64_t now_us)
@@ -27,7 +27,7 @@ void lease_set_members(struct lease *l, const struct members *members, uint64_t 
 		if ((known >> n & 1) == 0)
 			l->answered_us[n] = now_us;
 		if (n != l->self && l->generations[n] != members->entries[n].generation)
-			l->echoed_us[n] = 0;
+			l->echoed_us[n] = l->kept_us[n] = 0;
 		l->generations[n] = members->entries[n].generation;
 	}
 }
@@ -59,40 +59,40 @@ uint64_t lease_clock(const struct lease *l, uint64_t now_us)
 	return now_us < quorum_time(l, l->answered_us, l->patience_us) || PLANTED(BUG_DEAF_MASTER) ? now_us : 0;
 }
 
-static uint64_t trusted_span_us(const struct lease *l)
-{
-	return l->patience_us / 10 * 9;
-}
-
-/* By how much the lease of a node with this patience ends earlier. */
-static uint64_t shortfall_us(const struct lease *l, uint64_t patience_ms)
-{
-	if (!l->trusts_clocks || patience_ms >= l->patience_us / 1000)
-		return 0;
-	return trusted_span_us(l) - patience_ms * 900;
-}
-
 void lease_on_echo(struct lease *l, unsigned node, uint64_t clock_us, uint64_t patience_ms, uint64_t now_us)
 {
-	const uint64_t short_us = shortfall_us(l, patience_ms);
+	const uint64_t own_ms = l->patience_us / 1000;
+	uint64_t kept_us;
 
 	if (node == l->self || clock_us > now_us)
 		return; /* this master has sent no such clock */
+	if (PLANTED(BUG_FROM_RECEIPT) && clock_us > l->echoed_us[node])
+		clock_us = now_us;
+	kept_us = clock_us == 0 ? 0 : clock_us + MIN(patience_ms, own_ms) * 900;
 	l->answered_us[node] = now_us;
-	if (short_us > 0) /* it may have restarted since a longer promise */
-		l->echoed_us[node] = clock_us > short_us ? clock_us - short_us : 0;
-	else if (clock_us > l->echoed_us[node])
-		l->echoed_us[node] = PLANTED(BUG_FROM_RECEIPT) ? now_us : clock_us;
+	l->echoed_us[node] = MAX(l->echoed_us[node], clock_us);
+	if (kept_us > l->kept_us[node] || patience_ms < own_ms) /* it may have restarted since a longer promise */
+		l->kept_us[node] = kept_us;
 }
 
 uint64_t lease_trusted_until_us(const struct lease *l)
 {
-	return quorum_time(l, l->echoed_us, trusted_span_us(l));
+	return quorum_time(l, l->kept_us, 0);
 }
 
 uint64_t lease_until_us(const struct lease *l)
 {
-	return quorum_time(l, l->echoed_us, l->trusts_clocks ? trusted_span_us(l) : 0);
+	return quorum_time(l, l->trusts_clocks ? l->kept_us : l->echoed_us, 0);
+}
+
+uint32_t lease_confirmers(const struct lease *l)
+{
+	const uint64_t confirmed_us = quorum_time(l, l->echoed_us, 0);
+	uint32_t nodes = 0;
+
+	for (unsigned n = 0; n < MEMBERS_MAX; n++)
+		nodes |= (uint32_t)(l->echoed_us[n] >= confirmed_us) << n;
+	return nodes & (l->sets[0] | l->sets[1]);
 }
 
 uint64_t lease_left_ms(const struct lease *l, uint64_t now_us)

@@ -15,7 +15,8 @@ struct heartbeat {
 	struct front_worker *worker;
 	uint64_t term, asked_term; /* at the last tick, and at the last heartbeat to this partition */
 	uint64_t due_ms, store_due_ms, describe_due_ms;
-	uint64_t asked_revision; /* of the catalog, at that heartbeat */
+	uint64_t asked_revision;       /* of the catalog, at that heartbeat */
+	uint64_t doubt_term, doubt_us; /* when a reply has first shown a mark that this node lacks, in that term */
 	bool is_storing, has_sent_last;
 	bool is_overdue;       /* the fence has waited for FENCE_OVERDUE_MS, which is logged */
 	struct errmsg refusal; /* why the master's last reply has not verified this replica */

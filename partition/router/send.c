@@ -21,6 +21,7 @@
 #include "partition/participant/intake.h"
 #include "partition/router/describe.h"
 
+#define ROUND_US_MAX    1000000 /* for so long, even an overdue step waits for a majority to confirm this master */
 #define PAUSE_MS        5
 #define STRANGER_TRY_MS 500
 #define CHECK_MS        100
@@ -46,6 +47,8 @@ struct step_call {
 	bool may_have_run;
 
 	/* In this node's writer. */
+	uint64_t lease_asked_us; /* as in struct front_request */
+	bool awaits_lease;
 	struct step *step;
 	struct write_job job;
 	struct http_task task;
@@ -218,16 +221,20 @@ static void on_job_done(struct write_job *job)
 
 static void write_locally(struct step_call *call, const struct roles_view *view)
 {
-	const struct role_functions *role = &options_of(call)->role;
-
 	if (call->step == NULL && step_decode(&call->step, call->message.data, call->message.len, &call->error)) {
 		try_later(call, false);
 		return;
 	}
-	if (!view->ready || clock_boot_us() >= view->lease_until_us) {
+	if (call->lease_asked_us == 0)
+		call->lease_asked_us = clock_boot_us();
+	if (!view->ready || call->lease_asked_us >= view->lease_until_us) {
 		query_error_set(&call->error, QUERY_NO_QUORUM, "its master does not reach a majority of the voters");
-		role->renew_lease(role->roles);
-		try_later(call, true);
+		front_worker_await_lease(call->sending.worker);
+		call->awaits_lease = true;
+		if (view->ready && clock_boot_us() < MIN(view->trusted_until_us, call->lease_asked_us + ROUND_US_MAX))
+			start_timer(call, PAUSE_MS);
+		else
+			try_later(call, true);
 		return;
 	}
 	buf_fini(&call->job.answer);
@@ -394,6 +401,7 @@ static void try_step(struct step_call *call)
 	assert(call->company == ALONE);
 	assert(call->fetch == NULL && !call->has_failed);
 	assert(call->timer == NULL || !evtimer_pending(call->timer, NULL)); /* It would start a second try. */
+	call->awaits_lease = false;
 	if (call->is_own && step_is_job(call->kind))
 		view = role_view(&options_of(call)->role);
 	if (view.role == WIRE_ROLE_MASTER) {
@@ -639,6 +647,15 @@ void step_end_pause(struct front_worker *w, const void *arg)
 
 	LIST_FOREACH(call, &w->steps, listed)
 		if (call->sending.arg == arg && call->has_failed)
+			start_timer(call, 0);
+}
+
+void step_calls_on_lease(struct front_worker *w)
+{
+	struct step_call *call;
+
+	LIST_FOREACH(call, &w->steps, listed)
+		if (call->awaits_lease)
 			start_timer(call, 0);
 }
 

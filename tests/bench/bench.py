@@ -598,6 +598,16 @@ class Bench:
         if any(r["lost"] or r["doubled"] for r in self.results["hosts"].values()):
             raise BenchError("acknowledged writes were lost or doubled")
 
+    def host_rates(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "host_rates.py")
+        self.results["host-rates"] = self.run_json(program, "--build-dir", self.args.build_dir, "--work-dir",
+                                                   self.work_dir, "--rounds", 1 if self.args.quick else 5)
+        print()
+        self.line("three hosts", "per s", "trust_clocks", "ratio", "p50 us", "trust_clocks")
+        for name, r in self.results["host-rates"].items():
+            self.line(name, *("%.0f" % r[mode]["rate"] for mode in ("default", "trust_clocks")), "%.2f" % r["ratio"],
+                      *("%.0f" % r[mode]["p50_us"] for mode in ("default", "trust_clocks")))
+
     def driver_failover(self):
         """Each part has a process of its own, so that its line appears at once, and a failure loses no other."""
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "driver_failover.py")
@@ -702,7 +712,7 @@ class Bench:
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
-                  "group-queries")
+                  "group-queries", "host-rates")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 

@@ -3,6 +3,7 @@
 
 Run by bench.py in a process of its own, for it moves into the test hosts' network. Prints one JSON object. The client
 sends a write whose outcome is unknown again under the same request_id, and at the end every row must be there once.
+Host 2 has trust_clocks, so its loss shows the baseline of a whole lease.
 """
 import argparse
 import http.client
@@ -27,6 +28,7 @@ from support.hosts import Hosts  # noqa: E402
 from support.load import Load  # noqa: E402
 
 ROLLING = "a rolling restart"
+BASELINE = "the same with trust_clocks"
 WATCH_S = 0.8  # where the master stays: longer than a lease
 
 
@@ -63,6 +65,7 @@ FAULTS = {
     "no fault": (False, lambda hosts, master, third: None),
     "the master's process dies": (True, lambda hosts, master, third: master.signal(master.own_node(), signal.SIGKILL)),
     "its host loses power": (True, lambda hosts, master, third: master.power_off()),
+    BASELINE: (True, lambda hosts, master, third: master.power_off()),
     "its host is cut off": (True, lambda hosts, master, third: hosts.isolate(master)),
     "nothing leaves its host": (True, lambda hosts, master, third: hosts.net.cut([master.number], [1, 2, 3], True)),
     "nothing reaches its host": (True, lambda hosts, master, third: hosts.net.cut([1, 2, 3], [master.number], True)),
@@ -77,9 +80,10 @@ class Rounds:
         self.last_row = 0
         self.dice = random.Random(1)
 
-    def once(self, master_changes, fault):
+    def once(self, master, master_changes, fault):
         """(the longest gap between two acknowledgements in ms, failed requests)"""
-        hosts, master = self.hosts, self.hosts.master()
+        hosts = self.hosts
+        hosts.move_master(master)
         asked, third = self.dice.sample(hosts.others(master), 2)
         writer = Writer(asked, self.last_row)
         old = hosts.wait(lambda: writer.node, 10, "a write")
@@ -104,7 +108,8 @@ class Rounds:
         self.hosts[1].wait_converged()
 
     def measure(self, name, rounds):
-        gaps, failed = zip(*(self.once(*FAULTS[name]) for _ in range(rounds)))
+        master = self.hosts[2 if name == BASELINE else 1]
+        gaps, failed = zip(*(self.once(master, *FAULTS[name]) for _ in range(rounds)))
         rows = self.hosts[1].query("SELECT count(*), count(DISTINCT n) FROM w WHERE n <= ?", [self.last_row]).rows[0]
         return {"ms": [round(gap, 1) for gap in gaps], "median_ms": statistics.median(gaps), "worst_ms": max(gaps),
                 "failed": sum(failed), "lost": self.last_row - rows[1], "doubled": rows[0] - rows[1]}
@@ -142,8 +147,9 @@ def main():
     ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
     ctx.store_settings = {}  # the defaults
     try:
-        hosts = Hosts(ctx).start()
-        hosts[1].ok("CREATE TABLE w(n INTEGER)")
+        hosts = Hosts(ctx)
+        hosts[2].variables["GRIZZLY_SET_TRUST_CLOCKS"] = "true"
+        hosts.start()[1].ok("CREATE TABLE w(n INTEGER)")
         rounds = Rounds(hosts)
         print(json.dumps({name: rolling_restart(hosts, options.rounds) if name == ROLLING else
                           rounds.measure(name, options.rounds) for name in options.fault or [*FAULTS, ROLLING]}))

@@ -422,11 +422,10 @@ class HostsRun(Run):
     hosts = None
 
     def set_up(self, settings, links, faults):
-        lease_ms = self.options.lease_ms
-        if lease_ms is None:
-            lease_ms = 0 if self.seed % 4 == 0 and self.slow == 1 else 500 * self.slow
-        print("\tthree hosts, lease_ms %d" % lease_ms)
-        self.hosts = Hosts(self.ctx, 4, dict(settings, lease_ms=lease_ms), tls=links == "tls")
+        lease_ms = self.options.lease_ms or 500 * self.slow
+        chosen = {"trust_clocks": True} if self.seed % 4 == 0 else {}
+        print("\tthree hosts, lease_ms %d" % lease_ms, *chosen)
+        self.hosts = Hosts(self.ctx, 4, dict(settings, lease_ms=lease_ms, **chosen), tls=links == "tls")
         for host in self.hosts:
             self.disks.prepare(host)
         self.guest = newcomers.GuestHost(self.hosts[4], self.hosts[1])
@@ -508,7 +507,7 @@ def main():
                         help="async promises less: a few runs must find lost writes, which shows that losses are found")
     parser.add_argument("--links", choices=LINKS, help="what the nodes' records cross (by the seed); tls: clients, too")
     parser.add_argument("--hosts", action="store_true", help="over three test hosts; needs root")
-    parser.add_argument("--lease-ms", type=int, help="with --hosts (by the seed: 500, or 0 in every fourth run)")
+    parser.add_argument("--lease-ms", type=int, help="with --hosts (500); every fourth seed also sets trust_clocks")
     parser.add_argument("--pause-ms", type=float, default=0, help="of each client between two requests (0)")
     parser.add_argument("--runs", type=int, default=1, help="runs, each with the next seed (1)")
     parser.add_argument("--keep", metavar="DIR", type=os.path.abspath,

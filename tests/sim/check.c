@@ -481,14 +481,14 @@ static bool shows(struct node *n, const char *what, uint64_t lsn, uint64_t check
 	return false;
 }
 
-/* (6a), on the replica's clock. With lease_ms 0, the schedules stop clocks. */
+/* (6a), on the replica's clock. Without trust_clocks, the schedules stop clocks. */
 static void check_lag(struct node *n)
 {
 	const struct checker *c = n->checker;
 	struct walreceiver_status status;
 	uint64_t age_ms, lag_ms;
 
-	if (!n->replica.running || n->disk.visible_lsn >= c->committed_lsn || n->world->lease_ms == 0)
+	if (!n->replica.running || n->disk.visible_lsn >= c->committed_lsn || !n->world->trusts_clocks)
 		return;
 	age_ms = (n->world->now_us - c->committed[n->disk.visible_lsn + 1].committed_us) / 1000 *
 		 n->host->clock_per_mille / 1000;

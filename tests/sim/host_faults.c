@@ -333,8 +333,8 @@ static void strike(struct host *h, enum host_fault fault, uint64_t length_us)
 	case HOST_STOP:
 		supervisor_later(&h->supervisor, EV_STOP, 0, 0, rng_once_in(&w->rng, 4), 0);
 		return;
-	case HOST_FREEZE: /* lease_ms 0 is the setting for clocks that stop */
-		host_pause(h, length_us, w->lease_ms == 0 || bug_planted(BUG_CLOCK_STOPS));
+	case HOST_FREEZE: /* with trust_clocks, no clock may stop */
+		host_pause(h, length_us, !w->trusts_clocks || bug_planted(BUG_CLOCK_STOPS));
 		return;
 	case HOST_PARTITION:
 		side |= 1u << faults_any_host(w)->index;

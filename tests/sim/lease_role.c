@@ -53,11 +53,13 @@ static void on_clock(struct node *n, const struct event *ev)
 	if (ev->a < n->promise.term || node_ignores_master(n, ev->sender, ev->a, ev->members_version))
 		return;
 	n->knows_hosts = true;
-	if (n->master.running)
+	if (n->master.running) {
 		node_depose(n, ev->a);
-	else
-		post(n, EV_ECHO, ev->sender, n->promise.term,
-		     promise_on_clock(&n->promise, ev->a, ev->b, host_now_us(n->host)));
+		return;
+	}
+	post(n, EV_ECHO, ev->sender, n->promise.term,
+	     promise_on_clock(&n->promise, ev->a, ev->b, !n->world->trusts_clocks, host_now_us(n->host)));
+	promise_on_host_lost(&n->promise); /* No guarantee depends on the probe, so each one fails. */
 }
 
 void lease_role_handle(struct node *n, const struct event *ev)
@@ -69,8 +71,8 @@ void lease_role_handle(struct node *n, const struct event *ev)
 	if (!m->running || ev->a != m->term)
 		return;
 	if (ev->kind == EV_ECHO && seats_find(&m->versions.force, ev->number) != NULL) {
-		lease_on_echo(&m->lease, members_seat(ev->number), ev->b, m->lease.patience_us / 1000,
-			      host_now_us(n->host));
+		lease_on_echo(&m->lease, members_seat(ev->number), ev->b,
+			      n->world->nodes[ev->sender].promise.firm_us / 1000, host_now_us(n->host));
 	} else if (ev->kind == EV_LEASE_TICK) {
 		send_clocks(n);
 		node_later(n, EV_LEASE_TICK, lease_interval_us(CONFIG_LEASE_MS), m->term, 0);

@@ -587,7 +587,7 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 	m->queue_count = m->batch_count = 0;
 	m->syncing = m->tick_soon = m->members_queued = false;
 	m->term = term;
-	lease_init(&m->lease, n->seat, w->lease_ms);
+	lease_init(&m->lease, n->seat, CONFIG_LEASE_MS, w->trusts_clocks);
 	check_members(w, members);
 	member_versions_init(&m->versions, members);
 	err = disk_apply(&n->disk, n->disk.last.lsn, em);

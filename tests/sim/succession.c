@@ -27,10 +27,10 @@ static void starve(const struct host *h)
 		w->network.blocked_us[i][h->index] = w->now_us + LIMIT_US;
 }
 
-/* lease_ms 0 is the setting for clocks that stop. */
+/* With trust_clocks, no clock may stop. */
 static void keep_asleep(struct host *h)
 {
-	host_pause(h, SLEEP_US, h->world->lease_ms == 0);
+	host_pause(h, SLEEP_US, !h->world->trusts_clocks);
 	isolate(h, SLEEP_US);
 }
 

@@ -202,15 +202,14 @@ static void draw_hosts(struct world *w, uint64_t seed)
 	if (w->preferred.is_used)
 		preferred_plan(w);
 	w->think_max_us *= 3 * w->client_count;
-	w->lease_ms =
-	    rng_once_in(&w->rng, w->peers.succession.stage == SUCCESSION_PLANNED ? 2 : 5) ? 0 : CONFIG_LEASE_MS;
+	w->trusts_clocks = !rng_once_in(&w->rng, w->peers.succession.stage == SUCCESSION_PLANNED ? 2 : 5);
 	w->coordinator.used = rng_once_in(&w->rng, 6);
 	for (i = 0; i < w->host_count; i++) {
 		w->hosts[i].clock_us = rng_below(&w->rng, MS(100000));
 		w->hosts[i].clock_per_mille = 995 + 5 * rng_below(&w->rng, 3);
 	}
-	trace(w, "%u hosts, layout %s, lease_ms %" PRIu64 "%s, faults of hosts %x", w->host_count, w->layout,
-	      w->lease_ms, w->coordinator.used ? ", a coordinator" : "", w->faults.host_kinds);
+	trace(w, "%u hosts, layout %s%s%s, faults of hosts %x", w->host_count, w->layout,
+	      w->trusts_clocks ? ", trust_clocks" : "", w->coordinator.used ? ", a coordinator" : "", w->faults.host_kinds);
 }
 
 static void reset(struct world *w, uint64_t seed, bool tracing)
@@ -238,7 +237,7 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->last_pid = 0;
 	w->healed_us = 0;
 	w->host_count = 1;
-	w->lease_ms = CONFIG_LEASE_MS;
+	w->trusts_clocks = true;
 	w->image.host = w->astray = w->updated = NULL;
 	memset(&w->peers, 0, sizeof(w->peers));
 	memset(&w->preferred, 0, sizeof(w->preferred));

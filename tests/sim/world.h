@@ -466,7 +466,7 @@ struct world {
 	struct host hosts[SIM_HOSTS_MAX];
 	unsigned host_count;
 	const char *layout; /* the host that each node is meant for: "0012" */
-	uint64_t lease_ms;  /* the setting */
+	bool trusts_clocks; /* the setting */
 	struct host_image image;
 	struct host *astray;  /* its old or empty disk lets it run as a cluster of its own; NULL: none */
 	struct host *updated; /* was astray until the real master updated its nodes; a claim may still stop it */

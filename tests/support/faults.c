@@ -12,6 +12,7 @@
  *   space   statvfs(), fstatvfs()            free BYTES
  *   sparse  posix_fallocate()                on                         (no path; it only sets the size, as on ZFS)
  *   wall    clock_gettime(CLOCK_REALTIME)    offset SECONDS             (no path: every process)
+ *   boot    clock_gettime(CLOCK_BOOTTIME)    stop SECONDS               (no path; the clock stops at that value)
  *   busy    clock_gettime() of a thread's CPU clock by its id   on      (no path; the clock follows the time)
  *   exchange  renameat2(RENAME_EXCHANGE)     errno NUMBER             (no path)
  *   tmpfile open(), openat() with O_TMPFILE  errno NUMBER             (no path)
@@ -439,6 +440,10 @@ int clock_gettime(clockid_t id, struct timespec *ts)
 		stick();
 		if (load(&f, "wall"))
 			ts->tv_sec += atol(f.word);
+	}
+	if (rc == 0 && id == CLOCK_BOOTTIME && load(&f, "boot") && ts->tv_sec >= atol(f.word)) {
+		*ts = (struct timespec){.tv_sec = atol(f.word)};
+		hit("boot");
 	}
 	if (rc == 0 && id < 0 && load(&f, "busy"))
 		rc = (int)syscall(SYS_clock_gettime, CLOCK_MONOTONIC, ts);

@@ -2,6 +2,7 @@
 import errno
 import fcntl
 import os
+import time
 
 from support.cluster import wait_until
 from support.harness import build_preloaded
@@ -72,6 +73,11 @@ class Faults:
 
     def wall(self, seconds):
         self.switch("wall", "offset %d" % seconds, "-")
+
+    def stop_clock(self) -> None:
+        """Returns when the clock of leases has stopped. It never goes back."""
+        self.switch("boot", "stop %d" % (time.clock_gettime(time.CLOCK_BOOTTIME) + 1.5), "-")
+        self.wait_hit("boot")
 
     def busy(self) -> None:
         self.switch("busy", "on", "-")

@@ -263,7 +263,7 @@ def a_longer_history_of_another_copy_does_not_pass_for_the_own(ctx):
 
 @scenario(start=False, timeout_s=120, long=True)
 def discarded_records_do_not_pass_for_the_last_writes(ctx):
-    s3, _, hosts = three_hosts(ctx, interval_ms=20, durability="async", lease_ms=2000)
+    s3, _, hosts = three_hosts(ctx, interval_ms=20, durability="async", lease_ms=2000, trust_clocks=True)
     former = hosts.master()
     others = hosts.others(former)
     for host in others:

@@ -103,7 +103,7 @@ def restart_corrects_the_nodes_of_a_supervisor_that_started_with_a_wrong_lease(c
 
 @scenario(start=False, timeout_s=120, long=True)
 def a_master_relies_on_no_longer_lease_than_its_replicas_keep(ctx):
-    hosts = Hosts(ctx, settings={"lease_ms": 6000}).start()
+    hosts = Hosts(ctx, settings={"lease_ms": 6000, "trust_clocks": True}).start()
     hosts.move_master(hosts[1])
     hosts[1].ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
     for host in hosts[2], hosts[3]:  # the supervisors take over their nodes, and restart them with the new value

@@ -1,14 +1,20 @@
 """The lease, and clients that ask any host: no answer from the past, no needless election, no stuck request."""
 import os
 import pathlib
+import secrets
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from support import sp
 from support.faults import Faults
+from support.group import Group
 from support.harness import scenario
 from support.host_checks import get, says_master
 from support.hosts import PORT, Hosts
+from support.hrana import open_stream
+from support.load import Load
+from support.releases import last_release
 
 COUNT = "SELECT count(*) FROM t"
 
@@ -26,7 +32,7 @@ def add_sink(host, sink):
 
 
 @scenario(start=False, timeout_s=120,
-          cases={"by_its_clock": ({},), "with_lease_ms_0_and_async": ({"lease_ms": 0, "durability": "async"},)})
+          cases={"by_its_clock": ({"trust_clocks": True},), "with_async": ({"durability": "async"},)})
 def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     hosts = Hosts(ctx, settings=settings)
     old = start(hosts)
@@ -57,6 +63,98 @@ def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     hosts.net.heal()
     assert hosts.wait(lambda: old.query(COUNT).json.get("rows"), 20, "the old master to forward") == [[2]]
     old.wait_converged()
+
+
+@scenario(start=False, timeout_s=120, cases={"by_default": (False,), "unless_it_trusts_clocks": (True,)},
+          full_only={"unless_it_trusts_clocks": "it only shows that the fault works"})
+def master_whose_clock_stops_serves_no_outdated_read(ctx, trusts_clocks):
+    settings = {"lease_ms": 1500 * ctx.slow, "trust_clocks": True} if trusts_clocks else {}
+    faults, hosts = Faults(ctx), Hosts(ctx, settings=settings)
+    old = faults.prepare(hosts[1])
+    start(hosts)
+    hosts.move_master(old)
+    faults.stop_clock()
+    hosts.isolate(old)
+    hosts.master(hosts.others(old)).ok("INSERT INTO t VALUES (2)")
+    if trusts_clocks:
+        assert old.query(COUNT).value == 1
+    else:
+        for sql in COUNT, "INSERT INTO t VALUES (1)", "DELETE FROM t WHERE k = 2":
+            old.query(sql, timeout_ms=50).must_fail(503, "NO_QUORUM")
+    faults.off("boot")
+
+
+def has_found_a_lost_host(host):
+    log = pathlib.Path(host.data_dir, "log", host.own_node() + ".log")
+    return "the probe of its host has failed" in log.read_text()
+
+
+@scenario(start=False, timeout_s=120)
+def replicas_tell_a_lost_host_from_a_stalled_one(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 500}, tls=True)
+    stalled = start(hosts)
+    pid = stalled.pid(stalled.own_node())
+    pids = stalled.freeze("supervisor"), stalled.freeze_pid(pid)
+    hosts.master(hosts.others(stalled))
+    assert not any(map(has_found_a_lost_host, hosts.others(stalled)))
+    for pid in pids:
+        stalled.thaw(pid)
+    hosts.wait_all_up()
+    stalled.wait_converged()
+    hosts.master().power_off()
+    assert hosts.master().query(COUNT).value == 1
+    assert any(map(has_found_a_lost_host, hosts.running()))
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def master_of_the_last_release_keeps_its_whole_lease_during_an_upgrade(ctx):
+    def upgrade(host):
+        host.stop()
+        host.supervisor_bin = os.path.join(ctx.build_dir, "grizzly-supervisor")
+        host.start_supervisor()
+        hosts.wait_all_up()
+
+    hosts = Hosts(ctx, settings={"lease_ms": 500})
+    for host in hosts:
+        host.supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
+    start(hosts)
+    old = hosts[1]
+    load = Load(old, writers=2, keep_alive=False)
+    upgrade(hosts[2])
+    hosts.move_master(hosts[2])  # Replicas of the last release confirm its requests.
+    load.wait_more(20)
+    hosts.move_master(old)
+    upgrade(hosts[3])
+    load.wait_more(20)
+    load.stop()
+    assert not load.errors, load.errors
+
+    hosts.move_master(old)
+    hosts.isolate(old)
+    hosts.master(hosts.others(old)).ok("INSERT INTO t VALUES (2)")
+    old.query(COUNT, timeout_ms=50).must_fail(503, "NO_QUORUM")
+    assert not any(map(has_found_a_lost_host, hosts.others(old)))
+    hosts.net.heal()
+    upgrade(old)
+    load.verify()
+
+
+@scenario(start=False, timeout_s=120)
+def a_partition_on_several_hosts_confirms_its_own_steps(ctx):
+    hosts = Hosts(ctx, settings={"remote": {"allow": ["*:*"]}}).start(2)
+    hosts.move_master(hosts[1])
+    shutil.copy(os.path.join(hosts[1].data_dir, "token"), hosts[3].data_dir)
+    hosts[3].config.update(cluster=secrets.token_hex(16), replicas=0)
+    hosts[3].write_config()
+    g = Group(ctx, 1, first=hosts[1])
+    g.add(hosts[3].start())
+    g.rebalance()
+    g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (k)")
+    g.ok("INSERT INTO t VALUES " + ", ".join("(%d, 1)" % k for k in range(20)))
+    open_stream(hosts[1]).run("BEGIN", "SELECT sum(v) FROM t", "UPDATE t SET v = 2", "COMMIT")
+    assert [host.query("SELECT sum(v) FROM t").value for host in hosts] == [40] * 3
+    hosts.net.cut([1], [2])
+    assert not hosts[1].query("SELECT sum(v) FROM t", timeout_ms=100).ok
 
 
 @scenario(start=False, timeout_s=120)

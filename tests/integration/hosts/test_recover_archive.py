@@ -31,9 +31,9 @@ def await_copy(c, rows):
     c.wait(lambda: [n for n, in received()] == rows, 30, "the sink's copy to have %s" % rows)
 
 
-def start(ctx):
+def start(ctx, **settings):
     sink = {"name": "copy", "from": "snapshot", "command": [sys.executable, "-S", "-c", APPEND, lines_path(ctx)]}
-    hosts = Hosts(ctx, settings={"lease_ms": 2000 * ctx.slow, "feed": {"sinks": [sink]}})
+    hosts = Hosts(ctx, settings={"lease_ms": 2000 * ctx.slow, "feed": {"sinks": [sink]}, **settings})
     store = S3Mock(ctx, network.address(network.CLIENTS))
     key = pathlib.Path(ctx.directory, "archive.key")
     key.touch(0o600)
@@ -129,7 +129,7 @@ def a_replica_catches_up_from_a_bucket_that_is(ctx, failing):
 
 @scenario(start=False, timeout_s=120, long=True)
 def the_bucket_replaces_a_deposed_masters_uncommitted_records(ctx):
-    hosts, _, archive, _ = start(ctx)
+    hosts, _, archive, _ = start(ctx, trust_clocks=True)
     last = hosts.master()
     hosts.isolate(last)
     assert last.query("INSERT INTO t VALUES (7)", timeout_ms=1000).json["outcome"] == "unknown"

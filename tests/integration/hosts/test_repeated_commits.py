@@ -5,6 +5,7 @@ import os
 from support.failover_clients import CLIENTS
 from support.faults import DiskFaults
 from support.harness import scenario
+from support.host_checks import says_master
 from support.hosts import Hosts
 from support.hrana import HranaError, open_stream, uuid7
 from support.proxy import Proxy
@@ -13,8 +14,8 @@ PATHS = {"root": ("",), "parallel": ("/parallel",), "read_committed": ("/read-co
 
 
 def start(ctx):
-    """With lease_ms 0, a master reports the lack of a quorum as the loss of the stream."""
-    disk, hosts = DiskFaults(ctx), Hosts(ctx, settings={"lease_ms": 0, "commit_timeout_ms": 300 * ctx.slow})
+    """Two hosts elect no master without each other."""
+    disk, hosts = DiskFaults(ctx), Hosts(ctx, 2, settings={"commit_timeout_ms": 300 * ctx.slow})
     for host in hosts:
         disk.prepare(host)
     master = hosts.start().master()
@@ -42,7 +43,11 @@ def a_commit_without_a_quorum_stays_in_doubt(ctx, path):
         return None
 
     stall_replicas(hosts, master, disk)
-    errors = [commit() for _ in range(4)]
+    errors = [commit() for _ in range(2)]
+    hosts.isolate(master)  # Without its lease, a master reports the lack of a quorum as the loss of the stream.
+    master.wait(lambda: not says_master(master), 20, "the lease to end")
+    errors += [commit() for _ in range(2)]
+    hosts.net.heal()
     disk.off("sync")
     assert all(e is not None and (e.outcome == "unknown" or e.code == "NO_QUORUM") for e in errors), errors
     master.wait(lambda: commit() is None, 30, "the COMMIT's record")

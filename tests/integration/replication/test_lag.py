@@ -127,7 +127,7 @@ def a_replica_of_a_deposed_master_serves_no_old_rows_and_no_backup(ctx):
 
 @scenario(start=False, timeout_s=120, long=True)
 def a_deposed_async_master_gives_no_backup_despite_its_higher_lsn(ctx):
-    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, **IMPATIENT}).start()
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, "trust_clocks": True, **IMPATIENT}).start()
     hosts.move_master(hosts[1])
     hosts[1].ok("CREATE TABLE t(v)")
     hosts.wait_all_up()
@@ -142,7 +142,7 @@ def a_deposed_async_master_gives_no_backup_despite_its_higher_lsn(ctx):
 
 @scenario(start=False, timeout_s=120)
 def a_refused_replica_says_so_and_does_not_take_its_lsn_for_the_masters(ctx):
-    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, **IMPATIENT}).start()
+    hosts = Hosts(ctx, settings={"durability": "async", "lease_ms": 6000, "trust_clocks": True, **IMPATIENT}).start()
     old = hosts.master()
     node = old.own_node()
     old.ok("CREATE TABLE t(v)")

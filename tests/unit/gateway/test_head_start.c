@@ -51,3 +51,14 @@ UNIT_TEST(each_term_after_the_first_has_one_head_start)
 	UNIT_EQ(head_start_is_over(&h, late_ms), true);
 	UNIT_EQ(head_start_admit(&h, 4, ARRIVAL_CLAIMS, late_ms), false);
 }
+
+UNIT_TEST(the_delays_after_an_early_election_count_from_the_end_of_the_lease)
+{
+	struct head_start h = {.earliest_ms = START_MS + 200};
+
+	UNIT_EQ(head_start_admit(&h, 2, ARRIVAL_REPLAY, START_MS), true);
+	UNIT_EQ(head_start_admit(&h, 2, ARRIVAL_CLAIMS, START_MS + 199 + HEAD_START_CLAIMS_MS), false);
+	UNIT_EQ(head_start_admit(&h, 2, ARRIVAL_CLAIMS, START_MS + 200 + HEAD_START_CLAIMS_MS), true);
+	UNIT_EQ(head_start_admit(&h, 2, ARRIVAL_LOCKS, START_MS + 199 + HEAD_START_LOCKS_MS), false);
+	UNIT_EQ(head_start_admit(&h, 2, ARRIVAL_LOCKS, START_MS + 200 + HEAD_START_LOCKS_MS), true);
+}

@@ -104,6 +104,7 @@ static struct wire_msg *sample(enum wire_type type)
 		break;
 	case WIRE_CLOCK:
 		msg.body.clock.redials = 3;
+		msg.body.clock.distrusts_clocks = true;
 		msg.body.clock.members.version = 4;
 		msg.body.clock.members.entries[1] =
 		    (struct members_entry){MEMBERS_VOTER, 0, 8082, 8182, 8282, 8080, "10.0.0.2"};

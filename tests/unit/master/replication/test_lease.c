@@ -28,19 +28,19 @@ static struct members members_of(uint64_t version, const char *states, bool host
 }
 
 /* The first node is master since 1000 ms. */
-static struct lease lease_of(const char *states, bool hosts, uint64_t lease_ms)
+static struct lease lease_of(const char *states, bool hosts, uint64_t lease_ms, bool trusts_clocks)
 {
 	const struct members m = members_of(1, states, hosts);
 	struct lease l;
 
-	lease_init(&l, 0, lease_ms);
+	lease_init(&l, 0, lease_ms, trusts_clocks);
 	lease_set_members(&l, &m, MS(1000));
 	return l;
 }
 
 static void lease_counts_from_the_sending_time(void)
 {
-	struct lease l = lease_of("vvvr", true, 500);
+	struct lease l = lease_of("vvvr", true, 500, true);
 
 	lease_on_echo(&l, 3, MS(1000), 500, MS(1001)); /* no voter */
 	lease_on_echo(&l, 2, MS(9000), 500, MS(1001)); /* never sent */
@@ -54,7 +54,7 @@ static void lease_counts_from_the_sending_time(void)
 
 UNIT_TEST(a_master_relies_on_no_more_than_the_patience_of_each_replica)
 {
-	struct lease l = lease_of("vvv", true, 5000);
+	struct lease l = lease_of("vvv", true, 5000, true);
 
 	lease_on_echo(&l, 1, MS(10000), 5000, MS(10001));
 	CU_ASSERT_EQUAL(lease_until_us(&l), MS(14500));
@@ -67,7 +67,7 @@ UNIT_TEST(a_master_relies_on_no_more_than_the_patience_of_each_replica)
 UNIT_TEST(the_echo_of_a_removed_node_does_not_count_for_its_heir)
 {
 	struct members m = members_of(2, "vv", true);
-	struct lease l = lease_of("vv", true, 500);
+	struct lease l = lease_of("vv", true, 500, true);
 
 	lease_on_echo(&l, 1, MS(1050), 500, MS(1051));
 	lease_set_members(&l, &m, MS(1060));
@@ -79,7 +79,7 @@ UNIT_TEST(the_echo_of_a_removed_node_does_not_count_for_its_heir)
 
 static void lease_needs_both_sets_of_a_change(void)
 {
-	struct lease joining = lease_of("vvvj", true, 500), leaving = lease_of("vvl", true, 500);
+	struct lease joining = lease_of("vvvj", true, 500, true), leaving = lease_of("vvl", true, 500, true);
 
 	lease_on_echo(&joining, 1, MS(1100), 500, MS(1101));
 	CU_ASSERT_EQUAL(lease_until_us(&joining), 0);
@@ -91,25 +91,30 @@ static void lease_needs_both_sets_of_a_change(void)
 
 static void one_host_or_one_voter_needs_no_echo(void)
 {
-	struct lease one_host = lease_of("vvv", false, 500), one_voter = lease_of("vr", true, 0);
+	struct lease one_host = lease_of("vvv", false, 500, true), one_voter = lease_of("vr", true, 500, false);
 
 	CU_ASSERT_EQUAL(lease_until_us(&one_host), LEASE_FOREVER);
 	CU_ASSERT_EQUAL(lease_until_us(&one_voter), LEASE_FOREVER);
 	CU_ASSERT_EQUAL(lease_left_ms(&one_voter, MS(99000)), 500);
 }
 
-static void lease_ms_0_covers_only_the_past(void)
+static void by_default_an_echo_covers_only_the_past(void)
 {
-	struct lease l = lease_of("vvv", true, 0);
+	struct lease l = lease_of("vvv", true, 500, false);
 
 	lease_on_echo(&l, 1, MS(1000), 500, MS(1001));
 	CU_ASSERT_EQUAL(lease_until_us(&l), MS(1000));
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1001)), 449);
+	CU_ASSERT_EQUAL(lease_confirmers(&l), 3);
+	lease_on_echo(&l, 2, MS(1300), 300, MS(1301));
+	CU_ASSERT_EQUAL(lease_until_us(&l), MS(1300));
+	CU_ASSERT_EQUAL(lease_trusted_until_us(&l), MS(1570));
+	CU_ASSERT_EQUAL(lease_confirmers(&l), 5);
 }
 
 static void unanswered_master_binds_nobody_until_answers_return(void)
 {
-	struct lease l = lease_of("vvv", true, 500);
+	struct lease l = lease_of("vvv", true, 500, true);
 
 	CU_ASSERT_EQUAL(lease_clock(&l, MS(1499)), MS(1499));
 	CU_ASSERT_EQUAL(lease_clock(&l, MS(1500)), 0);
@@ -132,21 +137,59 @@ static void replica_is_bound_by_its_start_and_its_master(void)
 
 	promise_init(&p, 33, 500, MS(1000));
 	CU_ASSERT_FALSE(promises(&p, 66, 0, 1499));
-	CU_ASSERT_EQUAL(promise_on_clock(&p, 1, 7, MS(1499)), 0);
-	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 0, MS(1499)), 0);
+	CU_ASSERT_EQUAL(promise_on_clock(&p, 1, 7, false, MS(1499)), 0);
+	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 0, false, MS(1499)), 0);
 	CU_ASSERT_TRUE(promises(&p, 66, 0, 1500));
-	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 7, MS(2000)), 7);
+	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 7, false, MS(2000)), 7);
 	CU_ASSERT_TRUE(promises(&p, 33, 0, 2001));
 	promise_set_term(&p, 33);
 	CU_ASSERT_FALSE(promises(&p, 66, 32, 2499));
 	CU_ASSERT_TRUE(promises(&p, 66, 33, 2001));
 	promise_set_term(&p, 66);
-	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 8, MS(2002)), 0);
+	CU_ASSERT_EQUAL(promise_on_clock(&p, 33, 8, false, MS(2002)), 0);
 	CU_ASSERT_TRUE(promises(&p, 67, 0, 2003));
 	promise_init(&p, 0, 500, MS(3000)); /* a new node, whose first HELLO comes before the first clock */
 	promise_set_term(&p, 1);
 	CU_ASSERT_FALSE(promises(&p, 2, 0, 3499));
 	CU_ASSERT_TRUE(promises(&p, 2, 0, 3500));
+}
+
+/* For how long a clock binds a replica that finds the master's host lost. */
+static uint64_t firm_ms(uint64_t lease_ms, bool distrusts_clocks, uint64_t round_trip_ms, uint64_t since_start_ms)
+{
+	struct promise p;
+
+	promise_init(&p, 33, lease_ms, MS(9000 - since_start_ms));
+	p.round_trip_us = MS(round_trip_ms);
+	promise_on_clock(&p, 33, 7, distrusts_clocks, MS(9000));
+	UNIT_EQ(promise_bound_ms(&p, MS(9000)), lease_ms);
+	promise_on_host_lost(&p);
+	UNIT_EQ(promise_bound_ms(&p, MS(9000)) >= p.firm_us / 1000, true);
+	return promise_bound_ms(&p, MS(9000));
+}
+
+UNIT_TEST(a_lost_host_frees_a_replica_early_only_if_no_master_relies_on_the_rest)
+{
+	UNIT_EQ(firm_ms(500, true, 0, 5000), 300);
+	UNIT_EQ(firm_ms(500, true, 40, 5000), 380);
+	UNIT_EQ(firm_ms(500, true, 200, 5000), 500);
+	UNIT_EQ(firm_ms(200, true, 0, 5000), 200);
+	UNIT_EQ(firm_ms(1000, true, 0, 5000), 1000);
+	UNIT_EQ(firm_ms(500, false, 0, 5000), 500);
+	UNIT_EQ(firm_ms(500, true, 0, 50), 450);
+}
+
+UNIT_TEST(a_probe_that_begins_late_gets_its_whole_time)
+{
+	struct promise p;
+
+	promise_init(&p, 33, 500, MS(0));
+	promise_on_clock(&p, 33, 7, true, MS(1000));
+	UNIT_EQ(promise_probe_us(&p, MS(1150)), MS(150));
+	UNIT_EQ(promise_probe_us(&p, MS(1350)), MS(100));
+	UNIT_EQ(promise_probe_us(&p, MS(1400)), 0);
+	promise_on_clock(&p, 33, 8, false, MS(2000));
+	UNIT_EQ(promise_probe_us(&p, MS(2150)), 0);
 }
 
 static void term_is_begun_once_by_the_process_that_voted(void)
@@ -240,7 +283,7 @@ static const struct unit_test tests[] = {
     {"lease_counts_from_the_sending_time", lease_counts_from_the_sending_time},
     {"lease_needs_both_sets_of_a_change", lease_needs_both_sets_of_a_change},
     {"one_host_or_one_voter_needs_no_echo", one_host_or_one_voter_needs_no_echo},
-    {"lease_ms_0_covers_only_the_past", lease_ms_0_covers_only_the_past},
+    {"by_default_an_echo_covers_only_the_past", by_default_an_echo_covers_only_the_past},
     {"unanswered_master_binds_nobody_until_answers_return", unanswered_master_binds_nobody_until_answers_return},
     {"replica_is_bound_by_its_start_and_its_master", replica_is_bound_by_its_start_and_its_master},
     {"term_is_begun_once_by_the_process_that_voted", term_is_begun_once_by_the_process_that_voted},
