@@ -14,7 +14,6 @@
 
 #define NODE_FACT_LIST(X)                                                                                              \
 	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \
-	X(FACT_TOKEN_SENT_TO, "token_sent_to")                                                                         \
 	X(FACT_DIRECTORY_COPIED, "directory_copied")                                                                   \
 	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \
 	X(FACT_BACKUP_LSN, "backup_lsn")                                                                               \

@@ -71,8 +71,6 @@ static const struct kind kinds[] = {
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"certificate_expired", CRITICAL,
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
-    {"token_exposed", CRITICAL,
-     "Unless you trust that address and add it now, rotate the first token. See \"Tokens\" in security.md."},
     {"roles_differ", WARNING,
      "Give all hosts and partitions the same setting `roles`, and run `grizzly-supervisor reload` on each host."},
     {"file_invalid", WARNING,
@@ -428,22 +426,6 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
 }
 
-/* Whether the node has this fact, and no node before it has the same. */
-static bool is_first_with(const struct pass *p, const struct json *node, const char *key)
-{
-	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
-		if (is(other, key, text_of(node, key)))
-			return false;
-	return !is(node, key, "");
-}
-
-static void check_trust(struct pass *p, const struct json *node)
-{
-	if (is_first_with(p, node, fact_key(FACT_TOKEN_SENT_TO)))
-		report(p, "token_exposed", "the first token was sent to %s, which has not joined the group",
-		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
-}
-
 static void check_copy(struct pass *p, const struct json *node)
 {
 	const char *key = fact_key(FACT_DIRECTORY_COPIED), *host = text_of(node, "host");
@@ -606,7 +588,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "faulty_optimizations", "the SQLite of %s has a fault that gives wrong results",
 			       text_of(node, "id"));
 		check_indexes(p, node);
-		check_trust(p, node);
 		check_copy(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {

@@ -3,7 +3,7 @@
  *
  * Invariant: a token leaves remote_access_route() only for an address of an entry of remote.nodes, or for a target of
  * own_addresses_find(). Loopback addresses and those of remote.allow get none.
- * remote_access_partition() gives the cluster's own token for the addresses that an admin has put into the catalog.
+ * remote_access_partition() gives the cluster's own token for the addresses that its holder has put into the catalog.
  */
 #include "common/client/remote_access.h"
 
@@ -13,11 +13,11 @@
 #include <string.h>
 
 #include "common/auth/token.h"
-#include "common/auth/token_exposure.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/address_pattern.h"
 #include "common/client/remote_entries.h"
+#include "common/config/config_show.h"
 #include "common/config/term_file.h"
 
 struct known_members {
@@ -158,6 +158,8 @@ enum db_err remote_access_route(struct remote_access *a, const char *name, struc
 	if (route->tries++ == 0)
 		route->entry = remote_entries_find(a->entries, name);
 	if (route->entry != NULL) {
+		if (config_check_remote_node(&route->entry->settings, em) != DB_OK)
+			return DB_INVALID;
 		follow_entry(a, route);
 		return token_from(a, &route->entry->token, route->entry->settings.token_file, name, token, em);
 	}
@@ -181,7 +183,7 @@ static struct remote_entry *find_by_address(const struct remote_access *a, const
 
 	if (entry != NULL && entry->rotation.count > 0 && !address_rotation_has(&entry->rotation, address))
 		return NULL;
-	return entry;
+	return entry != NULL && config_check_remote_node(&entry->settings, NULL) == DB_OK ? entry : NULL;
 }
 
 enum db_err remote_access_check_partition(const struct remote_access *a, const char *address, struct errmsg *em)
@@ -229,20 +231,6 @@ enum db_err remote_access_partition(struct remote_access *a, struct partition_tr
 	if (tries->has_partition_token || copy_recent_token(a, token))
 		return DB_OK;
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
-}
-
-enum db_err remote_access_note_exposure(const struct remote_access *a, const char *addresses, struct errmsg *em)
-{
-	const struct token_exposure exposure = {.token_path = a->own_token_path, .cluster_id = a->config->cluster_id};
-	char address[REMOTE_ADDRESS_MAX];
-	enum db_err err = DB_OK;
-
-	for (const char *p = addresses; err == DB_OK && *p != '\0'; p += *p == ',') {
-		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
-		if (!is_own(a, address))
-			err = token_exposure_add(&exposure, address, em);
-	}
-	return err;
 }
 
 /* ---- TLS */

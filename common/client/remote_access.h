@@ -54,10 +54,6 @@ struct partition_contacts *remote_access_contacts(const struct remote_access *a)
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em);
 
-/* Records that the first token may have reached these addresses, which have commas between them. This cluster's own
- * are left out. See common/auth/token_exposure.h. */
-enum db_err remote_access_note_exposure(const struct remote_access *a, const char *addresses, struct errmsg *em);
-
 /* Fills *tls, how to ask address: member, or an address of this cluster or of one of its partitions, as its members ask
  * each other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any
  * thread. */

@@ -65,7 +65,10 @@ bool remote_entries_set(struct remote_entries *e, const struct cluster_config *c
 
 	pthread_mutex_lock(&e->mutex);
 	for (size_t i = 0; ok && i < config->remote.node_count; i++) {
-		nodes[i] = find_or_add(e, &config->remote.nodes[i]);
+		struct config_remote_node settings = config->remote.nodes[i];
+
+		settings.insecure |= config->insecure;
+		nodes[i] = find_or_add(e, &settings);
 		ok = nodes[i] != NULL;
 	}
 	if (ok) {

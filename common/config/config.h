@@ -67,6 +67,7 @@ struct config_remote_node {
 	char addresses[1024];                    /* with commas between them; "": the key is the address */
 	char token_file[CONFIG_PATH_MAX];
 	bool tls;                      /* asked with https */
+	bool insecure;                 /* its token may cross the network without that */
 	char ca_file[CONFIG_PATH_MAX]; /* "": whom the system trusts */
 };
 

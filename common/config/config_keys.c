@@ -80,15 +80,16 @@ const struct config_key config_keys[] = {
      LIST(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
-     "HTTPS and verifies the name in the certificate, and `\"tls\": {}` uses the system's CAs. Paths are relative to "
+     "HTTPS and verifies the name in the certificate, and `\"tls\": {}` uses the system's CAs. An entry without `tls` "
+     "needs `\"insecure\": true`, in itself or as a setting, unless its addresses are loopback. Paths are relative to "
      "the data directory. With `\"addresses\": [\"host:port\", \"host:port\"]`, the key is only the name in SQL, and "
      "requests go to one of these addresses that serves."},
     {"logging", "level", CONFIG_COMMON | CONFIG_RELOAD, WORD(logging.level, level_words, LOG_LEVEL_INFO),
      "The lowest level of messages that are logged."},
 
     {"", "insecure", CONFIG_MAY_DIFFER | CONFIG_OWN, FLAG(insecure, false),
-     "Allows a `bind` address that other machines can reach without `tls`. Tokens and data then cross the network "
-     "unencrypted, so use it only if you trust every machine on the network."},
+     "Allows a `bind` address that other machines can reach, and entries of `remote.nodes`, without `tls`. Tokens and "
+     "data then cross the network unencrypted, so use it only if you trust every machine on the network."},
     {"", "lease_ms", CONFIG_AGREED, NUMBER(lease_ms, 0, 60000, CONFIG_LEASE_MS),
      "In a multi-host cluster, how long the replicas wait for a silent master before they allow an election. Up to "
      "the default, they wait only 300 ms if its host accepts no connection either, unless `trust_clocks` is set. "

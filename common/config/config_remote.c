@@ -9,7 +9,9 @@
 #include <string.h>
 
 #include "common/base/integer.h"
+#include "common/config/bind.h"
 #include "common/config/config_key.h"
+#include "common/config/config_show.h"
 
 bool config_is_address(const char *text)
 {
@@ -93,11 +95,14 @@ static void read_node(struct config_remote_node *node, const struct config_key *
 			read_tls(node, k, r);
 		else if (strcmp(r->key, "addresses") == 0)
 			read_addresses(node, k, r);
+		else if (strcmp(r->key, "insecure") == 0 && r->value.type == JSON_BOOLEAN)
+			node->insecure = r->value.integer != 0;
 		else
 			good = false;
 	}
 	if (!good || node->token_file[0] == '\0')
-		config_refuse(r, k, "expected {\"token_file\": \"path\"}, and perhaps \"tls\" and \"addresses\"");
+		config_refuse(
+		    r, k, "expected {\"token_file\": \"path\"}, and perhaps \"tls\", \"insecure\" and \"addresses\"");
 }
 
 static void read_nodes(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
@@ -144,6 +149,8 @@ static void add_nodes(struct json *object, const struct cluster_config *c, const
 		json_add_string(entry, "token_file", node->token_file);
 		if (node->addresses[0] != '\0')
 			json_add(entry, "addresses", list_addresses(node));
+		if (node->insecure)
+			json_add_bool(entry, "insecure", true);
 		if (node->tls) {
 			tls = json_new_object();
 			if (node->ca_file[0] != '\0')
@@ -179,6 +186,42 @@ static void add_allowed(struct json *object, const struct cluster_config *c, con
 	for (i = 0; i < c->remote.allow_count; i++)
 		json_add_string(list, NULL, c->remote.allow[i]);
 	json_add(object, k->name, list);
+}
+
+/* Asks no DNS, because a name may lead elsewhere later. */
+static bool is_loopback(const char *address)
+{
+	char text[CONFIG_REMOTE_ADDRESS_MAX], host[CONFIG_REMOTE_ADDRESS_MAX];
+
+	snprintf(text, sizeof(text), "%.*s", (int)(strrchr(address, ':') - address), address);
+	return strcmp(text, "localhost") == 0 ||
+	       (bind_take(host, sizeof(host), text) && bind_is_address(host) && bind_is_loopback(host));
+}
+
+enum db_err config_check_remote_node(const struct config_remote_node *node, struct errmsg *em)
+{
+	const char *p = node->addresses[0] != '\0' ? node->addresses : node->address;
+	char address[CONFIG_REMOTE_ADDRESS_MAX];
+
+	for (; *p != '\0' && !node->tls && !node->insecure; p += *p == ',') {
+		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
+		if (!is_loopback(address))
+			return errmsg_set(
+			    em, DB_INVALID,
+			    "%s: its entry in remote.nodes would send the token unencrypted; add \"tls\" to it, "
+			    "or \"insecure\": true if you trust every machine on the network",
+			    node->address);
+	}
+	return DB_OK;
+}
+
+enum db_err config_check_remote_nodes(const struct cluster_config *config, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	for (size_t i = 0; err == DB_OK && !config->insecure && i < config->remote.node_count; i++)
+		err = config_check_remote_node(&config->remote.nodes[i], em);
+	return err;
 }
 
 const struct config_type config_nodes = {read_nodes, add_nodes, "an object with an entry for each address", NULL};

@@ -81,22 +81,11 @@ static struct admin_job *take_job(struct mover *m, uint64_t due_ms)
 	return oldest;
 }
 
-/* Asking an address for a proof first would not help, because it can pose as a release that gives none. */
-static enum query_code execute(struct mover *m, const struct admin_statement *s, const char *addresses,
-			       char message[ERRMSG_TEXT_MAX])
-{
-	struct errmsg em = {0};
-	enum query_code code;
-
-	m->io->stranger.addresses = m->job->has_first_token ? NULL : addresses;
-	m->io->stranger.is_joining = s->kind == ADMIN_ADD_PARTITION;
-	code = membership_execute(m, s, addresses, message);
-	if (code != QUERY_OK && m->io->stranger.was_reached &&
-	    remote_access_note_exposure(m->io->f->options.access, addresses, &em) != DB_OK)
-		log_error("partitions: cannot record that the first token was sent to %s: %s", addresses, em.text);
-	m->io->stranger = (struct stranger){0};
-	return code;
-}
+/* No proof by the address could replace this rule. A listener can pass a challenge on to a real node, or take over
+ * that node's port later. */
+#define NEEDS_FIRST_TOKEN                                                                                              \
+	"this statement sends the first token to the addresses that it names, so only that token may run it; it is "   \
+	"in the file \"token\" of the data directory"
 
 static void run_job(struct mover *m)
 {
@@ -119,8 +108,10 @@ static void run_job(struct mover *m)
 	else if (!group_io_is_master(m->io, &view))
 		code =
 		    query_error_set(&m->io->error, QUERY_NO_MASTER, "this node is not the master; nothing was changed");
+	else if (s.list != NULL && !m->job->has_first_token)
+		code = query_error_deny(&m->io->error, NEEDS_FIRST_TOKEN);
 	else
-		code = execute(m, &s, (const char *)addresses.data, message);
+		code = membership_execute(m, &s, (const char *)addresses.data, message);
 	if (code == QUERY_OK && s.list != NULL && m->io->f->options.share_tokens != NULL)
 		m->io->f->options.share_tokens(m->io->f->options.arg);
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->io->error.message);

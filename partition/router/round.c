@@ -41,7 +41,6 @@ void round_start(struct round *r, struct front_worker *worker)
 				       .catalog = r->catalog,
 				       .step = &r->step,
 				       .deadline_ms = r->deadline_ms,
-				       .stranger = r->stranger,
 				       .done = on_reply,
 				       .arg = r};
 

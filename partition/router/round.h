@@ -15,7 +15,6 @@ struct round {
 	void (*done)(struct round *r); /* may be called before round_start() returns */
 	void *arg;
 	const struct buf *payloads; /* by partition, for the step's payload; may be NULL */
-	struct stranger *stranger;  /* may be NULL */
 
 	struct round_part {
 		struct query_error error;

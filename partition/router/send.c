@@ -21,12 +21,11 @@
 #include "partition/participant/intake.h"
 #include "partition/router/describe.h"
 
-#define ROUND_US_MAX    1000000 /* for so long, even an overdue step waits for a majority to confirm this master */
-#define PAUSE_MS        5
-#define STRANGER_TRY_MS 500
-#define CHECK_MS        100
-#define GRACE_MS        250 /* a partition is awaited so much longer than the deadline, because its own error says more */
-#define DAY_MS          86400000
+#define ROUND_US_MAX 1000000 /* for so long, even an overdue step waits for a majority to confirm this master */
+#define PAUSE_MS     5
+#define CHECK_MS     100
+#define GRACE_MS     250 /* a partition is awaited so much longer than the deadline, because its own error says more */
+#define DAY_MS       86400000
 
 #define BUNDLE_MS         500 /* a bundle's time, which bounds what a long step in it costs the others */
 #define BUNDLED_BYTES_MAX 4096
@@ -260,14 +259,6 @@ static void note_failure(struct step_call *call, enum db_err err, const struct e
 		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
 }
 
-static bool is_to_stranger(const struct step_call *call)
-{
-	const struct stranger *stranger = call->sending.stranger;
-
-	return stranger != NULL && stranger->addresses != NULL &&
-	       strcmp(stranger->addresses, call->tries.addresses) == 0;
-}
-
 /* A single address is tried again for a failover. But a router that fails has lost its transactions anyway. */
 static void try_elsewhere(struct step_call *call)
 {
@@ -283,8 +274,6 @@ static void try_elsewhere(struct step_call *call)
 	try.is_final = call->status == query_code_http_status(QUERY_REMOTE_ERROR) &&
 		       partition_set_has(f->partitions_outdated, call->sending.partition);
 	pthread_mutex_unlock(&f->mutex);
-	/* A try that times out may have sent the token, so a last short one would make a closed port look reached. */
-	try.is_final |= is_to_stranger(call) && clock_mono_ms() + STRANGER_TRY_MS > call->sending.deadline_ms;
 	try_later(call, retry_is_due(&try));
 }
 
@@ -318,15 +307,6 @@ static bool is_cancelled(const struct step_call *call)
 	return call->sending.cancelled != NULL && atomic_load(call->sending.cancelled);
 }
 
-static void note_contact(struct step_call *call)
-{
-	if (!is_to_stranger(call))
-		return;
-	call->sending.stranger->was_reached = true;
-	if (call->sending.stranger->is_joining)
-		call->tries.was_refused = true; /* so that no other token is tried after status 401 */
-}
-
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct step_call *call = arg;
@@ -335,8 +315,6 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	call->fetch = NULL;
 	if (call->timer != NULL)
 		evtimer_del(call->timer);
-	if (retry_may_have_run(err))
-		note_contact(call);
 	if (err != DB_OK) {
 		call->may_have_run |= retry_may_have_run(err);
 		note_failure(call, err, em);

@@ -18,14 +18,6 @@
  * be sent again alone. */
 #define STEP_BUNDLE_MAX 64
 
-/* Addresses from a client that does not know the first token. Anybody may listen there, so a cluster that is only
- * joining is not offered the partition token, which cannot be rotated. A member that has moved may accept no other. */
-struct stranger {
-	const char *addresses; /* as in the catalog; NULL: there are none */
-	bool is_joining;
-	bool was_reached; /* one of them may have received a request */
-};
-
 /* Everything is copied. */
 struct step_sending {
 	struct front_worker *worker;
@@ -37,7 +29,6 @@ struct step_sending {
 	const char *trace_id;         /* for logs; may be NULL */
 	const atomic_bool *cancelled; /* stops the step's statements; it must last until done(), or be NULL */
 	struct activity *activity;    /* of the client's request; likewise */
-	struct stranger *stranger;    /* likewise; it counts if the partition has its addresses */
 	/*
 	 * Is called once, from the worker's loop; it may be NULL. The callee owns the reply: it copies the struct if it
 	 * needs it later, and calls step_reply_fini(). A partition that does not answer gives STEP_STATUS_FAILED with

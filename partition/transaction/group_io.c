@@ -102,7 +102,6 @@ enum query_code group_io_send_step(struct group_io *io, const struct catalog *ca
 	r->catalog = catalog;
 	r->to = to;
 	r->payloads = payloads;
-	r->stranger = &io->stranger;
 	r->step = *step;
 	r->step.is_rejoin = io->repairs;
 	r->deadline_ms =

@@ -21,10 +21,9 @@ struct group_io {
 	struct group_txn *txn; /* NULL except from group_io_lock() to group_io_unlock() */
 
 	/* The caller may set these for the next steps. */
-	bool repairs;             /* they may reach a partition that has yet to rejoin */
-	bool spares_others;       /* see group_txn_spare_others() */
-	uint64_t deadline_ms;     /* 0: each step has its usual time */
-	struct stranger stranger; /* the addresses in a client's statement */
+	bool repairs;         /* they may reach a partition that has yet to rejoin */
+	bool spares_others;   /* see group_txn_spare_others() */
+	uint64_t deadline_ms; /* 0: each step has its usual time */
 
 	/* Private. */
 	const struct thread *thread;

@@ -210,6 +210,10 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 	size_t len;
 	const void *body = http_request_upload(http, &len);
 
+	/* A step can change the addresses in the catalog, to which the first token is sent. */
+	if (!http_request_has_first_token(http))
+		return query_error_deny(error,
+					"this route is for the partitions of the group, and needs the first token");
 	if (body == NULL)
 		body = http_request_body(http, &len);
 	if (step_decode(&req->step, body, len, error) != QUERY_OK)

@@ -256,6 +256,8 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 		error_of(&errors, em.text);
 	if (config_check_sinks(c, &em) != DB_OK)
 		error_of(&errors, em.text);
+	if (config_check_remote_nodes(c, &em) != DB_OK)
+		error_of(&errors, em.text);
 	return errors > 0 ? EXIT_USAGE : print_effective(c);
 }
 

@@ -129,6 +129,8 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 		err = check_member_name(&fresh, config, em);
 	if (err == DB_OK && strcmp(fresh.feed.sinks, config->feed.sinks) != 0)
 		err = config_check_sinks(&fresh, em);
+	if (err == DB_OK && config_check_remote_nodes(config, NULL) == DB_OK) /* An old fault stops no other change. */
+		err = config_check_remote_nodes(&fresh, em);
 	if (err == DB_OK)
 		err = config_save_overrides(&fresh, em);
 	if (err == DB_OK) {

@@ -45,8 +45,8 @@ ROUTES = {
     "/slow": (READERS, None),
     "/partitions/*": (READERS, None, "/partitions/1/slow"),
     **{path: ("admin backup", None) for path in ("/archive", "/backup", "/backup/cut", "/db/backup*", "/dump")},
-    **{path: ("admin", "") for path in ("/db/load*", "/boot", "/partition", "/tokens")},
-    "/tokens/group": ("", ""),  # only the first token
+    **{path: ("admin", "") for path in ("/db/load*", "/boot", "/tokens")},
+    **{path: ("", "") for path in ("/partition", "/tokens/group")},  # only the first token
     "/tokens/*": ("admin", None, "/tokens/0"),
     **{path: (EVERYBODY, None) for path in (
         "/v1", "/v2", "/v3", "/concurrent/v2", "/concurrent/v3", "/parallel/v2", "/parallel/v3", "/health", "/ready",

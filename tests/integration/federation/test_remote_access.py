@@ -156,3 +156,23 @@ def each_hosts_addresses_name_the_cluster(ctx):
         for name in names + ["localhost:%d" % PORT]:
             assert host.ok("SELECT * FROM %s@t" % name)["rows"] == ROWS
             assert host.ok(JOIN % name)["rows"] == ROWS
+
+
+@scenario(start=False)
+def a_token_leaves_the_machine_unencrypted_only_by_choice(ctx):
+    """The name leads to this machine too, but its text does not show that."""
+    far = ctx.cluster(replicas=0).start()
+    far.ok("CREATE TABLE t(a); INSERT INTO t VALUES (7)")
+    clear = dict(entry(far), addresses=[address(far), "far.localhost:%d" % far.port])
+    near = ctx.cluster(replicas=0, settings={"remote": {"nodes": {"crm:1": clear}}}).start()
+    assert "unencrypted" in near.query("SELECT a FROM crm:1@t").must_fail(403, "FORBIDDEN")["message"]
+    near.wait(lambda: any("unencrypted" in p["message"] for p in near.status()["problems"]), 20, "the problem")
+    for command in ["check-config"], ["restart", "all"]:
+        done = near.command(*command)
+        assert done.returncode != 0 and "unencrypted" in done.stderr, command
+    assert reload(near, nodes={"crm:1": dict(clear, insecure=True)}).returncode == 0
+    assert near.query("SELECT a FROM crm:1@t").value == 7
+    assert reload(near, nodes={"crm:1": clear}).returncode != 0
+    near.config["insecure"] = True
+    near.write_config()
+    assert near.command("check-config").returncode == 0

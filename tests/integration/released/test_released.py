@@ -414,7 +414,6 @@ def group_of_0_5_0_ends_its_migration_and_keeps_its_tokens(ctx):
     entry, = c.query("SELECT * FROM _grizzly_tables WHERE name = 'visit'").rows
     assert "id" in entry and c.query("SELECT count(*) FROM visit").value == 20
     assert {("boss", "admin"), ("app", "read"), ("app", "write")} <= listed_tokens(c)
-    wait_reported(c, "problems", "token_exposed")
 
 
 @scenario(start=False)

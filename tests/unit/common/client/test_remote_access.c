@@ -141,7 +141,8 @@ static void test_own_token_for_own_addresses_only(void)
 static void test_configured_tokens(void)
 {
 	static const char text[] =
-	    "{\"remote\": {\"nodes\": {\"*.example.org:80\": {\"token_file\": \"%s/many\"}, \"db.example.org:80\": "
+	    "{\"insecure\": true, "
+	    "\"remote\": {\"nodes\": {\"*.example.org:80\": {\"token_file\": \"%s/many\"}, \"db.example.org:80\": "
 	    "{\"token_file\": \"%s/one\"}, \"127.0.0.1:8080\": {\"token_file\": \"%s/many\"}, \"gone:80\": "
 	    "{\"token_file\": \"%s/gone\"}}, \"allow\": [\"open.example.com:*\"]}}";
 	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 8], json[4 * UNIT_PATH_MAX + 512], token[REMOTE_TOKEN_MAX];
@@ -178,7 +179,8 @@ static void test_configured_tokens(void)
 
 UNIT_TEST(a_reload_does_not_move_a_repeated_request_to_another_cluster)
 {
-	static const char text[] = "{\"remote\":{\"nodes\":{\"crm:1\":{\"token_file\":\"%s\",\"addresses\":[%s]}}}}";
+	static const char text[] =
+	    "{\"remote\":{\"nodes\":{\"crm:1\":{\"insecure\":true,\"token_file\":\"%s\",\"addresses\":[%s]}}}}";
 	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 8], json[2 * UNIT_PATH_MAX], token[REMOTE_TOKEN_MAX];
 	struct remote_route before = {0}, after = {0};
 	struct remote_access *a;
@@ -226,7 +228,8 @@ static void assert_tls(struct remote_access *a, const char *address, bool member
 }
 
 #define NODES                                                                                                          \
-	"\"remote\":{\"nodes\":{\"plain:80\":{\"token_file\":\"t\"},\"public:443\":{\"token_file\":\"t\",\"tls\":{}}," \
+	"\"remote\":{\"nodes\":{\"plain:80\":{\"token_file\":\"t\",\"insecure\":true},"                                \
+	"\"public:443\":{\"token_file\":\"t\",\"tls\":{}},"                                                            \
 	"\"*.private:443\":{\"token_file\":\"t\",\"tls\":{\"ca_file\":\"their.pem\"}},"                                \
 	"\"127.0.0.1:8082\":{\"token_file\":\"t\",\"tls\":{\"ca_file\":\"odd.pem\"}}},\"allow\":[\"open:*\"]}"
 
