@@ -34,6 +34,17 @@ static enum link_kind kind_of(const struct mesh *m, enum config_port which)
 	return which == CONFIG_ACKS ? LINK_OWN : mesh_local_kind(m);
 }
 
+/* Whether the members of this host need their ports, or can protect them. Without TLS any local user could write to a
+ * port, or listen at that of a stopped node. */
+static bool uses_ports(const struct mesh *m)
+{
+	const struct cluster_config *c = m->config;
+
+	if (m->tunnels != NULL || c->replication.local != REPLICATION_IPC || c->name[0] != '\0')
+		return true;
+	return strcmp(c->bind, "127.0.0.1") != 0 && strcmp(c->bind, "::1") != 0 && strcmp(c->bind, "localhost") != 0;
+}
+
 /* The socket file where a node's end of that kind listens. */
 static enum db_err file_of(char url[LINK_URL_MAX], char path[TUNNEL_PATH_MAX], const struct mesh *m, unsigned node,
 			   enum config_port which, enum link_kind kind, struct errmsg *em)
@@ -107,7 +118,7 @@ enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port
 	/* The port comes last: whoever looks for the file finds it once the port answers. */
 	if (err == DB_OK && m->tunnels != NULL)
 		err = tunnel_listen(&m->gates[which == CONFIG_ACKS], m->tunnels, address, path, em);
-	else if (err == DB_OK && (err = link_tcp_url(url, address, em)) == DB_OK)
+	else if (err == DB_OK && uses_ports(m) && (err = link_tcp_url(url, address, em)) == DB_OK)
 		err = link_pull_also(*out, url, em);
 	if (err != DB_OK) { /* no gate leads there */
 		link_pull_free(*out);
@@ -200,7 +211,7 @@ static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct me
 	if (err == DB_OK)
 		err = far_url(url, w, m, gate_name, node, address, em);
 	if (err == DB_OK)
-		err = pump_create(pump, url, near ? near_url : NULL, owner, em);
+		err = pump_create(pump, near && !uses_ports(m) ? near_url : url, near ? near_url : NULL, owner, em);
 	w->pump = *pump;
 	if (err != DB_OK) {
 		mesh_way_close(w);

@@ -5,7 +5,7 @@
  * the data directory, run/nodeN.replication or run/nodeN.acks. Members of one host, those with one bind address, use
  * the file for as long as it is there, unless replication.local is "tcp". Records then pass libnng, which listens at
  * run/nodeN.replication. Our own end of that link has the port and run/nodeN.own.replication, for the tunnel and the
- * lease.
+ * lease. A cluster without TLS that no other host can reach neither opens these ports nor connects to them.
  *
  * Paths are relative to the working directory, which is the data directory.
  *

@@ -2,6 +2,7 @@
 whom that costs nothing."""
 import os
 import random
+import select
 import shutil
 import socket
 import ssl
@@ -153,8 +154,13 @@ def members_of_one_host_use_sockets_in_a_closed_directory(c):
     exercise(c)
     wait_established(c, (0, 4))
     wait_kinds(c, "libnng")
-    for port in ports(c):   # the ports answer all the same, to members of other hosts
-        sp.Peer(port).close()
+    listeners = [socket.create_server(("127.0.0.1", port)) for port in ports(c)]  # The nodes have left them free.
+    c.kill(c.master())
+    c.wait_writable()
+    c.wait_all_up(30)
+    assert select.select(listeners, [], [], 0)[0] == []
+    for listener in listeners:
+        listener.close()
 
 
 @scenario(settings={"heartbeat": {"misses": 100}})  # a restart would hide a deaf listener
@@ -191,9 +197,9 @@ def replica_that_was_taken_off_its_stream_gets_a_new_one(c):
     c.wait_converged(30)
 
 
-@scenario(timeout_s=90)
-def member_without_a_socket_file_is_reached_over_tcp(c):
-    """One whose version does not know of it, say."""
+@scenario(start=False, timeout_s=90)
+def member_without_a_socket_file_is_reached_over_tcp(ctx):
+    c = ctx.cluster(address="127.0.0.2").start()  # At the default address, the members have no ports.
     c.ok("CREATE TABLE t(v)")
     for path in files(c):
         os.unlink(path)

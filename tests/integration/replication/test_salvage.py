@@ -168,7 +168,7 @@ def salvage_that_cannot_be_written_delays_the_return_but_does_not_prevent_it(c):
     assert {"op": "insert", "table": "b", "rowid": 2, "new": {"v": 2}} in changes, changes
 
 
-@scenario()
+@scenario(settings={"replication": {"local": "tcp"}})
 def a_node_stops_waiting_for_a_salvage_that_its_next_master_does_not_need(c):
     """The test plays both masters. After a restart, the replica does not know that its records are committed."""
     c.ok("CREATE TABLE b(v)")
