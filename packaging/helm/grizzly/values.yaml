@@ -108,5 +108,5 @@ podMonitor:
   # Needs the Prometheus operator.
   enabled: false
   labels: {}
-  # A Secret whose key `token` holds a token with the role monitor. The default is token.secret, which allows everything.
+  # Required: a Secret whose key `token` holds a token with the role monitor. It may be created later.
   tokenSecret: ""

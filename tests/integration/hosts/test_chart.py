@@ -11,8 +11,8 @@ from support.local_proxy import LocalProxy
 from support.npm import need
 
 REQUIRED = {"token": {"secret": "db-token"}, "tls": {"secret": "db-tls"}}
-OPTIONAL = {"tls": {"issuer": "ca"}, "networkPolicy": {"enabled": True}, "podMonitor": {"enabled": True},
-            "archive": {"secret": "s3"}, "restoreFrom": "s3://bucket/db"}
+OPTIONAL = {"tls": {"issuer": "ca"}, "networkPolicy": {"enabled": True},
+            "podMonitor": {"enabled": True, "tokenSecret": "monitor"}, "archive": {"secret": "s3"}, "restoreFrom": "s3://bucket/db"}
 
 
 def chart(ctx):
@@ -64,6 +64,8 @@ def lints_and_refuses_wrong_values(ctx):
     for wrong, message in (({"tls": {}}, "insecure=true"), ({"token": {}}, "token.secret"), ({"hosts": 0}, "hosts"),
                            ({"replicas": 5}, "replicas"), ({"insecure": "false"}, "insecure"),
                            ({"restoreFrom": "s3://a/$(PEERS)"}, "restoreFrom"),
+                           ({"podMonitor": {"enabled": True}}, "podMonitor.tokenSecret"),
+                           ({"podMonitor": {"enabled": True, "tokenSecret": "db-token"}}, "podMonitor.tokenSecret"),
                            ({"fullnameOverride": "1db"}, "letter")):
         done = helm(ctx, "template", "db", chart(ctx), values={**REQUIRED, **wrong})
         assert done.returncode != 0 and message in done.stderr, (wrong, done.stderr)

@@ -2,6 +2,10 @@
 {{- define "grizzly.podMonitor" }}
 {{- if .Values.podMonitor.enabled }}
 {{- $name := include "grizzly.name" . }}
+{{- $secret := .Values.podMonitor.tokenSecret }}
+{{- if or (not $secret) (eq $secret .Values.token.secret) }}
+{{- fail "podMonitor.tokenSecret must name a Secret of its own, for a token with the role monitor; you can create it after the installation" }}
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -18,7 +22,7 @@ spec:
     - port: endpoint
       scheme: {{ include "grizzly.scheme" . }}
       authorization:
-        credentials: {name: {{ .Values.podMonitor.tokenSecret | default .Values.token.secret | quote }}, key: token}
+        credentials: {name: {{ quote $secret }}, key: token}
       {{- with include "grizzly.tlsSecret" . }}
       tlsConfig:
         serverName: {{ include "grizzly.releaseName" $ }}.{{ $.Release.Namespace }}.svc
