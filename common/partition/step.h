@@ -162,6 +162,13 @@ static inline bool step_is_job(enum step_kind kind)
 	return step_is_write(kind) || kind == STEP_KIND_EXECUTE;
 }
 
+/* The flag with which a step's random values come from a cipher (random_tape.h). It is another one in `execute`,
+ * because no bit is free in both kinds of steps. Release 0.8.0 ignores it. */
+static inline unsigned step_cipher_flag(enum step_kind kind)
+{
+	return kind == STEP_KIND_EXECUTE ? STEP_FLAG_BARRIER : STEP_FLAG_RELEASE;
+}
+
 static inline bool step_is_repair(const struct step *step)
 {
 	if (step->is_rejoin && (step_is_write(step->kind) || step->kind == STEP_KIND_DESCRIBE))

@@ -186,6 +186,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	const bool uses_counters = s->may_reserve && (reserves || s->wants_result || s->first_rowid != 0);
 	/* A `prepare` is replayed from its own message, which could not hold new rowids. */
 	struct random_tape random = {.is_seeded = true,
+				     .lacks_cipher = (step->flags & step_cipher_flag(step->kind)) == 0,
 				     .seed = {s->seed, s->time_us},
 				     .reserves = reserves && s->may_reserve && s->wants_result &&
 						 step->kind != STEP_KIND_PREPARE,

@@ -94,18 +94,29 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
 	json_add_bool(*out, "group_moving", c != NULL && catalog_is_moving(c));
 	json_add_bool(*out, "always_sweeps", true);
+	json_add_bool(*out, "has_cipher", true);
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
 	return QUERY_OK;
 }
 
-bool describe_shows_old_release(const void *answer, size_t len)
+static bool lacks_feature(const void *answer, size_t len, const char *feature)
 {
 	struct json *description = len > 0 ? json_parse(answer, len, NULL) : NULL;
-	const bool is_old = description != NULL && !json_get_bool(description, "always_sweeps");
+	const bool lacks = description != NULL && !json_get_bool(description, feature);
 
 	json_free(description);
-	return is_old;
+	return lacks;
+}
+
+bool describe_shows_old_release(const void *answer, size_t len)
+{
+	return lacks_feature(answer, len, "always_sweeps");
+}
+
+bool describe_shows_no_cipher(const void *answer, size_t len)
+{
+	return lacks_feature(answer, len, "has_cipher");
 }
 
 /* Takes req. done() gets the answers of all other members. */

@@ -16,6 +16,7 @@ struct catalog *describe_plain_catalog(void);
 
 /* Whether the description comes from a release before 0.8.0, which lacks always_sweeps. */
 bool describe_shows_old_release(const void *answer, size_t len);
+bool describe_shows_no_cipher(const void *answer, size_t len); /* see step_cipher_flag() */
 
 /* Appends this cluster's endpoints as "host:port,host:port", and a NUL. If it listens on all addresses and has no name,
  * it is the address at which the first of `peers` reaches it; that may ask DNS. peers is such a list, or NULL. */

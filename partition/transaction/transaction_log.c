@@ -49,7 +49,7 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 		return NULL;
 	e = &t->entries[t->count];
 	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us()}};
-	/* txn_random() would let any id of the transaction reveal the values of randomblob(). */
+	/* txn_random() would let any id of the transaction reveal this seed. */
 	sqlite3_randomness(sizeof(e->s.seed), &e->s.seed);
 	if (t->op.locks.time_us != 0 && t->op.locks.index == t->op.index)
 		e->s.time_us = t->op.locks.time_us;
@@ -324,6 +324,8 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 	step->role = t->role;
 	if ((step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE) && locks_group(t))
 		step->flags |= STEP_FLAG_BARRIER;
+	if (!t->frontend->has_partition_without_cipher)
+		step->flags |= step_cipher_flag(step->kind);
 	step->claim = t->in[partition].claim;
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
 		step->claim = (struct partition_claim){.keys = key, .count = 1};

@@ -17,8 +17,9 @@ struct random_tape {
 	size_t read;      /* of bytes: given out */
 	bool is_replayed; /* nothing is added */
 	bool ran_out;     /* bytes were given out that are not on it */
-	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts blocks of them */
+	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts the draws */
 	uint64_t seed[2];
+	bool lacks_cipher;         /* they must be those of release 0.8.0, of which one reveals the others */
 	bool reserves;             /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
 	int64_t first_rowid;       /* 0: the statement has reserved none */
 	bool has_higher_row;       /* than that rowid, which so comes from an earlier run */
@@ -31,7 +32,7 @@ struct random_tape {
 	uint64_t term;       /* in which it is reserved now */
 };
 
-void random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL */
+bool random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL. False: out of memory */
 
 /* Each call looks at both tapes, which may be NULL. */
 struct randomness {

@@ -12,11 +12,15 @@
 #define UUID_BYTES      16
 #define UUID_TIME_BYTES 6
 
-static void draw(sqlite3_context *context, uint8_t *out, size_t len)
+/* False: the function has failed. */
+static bool draw(sqlite3_context *context, uint8_t *out, size_t len)
 {
 	const struct django_state *state = sqlite3_user_data(context);
 
-	random_tape_draw(state->tape != NULL ? *state->tape : NULL, out, len);
+	if (random_tape_draw(state->tape != NULL ? *state->tape : NULL, out, len))
+		return true;
+	sqlite3_result_error_nomem(context);
+	return false;
 }
 
 /* From 0 up to, but not including, 1. */
@@ -25,8 +29,8 @@ static void fraction(sqlite3_context *context, int argc, sqlite3_value **argv)
 	uint8_t bytes[8];
 
 	(void)argc, (void)argv;
-	draw(context, bytes, sizeof(bytes));
-	sqlite3_result_double(context, (double)(load_u64le(bytes) >> 11) * 0x1p-53);
+	if (draw(context, bytes, sizeof(bytes)))
+		sqlite3_result_double(context, (double)(load_u64le(bytes) >> 11) * 0x1p-53);
 }
 
 static bool put_time(sqlite3_context *context, uint8_t *out)
@@ -53,8 +57,7 @@ static void uuid(sqlite3_context *context, int argc, sqlite3_value **argv)
 	uint8_t bytes[UUID_BYTES];
 
 	(void)argc, (void)argv;
-	draw(context, bytes, UUID_BYTES);
-	if (version == 7 && !put_time(context, bytes))
+	if (!draw(context, bytes, UUID_BYTES) || (version == 7 && !put_time(context, bytes)))
 		return;
 	bytes[6] = (uint8_t)(version << 4 | (bytes[6] & 0x0F));
 	bytes[8] = 0x80 | (bytes[8] & 0x3F);
