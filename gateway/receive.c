@@ -120,7 +120,7 @@ static void start(struct http_request *http, struct query_request *query)
 	front_request_init(req, http, query->timeout_ms);
 	req->parsed_us = clock_mono_us();
 	rights_rewrite_request(http, query);
-	if (rights_check_request(http, query, &error) != QUERY_OK) {
+	if (rights_admit_request(http, query, &error) != QUERY_OK) {
 		front_request_deny(req, &error);
 		return;
 	}

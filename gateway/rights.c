@@ -1,7 +1,10 @@
 /* rights.c - see rights.h. */
 #include "gateway/rights.h"
 
+#include <stdlib.h>
+
 #include "common/base/known_texts.h"
+#include "common/client/between_nodes.h"
 #include "engine/rights/check.h"
 #include "gateway/front_request.h"
 #include "gateway/unused_switch.h"
@@ -52,6 +55,7 @@ static enum query_code check_texts(struct rights_check check, const struct query
 {
 	enum query_code code = QUERY_OK;
 
+	check.reads_past = query->as_of[0] != '\0';
 	for (size_t i = 0; code == QUERY_OK && i < query->statement_count; i++)
 		code = rights_check_sql(&check, query->statements[i].sql, query->statements[i].sql_len, error);
 	rights_check_fini(&check);
@@ -85,6 +89,61 @@ enum query_code rights_check_request_at(struct http_request *http, const struct 
 	return code;
 }
 
+/* *owned takes the new text, if there is one. */
+static enum query_code add_barriers(struct rights_check *check, struct query_statement *s, char **owned,
+				    struct query_error *error)
+{
+	struct buf text = {0};
+	const enum query_code code = rights_add_barriers(check, s->sql, s->sql_len, &text, error);
+
+	if (code != QUERY_OK || text.len == 0) {
+		buf_fini(&text);
+		return code;
+	}
+	free(*owned);
+	s->sql = *owned = (char *)text.data;
+	s->sql_len = text.len - 1;
+	return QUERY_OK;
+}
+
+static enum query_code add_request_barriers(struct rights_check check, struct query_request *query,
+					    struct query_error *error)
+{
+	const bool had_none = query->replaced_sql == NULL;
+	enum query_code code = QUERY_OK;
+	bool has_some = !had_none;
+
+	if (had_none && (query->replaced_sql = calloc(query->statement_count + 1, sizeof(char *))) == NULL)
+		return query_error_set_memory(error);
+	for (size_t i = 0; code == QUERY_OK && i < query->statement_count; i++) {
+		code = add_barriers(&check, &query->statements[i], &query->replaced_sql[i], error);
+		has_some |= query->replaced_sql[i] != NULL;
+	}
+	if (has_some) {
+		query->reports_positions = false;
+	} else {
+		free(query->replaced_sql);
+		query->replaced_sql = NULL;
+	}
+	rights_check_fini(&check);
+	return code;
+}
+
+enum query_code rights_admit_request(struct http_request *http, struct query_request *query, struct query_error *error)
+{
+	static const struct store_hold none;
+	const struct table_role *role;
+	struct table_roles *roles;
+	enum query_code code = rights_find_role(http, &roles, &role, error);
+
+	if (role != NULL)
+		code = check_texts(check_of(http, role, &none), query, error);
+	if (code == QUERY_OK && (role != NULL || http_request_header(http, VIEW_BARRIERS_HEADER) != NULL))
+		code = add_request_barriers(check_of(http, role, &none), query, error);
+	table_roles_release(roles);
+	return code;
+}
+
 static enum query_code check_step(struct rights_check *check, struct pipeline_step *step, struct query_error *error)
 {
 	const struct query_statement *s = &step->statement;
@@ -94,6 +153,8 @@ static enum query_code check_step(struct rights_check *check, struct pipeline_st
 		return QUERY_OK;
 	code = (step->wants_advisory_lock ? rights_check_advisory_sql : rights_check_sql)(check, s->sql, s->sql_len,
 											  error);
+	if (code == QUERY_OK && step_executes(step))
+		code = add_barriers(check, &step->statement, &step->replaced_sql, error);
 	if (code != QUERY_FORBIDDEN)
 		return code;
 	return pipeline_step_deny(step, error->message, check->offset) ? QUERY_OK : query_error_set_memory(error);

@@ -23,9 +23,9 @@
 struct parsed {
 	struct query_request request;
 	char *body;
-	char *params_text;          /* of a script */
-	struct query_param *params; /* of all statements, one after the other */
-	unsigned given;             /* for options_take() */
+	char *params_text;                         /* of a script */
+	struct query_param *params;                /* of all statements, one after the other */
+	unsigned given;                            /* for options_take() */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* if it comes from the address */
 };
 
@@ -500,6 +500,11 @@ void query_request_free(struct query_request *r)
 {
 	struct parsed *parsed = r == NULL ? NULL : r->document;
 
+	if (r != NULL && r->replaced_sql != NULL) {
+		for (size_t i = 0; i < r->statement_count; i++)
+			free(r->replaced_sql[i]);
+		free(r->replaced_sql);
+	}
 	if (parsed != NULL) {
 		free(parsed->body);
 		free(parsed->params_text);

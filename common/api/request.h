@@ -74,7 +74,7 @@ struct query_request {
 	uint64_t timeout_ms;    /* 0: not given */
 	uint64_t interval_ms;   /* of a live query; UINT64_MAX: not given */
 	enum query_format format;
-	bool integer_texts; /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
+	bool integer_texts;     /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
 	bool qualifies_columns; /* a read names a column of a table "table.name" */
 	bool typed; /* a read is answered as typed rows: the frontend sets it, for QUERY_ROWS only; the body does not */
 	bool is_of_stream;      /* a stream of this process has made it, so it has no body */
@@ -88,15 +88,16 @@ struct query_request {
 	char trace_id[QUERY_REQUEST_ID_MAX + 1];
 	char as_of[QUERY_AS_OF_MAX + 1]; /* an LSN in digits, an event's id or a time; "": the present */
 	const struct query_request
-	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
-	const uint8_t *fingerprint;        /* that of the client's request, if only this is known of it; else NULL */
-	struct remote_reads *remote;       /* the remote tables that this write reads; NULL: none */
+	    *asked;                 /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
+	const uint8_t *fingerprint; /* that of the client's request, if only this is known of it; else NULL */
+	struct remote_reads *remote;         /* the remote tables that this write reads; NULL: none */
 	const struct partition_claim *claim; /* what it was planned to touch in a group of partitions; NULL: no plan */
-	unsigned id_partition;             /* the partition that should generate its keys; 0: this one */
-	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
-	struct activity *activity;         /* valid until the response; NULL: it is neither listed nor counted */
-	struct activity *stream_activity;  /* of the stream that has made this request, and counts it itself */
-	void *document;                    /* the parser's memory, which query_request_free() frees too; may be NULL */
+	unsigned id_partition;               /* the partition that should generate its keys; 0: this one */
+	const atomic_bool *cancelled;        /* stops and undoes a write that is executing; NULL: nothing does */
+	struct activity *activity;           /* valid until the response; NULL: it is neither listed nor counted */
+	struct activity *stream_activity;    /* of the stream that has made this request, and counts it itself */
+	char **replaced_sql;                 /* by statement, the texts that have got barriers, or NULL; owned */
+	void *document; /* the parser's memory, which query_request_free() frees too; may be NULL */
 };
 
 /* The fields that are not zero in a client's request without options. */

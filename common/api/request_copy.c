@@ -64,6 +64,7 @@ struct query_request *query_request_copy(const struct query_request *r)
 		return NULL;
 	*copy = *r;
 	copy->document = NULL;
+	copy->replaced_sql = NULL;
 	copy->statements = (struct query_statement *)(copy + 1);
 	room = (char *)&copy->statements[r->statement_count];
 	for (size_t i = 0; i < r->statement_count; i++) {

@@ -27,6 +27,8 @@
 #define COUNTERS_HEADER "Grizzly-Counters"
 /* See query_request.leaves_key_gap. */
 #define KEY_GAP_HEADER "Grizzly-Key-Gap"
+/* The receiver adds the barriers of engine/rights/view_barrier.h, because it may not get the client's token. */
+#define VIEW_BARRIERS_HEADER "Grizzly-View-Barriers"
 
 /* Names the client's request for SHOW QUERIES and CANCEL QUERY (common/api/activity.h). */
 #define ACTIVITY_HEADER "Grizzly-Query"

@@ -509,6 +509,7 @@ void pipeline_fini(struct pipeline *p)
 	for (i = 0; i < p->step_count; i++) {
 		free(p->steps[i].error_message);
 		free(p->steps[i].denial);
+		free(p->steps[i].replaced_sql);
 	}
 	free(p->body);
 	buf_fini(&p->step_array);

@@ -59,6 +59,7 @@ struct pipeline_step {
 	size_t condition;         /* its index plus 1; 0: it has none */
 	const char *refusal;      /* why it cannot be executed; static, or `denial`; NULL: it can */
 	char *denial;             /* owned; see pipeline_step_deny() */
+	char *replaced_sql;       /* owned; statement.sql, if that has got barriers */
 	size_t denied_offset;     /* of the statement at fault */
 	struct body_range stmt;
 

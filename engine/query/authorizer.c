@@ -65,7 +65,8 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 		return argument == NULL ? SQLITE_OK : SQLITE_IGNORE;
 	if (a->phase != AUTHORIZER_PREPARE)
 		return authorizer_deny(a, "PRAGMA %.40s is allowed only as a statement of its own", pragma->name);
-	if (pragma->rule == PRAGMA_OFF && argument != NULL && pragma_is_on(argument))
+	if (pragma->rule == PRAGMA_OFF && argument != NULL &&
+	    (pragma_is_on(argument) || strcasecmp(argument, "fast") == 0))
 		return authorizer_deny(a, "PRAGMA %s cannot be turned on: %s", pragma->name, pragma->why);
 	a->pragma = pragma;
 	return take_control(a, CONTROL_PRAGMA, argument);
@@ -76,7 +77,7 @@ static bool is_integrity_check(const char *pragma)
 	return strcasecmp(pragma, "integrity_check") == 0 || strcasecmp(pragma, "quick_check") == 0;
 }
 
-static int check_pragma(struct authorizer *a, const char *name, const char *argument)
+static int check_pragma(struct authorizer *a, const char *schema, const char *name, const char *argument)
 {
 	const struct pragma *pragma = pragma_find(name);
 
@@ -89,6 +90,11 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 		a->lists |= listings_named(name, true);
 		return argument == NULL ? SQLITE_OK : authorizer_deny(a, "PRAGMA %.40s may be read, not set", name);
 	case PRAGMA_GET_SET:
+		if (argument != NULL && sqlite3_stricmp(schema, "temp") == 0)
+			return authorizer_deny(a,
+					       "PRAGMA temp.%.40s cannot be set, because other clients would see it; "
+					       "keep the value in a temporary table",
+					       name);
 		return argument == NULL ? SQLITE_OK : writing_pragma(a, name);
 	case PRAGMA_WRITES:
 		return writing_pragma(a, name);
@@ -170,6 +176,32 @@ static int check_table(struct authorizer *a, const char *table)
 	return SQLITE_OK;
 }
 
+/* A stored response may have rows that were deleted since, or that only an admin may see. So it reads as NULL. */
+static bool has_responses(const char *table)
+{
+	return sqlite3_stricmp(table, RECEIPTS_TABLE) == 0 || sqlite3_stricmp(table, RECEIPTS_KEYS_TABLE) == 0 ||
+	       sqlite3_stricmp(table, RECEIPT_COPIES) == 0;
+}
+
+int authorizer_check_joins(struct authorizer *a, const char *sql)
+{
+	const char *end = sql + strlen(sql);
+	struct sql_lexer l = {sql, end};
+
+	if (strcasestr(sql, RECEIPTS_PREFIX) == NULL ||
+	    !(sql_has_token(sql, end, "USING") || sql_has_token(sql, end, "NATURAL")))
+		return SQLITE_OK;
+	for (struct sql_token t; sql_token_next(&l, &t);)
+		if (sql_token_is_named(&t, RECEIPTS_TABLE) || sql_token_is_named(&t, RECEIPTS_KEYS_TABLE) ||
+		    sql_token_is_named(&t, RECEIPT_COPIES)) {
+			authorizer_deny(
+			    a,
+			    "a statement that reads idempotency records must join with ON, not with USING or NATURAL");
+			return SQLITE_AUTH;
+		}
+	return SQLITE_OK;
+}
+
 static int authorize(void *arg, int action, const char *name, const char *detail, const char *schema,
 		     const char *trigger)
 {
@@ -187,7 +219,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_SAVEPOINT:
 		return take_savepoint(a, name, detail);
 	case SQLITE_PRAGMA:
-		return check_pragma(a, name, detail);
+		return check_pragma(a, schema, name, detail);
 	case SQLITE_FUNCTION:
 		return check_function(a, detail);
 	case SQLITE_CREATE_TEMP_INDEX:
@@ -234,9 +266,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
 			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
-		/* A pipeline's stored response may have results that only an admin may see. They read as NULL. */
-		if ((sqlite3_stricmp(name, RECEIPTS_KEYS_TABLE) == 0 || sqlite3_stricmp(name, RECEIPT_COPIES) == 0) &&
-		    sqlite3_stricmp(detail, "answer") == 0)
+		if (sqlite3_stricmp(detail, "answer") == 0 && has_responses(name))
 			return SQLITE_IGNORE;
 		return SQLITE_OK;
 	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */

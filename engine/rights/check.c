@@ -2,6 +2,7 @@
 #include "engine/rights/check.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <xxhash.h>
@@ -11,15 +12,19 @@
 #include "common/sql/lock_clause.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
+#include "common/sql/table_walk.h"
 #include "engine/query/functions/django/django_functions.h"
 #include "engine/query/functions/sql_functions.h"
 #include "engine/query/pragmas.h"
 #include "engine/rights/needs.h"
+#include "engine/rights/view_barrier.h"
 
 #define PRAGMA_PREFIX "pragma_"
 #define REMOTE_TABLES "tables of other clusters"
 #define SCHEMA_TABLES "sqlite_schema sqlite_master sqlite_temp_schema sqlite_temp_master"
 #define OWN_PREFIX    "grizzly_" /* of the functions and modules that the node's own SQL uses */
+
+#define VIEW_SOURCES_MAX 200 /* names in a view and in its views; a cycle also ends there */
 
 /* Of the modules of SQLite that engine/query/authorizer.c allows: full-text tables and R*Trees. */
 #define SHADOW_SUFFIXES "config content data docsize idx node parent rowid segdir segments stat"
@@ -153,6 +158,47 @@ static bool is_public_module(struct rights_check *c, const char *name)
 	return type_of(c, name) == TYPE_MISSING;
 }
 
+/* Whether the name is a table that the role may read, or a view that has only such tables. */
+static bool can_read_sources(struct rights_check *c, const char *name, unsigned *count)
+{
+	const char *view = schema_names_find_view(schema_of(c), name);
+	struct table_walk *w;
+	bool can = true;
+
+	if (view == NULL)
+		return has_right(c, RIGHT_SELECT, name) ||
+		       (type_of(c, name) == TYPE_MISSING && !is_system_name(c, name)) || is_public_module(c, name);
+	if ((w = calloc(1, sizeof(*w))) == NULL)
+		return false;
+	w->lexer = (struct sql_lexer){view, view + strlen(view)};
+	for (struct sql_token t; can && table_walk_next(w, USE_READ, &t);) {
+		char *source = sql_token_name(&t);
+
+		can = source != NULL && ++*count <= VIEW_SOURCES_MAX && can_read_sources(c, source, count);
+		sqlite3_free(source);
+	}
+	can &= !w->outer.failed;
+	buf_fini(&w->outer);
+	free(w);
+	return can;
+}
+
+static bool hides_rows(void *arg, const char *view)
+{
+	struct rights_check *c = arg;
+
+	return c->role == NULL || !can_read_sources(c, view, &(unsigned){0});
+}
+
+/* A view's past has the rows that it hides now. */
+static bool allows_past(struct rights_check *c, const char *name)
+{
+	if (!c->reads_past || schema_names_find_view(schema_of(c), name) == NULL || !hides_rows(c, name))
+		return true;
+	return refuse(c, "\"as_of\" on the view \"", name,
+		      "\", because it lacks the right select on that view's tables");
+}
+
 /* Any other argument than a string could name any index. */
 static bool allows_vector_search(struct rights_check *c, const struct need *need)
 {
@@ -188,7 +234,7 @@ static bool allows_table(struct rights_check *c, const struct need *need, const 
 		return allows_vector_search(c, need);
 	if (need->right == RIGHT_SELECT && is_any(name, SCHEMA_TABLES))
 		return true;
-	return (may_read && is_public_module(c, name)) || require_right(c, need->right, name);
+	return (may_read && is_public_module(c, name)) || (require_right(c, need->right, name) && allows_past(c, name));
 }
 
 /* SQLite might find the table where the walk has seen the CTE, so the two must not have one name. */
@@ -196,7 +242,7 @@ static bool allows_cte(struct rights_check *c, const char *name)
 {
 	if (has_right(c, RIGHT_SELECT, name) || (type_of(c, name) == TYPE_MISSING && !is_system_name(c, name)) ||
 	    is_public_module(c, name))
-		return true;
+		return allows_past(c, name);
 	rights_refuse_table(c->error, c->role, RIGHT_SELECT, name);
 	snprintf(strchr(c->error->message, '\0'), sizeof(c->error->message) - strlen(c->error->message),
 		 "; give the common table expression another name");
@@ -339,7 +385,6 @@ static enum query_code leave_undecided(struct rights_check *c, unsigned statemen
 /* The names that a text uses as tables do not depend on the schema, but the rights on a name may. */
 static enum query_code check_new_text(struct rights_check *c, struct verdict_key key, struct query_error *error)
 {
-	const bool has_whole_budget = c->budget.spent == 0;
 	struct copy_check k = {.conn = c->conn,
 			       .copies = &c->cache->copies,
 			       .rights = key.rights,
@@ -360,9 +405,17 @@ static enum query_code check_new_text(struct rights_check *c, struct verdict_key
 		c->offset = k.refusal.offset;
 		return error->code;
 	}
+	if (k.is_too_large) {
+		query_error_set(error, QUERY_TOO_LARGE,
+				"the request has too much new SQL to check the rights of the role \"%s\"; send "
+				"smaller requests, or repeat one text with parameters",
+				table_role_name(c->role));
+		error->statement = k.refusal.statement;
+		return error->code;
+	}
 	if (k.undecided == 0)
 		verdicts_put(&c->cache->verdicts, key, (struct verdict){c->has_used_schema ? k.schema_version : 0, 0});
-	else if (has_whole_budget && !c->budget.is_late)
+	else
 		verdicts_put(&c->cache->verdicts, key, (struct verdict){k.schema_version, k.undecided});
 	return leave_undecided(c, k.undecided);
 }
@@ -381,6 +434,43 @@ enum query_code rights_check_by_sqlite(struct rights_check *c, const char *sql, 
 	if (known != NULL && known->schema_version == c->cache->names.version)
 		return leave_undecided(c, known->undecided);
 	return check_new_text(c, key, error);
+}
+
+/* ---- views */
+
+static const struct schema_names *get_names(void *arg, bool must_be_fresh)
+{
+	struct rights_check *c = arg;
+
+	return (!must_be_fresh && c->cache->names.is_loaded) || can_read_schema(c) ? &c->cache->names : NULL;
+}
+
+enum query_code rights_add_barriers(struct rights_check *c, const char *sql, size_t len, struct buf *out,
+				    struct query_error *error)
+{
+	const struct barrier_schema schema = {get_names, hides_rows, c};
+
+	if (view_barrier_add(out, (struct sql_lexer){sql, sql + len}, &schema) == BARRIER_IMPOSSIBLE)
+		return query_error_deny(error,
+					"a condition that can fail may not choose the rows of a view that is written, "
+					"because its error could reveal a hidden row; select their keys first");
+	return out->failed ? query_error_set_memory(error) : QUERY_OK;
+}
+
+/* No barrier can be added to the SQL in a comment. */
+static enum query_code check_uncommented(struct rights_check *c, const struct buf *text, struct query_error *error)
+{
+	struct buf changed = {0};
+	enum query_code code = rights_check_sql(c, (const char *)text->data, text->len, error);
+
+	if (code == QUERY_OK)
+		code = rights_add_barriers(c, (const char *)text->data, text->len, &changed, error);
+	if (code == QUERY_OK && changed.len > 0)
+		code = query_error_deny(error,
+					"a statement with an advisory lock may not give a view a condition that can "
+					"fail, because its error could reveal a hidden row; select the keys first");
+	buf_fini(&changed);
+	return code;
 }
 
 /* ---- both checks */
@@ -408,7 +498,7 @@ enum query_code rights_check_advisory_sql(struct rights_check *c, const char *sq
 	buf_put(&text, sql, len);
 	if (code == QUERY_OK && text.len > 0) {
 		sql_uncomment_locks((char *)text.data, (char *)text.data + len);
-		code = rights_check_sql(c, (char *)text.data, len, error);
+		code = check_uncommented(c, &text, error);
 		if (code == QUERY_OK && sql_spell_advisory_locks(&text, is_dml))
 			code = rights_check_sql(c, (char *)text.data, text.len, error);
 	}

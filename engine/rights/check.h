@@ -25,12 +25,13 @@ struct rights_cache {
 
 void rights_cache_fini(struct rights_cache *cache);
 
-/* Set the first four fields and zero the rest. One serves all texts of a request. */
+/* Set the first five fields and zero the rest. One serves all texts of a request. */
 struct rights_check {
 	const struct table_role *role;
 	struct query_conn *conn;
 	struct rights_cache *cache;
 	const struct store_hold *snapshot; /* a held one that the statements may read; NULL: none */
+	bool reads_past;                   /* the request has `as_of` */
 
 	int statement; /* how many statements have been allowed */
 	size_t offset; /* of the refused statement in its text */
@@ -45,11 +46,15 @@ struct rights_check {
 	struct query_error failure; /* of the schema or of memory, after which all is refused */
 };
 
-/* FORBIDDEN, with the reason `role`; or the error that reading the schema gave. */
+/* FORBIDDEN, with the reason `role`; TOO_LARGE, beyond the budget of SQLite's check; or the error of the schema. */
 enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t len, struct query_error *error);
 /* The same for a statement that asks for advisory locks, in which some comments become SQL. */
 enum query_code rights_check_advisory_sql(struct rights_check *c, const char *sql, size_t len,
 					  struct query_error *error);
+/* For a text that the role may run: see view_barrier.h. If out is not empty afterwards, it has the text that must run
+ * instead, with a NUL. Without a role, every view counts as one that hides rows. */
+enum query_code rights_add_barriers(struct rights_check *c, const char *sql, size_t len, struct buf *out,
+				    struct query_error *error);
 void rights_check_fini(struct rights_check *c);
 
 /* The two halves of rights_check_sql(), so that each can be tested alone. Only the first counts c->statement. */

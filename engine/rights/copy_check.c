@@ -7,6 +7,7 @@
 #include "common/base/thread.h"
 #include "common/sql/cursor.h"
 #include "common/sql/lock_clause.h"
+#include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/crash_list.h"
@@ -229,6 +230,34 @@ static bool prepare_with_tables(struct copy_check *k, struct copy_statement *s, 
 	return false;
 }
 
+static bool is_constant(const struct sql_token *t)
+{
+	if (t->kind == SQL_TOKEN_NUMBER)
+		return strspn(t->start, "0123456789.eE+-") >= (size_t)(t->end - t->start);
+	return sql_token_is_literal(t) || sql_token_is_any(t, "NULL TRUE FALSE") ||
+	       sql_token_is_operator(t, "( ) , + -") || (t->kind == SQL_TOKEN_VARIABLE && *t->start == '?');
+}
+
+/* Rows of constants can name no table. They need no preparation, so that a bulk load stays within the budget. */
+static bool check_constant_rows(struct copy_check *k, const char *sql, const char *end)
+{
+	const struct sql_outline head = sql_outline_head(sql, end);
+	struct sql_lexer rows = head.source;
+	char *table;
+
+	if (head.verb != VERB_INSERT || !clause_is_empty(head.with) || !sql_token_is_name(&head.name) ||
+	    !sql_take(&rows, "VALUES"))
+		return false;
+	for (struct sql_token t; (t = sql_token_take(&rows)).kind != SQL_TOKEN_END;)
+		if (!is_constant(&t))
+			return false;
+	if ((table = sql_token_name(&head.name)) == NULL)
+		return false;
+	require(k, RIGHT_INSERT, table);
+	sqlite3_free(table);
+	return true;
+}
+
 /* Overwrites the statement's FOR UPDATE, and the bytes before it. Returns its end. */
 static const char *check_statement(struct copy_check *k, char *sql, const char *end)
 {
@@ -239,7 +268,7 @@ static const char *check_statement(struct copy_check *k, char *sql, const char *
 	struct crash_mark mark;
 	bool is_prepared = false;
 
-	if (sql == end || !sql_is_read_or_dml(sql_kind_of(sql, split_end)))
+	if (sql == end || !sql_is_read_or_dml(sql_kind_of(sql, split_end)) || check_constant_rows(k, sql, split_end))
 		return split_end;
 	sql_find_lock_clauses(&locks, sql, split_end);
 	for (const struct lock_clause *c = locks.at; c < locks.at + locks.count; c++)
@@ -250,6 +279,7 @@ static const char *check_statement(struct copy_check *k, char *sql, const char *
 		is_prepared = prepare_with_tables(k, &s, (size_t)(split_end - sql) / BYTES_OF_A_UNIT);
 		crash_list_leave(&mark);
 	}
+	k->is_too_large = !is_prepared && (k->budget->spent >= BUDGET || k->budget->is_late);
 	k->undecided += !is_prepared && !k->is_refused;
 	return is_prepared ? s.tail : split_end;
 }
@@ -260,13 +290,13 @@ static void check_text(struct copy_check *k, char *text, size_t len)
 {
 	struct sql_lexer l = {text, text + len};
 
-	while (!k->is_refused && (l.p = sql_skip_blank(l.p, l.end)) < l.end) {
+	while (!k->is_refused && !k->is_too_large && (l.p = sql_skip_blank(l.p, l.end)) < l.end) {
 		k->refusal.offset = (size_t)(l.p - text);
 		while (sql_take(&l, "EXPLAIN"))
 			if (!sql_take(&l, "QUERY PLAN"))
 				sql_take(&l, "PARTITIONS");
 		l.p = check_statement(k, text + (l.p - text), l.end);
-		k->refusal.statement += !k->is_refused;
+		k->refusal.statement += !k->is_refused && !k->is_too_large;
 	}
 }
 

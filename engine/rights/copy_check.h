@@ -4,7 +4,7 @@
  * SQLite prepares each statement on the role's schema_copy. If it misses a table that the role may use, the copy gets
  * that table, and SQLite tries again. If it misses any other table, the statement is refused, even if this node lacks
  * the table too. After any other error the statement is undecided, because another node may have a newer schema or
- * SQLite. So is a statement beyond the request's budget. For the connection's thread.
+ * SQLite. A statement beyond the request's budget ends the check. For the connection's thread.
  */
 #ifndef GRIZZLY_ENGINE_RIGHTS_COPY_CHECK_H
 #define GRIZZLY_ENGINE_RIGHTS_COPY_CHECK_H
@@ -28,7 +28,7 @@ void schema_copies_clear(struct schema_copies *copies);
 struct copy_budget {
 	uint64_t spent;
 	uint64_t until_cpu_us;
-	bool is_late; /* The CPU time has run out. That depends on the machine, so the verdict is not cached. */
+	bool is_late; /* the CPU time has run out */
 };
 
 /* For one text. Set the first fields, and zero the rest. */
@@ -44,6 +44,7 @@ struct copy_check {
 
 	unsigned undecided; /* statements */
 	bool is_refused;
+	bool is_too_large; /* the budget has run out at refusal.statement */
 	struct {
 		int statement; /* how many come before it */
 		size_t offset;

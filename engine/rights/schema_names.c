@@ -13,12 +13,13 @@ enum name_space { SPACE_TABLE, SPACE_INDEX, SPACE_MODULE };
 struct schema_name {
 	enum name_space space;
 	enum table_type type; /* of a table */
-	char *name;           /* the name of an index's table follows its NUL */
+	char *name;           /* After its NUL comes the name of an index's table, or a view's definition. */
 };
 
 static const char names_sql[] =
     "SELECT iif(type = 'index', %d, %d), CASE WHEN type = 'table' AND ifnull(rootpage, 0) = 0 THEN %d "
-    "WHEN name COLLATE NOCASE IN (%s) THEN %d ELSE %d END, name, tbl_name FROM main.sqlite_schema "
+    "WHEN name COLLATE NOCASE IN (%s) THEN %d ELSE %d END, name, "
+    "CASE type WHEN 'index' THEN tbl_name WHEN 'view' THEN sql ELSE '' END FROM main.sqlite_schema "
     "WHERE type <> 'trigger' UNION ALL SELECT %d, 0, name, '' FROM pragma_module_list()";
 
 static int compare(const void *left, const void *right)
@@ -118,6 +119,14 @@ const char *schema_names_find_index(const struct schema_names *names, const char
 	const struct schema_name *index = find(names, SPACE_INDEX, name);
 
 	return index != NULL ? index->name + strlen(index->name) + 1 : NULL;
+}
+
+const char *schema_names_find_view(const struct schema_names *names, const char *name)
+{
+	const struct schema_name *table = find(names, SPACE_TABLE, name);
+	const char *sql = table != NULL ? table->name + strlen(table->name) + 1 : "";
+
+	return *sql != '\0' ? sql : NULL;
 }
 
 bool schema_names_has_module(const struct schema_names *names, const char *name)

@@ -33,6 +33,7 @@ void schema_names_fini(struct schema_names *names);
 
 enum table_type schema_names_find_table(const struct schema_names *names, const char *name);
 const char *schema_names_find_index(const struct schema_names *names, const char *name); /* its table; NULL: none */
+const char *schema_names_find_view(const struct schema_names *names, const char *name);  /* its SQL; NULL: none */
 bool schema_names_has_module(const struct schema_names *names, const char *name);
 
 #endif

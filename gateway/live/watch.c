@@ -171,7 +171,8 @@ static void start_run(struct watch *w)
 	struct live *l = &w->live;
 	struct errmsg em = {0};
 
-	if (check_rights(l, &w->error) != QUERY_OK) { /* A schema change can give a name another meaning. */
+	/* A schema change can give a name another meaning. */
+	if (rights_admit_request(l->http, w->query, &w->error) != QUERY_OK) {
 		live_end(l, &w->error);
 		return;
 	}

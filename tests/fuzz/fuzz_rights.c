@@ -55,6 +55,22 @@ static void check_statement_end(const char *text)
 	}
 }
 
+/* A statement with barriers needs no further ones. */
+static void check_barriers(const char *text, bool is_valid)
+{
+	struct rights_check check = {.conn = oracle.conn, .cache = &oracle.cache};
+	struct buf once = {0}, twice = {0};
+	struct query_error error;
+
+	if (rights_add_barriers(&check, text, strlen(text), &once, &error) == QUERY_OK && once.len > 0 && is_valid) {
+		FUZZ_CHECK(rights_add_barriers(&check, (char *)once.data, once.len - 1, &twice, &error) == QUERY_OK);
+		FUZZ_CHECK(twice.len == 0);
+	}
+	rights_check_fini(&check);
+	buf_fini(&once);
+	buf_fini(&twice);
+}
+
 static void check_sql(const char *text)
 {
 	struct query_error error;
@@ -64,11 +80,12 @@ static void check_sql(const char *text)
 	if (strlen(text) > SQL_BYTES_MAX)
 		return;
 	verdict = oracle_judge(&oracle, text);
+	check_barriers(text, passes_walk && verdict != ORACLE_INVALID);
 	FUZZ_CHECK(!passes_walk || verdict != ORACLE_EXCEEDS_ROLE);
 	if (oracle_allows(&oracle, rights_check_by_sqlite, text, &error))
 		FUZZ_CHECK(!oracle.saw_forbidden_read);
 	else
-		FUZZ_CHECK(!passes_walk || verdict == ORACLE_INVALID);
+		FUZZ_CHECK(!passes_walk || verdict == ORACLE_INVALID || error.code == QUERY_TOO_LARGE);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -159,19 +159,16 @@ def the_text_decides_what_sqlite_cannot_prepare(c):
     assert undecided(c) == 3
     c.ok("ALTER TABLE orders ADD added DEFAULT 7")
     assert ask(c, token, "SELECT added FROM orders").value == 7
-    ask(c, token, "INSERT INTO visits(v) VALUES " + ",".join(["(1)"] * 5000)).must()
-    assert undecided(c) == 3
+    ask(c, token, "INSERT INTO visits(v) VALUES " + ",".join("(%d)" % n for n in range(60000))).must()
+    ask(c, token, "".join("INSERT INTO visits(v) VALUES ('%d');" % n for n in range(5000))).must()
 
-    # This statement would take hours to prepare.
+    # The first statement would take hours to prepare. The second needs few allocations, but seconds.
     doubled = "".join(", c%d AS (SELECT 1 FROM c%d, c%d)" % (n + 1, n, n) for n in range(40))
-    ask(c, token, "WITH c0 AS (SELECT 1)%s SELECT 1 FROM c40" % doubled, timeout_ms=50).must_fail(504, "TIMEOUT")
+    for sql in ("WITH c0 AS (SELECT 1)%s SELECT 1 FROM c40" % doubled,
+                "SELECT 1 IN (%s)" % ",".join(":parameter%d" % n for n in range(32000))):
+        assert "too much new SQL" in ask(c, token, sql).must_fail(413, "TOO_LARGE")["message"]
     assert ask(c, token, "SELECT id + added FROM orders").value == 8
-    assert undecided(c) == 4
-
-    # This one needs few allocations, but seconds. The refusal of the next spares the node its real preparation.
-    slow = "SELECT 1 IN (%s)" % ",".join(":parameter%d" % n for n in range(32000))
-    assert_denied(client_with(c, token).query(statements=[{"sql": slow}, {"sql": "SELECT v FROM secret"}]), '"secret"')
-    assert undecided(c) == 5
+    assert undecided(c) == 3
 
 
 def check_stream(s):

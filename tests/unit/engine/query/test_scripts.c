@@ -124,7 +124,8 @@ static void test_rebuilding_a_parent_keeps_its_children(void)
 
 UNIT_TEST(a_hexadecimal_value_turns_a_pragma_on)
 {
-	assert_same((const char *const[]){FAMILY, "PRAGMA foreign_keys=0x1; DELETE FROM home; DELETE FROM owner", NULL});
+	assert_same(
+	    (const char *const[]){FAMILY, "PRAGMA foreign_keys=0x1; DELETE FROM home; DELETE FROM owner", NULL});
 }
 
 static void test_transactions_in_a_request_are_as_in_sqlite(void)
@@ -281,7 +282,8 @@ static void test_a_missing_parent_of_a_new_table_names_the_pragma(void)
 	fixture_init(&b);
 	fixture_write_ok(&b, "CREATE TABLE t(a)"); /* read after each failure */
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		snprintf(sql, sizeof(sql), "BEGIN; CREATE TABLE one(u REFERENCES p); %s; COMMIT", cases[i].after_create);
+		snprintf(sql, sizeof(sql), "BEGIN; CREATE TABLE one(u REFERENCES p); %s; COMMIT",
+			 cases[i].after_create);
 		assert_fails(&b, sql, cases[i].code, cases[i].words);
 		assert_fails(&b, sql, cases[i].code, "PRAGMA foreign_keys=OFF");
 	}
@@ -371,7 +373,7 @@ static void test_harmless_pragmas_are_accepted(void)
 	    {"PRAGMA wal_checkpoint(TRUNCATE)", "[[0,0,0]]"},
 	    {"PRAGMA query_only = 0", "\"rows_affected\":0"},
 	    {"PRAGMA database_list", "[[0,\"main\",\"\"]]"},
-	    {"PRAGMA secure_delete = on", "[["},
+	    {"PRAGMA secure_delete = off", "[[0]]"},
 	    {"BEGIN; SELECT 5; COMMIT", "[[5]]"},
 	};
 	const struct query_read_limits limits = {0};

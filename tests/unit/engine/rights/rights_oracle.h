@@ -114,7 +114,8 @@ static inline bool oracle_allows(struct oracle *o, oracle_check *half, const cha
 	const enum query_code code = half(&check, sql, strlen(sql), error);
 
 	rights_check_fini(&check);
-	assert(code == QUERY_OK || (code == QUERY_FORBIDDEN && error->reason == QUERY_REASON_ROLE));
+	assert(code == QUERY_OK || code == QUERY_TOO_LARGE ||
+	       (code == QUERY_FORBIDDEN && error->reason == QUERY_REASON_ROLE));
 	return code == QUERY_OK;
 }
 

@@ -286,13 +286,19 @@ UNIT_TEST(large_texts_are_checked_in_linear_time)
 
 	oracle_init(&o);
 	for (size_t i = 0; i < sizeof(repeated) / sizeof(repeated[0]); i++) {
-		struct buf text = {0};
+		struct rights_check check = {.conn = o.conn, .cache = &o.cache};
+		struct buf text = {0}, changed = {0};
 
 		buf_puts(&text, repeated[i][0]);
 		while (text.len < UNIT_MANY((size_t)1 << 20))
 			buf_puts(&text, repeated[i][1]);
 		buf_put(&text, repeated[i][2], strlen(repeated[i][2]) + 1);
-		UNIT_STR_EQ(oracle_allows(&o, rights_check_sql, (char *)text.data, &error) ? "" : error.message, "");
+		UNIT_STR_EQ(oracle_check_allows(&o, (char *)text.data, &error) ? "" : error.message, "");
+		CU_ASSERT(oracle_allows(&o, rights_check_sql, (char *)text.data, &error) ||
+			  error.code == QUERY_TOO_LARGE);
+		UNIT_EQ(rights_add_barriers(&check, (char *)text.data, text.len - 1, &changed, &error), QUERY_OK);
+		rights_check_fini(&check);
+		buf_fini(&changed);
 		buf_fini(&text);
 	}
 	oracle_fini(&o);

@@ -50,10 +50,12 @@ static int64_t number(struct query_fixture *b, const char *sql)
 	sqlite3_stmt *stmt;
 	int64_t v = -1;
 
+	authorizer_enter(&b->reader->authorizer, AUTHORIZER_TRUSTED); /* A client would read the responses as NULL. */
 	CU_ASSERT_EQUAL_FATAL(sqlite3_prepare_v2(b->reader_db, sql, -1, &stmt, NULL), SQLITE_OK);
 	if (sqlite3_step(stmt) == SQLITE_ROW)
 		v = sqlite3_column_int64(stmt, 0);
 	sqlite3_finalize(stmt);
+	authorizer_enter(&b->reader->authorizer, AUTHORIZER_STEP);
 	return v;
 }
 
@@ -419,6 +421,7 @@ static void test_receipts_after_an_lsn_are_listed_newest_first(void)
 	insert_many(&b, 0, 4, 2);
 	CU_ASSERT_EQUAL(sqlite3_set_authorizer(b.writer_db, NULL, NULL), SQLITE_OK);
 	CU_ASSERT_EQUAL(sqlite3_exec(b.writer_db, "UPDATE _grizzly_receipts SET lsn = 10 * seq", 0, 0, 0), SQLITE_OK);
+	authorizer_enter(&b.reader->authorizer, AUTHORIZER_TRUSTED);
 	UNIT_OK(receipts_after(b.reader_db, 20, each, &seen, &em), &em);
 	CU_ASSERT_STRING_EQUAL(seen.text, "id3@40 id2@30 ");
 	fixture_fini(&b);
