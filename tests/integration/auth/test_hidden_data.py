@@ -8,7 +8,7 @@ from support.harness import scenario
 from support.protocols import PATHS
 from support.tokens import add, ask, assert_denied, await_token, client_with
 
-SETTINGS = {"mcp": True, "roles": {"page": {"select": ["pub", "nested", "shaped"], "update": ["pub"], "delete": ["pub"]},
+SETTINGS = {"mcp": True, "roles": {"page": {"select": ["pub", "nested", "shaped"], "delete": ["pub"]},
                                    "editor": {"select": ["posts", "pub", "nested"]}}}
 POSTS = """
     CREATE TABLE posts(id INTEGER PRIMARY KEY, is_public, body);%s

@@ -12,7 +12,8 @@ from support.npm import need
 
 REQUIRED = {"token": {"secret": "db-token"}, "tls": {"secret": "db-tls"}}
 OPTIONAL = {"tls": {"issuer": "ca"}, "networkPolicy": {"enabled": True},
-            "podMonitor": {"enabled": True, "tokenSecret": "monitor"}, "archive": {"secret": "s3"}, "restoreFrom": "s3://bucket/db"}
+            "podMonitor": {"enabled": True, "tokenSecret": "monitor"}, "archive": {"secret": "s3"},
+            "restoreFrom": "s3://bucket/db"}
 
 
 def chart(ctx):
