@@ -714,7 +714,9 @@ paths:
       operationId: executeStep
       tags: [Internal]
       summary: Execute one message of a transaction or read over several partitions
-      description: The nodes of a group use this route. Any node forwards the message to its master.
+      description: >
+        The nodes of a group use this route, with the first token or a partition token. Any node forwards the message to
+        its master.
       x-role: admin
       requestBody:
         required: true
@@ -1539,7 +1541,6 @@ components:
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
-        token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
         roles_hash: {type: string, description: Equal on nodes with the same setting `roles`.}
         roles_differ: {type: array, items: {type: integer}, description: Partitions with another setting `roles`.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
