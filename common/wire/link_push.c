@@ -403,6 +403,9 @@ static bool tend_once(struct link_push *p)
 	pthread_mutex_unlock(&p->lock);
 	p->soon = false;
 	p->near = is_near(p);
+	/* The file's arrival would end this attempt in its handshake, which harms a listener of libnng. */
+	if (!p->near && strcmp(p->url, p->near_url) == 0)
+		return true;
 	url = p->near ? p->near_url : p->url;
 	if (!link_url_is_nng(url) && !find_peer(p, url, &to))
 		return false;
