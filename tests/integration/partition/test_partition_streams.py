@@ -214,7 +214,7 @@ def transactions_of_streams_are_serializable(ctx):
     g[1].kill(g[1].master())
     g[1].wait(lambda: g.query(SUM).ok, 20, "a new master")
     lost.client = g[1].client()
-    with fails("STREAM_EXPIRED"):
+    with fails("STREAM_NOT_FOUND", outcome="unknown"):
         lost.run("COMMIT")
     assert g.ok("UPDATE a SET n = 1", at=2)["rows_affected"] == 20
 

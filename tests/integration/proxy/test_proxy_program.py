@@ -222,7 +222,7 @@ def a_baton_works_only_with_its_token_and_no_log_shows_either(c):
         thief.baton = s.baton
         kill_master(c)
         proxy.wait(lambda: proxy.count("replays_total") == 1, 20, "the replay")
-        with fails("STREAM_EXPIRED"):
+        with fails("STREAM_NOT_FOUND", outcome="unknown"):
             thief.run("COMMIT")
         s.client.token = "wrong-" + SECRET
         with fails("UNAUTHORIZED", http=401):

@@ -87,8 +87,8 @@ def batons_are_given_when_needed_and_good_once(c):
     others = open_stream(c, token=add(c, "other", "admin")).run("BEGIN")
     for baton in (used, "0" * 32, "x", others.baton):
         s.baton = baton
-        with fails("STREAM_EXPIRED"):
-            s.run("COMMIT")
+        error = s.pipeline(execute("COMMIT"))[0]["error"]
+        assert (error["code"], error.get("outcome")) in (("STREAM_EXPIRED", None), ("STREAM_NOT_FOUND", "unknown"))
         results = s.pipeline(execute("ROLLBACK"), {"type": "get_autocommit"}, CLOSE)
         assert [r["type"] for r in results] == ["ok"] * 3 and results[1]["response"]["is_autocommit"]
         assert s.baton is None

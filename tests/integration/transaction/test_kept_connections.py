@@ -77,7 +77,7 @@ def a_former_master_releases_its_connections(c):
     assert c.command("switchover").returncode == 0
     c.wait_writable()
     c.wait(lambda: metric(c, former, "transaction_connections") == 0, 20, "the connection to be released")
-    with fails("STREAM_EXPIRED"):
+    with fails("STREAM_NOT_FOUND", outcome="unknown"):
         s.run("COMMIT")
     assert begin(c, 1).run("COMMIT").value(COUNT, 1) == 1
 

@@ -228,7 +228,7 @@ def waiters_go_on_at_the_next_master(c):
     assert switched.returncode == 0 and c.master() != master, switched
     single.result()
     assert statement.exception().code == "STREAM_EXPIRED"
-    with fails("STREAM_EXPIRED"):
+    with fails("STREAM_NOT_FOUND", outcome="unknown"):
         holder.run("COMMIT")
     assert t.values() == [1, 0, 0, 0]
 

@@ -23,7 +23,8 @@ def create(c):
 def assert_unusable(s):
     for sql in "INSERT INTO t VALUES (1)", "SELECT 1", "BEGIN", "COMMIT", "DELETE FROM t":
         error = s.pipeline(execute(sql))[0]["error"]
-        assert (error["code"], error["reason"]) == ("STREAM_EXPIRED", "temporaries_lost"), error
+        code = "STREAM_NOT_FOUND" if "outcome" in error else "STREAM_EXPIRED"
+        assert (error["code"], error["reason"]) == (code, "temporaries_lost"), error
         assert "close the connection" in error["message"] or error["outcome"] == "unknown"
         s.run("ROLLBACK")
     assert s.pipeline(CLOSE)[0]["type"] == "ok"

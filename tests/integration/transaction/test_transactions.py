@@ -296,8 +296,8 @@ def a_turn_ends_with_its_master_and_gives_way_to_the_cluster(c):
         s = open_stream(c, c.replicas()[0]).run("BEGIN IMMEDIATE", RAISE, DDL)
         event()
         c.wait_writable()
-        with fails("STREAM_EXPIRED"):
-            s.run("COMMIT")
+        error = s.pipeline(execute("COMMIT"))[0]["error"]  # Only a new master cannot tell the outcome.
+        assert (error["code"], error.get("outcome")) in (("STREAM_EXPIRED", None), ("STREAM_NOT_FOUND", "unknown"))
         s.run("ROLLBACK", "BEGIN IMMEDIATE", ELSEWHERE, "COMMIT")
     assert c.query("SELECT n FROM a").rows == [[0], [4]]
 
