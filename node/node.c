@@ -164,6 +164,8 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 		if (atomic_load(&env->has_old_supervisor))
 			return errmsg_set(em, DB_TOO_OLD, "the supervisor " PEER_TOO_OLD);
 		atomic_store(&env->host_drains, drain_mark_exists());
+		if ((err = sockets_open_to_hosts(env, em)) != DB_OK)
+			return err;
 		control_open_to_hosts(env->control);
 		roles_look_after_hosts(env->roles);
 		roles_end_overdue_drain(env->roles);

@@ -118,7 +118,8 @@ static enum db_err listen_on(struct link_pull **out, struct node_env *env, enum 
 	enum db_err err;
 
 	config_address(&env->config, which == CONFIG_ACKS ? env->entry.ack_port : env->entry.replication_port, address);
-	err = mesh_listen(out, env->mesh, which, address, on_bytes, env, &why);
+	err = *out == NULL ? mesh_listen(out, env->mesh, which, address, on_bytes, env, &why)
+			   : mesh_listen_for_hosts(*out, env->mesh, address, &why);
 	if (err == DB_BUSY)
 		errmsg_set(em, DB_BUSY, "%s port %s is in use; it follows from http_port in %s (%.200s)",
 			   which == CONFIG_ACKS ? "ack" : "replication", address, env->options.config_path, why.text);
@@ -136,4 +137,9 @@ enum db_err sockets_start_receivers(struct node_env *env, struct errmsg *em)
 	if (err == DB_OK)
 		link_pull_on_drained(env->replication, on_replication_drained);
 	return err;
+}
+
+enum db_err sockets_open_to_hosts(struct node_env *env, struct errmsg *em)
+{
+	return roles_has_hosts(env->roles) ? sockets_start_receivers(env, em) : DB_OK;
 }

@@ -19,6 +19,8 @@ enum db_err sockets_bind_http(struct node_env *env, struct errmsg *em);
 enum db_err sockets_describe(const struct node_env *env, struct own_listeners *out, struct errmsg *em); /* after that */
 /* Starts the receivers of replication and acks, whose messages go to the roles. DB_BUSY: a port is in use. */
 enum db_err sockets_start_receivers(struct node_env *env, struct errmsg *em);
+/* After that, and regularly: opens their ports, if only other hosts need them and there are some. Errors likewise. */
+enum db_err sockets_open_to_hosts(struct node_env *env, struct errmsg *em);
 /* From now on a supervisor may ask for the endpoint's socket: the main thread answers on fdpass_fd. */
 enum db_err sockets_offer_endpoint(struct node_env *env, struct errmsg *em);
 

@@ -134,7 +134,7 @@ typedef bool (*link_message_fn)(void *arg, const void *bytes, size_t len);
 enum db_err link_pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
 			     struct errmsg *em);
 /* Listens at another address, too: messages that come there are the same to on_message. Errors as above; then nothing
- * has changed. Before another thread knows of the link. */
+ * has changed. Only for the thread that owns the link. */
 enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *em);
 /* A connection that brings an urgent message moves to a second thread, where it does not wait for on_message of other
  * connections. From then on it may bring only urgent messages. The thread is started for the first such connection.

@@ -127,6 +127,17 @@ enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port
 	return err;
 }
 
+enum db_err mesh_listen_for_hosts(struct link_pull *link, struct mesh *m, const char *address, struct errmsg *em)
+{
+	char url[LINK_URL_MAX];
+	enum db_err err;
+
+	if (uses_ports(m) || link_pull_port(link) != 0)
+		return DB_OK;
+	err = link_tcp_url(url, address, em);
+	return err == DB_OK ? link_pull_also(link, url, em) : err;
+}
+
 enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request_fn on_request, void *arg,
 			       struct errmsg *em)
 {

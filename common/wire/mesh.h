@@ -5,7 +5,7 @@
  * the data directory, run/nodeN.replication or run/nodeN.acks. Members of one host, those with one bind address, use
  * the file for as long as it is there, unless replication.local is "tcp". Records then pass libnng, which listens at
  * run/nodeN.replication. Our own end of that link has the port and run/nodeN.own.replication, for the tunnel and the
- * lease. A cluster without TLS that no other host can reach neither opens these ports nor connects to them.
+ * lease. At the default address and without TLS, the members of one host neither open these ports nor connect to them.
  *
  * Paths are relative to the working directory, which is the data directory.
  *
@@ -36,6 +36,9 @@ enum link_kind mesh_local_kind(const struct mesh *m);
  * DB_BUSY: one of them is in use. DB_INVALID, DB_NOMEM, DB_IO. */
 enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port which, const char *address,
 			link_message_fn on_message, void *arg, struct errmsg *em);
+
+/* Opens the port of such a link if the cluster has had no use for it. A host at another loopback address needs it. */
+enum db_err mesh_listen_for_hosts(struct link_pull *link, struct mesh *m, const char *address, struct errmsg *em);
 
 /* Answers control requests of other hosts at address. Once; mesh_stop_control() ends it. Errors as mesh_listen(). */
 enum db_err mesh_serve_control(struct mesh *m, const char *address, link_request_fn on_request, void *arg,
