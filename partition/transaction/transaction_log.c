@@ -324,7 +324,7 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 	step->role = t->role;
 	if ((step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE) && locks_group(t))
 		step->flags |= STEP_FLAG_BARRIER;
-	if (!t->frontend->has_partition_without_cipher)
+	if (t->has_cipher)
 		step->flags |= step_cipher_flag(step->kind);
 	step->claim = t->in[partition].claim;
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */

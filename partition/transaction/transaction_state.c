@@ -58,6 +58,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 		return NULL;
 	t->frontend = f;
 	t->role = role;
+	t->has_cipher = !f->has_partition_without_cipher;
 	t->began_ms = clock_coarse_ms();
 	t->turn_ms = f->options.config->query.turn_ms;
 	t->batch_max = TXN_BATCH_MAX;
