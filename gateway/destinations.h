@@ -43,6 +43,7 @@ void forward_start(struct front_request *req, const char *master_http);
 void park_request(struct front_request *req);
 /* park.c: until a majority has confirmed this master, or it steps down; for commit_timeout_ms at most. */
 void park_for_lease(struct front_request *req, const struct roles_view *view);
+void park_on_lease(struct front_worker *w); /* park.c: the lease has grown; dispatches the parked requests */
 /* wait_for_lsn.c: until this node shows min_lsn, or its deadline. */
 void wait_for_lsn(struct front_request *req);
 

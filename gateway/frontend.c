@@ -144,7 +144,7 @@ static void on_lease_task(struct http_task *task)
 
 	atomic_store(&w->lease_task_posted, false);
 	step_calls_on_lease(w);
-	front_dispatch_list(&w->parked);
+	park_on_lease(w);
 	log_set_request_id(NULL);
 }
 

@@ -83,3 +83,19 @@ void park_for_lease(struct front_request *req, const struct roles_view *view)
 	enlist(req);
 	front_worker_await_lease(req->worker);
 }
+
+/* With several hosts, the short reads run here instead of at their arrival. So this is where an overload shows. */
+void park_on_lease(struct front_worker *w)
+{
+	struct request_list taken = TAILQ_HEAD_INITIALIZER(taken);
+	struct front_request *req;
+
+	TAILQ_CONCAT(&taken, &w->parked, listed);
+	if (!TAILQ_EMPTY(&taken))
+		http_worker_begin_turn(w->worker);
+	while ((req = TAILQ_FIRST(&taken)) != NULL) {
+		TAILQ_REMOVE(&taken, req, listed);
+		http_request_join_turn(req->http, clock_mono_us());
+		front_request_dispatch(req);
+	}
+}

@@ -129,5 +129,5 @@ bool http_request_is_late(const struct http_request *req)
 	limit_ms = req->activity.leaves_ms - arrived_ms(req);
 	if (req->conn->req->unread_ms > limit_ms / 2)
 		return true;
-	return turn->last_us == req->started_us && http_turn_ms(turn) > limit_ms / 8 && http_turn_is_costly(turn);
+	return turn->started_us == req->started_us && http_turn_ms(turn) > limit_ms / 8 && http_turn_is_costly(turn);
 }

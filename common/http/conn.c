@@ -266,10 +266,7 @@ void http_conn_run_ready(evutil_socket_t fd, short what, void *worker)
 	struct http_worker *w = worker;
 	struct http_conn *c;
 
-	w->round++;
-	w->last_turn = w->turn;
-	w->turn = (struct http_turn){0};
-	w->extra_accepts = 0;
+	http_worker_begin_turn(w);
 	TAILQ_FOREACH(c, &w->held, in_held)
 		if (c->ssl == NULL)                           /* under TLS such an end closes it anyway */
 			bufferevent_disable(c->bev, EV_READ); /* (2) */

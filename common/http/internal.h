@@ -125,6 +125,7 @@ struct http_client_waits {
 /* The requests that a worker has run in one turn of its loop. */
 struct http_turn {
 	uint64_t first_us, last_us; /* when the first and the last one began */
+	uint64_t started_us;        /* of the last one; earlier than last_us if it has waited since its arrival */
 	unsigned requests;
 };
 

@@ -527,6 +527,16 @@ static void dispatch(struct http_request *req)
 		route->handle(s->options.arg, req);
 }
 
+void http_request_join_turn(const struct http_request *req, uint64_t now_us)
+{
+	struct http_turn *turn = &req->worker->turn;
+
+	turn->started_us = req->started_us;
+	turn->last_us = now_us;
+	if (turn->requests++ == 0)
+		turn->first_us = now_us;
+}
+
 /* evhttp has parsed a whole request; it is the one that conn.c let through a moment ago, on this stack. */
 void http_request_arrived(struct evhttp_request *ereq, void *worker)
 {
@@ -548,9 +558,7 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));
 	req->started_us = clock_mono_us();
-	w->turn.last_us = req->started_us;
-	if (w->turn.requests++ == 0)
-		w->turn.first_us = req->started_us;
+	http_request_join_turn(req, req->started_us);
 	http_count(&w->counts.requests_total);
 	http_count(&w->counts.requests_in_flight);
 	http_trace_begin(req);

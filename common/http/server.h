@@ -196,6 +196,9 @@ bool http_request_origin_allowed(const struct http_request *req);
 /* True if the worker is so far behind that it should refuse this read instead of running it, because clients like this
  * one have been leaving. Call it after http_request_begin_activity(). */
 bool http_request_is_late(const struct http_request *req);
+/* Requests that have waited, and now run one after the other, count for that only if they form a turn of their own. */
+void http_worker_begin_turn(struct http_worker *w);
+void http_request_join_turn(const struct http_request *req, uint64_t now_us);
 /* Whether its connection is beyond the limit of its address. The handler then refuses it, unless it is urgent. */
 bool http_request_is_spare(const struct http_request *req);
 bool http_spares_are_scarce(const struct http_worker *w); /* over half of such connections wait for a response */

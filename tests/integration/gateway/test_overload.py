@@ -7,6 +7,7 @@ import json
 from support import certs, hrana, tokens
 from support.client import read_to_end
 from support.harness import scenario
+from support.hosts import Hosts
 from support.metrics import metrics
 
 QUERY = {"turn_ms": 300000, "timeout_ms": 300000, "stream_idle_ms": 300000}
@@ -109,6 +110,27 @@ def a_short_read_that_has_lain_in_its_socket_is_refused(c):
     assert read_during_a_pause() == 200
     c.wait(lambda: read_during_a_pause() == 429, 60, "a refusal")
     c.wait(lambda: tokens.ask(c, token, "SELECT 1").ok, 20, "a read to be served again")
+
+
+@scenario(start=False, timeout_s=120)
+def short_reads_that_a_majority_confirms_together_are_refused_once_they_take_long(ctx):
+    hosts = Hosts(ctx, 2, settings={"heartbeat": {"misses": 100, "stall_ms": 60000}, "http": {"workers": 1},
+                                    "query": {"inline_ops": 10 ** 8}}).start()
+    master = hosts.master()
+    replica, = hosts.others(master)
+    token, pid = new_token(master, "shop"), replica.pid(replica.own_node())
+    costly = {"sql": "SELECT sum(value) FROM generate_series(1, 300000)"}
+    replica.freeze_pid(pid)
+    try:
+        for _ in range(4):
+            assert status_or_leave(send(master, token, "/query", costly)) is None
+        reads = [send(master, token, "/query", costly) for _ in range(40)]
+        patient = send(master, master.token, "/query", costly)
+    finally:
+        replica.thaw(pid)
+    statuses = [read.getresponse().status for read in reads]
+    assert {200, 429} <= set(statuses), statuses
+    assert patient.getresponse().status == 200
 
 
 @scenario(shared=True, timeout_s=120)
