@@ -14,10 +14,13 @@
 #define PAGE_BYTES   (256 << 10) /* a page ends with the record that exceeds this */
 #define EXPIRED_ROWS 1000        /* in one call */
 
-/* Tombstones and the records of pipelines are left out, because no plan chooses their partitions. */
+/* Tombstones and the records of pipelines are left out, because no plan chooses their partitions. A page that has only
+ * these yields a tombstone whose id no request can have, so that the next call does not read the page again. */
 #define PAGE_SQL                                                                                                       \
-	"SELECT max(r.seq), (SELECT min(seq) FROM %s), group_concat(iif(substr(r.answer, 1, 1) = x'%02x', NULL, "      \
-	"format('(%%d, %%Q, %%d, %%s, %%s)', r.seq, r.request_id, r.lsn, quote(r.fingerprint), quote(r.answer)))) "    \
+	"SELECT max(r.seq), (SELECT min(seq) FROM %s), ifnull(group_concat(iif(substr(r.answer, 1, 1) = x'%02x', "     \
+	"NULL, format('(%%d, %%Q, %%d, %%s, %%s)', r.seq, r.request_id, r.lsn, quote(r.fingerprint), "                 \
+	"quote(r.answer)))), format('(%%d, char(1) || hex(randomblob(16)), 0, zeroblob(%d), x''%02x'')', "             \
+	"max(r.seq))) "                                                                                                \
 	"FROM (SELECT seq, bytes_end - bytes AS start FROM %s WHERE seq > %lld ORDER BY seq LIMIT 1) f "               \
 	"CROSS JOIN %s r ON r.seq BETWEEN f.seq AND f.seq + %d - 1 AND r.bytes_end - r.bytes < f.start + %d"
 enum { PAGE_LAST, PAGE_OLDEST, PAGE_VALUES, PAGE_COLUMNS };
@@ -96,13 +99,12 @@ static enum query_code copy_table(const struct source *s)
 
 	while (code == QUERY_OK &&
 	       (code = run(s, partition_set_of(s->partition), false, PAGE_SQL, s->table, RECEIPTS_PIPELINE_MARK,
-			   s->table, seq, s->table, PAGE_ROWS, PAGE_BYTES)) == QUERY_OK &&
+			   QUERY_FINGERPRINT_SIZE, RECEIPTS_PIPELINE_MARK, s->table, seq, s->table, PAGE_ROWS,
+			   PAGE_BYTES)) == QUERY_OK &&
 	       read_row(s, s->partition, page, PAGE_COLUMNS)) {
 		seq = page[PAGE_LAST].integer;
-		if (page[PAGE_VALUES].type == QUERY_TEXT)
-			code =
-			    run(s, s->targets, true, STORE_SQL, s->id, wall_ms(), (int)page[PAGE_VALUES].data.len,
-				page[PAGE_VALUES].data.bytes, s->id, (long long)page[PAGE_OLDEST].integer, PAGE_ROWS);
+		code = run(s, s->targets, true, STORE_SQL, s->id, wall_ms(), (int)page[PAGE_VALUES].data.len,
+			   page[PAGE_VALUES].data.bytes, s->id, (long long)page[PAGE_OLDEST].integer, PAGE_ROWS);
 	}
 	return code;
 }

@@ -7,7 +7,7 @@ from support.faults import Faults
 from support.group import Group
 from support.harness import scenario
 from support.held_moves import OPEN, HeldGroup, decode_step, own_file
-from support.hrana import open_stream
+from support.hrana import open_stream, uuid7
 
 SCHEMA = """
 CREATE TABLE accounts(id INTEGER PRIMARY KEY, balance INTEGER CHECK (balance >= 0), note TEXT);
@@ -225,6 +225,14 @@ def copies_of_idempotency_records_are_made_only_if_needed_and_expire(ctx):
     assert copies() == 0
     g.ok("CREATE TABLE cards(n)")
     assert copies() == 6 and g.query("SELECT answer FROM _grizzly_receipt_copies").rows == [[None]] * 6
+
+    s = open_stream(g[1]).run("BEGIN", "UPDATE accounts SET note = NULL WHERE id = %d" % a)
+    s.headers = {"Grizzly-Idempotency-Key": uuid7()}
+    s.run("COMMIT")  # Its record needs no copy, but a repeated DDL must not have to read it again.
+    g.ok("DROP TABLE d; CREATE TABLE d(n)")
+    with own_file(g[1]) as source, own_file(g[2]) as target:
+        last, = source.execute("SELECT seq FROM _grizzly_keys WHERE substr(answer, 1, 1) = x'ff'").fetchone()
+        assert target.execute("SELECT source_seq FROM _grizzly_receipt_copies").fetchall() == [(last,)]
     faults.wall(2 * 86400)
     g[1].wait(lambda: copies() == 0, 20, "the copies to expire")
 
