@@ -3,7 +3,7 @@
 
 #include "common/sql/outline.h"
 
-#define EXPRESSION_WORDS "IS NOT NULL ISNULL NOTNULL IN LIKE GLOB REGEXP BETWEEN AND TRUE FALSE ASC DESC"
+#define EXPRESSION_WORDS "IS NOT NULL ISNULL NOTNULL IN LIKE GLOB REGEXP BETWEEN AND TRUE FALSE"
 
 struct respelling {
 	struct buf *out;
@@ -53,6 +53,8 @@ static void respell_rows(struct respelling *r, struct sql_lexer source)
 
 static bool may_name_column(const struct sql_token *t, struct sql_lexer rest)
 {
+	if (sql_token_is_any(t, "ASC DESC")) /* At the end it is the order of a key. */
+		return sql_token_take(&rest).kind != SQL_TOKEN_END;
 	return sql_token_is_name(t) && !sql_token_is_literal(t) && !sql_token_is_any(t, EXPRESSION_WORDS) &&
 	       !sql_take_mark(&rest, '(');
 }
@@ -111,10 +113,17 @@ static void respell_index(struct respelling *r, struct sql_lexer l)
 		respell_expression(r, l);
 }
 
+static const char *skip_explain(struct sql_lexer l)
+{
+	if (sql_take_keyword(&l, "EXPLAIN") && sql_take_keyword(&l, "QUERY"))
+		sql_take_keyword(&l, "PLAN");
+	return l.p;
+}
+
 bool sql_put_with_backticks(struct buf *out, const char *sql, bool trusts_schema)
 {
 	const char *end = sql + strlen(sql);
-	const struct sql_outline o = sql_outline_head(sql, end);
+	const struct sql_outline o = sql_outline_head(skip_explain((struct sql_lexer){sql, end}), end);
 	struct respelling r = {out, sql};
 
 	if (o.verb == VERB_INSERT || o.verb == VERB_OTHER) {

@@ -28,6 +28,7 @@ def assert_refused(c, stream, sqls):
 
 
 def check_inserts(c, stream):
+    c.ok('EXPLAIN QUERY PLAN INSERT INTO u(k) VALUES ("5")')
     c.ok('INSERT INTO "u"(k, "a""`b") VALUES (5, "fiona"), ("6", upper("bo")) ON CONFLICT DO NOTHING')
     stream.run("BEGIN", 'REPLACE INTO u(k, "a""`b") VALUES (abs("7"), "cy" || (SELECT max("k") FROM u))', "COMMIT")
     for n, path in enumerate(("/parallel/v3", "/read-committed/v3"), 8):
@@ -77,8 +78,8 @@ def repeated_ddl_is_checked_again(c):
 
 @scenario(replicas=0)
 def dumps_and_rebuilds_keep_their_strings(c):
-    table = """(a CHECK (a BETWEEN "a" AND "z" OR "none" = a), b AS (a || "-" || strftime("%Y", a)),
-                CHECK (a NOT IN ("x", "y") AND CASE a WHEN "q" THEN 0 ELSE 1 END))"""
+    table = """(a CHECK (a BETWEEN "a" AND "z" OR "none" = a), b AS (a || "-" || strftime("%Y", a)), desc AS (a),
+                CHECK (a NOT IN ("x", "y") AND CASE a WHEN "q" THEN 0 ELSE 1 END), CHECK (desc <> ""))"""
     c.ok("CREATE TABLE t%s; INSERT INTO t VALUES ('b')" % table)
     c.ok('CREATE TABLE new%s; INSERT INTO new SELECT a FROM t; DROP TABLE t; ALTER TABLE new RENAME TO t;'
          'CREATE INDEX i ON t(lower(a) || "-") WHERE a <> "c"' % table)
