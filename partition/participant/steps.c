@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/partition/exact_hash.h"
 #include "engine/query/feed/capture.h"
+#include "engine/query/idempotency/dropped_answer.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/partition_rules/group_rows.h"
 #include "engine/rows/results.h"
@@ -239,6 +240,22 @@ static int widen_locks(struct work *w)
 	return locks_each_conflict(w->run->locks, &whole_partition, until_other_prepared, w);
 }
 
+/* A dropped response is the router's to report. It would take a failed step for one whose outcome is in doubt. */
+static enum query_code find_receipt(struct work *w, struct query_error *error)
+{
+	const enum receipt_lookup lookup = w->step->kind == STEP_KIND_DECIDE ? LOOKUP_TO_DECIDE : LOOKUP_ONLY;
+	struct query_error why = *error;
+	const enum query_code code =
+	    receipts_find(w->c, &w->request, lookup, &w->answer, &w->facts.has_receipt, &w->reply.lsn, &why);
+
+	if (code != QUERY_GONE || !w->facts.has_receipt) {
+		*error = why;
+		return code;
+	}
+	buf_puts(&w->answer, DROPPED_ANSWER);
+	return w->answer.failed ? query_error_set_memory(error) : QUERY_OK;
+}
+
 static enum query_code gather_facts(struct work *w, struct query_error *error)
 {
 	const struct step *step = w->step;
@@ -268,8 +285,7 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 		return QUERY_OK;
 	if (step->kind == STEP_KIND_RESOLVE && receipts_is_revocation(&w->request))
 		return receipts_revoke(w->c, step->request_id, &w->answer, error);
-	return receipts_find(w->c, &w->request, step->kind == STEP_KIND_DECIDE ? LOOKUP_TO_DECIDE : LOOKUP_ONLY,
-			     &w->answer, &facts->has_receipt, &w->reply.lsn, error);
+	return find_receipt(w, error);
 }
 
 static int store_verdict(struct work *w)

@@ -5,6 +5,7 @@
  * copies can commit, whichever partitions have received them. A missing record does not prove that the transaction was
  * undone, because the `decide` of a router that has failed may still arrive, and this node's catalog may be outdated.
  */
+#include "engine/query/idempotency/dropped_answer.h"
 #include "engine/transaction/key_decider.h"
 #include "engine/transaction/keyed_run.h"
 #include "partition/router/send.h"
@@ -21,6 +22,9 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	if (reply->status == STEP_STATUS_FAILED) {
 		h->run.error = reply->error;
 		h->run.error.outcome_unknown = true;
+		h->run.next = PLACE_FAILED;
+	} else if (answer_is_dropped(reply->answer, reply->answer_len)) {
+		dropped_answer_refuse(reply->lsn, &h->run.error);
 		h->run.next = PLACE_FAILED;
 	} else if (!keyed_run_take_receipt(&h->run, &receipt)) {
 		h->run.next = PLACE_FAILED;

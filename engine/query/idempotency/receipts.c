@@ -23,6 +23,7 @@
 #include "common/base/known_texts.h"
 #include "common/sql/table.h"
 #include "engine/query/conn.h"
+#include "engine/query/idempotency/dropped_answer.h"
 #include "engine/query/idempotency/keys.h"
 #include "engine/query/partition_rules/group.h"
 
@@ -31,9 +32,6 @@
 /* The horizon refuses a discarded key that has a time, so such a key is young only while drivers retry. */
 #define TIMED_KEY_YOUNG_MS 60000
 #define SMALL_ANSWER_BYTES 1024 /* Dropping a smaller one would free no page. */
-
-/* A stored format, which replaces an answer. It is the beginning of a response, because 0.8.0 sends it as one. */
-#define DROPPED_ANSWER "{\"status\":\"ok\",\"response_dropped\":true"
 
 const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE] = {0};
 
@@ -230,17 +228,6 @@ enum query_code receipts_refuse_reused_key(struct query_error *error)
 	return error->code;
 }
 
-/* Clients take an error without an outcome for a write that has changed nothing. */
-static enum query_code refuse_dropped(uint64_t lsn, struct query_error *error)
-{
-	query_error_set(error, QUERY_GONE,
-			"the write was committed at lsn %" PRIu64 " and was not repeated, but later responses have "
-			"displaced its own; read its rows instead, or raise retries.bytes_max",
-			lsn);
-	error->outcome_unknown = true;
-	return error->code;
-}
-
 static enum query_code take_answer(struct query_conn *c, const struct query_request *request, sqlite3_stmt *stmt,
 				   struct buf *out, uint64_t *lsn, struct query_error *error)
 {
@@ -264,9 +251,8 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 	answer = sqlite3_column_blob(stmt, 2);
 	if (answer == NULL)
 		return failed(c, SQLITE_NOMEM, error); /* no answer is empty */
-	if (sqlite3_column_bytes(stmt, 2) == strlen(DROPPED_ANSWER) &&
-	    memcmp(answer, DROPPED_ANSWER, strlen(DROPPED_ANSWER)) == 0)
-		return refuse_dropped(*lsn, error);
+	if (answer_is_dropped(answer, (size_t)sqlite3_column_bytes(stmt, 2)))
+		return dropped_answer_refuse(*lsn, error);
 	buf_put(out, answer, (size_t)sqlite3_column_bytes(stmt, 2));
 	if (!receipts_is_of_pipeline(answer, 1))
 		buf_puts(out, ",\"repeated\":true");

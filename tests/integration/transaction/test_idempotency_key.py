@@ -328,7 +328,9 @@ def a_young_key_outlasts_the_bounds_and_loses_only_a_large_response(ctx, is_grou
     settings = {"retries": {"count_max": 2, "bytes_max": 65536}}
     c = Group(ctx, settings=settings)[1] if is_group else ctx.cluster(replicas=0, settings=settings).start()
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n)" + "; ALTER TABLE t PARTITION BY (id)" * is_group)
-    c.ok("INSERT INTO t SELECT value, 0 FROM generate_series(1, 8)")
+    fill = "INSERT INTO t VALUES (1, 0)%s RETURNING hex(zeroblob(5000))" % "".join(", (%d, 0)" % n for n in range(2, 9))
+    c.ok(fill, request_id="fill")
+    c.ok(fill.replace("INSERT", "REPLACE"), request_id="refill")
     small = "UPDATE t SET n = n + 1 RETURNING n"
     large, timed = small + ", hex(zeroblob(1500))", uuid7(time.time())
     for key, sql in ("small", small), (timed, small), *(("large %d" % n, large) for n in range(6)):
@@ -336,10 +338,10 @@ def a_young_key_outlasts_the_bounds_and_loses_only_a_large_response(ctx, is_grou
         keyed(c, key).rows(sql)
     assert c.ok(small, request_id="small")["rows"] == [[1]] * 8 and c.ok(large, request_id="large 5")["repeated"]
     assert keyed(c, "small").rows(small) == [(2,)] * 8 and keyed(c, timed).rows(small) == [(4,)] * 8
-    status, code = (502, "REMOTE_ERROR") if is_group else (410, "GONE")
-    error = c.query(large, request_id="large 0").must_fail(status, code)
-    assert error["outcome"] == "unknown" and "was committed" in error["message"]
-    with fails(code, "was committed", 200 if is_group else status, "unknown"):
+    for key, sql in ("fill", fill), ("large 0", large):  # A second run of the first would violate its key.
+        error = c.query(sql, request_id=key).must_fail(410, "GONE")
+        assert error.get("outcome") == "unknown" and "was committed" in error["message"], error
+    with fails("GONE", "was committed", 410, "unknown"):
         keyed(c, "large 0").rows(large)
     assert revoke(c, request_id="large 0").json["state"] == "committed"
     assert c.query("SELECT DISTINCT n FROM t").rows == [[16]]
