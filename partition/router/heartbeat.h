@@ -23,7 +23,7 @@ struct heartbeat {
 	unsigned last_awaited; /* replies to the steps before a stop */
 	struct partition_set awaited, asked;
 	struct partition_set described;          /* are being asked for their release, or have shown a recent one */
-	struct partition_set without_cipher;     /* have shown release 0.8.0, and are asked again */
+	struct partition_set without_cipher;     /* may have release 0.8.0, and are asked again */
 	struct mark reports[PARTITIONS_MAX + 1]; /* verified, and not yet stored */
 };
 

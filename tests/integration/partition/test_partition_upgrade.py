@@ -97,3 +97,21 @@ def a_table_comes_back_beside_the_last_release(ctx, order):
                 assert g.query(select, at=old).rows == rows
                 for n in order:
                     assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == 1
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_node_that_has_just_started_draws_the_random_values_of_the_last_release(ctx):
+    g = Group(ctx, 1, first=start_build(ctx, ctx.build_dir))
+    g.add(start_build(ctx, last_release(ctx), g[1]))
+    g.rebalance()
+    for table in "tu":
+        g.ok("CREATE TABLE %s(v); ALTER TABLE %s COPY TO ALL PARTITIONS" % (table, table))
+    for c in g[2], g[1]:
+        c.stop()
+    g[1].start().wait(lambda: g[1].query("SELECT * FROM t").ok, 30, "a read without the other partition")
+    s = open_stream(g[1], prefix="/parallel/v3").run("BEGIN", "SELECT * FROM t")
+    g[2].start()
+    g[1].wait(lambda: g[1].query("DELETE FROM u").ok, 30, "a write to both partitions")
+    s.run("INSERT INTO t VALUES (random())", "COMMIT")
+    g.wait_unlocked()
+    assert g.query("SELECT v FROM t", at=1).rows == g.query("SELECT v FROM t", at=2).rows != []
