@@ -172,7 +172,7 @@ def no_read_fails_when_a_remote_host_does(ctx, used_role, victim_role, loss):
     hosts = Hosts(ctx).start()
     roles = {"master": hosts.master(), "replica": hosts.others(hosts.master())[0]}
     used, victim = roles[used_role], roles[victim_role]
-    a = reader_of(used, ["%s:%d" % (host.address, PORT) for host in [used] + hosts.others(used)])
+    a = reader_of(used, ["%s:%d" % (host.address, PORT) for host in [used] + hosts.others(used)], insecure=True)
 
     def fault():
         if loss == "power":
