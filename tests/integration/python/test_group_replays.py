@@ -47,7 +47,7 @@ def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim):
         db.commit()
     without_replays = parallel(c)
     without_replays.baton = old_baton
-    with fails("STREAM_EXPIRED" if router == victim else "SQLITE_BUSY"):
+    with fails("STREAM_NOT_FOUND" if router == victim else "SQLITE_BUSY"):
         without_replays.run("COMMIT")
     assert c.query("SELECT sum(n), (SELECT count(*) FROM trial) FROM job").rows == [[1, 0]]
 
