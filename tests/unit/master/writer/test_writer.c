@@ -1082,6 +1082,8 @@ static void test_without_a_quorum_an_id_is_unsure_until_it_is_back(void)
 	CU_ASSERT_EQUAL(sealed.job.error.code, QUERY_NO_QUORUM);
 	CU_ASSERT_EQUAL(writer_find(f->writer, "a"), WRITER_UNSURE);
 	CU_ASSERT_EQUAL(writer_find(f->writer, "b"), WRITER_UNSURE);
+	while (store_durable_lsn(f->store) < store_tip_lsn(f->store)) /* The sync may outlast the job. */
+		sched_yield();
 	set_commit_at_once(f, true);
 	commit(f, store_durable_lsn(f->store));
 	CU_ASSERT_EQUAL(writer_find(f->writer, "a"), WRITER_UNKNOWN);
