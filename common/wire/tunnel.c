@@ -204,6 +204,8 @@ static void run_handshake(struct tunnel *t)
 		open_tunnel(t);
 	else if (err == DB_BUSY)
 		tunnel_await(t->gate->hub, &t->net, t->read_wants_write ? EPOLLOUT : EPOLLIN);
+	else if (t->gate->inward && !t->net_spoke) /* It has only tested the port, as a replica does if its master is late. */
+		end_tunnel(t);
 	else
 		fail_tunnel(t, em.text);
 }

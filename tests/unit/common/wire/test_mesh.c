@@ -664,6 +664,39 @@ static void strangers_stay_out(void)
 	free(n);
 }
 
+/* Returns once the gate has closed the connection. */
+static void send_and_leave(const struct far_end *f, const char *bytes)
+{
+	const int fd = connect_to(f->address);
+	char alert[64];
+
+	CU_ASSERT_EQUAL(send(fd, bytes, strlen(bytes), MSG_NOSIGNAL), (ssize_t)strlen(bytes));
+	shutdown(fd, SHUT_WR);
+	while (recv(fd, alert, sizeof(alert), 0) > 0)
+		continue;
+	close(fd);
+}
+
+static void a_test_of_the_port_is_no_failure(void)
+{
+	struct identity ca = make_identity(NULL, "ca", NULL, false, 86400);
+	struct far_end *f = calloc(1, sizeof(*f));
+	char why[200];
+
+	in_scratch();
+	configure(&f->host.config, &ca, "far", NULL, false, 86400);
+	far_end_listen(f);
+	send_and_leave(f, "");
+	tunnel_get_failure(f->gate, why, sizeof(why));
+	CU_ASSERT_STRING_EQUAL(why, "");
+	send_and_leave(f, "no TLS");
+	tunnel_get_failure(f->gate, why, sizeof(why));
+	CU_ASSERT_PTR_NOT_NULL(strstr(why, " failed: "));
+	far_end_close(f);
+	identity_free(&ca);
+	free(f);
+}
+
 /* What a handshake with context ends with at the far end: whether it then talks. */
 static bool is_spoken_to(const struct far_end *f, const struct identity *id, int version)
 {
@@ -1190,6 +1223,7 @@ int main(void)
 	    {"a link dropped while the peer takes nothing leaves nothing",
 	     a_link_dropped_while_the_peer_takes_nothing_leaves_nothing},
 	    {"strangers stay out", strangers_stay_out},
+	    {"a test of the port is no failure", a_test_of_the_port_is_no_failure},
 	    {"only a member's certificate opens a gate", only_a_members_certificate_opens_a_gate},
 	    {"attacks cost the members nothing", attacks_cost_the_members_nothing},
 	    {"without a CA the one certificate is what counts", without_a_ca_the_one_certificate_is_what_counts},
