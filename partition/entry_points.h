@@ -23,7 +23,6 @@ struct stream_txn;
 
 struct group_claimants *group_claimants_create(struct claims *claims,
 					       const struct role_functions *role); /* NULL: memory is short */
-bool group_claimants_are_releasing(const struct group_claimants *all);             /* as streams_are_releasing() */
 void group_claimants_free(struct group_claimants *all);                            /* NULL is fine */
 
 /* ---- router/ */

@@ -9,6 +9,8 @@
 #define NEW_TERM_MS 10000
 #define LOSS_MS     60000
 
+#define GUESSES_MS 5000 /* after a promotion; a driver can need 3 s to notice a lost host */
+
 /* ---- with the mutex held */
 
 bool claims_await_replays(const struct claims *all)
@@ -60,8 +62,10 @@ void claims_begin_term(struct claims *all, uint64_t term, struct previous_master
 	pthread_mutex_lock(&all->mutex);
 	all->unclaimed_lsn = 0; /* That record may have been truncated. */
 	lock_grants_begin_term(all->grants, term, previous, clock_wall_us());
-	if (previous.term != 0)
+	if (previous.term != 0) {
 		expect_replays(all, NEW_TERM_MS);
+		all->guesses_until_ms = clock_mono_ms() + GUESSES_MS;
+	}
 	pthread_mutex_unlock(&all->mutex);
 }
 

@@ -13,6 +13,7 @@ enum health_action run_apply(struct stream_run *run, enum health_event event)
 
 	assert(event != ON_UNDONE || health_is_aborted(move.next));
 	run->at.state.health = move.next;
+	run->stream->claimant.is_aborted |= event == ON_UNDONE;
 	return move.action;
 }
 

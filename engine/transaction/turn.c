@@ -50,14 +50,6 @@ uint64_t stream_run_busy_timeout_ms(const struct stream_run *run)
 	return ms;
 }
 
-void turn_note_expiry(const struct stream_run *run)
-{
-	const uint64_t held_ms = clock_mono_ms() - run->stream->log.locked_ms, max_ms = run->options.turn_max_ms;
-	const uint64_t left_ms = MIN(stream_run_idle_ms(run), max_ms - MIN(held_ms, max_ms));
-
-	run->stream->claimant.receipt.expiry_us = clock_wall_us() + left_ms * 1000;
-}
-
 void turn_announce(const struct stream_run *run)
 {
 	if (run->at.state.turn_ms != 0 || run->start.state.turn_ms != 0)

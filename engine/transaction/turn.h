@@ -21,10 +21,6 @@ uint64_t stream_run_idle_ms(const struct stream_run *run);
 /* How long it waits for one holder of the write lock. */
 uint64_t stream_run_busy_timeout_ms(const struct stream_run *run);
 
-/* Before a statement under the write lock. The writer expires the holder without a record, so the receipt of its row
- * locks must say when that can happen. */
-void turn_note_expiry(const struct stream_run *run);
-
 /* Tells its turn to those who wait for the claims which the stream has now. */
 void turn_announce(const struct stream_run *run);
 

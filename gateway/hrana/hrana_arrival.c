@@ -2,6 +2,7 @@
 #include "gateway/hrana/hrana.h"
 
 #include "common/base/clock.h"
+#include "engine/claims/lock_losses.h"
 
 #define RELEASE_WAIT_US 100000
 
@@ -107,7 +108,7 @@ static bool awaits_release(const struct hrana *h)
 {
 	const struct frontend *f = h->req->worker->frontend;
 
-	if (!streams_are_releasing(f->streams) && !group_claimants_are_releasing(f->claimants))
+	if (!lock_losses_exist(f->claims))
 		return false;
 	return !h->pipeline.is_replay && !h->baton.has_lock && asks_for_locks(&h->pipeline) &&
 	       clock_mono_us() < h->req->started_us + RELEASE_WAIT_US && has_time_to_wait(h->req, clock_mono_ms());

@@ -12,6 +12,7 @@
 #include "engine/transaction/guessed_lock.h"
 #include "engine/transaction/turn.h"
 #include "federation/reads/reads.h"
+#include "gateway/hrana/lost_locks.h"
 
 /* The statements of a transaction have each had a time limit, so their replay gets this multiple of their CPU time in
  * addition to that of its request. */
@@ -346,6 +347,7 @@ static bool may_commit_next(const struct hrana *h)
 
 void hrana_go_on(struct hrana *h)
 {
+	const struct frontend *f = h->req->worker->frontend;
 	struct stream_run *run = &h->run;
 
 	for (end_segment(h); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
@@ -357,6 +359,7 @@ void hrana_go_on(struct hrana *h)
 		else if (!hrana_run_in_group(h))
 			return;
 	}
+	lost_locks_record(f->claims, &f->options.role);
 	if (activity_is_cancelled(run->options.activity) && run->next != PLACE_FAILED &&
 	    (run->next != PLACE_DONE || stream_has_transaction(&run->at.state)))
 		hrana_fail(h, QUERY_CANCELLED, ACTIVITY_CANCELLED);

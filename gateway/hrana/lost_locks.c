@@ -8,15 +8,13 @@
 #include "common/base/log.h"
 #include "engine/transaction/lock_replay.h"
 
-#define TIMEOUT_MS 1000 /* The write lock's holder may be waiting for these very locks. */
-#define FAILED     "the end of a transaction's locks is not recorded, so the next master may accept its replay: %s"
+#define TIMEOUT_MS 10000
 
 struct loss_record {
 	struct write_job job;
 	struct query_request request;
 	char id[KEY_ID_SIZE];
-	void (*release)(void *arg);
-	void *arg;
+	struct lock_loss *loss;
 };
 
 /* After GONE, the next master refuses the replay as well. */
@@ -24,35 +22,49 @@ static void on_done(struct write_job *job)
 {
 	struct loss_record *r = CONTAINER_OF(job, struct loss_record, job);
 
-	if (job->outcome != WRITE_DONE && job->outcome != WRITE_MOVED && job->error.code != QUERY_GONE)
-		log_warn(FAILED, job->error.message);
-	r->release(r->arg);
+	if (job->outcome == WRITE_DONE || job->error.code == QUERY_GONE) {
+		lock_loss_end(r->loss);
+	} else {
+		log_debug("the end of a transaction's locks is not recorded yet: %s", job->error.message);
+		lock_loss_return(r->loss);
+	}
 	buf_fini(&job->answer);
 	free(r);
 }
 
-void lost_locks_record(const struct role_functions *role, const struct lock_receipt *receipt,
-		       void (*release)(void *arg), void *arg)
+static bool submit(const struct role_functions *role, struct lock_loss *loss)
 {
 	struct loss_record *r = malloc(sizeof(*r));
-	enum db_err err = DB_NOMEM;
 
-	if (r != NULL) {
-		*r = (struct loss_record){.release = release, .arg = arg};
-		lock_replay_format_id(r->id, receipt);
-		r->request = (struct query_request){
-		    .role = AUTH_WRITE, .request_id = r->id, .fingerprint = receipts_revoked_fingerprint};
-		r->job = (struct write_job){.request = &r->request,
-					    .uses_reserve = true,
-					    .blocks_others = true,
-					    .deadline_ms = clock_mono_ms() + TIMEOUT_MS,
-					    .done = on_done};
-		err = role->submit(role->roles, &r->job, &(struct errmsg){0});
-	}
-	if (err == DB_OK)
-		return;
-	if (err != DB_CLOSED)
-		log_warn(FAILED, db_err_text(err));
+	if (r == NULL)
+		return false;
+	*r = (struct loss_record){.loss = loss};
+	lock_replay_format_id(r->id, &loss->receipt);
+	r->request = (struct query_request){
+	    .role = AUTH_WRITE, .request_id = r->id, .fingerprint = receipts_revoked_fingerprint};
+	r->job = (struct write_job){.request = &r->request,
+				    .uses_reserve = true,
+				    .blocks_others = true,
+				    .deadline_ms = clock_mono_ms() + TIMEOUT_MS,
+				    .done = on_done};
+	if (role->submit(role->roles, &r->job, &(struct errmsg){0}) == DB_OK)
+		return true;
 	free(r);
-	release(arg);
+	return false;
+}
+
+void lost_locks_record(struct claims *claims, const struct role_functions *role)
+{
+	struct lock_loss_list due;
+
+	if (!lock_losses_exist(claims))
+		return;
+	lock_losses_take(claims, &due);
+	for (struct lock_loss *loss; (loss = STAILQ_FIRST(&due)) != NULL;) {
+		STAILQ_REMOVE_HEAD(&due, listed);
+		if (loss->receipt.term != role_view(role).term) /* This master grants no more locks in that term. */
+			lock_loss_end(loss);
+		else if (!submit(role, loss))
+			lock_loss_return(loss);
+	}
 }

@@ -1,17 +1,16 @@
 /*
- * lost_locks.h - commits a record when this master ends the locks of a transaction that its client may replay.
+ * lost_locks.h - commits a record for each loss of locks (engine/claims/lock_losses.h).
  *
- * The next master does not know who got the locks afterwards, so the record makes it refuse the replay. The record is a
- * revoked idempotency key (engine/transaction/lock_replay.h). Any thread.
+ * The record is a revoked idempotency key, which makes the next master refuse the replay
+ * (engine/transaction/lock_replay.h).
  */
 #ifndef GRIZZLY_GATEWAY_HRANA_LOST_LOCKS_H
 #define GRIZZLY_GATEWAY_HRANA_LOST_LOCKS_H
 
-#include "engine/claims/claims.h"
+#include "engine/claims/lock_losses.h"
 #include "gateway/role.h"
 
-/* Calls release(arg) on any thread, once the record is committed or has failed. That takes about a second at most. */
-void lost_locks_record(const struct role_functions *role, const struct lock_receipt *receipt,
-		       void (*release)(void *arg), void *arg);
+/* Submits the records that are due, and again those that have failed. Any thread but the writer's. */
+void lost_locks_record(struct claims *claims, const struct role_functions *role);
 
 #endif

@@ -27,7 +27,6 @@ struct streams {
 	struct claims *claims;
 	struct lock_guesses *guesses;
 	atomic_uint_fast64_t last_number;
-	atomic_size_t releasing;
 	atomic_size_t swept; /* since memory was given back */
 
 	pthread_mutex_t mutex; /* guards what follows */
@@ -97,7 +96,6 @@ static struct client_stream *create_stream(struct streams *t, const char *token,
 		return NULL;
 	*s = (struct client_stream){
 	    .stream = {.holds = t->holds, .conns = t->conns, .guesses = t->guesses, .number = ++t->last_number},
-	    .table = t,
 	    .term = term};
 	s->stream.claimant.all = t->claims;
 	memcpy(s->token, token, token_size);
@@ -284,15 +282,6 @@ static void free_stream(struct client_stream *s)
 	free(s);
 }
 
-static void release_locks(void *arg)
-{
-	struct client_stream *s = arg;
-	struct streams *t = s->table;
-
-	free_stream(s);
-	t->releasing--;
-}
-
 void streams_close(struct streams *t, struct client_stream *s)
 {
 	const struct role_functions *role = &t->options->role;
@@ -308,20 +297,13 @@ void streams_close(struct streams *t, struct client_stream *s)
 	if (s->stream.state.txn == TXN_LOCK || s->stream.guess_state == GUESS_GRANTED)
 		holder = s->stream.number;
 	stream_txn_free(s->in_group, NULL);
-	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term) {
+	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term)
 		claims_expect_replays(t->claims);
-		t->releasing++;
-		lost_locks_record(role, &s->stream.claimant.receipt, release_locks, s);
-	} else {
-		free_stream(s);
-	}
-	if (holder != 0) /* Only now, so that the record of its loss precedes the next holder's commit. */
+	s->stream.claimant.is_aborted = true;
+	free_stream(s);
+	lost_locks_record(t->claims, role);
+	if (holder != 0) /* Only now, so that the next holder waits for the record of the loss. */
 		role->abandon_lock(role->roles, holder);
-}
-
-bool streams_are_releasing(const struct streams *t)
-{
-	return t->releasing > 0;
 }
 
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response)
@@ -488,6 +470,7 @@ void streams_sweep(struct streams *t, uint64_t keep_lsn)
 	struct sweep sweep = {.keep_lsn = keep_lsn, .idle_max_ms = t->options->config->query.stream_idle_ms};
 	struct roles_view view;
 
+	lost_locks_record(t->claims, &t->options->role);
 	if (streams_count(t) == 0)
 		return;
 	view = role_view(&t->options->role);

@@ -35,7 +35,6 @@ struct client_stream {
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has a key */
 	TAILQ_ENTRY(client_stream) idle;   /* while is_idle */
-	struct streams *table;
 	bool is_idle, is_remnant;
 	uint64_t remnant_key; /* in the client's baton; 0: it has none */
 	uint64_t key;         /* of its last id, also while a request has the stream; 0: none */
@@ -95,8 +94,6 @@ uint64_t streams_find_by_cancel_key(struct streams *t, uint64_t cancel_key);
 /* Undoes the idle transaction that is listed with this id, on w's thread. */
 enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 
-/* Whether a closed stream still has its locks, because their loss is being recorded (lost_locks.h). */
-bool streams_are_releasing(const struct streams *t);
 size_t streams_count(struct streams *t); /* that have an id */
 
 #endif

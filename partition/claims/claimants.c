@@ -27,10 +27,9 @@ struct group_claimants {
 	const struct role_functions *role;
 	struct wakeups wakeups;
 	pthread_mutex_t mutex; /* guards what follows, and the private fields of each claimant */
-	struct claimant_list by_id[BUCKETS], by_attempt[BUCKETS], lost;
+	struct claimant_list by_id[BUCKETS], by_attempt[BUCKETS];
 	size_t count;
 	_Atomic uint64_t finishes;
-	atomic_size_t recording; /* losses */
 };
 
 /* ---- with the mutex held */
@@ -67,6 +66,7 @@ static void destroy(struct group_claimant *g)
 	g->all->count--;
 	if (g->was_blocked)
 		claimant_cancel_wait(&g->claimant);
+	g->claimant.is_aborted = !g->is_final;
 	claimant_release(&g->claimant);
 	if (!g->is_final)
 		rowid_holds_abandon(&g->rowids);
@@ -77,15 +77,8 @@ static void destroy(struct group_claimant *g)
 static void release(struct group_claimant *g)
 {
 	g->is_over = true;
-	if (g->is_taken || g->tie == TIED_BY_PREPARE)
-		return;
-	if (g->is_final || !g->claimant.may_be_replayed) {
+	if (!g->is_taken && g->tie != TIED_BY_PREPARE)
 		destroy(g);
-		return;
-	}
-	untie(g);
-	g->tie = TIED_BY_LOSS;
-	LIST_INSERT_HEAD(&g->all->lost, g, by_attempt);
 }
 
 static struct group_claimant *create(struct group_claimants *all, const struct step *step, enum claimant_need need,
@@ -116,7 +109,7 @@ static enum claimant_taking take(struct group_claimants *all, const struct step 
 	if (g == NULL && need == CLAIMANT_IF_KNOWN)
 		return TAKING_DONE;
 	term = claims_get_term(all->claims);
-	if (g != NULL && (g->is_taken || g->term != term || g->tie == TIED_BY_LOSS))
+	if (g != NULL && (g->is_taken || g->term != term))
 		return TAKING_BUSY;
 	if (g != NULL && g->tie == TIED_BY_PREPARE)
 		return g->attempt.random == step->id.random ? TAKING_PREPARED : TAKING_BUSY;
@@ -196,50 +189,6 @@ uint64_t group_claimants_count_finishes(struct group_claimants *all)
 	return all->finishes;
 }
 
-/* ---- the records of lost locks */
-
-static void on_loss_recorded(void *arg)
-{
-	struct group_claimant *g = arg;
-	struct group_claimants *all = g->all;
-
-	pthread_mutex_lock(&all->mutex);
-	g->is_taken = false;
-	destroy(g);
-	all->recording--;
-	pthread_mutex_unlock(&all->mutex);
-}
-
-static struct group_claimant *take_lost(struct group_claimants *all)
-{
-	struct group_claimant *g;
-
-	pthread_mutex_lock(&all->mutex);
-	if ((g = LIST_FIRST(&all->lost)) != NULL) {
-		untie(g);
-		g->is_taken = true;
-		all->recording++;
-	}
-	pthread_mutex_unlock(&all->mutex);
-	return g;
-}
-
-/* It submits jobs, so a loss on the writer's thread waits for the next sweep. */
-static void record_losses(struct group_claimants *all)
-{
-	for (struct group_claimant *g; (g = take_lost(all)) != NULL;) {
-		if (g->term == role_view(all->role).term)
-			lost_locks_record(all->role, &g->claimant.receipt, on_loss_recorded, g);
-		else
-			on_loss_recorded(g);
-	}
-}
-
-bool group_claimants_are_releasing(const struct group_claimants *all)
-{
-	return all->recording > 0;
-}
-
 /* ---- ends */
 
 void group_claimants_note_finish(struct group_claimants *all, struct txn_id attempt, bool commits)
@@ -276,7 +225,7 @@ void group_claimants_release(struct group_claimants *all, uint64_t id, bool is_f
 		release(g);
 	}
 	pthread_mutex_unlock(&all->mutex);
-	record_losses(all);
+	lost_locks_record(all->claims, all->role);
 }
 
 bool group_claimants_have(struct group_claimants *all, uint64_t id)
@@ -323,7 +272,7 @@ size_t group_claimants_sweep(struct group_claimants *all, uint64_t term, struct 
 	}
 	*total = all->count;
 	pthread_mutex_unlock(&all->mutex);
-	record_losses(all);
+	lost_locks_record(all->claims, all->role);
 	return count;
 }
 

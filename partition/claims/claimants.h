@@ -42,7 +42,6 @@ struct group_claimant {
 		TIED_TO_NOTHING,
 		TIED_BY_PREPARE, /* to the `finish` of the next field */
 		TIED_BY_WAIT,    /* likewise */
-		TIED_BY_LOSS,    /* to the list of losses that have yet to be recorded */
 	} tie;
 	struct txn_id attempt;
 	uint64_t created_ms, heard_ms, due_ms; /* for the questions to its router */

@@ -48,10 +48,10 @@ def commit_fails(db):
     assert caught[0].error_reason == "lock_lost"
 
 
-def take(c, sql, value=True, lease_ms=None):
+def take(c, sql, value=True, lease_ms=None, path="/parallel", is_replay=True):
     """Returns a stream that has run the statement in a transaction, and the statement's replay value."""
-    stream, request = open_stream(c, prefix="/parallel/v3"), execute(sql)
-    stream.fields.update(is_replay=True)
+    stream, request = open_stream(c, prefix=path + "/v3"), execute(sql)
+    stream.fields.update(is_replay=is_replay)
     stream.run("BEGIN").fields.update(lease_ms=lease_ms)
     request["stmt"]["replay"] = value
     return stream, stream.ask(request)["result"]["replay"]

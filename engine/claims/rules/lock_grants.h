@@ -14,7 +14,7 @@ struct lock_receipt {
 	uint64_t term, grant;
 	uint64_t holder;     /* names the transaction and all its replays */
 	uint64_t attempt_us; /* when this run of it got its first lock; unique in the term */
-	uint64_t expiry_us;  /* from then on its master may have ended the locks without a record; 0: never */
+	uint64_t expiry_us;  /* from then on a master of 0.8.0 may have ended the locks without a record; 0: never */
 };
 
 struct lock_grants;

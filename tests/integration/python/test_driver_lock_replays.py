@@ -1,9 +1,12 @@
 """A transaction that has lost its locks goes on exactly if nobody else has had them."""
+import concurrent.futures
+
 from support.driver import connect, connect_parallel, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
 from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, check_head_start_for_locks,
                                   commit_fails, kill_master, lock_briefly, open_transactions, take)
+from support.members import address
 from support.metrics import metrics
 
 
@@ -56,6 +59,40 @@ def a_new_master_knows_which_locks_the_old_one_has_ended(c):
     commit_fails(cancelled)
     with fails("SQLITE_BUSY", LOST):
         take(c, LOCK % 2, expired)
+
+
+def lose_to_a_deadlock(c, stream):
+    other, _ = take(c, LOCK % 2)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(other.run, LOCK % 1, "COMMIT")
+        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the lock")
+        with fails("SQLITE_BUSY", "deadlock"):
+            stream.run(LOCK % 2)
+        waiter.result()
+
+
+def lose_to_an_error(c, stream):
+    with fails("SQLITE_CONSTRAINT", "UNIQUE"):
+        stream.run("INSERT OR ROLLBACK INTO job VALUES (9, 0)")
+    open_stream(c).run("BEGIN", LOCK % 1, "COMMIT")
+
+
+def lose_to_a_new_member(c, _):
+    c.ok("ADD REPLICA " + address(c, 4))
+    c.ok("REMOVE REPLICA node4")
+    open_stream(c).run("BEGIN", LOCK % 1, "COMMIT")
+
+
+@scenario(settings={"query": {"turn_ms": 600000}},
+          cases={"deadlock": ("/parallel", lose_to_a_deadlock), "error": ("/parallel", lose_to_an_error),
+                 "error under the write lock": ("", lose_to_an_error), "new member": ("", lose_to_a_new_member)})
+def a_new_master_knows_of_a_loss_that_the_client_has_missed(c, path, lose):
+    c.ok(TABLES)
+    stream, value = take(c, LOCK % 1, path=path, is_replay=False)  # After a replay, every write takes claims.
+    lose(c, stream)
+    kill_master(c)
+    with fails("SQLITE_BUSY", LOST):
+        take(c, LOCK % 1, value, path=path)
 
 
 @scenario()
