@@ -25,7 +25,8 @@ print_help() {
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, long-writes, host-rates,
-	                   transactions (also called read-committed), cost (counts instructions); may be repeated
+	                   transactions (also called read-committed), cost (counts instructions), host-busy;
+	                   may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),

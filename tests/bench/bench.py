@@ -608,6 +608,16 @@ class Bench:
             self.line(name, *("%.0f" % r[mode]["rate"] for mode in ("default", "trust_clocks")), "%.2f" % r["ratio"],
                       *("%.0f" % r[mode]["p50_us"] for mode in ("default", "trust_clocks")))
 
+    def host_busy(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "host_busy.py")
+        rounds = 1 if self.args.quick else 10
+        self.results["host-busy"] = self.run_json(program, "--build-dir", self.args.build_dir, "--work-dir",
+                                                  self.work_dir, "--rounds", rounds)
+        print()
+        self.line("three hosts: false failovers", "default", "trust_clocks", "rounds")
+        for name, r in self.results["host-busy"].items():
+            self.line(name, r["default"], r["trust_clocks"], rounds)
+
     def driver_failover(self):
         """Each part has a process of its own, so that its line appears at once, and a failure loses no other."""
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "driver_failover.py")
@@ -712,7 +722,7 @@ class Bench:
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
-                  "group-queries", "host-rates")
+                  "group-queries", "host-rates", "host-busy")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 

@@ -6,7 +6,6 @@ Run by bench.py in a process of its own, because it moves into the test hosts' n
 behind HAProxy, it fails if an acknowledged write is missing or doubled, or has other values than the program was told,
 or if a failed write is stored.
 """
-import argparse
 import collections
 import contextlib
 import itertools
@@ -16,7 +15,6 @@ import random
 import signal
 import statistics
 import sys
-import tempfile
 import time
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -24,12 +22,11 @@ sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
 from bench import failover_proxies  # noqa: E402
+from bench.context import new_context, new_parser  # noqa: E402
 from bench.failover_loads import JavaScriptLoad, PythonLoad  # noqa: E402
 from support import npm  # noqa: E402
-from support.cluster import remove_directory  # noqa: E402
 from support.driver import url_of  # noqa: E402
 from support.driver_load import count_errors  # noqa: E402
-from support.harness import Context  # noqa: E402
 from support.hosts import Host, Hosts  # noqa: E402
 
 AFTER_GAP_S = 10.5  # A new master leaves the former one's keys free for 10 s.
@@ -110,20 +107,6 @@ CPU, MEMORY = "grizzly-proxy: CPU time", "grizzly-proxy: memory"
 Outcome = collections.namedtuple("Outcome", "calls moments waits_ms messages wrong")
 
 
-@contextlib.contextmanager
-def new_context(options):
-    directory = tempfile.mkdtemp(prefix="driver-", dir=options.work_dir)
-    ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
-    ctx.store_settings = {}  # the defaults
-    try:
-        yield ctx
-    except AssertionError:
-        print(ctx.log_tails(), file=sys.stderr)
-        raise
-    finally:
-        remove_directory(directory)
-
-
 def longest_waits_ms(calls, moments):
     """A call counts for the last fault before its end."""
     return [1000 * max(call.ended - call.began for call in calls if at < call.ended <= until)
@@ -184,9 +167,7 @@ def measure(options, name):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
-    parser.add_argument("--build-dir", required=True)
-    parser.add_argument("--work-dir")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=50, help="of kills; the other faults take a fifth")
     parser.add_argument("--requests", type=int, default=24000, help="in each round for the CPU time")
     parser.add_argument("--size-gb", type=float, default=1.0, help="of the result for the memory")
@@ -194,7 +175,6 @@ def main():
     parser.add_argument("--part", help="measure only the part with this name")
     parser.add_argument("--list", action="store_true", help="print only the names of the parts")
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     names = [name for name in (*CASES, CPU, MEMORY) if options.match in name and options.part in (None, name)]
     if not names:
         parser.error("no part has such a name")

@@ -5,7 +5,6 @@ Run by bench.py in a process of its own, for it moves into the test hosts' netwo
 sends a write whose outcome is unknown again under the same request_id, and at the end every row must be there once.
 Host 2 has trust_clocks, so its loss shows the baseline of a whole lease.
 """
-import argparse
 import http.client
 import json
 import os
@@ -13,7 +12,6 @@ import random
 import signal
 import statistics
 import sys
-import tempfile
 import threading
 import time
 
@@ -21,9 +19,8 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
+from bench.context import new_context, new_parser  # noqa: E402
 from support.balancer import Balancer, restart  # noqa: E402
-from support.cluster import remove_directory  # noqa: E402
-from support.harness import Context  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
 from support.load import Load  # noqa: E402
 
@@ -136,28 +133,17 @@ def rolling_restart(hosts, rounds):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    parser.add_argument("--build-dir", required=True)
-    parser.add_argument("--work-dir")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--fault", action="append", choices=[*FAULTS, ROLLING])
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    directory = tempfile.mkdtemp(prefix="hosts-", dir=options.work_dir)
-    ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
-    ctx.store_settings = {}  # the defaults
-    try:
+    with new_context(options) as ctx:
         hosts = Hosts(ctx)
         hosts[2].variables["GRIZZLY_SET_TRUST_CLOCKS"] = "true"
         hosts.start()[1].ok("CREATE TABLE w(n INTEGER)")
         rounds = Rounds(hosts)
         print(json.dumps({name: rolling_restart(hosts, options.rounds) if name == ROLLING else
                           rounds.measure(name, options.rounds) for name in options.fault or [*FAULTS, ROLLING]}))
-    except AssertionError:
-        print(ctx.log_tails(), file=sys.stderr)
-        raise
-    finally:
-        remove_directory(directory)
 
 
 if __name__ == "__main__":

@@ -5,22 +5,18 @@ Only host 2 has trust_clocks. The master alternates between it and host 1, so th
 alike. Run by bench.py in a process of its own, for it moves into the test hosts' network. Prints one JSON object with
 the medians of the rounds. cpu_us is the CPU time of all three nodes for a request.
 """
-import argparse
 import json
 import os
-import signal
 import statistics
 import subprocess
 import sys
-import tempfile
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
 from bench.bench_cluster import cpu_seconds  # noqa: E402
-from support.cluster import remove_directory  # noqa: E402
-from support.harness import Context  # noqa: E402
+from bench.context import new_context, new_parser  # noqa: E402
 from support.hosts import PORT, Host, Hosts  # noqa: E402
 
 ROWS = 100000
@@ -58,27 +54,16 @@ def measure(hosts: Hosts, rounds: int) -> dict[str, dict]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    parser.add_argument("--build-dir", required=True)
-    parser.add_argument("--work-dir")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    directory = tempfile.mkdtemp(prefix="hosts-", dir=options.work_dir)
-    ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
-    ctx.store_settings = {}  # the defaults
-    try:
+    with new_context(options) as ctx:
         hosts = Hosts(ctx)
         hosts[MASTERS["trust_clocks"]].variables["GRIZZLY_SET_TRUST_CLOCKS"] = "true"
         hosts.start()[1].ok("""CREATE TABLE w(n); CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT, amount REAL);
             WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)
             INSERT INTO t SELECT i, 'name ' || i, i / 4.0 FROM n""" % ROWS)
         print(json.dumps(measure(hosts, options.rounds)))
-    except AssertionError:
-        print(ctx.log_tails(), file=sys.stderr)
-        raise
-    finally:
-        remove_directory(directory)
 
 
 if __name__ == "__main__":

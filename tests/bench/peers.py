@@ -3,22 +3,18 @@
 
 Run by bench.py in a process of its own, because it moves into the test hosts' network. Prints one JSON object.
 """
-import argparse
 import json
 import os
-import signal
 import statistics
 import sys
-import tempfile
 import time
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
+from bench.context import new_context, new_parser  # noqa: E402
 from support.balancer import Balancer, is_ready, restart  # noqa: E402
-from support.cluster import remove_directory  # noqa: E402
-from support.harness import Context  # noqa: E402
 from support.load import Load  # noqa: E402
 from support.peers import Peers  # noqa: E402
 
@@ -92,22 +88,11 @@ def measure(hosts, rounds):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    parser.add_argument("--build-dir", required=True)
-    parser.add_argument("--work-dir")
+    parser = new_parser(__doc__)
     parser.add_argument("--rounds", type=int, default=9)
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    directory = tempfile.mkdtemp(prefix="peers-", dir=options.work_dir)
-    ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
-    ctx.store_settings = {}  # the defaults
-    try:
+    with new_context(options) as ctx:
         print(json.dumps(measure(Peers(ctx), options.rounds)))
-    except AssertionError:
-        print(ctx.log_tails(), file=sys.stderr)
-        raise
-    finally:
-        remove_directory(directory)
 
 
 if __name__ == "__main__":
