@@ -34,6 +34,7 @@ void claimant_lose_locks(struct claimant *c)
 	if (loss == NULL)
 		return;
 	claimant_hand_over(c, &loss->heir);
+	c->failure = FAILURE_NONE;
 	lock_loss_return(loss);
 }
 

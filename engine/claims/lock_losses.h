@@ -12,6 +12,7 @@
 struct lock_loss {
 	struct lock_receipt receipt;
 	struct claimant heir; /* has the locks meanwhile */
+	bool has_failed;      /* an attempt to record it */
 	STAILQ_ENTRY(lock_loss) listed;
 };
 

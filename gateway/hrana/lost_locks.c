@@ -25,7 +25,10 @@ static void on_done(struct write_job *job)
 	if (job->outcome == WRITE_DONE || job->error.code == QUERY_GONE) {
 		lock_loss_end(r->loss);
 	} else {
-		log_debug("the end of a transaction's locks is not recorded yet: %s", job->error.message);
+		if (job->outcome != WRITE_MOVED && !r->loss->has_failed)
+			log_warn("a transaction's locks stay taken until their end is recorded: %s",
+				 job->error.message);
+		r->loss->has_failed = true;
 		lock_loss_return(r->loss);
 	}
 	buf_fini(&job->answer);

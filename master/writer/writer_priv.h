@@ -59,7 +59,7 @@ struct writer_txn {
 	/* Writer thread only. */
 	uint64_t written_us; /* the wall clock when a client's write was last sealed */
 	uint64_t locked_lsn; /* the lock is not granted until this record is committed; see finish() */
-	/* Of the holder's row locks, once its client may replay them. `claims` stays set. */
+	/* Of the holder's row locks, once its client may replay them. */
 	struct lock_receipt receipt;
 	struct claims *claims;
 	bool is_running;     /* the executing job is the holder's */

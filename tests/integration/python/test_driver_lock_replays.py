@@ -95,6 +95,19 @@ def a_new_master_knows_of_a_loss_that_the_client_has_missed(c, path, lose):
         take(c, LOCK % 1, value, path=path)
 
 
+@scenario(settings={"query": {"turn_ms": 600000}})
+def a_waiter_for_the_write_lock_does_not_meet_lost_locks(c):
+    c.ok(TABLES)
+    for _ in range(20):
+        holder, _ = take(c, LOCK % 1)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            waiter = pool.submit(open_stream(c).run, "BEGIN IMMEDIATE", ADD, "COMMIT")
+            c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the write lock")
+            holder.pipeline({"type": "close"})
+            waiter.result()
+    assert c.query("SELECT n FROM job WHERE id = 1").value == 20
+
+
 @scenario()
 def a_lock_must_be_replayed_on_each_master(c):
     c.ok(TABLES)
