@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/auth/tls_priv.h"
+#include "common/auth/tls_revocation.h"
 
 /* Of TLS 1.2; those of 1.3 are all of this kind. */
 #define CIPHERS                                                                                                        \
@@ -143,6 +144,7 @@ bool tls_set_rules(SSL_CTX *ctx)
 {
 	static const unsigned char sessions[] = "grizzly";
 
+	tls_apply_revocation_lists(ctx);
 	SSL_CTX_set_security_level(ctx, SECURITY_LEVEL);
 	SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_IGNORE_UNEXPECTED_EOF);
 	/* Partial writes stay off: libevent takes a write for whole. */

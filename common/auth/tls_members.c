@@ -157,6 +157,26 @@ SSL *tls_members_new_connection(struct tls_members *t, bool accepted)
 	return ssl;
 }
 
+enum db_err tls_members_check_revocation(struct tls_members *t, const SSL *ssl, struct errmsg *em)
+{
+	X509_STORE_CTX *check = X509_STORE_CTX_new();
+	enum db_err err = DB_OK;
+
+	pthread_mutex_lock(&t->mutex);
+	if (check == NULL || X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(t->pair.accept),
+						 SSL_get0_peer_certificate(ssl), SSL_get_peer_cert_chain(ssl)) != 1) {
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	} else {
+		X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
+		if (X509_verify_cert(check) != 1 && X509_STORE_CTX_get_error(check) == X509_V_ERR_CERT_REVOKED)
+			err = errmsg_set(em, DB_INVALID, "tls.ca_file now revokes the peer's certificate");
+	}
+	X509_STORE_CTX_free(check);
+	pthread_mutex_unlock(&t->mutex);
+	ERR_clear_error();
+	return err;
+}
+
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate)
 {
 	STACK_OF(X509) *chain = NULL;

@@ -7,7 +7,7 @@
  * is good for anything, and a member's. Without ca_file it is who has the very certificate in cert_file. The only name
  * that is checked is tls.member_name, if it is set. There is no resumption: each connection shows its certificate.
  *
- * Any thread. A change of the files counts for connections to come; what cannot be used is refused and nothing changes.
+ * Any thread. Files that cannot be used are refused, and nothing changes.
  */
 #ifndef GRIZZLY_COMMON_AUTH_TLS_MEMBERS_H
 #define GRIZZLY_COMMON_AUTH_TLS_MEMBERS_H
@@ -28,6 +28,9 @@ enum db_err tls_members_reload(struct tls_members *t, const struct cluster_confi
 /* The state of a connection that we accepted, or made; the caller's for SSL_free(). NULL: out of memory. Partial writes
  * are told, and need not be repeated from the same place. */
 SSL *tls_members_new_connection(struct tls_members *t, bool accepted);
+/* DB_INVALID: the last loaded tls.ca_file revokes the peer of this open connection. DB_NOMEM. A peer whose CA was only
+ * removed passes, because cutting all links in a planned change of the CA would cause a failover. */
+enum db_err tls_members_check_revocation(struct tls_members *t, const SSL *ssl, struct errmsg *em);
 /* Gives an HTTPS client's context the rules for a member's certificate, and optionally the trusted CAs and our own
  * certificate, as they were last loaded. False: out of memory. */
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate);

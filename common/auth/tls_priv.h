@@ -12,7 +12,7 @@
 
 #define TLS_CHAIN_MAX 4 /* certificates between a peer's and the CA */
 
-/* Versions, ciphers, key sizes, no renegotiation. False: OpenSSL refuses. */
+/* Versions, ciphers, key sizes, revocation lists, no renegotiation. False: OpenSSL refuses. */
 bool tls_set_rules(SSL_CTX *ctx);
 /* tls.cert_file and tls.key_file. DB_NOTFOUND, DB_IO, DB_INVALID. late: the certificate need not be valid now. */
 enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, bool late, struct errmsg *em);

@@ -9,6 +9,7 @@
 
 #include "common/auth/tls_holder.h"
 #include "common/auth/tls_members.h"
+#include "common/auth/tls_revocation.h"
 #include "common/config/bind.h"
 #include "common/file/stamp.h"
 
@@ -92,6 +93,8 @@ static bool load_certificate(SSL_CTX *ctx, const struct client_tls *tls)
 static bool set_up(SSL_CTX *ctx, const struct client_tls *tls)
 {
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
+	if (tls->ca_file != NULL)
+		tls_apply_revocation_lists(ctx);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE);
 	SSL_CTX_set_read_ahead(ctx, 1); /* one system call for a record instead of two */
 	if (!load_certificate(ctx, tls))

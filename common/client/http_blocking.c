@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/api/url_path.h"
+#include "common/auth/tls_revocation.h"
 #include "common/base/hex.h"
 #include "common/client/remote_request.h"
 #include "common/client/resolver.h"
@@ -126,10 +127,14 @@ static bool set_body(CURL *easy, const struct http_transfer *t)
 				   SET(easy, CURLOPT_POSTFIELDS, t->body));
 }
 
-static CURLcode prepare_context(CURL *easy, void *ctx, void *tls)
+static CURLcode prepare_context(CURL *easy, void *ctx, void *arg)
 {
+	const struct client_tls *tls = arg;
+
 	(void)easy;
-	return client_tls_expect_member(tls, ctx) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+	if (tls->ca_file != NULL)
+		tls_apply_revocation_lists(ctx);
+	return !tls->any_name || client_tls_expect_member(tls, ctx) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
 static bool set_tls(CURL *easy, struct client_tls *tls)
@@ -141,7 +146,7 @@ static bool set_tls(CURL *easy, struct client_tls *tls)
 
 	if (tls->ca_file != NULL)
 		ok = ok && SET(easy, CURLOPT_CAINFO, ca_file) && SET(easy, CURLOPT_CAPATH, NULL);
-	if (tls->any_name)
+	if (tls->any_name || tls->ca_file != NULL)
 		ok = ok && SET(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_context) && SET(easy, CURLOPT_SSL_CTX_DATA, tls);
 	if (tls->cert_file != NULL && tls->loaded == NULL)
 		ok = ok && SET(easy, CURLOPT_SSLCERT, tls->cert_file) && SET(easy, CURLOPT_SSLKEY, tls->key_file);

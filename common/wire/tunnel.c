@@ -151,10 +151,28 @@ void tunnel_free(struct tunnel *t)
 
 /* ---- getting on */
 
+/* False: the tunnel has ended, because its peer's certificate was revoked. */
+static bool verify_after_reload(struct tunnel *t)
+{
+	struct tls_members *tls = t->gate->hub->tls;
+	const uint64_t generation = tls_members_generation(tls);
+	struct errmsg em = {0};
+
+	if (t->generation == generation)
+		return true;
+	t->generation = generation;
+	if (tls_members_check_revocation(tls, t->ssl, &em) == DB_OK)
+		return true;
+	fail_tunnel(t, em.text);
+	return false;
+}
+
 static void run_open(struct tunnel *t)
 {
 	struct tunnels *hub = t->gate->hub;
 
+	if (!verify_after_reload(t))
+		return;
 	tunnel_flow_run(t);
 	if (t->heard && t->born_ms != 0)
 		note_success(t->gate, t);
@@ -221,6 +239,7 @@ static void begin_handshake(struct tunnel *t)
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPINTVL, &probe_s, sizeof(probe_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
+	t->generation = tls_members_generation(hub->tls);
 	t->ssl = tls_members_new_connection(hub->tls, t->gate->inward);
 	if (t->ssl == NULL || SSL_set_fd(t->ssl, t->net.fd) != 1)
 		fail_tunnel(t, "out of memory");

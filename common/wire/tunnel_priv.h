@@ -47,6 +47,7 @@ struct tunnel {
 	enum tunnel_state state;
 	struct tunnel_end net, local;
 	SSL *ssl;
+	uint64_t generation; /* of the TLS files with which the peer was verified */
 	struct tunnel_flow out, in; /* local to net, and back */
 	bool local_ended, net_ended;
 	bool local_hung; /* the link has hung up; what it had said may not be read yet */

@@ -8,11 +8,13 @@ import socket
 import ssl
 import stat
 import struct
+import subprocess
 import threading
 import time
 
 from support import sp
-from support.certs import certs_of, make_certs, openssl, prepare, serve, trusting
+from support.certs import CLIENTS, certs_of, make_certs, openssl, prepare, serve, trusting
+from support.client import Client
 from support.harness import scenario
 from support.load import Load
 
@@ -402,6 +404,54 @@ def new_certificate_is_taken_without_cutting_a_link(ctx):
     load.verify()
     c.wait_all_up(30)
     c.wait_converged(30)
+
+
+def revoke_certificates(directory, *files):
+    """Appends a revocation list to ca.pem. It has expired, and must count all the same."""
+    config, revoked, ca = (os.path.join(directory, name) for name in ("revoke.conf", "revoked.txt", "ca"))
+    with open(config, "w") as f, open(revoked, "w"):
+        f.write("[ca]\ndefault_ca=ca\ndatabase=%s\ndefault_md=sha256\nunique_subject=no\n" % revoked)
+    command = ("ca", "-config", config, "-cert", ca + ".pem", "-keyfile", ca + ".key")
+    for file in files:
+        openssl(*command, "-revoke", file)
+    text = openssl(*command, "-gencrl", "-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", "20200102000000Z")
+    with open(ca + ".pem", "a") as f:
+        f.write(text)
+
+
+@scenario(start=False)
+def a_revoked_certificate_loses_its_links_and_opens_no_connection(ctx):
+    c = serve(ctx, replicas=1, tls={"client_certificates": "optional", **CLIENTS}, **OVER_TCP)
+    c.ok("CREATE TABLE t(n)")
+    old = shutil.copytree(certs_of(c), os.path.join(ctx.directory, "old"))
+    before = shown(c.port + 101)
+    make_certs(ctx, certs_of(c), "--renew")
+    assert c.command("reload").returncode == 0
+    c.wait(lambda: all(shown(port) != before for port in ports(c)), 10, "the new certificate at every port")
+
+    def accepts_old():
+        client = Client("127.0.0.1", c.port, c.token, 20, keep_alive=False, tls=thief)
+        try:
+            is_served = client.request("GET", "/health").http == 200
+        except OSError:
+            is_served = False
+        return is_served, bool(spoken_to(thief, c.port + 101))
+
+    thief = stranger_of(old, "node")
+    assert accepts_old() == (True, True)
+    revoke_certificates(certs_of(c), os.path.join(old, "node.pem"))
+    assert c.command("reload").returncode == 0
+    c.wait(lambda: accepts_old() == (False, False), 10, "the certificate to be rejected")
+    c.wait(lambda: any("now revokes the peer's certificate" in log_of(c, node) for node in c.pids()), 10,
+           "the end of a link that began with that certificate")
+    c.wait_writable(30)
+    c.wait_converged(30)
+
+    revoke_certificates(old, os.path.join(certs_of(c), "node.pem"))
+    done = subprocess.run([os.path.join(ctx.build_dir, "grizzly"), "--url", "https://localhost:%d" % c.port,
+                           "--ca-file", os.path.join(old, "ca.pem"), "--retry-for", "0", "SELECT 1"],
+                          env=dict(os.environ, GRIZZLY_TOKEN=c.token), capture_output=True, text=True, check=False)
+    assert done.returncode == 3 and "revoked" in done.stderr, done
 
 
 def shown(port):
