@@ -18,7 +18,7 @@
 #include "node/roles.h"
 #include "node/tokens.h"
 
-#define TABLE              "_grizzly_tokens"
+#define TABLE              TOKEN_SEAL_TABLE
 #define LOOK_MS            100
 #define RETRY_MS           1000
 #define RESPONSE_BYTES_MAX ((size_t)64 << 10)

@@ -1,7 +1,7 @@
 /*
  * token_seal.h - a token set as text that only the hosts of its cluster can read or make.
  *
- * The text lies in the database, so every reader and every backup has it. It is the hex of
+ * The text lies in the database, so every backup has it, but SQL reads it as NULL. It is the hex of
  *
  *   nonce (12 random bytes), tag (16 bytes), ciphertext
  *
@@ -14,6 +14,7 @@
 
 #include "common/auth/token_set.h"
 
+#define TOKEN_SEAL_TABLE "_grizzly_tokens" /* has the text in its column `sealed` */
 #define TOKEN_KEY_SIZE   32
 #define TOKEN_SEALED_MAX ((size_t)512 << 10) /* characters; the largest set has fewer */
 

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/auth/token_seal.h"
 #include "common/partition/catalog.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/ddl/listings.h"
@@ -65,8 +66,7 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 		return argument == NULL ? SQLITE_OK : SQLITE_IGNORE;
 	if (a->phase != AUTHORIZER_PREPARE)
 		return authorizer_deny(a, "PRAGMA %.40s is allowed only as a statement of its own", pragma->name);
-	if (pragma->rule == PRAGMA_OFF && argument != NULL &&
-	    (pragma_is_on(argument) || strcasecmp(argument, "fast") == 0))
+	if (pragma->rule == PRAGMA_OFF && argument != NULL && !pragma_accepts(pragma, "0", argument))
 		return authorizer_deny(a, "PRAGMA %s cannot be turned on: %s", pragma->name, pragma->why);
 	a->pragma = pragma;
 	return take_control(a, CONTROL_PRAGMA, argument);
@@ -176,27 +176,45 @@ static int check_table(struct authorizer *a, const char *table)
 	return SQLITE_OK;
 }
 
-/* A stored response may have rows that were deleted since, or that only an admin may see. So it reads as NULL. */
-static bool has_responses(const char *table)
+/* These read as NULL. A stored response may have rows that were deleted since, or that only an admin may see. The sealed
+ * tokens would give the present first token to anyone who has kept the key of a former host. */
+static const struct secret {
+	const char *table, *column;
+} secrets[] = {
+    {RECEIPTS_TABLE, "answer"}, {RECEIPTS_KEYS_TABLE, "answer"}, {RECEIPT_COPIES, "answer"}, {TOKEN_SEAL_TABLE, "sealed"}};
+
+#define SECRET_COUNT (sizeof(secrets) / sizeof(secrets[0]))
+
+static bool is_secret(const char *table, const char *column)
 {
-	return sqlite3_stricmp(table, RECEIPTS_TABLE) == 0 || sqlite3_stricmp(table, RECEIPTS_KEYS_TABLE) == 0 ||
-	       sqlite3_stricmp(table, RECEIPT_COPIES) == 0;
+	for (size_t i = 0; i < SECRET_COUNT; i++)
+		if (sqlite3_stricmp(column, secrets[i].column) == 0 && sqlite3_stricmp(table, secrets[i].table) == 0)
+			return true;
+	return false;
 }
 
-int authorizer_check_joins(struct authorizer *a, const char *sql)
+/* SQLite compares the columns of USING and NATURAL without asking. Nor does it ask if INSERT … SELECT * copies whole
+ * records. */
+static bool may_read_unasked(struct sql_lexer l)
 {
-	const char *end = sql + strlen(sql);
-	struct sql_lexer l = {sql, end};
+	bool inserts = false;
 
-	if (strcasestr(sql, RECEIPTS_PREFIX) == NULL ||
-	    !(sql_has_token(sql, end, "USING") || sql_has_token(sql, end, "NATURAL")))
+	for (struct sql_token before = {0}, t; sql_token_next(&l, &t); before = t) {
+		inserts |= sql_token_is_word(&t, "INTO");
+		if (sql_token_is_any(&t, "USING NATURAL") ||
+		    (inserts && sql_token_is_mark(&t, '*') && sql_token_is_any(&before, "SELECT ALL")))
+			return true;
+	}
+	return false;
+}
+
+int authorizer_check_secrets(struct authorizer *a, const char *sql)
+{
+	if (strcasestr(sql, RECEIPTS_PREFIX) == NULL || !may_read_unasked((struct sql_lexer){sql, sql + strlen(sql)}))
 		return SQLITE_OK;
-	for (struct sql_token t; sql_token_next(&l, &t);)
-		if (sql_token_is_named(&t, RECEIPTS_TABLE) || sql_token_is_named(&t, RECEIPTS_KEYS_TABLE) ||
-		    sql_token_is_named(&t, RECEIPT_COPIES)) {
-			authorizer_deny(
-			    a,
-			    "a statement that reads idempotency records must join with ON, not with USING or NATURAL");
+	for (size_t i = 0; i < SECRET_COUNT; i++)
+		if (sql_has_name(sql, secrets[i].table)) {
+			authorizer_deny(a, "a statement that reads %s must name its columns, and join with ON", secrets[i].table);
 			return SQLITE_AUTH;
 		}
 	return SQLITE_OK;
@@ -266,7 +284,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
 			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
-		if (sqlite3_stricmp(detail, "answer") == 0 && has_responses(name))
+		if (is_secret(name, detail))
 			return SQLITE_IGNORE;
 		return SQLITE_OK;
 	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */

@@ -78,8 +78,8 @@ void authorizer_install(struct authorizer *a, sqlite3 *db); /* a outlives db's u
 /* Makes SQLite compile each statement of db again before its next run. */
 void authorizer_expire_statements(struct authorizer *a, sqlite3 *db);
 
-/* SQLite does not ask about the columns of USING and NATURAL, which could so read a hidden one. SQLITE_AUTH: denied. */
-int authorizer_check_joins(struct authorizer *a, const char *sql);
+/* Finds the ways to read a column that SQLite does not ask about, in a table with a secret. SQLITE_AUTH: denied. */
+int authorizer_check_secrets(struct authorizer *a, const char *sql);
 
 /* Sets the reason, and returns SQLITE_DENY. */
 int authorizer_deny(struct authorizer *a, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -134,6 +134,9 @@ bool pragma_accepts(const struct pragma *pragma, const char *value, const char *
 	char word[16];
 	size_t i;
 
+	if (pragma->rule == PRAGMA_OFF) /* secure_delete has a third value. */
+		return !pragma_is_on(argument) &&
+		       !(strcmp(pragma->name, "secure_delete") == 0 && strcasecmp(argument, "fast") == 0);
 	snprintf(word, sizeof(word), " %.12s ", argument);
 	if (pragma->instead != NULL && strcasestr(pragma->instead, word) != NULL)
 		return true;

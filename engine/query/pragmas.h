@@ -63,7 +63,7 @@ bool pragma_takes_write_lock(const char *sql, size_t len);
 /* Whether SQLite takes this argument for "on". */
 bool pragma_is_on(const char *argument);
 
-/* Whether a PRAGMA_FIXED may be set to argument. value: what it is, as SQLite answers it. */
+/* Whether a PRAGMA_FIXED or PRAGMA_OFF may be set to argument. value: what it is, as SQLite answers it. */
 bool pragma_accepts(const struct pragma *pragma, const char *value, const char *argument);
 
 #endif

@@ -595,7 +595,7 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 	if (rc == SQLITE_OK && s->stmt == NULL)
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */
 	if (rc == SQLITE_OK)
-		rc = authorizer_check_joins(c->authorizer, sqlite3_sql(s->stmt));
+		rc = authorizer_check_secrets(c->authorizer, sqlite3_sql(s->stmt));
 	if (rc == SQLITE_OK)
 		rc = examine(c, s, sql, *tail);
 	if (rc == SQLITE_OK && double_quotes_warnings() != warnings) {

@@ -44,7 +44,8 @@ def check_no_secret_shows(host, tokens):
     path = pathlib.Path(host.ctx.directory, "backup.db")
     done = host.command("backup", "--to", str(path))
     assert done.returncode == 0, done
-    shown = path.read_bytes() + host.query("SELECT * FROM _grizzly_tokens").value.encode()
+    assert host.query("SELECT * FROM _grizzly_tokens").rows == [[None]]
+    shown = path.read_bytes()
     shown += b"".join(pathlib.Path(log).read_bytes() for log in host.ctx.logs())
     hashes = [line.split()[5] for line in pathlib.Path(host.data_dir, "tokens").read_text().splitlines()[1:-1]]
     key = pathlib.Path(host.data_dir, "tokens.shared").read_text()[:64]
