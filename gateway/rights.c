@@ -36,8 +36,11 @@ static struct rights_check check_of(const struct http_request *http, const struc
 {
 	struct front_worker *w = worker_of(http);
 
-	return (struct rights_check){
-	    .role = role, .conn = w->conn, .cache = &w->rights, .snapshot = snapshot->is_held ? snapshot : NULL};
+	return (struct rights_check){.role = role,
+				     .conn = w->conn,
+				     .cache = &w->rights,
+				     .snapshot = snapshot->is_held ? snapshot : NULL,
+				     .visible_lsn = store_visible_lsn(w->frontend->options.store)};
 }
 
 static bool ranks_as_write(const struct http_request *http)
@@ -89,41 +92,48 @@ enum query_code rights_check_request_at(struct http_request *http, const struct 
 	return code;
 }
 
-/* *owned takes the new text, if there is one. */
-static enum query_code add_barriers(struct rights_check *check, struct query_statement *s, char **owned,
-				    struct query_error *error)
+/* *owned takes the text. */
+static void replace_text(struct query_statement *s, char **owned, const struct buf *text)
 {
-	struct buf text = {0};
-	const enum query_code code = rights_add_barriers(check, s->sql, s->sql_len, &text, error);
-
-	if (code != QUERY_OK || text.len == 0) {
-		buf_fini(&text);
-		return code;
-	}
 	free(*owned);
-	s->sql = *owned = (char *)text.data;
-	s->sql_len = text.len - 1;
-	return QUERY_OK;
+	s->sql = *owned = (char *)text->data;
+	s->sql_len = text->len - 1;
+}
+
+/* A retry may get other barriers, with another token or schema. So the fingerprint is taken from the client's texts, and
+ * is stored behind the array of the new ones. False: out of memory. */
+static bool prepare_replacing(struct query_request *query)
+{
+	uint8_t *fingerprint;
+
+	if (query->replaced_sql != NULL)
+		return true;
+	query->replaced_sql = calloc(1, query->statement_count * sizeof(char *) + QUERY_FINGERPRINT_SIZE);
+	if (query->replaced_sql == NULL)
+		return false;
+	fingerprint = (uint8_t *)&query->replaced_sql[query->statement_count];
+	query_request_fingerprint(query, fingerprint);
+	query->fingerprint = fingerprint;
+	query->reports_positions = false;
+	return true;
 }
 
 static enum query_code add_request_barriers(struct rights_check check, struct query_request *query,
 					    struct query_error *error)
 {
-	const bool had_none = query->replaced_sql == NULL;
 	enum query_code code = QUERY_OK;
-	bool has_some = !had_none;
 
-	if (had_none && (query->replaced_sql = calloc(query->statement_count + 1, sizeof(char *))) == NULL)
-		return query_error_set_memory(error);
 	for (size_t i = 0; code == QUERY_OK && i < query->statement_count; i++) {
-		code = add_barriers(&check, &query->statements[i], &query->replaced_sql[i], error);
-		has_some |= query->replaced_sql[i] != NULL;
-	}
-	if (has_some) {
-		query->reports_positions = false;
-	} else {
-		free(query->replaced_sql);
-		query->replaced_sql = NULL;
+		struct query_statement *s = &query->statements[i];
+		struct buf text = {0};
+
+		code = rights_add_barriers(&check, s->sql, s->sql_len, &text, error);
+		if (code == QUERY_OK && text.len > 0 && !prepare_replacing(query))
+			code = query_error_set_memory(error);
+		if (code == QUERY_OK && text.len > 0)
+			replace_text(s, &query->replaced_sql[i], &text);
+		else
+			buf_fini(&text);
 	}
 	rights_check_fini(&check);
 	return code;
@@ -147,6 +157,7 @@ enum query_code rights_admit_request(struct http_request *http, struct query_req
 static enum query_code check_step(struct rights_check *check, struct pipeline_step *step, struct query_error *error)
 {
 	const struct query_statement *s = &step->statement;
+	struct buf text = {0};
 	enum query_code code;
 
 	if (step->refusal != NULL || !(step_executes(step) || step->kind == STEP_DESCRIBE))
@@ -154,7 +165,11 @@ static enum query_code check_step(struct rights_check *check, struct pipeline_st
 	code = (step->wants_advisory_lock ? rights_check_advisory_sql : rights_check_sql)(check, s->sql, s->sql_len,
 											  error);
 	if (code == QUERY_OK && step_executes(step))
-		code = add_barriers(check, &step->statement, &step->replaced_sql, error);
+		code = rights_add_barriers(check, s->sql, s->sql_len, &text, error);
+	if (code == QUERY_OK && text.len > 0)
+		replace_text(&step->statement, &step->replaced_sql, &text);
+	else
+		buf_fini(&text);
 	if (code != QUERY_FORBIDDEN)
 		return code;
 	return pipeline_step_deny(step, error->message, check->offset) ? QUERY_OK : query_error_set_memory(error);

@@ -83,12 +83,12 @@ void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_
 	XXH128_hash_t c = {0};
 	size_t i;
 
+	if (r->fingerprint == NULL && r->asked != NULL)
+		r = r->asked;
 	if (r->fingerprint != NULL) {
 		memcpy(out, r->fingerprint, QUERY_FINGERPRINT_SIZE);
 		return;
 	}
-	if (r->asked != NULL)
-		r = r->asked;
 	add_u64(&c, QUERY_FINGERPRINT_VERSION);
 	add_u64(&c, (uint64_t)r->format | (r->integer_texts ? 1u << 8 : 0) | (r->qualifies_columns ? 1u << 9 : 0));
 	add_u64(&c, r->from_statements);

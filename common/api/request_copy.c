@@ -54,7 +54,7 @@ static size_t aligned_size(const struct query_statement *s)
 struct query_request *query_request_copy(const struct query_request *r)
 {
 	const size_t id_size = r->request_id != NULL ? strlen(r->request_id) + 1 : 0;
-	size_t size = sizeof(*r) + id_size;
+	size_t size = sizeof(*r) + id_size + QUERY_FINGERPRINT_SIZE;
 	struct query_request *copy;
 	char *room;
 
@@ -73,5 +73,7 @@ struct query_request *query_request_copy(const struct query_request *r)
 	}
 	if (r->request_id != NULL)
 		copy->request_id = copy_and_advance(&room, r->request_id, id_size);
+	if (r->fingerprint != NULL)
+		copy->fingerprint = memcpy(room, r->fingerprint, QUERY_FINGERPRINT_SIZE);
 	return copy;
 }

@@ -1,6 +1,7 @@
 /* backticks.c - see backticks.h. */
 #include "common/sql/backticks.h"
 
+#include "common/sql/explain_prefix.h"
 #include "common/sql/outline.h"
 
 #define EXPRESSION_WORDS "IS NOT NULL ISNULL NOTNULL IN LIKE GLOB REGEXP BETWEEN AND TRUE FALSE"
@@ -115,8 +116,7 @@ static void respell_index(struct respelling *r, struct sql_lexer l)
 
 static const char *skip_explain(struct sql_lexer l)
 {
-	if (sql_take_keyword(&l, "EXPLAIN") && sql_take_keyword(&l, "QUERY"))
-		sql_take_keyword(&l, "PLAN");
+	sql_take_explain(&l);
 	return l.p;
 }
 

@@ -125,9 +125,10 @@ static void put_named(struct buf *out, struct sql_lexer statement, sql_column_te
 
 void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name)
 {
-	const bool may_have_subquery = memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL;
+	const bool may_pass = memchr(statement.p, '(', (size_t)(statement.end - statement.p)) != NULL ||
+			      sql_has_word(statement.p, statement.end, "main");
 
-	put_named(out, statement, needs_name, may_have_subquery ? "SELECT RETURNING" : NULL);
+	put_named(out, statement, needs_name, may_pass ? "SELECT RETURNING" : NULL);
 }
 
 void sql_put_with_parameter_names(struct buf *out, struct sql_lexer statement)

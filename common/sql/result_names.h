@@ -16,7 +16,7 @@ bool sql_column_has_alias(struct sql_lexer column);
  * after sql_put_without_locks(). */
 void sql_put_with_result_names(struct buf *out, struct sql_lexer statement);
 
-/* The same for the columns that pass a test. It must pass only columns with a subquery or a call. */
+/* The same for the columns that pass a test. It must pass only columns with a subquery, a call or `main`. */
 typedef bool sql_column_test(const char *column, const char *end);
 sql_column_test sql_has_parameter;
 void sql_put_with_aliases(struct buf *out, struct sql_lexer statement, sql_column_test *needs_name);

@@ -438,22 +438,40 @@ enum query_code rights_check_by_sqlite(struct rights_check *c, const char *sql, 
 
 /* ---- views */
 
-static const struct schema_names *get_names(void *arg, bool must_be_fresh)
+/* The LSN saves a short read the look at the schema. */
+static const struct schema_names *get_names(void *arg)
+{
+	struct rights_check *c = arg;
+	struct rights_cache *cache = c->cache;
+
+	c->is_schema_fresh |= c->visible_lsn != 0 && c->visible_lsn == cache->names_lsn && cache->names.is_loaded;
+	if (!can_read_schema(c))
+		return NULL;
+	cache->names_lsn = c->visible_lsn;
+	return &cache->names;
+}
+
+static const struct view_columns *get_columns(void *arg, const char *view)
 {
 	struct rights_check *c = arg;
 
-	return (!must_be_fresh && c->cache->names.is_loaded) || can_read_schema(c) ? &c->cache->names : NULL;
+	return schema_names_get_columns(&c->cache->names, c->conn, view);
 }
 
 enum query_code rights_add_barriers(struct rights_check *c, const char *sql, size_t len, struct buf *out,
 				    struct query_error *error)
 {
-	const struct barrier_schema schema = {get_names, hides_rows, c};
+	const struct barrier_schema schema = {get_names, get_columns, hides_rows, c};
+	const enum barrier_outcome outcome = view_barrier_add(out, (struct sql_lexer){sql, sql + len}, &schema);
 
-	if (view_barrier_add(out, (struct sql_lexer){sql, sql + len}, &schema) == BARRIER_IMPOSSIBLE)
+	if (outcome == BARRIER_STOPS_WRITE)
 		return query_error_deny(error,
 					"a condition that can fail may not choose the rows of a view that is written, "
 					"because its error could reveal a hidden row; select their keys first");
+	if (outcome == BARRIER_STOPS_MATCH)
+		return query_error_deny(error,
+					"a MATCH on a view must be the only condition of a SELECT from that view "
+					"alone, because its error could reveal a hidden row; select the keys first");
 	return out->failed ? query_error_set_memory(error) : QUERY_OK;
 }
 

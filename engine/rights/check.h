@@ -18,6 +18,7 @@
 /* What the checks on one connection share. Zero-initialise it, and finish it before the connection is closed. */
 struct rights_cache {
 	struct schema_names names, snapshot_names;
+	uint64_t names_lsn; /* `names` were those of the database at this LSN or later */
 	struct schema_copies copies;
 	struct verdicts verdicts;
 	atomic_uint_fast64_t undecided; /* statements that only the walk has checked; any thread may read it */
@@ -25,13 +26,14 @@ struct rights_cache {
 
 void rights_cache_fini(struct rights_cache *cache);
 
-/* Set the first five fields and zero the rest. One serves all texts of a request. */
+/* Set the first six fields and zero the rest. One serves all texts of a request. */
 struct rights_check {
 	const struct table_role *role;
 	struct query_conn *conn;
 	struct rights_cache *cache;
 	const struct store_hold *snapshot; /* a held one that the statements may read; NULL: none */
 	bool reads_past;                   /* the request has `as_of` */
+	uint64_t visible_lsn;              /* of the store, before the check; 0: unknown */
 
 	int statement; /* how many statements have been allowed */
 	size_t offset; /* of the refused statement in its text */

@@ -6,6 +6,7 @@
 
 #include "common/base/thread.h"
 #include "common/sql/cursor.h"
+#include "common/sql/explain_prefix.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
@@ -292,9 +293,7 @@ static void check_text(struct copy_check *k, char *text, size_t len)
 
 	while (!k->is_refused && !k->is_too_large && (l.p = sql_skip_blank(l.p, l.end)) < l.end) {
 		k->refusal.offset = (size_t)(l.p - text);
-		while (sql_take(&l, "EXPLAIN"))
-			if (!sql_take(&l, "QUERY PLAN"))
-				sql_take(&l, "PARTITIONS");
+		sql_take_explain(&l);
 		l.p = check_statement(k, text + (l.p - text), l.end);
 		k->refusal.statement += !k->is_refused && !k->is_too_large;
 	}

@@ -1,6 +1,7 @@
 /* needs.c - see needs.h. */
 #include "engine/rights/needs.h"
 
+#include "common/sql/explain_prefix.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -282,9 +283,7 @@ bool needs_take_statement(struct sql_lexer *text, const struct need_handler *han
 		ends_alike = sql_statement_end(s.text.p, text->end) == s.text.end;
 	}
 	text->p = sql_skip_blank(s.text.end, text->end);
-	while (sql_take(&s.text, "EXPLAIN"))
-		if (!sql_take(&s.text, "QUERY PLAN"))
-			sql_take(&s.text, "PARTITIONS");
+	sql_take_explain(&s.text);
 	is_allowed = scan_statement(&s) && (ends_alike || need(&s, NEED_UNKNOWN, &s.walk.before));
 	buf_fini(&s.walk.outer);
 	return is_allowed;

@@ -12,8 +12,9 @@ enum name_space { SPACE_TABLE, SPACE_INDEX, SPACE_MODULE };
 
 struct schema_name {
 	enum name_space space;
-	enum table_type type; /* of a table */
-	char *name;           /* After its NUL comes the name of an index's table, or a view's definition. */
+	enum table_type type;         /* of a table */
+	char *name;                   /* After its NUL comes the name of an index's table, or a view's definition. */
+	struct view_columns *columns; /* of a view, once they were needed */
 };
 
 static const char names_sql[] =
@@ -31,8 +32,10 @@ static int compare(const void *left, const void *right)
 
 static void clear(struct schema_names *names)
 {
-	while (names->count > 0)
-		free(names->at[--names->count].name);
+	for (; names->count > 0; names->count--) {
+		free(names->at[names->count - 1].name);
+		view_columns_free(names->at[names->count - 1].columns);
+	}
 	names->is_loaded = false;
 }
 
@@ -100,7 +103,7 @@ void schema_names_fini(struct schema_names *names)
 	*names = (struct schema_names){0};
 }
 
-static const struct schema_name *find(const struct schema_names *names, enum name_space space, const char *name)
+static struct schema_name *find(const struct schema_names *names, enum name_space space, const char *name)
 {
 	const struct schema_name key = {.space = space, .name = (char *)(uintptr_t)name};
 
@@ -127,6 +130,15 @@ const char *schema_names_find_view(const struct schema_names *names, const char 
 	const char *sql = table != NULL ? table->name + strlen(table->name) + 1 : "";
 
 	return *sql != '\0' ? sql : NULL;
+}
+
+const struct view_columns *schema_names_get_columns(struct schema_names *names, struct query_conn *c, const char *view)
+{
+	struct schema_name *table = find(names, SPACE_TABLE, view);
+
+	if (table->columns == NULL)
+		table->columns = view_columns_create(c, view);
+	return table->columns;
 }
 
 bool schema_names_has_module(const struct schema_names *names, const char *name)

@@ -7,6 +7,7 @@
 #define GRIZZLY_ENGINE_RIGHTS_SCHEMA_NAMES_H
 
 #include "engine/query/conn.h"
+#include "engine/rights/view_columns.h"
 
 enum table_type {
 	TYPE_MISSING,
@@ -35,5 +36,7 @@ enum table_type schema_names_find_table(const struct schema_names *names, const 
 const char *schema_names_find_index(const struct schema_names *names, const char *name); /* its table; NULL: none */
 const char *schema_names_find_view(const struct schema_names *names, const char *name);  /* its SQL; NULL: none */
 bool schema_names_has_module(const struct schema_names *names, const char *name);
+/* Valid until the names are loaded again. The view must exist. NULL: as for view_columns_create(). */
+const struct view_columns *schema_names_get_columns(struct schema_names *names, struct query_conn *c, const char *view);
 
 #endif

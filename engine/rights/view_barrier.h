@@ -3,7 +3,7 @@
  *
  * SQLite merges a view's conditions with those of the statement, and tests them in any order. An expression that fails
  * would then quote a hidden row, or show that it exists. SQLite moves no condition into a subquery with a LIMIT, so the
- * view is put into one. That reads the whole view, so only a statement with a condition that can fail gets it.
+ * view is put into one. That reads the whole view, so a statement is spared if all its conditions are known to be safe.
  * The barrier is in the text, and thereby reaches replays and other partitions. Pure; any text is safe.
  */
 #ifndef GRIZZLY_ENGINE_RIGHTS_VIEW_BARRIER_H
@@ -14,8 +14,8 @@
 #include "engine/rights/schema_names.h"
 
 struct barrier_schema {
-	/* Unless they must be fresh, the names may be those of an earlier request. NULL: they cannot be read. */
-	const struct schema_names *(*get_names)(void *arg, bool must_be_fresh);
+	const struct schema_names *(*get_names)(void *arg);                     /* NULL: they cannot be read */
+	const struct view_columns *(*get_columns)(void *arg, const char *view); /* likewise */
 	bool (*hides_rows)(void *arg, const char *view);
 	void *arg;
 };
@@ -23,7 +23,8 @@ struct barrier_schema {
 enum barrier_outcome {
 	BARRIER_UNNEEDED,
 	BARRIER_ADDED,
-	BARRIER_IMPOSSIBLE, /* the view is the target of an UPDATE or DELETE */
+	BARRIER_STOPS_WRITE, /* the view is the target of an UPDATE or DELETE */
+	BARRIER_STOPS_MATCH, /* SQLite could not pass a MATCH on to the view's virtual table */
 };
 
 /* With BARRIER_ADDED, out has the new text and a NUL. A second call changes nothing. Check out->failed in any case. */
