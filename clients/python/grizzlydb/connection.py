@@ -22,8 +22,6 @@ _C = TypeVar("_C", bound=Cursor)
 _Self = TypeVar("_Self", bound="Connection")
 
 _ISOLATION_LEVELS = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY", READ_COMMITTED)
-_DEFINITIONS_WITH_LIKE = ("SELECT +sql FROM (SELECT sql FROM sqlite_schema UNION ALL SELECT sql FROM "
-                          "sqlite_temp_schema) WHERE sql GLOB '*[Ll][Ii][Kk][Ee]*'")
 
 
 class Connection:
@@ -134,7 +132,7 @@ class Connection:
 
     def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, *,
                         deterministic: bool = False) -> None:
-        """Programs often register functions that they rarely use. Only a statement that uses one fails."""
+        """Programs often register functions that they rarely use. That is no error by itself."""
         self._check_open()
         self._local_settings.register_function(name, narg, func)
 
@@ -209,15 +207,15 @@ class Connection:
             raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
 
     def _prepare(self, sql: str) -> Statement:
-        return self._local_settings.prepare(sql, self._definitions_with_like)
+        return self._local_settings.prepare(sql, self._own_query)
 
-    def _definitions_with_like(self) -> list[str]:
-        statement, cursor = parse(_DEFINITIONS_WITH_LIKE), Cursor(self)
+    def _own_query(self, sql: str) -> list[str]:
+        statement, cursor = parse(sql), Cursor(self)
         cursor.row_factory = None
         with self._lock:
             cursor._start(statement)
             cursor._take(statement, self._session.execute(statement, statement.bind(), is_own=True))
-            return [sql for sql, in cursor.fetchall()]
+            return [text for text, in cursor.fetchall()]
 
     def _value(self, sql: str) -> Any:
         cursor = Cursor(self)

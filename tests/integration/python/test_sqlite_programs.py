@@ -113,6 +113,16 @@ def a_statement_that_uses_a_python_function_fails(c):
     db.create_function("lower", -1, None)
     assert rows(db, "SELECT lower('A')") == [("a",)]
 
+    db.executescript("CREATE VIEW shout AS SELECT UPPER(lower) FROM total; CREATE VIEW broken AS SELECT mine(1)")
+    db.create_function("mine", 1, str)  # The server lacks it, so only that view fails.
+    assert rows(db, "SELECT * FROM shout") == [("LOWER(",)]
+    db.create_function("upper", 1, str)
+    for _ in range(2):
+        with raises(grizzlydb.NotSupportedError, "the schema calls the server's upper()"):
+            db.execute("SELECT * FROM shout")
+    db.create_function("upper", 1, None)
+    assert rows(db, "SELECT * FROM shout") == [("LOWER(",)]
+
 
 @scenario(timeout_s=120, replicas=0, settings=PATIENT)
 def sqlalchemy_accepts_their_statements_and_options(c):
@@ -165,13 +175,13 @@ def migrate_fails_if_another_project_uses_the_cluster(c):
         return done.stderr
 
     assert errors("store", "migrate") == errors("store", "flush", "--no-input") == ""
-    assert "not recorded" in errors("shop", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
-    assert errors("shop", "migrate") == "", "only the name has changed"
     c.ok("INSERT INTO django_migrations(app, name, applied) VALUES ('cart', '0001_initial', datetime())")
-    assert errors("shop", "migrate") == "", "the project has removed an application"
+    assert errors("store", "migrate") == "", "the project has removed an application"
+    c.ok("DELETE FROM django_migrations WHERE app = 'cart'")
     error = errors("blog", "migrate")
-    assert all(word in error for word in ("CommandError", "'shop'", "'blog'", "cart"))
+    assert all(word in error for word in ("CommandError", "'store'", "'blog'"))
     c.ok(error.partition("run: ")[2])
+    assert "not recorded" in errors("blog", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
     assert errors("blog", "migrate") == ""
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from django.apps import apps
 from django.core.management import CommandError
 from django.db import DatabaseError
 from django.db.migrations.recorder import MigrationRecorder
@@ -27,18 +26,17 @@ def check(connection: Any) -> None:
     recorder = MigrationRecorder(connection)
     applied = recorder.applied_migrations()
     others = sorted(other for app, other in applied if app == _APP and other != name)
-    foreign = sorted({app for app, _ in applied} - {_APP} - {config.label for config in apps.get_app_configs()})
-    if others and foreign:
+    if others:
         raise CommandError(
             f"settings.DATABASES[{connection.alias!r}] has the NAME {name!r}, but its cluster was migrated as "
-            f"{', '.join(map(repr, others))}, with applications that this project lacks: {', '.join(foreign)}. A "
-            "cluster has one database, so the projects would share tables such as auth_user. Give each its own "
-            f"cluster. If it is the same project, run: DELETE FROM django_migrations WHERE app = '{_APP}'")
+            f"{', '.join(map(repr, others))}. A cluster has one database, so two projects would share tables such as "
+            "auth_user. Give each its own cluster. If it is the same project, give it a NAME that is the same on all "
+            f"machines, and run: DELETE FROM django_migrations WHERE app = '{_APP}'")
     if (_APP, name) not in applied:
-        _record_after_migrations(recorder, name, others)
+        _record_after_migrations(recorder, name)
 
 
-def _record_after_migrations(recorder: Any, name: str, former_names: list[str]) -> None:
+def _record_after_migrations(recorder: Any, name: str) -> None:
     alias = recorder.connection.alias
 
     def record(using: str, **_: object) -> None:
@@ -48,8 +46,6 @@ def _record_after_migrations(recorder: Any, name: str, former_names: list[str]) 
         try:
             if recorder.has_table():
                 recorder.record_applied(_APP, name)
-                for former in former_names:
-                    recorder.record_unapplied(_APP, former)
         except DatabaseError as error:  # With nothing to apply, `migrate` also succeeds for the role read.
             print(f"Warning: the NAME {name!r} was not recorded in the cluster: {error}", file=sys.stderr)
 
