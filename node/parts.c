@@ -147,6 +147,17 @@ static enum query_code pin_group(void *env, sqlite3 *db, struct feed_group_rows 
 	return group_feed_snapshot(((struct node_env *)env)->frontend, db, out, error);
 }
 
+static bool confirm_lease(struct roles *r, uint64_t at_us)
+{
+	struct roles_view view;
+
+	roles_get_view(r, &view);
+	if (at_us < view.lease_until_us)
+		return true;
+	roles_renew_lease(r);
+	return false;
+}
+
 static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 {
 	const struct sink_node node = {.store = env->own.store,
@@ -155,7 +166,7 @@ static enum db_err start_sinks(struct node_env *env, struct errmsg *em)
 				       .snapshot_limit_ms = env->config.query.timeout_max_ms,
 				       .snapshot_log_bytes = env->config.log.max_bytes / 4,
 				       .roles = env->roles,
-				       .is_cut_off = roles_is_cut_off,
+				       .confirm_lease = confirm_lease,
 				       .submit = roles_submit,
 				       .check_history = check_history,
 				       .pin_group = pin_group,

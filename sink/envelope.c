@@ -24,7 +24,7 @@ struct translation {
 	struct buf *b; /* out->bytes */
 	const char *prefix;
 	uint64_t ts_ms;
-	bool lacks_rowid; /* of the current row, whose key has NULL */
+	bool lacks_rowid; /* of a new row whose key has NULL */
 	struct line line;
 };
 
@@ -81,11 +81,12 @@ static void put_row(struct buf *b, const struct line_fields *row)
 }
 
 /* The result is null if the line lacks a part of the key. Several rows may have NULL in their primary key, so the rowid
- * is added to it. */
+ * is added to it. So is the line's mark of the key (common/feed/key_mark.h). */
 static struct envelope_part put_key(struct translation *t, const struct line_fields *row)
 {
 	const struct line *l = &t->line;
 	const struct line_field *rowid = row == &l->old_row ? line_find(&l->members, "old_rowid") : NULL;
+	const struct line_field *mark = line_find(&l->members, row == &l->old_row ? "old_mark" : "new_mark");
 	const size_t at = t->b->len;
 	bool needs_rowid = l->key.count == 0;
 
@@ -100,7 +101,9 @@ static struct envelope_part put_key(struct translation *t, const struct line_fie
 	rowid = rowid != NULL ? rowid : line_find(&l->members, "rowid");
 	if (needs_rowid && rowid != NULL)
 		put_member(t->b, l->key.count == 0 ? '{' : ',', "rowid", rowid);
-	t->lacks_rowid |= needs_rowid && rowid == NULL;
+	if (mark != NULL)
+		put_member(t->b, ',', "$exact", mark);
+	t->lacks_rowid = needs_rowid && rowid == NULL && row == &l->new_row;
 	buf_put_u8(t->b, '}');
 	return part_since(t->b, l->key.count > 0 || rowid != NULL ? at : t->b->len);
 }
@@ -155,9 +158,6 @@ static bool add_row_messages(struct translation *t, bool has_old, bool has_new)
 	if (table == NULL || (has_old && old_key.len == 0) || (has_new && new_key.len == 0))
 		return false;
 	topic_at = put_topic(t, table);
-	if (t->lacks_rowid)
-		t->out->null_key_topic_at = topic_at;
-	t->lacks_rowid = false;
 	if (old_key.len == new_key.len && memcmp(t->b->data + old_key.at, t->b->data + new_key.at, new_key.len) == 0) {
 		add_keyed(t, topic_at, new_key, put_change(t, 'u'));
 		return true;
@@ -228,6 +228,14 @@ enum db_err envelopes_translate(struct envelopes *out, const struct buf *batch, 
 			t.ts_ms = now_ms; /* no commit belongs to the lines of a snapshot */
 		if (!translate_line(&t)) {
 			err = errmsg_set(em, DB_INVALID, "an event lacks its op, table, key or time");
+			break;
+		}
+		if (t.lacks_rowid) {
+			err = errmsg_set(
+			    em, DB_INVALID,
+			    "a row of the partitioned table %.100s has NULL in its primary key, so Kafka could "
+			    "not tell it from others; fill that column, then skip the event or send a snapshot",
+			    line_text(&t.line, "table"));
 			break;
 		}
 	}

@@ -29,7 +29,6 @@ struct envelopes {
 	struct envelope *items; /* in the order in which they must be sent */
 	size_t count, capacity;
 	struct buf bytes;
-	size_t null_key_topic_at; /* of a topic with NULL in the key of a row without a rowid; 0: none */
 };
 
 /* An event's ts_ms is the time in its line, or else in that of its commit, or else now_ms. DB_INVALID, DB_NOMEM. */

@@ -10,7 +10,6 @@
 #include <stdio.h>
 
 #include "common/base/clock.h"
-#include "common/base/log.h"
 #include "common/file/textfile.h"
 #include "sink/envelope.h"
 #include "sink/sink.h"
@@ -36,7 +35,6 @@ struct kafka {
 	struct errmsg failure;    /* of the first message that was not delivered */
 	struct errmsg last_error; /* the last error that librdkafka is trying to recover from */
 	bool was_down;            /* all brokers were down, and none has been probed since */
-	bool has_warned;          /* of NULL in a key */
 };
 
 /* The options file can override these. */
@@ -246,12 +244,6 @@ static enum db_err deliver(void *state, const struct sink_options *o, const stru
 			produce(k, messages.bytes.data, e, e->route == ENVELOPE_BY_KEY ? RD_KAFKA_PARTITION_UA : 0);
 		else if ((err = flush(k, o, em)) == DB_OK)
 			err = produce_to_used(k, messages.bytes.data, e, em);
-	}
-	if (err == DB_OK && messages.null_key_topic_at != 0 && !k->has_warned) {
-		log_warn("rows with NULL in their primary key may share a key in the topic %s, where compaction keeps "
-			 "only one of them; fill that column",
-			 (const char *)messages.bytes.data + messages.null_key_topic_at);
-		k->has_warned = true;
 	}
 	envelopes_fini(&messages);
 	return err == DB_OK ? flush(k, o, em) : err;

@@ -103,7 +103,6 @@ static const struct kind kinds[] = {
     {"sink_failing", WARNING, "Fix the cause of the error. The sink retries by itself."},
     {"sink_gone", CRITICAL,
      "If this cluster should feed that receiver, set `\"from\": \"snapshot\"`, reload, and run `REMOVE SINK`."},
-    {"sink_misconfigured", WARNING, "Correct its entry in `feed.sinks`, and reload."},
     {"sink_unconfigured", WARNING, "List it in `feed.sinks` on every host, or forget it with `REMOVE SINK`."},
     {"partition_away", CRITICAL,
      "Start it, or check its address in `SHOW PARTITIONS`. If it was abandoned, restore it instead."},
@@ -505,10 +504,7 @@ static void check_sinks(struct pass *p, const struct json *master)
 			error = "the master's host does not list it";
 		} else if (is(sink, "state", "gone")) {
 			code = "sink_gone";
-		} else if (error[0] == '\0' && !is(sink, "state", "retrying")) {
-			continue;
-		} else if (is(sink, "state", "ok")) {
-			report(p, "sink_misconfigured", "sink %s: %s", text_of(sink, "name"), error);
+		} else if (is(sink, "state", "ok") || (error[0] == '\0' && !is(sink, "state", "retrying"))) {
 			continue;
 		}
 		if (json_get(sink, "lag_events") != NULL)

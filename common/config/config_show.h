@@ -35,6 +35,8 @@ void config_hide_secrets(struct cluster_config *c);
 struct json *config_sinks(const struct cluster_config *c);
 /* DB_INVALID: a sink cannot run. Such an entry still loads, so that it stops no existing cluster. */
 enum db_err config_check_sinks(const struct cluster_config *c, struct errmsg *em);
+/* The same for one element of the result of config_sinks(). */
+enum db_err config_check_sink(const struct json *sinks, const struct json *sink, struct errmsg *em);
 /* DB_INVALID: the entry's token would leave this machine unencrypted, and "insecure" does not allow that. */
 enum db_err config_check_remote_node(const struct config_remote_node *node, struct errmsg *em);
 enum db_err config_check_remote_nodes(const struct cluster_config *config, struct errmsg *em); /* the same for all */

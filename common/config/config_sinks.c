@@ -5,6 +5,7 @@
  * repeat a URL, which may contain a secret.
  */
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/hex.h"
 #include "common/config/config_key.h"
@@ -12,6 +13,7 @@
 #include "common/config/sink_url.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+#define KAFKA_PORT      ":9092"
 
 static bool begins_with(const char *text, const char *prefix)
 {
@@ -157,15 +159,77 @@ struct json *config_sinks(const struct cluster_config *c)
 	return c->feed.sinks[0] == '\0' ? json_new_array() : json_parse(c->feed.sinks, strlen(c->feed.sinks), NULL);
 }
 
+/* Returns the length of the list's first broker, without the default port. */
+static size_t broker_len(const char *list)
+{
+	const size_t len = strcspn(list, ","), port_len = strlen(KAFKA_PORT);
+
+	return len > port_len && begins_with(list + len - port_len, KAFKA_PORT) ? len - port_len : len;
+}
+
+static const char *next_broker(const char *list)
+{
+	const char *comma = strchr(list, ',');
+
+	return comma != NULL ? comma + 1 : NULL;
+}
+
+static bool share_broker(const char *list, const char *other_list)
+{
+	for (const char *a = list; a != NULL; a = next_broker(a))
+		for (const char *b = other_list; b != NULL; b = next_broker(b))
+			if (broker_len(a) == broker_len(b) && strncasecmp(a, b, broker_len(a)) == 0)
+				return true;
+	return false;
+}
+
+/* NULL selects all tables. */
+static bool share_table(const struct json *tables, const struct json *other_tables)
+{
+	for (const struct json *a = json_first(tables); a != NULL; a = json_next(a))
+		for (const struct json *b = json_first(other_tables); b != NULL; b = json_next(b))
+			if (strcasecmp(json_as_string(a), json_as_string(b)) == 0)
+				return true;
+	return tables == NULL || other_tables == NULL;
+}
+
+static bool parse_kafka_url(struct sink_url *url, const struct json *sink)
+{
+	const char *text = json_get_string(sink, "url");
+
+	return begins_with(text, "kafka") && sink_url_parse(url, text, &(struct errmsg){0}) == DB_OK;
+}
+
+static bool share_topic(const struct json *sink, const struct json *other)
+{
+	struct sink_url a, b;
+
+	return parse_kafka_url(&a, sink) && parse_kafka_url(&b, other) && strcmp(a.path, b.path) == 0 &&
+	       share_broker(a.host, b.host) && share_table(json_get(sink, "tables"), json_get(other, "tables"));
+}
+
+enum db_err config_check_sink(const struct json *sinks, const struct json *sink, struct errmsg *em)
+{
+	const char *name = json_get_string(sink, "name");
+
+	if (is_nng_url(json_get_string(sink, "url")) && json_get(sink, "ack_url") == NULL)
+		return errmsg_set(em, DB_INVALID, "feed.sinks: the sink \"%s\" " SINK_NEEDS_ACK_URL, name);
+	for (const struct json *earlier = json_first(sinks); earlier != sink; earlier = json_next(earlier))
+		if (share_topic(sink, earlier))
+			return errmsg_set(em, DB_INVALID,
+					  "feed.sinks: the sink \"%s\" shares Kafka topics with \"%s\", whose rows its "
+					  "truncates would delete; give it another prefix, or other tables",
+					  name, json_get_string(earlier, "name"));
+	return DB_OK;
+}
+
 enum db_err config_check_sinks(const struct cluster_config *c, struct errmsg *em)
 {
 	struct json *sinks = config_sinks(c);
 	enum db_err err = sinks != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
 
 	for (const struct json *sink = json_first(sinks); sink != NULL && err == DB_OK; sink = json_next(sink))
-		if (is_nng_url(json_get_string(sink, "url")) && json_get(sink, "ack_url") == NULL)
-			err = errmsg_set(em, DB_INVALID, "feed.sinks: the sink \"%s\" " SINK_NEEDS_ACK_URL,
-					 json_get_string(sink, "name"));
+		err = config_check_sink(sinks, sink, em);
 	json_free(sinks);
 	return err;
 }

@@ -5,6 +5,7 @@
 
 #include "common/base/array.h"
 #include "common/base/time_text.h"
+#include "common/feed/key_mark.h"
 #include "common/feed/table.h"
 #include "common/sql/cursor.h"
 #include "common/sql/outline.h"
@@ -139,6 +140,8 @@ static void begin_line(const struct feed_lines *l, struct buf *out, const char *
 		buf_put(out, id, strcspn(id, "-"));
 		buf_puts(out, ",\"id\":\"");
 		buf_put(out, id, id_len);
+		if (l->attempt != 0)
+			buf_printf(out, ".%08x", (unsigned)l->attempt);
 	}
 	buf_puts(out, "\",\"lsn\":");
 	json_put_int(out, (int64_t)(p->origin_lsn != 0 ? p->origin_lsn : p->lsn));
@@ -259,6 +262,10 @@ static void put_change(struct output *o, const struct feed_position *p)
 		put_member(o, ",\"rowid\":", e->new != NULL ? e->new : e->old);
 		if (e->old != NULL && e->new != NULL && e->old->integer != e->new->integer)
 			put_member(o, ",\"old_rowid\":", e->old);
+	}
+	if (o->lines->has_topics) {
+		feed_key_put_mark(o->out, "old_mark", &e->table, e->old);
+		feed_key_put_mark(o->out, "new_mark", &e->table, e->new);
 	}
 	put_row(o, ",\"old\":", e->old);
 	put_row(o, ",\"new\":", e->new);

@@ -18,7 +18,8 @@ struct feed_lines {
 	uint64_t role_hash;            /* of that right, for comparing copies that outlive the role */
 	bool integer_texts;
 	bool is_event_stream;
-	bool has_topics;    /* for Kafka: the member "truncate" names a table to empty, and all lines have "time" */
+	bool has_topics;    /* for Kafka: "truncate" names a table to empty, lines have "time", keys have marks */
+	uint32_t attempt;   /* unless it is 0, it is a suffix of each id; for the position of a sink's snapshot */
 	size_t row_len_max; /* feed_lines_read() stops before a larger stored row; 0 means no limit */
 	uint64_t last_lsn;  /* feed_lines_read() ignores later log records; 0 means no limit */
 

@@ -27,6 +27,16 @@ size_t feed_id_format(const struct feed_position *p, char out[FEED_ID_MAX])
 	return (size_t)(hex_format(out + len + 1, tag, sizeof(tag)) - out);
 }
 
+/* An id may end with the attempt of struct feed_lines, which does not change the position. */
+static bool is_tag(const char *text)
+{
+	const size_t len = strlen(text);
+	const bool has_attempt =
+	    len == 2 * TAG_DIGITS + 1 && text[TAG_DIGITS] == '.' && hex_is_digits(text + TAG_DIGITS + 1, TAG_DIGITS);
+
+	return (len == TAG_DIGITS || has_attempt) && hex_is_digits(text, TAG_DIGITS);
+}
+
 bool feed_after_parse(struct feed_after *after, const char *text)
 {
 	size_t digits = strspn(text, "0123456789");
@@ -39,8 +49,7 @@ bool feed_after_parse(struct feed_after *after, const char *text)
 	}
 	if (*rest == '\0') {
 		after->kind = FEED_AFTER_LSN;
-	} else if (digits > 0 && *rest == '-' && strlen(rest + 1) == TAG_DIGITS &&
-		   hex_is_digits(rest + 1, TAG_DIGITS)) {
+	} else if (digits > 0 && *rest == '-' && is_tag(rest + 1)) {
 		after->kind = FEED_AFTER_ID;
 		after->tag = (uint32_t)strtoul(rest + 1, NULL, 16);
 	} else {

@@ -5,10 +5,11 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/config/sink_url.h"
+#include "common/config/config_show.h"
 #include "common/feed/sink_table.h"
 #include "common/file/copy_mark.h"
 #include "common/sql/cursor.h"
@@ -45,10 +46,10 @@ struct sink_snapshot {
 struct sink {
 	char *config_text;
 	struct json *config;
-	const char **tables; /* the names point into config */
-	char *sent_tables;   /* "tables" as of the position, in JSON; NULL: all, or unknown */
-	struct errmsg note;  /* about "tables", as of note_version of the schema */
-	int64_t note_version;
+	const char **tables;     /* the names point into config */
+	char *sent_tables;       /* "tables" as of the position, in JSON; NULL: all, or unknown */
+	int64_t checked_version; /* of the schema in which each name of "tables" can give rows; -1: none */
+	struct errmsg refusal;   /* of an entry that an earlier release has accepted */
 	struct sink_status status;
 	struct sink_sizing sizing;
 	bool has_state; /* this master has set the status */
@@ -62,6 +63,9 @@ struct sink {
 	struct feed_lines feed;  /* at that position, once it is resolved; position.seq is 0 before */
 	uint64_t idle_lsn;       /* there is nothing to do while this is the visible LSN */
 	uint64_t read_ms;        /* the feed is not read before this time */
+
+	uint64_t lease_asked_us; /* the next batch waits for a lease beyond this time; 0: it is not due yet */
+	uint64_t lease_pause_ms; /* until the next look at the lease */
 
 	struct sink_snapshot snapshot;
 	struct sink_snapshot_failures failures;
@@ -86,6 +90,12 @@ static bool starts_from(const struct sink *s, const char *word)
 static bool has_scheme(const struct sink *s, const char *scheme)
 {
 	return strncmp(json_get_string_or(s->config, "url", ""), scheme, strlen(scheme)) == 0;
+}
+
+/* An NNG receiver acknowledges only a snapshot's last batch, so any failure may have lost the earlier ones. */
+static bool confirms_late(const struct sink *s)
+{
+	return json_get(s->config, "ack_url") != NULL;
 }
 
 /* ---- snapshots */
@@ -142,6 +152,8 @@ static enum query_code read_snapshot(struct sink *sink, struct sink_node *node, 
 	if (feed_reader_first(&node->reader, &(uint64_t){0}, error) != QUERY_OK ||
 	    (s->deadline_ms == 0 && begin_snapshot(s, node, &sink->feed, error) != QUERY_OK))
 		return error->code;
+	if (confirms_late(sink) && s->after.attempt == 0) /* An earlier attempt may be acknowledged during this one. */
+		s->after.attempt = 1 + arc4random_uniform(UINT32_MAX);
 	if (s->confirmed_len == s->text.len) {
 		s->confirmed_len = s->text.len = 0;
 		if (feed_snapshot_read(s->source, &s->text, SINK_BATCH_BYTES_MAX, &s->is_read, error) != QUERY_OK)
@@ -202,6 +214,7 @@ static void abandon_batch(struct sink *s)
 	end_snapshot(&s->snapshot);
 	end_batch(s);
 	s->idle_lsn = NO_LSN;
+	s->lease_asked_us = 0;
 }
 
 /* The sink starts again at its confirmed position, or at the start of a snapshot. */
@@ -210,12 +223,6 @@ static void fail(struct sink *s, const char *error)
 	s->has_lost_snapshot |= s->snapshot.has_progress;
 	abandon_batch(s);
 	set_state(s, SINK_RETRYING, error);
-}
-
-/* An NNG receiver acknowledges only a snapshot's last batch, so any failure may have lost the earlier ones. */
-static bool confirms_late(const struct sink *s)
-{
-	return json_get(s->config, "ack_url") != NULL;
 }
 
 static void fail_batch(struct sink *s, enum sink_failure failure, const char *error)
@@ -245,6 +252,7 @@ static void confirm_batch(struct sink *s)
 	if (s->after_batch.position.seq != 0) {
 		end_snapshot(&s->snapshot);
 		s->feed = s->after_batch;
+		s->feed.attempt = 0;
 		feed_id_format(&s->feed.position, s->id);
 		s->failures.in_doubt = 0;
 		s->has_lost_snapshot = false;
@@ -256,7 +264,7 @@ static void confirm_batch(struct sink *s)
 		sink_sizing_on_full_batch(&s->sizing);
 	s->status.backoff_ms = s->failures.in_a_row = 0;
 	if (!s->has_lost_snapshot)
-		set_state(s, SINK_OK, s->note.text);
+		set_state(s, SINK_OK, "");
 }
 
 /* ---- the program */
@@ -346,10 +354,8 @@ static enum query_code read_events(struct sink *s, struct feed_reader *reader, s
 	return feed_lines_read(&s->after_batch, reader, &s->batch, sink_sizing_bytes(&s->sizing), error);
 }
 
-/* A name without events does not stop the sink. */
-static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_error *error)
+static enum query_code check_tables(struct sink *s, sqlite3 *db, struct query_error *error)
 {
-	struct query_error finding = {0};
 	int rc = SQLITE_OK;
 	int64_t version;
 
@@ -358,12 +364,9 @@ static enum query_code update_note(struct sink *s, sqlite3 *db, struct query_err
 	version = sql_query_int(db, &rc, "SELECT * FROM pragma_schema_version");
 	if (rc != SQLITE_OK)
 		return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
-	if (version == s->note_version)
-		return QUERY_OK;
-	if (feed_lines_check_tables(&s->feed, db, &finding) == QUERY_INTERNAL)
-		return (*error = finding).code;
-	errmsg_set(&s->note, DB_INVALID, "%s", finding.message);
-	s->note_version = version;
+	if (version != s->checked_version && feed_lines_check_tables(&s->feed, db, error) != QUERY_OK)
+		return error->code;
+	s->checked_version = version;
 	return QUERY_OK;
 }
 
@@ -374,7 +377,7 @@ static enum query_code read_batch(struct sink *s, struct sink_node *node, struct
 
 	if (sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK)
 		code = query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(db));
-	else if (update_note(s, db, error) != QUERY_OK)
+	else if (check_tables(s, db, error) != QUERY_OK)
 		code = error->code;
 	else if (s->id[0] == '\0' && starts_from(s, "snapshot"))
 		code = read_snapshot(s, node, error);
@@ -462,13 +465,13 @@ static void next_batch(struct sink *s, struct sink_node *node)
 		suspend(s, SINK_WAITING, error.message, lsn);
 	} else if (code != QUERY_OK) {
 		fail(s, error.message);
-	} else if (has_scheme(s, "nng") && !confirms_late(s)) { /* An earlier release has accepted this entry. */
-		fail(s, "it " SINK_NEEDS_ACK_URL);
+	} else if (s->refusal.err != DB_OK) {
+		fail(s, s->refusal.text);
 	} else {
 		s->idle_lsn = s->after_batch.is_at_end ? lsn : NO_LSN;
 		s->read_ms = s->after_batch.is_at_end ? clock_mono_ms() + COLLECT_MS : 0;
 		if (s->status.state != SINK_RETRYING)
-			set_state(s, SINK_OK, s->note.text);
+			set_state(s, SINK_OK, "");
 		if (s->batch.len > 0)
 			send_batch(s);
 		else
@@ -493,6 +496,20 @@ uint64_t sink_prepare_poll(const struct sink *s, struct pollfd fds[SINK_FD_COUNT
 	return due_ms(s, visible_lsn);
 }
 
+/* There may be a new master, and an old batch must not follow its batches. So each batch waits as a read does. */
+static bool awaits_lease(struct sink *s, const struct sink_node *node)
+{
+	if (s->lease_asked_us == 0)
+		s->lease_asked_us = clock_boot_us();
+	if (node->confirm_lease(node->roles, s->lease_asked_us)) {
+		s->lease_asked_us = s->lease_pause_ms = 0;
+		return false;
+	}
+	s->lease_pause_ms = MIN(2 * s->lease_pause_ms + 1, RECHECK_MS);
+	s->read_ms = clock_mono_ms() + s->lease_pause_ms;
+	return true;
+}
+
 void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SINK_FD_COUNT])
 {
 	serve_program(s, fds);
@@ -502,10 +519,9 @@ void sink_run(struct sink *s, struct sink_node *node, const struct pollfd fds[SI
 		s->is_stopped = true;
 		suspend(s, SINK_GONE, OTHER_HISTORY, NO_LSN);
 	}
-	if (s->deadline_ms != 0 || due_ms(s, store_visible_lsn(node->store)) > clock_mono_ms())
+	if (s->deadline_ms != 0 || due_ms(s, store_visible_lsn(node->store)) > clock_mono_ms() || awaits_lease(s, node))
 		return;
-	/* Without the lease there may be a new master, and an old batch must not follow its batches. */
-	if (node->is_cut_off(node->roles) || node->history == DB_BUSY)
+	if (node->history == DB_BUSY)
 		s->read_ms = clock_mono_ms() + RECHECK_MS;
 	else if (node->history == DB_DIVERGED)
 		suspend(s, SINK_WAITING, COPY_MARK_TEXT, NO_LSN);
@@ -564,10 +580,11 @@ static void drop_config(struct sink *s)
 	free(s->config_text);
 }
 
-bool sink_configure(struct sink *s, const struct json *config)
+bool sink_configure(struct sink *s, const struct json *list, const struct json *config)
 {
 	char *text = json_to_text(json_copy(config));
 
+	s->refusal.err = config_check_sink(list, config, &s->refusal);
 	if (text != NULL && s->config_text != NULL && strcmp(text, s->config_text) == 0) {
 		free(text);
 		return true;
@@ -584,8 +601,7 @@ bool sink_configure(struct sink *s, const struct json *config)
 		s->tables[s->feed.table_count++] = json_as_string(t);
 	s->status.backoff_ms = s->status.retry_ms = s->read_ms = 0;
 	s->has_new_config = true;
-	s->note.text[0] = '\0';
-	s->note_version = -1;
+	s->checked_version = -1;
 	return true;
 }
 

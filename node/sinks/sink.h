@@ -24,7 +24,8 @@ struct sink_node {
 	uint64_t snapshot_limit_ms;
 	uint64_t snapshot_log_bytes; /* a snapshot gets more time until the log has grown by this much */
 	struct roles *roles;
-	bool (*is_cut_off)(struct roles *r);
+	/* Whether no later master existed at this time of clock_boot_us(). If that is not known yet, it asks the others. */
+	bool (*confirm_lease)(struct roles *r, uint64_t at_us);
 	enum db_err (*submit)(struct roles *r, struct write_job *job, struct errmsg *em);
 	/* Returns DB_BUSY until the archiver has compared the archive in this term, and DB_CORRUPT if that or the group
 	 * has another history. DB_DIVERGED: the data directory is a copy that nobody has confirmed. */
@@ -38,9 +39,9 @@ struct sink_node {
 
 struct sink *sink_create(uint64_t visible_lsn); /* NULL: memory is short */
 void sink_free(struct sink *s);                 /* kills the program; NULL is fine */
-/* Copies an entry of "feed.sinks". If it differs from the previous one, the program restarts at the same position.
- * False: memory is short, and the sink must be freed. */
-bool sink_configure(struct sink *s, const struct json *config);
+/* Copies config, an entry of the list "feed.sinks". If it differs from the previous one, the program restarts at the
+ * same position. False: memory is short, and the sink must be freed. */
+bool sink_configure(struct sink *s, const struct json *list, const struct json *config);
 const char *sink_name(const struct sink *s);
 
 /* row is the sink's committed row in _grizzly_sinks, or NULL. The first call sets the position, and nothing is sent

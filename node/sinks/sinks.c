@@ -240,7 +240,7 @@ static void configure(struct sinks *s, const struct json *entry)
 		i++;
 	if (i == s->count)
 		s->sinks[s->count++] = sink_create(store_visible_lsn(s->node.store));
-	if (s->sinks[i] == NULL || !sink_configure(s->sinks[i], entry)) {
+	if (s->sinks[i] == NULL || !sink_configure(s->sinks[i], s->config, entry)) {
 		log_error("sink %s does not run until the next reload: out of memory", name);
 		sink_free(s->sinks[i]);
 		s->sinks[i] = s->sinks[--s->count];

@@ -32,7 +32,7 @@ static void fuzz_position(const uint8_t *data, size_t size)
 
 	if (feed_after_parse(&after, text) && after.kind == FEED_AFTER_ID && text[0] != '0') {
 		feed_id_format(&(struct feed_position){.seq = after.number, .tag = after.tag}, id);
-		FUZZ_CHECK(sqlite3_stricmp(id, text) == 0);
+		FUZZ_CHECK(strlen(id) == strcspn(text, ".") && sqlite3_strnicmp(id, text, (int)strlen(id)) == 0);
 	}
 	fuzz_time(text, TIME_PAST);
 	fuzz_time(text, TIME_FUTURE);

@@ -171,6 +171,38 @@ def only_kafka_gets_the_rows_of_a_changed_key(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def keys_that_look_the_same_in_json_differ_in_kafka(ctx):
+    kafka = MockKafka(ctx)
+    url = "kafka://%s/" % kafka.address
+    events = {"name": "events", "url": url + "db"}
+    c = start(ctx, [events])
+    values = ["x'00ff'", "'AP8='", "x'010203'", "'AQID'", "x''", "''", "9e999", "'Infinity'", "'a b'",
+              "CAST(x'fe' AS TEXT)", "CAST(x'ff' AS TEXT)", "char(65533)"]
+    types = {"texts": "TEXT", "blobs": "BLOB", "mixed": "", "altered": ""}
+    for name, declared in types.items():
+        c.ok("CREATE TABLE %s(k %s PRIMARY KEY); INSERT INTO %s VALUES (%s)" %
+             (name, declared, name, "), (".join(values)))
+    c.ok("ALTER TABLE altered ALTER COLUMN k TO k BLOB PRIMARY KEY")
+    c.ok("CREATE TABLE pair(a, b, PRIMARY KEY (a, b)); INSERT INTO pair VALUES (x'', ''), ('', x''), ('', '');"
+         "UPDATE pair SET b = x'' WHERE a = x''")
+    reload(c, events, dict(SNAPSHOT, name="copy", url=url + "copy"))
+    wait_caught_up(c)
+
+    def keys_of(topic):
+        compacted = {tuple(key.items()): value for _, key, value in kafka.read(topic)}
+        return {key for key, value in compacted.items() if value}
+
+    keys = {name: keys_of("db." + name) for name in (*types, "pair")}
+    assert list(map(len, keys.values())) == [len(values)] * 4 + [3]
+    assert keys["altered"] == keys["blobs"] == keys_of("copy.blobs")
+    for name in "texts", "blobs", "mixed":
+        assert {(("k", value),) for value in ("AP8=", "AQID", "", "a b", "\ufffd")} < keys[name]
+        assert (("k", "\ufffd"), ("$exact", "text:fe")) in keys[name]
+    for name, marks in {"texts": ("blob", "blob"), "blobs": ("text", "text"), "mixed": ("text", "blob")}.items():
+        assert {(("k", value), ("$exact", mark)) for value, mark in zip(("AP8=", "AQID"), marks)} < keys[name]
+
+
+@scenario(start=False, timeout_s=120)
 def kafkas_messages_have_the_time_of_their_change(ctx):
     kafka = MockKafka(ctx)
     c = start(ctx, [])
@@ -377,6 +409,30 @@ def an_nng_snapshot_starts_over_whenever_its_receiver_dies(ctx):
     assert len({line["rowid"] for line in lines if line.get("table") == "t"}) == 409
 
 
+class LatePeer(PullPeer):
+    """Acknowledges the first snapshot only when the second one has arrived, and dies without processing that."""
+    first_id, count = None, 0
+
+    def dies_with(self, batch):
+        self.count += 1
+        if self.count == 1:
+            self.first_id = events_of([batch])[-1]["id"]
+        elif self.count == 2:
+            self.acks.send(self.first_id.encode())
+        return self.count <= 2
+
+
+@scenario(start=False, timeout_s=120)
+def a_late_nng_acknowledgement_confirms_no_repeated_snapshot(ctx):
+    peer = LatePeer()
+    c = start(ctx, [])
+    reload(c, dict(SNAPSHOT, name="nng", url=peer.url, ack_url=peer.ack_url))
+    wait_caught_up(c)
+    lines = events_of(peer.batches)
+    assert lines and copy_of(lines) == rows(c)
+    assert lines[-1]["id"] != peer.first_id and feed.events(c.client(), after=lines[-1]["id"]) == []
+
+
 class PeerThatDiesWithTheProgram(PullPeer):
     """Dies with the second batch, which must exceed the sockets' buffers. The master is paused meanwhile, so that
     grizzly-sink is killed after its reply, and before it gets the third batch."""
@@ -419,7 +475,8 @@ def tables_that_are_added_or_have_no_events_are_noticed(ctx):
     wait_caught_up(c)
     assert show(c)[0]["error"] is None
     c.ok("CREATE VIEW later AS SELECT 1; CREATE VIRTUAL TABLE words USING fts5(v)")
-    wait_state(c, "ok", '"later", but views')
+    wait_state(c, "retrying", '"later", but views')
+    c.ok(FILL % ("t", 1, 2))
     c.client().request("GET", "/changes?tables=later,words,words_data").must_fail(400, "BAD_REQUEST")
     for names, options in itertools.product(("t,later", "main.t", "*", "u, t"), ({"follow": 0}, {"snapshot": 1})):
         response = c.client().request("GET", "/changes?" + urllib.parse.urlencode({"tables": names, **options}))
@@ -427,8 +484,8 @@ def tables_that_are_added_or_have_no_events_are_noticed(ctx):
     assert feed.changes(c.client(), tables="T,u,order items")[0]["op"] == "position"
 
     reload(c, sink(hook, tables=["T"], **SNAPSHOT))
-    c.wait(lambda: show(c)[0]["error"] is None, 60, "the note to end")
-    assert count_snapshots(hook) == 1
+    wait_caught_up(c)
+    assert count_snapshots(hook) == 1 and copy_of(events_of(hook.batches)) == rows(c)
     c.stop()
     c.config["feed"]["sinks"][0]["tables"] = ["t", "u"]
     c.write_config()
@@ -518,14 +575,18 @@ def a_moved_directory_sends_and_a_copied_one_waits_for_its_confirmation(ctx):
 
 
 @scenario(start=False)
-def an_nng_sink_without_an_ack_url_stays_off_and_stops_no_start(ctx):
-    peer = PullPeer()
+def a_refused_sink_stays_off_and_stops_no_start(ctx):
+    peer, kafka = PullPeer(), MockKafka(ctx)
+    first, second = ({"name": name, "url": "kafka://%s/db" % kafka.address} for name in ("first", "second"))
     lacking = {"name": "nng", "url": peer.url}
-    c = ctx.cluster(replicas=0, settings={"feed": {"sinks": [lacking]}}).start()
+    c = ctx.cluster(replicas=0, settings={"feed": {"sinks": [lacking, first, second]}}).start()
     for sql in CREATE % "t", "START FEED", "INSERT INTO t(v) VALUES ('kept')":
         c.ok(sql)
     c.wait(lambda: any(p["code"] == "sink_failing" and "ack_url" in p["message"] for p in c.status()["problems"]), 20,
            "the problem")
+    c.wait(lambda: [(s["state"], s["lag_events"] == 0) for s in show(c) if s["name"] != "nng"] ==
+           [("ok", True), ("retrying", False)], 20, "only the first Kafka sink to deliver")
+    assert len(kafka.read("db.t")) == 1
     assert c.command("reload").returncode == 0
     c.config["feed"]["sinks"] = [dict(lacking, tables=["t"])]
     c.write_config()

@@ -211,17 +211,17 @@ def a_repeated_tombstone_is_dropped_like_its_delete(ctx):
 
 
 @scenario(start=False)
-def null_in_a_kafka_key_adds_the_rowid_or_causes_one_warning(ctx):
+def null_in_a_kafka_key_adds_the_rowid_or_is_refused(ctx):
     kafka = MockKafka(ctx)
     with Sink(ctx, "kafka://%s/db" % kafka.address) as sink:
         for seq, key in enumerate(("null", None, None), 1):
             assert sink(event("insert", seq, table="t", key=["k"], rowid=seq, new={"k": key, "v": None})) == "ok"
-        for seq in 4, 5:  # as from a partitioned table
-            assert sink(event("insert", seq, table="u", key=["k"], new={"k": None})) == "ok"
+        partitioned = {"table": "u", "key": ["k"]}  # Its rows have no rowid.
+        assert "table u has NULL in its primary key" in sink(event("insert", 4, **partitioned, new={"k": None}))
+        assert sink(event("update", 5, **partitioned, old={"k": None}, new={"k": 1})) == "ok"
     keys = sorted((key for _, key, _ in kafka.read("db.t")), key=lambda key: key.get("rowid", 0))
     assert keys == [{"k": "null"}, {"k": None, "rowid": 2}, {"k": None, "rowid": 3}]
-    warning, = pathlib.Path(ctx.directory, "sink.out").read_text(encoding="utf-8").splitlines()
-    assert "may share a key in the topic db.u," in warning
+    assert [key for _, key, value in kafka.read("db.u") if value and value["after"]] == [{"k": 1}]
 
 
 @scenario(start=False, timeout_s=120)

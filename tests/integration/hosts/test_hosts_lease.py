@@ -71,16 +71,21 @@ def master_whose_clock_stops_serves_no_outdated_read(ctx, trusts_clocks):
     settings = {"lease_ms": 1500 * ctx.slow, "trust_clocks": True} if trusts_clocks else {}
     faults, hosts = Faults(ctx), Hosts(ctx, settings=settings)
     old = faults.prepare(hosts[1])
-    start(hosts)
+    start(hosts).ok("START FEED")
     hosts.move_master(old)
+    old.ok("UPDATE t SET k = 1")
     faults.stop_clock()
     hosts.isolate(old)
     hosts.master(hosts.others(old)).ok("INSERT INTO t VALUES (2)")
+    add_sink(old, '{"name": "late", "command": ["touch", "delivered"]}')
+    delivered = pathlib.Path(old.data_dir, "delivered")
     if trusts_clocks:
         assert old.query(COUNT).value == 1
+        hosts.wait(delivered.exists, 20, "a batch")
     else:
         for sql in COUNT, "INSERT INTO t VALUES (1)", "DELETE FROM t WHERE k = 2":
             old.query(sql, timeout_ms=50).must_fail(503, "NO_QUORUM")
+        assert not delivered.exists()
     faults.off("boot")
 
 

@@ -78,8 +78,8 @@ UNIT_TEST(the_cluster_and_its_group_have_problems_too)
 	      "switchover stopping members_changing versions_differ");
 	check(UP, UP, "'standby':true,'warnings':['a'],'codes':['host_away']", "code", "standby host_away");
 	check(UP ",'unfinished':1", UP, NULL, "code", "transactions_unfinished");
-	check(UP ",'partitions_away':[2,3],'in_doubt':1,'move':'waiting: a','sinks':[{'state':'ok','error':'a'}]", UP,
-	      NULL, "code", "partition_away partition_away sink_misconfigured transactions_in_doubt move_paused");
+	check(UP ",'partitions_away':[2,3],'in_doubt':1,'move':'waiting: a','sinks':[{'state':'retrying'}]", UP, NULL,
+	      "code", "partition_away partition_away sink_failing transactions_in_doubt move_paused");
 }
 
 UNIT_TEST(a_backup_in_the_bucket_ends_a_gap_but_a_download_does_not)

@@ -730,6 +730,30 @@ UNIT_TEST(invalid_sinks_are_refused_with_the_reason)
 		expect_refusal(cases[i][0], cases[i][1]);
 }
 
+#define KAFKA_SINKS(a, b) SINKS("[{\"name\":\"a\",\"url\":\"kafka://" a "},{\"name\":\"b\",\"url\":\"kafka://" b "}]")
+
+UNIT_TEST(two_sinks_cannot_share_the_topic_of_a_table)
+{
+	static const struct {
+		const char *text;
+		enum db_err result;
+	} cases[] = {
+	    {KAFKA_SINKS("h:1/db\"", "h:1/db\""), DB_INVALID},
+	    {KAFKA_SINKS("h,g:1/db\"", "i:1,H:9092/db\",\"tables\":[\"t\"]"), DB_INVALID},
+	    {KAFKA_SINKS("h:1/db\",\"tables\":[\"s\",\"t\"]", "h:1/db\",\"tables\":[\"u\",\"T\"]"), DB_INVALID},
+	    {KAFKA_SINKS("h:1/db\",\"tables\":[\"t\"]", "h:1/db\",\"tables\":[\"u\"]"), DB_OK},
+	    {KAFKA_SINKS("h:1/db\"", "h:1/db2\""), DB_OK},
+	    {KAFKA_SINKS("h:1/db\"", "h:11/db\""), DB_OK},
+	};
+	struct cluster_config c;
+	struct errmsg em;
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		UNIT_OK(parse(&c, cases[i].text, &em), &em);
+		UNIT_EQ(config_check_sinks(&c, &em), cases[i].result);
+	}
+}
+
 UNIT_TEST(a_webhook_is_shown_without_its_password_path_and_query)
 {
 	struct cluster_config c;
