@@ -57,6 +57,11 @@ def it_protects_the_reads_of_its_transaction(c):
 def it_protects_them_through_the_proxy(c):
     with LocalProxy(c, "--path", PATH) as proxy:
         check_only_its_transaction_is_protected(c, proxy.url)
+    for words, url in (("--path", PATH), url_of(c)), ((), url_of(c) + PATH):
+        with LocalProxy(c, *words, urls=[url]) as proxy:
+            db = connect(c, proxy.url)
+            db.execute("BEGIN")
+            assert loses_update(c, db), "the proxy adds its path"
 
 
 @scenario(replicas=0, settings=SHORT_TURN)
