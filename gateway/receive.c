@@ -7,6 +7,7 @@
 
 #include "common/api/admin_sql.h"
 #include "common/base/clock.h"
+#include "common/sql/statement_kind.h"
 #include "engine/query/feed/past.h"
 #include "engine/query/idempotency/keys.h"
 #include "engine/query/result_shape.h"
@@ -43,6 +44,18 @@ unsigned front_request_hops(const struct front_request *req)
 	return req->federated != NULL || req->sender_version != 0 ? hops_of(req->http) : 0;
 }
 
+/* SHOW is a read, which needs no key. A node of 0.8.0 forwards the key that its console gives ALTER PARTITION. */
+static enum query_code check_admin_request_id(const struct front_request *req, struct query_error *error)
+{
+	const struct query_statement *s = req->query->statements;
+
+	if (req->query->request_id == NULL || req->is_forwarded || sql_kind_of(s->sql, s->sql + s->sql_len) == SQL_SHOW)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_BAD_REQUEST,
+			       "Grizzly's own statements keep no idempotency record, so remove the request_id; the "
+			       "header X-Request-Id names a request in the logs");
+}
+
 /* Sets what the text alone tells: kind, and the references to other clusters. */
 static enum query_code look_at_text(struct front_request *req, struct query_error *error)
 {
@@ -64,7 +77,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		return query_error_set(error, QUERY_BAD_REQUEST, "\"interval_ms\" is only for /watch");
 	if (code == QUERY_OK && admin.kind != ADMIN_NONE) {
 		req->kind = admin_kinds[admin.kind];
-		return QUERY_OK;
+		return check_admin_request_id(req, error);
 	}
 	front_request_begin_activity(req);
 	return code == QUERY_OK && federated_request_possible(req->query) ? remote_names_find(req, error) : code;

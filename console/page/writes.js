@@ -12,7 +12,7 @@ const KEY_PREFIX = 'write ';
 const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'CANCEL', 'RESET', 'REBALANCE',
   'ABANDON'];
 // The record of a write to host:port@table is in that cluster, so a revocation here would prove nothing.
-const KEEPS_NO_RECORD = /:\d+@|^ALTER\s+PARTITION\b/i;
+const KEEPS_NO_RECORD = /:\d+@/;
 
 export const OUTCOMES = {
   asking: 'Asking whether the write was committed…',
@@ -45,7 +45,8 @@ async function settle({id, hasRecord}, signedIn) {
 // As runSql(), but a lost response calls onDoubt(). Then the answer or the error has `settled`, a key of OUTCOMES.
 export async function runWrite(body, {signal, onDoubt}) {
   const statements = statementsOf(body.sql);
-  const takesId = !VERBS_WITHOUT_ID.includes(statements[0]?.tokens[0]);
+  const [verb, object] = statements[0]?.tokens ?? [];
+  const takesId = !VERBS_WITHOUT_ID.includes(verb) && !(verb === 'ALTER' && object === 'PARTITION');
   // A browser repeats a request by itself when a kept connection breaks, so each write needs an id.
   const id = [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
   const write = {id, hasRecord: takesId && !KEEPS_NO_RECORD.test(body.sql), sql: body.sql.replace(/^(.{80}).+/su, '$1…')};

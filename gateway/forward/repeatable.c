@@ -46,17 +46,10 @@ bool forward_is_read(struct front_request *req)
 	       req->kind == REQUEST_QUOTED_READ || req->kind == REQUEST_SHOW_PARTITIONS;
 }
 
-/* These statements keep no idempotency record, and a second copy can fail because of the first. */
-static bool ignores_request_id(enum request_kind kind)
-{
-	return kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
-	       kind == REQUEST_REMOVE_SINK;
-}
-
 bool forward_is_repeatable(struct front_request *req)
 {
-	return forward_is_read(req) || (req->query->request_id != NULL && !ignores_request_id(req->kind)) ||
-	       req->step != NULL || req->kind == REQUEST_CANCEL;
+	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL ||
+	       req->kind == REQUEST_CANCEL;
 }
 
 /* ---- a SELECT in which an extension's function writes */

@@ -416,12 +416,15 @@ def closing_cancels_a_write_to_another_cluster_on_request(c):
 
 
 @scenario()
-def change_of_members_is_not_sent_again_for_its_request_id(c):
+def change_of_members_refuses_a_request_id_and_is_not_sent_again(c):
     """It has no idempotency record, so a second copy would fail although the first takes effect."""
+    for sql in "START FEED", "REMOVE SINK a", "REMOVE REPLICA node9", "RESET STATEMENTS", "STOP REBALANCE":
+        assert "request_id" in c.query(sql, request_id="id").must_fail(400, "BAD_REQUEST")["message"], sql
+    assert c.query("SHOW FEED", request_id="id").rows[0][0] == "off"
     master, replica = c.master(), c.replicas()[0]
     pid, at_master, at_replica = c.pid(master), c.client(master), c.client(replica)
     supervisor = c.freeze("supervisor")
-    answer = ThreadPoolExecutor(1).submit(at_replica.query, "ADD REPLICA 127.0.0.1:%d" % (c.port + 4), request_id="add")
+    answer = ThreadPoolExecutor(1).submit(at_replica.query, "ADD REPLICA 127.0.0.1:%d" % (c.port + 4))
     wait_until(lambda: answer.done() or re.search(r"http_requests_in_flight\S* 2\n",
                                                   at_master.request("GET", "/metrics").text), 20, "the request")
     os.kill(pid, signal.SIGKILL)

@@ -150,7 +150,7 @@ def write_is_not_sent_again_after_no_master_with_an_unknown_outcome(c: Cluster) 
 
     write = "INSERT INTO fake VALUES (1)"
     with FakeMaster(c, answer) as fake:
-        for form in forms_of(write) + [("/query", '{"sql":"ADD REPLICA 127.0.0.1:1","request_id":"add"}')]:
+        for form in forms_of(write) + [("/query", '{"sql":"ADD REPLICA 127.0.0.1:1"}')]:
             assert c.client(fake.node).request("POST", *form).must_fail(503, "NO_QUORUM")["outcome"] == "unknown"
         assert c.query(write, node=fake.node, request_id="once").json == {}
         assert c.query("SELECT 1", node=fake.node).json == {}

@@ -181,8 +181,8 @@ def audit_log_names_tokens_and_users_and_never_material(c):
     secret = made.stdout.strip()
     assert token(c, "add", "ops", "--role", "read").returncode != 0
     client = c.client()
-    wrong = client.request("POST", "/query", '{"sql":"REMOVE REPLICA 127.0.0.1:1","request_id":"change 7"}',
-                           token=secret)
+    wrong = client.request("POST", "/query", '{"sql":"REMOVE REPLICA 127.0.0.1:1"}',
+                           headers={"X-Request-Id": "change 7"}, token=secret)
     assert not wrong.ok, wrong.text
     through_replica = c.client(c.replicas()[0]).request(
         "POST", "/query", json.dumps({"sql": "REMOVE REPLICA 127.0.0.1:2", "token": secret}), token=None)
