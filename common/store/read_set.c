@@ -32,6 +32,8 @@ void read_set_record(struct read_set *set, sqlite3 *db)
 
 	assert(f != NULL && f->kind == DB_READER);
 	f->read_set = set;
+	if (set != NULL)
+		set->has_counters = false;
 }
 
 static uint64_t hash_settings(struct store *s, struct snapshot at)
@@ -81,6 +83,14 @@ void read_set_add(struct db_file *f, uint32_t pgno)
 	set->sum += hash_page(f->store, f->snapshot, pgno);
 }
 
+void read_set_note_pragma(struct db_file *f, const char *name)
+{
+	static const char *const counters[] = {"page_count", "freelist_count", "data_version"};
+
+	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+		f->read_set->has_counters |= sqlite3_stricmp(name, counters[i]) == 0;
+}
+
 bool read_set_has_changed(const struct read_set *set, sqlite3 *db)
 {
 	struct db_file *f = db_file_of(db);
@@ -89,7 +99,7 @@ bool read_set_has_changed(const struct read_set *set, sqlite3 *db)
 
 	assert(f != NULL);
 	/* An extension may have left a transaction open, whose pin must stay. */
-	if (set->is_incomplete || set->count == 0 || f->lock != SQLITE_LOCK_NONE)
+	if (set->is_incomplete || set->has_counters || set->count == 0 || f->lock != SQLITE_LOCK_NONE)
 		return true;
 	now = snapshots_pin(&f->store->snapshots, f->pin);
 	sum = hash_settings(f->store, now);

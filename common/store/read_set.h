@@ -24,6 +24,7 @@ struct read_set {
 	size_t count, capacity, count_max;
 	uint64_t sum;
 	bool is_incomplete; /* the transaction has read more pages than the set holds, or one that it has written */
+	bool has_counters;  /* a PRAGMA has read the counters in page 1 during the recording */
 };
 
 void read_set_fini(struct read_set *set);
@@ -32,7 +33,7 @@ void read_set_fini(struct read_set *set);
  * the recording. Call it between transactions. */
 void read_set_record(struct read_set *set, sqlite3 *db);
 /* Whether the same statements might now read something else. An incomplete set always counts as changed. So does an
- * empty one, whose statements may have read the counters in page 1. db is any reader, between transactions. */
+ * empty one, and one with counters. db is any reader, between transactions. */
 bool read_set_has_changed(const struct read_set *set, sqlite3 *db);
 
 /* The same for one statement in an open transaction that has read, on connections that may have written. Page 1 never
@@ -46,5 +47,7 @@ int read_set_check_statement(const struct read_set *set, sqlite3 *db, int64_t sc
 struct db_file;
 void read_set_restart(struct db_file *f);
 void read_set_add(struct db_file *f, uint32_t pgno);
+/* It calls this when SQLite prepares a PRAGMA, which a table like pragma_page_count does each time that it is read. */
+void read_set_note_pragma(struct db_file *f, const char *name);
 
 #endif

@@ -445,6 +445,8 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 		*(int *)arg = (int)f->damaged_pgno;
 		return SQLITE_OK;
 	case SQLITE_FCNTL_PRAGMA:
+		if (f->read_set != NULL)
+			read_set_note_pragma(f, ((char **)arg)[1]);
 		return refuse_pragma(f, arg);
 	default:
 		return SQLITE_NOTFOUND;

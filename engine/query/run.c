@@ -221,6 +221,10 @@ static enum execution_end run_admitted(struct run *r, struct statement_run *resu
 	if (s->alone && (r->several || !r->alone_allowed)) /* It would run inside the writer's transaction. */
 		return executor_abort(result, QUERY_BAD_REQUEST, VACUUM_ALONE);
 	end = executor_run(result);
+	if (end == EXECUTION_DONE && result->has_nested_sql && r->request->as_of[0] != '\0')
+		end = executor_abort(result, QUERY_CONFLICT,
+				     "\"as_of\" cannot call an extension's function that runs SQL, because it would see "
+				     "current rows");
 	if (end == EXECUTION_DONE)
 		end = end_result(r, result);
 	rows = result->statement->dml && end == EXECUTION_DONE ? (uint64_t)result->counters.changes : result->row_count;

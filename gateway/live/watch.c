@@ -36,7 +36,7 @@
 struct watch {
 	struct live live;
 	struct query_request *query;
-	bool has_pragma; /* it may read the counters in page 1, which a read set ignores */
+	bool has_pragma; /* a read set does not notice a PRAGMA statement that is already prepared */
 	bool is_running; /* a slow-query thread owns the fields below until the next poll */
 	uint64_t lsn;    /* the client has the result as of this LSN */
 	uint64_t hash;   /* of that result */

@@ -158,9 +158,11 @@ def random_writes_end_in_the_last_state_on_both_nodes(c):
     rng = random.Random(1)
     lsn = c.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, b, v); CREATE TABLE b(id INTEGER PRIMARY KEY, v);"
                "CREATE VIRTUAL TABLE words USING fts5(body); CREATE TABLE point(id INTEGER PRIMARY KEY, v F32_BLOB(2));"
+               "CREATE TABLE still(v); CREATE VIEW size AS SELECT *, (SELECT v FROM still) FROM pragma_page_count;"
                "CREATE INDEX near ON point(libsql_vector_idx(v))")["lsn"]
     queries = ["SELECT a.id, b.v FROM a JOIN b ON b.id = a.b ORDER BY 1", "SELECT id, substr(v, -9) FROM a",
                "SELECT rowid FROM words('w1')", "SELECT id FROM vector_top_k('near', '[1,1]', 3)", "PRAGMA page_count",
+               "SELECT * FROM size",
                NUMBERS + "SELECT max(i), (SELECT total(v) FROM b) FROM (SELECT i FROM n LIMIT 5000)"]
     writes = ["REPLACE INTO a VALUES (?1, ?2 % 10, hex(zeroblob(6000)) || ?2)", "REPLACE INTO b VALUES (?1, ?2)",
               "DELETE FROM a WHERE id IN (?1, ?2)", "REPLACE INTO words(rowid, body) VALUES (?1, 'w' || (?2 % 3))",

@@ -138,6 +138,16 @@ def retried_select_gets_its_first_response_although_it_would_not_write_again(ctx
     assert c.query("SELECT run_sql('SELECT 1')", request_id="add").value == 0  # A read ignores the key.
 
 
+@scenario(start=False)
+def as_of_refuses_a_function_that_runs_sql(ctx: Context) -> None:
+    c = ctx.cluster(replicas=0, settings=with_extension(ctx)).start()
+    c.ok("START FEED")
+    lsn = c.ok("CREATE TABLE log(v)")["lsn"]
+    c.ok("INSERT INTO log VALUES (1)")
+    assert "runs SQL" in c.query("SELECT run_sql('SELECT * FROM log')", as_of=lsn).must_fail(409, "CONFLICT")["message"]
+    assert c.query("SELECT count(*), run_sql('') FROM log", as_of=lsn).rows == [[0, 0]]
+
+
 @scenario()
 def write_is_not_sent_again_after_no_master_with_an_unknown_outcome(c: Cluster) -> None:
     refusal = b'{"status":"error","code":"NO_MASTER","message":"the node is stopping","outcome":"unknown"}'

@@ -106,6 +106,8 @@ UNIT_TEST(random_writes_and_checkpoints_hide_no_change)
 	    {.sql = "SELECT group_concat(id) FROM box WHERE low > 5"},
 	    {.sql = "SELECT n + user_version + (SELECT count(*) FROM den) FROM one, pragma_user_version"},
 	    {.sql = "PRAGMA page_count"},
+	    {.sql = "SELECT page_count + (SELECT count(*) FROM den) FROM pragma_page_count"},
+	    {.sql = "SELECT freelist_count + (SELECT count(*) FROM den) FROM pragma_freelist_count"},
 	};
 	struct watched *const end = all + sizeof(all) / sizeof(all[0]), *w;
 	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 1),
