@@ -39,7 +39,7 @@ static enum query_outcome run_in_snapshot(struct remote_prepared *p, struct run 
 	pace_begin(&c->pace, QUERY_PATIENT, r->request);
 	if (c->cache != NULL)
 		outcome = remote_is_explained(job->request) ? remote_explain(q, r, job->request)
-							    : remote_run(q, r, job->sink);
+							    : remote_run(q, r, job->sink, job->time_us);
 	else
 		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
 	pace_relax(&c->pace);

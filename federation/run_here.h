@@ -43,6 +43,7 @@ struct remote_job {
 	const struct query_read_limits *limits;
 	const struct query_sink *sink; /* NULL: the answer stays in the run's buffer */
 	uint64_t started_us;
+	uint64_t time_us; /* as for remote_run() */
 	/* Not NULL: it takes the place of `request` and remote_rewrite(), and sets q->encoding. The response then
 	 * reports `lsn`. */
 	enum query_code (*rewrite)(void *arg, struct remote_query *q, struct query_request *out,

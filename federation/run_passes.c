@@ -187,11 +187,11 @@ enum query_code remote_prepare(struct remote_query *q, struct run *r)
 			       : conn_error(r->c, rc, r->error);
 }
 
-enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink)
+enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink, uint64_t time_us)
 {
 	struct query_conn *c = r->c;
 	const struct run fresh = *r;
-	struct volatile_values values = {0};
+	struct volatile_values values = {.time_us = time_us};
 	enum query_outcome outcome;
 
 	r->error->code = QUERY_OK;

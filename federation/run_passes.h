@@ -24,8 +24,8 @@
 #include "engine/query/run.h"
 
 /* As run_request(). r->request names the tables of q, which are made known to SQLite and stay so.
- * sink: where the answer goes; NULL: it stays in r->out. */
-enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink);
+ * sink: where the answer goes; NULL: it stays in r->out. time_us: 'now' outside a transaction; 0: the present. */
+enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink, uint64_t time_us);
 
 /* ---- for reads/, which has its own passes */
 

@@ -20,7 +20,8 @@ static void choose(struct volatile_values *v, const struct random_tape *of_trans
 	}
 	v->tape = (struct random_tape){.is_seeded = true};
 	sqlite3_randomness(sizeof(v->tape.seed), v->tape.seed);
-	v->time_us = clock_wall_us();
+	if (v->time_us == 0)
+		v->time_us = clock_wall_us();
 }
 
 void volatile_values_begin(struct volatile_values *v, struct query_conn *c)

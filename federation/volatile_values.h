@@ -9,7 +9,7 @@
 
 #include "engine/query/conn.h"
 
-/* Zero-initialise it. */
+/* Zero-initialise it, except for time_us if the time is given. */
 struct volatile_values {
 	struct random_tape tape;
 	struct random_tape *in_use; /* that tape, which takes the place of a transaction's; NULL: no pass has begun */

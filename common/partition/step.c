@@ -221,7 +221,7 @@ static struct shared_fields pack(const struct step *step, uint8_t room[8])
 	case STEP_KIND_CLOCK:
 	case STEP_KIND_CUT:
 	case STEP_KIND_READ:
-		return (struct shared_fields){step->is_whole, .second = step->keep_ms};
+		return (struct shared_fields){step->is_whole, step->time_us, .second = step->keep_ms};
 	case STEP_KIND_RUN:
 		return (struct shared_fields){step->is_rejoin, .op = step->run_op, .bytes = step->bundled_steps};
 	case STEP_KIND_DESCRIBE:
@@ -256,6 +256,7 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 	case STEP_KIND_CUT:
 	case STEP_KIND_READ:
 		step->is_whole = shared->bit;
+		step->time_us = shared->first;
 		step->keep_ms = shared->second;
 		break;
 	case STEP_KIND_RUN:

@@ -117,6 +117,8 @@ struct step {
 	/* Of `clock`, `cut` and `read`; keep_ms also of `feed`. */
 	uint64_t keep_ms; /* for how long the snapshot is kept; 0 releases it */
 	bool is_whole;    /* the cut covers all partitions */
+	uint64_t
+	    time_us; /* of `read`: for the SQL functions of time; 0, as from release 0.8.0: the partition's clock */
 
 	/* Of `run`. */
 	enum run_op run_op;

@@ -300,6 +300,7 @@ static enum query_outcome read_once(const struct read_call *call, bool *is_wrong
 				 .limits = limits,
 				 .sink = call->sink,
 				 .started_us = call->started_us,
+				 .time_us = reader->time_us,
 				 .rewrite = rewrite,
 				 .arg = &r};
 	struct run fresh = {.error = call->error,

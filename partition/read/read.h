@@ -23,6 +23,7 @@ struct group_reader {
 	void (*put_step)(void *arg, unsigned partition, struct buf *out);
 	void *arg;
 	bool (*read_here)(void *arg, const struct buf *body, struct buf *out); /* as in struct remote_group */
+	uint64_t time_us;      /* 'now' for the SQL that runs here, which the steps must carry too; 0: any */
 	uint64_t lowest_lsn;   /* of the snapshot that the lowest of the partitions reads; 0: unknown */
 	bool *asks_once;       /* unless NULL, is set to whether each partition gets at most one more request */
 	struct id_stock **ids; /* only for rewrite_write.h */

@@ -38,6 +38,7 @@ struct reading {
 	struct query_conn *here; /* not NULL: this connection may execute this partition's steps */
 	bool needs_router;       /* no partition can run the request as it is */
 	unsigned retries;
+	uint64_t time_us;    /* see group_reader */
 	bool asks_once;      /* see group_reader */
 	enum step_kind kind; /* of the steps that are being sent */
 	uint64_t rows[PARTITIONS_MAX + 1][CUT_COLUMNS];
@@ -86,6 +87,7 @@ struct step cut_make_step(const struct cut *cut, enum step_kind kind, enum auth_
 static bool fill_step(const struct reading *r, unsigned partition, struct step *step)
 {
 	*step = cut_make_step(r->cut, r->kind, r->asker.request->role, partition);
+	step->time_us = r->time_us;
 	return r->kind == STEP_KIND_READ || catalog_add_part(r->cut->catalog, &r->claim, partition, &step->claim);
 }
 
@@ -525,6 +527,7 @@ static bool read_own_part(void *arg, const struct buf *body, struct buf *out)
 	request->role = AUTH_READ;
 	request->typed = true;
 	before = r->here->work;
+	store_stop_clock(r->time_us); /* cut_read() lets it run again. */
 	has_read = cut_read_own_snapshot(r->cut, r->here, request, &limits, out);
 	query_request_free(request);
 	work = sql_work_since(r->here->work, before);
@@ -582,7 +585,9 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			outcome = query_read(c, &claimed, limits, sink, started_us, out, error);
 			store_read_at(c->db, NULL);
 		} else {
+			reader.time_us = r.time_us = clock_wall_us();
 			outcome = group_read(&reader, request, limits, sink, started_us, out, error);
+			store_stop_clock(0);
 		}
 		kept_cuts_return(cut->frontend->cuts, &view);
 		cut->was_read |= outcome == QUERY_FAILED && !cut->is_single && cut_error_is_result(error);

@@ -26,6 +26,7 @@ struct cut_reader {
 	struct frontend *frontend;
 	struct cut_view view;
 	struct partition_claim claim; /* has only the version of the router's catalog */
+	uint64_t time_us;             /* of the step */
 };
 
 /* Opens a private connection on which the cut's prepared transactions are finished, in a transaction that stays open.
@@ -74,8 +75,10 @@ static enum query_outcome read_cut(struct slow_reader *reader, const struct slow
 	store_read_at(c->db, &r->view.hold);
 	if (r->view.replay_count > 0)
 		c = replay(&trial, r, c, job->error) == QUERY_OK ? trial : NULL;
+	store_stop_clock(r->time_us);
 	if (c != NULL)
 		outcome = query_read(c, job->request, &limits, job->sink, job->started_us, job->out, job->error);
+	store_stop_clock(0);
 	query_conn_free(trial);
 	store_read_at(job->conn->db, NULL);
 	return outcome;
@@ -94,9 +97,13 @@ static bool answer_briefly(struct front_request *req, const struct cut_view *vie
 {
 	const struct query_read_limits limits = {.deadline_ms = req->deadline_ms};
 	struct front_worker *w = req->worker;
+	bool has_read;
 
 	buf_clear(&w->answer);
-	if (!brief_read(w->frontend, w->conn, view, req->query, &limits, &w->answer))
+	store_stop_clock(req->step->time_us);
+	has_read = brief_read(w->frontend, w->conn, view, req->query, &limits, &w->answer);
+	store_stop_clock(0);
+	if (!has_read)
 		return false;
 	front_count(&w->counts.reads_here);
 	http_reply(req->http, 200, TYPED_ROWS_TYPE, &w->answer);
@@ -115,6 +122,7 @@ static void start_read(struct front_request *req)
 	}
 	r->reader = (struct slow_reader){.read = read_cut, .free = free_reader};
 	r->frontend = req->worker->frontend;
+	r->time_us = req->step->time_us;
 	r->claim.version = req->step->claim.version;
 	req->query->claim = &r->claim;
 	if (kept_cuts_borrow(r->frontend->cuts, req->step->id, req->step->keep_ms, &r->view, &error) != QUERY_OK) {

@@ -15,6 +15,18 @@ def check_placed(g, table, key):
 
 
 @scenario(start=False)
+def a_read_has_one_time_in_all_partitions(ctx):
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(k INT PRIMARY KEY); ALTER TABLE t PARTITION BY (k);"
+         "INSERT INTO t SELECT value FROM generate_series(1, 20)")
+    times = "SELECT min(julianday('now') + 0 * k), max(julianday('now') + 0 * k), julianday('now') FROM t"
+    assert g.explain(times)[0] == ("split", "1,2")
+    for _ in range(10):
+        for row in g.query(times).rows + open_stream(g[2]).rows(times):
+            assert len(set(row)) == 1, row
+
+
+@scenario(start=False)
 def keys_come_from_defaults(ctx):
     g = Group(ctx)
     g.ok("CREATE TABLE u(id TEXT PRIMARY KEY DEFAULT (lower(hex(randomblob(16)))), v); ALTER TABLE u PARTITION BY (id);"
