@@ -119,6 +119,8 @@ enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsig
  * repairs both, or else fails with CONSTRAINT if it finds any. */
 enum query_code verify_group(struct mover *m, const struct catalog *catalog, bool repairs,
 			     char message[ERRMSG_TEXT_MAX]);
+/* Fails likewise if one of these partitions has misplaced rows from a release up to 0.7.0, which a move would delete. */
+enum query_code verify_before_move(struct mover *m, const struct catalog *catalog, struct partition_set moving);
 
 /* ---- relocate.c */
 

@@ -27,6 +27,7 @@ struct verification {
 	struct mover *m;
 	const struct catalog *catalog;
 	bool repairs;
+	struct partition_set searched; /* for misplaced rows */
 	sqlite3_stmt *read_real;
 	struct buf findings;
 	struct partition_set with_misplaced;
@@ -414,8 +415,8 @@ static enum query_code verify_table(struct verification *v, const struct catalog
 	v->identity_count = by_rowid ? 1 : v->t.key.count;
 	if ((code = mover_check(v->m, rc)) == QUERY_OK && table->kind == TABLE_COPIED)
 		code = compare_copies(v);
-	for (unsigned p = 0; code == QUERY_OK && table->kind == TABLE_PARTITIONED &&
-			     (p = partition_set_next(v->catalog->members, p)) != 0;)
+	for (unsigned p = 0;
+	     code == QUERY_OK && table->kind == TABLE_PARTITIONED && (p = partition_set_next(v->searched, p)) != 0;)
 		code = count_misplaced(v, table->key, p);
 	free(v->row);
 	v->row = NULL;
@@ -461,10 +462,19 @@ static enum query_code report(struct verification *v, char message[ERRMSG_TEXT_M
 	return QUERY_OK;
 }
 
+static void verification_fini(struct verification *v)
+{
+	sqlite3_finalize(v->read_real);
+	buf_fini(&v->findings);
+	buf_fini(&v->after);
+	buf_fini(&v->up_to);
+	buf_fini(&v->position);
+}
+
 enum query_code verify_group(struct mover *m, const struct catalog *catalog, bool repairs,
 			     char message[ERRMSG_TEXT_MAX])
 {
-	struct verification v = {.m = m, .catalog = catalog, .repairs = repairs};
+	struct verification v = {.m = m, .catalog = catalog, .repairs = repairs, .searched = catalog->members};
 	const bool has_others = catalog_has_others(catalog);
 	enum query_code code = has_others ? mover_greet(m, catalog, catalog->members) : QUERY_OK;
 
@@ -477,10 +487,44 @@ enum query_code verify_group(struct mover *m, const struct catalog *catalog, boo
 		code = conclude(&v);
 	if (code == QUERY_OK)
 		code = report(&v, message);
-	sqlite3_finalize(v.read_real);
-	buf_fini(&v.findings);
-	buf_fini(&v.after);
-	buf_fini(&v.up_to);
-	buf_fini(&v.position);
+	verification_fini(&v);
+	return code;
+}
+
+/* ---- before a move */
+
+/* Marks for the search those that have taken `intake` steps, but never recorded a sweep (partition/participant/intake.c). */
+static enum query_code find_unswept(struct verification *v, struct partition_set among)
+{
+	struct buf sql = {0};
+
+	buf_puts(&sql, "SELECT 1 WHERE (SELECT max(rowid) FROM _grizzly_intake) = 0");
+	if (send_sql(v, among, &sql, false) != QUERY_OK)
+		return v->m->io->error.code;
+	for (unsigned p = 0; (p = partition_set_next(among, p)) != 0;) {
+		struct rd rows = round_rows(&v->m->io->round, p);
+
+		if (step_read_row(&rows, &(struct query_value){0}, 1))
+			partition_set_add(&v->searched, p);
+	}
+	return QUERY_OK;
+}
+
+enum query_code verify_before_move(struct mover *m, const struct catalog *catalog, struct partition_set moving)
+{
+	struct verification v = {.m = m, .catalog = catalog};
+	char message[ERRMSG_TEXT_MAX];
+	enum query_code code;
+
+	if (partition_set_count(moving) == 0)
+		return QUERY_OK;
+	if ((code = find_unswept(&v, moving)) == QUERY_OK)
+		code = mover_check(m, sql_prepare(m->io->conn->db, &v.read_real, sqlite3_mprintf(SQL_READ_REAL)));
+	for (size_t i = 0; code == QUERY_OK && partition_set_count(v.searched) > 0 && i < catalog->table_count; i++)
+		if (catalog->tables[i].kind == TABLE_PARTITIONED)
+			code = verify_table(&v, &catalog->tables[i]);
+	if (code == QUERY_OK)
+		code = report(&v, message);
+	verification_fini(&v);
 	return code;
 }

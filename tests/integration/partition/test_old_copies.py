@@ -199,6 +199,8 @@ def misplaced_rows_and_different_copies_are_found_and_repaired(ctx):
         '"stock" has 2 misplaced rows in partition 1;')
     assert g.query("SELECT * FROM stock WHERE NOT grizzly_owns(shop) ORDER BY 1", at=2).rows == [
         ["k1", keys[0]], ["k9", keys[1]]]
+    damage(g[1], "DELETE FROM _grizzly_intake WHERE rowid = 1")  # 0.7.0 has recorded no sweep.
+    assert '"stock" has 2 misplaced rows' in g.query("REMOVE PARTITION 3").must_fail(409, "CONSTRAINT")["message"]
     assert "repaired" in g.ok(REPAIR, at=3)["message"]
     g.wait_balanced()
     assert [stored(g, sql) for sql in contents] == before
