@@ -18,7 +18,8 @@
 #define PAUSE_FIRST_MS 10
 #define PAUSE_MAX_MS   500
 
-#define RECORD_MARGIN_MS 1000 /* for the delay of check_records() and of the retry that follows it */
+#define RECORD_MARGIN_MS 1000   /* for the delay of check_records() and of the retry that follows it */
+#define RECORD_KEPT_MS   600000 /* whatever other records arrive (docs/develop/retries.md) */
 
 const char *const client_consistency_names[] = {
     [QUERY_LINEARIZABLE] = "linearizable", [QUERY_SESSION] = "session", [QUERY_STALE] = "stale"};
@@ -129,24 +130,38 @@ static bool note_row(void *has_row, const struct query_value *values, size_t cou
 	return true;
 }
 
-/* Sets c->may_lack_record if the cluster has discarded all records that are older than the write. False: it could not
- * be asked. A lasting error means that it has no records yet, or that the write will be refused too. */
-static bool check_records(struct client *c, const struct call *write)
+/* Sets c->may_lack_record if the query returns a row, and frees the body. False: the cluster could not be asked. A
+ * lasting error means that it does not have the table, or that the write will be refused too. */
+static bool ask_about_records(struct client *c, struct buf *body)
 {
-	struct buf body = {0};
-	struct call call = {.path = "/query", .body = &body};
+	struct call call = {.path = "/query", .body = body};
 	struct query_error error;
 	enum reply_end end;
 
 	call.resume.receiver = (struct result_sink){.row = note_row, .arg = &c->may_lack_record};
-	buf_printf(&body,
+	end = body->failed ? REPLY_NOT_SENT : attempt(c, &call, &error);
+	buf_fini(body);
+	return end == REPLY_OK || (end == REPLY_REFUSED && !call.is_in_doubt && !reply_error_is_temporary(&error));
+}
+
+/* Asks whether the cluster has discarded all records that are older than the write. A group shows those of only one
+ * partition, so there the write must be young enough for all of them. */
+static bool check_records(struct client *c, const struct call *write)
+{
+	const uint64_t age_ms = clock_mono_ms() - write->written_ms + RECORD_MARGIN_MS;
+	struct buf oldest = {0}, others = {0};
+
+	buf_printf(&oldest,
 		   "{\"sql\":\"SELECT 1 FROM (SELECT seq, time_ms FROM _grizzly_receipts ORDER BY seq LIMIT 1) "
 		   "WHERE seq > 1 AND (julianday('now') - 2440587.5) * 86400000 - time_ms <= ?\","
 		   "\"params\":[%" PRIu64 "]}",
-		   clock_mono_ms() - write->written_ms + RECORD_MARGIN_MS);
-	end = body.failed ? REPLY_NOT_SENT : attempt(c, &call, &error);
-	buf_fini(&body);
-	return end == REPLY_OK || (end == REPLY_REFUSED && !call.is_in_doubt && !reply_error_is_temporary(&error));
+		   age_ms);
+	if (!ask_about_records(c, &oldest))
+		return false;
+	if (age_ms < RECORD_KEPT_MS)
+		return true;
+	buf_puts(&others, "{\"sql\":\"SELECT 1 FROM _grizzly_partitions LIMIT 1 OFFSET 1\"}");
+	return ask_about_records(c, &others);
 }
 
 /* A retry gets the recorded result if the write has committed. There is only one, because the error may be the server's

@@ -12,6 +12,7 @@
  *   space   statvfs(), fstatvfs()            free BYTES
  *   sparse  posix_fallocate()                on                         (no path; it only sets the size, as on ZFS)
  *   wall    clock_gettime(CLOCK_REALTIME)    offset SECONDS             (no path: every process)
+ *   mono    clock_gettime(CLOCK_MONOTONIC)   offset SECONDS             (no path; only in the shell)
  *   boot    clock_gettime(CLOCK_BOOTTIME)    stop SECONDS               (no path; the clock stops at that value)
  *   busy    clock_gettime() of a thread's CPU clock by its id   on      (no path; the clock follows the time)
  *   exchange  renameat2(RENAME_EXCHANGE)     errno NUMBER             (no path)
@@ -431,6 +432,12 @@ static void stick(void)
 		hang("stick");
 }
 
+/* Nodes read that clock so often that looking for the switch would slow them down. */
+static bool has_mono_switch(void)
+{
+	return strcmp(program_invocation_short_name, "grizzly") == 0;
+}
+
 int clock_gettime(clockid_t id, struct timespec *ts)
 {
 	int rc = (int)syscall(SYS_clock_gettime, id, ts);
@@ -441,6 +448,8 @@ int clock_gettime(clockid_t id, struct timespec *ts)
 		if (load(&f, "wall"))
 			ts->tv_sec += atol(f.word);
 	}
+	if (rc == 0 && id == CLOCK_MONOTONIC && has_mono_switch() && load(&f, "mono"))
+		ts->tv_sec += atol(f.word);
 	if (rc == 0 && id == CLOCK_BOOTTIME && load(&f, "boot") && ts->tv_sec >= atol(f.word)) {
 		*ts = (struct timespec){.tv_sec = atol(f.word)};
 		hit("boot");

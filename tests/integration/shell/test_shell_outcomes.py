@@ -1,8 +1,11 @@
 """What the shell reports of a write is what happened, also behind a proxy."""
 import subprocess
 
+from support.faults import Faults
+from support.group import Group
 from support.harness import scenario
 from support.proxy import OWN_ERRORS, Proxy, response
+from support.transfer import grizzly, save
 
 ADD = "UPDATE account SET n = n + %d"
 ENDLESS = "(WITH RECURSIVE endless(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM endless) SELECT max(i) FROM endless)"
@@ -119,3 +122,22 @@ def a_write_whose_record_is_gone_is_not_repeated(c, before):
     proxy.intercept(b"UPDATE", lose_response_and_record)
     assert "not known whether" in shell(c, proxy.url, before + ADD % 1, 3)
     assert balance(c) == 1
+
+
+@scenario(start=False)
+def an_import_retries_nothing_whose_record_any_partition_may_have_discarded(ctx):
+    def run_import(amount, offset_s, **expected):
+        def lose_response(request):
+            request.forward()
+            faults.switch("mono", "offset %d" % offset_s, "-")
+
+        caught = proxy.intercept(b"%d" % amount, lose_response)
+        grizzly(c, "--url", proxy.url, "import", save(c, "n\n%d\n" % amount, "%d.csv" % offset_s), "--table", "account",
+                **expected)
+        assert b"request_id" in caught[0].body
+
+    faults, c = Faults(ctx), Group(ctx)[1]
+    proxy = start(faults.prepare(c))
+    run_import(70007000700, 300)
+    run_import(90009000900, 300 + 600, code=None, says=["older than the idempotency records"])
+    assert c.query("SELECT count(*) FROM account").value == 3
