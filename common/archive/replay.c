@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/archive/host_marks.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 #include "common/wal/page_delta.h"
@@ -256,6 +257,23 @@ static enum db_err missing(const struct replay_state *s, const struct replay_goa
 			  path, s->pos.lsn + 1, after->first_lsn - 1, name);
 }
 
+/* No gap shows that a later master has continued the log in the directory of another host. */
+static enum db_err check_hosts(const struct replay_state *s, const struct archive_list *list, const char *path,
+			       struct errmsg *em)
+{
+	uint64_t end_lsn = s->pos.lsn;
+	struct errmsg why = {0};
+
+	if (host_marks_check(path, &why) == DB_OK)
+		return DB_OK;
+	for (size_t i = 0; i < list->count; i++)
+		end_lsn = MAX(end_lsn, list->entries[i].last_lsn);
+	return errmsg_set(em, why.err,
+			  "the archive may end early, because %s; merge the archive.dir of all hosts into \"%s\", or "
+			  "accept this end with --to-lsn %" PRIu64,
+			  why.text, path, end_lsn);
+}
+
 enum db_err archive_replay_check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em)
 {
 	if (goal->until == REPLAY_TO_LSN && goal->lsn < s->pos.lsn)
@@ -276,6 +294,8 @@ enum db_err archive_replay(struct replay_state *s, const char *path, const uint8
 
 	if (err == DB_OK)
 		err = archive_list_read(&list, path, em);
+	if (err == DB_OK && goal->until == REPLAY_TO_END)
+		err = check_hosts(s, &list, path, em);
 	if (err == DB_OK && goal->until == REPLAY_TO_TIME)
 		err = find_time(&list, path, cluster_id, s->pos.lsn, goal->time_us, &last_lsn, em);
 	if (err == DB_OK && goal->until == REPLAY_TO_TIME && last_lsn == 0 && goal->time_us < s->time_us)

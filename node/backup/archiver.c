@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/archive/host_marks.h"
 #include "common/archive/last_stop.h"
 #include "common/archive/marks.h"
 #include "common/archive/target.h"
@@ -386,12 +387,38 @@ static void follow_gap_mark(struct archiver *a)
 		set_hole(a, archive_gap_read(a->target.path));
 }
 
+/* Without this mark, a restore to the end of the directory is refused. The log itself does not depend on it. */
+static void mark_host(struct archiver *a)
+{
+	const char *node = a->env->options.id;
+	struct errmsg em = {0};
+	struct members members;
+	enum db_err err;
+
+	if (archiver_has_bucket(a) || !a->env->is_original)
+		return;
+	roles_get_members(a->env->roles, &members);
+	if (!members_name_hosts(&members))
+		return;
+	if (a->target.path != NULL && members.version == a->marked_version && host_mark_exists(a->target.path, node))
+		return;
+	err = archive_target_open(&a->target, true, &em);
+	if (err == DB_OK)
+		err = host_mark_write(a->target.path, node, &members, &em);
+	if (err == DB_OK)
+		a->marked_version = members.version;
+	else if (!a->has_failed_to_mark)
+		log_warn("archive: %s", em.text);
+	a->has_failed_to_mark = err != DB_OK;
+}
+
 static void work(struct archiver *a)
 {
 	const uint64_t term = master_term(a);
 
 	if (term != a->term)
 		change_term(a, term);
+	mark_host(a);
 	if (term != 0)
 		archiver_work_as_master(a, false);
 	else

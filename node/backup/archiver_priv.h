@@ -22,6 +22,8 @@ struct archiver {
 	uint64_t listed_ms, listed_lsn; /* the time of the last listing, and the end that it found */
 	uint64_t written_ms;            /* of the last file in this term; 0: there is none */
 	unsigned unlisted_files;        /* written since the last listing */
+	uint64_t marked_version;        /* of the members in this node's mark (host_marks.h) */
+	bool has_failed_to_mark;        /* at the last attempt */
 	/* Everybody's. */
 	atomic_uint_fast64_t listed_term; /* in which a listing has last ended, even with an error */
 	atomic_bool listing_wanted;       /* the verification of a backup needs the objects that a bucket has lost */

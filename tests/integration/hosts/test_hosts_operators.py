@@ -1,6 +1,7 @@
 """An operator's commands on a cluster over three hosts: from any host, and after hosts were lost."""
 import json
 import os
+import pathlib
 import random
 import shutil
 
@@ -62,6 +63,11 @@ def commands_follow_each_other_at_once_on_changing_hosts(ctx):
     load.verify()
 
 
+def marked_voters(host):
+    marks = pathlib.Path(host.data_dir).glob("archive/*/node*.members")
+    return sum(len(json.loads(mark.read_text())["voters"]) for mark in marks)
+
+
 @scenario(start=False, timeout_s=120)
 def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
     hosts = Hosts(ctx, settings={"archive": {"dir": "archive"}}).start()
@@ -72,11 +78,15 @@ def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
     first.ok("INSERT INTO t VALUES (1)")
     succeeds(first.command("switchover", "--to", "node2"))
     first.ok("INSERT INTO t VALUES (2)")
+    hosts.wait(lambda: all(marked_voters(host) == 3 for host in hosts), 20, "each node to mark its directory")
     succeeds(first.command("stop", "--all"))
     for host in hosts:
         host.supervisor.wait(30)
-        if os.path.isdir(os.path.join(host.data_dir, "archive")):
-            shutil.copytree(os.path.join(host.data_dir, "archive"), archive, dirs_exist_ok=True)
+    for host in hosts:
+        shutil.copytree(os.path.join(host.data_dir, "archive"), archive, dirs_exist_ok=True)
+        if host is first:
+            fails(first.run("grizzly-supervisor", "restore", "--from", backup, "--archive", archive, "--to-end",
+                            "--data-dir", os.path.join(ctx.directory, "early")), 1, "files of node2", "--to-lsn")
     empty(*hosts)
     succeeds(second.command("restore", "--from", backup, "--archive", archive, "--to-end", "--replicas", "0",
                             "--bind", second.address, "--insecure"))
