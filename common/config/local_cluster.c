@@ -4,12 +4,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
 
 #include "common/file/dirs.h"
 
 static const char *const places[] = {"data", ".", "/var/lib/grizzly", "/usr/local/var/lib/grizzly"};
+
+const char *local_cluster_named(void)
+{
+	const char *dir = getenv("GRIZZLY_DATA_DIR");
+
+	return dir != NULL && dir[0] != '\0' ? dir : NULL;
+}
 
 const char *local_cluster_find(void)
 {

@@ -135,7 +135,7 @@ enum shell_status target_find(struct target *t, const struct target_options *opt
 	memset(t, 0, sizeof(*t));
 	if (urls != NULL) /* no directory is searched then: its token must not go to another server */
 		status = add_urls(t, urls);
-	else if (dir == NULL && (dir = local_cluster_find()) == NULL)
+	else if (dir == NULL && (dir = local_cluster_named()) == NULL && (dir = local_cluster_find()) == NULL)
 		return report_no_cluster();
 	if (status == SHELL_OK && dir != NULL)
 		status = use_data_dir(t, dir);

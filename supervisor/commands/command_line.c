@@ -303,7 +303,8 @@ static const struct command {
      "      --if-needed     do nothing; a supervisor of release 0.8.0 asks for that until it is replaced\n"
      "      --settings F    read archive.* from this file\n"},
     {"scrub", command_scrub, NULL,
-     "  scrub       check and repair every page and the kept log of this host's nodes; exit code 1: damage remains\n"},
+     "  scrub       check and repair every page and the kept log of this host's nodes; exit code 1: damage remains\n"
+     "      --partition K   required in a group: only partition K, whose data directory this is\n"},
     {"stop", command_stop, NULL,
      "  stop        end the nodes and the supervisor of this host\n"
      "      --all           of every host\n"},
@@ -400,7 +401,7 @@ static enum exit_code print_help(char **words)
 			fputs(c->help, stdout);
 	if (all)
 		puts("\n  --help, --version; COMMAND --help and help COMMAND show one command");
-	puts("\nD defaults to the cluster in " LOCAL_CLUSTER_PLACES "; a new one must be named.\n"
+	puts("\nD defaults to GRIZZLY_DATA_DIR, or the cluster in " LOCAL_CLUSTER_PLACES ";\na new one must be named.\n"
 	     "exit codes: 0 ok, 1 failed, 2 usage or configuration error, 3 the supervisor cannot be reached");
 	return EXIT_OK;
 }
@@ -415,10 +416,56 @@ static bool has_own_subject(const struct command *c, const struct arguments *a)
 	return c->run == command_check_config && (a->config.config_path != NULL || a->config.settings[0] != '\0');
 }
 
+/* Whether a URL of the list is the endpoint of the cluster in dir. */
+static bool has_endpoint_of(const char *urls, const char *dir)
+{
+	struct cluster_config config;
+	bool is_found = false;
+
+	if (config_load(&config, dirs_path("%s/cluster.json", dir).text, &(struct errmsg){0}) != DB_OK)
+		return false;
+	for (const char *p = urls; *p != '\0' && !is_found; p += strspn(p, ", ")) {
+		const char *hosts[] = {config_local_host(&config), config_shown_host(&config), "localhost"};
+		char url[2 * CONFIG_ADDRESS_MAX], address[CONFIG_ADDRESS_MAX], own[CONFIG_ADDRESS_MAX];
+		const size_t len = strcspn(p, ", ");
+
+		snprintf(url, sizeof(url), "%.*s", (int)len, p);
+		p += len;
+		for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]) && http_url_address(url, address); i++) {
+			config_host_address(hosts[i], config.http_port, own);
+			is_found |= strcasecmp(address, own) == 0;
+		}
+	}
+	return is_found;
+}
+
+static enum exit_code find_data_dir(const struct command *c, const char **dir)
+{
+	const bool only_shows = c->run == command_status || c->run == command_replicas || c->run == command_events;
+	const char *urls = getenv("GRIZZLY_URL"), *waiting;
+
+	if ((*dir = local_cluster_named()) != NULL)
+		return EXIT_OK;
+	/* If that host were just ending, `run` would make a new cluster in its directory. */
+	waiting = c->run != run_command ? local_cluster_find_waiting() : NULL;
+	if ((*dir = local_cluster_find()) == NULL && (*dir = waiting) == NULL)
+		return options_error("--data-dir is missing, and no cluster is in " LOCAL_CLUSTER_PLACES, NULL);
+	/* A cluster.json alone may be a file for --config. */
+	if (!only_shows && strcmp(*dir, ".") == 0 && *dir != waiting && !datadir_has_nodes())
+		return options_error("--data-dir is missing, and the current directory has no nodes; "
+				     "to start a new cluster, use run --data-dir DIR --config cluster.json",
+				     NULL);
+	if (urls != NULL && urls[0] != '\0' && !has_endpoint_of(urls, *dir))
+		return options_error("--data-dir is missing, and GRIZZLY_URL may name another cluster than the one in",
+				     *dir);
+	if (isatty(STDERR_FILENO))
+		fprintf(stderr, "using the data directory \"%s\"\n", *dir);
+	return EXIT_OK;
+}
+
 static enum exit_code run_one(const struct command *c, int argc, char **argv)
 {
 	const int words = strchr(c->name, ' ') != NULL ? 2 : 1;
-	const bool only_shows = c->run == command_status || c->run == command_replicas || c->run == command_events;
 	struct arguments a = {0};
 	enum exit_code code = options_parse(&a, argc - words, argv + words, c->help, c->missing != NULL);
 
@@ -426,23 +473,8 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 		return code;
 	if (a.data_dir == NULL && c->run == restore_command)
 		return options_error("--data-dir is missing: name the new cluster's directory", NULL);
-	if (a.data_dir == NULL && !has_own_subject(c, &a)) {
-		/* If that host were just ending, `run` would make a new cluster in its directory. */
-		const char *waiting = c->run != run_command ? local_cluster_find_waiting() : NULL;
-
-		a.data_dir = local_cluster_find();
-		if (a.data_dir == NULL)
-			a.data_dir = waiting;
-		if (a.data_dir == NULL)
-			return options_error("--data-dir is missing, and no cluster is in " LOCAL_CLUSTER_PLACES, NULL);
-		/* A cluster.json alone may be a file for --config. */
-		if (!only_shows && strcmp(a.data_dir, ".") == 0 && a.data_dir != waiting && !datadir_has_nodes())
-			return options_error("--data-dir is missing, and the current directory has no nodes; "
-					     "to start a new cluster, use run --data-dir DIR --config cluster.json",
-					     NULL);
-		if (isatty(STDERR_FILENO))
-			fprintf(stderr, "using the data directory \"%s\"\n", a.data_dir);
-	}
+	if (a.data_dir == NULL && !has_own_subject(c, &a) && (code = find_data_dir(c, &a.data_dir)) != EXIT_OK)
+		return code;
 	if (c->missing != NULL && a.address == NULL)
 		return options_error(c->missing, NULL);
 	return c->run(&a);

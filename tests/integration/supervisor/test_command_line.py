@@ -46,6 +46,13 @@ def commands_find_the_cluster_and_need_no_current_directory(ctx):
     c.ok("CREATE TABLE t(n)")
     shell(c, "grizzly-supervisor token list && grizzly-supervisor backup --to copy.db")
     shell(c, "cd data && grizzly-supervisor reload")
+    own, other = "%s:%d" % (c.address, c.port), "%s:%d" % (c.address, c.port + 1)
+    assert "GRIZZLY_URL" in shell(c, "GRIZZLY_URL=http://%s grizzly-supervisor reload" % other, 2).stderr
+    shell(c, "GRIZZLY_URL=http://%s,http://%s/parallel/ grizzly-supervisor token list" % (other, own))
+    shell(c, "GRIZZLY_URL=http://%s grizzly-supervisor token list --data-dir data" % other)
+    assert "missing" in shell(c, "GRIZZLY_DATA_DIR=missing grizzly 'SELECT 1'", 2).stderr
+    shell(c, "TMPDIR=$PWD grizzly-supervisor temporary -- grizzly-supervisor token add rehearsal --role read")
+    assert "rehearsal" not in shell(c, "grizzly-supervisor token list").stdout
     assert "--data-dir is missing" in shell(c, "grizzly-supervisor restore --from copy.db", 2).stderr
     shell(c, 'top=$PWD; mkdir home; cd home; chmod 0 .; grizzly-supervisor run --data-dir "$top/data" && '
              'grizzly-supervisor restore --from "$top/copy.db" --data-dir "$top/new" && rmdir "$top/home"')
