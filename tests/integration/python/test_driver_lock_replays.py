@@ -95,17 +95,22 @@ def a_new_master_knows_of_a_loss_that_the_client_has_missed(c, path, lose):
         take(c, LOCK % 1, value, path=path)
 
 
-@scenario(settings={"query": {"turn_ms": 600000}})
+@scenario(settings={"durability": "all", "commit_timeout_ms": 60000, "query": {"turn_ms": 600000}})
 def a_waiter_for_the_write_lock_does_not_meet_lost_locks(c):
     c.ok(TABLES)
-    for _ in range(20):
-        holder, _ = take(c, LOCK % 1)
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            waiter = pool.submit(open_stream(c).run, "BEGIN IMMEDIATE", ADD, "COMMIT")
-            c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the write lock")
-            holder.pipeline({"type": "close"})
-            waiter.result()
-    assert c.query("SELECT n FROM job WHERE id = 1").value == 20
+    c.wait_all_up()
+    take(c, LOCK % 1)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(open_stream(c).run, "BEGIN IMMEDIATE", ADD, "COMMIT")
+        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the holder")
+        replica = c.pid(c.replicas()[0])
+        frozen = c.freeze("supervisor"), c.freeze_pid(replica)  # The record of the loss cannot be committed.
+        cancel_all(c)
+        c.wait(lambda: waiter.done() or total(c, "grizzly_write_turn_waiters"), 10, "the wait for the record")
+        for pid in reversed(frozen):
+            c.thaw(pid)
+        waiter.result()
+    assert c.query("SELECT n FROM job WHERE id = 1").value == 1
 
 
 @scenario()
