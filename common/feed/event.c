@@ -126,7 +126,7 @@ bool feed_take_keys(struct rd *keys, struct rd *data)
 
 void feed_description_set_flags(struct buf *out, unsigned flags, uint32_t statement)
 {
-	struct query_value count, skipped;
+	struct query_value count = {0}, skipped;
 	struct rd body;
 	size_t at;
 
