@@ -168,7 +168,7 @@ void frontend_begin_term(struct frontend *f, uint64_t term, uint64_t early_ms)
 	const bool is_kept = wal_peek(wal, last.lsn, &record, &(struct errmsg){0}) == DB_OK;
 
 	pthread_mutex_lock(&f->mutex);
-	f->head_start.earliest_ms = clock_mono_ms() + early_ms;
+	f->head_start.earliest_ms = early_ms > 0 ? clock_mono_ms() + early_ms + HEAD_START_LOST_HOST_MS : 0;
 	pthread_mutex_unlock(&f->mutex);
 	claims_begin_term(f->claims, term,
 			  (struct previous_master){last.term, is_kept ? record.time_us : clock_wall_us()});

@@ -64,7 +64,7 @@ void claims_begin_term(struct claims *all, uint64_t term, struct previous_master
 	lock_grants_begin_term(all->grants, term, previous, clock_wall_us());
 	if (previous.term != 0) {
 		expect_replays(all, NEW_TERM_MS);
-		all->guesses_until_ms = clock_mono_ms() + GUESSES_MS;
+		all->guesses_until_ms = clock_coarse_ms() + GUESSES_MS;
 	}
 	pthread_mutex_unlock(&all->mutex);
 }

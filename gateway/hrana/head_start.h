@@ -16,6 +16,10 @@
 #define HEAD_START_LOCKS_MS      400 /* twice the interval of grizzlydb's heartbeats */
 #define HEAD_START_LOCKS_MS_MAX  3000
 
+/* A driver's request leaves a silent host up to so long after that host's lease would have ended. Those that were
+ * waiting for a row leave sooner than its holder, because their silence has begun before the failure. */
+#define HEAD_START_LOST_HOST_MS 200
+
 enum arrival {
 	ARRIVAL_OTHER,
 	ARRIVAL_REPLAY,      /* a part of one, or the request that tells its client of the loss */
@@ -26,8 +30,7 @@ enum arrival {
 
 /* All zero at first. */
 struct head_start {
-	/* The owner sets this before a term. A driver needs over half a second to leave a silent host, so the delays of
-	 * a master that was elected sooner count from the time at which the lease would have ended. */
+	/* The owner sets this before a term that follows a lost host. The delays count from then at the earliest. */
 	uint64_t earliest_ms;
 	uint64_t term, began_ms;
 	uint64_t claims_from_ms, locks_from_ms;

@@ -302,8 +302,7 @@ static bool is_needless_intent(const struct claim_owner *o, const struct claim_s
 		return false;
 	if (own_claims_lock_in(r, shape->table))
 		return r->no_wait || !shape->is_phantom;
-	return shape->kind == CLAIM_GUESS &&
-	       (r->no_wait || (owner_only_reads(o) && !o->announces_write && !o->follows_failover));
+	return shape->kind == CLAIM_GUESS && (r->no_wait || (owner_only_reads(o) && !o->announces_write));
 }
 
 void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)

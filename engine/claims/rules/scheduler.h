@@ -86,11 +86,9 @@ struct claim_owner {
 	bool is_read_committed; /* the caller sets it: its writes have locks, and its locks have no reads */
 	bool is_reader;         /* the caller sets it: it has only read, and can stay at its snapshot */
 	bool announces_write;   /* the caller sets it, after BEGIN IMMEDIATE */
-	bool
-	    follows_failover; /* the caller sets it: the old master's waiters arrive together, and no intent is known */
-	bool holds_locks;     /* of complete statements */
-	bool is_overwritten;  /* another commit has passed one of its writes */
-	struct buf overwritten;      /* the ordered_us of the owners whose writes its commit fails, each a u64 */
+	bool holds_locks;       /* of complete statements */
+	bool is_overwritten;    /* another commit has passed one of its writes */
+	struct buf overwritten; /* the ordered_us of the owners whose writes its commit fails, each a u64 */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */
 

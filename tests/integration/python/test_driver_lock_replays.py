@@ -4,10 +4,13 @@ import concurrent.futures
 from support.driver import connect, connect_parallel, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
-from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, check_head_start_for_locks,
-                                  commit_fails, kill_master, lock_briefly, open_transactions, take)
+from support.lock_replays import (ADD, ADVISORY, FAILOVERS_MAX, LOCK, LOST, TABLES, begin, cancel_all,
+                                  check_head_start_for_locks, commit_fails, kill_master, lock_briefly,
+                                  open_transactions, take)
 from support.members import address
 from support.metrics import metrics
+
+READ = "SELECT n FROM job WHERE id = 1"
 
 
 def restart(c):
@@ -175,6 +178,34 @@ def a_new_master_delays_a_transaction_unless_it_is_a_replay(c):
         before = total(c, "grizzly_requests_parked_total")
         stream.pipeline(execute("BEGIN"), execute(ADD))
         assert total(c, "grizzly_requests_parked_total") - before == delayed
+
+
+def second_reader_waits(c):
+    def read_and_write():
+        db = begin(c, READ)
+        db.execute(ADD)
+        db.commit()
+
+    kill_master(c)
+    first = begin(c, READ)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        second = pool.submit(read_and_write)
+        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the second transaction to wait")
+        try:
+            first.execute(ADD)
+            first.commit()
+            second.result()
+        except grizzlydb.TransactionLost:
+            first.rollback()
+            return False
+    return True
+
+
+@scenario(settings={"query": {"turn_ms": 600000}})
+def readers_of_one_row_queue_on_a_new_master(c):
+    """The master guesses their writes only for some seconds, which an overloaded machine can miss."""
+    c.ok(TABLES)
+    assert any(second_reader_waits(c) for _ in range(FAILOVERS_MAX))
 
 
 @scenario()

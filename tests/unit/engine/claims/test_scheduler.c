@@ -337,30 +337,6 @@ UNIT_TEST(an_intent_is_learned_and_forgotten)
 	scheduler_free(s);
 }
 
-UNIT_TEST(plain_readers_wait_for_each_other_only_after_a_failover)
-{
-	for (int follows_failover = 0; follows_failover <= 1; follows_failover++) {
-		struct scheduler *s = scheduler_create();
-		struct claim_owner o[2];
-
-		for (int i = 0; i < 2; i++) {
-			struct claim_set set = {0};
-
-			scheduler_join(s, &o[i], 1);
-			o[i].is_reader = true;
-			o[i].follows_failover = follows_failover;
-			add_claim(&set, CLAIM_READ, 1);
-			add_claim(&set, CLAIM_GUESS, 1);
-			UNIT_EQ(scheduler_request(s, &o[i], STEP_CLAIMS_STATEMENT, &set, 1),
-				i == 1 && follows_failover ? CLAIMS_WAIT : CLAIMS_GRANTED);
-			buf_fini(&set.bytes);
-		}
-		scheduler_leave(s, &o[1]);
-		scheduler_leave(s, &o[0]);
-		scheduler_free(s);
-	}
-}
-
 UNIT_TEST(a_long_transaction_finds_its_own_claims)
 {
 	enum { READ_ROWS = 200 };
