@@ -133,7 +133,7 @@ def run_faults(ctx, case, rounds):
             if case.start is three_hosts:
                 repair_hosts(c.hosts)
             c.wait_all_up()
-        calls = load.stop()
+        calls = [call for call in load.stop() if call.ended > moments[0]]
         wrong = +collections.Counter(load.wrong)
         assert not wrong or case.client == "HAProxy", (wrong, load.messages)
         return Outcome(calls, moments, longest_waits_ms(calls, moments), load.messages, list(wrong.elements()))
