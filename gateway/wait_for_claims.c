@@ -3,6 +3,8 @@
 #include "common/base/container.h"
 #include "gateway/destinations.h"
 
+#define LEASE_SHARE 3 /* With less of its lease left, a master has missed many heartbeats. */
+
 static bool serves_as_master(const struct front_worker *w)
 {
 	return role_view(&w->frontend->options.role).role == WIRE_ROLE_MASTER;
@@ -28,13 +30,29 @@ static void end_wait(struct front_request *req, const struct query_error *error)
 	req->claim_wait.then(req, error);
 }
 
+/* Such a master may have been replaced. If the holder has left it, that one's replay will change the waiter's rows. */
+static bool misses_majority(const struct front_worker *w)
+{
+	const struct frontend_options *options = &w->frontend->options;
+	const uint64_t trusted_until_us = role_view(&options->role).trusted_until_us;
+
+	return trusted_until_us < clock_boot_us() + config_patience_ms(options->config) * 1000 / LEASE_SHARE;
+}
+
 /* A change of master also ends a wait, by closing the stream of the holder. */
 static void on_task(struct http_task *task)
 {
 	struct front_request *req = CONTAINER_OF(task, struct front_request, claim_wait.task);
 	struct query_error error;
 
-	end_wait(req, reason_to_stop(req, serves_as_master(req->worker), &error) != QUERY_OK ? &error : NULL);
+	if (reason_to_stop(req, serves_as_master(req->worker), &error) != QUERY_OK) {
+		end_wait(req, &error);
+	} else if (misses_majority(req->worker)) {
+		req->claim_wait.held_since_us = clock_boot_us();
+		front_worker_arm_tick(req->worker);
+	} else {
+		end_wait(req, NULL);
+	}
 }
 
 static void wake(void *arg)
@@ -95,10 +113,16 @@ void wait_for_claims_look_after(struct front_worker *w)
 	if (is_master)
 		claims_check_waits(w->frontend->claims);
 	for (; req != NULL; req = next) {
+		const uint64_t held_since_us = req->claim_wait.held_since_us;
+
 		next = TAILQ_NEXT(req, listed);
-		if (reason_to_stop(req, is_master, &error) == QUERY_OK)
+		if (reason_to_stop(req, is_master, &error) != QUERY_OK) {
+			if (held_since_us != 0 || claimant_cancel_wait(req->claim_wait.claimant))
+				end_wait(req, &error);
+		} else if (held_since_us == 0) {
 			show_wait(req->query->activity);
-		else if (claimant_cancel_wait(req->claim_wait.claimant))
-			end_wait(req, &error);
+		} else if (held_since_us < role_view(&w->frontend->options.role).lease_until_us) {
+			end_wait(req, NULL);
+		}
 	}
 }

@@ -12,8 +12,9 @@ from support.group import Group
 from support.harness import scenario
 from support.host_checks import get, says_master
 from support.hosts import PORT, Hosts
-from support.hrana import open_stream
+from support.hrana import fails, open_stream
 from support.load import Load
+from support.metrics import metrics
 from support.releases import last_release
 
 COUNT = "SELECT count(*) FROM t"
@@ -63,6 +64,29 @@ def master_that_is_cut_off_answers_nothing_from_the_past(ctx, settings):
     hosts.net.heal()
     assert hosts.wait(lambda: old.query(COUNT).json.get("rows"), 20, "the old master to forward") == [[2]]
     old.wait_converged()
+
+
+@scenario(start=False, timeout_s=120)
+def a_waiter_gets_no_rows_from_a_master_that_was_cut_off_meanwhile(ctx):
+    """The holder's replay will change those rows, so the waiter would lose its transaction."""
+    def count_waiters():
+        return sum(metrics(old)["grizzly_claim_waiters"].values())
+
+    hosts = Hosts(ctx, settings={"query": {"turn_ms": 600000}})
+    old = start(hosts)
+    holder = open_stream(old, prefix="/parallel/v3").run("BEGIN", "UPDATE t SET k = 2")
+    with ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(open_stream(old, prefix="/parallel/v3").run, "BEGIN", "SELECT k FROM t")
+        hosts.wait(count_waiters, 10, "the wait for the holder")
+        hosts.isolate(old)
+        hosts.master(hosts.others(old))
+        holder.headers = {"Grizzly-Timeout-Ms": "50"}
+        with fails("STREAM_EXPIRED", "no lease"):
+            holder.run("SELECT 1")
+        hosts.wait(lambda: count_waiters() == 0, 10, "the end of the holder's claims")
+        hosts.net.heal()
+        with fails("STREAM_EXPIRED"):
+            waiter.result()
 
 
 @scenario(start=False, timeout_s=120, cases={"by_default": (False,), "unless_it_trusts_clocks": (True,)},
