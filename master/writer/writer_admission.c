@@ -18,7 +18,7 @@ unsigned writer_waiting_count(const struct writer *w)
 
 static bool ends_a_wait(const struct write_job *job)
 {
-	if (job->step != NULL && step_frees_waiters(job->step))
+	if (job->blocks_others || (job->step != NULL && step_frees_waiters(job->step)))
 		return true;
 	return job->has_lock || (job->claimant != NULL && claimant_is_transaction(job->claimant)) ||
 	       (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_RESOLVE));

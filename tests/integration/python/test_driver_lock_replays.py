@@ -116,6 +116,17 @@ def a_waiter_for_the_write_lock_does_not_meet_lost_locks(c):
     assert c.query("SELECT n FROM job WHERE id = 1").value == 1
 
 
+@scenario(replicas=0, settings={"query": {"write_queue_max": 1, "turn_ms": 300000, "auto_analyze": False}})
+def the_waiters_for_lost_locks_do_not_crowd_out_their_record(c):
+    c.ok(TABLES)
+    take(c, LOCK % 1)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(c.query, ADD)
+        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the holder")
+        cancel_all(c)
+        assert waiter.result().value == 1
+
+
 @scenario()
 def a_lock_must_be_replayed_on_each_master(c):
     c.ok(TABLES)
