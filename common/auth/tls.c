@@ -41,11 +41,31 @@ enum db_err tls_refuse(struct errmsg *em, const char *key, const char *path)
 }
 
 /* A file that cannot be read is told in the system's words, which OpenSSL has not. */
-enum db_err tls_check_readable(const char *key, const char *path, struct errmsg *em)
+static enum db_err check_readable(const char *key, const char *path, struct errmsg *em)
 {
 	if (access(path, R_OK) == 0)
 		return DB_OK;
 	return errmsg_errno(em, errno, "%s: cannot read \"%s\"", key, path);
+}
+
+/* OpenSSL skips whatever is not PEM, so a binary revocation list would revoke nothing. DER begins with a SEQUENCE and a
+ * long length, and no text in UTF-8 has those two bytes. */
+enum db_err tls_check_ca_file(const char *key, const char *path, struct errmsg *em)
+{
+	FILE *file = fopen(path, "re");
+	bool has_der = false;
+
+	if (file == NULL)
+		return errmsg_errno(em, errno, "%s: cannot read \"%s\"", key, path);
+	for (int before = 0, byte; !has_der && (byte = getc(file)) != EOF; before = byte)
+		has_der = before == 0x30 && byte >= 0x81 && byte <= 0x83;
+	fclose(file);
+	if (!has_der)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "%s: \"%s\" cannot be used: it has binary data (DER). Convert that to PEM, with "
+			  "`openssl crl -inform DER` or `openssl x509 -inform DER`",
+			  key, path);
 }
 
 /* A key with a passphrase would have OpenSSL ask at a terminal that nobody looks at. */
@@ -74,10 +94,10 @@ static enum db_err check_dates(const SSL_CTX *ctx, const struct cluster_config *
 
 enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, bool late, struct errmsg *em)
 {
-	enum db_err err = tls_check_readable("tls.cert_file", config->tls.cert_file, em);
+	enum db_err err = check_readable("tls.cert_file", config->tls.cert_file, em);
 
 	if (err == DB_OK)
-		err = tls_check_readable("tls.key_file", config->tls.key_file, em);
+		err = check_readable("tls.key_file", config->tls.key_file, em);
 	if (err != DB_OK)
 		return err;
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
@@ -120,7 +140,7 @@ static enum db_err load_clients(SSL_CTX *ctx, const struct cluster_config *confi
 
 	if (config->tls.client_certificates == CLIENT_CERTIFICATES_NONE)
 		return DB_OK;
-	err = tls_check_readable("tls.client_ca_file", path, em);
+	err = tls_check_ca_file("tls.client_ca_file", path, em);
 	if (err != DB_OK)
 		return err;
 	names = SSL_load_client_CA_file(path);

@@ -39,7 +39,7 @@ static enum db_err trust_own(SSL_CTX *ctx, const struct cluster_config *config, 
 
 static enum db_err trust_ca(SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
 {
-	enum db_err err = tls_check_readable("tls.ca_file", config->tls.ca_file, em);
+	enum db_err err = tls_check_ca_file("tls.ca_file", config->tls.ca_file, em);
 
 	if (err == DB_OK && SSL_CTX_load_verify_file(ctx, config->tls.ca_file) != 1)
 		err = tls_refuse(em, "tls.ca_file", config->tls.ca_file);

@@ -6,6 +6,7 @@
  */
 #include "common/auth/tls.h"
 #include "common/auth/tls_holder.h"
+#include "common/auth/tls_members.h"
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
@@ -580,6 +581,113 @@ static void test_files_change_while_others_shake_hands(void)
 	tear_down();
 }
 
+/* ---- revocation lists */
+
+/* A list that is valid for a day, and is dated from_s. It names no key of its issuer, as by openssl's defaults. */
+static X509_CRL *make_list(const struct identity *issuer, const struct identity *revoked, long from_s)
+{
+	ASN1_TIME *from = X509_gmtime_adj(NULL, from_s), *until = X509_gmtime_adj(NULL, from_s + DAY);
+	X509_REVOKED *entry = X509_REVOKED_new();
+	X509_CRL *list = X509_CRL_new();
+
+	X509_CRL_set_version(list, 1);
+	X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer->cert));
+	X509_CRL_set1_lastUpdate(list, from);
+	X509_CRL_set1_nextUpdate(list, until);
+	X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(revoked->cert));
+	X509_REVOKED_set_revocationDate(entry, from);
+	X509_CRL_add0_revoked(list, entry);
+	CU_ASSERT_FATAL(X509_CRL_sign(list, issuer->key, EVP_sha256()) > 0);
+	ASN1_TIME_free(from);
+	ASN1_TIME_free(until);
+	return list;
+}
+
+static void append_list(X509_CRL *list, int (*write)(FILE *f, const X509_CRL *list))
+{
+	FILE *f = fopen(path_of("ca.pem"), "a");
+
+	CU_ASSERT_FATAL(f != NULL && write(f, list) == 1);
+	fclose(f);
+	X509_CRL_free(list);
+}
+
+/* why NULL: a member accepts its own certificate. */
+static void expect_verdict(const char *why)
+{
+	struct cluster_config c;
+	struct errmsg em = {0};
+
+	configure(&c, "node.pem", "node.key");
+	snprintf(c.tls.ca_file, sizeof(c.tls.ca_file), "%s", path_of("ca.pem"));
+	CU_ASSERT_EQUAL(tls_check(&c, &em), why == NULL ? DB_OK : DB_INVALID);
+	if (why == NULL ? em.text[0] != '\0' : strstr(em.text, why) == NULL) {
+		fprintf(stderr, "it says: %s\n", em.text);
+		CU_FAIL("another verdict");
+	}
+}
+
+static void test_every_list_of_a_ca_counts(void)
+{
+	struct identity other;
+
+	set_up();
+	other = make_usual("other", &ca);
+	append_list(make_list(&ca, &other, -60), PEM_write_X509_CRL);
+	expect_verdict(NULL);
+	append_list(make_list(&ca, &node, 60), PEM_write_X509_CRL); /* The CA's clock is ahead. */
+	expect_verdict("revoked");
+	forget(&other);
+	tear_down();
+}
+
+static void test_a_list_of_a_ca_with_the_same_name_does_not_count(void)
+{
+	struct identity namesake;
+
+	set_up();
+	namesake = make_usual("a private CA", NULL);
+	append_list(make_list(&namesake, &node, -60), PEM_write_X509_CRL);
+	expect_verdict(NULL);
+	forget(&namesake);
+	tear_down();
+}
+
+static void test_a_root_revokes_an_intermediate_ca_in_the_file(void)
+{
+	struct identity middle, leaf;
+	FILE *f;
+
+	set_up();
+	middle = make_usual("an intermediate CA", &ca);
+	X509_EXTENSION_free(X509_delete_ext(middle.cert, 0));
+	extend(middle.cert, &ca, NID_basic_constraints, "critical,CA:TRUE");
+	CU_ASSERT_FATAL(X509_sign(middle.cert, ca.key, EVP_sha256()) > 0);
+	leaf = make_usual("db.example.org", &middle);
+	store(&leaf, "node.pem", "node.key", NULL);
+	CU_ASSERT_PTR_NOT_NULL_FATAL(f = fopen(path_of("ca.pem"), "a"));
+	PEM_write_X509(f, middle.cert);
+	fclose(f);
+	append_list(make_list(&ca, &node, -60), PEM_write_X509_CRL);
+	expect_verdict(NULL);
+	append_list(make_list(&ca, &middle, -30), PEM_write_X509_CRL);
+	expect_verdict("revoked");
+	store(&middle, "ca.pem", NULL, NULL); /* without the root */
+	append_list(make_list(&ca, &middle, -30), PEM_write_X509_CRL);
+	expect_verdict("revoked");
+	forget(&middle);
+	forget(&leaf);
+	tear_down();
+}
+
+static void test_a_binary_list_is_refused(void)
+{
+	set_up();
+	append_list(make_list(&ca, &node, -60), i2d_X509_CRL_fp);
+	expect_verdict("DER");
+	tear_down();
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -591,6 +699,10 @@ int main(void)
 	    {"new files are for new connections, or not at all", test_new_files_are_for_new_connections_or_not_at_all},
 	    {"clients' certificates", test_clients_certificates},
 	    {"files change while others shake hands", test_files_change_while_others_shake_hands},
+	    {"every list of a CA counts", test_every_list_of_a_ca_counts},
+	    {"a list of a CA with the same name does not count", test_a_list_of_a_ca_with_the_same_name_does_not_count},
+	    {"a root revokes an intermediate CA in the file", test_a_root_revokes_an_intermediate_ca_in_the_file},
+	    {"a binary list is refused", test_a_binary_list_is_refused},
 	    {NULL, NULL},
 	};
 
