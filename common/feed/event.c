@@ -124,28 +124,10 @@ bool feed_take_keys(struct rd *keys, struct rd *data)
 	return true;
 }
 
-void feed_description_set_flags(struct buf *out, unsigned flags, uint32_t statement)
+void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement)
 {
-	struct query_value count = {0}, skipped;
-	struct rd body;
-	size_t at;
-
-	if (out->failed)
-		return;
-	rd_init(&body, out->data + FEED_ENTRY_HEAD, out->len - FEED_ENTRY_HEAD);
-	typed_value_read(&body, &skipped); /* name */
-	typed_value_read(&body, &skipped); /* has_rowid */
-	typed_value_read(&body, &count);
-	for (int64_t i = 0; i < 2 * count.integer; i++)
-		typed_value_read(&body, &skipped);
-	assert(!body.bad);
-	at = out->len - body.left;
-	if (body.left > 1 + sizeof(statement)) { /* The kinds follow. */
-		out->data[at] = (uint8_t)flags;
-		store_u32le(out->data + at + 1, statement);
-		return;
-	}
-	out->len = at;
+	assert(len <= out->len);
+	out->len = len;
 	if (flags != 0 || statement != 0)
 		buf_put_u8(out, (uint8_t)flags);
 	if (statement != 0)
@@ -183,11 +165,6 @@ static void read_description(struct feed_decoder *d)
 	}
 	t->flags = d->body.left > 0 ? rd_u8(&d->body) : 0;
 	t->statement = d->body.left >= sizeof(t->statement) ? rd_u32le(&d->body) : 0;
-	for (size_t i = 0; i < t->count && !d->body.bad; i++) {
-		const bool has_kind = t->columns[i].key_position > 0 && d->body.left > 0;
-
-		t->columns[i].key_kind = has_kind ? rd_u8(&d->body) : FEED_KEY_UNKNOWN;
-	}
 }
 
 /* old is the source of unchanged values, or NULL. */

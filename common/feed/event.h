@@ -3,7 +3,7 @@
  *
  *	data    = version entry*
  *	entry   = op, four bytes little-endian with the length of body, body
- *	'T'     = name has_rowid count (name key_position)*count [flags [statement [kind*]]]
+ *	'T'     = name has_rowid count (name key_position)*count [flags [statement]]
  *	'I' 'D' = row
  *	'U'     = row row                  old and new; a new value that equals the old one is FEED_SAME_VALUE
  *	'S'     = change type name sql
@@ -15,8 +15,7 @@
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
  * follow it in the same `data`. Directly before an 'S', it describes a table that this statement drops or renames
  * without events for its rows. `statement` is a raw u32, which releases up to 0.7.0 omit: in a transaction with a
- * barrier, the number from 1 of the client's statement that has changed the rows. Each column of a key other than
- * the rowid has a `kind`, a raw byte of enum feed_key_kind, which releases up to 0.8.0 omit and ignore.
+ * barrier, the number from 1 of the client's statement that has changed the rows.
  *
  * `keys` follow the 'S' of an ALTER that changes a key's name or type, one for each partition. They have the rows with
  * their old and their new key, or a lone 'T' if those did not fit. They are only for Kafka, so they take no seq. They
@@ -53,9 +52,6 @@ enum feed_flag {
 	FEED_RENAMED = 8,     /* only their table's name has changed */
 };
 
-/* The values that a key's column is declared for; see key_mark.h. */
-enum feed_key_kind { FEED_KEY_UNKNOWN, FEED_KEY_ANY, FEED_KEY_TEXT, FEED_KEY_BLOB };
-
 enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };
 enum feed_object { FEED_OF_TABLE, FEED_OF_VIEW, FEED_OF_INDEX, FEED_OF_TRIGGER };
 /* The stored type of an ALTER TABLE under PRAGMA legacy_alter_table. There is no ALTER VIEW. */
@@ -73,8 +69,8 @@ void feed_put_schema(struct buf *out, enum feed_change change, enum feed_object 
 		     const char *sql);
 void feed_put_commit(struct buf *out, const char *request_id);
 void feed_put_keys(struct buf *out, const struct buf *entries); /* those after the version */
-/* Sets these fields of the 'T' entry that is all of out. */
-void feed_description_set_flags(struct buf *out, unsigned flags, uint32_t statement);
+/* Replaces the optional fields of the 'T' entry that is all of out. len is its length without them. */
+void feed_description_set_flags(struct buf *out, size_t len, unsigned flags, uint32_t statement);
 
 /* A decoded 'T' entry. Its texts are not NUL-terminated. */
 struct feed_description {
@@ -86,7 +82,6 @@ struct feed_description {
 	struct feed_described_column {
 		struct query_value name;
 		int64_t key_position; /* in the primary key, from 1; 0 for other columns */
-		enum feed_key_kind key_kind;
 	} * columns;
 };
 

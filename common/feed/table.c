@@ -1,17 +1,6 @@
 /* table.c - see table.h. */
 #include "common/feed/table.h"
 
-#include "common/feed/key_mark.h"
-
-static void put_key_kinds(const struct sql_table *t, struct buf *out)
-{
-	buf_put_u8(out, 0);    /* flags */
-	buf_put_u32le(out, 0); /* statement */
-	for (size_t i = 0; i < t->count; i++)
-		if (t->columns[i].key_position > 0)
-			buf_put_u8(out, (uint8_t)feed_key_kind_of(t->columns[i].type));
-}
-
 int feed_table_describe(const struct sql_table *t, struct buf *out)
 {
 	size_t offset = feed_entry_begin(out, FEED_TABLE);
@@ -23,8 +12,6 @@ int feed_table_describe(const struct sql_table *t, struct buf *out)
 		feed_put_text(out, t->columns[i].name);
 		feed_put_integer(out, t->columns[i].key_position);
 	}
-	if (t->key.count > 0)
-		put_key_kinds(t, out);
 	feed_entry_end(out, offset);
 	return out->failed ? SQLITE_NOMEM : SQLITE_OK;
 }

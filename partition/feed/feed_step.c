@@ -37,7 +37,8 @@ static int put_row(void *arg, struct moved_table *table, const struct query_valu
 
 		if (s->chunk.len == 0) {
 			feed_table_describe(&table->t, &s->chunk);
-			feed_description_set_flags(&s->chunk, table->entry->id == NULL ? FEED_LOCAL_ROWID : 0, 0);
+			feed_description_set_flags(&s->chunk, s->chunk.len,
+						   table->entry->id == NULL ? FEED_LOCAL_ROWID : 0, 0);
 			s->description_len = s->chunk.len;
 		}
 		for (size_t i = 0; i < table->t.count; i++)

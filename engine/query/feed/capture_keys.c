@@ -11,7 +11,6 @@
 
 #include "common/api/sql_value.h"
 #include "common/base/memory.h"
-#include "common/feed/key_mark.h"
 #include "common/sql/affinity.h"
 #include "engine/query/partition_rules/group.h"
 
@@ -50,7 +49,7 @@ static void put_description(struct capture *cp, const struct sql_table *t, struc
 	struct buf entry = {0};
 
 	if (capture_check(cp, feed_table_describe(t, &entry)))
-		feed_description_set_flags(&entry, FEED_RENAMED, 0);
+		feed_description_set_flags(&entry, entry.len, FEED_RENAMED, 0);
 	buf_put(out, entry.data, entry.len);
 	out->failed |= entry.failed;
 	buf_fini(&entry);
@@ -111,32 +110,22 @@ static bool renames_key(const struct sql_table *old, const struct sql_table *new
 
 static bool converts_key(const struct sql_table *old, const struct sql_table *new)
 {
-	for (size_t i = 0; i < old->count; i++) {
-		const char *from = old->columns[i].type, *to = new->columns[i].type;
-
-		if (old->columns[i].key_position > 0 &&
-		    (sql_column_affinity(from, old->is_strict) != sql_column_affinity(to, new->is_strict) ||
-		     feed_key_kind_of(from) != feed_key_kind_of(to)))
+	for (size_t i = 0; i < old->count; i++)
+		if (old->columns[i].key_position > 0 && sql_column_affinity(old->columns[i].type, old->is_strict) !=
+							    sql_column_affinity(new->columns[i].type, new->is_strict))
 			return true;
-	}
 	return false;
 }
 
-static bool needs_mark(const struct sql_column *column, const struct query_value *v)
-{
-	return feed_key_needs_mark(feed_key_kind_of(column->type), v);
-}
-
-/* A conversion changes nothing but the type of a value (alter_column.h), or its mark. */
-static bool keeps_key(const struct sql_table *from, const struct sql_table *t, const struct query_value *old,
-		      sqlite3_stmt *row)
+/* A conversion changes nothing but the type of a value (alter_column.h). */
+static bool keeps_key(const struct sql_table *t, const struct query_value *old, sqlite3_stmt *row)
 {
 	struct query_value v;
 
 	for (size_t i = 0; i < t->count; i++)
 		if (t->columns[i].key_position > 0 &&
 		    (!query_value_from_sqlite(&v, sqlite3_column_value(row, (int)i + t->has_rowid)) ||
-		     v.type != old[i + 1].type || needs_mark(&from->columns[i], &v) != needs_mark(&t->columns[i], &v)))
+		     v.type != old[i + 1].type))
 			return false;
 	return true;
 }
@@ -169,7 +158,7 @@ static bool put_changed_rows(struct capture *cp, const struct sql_table *new, st
 		if (d.op == FEED_TABLE)
 			continue;
 		fits = feed_decoder_load(&d) && find_row(&q, new, d.old);
-		if (fits && (is_renamed || !keeps_key(&k->table, new, d.old, stmt))) {
+		if (fits && (is_renamed || !keeps_key(new, d.old, stmt))) {
 			if (inserts.len == 0) {
 				put_description(cp, &k->table, out);
 				put_description(cp, new, &inserts);

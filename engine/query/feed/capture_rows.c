@@ -22,6 +22,7 @@ struct captured_table {
 	struct captured_table *next;
 	struct sql_table t;
 	struct buf description; /* its 'T' entry */
+	size_t plain_len;       /* of that entry without the next two */
 	unsigned flags;
 	uint32_t statement;
 	sqlite3_stmt *by_key; /* NULL until it is needed */
@@ -62,6 +63,7 @@ static struct captured_table *describe(struct capture *cp, const char *name)
 	saved = capture_enter(cp);
 	if (capture_check(cp, sql_table_read(&table->t, cp->c->db, name)) && table->t.is_user_table)
 		capture_check(cp, feed_table_describe(&table->t, &table->description));
+	table->plain_len = table->description.len;
 	capture_leave(cp, saved);
 	if (cp->error.code == QUERY_OK)
 		return table;
@@ -104,7 +106,7 @@ static void update_flags(struct capture *cp, struct captured_table *table, bool 
 		flags |= FEED_PARTITIONED | (entry->id == NULL ? FEED_LOCAL_ROWID : 0);
 	if (flags == table->flags && statement == table->statement)
 		return;
-	feed_description_set_flags(&table->description, flags, statement);
+	feed_description_set_flags(&table->description, table->plain_len, flags, statement);
 	table->flags = flags;
 	table->statement = statement;
 	cp->buffer.description = NULL;

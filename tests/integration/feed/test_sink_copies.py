@@ -176,15 +176,15 @@ def keys_that_look_the_same_in_json_differ_in_kafka(ctx):
     url = "kafka://%s/" % kafka.address
     events = {"name": "events", "url": url + "db"}
     c = start(ctx, [events])
-    values = ["x'00ff'", "'AP8='", "x'010203'", "'AQID'", "x''", "''", "9e999", "'Infinity'", "'a b'",
+    values = ["x'00ff'", "'/wA='", "x'010203'", "'beef'", "9e999", "'Infinity'",
               "CAST(x'fe' AS TEXT)", "CAST(x'ff' AS TEXT)", "char(65533)"]
-    types = {"texts": "TEXT", "blobs": "BLOB", "mixed": "", "altered": ""}
+    types = {"texts": "TEXT", "blobs": "BLOB", "untyped": ""}
     for name, declared in types.items():
         c.ok("CREATE TABLE %s(k %s PRIMARY KEY); INSERT INTO %s VALUES (%s)" %
              (name, declared, name, "), (".join(values)))
-    c.ok("ALTER TABLE altered ALTER COLUMN k TO k BLOB PRIMARY KEY")
-    c.ok("CREATE TABLE pair(a, b, PRIMARY KEY (a, b)); INSERT INTO pair VALUES (x'', ''), ('', x''), ('', '');"
-         "UPDATE pair SET b = x'' WHERE a = x''")
+    c.ok("CREATE TABLE pair(a, b, PRIMARY KEY (a, b));"
+         "INSERT INTO pair VALUES (9e999, 'Infinity'), ('Infinity', 9e999), ('Infinity', 'Infinity');"
+         "UPDATE pair SET b = 9e999 WHERE a = 9e999")
     reload(c, events, dict(SNAPSHOT, name="copy", url=url + "copy"))
     wait_caught_up(c)
 
@@ -193,13 +193,12 @@ def keys_that_look_the_same_in_json_differ_in_kafka(ctx):
         return {key for key, value in compacted.items() if value}
 
     keys = {name: keys_of("db." + name) for name in (*types, "pair")}
-    assert list(map(len, keys.values())) == [len(values)] * 4 + [3]
-    assert keys["altered"] == keys["blobs"] == keys_of("copy.blobs")
-    for name in "texts", "blobs", "mixed":
-        assert {(("k", value),) for value in ("AP8=", "AQID", "", "a b", "\ufffd")} < keys[name]
+    assert list(map(len, keys.values())) == [len(values)] * 3 + [3]
+    assert keys["blobs"] == keys_of("copy.blobs")
+    for name in types:  # Existing topics have such keys, so a further member would leave outdated rows there.
+        assert {(("k", value),) for value in ("AP8=", "/wA=", "AQID", "beef", "Infinity", "\ufffd")} < keys[name]
         assert (("k", "\ufffd"), ("$exact", "text:fe")) in keys[name]
-    for name, marks in {"texts": ("blob", "blob"), "blobs": ("text", "text"), "mixed": ("text", "blob")}.items():
-        assert {(("k", value), ("$exact", mark)) for value, mark in zip(("AP8=", "AQID"), marks)} < keys[name]
+    assert {dict(key).get("$exact") for key in keys["pair"]} == {"real,real", ",real", None}
 
 
 @scenario(start=False, timeout_s=120)
