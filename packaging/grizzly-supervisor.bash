@@ -64,7 +64,6 @@ _grizzly_supervisor()
 	backup) options+=" --to --all-partitions --partition --settings --node --offline --force --progress" ;;
 	restore) options+=" --from --from-token-file --from-ca-file --archive --to-lsn --to-time --to-end --partitions-at --partition --token-file --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
 	archive) options+=" list verify backup cut --from --settings --json --if-needed" ;;
-	scrub) options+=" --partition" ;;
 	stop) options+=" --all" ;;
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;

@@ -303,8 +303,7 @@ static const struct command {
      "      --if-needed     do nothing; a supervisor of release 0.8.0 asks for that until it is replaced\n"
      "      --settings F    read archive.* from this file\n"},
     {"scrub", command_scrub, NULL,
-     "  scrub       check and repair every page and the kept log of this host's nodes; exit code 1: damage remains\n"
-     "      --partition K   required in a group: only partition K, whose data directory this is\n"},
+     "  scrub       check and repair every page and the kept log of this host's nodes; exit code 1: damage remains\n"},
     {"stop", command_stop, NULL,
      "  stop        end the nodes and the supervisor of this host\n"
      "      --all           of every host\n"},

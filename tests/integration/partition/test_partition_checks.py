@@ -64,8 +64,7 @@ def checks_cover_all_partitions(ctx):
     g.query("CREATE TEMP TABLE t AS %s; SELECT * FROM t" % ORPHANS[1]).must_fail(403, "FORBIDDEN")
     assert g.explain(ORPHANS[0]) == [("split", "1,2")]
     done = g[1].command("scrub")
-    assert done.returncode == 1 and "node1: intact" in done.stdout and "--partition 1" in done.stderr, done
-    assert [g[2].command("scrub", "--partition", number).returncode for number in ("1", "2")] == [2, 0]
+    assert done.returncode == 0 and "node1: intact" in done.stdout and "partition 2 at" in done.stdout, done
 
 
 @scenario(start=False)
