@@ -184,6 +184,13 @@ def migrate_fails_if_another_project_uses_the_cluster(c):
     assert "not recorded" in errors("blog", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
     assert errors("blog", "migrate") == ""
 
+    rename = "UPDATE django_migrations SET name = ? WHERE app = 'grizzlydb.NAME'"
+    c.ok(rename, ["/srv/1/db.sqlite3"])  # Release 0.8.0 has recorded whole paths.
+    assert errors("/srv/2/db.sqlite3", "migrate") == errors("/srv/3/db.sqlite3", "migrate") == ""
+    assert "'shop:db.sqlite3'" in errors("/srv/3/other.sqlite3", "migrate")
+    c.ok(rename, ["blog:db.sqlite3"])
+    assert "'blog:db.sqlite3'" in errors("/srv/3/db.sqlite3", "migrate")
+
 
 @scenario(replicas=0)
 def django_locks_rows_after_a_programs_own_begin(c):
