@@ -269,7 +269,7 @@ static enum db_err check_hosts(const struct replay_state *s, const struct archiv
 	for (size_t i = 0; i < list->count; i++)
 		end_lsn = MAX(end_lsn, list->entries[i].last_lsn);
 	return errmsg_set(em, why.err,
-			  "the archive may end early, because %s; merge the archive.dir of all hosts into \"%s\", or "
+			  "the archive may end early, because %s; merge \"%s\" with the same folder of all hosts, or "
 			  "accept this end with --to-lsn %" PRIu64,
 			  why.text, path, end_lsn);
 }
