@@ -62,7 +62,8 @@ def values():
     at = datetime.datetime(2024, 3, 30, 23, 30, 0, 5000, datetime.timezone.utc)
     Sale.objects.create(item=item, at=at, is_paid=True)
     assert Sale.objects.values_list("at", "is_paid").get(item__name__iregex="^100. 'b") == (at, True)
-    for pattern in r"'\w+'", r"(*UCP)(?-s)\bBär\b":
+    is_file = connection.settings_dict["ENGINE"] == "django.db.backends.sqlite3"  # Python's re lacks PCRE's options.
+    for pattern in r"'\w+'", r"\bBär\b" if is_file else r"(*UCP)(?-s)\bBär\b":
         assert Item.objects.filter(pk=item.pk, name__regex=pattern, name__iregex=r"'b\wR").exists(), pattern
     assert not Item.objects.annotate(text=Value("a\nb")).filter(text__regex="a.b").exists()
     with connection.cursor() as cursor:

@@ -61,6 +61,14 @@ def repeat_a_write(c, b, proxy):
         assert balance(c) == expected
 
 
+def send_statements_that_take_no_request_id(c, b, proxy):
+    open_query(b, allows_writes=True)
+    for sql in "alter partition 9 address 127.0.0.1:1", "REMOVE SINK crm":
+        caught = proxy.intercept(sql.encode(), Request.forward)
+        run_sql(b, sql, c.query(sql).json["message"])
+        assert b"request_id" not in caught[0].body
+
+
 def leave_the_editor_during_a_write(c, b, proxy):
     open_query(b, allows_writes=True)
     with held_response(proxy, b"UPDATE"):
@@ -180,7 +188,7 @@ def go_back_from_an_edited_row(c, b, proxy):
 STEPS = (click_run_twice, repeat_a_write, leave_the_editor_during_a_write, reload_during_a_write,
          lose_the_response_to_a_new_row, get_a_damaged_response, lose_the_response_to_a_refused_change,
          lose_the_revocation_too, leave_a_table_during_a_write, save_with_enter, escape_from_an_edited_row,
-         go_back_from_an_edited_row)
+         go_back_from_an_edited_row, send_statements_that_take_no_request_id)
 
 
 def start_afresh(c, b):
