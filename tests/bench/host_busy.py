@@ -4,12 +4,10 @@
 Only host 2 has trust_clocks, and the master alternates between it and host 1. Run by bench.py in a process of its own,
 because it moves into the test hosts' network. Prints one JSON object with the rounds in which the master has changed.
 """
-import contextlib
 import json
 import os
 import subprocess
 import sys
-import time
 
 sys.dont_write_bytecode = True
 sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -20,24 +18,21 @@ from support.load import Load  # noqa: E402
 
 MASTERS = {"default": 1, "trust_clocks": 2}
 LOOPS_PER_CORE = 8, 64
-ROUND_S = 5
+ROUND_S = 3
+TIMED_OUT = 124
 
 
-@contextlib.contextmanager
-def busy_loops(count):
-    with contextlib.ExitStack() as stack:
-        for _ in range(count):
-            loop = stack.enter_context(subprocess.Popen(["sha256sum", "/dev/zero"]))
-            stack.callback(loop.kill)
-        yield
+def overload(loop_count):
+    """timeout ends its whole process group."""
+    loops = "sha256sum /dev/zero & " * loop_count + "wait"
+    assert subprocess.run(["timeout", str(ROUND_S), "sh", "-c", loops], check=False).returncode == TIMED_OUT
 
 
 def has_failover(hosts, master, loop_count):
     hosts.wait_all_up()
     hosts.move_master(master)
     term = master.status()["term"]
-    with busy_loops(loop_count):
-        time.sleep(ROUND_S)
+    overload(loop_count)
     return hosts.master().status()["term"] != term
 
 
