@@ -18,7 +18,8 @@ bool tls_set_rules(SSL_CTX *ctx);
 enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, bool late, struct errmsg *em);
 /* Verifies the loaded certificate as a peer would. DB_INVALID, with OpenSSL's reason; DB_NOMEM. */
 enum db_err tls_verify_own(SSL_CTX *ctx, int purpose, unsigned long flags, struct errmsg *em);
-/* DB_OK: path can be read, and has no part that OpenSSL would skip for being binary. key: the setting that names it, as in a sentence. */
+/* DB_OK: path can be read, and has no part that OpenSSL would skip for being binary. key: the setting that names
+ * it, as in a sentence. */
 enum db_err tls_check_ca_file(const char *key, const char *path, struct errmsg *em);
 /* DB_INVALID, with what OpenSSL said last; its queue is left empty. */
 enum db_err tls_refuse(struct errmsg *em, const char *key, const char *path);

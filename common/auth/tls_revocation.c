@@ -7,6 +7,7 @@
 #include "common/auth/tls_revocation.h"
 
 #include <openssl/err.h>
+#include <stdbool.h>
 
 /* CAs may share a name, so the signature tells whose list it is. Without the issuer, the name must do. */
 static bool revokes(X509_CRL *list, X509 *cert, const X509 *issuer)
