@@ -9,6 +9,7 @@ build_dir=${GRIZZLY_BUILD_DIR:-$top_dir/build}
 arguments=()
 yardstick_packages=()
 revision=
+python=python3
 
 print_help() {
 	cat <<-END
@@ -25,7 +26,8 @@ print_help() {
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, long-writes, host-rates,
-	                   transactions (also called read-committed), cost (counts instructions), host-busy;
+	                   transactions (also called read-committed), cost (counts instructions), host-busy,
+	                   survey (each feature at two sizes);
 	                   may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
@@ -44,7 +46,7 @@ print_help() {
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary, order-entry or keys; may be repeated
-	  --match TEXT     cost, group-*, streams, driver-failover, federated-queries, long-writes:
+	  --match TEXT     cost, group-*, streams, driver-failover, federated-queries, long-writes, survey:
 	                   measure only the lines whose title contains TEXT
 	                   transactions: likewise, such as checkout, TPC-B, "hot rows" or "slow jobs";
 	                   "targets" selects the workloads that have a target
@@ -52,7 +54,7 @@ print_help() {
 	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads,
-	                   transactions, long-writes and django with two standbys of which one must confirm,
+	                   transactions, long-writes, survey and django with two standbys of which one must confirm,
 	                   federation and federated-queries with postgres_fdw, feed with wal2json;
 	                   clients uses it whenever it is installed
 	  --json FILE      write every figure there
@@ -117,7 +119,8 @@ while [ $# -gt 0 ]; do
 		shift 2
 		;;
 	--postgres)
-		yardstick_packages=(postgresql-15 postgresql-15-wal2json)
+		yardstick_packages=(postgresql-15 postgresql-15-wal2json python3-psycopg2)
+		python=/usr/bin/python3 # Another one on the PATH would not find that module.
 		arguments+=("$1")
 		shift
 		;;
@@ -152,4 +155,4 @@ copy_sqlite "$build_dir" "$top_dir"/build{-plain,}
 build "$build_dir" "" # "all" starts a second make, which would compile the same files as the next target
 [ -z "$revision" ] || build_revision
 build "$build_dir" bench-programs
-exec python3 "$top_dir/tests/bench/bench.py" --build-dir "$build_dir" "${arguments[@]}"
+exec "$python" "$top_dir/tests/bench/bench.py" --build-dir "$build_dir" "${arguments[@]}"

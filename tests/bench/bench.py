@@ -45,6 +45,7 @@ from instructions import measure_instructions  # noqa: E402
 from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from survey.frame import measure_survey  # noqa: E402
 from workloads.group_cost import GroupCost  # noqa: E402
 from workloads.group_queries import GroupQueries  # noqa: E402
 from workloads.group_rates import GroupRates  # noqa: E402
@@ -713,6 +714,9 @@ class Bench:
     def long_writes(self):
         LongWrites(self).run()
 
+    def survey(self):
+        measure_survey(self)
+
     def django(self):
         measure_django(self)
 
@@ -722,7 +726,7 @@ class Bench:
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
-                  "group-queries", "host-rates", "host-busy")
+                  "group-queries", "host-rates", "host-busy", "survey")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 
@@ -879,7 +883,7 @@ def main():
                         help="workloads, transactions, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
     parser.add_argument("--match", default="",
-                        help="cost, transactions, group-*, streams, driver-failover, long-writes: "
+                        help="cost, transactions, group-*, streams, driver-failover, long-writes, survey: "
                         "only the titles with this text")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
