@@ -26,7 +26,7 @@ print_help() {
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, long-writes, host-rates,
-	                   transactions (also called read-committed), cost (counts instructions), host-busy,
+	                   transactions (also called read-committed), cost (counts instructions), host-busy, host-idle,
 	                   survey (each feature at two sizes);
 	                   may be repeated
 	  --beside REVISION
@@ -34,7 +34,7 @@ print_help() {
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, index, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions,
-	                   group-rates, group-queries and long-writes, if --only names them
+	                   group-rates, group-queries, long-writes and host-idle, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
 	                   long-writes, cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth

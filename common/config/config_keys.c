@@ -192,7 +192,8 @@ const struct config_key config_keys[] = {
      "Takes a name in double quotes for a string wherever there is no such column, as SQLite does. A misspelled "
      "column can then make a DELETE remove every row. Use the same value on all hosts."},
     {"heartbeat", "interval_ms", 0, NUMBER(heartbeat.interval_ms, 10, 60000, 100),
-     "The interval between the supervisor's heartbeats to each node."},
+     "The interval between the supervisor's heartbeats to each node. In an idle cluster, the nodes of "
+     "other hosts get every tenth."},
     {"heartbeat", "misses", CONFIG_UNLISTED, NUMBER(heartbeat.misses, 1, 100, 3),
      "The number of consecutive missed heartbeats after which a stalled node is considered hung. A node that is "
      "still using CPU time gets 10 times as long. A value of 1 acts as 2."},

@@ -8,6 +8,7 @@
 
 #define INTERVAL_MS_MIN 1u
 #define INTERVAL_MS_MAX 50u
+#define IDLE_US         5000000u
 
 void lease_init(struct lease *l, unsigned self, uint64_t patience_ms, bool trusts_clocks)
 {
@@ -21,6 +22,7 @@ void lease_set_members(struct lease *l, const struct members *members, uint64_t 
 	bool hosts = members_name_hosts(members);
 	unsigned n;
 
+	l->used_us = now_us;
 	l->sets[0] = hosts ? members_old_set(members) : self;
 	l->sets[1] = hosts ? members_new_set(members) : self;
 	for (n = 0; n < MEMBERS_MAX; n++) {
@@ -37,6 +39,19 @@ uint64_t lease_interval_us(uint64_t patience_ms)
 	uint64_t ms = patience_ms / 10;
 
 	return (ms < INTERVAL_MS_MIN ? INTERVAL_MS_MIN : ms > INTERVAL_MS_MAX ? INTERVAL_MS_MAX : ms) * 1000;
+}
+
+/* With trust_clocks no request waits, so a busy master would look idle. */
+uint64_t lease_pause_us(const struct lease *l, uint64_t now_us)
+{
+	const bool is_idle = !l->trusts_clocks && now_us >= l->used_us + IDLE_US;
+
+	return lease_interval_us(l->patience_us / 1000) * (is_idle ? 2 : 1);
+}
+
+void lease_on_request(struct lease *l, uint64_t now_us)
+{
+	l->used_us = now_us;
 }
 
 /* The latest time that a majority of the set has reached. */

@@ -26,6 +26,7 @@ struct lease {
 	unsigned self;
 	uint64_t patience_us;
 	bool trusts_clocks;                /* the setting */
+	uint64_t used_us;                  /* when a request last waited for the lease, or the members changed */
 	uint32_t sets[2];                  /* the old and the new voters */
 	uint32_t generations[MEMBERS_MAX]; /* of the nodes that the times are about */
 	uint64_t echoed_us[MEMBERS_MAX];   /* the newest sending time that each has echoed; 0: none */
@@ -39,6 +40,9 @@ void lease_set_members(struct lease *l, const struct members *members, uint64_t 
 
 /* How often clocks are sent. */
 uint64_t lease_interval_us(uint64_t patience_ms);
+/* Until the next one: twice that interval once no request has waited for the lease for some seconds. */
+uint64_t lease_pause_us(const struct lease *l, uint64_t now_us);
+void lease_on_request(struct lease *l, uint64_t now_us);
 /* The clock to send now. It is 0, which binds no replica, while no majority has answered for the patience: a master
  * that hears nothing must not keep the others from electing. */
 uint64_t lease_clock(const struct lease *l, uint64_t now_us);

@@ -335,6 +335,7 @@ static void settle(struct cluster *c, uint64_t now_ms)
 		return;
 	}
 	change_progress(c, now_ms);
+	idle_progress(c, now_ms);
 	request_send_due(c, now_ms);
 	member_restart_due(c, now_ms);
 	request_send_due(c, now_ms); /* to new processes; the others did not have to wait for the forks */
@@ -448,6 +449,9 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		return;
 	case CLUSTER_SURVEY:
 		placement_on_survey(c, ev->u.survey, now_ms);
+		return;
+	case CLUSTER_UNSTEADY:
+		c->idle.unsteady_peer_ms = now_ms;
 		return;
 	case CLUSTER_TICK:
 		return;

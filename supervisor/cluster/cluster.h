@@ -117,6 +117,7 @@ enum cluster_event_type {
 	CLUSTER_AGREED,   /* another supervisor has told its cluster_agreed_members() */
 	CLUSTER_PLACEMENT, /* another supervisor has sent its cluster_placement_record() */
 	CLUSTER_SURVEY,    /* a few times a second while the members name hosts */
+	CLUSTER_UNSTEADY,  /* another supervisor does not answer, or does not say that cluster_is_steady() */
 };
 
 struct cluster_event {
@@ -241,6 +242,10 @@ unsigned cluster_number(const struct cluster *c, unsigned node);
 const struct members_entry *cluster_entry(const struct cluster *c, unsigned node);
 /* What each of the CLUSTER_NODES_MAX nodes was seen to hold. The caller keeps it, and tells the other supervisors. */
 const struct floor *cluster_floors(const struct cluster *c);
+/* With several hosts: for some seconds, every member has been up and has had the same log. */
+bool cluster_is_steady(const struct cluster *c, uint64_t now_ms);
+/* The other supervisors say the same. The nodes of other hosts then get fewer heartbeats. */
+bool cluster_is_idle(const struct cluster *c, uint64_t now_ms);
 /* The caller stores it after a step that has changed it, and sends it to the other supervisors. */
 const struct placement_record *cluster_placement_record(const struct cluster *c);
 struct placement_view cluster_placement_view(const struct cluster *c, uint64_t now_ms);

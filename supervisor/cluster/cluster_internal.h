@@ -67,6 +67,7 @@ struct member {
 	uint64_t status_ms;    /* when the request was sent that status answers */
 	uint64_t master_term;  /* with hosts: it was the master of this term in its last answer; 0: it was none */
 	uint64_t next_send_ms; /* when none is under way */
+	bool is_postponed;     /* that time, by idle.c */
 	uint64_t last_trip_ms; /* of another host: how long its last answer took, */
 	uint64_t trips_ms[DISTANCE_SAMPLES]; /* and the last few */
 	uint64_t trip_count;
@@ -239,6 +240,10 @@ struct cluster {
 		uint32_t
 		    unheard; /* bit n: n is on the host of a master that lost its lease, in the election after that */
 	} watch;
+	struct {
+		uint64_t changed_ms;       /* when the cluster last had something to do */
+		uint64_t unsteady_peer_ms; /* the last CLUSTER_UNSTEADY */
+	} idle;
 	uint64_t wake_ms;
 	char reason[CLUSTER_TEXT_MAX]; /* why there is no master */
 	struct cluster_actions *out;   /* during a step */
@@ -414,6 +419,9 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);
 uint64_t hosts_wake_ms(const struct cluster *c);
+
+/* idle.c */
+void idle_progress(struct cluster *c, uint64_t now_ms); /* before the heartbeats are sent */
 
 /* lost_log.c */
 /* The committed LSN that a log which ends at `last` must reach to win an election; 0: it lacks nothing. */

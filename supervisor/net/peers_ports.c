@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "supervisor/net/peers_priv.h"
+#include "supervisor/net/placement_report.h"
 #include "supervisor/net/port_health.h"
 #include "supervisor/setup/report.h"
 
@@ -154,8 +155,9 @@ static void end_batch(struct peer_ports *pp, uint64_t now_ms)
 }
 
 /* If the thread cannot be started, the batch waits for the next call. */
-static void begin_batch(struct peer_ports *pp, struct tls_members *tls, uint64_t now_ms)
+static void begin_batch(struct peer_ports *pp, const struct peers *ps, uint64_t now_ms)
 {
+	struct placement_survey survey;
 	struct errmsg em = {0};
 
 	for (unsigned n = 0; n < MEMBERS_MAX && !pp->is_failing; n++) {
@@ -164,14 +166,18 @@ static void begin_batch(struct peer_ports *pp, struct tls_members *tls, uint64_t
 
 			if (!port_health_begin_probe(h, now_ms))
 				continue;
-			pp->probes[pp->count] = (struct port_probe){.is_http = use == USE_ENDPOINT || use == USE_HTTP};
+			pp->probes[pp->count] = (struct port_probe){.is_http = use == USE_ENDPOINT || use == USE_HTTP,
+								    .skips_tls = !port_health_needs_handshake(h)};
 			memcpy(pp->probes[pp->count].address, h->address, sizeof(h->address));
 			pp->probed[pp->count++] = h;
 		}
 	}
 	if (pp->count == 0)
 		return;
-	pp->tls = tls;
+	placement_report_survey(&survey, ps->env, now_ms);
+	for (size_t i = 0; i < pp->count && survey.versions_differ; i++)
+		pp->probes[i].skips_tls = false; /* Release 0.8.0 logs a connection without a handshake. */
+	pp->tls = peers_tls(ps);
 	atomic_store(&pp->is_done, false);
 	if (thread_start(&pp->thread, "port-probe", 0, run, pp, &em) != DB_OK && !pp->is_failing)
 		log_error("the ports of the other hosts cannot be probed: %s", em.text);
@@ -254,9 +260,18 @@ enum db_err peers_probe_ports(struct peers *ps, struct errmsg *em)
 		follow_seat(pp, members_present(m->entries[n].state) ? peers_find(ps, m->entries[n].host) : NULL, n,
 			    now_ms);
 	if (!pp->thread.started)
-		begin_batch(pp, peers_tls(ps), now_ms);
+		begin_batch(pp, ps, now_ms);
 	publish(pp, ps);
 	return DB_OK;
+}
+
+bool peers_has_failed_probe(const struct peers *ps)
+{
+	for (unsigned n = 0; n < MEMBERS_MAX && ps->ports != NULL; n++)
+		for (enum port_use use = 0; use < USE_COUNT; use++)
+			if (ps->ports->health[n][use].failure[0] != '\0')
+				return true;
+	return false;
 }
 
 const struct json *peers_unreachable(const struct peers *ps, const char *host)

@@ -19,7 +19,8 @@ struct peer {
 	struct errmsg search;      /* why the last request for a report has not found the host */
 	unsigned claims;           /* sent so far; they take turns with the keys */
 	uint64_t heard_ms;
-	uint64_t called_ms; /* its last request for our report; 0: none */
+	uint64_t awaited_ms; /* our first request since its last report; 0: none */
+	uint64_t called_ms;  /* its last request for our report; 0: none */
 	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
 	struct json *setup;  /* its last setup report, which it sends only after a change */
@@ -41,6 +42,7 @@ struct peers {
 	struct host_links links;
 	char key[HOST_KEY_MAX]; /* "" until the port is open */
 	bool failing;           /* the port cannot be opened, which was logged */
+	bool is_urgent;         /* the next round asks even if the cluster is idle */
 	uint64_t called_ms;     /* the last request without our key; 0: none */
 	struct invitation invitation;
 	struct gather_ticket ticket;
@@ -58,6 +60,7 @@ const struct peer *peers_find(const struct peers *ps, const char *host); /* NULL
 bool peers_is_calling(const struct peer *p, uint64_t now_ms);            /* it keeps asking for our report */
 /* Call it in each round. It takes the results of finished probes, starts those that are due, and waits for none. */
 enum db_err peers_probe_ports(struct peers *ps, struct errmsg *em);
+bool peers_has_failed_probe(const struct peers *ps); /* the last one of any port */
 void peers_end_probes(struct peers *ps);
 
 #endif

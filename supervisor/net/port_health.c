@@ -25,6 +25,11 @@ bool port_health_begin_probe(struct port_health *h, uint64_t now_ms)
 	return true;
 }
 
+bool port_health_needs_handshake(const struct port_health *h)
+{
+	return h->successes % PORT_TLS_EVERY == 0;
+}
+
 void port_health_end_probe(struct port_health *h, const struct port_probe *probe, uint64_t now_ms)
 {
 	const char *failure = probe->failure;
@@ -39,6 +44,7 @@ void port_health_end_probe(struct port_health *h, const struct port_probe *probe
 		h->failures = 0;
 	else
 		h->failed_ms = now_ms;
+	h->successes = failure[0] == '\0' ? h->successes + 1 : 0;
 	h->due_ms = now_ms + (failure[0] == '\0' ? PORT_INTERVAL_MS : PORT_RETRY_MS);
 }
 

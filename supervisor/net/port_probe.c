@@ -125,7 +125,7 @@ static void on_connected(struct connection *c, struct tls_members *tls)
 		fail_with_errno(c, error);
 	else if (c->probe->is_http)
 		finish(c, "");
-	else if (tls == NULL)
+	else if (tls == NULL || c->probe->skips_tls)
 		enter(c, STAGE_GREETING, POLLIN, GREETING_MS);
 	else if ((c->ssl = tls_members_new_connection(tls, false)) == NULL || SSL_set_fd(c->ssl, c->poll->fd) != 1)
 		fail_with_errno(c, ENOMEM);

@@ -619,6 +619,18 @@ class Bench:
         for name, r in self.results["host-busy"].items():
             self.line(name, r["default"], r["trust_clocks"], rounds)
 
+    def host_idle(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "host_idle.py")
+        results = self.results["host-idle"] = {}
+        for title, build_dir in ("this build", self.args.build_dir), ("other build", self.args.beside):
+            if build_dir:
+                results[title] = self.run_json(program, "--build-dir", build_dir, "--work-dir", self.work_dir,
+                                               "--seconds", 5 if self.args.quick else 60)
+                print()
+                self.line("three idle hosts with TLS, " + title, "kbit/s in", "kbit/s out", "CPU ms/s")
+                for name, r in results[title].items():
+                    self.line(name, "%.0f" % r["received_kbit"], "%.0f" % r["sent_kbit"], "%.1f" % r["cpu_ms"])
+
     def driver_failover(self):
         """Each part has a process of its own, so that its line appears at once, and a failure loses no other."""
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "driver_failover.py")
@@ -726,7 +738,7 @@ class Bench:
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
-                  "group-queries", "host-rates", "host-busy", "survey")
+                  "group-queries", "host-rates", "host-busy", "host-idle", "survey")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 

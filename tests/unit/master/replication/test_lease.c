@@ -52,6 +52,17 @@ static void lease_counts_from_the_sending_time(void)
 	CU_ASSERT_EQUAL(lease_left_ms(&l, MS(1500)), 0);
 }
 
+UNIT_TEST(only_a_master_without_requests_sends_its_clock_less_often)
+{
+	struct lease l = lease_of("vvv", true, 500, false), trusting = lease_of("vvv", true, 500, true);
+
+	UNIT_EQ(lease_pause_us(&l, MS(5999)), MS(50));
+	UNIT_EQ(lease_pause_us(&l, MS(6000)), MS(100));
+	UNIT_EQ(lease_pause_us(&trusting, MS(6000)), MS(50));
+	lease_on_request(&l, MS(6000));
+	UNIT_EQ(lease_pause_us(&l, MS(6001)), MS(50));
+}
+
 UNIT_TEST(a_master_relies_on_no_more_than_the_patience_of_each_replica)
 {
 	struct lease l = lease_of("vvv", true, 5000, true);

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/wire/exit_code.h"
 #include "supervisor/cluster/gather.h"
@@ -21,7 +22,7 @@ struct node {
 	struct cluster_action request; /* under way, unless its seq is 0 */
 	struct members told;           /* by that request */
 	uint64_t deadline_ms;
-	unsigned spawns;
+	unsigned requests, spawns;
 	struct floor floor; /* of its last start */
 	int signal;
 };
@@ -53,6 +54,7 @@ static void carry_out(const struct cluster_action *a)
 
 	if (a->type == CLUSTER_SEND) {
 		n->request = *a;
+		n->requests++;
 		n->deadline_ms = s.now_ms + a->u.send.timeout_ms;
 		if (a->u.send.members != NULL)
 			n->told = *a->u.send.members;
@@ -296,6 +298,76 @@ static void a_silent_master_is_replaced_only_after_its_lease(void)
 	end_leases();
 	run(150);
 	CU_ASSERT(master() == 1 && s.released_term == 0);
+}
+
+static unsigned requests_within(unsigned n, uint64_t ms)
+{
+	const unsigned before = s.nodes[n].requests;
+
+	run(ms);
+	return s.nodes[n].requests - before;
+}
+
+static void an_idle_cluster_asks_other_hosts_rarely(void)
+{
+	for (const char *host = "ab"; *host != '\0'; host++) {
+		serve("abc", *host);
+		run(4000);
+		UNIT_EQ(requests_within(2, 10000), 10);
+		UNIT_EQ(requests_within((unsigned)(*host - 'a'), 10000), 100);
+		CU_ASSERT_STRING_EQUAL(cluster_node_view(s.c, 2, s.now_ms).state, "up");
+		step((struct cluster_event){.type = CLUSTER_UNSTEADY});
+		UNIT_EQ(requests_within(2, 850), 8);
+		run(1000);
+		s.nodes[2].silent = true;
+		run(1400);
+		CU_ASSERT_STRING_EQUAL(cluster_node_view(s.c, 2, s.now_ms).state, "away");
+	}
+}
+
+static void a_write_after_idleness_raises_the_floors_within_a_heartbeat(void)
+{
+	for (uint64_t idle_ms = 5000; idle_ms < 6000; idle_ms += 70) {
+		serve("abc", 'b');
+		run(idle_ms);
+		for (unsigned n = 0; n < 3; n++) {
+			struct wire_node_status *status = &s.nodes[n].status;
+
+			status->last.lsn = status->durable_lsn = status->committed_lsn = 11;
+		}
+		run(102);
+		CU_ASSERT(cluster_floors(s.c)[0].lsn == 11 && cluster_floors(s.c)[2].lsn == 11);
+	}
+}
+
+/* Returns how long the election took from the master's last clock. The replicas give its host up after 300 ms. */
+static uint64_t lose_host_after(uint64_t served_ms)
+{
+	uint64_t ms;
+
+	serve("abc", 'b');
+	s.nodes[0].status.lease_left_ms = 270;
+	run(200 + served_ms);
+	s.nodes[0].silent = true;
+	for (ms = 0; master() != 1 && ms < 2000; ms++) {
+		for (unsigned n = 1; n < 3; n++)
+			if (s.nodes[n].status.promised_term == TERM)
+				s.nodes[n].status.lease_left_ms = ms < 150 ? LEASE_MS - ms : ms < 300 ? 300 - ms : 0;
+		run(1);
+	}
+	return ms;
+}
+
+static void an_idle_cluster_fails_over_as_fast_as_a_busy_one(void)
+{
+	uint64_t busy_ms = 0, idle_ms = 0;
+
+	for (uint64_t phase_ms = 0; phase_ms < 1100; phase_ms += 13) {
+		busy_ms = MAX(busy_ms, lose_host_after(phase_ms));
+		idle_ms = MAX(idle_ms, lose_host_after(5000 + phase_ms));
+	}
+	UNIT_EQ(busy_ms, 303);
+	UNIT_EQ(idle_ms, busy_ms);
 }
 
 static void each_host_takes_its_own_terms(void)
@@ -1032,6 +1104,9 @@ static void a_switchover_avoids_a_preferred_voter_with_a_closed_port(void)
 
 static const struct unit_test tests[] = {
     TEST(a_silent_master_is_replaced_only_after_its_lease),
+    TEST(an_idle_cluster_asks_other_hosts_rarely),
+    TEST(a_write_after_idleness_raises_the_floors_within_a_heartbeat),
+    TEST(an_idle_cluster_fails_over_as_fast_as_a_busy_one),
     TEST(each_host_takes_its_own_terms),
     TEST(a_minority_does_not_elect_and_says_why),
     TEST(the_end_of_our_master_releases_the_replicas),

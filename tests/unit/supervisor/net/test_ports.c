@@ -50,6 +50,19 @@ UNIT_TEST(only_failures_in_a_row_make_a_port_unreachable)
 	CU_ASSERT_FALSE(port_health_is_unreachable(&h));
 }
 
+UNIT_TEST(a_handshake_is_rare_unless_the_last_probe_has_failed)
+{
+	struct port_health h = {0};
+
+	port_health_set_owner(&h, ADDRESS, 7, 1);
+	for (unsigned i = 0; i < 30; i++) {
+		UNIT_EQ(port_health_needs_handshake(&h), i == 0 || i == 12 || i == 24);
+		probe(&h, "");
+	}
+	probe(&h, "refused");
+	CU_ASSERT_TRUE(port_health_needs_handshake(&h));
+}
+
 UNIT_TEST(silence_does_not_replace_a_rejection_in_the_message)
 {
 	struct port_health h = {0};
