@@ -137,33 +137,36 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	/* The writer could not commit that write before the holder of the write lock has ended. */
 	if (o->has_write_lock && !claim_is_lock(&e->claim->shape) && !is_key_check(e->claim))
 		return VISIT_NEXT_GROUP;
-	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
-	    !row_claims_conflict(search->claim, e->claim))
+	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock))
+		return VISIT_NEXT_OWNER;
+	if (!row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	/* The writer orders an earlier holder of the write lock, or a single write, before or after this holder. */
 	if (o->has_write_lock && o->step == STEP_CLAIMS_LOCK && !e->owner->has_snapshot)
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
 	/* Key locks order these two. Waiting for a claim would cost the winner of their deadlock its locks. */
 	if (!b->is_for_lock && o->has_key_locks && e->owner->has_key_locks && e->owner->ticket == 0 &&
 	    e->claim->shape.table != SCHEMA_TABLE && !owner_is_committing(e->owner))
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
 	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, o, e->claim, e->owner) ||
 	    check_ignores(e->claim, e->owner, search->claim, o))
-		return VISIT_NEXT;
-	if (passes_write(o, search->claim, e) || passes_higher_key(o, search->claim, e))
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
+	if (passes_write(o, search->claim, e))
+		return VISIT_NEXT_OWNER;
 	/* The writer has executed that commit before this one. */
 	if (search->claim->shape.is_transient && o->step == STEP_CLAIMS_COMMIT && owner_is_committing(e->owner))
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
 	passed = find_passed(o, e->owner);
-	return passed == NULL || passed->harm < harm_of(o, search->claim, e) ? VISIT_FOUND : VISIT_NEXT;
+	if (passed != NULL && passed->harm >= harm_of(o, search->claim, e))
+		return VISIT_NEXT_OWNER;
+	return passes_higher_key(o, search->claim, e) ? VISIT_NEXT : VISIT_FOUND;
 }
 
 struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c,
 				      bool is_for_lock)
 {
 	struct blocker_search b = {
-	    .search = {.claim = c, .visit = visit_held}, .waiter = o, .is_for_lock = is_for_lock};
+	    .search = {.claim = c, .visit = visit_held, .ignored = o}, .waiter = o, .is_for_lock = is_for_lock};
 	const struct claim_entry *e = claim_index_find(&s->held, &b.search);
 
 	return e != NULL ? (struct wait_edge){e->owner, c, harm_of(o, c, e), is_for_lock, 0} : (struct wait_edge){0};
@@ -232,7 +235,7 @@ static struct wait_edge find_waiter(const struct scheduler *s, const struct clai
 				    bool is_for_lock)
 {
 	struct blocker_search b = {
-	    .search = {c, o->has_waited || c->no_wait, visit_wanted}, .waiter = o, .is_for_lock = is_for_lock};
+	    .search = {c, o->has_waited || c->no_wait, .visit = visit_wanted}, .waiter = o, .is_for_lock = is_for_lock};
 	const struct claim_entry *e = o->has_write_lock ? NULL : claim_index_find(&s->wanted, &b.search);
 
 	return e != NULL ? (struct wait_edge){e->owner, c, HARM_QUEUE, is_for_lock, 0} : (struct wait_edge){0};

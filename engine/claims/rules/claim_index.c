@@ -9,6 +9,7 @@ struct claim_group {
 	LIST_ENTRY(claim_group) listed;
 	struct claim_shape shape;
 	uint64_t hash;
+	bool is_apart;         /* its entries have one owner */
 	struct claim_list all; /* never empty */
 };
 
@@ -69,32 +70,57 @@ static void detach(const struct claim_link *link)
 
 /* ---- the index */
 
-static struct claim_group *group_for(struct claim_index *x, const struct claim_shape *shape)
+static bool is_group_of(const struct claim_group *g, const struct claim_owner *o)
 {
+	return g->is_apart && g->all.oldest->entry->owner == o;
+}
+
+static bool belongs_in(const struct claim_group *g, const struct claim_entry *e, bool is_apart)
+{
+	if (!claim_shapes_equal(&g->shape, &e->claim->shape))
+		return false;
+	return is_apart ? is_group_of(g, e->owner) && g->shape.has_old_rows == e->claim->shape.has_old_rows
+			: !g->is_apart;
+}
+
+static struct claim_group *group_for(struct claim_index *x, const struct claim_entry *e, bool is_apart)
+{
+	const struct claim_shape *shape = &e->claim->shape;
 	struct claim_group *g;
 
 	LIST_FOREACH(g, &x->groups[shape->table % CLAIM_INDEX_TABLES], listed)
-		if (claim_shapes_equal(&g->shape, shape))
+		if (belongs_in(g, e, is_apart))
 			return g;
 	if ((g = malloc(sizeof(*g))) == NULL)
 		return NULL;
-	*g = (struct claim_group){.shape = *shape};
+	*g = (struct claim_group){.shape = *shape, .is_apart = is_apart};
 	g->hash = mix(mix(mix(shape->table, shape->kind), shape->columns), shape->ranged);
 	LIST_INSERT_HEAD(&x->groups[shape->table % CLAIM_INDEX_TABLES], g, listed);
 	return g;
 }
 
-bool claim_index_add(struct claim_index *x, struct claim_entry *e)
+static bool add(struct claim_index *x, struct claim_entry *e, bool is_apart)
 {
 	struct claim_link *link = e->links;
 
 	assert(e->group == NULL);
-	if ((e->group = group_for(x, &e->claim->shape)) == NULL)
+	if ((e->group = group_for(x, e, is_apart)) == NULL)
 		return false;
 	append(&e->group->all, link, e);
 	for (uint64_t left = e->claim->shape.pinned; left != 0;)
 		append(&x->values[slot_of(e->group, e->claim, columns_take(&left))], ++link, e);
 	return true;
+}
+
+bool claim_index_add(struct claim_index *x, struct claim_entry *e)
+{
+	return add(x, e, false);
+}
+
+bool claim_index_add_apart(struct claim_index *x, struct claim_entry *e)
+{
+	assert(e->owner != NULL);
+	return add(x, e, true);
 }
 
 void claim_index_remove(struct claim_entry *e)
@@ -137,7 +163,7 @@ static const struct claim_entry *find_in_group(const struct claim_index *x, cons
 		const enum claim_visit visit =
 		    link->entry->group == g ? search->visit(search, link->entry) : VISIT_NEXT;
 
-		if (visit != VISIT_NEXT)
+		if (visit != VISIT_NEXT && (visit != VISIT_NEXT_OWNER || g->is_apart))
 			return visit == VISIT_FOUND ? link->entry : NULL;
 		link = search->is_oldest_first ? link->newer : link->older;
 	}
@@ -151,7 +177,8 @@ const struct claim_entry *claim_index_find(const struct claim_index *x, struct c
 	const struct claim_group *g;
 
 	LIST_FOREACH(g, &x->groups[shape->table % CLAIM_INDEX_TABLES], listed)
-		if (claim_shapes_conflict(&g->shape, shape) && (found = find_in_group(x, g, search)) != NULL)
+		if (claim_shapes_conflict(&g->shape, shape) && !is_group_of(g, search->ignored) &&
+		    (found = find_in_group(x, g, search)) != NULL)
 			return found;
 	return NULL;
 }

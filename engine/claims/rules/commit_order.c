@@ -71,7 +71,7 @@ static enum claim_visit visit_committed(struct claim_search *search, const struc
 	if (e->owner == NULL && e->commit <= o->history_from)
 		return VISIT_NEXT_GROUP;
 	if (e->owner != NULL && (e->owner == o || !owner_is_committing(e->owner)))
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
 	return commit_order_hides(o, search->claim, e->claim) ? VISIT_FOUND : VISIT_NEXT;
 }
 
@@ -83,7 +83,8 @@ static bool may_miss_higher_key(const struct scheduler *s, const struct claim_ow
 void commit_order_check_read(const struct scheduler *s, struct claim_owner *o, const struct row_claim *read)
 {
 	union claim_buffer buffer;
-	struct owner_search higher = {{read_of_higher_keys(&buffer, o, read), .visit = visit_committed}, o};
+	struct owner_search higher = {{read_of_higher_keys(&buffer, o, read), .visit = visit_committed, .ignored = o},
+				      o};
 
 	if (higher.search.claim == NULL)
 		return;
@@ -142,7 +143,8 @@ static enum claim_visit visit_passed(struct claim_search *search, const struct c
 void commit_order_mark_passed(struct scheduler *s, struct claim_owner *committer)
 {
 	for (const struct claim_entry *e = committer->asked; e != NULL; e = e->next) {
-		struct passed_search passed = {{.claim = e->claim, .visit = visit_passed}, committer};
+		struct passed_search passed = {{.claim = e->claim, .visit = visit_passed, .ignored = committer},
+					       committer};
 
 		if (e->claim->shape.kind == CLAIM_WRITE)
 			claim_index_find(&s->held, &passed.search);

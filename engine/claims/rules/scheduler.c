@@ -7,6 +7,9 @@
 
 #include "common/base/array.h"
 
+/* An owner's further claims get groups of their own. Each search looks at each group, so few owners may have any. */
+#define SHARED_CLAIMS_MAX 1024
+
 #define SMALL_REQUEST_MAX 64 /* claims */
 
 /* ---- lists and chains */
@@ -35,13 +38,15 @@ void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o)
 }
 
 /* False: memory was short for an entry. */
-static bool index_chain(struct claim_entry *chain, struct claim_index *x)
+static bool index_chain(struct scheduler *s, struct claim_entry *chain, struct claim_index *x)
 {
 	bool is_complete = true;
 
 	for (struct claim_entry *e = chain; e != NULL; e = e->next) {
+		const bool is_apart = x == &s->held && e->position >= SHARED_CLAIMS_MAX; /* A queue needs one order. */
+
 		claim_index_remove(e);
-		is_complete &= claim_index_add(x, e);
+		is_complete &= is_apart ? claim_index_add_apart(x, e) : claim_index_add(x, e);
 	}
 	return is_complete;
 }
@@ -128,7 +133,7 @@ static void note_locks(struct scheduler *s, struct claim_owner *o)
 
 static void grant(struct scheduler *s, struct claim_owner *o)
 {
-	if (!index_chain(o->asked, &s->held) && s->has_seen_locks) {
+	if (!index_chain(s, o->asked, &s->held) && s->has_seen_locks) {
 		scheduler_refuse(s, o, FAILURE_MEMORY);
 		return;
 	}
@@ -240,7 +245,7 @@ static void check(struct scheduler *s, struct claim_owner *o)
 		s->counters.waiters++;
 		s->counters.waits += !o->has_waited;
 		o->has_waited = true;
-		index_chain(o->asked, &s->wanted); /* Others may overtake a missing entry. */
+		index_chain(s, o->asked, &s->wanted); /* Others may overtake a missing entry. */
 	}
 	set_blocker(o, &b);
 	break_cycle(s, o);
@@ -299,6 +304,26 @@ static void complete_step(struct claim_owner *o)
 	}
 }
 
+static bool is_blocked_as_before(const struct scheduler *s, const struct claim_owner *o)
+{
+	struct wait_edge now;
+
+	if (o->blocked_claim == NULL)
+		return false;
+	now = blockers_find_holder(s, o, o->blocked_claim, o->waits_for_lock);
+	return now.blocker == o->blocker && now.harm == o->harm;
+}
+
+/* A check compares all claims of a request, so a large commit must not get one for each statement of its blocker. */
+static void uncheck_freed_dependents(struct scheduler *s, struct claim_owner *o)
+{
+	for (struct claim_owner *waiter = TAILQ_FIRST(&o->dependents), *next; waiter != NULL; waiter = next) {
+		next = TAILQ_NEXT(waiter, listed);
+		if (!is_blocked_as_before(s, waiter))
+			move_to(waiter, &s->unchecked);
+	}
+}
+
 static void drop_transient_claims(struct scheduler *s, struct claim_owner *o)
 {
 	struct claim_entry *dropped = NULL;
@@ -316,7 +341,7 @@ static void drop_transient_claims(struct scheduler *s, struct claim_owner *o)
 		return;
 	own_claims_drop_transient(o);
 	free_chain(s, &dropped);
-	scheduler_uncheck_dependents(s, o);
+	uncheck_freed_dependents(s, o);
 	scheduler_check_all(s);
 }
 

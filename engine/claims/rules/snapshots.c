@@ -20,7 +20,7 @@ static enum claim_visit visit_write(struct claim_search *search, const struct cl
 	const struct claim_owner *writer = CONTAINER_OF(search, struct write_search, search)->writer;
 
 	if (writer != NULL ? e->owner != writer : !has_claimed_commit(e->owner))
-		return VISIT_NEXT;
+		return VISIT_NEXT_OWNER;
 	return row_claims_conflict(search->claim, e->claim) ? VISIT_FOUND : VISIT_NEXT;
 }
 

@@ -131,7 +131,7 @@ static bool has_slow_blocker(const struct scheduler *s, const struct claim_owner
 {
 	union claim_buffer buffer;
 	struct slow_search slow = {
-	    {row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS), true, visit_transaction},
+	    {row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS), true, .visit = visit_transaction},
 	    o,
 	    s->now_ms,
 	    turn_ms};

@@ -4,6 +4,7 @@
 #include "common/api/typed_value.h"
 #include "common/sql/cursor.h"
 #include "engine/claims/rules/claim_index.h"
+#include "engine/claims/rules/scheduler.h"
 #include "tests/unit/unit.h"
 
 #define LONG_TEXT "'2026-12-30T13:01:57.123456+00:00"
@@ -106,7 +107,7 @@ UNIT_TEST(the_index_finds_each_conflict)
 	for (int i = 0; i < COUNT; i++)
 		claim_index_add(x, entries[i] = claim_entry_create(random_claim(&buffer, &seed)));
 	for (int round = 0; round < 1000; round++) {
-		struct counting_search s = {.search = {random_claim(&buffer, &seed), round % 2, visit}};
+		struct counting_search s = {.search = {random_claim(&buffer, &seed), round % 2, .visit = visit}};
 
 		claim_index_remove(entries[round * 7 % COUNT]);
 		claim_index_add(x, entries[round * 7 % COUNT]);
@@ -138,6 +139,34 @@ UNIT_TEST(a_search_skips_the_other_rows_of_a_tenant)
 	buffer.claim.shape.kind = CLAIM_WRITE;
 	CU_ASSERT_PTR_NULL(claim_index_find(x, &s.search));
 	CU_ASSERT(s.visits >= 1 && s.visits < 10);
+	free_index(x, entries, COUNT);
+}
+
+static enum claim_visit visit_owner(struct claim_search *search, const struct claim_entry *e)
+{
+	return visit(search, e) == VISIT_FOUND ? VISIT_FOUND : VISIT_NEXT_OWNER;
+}
+
+UNIT_TEST(a_search_skips_a_large_owner_at_once_but_no_other)
+{
+	enum { COUNT = 1000, SHARED_COUNT = 2 };
+	struct claim_index *x = calloc(1, sizeof(*x));
+	struct claim_entry *entries[COUNT];
+	struct claim_owner owners[2];
+	union claim_buffer buffer;
+	struct counting_search s = {.search = {.claim = &buffer.claim, .visit = visit_owner, .ignored = &owners[0]}};
+
+	for (int i = 0; i < COUNT; i++) {
+		narrow(row_claim_init(&buffer, CLAIM_READ, 1, ALL_COLUMNS), 0, COMPARE_EQUAL, i);
+		entries[i] = claim_entry_create(&buffer.claim);
+		entries[i]->owner = &owners[i % 2];
+		(i < SHARED_COUNT ? claim_index_add : claim_index_add_apart)(x, entries[i]);
+	}
+	row_claim_init(&buffer, CLAIM_WRITE, 1, ALL_COLUMNS);
+	CU_ASSERT_PTR_NULL(claim_index_find(x, &s.search));
+	UNIT_EQ(s.visits, SHARED_COUNT + 1);
+	s.wanted = entries[COUNT - 1];
+	CU_ASSERT_PTR_EQUAL(claim_index_find(x, &s.search), s.wanted);
 	free_index(x, entries, COUNT);
 }
 
