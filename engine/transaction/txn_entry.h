@@ -8,13 +8,22 @@
 
 #include "engine/transaction/read_proof.h"
 
+enum savepoint_use {
+	SAVEPOINT_NONE,
+	SAVEPOINT_OPENS,
+	SAVEPOINT_ROLLS_BACK,
+	SAVEPOINT_RELEASES,
+};
+
 struct txn_entry {
-	struct txn_entry *next, *next_effect;
+	struct txn_entry *next, *next_effect, *previous_effect;
 	struct query_statement statement; /* without its parameters */
 	struct read_set *proof;           /* owned; may be NULL */
 	struct remote_reads *remote;      /* held; may be NULL */
 	uint64_t shown;
 	uint32_t packed_len;
+	uint32_t depth;    /* of savepoints after it, with that of BEGIN */
+	uint8_t savepoint; /* an enum savepoint_use */
 	bool wants_rows, hashes_rows, is_restricted;
 	bool follows_clock; /* a replay on newer data gives it the current time */
 	bool is_empty;      /* see read_committed.h; it has only its struct counter_values packed */

@@ -4,8 +4,6 @@
 #include <assert.h>
 #include <string.h>
 
-#include "engine/transaction/txn_entry.h"
-
 /* A write that makes a short log take longer than this counts as one that changes what it shows. */
 #define CHECK_OPS_MAX (10 * TXN_LOG_SHORT_OPS)
 
@@ -72,6 +70,11 @@ static struct txn_entry *create_entry(const struct txn_log *log, const struct ex
 	return NULL;
 }
 
+static struct txn_entry **link_after(struct txn_log *log, struct txn_entry *effect)
+{
+	return effect != NULL ? &effect->next_effect : &log->first_effect;
+}
+
 bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost cost, struct read_set *proof,
 		 size_t bytes_max)
 {
@@ -88,7 +91,8 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost
 	*(end->last != NULL ? &end->last->next : &log->first) = e;
 	end->last = e;
 	if (x->has_effect) {
-		*(end->last_effect != NULL ? &end->last_effect->next_effect : &log->first_effect) = e;
+		*link_after(log, end->last_effect) = e;
+		e->previous_effect = end->last_effect;
 		end->last_effect = e;
 		end->effect_count++;
 		end->changed_rows += (uint64_t)x->counters.changes;
@@ -102,6 +106,42 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost
 	return true;
 }
 
+/* After this RELEASE or ROLLBACK TO, the transaction may be as it was after an earlier effect. Returns that, or NULL. */
+static struct txn_entry *find_same_state(const struct txn_entry *last, size_t *count)
+{
+	struct txn_entry *e = last->previous_effect;
+
+	for (*count = 1; e != NULL && e->savepoint != SAVEPOINT_NONE && e->depth > last->depth; ++*count)
+		e = e->previous_effect;
+	if (e == NULL || e->depth != last->depth)
+		return NULL;
+	if (last->savepoint == SAVEPOINT_RELEASES)
+		return e;
+	return e->savepoint == SAVEPOINT_OPENS || e->savepoint == SAVEPOINT_ROLLS_BACK ? e : NULL;
+}
+
+/* The void entries stay in the list of all, so that earlier marks remain valid. */
+void txn_log_note_savepoints(struct txn_log *log, enum savepoint_use use, size_t depth)
+{
+	struct txn_entry *last = log->end.last, *same;
+	size_t count;
+
+	assert(last != NULL && last == log->end.last_effect);
+	last->savepoint = use;
+	last->depth = (uint32_t)depth;
+	if (use == SAVEPOINT_NONE || use == SAVEPOINT_OPENS || (same = find_same_state(last, &count)) == NULL)
+		return;
+	same->next_effect = NULL;
+	log->end.last_effect = same;
+	log->end.effect_count -= count;
+	log->end.void_count += count;
+}
+
+static size_t read_count(const struct txn_log_mark *end)
+{
+	return end->count - end->effect_count - end->void_count;
+}
+
 void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark)
 {
 	struct txn_entry **link = mark->last != NULL ? &mark->last->next : &log->first, *e;
@@ -111,7 +151,10 @@ void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark)
 		*link = e->next;
 		txn_entry_free(e);
 	}
-	*(mark->last_effect != NULL ? &mark->last_effect->next_effect : &log->first_effect) = NULL;
+	*link_after(log, mark->last_effect) = NULL;
+	if (mark->void_count != log->end.void_count) /* Its savepoints are open again. */
+		for (e = mark->last_effect; e != NULL; e = e->previous_effect)
+			*link_after(log, e->previous_effect) = e;
 	log->end = *mark;
 }
 
@@ -143,7 +186,7 @@ bool txn_log_is_large(const struct txn_log *log)
 void txn_log_move(struct txn_log *log)
 {
 	log->end.has_moved = true;
-	log->end.replayed += log->end.count - log->end.effect_count + log->end.of_all.ops / OPS_OF_A_REPLAYED;
+	log->end.replayed += read_count(&log->end) + log->end.of_all.ops / OPS_OF_A_REPLAYED;
 }
 
 bool txn_replays_are_many(size_t replayed, size_t of_one)
@@ -159,12 +202,12 @@ bool txn_log_is_replayed_often(const struct txn_log *log)
 size_t txn_log_count_to_last_read(const struct txn_log *log)
 {
 	const struct txn_entry *effect = log->first_effect;
-	size_t count = 0, reads = log->end.count - log->end.effect_count;
+	size_t count = 0, reads = read_count(&log->end);
 
 	for (const struct txn_entry *e = log->first; reads > 0; e = e->next, count++) {
 		if (e == effect)
 			effect = e->next_effect;
-		else
+		else if (e->savepoint == SAVEPOINT_NONE)
 			reads--;
 	}
 	return count;
@@ -219,7 +262,7 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 	     i++, e = scope == REPLAY_ALL ? e->next : e->next_effect) {
 		if (e == effect)
 			effect = e->next_effect;
-		else if (i < log->deferred_count)
+		else if (i < log->deferred_count || e->savepoint != SAVEPOINT_NONE)
 			continue;
 		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
 			renew_memory_limits(&on->conn->guard);

@@ -9,7 +9,7 @@
 #define GRIZZLY_ENGINE_TRANSACTION_TXN_LOG_H
 
 #include "engine/transaction/new_tables.h"
-#include "engine/transaction/read_proof.h"
+#include "engine/transaction/txn_entry.h"
 
 /* Up to here a log is short: it can be replayed in about a millisecond. */
 #define TXN_LOG_SHORT_COUNT 64
@@ -34,8 +34,6 @@ struct conn_state conn_state_get(const struct query_conn *c);
 enum query_code conn_state_set(struct query_conn *c, const struct conn_state *state, struct query_error *error);
 void conn_state_reset(struct query_conn *c); /* for whoever uses the connection next */
 
-struct txn_entry;
-
 /* The CPU time is an estimate, which leaves out the first few short statements. */
 struct txn_cost {
 	uint64_t ops, cpu_us;
@@ -45,6 +43,7 @@ struct txn_cost {
 struct txn_log_mark {
 	struct txn_entry *last, *last_effect;
 	size_t count, effect_count, bytes;
+	size_t void_count; /* savepoint statements that have enclosed no effect; no replay runs them */
 	struct txn_cost of_all, of_effects;
 	uint64_t changed_rows;
 	size_t early_count;  /* of the statements up to the last read with which the log was still short */
@@ -79,6 +78,8 @@ struct txn_log {
  * room for a statement that has an effect, and the transaction cannot go on from this log. */
 bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost cost, struct read_set *proof,
 		 size_t bytes_max);
+/* Describes the statement that was added last, if it has an effect. depth is that of the connection's savepoints. */
+void txn_log_note_savepoints(struct txn_log *log, enum savepoint_use use, size_t depth);
 void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark);
 void txn_log_clear(struct txn_log *log);
 bool txn_log_is_short(const struct txn_log *log);
