@@ -43,10 +43,15 @@ static bool may_succeed_again(const struct job_adoption *a, enum adoption_outcom
 	return outcome == ADOPTION_TRANSACTION;
 }
 
-/* The run has taken the place of the writer thread in vain, and the next write with this SQL would fare no better. */
+/* The run has taken the place of the writer thread in vain, and the next write with this SQL would fare no better. That
+ * does not hold after a wait for a transaction, because later ones queue behind the job's claims. */
 static void note_spoiled(struct writer *w, const struct write_job *job, enum adoption_outcome outcome)
 {
-	if (job->adoption.hold_us == 0 || outcome == ADOPTION_REPEATED)
+	const struct job_adoption *a = &job->adoption;
+
+	if (a->hold_us == 0 || outcome == ADOPTION_REPEATED)
+		return;
+	if (a->has_released_tables && may_succeed_again(a, outcome) && a->refusals + 1 < PRIVATE_RUNS_MAX)
 		return;
 	pthread_mutex_lock(&w->mutex);
 	time_slice_note_spoiled(&w->history, job->sql_hash, clock_mono_us());

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from support import long_writes
-from support.claims import PATIENT, parallel, read_committed
+from support.claims import PATIENT, claim_metric, parallel, read_committed
 from support.group_claims import in_background
 from support.harness import scenario
 from support.hrana import open_stream
@@ -115,6 +115,20 @@ def the_write_lock_waits_for_a_write_of_known_time(c: Any) -> None:
         open_stream(c).run("BEGIN IMMEDIATE", SHORT, "COMMIT")
         write.result()
     assert (value(c, 1), value(c, 2)) == (1000000, 1)
+
+
+@scenario(replicas=0, settings=SETTINGS, timeout_s=120)
+def a_write_that_has_waited_for_a_transaction_runs_privately_again(c: Any) -> None:
+    c.ok(SCHEMA)
+    teach_time(c, 1000000)
+    holder, before = parallel(c).run("BEGIN", "UPDATE t SET n = -1 WHERE id = 1"), trials(c)
+    with has_outcomes(c, page_changed=1, adopted=1):
+        write = in_background(lambda: c.ok(ADD_COUNT, params=[1000000]))
+        await_private_run(c, write, before)
+        c.wait(lambda: claim_metric(c, "waiters") == 1, 60, "the end of its first run")
+        holder.run("COMMIT")
+        write.result()
+    assert value(c, 1) == 1000000
 
 
 @scenario(replicas=0, settings=SETTINGS, tsan=True)
