@@ -16,7 +16,6 @@
 
 #define QUERIES_MAX           200
 #define SOURCE_STATEMENTS_MAX 32
-#define PROBE_OPS_MAX         200000             /* for a statement and its triggers: a few milliseconds */
 #define PROBE_MEMORY_MAX      ((size_t)16 << 20) /* It counts against the request, and cannot spill to a file. */
 #define PROBE_VALUE_BYTES_MAX (1 << 20)
 

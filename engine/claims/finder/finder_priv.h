@@ -8,6 +8,7 @@
 
 #define SCAN_TERMS_MAX 12
 #define SCAN_ORDER_MAX 6
+#define PROBE_OPS_MAX  200000 /* for a statement and its triggers: a few milliseconds */
 
 /* A way to scan a table that SQLite has considered. */
 struct scan_plan {
@@ -30,6 +31,13 @@ struct scan_plan {
 
 	/* Sets of columns, which comparisons_may_convert() fills as it needs them. */
 	uint64_t examined, compared_with_constants;
+};
+
+/* A cursor of the program that SQLite has compiled for the source. */
+struct real_cursor {
+	int64_t number, root;
+	bool has_loop;    /* rather than only follow another cursor */
+	size_t key_count; /* the first columns of its b-tree, by which it searches */
 };
 
 /* A statement as the probe runs it. */
@@ -55,6 +63,8 @@ struct probe_query {
 	sqlite3_stmt *select;                                        /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
 	size_t plan_count, plan_capacity;
+	struct real_cursor *cursors;
+	size_t cursor_count, cursor_capacity;
 
 	/* If an INSERT's rows may meet existing ones, the SELECT yields them, with these columns of the target. */
 	int *inserted;
@@ -155,6 +165,7 @@ struct claim_finder {
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
 	bool fetches_rows;
+	bool passes_where;        /* its only scan leaves the whole WHERE to the source */
 	bool is_last_scan_by_key; /* a unique one, with one value that needs no conversion */
 	bool has_inexact_values;  /* it has used a truncated, unknown or random one */
 	struct proposed_rows proposed;
@@ -193,8 +204,19 @@ bool write_ignores_conflicts(const struct schema_object *target, const struct sq
 bool write_may_skip_duplicates(const struct schema_object *target, const struct sql_outline *write);
 bool virtual_write_may_skip(const struct schema_object *table, const struct sql_outline *write, bool inherits_ignore);
 
+/* ---- real_plan.c */
+
+/* Sets the cursors of f->query. It has none if the source cannot compile the SELECT. */
+void real_plan_read(struct claim_finder *f, struct sql_lexer select, const struct fired_row *row);
+/* How many of the columns by which the real plan searches t are not among `compared`. */
+int real_plan_missing_keys(const struct probe_query *q, const struct claim_table *t, uint64_t compared);
+/* Runs the client's SELECT on the source, and returns the number of its operations, or ops_max. */
+uint64_t real_plan_measure(struct claim_finder *f, uint64_t ops_max);
+
 /* ---- statement_reads.c */
 
+/* For a statement with the parameters of f->query. row is as in struct probed_sql. */
+void bind_parameters(struct claim_finder *f, struct sql_cursor *statement, const struct fired_row *row);
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql);
 void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed);
 
@@ -250,8 +272,9 @@ bool comparisons_name_collation(struct sql_lexer select, const struct claim_sche
 
 int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite3_index_info *info); /* xBestIndex */
 /* Returns the SELECT for the source, for sqlite3_free(). It yields each column by its cid, and then the rowid. Its
- * parameters are the values of the terms. `converting` has a bit for each term that may convert. */
-char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting);
+ * parameters are the values of the terms. `converting` has a bit for each term that may convert. `select` may be NULL;
+ * otherwise it has no other scan and no parameters, and its WHERE applies too. */
+char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting, const char *select);
 
 static inline bool scan_term_has_value(const struct scan_term *term)
 {

@@ -387,7 +387,7 @@ static void compare_negations(struct buf *select)
 	}
 }
 
-static bool prepare(struct claim_finder *f, struct sql_lexer select)
+static bool prepare(struct claim_finder *f, struct sql_lexer select, const struct fired_row *row)
 {
 	struct probe_query *q = f->query;
 	struct probe_text plain = {0};
@@ -405,6 +405,8 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 		compare_negations(&plain.text);
 	parameters_finish(&plain.text);
 	guard_set_preparing(true);
+	if (!q->has_one_scan && f->source->remote == NULL && sql_has_token(select.p, select.end, "FROM"))
+		real_plan_read(f, select, row);
 	if (!plain.text.failed)
 		rc = sql_open_cached(f->probe, &q->select, (const char *)plain.text.data).rc;
 	guard_set_preparing(false);
@@ -455,7 +457,7 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 	q->lacks_tables = f->committed != NULL && claim_schema_lacks_tables(&f->schema, sql->text);
 	q->names_rowid = select.len > 0 && names_rowid(f, sql_span(&select));
 	if (!q->is_coarse && select.len > 0)
-		q->is_coarse = !prepare(f, sql_span(&select));
+		q->is_coarse = !prepare(f, sql_span(&select), sql->row);
 	buf_fini(&numbered);
 	buf_fini(&select);
 	return q;
@@ -467,6 +469,7 @@ void probe_query_free(void *query)
 
 	sqlite3_finalize(q->select); /* repeats an old step's error */
 	free(q->plans);
+	free(q->cursors);
 	free(q->inserted);
 	free(q->row_parameters);
 	free(q);

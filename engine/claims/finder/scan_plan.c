@@ -1,12 +1,14 @@
 /* scan_plan.c - see finder_priv.h: takes a scan's conditions and order from SQLite, and passes them on to the source. */
 #include "engine/claims/finder/finder_priv.h"
 
+#include <math.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
 
-#define PLANS_MAX  256
-#define TABLE_ROWS 1e6 /* SQLite assumes about as many without statistics */
+#define PLANS_MAX        256
+#define MISSING_KEY_COST 1e9
+#define TABLE_ROWS       1e6 /* SQLite assumes about as many without statistics */
 
 /* NULL: the probe evaluates this operator itself. */
 static const char *operator_text(int op)
@@ -133,8 +135,9 @@ static double rows_by_index(const struct table_index *x, struct restrictions r)
 	return prefix < x->order_count && (r.compared & COLUMN_BIT(x->order[prefix])) ? rows / 4 : rows;
 }
 
-/* The estimates make the probe join tables in about the order of the real plan. */
-static void estimate(struct scan_plan *p, sqlite3_index_info *info)
+/* A scan is prohibitive without the keys that the real plan has for it. So the probe joins the tables in the real order
+ * wherever one supplies another's key, and the estimates decide the rest. */
+static void estimate(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
 {
 	const struct claim_table *t = p->table;
 	const struct restrictions r = restrictions_of(p);
@@ -147,7 +150,7 @@ static void estimate(struct scan_plan *p, sqlite3_index_info *info)
 			rows = by_index;
 	}
 	p->is_unique = rows <= 1;
-	info->estimatedCost = 10 + rows;
+	info->estimatedCost = (10 + rows) * pow(MISSING_KEY_COST, real_plan_missing_keys(q, t, r.compared));
 	info->estimatedRows = 1 + (sqlite3_int64)(rows / (2 + 4 * p->term_count));
 }
 
@@ -214,7 +217,7 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	if (q->may_stop && is_order_required(q, info))
 		take_order(&p, info);
 	take_terms(&p, q, info);
-	estimate(&p, info);
+	estimate(&p, q, info);
 	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
 	if (q->names_rowid && t->rowid >= 0) /* SQLite does not report it among the used columns. */
 		p.reads |= COLUMN_BIT(t->rowid);
@@ -265,7 +268,7 @@ static void put_conditions(sqlite3_str *out, const struct scan_plan *p, int list
 		const char *name = name_of(p->table, p->terms[i].column);
 
 		parameters += i == p->list_term ? list_length : scan_term_has_value(&p->terms[i]);
-		sqlite3_str_appendall(out, i == 0 ? " WHERE (" : " AND (");
+		sqlite3_str_appendall(out, " AND (");
 		put_term(out, p, i, list_length);
 		if (converting & 1u << i) {
 			sqlite3_str_appendf(out, " OR \"%w\" >= '' AND \"%w\" < x''", name, name);
@@ -276,7 +279,24 @@ static void put_conditions(sqlite3_str *out, const struct scan_plan *p, int list
 	}
 }
 
-char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting)
+/* Follows the table's name. If this drops a row that the probe would keep, the scan only ends later and claims more. */
+static void put_alias_and_where(sqlite3_str *out, const char *select)
+{
+	struct sql_lexer l = {select, select + strlen(select)}, from, where;
+	struct sql_token alias;
+
+	sql_take_clause(&l, "SELECT", STOP_AT_ANY_CLAUSE);
+	from = sql_take_clause(&l, "FROM", STOP_AT_ANY_CLAUSE);
+	where = sql_take_clause(&l, "WHERE", STOP_AT_ANY_CLAUSE);
+	alias = sql_take_from_item(&from).alias;
+	if (alias.kind == SQL_TOKEN_END || clause_is_empty(where))
+		sqlite3_str_appendall(out, " WHERE 1");
+	else
+		sqlite3_str_appendf(out, " AS %.*s WHERE (%.*s)", (int)(alias.end - alias.start), alias.start,
+				    (int)(where.end - where.p), where.p);
+}
+
+char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting, const char *select)
 {
 	const struct claim_table *t = p->table;
 	sqlite3_str *out = sqlite3_str_new(NULL);
@@ -290,6 +310,7 @@ char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned convert
 	}
 	sqlite3_str_appendf(out, "%s FROM main.\"%w\"", t->sql.rowid_name != NULL ? t->sql.rowid_name : "NULL",
 			    t->sql.name);
+	put_alias_and_where(out, select != NULL ? select : "");
 	put_conditions(out, p, list_length, converting);
 	for (int i = 0; i < p->order_count; i++)
 		sqlite3_str_appendf(out, "%s \"%w\"%s", i == 0 ? " ORDER BY" : ",", name_of(t, p->order[i].column),

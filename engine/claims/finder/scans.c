@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "engine/probe/stand_ins.h"
 
@@ -105,12 +106,17 @@ static int bind_terms(const struct scan *s, sqlite3_value **values)
 
 static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 {
+	char *select = s->finder->passes_where ? sqlite3_expanded_sql(s->finder->query->select) : NULL;
 	int rc = SQLITE_OK;
 
 	s->rows_hash = s->plan->hash + ((uint64_t)list_length << SCAN_TERMS_MAX) + s->converting;
+	if (select != NULL)
+		s->rows_hash = XXH3_64bits_withSeed(select, strlen(select), s->rows_hash);
 	s->rows = lru_take(claim_finder_statements(s->finder->source), s->rows_hash);
 	if (s->rows == NULL)
-		rc = sql_prepare(s->finder->source->db, &s->rows, scan_plan_sql(s->plan, list_length, s->converting));
+		rc = sql_prepare(s->finder->source->db, &s->rows,
+				 scan_plan_sql(s->plan, list_length, s->converting, select));
+	sqlite3_free(select);
 	if (rc == SQLITE_OK && (rc = bind_terms(s, values)) == SQLITE_OK)
 		return next_row(&s->base);
 	close_rows(s);

@@ -41,6 +41,24 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 	return true;
 }
 
+static bool add_root(struct claim_schema *s, const char *name, int64_t page)
+{
+	if (!ARRAY_RESERVE(s->roots, s->root_capacity, s->root_count + 1))
+		return false;
+	s->roots[s->root_count++] = (struct named_root){XXH3_64bits(name, strlen(name)), page};
+	return true;
+}
+
+int64_t claim_schema_root(const struct claim_schema *s, const char *name)
+{
+	const uint64_t hash = XXH3_64bits(name, strlen(name));
+
+	for (size_t i = 0; i < s->root_count; i++)
+		if (s->roots[i].name_hash == hash)
+			return s->roots[i].page;
+	return 0;
+}
+
 /* Returns the virtual table whose name begins that of a shadow table, or NULL. */
 static struct schema_object *find_owner(const struct claim_schema *s, const char *shadow)
 {
@@ -91,7 +109,8 @@ int claim_schema_read(struct claim_schema *s, sqlite3 *db, const struct extensio
 	while (sql_next(&q)) {
 		/* This must come before sql_text(), which converts the name. */
 		s->encoding = sqlite3_value_encoding(sqlite3_column_value(q.stmt, 0));
-		if (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q))
+		if (!add_root(s, sql_text(&q, 0), sql_int(&q, 4)) ||
+		    (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q)))
 			sql_check(&q, SQLITE_NOMEM);
 	}
 	if (sql_close(&q) != SQLITE_OK)
@@ -112,6 +131,7 @@ void claim_schema_fini(struct claim_schema *s)
 		claim_table_free(s->objects[i].table);
 	}
 	free(s->objects);
+	free(s->roots);
 	*s = (struct claim_schema){0};
 }
 

@@ -17,6 +17,7 @@
 struct table_index {
 	int order[KEY_COLUMNS_MAX]; /* its columns before the first expression */
 	size_t order_count;
+	int64_t root;     /* its first page */
 	uint64_t columns; /* also those in its expressions */
 	uint64_t filter;  /* those in its WHERE */
 	bool is_unique, has_descending;
@@ -37,6 +38,7 @@ struct table_reference {
 
 struct claim_table {
 	uint64_t id;
+	int64_t root;
 	struct sql_table sql;
 	const struct extensions *extensions;
 	struct {
@@ -98,6 +100,11 @@ struct claim_schema {
 	const struct extensions *extensions;
 	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
 	size_t count, capacity, first_trigger;
+	struct named_root {
+		uint64_t name_hash;
+		int64_t page;
+	} * roots; /* also of internal indexes */
+	size_t root_count, root_capacity;
 	int encoding;             /* SQLITE_UTF8, SQLITE_UTF16LE or SQLITE_UTF16BE */
 	bool has_or_fail;         /* or RAISE(FAIL), so a failed statement may keep some of its rows */
 	bool has_last_rowid_call; /* of last_insert_rowid(), probably in a trigger */
@@ -110,6 +117,8 @@ void claim_schema_fini(struct claim_schema *s);
 /* These find no trigger. NULL: there is no such object. */
 struct schema_object *claim_schema_find(const struct claim_schema *s, const char *name);
 struct schema_object *claim_schema_find_token(const struct claim_schema *s, const struct sql_token *name);
+
+int64_t claim_schema_root(const struct claim_schema *s, const char *name); /* 0: it has no b-tree of its own */
 
 /* Whether one of the keywords is in a view that the text may read, at any depth. Without memory the answer is yes. */
 bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords);

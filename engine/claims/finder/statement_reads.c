@@ -1,13 +1,19 @@
 /* statement_reads.c - see finder_priv.h: runs statements on the probe. */
 #include "engine/claims/finder/finder_priv.h"
 
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "engine/query/bind.h"
+#include "engine/query/functions/sql_functions.h"
 
 #define CACHED_SQL_BYTES_MAX 8192
 #define SLOW_OPS_MAX         5000000 /* for finding where a LIMIT ends: about 0.1 s */
 #define BOUND_BYTES_MAX      500000
+
+/* Beyond the first budget, the probe of a SELECT gets only a multiple of the statement's own operations. */
+#define FIRST_OPS_MAX    30000
+#define OPS_OF_A_REAL_OP 12
 
 /* NULL: the value is unknown. */
 static const struct query_value *parameter_value(const struct claim_finder *f, const struct fired_row *row,
@@ -25,13 +31,27 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 }
 
 /* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */
-static int bind_truncated(struct claim_finder *f, int index, struct query_value v, size_t bytes_max)
+static int bind_truncated(struct claim_finder *f, sqlite3_stmt *stmt, int index, struct query_value v, size_t bytes_max)
 {
 	if (query_value_has_bytes(&v) && v.data.len >= bytes_max) {
 		v.data.len = bytes_max;
 		f->has_inexact_values = true;
 	}
-	return bind_value(f->query->select, index, &v);
+	return bind_value(stmt, index, &v);
+}
+
+void bind_parameters(struct claim_finder *f, struct sql_cursor *statement, const struct fired_row *row)
+{
+	const size_t bytes_max = row != NULL ? FIRED_VALUE_BYTES_MAX : BOUND_BYTES_MAX;
+
+	for (int i = 0; i < sqlite3_bind_parameter_count(statement->stmt); i++) {
+		const struct query_value *v = parameter_value(f, row, (size_t)i);
+
+		if (v != NULL)
+			sql_check(statement, bind_truncated(f, statement->stmt, i + 1, *v, bytes_max));
+		else
+			f->has_inexact_values = true;
+	}
 }
 
 static int claim_inserted_keys(struct claim_finder *f)
@@ -52,15 +72,7 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 	struct sql_cursor rows = {.stmt = q->select};
 
 	f->fetches_rows = fetches_rows;
-	for (int i = 0; i < sqlite3_bind_parameter_count(q->select); i++) {
-		const struct query_value *v = parameter_value(f, row, (size_t)i);
-
-		if (v != NULL)
-			sql_check(&rows,
-				  bind_truncated(f, i + 1, *v, row != NULL ? FIRED_VALUE_BYTES_MAX : BOUND_BYTES_MAX));
-		else
-			f->has_inexact_values = true;
-	}
+	bind_parameters(f, &rows, row);
 	for (size_t count = 0; !(q->ends_at_error && count > f->direct.inserted) && sql_next(&rows); count++)
 		if (q->inserted_count > 0)
 			sql_check(&rows, claim_inserted_keys(f));
@@ -75,11 +87,64 @@ static bool run_without_rows(struct claim_finder *f, const struct fired_row *row
 	const struct guard spent = f->guard;
 	bool is_complete;
 
-	f->guard.ops_max = spent.ops + spent.ops_max / 4;
+	f->guard.ops_max = spent.ops + MAX(spent.ops_max, PROBE_OPS_MAX) / 4;
 	f->guard.stop = GUARD_GO;
 	is_complete = run(f, row, false);
 	f->guard = spent;
 	return is_complete;
+}
+
+/* Only a statement with a LIMIT gets more time on a slow-query thread. False: it stays here. */
+static bool goes_slow(struct claim_finder *f)
+{
+	if (!f->query->has_limit || !f->may_go_slow || f->source->guard.stop != GUARD_GO)
+		return false;
+	f->source->guard.stop = GUARD_OVER_BUDGET;
+	return true;
+}
+
+/* Whether the statement can run once more without any effect, and the probe can begin anew. */
+static bool can_measure(const struct claim_finder *f)
+{
+	return f->query->is_select && f->set.count == 0 && f->source->remote == NULL && !f->prepared->calls_extension &&
+	       !(f->prepared->calls & CALLS_RANDOM);
+}
+
+/* SQLite may take a shortcut that the probe lacks, such as an index on an expression, or a partial sort. */
+static bool run_in_proportion(struct claim_finder *f)
+{
+	const uint64_t real_ops_max = f->guard.ops_max / OPS_OF_A_REAL_OP;
+	uint64_t real_ops;
+	bool is_complete;
+
+	f->guard.ops_max = FIRST_OPS_MAX;
+	if (run(f, NULL, true))
+		return true;
+	if (f->guard.ops <= FIRST_OPS_MAX || f->source->guard.stop != GUARD_GO)
+		return false;
+	f->guard.stop = GUARD_GO;
+	real_ops = real_plan_measure(f, real_ops_max);
+	if (real_ops == real_ops_max && f->source->guard.ops_max != 0 && goes_slow(f))
+		return false;
+	claim_set_clear(&f->set);
+	f->guard.ops_max = f->guard.ops + FIRST_OPS_MAX / 8 + real_ops * OPS_OF_A_REAL_OP;
+	f->passes_where = f->query->has_one_scan;
+	is_complete = run(f, NULL, true);
+	f->passes_where = false;
+	return is_complete;
+}
+
+static bool run_within_budget(struct claim_finder *f, const struct fired_row *row)
+{
+	if (f->query->has_limit && f->source->guard.ops_max == 0)
+		f->guard.ops_max = SLOW_OPS_MAX;
+	if (can_measure(f))
+		return run_in_proportion(f);
+	if (run(f, row, true))
+		return true;
+	if (f->guard.stop != GUARD_GO)
+		goes_slow(f);
+	return false;
 }
 
 /* False: it has claimed more than the rows that the probe has found. */
@@ -88,12 +153,8 @@ static bool run_or_widen(struct claim_finder *f, const struct fired_row *row)
 	const struct probe_query *q = f->query;
 	const bool is_worth_a_run = f->committed == NULL || !q->is_select || q->has_one_scan; /* is_lookup_by_key() */
 
-	if (q->has_limit && f->source->guard.ops_max == 0)
-		f->guard.ops_max = SLOW_OPS_MAX;
-	if (is_worth_a_run && run(f, row, true))
+	if (is_worth_a_run && run_within_budget(f, row))
 		return true;
-	if (q->has_limit && f->may_go_slow && f->guard.stop != GUARD_GO && f->source->guard.stop == GUARD_GO)
-		f->source->guard.stop = GUARD_OVER_BUDGET;
 	if (q->has_one_scan && run_without_rows(f, row))
 		return false;
 	for (size_t i = 0; i < q->plan_count; i++)

@@ -146,6 +146,7 @@ static struct claim_table *get_columns(const struct claim_schema *s, struct sche
 			return NULL;
 		}
 		t->id = object->id;
+		t->root = claim_schema_root(s, object->name);
 		t->extensions = s->extensions;
 		t->is_utf16 = s->encoding != SQLITE_UTF8;
 		t->sql.is_strict = is_strict(object->sql);
@@ -205,6 +206,8 @@ static int read_index(const struct claim_schema *s, struct claim_table *t, sqlit
 	struct sql_index index;
 	int rc = sql_index_read(&index, db, "main", sql_text(row, INDEX_NAME));
 
+	if ((x.root = claim_schema_root(s, sql_text(row, INDEX_NAME))) == 0) /* the key of a table without a rowid */
+		x.root = t->root;
 	for (size_t i = 0; i < index.count && index.columns[i].cid >= 0; i++) {
 		const int column = claim_table_column(t, index.columns[i].cid);
 
@@ -233,9 +236,11 @@ static int read_indexes(const struct claim_schema *s, struct claim_table *t, sql
 	struct sql_cursor q = sql_open(db, "PRAGMA main.index_list(%Q)", t->sql.name);
 
 	if (t->sql.key.count == 0)
-		sql_check(&q,
-			  add_index(t, &(struct table_index){
-					   {t->rowid}, 1, t->key, .is_unique = true, .is_plain = true, .key = t->key}));
+		sql_check(
+		    &q,
+		    add_index(t,
+			      &(struct table_index){
+				  {t->rowid}, 1, t->root, t->key, .is_unique = true, .is_plain = true, .key = t->key}));
 	while (sql_next(&q))
 		sql_check(&q, read_index(s, t, db, &q));
 	return sql_close(&q);

@@ -2,6 +2,7 @@
 from support.claims import PATIENT, at_once, claim_metric, parallel, waiting
 from support.harness import scenario
 from support.hrana import CLOSE, encode, execute
+from support.metrics import metrics
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 SCHEMA = """
@@ -291,6 +292,65 @@ def a_consumer_that_sorts_a_long_backlog_does_not_block_producers(c):
     assert consumer.value("SELECT id FROM job WHERE state = 'new' ORDER BY rank, id LIMIT 1") == 2
     at_once(c, c.ok, PRODUCE)
     consumer.run(TAKE, "COMMIT")
+
+
+BLOG = """
+CREATE TABLE topic(id INTEGER PRIMARY KEY, at INT, title TEXT, slug TEXT UNIQUE);
+CREATE TABLE reply(id INTEGER PRIMARY KEY, topic INT, slug TEXT, n INT, UNIQUE (slug, n));
+INSERT INTO topic SELECT value, value, 'T' || value, 's' || value FROM generate_series(1, 6000);
+INSERT INTO reply SELECT id, id, slug, 0 FROM topic;
+CREATE INDEX topic_at ON topic(at); CREATE INDEX topic_title ON topic(lower(title));
+CREATE INDEX reply_topic ON reply(topic); ANALYZE topic; ANALYZE reply"""
+REPLIES = "SELECT r.n FROM topic t JOIN reply r ON r.topic = t.id "
+REPLY = "INSERT INTO reply(topic, slug) VALUES (%d, 's' || %d)"
+RETITLE = "UPDATE topic SET title = title || '.' WHERE id = %d"
+# Each case: a page, a write that need not wait for it or None, and a write that must.
+PAGES = [
+    (REPLIES + "ORDER BY t.at DESC LIMIT 20", REPLY % (7, 7), REPLY % (5990, 5990)),
+    (REPLIES + "WHERE t.id > 3000 ORDER BY t.id LIMIT 20", REPLY % (4000, 4000), REPLY % (3010, 3010)),
+    ("SELECT r.n FROM reply r JOIN topic t USING (slug) ORDER BY t.at LIMIT 20", REPLY % (70, 70), REPLY % (3, 3)),
+    (REPLIES + "ORDER BY lower(t.title) LIMIT 20", None, REPLY % (10, 10)),
+    (execute("SELECT id FROM topic t WHERE lower(t.title) = ? ORDER BY id LIMIT 1", "t5000"), RETITLE % 5001,
+     RETITLE % 5000),
+]
+
+
+@scenario(shared=True)
+def the_claims_of_a_page_follow_its_real_plan(c):
+    def slow_reads():
+        return sum(metrics(c)["grizzly_reads_slow_total"].values())
+
+    c.ok(BLOG)
+    for page, free, blocked in PAGES:
+        holder, before = parallel(c).run("BEGIN"), slow_reads()
+        holder.ask(execute(page) if isinstance(page, str) else page)
+        assert slow_reads() == before, page
+        if free:
+            at_once(c, c.ok, free)
+        later = waiting(c, c.ok, blocked)
+        holder.run("COMMIT")
+        later.result()
+    c.ok("DROP TABLE topic; DROP TABLE reply")
+
+
+@scenario(shared=True)
+def a_reader_can_end_any_number_of_savepoints(c):
+    c.ok(SCHEMA)
+    blocks = "SAVEPOINT a; SAVEPOINT b; SELECT 1; ROLLBACK TO b; RELEASE a; ROLLBACK TO kept; " * 300
+    reader = parallel(c).run("BEGIN READONLY", "SAVEPOINT kept")
+    reader.ask({"type": "sequence", "sql": blocks})
+    reader.run("RELEASE kept", "COMMIT")
+
+
+@scenario(shared=True)
+def a_replay_keeps_the_savepoints_that_matter(c):
+    c.ok(SCHEMA)
+    s = parallel(c).run("BEGIN", "SAVEPOINT a", "SAVEPOINT a", "SELECT * FROM vip", "RELEASE a", "ROLLBACK TO a")
+    s.run(bump(1), "SAVEPOINT b", "RELEASE b", "ROLLBACK TO a", "ROLLBACK TO a", bump(2))
+    s.run("SAVEPOINT b", bump(3), "SAVEPOINT c", "ROLLBACK TO c", "ROLLBACK TO b", "RELEASE b", bump(4))
+    c.ok(PRODUCE)
+    s.run("COMMIT")
+    assert c.query("SELECT n FROM person ORDER BY id").rows == [[0], [1], [0], [1]]
 
 
 @scenario(shared=True)
