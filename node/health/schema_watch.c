@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
@@ -12,7 +13,9 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/stale_indexes/stale_indexes.h"
 
-#define LOOK_MS 250
+#define LOOK_MS      250
+#define PAUSE_FACTOR 200 /* Parsing a large schema after each of many migrations takes only so small a share of a core. */
+#define PAUSE_MAX_MS 2000
 
 struct schema_watch {
 	struct store *store;
@@ -72,10 +75,14 @@ static void look(struct schema_watch *w)
 static void run(void *arg)
 {
 	struct schema_watch *w = arg;
+	uint64_t pause_ms;
 
-	do
+	do {
+		const uint64_t began_us = thread_cpu_us();
+
 		look(w);
-	while (thread_tick(&w->thread, LOOK_MS));
+		pause_ms = MIN((thread_cpu_us() - began_us) * PAUSE_FACTOR / 1000, PAUSE_MAX_MS);
+	} while (pause_ms > LOOK_MS ? thread_wait(&w->thread, pause_ms) : thread_tick(&w->thread, LOOK_MS));
 	look(w); /* Commands read the mark while no node runs. */
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/sql/cursor.h"
@@ -14,6 +15,8 @@
 
 #define CID_EXPRESSION (-2) /* in PRAGMA index_info */
 #define HIDDEN_VIRTUAL 2    /* in PRAGMA table_xinfo; a STORED column has 3 */
+
+#define TABLE_BUCKETS 1021
 
 #define FULL_TEXT_LIBRARIES "REAL as text of 17 digits"
 
@@ -100,11 +103,98 @@ static int add(sqlite3 *db, struct computed_indexes *list, struct sql_cursor *ro
 	return sql_close(&q) == SQLITE_OK && (x.name == NULL || x.error == NULL) ? SQLITE_NOMEM : q.rc;
 }
 
+/* ---- a walk over the schema, in which a table precedes its indexes */
+
+struct walk {
+	sqlite3 *db;
+	struct computed_indexes *list;
+	struct plain_objects earlier;
+	bool has_changed[TABLE_BUCKETS]; /* some table of that bucket */
+	bool checks_columns, may_inherit_zone;
+};
+
+static int compare_hashes(const void *left, const void *right)
+{
+	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+
+	return (a > b) - (a < b);
+}
+
+static uint64_t hash_of(struct sql_cursor *row)
+{
+	const char *name = sql_text(row, 0), *sql = sql_text(row, 2);
+
+	return XXH3_64bits_withSeed(sql, strlen(sql), XXH3_64bits(name, strlen(name)));
+}
+
+static bool was_plain(const struct walk *w, uint64_t hash)
+{
+	return w->earlier.count > 0 &&
+	       bsearch(&hash, w->earlier.hashes, w->earlier.count, sizeof(hash), compare_hashes) != NULL;
+}
+
+/* An object that is left out for lack of memory is examined again. */
+static void note_plain(struct plain_objects *plain, uint64_t hash)
+{
+	if (ARRAY_RESERVE(plain->hashes, plain->capacity, plain->count + 1))
+		plain->hashes[plain->count++] = hash;
+}
+
+/* This ignores case, as SQLite's names do. */
+static size_t bucket_of(const char *table)
+{
+	size_t sum = 0;
+
+	for (; *table != '\0'; table++)
+		sum = sum * 31 + (size_t)(*table | ('a' ^ 'A'));
+	return sum % TABLE_BUCKETS;
+}
+
+static void visit_table(struct walk *w, struct sql_cursor *row)
+{
+	const char *sql = sql_text(row, 2);
+	const uint64_t hash = hash_of(row);
+	const bool is_known = was_plain(w, hash);
+
+	note_plain(&w->list->plain, hash);
+	w->has_changed[bucket_of(sql_text(row, 0))] |= !is_known;
+	w->checks_columns = w->checks_columns || is_known || has_keyword(sql, "AS") || has_keyword(sql, "DEFAULT");
+	w->may_inherit_zone = w->may_inherit_zone || uses_zone(sql);
+}
+
+static void visit_index(struct walk *w, struct sql_cursor *row)
+{
+	const char *sql = sql_text(row, 2);
+	const uint64_t hash = hash_of(row);
+	const bool is_known = was_plain(w, hash) && !w->has_changed[bucket_of(sql_text(row, 1))];
+
+	if (!is_known && (has_keyword(sql, "WHERE") || has_computed_key(w->db, row, w->checks_columns))) {
+		const bool has_zone = uses_zone(sql) || (w->may_inherit_zone && inherits_zone(w->db, row));
+
+		sql_check(row, add(w->db, w->list, row, COMPUTED_ENTRIES,
+				   has_zone ? functions_libraries_with_zones() : functions_libraries()));
+		return;
+	}
+	note_plain(&w->list->plain, hash);
+	if (sql_int(row, 5))
+		sql_check(row, add(w->db, w->list, row, COMPUTED_PLAIN, (struct library_versions){"none"}));
+}
+
+static void visit_virtual_table(struct walk *w, struct sql_cursor *row)
+{
+	const struct sql_module module = sql_module_of(sql_text(row, 2));
+
+	if (sql_module_is_full_text(&module))
+		sql_check(row,
+			  add(w->db, w->list, row, COMPUTED_FULL_TEXT, (struct library_versions){FULL_TEXT_LIBRARIES}));
+}
+
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 {
-	bool checks_columns = false, may_inherit_zone = false;
+	struct walk w = {.db = db, .list = list, .earlier = list->plain};
 	struct sql_cursor q = {0};
 
+	list->plain = (struct plain_objects){0};
 	computed_indexes_fini(list);
 	list->has_table =
 	    sql_query_int(db, &q.rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_libraries'");
@@ -119,28 +209,18 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 		    sql_query_int(db, &q.rc, "SELECT libraries = %Q FROM main._grizzly_libraries WHERE name = %Q",
 				  functions_architecture().text, ARCHITECTURE_ROW);
 	while (sql_next(&q)) {
-		const char *sql = sql_text(&q, 2);
-
-		if (sql_int(&q, 3) == 0) {
-			const struct sql_module module = sql_module_of(sql);
-
-			if (sql_module_is_full_text(&module))
-				sql_check(&q, add(db, list, &q, COMPUTED_FULL_TEXT,
-						  (struct library_versions){FULL_TEXT_LIBRARIES}));
-		} else if (sql_int(&q, 4)) { /* a table precedes its indexes */
-			checks_columns = checks_columns || has_keyword(sql, "AS") || has_keyword(sql, "DEFAULT");
-			may_inherit_zone = may_inherit_zone || uses_zone(sql);
-		} else if (has_keyword(sql, "WHERE") || has_computed_key(db, &q, checks_columns)) {
-			const bool has_zone = uses_zone(sql) || (may_inherit_zone && inherits_zone(db, &q));
-
-			sql_check(&q, add(db, list, &q, COMPUTED_ENTRIES,
-					  has_zone ? functions_libraries_with_zones() : functions_libraries()));
-		} else if (sql_int(&q, 5)) {
-			sql_check(&q, add(db, list, &q, COMPUTED_PLAIN, (struct library_versions){"none"}));
-		}
+		if (sql_int(&q, 3) == 0)
+			visit_virtual_table(&w, &q);
+		else if (sql_int(&q, 4))
+			visit_table(&w, &q);
+		else
+			visit_index(&w, &q);
 	}
+	free(w.earlier.hashes);
 	if (sql_close(&q) != SQLITE_OK)
 		computed_indexes_fini(list);
+	else if (list->plain.count > 0)
+		qsort(list->plain.hashes, list->plain.count, sizeof(*list->plain.hashes), compare_hashes);
 	return q.rc;
 }
 
@@ -168,5 +248,6 @@ void computed_indexes_fini(struct computed_indexes *list)
 		free(list->items[i].error);
 	}
 	free(list->items);
+	free(list->plain.hashes);
 	*list = (struct computed_indexes){0};
 }

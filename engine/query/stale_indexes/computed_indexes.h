@@ -8,6 +8,7 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "engine/query/functions/functions.h"
 
@@ -38,7 +39,15 @@ struct computed_index {
 	struct library_versions libraries; /* those of this process that its entries depend on */
 };
 
+/* Hashes of the names and texts of a schema's tables, and of its indexes that are not computed. */
+struct plain_objects {
+	uint64_t *hashes; /* ascending */
+	size_t count, capacity;
+};
+
 struct computed_indexes {
+	struct plain_objects
+	    plain; /* The next read asks SQLite only about the other indexes, and those of other tables. */
 	struct computed_index *items;
 	size_t count, capacity;
 	size_t stale_count; /* of the items for which computed_index_is_stale() holds */
