@@ -48,6 +48,7 @@ struct images {
 	uint32_t memory_chunks; /* chunks in memory, the empty ones included */
 	uint32_t empty_chunks;  /* of them without a place that is held */
 	uint64_t free_places;   /* in all chunks */
+	size_t held_places;     /* likewise */
 	bool may_exceed_memory;
 };
 
@@ -186,6 +187,16 @@ void images_exceed_memory(struct images *im, bool is_allowed)
 	pthread_mutex_unlock(&im->lock);
 }
 
+size_t images_held_bytes(struct images *im)
+{
+	size_t places;
+
+	pthread_mutex_lock(&im->lock);
+	places = im->held_places;
+	pthread_mutex_unlock(&im->lock);
+	return places * WAL_PAGE_SIZE;
+}
+
 enum db_err images_take(struct images *im, uint8_t **place, uint32_t *chunk, struct errmsg *em)
 {
 	struct chunk *c;
@@ -198,6 +209,7 @@ enum db_err images_take(struct images *im, uint8_t **place, uint32_t *chunk, str
 		if (c->held++ == 0)
 			im->empty_chunks -= !c->in_file;
 		im->free_places--;
+		im->held_places++;
 		*place = c->free != NULL ? (uint8_t *)c->free : c->bytes + (size_t)c->fresh++ * WAL_PAGE_SIZE;
 		if (c->free != NULL)
 			c->free = c->free->next;
@@ -222,6 +234,7 @@ void images_give_back(struct images *im, uint8_t *image, uint32_t chunk)
 		im->free_places++;
 	}
 	c->held--;
+	im->held_places--;
 	if (c->held == 0)
 		im->empty_chunks += !c->in_file;
 	if (c->held == 0 && (c->in_file || im->empty_chunks > EMPTY_CHUNKS_MAX)) {

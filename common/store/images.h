@@ -12,6 +12,7 @@
 #define GRIZZLY_COMMON_STORE_IMAGES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/err.h"
@@ -25,6 +26,9 @@ void images_free(struct images *im);           /* NULL is fine; every place must
 
 /* While this is allowed, a place for which the disk has no room lies in memory, even beyond IMAGES_MEMORY_MAX. */
 void images_exceed_memory(struct images *im, bool is_allowed);
+
+/* The bytes of all places that are held. */
+size_t images_held_bytes(struct images *im);
 
 /* A place of WAL_PAGE_SIZE bytes, whatever is in them. *chunk, never 0, is what to give back. DB_FULL, DB_IO, DB_NOMEM.
  */

@@ -593,6 +593,28 @@ static void test_records_hold_whole_pages_while_checkpoints_are_held_back(void)
 	fixture_close(&f);
 }
 
+/* The first table's pages are filled anew, so the search for deltas has to resume behind them. */
+static void test_a_large_record_holds_deltas_wherever_pages_changed_little(void)
+{
+	enum { FILLED = 1200, CHANGED = 3000 };
+	struct fixture f;
+	uint64_t before;
+
+	fixture_new(&f);
+	SQL(f.w,
+	    "create table filled(c); create table t(b, c); "
+	    "with n(i) as (select 1 union all select i + 1 from n limit %d) insert into filled select zeroblob(3900) from n;"
+	    "with n(i) as (select 1 union all select i + 1 from n limit %d) insert into t select 2, zeroblob(3900) from n",
+	    FILLED, CHANGED);
+	fixture_commit(&f);
+	before = store_visible_log_bytes(f.s);
+	SQL(f.w, "update filled set c = randomblob(3900); update t set b = 3");
+	fixture_commit(&f);
+	CU_ASSERT(store_visible_log_bytes(f.s) - before < (FILLED + 100) * WAL_PAGE_SIZE);
+	fixture_check_all(&f, "select sum(b) from t");
+	fixture_close(&f);
+}
+
 /* How often this process has files below dir mapped. */
 static unsigned count_mappings(const char *dir)
 {
@@ -673,6 +695,8 @@ static const struct unit_test tests[] = {
     {"a commit that overtakes the seal is not forgotten", test_a_commit_that_overtakes_the_seal_is_not_forgotten},
     {"records hold whole pages while checkpoints are held back",
      test_records_hold_whole_pages_while_checkpoints_are_held_back},
+	    {"a large record holds deltas wherever pages changed little",
+	     test_a_large_record_holds_deltas_wherever_pages_changed_little},
     {"images beyond the memory for them", test_images_beyond_the_memory_for_them},
     {NULL, NULL},
 };
