@@ -57,6 +57,12 @@ static bool find_names(struct index_texts *t, sqlite3 *db, const char *sql, cons
 	return rc == SQLITE_OK && t->table != NULL && t->result.name != NULL && sql_skip_blank(tail, end) == end;
 }
 
+bool index_texts_find_table(struct index_texts *t, sqlite3 *db, const char *sql, size_t len)
+{
+	memset(t, 0, sizeof(*t));
+	return find_names(t, db, sql, sql + len);
+}
+
 /* Advances to the name in CREATE INDEX. False: the statement is another one. */
 static bool take_verb(struct sql_lexer *l, bool *unique)
 {

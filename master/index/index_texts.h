@@ -46,6 +46,8 @@ bool index_texts_parse(struct index_texts *t, sqlite3 *db, const char *sql, size
 /* The same for DROP INDEX; result makes an unfinished index of it. False also if its entries could not be removed one
  * by one. */
 bool index_texts_parse_drop(struct index_texts *t, sqlite3 *db, const char *sql, size_t len);
+/* Only finds t->table, for either statement. */
+bool index_texts_find_table(struct index_texts *t, sqlite3 *db, const char *sql, size_t len);
 /* Writes the SQL for the index that db's schema has as t->result.from. False: it cannot be built so, or no memory. */
 bool index_texts_describe(struct index_texts *t, sqlite3 *db);
 void index_texts_fini(struct index_texts *t);

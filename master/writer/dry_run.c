@@ -119,7 +119,8 @@ static void finish(const struct dry_run_thread *t, struct write_job *job, uint64
 			       job->stream->start.state.txn == TXN_PRIVATE;
 	const bool is_partial = job->adoption.result != NULL && job->adoption.result->is_partial;
 
-	if (code == QUERY_OK && !is_commit && !is_partial) {
+	/* With a known time, the next index would be built on the writer thread. */
+	if (code == QUERY_OK && !is_commit && !is_partial && !job->adoption.is_index) {
 		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
 		w->history.dry_run = run;
 		if (job->adoption.mode == RUN_PRIVATE)
@@ -203,6 +204,9 @@ static void run_job(struct dry_run_thread *t, struct write_job *job)
 		job->dry_runs--; /* It has measured nothing. */
 		job->measured_us = measured_us;
 		writer_await_tables(w, job, writer_find_conflicting_run(w, job));
+	} else if (a->is_index && job->error.code != QUERY_OK &&
+		   (t->preempted || !job_error_depends_on_data(job->error.code))) {
+		job_move(&w->jobs, job, JOB_AWAITS_INDEX);
 	} else if (t->preempted && job->error.code != QUERY_OK) {
 		a->hold_us = has_slice ? 0 : a->hold_us;
 		job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
@@ -268,6 +272,11 @@ static bool start_threads(struct writer *w)
 		any = any || t->thread.started;
 	}
 	return any;
+}
+
+bool dry_runs_have_idle_thread(const struct writer *w)
+{
+	return writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
 }
 
 bool dry_runs_add(struct writer *w, struct write_job *job)

@@ -22,6 +22,10 @@
 #define RESTART_US   100000
 #define RESTARTS_MAX 8
 
+/* Other writes wait while an adopted index is logged, so a larger one is built in steps. The page cache holds 32 MB
+ * more. */
+#define INDEX_SPILLED_PAGES_MAX 8192
+
 #define COMMIT_POLL_US 500
 #define COMMIT_WAIT_US 1000000
 
@@ -98,6 +102,19 @@ static void check_time_slice(struct private_run *run)
 	pthread_mutex_unlock(&run->writer->mutex);
 }
 
+/* The run of an index holds no tables. Once its own is written, it can only be refused. */
+static bool leaves_index_to_steps(const struct private_run *run)
+{
+	const struct job_adoption *a = &run->job->adoption;
+	int spilled = 0, highest;
+
+	if (!a->is_index || run->watch.db == NULL)
+		return false;
+	/* The counter is valid. */
+	sqlite3_db_status(run->watch.db, SQLITE_DBSTATUS_CACHE_SPILL, &spilled, &highest, false);
+	return a->tables.is_outdated || spilled > INDEX_SPILLED_PAGES_MAX;
+}
+
 static bool must_stop(void *arg)
 {
 	struct private_run *run = arg;
@@ -107,6 +124,7 @@ static bool must_stop(void *arg)
 		run->polled_ms = now_ms;
 		table_watch_poll(&run->watch);
 		check_time_slice(run);
+		run->thread->preempted |= leaves_index_to_steps(run);
 	}
 	return run->must_restart || run->must_wait || dry_run_must_preempt(run->thread);
 }
@@ -217,7 +235,9 @@ static void execute(struct private_run *run, struct query_conn *conn, struct que
 		return;
 	}
 	table_watch_poll(&run->watch);
-	if (!run->must_restart && !run->must_wait)
+	if (leaves_index_to_steps(run))
+		query_error_set(error, QUERY_TOO_LARGE, "the index must be built in steps");
+	else if (!run->must_restart && !run->must_wait)
 		collect(run, conn);
 }
 

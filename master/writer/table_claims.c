@@ -54,7 +54,8 @@ void table_claims_add(struct table_claims *c, uint64_t table, bool writes)
 		return;
 	use->is_claimed = true;
 	use->is_written |= writes;
-	c->is_outdated |= use->has_changed;
+	if (use->has_changed)
+		c->is_outdated = true;
 }
 
 bool table_claims_stop_write(struct table_claims *c, uint64_t table)
@@ -74,7 +75,8 @@ void table_claims_note_write(struct table_claims *c, uint64_t table)
 	if (use == NULL)
 		return;
 	use->has_changed = true;
-	c->is_outdated |= use->is_claimed;
+	if (use->is_claimed)
+		c->is_outdated = true;
 }
 
 static bool stops_read(const struct table_claims *c, uint64_t table)

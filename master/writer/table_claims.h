@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_MASTER_WRITER_TABLE_CLAIMS_H
 #define GRIZZLY_MASTER_WRITER_TABLE_CLAIMS_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -15,8 +16,8 @@
 struct table_claims {
 	struct claimed_table *tables;
 	size_t count, capacity;
-	bool are_held;    /* otherwise they block nobody */
-	bool is_outdated; /* another job has written a claimed table since the run began */
+	bool are_held;           /* otherwise they block nobody */
+	atomic_bool is_outdated; /* another job has written a claimed table since the run began */
 };
 
 void table_claims_fini(struct table_claims *c);

@@ -30,7 +30,8 @@ static const struct {
     [JOB_QUEUED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_TABLES] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_DRY_RUN] = {TO(JOB_DRY_RUN) | TO(JOB_ENDED), .waits = true, .expires = true},
-    [JOB_DRY_RUN] = {TO(JOB_MEASURED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_AWAITS_TABLES) | TO(JOB_ENDED)},
+    [JOB_DRY_RUN] = {TO(JOB_MEASURED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_AWAITS_TABLES) | TO(JOB_AWAITS_INDEX) |
+		     TO(JOB_ENDED)},
     [JOB_MEASURED] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_HOLDS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true},

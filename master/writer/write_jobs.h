@@ -89,6 +89,7 @@ struct job_adoption {
 	bool was_counted;               /* so on the writer thread, nobody would watch its rows */
 	bool has_failed;                /* a private run has, perhaps for the memory that watching needs */
 	bool has_released_tables;       /* while its result waited for claims */
+	bool is_index;                  /* its run stands for an index build in steps (writer_index.c) */
 	bool has_long_turn;             /* see job_extend_turn() */
 };
 
@@ -151,6 +152,7 @@ struct write_job {
 	unsigned yields;              /* how often other jobs ran while the disk read a page for it */
 	uint32_t awaited_pgno;        /* the last of these pages */
 	bool in_one_piece;            /* its index cannot be built concurrently (index_build.h) */
+	bool has_tried_private_run;   /* for its index */
 	bool has_tried_removal;       /* of an unfinished index that was in its way */
 	uint64_t blocker;             /* JOB_AWAITS_KEYS: the id of the keys' holder; 0: it waits behind an older job */
 	unsigned decider;             /* of that holder; 0: it is not prepared */

@@ -25,6 +25,8 @@
 
 /* Tests set this variable to the percentage of short writes that the writer treats as long. */
 #define FORCE_VARIABLE "GRIZZLY_TEST_LONG_WRITES"
+/* With this one, no index is built or dropped privately. */
+#define STEPS_VARIABLE "GRIZZLY_TEST_INDEX_STEPS"
 
 /* ---- the threads */
 
@@ -296,7 +298,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 	if (job->lock_holder == 0) /* The holder of the write lock gets no time slice. */
 		job->sql_hash = job_hash_sql(job, now_us < w->forms_until_us);
 	job->in_one_piece = job->stream != NULL || job->step != NULL;
-	job->has_tried_removal = false;
+	job->has_tried_removal = job->has_tried_private_run = false;
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)
 		err = DB_CLOSED;
@@ -418,6 +420,7 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	pthread_cond_init(&w->dry_runs.work, NULL);
 	pthread_cond_init(&w->dry_runs.pause, NULL);
 	w->dry_runs.is_forced = getenv(FORCE_VARIABLE) != NULL;
+	w->dry_runs.skips_indexes = getenv(STEPS_VARIABLE) != NULL;
 	w->dry_runs.forced_percent = integer_or_zero(getenv(FORCE_VARIABLE), 100);
 	if (options->group != NULL)
 		w->group_hooks = *options->group;

@@ -94,6 +94,8 @@ static bool claim_rows(struct writer *w, struct write_job *job, bool has_applied
 {
 	const bool has_locks = job->claimant->locks.count > 0 || job->claimant->locks.polled_table != 0;
 
+	if (job->adoption.is_index) /* It changes no row, and so waits for nobody, like an index built in steps. */
+		return true;
 	if (claimant_request(job->claimant, STEP_CLAIMS_COMMIT, &job->adoption.result->written_rows) < CLAIMS_WAIT)
 		return true;
 	job->adoption.has_released_tables = true;
@@ -108,9 +110,10 @@ static bool claim_rows(struct writer *w, struct write_job *job, bool has_applied
 /* A job that has not held its tables waits for those of others, like any commit. It keeps its pages. */
 static bool yields_to_run(struct writer *w, struct write_job *job)
 {
-	const struct write_job *holder = writer_find_table_holder(w, &job->adoption.result->written_rows);
+	const struct write_job *holder;
 
-	if (holder == NULL)
+	if (job->adoption.is_index ||
+	    (holder = writer_find_table_holder(w, &job->adoption.result->written_rows)) == NULL)
 		return false;
 	job->adoption.hold_us = 0;
 	writer_yield_to_run(w, job, holder);

@@ -119,6 +119,7 @@ struct dry_runs {
 	struct dry_run_thread threads[DRY_RUN_THREADS];
 	pthread_cond_t work;
 	pthread_cond_t pause; /* is never signalled */
+	bool skips_indexes;   /* only tests set this: writer_index.c */
 	bool is_forced;       /* only tests set these two: writer_private.c */
 	uint64_t forced_percent;
 	unsigned force_seed;
@@ -217,6 +218,7 @@ struct write_job *writer_start_next(struct writer *w, enum job_state from, uint6
 
 /* Moves job to JOB_AWAITS_DRY_RUN. False: too many jobs wait, or no thread can start. Mutex held. */
 bool dry_runs_add(struct writer *w, struct write_job *job);
+bool dry_runs_have_idle_thread(const struct writer *w); /* Mutex held. */
 /* Ends the threads. Their jobs return to JOB_AWAITS_DRY_RUN. Mutex not held. */
 void dry_runs_stop(struct writer *w);
 
@@ -300,8 +302,8 @@ bool writer_must_preempt(void *arg); /* for query_conn_options.yields */
 
 /* True if job seems to create or drop an index, which can be done concurrently. */
 bool writer_is_index(const struct write_job *job);
-/* True if job drops an index that may be large. */
-bool writer_drops_large_index(const struct writer *w, const struct write_job *job);
+/* True if job gets no time slice, because it drops an index that may be large, or its private run was refused. */
+bool writer_goes_to_index_queue(const struct writer *w, const struct write_job *job);
 /* When writer_run_index() has something to do; UINT64_MAX: not until something else happens. Mutex held. */
 uint64_t writer_index_due_us(const struct writer *w, uint64_t now_us);
 void writer_run_index(struct writer *w);

@@ -102,7 +102,7 @@ bool writer_starts_privately(struct writer *w, struct write_job *job, bool other
 	f.elapsed_us = known != NULL ? known->elapsed_us : 0;
 	f.remaining_us = job->deadline_ms * 1000 - now_us; /* The caller has ended a job that is late. */
 	f.schema_bytes = schema_bytes(w);
-	f.has_idle_thread = writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_AWAITS_DRY_RUN) < DRY_RUN_THREADS;
+	f.has_idle_thread = dry_runs_have_idle_thread(w);
 	f.is_in_place = may_commit_in_place(w, job);
 	f.has_run = job->dry_runs > 0;
 	f.is_shared = known != NULL && known->is_shared;

@@ -261,7 +261,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		return true;
 	if (job->alone && !check_vacuum(w, job))
 		return false;
-	if (writer_drops_large_index(w, job)) {
+	if (writer_goes_to_index_queue(w, job)) {
 		writer_move(w, job, JOB_AWAITS_INDEX);
 		return false;
 	}

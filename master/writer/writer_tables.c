@@ -21,7 +21,7 @@ bool writer_has_table_claims(struct writer *w)
 
 	pthread_mutex_lock(&w->mutex);
 	for (const struct write_job *run = NULL; !has_runs && (run = next_run(w, run)) != NULL;)
-		has_runs = run->adoption.mode == RUN_PRIVATE && run->adoption.hold_us > 0;
+		has_runs = run->adoption.mode == RUN_PRIVATE && (run->adoption.hold_us > 0 || run->adoption.is_index);
 	pthread_mutex_unlock(&w->mutex);
 	return has_runs;
 }

@@ -32,7 +32,7 @@ from findings import Findings, command_line  # noqa: E402
 from lifecycle_consumers import Consumer  # noqa: E402
 from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
 from schedule import Fault  # noqa: E402
-from support import feed, recovery, tokens  # noqa: E402
+from support import feed, long_writes, recovery, tokens  # noqa: E402
 from support.buckets import await_backup  # noqa: E402
 from support.built_sqlite import use_sqlite_of  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
@@ -412,6 +412,7 @@ def main():
     while time.monotonic() - started < options.seconds and not findings.found:
         ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),
                       build_sanitizer(options.build_dir))
+        ctx.variables = long_writes.INDEX_STEPS
         try:
             with findings.checking("the run"):
                 live(ctx, options, dice, findings, started)

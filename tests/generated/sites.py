@@ -35,6 +35,7 @@ def environment_for(ctx, schema):
     """With long writes, all writes count as long, so that a finding repeats."""
     environment = ctx.environment() | ({long_writes.VARIABLE: "100"} if schema.has_long_writes else {})
     if isinstance(schema, MigratedSchema):
+        environment |= long_writes.INDEX_STEPS
         environment["LD_PRELOAD"] = library(ctx, "slow_index") + ":" + environment.get("LD_PRELOAD", "")
         environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"
     return environment

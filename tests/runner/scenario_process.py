@@ -74,6 +74,7 @@ class Child:
     def run_function(self) -> Report:
         try:
             argument = self.shared or self.ctx
+            self.ctx.variables = self.spec["variables"]
             if self.spec["start"] and not self.shared:
                 argument = self.ctx.cluster(replicas=self.spec["replicas"], settings=self.spec["settings"])
                 argument.start()

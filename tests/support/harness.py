@@ -23,11 +23,12 @@ MARKS = ("quick", "tsan", "long", "no_asan", "full_only")
 
 
 def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, cases=None, quick=False, tsan=False,
-             long=False, no_asan="", full_only=""):
+             long=False, no_asan="", full_only="", variables=None):
     """Registers a function(c) in its module's SCENARIOS; c is a started Cluster, with start=False a Context.
 
     shared: c is the one cluster of the file (the module's SHARED: keyword arguments of Cluster). cases: {suffix:
-    arguments}, one scenario per entry, called as function(c, *arguments).
+    arguments}, one scenario per entry, called as function(c, *arguments). variables: for the environment of its
+    own clusters.
 
     The marks choose the runs that have the scenario. quick: scripts/run-tests.sh --quick, which has no root and no
     package beyond Python. tsan: the run under ThreadSanitizer. long: it needs so much CPU time that the gate runs it
@@ -45,7 +46,7 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
                      if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,
-                            "settings": settings, "marks": marks, "tables": None})
+                            "settings": settings, "variables": variables or {}, "marks": marks, "tables": None})
         return function
     return register
 
@@ -74,6 +75,7 @@ class Context:
         self.patience = 3 * self.slow   # for what is awaited: it costs time only when something fails
         # With the default size, three nodes write 144 MB of zeros when they start, and more at each failover.
         self.store_settings = {"segment_size_bytes": 2 << 20}
+        self.variables = {}             # for the environment of the programs
         self.clusters = []
         self.other_data_dirs = []       # of clusters that a child process has made
         self.notes = []
@@ -105,6 +107,7 @@ class Context:
     def environment(self):
         e = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}  # no real account
         e.pop("GRIZZLY_TOKEN", None)
+        e.update(self.variables)
         e[TAG] = self.directory
         e.setdefault("GRIZZLY_TEST_CORES", "2")  # Nodes then have two workers on any machine.
         e["GRIZZLY_BUILD_DIR"] = self.build_dir

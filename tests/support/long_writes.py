@@ -6,6 +6,7 @@ from support.claims import PATIENT
 from support.metrics import metrics
 
 VARIABLE = "GRIZZLY_TEST_LONG_WRITES"
+INDEX_STEPS = {"GRIZZLY_TEST_INDEX_STEPS": "1"}  # Indexes are built and dropped in steps, even on a quiet table.
 COUNT = "(WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT %d) SELECT count(*) FROM c)"
 
 

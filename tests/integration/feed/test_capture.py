@@ -8,6 +8,7 @@ from support.federation import address, two
 from support.feed import events, newest
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
+from support.long_writes import INDEX_STEPS
 
 SHARED = {"replicas": 0, "settings": {"query": {"turn_ms": 60000}}}
 
@@ -133,7 +134,7 @@ def rows_from_another_cluster_make_events(ctx):
     assert feed.brief() == ["CREATE TABLE mine(id INT)", "insert 1", "commit", "insert 2", "commit"]
 
 
-@scenario(replicas=0, timeout_s=120, long=True)
+@scenario(replicas=0, timeout_s=120, long=True, variables=INDEX_STEPS)
 def a_million_rows_and_an_index_in_slices(c):
     c.ok("CREATE TABLE big(n, name)")
     feed = Feed(c)

@@ -17,6 +17,7 @@ from support.feed_by_key import RowsByKey
 from support.feed_copy import Copy
 from support.harness import scenario
 from support.keyed_copies import assert_rows_by_key, assert_topic
+from support.long_writes import INDEX_STEPS
 from support.metrics import metrics
 from support.receivers import MockKafka, PullPeer, Webhook, events_of
 from support.recovery import AS_A_SNAPSHOT, lost_writes, recover
@@ -253,7 +254,7 @@ def a_large_tables_changed_key_is_stored_only_while_kafka_is_listed(ctx):
     assert sum(value is None for _, _, value in kafka.read("db.t")) == 309
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, variables=INDEX_STEPS)
 def schema_lines_can_be_executed_on_a_copy(ctx):
     c = start(ctx, [])
     c.ok(FILL % ("t", 300, 2))

@@ -13,6 +13,7 @@ from support.backups import ACCOUNTS, EACH, Transfers, open_bank
 from support.client import raw_exchange, read_to_end, status_of
 from support.harness import scenario
 from support.hrana import open_stream
+from support.long_writes import INDEX_STEPS
 from support.tokens import add
 
 LIMIT = 48 << 20
@@ -277,7 +278,7 @@ def thread_names(pid):
     return names
 
 
-@scenario()
+@scenario(variables=INDEX_STEPS)
 def a_load_is_one_transaction_among_others(c):
     empty = get(c, "/db/backup").body
     assert contents(c, empty) == {"user_version": (0,), "application_id": (0,)} and len(empty) > 0

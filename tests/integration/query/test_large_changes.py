@@ -7,6 +7,7 @@ from support import tokens
 from support.harness import scenario
 from support.hrana import open_stream
 from support.load import Load
+from support.long_writes import INDEX_STEPS
 
 ROWS = 200000
 UNFINISHED = "SELECT count(*) FROM sqlite_schema WHERE name = '_grizzly_building'"
@@ -22,7 +23,7 @@ def unfinished(c):
     return c.query(UNFINISHED).value
 
 
-@scenario(timeout_s=90, long=True)
+@scenario(timeout_s=90, long=True, variables=INDEX_STEPS)
 def an_index_is_built_beside_writes_and_survives_its_master(c):
     """The master dies amid the work: the next one takes out what there is, and does what the client asks again."""
     create = "CREATE INDEX names ON big(name, n, id)"
@@ -54,7 +55,7 @@ def an_index_is_built_beside_writes_and_survives_its_master(c):
     c.check_integrity()
 
 
-@scenario(long=True, timeout_s=180, replicas=0)
+@scenario(long=True, timeout_s=180, replicas=0, variables=INDEX_STEPS)
 def a_column_is_dropped_right_after_its_index(c):
     c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)")
     for table in "t", "u":  # Only the index stores the default.
@@ -71,7 +72,7 @@ def a_column_is_dropped_right_after_its_index(c):
     assert unfinished(c) == 0 and c.query("SELECT * FROM t, u WHERE t.id = 7 AND u.id = 8").rows == [[7, 8]]
 
 
-@scenario(long=True, tsan=True, timeout_s=180)
+@scenario(long=True, tsan=True, timeout_s=180, variables=INDEX_STEPS)
 def a_migration_builds_its_indexes_beside_the_feed(c):
     """These are the statements of a Django migration with atomic = False."""
     fill(c)

@@ -3,8 +3,10 @@ import concurrent.futures
 import errno
 import os
 
+from support.claims import begin
 from support.faults import Faults, place
 from support.harness import build_preloaded, scenario
+from support.long_writes import INDEX_STEPS, has_outcomes, trials
 from support.snapshots import log_of
 from support.statements import refused
 
@@ -31,7 +33,48 @@ def await_removal(c):
     c.wait(lambda: not c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'").rows, 30, "the removal")
 
 
-@scenario(start=False, tsan=True)
+@scenario(replicas=0, tsan=True, settings={"query": {"turn_ms": 300000, "auto_analyze": False}})
+def the_index_of_a_quiet_table_is_built_and_dropped_privately(c):
+    """It waits for no open transaction. The second round shows that its known time does not put it on the writer."""
+    fill(c)
+    c.ok(BALLAST + "; CREATE TABLE other(n)")
+    for _ in range(2):
+        s = begin(c, "INSERT INTO t(name) VALUES ('late' || random())")
+        with has_outcomes(c, adopted=1):
+            c.ok("CREATE UNIQUE INDEX i ON t(name) WHERE " + SLOW, timeout_ms=60000)
+        s.run("COMMIT")
+        assert c.query("PRAGMA integrity_check(t)").rows == [["ok"]]
+        with has_outcomes(c, adopted=1):
+            c.ok("DROP INDEX i")
+    refused(c, "CREATE UNIQUE INDEX i ON t(at) WHERE %s AND id > 290" % SLOW, "UNIQUE", timeout_ms=60000)
+    assert "is built beside" not in log_of(c, "node1")
+    assert c.query("SELECT name FROM sqlite_schema WHERE type = 'index' AND tbl_name = 't'").rows == []
+
+
+@scenario(replicas=0, tsan=True)
+def a_write_to_its_table_sends_a_private_build_to_the_steps(c):
+    """Neither way would end within this scenario, and no write waits for them."""
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t SELECT value, 0 FROM generate_series(1, 100000);"
+         "CREATE TABLE other(n)")
+    endless = "CREATE INDEX i ON t(n) WHERE length(hex(zeroblob(900000 + id))) > 0"
+    with has_outcomes(c), c.open_query(endless, timeout_ms=300000):
+        c.wait(lambda: trials(c) == 1, 20, "the private run")
+        c.ok("INSERT INTO other VALUES (1)")
+        assert "is built beside" not in log_of(c, "node1")
+        c.wait(lambda: c.ok("UPDATE t SET n = n + 1 WHERE id = 1") and "is built beside" in log_of(c, "node1"), 10,
+               "the steps")
+
+
+@scenario(replicas=0, long=True)
+def an_index_that_is_too_large_for_one_record_is_built_in_steps(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t SELECT value FROM generate_series(1, 800);"
+         "ALTER TABLE t ADD a DEFAULT '%s'" % ("x" * 100000))
+    with has_outcomes(c):
+        build_online(c, "CREATE INDEX i ON t(a)")
+    assert trials(c) == 1
+
+
+@scenario(start=False, tsan=True, variables=INDEX_STEPS)
 def a_build_has_our_functions_and_the_collations_of_extensions(ctx):
     library = os.path.join(ctx.directory, "other_nocase.so")
     build_preloaded(os.path.join(os.path.dirname(__file__), "other_nocase.c"), library)
@@ -45,7 +88,7 @@ def a_build_has_our_functions_and_the_collations_of_extensions(ctx):
     await_removal(c)
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, variables=INDEX_STEPS)
 def a_default_keeps_its_type_in_the_index(c):
     fill(c)
     c.ok("ALTER TABLE t ADD f TEXT DEFAULT FALSE")
@@ -56,7 +99,7 @@ def a_default_keeps_its_type_in_the_index(c):
     await_removal(c)
 
 
-@scenario(replicas=0, tsan=True)
+@scenario(replicas=0, tsan=True, variables=INDEX_STEPS)
 def an_index_that_sqlite_does_not_confirm_is_built_in_one_piece(c):
     fill(c)
     c.ok(ROUNDED)
@@ -65,7 +108,7 @@ def an_index_that_sqlite_does_not_confirm_is_built_in_one_piece(c):
     await_removal(c)
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, variables=INDEX_STEPS)
 def a_condition_cannot_read_the_clock_for_the_last_rows(c):
     fill(c)
     refused(c, "CREATE INDEX i ON t(name) WHERE %s AND id > 295 AND at < date('now')" % SLOW, "non-deterministic",
@@ -74,7 +117,7 @@ def a_condition_cannot_read_the_clock_for_the_last_rows(c):
     c.ok("DELETE FROM t WHERE id = 300")
 
 
-@scenario(start=False)
+@scenario(start=False, variables=INDEX_STEPS)
 def the_next_build_removes_what_a_full_disk_has_left(ctx):
     faults = Faults(ctx)
     c = faults.prepare(ctx.cluster(replicas=0)).start()
@@ -98,7 +141,7 @@ def the_next_build_removes_what_a_full_disk_has_left(ctx):
     assert c.query("PRAGMA integrity_check").rows == [["ok"]]
 
 
-@scenario(replicas=0, settings=SMALL_LOG, tsan=True)
+@scenario(replicas=0, settings=SMALL_LOG, tsan=True, variables=INDEX_STEPS)
 def a_wrong_index_whose_verification_was_skipped_is_rebuilt(c):
     """The log grows faster than the verification allows."""
     fill(c)

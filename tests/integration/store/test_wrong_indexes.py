@@ -4,6 +4,7 @@ import re
 
 from support.backups import file_in, restored
 from support.harness import scenario
+from support.long_writes import INDEX_STEPS
 from support.statements import refused
 
 ONLY_WHEN_ASKED = {"store": {"scrub_interval_ms": 0}}
@@ -104,7 +105,7 @@ def reindex_ends_a_failed_rebuild_in_a_table_with_other_faults(ctx):
     assert c.query(BY_INDEX % "code = 3").rows == [[3]]
 
 
-@scenario(start=False)
+@scenario(start=False, variables=INDEX_STEPS)
 def a_large_index_that_cannot_be_rebuilt_can_be_dropped(ctx):
     c = restore_with(ctx, "CREATE UNIQUE INDEX names ON t(name)", "CREATE TABLE ballast AS SELECT zeroblob(17e6)",
                      replicas=0)

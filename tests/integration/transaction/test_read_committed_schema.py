@@ -5,6 +5,7 @@ from support.claims import begin
 from support.cluster import Cluster
 from support.harness import scenario
 from support.hrana import Stream, execute, fails
+from support.long_writes import INDEX_STEPS
 from support.metrics import metrics
 from support.snapshots import log_of
 
@@ -37,7 +38,7 @@ def a_description_has_the_latest_schema(c: Cluster) -> None:
     assert s.run("COMMIT").rows("SELECT n FROM log") == [(1,)]
 
 
-@scenario(**SHARED)
+@scenario(variables=INDEX_STEPS, **SHARED)
 def an_index_that_is_built_online_counts_at_once(c: Cluster) -> None:
     c.ok(ITEMS)
     s = begin(c, "INSERT INTO log VALUES (1)")
@@ -48,7 +49,7 @@ def an_index_that_is_built_online_counts_at_once(c: Cluster) -> None:
     assert s.run("COMMIT").rows("SELECT n FROM log") == [(1,)]
 
 
-@scenario(**SHARED)
+@scenario(variables=INDEX_STEPS, **SHARED)
 def an_index_that_is_dropped_online_skips_no_row(c: Cluster) -> None:
     c.ok(ITEMS + "; CREATE UNIQUE INDEX by_k ON item(k)")
     c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17)")

@@ -507,9 +507,12 @@ static void test_a_job_that_runs_is_not_drained(void)
 static void test_a_step_of_an_index_build_is_not_drained(void)
 {
 	static const char scan[] = "select count(*) from t where hex(a) > ''"; /* lets the writer go on meanwhile */
-	struct fixture *f = fixture_create(NEVER_MS, 0, true);
+	struct fixture *f;
 	struct test_job job;
 
+	CU_ASSERT_EQUAL(setenv("GRIZZLY_TEST_INDEX_STEPS", "1", 1), 0);
+	f = fixture_create(NEVER_MS, 0, true);
+	CU_ASSERT_EQUAL(unsetenv("GRIZZLY_TEST_INDEX_STEPS"), 0);
 	run(f, "create table t as with recursive c(n) as (select 1 union all select n + 1 from c where n < 200000) "
 	       "select randomblob(20) as a from c");
 	submit(f, &job, "create index i on t(a)");
