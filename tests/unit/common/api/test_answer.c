@@ -1,6 +1,7 @@
 /* test_answer.c - the values and fixed parts of answers: exact, always valid JSON, whatever bytes come in. */
 #include "common/api/answer.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <openssl/bn.h>
 #include <stdio.h>
@@ -340,6 +341,11 @@ static void test_base64_refuses_what_is_not(void)
 	for (i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		CU_ASSERT_FALSE(base64_decode(out, &len, bad[i], strlen(bad[i])));
 	CU_ASSERT(base64_decode(out, &len, "QUI=", 4) && len == 2 && memcmp(out, "AB", 2) == 0);
+	CU_ASSERT(base64_decode_any_padding(out, &len, "QUJDQQ", 6) && len == 4 && memcmp(out, "ABCA", 4) == 0);
+	CU_ASSERT_FALSE(base64_decode_any_padding(out, &len, "QQ==QQ", 6));
+	for (int c = 0; c < 256; c++)
+		CU_ASSERT_EQUAL(base64_is_valid((char[]){(char)c, 'A', 'A', 'A'}, 4),
+				isalnum(c) || c == '+' || c == '/');
 }
 
 static void test_errors_have_the_documented_shape(void)
