@@ -447,6 +447,8 @@ static void read_body(struct parser *p)
 			read_work(p);
 		else if (is_key(p, "is_replay"))
 			p->pipeline->is_replay = expect(p, JSON_BOOLEAN) && p->json.value.integer != 0;
+		else if (is_cursor && is_key(p, "plain_rows"))
+			p->pipeline->wants_plain_rows = expect(p, JSON_BOOLEAN) && p->json.value.integer != 0;
 		else if (is_key(p, "lease_ms"))
 			read_lease(p);
 		else if (is_key(p, "heartbeats"))

@@ -81,6 +81,7 @@ struct pipeline {
 	size_t step_count;
 	bool wants_replay_values; /* one of its steps does */
 	bool is_replay;           /* it repeats a request of a transaction that its client has lost */
+	bool wants_plain_rows;    /* a cursor's line for a row is just an array of untagged values */
 	uint32_t lease_ms;        /* the open transaction ends after so long without a request or heartbeat; 0: none */
 	const char *const *heartbeats; /* the batons of other streams, whose leases it renews */
 	size_t heartbeat_count;

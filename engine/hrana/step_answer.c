@@ -138,13 +138,23 @@ void step_answer_begin_row(struct step_answer *a)
 {
 	const bool is_first = a->rows++ == a->rows_before;
 
-	if (pipeline_is_cursor(a->pipeline))
+	if (a->pipeline->wants_plain_rows)
+		buf_put_u8(&a->out, '[');
+	else if (pipeline_is_cursor(a->pipeline))
 		buf_puts(&a->out, "{\"type\":\"row\",\"row\":[");
 	else
 		buf_puts(&a->out, is_first ? "[" : ",[");
 }
 
-static void put_value(struct buf *out, const struct query_value *v)
+static void put_plain_value(struct buf *out, const struct query_value *v)
+{
+	if (v->type == QUERY_REAL && isinf(v->real))
+		buf_puts(out, v->real > 0 ? "1e999" : "-1e999");
+	else
+		json_put_value(out, v);
+}
+
+static void put_tagged_value(struct buf *out, const struct query_value *v)
 {
 	switch (v->type) {
 	case QUERY_NULL:
@@ -157,10 +167,7 @@ static void put_value(struct buf *out, const struct query_value *v)
 		break;
 	case QUERY_REAL:
 		buf_puts(out, "{\"type\":\"float\",\"value\":");
-		if (isinf(v->real))
-			buf_puts(out, v->real > 0 ? "1e999" : "-1e999");
-		else
-			json_put_real(out, v->real);
+		put_plain_value(out, v);
 		break;
 	case QUERY_TEXT:
 		buf_puts(out, "{\"type\":\"text\",\"value\":");
@@ -176,7 +183,10 @@ static void put_value(struct buf *out, const struct query_value *v)
 
 void step_answer_end_row(struct step_answer *a)
 {
-	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "]}\n" : "]");
+	if (a->pipeline->wants_plain_rows)
+		buf_puts(&a->out, "]\n");
+	else
+		buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "]}\n" : "]");
 }
 
 void step_answer_put_row(struct step_answer *a, const struct query_value *values, size_t count)
@@ -185,7 +195,10 @@ void step_answer_put_row(struct step_answer *a, const struct query_value *values
 	for (size_t i = 0; i < count; i++) {
 		if (i > 0)
 			buf_put_u8(&a->out, ',');
-		put_value(&a->out, &values[i]);
+		if (a->pipeline->wants_plain_rows)
+			put_plain_value(&a->out, &values[i]);
+		else
+			put_tagged_value(&a->out, &values[i]);
 	}
 	step_answer_end_row(a);
 }

@@ -306,7 +306,7 @@ static void begin_json_result(struct step_results *r, const struct answer_result
 	json_free(columns.types);
 }
 
-static void put_value(struct buf *out, struct span v)
+static void put_tagged_value(struct buf *out, struct span v)
 {
 	struct span base64;
 
@@ -336,7 +336,10 @@ static void on_json_row(void *arg, const struct answer_result *result, struct sp
 	step_answer_begin_row(a);
 	for (const char *comma = ""; span_next(&values, &v); comma = ",") {
 		buf_puts(&a->out, comma);
-		put_value(&a->out, v);
+		if (a->pipeline->wants_plain_rows)
+			span_put_plain(&a->out, v);
+		else
+			put_tagged_value(&a->out, v);
 	}
 	step_answer_end_row(a);
 }

@@ -90,6 +90,8 @@ void request_body_put(struct buf *out, const struct request_body *r)
 	}
 	if (r->is_replay || p->is_replay)
 		buf_puts(out, ",\"is_replay\":true");
+	if (p->wants_plain_rows)
+		buf_puts(out, ",\"plain_rows\":true");
 	put_lease(out, p);
 	buf_puts(out, "}");
 }

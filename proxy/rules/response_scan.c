@@ -379,11 +379,12 @@ static void close_container(struct response_scan *s, char bracket, struct buf *o
 static const char *begin_value(struct response_scan *s, const char *p, struct buf *out)
 {
 	const bool is_error = *p == '{' && (s->key == KEY_ERROR || s->key == KEY_STEP_ERRORS);
+	const bool is_plain_row = *p == '[' && s->depth == 0 && s->is_in_result && s->pipeline->wants_plain_rows;
 
-	s->is_invalid |= s->depth == 0 && (*p != '{' || s->has_ended);
+	s->is_invalid |= s->depth == 0 && ((*p != '{' && !is_plain_row) || s->has_ended);
 	if (!s->is_cursor && s->depth == DEPTH_OF_STEPS)
 		s->step++;
-	if (*p == '[' && s->key == KEY_RAW) {
+	if (is_plain_row || (*p == '[' && s->key == KEY_RAW)) {
 		emit_pending(s, PART_STABLE, out);
 		s->state = SCAN_RAW;
 	} else if (*p == '[' || (*p == '{' && !is_error)) {

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import math
 import os
 import sqlite3
 import tempfile
@@ -26,16 +27,17 @@ LAZY_SHARE = 0.25  # of the timeout
 
 
 class Download:
+    _file: IO[bytes] | None = None
+    _error: BaseException | None = None  # It follows the last row.
+    _is_wanted = True
+    _repeats = 0
+
     def __init__(self, stream: Stream, statement: str) -> None:
         self._stream = stream
         self._statements: Sequence[str] = stream.take_queued((statement,))
         self._blocks: collections.deque[bytes] = collections.deque()
-        self._file: IO[bytes] | None = None
         self._sizes: collections.deque[int] = collections.deque()  # of the blocks in the file
-        self._error: BaseException | None = None  # It follows the last row.
-        self._is_wanted = True
-        self._repeats = 0
-        self._pid = os.getpid()
+        self._pid = stream.pid
         self._lazy_until = time.monotonic() + stream.transport.timeout * LAZY_SHARE
         self._response = stream.read(self._statements, self._take_first_rows)
         self.columns = self._response.columns
@@ -46,9 +48,9 @@ class Download:
                 raise self._error
 
     @property
-    def is_overdue(self) -> bool:
-        """The program is slow, so finish() should receive the rest before the server's time limit."""
-        return self.is_running and time.monotonic() >= self._lazy_until
+    def due_at(self) -> float:
+        """From then on, the program counts as slow. finish() should receive the rest before the server's time limit."""
+        return self._lazy_until if self.is_running else math.inf
 
     @property
     def is_exhausted(self) -> bool:
@@ -58,7 +60,7 @@ class Download:
     def next_block(self) -> bytes:
         """Returns some rows as JSON lines, or nothing at the end."""
         self._leave_to_parent()
-        if self.is_overdue:
+        if self.is_running and time.monotonic() >= self._lazy_until:
             self.finish()
         elif self.is_running and not self._blocks:
             with self._cancelled_by_exception():

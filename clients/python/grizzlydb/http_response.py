@@ -23,10 +23,11 @@ class HttpResponse:
 
     def __init__(self, recv: Callable[[], bytes]) -> None:
         self._recv = recv
-        self._buffer = self._receive()
-        if not b"HTTP/".startswith(self._buffer[:5]):
-            raise ProtocolError("the response is not HTTP; does the server need https://?")
-        self.status, self._head = self._read_final_head()
+        self._buffer = data = self._receive()
+        if data.startswith(b"HTTP/1.1 200 ") and (end := data.find(b"\r\n\r\n")) >= 0:  # the usual case
+            self.status, self._head, self._buffer = 200, data[:end + 2].lower(), data[end + 4:]
+        else:
+            self.status, self._head = self._read_final_head()
         length = _LENGTH.search(self._head)
         self._is_chunked = length is None and _CHUNKED.search(self._head) is not None
         self._ends_at_close = length is None and not self._is_chunked
@@ -65,6 +66,8 @@ class HttpResponse:
 
     def _read_final_head(self) -> tuple[int, bytes]:
         """Skips interim responses, which have no body. After 101, no HTTP would follow."""
+        if not b"HTTP/".startswith(self._buffer[:5]):
+            raise ProtocolError("the response is not HTTP; does the server need https://?")
         for _ in range(INTERIM_RESPONSES_MAX):
             head = self._take_until(b"\r\n\r\n").lower() + b"\r\n"
             status = _STATUS.match(head)

@@ -65,17 +65,19 @@ def set_tcp_options(sock: _socket.socket) -> None:
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
-def is_readable(fileno: int) -> bool:
+def watch_input(fileno: int) -> Callable[[], object]:
+    """Returns a test of whether the descriptor is readable, which does not block."""
     if not hasattr(select, "poll"):  # Windows; elsewhere select() fails for large descriptors.
-        return bool(select.select([fileno], [], [], 0)[0])
+        return lambda: select.select([fileno], [], [], 0)[0]
     poller = select.poll()
     poller.register(fileno, select.POLLIN)
-    return bool(poller.poll(0))
+    return functools.partial(poller.poll, 0)
 
 
 class BlockingSocket:
     def __init__(self, sock: _socket.socket) -> None:
         self._sock = sock
+        self._is_readable: Callable[[], object] | None = None
 
     def sendall(self, data: bytes) -> None:
         self._sock.sendall(data)
@@ -84,7 +86,10 @@ class BlockingSocket:
         return self._sock.recv(RECEIVE_BYTES)
 
     def is_stale(self) -> bool:
-        return self._sock.fileno() < 0 or is_readable(self._sock.fileno())
+        if (fileno := self._sock.fileno()) < 0:
+            return True
+        self._is_readable = self._is_readable or watch_input(fileno)
+        return bool(self._is_readable())
 
     def close(self) -> None:
         self._sock.close()

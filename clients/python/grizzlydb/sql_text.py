@@ -9,8 +9,7 @@ import json
 import re
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from .sql_tokens import COMMENT, FLAGS, NAME, PARAMETER, PORT, QUOTED, QUOTES, TOKEN, fold, unquote
 from .values import encode, quote_json
@@ -74,8 +73,7 @@ _KINDS = {
 _SAVEPOINT_KINDS = {"SAVEPOINT": Kind.SAVEPOINT, "RELEASE": Kind.RELEASE, "ROLLBACK": Kind.ROLLBACK_TO}
 
 
-@dataclass(frozen=True)
-class Statement:
+class Statement(NamedTuple):
     kind: Kind
     verb: str  # in upper case; after WITH, that of the main statement
     argument: str  # the mode of BEGIN, or the name of a savepoint or a PRAGMA; in upper case and without quotes
@@ -85,10 +83,7 @@ class Statement:
     lock: Lock
     sets_pragma: bool
     switch: bool | None  # the value that it gives to one of _SWITCHES
-
-    @property
-    def is_dml(self) -> bool:
-        return self.verb in _DML
+    is_dml: bool
 
     @property
     def may_have_returning(self) -> bool:
@@ -268,7 +263,7 @@ def _parse(sql: str) -> Statement:
     switch = _read_switch(sql, argument) if sets_pragma and argument in _SWITCHES else None
     lock = _find_lock(sql) if verb in _QUERIES else Lock.NONE
     fields = '{"sql":' + quote_json(sql) + (',"lock":"advisory"' if lock is Lock.ADVISORY else "")
-    return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock, sets_pragma, switch)
+    return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock, sets_pragma, switch, verb in _DML)
 
 
 _parse_cached = functools.lru_cache(maxsize=512)(_parse)

@@ -15,7 +15,7 @@ LARGE_REPLAYS_MAX = 2
 _ENTRY_BYTES = 300  # of memory, beside the statements
 
 
-@dataclass
+@dataclass(slots=True)
 class LogEntry:
     """One request."""
 
@@ -84,7 +84,7 @@ class Transaction:
     def add_to_log(self, statements: Sequence[str], response: Response) -> None:
         if self.log is not None and (entry := _entry_of(statements, response)) is not None:
             self.log.append(entry)
-            self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*entry.statements, *entry.replay_values))
+            self._log_bytes += _ENTRY_BYTES + sum(map(len, filter(None, (*entry.statements, *entry.replay_values))))
         if self._log_bytes > LOG_BYTES_MAX:
             self.log = None
         self.has_unlogged_request = False

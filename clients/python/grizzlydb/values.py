@@ -3,39 +3,40 @@ from __future__ import annotations
 
 import binascii
 import functools
-import json
 import math
 import re
 import sqlite3
 from collections.abc import Callable
+from json.encoder import encode_basestring
 from typing import Any
 
 Columns = tuple[tuple[str, str], ...]  # the name of each, and its declared type or ""
 Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 Converter = Callable[[bytes], Any]
 
-_encode_json = json.JSONEncoder(ensure_ascii=False).encode
-
 _BASE_TYPES = frozenset((type(None), int, float, str, bytes))
 _TYPE_IN_NAME = re.compile(r"([^\[]*?) ?\[([^\]]*)\]")
 
 
 def quote_json(text: str | None) -> str:
-    if text is not None and not text.isascii():
+    if text is None:
+        return "null"
+    if not text.isascii():
         text.encode()  # A lone surrogate must fail before a request begins, or the transaction would be lost.
-    return _encode_json(text)
+    return encode_basestring(text)
 
 
 def encode(value: Any, position: int) -> str:
     """Returns a parameter as JSON."""
-    if type(value) not in _BASE_TYPES or (type(value), sqlite3.PrepareProtocol) in sqlite3.adapters:
+    kind = type(value)
+    if kind not in _BASE_TYPES or (kind, sqlite3.PrepareProtocol) in sqlite3.adapters:
         value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
     if isinstance(value, str):
         return f'{{"type":"text","value":{quote_json(value)}}}'
     if isinstance(value, int):
         if not -1 << 63 <= value < 1 << 63:
             raise OverflowError("Python int too large to convert to SQLite INTEGER")
-        return f'{{"type":"integer","value":"{int.__repr__(value)}"}}'
+        return f'{{"type":"integer","value":"{value if type(value) is int else int.__repr__(value)}"}}'
     if value is None or (isinstance(value, float) and math.isnan(value)):
         return '{"type":"null"}'
     if isinstance(value, float):
@@ -46,15 +47,6 @@ def encode(value: Any, position: int) -> str:
         raise sqlite3.ProgrammingError(
             f"Error binding parameter {position}: type '{type(value).__name__}' is not supported") from None
     return f'{{"type":"blob","base64":"{binascii.b2a_base64(data, newline=False).decode()}"}}'
-
-
-def decode_row(cells: list[dict[str, Any]]) -> list[Any]:
-    return [int(cell["value"]) if (kind := cell["type"]) == "integer"
-            else cell["value"] if kind == "text"
-            else None if kind == "null"
-            else float(cell["value"]) if kind == "float"
-            else binascii.a2b_base64(cell["base64"] + "==")
-            for cell in cells]
 
 
 @functools.lru_cache(maxsize=512)
@@ -71,9 +63,11 @@ def describe(columns: Columns, detect_types: int) -> tuple[Description, tuple[tu
     return tuple((name, None, None, None, None, None, None) for name in names), tuple(types)
 
 
-def convert(value: Any, converter: Converter) -> Any:
+def convert(converters: dict[int, Converter], row: tuple[Any, ...]) -> tuple[Any, ...]:
     """As in sqlite3, a converter gets the value's text as bytes, and never NULL or an empty value."""
-    if value is None:
-        return None
-    data = value if isinstance(value, bytes) else str(value).encode()
-    return converter(data) if data else None
+    values = list(row)
+    for i, converter in converters.items():
+        if (value := values[i]) is not None:
+            data = value if isinstance(value, bytes) else str(value).encode()
+            values[i] = converter(data) if data else None
+    return tuple(values)

@@ -1,8 +1,10 @@
 """The Python driver without failures: it must do what sqlite3 does, in few requests, and explain wrong settings."""
 import datetime
 import decimal
+import functools
 import gc
 import os
+import pathlib
 import random
 import signal
 import socket
@@ -140,17 +142,17 @@ def large_results_take_little_memory(c, is_in_transaction):
     if is_in_transaction:
         db.execute("BEGIN")
     tracemalloc.start()
-    cursor = db.execute(SERIES, [100000])
+    cursor = db.execute(SERIES, [200000])
     assert cursor.fetchmany(2) == [(1, "row 1"), (2, "row 2")]
-    assert rows(db, "SELECT count(*) FROM t") == [(0,)]  # The other 10 MB go to a file.
+    assert rows(db, "SELECT count(*) FROM t") == [(0,)]  # The other 4 MB go to a file.
     assert tracemalloc.get_traced_memory()[1] < 3 << 20
     tracemalloc.stop()
-    assert [n for n, _ in cursor] == list(range(3, 100001))
-    assert db.execute(SERIES, [30000]).fetchone() == (1, "row 1")  # This cursor is dropped.
+    assert [n for n, _ in cursor] == list(range(3, 200001))
+    assert db.execute(SERIES, [60000]).fetchone() == (1, "row 1")  # This cursor is dropped.
     db.execute("INSERT INTO t VALUES (1)")
     db.commit()
     assert db.execute(SERIES, [2 ** 60]).fetchone() == (1, "row 1")
-    cursor = db.execute("SELECT abs(-9223372036854745808 - value) FROM generate_series(1, 30000)")
+    cursor = db.execute("SELECT abs(-9223372036854675808 - value) FROM generate_series(1, 100000)")
     with raises(grizzlydb.OperationalError, "overflow"):
         cursor.fetchall()
     assert c.query("SELECT count(*) FROM t").value == 1
@@ -262,7 +264,7 @@ def a_transaction_survives_bad_text_and_tells_each_rowid(c):
 
 @scenario(replicas=0)
 def a_slow_program_gets_the_rows_of_its_snapshot(c):
-    c.ok("CREATE TABLE t AS " + SERIES.replace("?", "30000"))
+    c.ok("CREATE TABLE t AS " + SERIES.replace("?", "100000"))
     transport = CountingTransport(url_of(c), c.token)
     cursor = grizzlydb.connect(transport=transport).execute("SELECT value FROM t")
     assert cursor.fetchone() == (1,)
@@ -271,7 +273,7 @@ def a_slow_program_gets_the_rows_of_its_snapshot(c):
         assert cursor.fetchone() == (2,)
     transport.close()
     c.ok("DELETE FROM t")
-    assert (len(cursor.fetchall()), transport.count) == (29998, 1)
+    assert (len(cursor.fetchall()), transport.count) == (99998, 1)
 
 
 @scenario(replicas=0)
@@ -282,7 +284,7 @@ def an_interrupt_loses_the_transaction_and_is_not_swallowed(c):
     c.ok("CREATE TABLE t(n)")
     db = connect(c)
     db.execute("BEGIN")
-    cursor = db.execute(SERIES, [30000])
+    cursor = db.execute(SERIES, [60000])
     with unittest.mock.patch("zlib.compress", side_effect=LookupError), raises(LookupError):
         db.execute("SELECT 1")
     with raises(grizzlydb.TransactionLost, "interrupted"):
@@ -316,6 +318,24 @@ def a_refused_certificate_is_not_retried(ctx):
         with raises(grizzlydb.OperationalError, text):
             grizzlydb.connect(transport=transport, isolation_level=None).execute("DELETE FROM t")
         assert transport.count == 1
+
+
+@scenario(start=False)
+def certificates_are_loaded_again_only_after_a_change(ctx):
+    c = certs.serve(ctx)
+    right, wrong = (pathlib.Path(directory, "ca.pem").read_bytes()
+                    for directory in (certs.certs_of(c), certs.make_certs(ctx, os.path.join(ctx.directory, "other"))))
+    path = pathlib.Path(ctx.directory, "trusted.pem")
+    for variable in "GRIZZLY_CA_FILE", "SSL_CERT_FILE", None:
+        path.write_bytes(right)
+        with unittest.mock.patch.dict(os.environ, {variable: str(path)} if variable else {}):
+            open_db = functools.partial(connect, c, ca_file=None if variable else path)
+            assert rows(open_db(), "SELECT 1") == [(1,)]
+            with unittest.mock.patch("time.monotonic", return_value=0):
+                assert open_db()._transport._context is open_db()._transport._context
+            path.write_bytes(wrong)
+            with raises(grizzlydb.OperationalError, "not trusted"):
+                open_db().execute("SELECT 1")
 
 
 @scenario(replicas=0)

@@ -9,7 +9,7 @@ TABLES = """CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, at DEFAULT (juliand
     CREATE TABLE counter(id INTEGER PRIMARY KEY, n); INSERT INTO counter VALUES (1, 0), (2, 0);"""
 ADD = "UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n"
 READ = "SELECT n FROM counter WHERE id = 1"
-SERIES = "SELECT value, n FROM generate_series(1, 200000), counter WHERE id = 1"
+SERIES = "SELECT value, n, zeroblob(40) FROM generate_series(1, 200000), counter WHERE id = 1"
 
 
 def kill_master(c):
@@ -174,7 +174,8 @@ def a_read_that_breaks_off_goes_on_with_the_same_rows(c, is_in_transaction):
                 cursor.fetchall()
         else:
             rest = cursor.fetchall()
-            assert rest == [(value, 0) for value in range(200001 - len(rest), 200001)] and len(rest) > 150000
+            assert rest == [(value, 0, bytes(40)) for value in range(200001 - len(rest), 200001)]
+            assert len(rest) > 150000
         db.rollback()
 
 

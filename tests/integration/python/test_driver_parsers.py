@@ -44,13 +44,13 @@ class CannedNetwork:
         pass
 
 
-def body_of(is_cursor):
+def body_of(is_cursor, is_plain):
     columns = [{"name": "n", "decltype": None}, {"name": "text", "decltype": "TEXT"}]
     rows = [[{"type": "integer", "value": str(n)}, {"type": "text", "value": text}] for n, text in ROWS]
     end = {"affected_row_count": 3, "last_insert_rowid": "3"}
     if is_cursor:
         lines = [{"baton": None}, {"type": "step_begin", "step": 0, "cols": columns},
-                 *({"type": "row", "row": row} for row in rows), {"type": "step_end", **end}]
+                 *(ROWS if is_plain else ({"type": "row", "row": row} for row in rows)), {"type": "step_end", **end}]
     else:
         batch = {"step_results": [{"cols": columns, "rows": rows, **end}], "step_errors": [None]}
         lines = [{"baton": None, "results": [{"type": "ok", "response": {"result": batch}},
@@ -77,7 +77,7 @@ def a_damaged_response_gives_a_database_error(_):
     rng = random.Random(SEED)
     for _ in range(3000):
         is_cursor = rng.random() < 0.5
-        response = framed(rng, body_of(is_cursor))
+        response = framed(rng, body_of(is_cursor, rng.random() < 0.5))
         assert fetch(rng, is_cursor, response) == ROWS
         at = rng.randrange(len(response))
         is_truncated = rng.random() < 0.2

@@ -16,8 +16,8 @@ from typing import Any, TypeVar
 
 from sqlalchemy.util import await_only
 
-from ..network import (CONNECT_TIMEOUT_S, FIRST_CHECK_S, RECEIVE_BYTES, Abandoned, Check, Socket, is_readable,
-                       set_tcp_options, start_tls)
+from ..network import (CONNECT_TIMEOUT_S, FIRST_CHECK_S, RECEIVE_BYTES, Abandoned, Check, Socket, set_tcp_options,
+                       start_tls, watch_input)
 
 _T = TypeVar("_T")
 
@@ -47,7 +47,7 @@ class PlainSocket:
         return self._wait(asyncio.get_running_loop().sock_recv, RECEIVE_BYTES)
 
     def is_stale(self) -> bool:
-        return self._sock.fileno() < 0 or is_readable(self._sock.fileno())
+        return self._sock.fileno() < 0 or bool(watch_input(self._sock.fileno())())
 
     def close(self) -> None:
         if self._timer is not None:
