@@ -191,6 +191,32 @@ static enum execution_end run_plain(struct statement_run *r)
 	return end;
 }
 
+static bool keeps_changes(const struct statement_run *r, enum execution_end end)
+{
+	return end == EXECUTION_DONE || (end == EXECUTION_FAILED && r->is_conflict);
+}
+
+static enum execution_end run_in_shared_savepoint(struct statement_run *r)
+{
+	const enum execution_end end = run_plain(r);
+
+	r->on->savepoint->needs_undo = conn_in_transaction(r->on->conn) && !keeps_changes(r, end);
+	return r->on->savepoint->needs_undo ? EXECUTION_FATAL : end;
+}
+
+static bool open_savepoint(struct statement_run *r)
+{
+	struct query_conn *c = r->on->conn;
+	const int64_t total_changes = sqlite3_total_changes64(c->db);
+
+	if (query_savepoint_open(c, r->error) != QUERY_OK)
+		return false;
+	/* An extension's function must not be called twice. */
+	if (r->on->savepoint != NULL && r->statement->dml && !r->statement->calls_extension)
+		r->on->savepoint->is_costly = sqlite3_total_changes64(c->db) != total_changes;
+	return true;
+}
+
 /* SQLite undoes a statement that violates a constraint as its conflict clause says. After other errors it may leave a
  * part of it, and it checks deferred foreign keys at the COMMIT of the whole batch: hence the savepoint. */
 static enum execution_end run_in_savepoint(struct statement_run *r)
@@ -199,12 +225,14 @@ static enum execution_end run_in_savepoint(struct statement_run *r)
 	enum execution_end end;
 	bool keeps;
 
-	if (query_savepoint_open(c, r->error) != QUERY_OK)
+	if (r->on->savepoint != NULL && r->on->savepoint->is_shared)
+		return run_in_shared_savepoint(r);
+	if (!open_savepoint(r))
 		return EXECUTION_FATAL;
 	end = run_plain(r);
 	if (!conn_in_transaction(c))
 		return end;
-	keeps = end == EXECUTION_DONE || (end == EXECUTION_FAILED && r->is_conflict);
+	keeps = keeps_changes(r, end);
 	if (keeps && c->scope.depth == 0 && r->on->unit == UNIT_STREAM &&
 	    (rebuild_finish(c, r->error) != QUERY_OK || scope_check_deferred(c, r->error) != QUERY_OK ||
 	     (c->group->claim == NULL && group_check_schema(c, r->error) != QUERY_OK))) {

@@ -24,6 +24,13 @@ enum executor_unit {
 	UNIT_REQUEST, /* to /query: the caller undoes all statements after a failure, so none needs a savepoint */
 };
 
+/* For a caller that can put one savepoint around several writes. */
+struct savepoint_use {
+	bool is_shared;  /* Given: the caller has opened one, so the write gets none. */
+	bool is_costly;  /* Found: the write's own savepoint has made a virtual table write its buffers. */
+	bool needs_undo; /* Found, with EXECUTION_FATAL: the write has failed, and a part of it may remain. */
+};
+
 /* A connection, and what statements may do on it. */
 struct executor {
 	struct query_conn *conn;
@@ -36,6 +43,7 @@ struct executor {
 	const struct query_read_limits *limits; /* of the response */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */
 	uint64_t *cpu_us;                       /* not NULL: executor_run() adds its CPU time */
+	struct savepoint_use *savepoint;        /* may be NULL */
 };
 
 enum execution_end {

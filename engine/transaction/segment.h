@@ -6,6 +6,7 @@
 #define GRIZZLY_ENGINE_TRANSACTION_SEGMENT_H
 
 #include "engine/transaction/progress.h"
+#include "engine/transaction/shared_savepoint.h"
 
 struct segment {
 	struct stream_run *run;
@@ -13,6 +14,7 @@ struct segment {
 	struct executor on;
 	struct query_conn *reader; /* the thread's own connection; NULL on the writer */
 	struct txn_log *log;
+	struct shared_savepoint shared;
 	uint64_t earliest_us; /* a client's replay gets no earlier time, so that clock values ascend in commit order */
 	bool is_slow;         /* it runs on a slow-query thread */
 	bool has_entered;     /* the connection has the stream's settings and transaction */
