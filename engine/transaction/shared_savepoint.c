@@ -20,8 +20,8 @@ static bool suits_step(const struct segment *g)
 {
 	const size_t step = g->run->at.step;
 
-	return step > 0 && step == g->shared.next_step && step >= g->shared.single_step && g->on.conn->scope.depth > 0 &&
-	       repeats_step(run_current(g->run));
+	return step > 0 && step == g->shared.next_step && step >= g->shared.single_step &&
+	       g->on.conn->scope.depth > 0 && repeats_step(run_current(g->run));
 }
 
 bool shared_savepoint_prepare(struct segment *g)

@@ -18,8 +18,6 @@ from .errors import MALFORMED, NOT_GRIZZLYS
 Row = tuple[Any, ...]
 
 _TAGGED_LINE = b'{"type":"row","row":'
-ROW_STARTS = (b"[", _TAGGED_LINE)  # of a cursor's lines
-
 _TAGGED_BLOB = re.compile(rb'\{"type":"blob","base64":("[^"]*")')
 _TAG = re.compile(rb'\{"type":"(?:integer","value":"(-?\d+)"|(?:text|float)","value":|(null)")')
 
@@ -33,6 +31,15 @@ def decode_tagged(cells: list[dict[str, Any]]) -> Row:
                   else float(cell["value"]) if kind == "float"
                   else binascii.a2b_base64(cell["base64"] + "==")
                   for cell in cells])
+
+
+def find_rows(lines: bytes) -> tuple[int, int]:
+    """Returns the offsets between which a cursor's complete lines are rows. All rows are adjacent."""
+    for marker in b"[", _TAGGED_LINE:
+        start = 0 if lines.startswith(marker) else lines.find(b"\n" + marker) + 1 or None
+        if start is not None:
+            return start, lines.index(b"\n", max(start, lines.rfind(b"\n" + marker) + 1)) + 1
+    return 0, 0
 
 
 def make_plain(lines: bytes) -> bytes:

@@ -19,6 +19,7 @@ READ_COMMITTED = "READ COMMITTED"
 
 _SEMICOLON = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|{PARAMETER}|(;)", FLAGS)
 _PARAMETER = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|({PARAMETER})", FLAGS)
+_PARAMETER_PREFIX = re.compile(r"[?:@$#]")
 _PORT = re.compile(PORT, FLAGS)
 _LOCK_HINT = re.compile(rf"/\*grizzly FOR (?P<mode>UPDATE|SHARE)(?P<options>[^*]*)\*/|{COMMENT}|{QUOTED}", FLAGS)
 _FOR = re.compile(r"FOR\b", re.I | re.A)
@@ -197,7 +198,7 @@ def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
     """Numbers the parameters as SQLite does."""
     count = 0
     names: dict[str, None] = {}
-    parameters: list[str] = _PARAMETER.findall(sql)
+    parameters: list[str] = _PARAMETER.findall(sql) if _PARAMETER_PREFIX.search(sql) else []
     for parameter in filter(len, parameters):
         if parameter == "?":
             count += 1

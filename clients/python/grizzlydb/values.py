@@ -3,16 +3,18 @@ from __future__ import annotations
 
 import binascii
 import functools
+import json.encoder
 import math
 import re
 import sqlite3
 from collections.abc import Callable
-from json.encoder import encode_basestring
 from typing import Any
 
 Columns = tuple[tuple[str, str], ...]  # the name of each, and its declared type or ""
 Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 Converter = Callable[[bytes], Any]
+
+_encode_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]  # Older type stubs lack it.
 
 _BASE_TYPES = frozenset((type(None), int, float, str, bytes))
 _TYPE_IN_NAME = re.compile(r"([^\[]*?) ?\[([^\]]*)\]")
@@ -23,7 +25,7 @@ def quote_json(text: str | None) -> str:
         return "null"
     if not text.isascii():
         text.encode()  # A lone surrogate must fail before a request begins, or the transaction would be lost.
-    return encode_basestring(text)
+    return _encode_string(text)
 
 
 def encode(value: Any, position: int) -> str:
