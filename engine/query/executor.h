@@ -25,7 +25,7 @@ enum executor_unit {
 };
 
 /* For a caller that can put one savepoint around several writes. */
-struct savepoint_use {
+struct savepoint_sharing {
 	bool is_shared;  /* Given: the caller has opened one, so the write gets none. */
 	bool is_costly;  /* Found: the write's own savepoint has made a virtual table write its buffers. */
 	bool needs_undo; /* Found, with EXECUTION_FATAL: the write has failed, and a part of it may remain. */
@@ -43,7 +43,7 @@ struct executor {
 	const struct query_read_limits *limits; /* of the response */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */
 	uint64_t *cpu_us;                       /* not NULL: executor_run() adds its CPU time */
-	struct savepoint_use *savepoint;        /* may be NULL */
+	struct savepoint_sharing *savepoint;    /* may be NULL */
 };
 
 enum execution_end {

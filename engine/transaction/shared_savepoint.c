@@ -43,7 +43,7 @@ static bool close_savepoint(struct segment *g, bool keeps)
 {
 	const bool is_open = g->shared.use.is_shared && conn_in_transaction(g->on.conn);
 
-	g->shared.use = (struct savepoint_use){0};
+	g->shared.use = (struct savepoint_sharing){0};
 	return !is_open || query_savepoint_close(g->on.conn, keeps, &g->run->error) == QUERY_OK;
 }
 

@@ -14,7 +14,7 @@
 struct segment;
 
 struct shared_savepoint {
-	struct savepoint_use use;
+	struct savepoint_sharing use;
 	struct run_point point; /* where it was opened */
 	struct txn_log_mark log_end;
 	size_t next_step;   /* This step may use it, if it repeats the one before. 0: none may. */
