@@ -348,7 +348,10 @@ def a_replay_keeps_the_savepoints_that_matter(c):
     s = parallel(c).run("BEGIN", "SAVEPOINT a", "SAVEPOINT a", "SELECT * FROM vip", "RELEASE a", "ROLLBACK TO a")
     s.run(bump(1), "SAVEPOINT b", "RELEASE b", "ROLLBACK TO a", "ROLLBACK TO a", bump(2))
     s.run("SAVEPOINT b", bump(3), "SAVEPOINT c", "ROLLBACK TO c", "ROLLBACK TO b", "RELEASE b", bump(4))
+    s.run("SAVEPOINT d")
     c.ok(PRODUCE)
+    # The DDL makes the writer begin this request again, with the savepoint still open.
+    assert [r["type"] for r in s.pipeline(execute("RELEASE d"), execute("DROP VIEW ranks"))] == ["ok", "ok"]
     s.run("COMMIT")
     assert c.query("SELECT n FROM person ORDER BY id").rows == [[0], [1], [0], [1]]
 
