@@ -65,6 +65,7 @@ class Case(NamedTuple):
     undoes: str = ""  # runs before; SQLite's time for this statement is the baseline
     scale: int = 1  # of the number of rows
     has_feed: bool = False
+    has_transactions: bool = False  # a third client updates one of its rows in each
 
 
 CASES = {
@@ -75,6 +76,7 @@ CASES = {
     "UPDATE with the change feed": Case(alone(UPDATE), has_feed=True),
     "INSERT … SELECT": Case(alone("INSERT INTO archive(%s) SELECT %s FROM sale AS {}" % (COLUMNS, COLUMNS))),
     "UPDATE beside writers, as in Django": Case(alone(UPDATE), is_django=True),
+    "UPDATE of a known time beside transactions": Case(alone(UPDATE.format("known")), has_transactions=True),
     "COMMIT of an import": Case(import_rows, is_import=True),
     "CREATE INDEX": Case(alone(CREATE_INDEX)),
     "DROP INDEX (SQLite: its creation)": Case(alone("DROP INDEX sale_note"), undoes=CREATE_INDEX.format("sale_note"))}
@@ -136,10 +138,20 @@ class Race:
                 await attempts.make(s, s.fetch(sql, number))
                 await s.work(PAUSE_S)
 
+    async def write_in_transactions(self) -> None:
+        with self.session() as s:
+            while not self.is_over:
+                await s.fetch("BEGIN")
+                await s.fetch(SAME_TABLE[0], 1)
+                await s.fetch("COMMIT")
+                await s.work(10 * PAUSE_S)
+
     def run(self) -> Figures:
         tasks = [self.write_long(), self.write_short(OTHER_TABLE, self.other_table)]
         if self.case.is_django:
             tasks += [self.write_short(sql, self.same_table) for sql in SAME_TABLE]
+        if self.case.has_transactions:
+            tasks.append(self.write_in_transactions())
         run_tasks(collections.deque(tasks), 0.0)
         if self.db.query("SELECT count(*) FROM visit") != [[self.other_table.commits]]:
             raise BenchError("the visits differ from the %d acknowledged ones" % self.other_table.commits)
