@@ -20,6 +20,11 @@
 
 #define NO_PICKS "(0 = 1)" /* SQLite's parser would drop the parameters of `0 AND …`. */
 
+/* These hide a condition on keys from the planner. A unary plus would too, but SQLite would then need to know whether IN
+ * is NULL or false, and would compare each other row with all keys of several columns. */
+#define FILTER_BEGIN "CASE WHEN ("
+#define FILTER_END   ") THEN 1 END"
+
 /* The causes in `inexact` that the text alone does not show. */
 #define INEXACT_AGGREGATE  "an aggregate"
 #define INEXACT_CORRELATED "a correlated subquery"

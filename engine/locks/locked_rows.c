@@ -52,12 +52,12 @@ static bool can_be_restricted(const struct clause_search *s)
 					     memchr(q->limit.p, ',', (size_t)(q->limit.end - q->limit.p)) == NULL);
 }
 
-/* The unary plus keeps SQLite from choosing another index, which would change the order of the rows. */
+/* SQLite must not choose another index for the keys, because that would change the order of the rows. */
 static void put_locked_keys(struct buf *out, const struct clause_search *s)
 {
-	buf_puts(out, "+(");
+	buf_puts(out, FILTER_BEGIN);
 	clause_search_put_picks(out, s);
-	buf_puts(out, ")");
+	buf_puts(out, FILTER_END);
 }
 
 static enum execution_end search_clause(struct statement_search *all, struct sql_lexer statement,

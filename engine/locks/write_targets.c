@@ -27,7 +27,7 @@ bool write_targets_are_possible(const struct query_statement *s, const struct cl
 	       (clause_is_empty(head.with) || !shares_cte(s));
 }
 
-/* A unary plus hides the keys from the planner. Even an unused condition stays in the text, for its parameters. */
+/* Even an unused condition stays in the text, for its parameters. */
 void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks,
 				  bool keeps_where)
 {
@@ -39,9 +39,9 @@ void write_targets_put_restricted(struct buf *out, const struct query_statement 
 	}
 	buf_put(out, s->sql, (size_t)(o.where.p - s->sql));
 	buf_puts(out, clause_is_empty(o.where) ? "\nWHERE " : " ");
-	buf_puts(out, keeps_where ? "+(" : "(");
+	buf_puts(out, keeps_where ? FILTER_BEGIN : "(");
 	buf_put(out, picks->data, picks->len);
-	buf_puts(out, ")");
+	buf_puts(out, keeps_where ? FILTER_END : ")");
 	if (!clause_is_empty(o.where)) {
 		sql_put_span(out, keeps_where ? " AND (" : " AND CASE WHEN 0 = 1 THEN (", o.where);
 		buf_puts(out, keeps_where ? ")" : ") ELSE 1 END ");
