@@ -160,6 +160,35 @@ def statements_see_the_counters_of_earlier_requests(ctx, partition, uses_replica
             assert got + [s.rows(COUNTERS)] == expected, (url, send.__name__, sqls)
 
 
+@scenario(start=False)
+def a_series_of_writes_shares_its_lock_records(ctx):
+    g = start(ctx)
+    g.ok("""CREATE TABLE event(id INTEGER PRIMARY KEY, owner INT); ALTER TABLE event PARTITION BY (owner);
+        CREATE TABLE user(id INTEGER PRIMARY KEY, at DEFAULT CURRENT_TIMESTAMP); ALTER TABLE user PARTITION BY (id)""")
+    events = ["INSERT INTO event(owner) VALUES (%d)" % (i % 100) for i in range(200)]
+    series = (events, ["INSERT INTO user(id) VALUES (NULL)"] * 200,
+              ["INSERT INTO user(id) VALUES (-%d)" % i for i in range(200)])
+
+    def records():
+        return sum(g.ok("SELECT 1", at=number)["lsn"] for number in (1, 2))
+
+    s = open_stream(g[1], None, "/v3")
+    for sqls in series:
+        before = records()
+        s.rows("BEGIN")
+        in_one_pipeline(s, sqls)
+        s.rows("COMMIT")
+        assert records() - before < 60, sqls[0]
+    assert s.rows("SELECT count(*), count(at) FROM user") == [(400, 400)]
+    assert s.rows("SELECT count(*) FROM (SELECT 1 FROM event GROUP BY owner HAVING count(DISTINCT id) = 2)") == [(100,)]
+
+    # Each statement that fails does so in its own turn.
+    sqls = ["BEGIN", events[1], "INSERT INTO absent VALUES (1)", events[2], "INSERT INTO user(id) VALUES (-1)",
+            events[3], "COMMIT"]
+    assert [i for i, result in enumerate(s.pipeline(*map(execute, sqls))) if result["type"] != "ok"] == [2, 4]
+    assert s.rows("SELECT count(*) FROM event") == [(203,)]
+
+
 def reconnect(db):
     """Returns a connection with the same data, whose counters are 0."""
     new = sqlite3.connect(":memory:", isolation_level=None)
