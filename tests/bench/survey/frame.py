@@ -107,7 +107,7 @@ def measure_survey(bench: Any) -> None:
         if bench.args.match in own.title:
             try:
                 results[own.title] = report(bench, own)
-            except (BenchError, sqlite3.Error, subprocess.CalledProcessError) as e:
+            except (BenchError, OSError, sqlite3.Error, subprocess.CalledProcessError) as e:
                 print("%s: FAILED: %s" % (own.title, e), flush=True)
                 failed.append(own.title)
     if failed:
