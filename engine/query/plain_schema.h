@@ -12,8 +12,8 @@
 /* For plain_schema.classify, with a struct extensions. */
 enum plain_function sql_function_classify(const void *extensions, const char *name);
 
-/* The traits of a column that has this collation. */
-unsigned plain_collation_traits(const struct extensions *x, const char *collation);
+/* The traits of a column that has this collation, with a struct extensions. */
+unsigned plain_collation_traits(const void *extensions, const char *collation);
 
 /* For plain_schema.describe: a table, view or table-valued function, which is in main unless its schema is temp. Each
  * column of a table also gets `traits`. The authorizer must allow PRAGMAs. False: it is missing, or cannot be read. */

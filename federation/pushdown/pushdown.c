@@ -277,7 +277,7 @@ static struct plain_verdict check_statement(struct visible_tables v, struct sql_
 	struct plain_verdict verdict;
 
 	authorizer_enter(&v.local->authorizer, AUTHORIZER_TRUSTED);
-	verdict = plain_check(text, &(struct plain_schema){describe, &v, sql_function_classify, q->extensions});
+	verdict = plain_check(text, &(struct plain_schema){describe, &v, sql_function_classify, q->extensions, NULL});
 	v.local->authorizer.phase = AUTHORIZER_STEP;
 	q->is_general |= !verdict.is_plain;
 	if (!verdict.is_plain && verdict.obstacle.start != NULL)

@@ -184,14 +184,14 @@ static bool find_result(const struct select_form *f, const struct sql_token *t, 
 	return false;
 }
 
-/* SQLite takes a term for a result column if it is an alias or a number, even in parentheses or after a sign. A name
- * in any larger expression means a table's column first, as it does in the subquery. */
+/* SQLite takes a term for a result column if it is an alias or a number, even in parentheses, after a sign or before
+ * COLLATE. A name in any larger expression means a table's column first, as it does in the subquery. */
 static bool put_order_term(struct buf *out, struct join *j, struct token_range term)
 {
 	const struct select_form *f = j->f;
 	const struct sql_token *first = select_token(f, term.from);
 	const size_t after = term.from + 1;
-	const bool is_alone = after == term.to || sql_token_is_any(select_token(f, after), "ASC DESC NULLS");
+	const bool is_alone = after == term.to || sql_token_is_any(select_token(f, after), "ASC DESC NULLS COLLATE");
 	const struct token_range results = f->clauses[CLAUSE_SELECT];
 	struct token_range result;
 

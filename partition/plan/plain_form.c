@@ -27,12 +27,13 @@ enum query_code plain_form_check(struct planner *p, const struct query_statement
 	const struct read_cache_key key = {CACHED_PLAIN, {s->sql, s->sql + s->sql_len}};
 	struct query_conn *c = p->conn;
 	const enum authorizer_phase phase = c->authorizer.phase;
+	const struct plain_schema schema = {describe, c, classify, c->options.extensions, plain_collation_traits};
 
 	*out = (struct plain_verdict){.is_plain = true};
 	if (read_cache_find(p->reads, key) != NULL)
 		return QUERY_OK;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	*out = plain_check(key.text, &(struct plain_schema){describe, c, classify, c->options.extensions});
+	*out = plain_check(key.text, &schema);
 	c->authorizer.phase = phase;
 	if (c->guard.stop != GUARD_GO)
 		return conn_error(c, SQLITE_INTERRUPT, error);

@@ -162,7 +162,7 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 
 static bool is_plain(sqlite3 *db, const char *sql, size_t size)
 {
-	const struct plain_schema schema = {describe, db, sql_function_classify, NULL};
+	const struct plain_schema schema = {describe, db, sql_function_classify, NULL, plain_collation_traits};
 
 	return plain_check((struct sql_lexer){sql, sql + size}, &schema).is_plain;
 }

@@ -84,6 +84,9 @@ LISTED_READS = (
 )
 UNLISTED_READS = (
     # collations
+    "SELECT {a.binary}, {b.id}" + LEFT_JOINED + " ORDER BY {a.text} COLLATE {collation}, {a.key}, {b.key} LIMIT «5»"
+    + SORTED,
+    "SELECT {a.binary} AS o0, {a.id} FROM {a} ORDER BY o0 COLLATE {collation} DESC, {a.key} LIMIT «5»" + SORTED,
     "SELECT {a.id}, {b.id} FROM {a} {join} {b} ON {a.text} COLLATE {collation} {operator} {b.text} WHERE {a.where}",
     "SELECT {a.id}, {b.id} FROM {a} {join} {b} ON {a.text} = {b.text} OR {b.text2} > {a.text2} AND {b.where}",
     "SELECT {a.id} FROM {a} WHERE {a.text} {not} IN (SELECT {b.text} FROM {b} WHERE {b.where})",

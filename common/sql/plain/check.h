@@ -114,6 +114,6 @@ void plain_take_with(struct plain_check *c, struct sql_lexer *l);
 struct plain_source plain_take_table(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope);
 void plain_read_update_from(struct plain_check *c, struct sql_lexer from, struct plain_scope *scope);
 void plain_take_order_and_limit(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope,
-				unsigned result_traits);
+				unsigned result_traits, enum plain_role role);
 
 #endif

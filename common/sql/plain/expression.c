@@ -111,7 +111,7 @@ static unsigned take_call(struct plain_check *c, struct sql_lexer *l, const stru
 	if (sql_token_is_any(&name, "json jsonb json_extract jsonb_extract"))
 		c->json_columns = json_columns;
 	plain_check_collation(c, compares ? traits : 0);
-	plain_take_order_and_limit(c, l, scope, 0);
+	plain_take_order_and_limit(c, l, scope, 0, ROLE_POSITIONAL);
 	expect_mark(c, l, ')');
 	if (sql_take_keyword(l, "FILTER")) {
 		expect_mark(c, l, '(');

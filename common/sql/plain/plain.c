@@ -109,7 +109,7 @@ static void read_write(struct plain_check *c, const struct sql_outline *o)
 		read_own_values(c, o->source, &target, true);
 		read_own_condition(c, o->where, &target);
 	}
-	plain_take_order_and_limit(c, &limit, &(struct plain_scope){.end = plain_column_count(c)}, 0);
+	plain_take_order_and_limit(c, &limit, &(struct plain_scope){.end = plain_column_count(c)}, 0, ROLE_POSITIONAL);
 	plain_expect_end(c, limit);
 	read_upserts(c, o->upsert, &target);
 	sql_take_keyword(&returning, "RETURNING");

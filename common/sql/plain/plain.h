@@ -8,6 +8,7 @@
  * - SELECT, DISTINCT, VALUES, inner and left joins, GROUP BY, HAVING, ORDER BY, LIMIT, subqueries, views, common table
  *   expressions that are not recursive, and an outermost UNION ALL without ORDER BY or LIMIT;
  * - operators, CASE, CAST and listed functions, but no COLLATE or window, and a row value only in (a, b) > (?, ?);
+ * - in a group, a COLLATE with one of SQLite's own collations at the end of a term of the outermost ORDER BY;
  * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS, and
  *   aggregates whose names nothing can use;
  * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;
@@ -57,6 +58,8 @@ struct plain_schema {
 	void *arg;
 	enum plain_function (*classify)(const void *extensions, const char *function); /* sql_function_classify() */
 	const void *extensions;
+	/* plain_collation_traits(). NULL: a collation may have another meaning where the distant rows are. */
+	unsigned (*collation_traits)(const void *extensions, const char *collation);
 };
 
 struct plain_verdict {

@@ -310,13 +310,49 @@ static void take_key(struct plain_check *c, struct sql_lexer *l, const struct pl
 		plain_refuse(c, start);
 }
 
+static bool is_own_collation(const struct plain_schema *schema, struct sql_token name)
+{
+	char text[sizeof("'NOCASE'")];
+
+	if (schema->collation_traits == NULL || !sql_token_is_name(&name) ||
+	    (size_t)(name.end - name.start) >= sizeof(text))
+		return false;
+	sql_unquote(text, name.start, name.end);
+	return schema->collation_traits(schema->extensions, text) != PLAIN_OPAQUE;
+}
+
+/* False: the term of ORDER BY does not end with a COLLATE that is on the list. */
+static bool take_collated_key(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope,
+			      unsigned result_traits)
+{
+	struct sql_lexer key = *l, rest = *l;
+	struct sql_token t, next;
+
+	do
+		if (!sql_token_next_outer(&rest, &t) || sql_token_is_mark(&t, ',') || sql_token_is_word(&t, "LIMIT"))
+			return false;
+	while (!sql_token_is_word(&t, "COLLATE"));
+	if (!is_own_collation(c->schema, sql_token_take(&rest)))
+		return false;
+	next = plain_peek(rest);
+	if (sql_skip_blank(rest.p, rest.end) != rest.end && !sql_token_is_mark(&next, ',') &&
+	    !sql_token_is_any(&next, "ASC DESC NULLS LIMIT"))
+		return false;
+	key.end = t.start;
+	take_key(c, &key, scope, result_traits);
+	plain_expect_end(c, key);
+	*l = rest;
+	return true;
+}
+
 void plain_take_order_and_limit(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope,
-				unsigned result_traits)
+				unsigned result_traits, enum plain_role role)
 {
 	const bool allows_random = c->allows_random;
 
 	for (bool has_more = sql_take_keyword(l, "ORDER BY"); has_more; has_more = sql_take_mark(l, ',')) {
-		take_key(c, l, scope, result_traits);
+		if (role != ROLE_OUTERMOST || !take_collated_key(c, l, scope, result_traits))
+			take_key(c, l, scope, result_traits);
 		if (!sql_take_keyword(l, "ASC"))
 			sql_take_keyword(l, "DESC");
 		if (!sql_take_keyword(l, "NULLS FIRST"))
@@ -400,7 +436,7 @@ static struct plain_source take_simple_select(struct plain_check *c, struct sql_
 
 	made.is_limited = sql_comes_next((struct sql_lexer){ending.end, l->end}, "LIMIT");
 	c->allows_random = role == ROLE_OUTERMOST;
-	plain_take_order_and_limit(c, l, &scope, result_traits);
+	plain_take_order_and_limit(c, l, &scope, result_traits, role);
 
 	const bool is_passed_on = all.count == 1 && !is_filtered && !is_grouped;
 	const bool is_page = all.is_page && !is_filtered; /* A search may use an automatic index. */

@@ -34,7 +34,7 @@ STATEMENTS = {
 NOT_PLAIN = {  # {table} has the columns of `post`.
     "a window": "SELECT max(n) FROM (SELECT rank() OVER (ORDER BY likes) AS n FROM {table})",
     "UNION": "SELECT likes FROM {table} WHERE id < 20 UNION SELECT author FROM {table} WHERE id < 10",
-    "COLLATE with a filter": "SELECT id FROM {table} WHERE author = 7 ORDER BY title COLLATE NOCASE, id",
+    "COLLATE with a filter": "SELECT id FROM {table} WHERE author = 7 AND title > 'a' COLLATE NOCASE ORDER BY id",
     "a FULL JOIN": "SELECT count(*) FROM {table} p FULL JOIN author a ON a.id = p.author",
     "a recursive CTE": "WITH RECURSIVE r(id) AS (SELECT 40 UNION SELECT likes FROM {table} JOIN r USING (id)) "
                        "SELECT id FROM r",

@@ -53,6 +53,10 @@ SHORT = [
     (21, "SELECT p.id, a.name" + INNER + "ORDER BY p.id LIMIT 5"),
     (33, "SELECT p.id, a.name" + INNER + "WHERE likes > ? ORDER BY title, 1 DESC LIMIT ? OFFSET ?", 2, "5", 3),
     (11, "SELECT p.id, a.name" + JOIN + "WHERE (p.likes > 3) = true ORDER BY p.id LIMIT 5"),
+    (5, 'SELECT id, title FROM post ORDER BY "post"."title" COLLATE "binary" DESC, id LIMIT 5'),
+    (5, "SELECT id, iif(id % 2, 'a', 'B') AS v FROM post ORDER BY v COLLATE NOCASE, 1 LIMIT 5"),
+    (11, "SELECT p.id, title AS code, a.name" + JOIN + "ORDER BY code COLLATE BINARY DESC, 1 LIMIT 5"),
+    (11, "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2 COLLATE BINARY, likes NULLS LAST, 3 LIMIT 5"),
 ]
 # These look alike, but the same rewriting would change their results.
 LONG = [
@@ -72,7 +76,6 @@ LONG = [
     "SELECT p.id, a.id AS [false]" + JOIN + "ORDER BY 0 - false, p.id LIMIT 5",
     *("SELECT p.id, a.id AS likes" + JOIN + "ORDER BY %s DESC, 1 LIMIT 5" % term
       for term in ("likes", "(likes)", "2", "+2", "0x2", "likes COLLATE NOCASE", "likes + 0")),
-    "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2 COLLATE BINARY, likes NULLS LAST, 3 LIMIT 5",
     "SELECT a.*, p.id" + JOIN + "ORDER BY code DESC, p.id LIMIT 5",
     "SELECT count(*), max(a.id)" + JOIN + "LIMIT 5",
     "SELECT (SELECT max(p.id))" + JOIN + "LIMIT 5",

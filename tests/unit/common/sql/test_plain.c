@@ -51,7 +51,8 @@ static bool describe(void *db, struct plain_check *check, const struct plain_tab
 /* Expects the obstacle, or "" for a plain statement, and then " lookup" for a random lookup, or " lost". */
 static void expect(const char *sql, const char *expected)
 {
-	struct plain_schema schema = {.describe = describe, .classify = sql_function_classify};
+	struct plain_schema schema = {
+	    .describe = describe, .classify = sql_function_classify, .collation_traits = plain_collation_traits};
 	struct plain_verdict v;
 	sqlite3_stmt *stmt = NULL;
 	char *got, *wanted;
@@ -97,7 +98,13 @@ UNIT_TEST(the_obstacle_is_named)
 {
 	expect("SELECT true FROM far WHERE id = true", "");
 	expect("SELECT x AS [false] FROM far WHERE false", "false");
-	expect("SELECT * FROM far ORDER BY a COLLATE NOCASE", "COLLATE");
+	expect("SELECT * FROM far ORDER BY a COLLATE NOCASE;", "");
+	expect("SELECT a FROM far ORDER BY lower(a) COLLATE \"rtrim\" DESC, 1 COLLATE BINARY LIMIT 5", "");
+	expect("SELECT * FROM far ORDER BY a COLLATE NOCASE = 'a'", "COLLATE");
+	expect("SELECT * FROM far ORDER BY a LIMIT 5 COLLATE NOCASE", "COLLATE");
+	expect("SELECT * FROM far ORDER BY (SELECT 1 UNION SELECT 2) COLLATE NOCASE", "UNION");
+	expect("SELECT * FROM (SELECT * FROM far ORDER BY a COLLATE NOCASE)", "COLLATE");
+	expect("SELECT group_concat(a ORDER BY a COLLATE NOCASE) FROM far", "COLLATE");
 	expect("SELECT * FROM far WHERE (id, a) IN (SELECT id, a FROM near)", ",");
 	expect("SELECT * FROM far, near WHERE (far.a, far.id) > (?, b)", ",");
 	expect("SELECT * FROM far WHERE (n, id) > (?, ?)", ">");
