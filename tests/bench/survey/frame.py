@@ -27,7 +27,7 @@ from bench_cluster import BenchError
 from survey.targets import Cluster, Cost, PostgreSQL, SQLite, Target
 
 Work = Callable[[Any, int], Any]
-ROW = "%-66s %8s %8s %8s %7s  %-10s %8s %7s %6s"
+ROW = "%-74s %8s %8s %8s %7s  %-10s %8s %7s %6s"
 
 
 class Case(NamedTuple):
