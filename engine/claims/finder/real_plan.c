@@ -87,6 +87,14 @@ int real_plan_missing_keys(const struct probe_query *q, const struct claim_table
 	return MAX(fewest, 0);
 }
 
+/* Sorting a row takes at least as many operations as finding it. */
+static uint64_t ops_without_sorting(sqlite3_stmt *stmt)
+{
+	const uint64_t ops = (uint64_t)sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_VM_STEP, false);
+
+	return sqlite3_stmt_status(stmt, SQLITE_STMTSTATUS_SORT, false) > 0 ? ops / 2 : ops;
+}
+
 uint64_t real_plan_measure(struct claim_finder *f, uint64_t ops_max)
 {
 	const struct guard before = f->guard;
@@ -98,7 +106,7 @@ uint64_t real_plan_measure(struct claim_finder *f, uint64_t ops_max)
 	while (sql_next(&rows))
 		continue;
 	if (rows.stmt != NULL && f->guard.stop == GUARD_GO)
-		ops = (uint64_t)sqlite3_stmt_status(rows.stmt, SQLITE_STMTSTATUS_VM_STEP, false);
+		ops = ops_without_sorting(rows.stmt);
 	sql_close(&rows); /* The statement itself will meet the same error. */
 	f->guard = before;
 	return MIN(ops, ops_max);

@@ -11,9 +11,10 @@
 #define SLOW_OPS_MAX         5000000 /* for finding where a LIMIT ends: about 0.1 s */
 #define BOUND_BYTES_MAX      500000
 
-/* Beyond the first budget, the probe of a SELECT gets only a multiple of the statement's own operations. */
+/* Beyond the first budget, the probe of a SELECT gets only a multiple of the statement's own operations. A lookup
+ * by rowid takes 4 of those, and about 160 of the probe's. */
 #define FIRST_OPS_MAX    30000
-#define OPS_OF_A_REAL_OP 12
+#define OPS_OF_A_REAL_OP 44
 
 /* NULL: the value is unknown. */
 static const struct query_value *parameter_value(const struct claim_finder *f, const struct fired_row *row,

@@ -312,6 +312,9 @@ PAGES = [
     (REPLIES + "ORDER BY lower(t.title) LIMIT 20", None, REPLY % (10, 10)),
     (execute("SELECT id FROM topic t WHERE lower(t.title) = ? ORDER BY id LIMIT 1", "t5000"), RETITLE % 5001,
      RETITLE % 5000),
+    # SQLite needs very few operations for each of these rows.
+    ("SELECT count(*) FROM reply r JOIN topic t ON t.id = r.topic WHERE r.id <= 1000", REPLY % (8, 8),
+     "DELETE FROM topic WHERE id = 500"),
 ]
 
 
