@@ -94,11 +94,12 @@ def hosts_that_are_hardened_last_name_every_port(ctx):
 def a_port_is_named_if_its_existing_connections_stop_too(ctx):
     hosts = Hosts(ctx, tls=True).start()
     first, second, third = hosts
-    third.close_ports(8380, established=True)
+    third.close_ports(8380, established=True)  # It notices nothing, so it calls the others at an idle host's pace.
+    supervisor = message(third, [first, second], ["port 8380 (supervisor)"], "no response")
+    await_messages([second], supervisor)
     second.close_ports(8382, established=True)
     first.close_ports(8282, outgoing=True)
-    await_messages([second], message(third, [first, second], ["port 8380 (supervisor)"], "no response"),
-                   message(second, [first], [port(2, 200), port(2, 300)], "no response"))
+    await_messages([second], supervisor, message(second, [first], [port(2, 200), port(2, 300)], "no response"))
     for host in hosts:
         host.open_ports()
     await_messages(hosts)
