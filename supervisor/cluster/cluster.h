@@ -117,7 +117,7 @@ enum cluster_event_type {
 	CLUSTER_AGREED,   /* another supervisor has told its cluster_agreed_members() */
 	CLUSTER_PLACEMENT, /* another supervisor has sent its cluster_placement_record() */
 	CLUSTER_SURVEY,    /* a few times a second while the members name hosts */
-	CLUSTER_UNSTEADY,  /* another supervisor does not answer, or does not say that cluster_is_steady() */
+	CLUSTER_UNSTEADY,  /* a command needs new answers, or another supervisor does not say cluster_is_steady() */
 };
 
 struct cluster_event {
@@ -262,6 +262,7 @@ struct cluster_node_view {
 	bool running;      /* there is a process, or one that was killed and is not gone yet */
 	bool answered;     /* this process has answered; else status is all zero */
 	bool keeps_up;     /* it is up, or catching up and no more than a moment behind */
+	bool is_presumed;  /* to run as before: an idle cluster has postponed its heartbeat */
 	const char *state; /* "starting", "up", "catching-up", "hung", "down", "diverged", "away"; static */
 	const char *role;  /* "master", "replica"; static */
 	uint64_t heard_ms; /* time of the last answer, when answered */

@@ -85,6 +85,7 @@ struct cluster_node_view cluster_node_view(const struct cluster *c, unsigned n, 
 	v.restarts = m->restarts;
 	v.status = m->status;
 	v.keeps_up = v.running && member_usable(m) && strcmp(v.state, "hung") != 0 && member_keeps_up(m);
+	v.is_presumed = !m->local && m->silent_since_ms > m->answered_ms;
 	memcpy(v.ended, m->ended, sizeof(v.ended));
 	if (!v.local && !v.running)
 		snprintf(v.reason, sizeof(v.reason), "no answer from %.200s", v.entry.host);

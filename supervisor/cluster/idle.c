@@ -88,7 +88,8 @@ void idle_progress(struct cluster *c, uint64_t now_ms)
 		c->idle.changed_ms = now_ms;
 
 	const struct member *own = cluster_is_idle(c, now_ms) ? &c->members[watch_own_node(c)] : NULL;
-	const bool hears_master = own != NULL && contact_age_ms(c, own) < punctual_ms(c);
+	/* The age ends at lease_ms, which may be less than an interval. */
+	const bool hears_master = own != NULL && contact_age_ms(c, own) < MIN(punctual_ms(c), c->opt.lease_ms / 2);
 
 	for (struct member *m = c->members; m < c->members + c->count; m++) {
 		if (m->local || m->seq != 0) {

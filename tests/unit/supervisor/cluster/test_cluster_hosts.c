@@ -325,6 +325,21 @@ static void an_idle_cluster_asks_other_hosts_rarely(void)
 	}
 }
 
+static void a_node_of_an_idle_cluster_is_only_presumed_to_run_until_it_answers(void)
+{
+	serve("abcd", 'b');
+	CU_ASSERT_FALSE(cluster_node_view(s.c, 2, s.now_ms).is_presumed);
+	run(5000);
+	while (requests_within(2, 1) == 0)
+		continue;
+	s.nodes[2].silent = true;
+	run(500);
+	step((struct cluster_event){.type = CLUSTER_UNSTEADY});
+	run(1);
+	CU_ASSERT_TRUE(cluster_node_view(s.c, 2, s.now_ms).is_presumed);
+	CU_ASSERT_FALSE(cluster_node_view(s.c, 3, s.now_ms).is_presumed);
+}
+
 static void a_write_after_idleness_raises_the_floors_within_a_heartbeat(void)
 {
 	for (uint64_t idle_ms = 5000; idle_ms < 6000; idle_ms += 70) {
@@ -368,6 +383,19 @@ static void an_idle_cluster_fails_over_as_fast_as_a_busy_one(void)
 	}
 	UNIT_EQ(busy_ms, 303);
 	UNIT_EQ(idle_ms, busy_ms);
+}
+
+static void an_idle_cluster_with_rare_heartbeats_fails_over_within_one(void)
+{
+	prepare("abc", 'b');
+	s.options.interval_ms = 2 * LEASE_MS;
+	begin(2);
+	run(15000);
+	CU_ASSERT(master() == 0 && cluster_is_idle(s.c, s.now_ms));
+	s.nodes[0].silent = true;
+	end_leases();
+	run(s.options.interval_ms);
+	UNIT_EQ(master(), 1);
 }
 
 static void each_host_takes_its_own_terms(void)
@@ -1105,8 +1133,10 @@ static void a_switchover_avoids_a_preferred_voter_with_a_closed_port(void)
 static const struct unit_test tests[] = {
     TEST(a_silent_master_is_replaced_only_after_its_lease),
     TEST(an_idle_cluster_asks_other_hosts_rarely),
+    TEST(a_node_of_an_idle_cluster_is_only_presumed_to_run_until_it_answers),
     TEST(a_write_after_idleness_raises_the_floors_within_a_heartbeat),
     TEST(an_idle_cluster_fails_over_as_fast_as_a_busy_one),
+    TEST(an_idle_cluster_with_rare_heartbeats_fails_over_within_one),
     TEST(each_host_takes_its_own_terms),
     TEST(a_minority_does_not_elect_and_says_why),
     TEST(the_end_of_our_master_releases_the_replicas),
