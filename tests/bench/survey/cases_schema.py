@@ -42,7 +42,7 @@ def open_items(db: Target, n: int) -> Any:
     return c
 
 
-@case("schema: DELETE of a quarter in pieces, with two indexes", size=40000)
+@case("schema: DELETE of a quarter in pieces, with two indexes", size=200000)
 def delete_in_pieces(db: Target, n: int) -> Any:
     c = open_items(db, n)
     c.execute(CREATE_INDEX)

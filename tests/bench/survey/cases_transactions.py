@@ -5,8 +5,9 @@ import concurrent.futures
 from functools import partial
 from typing import Any
 
+from bench_cluster import BenchError
 from survey.frame import case, series
-from survey.targets import Cluster, Target
+from survey.targets import Cluster, Cost, Target
 
 PAGE_RUNS = 100
 SCHEMA = """
@@ -101,15 +102,28 @@ BLOCKS = {
 }
 
 
-def read_page(sql: str, db: Cluster, n: int) -> Any:
-    db.http().query(SCHEMA.format(n=n))
-    c, page = db.connect("/parallel/"), sql.format(n=n)
-    if not db.is_baseline:
-        c.execute("BEGIN")
-    rows = c.execute(page).fetchall()
+def time_page(db: Cluster, connection: Any, page: str) -> tuple[Cost, Any]:
+    rows = connection.execute(page).fetchall()
     with db.timed():
         for _ in range(PAGE_RUNS):
-            c.execute(page).fetchall()
+            connection.execute(page).fetchall()
+    assert db.cost is not None
+    return db.cost, rows
+
+
+@case("transaction: the worst of %d pages, against itself outside" % len(PAGES), 5000, baseline=None, master_only=True)
+def read_pages(db: Cluster, n: int) -> Any:
+    db.http().query(SCHEMA.format(n=n))
+    c, pairs = db.connect("/parallel/"), []
+    for title, sql in PAGES.items():
+        outside, expected = time_page(db, c, sql.format(n=n))
+        c.execute("BEGIN")
+        inside, rows = time_page(db, c, sql.format(n=n))
+        c.execute("COMMIT")
+        if rows != expected:
+            raise BenchError("the page %r has other rows in a transaction" % title)
+        pairs.append((inside, outside, title))
+    db.cost, db.baseline_cost, db.remark = max(pairs, key=lambda pair: pair[0].cpu_ms / pair[1].cpu_ms)
     return rows
 
 
@@ -141,8 +155,6 @@ def run_blocks(block: list[str], db: Target, n: int) -> Any:
     return c.execute("SELECT n FROM k").fetchall()
 
 
-for name, text in PAGES.items():
-    case("page in a transaction: " + name, size=5000, baseline=Cluster, master_only=True)(partial(read_page, text))
 for url_path in "/parallel/", "/read-committed/":
     case("transaction: upserts at " + url_path, size=5000)(partial(import_rows, url_path, "t"))
     case("transaction: two imports of upserts at " + url_path, size=5000)(partial(import_rows, url_path, "tu"))

@@ -34,7 +34,7 @@ class Case(NamedTuple):
     title: str
     size: int
     on: type[Target]
-    baseline: type[Target]
+    baseline: type[Target] | None
     master_only: bool
     work: Work
 
@@ -42,9 +42,12 @@ class Case(NamedTuple):
 CASES: list[Case] = []
 
 
-def case(title: str, size: int, on: type[Target] = Cluster, baseline: type[Target] = SQLite,
+def case(title: str, size: int, on: type[Target] = Cluster, baseline: type[Target] | None = SQLite,
          master_only: bool = False) -> Callable[[Work], Work]:
-    """With baseline=Cluster, the baseline is another action on Grizzly. A function can have several cases."""
+    """With baseline=Cluster, the baseline is another action on Grizzly. With None, the function sets db.baseline_cost.
+
+    A function can have several cases.
+    """
     def add(work: Work) -> Work:
         CASES.append(Case(title, size, on, baseline, master_only, work))
         return work
@@ -60,24 +63,25 @@ def with_lists(value: Any) -> Any:
     return [with_lists(item) for item in value] if isinstance(value, (list, tuple)) else value
 
 
-def run_once(bench: Any, own: Case, n: int, is_baseline: bool) -> tuple[Cost, Any]:
+def run_once(bench: Any, own: Case, kind: type[Target], n: int, is_baseline: bool) -> tuple[Target, Any]:
     with contextlib.ExitStack() as stack:
-        db = (own.baseline if is_baseline else own.on)(stack, bench)
+        db = kind(stack, bench)
         db.is_baseline, db.master_only = is_baseline, own.master_only
-        result = own.work(db, n)
+        return db, own.work(db, n)
+
+
+def measure(bench: Any, own: Case, n: int) -> tuple[Cost, Cost | None, str]:
+    db, result = run_once(bench, own, own.on, n, False)
     if db.cost is None or result is None:
         raise BenchError("a case must call timed() and return a result")
-    return db.cost, result
-
-
-def measure(bench: Any, own: Case, n: int) -> tuple[Cost, Cost | None]:
-    cost, result = run_once(bench, own, n, False)
+    if own.baseline is None:
+        return db.cost, db.baseline_cost, db.remark
     if own.baseline is PostgreSQL and not bench.args.postgres:
-        return cost, None
-    base_cost, expected = run_once(bench, own, n, True)
+        return db.cost, None, "no baseline without --postgres"
+    base, expected = run_once(bench, own, own.baseline, n, True)
     if result != expected and with_lists(result) != with_lists(expected):
         raise BenchError("the result is %.200r, but the baseline's is %.200r" % (result, expected))
-    return cost, base_cost
+    return db.cost, base.cost, db.remark
 
 
 def ratio(a: Cost, b: Cost) -> str:
@@ -86,13 +90,13 @@ def ratio(a: Cost, b: Cost) -> str:
 
 def report(bench: Any, own: Case) -> dict[str, Any]:
     n = max(own.size // 10, 1) if bench.args.quick else own.size
-    (small, small_base), (large, base) = measure(bench, own, n), measure(bench, own, 10 * n)
-    compared = (own.baseline.__name__, "%.1f" % base.cpu_ms, ratio(large, base)) if base else ("none", "", "")
+    (small, small_base, _), (large, base, remark) = measure(bench, own, n), measure(bench, own, 10 * n)
+    name = (own.baseline or own.on).__name__
+    compared = (name, "%.1f" % base.cpu_ms, ratio(large, base)) if base else ("none", "", "")
     print(ROW % (own.title + " (master only)" * own.master_only, n, "%.1f" % small.cpu_ms, "%.1f" % large.cpu_ms,
-                 ratio(large, small), *compared, "%.0f" % large.memory_mb)
-          + ("" if base else "  no baseline without --postgres"), flush=True)
+                 ratio(large, small), *compared, "%.0f" % large.memory_mb), remark, flush=True)
     costs = {"small": small, "large": large, "small baseline": small_base, "large baseline": base}
-    return {"n": n} | {name: cost._asdict() for name, cost in costs.items() if cost}
+    return {"n": n} | {key: cost._asdict() for key, cost in costs.items() if cost}
 
 
 def measure_survey(bench: Any) -> None:

@@ -58,6 +58,8 @@ class Target(abc.ABC):
         self.servers: list[int] = []  # these processes and their children
         self.nodes: list[int] = []  # the master is the first
         self.cost: Cost | None = None
+        self.baseline_cost: Cost | None = None  # for a case with baseline=None
+        self.remark = ""  # for the end of the case's line
 
     @abc.abstractmethod
     def open(self, path: str) -> Any:
