@@ -12,6 +12,7 @@ from support.statements import refused
 
 # This condition is true, and so slow that a small table's index is built online.
 SLOW = "length(hex(zeroblob(200000 + id))) > 0"
+ENDLESS = "CREATE INDEX i ON t(n) WHERE length(hex(zeroblob(900000 + id))) > 0"
 # A SELECT rounds this default, but SQLite's own entries do not, so the slices build a wrong index.
 ROUNDED = "ALTER TABLE t ADD r REAL DEFAULT 9007199254740993"
 SMALL_LOG = {"log": {"max_bytes": 4 << 20, "keep_bytes": 1 << 20}, "store": {"segment_size_bytes": 1 << 20}}
@@ -21,6 +22,11 @@ BALLAST = "CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FRO
 def fill(c):
     c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, at TEXT);"
          "INSERT INTO t SELECT value, iif(value % 2, 'É', 'é') || value, '2026-05-01' FROM generate_series(1, 300)")
+
+
+def fill_for_endless(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t SELECT value, 0 FROM generate_series(1, 100000);"
+         "CREATE TABLE other(n)")
 
 
 def build_online(c, sql):
@@ -54,15 +60,26 @@ def the_index_of_a_quiet_table_is_built_and_dropped_privately(c):
 @scenario(replicas=0, tsan=True)
 def a_write_to_its_table_sends_a_private_build_to_the_steps(c):
     """Neither way would end within this scenario, and no write waits for them."""
-    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t SELECT value, 0 FROM generate_series(1, 100000);"
-         "CREATE TABLE other(n)")
-    endless = "CREATE INDEX i ON t(n) WHERE length(hex(zeroblob(900000 + id))) > 0"
-    with has_outcomes(c), c.open_query(endless, timeout_ms=300000):
+    fill_for_endless(c)
+    with has_outcomes(c), c.open_query(ENDLESS, timeout_ms=300000):
         c.wait(lambda: trials(c) == 1, 20, "the private run")
         c.ok("INSERT INTO other VALUES (1)")
         assert "is built beside" not in log_of(c, "node1")
         c.wait(lambda: c.ok("UPDATE t SET n = n + 1 WHERE id = 1") and "is built beside" in log_of(c, "node1"), 10,
                "the steps")
+
+
+@scenario(replicas=0, settings={"query": {"auto_analyze": False}})
+def a_cancelled_private_build_begins_no_steps(c):
+    fill_for_endless(c)
+    version = c.query("PRAGMA schema_version").value
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        build = pool.submit(c.query, ENDLESS, timeout_ms=300000)
+        c.wait(lambda: trials(c) == 1, 20, "the private run")
+        c.ok("CANCEL QUERY '%s'" % next(row[0] for row in c.query("SHOW QUERIES").rows if ENDLESS in row))
+        assert build.result().json["code"] == "CANCELLED"
+    c.ok("INSERT INTO other VALUES (1)")
+    assert c.query("PRAGMA schema_version").value == version
 
 
 @scenario(replicas=0, long=True)
