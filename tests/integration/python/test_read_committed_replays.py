@@ -63,6 +63,19 @@ def a_select_with_locks_may_also_return_rows_that_change(c, _, client):
 
 
 @at_paths(PATH, replicas=2)
+def a_replay_locks_only_its_earlier_keys_of_two_columns(c, _, client):
+    c.ok("CREATE TABLE pair(a, b COLLATE NOCASE, n, PRIMARY KEY (a, b)) WITHOUT ROWID;"
+         "INSERT INTO pair VALUES (1, 'X', 0), (2, 'y', 0), (2, 'x', 1)")
+    run = client.connect()
+    assert run("BEGIN", "SELECT a, b FROM pair WHERE n = 0 ORDER BY a FOR UPDATE") == [(1, "X"), (2, "y")]
+    fail_over_and_run(c, client, "UPDATE pair SET n = 0 WHERE n = 1")
+    run("UPDATE pair SET n = 5 WHERE a = 1")
+    rival = client.connect()
+    assert rival("BEGIN", "SELECT a, b FROM pair FOR UPDATE SKIP LOCKED") == [(2, "x")]
+    run("COMMIT")
+
+
+@at_paths(PATH, replicas=2)
 def a_row_that_was_locked_and_reloaded_loses_no_update(c, _, client):
     c.ok(TABLES + "; CREATE VIEW jobs AS SELECT * FROM job")
     for key, table in (1, "job"), (2, "jobs"):
