@@ -216,6 +216,12 @@ void id_stock_free(struct id_stock **ids)
 	}
 }
 
+void id_stock_discard(struct id_stock *ids, unsigned partition)
+{
+	for (struct id_stock *stock = ids; stock != NULL; stock = stock->next)
+		stock->lists[partition].ids.len = stock->lists[partition].taken * sizeof(int64_t);
+}
+
 static struct id_stock *find_stock(struct rewrite *r)
 {
 	struct id_stock **at = r->reader->ids;

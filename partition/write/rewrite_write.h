@@ -36,6 +36,8 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
  * replays the transaction, so each obtains as many as all earlier ones together. Free them after DDL that may
  * replace a table. */
 void id_stock_free(struct id_stock **ids);
+/* Gives up a partition's unused ids, because another transaction may have stored higher ones under the same key. */
+void id_stock_discard(struct id_stock *ids, unsigned partition);
 
 /* Whether a SELECT, or a write with its SELECT, can read no table. The router then computes the rows by itself. */
 bool rewrite_is_plain(const struct query_statement *select);

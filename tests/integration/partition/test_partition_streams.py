@@ -189,6 +189,20 @@ def a_series_of_writes_shares_its_lock_records(ctx):
     assert s.rows("SELECT count(*) FROM event") == [(203,)]
 
 
+@scenario(start=False)
+def ids_of_a_key_ascend_although_a_transaction_has_some_in_stock(ctx):
+    g = start(ctx)
+    g.ok("CREATE TABLE event(id INTEGER PRIMARY KEY, owner INT, n); ALTER TABLE event PARTITION BY (owner)")
+    first, second = g.keys_of(2, "a", "id", 2)
+    insert = "INSERT INTO event(owner, n) VALUES (%d, %d)"
+    s = open_stream(g[1]).run("BEGIN")
+    for n in range(9):
+        s.run(insert % (first, n))
+    g.ok(insert % (second, 1))
+    s.run(insert % (second, 2), "COMMIT")
+    assert s.rows("SELECT n FROM event WHERE owner = ? ORDER BY id", second) == [(1,), (2,)]
+
+
 def reconnect(db):
     """Returns a connection with the same data, whose counters are 0."""
     new = sqlite3.connect(":memory:", isolation_level=None)
