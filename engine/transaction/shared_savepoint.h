@@ -5,6 +5,9 @@
  * Such a table writes its buffered terms whenever a savepoint is opened, so one for each row costs several times as much
  * as the row. The sharing begins after a step whose own savepoint has shown that cost. If a later step must be undone,
  * all that share the savepoint are undone, and run again with one each.
+ *
+ * A replay of the log shares the same savepoints, because a statement that writes the terms changes
+ * last_insert_rowid() and total_changes().
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_SHARED_SAVEPOINT_H
 #define GRIZZLY_ENGINE_TRANSACTION_SHARED_SAVEPOINT_H

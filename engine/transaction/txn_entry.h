@@ -25,8 +25,10 @@ struct txn_entry {
 	uint32_t depth;    /* of savepoints after it, with that of BEGIN */
 	uint8_t savepoint; /* an enum savepoint_use */
 	bool wants_rows, hashes_rows, is_restricted;
-	bool follows_clock; /* a replay on newer data gives it the current time */
-	bool is_empty;      /* see read_committed.h; it has only its struct counter_values packed */
+	bool follows_clock;          /* a replay on newer data gives it the current time */
+	bool is_empty;               /* see read_committed.h; it has only its struct counter_values packed */
+	bool uses_shared_savepoint;  /* see shared_savepoint.h */
+	bool opens_shared_savepoint; /* counts only if it uses one */
 	uint8_t packed[];
 };
 

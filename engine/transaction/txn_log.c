@@ -241,17 +241,74 @@ static void renew_memory_limits(struct guard *guard)
 	guard_resume(guard_suspend());
 }
 
+struct replay {
+	const struct txn_log *log;
+	struct executor on;
+	enum replay_scope scope;
+	const struct query_statement **changed;
+	struct query_error *error;
+};
+
+static enum execution_end replay_entries(const struct replay *r, const struct txn_entry *e, size_t count)
+{
+	enum execution_end end = EXECUTION_DONE;
+
+	for (; count > 0 && end == EXECUTION_DONE; count--, e = e->next) {
+		if (r->on.conn->guard.ops_max == 0 && txn_log_is_large(r->log))
+			renew_memory_limits(&r->on.conn->guard);
+		end = txn_entry_replay(e, &r->on, r->scope == REPLAY_ALL && e->follows_clock, r->error);
+		if (end == EXECUTION_FAILED)
+			*r->changed = &e->statement;
+	}
+	return end;
+}
+
+static enum execution_end replay_in_shared_savepoint(const struct replay *r, const struct txn_entry *first,
+						     size_t count)
+{
+	struct query_conn *c = r->on.conn;
+	const struct counter_values before = counters_get(&c->counters);
+	struct savepoint_sharing use = {.is_shared = true};
+	struct replay shared = *r;
+	enum execution_end end;
+
+	shared.on.savepoint = &use;
+	if (query_savepoint_open(c, r->error) != QUERY_OK)
+		return EXECUTION_FATAL;
+	end = replay_entries(&shared, first, count);
+	if (!conn_in_transaction(c))
+		return end;
+	if (query_savepoint_close(c, !use.needs_undo, r->error) != QUERY_OK)
+		return EXECUTION_FATAL;
+	if (!use.needs_undo)
+		return end;
+	counters_set(&c->counters, &before);
+	r->error->code = QUERY_OK;
+	return replay_entries(r, first, count);
+}
+
+/* Returns how many entries share the savepoint of this one, with itself. They are consecutive effects. */
+static size_t count_sharers(const struct txn_entry *e)
+{
+	size_t count = 1;
+
+	while ((e = e->next) != NULL && e->uses_shared_savepoint && !e->opens_shared_savepoint)
+		count++;
+	return count;
+}
+
 static enum execution_end replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
 				 size_t count_max, const struct query_statement **changed, struct query_error *error)
 {
 	const struct txn_entry *e = scope == REPLAY_ALL ? log->first : log->first_effect;
 	const struct txn_entry *effect = log->first_effect;
 	enum execution_end end = EXECUTION_DONE;
-	struct executor as_before = *on;
+	struct replay r = {log, *on, scope, changed, error};
+	size_t replayed_count = 0; /* It is ahead of the loop in a shared savepoint. */
 
 	assert((log->first_effect == NULL) == (log->end.effect_count == 0));
 	assert(scope == REPLAY_EFFECTS || on->may_write || log->end.has_moved);
-	as_before.role = log->role;
+	r.on.role = log->role;
 	error->code = QUERY_OK;
 	*changed = NULL;
 	if (conn_state_set(on->conn, &log->before, error) != QUERY_OK)
@@ -264,11 +321,14 @@ static enum execution_end replay(const struct txn_log *log, const struct executo
 			effect = e->next_effect;
 		else if (i < log->deferred_count || e->savepoint != SAVEPOINT_NONE)
 			continue;
-		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
-			renew_memory_limits(&on->conn->guard);
-		end = txn_entry_replay(e, &as_before, scope == REPLAY_ALL && e->follows_clock, error);
-		if (end == EXECUTION_FAILED)
-			*changed = &e->statement;
+		if (i < replayed_count)
+			continue;
+		if (e->uses_shared_savepoint) {
+			replayed_count = i + count_sharers(e);
+			end = replay_in_shared_savepoint(&r, e, replayed_count - i);
+		} else {
+			end = replay_entries(&r, e, 1);
+		}
 	}
 	return end;
 }

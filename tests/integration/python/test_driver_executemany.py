@@ -136,6 +136,20 @@ def full_text_rows_share_a_savepoint(c, path):
     assert rows(db, "SELECT count(*) FROM docs_data WHERE id > 10") <= [(3,)]  # Each savepoint adds a segment.
 
 
+@scenario(replicas=0, cases={"parallel": ("/parallel/",), "read_committed": ("/read-committed/",)})
+def a_replay_shares_the_same_savepoints(c, path):
+    """A lower rowid makes FTS5 write its terms within the statement, which changes SQLite's counters."""
+    c.ok("CREATE VIRTUAL TABLE docs USING fts5(body); CREATE TABLE other(n)")
+    db = connect(c, url_of(c) + path)
+    for sql, rowids in (("INSERT INTO docs(rowid, body) VALUES (?, 'word')", range(20, 10, -1)),
+                        ("DELETE FROM docs WHERE rowid = ?", [20, 19, 18, 17, 99, 16, 15, 14, 13])):
+        db.executemany(sql, zip(rowids))
+        assert db.total_changes > 0
+        c.ok("INSERT INTO other VALUES (1)")
+        db.commit()
+    assert rows(db, "SELECT rowid FROM docs('word')") == [(11,), (12,)]
+
+
 @scenario(replicas=0, cases={"plain": ("/",), "parallel": ("/parallel/",)})
 def a_failed_row_is_undone_alone_in_a_shared_savepoint(c, path):
     """SQLite stops in the middle of the fourth statement, so only a savepoint takes its first row back."""
