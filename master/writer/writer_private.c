@@ -86,10 +86,16 @@ static bool starts_by_force(struct writer *w, struct write_job *job, uint64_t ne
 	       (uint64_t)rand_r(&w->dry_runs.force_seed) % 100 < w->dry_runs.forced_percent;
 }
 
+/* All transactions end with the same text, and a COMMIT in place would never correct its time. */
+static bool text_tells_time(const struct writer *w, const struct write_job *job)
+{
+	return !job_is_measured_replay(job) && !may_commit_in_place(w, job);
+}
+
 bool writer_starts_privately(struct writer *w, struct write_job *job, bool others_wait, uint64_t now_us)
 {
 	const struct slice_text *known =
-	    job_is_measured_replay(job) ? NULL : time_slice_find(&w->history, job->sql_hash, now_us);
+	    text_tells_time(w, job) ? time_slice_find(&w->history, job->sql_hash, now_us) : NULL;
 	struct private_start_facts f = {.needed_us = needed_us(job, known), .others_wait = others_wait};
 	enum private_start start;
 

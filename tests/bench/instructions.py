@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from bench_cluster import BenchError
 from callgrind import Callgrind
-from workloads.checkout import ADD_LINE, ADD_PURCHASE, COUNT_PURCHASE, READ_SHOPPER, Checkout
+from workloads.checkout import Checkout
 from workloads.databases import Grizzly
 from workloads.sessions import COMMITTED, PARALLEL, PLAIN, HranaSession, Mode, hrana_statement, run_tasks
 
@@ -58,17 +58,8 @@ class Requests:
 
     def checkout_case(self, mode: Mode) -> Case:
         s = self.session(mode)
-
-        def compile_statements() -> None:
-            """On a new connection, callgrind can make a checkout a long write, whose COMMIT closes that connection."""
-            s.add("BEGIN")
-            for sql in READ_SHOPPER, ADD_PURCHASE, ADD_LINE, COUNT_PURCHASE:
-                s.add(sql, 0)
-            s.execute("ROLLBACK")
-
         return Case("checkout at " + mode.path,
-                    lambda n: run_tasks(collections.deque([self.checkout.transact(s, 0, n)]), 0), 40,
-                    before_round=compile_statements)
+                    lambda n: run_tasks(collections.deque([self.checkout.transact(s, 0, n)]), 0), 40)
 
     def lock_case(self, title: str, clause: str) -> Case:
         """Asks for a replay value, as the Python driver and the proxy do."""

@@ -12,7 +12,6 @@ from workloads.sessions import PARALLEL, Rows, Session
 LINES, IDLE = 3, 1000
 READ_SHOPPER = "SELECT purchases FROM shopper WHERE id = ?"
 ADD_PURCHASE = "INSERT INTO purchase(shopper) VALUES (?) RETURNING id"
-ADD_LINE = "INSERT INTO purchase_line(purchase) VALUES (?) RETURNING id"
 COUNT_PURCHASE = "UPDATE shopper SET purchases = purchases + 1 WHERE id = ?"
 
 
@@ -35,7 +34,7 @@ class Checkout:
         s.add(s.mode.begin)
         await s.fetch(READ_SHOPPER, client)
         (purchase,), = await s.fetch(ADD_PURCHASE, client)
-        lines = [s.add(ADD_LINE, purchase) for _ in range(LINES)]
+        lines = [s.add("INSERT INTO purchase_line(purchase) VALUES (?) RETURNING id", purchase) for _ in range(LINES)]
         s.add(COUNT_PURCHASE, client)
         await s.fetch("COMMIT")
         self.acknowledge(client, purchase, lines)

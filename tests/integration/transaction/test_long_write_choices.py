@@ -131,6 +131,18 @@ def a_write_that_has_waited_for_a_transaction_runs_privately_again(c: Any) -> No
     assert value(c, 1) == 1000000
 
 
+@scenario(replicas=0, settings=SETTINGS)
+def a_slow_commit_says_nothing_about_the_next(c: Any) -> None:
+    c.ok(SCHEMA)
+    session = parallel(c).run("BEGIN")
+    for i in range(100):  # A worker times only every 17th statement, so the replay is slower than expected.
+        session.run("INSERT INTO other SELECT (%s)" % (COUNT % (1 if (i + 1) % 17 < 2 else 4000)))
+    session.run("COMMIT")
+    with has_outcomes(c):
+        session.run("BEGIN").run(SHORT).run("COMMIT")
+    assert value(c, 2) == 1
+
+
 @scenario(replicas=0, settings=SETTINGS, tsan=True)
 def the_first_transaction_cannot_lock_the_rows_of_an_earlier_write(c: Any) -> None:
     c.ok(SCHEMA)
