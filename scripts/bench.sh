@@ -36,7 +36,7 @@ print_help() {
 	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions,
 	                   group-rates, group-queries, long-writes and host-idle, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
-	                   long-writes, cost and django take
+	                   long-writes, cost, survey and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), one-row,

@@ -879,7 +879,7 @@ def main():
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
                         help="of --beside, cost, partitions, hops, workloads, transactions, group-*, django, "
-                        "long-writes and driver-failover")
+                        "long-writes, survey and driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)

@@ -84,13 +84,23 @@ def measure(bench: Any, own: Case, n: int) -> tuple[Cost, Cost | None, str]:
     return db.cost, base.cost, db.remark
 
 
+def median_cost(costs: list[Cost]) -> Cost:
+    return sorted(costs)[len(costs) // 2]
+
+
+def measure_rounds(bench: Any, own: Case, n: int) -> tuple[Cost, Cost | None, str]:
+    runs = [measure(bench, own, n) for _ in range(bench.args.rounds or 1)]
+    base_costs = [base for _, base, _ in runs if base]
+    return median_cost([cost for cost, _, _ in runs]), median_cost(base_costs) if base_costs else None, runs[-1][2]
+
+
 def ratio(a: Cost, b: Cost) -> str:
     return "%.1f" % (a.cpu_ms / b.cpu_ms) if b.cpu_ms > 0 else "-"
 
 
 def report(bench: Any, own: Case) -> dict[str, Any]:
     n = max(own.size // 10, 1) if bench.args.quick else own.size
-    (small, small_base, _), (large, base, remark) = measure(bench, own, n), measure(bench, own, 10 * n)
+    (small, small_base, _), (large, base, remark) = (measure_rounds(bench, own, size) for size in (n, 10 * n))
     name = (own.baseline or own.on).__name__
     compared = (name, "%.1f" % base.cpu_ms, ratio(large, base)) if base else ("none", "", "")
     print(ROW % (own.title + " (master only)" * own.master_only, n, "%.1f" % small.cpu_ms, "%.1f" % large.cpu_ms,
