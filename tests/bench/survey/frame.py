@@ -1,6 +1,6 @@
 """Times each feature at two sizes, beside a baseline: bench.py --only survey.
 
-To add a case, write a function in a file cases_AREA.py of this folder. No list names these files.
+To add a case, write a function in a file cases_AREA.py of this folder. ../sources.am lists the files.
 
     @case("sum a column", size=50000)
     def sum_column(db: Target, n: int) -> Any:
