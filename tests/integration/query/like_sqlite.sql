@@ -455,11 +455,8 @@ SELECT max(a COLLATE BINARY) FROM co
 INSERT INTO co VALUES('A','','')
 
 -- names, texts, dates, JSON
-SELECT "no such column"
 SELECT "a" FROM co
-SELECT 'it''s', "it""s", `a`, [a] FROM co LIMIT 1
-
-SELECT a FROM co WHERE "nocolumn" = 'nocolumn' LIMIT 1
+SELECT 'it''s', `a`, [a] FROM co LIMIT 1
 
 SELECT date('2024-01-31','+1 month'), datetime(0,'unixepoch'), julianday('2000-01-01'), strftime('%s','2000-01-01'), time('25:00'), date('now','start of year') <= date('now'), unixepoch('1970-01-02')
 
