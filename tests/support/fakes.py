@@ -58,10 +58,12 @@ class Listener:
 
 class Relay(Listener):
     """A TCP connection passed on to far_port, whose answers break at a byte: limit None passes all on. then:
-    "close", "shutdown", or "stall" until close(). Counts connections."""
+    "close", "shutdown", or "stall" until close(). at_limit() is called before the client sees the break. Counts
+    connections."""
 
     def __init__(self, port):
         self.far_port, self.limit, self.then = port, None, "close"
+        self.at_limit = lambda: None
         self.open, self.peak, self.total = 0, 0, 0
         self.lock, self.closed = threading.Lock(), threading.Event()
         super().__init__()
@@ -106,6 +108,7 @@ class Relay(Listener):
             near.sendall(piece[:left])
             passed += len(piece[:left])
             if left < len(piece):
+                self.at_limit()
                 if self.then == "stall":
                     self.closed.wait(60)
                 return

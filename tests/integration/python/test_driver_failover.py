@@ -160,22 +160,25 @@ def a_read_that_breaks_off_goes_on_with_the_same_rows(c, is_in_transaction):
     relay = Relay(c.port)
     relay.then = "shutdown"
     db = connect(c, "http://" + relay.address, isolation_level=None)
+
+    def break_once():
+        relay.limit = None
+        if changes_rows:
+            c.ok(ADD)
+
+    relay.at_limit = break_once
     for changes_rows in False, True:
         if is_in_transaction:
             db.execute("BEGIN READONLY")
         db._transport.close()
         relay.limit = 3 << 20
         cursor = db.execute(SERIES)
-        c.wait(lambda: cursor.fetchmany(1000) and relay.open == 0, 20, "the broken connection", 0)
-        relay.limit = None
         if changes_rows:
-            c.ok(ADD)
             with raises(grizzlydb.TransactionLost if is_in_transaction else grizzlydb.OperationalError, "other rows"):
                 cursor.fetchall()
         else:
-            rest = cursor.fetchall()
-            assert rest == [(value, 0, bytes(40)) for value in range(200001 - len(rest), 200001)]
-            assert len(rest) > 150000
+            assert cursor.fetchall() == [(value, 0, bytes(40)) for value in range(1, 200001)]
+        assert relay.limit is None
         db.rollback()
 
 
