@@ -3,9 +3,9 @@
 ifneq ($(wildcard Makefile),)
 include Makefile
 else
-goals := $(filter-out site,$(or $(MAKECMDGOALS),all))
+goals := $(filter-out jdbc site,$(or $(MAKECMDGOALS),all))
 
-.PHONY: $(goals) configured site
+.PHONY: $(goals) configured jdbc site
 $(goals): configured
 	+$(MAKE) -C build $@
 
@@ -13,7 +13,10 @@ configured:
 	@sh scripts/check-system.sh
 	@bash -c 'set -e; . scripts/lib.sh; ensure_programs' make
 
-# The manual needs no compiler.
+# The JDBC driver and the manual need no C compiler.
+jdbc:
+	@scripts/build-jdbc.sh
+
 site:
 	@scripts/build-site.sh
 endif

@@ -65,6 +65,7 @@ include supervisor/sources.am
 include shell/sources.am
 include sink/sources.am
 include proxy/sources.am
+include clients/java/sources.am
 include clients/python/sources.am
 include tests/layout/sources.am
 include tests/unit/sources.am
@@ -72,6 +73,7 @@ include tests/fuzz/sources.am
 include tests/support/sources.am
 include tests/runner/sources.am
 include tests/integration/sources.am
+include tests/integration/java/sources.am
 include tests/generated/sources.am
 include tests/interleavings/sources.am
 include tests/clients/sources.am

@@ -261,6 +261,20 @@ require_programs() {
 	[ "${#missing[@]}" -eq 0 ] || die_unsupported "install these programs first: ${missing[*]}"
 }
 
+# ensure_jdk: installs Debian's JDK, unless another one is in the PATH.
+ensure_jdk() {
+	command -v javac >/dev/null || install_packages default-jdk-headless
+	command -v javac >/dev/null || die "javac is missing: install JDK 17 or later, such as Debian's default-jdk-headless"
+}
+
+# install_java_libraries: a JDK and the libraries that the Java tests use.
+install_java_libraries() {
+	local packages
+	mapfile -t packages < <(awk '!/^#/ { print $1 }' "$top_dir/tests/support/java-libraries.txt")
+	command -v javac >/dev/null || packages+=(default-jdk-headless)
+	install_packages "${packages[@]}"
+}
+
 # die_with_log LOG WHAT
 die_with_log() {
 	tail -n 40 "$1" | sed '/^checking /d' >&2

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# lint.sh - runs clang-format, cppcheck, shellcheck, flake8 and mypy over the files that are newer than this check,
-# and checks that Debian's GCC accepts the sources with compile_flags.txt.
+# lint.sh - runs clang-format, cppcheck, shellcheck, flake8, mypy, checkstyle and javac over the files that are newer
+# than this check, and checks that Debian's GCC accepts the sources with compile_flags.txt.
 # The last line is "N passed, N failed" (tools). Exit codes: 0 nothing was found, 1 something was.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
@@ -12,7 +12,7 @@ case ${1:-} in
 --gate) cppcheck_commits=100 ;;
 --help | -h)
 	say "Usage: scripts/lint.sh [--gate]"
-	say "Runs clang-format, cppcheck, shellcheck, flake8 and mypy, and installs those that are missing."
+	say "Runs clang-format, cppcheck, shellcheck, flake8, mypy, checkstyle and javac, and installs those that are missing."
 	say "With --gate, cppcheck omits the files that the last 100 commits have not changed."
 	exit 0
 	;;
@@ -60,6 +60,15 @@ check_compile_flags() {
 		xargs gcc @compile_flags.txt -fsyntax-only
 }
 
+# Debian's jars name optional ones that may be missing, so javac does not warn about the class path.
+check_java_warnings() (
+	jars=$(awk '!/^#/ { for (i = 2; i <= NF; i++) printf "/usr/share/java/%s.jar:", $i }' tests/support/java-libraries.txt)
+	classes=$(mktemp -d)
+	trap 'rm -rf "$classes"' EXIT
+	git ls-files -- '*.java' |
+		xargs javac --release 17 -encoding UTF-8 -proc:none -Xlint:all,-path -Werror -cp "$jars$classes" -d "$classes"
+)
+
 # check 'PATHSPEC…' PROGRAM OPTIONS…: PROGRAM is also the name of its Debian package.
 check() {
 	local patterns files
@@ -78,8 +87,11 @@ if git cat-file -e "$last_unchecked" 2>/dev/null; then
 		check '*.c *.h' clang-format --dry-run --Werror
 		check "$(cppcheck_pathspecs)" cppcheck -j 2 --quiet --error-exitcode=1 --enable=warning,portability \
 			--inline-suppr -D__GNUC__ -I . --include="/usr/include/$(gcc -print-multiarch)/sys/queue.h"
+		check '*.java' checkstyle -c clients/java/checkstyle.xml
+		install_java_libraries
+		start javac check_java_warnings
 	else
-		say "SKIP clang-format, cppcheck: the sources follow Debian 12's versions"
+		say "SKIP clang-format, cppcheck, checkstyle, javac: the sources follow Debian 12's versions"
 	fi
 	check '*.sh *.bash' shellcheck --external-sources
 	check '*.py' flake8

@@ -336,6 +336,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages btrfs-progs kcat nng-utils "${site_packages[@]}"
+		install_java_libraries
 		fetch_conda node "$top_dir/build-tools" nodejs=26
 		[ ! -L "$top_dir/build-tools/node" ] || ln -sf conda/nodejs=26/bin/npm "$top_dir/build-tools/"
 		# If this fails, the scenarios try again.
