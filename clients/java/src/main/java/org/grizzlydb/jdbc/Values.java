@@ -1,0 +1,130 @@
+package org.grizzlydb.jdbc;
+
+import java.math.BigDecimal;
+import java.math.MathContext;
+import java.net.URI;
+import java.net.URL;
+import java.nio.charset.StandardCharsets;
+import java.sql.Blob;
+import java.sql.Clob;
+import java.sql.SQLException;
+import java.time.ZoneId;
+import java.time.temporal.TemporalAccessor;
+import java.time.temporal.TemporalAmount;
+import java.util.List;
+import java.util.Locale;
+import java.util.UUID;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * Converts between Java's values and SQLite's, which are null, Long, Double, String and byte[]. It stores what
+ * sqlite-jdbc stores, and reads by SQLite's rules, except that it refuses a number that does not fit. Pure.
+ */
+final class Values {
+    private static final List<Class<?>> STORED_AS_TEXT = List.of(CharSequence.class, Character.class, Number.class,
+            UUID.class, TemporalAccessor.class, TemporalAmount.class, ZoneId.class, Enum.class, URI.class, URL.class,
+            Locale.class);
+    private static final Pattern INTEGER_PREFIX = Pattern.compile("\\s*+([+-]?\\d+)");
+    private static final Pattern REAL_PREFIX = Pattern.compile("\\s*+([+-]?(\\d+\\.?\\d*|\\.\\d+)([eE][+-]?\\d+)?)");
+    private static final MathContext REAL_DIGITS = new MathContext(15);
+    private static final int PLAIN_EXPONENT_MIN = -4;
+
+    private Values() {
+    }
+
+    static Object store(Object value, Dates dates) throws SQLException {
+        if (value == null || value instanceof String || value instanceof Long || value instanceof Double) {
+            return value;
+        } else if (value instanceof Integer || value instanceof Short) {
+            return ((Number) value).longValue();
+        } else if (value instanceof Float real) {
+            return real.doubleValue();
+        } else if (value instanceof Boolean truth) {
+            return truth ? 1L : 0L;
+        } else if (value instanceof byte[] bytes) {
+            return bytes.clone();
+        } else if (value instanceof java.util.Date date) {
+            return dates.store(date, null);
+        } else if (value instanceof Blob blob) {
+            return blob.length() == 0 ? new byte[0] : blob.getBytes(1, Math.toIntExact(blob.length()));
+        } else if (value instanceof Clob clob) {
+            return clob.length() == 0 ? "" : clob.getSubString(1, Math.toIntExact(clob.length()));
+        } else if (STORED_AS_TEXT.stream().anyMatch(type -> type.isInstance(value))) {
+            return value.toString();
+        }
+        throw Errors.unsupported("a parameter of " + value.getClass());
+    }
+
+    static Object toObject(Object value) {
+        return value instanceof Long number && number == number.intValue() ? (Object) number.intValue() : value;
+    }
+
+    static String toText(Object value) {
+        if (value instanceof byte[] bytes) {
+            return new String(bytes, StandardCharsets.UTF_8);
+        }
+        return value instanceof Double real ? format(real) : value == null ? null : value.toString();
+    }
+
+    private static String format(double real) {
+        if (Double.isInfinite(real)) {
+            return real < 0 ? "-Inf" : "Inf";
+        }
+        BigDecimal rounded = new BigDecimal(real, REAL_DIGITS).stripTrailingZeros();
+        int exponent = rounded.precision() - rounded.scale() - 1;
+        boolean isPlain = exponent >= PLAIN_EXPONENT_MIN && exponent < REAL_DIGITS.getPrecision();
+        BigDecimal digits = isPlain ? rounded : rounded.scaleByPowerOfTen(-exponent);
+        String text = digits.setScale(Math.max(digits.scale(), 1)).toPlainString();
+        return isPlain ? text : text + String.format(Locale.ROOT, "e%+03d", exponent);
+    }
+
+    static byte[] toBytes(Object value) {
+        if (value instanceof byte[] bytes) {
+            return bytes;
+        }
+        return value == null ? null : toText(value).getBytes(StandardCharsets.UTF_8);
+    }
+
+    static long toLong(Object value, long min, long max) throws SQLException {
+        long number = 0;
+        boolean fits = true;
+        if (value instanceof Long integer) {
+            number = integer;
+        } else if (value instanceof Double real) {
+            number = real.longValue();
+            fits = real >= Long.MIN_VALUE && real < Long.MAX_VALUE;
+        } else if (value != null) {
+            Matcher prefix = INTEGER_PREFIX.matcher(toText(value));
+            try {
+                number = prefix.lookingAt() ? Long.parseLong(prefix.group(1)) : 0;
+            } catch (NumberFormatException e) {
+                fits = false;
+            }
+        }
+        if (!fits || number < min || number > max) {
+            throw Errors.create("the value " + toText(value) + " is not between " + min + " and " + max, "22003");
+        }
+        return number;
+    }
+
+    static double toDouble(Object value) {
+        if (value instanceof Number number) {
+            return number.doubleValue();
+        }
+        Matcher prefix = REAL_PREFIX.matcher(value == null ? "" : toText(value));
+        return prefix.lookingAt() ? Double.parseDouble(prefix.group(1)) : 0;
+    }
+
+    static BigDecimal toDecimal(Object value) throws SQLException {
+        try {
+            return value == null ? null : new BigDecimal(toText(value));
+        } catch (NumberFormatException e) {
+            throw isNot("a decimal number", value);
+        }
+    }
+
+    static SQLException isNot(String what, Object value) {
+        return Errors.create(String.format(Locale.ROOT, "the value '%.100s' is not %s", toText(value), what), "22018");
+    }
+}
