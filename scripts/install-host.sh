@@ -9,23 +9,37 @@ export LC_ALL=C
 unset CDPATH # With it, cd prints the directory, and may choose another one.
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-etc=/etc/grizzly
-data=/var/lib/grizzly
-defaults=/etc/default/grizzly
-stage=$etc/.new
-written_options=$etc/.options # what this script last wrote to $defaults
 name=
-selftest_seconds=60
+named_instance=
+selftest_seconds=
+
+# choose_instance NAME: the functions below work on the service grizzly@NAME. The empty name is the service grizzly.
+choose_instance() {
+	instance=$1
+	unit=grizzly${1:+@$1}
+	etc=/etc/grizzly${1:+-$1}
+	data=/var/lib/grizzly${1:+-$1}
+	defaults=/etc/default/grizzly${1:+-$1}
+	stage=$etc/.new
+	written_options=$etc/.options # what this script last wrote to $defaults
+}
+
+# for_instance NAME COMMAND…
+for_instance() (
+	choose_instance "$1"
+	"${@:2}"
+)
 
 print_help() {
 	cat <<-END
-		Usage: install.sh [--name NAME] [--selftest-seconds N]
+		Usage: install.sh [--name NAME] [--instance NAME] [--selftest-seconds N]
 
 		Installs the package and the files of this directory, starts the service, and prints its status.
 		Run it again to install changed settings, a renewed certificate or a newer package, on one host at a time.
 
 		  --name NAME           this host's entry of the peers, if the machine has another host name; later runs keep it
-		  --selftest-seconds N  how long the first run tests the machine (60); 0 skips the test
+		  --instance NAME       refuse unless these files are those of make-setup.sh --instance NAME
+		  --selftest-seconds N  how long the first run tests the machine (60, or 0 beside another database)
 	END
 }
 
@@ -116,13 +130,86 @@ current_options() {
 	variables | sed -n 's/^GRIZZLY_OPTIONS=//p' | tail -n 1 | xargs
 }
 
+# Whether the operator has written GRIZZLY_OPTIONS.
+has_own_options() {
+	[ -n "$(current_options)" ] && ! grep -qsxF -e "$(current_options)" "$written_options"
+}
+
 # Prints the entry of the peers that is this member's name or address, if there is one.
 joined_name() {
 	grep -soE '"(name|bind)"\s*:\s*"[^"]+"' "$data/cluster.json" | cut -d '"' -f 4 |
 		grep -xFf <(tr , '\n' <<<"$peers" | sed -E 's/^\[(.*)\].*|^([^:]*):[0-9]+$/\1\2/') | head -n 1 || true
 }
 
+is_instance_name() {
+	[[ $1 =~ ^[A-Za-z0-9_-]+$ && $1 != proxy ]]
+}
+
+# The package has a file of options even where its service was never used.
+is_in_use() {
+	has_cluster || [ -n "$(current_options)" ]
+}
+
+# Sets others to the names of the other instances that are in use, also those that were set up by hand.
+find_other_instances() {
+	local file other
+	others=()
+	for file in /etc/default/grizzly /etc/default/grizzly-*; do
+		other=${file#/etc/default/grizzly}
+		other=${other#-}
+		if [[ $other != "$instance" ]] && { [ -z "$other" ] || is_instance_name "$other"; } &&
+			for_instance "$other" is_in_use; then
+			others+=("$other")
+		fi
+	done
+}
+
+# json_in FILE: as one line, without its comments and backslashes.
+json_in() {
+	[ ! -e "$1" ] ||
+		sed -zE 's#("([^"\\]|\\.)*")|//[^\r\n]*|/\*([^*]|\*+[^*/])*\*+/#\1#g' "$1" | tr -d '\\\r\n' | awk 1
+}
+
+# first_port LIST: the first port in a list of peers, if any.
+first_port() {
+	[[ ! $1 =~ (^|,)([^:,]+|\[[^,]*\]):([0-9]+)(,|$) ]] || say "$((10#${BASH_REMATCH[3]}))"
+}
+
+# read_claims SETTINGS OPTIONS: sets port and prefix to the http_port and archive.url that the service has with that file
+# and these options. The supervisor cannot be asked, because this precedes the installation of the package.
+read_claims() {
+	local text
+	text=$(variables | sed '/^GRIZZLY_SET_/!d' && json_in "$1" && say "$2" && json_in "$data/cluster.json")
+	port='' prefix=''
+	if [[ $text =~ (GRIZZLY_SET_HTTP_PORT=|--http-port[\ =]|\"http_port\"[[:space:]]*:[[:space:]]*)([0-9]+) ]]; then
+		port=$((10#${BASH_REMATCH[2]}))
+	elif [[ $2 =~ --peers[\ =]([^ ]+) ]]; then
+		port=$(first_port "${BASH_REMATCH[1]}")
+	fi
+	port=${port:-8080}
+	if [[ $text =~ (GRIZZLY_SET_ARCHIVE_URL=|url\"[[:space:]]*:[[:space:]]*\")(s3://[A-Za-z0-9._/-]+) ]]; then
+		prefix=${BASH_REMATCH[2]%/}
+	fi
+}
+
+# Prints the service's name, and the port and prefix that it has now.
+installed_claims() {
+	local options settings='' port prefix
+	options=$(current_options)
+	[[ ! $options =~ --settings[\ =]([^ ]+) ]] || settings=${BASH_REMATCH[1]}
+	read_claims "$settings" "$options"
+	say "$unit $port $prefix"
+}
+
 # ---- refusals, which come before any change
+
+check_instance() {
+	[[ ! -e $here/instance ]] || is_instance_name "$instance" ||
+		die "$here/instance has no name of an instance: run make-setup.sh --instance again"
+	[[ -z $named_instance || $named_instance == "$instance" ]] ||
+		die "--instance: these are the files of the service $unit. Nothing was changed." \
+			"Use the directory host-$named_instance, which make-setup.sh --instance $named_instance writes."
+}
 
 check_directory() {
 	local file
@@ -146,9 +233,10 @@ check_cluster() {
 		! grep -qsF "\"$etc/ca.pem\"" "$data/cluster.json" || return 0
 	fi
 	die "$data has another cluster, such as the one that the package starts by itself. Nothing was changed." \
+		"For a further database beside it, run make-setup.sh with --instance and a new name." \
 		"If it is this cluster, and you have rotated its first token, put that token into $here/token." \
 		"Otherwise stop it, set its files aside, and repeat:" \
-		"  sudo systemctl stop grizzly" \
+		"  sudo systemctl stop $unit" \
 		"  sudo find $data/ -mindepth 1 -maxdepth 1 ! -name log ! -name lost+found \\" \
 		"    -exec mv -t \"\$(sudo mktemp -d $data-old.XXXX)\" {} +"
 }
@@ -158,6 +246,7 @@ check_keys() {
 	if [ -n "$(certificates_in "$etc/ca.pem")" ] &&
 		! grep -qxFf <(certificates_in "$here/ca.pem") <(certificates_in "$etc/ca.pem"); then
 		die "$etc/ca.pem is another cluster's CA. Nothing was changed." \
+			"For a further database beside it, run make-setup.sh with --instance and a new name." \
 			"Use the directory from which this host was installed. If that cluster is gone, move $etc elsewhere."
 	fi
 	while read -r file; do
@@ -189,6 +278,29 @@ check_name() {
 	fi
 }
 
+# A port or prefix that the service has already is not refused, so that its certificates can always be renewed.
+check_claims() {
+	local options="--peers $peers" had_port='' had_prefix='' other service its_port its_prefix
+	! has_own_options || options="$(current_options) $options"
+	read_claims "$here/settings.json" "$options"
+	[[ -z $instance || $port == "$(first_port "$peers")" ]] ||
+		die "$unit has the port $port on this host, and must keep it. Nothing was changed." \
+			"Run make-setup.sh --instance $instance with that port after each of the --peers."
+	! is_in_use || read -r _ had_port had_prefix < <(installed_claims)
+	for other in "${others[@]}"; do
+		read -r service its_port its_prefix < <(for_instance "$other" installed_claims)
+		if [ "$port" != "$had_port" ] && ((port <= its_port + 331 && its_port <= port + 331)); then
+			die "the ports $port to $((port + 331)) collide with those of $service, $its_port to $((its_port + 331))." \
+				"Nothing was changed. Run make-setup.sh${instance:+ --instance $instance} with a free :PORT after each of the --peers."
+		fi
+		if [[ -n $prefix && -n $its_prefix && $prefix != "$had_prefix" &&
+			($prefix/ == "$its_prefix"/* || $its_prefix/ == "$prefix"/*) ]]; then
+			die "the backups in $prefix would mix with those of $service in $its_prefix." \
+				"Nothing was changed. Run make-setup.sh${instance:+ --instance $instance} with another --bucket."
+		fi
+	done
+}
+
 # ---- the steps
 
 # A package that is as new as the one beside this script stays.
@@ -208,9 +320,7 @@ install_package() {
 		return
 	fi
 	say "installing ${file##*/}"
-	if [ -z "$(current_options)" ] || [ ! -e "$etc/settings.json" ]; then
-		systemctl --quiet mask grizzly # The package would start a cluster of its own.
-	fi
+	for_instance '' is_in_use || systemctl --quiet mask grizzly # The package would start a cluster of its own.
 	export DEBIAN_FRONTEND=noninteractive
 	dpkg --force-confold --configure --pending || warn "dpkg could not finish an earlier installation"
 	apt-get update -qq || warn "apt's package lists may be outdated"
@@ -219,6 +329,13 @@ install_package() {
 		-o APT::Sandbox::User=root -o Dpkg::Use-Pty=0 "$file" 2>&1) ||
 		die "the package could not be installed. It must be built for this host's release and architecture. apt says:" "$said"
 	sed -n '/^grizzly: /p' <<<"$said"
+}
+
+# The supervisor knows a service's data directory by its file of options.
+make_directories() {
+	systemd-tmpfiles --create grizzly.conf # A new disk lacks the mode and the link to the logs.
+	install -d -o grizzly -g grizzly -m 700 "$data"
+	[ -e "$defaults" ] || : >"$defaults"
 }
 
 # $stage gets what $etc will have. Further files beside this script, such as a sink's token, are installed too.
@@ -230,7 +347,7 @@ stage_files() {
 	files=()
 	for file in "$here"/*; do
 		case ${file##*/} in
-		install.sh | peers | *.deb | *~) continue ;;
+		install.sh | instance | peers | *.deb | *~) continue ;;
 		token) takes_token || continue ;;
 		esac
 		[ -f "$file" ] || die "$file is not a file, so it cannot be installed"
@@ -281,7 +398,7 @@ on_stage() {
 stop_waiting_service() {
 	read_state
 	if [ "$state" = waiting ] && { [ ! -e "$data/cluster.json" ] || ! is_unchanged "${files[@]}"; }; then
-		systemctl stop grizzly
+		systemctl stop "$unit"
 	fi
 }
 
@@ -290,8 +407,8 @@ check_files() {
 	local place=() effective status=0
 	if [ -e "$data/cluster.json" ]; then
 		place=(--data-dir "$data")
-	elif [[ $peers =~ (^|,)([^:,]+|\[[^,]*\]):([0-9]+)(,|$) ]]; then
-		local -x GRIZZLY_SET_HTTP_PORT=${BASH_REMATCH[3]} # Another program may have the default port.
+	else
+		local -x GRIZZLY_SET_HTTP_PORT=$port # Another program may have the default port.
 	fi
 	# Even without a cluster, the directory tells check-config that the settings are the service's.
 	effective=$(cd "$data" && on_stage check-config "${place[@]}") ||
@@ -305,14 +422,16 @@ check_files() {
 }
 
 # A test that was cut off, as by a lost connection, has left its scratch cluster running.
+# The test's load would slow the other databases of the host down.
 test_machine() {
 	local scratch said
+	[ "${#others[@]}" -eq 0 ] || : "${selftest_seconds:=0}"
 	[ ! -e "$etc/settings.json" ] && ! has_cluster || return 0
 	for scratch in "$data"/selftest-*; do
 		said=$(grizzly-supervisor stop --data-dir "$scratch") || die "the self-test in $scratch cannot be stopped"
 		[ "$said" != stopped ] || rm -r "$scratch"
 	done
-	if [ "$selftest_seconds" -gt 0 ]; then
+	if [ "${selftest_seconds:=60}" -gt 0 ]; then
 		say "testing this machine for $selftest_seconds s"
 		supervisor selftest --seconds "$selftest_seconds" || die "this machine has not passed the self-test"
 	fi
@@ -334,7 +453,7 @@ install_files() {
 
 # The archive is the only source of --restore-from, so that a disaster never restores one that the cluster has left.
 install_options() {
-	local options="--peers $peers" current
+	local options="--peers $peers${instance:+ --http-port $port}" current
 	! grep -qsE '^\s*AWS_\w*(SECRET|TOKEN)' "$defaults" || chmod go= "$defaults"
 	if [[ $name == *:* || $name =~ ^[0-9.]+$ ]]; then
 		options+=" --bind $name"
@@ -343,7 +462,7 @@ install_options() {
 	fi
 	options+=" --token-file $etc/token --ca-file $etc/ca.pem --settings $etc/settings.json${bucket:+ --restore-from $bucket}"
 	current=$(current_options)
-	if [[ -n $current && $current != "$options" ]] && ! grep -qsxF -e "$current" "$written_options"; then
+	if [ "$current" != "$options" ] && has_own_options; then
 		warn "you have changed GRIZZLY_OPTIONS in $defaults, so they stay. Empty them to get these: $options"
 		return
 	fi
@@ -358,7 +477,6 @@ install_options() {
 write_options() {
 	say "installing GRIZZLY_OPTIONS in $defaults"
 	say "$1" >>"$written_options"
-	[ -e "$defaults" ] || : >"$defaults"
 	cp -p "$defaults" "$defaults.new"
 	{
 		sed_defaults -e '/^\s*GRIZZLY_OPTIONS\s*=/d'
@@ -370,8 +488,8 @@ write_options() {
 }
 
 die_with_log() {
-	journalctl --unit grizzly --lines 8 --no-pager --output cat >&2 || true # The message below is the error.
-	die "$1; \"journalctl -u grizzly\" has its log"
+	journalctl --unit "$unit" --lines 8 --no-pager --output cat >&2 || true # The message below is the error.
+	die "$1; \"journalctl -u $unit\" has its log"
 }
 
 # has_former_archive PID: the supervisor keeps its options through `restart all`, and would report such an archive.
@@ -398,15 +516,15 @@ apply_settings() {
 	supervisor restart all || die "the files are installed, but wait for a restart: mend the cause, and repeat"
 	if has_former_archive "$pid"; then
 		say "restarting the service for --restore-from"
-		systemctl restart grizzly || die_with_log "the service has not started"
+		systemctl restart "$unit" || die_with_log "the service has not started"
 	fi
 }
 
 start_service() {
-	systemctl --quiet unmask grizzly
+	systemctl --quiet unmask "$unit"
 	read_state
 	[ "$state" != member ] || apply_settings
-	systemctl --quiet enable --now grizzly || die_with_log "the service has not started"
+	systemctl --quiet enable --now "$unit" || die_with_log "the service has not started"
 }
 
 # Waits for the cluster to form or to settle, but hardly for hosts that have yet to be installed or started.
@@ -430,12 +548,15 @@ print_status() {
 while [ $# -gt 0 ]; do
 	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
 	case $1 in
-	--name | --selftest-seconds)
+	--name | --instance | --selftest-seconds)
 		[ $# -ge 2 ] || usage_error "$1 needs a value"
 		if [ "$1" = --name ]; then
 			name=${2,,}
 			[[ ! $name =~ ^(\[(.*)\](:[0-9]+)?|([^:]+):[0-9]+)$ ]] || name=${BASH_REMATCH[2]}${BASH_REMATCH[4]}
 			[[ $name =~ ^[a-z0-9:][a-z0-9.:-]*$ ]] || usage_error "--name \"$2\" is neither a host name nor an address"
+		elif [ "$1" = --instance ]; then
+			is_instance_name "$2" || usage_error "--instance \"$2\" is no name of an instance"
+			named_instance=$2
 		else
 			[[ $2 =~ ^(0|[1-9][0-9]{0,4})$ ]] || usage_error "$1: \"$2\" is not a number"
 			selftest_seconds=$2
@@ -451,6 +572,8 @@ while [ $# -gt 0 ]; do
 done
 [ "$(id -u)" -eq 0 ] || die "run this as root, with sudo"
 command -v systemctl >/dev/null || die "this machine has no systemd"
+choose_instance "$(secrets_in "$here/instance")"
+check_instance
 exec 9<"${defaults%/*}"
 flock --nonblock 9 || die "another install.sh is running"
 umask 022
@@ -461,8 +584,10 @@ check_cluster
 check_keys
 check_options
 check_name
+find_other_instances
+check_claims
 install_package 9<&-
-systemd-tmpfiles --create grizzly.conf # A new disk lacks the mode and the link to the logs.
+make_directories
 stage_files
 stop_waiting_service
 check_files

@@ -2,6 +2,7 @@
 # make-setup.sh - writes everything that the hosts of a cluster need into DIR/host, with an install.sh that installs it.
 #
 # DIR/certs is a directory of make-certs.sh, and has the CA's key. A repeated run changes only what its options name.
+# With --instance NAME, the two directories are DIR/host-NAME and DIR/certs-NAME.
 # Exit codes: 0 written, 1 failed, 2 bad options.
 set -euo pipefail
 
@@ -21,6 +22,8 @@ print_help() {
 		A later run needs only the options that change. It keeps the keys, and your edits of settings.json.
 
 		  --peers LIST        the hosts' names or addresses, with commas; each may end in :PORT
+		  --instance NAME     a further database on the same hosts, in DIR/host-NAME; later runs need it too.
+		                      It gets its own ports, keys and service, and -NAME after the bucket's prefix
 		  --bucket URL        s3://BUCKET/PREFIX for the backups; without it, nothing is backed up
 		  --credentials FILE  the bucket's key, in the section [default] of a file in AWS's format
 		  --endpoint URL      the address of a store other than AWS
@@ -33,14 +36,14 @@ print_help() {
 	END
 }
 
-peers='' bucket='' credentials='' endpoint='' region='' package='' days='' dir=''
+instance='' peers='' bucket='' credentials='' endpoint='' region='' package='' days='' dir=''
 names=()
 renew=no
 wants_package=yes
 while [ $# -gt 0 ]; do
 	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
 	case $1 in
-	--peers | --bucket | --credentials | --endpoint | --region | --package | --days | --host)
+	--instance | --peers | --bucket | --credentials | --endpoint | --region | --package | --days | --host)
 		take_value "$1" $#
 		[ -n "$2" ] || usage_error "$1 needs a value"
 		if [ "$1" = --host ]; then
@@ -65,7 +68,8 @@ while [ $# -gt 0 ]; do
 	shift
 done
 [ -n "$dir" ] || usage_error "the directory for the files is missing"
-out=$dir/host certs=$dir/certs
+suffix=${instance:+-$instance}
+out=$dir/host$suffix certs=$dir/certs$suffix etc=/etc/grizzly$suffix
 
 warn() {
 	say "make-setup.sh: warning: $*" >&2
@@ -86,9 +90,10 @@ is_host() {
 	fi
 }
 
-# Adds the hosts of --peers to the names of the certificate.
+# Adds the hosts of --peers to the names of the certificate. Sets addresses to their forms before a :PORT.
 take_peers() {
 	local entries=() entry host seen=,
+	addresses=()
 	[[ $peers != *[[:space:]]* && $peers != *, ]] || usage_error "--peers takes hosts with commas between them, and no spaces"
 	peers=${peers,,}
 	IFS=, read -r -a entries <<<"$peers"
@@ -102,15 +107,63 @@ take_peers() {
 		[[ $seen != *",$host,"* ]] || usage_error "--peers lists $host twice"
 		seen+=$host,
 		names+=("$host")
+		[[ $host != *:* ]] || host=[$host]
+		addresses+=("$host")
 	done
 	[ "${#entries[@]}" -le 31 ] || usage_error "--peers lists more than 31 hosts"
 	[ "${#entries[@]}" -ge 3 ] || warn "with fewer than three hosts, the loss of one stops the cluster"
+}
+
+# Prints the ports of the lists of peers in its input, each once.
+listed_ports() {
+	tr , '\n' | sed -nE 's/^([^:]+|\[.*\]):0*([0-9]+)$/\2/p' | sort -u
+}
+
+# The hosts must agree on the port, in whichever order they get their instances, so the name chooses it. The candidates
+# lie above the ports of common servers, and below those of outgoing connections. Those of nearby setups are left out.
+free_port() {
+	local first=12080 distance=400 count=50 taken sum step port other file
+	taken=$(for file in "$dir"/host*/peers "$(dirname -- "$dir")"/*/host*/peers; do
+		[ ! -r "$file" ] || listed_ports <"$file"
+	done)
+	sum=$(cksum <<<"$instance")
+	for ((step = 0; step < count; step++)); do
+		port=$((first + (${sum% *} + step) % count * distance))
+		for other in $taken; do
+			((port - other >= distance || other - port >= distance)) || continue 2
+		done
+		say "$port"
+		return
+	done
+	die "other setups have all of the usual ports: give one with --peers HOST:PORT,..."
+}
+
+# Gives all peers the instance's port: that of the list, or that of the earlier run, or a new one.
+place_instance() {
+	port=$(listed_ports <<<"$peers")
+	[[ -n $port || ! -e $out/peers ]] || port=$(listed_ports <"$out/peers")
+	[[ $port != *$'\n'* ]] || usage_error "--peers: an instance has the same port on every host"
+	[ -n "$port" ] || port=$(free_port)
+	peers=$(IFS=, && say "${addresses[*]/%/:$port}")
+	# The prefix lies beside that of the first database, because a listing of that one would show a folder in it.
+	bucket=${bucket%/}
+	case $bucket in
+	s3://*/*) bucket+=$suffix ;;
+	s3://*) bucket+=/$instance ;;
+	esac
 }
 
 # The value is not shown, because a mistyped URL may have a secret in it.
 check_pattern() {
 	local option=$1 value=$2 pattern=$3 form=$4
 	[[ -z $value || $value =~ ^($pattern)$ ]] || usage_error "$option must be $form"
+}
+
+# The service grizzly@NAME takes no other characters.
+check_instance() {
+	check_pattern --instance "$instance" '[A-Za-z0-9][A-Za-z0-9_-]{0,31}' \
+		"a name of up to 32 letters, digits, hyphens and underscores that begins with a letter or digit"
+	[ "$instance" != proxy ] || usage_error "--instance cannot be proxy, because /etc/default/grizzly-proxy is the proxy's"
 }
 
 refuse_bucket_options() {
@@ -165,7 +218,7 @@ put_key() {
 # require_key NAME BYTES: after the first run, hosts and backups may depend on it, so a lost one is not made anew.
 require_key() {
 	[[ -s $out/$1 || ! -e $out/peers ]] || die "$out/$1 is missing: restore it from your secret store, or from" \
-		"/etc/grizzly on a host. If the cluster has never had one, write one with: openssl rand -hex $2"
+		"$etc on a host. If the cluster has never had one, write one with: openssl rand -hex $2"
 }
 
 # locate NAME: finds that setting, such as archive.url, in the JSON of $settings. The empty name is the whole object.
@@ -234,15 +287,15 @@ draft_settings() {
 		[ -r "$out/settings.json" ] || die "cannot read $out/settings.json"
 		! IFS= read -r -d '' settings <"$out/settings.json" || die "$out/settings.json must be saved as UTF-8"
 	fi
-	! has_setting archive.key_file /etc/grizzly/archive.key || require_key archive.key 32
+	! has_setting archive.key_file "$etc/archive.key" || require_key archive.key 32
 	if [ -n "$bucket" ]; then
-		locate archive.key_file || set_archive key_file /etc/grizzly/archive.key
+		locate archive.key_file || set_archive key_file "$etc/archive.key"
 		[ -n "$credentials" ] || has_setting archive.credentials_file '?*' ||
-			warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly"
+			warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly$suffix"
 	elif ! has_setting archive.url '?*'; then
 		refuse_bucket_options
 	fi
-	set_archive credentials_file "${credentials:+/etc/grizzly/s3-credentials}"
+	set_archive credentials_file "${credentials:+$etc/s3-credentials}"
 	set_archive region "$region"
 	set_archive endpoint "$endpoint"
 	set_archive url "$bucket"
@@ -296,23 +349,30 @@ provide_certificates() {
 	done
 }
 
+# newest_in PATTERN DIRECTORY…: prints the path of the file with the highest version in its name, if any.
+newest_in() {
+	local place
+	for place in "${@:2}"; do
+		[ ! -d "$place" ] || find "$place/" -maxdepth 1 -name "$1" -printf '%f/%p\n'
+	done | sort -V | tail -n 1 | cut -d/ -f2-
+}
+
 # Prints the newest package that is at hand, if any. In a checkout, only one of the checkout's version counts.
 find_package() {
-	local pattern='grizzly_*.deb' places=(. /var/cache/apt/archives) place
+	local pattern='grizzly_*.deb' places=(. /var/cache/apt/archives)
 	if [ -f "$top_dir/configure.ac" ]; then
 		pattern="grizzly_$(sed -nE 's/^AC_INIT\([^,]*, *\[?([0-9.]+).*/\1/p' "$top_dir/configure.ac")-*.deb"
 		places=("${GRIZZLY_BUILD_DIR:-$top_dir/build}" "$top_dir" .)
 	fi
-	for place in "${places[@]}"; do
-		[ ! -d "$place" ] || find "$place/" -maxdepth 1 -name "$pattern" -printf '%f/%p\n'
-	done | sort -V | tail -n 1 | cut -d/ -f2-
+	newest_in "$pattern" "${places[@]}"
 }
 
 provide_package() {
 	local name old
 	if [ -z "$package" ]; then
 		! compgen -G "$(printf %q "$out")/grizzly_*.deb" >/dev/null || return 0 # An upgrade needs --package.
-		package=$(find_package)
+		package=$(newest_in 'grizzly_*.deb' "$dir"/host*) # A further database does not upgrade the others.
+		[ -n "$package" ] || package=$(find_package)
 	fi
 	if [ -z "$package" ] && [ -x "$top_dir/scripts/build-deb.sh" ]; then
 		say "building the package, which takes some minutes"
@@ -333,8 +393,9 @@ provide_package() {
 	done
 }
 
+check_instance
 if [ -z "$peers" ]; then
-	[ -s "$out/peers" ] || usage_error "--peers is missing, and $dir has no list from an earlier run"
+	[ -s "$out/peers" ] || usage_error "--peers is missing, and $out has no list from an earlier run"
 	peers=$(<"$out/peers")
 fi
 for name in "${names[@]}"; do
@@ -342,6 +403,7 @@ for name in "${names[@]}"; do
 done
 take_peers
 check_bucket
+[ -z "$instance" ] || place_instance
 [ -z "$days" ] || whole_number --days "$days" 1 36500
 [[ -z $days || $renew == yes || ! -e $certs/node.pem ]] ||
 	usage_error "--days is for a new certificate, but $certs has one: add --renew, or leave out --days"
@@ -362,19 +424,25 @@ require_key token 24
 draft_settings
 provide_certificates
 put_key token 24
-! has_setting archive.key_file /etc/grizzly/archive.key || put_key archive.key 32
+! has_setting archive.key_file "$etc/archive.key" || put_key archive.key 32
 [ -z "$credentials" ] || printf '%s\n' "$profile" | put s3-credentials
 printf %s "$settings" | put settings.json
 say "$peers" | put peers
+[ -z "$instance" ] || say "$instance" | put instance
 [ "$wants_package" = no ] || provide_package
 put install.sh <"$top_dir/scripts/install-host.sh"
 chmod -R go= "$out" # An archive or a secret store may have lost the modes.
 chmod u+x "$out/install.sh"
 sync --file-system "$out"
 
-say "Copy $out to each host, and run \"sudo host/install.sh\" there, on one host at a time."
-if has_setting archive.key_file /etc/grizzly/archive.key; then
-	say "Keep $dir in your secret store: no backup can be restored without host/archive.key."
+if [ -n "$instance" ]; then
+	say "$instance has the URL https://${peers//,/,https://}"
+	say "Its hosts must reach each other on the TCP ports $port to $((port + 331))."
+	! has_setting archive.url '?*' || say "Its backups go to ${token//\"/}"
+fi
+say "Copy $out to each host, and run \"sudo host$suffix/install.sh\" there, on one host at a time."
+if has_setting archive.key_file "$etc/archive.key"; then
+	say "Keep $dir in your secret store: no backup can be restored without host$suffix/archive.key."
 elif has_setting archive.url '?*' || has_setting archive.dir '?*'; then
 	say "Keep $dir in your secret store."
 else

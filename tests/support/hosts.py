@@ -29,6 +29,7 @@ class Host(Cluster):
         self.variables = {}  # for the environment of its processes
         self.options = []  # for each start of its supervisor
         self.service_user = "root"  # for service_hosts.py
+        self.instances = {}  # the same; name: the host as its service grizzly@NAME sees it
         super().__init__(hosts.ctx, 0, settings, os.path.join(hosts.ctx.directory, "host%d" % number),
                          network.address(number, hosts.net.ipv6), PORT)
         if name:

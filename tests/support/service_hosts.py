@@ -5,9 +5,11 @@ directory, the built programs stand for the package, and the scenario serves `sy
 debian_hosts.py has hosts with the real package and systemd.
 """
 import concurrent.futures
+import copy
 import fcntl
 import os
 import pathlib
+import pwd
 import re
 import shutil
 import socket
@@ -49,7 +51,8 @@ def replaced(text, replacements):
 def localized(host, text):
     return replaced(text, {"/var/lib/grizzly": host.data_dir, "/etc/default/grizzly": home(host) / "default",
                            "/etc/grizzly": home(host) / "etc", "/var/log/grizzly": home(host) / "log",
-                           "-o grizzly": "-o " + host.service_user})
+                           "-o grizzly": "-o " + host.service_user,
+                           "-g grizzly": "-g %d" % pwd.getpwnam(host.service_user).pw_gid})
 
 
 def run_commands(commands, directory, environment, **options):
@@ -105,29 +108,39 @@ def give_to_service(c, name="grizzly"):
         dns.mount(str(top / path), "/" + path, dns.MS_BIND)
 
 
+def instance_on(host, name):
+    """The host with the data directory and supervisor of grizzly@NAME. The empty name gives the host itself."""
+    if name and name not in host.instances:
+        instance = host.instances[name] = copy.copy(host)
+        instance.data_dir, instance.supervisor = host.data_dir + "-" + name, None
+    return host.instances.get(name, host)
+
+
 def serve_systemctl(host, channel):
     try:
         for line in channel.makefile():
-            verb = line.removeprefix("--quiet ").removesuffix(" grizzly\n")
+            verb, name = re.fullmatch(r"(?:--quiet )?(.*) grizzly@?(\S*)\n", line).groups()
             assert verb in ("mask", "unmask", "start", "stop", "restart", "enable --now", "disable --now"), line
             if verb in ("stop", "restart", "disable --now"):
-                stop_service(host)
-            is_done = verb not in ("start", "restart", "enable --now") or try_start_service(host)
+                stop_service(instance_on(host, name))
+            is_done = verb not in ("start", "restart", "enable --now") or try_start_service(host, name)
             channel.sendall(b"0\n" if is_done else b"1\n")
     finally:
         channel.shutdown(socket.SHUT_WR)
 
 
-def try_start_service(host):
+def try_start_service(machine, name=""):
     """Like Type=notify, it returns when the supervisor responds or has failed."""
     def has_ended():
         return host.supervisor is None or host.supervisor.poll() is not None
 
+    host, suffix = instance_on(machine, name), name and "-" + name
     if has_ended():
         words = re.search(r"(?m)^ExecStart=\S+ run --data-dir \S+ (.*)",
                           read_document(host, "packaging/grizzly.service.in"))[1]
-        prepare = "chown -RHh --from=root %s: /var/lib/grizzly log" % host.service_user  # as ExecStartPre does
-        host.start_supervisor(*type_on(host, "%s; . /etc/default/grizzly; echo %s" % (prepare, words)).split())
+        prepare = "chown -RHh --from=root %s: /var/lib/grizzly%s log" % (host.service_user, suffix)  # ExecStartPre
+        options = type_on(machine, "%s; . /etc/default/grizzly%s; echo %s" % (prepare, suffix, words))
+        host.start_supervisor(*options.split())
         host.wait(lambda: has_ended() or host.command("status").returncode == 0, 30, "the service to start")
     if has_ended():
         host.supervisor = None
@@ -174,12 +187,12 @@ def make_setup(ctx, steps):
 
 def copy_setup(host, source="shop/host"):
     """As the page's `scp -r` does."""
-    copy = home(host) / os.path.basename(source)
-    shutil.copytree(os.path.join(host.ctx.directory, source), copy, dirs_exist_ok=True)
-    for path in copy.glob("*"):
+    target = home(host) / os.path.basename(source)
+    shutil.copytree(os.path.join(host.ctx.directory, source), target, dirs_exist_ok=True)
+    for path in target.glob("*"):
         if path.name in ("settings.json", "install.sh"):
             path.write_text(localized(host, path.read_text()))
-    return copy
+    return target
 
 
 def prepare_host(host, source="shop/host"):
@@ -188,6 +201,7 @@ def prepare_host(host, source="shop/host"):
     host.tls.check_hostname = False  # The harness connects to addresses; the page's commands check the names.
     host.variables = {"GRIZZLY_SET_HEARTBEAT_MISSES": "50", "GRIZZLY_SET_HEARTBEAT_STALL_MS": "30000",
                       "GRIZZLY_SET_LEASE_MS": "2000"}  # for a busy machine
+    (home(host) / "default").touch()  # The package has this file.
     mount_empty_disk(host)
 
 

@@ -113,6 +113,7 @@ def bad_values_write_nothing(ctx):
     bad = [("--peers", "a,b,c" + tail) for tail in tails] + [("--bucket", "s3://b/p" + tail) for tail in tails]
     bad += [("--endpoint", "https://s3" + tail) for tail in tails] + [("--region", "eu" + tail) for tail in tails]
     bad += [("--host", "lb" + tail) for tail in tails]
+    bad += [("--instance", name) for name in ("", "proxy", "-a", "a.b", "../a", "a@b", "a" * 33, "a b", "\u00e9")]
     bad += [("--peers", peers) for peers in (
         "", ",", "a,,b", "a,b,", "a,b,A:9000", "a,b,-c", "a,b,10.0.0.256", "a,b,c:0", "a,b,c:65535", "a,b,*.c",
         "a,b,https://c", ",".join(map("h{}".format, range(32))))]
@@ -124,6 +125,35 @@ def bad_values_write_nothing(ctx):
     assert "need --bucket" in run_script(ctx, *PEERS, "--credentials", "aws", code=2)
     assert "--peers is missing" in run_script(ctx, code=2)
     assert not os.path.exists(os.path.join(ctx.directory, "shop"))
+
+
+@scenario(start=False, no_asan=NO_PROGRAM)
+def an_instance_gets_its_own_ports_keys_and_prefix(ctx):
+    def written(instance, name, directory="shop"):
+        return files(ctx, directory)["host-%s/%s" % (instance, name)].decode().strip()
+
+    run_script(ctx, *PEERS, *BUCKET)
+    first = files(ctx)
+    output = run_script(ctx, *PEERS, *BUCKET, "--instance", "blog")
+    assert "https://db-1.example.org:12880," in output and "s3://backups/shop-blog\n" in output
+    assert files(ctx).items() >= first.items()
+    for key in "ca.pem", "token", "archive.key":
+        assert written("blog", key) not in first["host/" + key].decode()
+    assert json.loads(written("blog", "settings.json"))["archive"] == {
+        "url": "s3://backups/shop-blog", "key_file": "/etc/grizzly-blog/archive.key",
+        "credentials_file": "/etc/grizzly-blog/s3-credentials"}
+    for options in (*PEERS, *BUCKET), ():
+        assert "wrote" not in run_script(ctx, *options, "--instance=blog")
+
+    # This name alone would give the port of blog.
+    run_script(ctx, "--peers", "a,fd00::2", "--bucket", "s3://backups/", "--instance", "app41", directory="other")
+    assert written("app41", "peers", "other") == "a:13280,[fd00::2]:13280"
+    assert '"s3://backups/app41"' in written("app41", "settings.json", "other")
+
+    for peers in "db-1.example.org,db-2.example.org:8480", "db-1.example.org,db-2.example.org":
+        run_script(ctx, "--peers", peers, "--instance", "blog")
+        assert written("blog", "peers") == "db-1.example.org:8480,db-2.example.org:8480"
+    assert "same port on every host" in run_script(ctx, "--peers", "a:9000,b:9400", "--instance", "blog", code=2)
 
 
 @scenario(start=False)
@@ -293,6 +323,9 @@ def the_installed_script_takes_the_newest_package_once(ctx):
     upgrade = build_package(ctx, "grizzly", "91.0.0-1")
     run_script(ctx, "--renew", script=script)
     assert packages() == [newest]
+    run_script(ctx, *PEERS, "--instance", "blog", script=script)
+    assert "host-blog/" + newest in files(ctx)
+    shutil.rmtree(os.path.join(ctx.directory, "shop/host-blog"))
     run_script(ctx, "--package", upgrade, script=script)
     other = build_package(ctx, "bear", "1")
     assert "not the package grizzly" in run_script(ctx, "--package", other, code=1, script=script)

@@ -14,13 +14,13 @@ from support.service_hosts import (await_bucket, await_health, copy_setup, give_
                                    type_on)
 
 INSTALL = "host/install.sh --selftest-seconds 0"
-# Ends the script before its Nth command that changes a file or the service.
+# Ends the script before its Nth command that changes a file or the service. =~ would overwrite its BASH_REMATCH.
 INTERRUPTED = """
 cat >interrupt <<'END'
 set -o functrace
 left=%d
-changes='^(mv|cp|sync|systemctl|supervisor restart) '
-trap '[[ $BASHPID != $$ || ! $BASH_COMMAND =~ $changes ]] || ((--left)) || kill -9 $$' DEBUG
+changes='@(mv|cp|sync|systemctl|supervisor restart) *'
+trap '[[ $BASHPID != $$ || $BASH_COMMAND != $changes ]] || ((--left)) || kill -9 $$' DEBUG
 END
 BASH_ENV=interrupt """ + INSTALL
 

@@ -11,14 +11,14 @@ import ssl
 from support import network, s3_mock
 from support.cluster import Skip, wait_until
 from support.debian_hosts import DebianHost, system_for
-from support.documents import blocks
+from support.documents import blocks, chapter
 from support.harness import scenario
-from support.service_hosts import page_with_bucket, production_steps, type_in
+from support.service_hosts import page_with_bucket, production_steps, replaced, type_in
 
 PACKAGE = os.environ.get("GRIZZLY_TESTS_PACKAGE")
 RELEASE = os.environ.get("GRIZZLY_TESTS_DEBIAN", "bookworm")
 FULL_ONLY = "it needs a built package, and debootstrap"
-SUPERVISOR = "sudo grizzly-supervisor %s --data-dir /var/lib/grizzly"
+SUPERVISOR = "sudo grizzly-supervisor %s --data-dir /var/lib/grizzly"  # An instance appends -NAME.
 
 
 class Production:
@@ -49,15 +49,15 @@ class Production:
         host.receive(self.setup)
         return host.type(self.steps["install"].rstrip() + options)
 
-    def await_health(self):
+    def await_health(self, suffix=""):
         def is_healthy(host):
-            status = json.loads(host.run(SUPERVISOR % "status --json").stdout or "{}")
+            status = json.loads(host.run(SUPERVISOR % "status --json" + suffix).stdout or "{}")
             states = [node["state"] for node in status.get("nodes", ())]
             return states == ["up"] * 3 and not status["problems"] and not status["notices"]
         try:
             wait_until(lambda: all(map(is_healthy, self.hosts)), 120, "a status without problems", 0.5)
         except Exception as error:
-            error.add_note("\n".join(host.run(SUPERVISOR % "status 2>&1").stdout for host in self.hosts))
+            error.add_note("\n".join(host.run(SUPERVISOR % "status 2>&1" + suffix).stdout for host in self.hosts))
             raise
 
     def master(self):
@@ -67,15 +67,17 @@ class Production:
     def query(self, host, sql):
         return host.type("%sgrizzly --token-file host/token %s" % (self.exports, shlex.quote(sql)))
 
-    def await_archive(self):
-        lsn = max(n["committed_lsn"] for n in json.loads(self.hosts[0].type(SUPERVISOR % "status --json"))["nodes"])
+    def await_archive(self, suffix=""):
+        status = json.loads(self.hosts[0].type(SUPERVISOR % "status --json" + suffix))
+        lsn = max(n["committed_lsn"] for n in status["nodes"])
         wait_until(lambda: any(cluster["to_lsn"] >= lsn for cluster in json.loads(
-            self.hosts[0].type(SUPERVISOR % "archive list --json"))["clusters"]), 60, "the archive", 1)
+            self.hosts[0].type(SUPERVISOR % "archive list --json" + suffix))["clusters"]), 60, "the archive", 1)
 
     def lose_all_disks(self):
         for host in self.hosts:
             host.power_off()
-            (host.directory / "changes/var/lib/grizzly").rename(host.directory / ("lost-%d" % len(self.store.requests)))
+            for data_dir in list(host.directory.glob("changes/var/lib/grizzly*")):
+                data_dir.rename(host.directory / ("lost-%s-%d" % (data_dir.name, len(self.store.requests))))
         for host in self.hosts:
             host.power_on()
 
@@ -130,6 +132,54 @@ def three_bare_hosts_serve_renew_and_come_back(ctx):
         site.await_health()
         assert site.query(first, "SELECT note FROM drill") == "before\nafter\nmoved\n"
         assert site.install(first).startswith("cluster ")
+
+
+@scenario(start=False, timeout_s=1800, long=True, full_only=FULL_ONLY, no_asan="runs the package's programs")
+def two_databases_come_back_with_their_own_rows_and_tokens(ctx):
+    """Follows docs/operate/databases.md. The instance comes first on one host, and second on the others."""
+    def shop_pids():
+        return [host.type("systemctl show --property MainPID grizzly") for host in site.hosts]
+
+    def install_blog(host, options=""):
+        host.receive(site.setup.with_name("host-blog"))
+        return host.type(install.rstrip() + options)
+
+    with contextlib.ExitStack() as stack:
+        site = Production(ctx, stack)
+        first = site.hosts[0]
+        page = chapter(page_with_bucket(first, "operate/databases.md", site.store), "In production")
+        make_setup, _, install, use = (body for language, _, body in blocks(page) if language == "sh")
+        site.type_here(replaced(site.steps["make_setup"], {" shop\n": " --package package.deb shop\n"}) + make_setup)
+        install_blog(first, " --selftest-seconds 0")
+        assert first.run("systemctl is-active grizzly").stdout == "inactive\n"
+        for host in site.hosts:
+            site.install(host, " --selftest-seconds 0")
+        site.await_health()
+        first.type(site.steps["add_tokens"] + site.steps["connect"])
+        pids = shop_pids()
+        for host in site.hosts[1:]:
+            assert "testing this machine" not in install_blog(host)
+        site.await_health("-blog")
+        first.type(use)
+
+        site.type_here("scripts/make-setup.sh --instance blog --renew shop")
+        for host in site.hosts:
+            assert "installing /etc/grizzly-blog/node.pem" in install_blog(host)
+        assert shop_pids() == pids
+        for suffix in "", "-blog":
+            site.await_archive(suffix)
+            assert "verified" in first.type(SUPERVISOR % "archive verify" + suffix)
+
+        site.lose_all_disks()
+        for suffix in "", "-blog":
+            site.await_health(suffix)
+        blog_exports = "".join(re.findall(r"(?m)^export .*\n", use))
+        for exports, own, other, table, row in ((site.exports, "shop", "blog", "drill", "before"),
+                                                (blog_exports, "blog", "shop", "post", "first")):
+            ask = exports + "grizzly --token-file %s.token %s"
+            assert first.type(ask % (own, "'SELECT * FROM %s' .tables" % table)).split() == [row, table]
+            assert "token" in first.run(ask % (other, "'SELECT 1'")).stderr
+        assert first.type("sudo grizzly --data-dir /var/lib/grizzly-blog 'SELECT * FROM post'") == "first\n"
 
 
 @scenario(start=False, timeout_s=1800, long=True, full_only=FULL_ONLY, no_asan="runs the package's programs")
