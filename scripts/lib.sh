@@ -197,18 +197,20 @@ fetch_conda() {
 	fi
 }
 
-# fetch_python DIRECTORY: installs Python with the packages of tests/clients/python-packages.txt in
-# DIRECTORY/conda/python, unless that list is installed there already. Debian 12's Django and SQLAlchemy are too old.
+# fetch_python DIRECTORY [NAME]: installs Python with the packages of tests/clients/NAME-packages.txt in
+# DIRECTORY/conda/NAME, unless that list is installed there already. Debian 12's Django and SQLAlchemy are too old.
 fetch_python() {
-	local prefix=$1/conda/python list=$top_dir/tests/clients/python-packages.txt log=$1/fetch.log
-	if [ -n "${GRIZZLY_TESTS_PYTHON:-}" ] || cmp -s "$list" "$prefix/.installed"; then
+	local name=${2:-python}
+	local prefix=$1/conda/$name list=$top_dir/tests/clients/$name-packages.txt log=$1/fetch.log
+	local override=GRIZZLY_TESTS_${name^^}
+	if [ -n "${!override:-}" ] || cmp -s "$list" "$prefix/.installed"; then
 		return 0
 	fi
 	if ! command -v micromamba >/dev/null 2>&1; then
-		say "there is no micromamba: going on without Django and SQLAlchemy"
+		say "there is no micromamba: going on without the packages of ${list##*/}"
 		return 0
 	fi
-	say "fetching Django and SQLAlchemy"
+	say "fetching the packages of ${list##*/}"
 	rm -rf "$prefix"
 	mkdir -p "$1/conda"
 	if micromamba create -y -q -p "$prefix" -c conda-forge --file "$list" >"$log" 2>&1; then
@@ -216,7 +218,7 @@ fetch_python() {
 	else
 		tail -n 3 "$log" >&2
 		rm -rf "$prefix"
-		say "could not fetch Django and SQLAlchemy ($log): going on without them"
+		say "could not fetch the packages of ${list##*/} ($log): going on without them"
 	fi
 }
 

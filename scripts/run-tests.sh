@@ -350,6 +350,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		fetch_conda minio "$top_dir/build-tools" minio-server
 		fetch_conda libsqlite3.so.0 "$top_dir/build-tools" libsqlite lib
 		fetch_python "$top_dir/build-tools"
+		fetch_python "$top_dir/build-tools" analysts
 	fi
 	say_minutes 0 "  packages"
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0

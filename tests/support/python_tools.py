@@ -7,6 +7,9 @@ scripts/run-tests.sh fetches these frameworks from conda-forge. This command doe
 To run the scenarios with other versions, set GRIZZLY_TESTS_PYTHON to the interpreter of any environment that has them:
 
     GRIZZLY_TESTS_PYTHON=$HOME/venv/bin/python tests/integration/run.py --filter sqlalchemy/
+
+The environment "analysts" has SQLAlchemy 1.4, pandas and polars, and works in the same way. So does "superset", but
+nothing fetches it, because it is large.
 """
 import json
 import os
@@ -17,17 +20,17 @@ import tomllib
 from support.npm import client_environment
 
 
-def find_python(source_dir):
-    """The interpreter that has the frameworks, or None."""
-    fetched = pathlib.Path(source_dir, "build-tools/conda/python/bin/python")
-    return os.environ.get("GRIZZLY_TESTS_PYTHON") or (str(fetched) if fetched.exists() else None)
+def find_python(source_dir, environment="python"):
+    """The interpreter that has the packages of tests/clients/ENVIRONMENT-packages.txt, or None."""
+    fetched = pathlib.Path(source_dir, "build-tools/conda", environment, "bin/python")
+    return os.environ.get("GRIZZLY_TESTS_" + environment.upper()) or (str(fetched) if fetched.exists() else None)
 
 
-def need_python(ctx):
+def need_python(ctx, environment="python"):
     """Like find_python(), but it skips the scenario if there is none."""
-    python = find_python(ctx.source_dir)
+    python = find_python(ctx.source_dir, environment)
     if python is None:
-        ctx.skip("needs Django and SQLAlchemy, which scripts/run-tests.sh fetches with micromamba")
+        ctx.skip("needs the packages of tests/clients/%s-packages.txt; see tests/support/python_tools.py" % environment)
     return python
 
 
@@ -53,10 +56,10 @@ def python_environment(c, **variables):
     return {**client_environment(c), "PYTHONPATH": path, "PYTHONNOUSERSITE": "1", **variables}
 
 
-def run_python(c, *words, cwd=None, check=True, timeout_s=120, **variables):
+def run_python(c, *words, cwd=None, check=True, timeout_s=120, environment="python", **variables):
     """Runs the interpreter with these arguments and environment variables, by default in the scenario's directory.
     It returns the CompletedProcess, whose output is text."""
-    done = subprocess.run([need_python(c.ctx), *map(str, words)], env=python_environment(c, **variables),
+    done = subprocess.run([need_python(c.ctx, environment), *map(str, words)], env=python_environment(c, **variables),
                           cwd=cwd or c.ctx.directory, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                           timeout=timeout_s * c.ctx.slow, check=False)
     assert not check or done.returncode == 0, done.stdout[-3000:] + done.stderr[-6000:]

@@ -56,6 +56,9 @@ class Kind(enum.Enum):
     ROLLBACK_TO = enum.auto()
 
 
+WRITING_KINDS = (Kind.WRITE, Kind.REPEATABLE, Kind.OTHER)
+
+
 class Lock(enum.Enum):
     NONE = enum.auto()
     ADVISORY = enum.auto()  # It excludes only other lockers, and the server ignores it where no lock is possible.

@@ -9,7 +9,10 @@ import sqlalchemy as sa
 from sqlalchemy import exc, orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
-from common import ENDLESS, ENDLESS_ROWS, NAMES, NUMBERS, URL, Author, Book, main, raises
+from common import ENDLESS, ENDLESS_ROWS, IS_1_4, NAMES, NUMBERS, URL, Author, Book, main, raises
+
+if IS_1_4:  # It cannot choose the asynchronous dialect by itself.
+    URL = URL.replace("grizzly", "grizzly+async", 1)
 
 
 async def names(engine):
@@ -34,7 +37,7 @@ async def objects_are_stored_and_loaded(engine):
 
 
 async def a_large_result_outlives_its_connection(engine):
-    async with create_async_engine(URL, poolclass=sa.NullPool).connect() as connection:
+    async with create_async_engine(URL, poolclass=sa.pool.NullPool).connect() as connection:
         result = await connection.scalars(sa.text(NUMBERS % 40000 + "SELECT i FROM n"))
         large = "x" * 3000000
         assert await connection.scalar(sa.select(sa.literal(large))) == large
@@ -42,9 +45,11 @@ async def a_large_result_outlives_its_connection(engine):
 
 
 async def rows_arrive_before_the_result_ends(engine):
-    async with engine.connect() as connection, connection.stream(ENDLESS_ROWS) as result:
+    async with engine.connect() as connection:
+        result = await connection.stream(ENDLESS_ROWS)
         for number in range(1, 31):
             assert (await result.fetchmany(1000))[-1] == (1000 * number,)
+        await result.close()
     assert await names(engine) == []
 
 
@@ -132,7 +137,7 @@ async def a_collected_connection_frees_its_rows(engine):
         del connection
         gc.collect()
     logging.disable(logging.NOTSET)
-    assert "garbage collector" in str(caught[0].message)
+    assert IS_1_4 or "garbage collector" in str(caught[0].message)
     async with engine.begin() as connection:
         await connection.execute(adding("a"))
     assert await names(engine) == ["a"]

@@ -1,5 +1,6 @@
 """SQLAlchemy's Core and ORM with the dialect grizzly://."""
 import concurrent.futures
+import contextlib
 import datetime
 import decimal
 import os
@@ -9,7 +10,7 @@ import sqlalchemy as sa
 from sqlalchemy import exc, orm
 from sqlalchemy.dialects import sqlite
 
-from common import ENDLESS, ENDLESS_ROWS, NAMES, TOKEN, URL, Author, Book, main, raises
+from common import ENDLESS, ENDLESS_ROWS, IS_1_4, NAMES, TOKEN, URL, Author, Book, create_engine, main, raises
 
 
 def names(engine):
@@ -23,7 +24,7 @@ def add(connection, name):
 
 def it_is_sqlite_with_the_servers_version(engine):
     with engine.connect() as connection:
-        version = connection.scalar(sa.func.sqlite_version())
+        version = connection.scalar(sa.select(sa.func.sqlite_version()))
         assert TOKEN not in repr((engine, engine.pool.status(), connection.connection.dbapi_connection))
     assert engine.dialect.name == "sqlite"
     assert engine.dialect.server_version_info == tuple(map(int, version.split(".")))
@@ -39,7 +40,10 @@ def objects_are_stored_and_loaded(engine):
         assert session.execute(sa.select(name.regexp_match(r"^\w+$"), ~name.regexp_match(r"\w{4}"))).one() == (1, 0)
         assert session.execute(sa.update(Book).where(Book.author_id != author.id).values(title="")).rowcount == 1199
         upsert = sqlite.insert(Author).values(name="a0007").on_conflict_do_update(["name"], set_={"name": "seven"})
-        assert session.scalar(upsert.returning(Author.id)) == author.id
+        if IS_1_4:  # It has no RETURNING for SQLite.
+            session.execute(upsert)
+        else:
+            assert session.scalar(upsert.returning(Author.id)) == author.id
     with raises(exc.IntegrityError, "UNIQUE"), engine.begin() as connection:
         add(connection, "seven")
     assert [key["referred_table"] for key in sa.inspect(engine).get_foreign_keys("book")] == ["author"]
@@ -48,7 +52,9 @@ def objects_are_stored_and_loaded(engine):
 def values_keep_their_types(engine):
     values = {sa.BigInteger: 2**63 - 1, sa.Float: 0.1, sa.Boolean: True, sa.Unicode: "b\u00e4r \U0001f43b",
               sa.LargeBinary: bytes(range(256)), sa.DateTime: datetime.datetime(2020, 2, 29, 1, 2, 3, 4),
-              sa.JSON: {"a": [1, None]}, sa.Uuid: uuid.UUID(int=7), sa.Numeric(8, 2): decimal.Decimal("12.34")}
+              sa.JSON: {"a": [1, None]}}
+    if not IS_1_4:
+        values |= {sa.Uuid: uuid.UUID(int=7), sa.Numeric(8, 2): decimal.Decimal("12.34")}
     table = sa.Table("typed", sa.MetaData(), *(sa.Column("c%d" % i, kind) for i, kind in enumerate(values)))
     with engine.connect() as connection:
         table.create(connection)
@@ -95,7 +101,7 @@ def an_isolation_level_lasts_for_one_checkout(engine):
 
 
 def event_handlers_for_sqlite_work(_):
-    engine = sa.create_engine(URL, connect_args={"check_same_thread": False, "autocommit": False})
+    engine = create_engine(URL, connect_args={"check_same_thread": False, "autocommit": False})
 
     @sa.event.listens_for(engine, "connect")
     def set_pragma(connection, record):
@@ -116,7 +122,7 @@ def toggling_autocommit_keeps_the_isolation_level(_):
         connection.autocommit = before
 
     for level in "READONLY", "EXCLUSIVE", "SERIALIZABLE":
-        engine = sa.create_engine(URL, isolation_level=level)
+        engine = create_engine(URL, isolation_level=level)
         sa.event.listen(engine, "connect", toggle)
         with engine.connect() as connection:
             assert connection.get_isolation_level() == level
@@ -141,14 +147,14 @@ def threads_lose_no_update(engine):
 
 def rows_arrive_before_the_result_ends(engine):
     with engine.connect() as connection:
-        with connection.execution_options(yield_per=1000).execute(ENDLESS_ROWS) as result:
+        with contextlib.closing(connection.execution_options(yield_per=1000).execute(ENDLESS_ROWS)) as result:
             for number, rows in zip(range(1, 31), result.partitions()):
                 assert rows[-1] == (1000 * number,)
     assert names(engine) == []
 
 
 def a_statement_has_a_time_limit(engine):
-    with raises(exc.OperationalError), sa.create_engine(engine.url, connect_args={"timeout": 0.2}).connect() as c:
+    with raises(exc.OperationalError), create_engine(engine.url, connect_args={"timeout": 0.2}).connect() as c:
         c.execute(ENDLESS)
 
 
@@ -158,7 +164,7 @@ def a_closed_connection_is_replaced(engine):
             pooled = connection.connection.dbapi_connection
         pooled.close()
 
-    pinging = sa.create_engine(URL, pool_pre_ping=True)
+    pinging = create_engine(URL, pool_pre_ping=True)
     close_pooled(pinging)
     assert names(pinging) == []
     close_pooled(engine)

@@ -1,6 +1,7 @@
 """What the programs of this folder share. Each takes the names of its checks as arguments, or runs them all."""
 import asyncio
 import contextlib
+import functools
 import inspect
 import os
 import sys
@@ -15,24 +16,24 @@ URL = "grizzly://:%s@%s%s" % (TOKEN, ADDRESS, os.environ.get("URL_OPTIONS", ""))
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 ENDLESS = sa.text(NUMBERS % -1 + "SELECT count(*) FROM n")
 ENDLESS_ROWS = sa.select(sa.text(NUMBERS % -1 + "SELECT i FROM n").columns(sa.column("i")).subquery())
+IS_1_4 = sa.__version__.startswith("1.")
 
-
-class Base(orm.DeclarativeBase):
-    pass
+create_engine = functools.partial(sa.create_engine, future=True)  # So SQLAlchemy 1.4 has the connections of 2.0.
+Base = orm.declarative_base()
 
 
 class Author(Base):
     __tablename__ = "author"
-    id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
-    name: orm.Mapped[str] = orm.mapped_column(unique=True)
-    books: orm.Mapped[list["Book"]] = orm.relationship()
+    id = sa.Column(sa.Integer, primary_key=True)
+    name = sa.Column(sa.String, nullable=False, unique=True)
+    books = orm.relationship("Book")
 
 
 class Book(Base):
     __tablename__ = "book"
-    id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
-    author_id: orm.Mapped[int] = orm.mapped_column(sa.ForeignKey("author.id", deferrable=True, initially="DEFERRED"))
-    title: orm.Mapped[str]
+    id = sa.Column(sa.Integer, primary_key=True)
+    author_id = sa.Column(sa.ForeignKey("author.id", deferrable=True, initially="DEFERRED"), nullable=False)
+    title = sa.Column(sa.String, nullable=False)
 
 
 NAMES = sa.select(Author.name).order_by(Author.name)
@@ -53,7 +54,8 @@ def main(*checks):
     """Each check gets a new engine and empty tables."""
     warnings.simplefilter("error")
     warnings.simplefilter("ignore", ResourceWarning)  # The checks leave their engines to the garbage collector.
-    engine = sa.create_engine(URL)
+    warnings.filterwarnings("ignore", "Deprecated API features")  # SQLAlchemy 1.4 says so of what 2.0 has removed.
+    engine = create_engine(URL)
     for check in checks:
         if sys.argv[1:] and check.__name__ not in sys.argv[1:]:
             continue
@@ -63,7 +65,7 @@ def main(*checks):
         if inspect.iscoroutinefunction(check):
             asyncio.run(run_async(check, engine.url))
         else:
-            check(sa.create_engine(engine.url))
+            check(create_engine(engine.url))
         print("ok", check.__name__, flush=True)
 
 

@@ -9,7 +9,7 @@ from alembic.operations import Operations
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from common import NAMES, URL, main
+from common import NAMES, URL, create_engine, main
 
 LEVELS = ("SERIALIZABLE", "READ COMMITTED")
 OFF = ("PRAGMA foreign_keys=OFF", "pragma main.foreign_keys(0);", "/* = ON */PRAGMA[foreign_keys]='no'")
@@ -49,7 +49,7 @@ def run_step(db, step, spelling):
 
 
 def compare(db, steps, rng):
-    with create_tables(sa.create_engine("sqlite://")).connect() as file:
+    with create_tables(create_engine("sqlite://")).connect() as file:
         run(file, ON[0])
         for i, step in enumerate([*steps, "write", "commit", "write"]):
             if step in ("off", "begin") and file.connection.in_transaction:
@@ -112,7 +112,7 @@ def the_pool_restores_the_setting_of_a_connect_handler(engine):
 
 
 def a_static_pool_keeps_the_setting(engine):
-    engine = sa.create_engine(engine.url, poolclass=sa.StaticPool)
+    engine = create_engine(engine.url, poolclass=sa.pool.StaticPool)
     with engine.begin() as db:
         run(db, OFF[0])
     with engine.begin() as db:
@@ -168,7 +168,7 @@ def no_write_runs_without_the_foreign_keys_that_were_turned_on(engine):
         assert cascades(db)
 
 
-create_tables(sa.create_engine(URL))
+create_tables(create_engine(URL))
 main(an_on_without_effect_is_logged, no_write_runs_without_the_foreign_keys_that_were_turned_on,
      programs_have_the_results_of_a_file, so_have_those_for_asyncio, in_a_transaction_of_sqlite_off_ends_with_it,
      a_session_keeps_the_setting_to_itself, the_pool_restores_the_setting_of_a_connect_handler,

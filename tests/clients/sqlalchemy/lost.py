@@ -13,7 +13,7 @@ ENDINGS = (sa.text("INSERT OR ROLLBACK INTO author SELECT * FROM author"),
            sa.text("SELECT length(:blob)").bindparams(blob=bytes(13 << 20)))
 
 
-def go_on_after_errors(connection: sa.Connection) -> None:
+def go_on_after_errors(connection: sa.engine.Connection) -> None:
     users: tuple[Any, ...] = connection, orm.Session(connection)
     for user, ending, is_nested in itertools.product(users, ENDINGS, (True, False)):
         with raises(sa.exc.OperationalError), user.begin():
@@ -25,7 +25,7 @@ def go_on_after_errors(connection: sa.Connection) -> None:
             assert user.scalars(NAMES).all() == []
 
 
-def blocking(engine: sa.Engine) -> None:
+def blocking(engine: sa.engine.Engine) -> None:
     with engine.connect() as connection:
         go_on_after_errors(connection)
 

@@ -6,13 +6,13 @@ import sqlalchemy as sa
 from alembic import command
 from alembic.config import Config
 
-from common import URL, raises
+from common import URL, create_engine, raises
 
 NAMING = {"ix": "ix_%(column_0_label)s", "uq": "uq_%(table_name)s_%(column_0_name)s",
           "fk": "fk_%(table_name)s_%(column_0_name)s"}
 ROWS = {"team": [(1, "red", None), (2, "blue", 1), (3, "green", 2)], "player": [(1, 1), (2, 2), (3, 3)],
         "fan": [(1, 1), (2, 3)], "shirt": [(1, 1), (2, 3)]}
-engine = sa.create_engine(URL)
+engine = create_engine(URL)
 
 
 def schema(is_strict):

@@ -3,7 +3,7 @@ import sqlalchemy as sa
 from sqlalchemy import exc
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from common import NAMES, Author, Book, main, raises
+from common import NAMES, Author, Book, create_engine, main, raises
 
 LEVELS = ("SERIALIZABLE", "READ COMMITTED")
 ADD = sa.insert(Author).values(name="Ann")
@@ -17,7 +17,7 @@ def connections(engine):
 
 
 def assert_waits(engine, statement):
-    impatient = sa.create_engine(engine.url, connect_args={"timeout": 0.3})
+    impatient = create_engine(engine.url, connect_args={"timeout": 0.3})
     impatient.dialect.initialize = lambda connection: None  # Only the statement may run out of time.
     with impatient.connect() as connection, raises(exc.OperationalError, "database is locked"):
         connection.execute(statement)
@@ -81,7 +81,7 @@ def vacuum_may_be_the_first_statement(engine):
 
 
 def leading_pragmas_take_no_write_lock(engine):
-    engine = sa.create_engine(engine.url.set(database="parallel"))
+    engine = create_engine(engine.url.set(database="parallel"))
     with engine.begin() as first, engine.begin() as second:
         for number, connection in enumerate((first, second)):
             connection.exec_driver_sql("PRAGMA foreign_keys = ON;")
@@ -91,14 +91,14 @@ def leading_pragmas_take_no_write_lock(engine):
 
 def a_url_can_have_the_scheme_of_sqlite_and_a_level(engine):
     url = engine.url.set(drivername="sqlite+grizzly", query={"isolation_level": "read_committed", "uri": "true"})
-    engine = sa.create_engine(url, connect_args={"uri": True, "cached_statements": 0, "check_same_thread": False})
+    engine = create_engine(url, connect_args={"uri": True, "cached_statements": 0, "check_same_thread": False})
     engine.execution_options(isolation_level="AUTOCOMMIT").connect().close()
     with engine.connect() as connection:
         assert connection.get_isolation_level() == "READ COMMITTED"
-    with sa.create_engine(url, isolation_level="READONLY").connect() as connection:
+    with create_engine(url, isolation_level="READONLY").connect() as connection:
         assert connection.get_isolation_level() == "READONLY"
     with raises(exc.ArgumentError, "isolation_level"):
-        sa.create_engine(url.set(query={"isolation_level": url.password}))
+        create_engine(url.set(query={"isolation_level": url.password}))
 
 
 async def asyncio_has_the_same_features(engine):

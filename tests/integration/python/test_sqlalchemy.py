@@ -26,6 +26,14 @@ def core_and_orm_work(c, name):
     assert run(c, name).stderr == ""
 
 
+@scenario(timeout_s=120, replicas=0, settings=PATIENT, long=["async", "lost", "alembic", "foreign_keys"],
+          cases={"implicit_autocommit": ("implicit_autocommit.py",), "sync": ("blocking.py",),
+                 "async": ("asynchronous.py",), "lost": ("lost.py",), "alembic": ("migrations.py", "generic"),
+                 "foreign_keys": ("foreign_keys.py",)})
+def version_1_4_works(c, *words):
+    run(c, *words, environment="analysts")
+
+
 @scenario(timeout_s=120, replicas=0)
 def urls_connect_or_get_a_clear_error(c):
     run(c, "addresses.py")
@@ -53,9 +61,11 @@ def partitioned_tables_get_their_ids_and_outlast_alembic(ctx):
     run(Group(ctx)[2], "partitions.py")
 
 
-@scenario(timeout_s=120, cases={"sync": ("blocking",), "async": ("asynchronous",)})
-def an_open_session_outlives_its_master(c, check):
-    with subprocess.Popen([need_python(c.ctx), program(c, "failover.py"), check], env=python_environment(c), text=True,
+@scenario(timeout_s=120, long=["version_1_4"], cases={
+    "sync": ("blocking", "python"), "async": ("asynchronous", "python"), "version_1_4": ("blocking", "analysts")})
+def an_open_session_outlives_its_master(c, check, environment):
+    python = need_python(c.ctx, environment)
+    with subprocess.Popen([python, program(c, "failover.py"), check], env=python_environment(c), text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         for _ in range(2):
             line = process.stdout.readline()

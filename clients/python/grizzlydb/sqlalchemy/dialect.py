@@ -5,9 +5,7 @@ import importlib.metadata
 from types import ModuleType
 from typing import Any
 
-from sqlalchemy import exc, pool, util
-from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
-from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
+from sqlalchemy import __version__, exc, pool, util
 from sqlalchemy.engine import URL, Engine
 
 import grizzlydb
@@ -18,9 +16,22 @@ from .compiler import Compiler
 from .foreign_keys import restore_at_checkin
 from .options import driver_arguments, options_of
 
+if __version__.startswith("1."):
+    from .version_1_4 import SQLiteDialect_pysqlite, SQLiteExecutionContext
+else:
+    from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext  # type: ignore[no-redef]
+    from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite  # type: ignore[no-redef]
+
 # SQLAlchemy's isolation levels, and the driver's.
 _LEVELS = {"SERIALIZABLE": "", "READONLY": "READONLY", "IMMEDIATE": "IMMEDIATE", "EXCLUSIVE": "EXCLUSIVE",
            "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None, READ_COMMITTED: READ_COMMITTED}
+
+
+def _checked_level(name: str) -> str:
+    level = name.upper().replace("_", " ")
+    if level not in _LEVELS:
+        raise exc.ArgumentError(f"isolation_level must be one of {', '.join(_LEVELS)}")
+    return level
 
 
 class Connection(grizzlydb.Connection):
@@ -45,6 +56,7 @@ class ExecutionContext(SQLiteExecutionContext):
     def pre_exec(self) -> None:
         """with_for_update() takes full locks if the URL, the engine or the connection has READ COMMITTED. Programs
         with the other levels may rely on its never being refused, so they get advisory locks."""
+        super().pre_exec()
         sql = enforce_lock_hints(self.statement)
         if sql == self.statement:
             return
@@ -94,9 +106,7 @@ class Dialect(SQLiteDialect_pysqlite):
         """Some programs take only a URL, so it may have the level. The argument of create_engine() overrides it."""
         options = options_of(url)
         if "isolation_level" in options:
-            level = options.pop("isolation_level").upper().replace("_", " ")
-            if level not in _LEVELS:
-                raise exc.ArgumentError(f"the URL's option isolation_level must be one of {', '.join(_LEVELS)}")
+            level = _checked_level(options.pop("isolation_level"))
             self._on_connect_isolation_level: str | None = self._on_connect_isolation_level or level
         return [], options
 
@@ -131,6 +141,7 @@ class Dialect(SQLiteDialect_pysqlite):
         return READ_COMMITTED if dbapi_connection._session.has_read_committed_path else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Connection, level: str) -> None:
+        level = _checked_level(level)  # SQLAlchemy 1.4 passes on whatever the program has written.
         if level == "SERIALIZABLE" and dbapi_connection._session.has_read_committed_path:
             raise exc.ArgumentError("the level cannot be SERIALIZABLE, because the URL has the path /read-committed/; "
                                     "use a second engine without that path")

@@ -6,7 +6,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from sqlalchemy import Connection, Engine, event, orm, pool
+from sqlalchemy import event, orm, pool
+from sqlalchemy.engine import Connection, Engine
 
 import grizzlydb
 
