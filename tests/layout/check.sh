@@ -280,12 +280,14 @@ fi
 
 # The Python package needs only the standard library, so only the subpackage for a framework may import it.
 only_imported_in() {
-	if grep -rnE --include '*.py' --exclude-dir "$2" "^ *(from|import) (grizzlydb[.]|[.]+)?($1)\\b" clients/python/grizzlydb; then
+	if grep -rnE --include '*.py' --exclude-dir "$2" --exclude "$2.py" \
+		"^ *(from|import) (grizzlydb[.]|[.]+)?($1)\\b" clients/python/grizzlydb; then
 		echo "only clients/python/grizzlydb/$2 may import $1"
 		return 1
 	fi
 }
 only_imported_in django django
+only_imported_in superset superset
 only_imported_in 'sqlalchemy|alembic|greenlet' sqlalchemy
 
 # A header that its own .c includes first has been compiled alone already.
