@@ -7,7 +7,7 @@ import java.sql.RowIdLifetime;
 import java.util.List;
 
 /** The part of {@link DatabaseMetaData} that is the same for every database. */
-abstract class Capabilities implements DatabaseMetaData, Unwrappable {
+public abstract class Capabilities implements DatabaseMetaData, Unwrappable {
     static final String ROW_IDENTIFIER =
             "SCOPE COLUMN_NAME DATA_TYPE TYPE_NAME COLUMN_SIZE BUFFER_LENGTH DECIMAL_DIGITS PSEUDO_COLUMN";
 
@@ -17,6 +17,9 @@ abstract class Capabilities implements DatabaseMetaData, Unwrappable {
             DETACH,EXCLUSIVE,EXPLAIN,FAIL,GLOB,IGNORE,INDEX,INDEXED,INITIALLY,INSTEAD,ISNULL,KEY,LIMIT,NOTHING,NOTNULL,\
             OFFSET,PLAN,PRAGMA,QUERY,RAISE,REGEXP,REINDEX,RENAME,REPLACE,RESTRICT,RETURNING,TEMP,TEMPORARY,TRANSACTION,\
             VACUUM,VIEW,VIRTUAL""";
+
+    Capabilities() {
+    }
 
     // Tools choose their SQL dialect by the product's name.
     @Override public String getDatabaseProductName() { return "SQLite"; }

@@ -3,24 +3,28 @@ package org.grizzlydb.jdbc;
 import java.sql.DatabaseMetaData;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.regex.MatchResult;
-import java.util.regex.Pattern;
 
 /** Reads what no PRAGMA tells from a stored CREATE statement. It looks only for words that cannot be bare names. */
 final class Definition {
-    private static final Pattern TOKEN = Pattern.compile("""
-            --[^\\n]*+ | /\\*.*?(?:\\*/|\\z) | (?:'[^']*+')++ | (?:"[^"]*+")++ | (?:`[^`]*+`)++ | \\[[^\\]]*+\\]
-            | [\\w$\\P{ASCII}]++ | \\S""", Pattern.COMMENTS | Pattern.DOTALL);
-
     private final String sql;
-    private final List<MatchResult> tokens;
+    private final List<Token> tokens = new ArrayList<>();
 
     /** The statement is null for an object that SQLite has made itself, and for one that does not exist. */
     Definition(String sql) {
         this.sql = sql == null ? "" : sql;
-        this.tokens = TOKEN.matcher(this.sql).results()
-                .filter(token -> !token.group().startsWith("--") && !token.group().startsWith("/*")).toList();
+        SqlTokens source = new SqlTokens(this.sql);
+        for (String word = source.next(); word != null; word = source.next()) {
+            // SqlTokens ends a token at a doubled quote.
+            int start = source.start();
+            int last = tokens.size() - 1;
+            if ("\"'`".contains(word) && is(last, word) && tokens.get(last).end() == start) {
+                start = tokens.remove(last).start();
+            }
+            tokens.add(new Token(word, start, source.position()));
+        }
     }
+
+    private record Token(String word, int start, int end) { }
 
     record ForeignKey(String name, int deferrability) { }
 
@@ -63,8 +67,9 @@ final class Definition {
         if (!is(firstWord - 2, "CONSTRAINT")) {
             return null;
         }
-        String name = tokens.get(firstWord - 1).group();
-        String quote = name.substring(0, 1);
+        Token token = tokens.get(firstWord - 1);
+        String name = sql.substring(token.start(), token.end());
+        String quote = token.word();
         return switch (quote) {
             case "\"", "'", "`" -> name.substring(1, name.length() - 1).replace(quote + quote, quote);
             case "[" -> name.substring(1, name.length() - 1);
@@ -82,6 +87,6 @@ final class Definition {
     }
 
     private boolean is(int position, String word) {
-        return position >= 0 && position < tokens.size() && tokens.get(position).group().equalsIgnoreCase(word);
+        return position >= 0 && position < tokens.size() && tokens.get(position).word().equals(word);
     }
 }

@@ -14,7 +14,7 @@ import java.util.stream.Stream;
  * Describes the schema with the values that tools know from sqlite-jdbc. It ignores catalog and schema arguments.
  * The queries have no WITH clause, because a role with rights on tables may be refused one.
  */
-final class GrizzlyDatabaseMetaData extends Capabilities {
+public final class GrizzlyDatabaseMetaData extends Capabilities {
     private static final int SQLITE_ERROR = 1;
     private static final int UNLIMITED_SIZE = 2_000_000_000;
     private static final int UNLIMITED_DIGITS = 10;

@@ -6,7 +6,7 @@ import java.sql.Types;
 import java.util.List;
 
 /** Describes a result's columns by their declared types, and by the values of one row if there is one. */
-final class GrizzlyResultSetMetaData implements ResultSetMetaData, Unwrappable {
+public final class GrizzlyResultSetMetaData implements ResultSetMetaData, Unwrappable {
     private final List<Column> columns;
     private final Object[] sampleRow;
 
@@ -64,15 +64,15 @@ final class GrizzlyResultSetMetaData implements ResultSetMetaData, Unwrappable {
     @Override
     public String getColumnClassName(int column) throws SQLException {
         Object value = sampleRow[index(column)];
-        if (!(value instanceof Long number)) {
+        if (!(value instanceof Long)) {
             return (value == null || value instanceof byte[] ? Object.class : value.getClass()).getName();
         }
-        // Mappers read all rows as this class, so a small first value must not narrow a column that is declared wider.
-        return switch (getColumnType(column)) {
-            case Types.BOOLEAN, Types.TINYINT, Types.SMALLINT, Types.INTEGER -> Integer.class.getName();
-            case Types.DECIMAL, Types.NUMERIC -> Number.class.getName();
-            default -> (number == number.intValue() ? Number.class : Long.class).getName();
+        // Mappers read all rows as this class, but later rows of a DECIMAL, a BIGINT or a sum may not fit an Integer.
+        boolean isSmall = !declared(column).name().isEmpty() && switch (getColumnType(column)) {
+            case Types.BOOLEAN, Types.TINYINT, Types.SMALLINT, Types.INTEGER -> true;
+            default -> false;
         };
+        return (isSmall ? Integer.class : Number.class).getName();
     }
 
     @Override
@@ -99,9 +99,6 @@ final class GrizzlyResultSetMetaData implements ResultSetMetaData, Unwrappable {
     }
 
     private int index(int column) throws SQLException {
-        if (column < 1 || column > columns.size()) {
-            throw new SQLException("The result has no column " + column + ", only " + columns.size(), "07009");
-        }
-        return column - 1;
+        return GrizzlyParameterMetaData.checkIndex(column, columns.size()) - 1;
     }
 }

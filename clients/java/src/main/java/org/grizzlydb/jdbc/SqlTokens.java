@@ -11,10 +11,16 @@ final class SqlTokens {
     private static final int PARAMETER_DIGITS_MAX = 6;
 
     private final String sql;
+    private int start;
     private int at;
 
     SqlTokens(String sql) {
         this.sql = sql;
+    }
+
+    /** Returns the index of the last token's first character. */
+    int start() {
+        return start;
     }
 
     /** Returns the index after the last token. */
@@ -28,7 +34,7 @@ final class SqlTokens {
         if (at == sql.length()) {
             return null;
         }
-        int start = at;
+        start = at;
         char first = sql.charAt(at++);
         switch (first) {
             case '\'', '"', '`' -> skipPast(String.valueOf(first));
@@ -42,20 +48,20 @@ final class SqlTokens {
             case ':', '@', '$' -> {
                 Matcher port = REMOTE_PORT.matcher(sql).region(start, sql.length());
                 if (!port.lookingAt()) {
-                    return word(start);
+                    return word();
                 }
                 at = port.end();
             }
             default -> {
                 if (isInWord(first)) {
-                    return upperCase(word(start));
+                    return upperCase(word());
                 }
             }
         }
         return String.valueOf(first);
     }
 
-    private String word(int start) {
+    private String word() {
         while (at < sql.length() && isInWord(sql.charAt(at))) {
             at++;
         }
