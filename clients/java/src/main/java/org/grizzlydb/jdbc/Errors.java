@@ -69,7 +69,7 @@ final class Errors {
     static SQLException of(Failure failure, boolean hasLostTransaction, Call call) {
         String state = stateOf(failure, hasLostTransaction);
         boolean hasTimedOut = call.elapsedMs() >= call.timeoutMs
-                && (state.equals(LOCKED) || failure.reason.equals("silent"));
+                && (state.equals(LOCKED) || failure.reason.equals("silent") && !hasLostTransaction);
         return create(failure, hasTimedOut ? TIMEOUT : state, hasLostTransaction ? "; the transaction has ended" : "");
     }
 

@@ -19,8 +19,8 @@ final class Failure extends Exception {
 
     final String code;
     final String extendedCode;
-    final String reason;
     final boolean isOutcomeUnknown;
+    String reason;
 
     Failure(String code, String message, IOException cause) {
         super(message, cause);

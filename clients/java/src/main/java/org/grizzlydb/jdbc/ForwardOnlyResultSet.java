@@ -23,7 +23,10 @@ import java.util.Calendar;
 import java.util.Map;
 
 /** The methods of ResultSet that only look up a label, return a constant, or refuse. */
-abstract class ForwardOnlyResultSet implements ResultSet, Unwrappable {
+public abstract class ForwardOnlyResultSet implements ResultSet, Unwrappable {
+    ForwardOnlyResultSet() {
+    }
+
     static SQLException scrolling() {
         return unsupported("results that scroll");
     }

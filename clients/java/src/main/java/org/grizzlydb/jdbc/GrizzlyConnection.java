@@ -26,7 +26,7 @@ import java.util.logging.Level;
 import org.grizzlydb.jdbc.Hrana.Step;
 
 /** Turns JDBC's settings into the mode of a Session. A transaction begins with its first statement. */
-final class GrizzlyConnection implements Connection, Unwrappable {
+public final class GrizzlyConnection implements Connection, Unwrappable {
     private static final Step BEGIN = Step.of(Sql.parse("BEGIN"));
     private static final Step BEGIN_IMMEDIATE = Step.of(Sql.parse("BEGIN IMMEDIATE"));
     private static final Step BEGIN_READONLY = Step.of(Sql.parse("BEGIN READONLY"));
@@ -161,7 +161,7 @@ final class GrizzlyConnection implements Connection, Unwrappable {
     }
 
     /** Each has a name of its own in SQL, because a program may use one twice. */
-    private record Mark(GrizzlyConnection connection, int id, String name) implements Savepoint {
+    public record Mark(GrizzlyConnection connection, int id, String name) implements Savepoint {
         @Override
         public int getSavepointId() throws SQLException {
             if (name != null) {

@@ -5,7 +5,7 @@ import java.sql.SQLException;
 import java.sql.Types;
 
 /** A parameter of SQLite has no type, so only their number is known. */
-record GrizzlyParameterMetaData(int count) implements ParameterMetaData, Unwrappable {
+public record GrizzlyParameterMetaData(int count) implements ParameterMetaData, Unwrappable {
     static int checkIndex(int index, int count) throws SQLException {
         if (index < 1 || index > count) {
             throw Errors.create("the index " + index + " is not between 1 and " + count, "07009");

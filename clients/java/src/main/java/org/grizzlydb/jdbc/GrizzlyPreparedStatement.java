@@ -22,32 +22,29 @@ import java.sql.SQLType;
 import java.sql.SQLXML;
 import java.sql.Time;
 import java.sql.Timestamp;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Calendar;
 import java.util.List;
 
-/** One statement and the values of its parameters. The server sees it first when it runs, and caches it by its text. */
-final class GrizzlyPreparedStatement extends GrizzlyStatement implements PreparedStatement {
+/** SQL and the values of its parameters. The server first sees it when it runs, and caches it by its text. */
+public final class GrizzlyPreparedStatement extends GrizzlyStatement implements PreparedStatement {
     private static final Object UNSET = new Object();
     /** As the length of a stream, it means up to the end. */
     private static final long ALL = Long.MAX_VALUE;
     private static final int CHUNK_CHARS = 8192;
 
-    private final Sql sql;
+    private final List<Sql> script;
     private final Keys keys;
     private final Dates dates;
     private final Object[] values;
 
-    GrizzlyPreparedStatement(GrizzlyConnection connection, String text, Keys keys) throws SQLException {
+    GrizzlyPreparedStatement(GrizzlyConnection connection, String text, Keys keys) {
         super(connection);
-        List<Sql> statements = Sql.split(text);
-        if (statements.size() != 1) {
-            throw Errors.create("a prepared statement must be one statement; a Statement runs scripts", "42601");
-        }
-        this.sql = statements.get(0);
+        this.script = Sql.split(text);
         this.keys = keys;
         this.dates = connection.settings.dates;
-        this.values = new Object[sql.parameterCount()];
+        this.values = new Object[script.stream().mapToInt(Sql::parameterCount).sum()];
         clearParameters();
         setPoolable(true);
     }
@@ -64,12 +61,18 @@ final class GrizzlyPreparedStatement extends GrizzlyStatement implements Prepare
                 throw Errors.create("the parameter " + (i + 1) + " has no value", "07001");
             }
         }
-        return List.of(new Bound(sql, values.clone()));
+        List<Bound> bound = new ArrayList<>(script.size());
+        int first = 0;
+        for (Sql sql : script) {
+            bound.add(new Bound(sql, Arrays.copyOfRange(values, first, first + sql.parameterCount())));
+            first += sql.parameterCount();
+        }
+        return bound;
     }
 
     @Override
     public long executeLargeUpdate() throws SQLException {
-        if (sql.kind() == Sql.Kind.QUERY) {
+        if (script.size() == 1 && script.get(0).kind() == Sql.Kind.QUERY) {
             throw Errors.create("executeUpdate() cannot run a query", "0100E");
         }
         return runUpdate(bound(), keys);
@@ -78,7 +81,7 @@ final class GrizzlyPreparedStatement extends GrizzlyStatement implements Prepare
     @Override public int executeUpdate() throws SQLException { return narrow(executeLargeUpdate()); }
     @Override public ResultSet executeQuery() throws SQLException { return runQuery(bound()); }
     @Override public boolean execute() throws SQLException { return run(bound(), keys); }
-    @Override public void addBatch() throws SQLException { batch.addAll(bound()); }
+    @Override public void addBatch() throws SQLException { addToBatch(bound()); }
     @Override public long[] executeLargeBatch() throws SQLException { return runBatch(keys); }
     @Override public ParameterMetaData getParameterMetaData() { return new GrizzlyParameterMetaData(values.length); }
 
@@ -88,7 +91,8 @@ final class GrizzlyPreparedStatement extends GrizzlyStatement implements Prepare
         if (current != null && !current.isClosed()) {
             return current.getMetaData();
         }
-        List<Column> columns = connection.session().describe(sql, connection.newCall(getQueryTimeout()));
+        List<Column> columns = script.isEmpty() ? List.of()
+                : connection.session().describe(script.get(0), connection.newCall(getQueryTimeout()));
         return columns.isEmpty() ? null : new GrizzlyResultSetMetaData(columns, null);
     }
 

@@ -37,7 +37,7 @@ import javax.sql.rowset.serial.SerialBlob;
 import javax.sql.rowset.serial.SerialClob;
 
 /** The position in a result, and the getters of its current row. */
-final class GrizzlyResultSet extends ForwardOnlyResultSet {
+public final class GrizzlyResultSet extends ForwardOnlyResultSet {
     private interface Getter {
         Object get(GrizzlyResultSet result, int column) throws SQLException;
     }
@@ -192,7 +192,11 @@ final class GrizzlyResultSet extends ForwardOnlyResultSet {
         if (getter == null) {
             throw Errors.unsupported("reading a value as " + type);
         }
-        return value(column) == null ? null : type.cast(getter.get(this, column));
+        Object value = value(column);
+        if (value != null && !(value instanceof Number) && Number.class.isAssignableFrom(type)) {
+            Values.toDecimal(value); // It refuses what getInt() would read as 0, or only in part.
+        }
+        return value == null ? null : type.cast(getter.get(this, column));
     }
 
     @Override

@@ -15,7 +15,7 @@ import org.grizzlydb.jdbc.Hrana.Step;
 import org.grizzlydb.jdbc.Sql.Kind;
 
 /** Runs a statement, a script or a batch, and holds its results. */
-class GrizzlyStatement implements Statement, Unwrappable {
+public class GrizzlyStatement implements Statement, Unwrappable {
     private static final Object[] NO_ARGUMENTS = {};
 
     /** A statement with the values of its parameters. */
@@ -27,8 +27,8 @@ class GrizzlyStatement implements Statement, Unwrappable {
     }
 
     final GrizzlyConnection connection;
-    final List<Bound> batch = new ArrayList<>();
 
+    private final List<Bound> batch = new ArrayList<>();
     /** The first one is the current one. */
     private final ArrayDeque<Outcome> outcomes = new ArrayDeque<>();
     private final List<GrizzlyResultSet> openResults = new ArrayList<>();
@@ -198,10 +198,8 @@ class GrizzlyStatement implements Statement, Unwrappable {
         return (int) Math.min(count, Integer.MAX_VALUE);
     }
 
-    @Override
-    public void addBatch(String sql) throws SQLException {
+    final void addToBatch(List<Bound> statements) throws SQLException {
         checkOpen();
-        List<Bound> statements = parse(sql);
         if (statements.size() != 1) {
             throw Errors.create("each entry of a batch must be one statement", "42601");
         }
@@ -222,6 +220,7 @@ class GrizzlyStatement implements Statement, Unwrappable {
     }
 
     @Override public long[] executeLargeBatch() throws SQLException { return runBatch(Keys.NOT_REQUESTED); }
+    @Override public void addBatch(String sql) throws SQLException { addToBatch(parse(sql)); }
     @Override public void clearBatch() { batch.clear(); }
     @Override public ResultSet executeQuery(String sql) throws SQLException { return runQuery(parse(sql)); }
     @Override public boolean execute(String sql) throws SQLException { return run(parse(sql), Keys.NOT_REQUESTED); }
@@ -342,8 +341,8 @@ class GrizzlyStatement implements Statement, Unwrappable {
     /** The direction and the size are only hints. Rows always arrive in blocks. */
     @Override
     public void setFetchDirection(int direction) throws SQLException {
-        if (direction != ResultSet.FETCH_FORWARD) {
-            throw Errors.unsupported("results that scroll");
+        if (!List.of(ResultSet.FETCH_FORWARD, ResultSet.FETCH_REVERSE, ResultSet.FETCH_UNKNOWN).contains(direction)) {
+            throw Errors.create("invalid direction", Errors.WRONG_ARGUMENT);
         }
     }
 

@@ -25,7 +25,7 @@ final class Settings {
 
     private static final String EXAMPLE = "jdbc:grizzly://a:8080,b:8080/?ca_file=ca.pem";
     private static final Pattern URL = Pattern.compile(PREFIX + "//([^/?#@]+)((?:/[\\w.~/-]*)?)(?:\\?(.*))?");
-    private static final Pattern KIND_PATH = Pattern.compile("(.*?)(/parallel|/read-committed|/concurrent|)/*");
+    private static final Pattern KIND_PATH = Pattern.compile("(.*?)(/parallel|/read-committed|/concurrent|)/*$");
     private static final int DEFAULT_PORT = 8080;
     private static final int PORT_MAX = 65535;
     private static final int TIMEOUT_S_MAX = 86400;

@@ -1,5 +1,6 @@
 package org.grizzlydb.jdbc;
 
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.Socket;
@@ -14,6 +15,7 @@ import java.security.cert.CertificateFactory;
 import java.security.spec.PKCS8EncodedKeySpec;
 import java.sql.SQLException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
 import java.util.regex.Matcher;
@@ -29,7 +31,10 @@ import javax.net.ssl.X509TrustManager;
 
 /** TLS with the PEM files that Grizzly's other programs take. */
 final class Tls {
-    private static final Pattern PRIVATE_KEY = Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END");
+    private static final Pattern PRIVATE_KEY =
+            Pattern.compile("-----BEGIN (EC |RSA )?PRIVATE KEY-----([^-]+)-----END");
+    private static final int DER_OCTETS = 0x04;
+    private static final int DER_SEQUENCE = 0x30;
 
     private final SSLContext context;
 
@@ -81,16 +86,37 @@ final class Tls {
         Certificate[] chain = readCertificates(settings.certFile).toArray(new Certificate[0]);
         Matcher pem = PRIVATE_KEY.matcher(Files.readString(Path.of(settings.keyFile)));
         if (!pem.find()) {
-            throw new CertificateException(settings.keyFile + " has no unencrypted key in PKCS #8; convert it with "
-                    + "`openssl pkey`");
+            throw new CertificateException(settings.keyFile + " has no unencrypted private key");
         }
-        PKCS8EncodedKeySpec key = new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1)));
+        byte[] key = Base64.getMimeDecoder().decode(pem.group(2));
+        PKCS8EncodedKeySpec spec = new PKCS8EncodedKeySpec(pem.group(1) == null ? key : toPkcs8(key, chain[0]));
         KeyFactory keys = KeyFactory.getInstance(chain[0].getPublicKey().getAlgorithm());
         KeyStore store = emptyStore();
-        store.setKeyEntry("client", keys.generatePrivate(key), new char[0], chain);
+        store.setKeyEntry("client", keys.generatePrivate(spec), new char[0], chain);
         KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         factory.init(store, new char[0]);
         return factory.getKeyManagers();
+    }
+
+    /** Java reads no key in OpenSSL's older formats. They lack only the algorithm, with which a public key begins. */
+    private static byte[] toPkcs8(byte[] key, Certificate certificate) {
+        byte[] publicKey = certificate.getPublicKey().getEncoded();
+        int start = 2 + (publicKey[1] < 0 ? publicKey[1] & Byte.MAX_VALUE : 0);
+        byte[] algorithm = Arrays.copyOfRange(publicKey, start, start + 2 + publicKey[start + 1]);
+        byte[] version = {2, 1, 0};
+        return der(DER_SEQUENCE, version, algorithm, der(DER_OCTETS, key));
+    }
+
+    private static byte[] der(int tag, byte[]... parts) {
+        int length = Arrays.stream(parts).mapToInt(part -> part.length).sum();
+        ByteArrayOutputStream out = new ByteArrayOutputStream();
+        out.write(tag);
+        if (length > Byte.MAX_VALUE) {
+            out.writeBytes(length < 256 ? new byte[] {(byte) 0x81} : new byte[] {(byte) 0x82, (byte) (length >> 8)});
+        }
+        out.write(length);
+        Arrays.stream(parts).forEach(out::writeBytes);
+        return out.toByteArray();
     }
 
     private static KeyStore emptyStore() throws IOException, GeneralSecurityException {

@@ -3,8 +3,11 @@ package org.grizzlydb.jdbc;
 import java.sql.SQLException;
 import java.sql.Wrapper;
 
-/** An object that wraps nothing but itself. */
-interface Unwrappable extends Wrapper {
+/**
+ * An object that wraps nothing but itself. The classes of JDBC's objects are public, because tools and scripting
+ * languages call their methods by reflection.
+ */
+public interface Unwrappable extends Wrapper {
     @Override
     default <T> T unwrap(Class<T> type) throws SQLException {
         if (!isWrapperFor(type)) {

@@ -11,6 +11,7 @@ import java.sql.SQLException;
 import java.time.ZoneId;
 import java.time.temporal.TemporalAccessor;
 import java.time.temporal.TemporalAmount;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.UUID;
@@ -27,8 +28,8 @@ final class Values {
             Locale.class);
     private static final Pattern INTEGER_PREFIX = Pattern.compile("\\s*+([+-]?\\d+)");
     private static final Pattern REAL_PREFIX = Pattern.compile("\\s*+([+-]?(\\d+\\.?\\d*|\\.\\d+)([eE][+-]?\\d+)?)");
-    private static final MathContext REAL_DIGITS = new MathContext(15);
     private static final int PLAIN_EXPONENT_MIN = -4;
+    private static final int PLAIN_EXPONENT_MAX = 16;
 
     private Values() {
     }
@@ -64,16 +65,18 @@ final class Values {
         if (value instanceof byte[] bytes) {
             return new String(bytes, StandardCharsets.UTF_8);
         }
-        return value instanceof Double real ? format(real) : value == null ? null : value.toString();
+        return value instanceof Double real ? format(real, 15, 17) : value == null ? null : value.toString();
     }
 
-    private static String format(double real) {
+    /** Takes the first of these numbers of digits that loses nothing. SQLite tries 15 and 17. */
+    private static String format(double real, int... precisions) {
         if (Double.isInfinite(real)) {
             return real < 0 ? "-Inf" : "Inf";
         }
-        BigDecimal rounded = new BigDecimal(real, REAL_DIGITS).stripTrailingZeros();
+        BigDecimal rounded = Arrays.stream(precisions).mapToObj(count -> new BigDecimal(real, new MathContext(count)))
+                .filter(number -> number.doubleValue() == real).findFirst().orElseThrow().stripTrailingZeros();
         int exponent = rounded.precision() - rounded.scale() - 1;
-        boolean isPlain = exponent >= PLAIN_EXPONENT_MIN && exponent < REAL_DIGITS.getPrecision();
+        boolean isPlain = exponent >= PLAIN_EXPONENT_MIN && exponent <= PLAIN_EXPONENT_MAX;
         BigDecimal digits = isPlain ? rounded : rounded.scaleByPowerOfTen(-exponent);
         String text = digits.setScale(Math.max(digits.scale(), 1)).toPlainString();
         return isPlain ? text : text + String.format(Locale.ROOT, "e%+03d", exponent);
@@ -118,7 +121,8 @@ final class Values {
 
     static BigDecimal toDecimal(Object value) throws SQLException {
         try {
-            return value == null ? null : new BigDecimal(toText(value));
+            String text = value instanceof Double real ? format(real, 15, 16, 17) : toText(value);
+            return text == null ? null : new BigDecimal(text.strip());
         } catch (NumberFormatException e) {
             throw isNot("a decimal number", value);
         }
