@@ -1,0 +1,98 @@
+"""The JDBC driver's statements, transactions and parsers, and what it does when its connection fails."""
+import contextlib
+import os
+
+from support.certs import CLIENTS, certs_of, make_certs, openssl, prepare, trusting
+from support.cluster import Cluster
+from support.harness import Context, scenario
+from support.java import NO_ASAN, jdbc_url, run_junit, talk_to_java
+from support.local_proxy import LocalProxy
+from support.proxy import INTERIM, OWN_ERRORS, Proxy
+
+
+@scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN)
+def parsers_take_any_input(c: Cluster) -> None:
+    run_junit(c, "org.grizzlydb.jdbc.ParsersTest")
+
+
+@scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN, cases={"directly": (False,), "through_the_proxy": (True,)},
+          long=["through_the_proxy"])
+def statements_and_transactions_work(c: Cluster, has_proxy: bool) -> None:
+    with LocalProxy(c) if has_proxy else contextlib.nullcontext() as proxy:
+        variables = {"JDBC_URL": jdbc_url(proxy.url)} if proxy else {}
+        run_junit(c, "StatementsTest", "TransactionsTest", **variables)
+        run_junit(c, "StreamingTest", options=("-Xmx16m",), **variables)
+
+
+def lose_response(request):
+    request.forward()
+
+
+def replace_response(request):
+    request.forward()
+    return OWN_ERRORS["504 in our format"]
+
+
+@scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN)
+def a_lost_response_has_an_honest_outcome(c: Cluster) -> None:
+    def rows():
+        return c.query("SELECT count(*) FROM t").value
+
+    c.ok("CREATE TABLE t(a)")
+    insert = "INSERT INTO t VALUES (1)"
+    with contextlib.closing(Proxy((c.address, c.port), lambda request: INTERIM + request.forward())) as between, \
+            talk_to_java(c, "Commands") as java:
+        for lose in lose_response, replace_response:
+            c.ok("DELETE FROM t")
+            assert java.ask(jdbc_url(between.url)) == "ok"
+            between.intercept(b"INSERT", lose)
+            assert java.ask(insert) == "08007" and rows() == 1
+            caught = between.intercept(b"SELECT", lose)
+            assert java.ask("SELECT count(*) FROM t") == "1" and caught
+
+            java.ask("manual")
+            for earlier in [], [insert]:  # The response to the first statement has the transaction's only baton.
+                assert all(java.ask(sql) == "ok" for sql in earlier)
+                between.intercept(b"INSERT", lose)
+                assert java.ask(insert) == "40001"
+                assert [row for row in c.query("SHOW QUERIES", format="objects").rows
+                        if row["sql"] != "SHOW QUERIES"] == []  # It holds no lock.
+                assert [java.ask(line) for line in (insert, "commit", "rollback")] == ["40001", "40001", "ok"]
+
+            assert java.ask(insert) == "ok"
+            between.intercept(b"COMMIT", lose)
+            assert java.ask("commit") == "08007" and rows() == 2
+            assert [java.ask(line) for line in (insert, "commit")] == ["ok", "ok"] and rows() == 3
+
+
+@scenario(timeout_s=120, start=False, no_asan=NO_ASAN)
+def tls_verifies_both_sides(ctx: Context) -> None:
+    c = prepare(ctx, tls=dict(CLIENTS, client_certificates="required"))
+    own, foreign = certs_of(c), make_certs(ctx, os.path.join(ctx.directory, "foreign"))
+    c.tls = trusting(own, os.path.join(own, "node"))
+    c.start()
+    url = "jdbc:grizzly://%s:%d/?" % (c.address, c.port)
+    identity = "cert_file={0}/node.pem&key_file={0}/node.key".format(own)
+    with talk_to_java(c, "Commands", GRIZZLY_CA_FILE="") as java:
+        assert java.ask(url + "ca_file=%s/ca.pem&%s" % (own, identity)) == "ok"
+        assert java.ask("SELECT length(x'%s')" % ("00" * 100000)) == "100000"
+        assert java.ask("SELECT hex(zeroblob(200000))") == "00" * 200000
+        for options in "ca_file=%s/ca.pem&%s" % (foreign, identity), identity, "ca_file=%s/ca.pem" % own:
+            assert java.ask(url + options) == "08006", options
+        assert java.ask(url + "ca_file=%s/node.key" % own) == "08001"
+        openssl("pkey", "-in", own + "/node.key", "-out", own + "/pkcs8.key")
+        assert java.ask(url + "ca_file=%s/ca.pem&%s" % (own, identity.replace("node.key", "pkcs8.key"))) == "ok"
+    with talk_to_java(c, "Commands", GRIZZLY_CA_FILE=own + "/ca.pem") as java:
+        assert java.ask(url + identity) == "ok"
+
+
+@scenario(timeout_s=120, start=False, no_asan=NO_ASAN)
+def tls_verifies_the_name(ctx: Context) -> None:
+    c = prepare(ctx).start()
+    hosts = os.path.join(ctx.directory, "hosts")
+    with open(hosts, "w") as f:
+        f.write("%s another.test\n" % c.address)
+    url = "jdbc:grizzly://%%s:%d/?ca_file=%s/ca.pem" % (c.port, certs_of(c))
+    with talk_to_java(c, "-Djdk.net.hosts.file=" + hosts, "Commands") as java:
+        assert [java.ask(url % name) for name in (c.address, "another.test")] == ["ok", "08006"]
+        assert "another.test found" in java.log.read_text()
