@@ -14,16 +14,18 @@ import threading
 from support.cluster import Ports
 from support.documents import FENCE, chapter, checkout, read_document
 from support.harness import scenario
+from support.java import driver_jar
 from support.lock_replays import kill_master
 from support.npm import need, provide_clients
 from support.proxy import Proxy
 from support.python_tools import need_python, package_path
 
-INSTALLATION = re.compile(r"^(python3 -m venv|pip install|npm init) .*\n", re.M)
+INSTALLATION = re.compile(r"^(python3 -m venv |pip install |npm init |make -C |export CLASSPATH=).*\n", re.M)
 GO_FROM_DIRECTORY = r'go mod edit -require \1@v0.0.0 -replace \1="$GRIZZLY_TESTS_GO_DRIVER"'
 # The heading, the table, and a part of the request that would commit the visit.
 RECIPES = {"django": ("Django", "shop_visit", b"COMMIT"), "sqlalchemy": ("SQLAlchemy", "visit", b"COMMIT"),
-           "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT")}
+           "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT"),
+           "java": ("Java", "visit", b"COMMIT")}
 # A recipe works at the other URLs if only its path changes.
 PATHS = {"": "", "_parallel": "/parallel/", "_read_committed": "/read-committed/"}
 CASES = {name + suffix: (*recipe, path) for name, recipe in RECIPES.items() for suffix, path in PATHS.items()}
@@ -51,6 +53,8 @@ def environment_for(c, heading):
         environment["PYTHONPATH"] = package_path(ctx.source_dir, ctx.directory)
     elif heading == "JavaScript":
         provide_clients(ctx)
+    elif heading == "Java":
+        environment["CLASSPATH"] = str(driver_jar(ctx))
     elif heading == "Go":
         need(ctx, "go")
         if "GRIZZLY_TESTS_GO_DRIVER" not in os.environ:
@@ -95,7 +99,7 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit, path)
     directory, environment = checkout(c), environment_for(c, heading)
     c.start()
     page = read_document(c, "docs/start/connect.md")
-    page = re.sub(r'(URL=\S+:8080|"http://[\d.]+:8079)/?', r"\1" + path, page) if path else page
+    page = re.sub(r'(URL=\S+:8080|"(?:http|jdbc:grizzly)://[\d.]+:8079)/?', r"\1" + path, page) if path else page
     script = as_script(chapter(page, "Create the tokens")) + "mkdir app; cd app\n" + as_script(chapter(page, heading))
     ports, relay = Ports(0), Proxy((c.address, c.port), fail_over_at_commit)
     try:

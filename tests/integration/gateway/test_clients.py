@@ -19,7 +19,7 @@ SHARED = {"settings": {"mcp": True, "query": {"turn_ms": 60000}}}
 PROGRAMS = ("libsql_client", "libsql_driver", "serverless", "drizzle", "kysely", "rqlite", "mcp", "large_values")
 # By the heading of docs/develop/clients.md: the example's file and the program that runs it.
 EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.executable),
-            "PHP": ("example.php", "php"), "Java": ("Example.java", "java"), "curl": ("example.sh", "sh")}
+            "PHP": ("example.php", "php"), "curl": ("example.sh", "sh")}
 
 
 def run(c, directory, *command, path=""):
