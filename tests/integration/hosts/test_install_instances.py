@@ -39,6 +39,7 @@ def two_databases_keep_their_own_files_and_rows(ctx: Context) -> None:
     assert " --http-port 12880 " in (home(host) / "default-blog").read_text()
     blog = instance_on(host, "blog")
     files, pids = files_of(host), blog.pids()
+    del files[home(host) / "default"]  # The first database has yet to get its options.
 
     assert "testing this machine" not in type_on(host, "host/install.sh")
     assert files_of(host).items() > files.items() and blog.pids() == pids

@@ -178,7 +178,7 @@ def two_databases_come_back_with_their_own_rows_and_tokens(ctx):
                                                 (blog_exports, "blog", "shop", "post", "first")):
             ask = exports + "grizzly --token-file %s.token %s"
             assert first.type(ask % (own, "'SELECT * FROM %s' .tables" % table)).split() == [row, table]
-            assert "token" in first.run(ask % (other, "'SELECT 1'")).stderr
+            assert "a valid token is needed" in first.run(ask % (other, "'SELECT 1'")).stderr
         assert first.type("sudo grizzly --data-dir /var/lib/grizzly-blog 'SELECT * FROM post'") == "first\n"
 
 
