@@ -94,10 +94,10 @@ def partitioned_tables_with(ctx, name):
     run_program(Group(ctx, settings=SHARED["settings"])[2], name)
 
 
-@scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES}, long=["java"])
+@scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES})
 def documented_example_in(c, language):
     name, program = EXAMPLES[language]
-    need(c.ctx, "javac" if program == "java" else program)
+    need(c.ctx, program)
     if program == "node":
         provide_clients(c.ctx)
     page = read_document(c, "docs/develop/clients.md").replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port)

@@ -85,8 +85,7 @@ public class GrizzlyStatement implements Statement, Unwrappable {
 
     final ResultSet runQuery(List<Bound> script) throws SQLException {
         Sql sql = script.size() == 1 ? script.get(0).sql : null;
-        boolean mayHaveRows = sql != null
-                && (sql.hasReturning() || sql.kind() == Kind.QUERY || sql.kind() == Kind.OTHER);
+        boolean mayHaveRows = sql != null && (sql.hasReturning() || sql.kind().mayReturnRows());
         if (!mayHaveRows || !run(script, Keys.NOT_REQUESTED)) {
             throw Errors.create("executeQuery() needs one statement that returns rows", "02000");
         }

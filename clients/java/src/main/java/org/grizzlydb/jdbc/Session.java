@@ -190,7 +190,9 @@ final class Session {
                 return end(step, call);
             }
             List<Result> results = new ArrayList<>();
-            send(List.of(step), call, !mode.isAutoCommit() && kind != Kind.BEGIN, false, results);
+            // A pool sends its settings without a commit, and its idle connections must not hold the write lock.
+            boolean needsTransaction = !mode.isAutoCommit() && kind != Kind.BEGIN && kind != Kind.SETTING;
+            send(List.of(step), call, needsTransaction, false, results);
             return results.get(0);
         } finally {
             lock.unlock();
@@ -283,7 +285,8 @@ final class Session {
             steps.add(COMMIT);
         }
         Kind last = steps.get(steps.size() - 1).sql().kind();
-        boolean mayCommit = !isOpen || last == Kind.COMMIT || last == Kind.RELEASE && mode.isAutoCommit();
+        boolean mayCommit = !isOpen && last != Kind.SETTING || last == Kind.COMMIT
+                || last == Kind.RELEASE && mode.isAutoCommit();
         Response response;
         try {
             response = requests.pipeline(mode.kindPath(), Hrana.pipeline(baton, steps, isAtomic), call, steps.size());

@@ -16,11 +16,17 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
 
     enum Kind {
         QUERY, INSERT, UPDATE_OR_DELETE, DDL, BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE,
-        /** PRAGMA, EXPLAIN, ROLLBACK TO, Grizzly's own statements, and mistakes. */
+        /** A PRAGMA that only concerns the connection, so that it needs no transaction. */
+        SETTING,
+        /** Any other PRAGMA, EXPLAIN, ROLLBACK TO, Grizzly's own statements, and mistakes. */
         OTHER;
 
         boolean writes() {
             return this == INSERT || this == UPDATE_OR_DELETE || this == DDL;
+        }
+
+        boolean mayReturnRows() {
+            return this == QUERY || this == SETTING || this == OTHER;
         }
     }
 
@@ -64,6 +70,11 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
         private static final Set<String> AFTER_WITH = Set.of("SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE",
                 "DELETE");
 
+        private static final Set<String> SETTINGS = Set.of("BUSY_TIMEOUT", "GRIZZLY_TURN_MS", "RECURSIVE_TRIGGERS",
+                "JOURNAL_MODE", "JOURNAL_SIZE_LIMIT", "SYNCHRONOUS", "CACHE_SIZE", "MMAP_SIZE", "TEMP_STORE");
+        /** OFF is left to the transaction, because an ON within one could not undo an OFF from before it. */
+        private static final Set<String> ON = Set.of("ON", "1", "TRUE", "YES");
+
         private final Set<String> parameterNames = new HashSet<>();
         private String verb = "";
         private String previous = "";
@@ -84,6 +95,11 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
                 verb = token;
             } else if (verb.equals("ROLLBACK") && token.equals("TO")) {
                 verb = "ROLLBACK TO";
+            } else if (verb.equals("PRAGMA") && previous.equals(verb) && token.equals("FOREIGN_KEYS")) {
+                verb = token;
+            } else if (verb.equals("PRAGMA") && previous.equals(verb) && SETTINGS.contains(token)
+                    || verb.equals("FOREIGN_KEYS") && ON.contains(token)) {
+                verb = "SETTING";
             }
             isInTrigger |= mayBeTrigger && !previous.isEmpty() && token.equals("TRIGGER");
             isInTrigger &= !(previous.equals(";") && token.equals("END"));
@@ -112,6 +128,7 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
                 case "ROLLBACK" -> Kind.ROLLBACK;
                 case "SAVEPOINT" -> Kind.SAVEPOINT;
                 case "RELEASE" -> Kind.RELEASE;
+                case "SETTING" -> Kind.SETTING;
                 default -> Kind.OTHER;
             };
         }
