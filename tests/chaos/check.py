@@ -63,7 +63,7 @@ def batches(build_dir, seed, seconds, is_sample):
         dice.choice(invariants).append("--group")
         return [dice.choice(pairs) + [soak, disasters + dice.choice([[], ["--hosts"]])],
                 [dice.choice(parallel), client, small_group],
-                [each + ["--faults", "4", "--transactions", "500"] for each in invariants]]
+                [each + ["--faults", "4", "--transactions", "650"] for each in invariants]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
             [three_hosts + ["--parallel"], proxy], read_committed, root, invariants,
             *([each + ["--group"]] for each in invariants),

@@ -14,17 +14,19 @@ import subprocess
 import sys
 import threading
 
-from support import npm, python_tools
+from support import java, npm, python_tools
 from support.cluster import ClusterError, MissedDeadline, Skip
 from support.driver import url_of
 from support.local_proxy import LocalProxy
 
-PYTHON, NODE = "python", "node"
+PYTHON, NODE, JAVA = "python", "node", "java"
+JAVA_FOLDER = "tests/clients/invariants"
 RESPONSE_S = 40
 
-# Node's clients use the proxy.
 LANGUAGES = {**dict.fromkeys(("grizzlydb", "django", "sqlalchemy"), PYTHON),
-             **dict.fromkeys(("libsql", "knex", "kysely", "drizzle", "prisma"), NODE)}
+             **dict.fromkeys(("libsql", "knex", "kysely", "drizzle", "prisma"), NODE),
+             **dict.fromkeys(("jdbc", "jdbc-proxy"), JAVA)}
+BEHIND_PROXY = {"jdbc-proxy", *(name for name in LANGUAGES if LANGUAGES[name] == NODE)}
 
 
 def available(ctx, names):
@@ -33,6 +35,8 @@ def available(ctx, names):
         try:
             if LANGUAGES[name] == NODE:
                 npm.provide_clients(ctx)
+            elif LANGUAGES[name] == JAVA:
+                java.class_path(ctx, JAVA_FOLDER)
             elif name != "grizzlydb":
                 python_tools.need_python(ctx)
             yield name
@@ -94,26 +98,31 @@ class Clients(contextlib.ExitStack):
         self.holders, self.rivals = {}, {}  # the process of each client
 
     def start(self):
-        for language, prepare in ((PYTHON, self.prepare_python), (NODE, self.prepare_node)):
+        proxies = [self.enter_context(LocalProxy(each)).url for each in reversed(self.clusters)
+                   if BEHIND_PROXY.intersection(self.names)]
+        urls = {name: proxies if name in BEHIND_PROXY else list(map(url_of, self.clusters)) for name in self.names}
+        for language, prepare in ((PYTHON, self.prepare_python), (NODE, self.prepare_node), (JAVA, self.prepare_java)):
             names = [name for name in self.names if LANGUAGES[name] == language]
             if not names:
                 continue
-            words, urls, options = prepare(self.clusters[0])
-            for role, processes, url in ("holders", self.holders, urls[0]), ("rivals", self.rivals, urls[-1]):
-                clients = json.dumps(dict.fromkeys(names, url + self.path))
+            words, options = prepare(self.clusters[0])
+            for role, processes, end in ("holders", self.holders, 0), ("rivals", self.rivals, -1):
+                clients = json.dumps({name: urls[name][end] + self.path for name in names})
                 process = Process(self.clusters[0].ctx, "%s-%s" % (language, role), [*words, clients], **options)
                 self.callback(process.close)
                 processes.update(dict.fromkeys(names, process))
 
     def prepare_python(self, c):
-        """Returns the command, the URLs without a path, and the options of the process."""
+        """Returns the command and the options of the process."""
         path = python_tools.package_path(self.checkout, os.path.join(c.ctx.directory, "driver"))
         words = [python_tools.find_python(c.ctx.source_dir) or sys.executable, "-B",
                  os.path.join(c.ctx.source_dir, "tests/clients/invariants/serve.py")]
-        return words, list(map(url_of, self.clusters)), {"env": python_tools.python_environment(c, PYTHONPATH=path)}
+        return words, {"env": python_tools.python_environment(c, PYTHONPATH=path)}
 
     def prepare_node(self, c):
         shutil.copy(os.path.join(self.checkout, "packaging/sqlite-preload.cjs"), c.ctx.directory)
-        urls = [self.enter_context(LocalProxy(each)).url for each in reversed(self.clusters)]
         options = {"env": npm.client_environment(c), "cwd": os.path.join(c.ctx.directory, "clients")}
-        return ["node", "invariants/serve.mjs"], urls, options
+        return ["node", "invariants/serve.mjs"], options
+
+    def prepare_java(self, c):
+        return java.java_command(c.ctx, "Serve", folder=JAVA_FOLDER), {"env": java.java_environment(c)}

@@ -172,8 +172,7 @@ def main():
     ctx = Context(options.build_dir, SOURCE_DIR, tempfile.mkdtemp(prefix="gz-invariants-"),
                   build_sanitizer(options.build_dir))
     try:
-        # The other clients cannot ask for all the locks that READ COMMITTED needs.
-        wanted = [name for name in options.client if options.kind != READ_COMMITTED or name in trials.SQL_CLIENTS]
+        wanted = [name for name in options.client if options.kind != READ_COMMITTED or name in trials.LOCKING_CLIENTS]
         client_names = list(client_processes.available(ctx, wanted))
         if not client_names:
             return EXIT_SKIPPED

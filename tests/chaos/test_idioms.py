@@ -116,10 +116,11 @@ class Rounds(unittest.TestCase):
             sum(IDIOMS[trial.idiom].transaction_count for this in rounds for trial in this.aimed + this.others), 5000)
 
     def test_the_gate_has_each_idiom_and_each_client(self):
-        for clients, has_one_holder in (list(LANGUAGES), True), (list(LANGUAGES), False), (trials.SQL_CLIENTS, False):
+        for clients, has_one_holder in ((list(LANGUAGES), True), (list(LANGUAGES), False),
+                                        (trials.LOCKING_CLIENTS, False)):
             for seed in range(100):
                 faults = trials.draw_faults(random.Random(seed), trials.FAULTS, 4)
-                rounds = trials.draw_rounds(seed, list(IDIOMS), clients, faults, 500, has_one_holder)
+                rounds = trials.draw_rounds(seed, list(IDIOMS), clients, faults, 650, has_one_holder)
                 drawn = [trial for this in rounds for trial in this.aimed + this.others]
                 self.assertEqual({trial.idiom for trial in drawn}, set(IDIOMS))
                 self.assertEqual({trial.client for trial in drawn}, set(clients))

@@ -11,10 +11,12 @@ NO_FAULT = "none"
 FAULTS = (NO_FAULT, "kill", "switchover", "stall", "pause")
 IDIOMS_PER_CLIENT = 2  # in each round
 SQL_CLIENTS = "grizzlydb", "libsql"  # Only these can run the programs of a shop.
+LOCKING_CLIENTS = *SQL_CLIENTS, "jdbc", "jdbc-proxy"  # Only these ask for all the locks that READ COMMITTED needs.
 OUTCOMES = {"ok": "acknowledged", "fail": "failed", "info": "unknown"}
 # A conflict or a fault explains these. Any other error means that a client's idiom does not work.
 EXPECTED_ERROR = re.compile("SQLITE_BUSY|database is locked|STREAM_EXPIRED|TransactionLost|TIMEOUT|NO_QUORUM|NO_MASTER|"
-                            r"STREAM_NOT_FOUND|UNIQUE constraint failed: tag|partition \d+ is not available")
+                            r"STREAM_NOT_FOUND|UNIQUE constraint failed: tag|partition \d+ is not available|"
+                            "SQLSTATE 40001")
 
 # The fault is aimed at the holders of the trials in `aimed`. Those in `others` run before, during and after it.
 Round = collections.namedtuple("Round", "number fault aimed others")
