@@ -27,7 +27,7 @@ print_help() {
 	                   group-cost, group-rates, group-queries, move-memory, planner, driver-failover (needs npm),
 	                   django (needs micromamba), temporary, roles, federated-queries, long-writes, host-rates,
 	                   transactions (also called read-committed), cost (counts instructions), host-busy, host-idle,
-	                   survey (each feature at two sizes);
+	                   survey (each feature at two sizes), jdbc;
 	                   may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
@@ -36,7 +36,7 @@ print_help() {
 	                   or those of them that --only names; also cost, hops, partitions, workloads, transactions,
 	                   group-rates, group-queries, long-writes and host-idle, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, transactions,
-	                   long-writes, cost, survey and django take
+	                   long-writes, cost, survey, jdbc and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), one-row,
@@ -54,7 +54,7 @@ print_help() {
 	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads,
-	                   transactions, long-writes, survey and django with two standbys of which one must confirm,
+	                   transactions, long-writes, survey, jdbc and django with two standbys of which one must confirm,
 	                   federation and federated-queries with postgres_fdw, feed with wal2json;
 	                   clients uses it whenever it is installed
 	  --json FILE      write every figure there
@@ -142,6 +142,9 @@ if is_measured cost; then
 fi
 if is_measured django; then
 	fetch_python "$top_dir/build-tools"
+fi
+if is_measured jdbc; then
+	install_java_libraries
 fi
 if is_measured driver-failover; then
 	fetch_server haproxy "$top_dir/build-tools"

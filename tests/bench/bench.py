@@ -42,6 +42,7 @@ from federated.measure import measure_federated_queries  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
 from instructions import measure_instructions  # noqa: E402
+from jdbc_bench import measure_jdbc  # noqa: E402
 from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
@@ -732,13 +733,16 @@ class Bench:
     def django(self):
         measure_django(self)
 
+    def jdbc(self):
+        measure_jdbc(self)
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary", "federated-queries", "transactions", "long-writes", "cost",
-                  "group-queries", "host-rates", "host-busy", "host-idle", "survey")
+                  "group-queries", "host-rates", "host-busy", "host-idle", "survey", "jdbc")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 
@@ -879,7 +883,7 @@ def main():
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
                         help="of --beside, cost, partitions, hops, workloads, transactions, group-*, django, "
-                        "long-writes, survey and driver-failover")
+                        "jdbc, long-writes, survey and driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
