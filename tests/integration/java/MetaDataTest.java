@@ -183,14 +183,16 @@ public final class MetaDataTest {
     @Test
     public void aSmallFirstValueDoesNotNarrowItsColumn() throws SQLException {
         try (Statement statement = db.createStatement();
-                ResultSet result = statement.executeQuery("SELECT price, big, +price FROM a_b, Parent ORDER BY 1, 2");
+                ResultSet result = statement.executeQuery(
+                        "SELECT price, big, +price, (SELECT seen FROM Parent) FROM a_b, Parent ORDER BY 1, 2");
                 CachedRowSet copy = RowSetProvider.newFactory().createCachedRowSet()) {
             ResultSetMetaData columns = result.getMetaData();
             assertEquals(Types.DECIMAL, columns.getColumnType(1));
             for (int column = 1; column <= 3; column++) {
                 assertEquals("java.lang.Number", columns.getColumnClassName(column));
             }
-            assertThrows(SQLException.class, () -> columns.getColumnType(4));
+            assertEquals("java.lang.Long", columns.getColumnClassName(4));
+            assertThrows(SQLException.class, () -> columns.getColumnType(5));
             copy.populate(result);
             assertRows(copy, "price big", "10|7", "10|5000000000", "10.5|7", "10.5|5000000000");
         }

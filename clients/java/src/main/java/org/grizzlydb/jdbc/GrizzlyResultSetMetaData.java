@@ -64,15 +64,16 @@ public final class GrizzlyResultSetMetaData implements ResultSetMetaData, Unwrap
     @Override
     public String getColumnClassName(int column) throws SQLException {
         Object value = sampleRow[index(column)];
-        if (!(value instanceof Long)) {
+        if (!(value instanceof Long number)) {
             return (value == null || value instanceof byte[] ? Object.class : value.getClass()).getName();
         }
         // Mappers read all rows as this class, but later rows of a DECIMAL, a BIGINT or a sum may not fit an Integer.
-        boolean isSmall = !declared(column).name().isEmpty() && switch (getColumnType(column)) {
-            case Types.BOOLEAN, Types.TINYINT, Types.SMALLINT, Types.INTEGER -> true;
-            default -> false;
+        Class<?> type = declared(column).name().isEmpty() ? Number.class : switch (getColumnType(column)) {
+            case Types.BOOLEAN, Types.TINYINT, Types.SMALLINT, Types.INTEGER -> Integer.class;
+            case Types.DECIMAL, Types.NUMERIC -> Number.class;
+            default -> number == number.intValue() ? Number.class : Long.class;
         };
-        return (isSmall ? Integer.class : Number.class).getName();
+        return type.getName();
     }
 
     @Override
