@@ -46,6 +46,7 @@ public class ParsersTest {
             {"type":"ok","response":{"type":"get_autocommit","is_autocommit":true}}],"baton":"0"}""";
 
     private final Random random = new Random(Long.getLong("seed", 1));
+    private final Entries entries = new Entries();
 
     private interface Parser {
         void parse(String input) throws Exception;
@@ -135,7 +136,7 @@ public class ParsersTest {
     }
 
     private List<Object[]> readCursor(String text) throws IOException, Failure {
-        Cursor cursor = new Cursor(stream(text), new LineReader(null), 1);
+        Cursor cursor = new Cursor(stream(text), new LineReader(null), entries, 1);
         List<Object[]> rows = new ArrayList<>();
         while (cursor.nextRow()) {
             rows.add(Cursor.parseRow(cursor.lines, cursor.columns.size()));

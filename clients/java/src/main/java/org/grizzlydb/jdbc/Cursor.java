@@ -18,10 +18,12 @@ final class Cursor {
     int stepsDone;
 
     private final InputStream body;
+    private final Entries entries;
     private final int stepCount;
 
-    Cursor(InputStream body, LineReader lines, int stepCount) throws IOException {
+    Cursor(InputStream body, LineReader lines, Entries entries, int stepCount) throws IOException {
         this.body = body;
+        this.entries = entries;
         this.lines = lines;
         this.stepCount = stepCount;
         lines.reset(body);
@@ -33,7 +35,7 @@ final class Cursor {
     boolean nextRow() throws IOException, Failure {
         while (stepsDone < stepCount) {
             lines.readLine(LINE_BYTES_MAX);
-            if (lines.bytes[lines.start] == '[' || takeEntry(parseLine(lines))) {
+            if (lines.bytes[lines.start] == '[' || takeEntry(entries.parse(lines.bytes, lines.start, lines.end))) {
                 if (columns == null) {
                     throw Json.malformed();
                 }
@@ -58,14 +60,14 @@ final class Cursor {
     }
 
     /** Returns whether it is a row. */
-    private boolean takeEntry(Object entry) throws IOException, Failure {
-        String type = Json.text(entry, "type", "");
+    private boolean takeEntry(Entries.Entry entry) throws IOException, Failure {
+        String type = entry.type();
         if (type.equals("step_begin") && stepsDone == stepCount - 1) {
-            columns = Hrana.columns(entry);
+            columns = entry.columns();
         } else if (type.equals("step_end")) {
             stepsDone++;
         } else if (type.equals("step_error") || type.equals("error")) {
-            Failure failure = new Failure(Json.get(entry, "error"));
+            Failure failure = new Failure(entry.error());
             skipRest();
             throw failure;
         }

@@ -11,7 +11,8 @@ final class Hrana {
     /** A statement with its arguments, as JSON. */
     record Step(Sql sql, String json) {
         static Step of(Sql sql, Object... arguments) {
-            StringBuilder out = Json.quote(new StringBuilder("{\"sql\":"), sql.text()).append(",\"args\":[");
+            StringBuilder out = new StringBuilder(FIRST_CAPACITY);
+            Json.quote(out.append("{\"sql\":"), sql.text()).append(",\"args\":[");
             for (int i = 0; i < arguments.length; i++) {
                 encode(out.append(i == 0 ? "" : ","), arguments[i]);
             }
@@ -28,6 +29,8 @@ final class Hrana {
     record Response(String baton, List<Result> results, Failure failure, boolean isAutocommit) {
     }
 
+    /** A short statement fits, so that its builder need not grow. */
+    private static final int FIRST_CAPACITY = 160;
     private static final Map<String, String> VALUE_KEYS = Map.of("blob", "base64", "$blob", "$blob");
 
     private Hrana() {
@@ -58,7 +61,7 @@ final class Hrana {
 
     /** The baton comes first, because a node may read only the beginning of a body that is too large. */
     private static StringBuilder begin(String baton) {
-        return Json.quote(new StringBuilder("{\"baton\":"), baton).append(',');
+        return Json.quote(new StringBuilder(2 * FIRST_CAPACITY).append("{\"baton\":"), baton).append(',');
     }
 
     /** Each step runs if the one before has succeeded. The list stays open. */

@@ -3,10 +3,12 @@ package org.grizzlydb.jdbc;
 import java.net.ProtocolException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.DoubleStream;
 
 /**
  * Parses JSON into Map, List, String, Long, Double, Boolean and null. A number is a Double if it has a point or an
@@ -16,6 +18,8 @@ final class Json {
     private static final int DEPTH_MAX = 32;
     /** So many decimal digits always fit in a long. */
     private static final int LONG_DIGITS = 18;
+    /** These and a number of up to 15 digits are exact doubles, so their quotient is the correctly rounded value. */
+    private static final double[] POWERS_OF_TEN = DoubleStream.iterate(1, power -> power * 10).limit(17).toArray();
 
     private final byte[] bytes;
     private final int end;
@@ -97,17 +101,24 @@ final class Json {
     }
 
     private Map<String, Object> object(int depth) throws ProtocolException {
-        Map<String, Object> members = new HashMap<>();
         at++;
-        if (!take('}')) {
-            do {
-                String name = as(String.class, value(depth + 1));
-                expect(':');
-                members.put(name, value(depth + 1));
-            } while (take(','));
-            expect('}');
+        if (take('}')) {
+            return Map.of();
         }
+        // A blob in a row is an object with one member, and a hash table would cost more than its decoding.
+        Map<String, Object> members = Collections.singletonMap(name(depth), value(depth + 1));
+        while (take(',')) {
+            members = members instanceof HashMap ? members : new HashMap<>(members);
+            members.put(name(depth), value(depth + 1));
+        }
+        expect('}');
         return members;
+    }
+
+    private String name(int depth) throws ProtocolException {
+        String name = as(String.class, value(depth + 1));
+        expect(':');
+        return name;
     }
 
     private List<Object> array(int depth) throws ProtocolException {
@@ -135,12 +146,8 @@ final class Json {
 
     private String unescapedPart() {
         int start = at;
-        int stop = start;
-        while (stop < end && bytes[stop] != '"' && bytes[stop] != '\\') {
-            stop++;
-        }
-        at = stop;
-        return new String(bytes, start, stop - start, StandardCharsets.UTF_8);
+        at = Bytes.find(bytes, start, end, '"', '\\');
+        return new String(bytes, start, at - start, StandardCharsets.UTF_8);
     }
 
     private char escaped() throws ProtocolException {
@@ -162,21 +169,26 @@ final class Json {
 
     private Object number() throws ProtocolException {
         int start = at;
-        boolean isNegative = take('-');
+        int sign = take('-') ? -1 : 1;
         int digitsStart = at;
-        long value = 0;
-        for (; at < end && bytes[at] >= '0' && bytes[at] <= '9'; at++) {
-            value = value * 10 + bytes[at] - '0';
-        }
+        long value = takeDigits(0);
         int digitsEnd = at;
-        while (at < end && "0123456789.eE+-".indexOf(bytes[at]) >= 0) {
-            at++;
-        }
         if (digitsEnd == digitsStart) {
             throw malformed();
         }
-        if (at == digitsEnd && digitsEnd - digitsStart <= LONG_DIGITS) {
-            return isNegative ? -value : value;
+        if (at < end && bytes[at] == '.') {
+            at++;
+            value = takeDigits(value);
+        }
+        int plainEnd = at;
+        while (at < end && isInExponent(bytes[at])) {
+            at++;
+        }
+        if (at == digitsEnd && at - digitsStart <= LONG_DIGITS) {
+            return sign * value;
+        }
+        if (at == plainEnd && at - digitsStart < POWERS_OF_TEN.length) {
+            return sign * (value / POWERS_OF_TEN[at - digitsEnd - 1]);
         }
         String text = new String(bytes, start, at - start, StandardCharsets.ISO_8859_1);
         try {
@@ -184,6 +196,18 @@ final class Json {
         } catch (NumberFormatException e) {
             throw malformed();
         }
+    }
+
+    private long takeDigits(long before) {
+        long value = before;
+        for (; at < end && bytes[at] >= '0' && bytes[at] <= '9'; at++) {
+            value = value * 10 + bytes[at] - '0';
+        }
+        return value;
+    }
+
+    private static boolean isInExponent(byte c) {
+        return c == 'e' || c == 'E' || c == '+' || c == '-' || c >= '0' && c <= '9';
     }
 
     private Object word(String word, Object value) throws ProtocolException {

@@ -39,13 +39,12 @@ final class LineReader extends BlockInputStream {
 
     void readLine(int lengthMax) throws IOException {
         for (int length = 0;; length = limit - position, fill()) {
-            for (int i = position + length; i < limit; i++) {
-                if (bytes[i] == '\n') {
-                    start = position;
-                    end = i;
-                    position = i + 1;
-                    return;
-                }
+            int lineFeed = Bytes.find(bytes, position + length, limit, '\n', '\n');
+            if (lineFeed < limit) {
+                start = position;
+                end = lineFeed;
+                position = lineFeed + 1;
+                return;
             }
             if (limit - position > lengthMax) {
                 throw new ProtocolException("a line of the response is too long");

@@ -17,6 +17,7 @@ final class Requests {
     private static final int GRACE_MS = 2000;
 
     private final Transport transport;
+    private final Entries entries = new Entries();
     private final int hostCount;
     /** 0 means no limit beyond that of each call. */
     private volatile int networkTimeoutMs;
@@ -42,7 +43,7 @@ final class Requests {
             throws Failure {
         try {
             String headers = onlyReads ? "Grizzly-Only-Reads: 1\r\n" : "";
-            return new Cursor(post(kindPath + "/v3/cursor", headers, body, call), lines, stepCount);
+            return new Cursor(post(kindPath + "/v3/cursor", headers, body, call), lines, entries, stepCount);
         } catch (IOException e) {
             throw broken(e);
         }
