@@ -23,6 +23,8 @@ from support.java import class_path  # noqa: E402
 
 POSTGRES, CLUSTER = "PostgreSQL", "cluster"
 SMALL_HEAP_MB = 16
+# A server has long touched its whole heap, so page faults should not count.
+WARM_HEAP = "-Xms256m", "-Xmx256m", "-XX:+AlwaysPreTouch"
 FILL = """INSERT INTO item WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < %d)
           SELECT n, 'name of row ' || n, n * 0.25, n %% 1000, %s, CASE WHEN n %% 2 = 0 THEN 'a remark' END FROM c"""
 
@@ -61,7 +63,7 @@ def measure_jdbc(bench: Any) -> None:
         fill(grizzly, rows, "BLOB", "randomblob(16)")
         urls[CLUSTER] = "jdbc:grizzly://127.0.0.1:%d/" % port
         client = partial(run_client, path, grizzly.clusters[0].token())
-        runs = recorder.alternate("costs", {name: partial(client, "Costs", url, rows, calls)
+        runs = recorder.alternate("costs", {name: partial(client, *WARM_HEAP, "Costs", url, rows, calls)
                                             for name, url in urls.items()})
         for key, title in (("point read", "a point read"), ("fetch", "a fetch of %d rows" % rows),
                            ("batch", "a batch of 1000 inserts"), ("transaction", "a transaction of 3 statements")):
