@@ -6,7 +6,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 
-/** Runs each line of its input, and prints "ok", a query's first value, or the SQLSTATE of an error. */
+/** Runs each line of its input, and prints "ok", the first value or key, or the SQLSTATE of an error. */
 final class Commands {
     private Connection db;
 
@@ -29,13 +29,23 @@ final class Commands {
             case "manual" -> db.setAutoCommit(false);
             case "commit" -> db.commit();
             case "rollback" -> db.rollback();
+            case "keys", "unasked" -> {
+                try (Statement statement = db.createStatement()) {
+                    statement.execute(line.split(" ", 2)[1],
+                            line.startsWith("keys") ? Statement.RETURN_GENERATED_KEYS : Statement.NO_GENERATED_KEYS);
+                    return firstValue(statement.getGeneratedKeys());
+                }
+            }
             default -> {
                 try (Statement statement = db.createStatement()) {
-                    ResultSet rows = statement.execute(line) ? statement.getResultSet() : null;
-                    return rows != null && rows.next() ? rows.getString(1) : "ok";
+                    return statement.execute(line) ? firstValue(statement.getResultSet()) : "ok";
                 }
             }
         }
         return "ok";
+    }
+
+    private static String firstValue(ResultSet rows) throws SQLException {
+        return rows.next() ? rows.getString(1) : "ok";
     }
 }

@@ -17,7 +17,7 @@ public class TransactionsTest extends Fixture {
     public void theFirstStatementTakesTheWriteLock() throws SQLException {
         db.setAutoCommit(false);
         assertTrue(db.isValid(0));
-        statement.execute("PRAGMA foreign_keys = ON; pragma busy_timeout=20000");
+        statement.execute("PRAGMA foreign_keys = ON; pragma busy_timeout=20000; SHOW QUERIES");
         db.getMetaData().getTables(null, null, "%", null).close();
         writeBeside("INSERT INTO t(a) VALUES (1)");
         assertEquals("1", Database.value(db, "SELECT count(*) FROM t"));

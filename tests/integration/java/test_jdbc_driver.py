@@ -4,10 +4,13 @@ import os
 
 from support.certs import CLIENTS, certs_of, make_certs, openssl, prepare, trusting
 from support.cluster import Cluster
+from support.driver import url_of
+from support.federation import at
+from support.group import Group
 from support.harness import Context, scenario
 from support.java import NO_ASAN, jdbc_url, run_junit, talk_to_java
 from support.local_proxy import LocalProxy
-from support.proxy import INTERIM, OWN_ERRORS, Proxy
+from support.proxy import INTERIM, OWN_ERRORS, Proxy, response
 
 
 @scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN)
@@ -63,6 +66,36 @@ def a_lost_response_has_an_honest_outcome(c: Cluster) -> None:
             between.intercept(b"COMMIT", lose)
             assert java.ask("commit") == "08007" and rows() == 2
             assert [java.ask(line) for line in (insert, "commit")] == ["ok", "ok"] and rows() == 3
+
+        for first in insert, "SELECT 1":  # The BEGIN has not run, whatever the error's code is.
+            between.intercept(b"BEGIN", lambda _: response(400, b'{"code":"ARGS_INVALID","message":"refused"}'))
+            assert [java.ask(line) for line in (first, insert, "rollback")] == ["07001", "40001", "ok"] and rows() == 3
+
+
+@scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN)
+def a_new_connection_passes_over_hosts_that_cannot_serve(c: Cluster) -> None:
+    no_master = response(503, b'{"code":"NO_MASTER","message":"no master"}')
+    with contextlib.closing(Proxy((c.address, c.port), lambda _: no_master)) as cut_off, \
+            contextlib.closing(Proxy((c.address, c.port), lambda _: None)) as broken, \
+            talk_to_java(c, "Commands") as java:
+        assert java.ask(jdbc_url(cut_off.url, broken.url, url_of(c))) == "ok" and java.ask("SELECT 7") == "7"
+        assert java.ask("SELECT * FROM " + at(c, "nowhere")) == "42P01"
+        assert java.ask(jdbc_url(broken.url, broken.url)) == "08006"
+
+
+@scenario(timeout_s=120, start=False, no_asan=NO_ASAN)
+def a_partitioned_table_has_right_keys_or_none(ctx: Context) -> None:
+    g = Group(ctx)
+    for table, columns in ("numbered", "id INTEGER PRIMARY KEY, k"), ("named", "k TEXT PRIMARY KEY"):
+        g.ok("CREATE TABLE %s(%s)" % (table, columns))
+        g.ok("ALTER TABLE %s PARTITION BY (k)" % table)
+    with talk_to_java(g[1], "Commands") as java:
+        assert java.ask(jdbc_url(url_of(g[1]))) == "ok"
+        key = java.ask("keys INSERT INTO numbered(k) VALUES (1)")
+        assert key == java.ask("SELECT id FROM numbered")
+        assert java.ask("unasked INSERT INTO numbered(k) VALUES (2), (3), (4)") == "ok"
+        assert java.ask("keys INSERT INTO named VALUES ('a')") == "ok"
+        assert java.ask("SELECT count(*) FROM named") == "1"
 
 
 @scenario(timeout_s=120, start=False, no_asan=NO_ASAN)

@@ -44,7 +44,7 @@ final class Errors {
             entry("SQLITE_CONSTRAINT_UNIQUE", "23505"), entry("SQLITE_CONSTRAINT_PRIMARYKEY", "23505"),
             entry("SQLITE_CONSTRAINT_ROWID", "23505"), entry("SQLITE_CONSTRAINT_CHECK", "23514"));
 
-    /** SQLite has one code for all of these. A key is the beginning of a message. */
+    /** SQLite has one code for all of these. A key is a part of a message. */
     private static final Map<String, String> STATES_OF_MESSAGES = Map.of(
             "near \"", "42601", "no such table", "42P01", "no such column", "42703", "no such function", "42883",
             "no such savepoint", "3B001", "integer overflow", "22003", "malformed JSON", "22032");
@@ -85,8 +85,9 @@ final class Errors {
     }
 
     private static String stateOf(Failure failure, boolean hasLostTransaction) {
+        boolean isGeneric = failure.code.equals("SQLITE_ERROR") || failure.code.equals("REMOTE_ERROR");
         for (Map.Entry<String, String> known : STATES_OF_MESSAGES.entrySet()) {
-            if (failure.code.equals("SQLITE_ERROR") && failure.getMessage().startsWith(known.getKey())) {
+            if (isGeneric && failure.getMessage().contains(known.getKey())) {
                 return known.getValue();
             }
         }

@@ -55,7 +55,7 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
         Settings settings = new Settings(url, properties == null ? new Properties() : properties, System.getenv());
         GrizzlyConnection connection = new GrizzlyConnection(settings);
         try {
-            connection.session.check(connection.newCall(timeoutSeconds));
+            connection.session.open(connection.newCall(timeoutSeconds), settings.hosts.size());
         } catch (SQLException e) {
             connection.close();
             throw e;

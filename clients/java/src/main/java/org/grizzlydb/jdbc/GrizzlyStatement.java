@@ -175,7 +175,7 @@ public class GrizzlyStatement implements Statement, Unwrappable {
                 runTogether(batch, keys, results);
             } else {
                 for (Bound bound : batch) {
-                    results.add(new Result(List.of(), List.of(), drain(runOne(bound, keys)), 0, null));
+                    results.add(new Result(List.of(), List.of(), drain(runOne(bound, keys)), null, null));
                 }
             }
             return counts(results);

@@ -20,9 +20,9 @@ final class Hrana {
         }
     }
 
-    /** The result of a step that has succeeded. A warning may be null. */
-    record Result(List<Column> columns, List<Object[]> rows, long changes, long lastRowid, String warning) {
-        static final Result EMPTY = new Result(List.of(), List.of(), 0, 0, null);
+    /** The result of a step that has succeeded. The rowid and the warning may be null. */
+    record Result(List<Column> columns, List<Object[]> rows, long changes, Long lastRowid, String warning) {
+        static final Result EMPTY = new Result(List.of(), List.of(), 0, null, null);
     }
 
     /** The response to a pipeline. Its results are those of the steps before the failure, which may be null. */
@@ -104,7 +104,8 @@ final class Hrana {
         }
         Object result = Json.get(Json.get(reply, "response"), "result");
         if (stepCount == 1 && Json.get(result, "cols") != null) {
-            return new Response(baton, List.of(new Result(columns(result), List.of(), 0, 0, null)), null, isAutocommit);
+            Result description = new Result(columns(result), List.of(), 0, null, null);
+            return new Response(baton, List.of(description), null, isAutocommit);
         }
         List<Result> results = new ArrayList<>();
         for (int i = 0; i < stepCount; i++) {
@@ -131,8 +132,9 @@ final class Hrana {
         for (Object row : Json.list(step, "rows")) {
             rows.add(row(row, columns.size()));
         }
+        String rowid = Json.text(step, "last_insert_rowid", null);
         return new Result(columns, rows, Json.as(Long.class, Json.get(step, "affected_row_count")),
-                (Long) decode("integer", Json.text(step, "last_insert_rowid", "0")), Json.text(step, "warning", null));
+                rowid == null ? null : (Long) decode("integer", rowid), Json.text(step, "warning", null));
     }
 
     static List<Column> columns(Object holder) throws ProtocolException {

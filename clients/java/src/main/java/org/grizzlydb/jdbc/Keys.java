@@ -53,9 +53,10 @@ record Keys(String columns) {
         return takesRowsOf(sql) && !sql.hasReturning() ? sql.returning(columns) : sql;
     }
 
-    /** A table WITHOUT ROWID generates no key. Its statement has failed before it has changed anything. */
+    /** A table without a usable rowid generates no key. Its statement has failed before it has changed anything. */
     boolean isMissingIn(SQLException error) {
-        return equals(ROWID) && error.getMessage().endsWith("no such column: " + columns);
+        return equals(ROWID) && (error.getMessage().endsWith("no such column: " + columns)
+                || error.getMessage().startsWith("[SQLITE_AUTH] the rowid of a partitioned table cannot be used"));
     }
 
     /** Without a request, a program gets what sqlite-jdbc would give it. */
@@ -68,11 +69,12 @@ record Keys(String columns) {
                     && result.rows().stream().allMatch(row -> Long.valueOf(-1).equals(row[0]));
             if (isReturned && !isTooEarly) {
                 rows.addAll(result.rows());
-            } else if (sql.kind() == Kind.INSERT && !sql.isUpsert() && result.changes() > 0) {
+            } else if (sql.kind() == Kind.INSERT && !sql.isUpsert() && result.changes() > 0
+                    && result.lastRowid() != null) {
                 rows.add(new Object[] {result.lastRowid()});
             }
         }
         boolean hasColumns = isReturned && !results.get(0).columns().isEmpty();
-        return new Result(hasColumns ? results.get(0).columns() : LAST_ROWID, rows, 0, 0, null);
+        return new Result(hasColumns ? results.get(0).columns() : LAST_ROWID, rows, 0, null, null);
     }
 }

@@ -25,6 +25,7 @@ final class Session {
     private static final int BATCH_CHARS_MAX = 4 << 20;
     /** The proxy can repeat a COMMIT only if its response is below 1 MiB. */
     private static final int ATOMIC_STEPS_MAX = 3000;
+    private static final int TURN_MS = 1000;
     private static final Step COMMIT = Step.of(Sql.COMMIT);
     private static final Step ROLLBACK = Step.of(Sql.ROLLBACK);
 
@@ -86,7 +87,8 @@ final class Session {
                         return new Rows(result.columns(), result.rows());
                     }
                     if (isOpen || !requests.isWorthRepeating(failure, attempt)) {
-                        throw fail(failure, call, steps.size() > 1 && cursor != null && cursor.stepsDone == 0, false);
+                        throw cursor == null ? lose(failure, call, false)
+                                : fail(failure, call, steps.size() > 1 && cursor.stepsDone == 0, false);
                     }
                     baton = outerBaton;
                 }
@@ -291,7 +293,7 @@ final class Session {
         try {
             response = requests.pipeline(mode.kindPath(), Hrana.pipeline(baton, steps, isAtomic), call, steps.size());
         } catch (Failure failure) {
-            throw fail(failure, call, false, mayCommit);
+            throw lose(failure, call, mayCommit);
         }
         baton = response.baton();
         int done = response.results().size();
@@ -344,6 +346,7 @@ final class Session {
 
     private SQLException lose(Failure failure, Call call, boolean mayCommit) {
         boolean wasOpen = isOpen;
+        requests.finish();
         hasLostTemporaries |= failure.reason.equals("temporaries_lost");
         requests.recoverFrom(failure, wasOpen || mayCommit);
         if (failure.code.equals(Failure.UNSENT)) {
@@ -383,7 +386,22 @@ final class Session {
 
     // ---- the session itself
 
-    /** Asks on a stream of its own, so that an open or lost transaction stays as it is. */
+    /** A host that is cut off or paused still accepts connections, so each of several first gets a short turn. */
+    void open(Call call, int hostCount) throws SQLException {
+        for (int turn = 0; hostCount > 1 && turn < hostCount; turn++) {
+            try {
+                ping(new Call(Math.min(call.timeoutMs, TURN_MS)));
+                return;
+            } catch (Failure failure) {
+                if (failure.code.equals(Failure.UNSENT) || failure.code.equals("UNAUTHORIZED")) {
+                    throw Errors.of(failure, false, call);
+                }
+                requests.recoverFrom(failure, false);
+            }
+        }
+        check(call);
+    }
+
     void check(Call call) throws SQLException {
         lock.lock();
         try {
@@ -391,16 +409,21 @@ final class Session {
                 throw Errors.create("the connection has lost its temporary tables", Errors.CLOSED);
             }
             finishDownload();
-            String body = Hrana.pipeline(null, List.of(Step.of(Sql.parse("SELECT 1"))), false);
-            Failure failure = requests.pipeline(mode.kindPath(), body, call, 1).failure();
-            if (failure != null) {
-                throw failure;
-            }
+            ping(call);
         } catch (Failure failure) {
             requests.recoverFrom(failure, false);
             throw Errors.of(failure, false, call);
         } finally {
             lock.unlock();
+        }
+    }
+
+    /** Asks on a stream of its own, so that an open or lost transaction stays as it is. */
+    private void ping(Call call) throws Failure {
+        String body = Hrana.pipeline(null, List.of(Step.of(Sql.parse("SELECT 1"))), false);
+        Failure failure = requests.pipeline(mode.kindPath(), body, call, 1).failure();
+        if (failure != null) {
+            throw failure;
         }
     }
 

@@ -16,7 +16,7 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
 
     enum Kind {
         QUERY, INSERT, UPDATE_OR_DELETE, DDL, BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE,
-        /** A PRAGMA that only concerns the connection, so that it needs no transaction. */
+        /** It needs no transaction: SHOW, or a PRAGMA that only concerns the connection. */
         SETTING,
         /** Any other PRAGMA, EXPLAIN, ROLLBACK TO, Grizzly's own statements, and mistakes. */
         OTHER;
@@ -128,7 +128,7 @@ record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boo
                 case "ROLLBACK" -> Kind.ROLLBACK;
                 case "SAVEPOINT" -> Kind.SAVEPOINT;
                 case "RELEASE" -> Kind.RELEASE;
-                case "SETTING" -> Kind.SETTING;
+                case "SETTING", "SHOW" -> Kind.SETTING;
                 default -> Kind.OTHER;
             };
         }
