@@ -51,8 +51,9 @@ final class Cursor {
 
     /** A proxy of 0.8.0 wraps each row in an object. */
     static Object[] parseRow(LineReader lines, int columnCount) throws ProtocolException {
-        Object line = parseLine(lines);
-        return Hrana.row(line instanceof List ? line : Json.get(line, "row"), columnCount);
+        return lines.bytes[lines.start] == '['
+                ? Hrana.decodeAll(Json.parseRow(lines.bytes, lines.start, lines.end, columnCount))
+                : Hrana.row(Json.get(parseLine(lines), "row"), columnCount);
     }
 
     private static Object parseLine(LineReader lines) throws ProtocolException {

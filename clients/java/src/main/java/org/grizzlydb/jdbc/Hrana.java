@@ -145,14 +145,18 @@ final class Hrana {
         return columns;
     }
 
-    /** Takes plain values, and those that name their type. */
     static Object[] row(Object array, int columnCount) throws ProtocolException {
         Object[] row = Json.as(List.class, array).toArray();
         if (row.length != columnCount) {
             throw Json.malformed();
         }
+        return decodeAll(row);
+    }
+
+    /** Takes plain values, and replaces those that name their type. */
+    static Object[] decodeAll(Object[] row) throws ProtocolException {
         for (int i = 0; i < row.length; i++) {
-            if (!(row[i] == null || row[i] instanceof String || row[i] instanceof Number)) {
+            if (!(row[i] == null || row[i] instanceof String || row[i] instanceof Number || row[i] instanceof byte[])) {
                 String type = Json.text(row[i], "type", "$blob");
                 row[i] = decode(type, Json.get(row[i], VALUE_KEYS.getOrDefault(type, "value")));
             }

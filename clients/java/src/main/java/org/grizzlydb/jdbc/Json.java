@@ -3,7 +3,8 @@ package org.grizzlydb.jdbc;
 import java.net.ProtocolException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
-import java.util.Collections;
+import java.util.Arrays;
+import java.util.Base64;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -16,6 +17,7 @@ import java.util.stream.DoubleStream;
  */
 final class Json {
     private static final int DEPTH_MAX = 32;
+    private static final byte[] BLOB_START = "{\"$blob\":\"".getBytes(StandardCharsets.US_ASCII);
     /** So many decimal digits always fit in a long. */
     private static final int LONG_DIGITS = 18;
     /** These and a number of up to 15 digits are exact doubles, so their quotient is the correctly rounded value. */
@@ -34,11 +36,25 @@ final class Json {
     static Object parse(byte[] bytes, int start, int end) throws ProtocolException {
         Json parser = new Json(bytes, start, end);
         Object value = parser.value(0);
-        parser.skipSpace();
-        if (parser.at < end) {
-            throw malformed();
-        }
+        parser.expectEnd();
         return value;
+    }
+
+    /** Parses an array of exactly so many values, among which a blob may already be a byte[]. */
+    static Object[] parseRow(byte[] bytes, int start, int end, int count) throws ProtocolException {
+        Json parser = new Json(bytes, start, end);
+        Object[] row = new Object[count];
+        parser.expect('[');
+        for (int i = 0; i < count; i++) {
+            if (i > 0) {
+                parser.expect(',');
+            }
+            byte[] blob = parser.at < end && bytes[parser.at] == '{' ? parser.blob() : null;
+            row[i] = blob == null ? parser.value(1) : blob;
+        }
+        parser.expect(']');
+        parser.expectEnd();
+        return row;
     }
 
     static ProtocolException malformed() {
@@ -101,24 +117,35 @@ final class Json {
     }
 
     private Map<String, Object> object(int depth) throws ProtocolException {
+        Map<String, Object> members = new HashMap<>();
         at++;
-        if (take('}')) {
-            return Map.of();
+        if (!take('}')) {
+            do {
+                String name = as(String.class, value(depth + 1));
+                expect(':');
+                members.put(name, value(depth + 1));
+            } while (take(','));
+            expect('}');
         }
-        // A blob in a row is an object with one member, and a hash table would cost more than its decoding.
-        Map<String, Object> members = Collections.singletonMap(name(depth), value(depth + 1));
-        while (take(',')) {
-            members = members instanceof HashMap ? members : new HashMap<>(members);
-            members.put(name(depth), value(depth + 1));
-        }
-        expect('}');
         return members;
     }
 
-    private String name(int depth) throws ProtocolException {
-        String name = as(String.class, value(depth + 1));
-        expect(':');
-        return name;
+    /** Returns null unless the usual spelling of a plain row's blob follows. It costs a fraction of an object. */
+    private byte[] blob() throws ProtocolException {
+        int start = at + BLOB_START.length;
+        if (start > end || !Arrays.equals(bytes, at, start, BLOB_START, 0, BLOB_START.length)) {
+            return null;
+        }
+        int stop = Bytes.find(bytes, start, end, '"', '\\');
+        if (stop + 1 >= end || bytes[stop] != '"' || bytes[stop + 1] != '}') {
+            return null;
+        }
+        at = stop + 2;
+        try {
+            return Base64.getDecoder().decode(Arrays.copyOfRange(bytes, start, stop));
+        } catch (IllegalArgumentException e) {
+            throw malformed();
+        }
     }
 
     private List<Object> array(int depth) throws ProtocolException {
@@ -235,6 +262,13 @@ final class Json {
 
     private void expect(char c) throws ProtocolException {
         if (!take(c)) {
+            throw malformed();
+        }
+    }
+
+    private void expectEnd() throws ProtocolException {
+        skipSpace();
+        if (at < end) {
             throw malformed();
         }
     }
