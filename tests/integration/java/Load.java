@@ -24,16 +24,12 @@ final class Load {
 
     /** Returns when the input and all threads have ended. */
     void run(Transaction held, List<Transaction> repeated) throws Exception {
-        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
-            error.printStackTrace();
-            System.exit(1);
-        });
         List<Thread> threads = new ArrayList<>();
         repeated.forEach(transaction -> threads.add(new Thread(() -> repeat(transaction))));
         threads.forEach(Thread::start);
         for (String line = input.readLine(); line != null; line = input.readLine()) {
             if (line.equals("hold")) {
-                System.out.println(held.run(this::pause) ? "committed" : "failed");
+                System.out.println(runOrExit(held, this::pause) ? "committed" : "failed");
             } else {
                 commits.drainPermits();
                 commits.acquire(Integer.parseInt(line));
@@ -47,12 +43,19 @@ final class Load {
     }
 
     private void repeat(Transaction transaction) {
+        while (!isOver) {
+            commits.release(runOrExit(transaction, () -> { }) ? 1 : 0);
+        }
+    }
+
+    /** If the exception closed the program's connections first, the other threads' errors would hide it. */
+    private static boolean runOrExit(Transaction transaction, Runnable pause) {
         try {
-            while (!isOver) {
-                commits.release(transaction.run(() -> { }) ? 1 : 0);
-            }
-        } catch (Exception error) {
-            throw new AssertionError(error);
+            return transaction.run(pause);
+        } catch (Exception | AssertionError error) {
+            error.printStackTrace();
+            System.exit(1);
+            return false;
         }
     }
 
