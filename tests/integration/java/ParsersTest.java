@@ -149,6 +149,8 @@ public class ParsersTest {
         byte[] blob = {0, -1};
         assertArrayEquals(new Object[][] {{-1L, blob}, {1.0, blob}}, readCursor(CURSOR).toArray());
         assertThrows(IOException.class, () -> readCursor(CURSOR.substring(0, CURSOR.indexOf("{\"type\":\"step_end"))));
+        assertThrows(Failure.class, () -> readCursor(CURSOR.replace("\"replication_index\",\"replication_index\":null",
+                "\"error\",\"error\":{\"code\":\"NO_QUORUM\",\"message\":\"after the last step\"}")));
         fuzz(CURSOR, IOException.class, this::readCursor);
 
         Hrana.Response response = Hrana.parseResponse(PIPELINE.getBytes(UTF_8), 2);

@@ -20,6 +20,7 @@ final class Cursor {
     private final InputStream body;
     private final Entries entries;
     private final int stepCount;
+    private boolean hasEnded;
 
     Cursor(InputStream body, LineReader lines, Entries entries, int stepCount) throws IOException {
         this.body = body;
@@ -31,9 +32,9 @@ final class Cursor {
         baton = Json.text(parseLine(lines), "baton", null);
     }
 
-    /** Returns false once the last step has succeeded. It has then read the whole response, as it has at a Failure. */
+    /** Returns false once the request has succeeded. It has then read the whole response, as it has at a Failure. */
     boolean nextRow() throws IOException, Failure {
-        while (stepsDone < stepCount) {
+        while (!hasEnded) {
             lines.readLine(LINE_BYTES_MAX);
             if (lines.bytes[lines.start] == '[' || takeEntry(entries.parse(lines.bytes, lines.start, lines.end))) {
                 if (columns == null) {
@@ -42,7 +43,7 @@ final class Cursor {
                 return true;
             }
         }
-        if (columns == null) {
+        if (columns == null || stepsDone < stepCount) {
             throw Json.malformed();
         }
         skipRest();
@@ -72,6 +73,7 @@ final class Cursor {
             skipRest();
             throw failure;
         }
+        hasEnded = type.equals("replication_index");
         return type.equals("row");
     }
 

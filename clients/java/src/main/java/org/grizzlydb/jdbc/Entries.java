@@ -31,7 +31,7 @@ final class Entries {
         String type = Json.text(object, "type", "");
         entry = new Entry(type, type.equals("step_begin") ? List.copyOf(Hrana.columns(object)) : null,
                 Json.get(object, "error"));
-        if (line != null && type.startsWith("step_")) {
+        if (line != null && !type.equals("row")) {
             if (known.size() == KNOWN_MAX) {
                 known.clear();
             }
