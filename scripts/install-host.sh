@@ -179,9 +179,10 @@ first_port() {
 # and these options. The supervisor cannot be asked, because this precedes the installation of the package.
 read_claims() {
 	local text
-	text=$(variables | sed '/^GRIZZLY_SET_/!d' && json_in "$1" && say "$2" && json_in "$data/cluster.json")
+	text=$(variables | sed '/^GRIZZLY_SET_/!d' && json_in "$1" && say "${2//--http-port[ =]/\"http_port\":}" &&
+		json_in "$data/cluster.json")
 	port='' prefix=''
-	if [[ $text =~ (GRIZZLY_SET_HTTP_PORT=|--http-port[\ =]|\"http_port\"[[:space:]]*:[[:space:]]*)([0-9]+) ]]; then
+	if [[ $text =~ (GRIZZLY_SET_HTTP_PORT=|\"http_port\"[[:space:]]*:[[:space:]]*)([0-9]+) ]]; then
 		port=$((10#${BASH_REMATCH[2]}))
 	elif [[ $2 =~ --peers[\ =]([^ ]+) ]]; then
 		port=$(first_port "${BASH_REMATCH[1]}")
@@ -293,9 +294,8 @@ check_claims() {
 			die "the ports $port to $((port + 331)) collide with those of $service, $its_port to $((its_port + 331))." \
 				"Nothing was changed. Run make-setup.sh${instance:+ --instance $instance} with a free :PORT after each of the --peers."
 		fi
-		if [[ -n $prefix && -n $its_prefix && $prefix != "$had_prefix" &&
-			($prefix/ == "$its_prefix"/* || $its_prefix/ == "$prefix"/*) ]]; then
-			die "the backups in $prefix would mix with those of $service in $its_prefix." \
+		if [[ -n $prefix && $prefix != "$had_prefix" && $prefix == "$its_prefix" ]]; then
+			die "the backups would mix with those of $service in $prefix." \
 				"Nothing was changed. Run make-setup.sh${instance:+ --instance $instance} with another --bucket."
 		fi
 	done

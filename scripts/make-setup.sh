@@ -145,8 +145,12 @@ place_instance() {
 	[[ $port != *$'\n'* ]] || usage_error "--peers: an instance has the same port on every host"
 	[ -n "$port" ] || port=$(free_port)
 	peers=$(IFS=, && say "${addresses[*]/%/:$port}")
-	# The prefix lies beside that of the first database, because a listing of that one would show a folder in it.
+}
+
+# Appends the instance's name to --bucket, unless that is the result of an earlier run, which would move the archive.
+name_prefix() {
 	bucket=${bucket%/}
+	[[ $bucket != *[-/]"$instance" ]] || ! has_setting archive.url "$bucket" || return 0
 	case $bucket in
 	s3://*/*) bucket+=$suffix ;;
 	s3://*) bucket+=/$instance ;;
@@ -289,6 +293,7 @@ draft_settings() {
 	fi
 	! has_setting archive.key_file "$etc/archive.key" || require_key archive.key 32
 	if [ -n "$bucket" ]; then
+		[ -z "$instance" ] || name_prefix
 		locate archive.key_file || set_archive key_file "$etc/archive.key"
 		[ -n "$credentials" ] || has_setting archive.credentials_file '?*' ||
 			warn "without --credentials, each host needs AWS's variables in /etc/default/grizzly$suffix"

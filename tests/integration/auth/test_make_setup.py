@@ -142,7 +142,7 @@ def an_instance_gets_its_own_ports_keys_and_prefix(ctx):
     assert json.loads(written("blog", "settings.json"))["archive"] == {
         "url": "s3://backups/shop-blog", "key_file": "/etc/grizzly-blog/archive.key",
         "credentials_file": "/etc/grizzly-blog/s3-credentials"}
-    for options in (*PEERS, *BUCKET), ():
+    for options in (*PEERS, *BUCKET), (), ("--bucket", "s3://backups/shop-blog"):
         assert "wrote" not in run_script(ctx, *options, "--instance=blog")
 
     # This name alone would give the port of blog.

@@ -13,6 +13,7 @@ from support.service_hosts import (copy_setup, home, instance_on, mount_empty_di
                                    stop_service, try_on, try_start_service, type_here, type_on)
 
 SHELL = "grizzly --data-dir /var/lib/grizzly%s '%s'"
+SINK = '"feed": {"sinks": [{"name": "a", "command": ["bridge", "--http-port=7000"]}]}'
 
 
 def files_of(host: Host) -> dict[pathlib.Path, bytes | None]:
@@ -29,9 +30,10 @@ def refuses(host: Host, words: str, commands: str) -> None:
 
 @scenario(start=False, timeout_s=120)
 def two_databases_keep_their_own_files_and_rows(ctx: Context) -> None:
+    """The first database archives to the bucket's root, so the instance's prefix lies in it."""
     (host,), store = Peers(ctx, 1), s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
     command = "scripts/make-setup.sh --peers %s --bucket %s --endpoint %s --credentials %s shop" % (
-        host.name, store.url("shop"), store.endpoint, store.credentials_file)
+        host.name, store.url("shop").removesuffix("/shop"), store.endpoint, store.credentials_file)
     type_here(ctx, "%s; %s --instance blog; sed -i s/5000/0/ shop/host*/settings.json" % (command, command))
     prepare_host(host)
     copy_setup(host, "shop/host-blog")
@@ -78,12 +80,12 @@ def ports_and_prefixes_of_other_databases_are_refused_before_the_package(ctx: Co
     for words, port, bucket in (("those of grizzly, 8080 to 8411", 8411, "s3://b/x"),
                                 ("those of grizzly@wiki, 9000 to 9331", 8669, "s3://b/x"),
                                 ("those of grizzly@mail, 10000", 10000, "s3://b/x"),
-                                ("those of grizzly in s3://b/shop.", 8412, "s3://b/shop/x"),
-                                ("those of grizzly@wiki in s3://b/w/a.", 8412, "s3://b/w"),
+                                ("those of grizzly in s3://b/shop.", 8412, "s3://b/shop"),
+                                ("those of grizzly@wiki in s3://b/w/a.", 8412, "s3://b/w/a/"),
                                 ("those of grizzly@mail in s3://c/blog.", 8412, "s3://c/blog"),
-                                ("is damaged", 8412, "s3://b/shop-blog"), ("is damaged", 8668, "s3://b/old-blog")):
+                                ("is damaged", 8412, "s3://b/shop/blog"), ("is damaged", 8668, "s3://b/old-blog")):
         (copy / "peers").write_text("%s:%d" % (host.name, port))
-        (copy / "settings.json").write_text('{"archive": {"url": "%s"}}' % bucket)
+        (copy / "settings.json").write_text('{"archive": {"url": "%s"}, %s}' % (bucket, SINK))
         refuses(host, words, "host-blog/install.sh")
     refuses(host, "files of the service grizzly@blog", "host-blog/install.sh --instance wiki")
     (copy / "instance").write_text("../blog\n")
