@@ -175,31 +175,34 @@ first_port() {
 	[[ ! $1 =~ (^|,)([^:,]+|\[[^,]*\]):([0-9]+)(,|$) ]] || say "$((10#${BASH_REMATCH[3]}))"
 }
 
-# read_claims SETTINGS OPTIONS: sets port and prefix to the http_port and archive.url that the service has with that file
-# and these options. The supervisor cannot be asked, because this precedes the installation of the package.
+# read_claims SETTINGS OPTIONS: sets port, read_port and prefix to the http_port, http_read_port and archive.url that the
+# service has with that file and these options. The supervisor cannot be asked, because it may not be installed yet.
 read_claims() {
 	local text
 	text=$(variables | sed '/^GRIZZLY_SET_/!d' && json_in "$1" && say "${2//--http-port[ =]/\"http_port\":}" &&
 		json_in "$data/cluster.json")
-	port='' prefix=''
+	port='' read_port=0 prefix=''
 	if [[ $text =~ (GRIZZLY_SET_HTTP_PORT=|\"http_port\"[[:space:]]*:[[:space:]]*)([0-9]+) ]]; then
 		port=$((10#${BASH_REMATCH[2]}))
 	elif [[ $2 =~ --peers[\ =]([^ ]+) ]]; then
 		port=$(first_port "${BASH_REMATCH[1]}")
 	fi
 	port=${port:-8080}
+	if [[ $text =~ (GRIZZLY_SET_HTTP_READ_PORT=|\"http_read_port\"[[:space:]]*:[[:space:]]*)([0-9]+) ]]; then
+		read_port=$((10#${BASH_REMATCH[2]}))
+	fi
 	if [[ $text =~ (GRIZZLY_SET_ARCHIVE_URL=|url\"[[:space:]]*:[[:space:]]*\")(s3://[A-Za-z0-9._/-]+) ]]; then
 		prefix=${BASH_REMATCH[2]%/}
 	fi
 }
 
-# Prints the service's name, and the port and prefix that it has now.
+# Prints the service's name, and the ports and prefix that it has now.
 installed_claims() {
-	local options settings='' port prefix
+	local options settings='' port read_port prefix
 	options=$(current_options)
 	[[ ! $options =~ --settings[\ =]([^ ]+) ]] || settings=${BASH_REMATCH[1]}
 	read_claims "$settings" "$options"
-	say "$unit $port $prefix"
+	say "$unit $port $read_port $prefix"
 }
 
 # ---- refusals, which come before any change
@@ -279,19 +282,34 @@ check_name() {
 	fi
 }
 
+# in_range PORT HTTP_PORT: whether a cluster with that http_port may use the port.
+in_range() {
+	(($2 <= $1 && $1 <= $2 + 331))
+}
+
 # A port or prefix that the service has already is not refused, so that its certificates can always be renewed.
+# Nodes share their read port, so a restarted one would also share that of another database without an error.
 check_claims() {
-	local options="--peers $peers" had_port='' had_prefix='' other service its_port its_prefix
+	local options="--peers $peers" had_port='' had_read_port=0 had_prefix=''
+	local other service its_port its_read_port its_prefix its_ports
 	! has_own_options || options="$(current_options) $options"
 	read_claims "$here/settings.json" "$options"
 	[[ -z $instance || $port == "$(first_port "$peers")" ]] ||
 		die "$unit has the port $port on this host, and must keep it. Nothing was changed." \
 			"Run make-setup.sh --instance $instance with that port after each of the --peers."
-	! is_in_use || read -r _ had_port had_prefix < <(installed_claims)
+	! is_in_use || read -r _ had_port had_read_port had_prefix < <(installed_claims)
 	for other in "${others[@]}"; do
-		read -r service its_port its_prefix < <(for_instance "$other" installed_claims)
-		if [ "$port" != "$had_port" ] && ((port <= its_port + 331 && its_port <= port + 331)); then
-			die "the ports $port to $((port + 331)) collide with those of $service, $its_port to $((its_port + 331))." \
+		read -r service its_port its_read_port its_prefix < <(for_instance "$other" installed_claims)
+		its_ports="$its_port to $((its_port + 331))"
+		((its_read_port == 0)) || its_ports+=" and $its_read_port"
+		if ((read_port != 0 && read_port != had_read_port)) &&
+			{ ((read_port == its_read_port)) || in_range "$read_port" "$its_port"; }; then
+			die "http_read_port $read_port is a port of $service, which has $its_ports." \
+				"Nothing was changed. Choose another one in settings.json."
+		fi
+		if [ "$port" != "$had_port" ] &&
+			{ in_range "$port" "$its_port" || in_range "$its_port" "$port" || in_range "$its_read_port" "$port"; }; then
+			die "the ports $port to $((port + 331)) collide with those of $service, $its_ports." \
 				"Nothing was changed. Run make-setup.sh${instance:+ --instance $instance} with a free :PORT after each of the --peers."
 		fi
 		if [[ -n $prefix && $prefix != "$had_prefix" && $prefix == "$its_prefix" ]]; then

@@ -74,12 +74,14 @@ def ports_and_prefixes_of_other_databases_are_refused_before_the_package(ctx: Co
     (home(host) / "default-wiki").write_text('GRIZZLY_OPTIONS="--http-port 9000"\nGRIZZLY_SET_ARCHIVE_URL=s3://b/w/a')
     (home(host) / "default-mail").write_text("")
     pathlib.Path(host.data_dir + "-mail/node1").mkdir(parents=True)
-    pathlib.Path(host.data_dir + "-mail/cluster.json").write_text('{"http_port": 10000, "archive.url": "s3://c/blog"}')
+    pathlib.Path(host.data_dir + "-mail/cluster.json").write_text(
+        '{"http_port": 10000, "http_read_port": 7070, "archive.url": "s3://c/blog"}')
     (home(host) / "default-wiki.old").write_text('GRIZZLY_OPTIONS="--http-port 8412"\n')
 
     for words, port, bucket in (("those of grizzly, 8080 to 8411", 8411, "s3://b/x"),
                                 ("those of grizzly@wiki, 9000 to 9331", 8669, "s3://b/x"),
                                 ("those of grizzly@mail, 10000", 10000, "s3://b/x"),
+                                ("those of grizzly@mail, 10000 to 10331 and 7070.", 7000, "s3://b/x"),
                                 ("those of grizzly in s3://b/shop.", 8412, "s3://b/shop"),
                                 ("those of grizzly@wiki in s3://b/w/a.", 8412, "s3://b/w/a/"),
                                 ("those of grizzly@mail in s3://c/blog.", 8412, "s3://c/blog"),
@@ -87,6 +89,9 @@ def ports_and_prefixes_of_other_databases_are_refused_before_the_package(ctx: Co
         (copy / "peers").write_text("%s:%d" % (host.name, port))
         (copy / "settings.json").write_text('{"archive": {"url": "%s"}, %s}' % (bucket, SINK))
         refuses(host, words, "host-blog/install.sh")
+    for read_port, service in (7070, "mail"), (9001, "wiki"):
+        (copy / "settings.json").write_text('{"http_read_port": %d}' % read_port)
+        refuses(host, "http_read_port %d is a port of grizzly@%s" % (read_port, service), "host-blog/install.sh")
     refuses(host, "files of the service grizzly@blog", "host-blog/install.sh --instance wiki")
     (copy / "instance").write_text("../blog\n")
     refuses(host, "has no name of an instance", "host-blog/install.sh")
