@@ -1,5 +1,6 @@
 import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertFalse;
+import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import java.sql.ResultSet;
@@ -52,5 +53,16 @@ public class StreamingTest extends Fixture {
         ResultSet saved = db.createStatement().executeQuery(sql);
         insert(1);
         fails("22003", () -> column(saved));
+    }
+
+    @Test
+    public void aLackOfMemoryEndsTheTransactionAndTheResult() throws SQLException {
+        db.setAutoCommit(false);
+        insert(1);
+        ResultSet rows = statement.executeQuery("VALUES (zeroblob(200000)), (zeroblob(20000000)), (1)");
+        assertThrows(OutOfMemoryError.class, () -> column(rows));
+        fails("40001", rows::next);
+        fails("40001", db::commit);
+        assertEquals("", committed());
     }
 }

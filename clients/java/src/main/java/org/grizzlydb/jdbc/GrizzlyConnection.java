@@ -280,7 +280,8 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
     public boolean isValid(int timeoutSeconds) throws SQLException {
         GrizzlyStatement.checkNotNegative(timeoutSeconds);
         try {
-            session().check(newCall(timeoutSeconds));
+            long timeoutMs = newCall(timeoutSeconds).timeoutMs;
+            session().check(new Call(timeoutMs, timeoutMs));
             return true;
         } catch (SQLException e) {
             GrizzlyDriver.LOGGER.log(Level.FINE, "the connection is not valid", e);

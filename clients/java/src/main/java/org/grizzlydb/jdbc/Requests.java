@@ -13,10 +13,8 @@ final class Requests {
     /** For what follows a failure. The program waits for its error meanwhile. */
     static final int CLEAN_UP_MS = 1000;
 
-    /** The server's own TIMEOUT should arrive first, because it tells the outcome. */
-    private static final int GRACE_MS = 2000;
-
     private final Transport transport;
+    private final LineReader lines = new LineReader(null);
     private final Entries entries = new Entries();
     private final int hostCount;
     /** 0 means no limit beyond that of each call. */
@@ -39,8 +37,7 @@ final class Requests {
     }
 
     /** The call runs until finish(). A pipeline finishes by itself. */
-    Cursor cursor(String kindPath, String body, Call call, boolean onlyReads, LineReader lines, int stepCount)
-            throws Failure {
+    Cursor cursor(String kindPath, String body, Call call, boolean onlyReads, int stepCount) throws Failure {
         try {
             String headers = onlyReads ? "Grizzly-Only-Reads: 1\r\n" : "";
             return new Cursor(post(kindPath + "/v3/cursor", headers, body, call), lines, entries, stepCount);
@@ -61,7 +58,7 @@ final class Requests {
 
     private InputStream post(String path, String headers, String body, Call call) throws Failure {
         String key = start(call);
-        long waitMs = Math.min(call.timeoutMs + GRACE_MS, networkTimeoutMs > 0 ? networkTimeoutMs : Integer.MAX_VALUE);
+        long waitMs = Math.min(call.waitMs, networkTimeoutMs > 0 ? networkTimeoutMs : Integer.MAX_VALUE);
         return transport.post(path, headers + "Grizzly-Timeout-Ms: " + call.timeoutMs + "\r\nGrizzly-Cancel-Key: "
                 + key + "\r\n", body, (int) waitMs);
     }
@@ -130,7 +127,7 @@ final class Requests {
     private void sendCancel(String key) throws Failure {
         Transport other = transport.copy();
         try {
-            other.post("/cancel", "", "{\"cancel_key\":\"" + key + "\"}", CLEAN_UP_MS + GRACE_MS);
+            other.post("/cancel", "", "{\"cancel_key\":\"" + key + "\"}", (int) new Call(CLEAN_UP_MS).waitMs);
         } finally {
             other.close();
         }

@@ -35,7 +35,6 @@ final class Session {
 
     private final ReentrantLock lock = new ReentrantLock();
     private final Requests requests;
-    private final LineReader lines = new LineReader(null);
     private volatile Mode mode;
     private String baton;
     /** The last baton from outside a transaction. */
@@ -67,34 +66,48 @@ final class Session {
         return isOpen || loss != null;
     }
 
+    private interface Action<T, E extends Exception> {
+        T run() throws E;
+    }
+
+    /** An unchecked exception, such as a lack of memory, leaves open how much was sent or read. */
+    private <T, E extends Exception> T locked(Call call, Action<T, E> action) throws E {
+        lock.lock();
+        try {
+            return action.run();
+        } catch (RuntimeException | Error e) {
+            abandonDownload(lose(requests.broken(new IOException(e)), call, false));
+            throw e;
+        } finally {
+            lock.unlock();
+        }
+    }
+
     // ---- queries
 
     /** Returns once the first rows have arrived. Without mayBegin, the query joins only an open transaction. */
     Rows query(Step step, Call call, boolean mayBegin) throws SQLException {
-        lock.lock();
-        try {
-            List<Step> steps = prepare(List.of(step), mayBegin && !mode.isAutoCommit());
-            for (int attempt = 1;; attempt++) {
-                Cursor cursor = null;
-                try {
-                    cursor = requests.cursor(mode.kindPath(), Hrana.cursor(baton, steps), call, !isOpen, lines,
-                            steps.size());
-                    return startDownload(cursor, call);
-                } catch (Failure failure) {
-                    if (!isOpen && failure.isRefusedAsRead()) {
-                        baton = outerBaton;
-                        Result result = execute(step, call);
-                        return new Rows(result.columns(), result.rows());
-                    }
-                    if (isOpen || !requests.isWorthRepeating(failure, attempt)) {
-                        throw cursor == null ? lose(failure, call, false)
-                                : fail(failure, call, steps.size() > 1 && cursor.stepsDone == 0, false);
-                    }
+        return locked(call, () -> sendQuery(prepare(List.of(step), mayBegin && !mode.isAutoCommit()), call));
+    }
+
+    private Rows sendQuery(List<Step> steps, Call call) throws SQLException {
+        for (int attempt = 1;; attempt++) {
+            Cursor cursor = null;
+            try {
+                cursor = requests.cursor(mode.kindPath(), Hrana.cursor(baton, steps), call, !isOpen, steps.size());
+                return startDownload(cursor, call);
+            } catch (Failure failure) {
+                if (!isOpen && failure.isRefusedAsRead()) {
                     baton = outerBaton;
+                    Result result = execute(steps.get(0), call);
+                    return new Rows(result.columns(), result.rows());
                 }
+                if (isOpen || !requests.isWorthRepeating(failure, attempt)) {
+                    throw cursor == null ? lose(failure, call, false)
+                            : fail(failure, call, steps.size() > 1 && cursor.stepsDone == 0, false);
+                }
+                baton = outerBaton;
             }
-        } finally {
-            lock.unlock();
         }
     }
 
@@ -148,28 +161,28 @@ final class Session {
 
     /** An error goes to the reader of the rows, who need not be the caller. */
     private void receive(Rows rows, Receiver receiver) {
-        lock.lock();
-        try {
-            Download current = download;
-            if (current == null || current.rows() != rows) {
-                return;
-            }
-            Failure failure = null;
-            try {
-                if (receiver.receive(current.cursor())) {
-                    return;
-                }
-            } catch (IOException e) {
-                failure = requests.broken(e);
-            } catch (Failure e) {
-                failure = e;
-            }
-            download = null;
-            requests.finish();
-            rows.detach(failure == null ? null : fail(failure, current.call(), false, false));
-        } finally {
-            lock.unlock();
+        Download current = download;
+        if (current != null && current.rows() == rows) {
+            locked(current.call(), () -> download == current && receive(current, receiver));
         }
+    }
+
+    /** Returns whether the download goes on. */
+    private boolean receive(Download current, Receiver receiver) {
+        Failure failure = null;
+        try {
+            if (receiver.receive(current.cursor())) {
+                return true;
+            }
+        } catch (IOException e) {
+            failure = requests.broken(e);
+        } catch (Failure e) {
+            failure = e;
+        }
+        requests.finish();
+        current.rows().detach(failure == null ? null : fail(failure, current.call(), false, false));
+        download = null;
+        return false;
     }
 
     private void finishDownload() {
@@ -182,28 +195,31 @@ final class Session {
         }
     }
 
+    private void abandonDownload(SQLException cause) {
+        if (download != null) {
+            download.rows().detach(cause);
+            download = null;
+        }
+    }
+
     // ---- other statements
 
     Result execute(Step step, Call call) throws SQLException {
-        lock.lock();
-        try {
-            Kind kind = step.sql().kind();
-            if (kind == Kind.COMMIT || kind == Kind.ROLLBACK) {
-                return end(step, call);
-            }
-            List<Result> results = new ArrayList<>();
-            // A pool sends its settings without a commit, and its idle connections must not hold the write lock.
-            boolean needsTransaction = !mode.isAutoCommit() && kind != Kind.BEGIN && kind != Kind.SETTING;
-            send(List.of(step), call, needsTransaction, false, results);
-            return results.get(0);
-        } finally {
-            lock.unlock();
+        Kind kind = step.sql().kind();
+        if (kind == Kind.COMMIT || kind == Kind.ROLLBACK) {
+            return locked(call, () -> end(step, call));
         }
+        // A pool sends its settings without a commit, and its idle connections must not hold the write lock.
+        boolean needsTransaction = !mode.isAutoCommit() && kind != Kind.BEGIN && kind != Kind.SETTING;
+        return locked(call, () -> send(List.of(step), call, needsTransaction, false, new ArrayList<>())).get(0);
     }
 
     /** Outside a transaction, all writes take effect or none does. Adds the results of those that remain in effect. */
     void executeWrites(List<Step> steps, Call call, List<Result> results) throws SQLException {
-        lock.lock();
+        locked(call, () -> sendWrites(steps, call, results));
+    }
+
+    private List<Result> sendWrites(List<Step> steps, Call call, List<Result> results) throws SQLException {
         boolean isAtomic = mode.isAutoCommit() && !isInTransaction() && steps.size() > 1;
         try {
             for (int start = 0, end; start < steps.size(); start = end) {
@@ -214,6 +230,7 @@ final class Session {
             if (isAtomic && isOpen) {
                 end(COMMIT, call);
             }
+            return results;
         } catch (SQLException e) {
             if (isAtomic) {
                 rollBack(Requests.CLEAN_UP_MS);
@@ -223,8 +240,6 @@ final class Session {
                 results.clear();
             }
             throw e;
-        } finally {
-            lock.unlock();
         }
     }
 
@@ -241,20 +256,19 @@ final class Session {
 
     /** Returns the columns of a statement without running it. */
     List<Column> describe(Sql sql, Call call) throws SQLException {
-        lock.lock();
-        try {
+        return locked(call, () -> {
             prepare(List.of(), false);
-            Response response = requests.pipeline(mode.kindPath(), Hrana.describe(baton, sql), call, 1);
-            baton = response.baton();
-            if (response.failure() != null) {
-                throw response.failure();
+            try {
+                Response response = requests.pipeline(mode.kindPath(), Hrana.describe(baton, sql), call, 1);
+                baton = response.baton();
+                if (response.failure() != null) {
+                    throw response.failure();
+                }
+                return response.results().get(0).columns();
+            } catch (Failure failure) {
+                throw fail(failure, call, false, false);
             }
-            return response.results().get(0).columns();
-        } catch (Failure failure) {
-            throw fail(failure, call, false, false);
-        } finally {
-            lock.unlock();
-        }
+        });
     }
 
     /** Checks that the statements may run, and puts a BEGIN before them if they need one. */
@@ -278,7 +292,8 @@ final class Session {
         return steps;
     }
 
-    private void send(List<Step> statements, Call call, boolean needsTransaction, boolean isAtomic,
+    /** Adds to the results, also before an error, and returns them. */
+    private List<Result> send(List<Step> statements, Call call, boolean needsTransaction, boolean isAtomic,
             List<Result> results) throws SQLException {
         boolean wasOpen = isOpen;
         List<Step> steps = prepare(statements, needsTransaction);
@@ -301,14 +316,16 @@ final class Session {
         Failure failure = response.failure();
         if (failure == null) {
             isOpen = !response.isAutocommit();
-        } else if (isAtomic && response.isAutocommit() && failure.isStatementError()) {
+            return results;
+        }
+        if (isAtomic && response.isAutocommit() && failure.isStatementError()) {
             isOpen = false;
             throw Errors.of(failure, false, call);
-        } else if (isOpen && response.isAutocommit() && (wasOpen || done > 0)) {
-            throw lose(failure, call, mayCommit);
-        } else {
-            throw fail(failure, call, isOpen && !wasOpen && done == 0, mayCommit);
         }
+        if (isOpen && response.isAutocommit() && (wasOpen || done > 0)) {
+            throw lose(failure, call, mayCommit);
+        }
+        throw fail(failure, call, isOpen && !wasOpen && done == 0, mayCommit);
     }
 
     // ---- the end of a transaction
@@ -431,10 +448,7 @@ final class Session {
     void close() {
         lock.lock();
         try {
-            if (download != null) {
-                download.rows().detach(Errors.create("the connection is closed", Errors.CLOSED));
-                download = null;
-            }
+            abandonDownload(Errors.create("the connection is closed", Errors.CLOSED));
             if (baton != null) {
                 requests.pipeline(mode.kindPath(), Hrana.close(baton), new Call(Requests.CLEAN_UP_MS), 0);
             }
