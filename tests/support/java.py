@@ -20,6 +20,8 @@ SCENARIOS_FOLDER = "tests/integration/java"
 NO_ASAN = "tests the JDBC driver, which is Java"
 # Short programs take half the CPU time without the optimizing compiler.
 SHORT_RUN = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData")
+# Only Debian's own JDK finds the native part of sqlite-jdbc by itself.
+NATIVE_PATH = "-Djava.library.path=" + os.pathsep.join(map(str, pathlib.Path("/usr/lib").glob("*/jni")))
 JUNIT = "org.junit.runner.JUnitCore"
 
 
@@ -68,7 +70,7 @@ def class_path(ctx: Context, folder: str = SCENARIOS_FOLDER) -> str:
 
 
 def java_command(ctx: Context, *words: object, folder: str = SCENARIOS_FOLDER) -> list[str]:
-    return ["java", *SHORT_RUN, "-ea", "-Dfile.encoding=UTF-8", "-Djava.io.tmpdir=" + ctx.directory,
+    return ["java", *SHORT_RUN, "-ea", "-Dfile.encoding=UTF-8", "-Djava.io.tmpdir=" + ctx.directory, NATIVE_PATH,
             "-cp", class_path(ctx, folder), *map(str, words)]
 
 
