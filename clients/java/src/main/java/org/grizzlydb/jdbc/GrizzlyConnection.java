@@ -27,9 +27,9 @@ import org.grizzlydb.jdbc.Hrana.Step;
 
 /** Turns JDBC's settings into the mode of a Session. A transaction begins with its first statement. */
 public final class GrizzlyConnection implements Connection, Unwrappable {
-    private static final Step BEGIN = Step.of(Sql.parse("BEGIN"));
-    private static final Step BEGIN_IMMEDIATE = Step.of(Sql.parse("BEGIN IMMEDIATE"));
-    private static final Step BEGIN_READONLY = Step.of(Sql.parse("BEGIN READONLY"));
+    private static final Step BEGIN = Step.parse("BEGIN");
+    private static final Step BEGIN_IMMEDIATE = Step.parse("BEGIN IMMEDIATE");
+    private static final Step BEGIN_READONLY = Step.parse("BEGIN READONLY");
 
     final Settings settings;
 
@@ -55,7 +55,7 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
         Settings settings = new Settings(url, properties == null ? new Properties() : properties, System.getenv());
         GrizzlyConnection connection = new GrizzlyConnection(settings);
         try {
-            connection.session.open(connection.newCall(timeoutSeconds), settings.hosts.size());
+            connection.session.open(connection.newCall(timeoutSeconds));
         } catch (SQLException e) {
             connection.close();
             throw e;
@@ -87,7 +87,7 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
         for (int i = 0; i < values.length; i++) {
             values[i] = Values.store(arguments[i], settings.dates);
         }
-        return new GrizzlyResultSet(null, session().query(Step.of(Sql.parse(sql), values), newCall(0), false),
+        return new GrizzlyResultSet(null, session().query(Step.parse(sql, values), newCall(0), false),
                 settings.dates, 0);
     }
 
@@ -150,14 +150,14 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
         }
     }
 
-    @Override public void commit() throws SQLException { control(Sql.COMMIT); }
-    @Override public void rollback() throws SQLException { control(Sql.ROLLBACK); }
+    @Override public void commit() throws SQLException { control(Step.COMMIT); }
+    @Override public void rollback() throws SQLException { control(Step.ROLLBACK); }
 
-    private void control(Sql sql) throws SQLException {
+    private void control(Step step) throws SQLException {
         if (!session().isInTransaction() && isAutoCommit) {
-            throw Errors.create(sql.text() + " needs a transaction, but auto-commit is on", "25P01");
+            throw Errors.create(step.sql().text() + " needs a transaction, but auto-commit is on", "25P01");
         }
-        session.execute(Step.of(sql), newCall(0));
+        session.execute(step, newCall(0));
     }
 
     /** Each has a name of its own in SQL, because a program may use one twice. */
@@ -194,7 +194,7 @@ public final class GrizzlyConnection implements Connection, Unwrappable {
         if (!(savepoint instanceof Mark mark) || mark.connection != this) {
             throw Errors.create("the savepoint is not one of this connection", "3B001");
         }
-        control(Sql.parse(verb + "jdbc_savepoint_" + mark.id));
+        control(Step.parse(verb + "jdbc_savepoint_" + mark.id));
     }
 
     @Override

@@ -10,6 +10,14 @@ import java.util.Map;
 final class Hrana {
     /** A statement with its arguments, as JSON. */
     record Step(Sql sql, String json) {
+        static final Step COMMIT = parse("COMMIT");
+        static final Step ROLLBACK = parse("ROLLBACK");
+
+        /** For the driver's own statements. */
+        static Step parse(String text, Object... arguments) {
+            return of(Sql.parse(text), arguments);
+        }
+
         static Step of(Sql sql, Object... arguments) {
             StringBuilder out = new StringBuilder(FIRST_CAPACITY);
             Json.quote(out.append("{\"sql\":"), sql.text()).append(",\"args\":[");

@@ -13,10 +13,11 @@ final class Requests {
     /** For what follows a failure. The program waits for its error meanwhile. */
     static final int CLEAN_UP_MS = 1000;
 
+    final int hostCount;
+
     private final Transport transport;
     private final LineReader lines = new LineReader(null);
     private final Entries entries = new Entries();
-    private final int hostCount;
     /** 0 means no limit beyond that of each call. */
     private volatile int networkTimeoutMs;
     /** The monitor guards these two, so that a cancellation cannot hit the call after the one that it was meant for. */

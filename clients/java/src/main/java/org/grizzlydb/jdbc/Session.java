@@ -26,8 +26,7 @@ final class Session {
     /** The proxy can repeat a COMMIT only if its response is below 1 MiB. */
     private static final int ATOMIC_STEPS_MAX = 3000;
     private static final int TURN_MS = 1000;
-    private static final Step COMMIT = Step.of(Sql.COMMIT);
-    private static final Step ROLLBACK = Step.of(Sql.ROLLBACK);
+    private static final Step PING = Step.parse("SELECT 1");
 
     /** What the program has chosen for its transactions. kindPath selects their kind together with begin. */
     record Mode(boolean isAutoCommit, boolean isReadOnly, Step begin, String kindPath) {
@@ -228,7 +227,7 @@ final class Session {
                 send(steps.subList(start, end), call, isAtomic || !mode.isAutoCommit(), isAtomic && isWhole, results);
             }
             if (isAtomic && isOpen) {
-                end(COMMIT, call);
+                end(Step.COMMIT, call);
             }
             return results;
         } catch (SQLException e) {
@@ -299,7 +298,7 @@ final class Session {
         List<Step> steps = prepare(statements, needsTransaction);
         int first = steps.size() - statements.size();
         if (isAtomic) {
-            steps.add(COMMIT);
+            steps.add(Step.COMMIT);
         }
         Kind last = steps.get(steps.size() - 1).sql().kind();
         boolean mayCommit = !isOpen && last != Kind.SETTING || last == Kind.COMMIT
@@ -390,7 +389,7 @@ final class Session {
             return;
         }
         try {
-            String body = Hrana.pipeline(last, List.of(ROLLBACK), false);
+            String body = Hrana.pipeline(last, List.of(Step.ROLLBACK), false);
             Response response = requests.pipeline(mode.kindPath(), body, new Call(timeoutMs), 1);
             if (response.isAutocommit()) {
                 baton = response.baton();
@@ -404,8 +403,8 @@ final class Session {
     // ---- the session itself
 
     /** A host that is cut off or paused still accepts connections, so each of several first gets a short turn. */
-    void open(Call call, int hostCount) throws SQLException {
-        for (int turn = 0; hostCount > 1 && turn < hostCount; turn++) {
+    void open(Call call) throws SQLException {
+        for (int turn = 0; requests.hostCount > 1 && turn < requests.hostCount; turn++) {
             try {
                 ping(new Call(Math.min(call.timeoutMs, TURN_MS)));
                 return;
@@ -437,7 +436,7 @@ final class Session {
 
     /** Asks on a stream of its own, so that an open or lost transaction stays as it is. */
     private void ping(Call call) throws Failure {
-        String body = Hrana.pipeline(null, List.of(Step.of(Sql.parse("SELECT 1"))), false);
+        String body = Hrana.pipeline(null, List.of(PING), false);
         Failure failure = requests.pipeline(mode.kindPath(), body, call, 1).failure();
         if (failure != null) {
             throw failure;

@@ -11,9 +11,6 @@ import java.util.Set;
  * @param isUpsert it has DO UPDATE, so it may change a row without inserting one
  */
 record Sql(String text, Kind kind, int parameterCount, boolean hasReturning, boolean isUpsert) {
-    static final Sql COMMIT = parse("COMMIT");
-    static final Sql ROLLBACK = parse("ROLLBACK");
-
     enum Kind {
         QUERY, INSERT, UPDATE_OR_DELETE, DDL, BEGIN, COMMIT, ROLLBACK, SAVEPOINT, RELEASE,
         /** It needs no transaction: SHOW, or a PRAGMA that only concerns the connection. */
