@@ -27,6 +27,14 @@ final class Commands {
         switch (line.split("[: ]")[0]) {
             case "jdbc" -> db = Database.connect(line);
             case "manual" -> db.setAutoCommit(false);
+            case "batch" -> {
+                try (Statement statement = db.createStatement()) {
+                    for (String sql : line.substring("batch".length()).split(";")) {
+                        statement.addBatch(sql);
+                    }
+                    statement.executeBatch();
+                }
+            }
             case "commit" -> db.commit();
             case "rollback" -> db.rollback();
             case "keys", "unasked" -> {

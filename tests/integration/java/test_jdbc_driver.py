@@ -27,6 +27,24 @@ def statements_and_transactions_work(c: Cluster, has_proxy: bool) -> None:
         run_junit(c, "StreamingTest", options=("-Xmx16m",), **variables)
 
 
+@scenario(timeout_s=120, replicas=0, no_asan=NO_ASAN)
+def a_batch_is_one_request(c: Cluster) -> None:
+    def record(request):
+        bodies.append(request.body)
+        return request.forward()
+
+    bodies = []
+    c.ok("CREATE TABLE t(a)")
+    with contextlib.closing(Proxy((c.address, c.port), record)) as between, talk_to_java(c, "Commands") as java:
+        for mode in jdbc_url(between.url), "manual":
+            assert java.ask(mode) == "ok"
+            bodies.clear()
+            assert java.ask("batch " + ";".join(["INSERT INTO t VALUES (1)"] * 100)) == "ok"
+            assert [body.count(b"INSERT") for body in bodies] == [100]
+        assert java.ask("commit") == "ok"
+    assert c.query("SELECT count(*) FROM t").value == 200
+
+
 def lose_response(request):
     request.forward()
 
