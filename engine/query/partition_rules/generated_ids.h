@@ -4,7 +4,7 @@
  * The writer of the partition that will store a row generates its id, so any log that has the row also has the id's
  * reservation. The count is in memory, where no rollback resets it. Before a batch commits, _grizzly_group.ids is
  * raised beyond it, by 1024 at a time. A new writer continues from there. Use these functions on the connection's
- * thread.
+ * thread. A stock of ids in the router would save a request, but the ids of one key would then no longer ascend.
  *
  * grizzly_id(table[, above]) returns a new id, which is larger than `above` if that is below GENERATED_IDS_JUMP_MAX.
  * With NULL for the table it only makes later ids larger; that needs a lock of the whole partition, or a dump's PRAGMA
