@@ -19,10 +19,8 @@ enum db_err sql_library_start(struct errmsg *em)
 	return DB_OK;
 }
 
-static int note_row(void *is_right, int count, char **values, char **names)
+static int note_row(void *is_right, int, char **values, char **)
 {
-	(void)count;
-	(void)names;
 	*(bool *)is_right = values[0] != NULL && strcmp(values[0], "1") == 0;
 	return 0;
 }

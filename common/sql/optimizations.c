@@ -42,12 +42,10 @@ static void set_off(sqlite3 *db, unsigned bits)
 	sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db, bits);
 }
 
-static int on_open(sqlite3 *db, char **message, const sqlite3_api_routines *api)
+static int on_open(sqlite3 *db, char **, const sqlite3_api_routines *)
 {
 	unsigned bits = 0;
 
-	(void)message;
-	(void)api;
 	for (size_t i = 0; i < FAULTY_COUNT; i++)
 		bits |= faulty[i].bit;
 	set_off(db, bits);

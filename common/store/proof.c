@@ -106,12 +106,11 @@ struct comparison {
 	struct buf differences;
 };
 
-static enum copy_verdict take_sums(void *arg, unsigned node, const uint8_t *bytes, size_t len)
+static enum copy_verdict take_sums(void *arg, unsigned, const uint8_t *bytes, size_t len)
 {
 	struct comparison *c = arg;
 	size_t at;
 
-	(void)node;
 	for (at = 0; at + 8 <= len && c->request.number <= c->tip.db_size_pages; at += 8) {
 		struct difference d = {.pgno = (uint32_t)c->request.number++};
 

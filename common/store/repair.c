@@ -167,11 +167,10 @@ struct wanted {
 	uint8_t *out;
 };
 
-static enum copy_verdict take_page(void *arg, unsigned node, const uint8_t *bytes, size_t len)
+static enum copy_verdict take_page(void *arg, unsigned, const uint8_t *bytes, size_t len)
 {
 	const struct wanted *w = arg;
 
-	(void)node;
 	if (len != WAL_PAGE_SIZE || checksum_page((uint32_t)w->request.number, bytes) != w->request.detail)
 		return w->otherwise;
 	memcpy(w->out, bytes, WAL_PAGE_SIZE);

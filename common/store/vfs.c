@@ -112,17 +112,13 @@ static int scratch_file_size(sqlite3_file *file, sqlite3_int64 *size)
 	return SQLITE_OK;
 }
 
-static int scratch_file_control(sqlite3_file *file, int op, void *arg)
+static int scratch_file_control(sqlite3_file *, int, void *)
 {
-	(void)file;
-	(void)op;
-	(void)arg;
 	return SQLITE_NOTFOUND;
 }
 
-static int scratch_file_characteristics(sqlite3_file *file)
+static int scratch_file_characteristics(sqlite3_file *)
 {
-	(void)file;
 	return SQLITE_IOCAP_SAFE_APPEND | SQLITE_IOCAP_POWERSAFE_OVERWRITE | SQLITE_IOCAP_UNDELETABLE_WHEN_OPEN;
 }
 
@@ -176,26 +172,19 @@ static int vfs_open(sqlite3_vfs *methods, const char *name, sqlite3_file *file, 
 	return SQLITE_CANTOPEN;
 }
 
-static int vfs_delete(sqlite3_vfs *methods, const char *name, int sync_dir)
+static int vfs_delete(sqlite3_vfs *, const char *, int)
 {
-	(void)methods;
-	(void)name;
-	(void)sync_dir;
 	return SQLITE_OK; /* nothing that SQLite believes to have created exists */
 }
 
-static int vfs_access(sqlite3_vfs *methods, const char *name, int flags, int *result)
+static int vfs_access(sqlite3_vfs *, const char *, int, int *result)
 {
-	(void)methods;
-	(void)name;
-	(void)flags;
 	*result = 0; /* no journal and no write-ahead log on disk, ever */
 	return SQLITE_OK;
 }
 
-static int vfs_full_pathname(sqlite3_vfs *methods, const char *name, int size, char *out)
+static int vfs_full_pathname(sqlite3_vfs *, const char *name, int size, char *out)
 {
-	(void)methods;
 	return snprintf(out, (size_t)size, "%s", name) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
@@ -225,11 +214,8 @@ static int vfs_current_time_ms(sqlite3_vfs *methods, sqlite3_int64 *julian_ms)
 	return SQLITE_OK;
 }
 
-static int vfs_last_error(sqlite3_vfs *methods, int size, char *out)
+static int vfs_last_error(sqlite3_vfs *, int, char *)
 {
-	(void)methods;
-	(void)size;
-	(void)out;
 	return 0;
 }
 

@@ -301,10 +301,8 @@ static int db_truncate(sqlite3_file *file, sqlite3_int64 size)
 	return SQLITE_OK;
 }
 
-int vfs_file_no_op(sqlite3_file *file, int flags)
+int vfs_file_no_op(sqlite3_file *, int)
 {
-	(void)file;
-	(void)flags;
 	return SQLITE_OK;
 }
 
@@ -367,9 +365,8 @@ static int db_unlock(sqlite3_file *file, int level)
 	return SQLITE_OK;
 }
 
-int vfs_file_check_lock(sqlite3_file *file, int *locked)
+int vfs_file_check_lock(sqlite3_file *, int *locked)
 {
-	(void)file;
 	*locked = 0; /* there is one writer, and it is not asking about itself */
 	return SQLITE_OK;
 }
@@ -453,15 +450,13 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 	}
 }
 
-int vfs_file_sector_size(sqlite3_file *file)
+int vfs_file_sector_size(sqlite3_file *)
 {
-	(void)file;
 	return WAL_PAGE_SIZE;
 }
 
-static int db_characteristics(sqlite3_file *file)
+static int db_characteristics(sqlite3_file *)
 {
-	(void)file;
 	return SQLITE_IOCAP_ATOMIC | SQLITE_IOCAP_SAFE_APPEND | SQLITE_IOCAP_SEQUENTIAL |
 	       SQLITE_IOCAP_POWERSAFE_OVERWRITE | SQLITE_IOCAP_UNDELETABLE_WHEN_OPEN;
 }
@@ -504,11 +499,8 @@ static int db_fetch(sqlite3_file *file, sqlite3_int64 at, int len, void **page)
 	return SQLITE_OK;
 }
 
-static int db_unfetch(sqlite3_file *file, sqlite3_int64 at, void *page)
+static int db_unfetch(sqlite3_file *, sqlite3_int64, void *)
 {
-	(void)file;
-	(void)at;
-	(void)page;
 	return SQLITE_OK;
 }
 

@@ -32,9 +32,8 @@ int stand_in_declare(sqlite3 *db, sqlite3 *source, const struct sql_table *t, st
 	return rc == SQLITE_OK ? sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS) : rc;
 }
 
-int stand_in_disconnect(sqlite3_vtab *table)
+int stand_in_disconnect(sqlite3_vtab *)
 {
-	(void)table;
 	return SQLITE_OK;
 }
 
@@ -74,15 +73,13 @@ static void finish_nothing(sqlite3_context *context)
 	sqlite3_result_error(context, "the probe lacks this function", -1);
 }
 
-static void call_nothing(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void call_nothing(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc, (void)argv;
 	finish_nothing(context);
 }
 
-static int compare_nothing(void *guesses, int a_len, const void *a, int b_len, const void *b)
+static int compare_nothing(void *guesses, int, const void *, int, const void *)
 {
-	(void)a_len, (void)a, (void)b_len, (void)b;
 	if (guesses != NULL)
 		++*(uint64_t *)guesses;
 	return 0;

@@ -24,14 +24,11 @@ struct nothing_cursor {
 	int64_t rows_left;
 };
 
-static int nothing_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int nothing_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
 	struct nothing_table *table = rc == SQLITE_OK ? calloc(1, sizeof(*table)) : NULL;
 
-	(void)argc;
-	(void)argv;
-	(void)error;
 	if (table != NULL)
 		table->counters = aux;
 	*out = (sqlite3_vtab *)table;
@@ -44,16 +41,14 @@ static int nothing_disconnect(sqlite3_vtab *table)
 	return SQLITE_OK;
 }
 
-static int nothing_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
+static int nothing_best_index(sqlite3_vtab *, sqlite3_index_info *info)
 {
-	(void)table;
 	info->estimatedRows = 0;
 	return SQLITE_OK;
 }
 
-static int nothing_open(sqlite3_vtab *table, sqlite3_vtab_cursor **out)
+static int nothing_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	(void)table;
 	*out = calloc(1, sizeof(struct nothing_cursor));
 	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
@@ -64,12 +59,8 @@ static int nothing_close(sqlite3_vtab_cursor *cursor)
 	return SQLITE_OK;
 }
 
-static int nothing_filter(sqlite3_vtab_cursor *cursor, int number, const char *text, int argc, sqlite3_value **argv)
+static int nothing_filter(sqlite3_vtab_cursor *cursor, int, const char *, int, sqlite3_value **)
 {
-	(void)number;
-	(void)text;
-	(void)argc;
-	(void)argv;
 	((struct nothing_cursor *)cursor)->rows_left = ((struct nothing_table *)cursor->pVtab)->counters->virtual_rows;
 	return SQLITE_OK;
 }
@@ -85,11 +76,8 @@ static int nothing_next(sqlite3_vtab_cursor *cursor)
 	return SQLITE_OK;
 }
 
-static int nothing_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int column)
+static int nothing_column(sqlite3_vtab_cursor *, sqlite3_context *, int)
 {
-	(void)cursor;
-	(void)context;
-	(void)column;
 	return SQLITE_OK;
 }
 
@@ -99,12 +87,8 @@ static int nothing_rowid(sqlite3_vtab_cursor *cursor, sqlite3_int64 *rowid)
 	return SQLITE_OK;
 }
 
-static int nothing_update(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)
+static int nothing_update(sqlite3_vtab *, int, sqlite3_value **, sqlite3_int64 *)
 {
-	(void)table;
-	(void)argc;
-	(void)argv;
-	(void)rowid;
 	return SQLITE_OK;
 }
 
@@ -161,24 +145,18 @@ void counters_restore(struct counters *c, const struct counter_values *before)
 		counters_set(c, before);
 }
 
-static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void changes(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc;
-	(void)argv;
 	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).changes);
 }
 
-static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void last_insert_rowid(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc;
-	(void)argv;
 	sqlite3_result_int64(context, last_rowid(sqlite3_user_data(context)));
 }
 
-static void total_changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void total_changes(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc;
-	(void)argv;
 	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).total_changes);
 }
 

@@ -212,9 +212,8 @@ static void result_error(sqlite3_context *context, const char *message, int len)
 
 static const sqlite3_api_routines *_Atomic original_routines;
 
-static int receive_routines(sqlite3 *db, char **error, const sqlite3_api_routines *original)
+static int receive_routines(sqlite3 *, char **, const sqlite3_api_routines *original)
 {
-	(void)db, (void)error;
 	original_routines = original;
 	return SQLITE_OK;
 }

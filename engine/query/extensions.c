@@ -96,11 +96,10 @@ static bool are_hooked(const struct extensions *x, struct buf *hooked)
 }
 
 /* An extension may run SQL as it is loaded, so this is a valid order. */
-static int compare_folded(void *arg, int a_len, const void *a, int b_len, const void *b)
+static int compare_folded(void *, int a_len, const void *a, int b_len, const void *b)
 {
 	const int order = sqlite3_strnicmp(a, b, MIN(a_len, b_len));
 
-	(void)arg;
 	return order != 0 ? order : a_len - b_len;
 }
 

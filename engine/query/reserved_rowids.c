@@ -492,14 +492,13 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	return is_taken ? STEP_REFUSED : rc;
 }
 
-static void on_key(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void on_key(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct query_conn *c = sqlite3_user_data(context);
 	struct running_insert *in = &c->rowids.insert;
 	int64_t rowid = 0;
 	int rc;
 
-	(void)argc;
 	sqlite3_result_value(context, argv[0]);
 	if (in->table == NULL || sqlite3_value_numeric_type(argv[0]) != SQLITE_NULL)
 		in->last = MAX(in->last, sqlite3_value_int64(argv[0]));

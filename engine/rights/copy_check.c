@@ -161,11 +161,10 @@ static bool try_names(struct copy_check *k, const struct copy_statement *s, name
 	return try_text(k, s, true, act, text_cost);
 }
 
-static bool add_if_permitted(struct copy_check *k, const struct copy_statement *s, const char *name, uint64_t text_cost)
+static bool add_if_permitted(struct copy_check *k, const struct copy_statement *, const char *name, uint64_t text_cost)
 {
 	int rc;
 
-	(void)s;
 	if (!is_permitted(k, name) || !spend(k, COST_OF_A_TABLE))
 		return false;
 	rc = schema_copy_add(k->copy, name, k->always_allows_read(k->arg, name));

@@ -77,11 +77,10 @@ size_t schema_copy_bytes(const struct schema_copy *copy)
 
 /* ---- virtual tables and table-valued functions */
 
-static int connect_module(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int connect_module(sqlite3 *db, void *arg, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	struct copied_module *m = arg;
 
-	(void)argc, (void)argv, (void)error;
 	*out = &m->base;
 	return stand_in_declare(db, m->copy->source, &m->table,
 				(struct stand_in_options){.schema = "main", .key_cid = -1});
@@ -97,9 +96,8 @@ static int plan_read(sqlite3_vtab *table, sqlite3_index_info *plan)
 }
 
 /* SQLite prepares a write only if the module has this method. */
-static int refuse_update(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)
+static int refuse_update(sqlite3_vtab *, int, sqlite3_value **, sqlite3_int64 *)
 {
-	(void)table, (void)argc, (void)argv, (void)rowid;
 	return SQLITE_READONLY;
 }
 

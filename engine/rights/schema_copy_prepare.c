@@ -82,11 +82,10 @@ static int set_missing(struct copy_statement *s, const char *name)
 	return s->missing != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
 
-static int connect_suspect(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int connect_suspect(sqlite3 *, void *arg, int, const char *const *, sqlite3_vtab **, char **)
 {
 	struct copy_statement *s = arg;
 
-	(void)db, (void)argc, (void)argv, (void)out, (void)error;
 	s->uses_suspect = true;
 	return SQLITE_ERROR;
 }

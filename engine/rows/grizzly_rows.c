@@ -27,16 +27,13 @@ static struct rows_cursor *cursor_of(sqlite3_vtab_cursor *base)
 	return CONTAINER_OF(base, struct rows_cursor, base);
 }
 
-static int rows_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int rows_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	const int columns = *(const int *)aux;
 	struct rows_table *table;
 	struct buf create = {0};
 	int rc = SQLITE_NOMEM, i;
 
-	(void)argc;
-	(void)argv;
-	(void)error;
 	buf_puts(&create, "CREATE TABLE x(");
 	for (i = 0; i < columns; i++)
 		buf_printf(&create, "c%d,", i);
@@ -83,11 +80,10 @@ static int rows_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
 	return SQLITE_OK;
 }
 
-static int rows_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
+static int rows_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
 	struct rows_cursor *c = calloc(1, sizeof(*c));
 
-	(void)base;
 	if (c == NULL)
 		return SQLITE_NOMEM;
 	*out = &c->base;
@@ -122,13 +118,11 @@ static int rows_next(sqlite3_vtab_cursor *base)
 	return SQLITE_ERROR;
 }
 
-static int rows_filter(sqlite3_vtab_cursor *base, int index, const char *name, int argc, sqlite3_value **argv)
+static int rows_filter(sqlite3_vtab_cursor *base, int, const char *, int argc, sqlite3_value **argv)
 {
 	struct rows_cursor *c = cursor_of(base);
 	const void *bytes = sqlite3_value_blob(argv[0]);
 
-	(void)index;
-	(void)name;
 	rows_reader_free(c->reader);
 	*c = (struct rows_cursor){.base = *base, .result = -1, .wanted = argc > 1 ? sqlite3_value_int64(argv[1]) : 0};
 	if ((c->reader = rows_reader_open(bytes, (size_t)sqlite3_value_bytes(argv[0]))) == NULL)

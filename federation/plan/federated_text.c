@@ -143,20 +143,18 @@ void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref)
 		sql_put_identifier(out, ref->table, ref->table_len);
 }
 
-void federated_ref_put_shipped(void *arg, struct buf *out, const struct federated_ref *ref)
+void federated_ref_put_shipped(void *, struct buf *out, const struct federated_ref *ref)
 {
-	(void)arg;
 	buf_puts(out, "main.");
 	sql_put_identifier(out, ref->table, ref->table_len);
 	if (ref->quoted.kind == SQL_TOKEN_QUOTED && !ref->has_arguments)
 		federated_ref_put_alias(out, ref);
 }
 
-void federated_ref_put_local(void *arg, struct buf *out, const struct federated_ref *ref)
+void federated_ref_put_local(void *, struct buf *out, const struct federated_ref *ref)
 {
 	struct buf name = {0};
 
-	(void)arg;
 	buf_puts(&name, ref->address);
 	buf_put_u8(&name, '@');
 	buf_put(&name, ref->table, ref->table_len);

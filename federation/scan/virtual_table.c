@@ -51,16 +51,13 @@ static struct remote_cursor *cursor_of(sqlite3_vtab_cursor *base)
 
 /* ---- connecting */
 
-static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int table_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	struct remote_table *table = aux;
 	struct vtab *vtab = calloc(1, sizeof(*vtab));
 	struct buf create = {0};
 	int rc;
 
-	(void)argc;
-	(void)argv;
-	(void)error;
 	remote_schema_put_create(&create, table->schema, table->schema->column_count);
 	if (vtab == NULL || create.failed)
 		rc = SQLITE_NOMEM;
@@ -224,11 +221,10 @@ static const struct query_value *remote_cursor_values(struct remote_cursor *c)
 
 /* ---- cursors */
 
-static int table_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
+static int table_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
 	struct remote_cursor *c = calloc(1, sizeof(*c));
 
-	(void)base;
 	if (c == NULL)
 		return SQLITE_NOMEM;
 	*out = &c->base;
@@ -384,7 +380,7 @@ static uint64_t take_limit(const struct remote_shape *shape, sqlite3_value **arg
 	return limit < 0 ? UINT64_MAX : (uint64_t)limit + (uint64_t)(offset > 0 ? offset : 0);
 }
 
-static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, int argc, sqlite3_value **argv)
+static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *, int, sqlite3_value **argv)
 {
 	struct remote_cursor *c = cursor_of(base);
 	struct remote_query *q = table_of(base->pVtab)->query;
@@ -394,8 +390,6 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, i
 	bool empty = false;
 	int rc;
 
-	(void)label;
-	(void)argc;
 	rc = arguments != NULL ? take_arguments(scan, argv, arguments, &empty) : SQLITE_NOMEM;
 	if (rc == SQLITE_OK && empty)
 		remote_cursor_clear(c);

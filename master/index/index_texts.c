@@ -29,12 +29,10 @@ void index_texts_fini(struct index_texts *t)
 /* ---- the client's statement */
 
 /* SQLite's authorizer callback: notes the names in CREATE INDEX and DROP INDEX. */
-static int on_action(void *arg, int action, const char *name, const char *table, const char *schema,
-		     const char *trigger)
+static int on_action(void *arg, int action, const char *name, const char *table, const char *schema, const char *)
 {
 	struct index_texts *t = arg;
 
-	(void)trigger;
 	if ((action == SQLITE_CREATE_INDEX || action == SQLITE_DROP_INDEX) && strcmp(schema, "main") == 0 &&
 	    t->table == NULL) {
 		t->result.name = sqlite3_mprintf("%s", name);

@@ -7,13 +7,11 @@
 #include "common/store/adoption/adoption.h"
 #include "engine/query/feed/capture.h"
 
-static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
-		   sqlite3_int64 new_rowid)
+static void on_row(void *arg, sqlite3 *, int op, const char *schema, const char *table, sqlite3_int64, sqlite3_int64)
 {
 	struct table_watch *watch = arg;
 	struct schema_object *object;
 
-	(void)db, (void)old_rowid, (void)new_rowid;
 	if (table == watch->last_written)
 		return;
 	watch->last_written = op != SQLITE_DROP_TABLE ? table : NULL; /* That name's memory may soon hold another. */

@@ -19,14 +19,13 @@ struct stand_in {
 
 /* ---- the virtual table */
 
-static int connect_table(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **message)
+static int connect_table(sqlite3 *db, void *arg, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	struct stand_in *s = arg;
 	struct stand_in_options options = {.schema = s->schema, .key_cid = -1};
 	struct sql_table t;
 	int rc = sql_table_read_columns(&t, s->source, s->schema != NULL ? s->schema : "main", s->name);
 
-	(void)argc, (void)argv, (void)message;
 	if (s->table != NULL) {
 		options.key_cid = s->table->key_cid;
 		options.key_affinity = s->table->affinity;
@@ -109,9 +108,8 @@ static int add_module(const struct installer *in, const char *prefix, const char
 	return rc;
 }
 
-static int add_table_function(const struct installer *in, sqlite3_stmt *row, const char *name)
+static int add_table_function(const struct installer *in, sqlite3_stmt *, const char *name)
 {
-	(void)row;
 	return add_module(in, "", NULL, name, strcmp(name, "vector_top_k") == 0 ? PROBE_SCAN_VECTORS : 0);
 }
 

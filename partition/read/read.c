@@ -25,10 +25,8 @@
 #include "partition/read/program.h"
 #include "partition/read/table_schema.h"
 
-static void refuse_owns(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void refuse_owns(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc;
-	(void)argv;
 	sqlite3_result_error(context,
 			     "only a partition can compute grizzly_owns(); call it in the WHERE of a split SELECT", -1);
 }
@@ -259,10 +257,8 @@ struct read_call {
 	struct query_error *error;
 };
 
-static bool refuse_piece(void *arg, struct buf *piece)
+static bool refuse_piece(void *, struct buf *)
 {
-	(void)arg;
-	(void)piece;
 	return false;
 }
 

@@ -223,9 +223,8 @@ static void finish(struct slow_fill *fill)
 	job->done(job);
 }
 
-static bool run_on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+static bool run_on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *)
 {
-	(void)sink;
 	run(CONTAINER_OF(fill, struct execute, fill), c);
 	return true;
 }

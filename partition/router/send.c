@@ -392,12 +392,10 @@ static void try_step(struct step_call *call)
 	}
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
 	struct step_call *call = arg;
 
-	(void)fd;
-	(void)what;
 	if (call->fetch != NULL && is_cancelled(call)) {
 		front_fetch_cancel(call->fetch);
 	} else if (call->fetch != NULL) {

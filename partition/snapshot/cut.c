@@ -331,13 +331,11 @@ static enum query_code resume(struct reading *r, const struct catalog *catalog)
 	return run_round(r, STEP_KIND_CUT, to);
 }
 
-static bool send_releases(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+static bool send_releases(struct slow_fill *fill, struct query_conn *, const struct query_sink *)
 {
 	struct cut *cut = CONTAINER_OF(fill, struct cut, release);
 	struct reading r;
 
-	(void)c;
-	(void)sink;
 	cut->keep_ms = 0;
 	reading_init(&r, cut, NULL, &(struct query_read_limits){.deadline_ms = UINT64_MAX}, &fill->error);
 	run_round(&r, STEP_KIND_CUT, cut->holders); /* It cannot fail, because no partition is needed. */

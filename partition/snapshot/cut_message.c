@@ -39,12 +39,11 @@ static bool read_response(const struct call *call, uint64_t row[CUT_COLUMNS])
 	return ok;
 }
 
-static void on_end(void *arg, enum db_err err, const struct errmsg *em)
+static void on_end(void *arg, enum db_err err, const struct errmsg *)
 {
 	struct call *call = arg;
 	uint64_t row[CUT_COLUMNS];
 
-	(void)em;
 	if (call->done != NULL)
 		call->done(call->arg, call->partition, err == DB_OK && read_response(call, row) ? row : NULL);
 	buf_fini(&call->response);

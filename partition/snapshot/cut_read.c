@@ -126,12 +126,11 @@ static void end_backup_cut(struct slow_fill *fill)
 	free(CONTAINER_OF(fill, struct backup_cut, fill));
 }
 
-void frontend_on_backup_cut(void *arg, struct http_request *http)
+void frontend_on_backup_cut(void *, struct http_request *http)
 {
 	struct backup_cut *b = calloc(1, sizeof(*b));
 	struct front_request req = {0};
 
-	(void)arg;
 	front_request_init(&req, http, 0);
 	if (b == NULL || http_stream_create(&b->fill.stream, http, 200, "application/json") != DB_OK) {
 		free(b);

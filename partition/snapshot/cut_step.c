@@ -157,9 +157,8 @@ static void answer_row(struct front_request *req, uint64_t row[CUT_COLUMNS])
 	front_request_free(req);
 }
 
-static void on_raised(void *arg, unsigned partition, struct step_reply *reply)
+static void on_raised(void *arg, unsigned, struct step_reply *reply)
 {
-	(void)partition;
 	if (reply->status == STEP_STATUS_OK)
 		front_request_dispatch(arg);
 	else

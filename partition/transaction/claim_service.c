@@ -51,11 +51,10 @@ struct question {
 	uint64_t id;
 };
 
-static void on_status(void *arg, unsigned partition, struct step_reply *reply)
+static void on_status(void *arg, unsigned, struct step_reply *reply)
 {
 	struct question *q = arg;
 
-	(void)partition;
 	if (reply->status == STEP_STATUS_ABORTED)
 		group_claimants_release(q->all, q->id, false);
 	else

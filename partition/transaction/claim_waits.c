@@ -129,11 +129,10 @@ static void wait_until_repeat(struct group_txn *t)
 }
 
 /* Each cycle over partitions has a member with claims in several. */
-static void on_check(void *arg, unsigned partition, struct step_reply *reply)
+static void on_check(void *arg, unsigned, struct step_reply *)
 {
 	struct group_txn *t = arg;
 
-	(void)partition, (void)reply;
 	if (!keep_waiting(t))
 		return;
 	if (partition_set_count(t->claims.partitions) > 1)
@@ -157,11 +156,10 @@ static void yield_other_partitions(struct group_txn *t)
 	}
 }
 
-static void on_probed(void *arg, unsigned partition, struct step_reply *reply)
+static void on_probed(void *arg, unsigned, struct step_reply *reply)
 {
 	struct group_txn *t = arg;
 
-	(void)partition;
 	step_reply_fini(reply);
 	if (reply->status != STEP_STATUS_BLOCKED) { /* The next attempt reports an error. */
 		end_wait(t);

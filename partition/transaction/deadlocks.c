@@ -105,13 +105,11 @@ static void schedule(struct group_txn *t, uint64_t ms)
 		log_error("cannot add a timer: a deadlock may last for query.turn_ms");
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
 	struct group_txn *t = arg;
 	const uint64_t waited_ms = (clock_mono_us() - t->op.round_us) / 1000;
 
-	(void)fd;
-	(void)what;
 	schedule(t, PAUSE_MS_MIN + waited_ms / 4);
 	if (t->commit.keeps_locks)
 		search(t->op.call->worker, t->catalog, false);

@@ -58,12 +58,10 @@ static void respond(struct group_write *w)
 
 /* ---- CREATE INDEX returns when no partition has the note any more (noted_index.c) */
 
-static void search_notes(evutil_socket_t fd, short what, void *arg)
+static void search_notes(evutil_socket_t, short, void *arg)
 {
 	struct group_write *w = arg;
 
-	(void)fd;
-	(void)what;
 	partition_search(&w->search, w->req, group_txn_catalog(w->txn), "SELECT 1 FROM _grizzly_indexes", "");
 }
 

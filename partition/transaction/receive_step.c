@@ -113,11 +113,10 @@ static void count_bundled(struct bundle *b)
 	free(b);
 }
 
-static void on_bundled(void *arg, unsigned partition, struct step_reply *reply)
+static void on_bundled(void *arg, unsigned, struct step_reply *reply)
 {
 	struct bundled *s = arg;
 
-	(void)partition;
 	s->may_have_run = reply->error.outcome_unknown;
 	if (reply->status != STEP_STATUS_FAILED || front_status_settles(query_code_http_status(reply->error.code)))
 		step_reply_encode_head(&s->reply, reply);
@@ -237,14 +236,13 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 	return QUERY_OK;
 }
 
-void frontend_on_step(void *arg, struct http_request *http)
+void frontend_on_step(void *, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	const char *left = http_request_header(http, FORWARDED_TIMEOUT_HEADER);
 	struct front_request *req = calloc(1, sizeof(*req));
 	struct query_error error;
 
-	(void)arg;
 	if (req == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 	} else if (parse(req, http, frontend_get_options(w->frontend)->config, &error) != QUERY_OK) {

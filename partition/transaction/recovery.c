@@ -148,12 +148,11 @@ static void on_failure(struct inquiry *q, const struct query_error *error)
 	rest(q);
 }
 
-static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+static void on_reply(void *arg, unsigned, struct step_reply *reply)
 {
 	struct inquiry *q = arg;
 	enum step_status status = reply->status;
 
-	(void)partition;
 	step_reply_fini(reply);
 	if (q->asked == STEP_KIND_STATUS) {
 		on_status(q, status == STEP_STATUS_OK, reply->stamp == STATUS_ACTIVE);
@@ -364,15 +363,13 @@ static void schedule(struct recovery *r, unsigned ms)
 		log_error("cannot add a timer: transactions over partitions may keep their locks");
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
 	struct recovery *r = arg;
 	uint64_t now_ms = clock_mono_ms();
 	unsigned pause_ms;
 	bool is_master, has_claimants;
 
-	(void)fd;
-	(void)what;
 	log_set_request_id(NULL);
 	pause_ms = heartbeat_tick(&r->heartbeat);
 	is_master = is_in_charge(r);

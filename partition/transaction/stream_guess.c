@@ -51,13 +51,12 @@ static void finish(struct guess_call *c, bool keeps_locks)
 
 /* ---- the new cut */
 
-static bool repeat_reads(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
+static bool repeat_reads(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *)
 {
 	struct guess_call *c = CONTAINER_OF(fill, struct guess_call, fill);
 	const struct query_read_limits limits = {.deadline_ms = c->call.deadline_ms, .cancelled = c->call.cancelled};
 	struct query_error error;
 
-	(void)sink;
 	c->cut = cut_create(c->h->req->worker->frontend, CUT_ON_MASTER);
 	for (struct stream_read *read = c->t->reads; read < c->t->reads + c->t->read_count && c->cut != NULL; read++) {
 		if (cut_hash_read(c->cut, conn, read->request, &read->counters, &limits, &error) != read->hash) {

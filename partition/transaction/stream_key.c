@@ -11,12 +11,11 @@
 #include "partition/router/send.h"
 #include "partition/transaction/stream.h"
 
-static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+static void on_reply(void *arg, unsigned, struct step_reply *reply)
 {
 	struct hrana *h = arg;
 	struct buf receipt = {0};
 
-	(void)partition;
 	front_request_speaks(h->req);
 	buf_put(&receipt, reply->answer, reply->answer_len);
 	if (reply->status == STEP_STATUS_FAILED) {

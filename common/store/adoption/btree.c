@@ -138,11 +138,10 @@ struct collector {
 	struct pgno_set *targets;
 };
 
-static bool collect_target(void *arg, uint32_t at, uint32_t target, struct refusal *why)
+static bool collect_target(void *arg, uint32_t, uint32_t target, struct refusal *why)
 {
 	const struct collector *c = arg;
 
-	(void)at;
 	return db_view_check_pointer(c->view, target, why) && collect_page_once(c->targets, target, why);
 }
 

@@ -82,11 +82,10 @@ struct referrer {
 	uint8_t *bytes;
 };
 
-static bool rewrite_pointer(void *arg, uint32_t at, uint32_t target, struct refusal *why)
+static bool rewrite_pointer(void *arg, uint32_t at, uint32_t target, struct refusal *)
 {
 	const struct referrer *page = arg;
 
-	(void)why;
 	store_u32be(page->bytes + at, relocation_new_pgno(page->relocation, target));
 	return true;
 }

@@ -10,13 +10,11 @@ struct new_roots {
 	sqlite3_str *list; /* separated by commas */
 };
 
-static int list_if_new(void *arg, int column_count, char **values, char **names)
+static int list_if_new(void *arg, int, char **values, char **)
 {
 	const struct new_roots *found = arg;
 	const uint32_t root = (uint32_t)strtoul(values[0], NULL, 10);
 
-	(void)column_count;
-	(void)names;
 	if (!pgno_set_has(found->old_roots, root))
 		sqlite3_str_appendf(found->list, "%s%u", sqlite3_str_length(found->list) > 0 ? "," : "", root);
 	return 0;

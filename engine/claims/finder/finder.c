@@ -172,36 +172,32 @@ int claim_finder_get_schema(struct claim_finder *f, struct query_conn *c, const 
 	return update_schema(f, c);
 }
 
-static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void last_insert_rowid(sqlite3_context *context, int, sqlite3_value **)
 {
 	const struct claim_finder *f = sqlite3_user_data(context);
 
-	(void)argc, (void)argv;
 	sqlite3_result_int64(context, counters_get(&f->source->counters).last_rowid);
 }
 
-static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void changes(sqlite3_context *context, int, sqlite3_value **)
 {
 	const struct claim_finder *f = sqlite3_user_data(context);
 
-	(void)argc, (void)argv;
 	sqlite3_result_int64(context, counters_get(&f->source->counters).changes);
 }
 
-static void total_changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void total_changes(sqlite3_context *context, int, sqlite3_value **)
 {
 	const struct claim_finder *f = sqlite3_user_data(context);
 
-	(void)argc, (void)argv;
 	sqlite3_result_int64(context, counters_total(&f->source->counters));
 }
 
 /* A random key of an INSERT is new, so any value will do. Elsewhere the probe would read other rows than the source. */
-static void random_value(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void random_value(sqlite3_context *context, int, sqlite3_value **)
 {
 	struct claim_finder *f = sqlite3_user_data(context);
 
-	(void)argc, (void)argv;
 	if (f->query->inserted_count == 0 || f->query->plan_count > 0)
 		sqlite3_result_error(context, "the probe has no random values", -1);
 }
@@ -265,10 +261,8 @@ static int add_functions(struct claim_finder *f)
 }
 
 /* Some PRAGMAs compile views, which would add plans to a running query. They describe only the probe anyway. */
-static int deny_pragmas(void *arg, int action, const char *name, const char *value, const char *schema,
-			const char *view)
+static int deny_pragmas(void *, int action, const char *, const char *, const char *, const char *)
 {
-	(void)arg, (void)name, (void)value, (void)schema, (void)view;
 	return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
 }
 

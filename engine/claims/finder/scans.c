@@ -188,7 +188,7 @@ static void claim_converted_texts(const struct scan *s, sqlite3_value **values)
 	}
 }
 
-static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused, int count, sqlite3_value **values)
+static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *, int count, sqlite3_value **values)
 {
 	struct scan *s = (struct scan *)cursor;
 	struct scan_plan *p = &s->finder->query->plans[plan];
@@ -196,7 +196,6 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	struct row_claim *read = row_claim_init(&buffer, CLAIM_READ, p->table->id, p->reads);
 	int rc = SQLITE_OK, list_length = 0;
 
-	(void)unused;
 	end_scan(s);
 	if (s->plan != p)
 		s->intent = scan_intent(s->finder, p->table->id, p->reads);
@@ -290,14 +289,13 @@ static int choose_plan(sqlite3_vtab *table, sqlite3_index_info *info)
 	return scan_plan_choose(s->finder, s->object->table, info);
 }
 
-static int connect_table(sqlite3 *db, void *arg, int argc, const char *const *argv, sqlite3_vtab **out, char **message)
+static int connect_table(sqlite3 *db, void *arg, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	const struct stand_in_options options = {.schema = "main", .key_cid = -1, .keeps_not_null = true};
 	struct stand_in *s = arg;
 	sqlite3 *source = s->finder->source->db;
 	const struct claim_table *t = claim_table_get(&s->finder->schema, s->object, source);
 
-	(void)argc, (void)argv, (void)message;
 	*out = &s->base;
 	return t != NULL ? stand_in_declare(db, source, &t->sql, options) : SQLITE_ERROR;
 }

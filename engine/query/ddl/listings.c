@@ -35,22 +35,19 @@ static char *message_of(int rc)
 }
 
 /* Continues the condition for rows that are not looked up by name. */
-static char *complete_visible(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_visible(void *, sqlite3 *db, sqlite3_value *const *, sqlite3_str *select)
 {
 	bool are_hidden;
 	const int rc = statistics_are_hidden(db, &are_hidden);
 
-	(void)arg;
-	(void)values;
 	if (are_hidden)
 		sqlite3_str_appendall(select, " AND name NOT IN ('sqlite_stat1', 'sqlite_stat4')");
 	return message_of(rc);
 }
 
 /* A join looks a name up for each row, so each case has its own short condition. */
-static char *complete_schema(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_schema(void *, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
-	(void)arg;
 	if (values[1] != NULL)
 		sqlite3_str_appendall(select, "name = ?2 COLLATE NOCASE");
 	else if (values[2] != NULL)
@@ -60,30 +57,25 @@ static char *complete_schema(void *arg, sqlite3 *db, sqlite3_value *const *value
 	return values[1] == NULL && values[2] == NULL ? complete_visible(NULL, db, values, select) : NULL;
 }
 
-static char *complete_tables(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_tables(void *, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
-	(void)arg;
 	return is_given(values[1]) || is_given(values[6]) ? NULL : complete_visible(NULL, db, values, select);
 }
 
-static char *complete_version(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_version(void *, sqlite3 *db, sqlite3_value *const *, sqlite3_str *select)
 {
 	int64_t count;
 	const int rc = statistics_hidden_versions(db, &count);
 
-	(void)arg;
-	(void)values;
 	sqlite3_str_appendf(select, "%lld FROM pragma_schema_version", (long long)count);
 	return message_of(rc);
 }
 
 /* The argument is a table's name, or the most faults to report. */
-static char *complete_check(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_check(void *, sqlite3 *, sqlite3_value *const *values, sqlite3_str *select)
 {
 	const int limit = is_given(values[1]) ? sqlite3_value_int(values[1]) : 0;
 
-	(void)arg;
-	(void)db;
 	sqlite3_str_appendf(select,
 			    "%s) WHERE integrity_check NOT GLOB '* index " BUILT_INDEX_UNFINISHED "' LIMIT %d) "
 			    "SELECT row_number() OVER (), ifnull(fault, 'ok'), ?2, ?3 FROM (SELECT 1) LEFT JOIN faults",

@@ -59,9 +59,8 @@ static enum query_code end(struct query_conn *c, enum query_code code, struct qu
 
 /* ---- a script */
 
-static bool discard(void *arg, struct buf *out)
+static bool discard(void *, struct buf *out)
 {
-	(void)arg;
 	buf_clear(out);
 	return true;
 }

@@ -74,14 +74,11 @@ static struct capture *capture_of(sqlite3_vtab *table)
 	return ((struct capture_table *)table)->c->capture;
 }
 
-static int on_connect(sqlite3 *db, void *c, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int on_connect(sqlite3 *db, void *c, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
 	struct capture_table *table = rc == SQLITE_OK ? calloc(1, sizeof(*table)) : NULL;
 
-	(void)argc;
-	(void)argv;
-	(void)error;
 	if (table == NULL)
 		return rc != SQLITE_OK ? rc : SQLITE_NOMEM;
 	table->c = c;
@@ -96,26 +93,21 @@ static int on_disconnect(sqlite3_vtab *table)
 }
 
 /* Refuses reads with the error that every other connection gives. */
-static int on_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
+static int on_best_index(sqlite3_vtab *table, sqlite3_index_info *)
 {
-	(void)info;
 	table->zErrMsg = sqlite3_mprintf("no such table: " MODULE);
 	return SQLITE_ERROR;
 }
 
-static int on_update(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)
+static int on_update(sqlite3_vtab *, int, sqlite3_value **, sqlite3_int64 *rowid)
 {
-	(void)table;
-	(void)argc;
-	(void)argv;
 	*rowid = 0;
 	return SQLITE_OK;
 }
 
 /* SQLite calls the functions below only if the module has this function. */
-static int on_begin(sqlite3_vtab *table)
+static int on_begin(sqlite3_vtab *)
 {
-	(void)table;
 	return SQLITE_OK;
 }
 

@@ -95,13 +95,12 @@ static int filter_schema_event(struct filter *f)
 	return rc == SQLITE_OK ? keep(f, d->omits_rows ? &f->description : NULL) : rc;
 }
 
-static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
+static int filter_row(void *arg, const void *data, size_t len, uint64_t)
 {
 	struct filter *f = arg;
 	struct feed_decoder *d = &f->decoder;
 	int rc = SQLITE_OK;
 
-	(void)events;
 	for (feed_decoder_start(d, data, len); rc == SQLITE_OK && feed_decoder_next(d);) {
 		if (d->op == FEED_TABLE) {
 			f->kept.description = NULL;

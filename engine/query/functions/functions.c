@@ -17,10 +17,8 @@
 
 /* A missing stop is 2^32 - 1; a missing step, or 0, is 1. With a NULL there are no rows. A sum that overflows is a
  * real, and ends the series. */
-static char *complete_series(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_series(void *, sqlite3 *, sqlite3_value *const *values, sqlite3_str *select)
 {
-	(void)arg;
-	(void)db;
 	if (values[1] == NULL)
 		return sqlite3_mprintf("first argument to \"generate_series()\" missing or unusable");
 	sqlite3_str_appendf(

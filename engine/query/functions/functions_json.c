@@ -104,15 +104,13 @@ static void patch(sqlite3_context *context, bool is_binary, sqlite3_value **argv
 	builtins_end(stmt);
 }
 
-static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void json_patch(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	patch(context, false, argv);
 }
 
-static void jsonb_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void jsonb_patch(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	patch(context, true, argv);
 }
 

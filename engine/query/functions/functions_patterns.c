@@ -170,11 +170,10 @@ static void like(sqlite3_context *context, int argc, sqlite3_value **argv)
 		compare(context, argv, &w);
 }
 
-static void glob(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void glob(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	static const struct wildcards w = {.any = '*', .one = '?', .set = '['};
 
-	(void)argc;
 	if (!is_answered(context, argv))
 		compare(context, argv, &w);
 }

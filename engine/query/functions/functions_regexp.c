@@ -62,15 +62,13 @@ static void fail(sqlite3_context *context, int error)
 }
 
 /* PCRE2 uses SQLite's allocator, so that its memory counts towards the request's limit. */
-static void *allocate(size_t bytes, void *arg)
+static void *allocate(size_t bytes, void *)
 {
-	(void)arg;
 	return sqlite3_malloc64(bytes);
 }
 
-static void release(void *block, void *arg)
+static void release(void *block, void *)
 {
-	(void)arg;
 	sqlite3_free(block);
 }
 
@@ -183,15 +181,13 @@ static void search(sqlite3_context *context, sqlite3_value **argv, uint32_t opti
 		sqlite3_set_auxdata(context, 0, r, regexp_free);
 }
 
-static void regexp(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void regexp(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	search(context, argv, 0);
 }
 
-static void regexpi(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void regexpi(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	search(context, argv, PCRE2_CASELESS);
 }
 

@@ -100,13 +100,12 @@ static struct bytes text_of(sqlite3_value *value)
 	return (struct bytes){.at = at, .len = at != NULL ? (size_t)sqlite3_value_bytes(value) : 0};
 }
 
-static void instr(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void instr(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	int blobs = (sqlite3_value_type(argv[0]) == SQLITE_BLOB) + (sqlite3_value_type(argv[1]) == SQLITE_BLOB);
 	sqlite3_value *copies[2] = {NULL, NULL};
 	struct bytes text, needle;
 
-	(void)argc;
 	if (sqlite3_value_type(argv[0]) == SQLITE_NULL || sqlite3_value_type(argv[1]) == SQLITE_NULL)
 		return;
 	if (sqlite3_value_bytes(argv[1]) == 0) {
@@ -151,7 +150,7 @@ static bool put_replaced(struct guard *guard, struct bytes text, struct bytes ne
 	return false;
 }
 
-static void replace(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void replace(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct guard *guard = sqlite3_user_data(context);
 	struct bytes text = text_of(argv[0]), needle = text_of(argv[1]), by;
@@ -159,7 +158,6 @@ static void replace(sqlite3_context *context, int argc, sqlite3_value **argv)
 	unsigned char *out;
 	size_t len;
 
-	(void)argc;
 	if (text.at == NULL || needle.at == NULL)
 		return;
 	if (needle.at[0] == '\0') {

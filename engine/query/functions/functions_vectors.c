@@ -47,24 +47,21 @@ static void convert(sqlite3_context *context, sqlite3_value *value, bool to_doub
 	sqlite3_result_blob64(context, blob, len + to_doubles, sqlite3_free);
 }
 
-static void vector32(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void vector32(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	convert(context, argv[0], false);
 }
 
-static void vector64(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void vector64(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	convert(context, argv[0], true);
 }
 
-static void vector_extract(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void vector_extract(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	sqlite3_str *text;
 	struct vector v;
 
-	(void)argc;
 	if (!take(&v, context, argv[0], false))
 		return;
 	if (!guard_work(sqlite3_user_data(context), v.length * STEPS_OF_A_TEXT_ELEMENT)) {
@@ -142,15 +139,13 @@ static void distance(sqlite3_context *context, sqlite3_value **argv, bool by_cos
 	keep_argument(&a, context, 0);
 }
 
-static void distance_cos(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void distance_cos(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	distance(context, argv, true);
 }
 
-static void distance_l2(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void distance_l2(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	distance(context, argv, false);
 }
 

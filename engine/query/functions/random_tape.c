@@ -70,26 +70,23 @@ bool random_tape_draw(struct random_tape *tape, void *out, size_t len)
 	return draw_from(tape, NULL, out, len);
 }
 
-static void random_integer(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void random_integer(sqlite3_context *context, int, sqlite3_value **)
 {
 	const struct randomness *r = sqlite3_user_data(context);
 	int64_t v;
 
-	(void)argc;
-	(void)argv;
 	if (draw_from(*r->tape, r->source, &v, sizeof(v)))
 		sqlite3_result_int64(context, v == INT64_MIN ? 0 : v); /* abs(random()) must not overflow */
 	else
 		sqlite3_result_error_nomem(context);
 }
 
-static void random_blob(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void random_blob(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const struct randomness *r = sqlite3_user_data(context);
 	int64_t len = MAX(sqlite3_value_int64(argv[0]), 1);
 	void *bytes;
 
-	(void)argc;
 	if (len > sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1)) {
 		sqlite3_result_error_toobig(context);
 	} else if ((bytes = sqlite3_malloc((int)len)) == NULL || !draw_from(*r->tape, r->source, bytes, (size_t)len)) {

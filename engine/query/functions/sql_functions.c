@@ -263,13 +263,11 @@ bool sql_function_allowed(const char *name)
 	       django_function_find(name) != NULL;
 }
 
-static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void refuse(sqlite3_context *context, int, sqlite3_value **)
 {
 	const char *name = sqlite3_user_data(context); /* NULL: there was no memory for it */
 	char text[100];
 
-	(void)argc;
-	(void)argv;
 	snprintf(text, sizeof(text), "%.60s() is not allowed", name != NULL ? name : "this function");
 	sqlite3_result_error(context, text, -1);
 }

@@ -29,7 +29,7 @@ struct cursor {
 	bool has_row;
 };
 
-static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+static int table_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	const struct installed *installed = aux;
 	const struct table_function *f = installed->f;
@@ -39,9 +39,6 @@ static int table_connect(sqlite3 *db, void *aux, int argc, const char *const *ar
 		     ? sqlite3_declare_vtab(db, sqlite3_snprintf(sizeof(sql), sql, "CREATE TABLE x%s", f->columns))
 		     : SQLITE_NOMEM;
 
-	(void)argc;
-	(void)argv;
-	(void)error;
 	if (rc != SQLITE_OK) {
 		free(t);
 		return rc;
@@ -90,9 +87,8 @@ static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 	return (wanted & ~given & f->arguments) != 0 ? SQLITE_CONSTRAINT : SQLITE_OK;
 }
 
-static int cursor_open(sqlite3_vtab *table, sqlite3_vtab_cursor **out)
+static int cursor_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	(void)table;
 	*out = calloc(1, sizeof(struct cursor));
 	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
 }
@@ -141,14 +137,12 @@ static int prepare(struct cursor *c, sqlite3_value *const *values)
 	return rc == SQLITE_OK ? rc : fail(&c->base, rc, message);
 }
 
-static int cursor_filter(sqlite3_vtab_cursor *cursor, int given, const char *text, int argc, sqlite3_value **argv)
+static int cursor_filter(sqlite3_vtab_cursor *cursor, int given, const char *, int, sqlite3_value **argv)
 {
 	sqlite3_value *values[TABLE_FUNCTION_COLUMNS_MAX];
 	struct cursor *c = (struct cursor *)cursor;
 	int rc;
 
-	(void)text;
-	(void)argc;
 	for (int i = 0; i < TABLE_FUNCTION_COLUMNS_MAX; i++)
 		values[i] = (given >> i & 1) != 0 ? *argv++ : NULL;
 	rc = prepare(c, values);

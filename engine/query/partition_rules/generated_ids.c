@@ -197,12 +197,10 @@ static void on_id(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_error_code(context, STEP_REFUSED);
 }
 
-static void on_id_taken(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void on_id_taken(sqlite3_context *context, int, sqlite3_value **)
 {
 	struct query_conn *c = sqlite3_user_data(context);
 
-	(void)argc;
-	(void)argv;
 	query_error_set(&c->refusal, QUERY_CONFLICT, "another client has just inserted a generated id; try again");
 	c->refusal.reason = QUERY_REASON_STALE_CATALOG;
 	if (c->random == NULL) /* It is not in a step, so a client has called it. */

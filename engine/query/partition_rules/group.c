@@ -256,14 +256,13 @@ uint64_t group_end(struct query_conn *c)
 /* ---- the connection */
 
 /* grizzly_owns(key): whether this partition owns a key, given as it is stored. */
-static void owns(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void owns(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct query_conn *c = sqlite3_user_data(context);
 	const struct catalog *catalog = c->group->catalog;
 	struct query_error error;
 	uint64_t hash;
 
-	(void)argc;
 	if (!c->group->is_fresh && group_catalog(c, &catalog, &error) != QUERY_OK)
 		sqlite3_result_error(context, error.message, -1);
 	else if (key_hash_value_as(argv[0], SQL_AFFINITY_BLOB, &hash) != SQLITE_OK)

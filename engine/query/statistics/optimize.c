@@ -30,13 +30,11 @@ static int next_due_table(sqlite3 *db, char **table)
 
 /* ---- the answer of PRAGMA optimize */
 
-static char *complete_due_tables(void *arg, sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+static char *complete_due_tables(void *, sqlite3 *db, sqlite3_value *const *, sqlite3_str *select)
 {
 	char *table = NULL;
 	int rc;
 
-	(void)arg;
-	(void)values;
 	for (int row = 1; (rc = next_due_table(db, &table)) == SQLITE_OK && table != NULL; row++)
 		sqlite3_str_appendf(select, ", (%d, %Q)", row, table);
 	sqlite3_str_appendall(select, ") WHERE column1 > 0");

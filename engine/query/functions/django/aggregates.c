@@ -9,12 +9,11 @@ struct any {
 	sqlite3_value *first, *last; /* first is NULL after it has left */
 };
 
-static void any_add(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void any_add(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct any *any = sqlite3_aggregate_context(context, sizeof(*any));
 	sqlite3_value *copy = any != NULL ? sqlite3_value_dup(argv[0]) : NULL;
 
-	(void)argc;
 	if (copy == NULL) {
 		sqlite3_result_error_nomem(context);
 	} else if (any->count++ == 0) {
@@ -25,11 +24,10 @@ static void any_add(sqlite3_context *context, int argc, sqlite3_value **argv)
 	}
 }
 
-static void any_remove(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void any_remove(sqlite3_context *context, int, sqlite3_value **)
 {
 	struct any *any = sqlite3_aggregate_context(context, 0);
 
-	(void)argc, (void)argv;
 	any->count--;
 	sqlite3_value_free(any->first);
 	any->first = NULL;
@@ -77,15 +75,13 @@ static void bits_count(sqlite3_context *context, sqlite3_value *value, int chang
 		bits->ones[__builtin_ctzll(rest)] += change;
 }
 
-static void bits_add(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void bits_add(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	bits_count(context, argv[0], 1);
 }
 
-static void bits_remove(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void bits_remove(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	bits_count(context, argv[0], -1);
 }
 

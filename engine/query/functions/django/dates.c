@@ -199,12 +199,11 @@ static void extract(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_int64(context, part_of(time_us, part));
 }
 
-static void extract_from_time(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void extract_from_time(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	int64_t time_us;
 	enum part part;
 
-	(void)argc;
 	if (moment_parse(django_text(argv[1]), &time_us) == MOMENT_TIME &&
 	    read_part(context, argv[0], PART_HOUR, PART_MICROSECOND, &part))
 		sqlite3_result_int64(context, part_of(time_us, part));

@@ -16,12 +16,11 @@ static bool is_date(enum moment_form form)
 }
 
 /* The variant is the form of the arguments. */
-static void difference(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void difference(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const bool of_times = django_variant(context) == MOMENT_TIME;
 	int64_t times_us[2];
 
-	(void)argc;
 	for (int i = 0; i < 2; i++) {
 		const enum moment_form form = moment_parse(django_text(argv[i]), &times_us[i]);
 
@@ -93,11 +92,10 @@ static void scale(sqlite3_context *context, bool multiplies, sqlite3_value *left
 		sqlite3_result_int64(context, product);
 }
 
-static void calculate(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void calculate(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const char *p = django_text(argv[0]);
 
-	(void)argc;
 	p += strspn(p, " ");
 	if (*p == '\0' || strchr("+-*/", *p) == NULL || p[1 + strspn(p + 1, " ")] != '\0')
 		django_fail(context, "the first argument must be '+', '-', '*' or '/'");

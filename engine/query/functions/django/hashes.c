@@ -5,7 +5,7 @@
 #include "engine/query/functions/django/django_priv.h"
 
 /* The variant is OpenSSL's number for the algorithm. */
-static void hash(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void hash(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const bool is_blob = sqlite3_value_type(argv[0]) == SQLITE_BLOB;
 	const void *bytes = is_blob ? sqlite3_value_blob(argv[0]) : sqlite3_value_text(argv[0]);
@@ -15,7 +15,6 @@ static void hash(sqlite3_context *context, int argc, sqlite3_value **argv)
 	uint8_t digest[EVP_MAX_MD_SIZE];
 	unsigned size;
 
-	(void)argc;
 	if (algorithm == NULL || !EVP_Digest(bytes, len, digest, &size, algorithm, NULL)) {
 		django_fail(context, "the node's OpenSSL cannot compute this hash");
 		return;

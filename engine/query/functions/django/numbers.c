@@ -4,12 +4,11 @@
 #include "engine/query/functions/django/django_priv.h"
 
 /* An argument that is not a number gives NULL, as in SQLite's tan(). */
-static void cotangent(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void cotangent(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const int type = sqlite3_value_numeric_type(argv[0]);
 	const double tangent = tan(sqlite3_value_double(argv[0]));
 
-	(void)argc;
 	if (type != SQLITE_INTEGER && type != SQLITE_FLOAT)
 		return;
 	if (tangent == 0)
@@ -18,9 +17,8 @@ static void cotangent(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_double(context, 1 / tangent);
 }
 
-static void exclusive_or(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void exclusive_or(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	sqlite3_result_int64(context, sqlite3_value_int64(argv[0]) ^ sqlite3_value_int64(argv[1]));
 }
 

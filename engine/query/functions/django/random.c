@@ -24,11 +24,10 @@ static bool draw(sqlite3_context *context, uint8_t *out, size_t len)
 }
 
 /* From 0 up to, but not including, 1. */
-static void fraction(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void fraction(sqlite3_context *context, int, sqlite3_value **)
 {
 	uint8_t bytes[8];
 
-	(void)argc, (void)argv;
 	if (draw(context, bytes, sizeof(bytes)))
 		sqlite3_result_double(context, (double)(load_u64le(bytes) >> 11) * 0x1p-53);
 }
@@ -50,13 +49,12 @@ static bool put_time(sqlite3_context *context, uint8_t *out)
 }
 
 /* The variant is the version in RFC 9562. Django stores a UUID as 32 digits without hyphens. */
-static void uuid(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void uuid(sqlite3_context *context, int, sqlite3_value **)
 {
 	const int version = django_variant(context);
 	char text[2 * UUID_BYTES + 1];
 	uint8_t bytes[UUID_BYTES];
 
-	(void)argc, (void)argv;
 	if (!draw(context, bytes, UUID_BYTES) || (version == 7 && !put_time(context, bytes)))
 		return;
 	bytes[6] = (uint8_t)(version << 4 | (bytes[6] & 0x0F));

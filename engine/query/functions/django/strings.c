@@ -105,7 +105,7 @@ static void fill(char *out, size_t len, const struct string *s)
 }
 
 /* The variant is the side. A longer text is cut. A negative length counts from its end, as a slice does in Python. */
-static void pad(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void pad(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	const int64_t wanted = sqlite3_value_int64(argv[1]);
 	const bool is_left = django_variant(context) == LEFT;
@@ -114,7 +114,6 @@ static void pad(sqlite3_context *context, int argc, sqlite3_value **argv)
 	int64_t present, period;
 	char *result;
 
-	(void)argc;
 	if (!read_subject(context, argv[0], &text) || !read_string(context, argv[2], text.is_blob, &filler))
 		return;
 	present = count_characters(&text);
@@ -131,13 +130,12 @@ static void pad(sqlite3_context *context, int argc, sqlite3_value **argv)
 	set_result(context, result, text.len + padding_len, text.is_blob);
 }
 
-static void repeat(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void repeat(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct string text;
 	uint64_t len;
 	char *result;
 
-	(void)argc;
 	if (!read_subject(context, argv[0], &text))
 		return;
 	len = repeated_len(&text, sqlite3_value_int64(argv[1]));
@@ -147,12 +145,11 @@ static void repeat(sqlite3_context *context, int argc, sqlite3_value **argv)
 	set_result(context, result, len, text.is_blob);
 }
 
-static void reverse(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void reverse(sqlite3_context *context, int, sqlite3_value **argv)
 {
 	struct string text;
 	char *result;
 
-	(void)argc;
 	if (!read_subject(context, argv[0], &text) || (result = allocate(context, text.len)) == NULL)
 		return;
 	for (size_t at = 0, end; at < text.len; at = end) {

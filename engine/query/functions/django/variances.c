@@ -100,15 +100,13 @@ static void update(sqlite3_context *context, sqlite3_value *value, bool adds)
 		sqlite3_result_error_nomem(context);
 }
 
-static void add(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void add(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	update(context, argv[0], true);
 }
 
-static void remove_value(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void remove_value(sqlite3_context *context, int, sqlite3_value **argv)
 {
-	(void)argc;
 	update(context, argv[0], false);
 }
 
