@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/sql/cursor.h"
+#include "common/sql/vtab.h"
 #include "engine/query/idempotency/receipts.h"
 
 #define MODULE RECEIPTS_PREFIX "nothing" /* so that no client may write to it */
@@ -26,19 +27,11 @@ struct nothing_cursor {
 
 static int nothing_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
-	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
-	struct nothing_table *table = rc == SQLITE_OK ? calloc(1, sizeof(*table)) : NULL;
+	const int rc = vtab_connect(db, "CREATE TABLE x(a)", sizeof(struct nothing_table), out);
 
-	if (table != NULL)
-		table->counters = aux;
-	*out = (sqlite3_vtab *)table;
-	return rc == SQLITE_OK && *out == NULL ? SQLITE_NOMEM : rc;
-}
-
-static int nothing_disconnect(sqlite3_vtab *table)
-{
-	free(table);
-	return SQLITE_OK;
+	if (rc == SQLITE_OK)
+		((struct nothing_table *)*out)->counters = aux;
+	return rc;
 }
 
 static int nothing_best_index(sqlite3_vtab *, sqlite3_index_info *info)
@@ -49,8 +42,7 @@ static int nothing_best_index(sqlite3_vtab *, sqlite3_index_info *info)
 
 static int nothing_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	*out = calloc(1, sizeof(struct nothing_cursor));
-	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
+	return vtab_open(sizeof(struct nothing_cursor), out);
 }
 
 static int nothing_close(sqlite3_vtab_cursor *cursor)
@@ -96,8 +88,7 @@ static const sqlite3_module nothing = {
     .iVersion = 1,
     .xConnect = nothing_connect,
     .xBestIndex = nothing_best_index,
-    .xDisconnect = nothing_disconnect,
-    .xDestroy = nothing_disconnect,
+    .xDisconnect = vtab_disconnect,
     .xOpen = nothing_open,
     .xClose = nothing_close,
     .xFilter = nothing_filter,

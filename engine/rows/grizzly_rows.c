@@ -6,6 +6,7 @@
 #include "common/api/typed_value.h"
 #include "common/base/buf.h"
 #include "common/base/container.h"
+#include "common/sql/vtab.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/rows_reader.h"
 
@@ -30,34 +31,21 @@ static struct rows_cursor *cursor_of(sqlite3_vtab_cursor *base)
 static int rows_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	const int columns = *(const int *)aux;
-	struct rows_table *table;
 	struct buf create = {0};
-	int rc = SQLITE_NOMEM, i;
+	int rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY), i;
 
 	buf_puts(&create, "CREATE TABLE x(");
 	for (i = 0; i < columns; i++)
 		buf_printf(&create, "c%d,", i);
 	buf_puts(&create, "typed_rows HIDDEN, result HIDDEN)");
 	buf_put_u8(&create, '\0');
-	if (!create.failed)
-		rc = sqlite3_declare_vtab(db, (const char *)create.data);
-	buf_fini(&create);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
-	if (rc != SQLITE_OK)
-		return rc;
-	table = calloc(1, sizeof(*table));
-	if (table == NULL)
-		return SQLITE_NOMEM;
-	table->columns = columns;
-	*out = &table->base;
-	return SQLITE_OK;
-}
-
-static int rows_disconnect(sqlite3_vtab *base)
-{
-	free(base);
-	return SQLITE_OK;
+		rc = create.failed ? SQLITE_NOMEM
+				   : vtab_connect(db, (const char *)create.data, sizeof(struct rows_table), out);
+	if (rc == SQLITE_OK)
+		((struct rows_table *)*out)->columns = columns;
+	buf_fini(&create);
+	return rc;
 }
 
 /* The arguments are hidden columns: the rows, without which there is nothing, and the result, 0 unless it is given. */
@@ -82,12 +70,7 @@ static int rows_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
 
 static int rows_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	struct rows_cursor *c = calloc(1, sizeof(*c));
-
-	if (c == NULL)
-		return SQLITE_NOMEM;
-	*out = &c->base;
-	return SQLITE_OK;
+	return vtab_open(sizeof(struct rows_cursor), out);
 }
 
 static int rows_close(sqlite3_vtab_cursor *base)
@@ -157,8 +140,7 @@ static const sqlite3_module rows_module = {
     .iVersion = 1,
     .xConnect = rows_connect,
     .xBestIndex = rows_best_index,
-    .xDisconnect = rows_disconnect,
-    .xDestroy = rows_disconnect,
+    .xDisconnect = vtab_disconnect,
     .xOpen = rows_open,
     .xClose = rows_close,
     .xFilter = rows_filter,

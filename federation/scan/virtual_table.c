@@ -11,6 +11,7 @@
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "common/sql/json_tables.h"
+#include "common/sql/vtab.h"
 #include "federation/scan/missing_collations.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
@@ -54,31 +55,18 @@ static struct remote_cursor *cursor_of(sqlite3_vtab_cursor *base)
 static int table_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	struct remote_table *table = aux;
-	struct vtab *vtab = calloc(1, sizeof(*vtab));
 	struct buf create = {0};
-	int rc;
+	int rc = table->schema->in_group ? SQLITE_OK /* views read a group's tables */
+					 : sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
 
 	remote_schema_put_create(&create, table->schema, table->schema->column_count);
-	if (vtab == NULL || create.failed)
-		rc = SQLITE_NOMEM;
-	else
-		rc = sqlite3_declare_vtab(db, (const char *)create.data);
+	if (rc == SQLITE_OK)
+		rc = create.failed ? SQLITE_NOMEM
+				   : vtab_connect(db, (const char *)create.data, sizeof(struct vtab), out);
+	if (rc == SQLITE_OK)
+		((struct vtab *)*out)->table = table;
 	buf_fini(&create);
-	if (rc == SQLITE_OK && !table->schema->in_group) /* views read a group's tables */
-		rc = sqlite3_vtab_config(db, SQLITE_VTAB_DIRECTONLY);
-	if (rc != SQLITE_OK) {
-		free(vtab);
-		return rc;
-	}
-	vtab->table = table;
-	*out = &vtab->base;
-	return SQLITE_OK;
-}
-
-static int table_disconnect(sqlite3_vtab *base)
-{
-	free(CONTAINER_OF(base, struct vtab, base));
-	return SQLITE_OK;
+	return rc;
 }
 
 static int table_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
@@ -223,12 +211,7 @@ static const struct query_value *remote_cursor_values(struct remote_cursor *c)
 
 static int table_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	struct remote_cursor *c = calloc(1, sizeof(*c));
-
-	if (c == NULL)
-		return SQLITE_NOMEM;
-	*out = &c->base;
-	return SQLITE_OK;
+	return vtab_open(sizeof(struct remote_cursor), out);
 }
 
 static void free_arguments(struct remote_argument *arguments, size_t count)
@@ -463,8 +446,8 @@ static const sqlite3_module remote_module = {
     .iVersion = 1,
     .xConnect = table_connect,
     .xBestIndex = table_best_index,
-    .xDisconnect = table_disconnect,
-    .xDestroy = table_disconnect,
+    .xDisconnect = vtab_disconnect,
+    .xDestroy = vtab_disconnect,
     .xOpen = table_open,
     .xClose = cursor_close,
     .xFilter = cursor_filter,

@@ -9,6 +9,7 @@
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
+#include "common/sql/vtab.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/step.h"
 
@@ -76,20 +77,11 @@ static struct capture *capture_of(sqlite3_vtab *table)
 
 static int on_connect(sqlite3 *db, void *c, int, const char *const *, sqlite3_vtab **out, char **)
 {
-	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
-	struct capture_table *table = rc == SQLITE_OK ? calloc(1, sizeof(*table)) : NULL;
+	const int rc = vtab_connect(db, "CREATE TABLE x(a)", sizeof(struct capture_table), out);
 
-	if (table == NULL)
-		return rc != SQLITE_OK ? rc : SQLITE_NOMEM;
-	table->c = c;
-	*out = &table->base;
-	return SQLITE_OK;
-}
-
-static int on_disconnect(sqlite3_vtab *table)
-{
-	free(table);
-	return SQLITE_OK;
+	if (rc == SQLITE_OK)
+		((struct capture_table *)*out)->c = c;
+	return rc;
 }
 
 /* Refuses reads with the error that every other connection gives. */
@@ -165,7 +157,7 @@ static const sqlite3_module module = {
     .iVersion = 2,
     .xConnect = on_connect,
     .xBestIndex = on_best_index,
-    .xDisconnect = on_disconnect,
+    .xDisconnect = vtab_disconnect,
     .xUpdate = on_update,
     .xBegin = on_begin,
     .xSync = on_sync,

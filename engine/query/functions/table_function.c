@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/sql/cursor.h"
+#include "common/sql/vtab.h"
 
 #define MARK "/* table function */ "
 
@@ -32,26 +33,13 @@ struct cursor {
 static int table_connect(sqlite3 *db, void *aux, int, const char *const *, sqlite3_vtab **out, char **)
 {
 	const struct installed *installed = aux;
-	const struct table_function *f = installed->f;
-	struct table *t = malloc(sizeof(*t));
 	char sql[512];
-	int rc = t != NULL
-		     ? sqlite3_declare_vtab(db, sqlite3_snprintf(sizeof(sql), sql, "CREATE TABLE x%s", f->columns))
-		     : SQLITE_NOMEM;
+	int rc;
 
-	if (rc != SQLITE_OK) {
-		free(t);
-		return rc;
-	}
-	*t = (struct table){.db = db, .f = f, .arg = installed->arg};
-	*out = &t->base;
-	return SQLITE_OK;
-}
-
-static int table_disconnect(sqlite3_vtab *table)
-{
-	free(table);
-	return SQLITE_OK;
+	sqlite3_snprintf(sizeof(sql), sql, "CREATE TABLE x%s", installed->f->columns);
+	if ((rc = vtab_connect(db, sql, sizeof(struct table), out)) == SQLITE_OK)
+		*(struct table *)*out = (struct table){.db = db, .f = installed->f, .arg = installed->arg};
+	return rc;
 }
 
 static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
@@ -89,8 +77,7 @@ static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 
 static int cursor_open(sqlite3_vtab *, sqlite3_vtab_cursor **out)
 {
-	*out = calloc(1, sizeof(struct cursor));
-	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
+	return vtab_open(sizeof(struct cursor), out);
 }
 
 static int cursor_close(sqlite3_vtab_cursor *cursor)
@@ -180,7 +167,7 @@ int table_function_install(sqlite3 *db, const struct table_function *f, void *ar
 {
 	static const sqlite3_module module = {.xConnect = table_connect,
 					      .xBestIndex = table_best_index,
-					      .xDisconnect = table_disconnect,
+					      .xDisconnect = vtab_disconnect,
 					      .xOpen = cursor_open,
 					      .xClose = cursor_close,
 					      .xFilter = cursor_filter,

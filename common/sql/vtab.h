@@ -1,0 +1,28 @@
+/* vtab.h - allocates the tables and cursors of virtual table modules. Their structs begin with SQLite's. */
+#ifndef GRIZZLY_COMMON_SQL_VTAB_H
+#define GRIZZLY_COMMON_SQL_VTAB_H
+
+#include <sqlite3.h>
+#include <stdlib.h>
+
+/* For xConnect: declares the table, and allocates a struct of zeros. */
+static inline int vtab_connect(sqlite3 *db, const char *create, size_t size, sqlite3_vtab **out)
+{
+	const int rc = sqlite3_declare_vtab(db, create);
+
+	return rc == SQLITE_OK && (*out = calloc(1, size)) == NULL ? SQLITE_NOMEM : rc;
+}
+
+static inline int vtab_disconnect(sqlite3_vtab *table)
+{
+	free(table);
+	return SQLITE_OK;
+}
+
+/* For xOpen. */
+static inline int vtab_open(size_t size, sqlite3_vtab_cursor **out)
+{
+	return (*out = calloc(1, size)) != NULL ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+#endif
