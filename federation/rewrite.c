@@ -152,8 +152,7 @@ static void put_with_tables(struct rewrite *w, const struct numbered_text *state
 			buf_puts(&w->out, " AS ");
 	}
 	numbered_text_restore(&w->out, statement, text);
-	w->out.failed |= walk.outer.failed;
-	buf_fini(&walk.outer);
+	w->out.failed |= !table_walk_end(&walk);
 }
 
 static void push_down(struct rewrite *w, const struct federated_statement *s, const struct numbered_text *statement)

@@ -96,6 +96,19 @@ static inline uint8_t *typed_number_store(uint8_t *at, uint64_t v)
 	return at;
 }
 
+static inline void typed_number_put(struct buf *out, uint64_t v)
+{
+	if (buf_reserve(out, TYPED_NUMBER_BYTES_MAX))
+		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
+}
+
+/* Appends the length as a number, and then the bytes. */
+static inline void typed_bytes_put(struct buf *out, const void *bytes, size_t len)
+{
+	typed_number_put(out, len);
+	buf_put(out, bytes, len);
+}
+
 /* Appends a value. A NaN becomes NULL. */
 static inline void typed_value_put(struct buf *out, const struct query_value *v)
 {

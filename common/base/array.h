@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/err.h"
 
@@ -28,6 +29,14 @@ bool array_grow(void *items_address, size_t *capacity, size_t count, size_t item
 static inline MUST_CHECK bool array_reserve(void *items_address, size_t *capacity, size_t count, size_t item_size)
 {
 	return count <= *capacity || array_grow(items_address, capacity, count, item_size);
+}
+
+/* For qsort() and bsearch(). */
+static inline int compare_u64(const void *left, const void *right)
+{
+	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+
+	return (a > b) - (a < b);
 }
 
 #endif

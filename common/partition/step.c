@@ -31,24 +31,12 @@
 
 /* ---- fields */
 
-static void put_number(struct buf *out, uint64_t v)
-{
-	if (buf_reserve(out, TYPED_NUMBER_BYTES_MAX))
-		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
-}
-
 static uint64_t read_number(struct rd *in, uint64_t max)
 {
 	uint64_t v = typed_number_read(in);
 
 	in->bad |= v > max;
 	return in->bad ? 0 : v;
-}
-
-static void put_bytes(struct buf *out, const void *bytes, size_t len)
-{
-	put_number(out, len);
-	buf_put(out, bytes, len);
 }
 
 /* NULL for no bytes. */
@@ -63,7 +51,7 @@ static const void *read_bytes(struct rd *in, size_t *len)
 /* A text is written with its NUL. NULL has no bytes. */
 static void put_text(struct buf *out, const char *text)
 {
-	put_bytes(out, text, text != NULL ? strlen(text) + 1 : 0);
+	typed_bytes_put(out, text, text != NULL ? strlen(text) + 1 : 0);
 }
 
 static const char *read_text(struct rd *in)
@@ -123,20 +111,20 @@ static void put_statement(struct buf *out, const struct step_statement *s, const
 		       memcmp(before->sql, s->statement.sql, before->sql_len) == 0;
 
 	put_text(out, repeats ? NULL : s->statement.sql);
-	put_number(out, s->index);
-	put_number(out, s->piece);
+	typed_number_put(out, s->index);
+	typed_number_put(out, s->piece);
 	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3 |
 				  s->may_reserve << 4 | (s->first_rowid != 0) << 5 | s->locks << 6 |
 				  (s->locks_advisory || s->only_probes) << 7));
 	if (s->first_rowid != 0)
-		put_number(out, (uint64_t)s->first_rowid);
+		typed_number_put(out, (uint64_t)s->first_rowid);
 	buf_put_u64le(out, s->time_us);
 	buf_put_u64le(out, s->seed);
-	put_number(out, s->shown);
-	put_number(out, (uint64_t)s->last_rowid);
-	put_number(out, (uint64_t)s->changes);
-	put_number(out, (uint64_t)s->total_changes);
-	put_number(out, s->statement.param_count);
+	typed_number_put(out, s->shown);
+	typed_number_put(out, (uint64_t)s->last_rowid);
+	typed_number_put(out, (uint64_t)s->changes);
+	typed_number_put(out, (uint64_t)s->total_changes);
+	typed_number_put(out, s->statement.param_count);
 	for (size_t i = 0; i < s->statement.param_count; i++) {
 		put_text(out, s->statement.params[i].name);
 		typed_value_put(out, &s->statement.params[i].value);
@@ -297,7 +285,7 @@ static void put_shared_bytes(struct buf *out, const struct step *step, struct rd
 {
 	const bool has_replay = step->kind == STEP_KIND_EXECUTE && step->claimant != 0;
 
-	put_number(out, bytes.left + (has_replay ? replay_size(&step->replay) : 0));
+	typed_number_put(out, bytes.left + (has_replay ? replay_size(&step->replay) : 0));
 	buf_put(out, bytes.p, bytes.left);
 	if (has_replay)
 		put_replay(out, &step->replay);
@@ -313,27 +301,27 @@ void step_encode(struct buf *out, const struct step *step)
 	for (size_t i = 0; i < step->statement_count; i++)
 		param_count += step->statements[i].statement.param_count;
 	buf_put(out, STEP_MAGIC, MAGIC_LEN);
-	put_number(out, step->statement_count + has_marks);
-	put_number(out, param_count);
-	put_number(out, step->claim.count);
-	put_number(out, step->kind);
+	typed_number_put(out, step->statement_count + has_marks);
+	typed_number_put(out, param_count);
+	typed_number_put(out, step->claim.count);
+	typed_number_put(out, step->kind);
 	buf_put(out, step->cluster_id, sizeof(step->cluster_id));
-	put_number(out, step->id.time_us);
+	typed_number_put(out, step->id.time_us);
 	buf_put_u64le(out, step->id.random);
-	put_number(out, step->router);
-	put_number(out, step->decider);
-	put_number(out, step->participants.bits[0]);
-	put_number(out, step->participants.bits[1]);
-	put_number(out, step->role);
+	typed_number_put(out, step->router);
+	typed_number_put(out, step->decider);
+	typed_number_put(out, step->participants.bits[0]);
+	typed_number_put(out, step->participants.bits[1]);
+	typed_number_put(out, step->role);
 	buf_put_u8(out, (uint8_t)(step->claim.all | step->claim.ordinary << 1 | step->may_wait << 2 |
 				  step->commits << 3 | step->qualifies_columns << 4 | step->has_copied_hash << 5 |
 				  shared.bit << 6 | step->is_nowait << 7));
-	put_number(out, shared.first);
-	put_number(out, step->stamp);
-	put_number(out, step->timeout_ms);
-	put_number(out, shared.second);
-	put_number(out, shared.op);
-	put_number(out, step->claim.version);
+	typed_number_put(out, shared.first);
+	typed_number_put(out, step->stamp);
+	typed_number_put(out, step->timeout_ms);
+	typed_number_put(out, shared.second);
+	typed_number_put(out, shared.op);
+	typed_number_put(out, step->claim.version);
 	put_text(out, step->request_id);
 	if (step->request_id != NULL)
 		buf_put(out, step->fingerprint, sizeof(step->fingerprint));
@@ -487,17 +475,17 @@ struct response_due step_due(enum step_kind kind, struct response_due of_request
 
 void step_result_encode(struct buf *out, const struct step_result *result)
 {
-	put_number(out, result->index);
-	put_number(out, result->piece);
+	typed_number_put(out, result->index);
+	typed_number_put(out, result->piece);
 	buf_put_u8(out, (uint8_t)(result->is_everywhere | result->writes << 1 | result->inserts_zero << 2 |
 				  (result->first_rowid != 0) << 3));
 	if (result->first_rowid != 0)
-		put_number(out, (uint64_t)result->first_rowid);
-	put_number(out, result->shown);
-	put_number(out, (uint64_t)result->changes);
-	put_number(out, (uint64_t)result->last_rowid);
-	put_number(out, (uint64_t)result->total_changes);
-	put_bytes(out, result->rows, result->rows_len);
+		typed_number_put(out, (uint64_t)result->first_rowid);
+	typed_number_put(out, result->shown);
+	typed_number_put(out, (uint64_t)result->changes);
+	typed_number_put(out, (uint64_t)result->last_rowid);
+	typed_number_put(out, (uint64_t)result->total_changes);
+	typed_bytes_put(out, result->rows, result->rows_len);
 }
 
 /* Borrows the rows. Bad input sets in->bad. */
@@ -537,7 +525,7 @@ static void put_claims_reply(struct buf *out, const struct step_reply *reply)
 
 	while (reason > 0 && lock_reasons[reason] != reply->error.reason)
 		reason--;
-	put_number(out, CLAIMS_HEAD_BYTES + replay_size(&claims->replay) + claims->restricted.left);
+	typed_number_put(out, CLAIMS_HEAD_BYTES + replay_size(&claims->replay) + claims->restricted.left);
 	buf_put_u8(out, claims->holds_locks);
 	buf_put_u8(out, reason);
 	buf_put_u64le(out, claims->blocker);
@@ -575,19 +563,19 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	buf_put(out, REPLY_MAGIC, MAGIC_LEN);
 	buf_put_u64le(out, reply->stamp);
 	buf_put_u64le(out, reply->lsn);
-	put_number(out, reply->status);
+	typed_number_put(out, reply->status);
 	buf_put_u8(out, (uint8_t)(reply->can_go_on | reply->lacks_results << 1 | reply->error.constraint << 2));
-	put_number(out, reply->horizon_us);
-	put_number(out, reply->connection != 0 ? reply->connection : reply->copied_hash);
-	put_number(out, reply->error.code);
-	put_number(out, reply->error.reason <= QUERY_REASON_CUT_GONE ? reply->error.reason : QUERY_REASON_NONE);
-	put_number(out, (uint64_t)reply->error.statement + 1);
-	put_number(out, reply->error.position);
+	typed_number_put(out, reply->horizon_us);
+	typed_number_put(out, reply->connection != 0 ? reply->connection : reply->copied_hash);
+	typed_number_put(out, reply->error.code);
+	typed_number_put(out, reply->error.reason <= QUERY_REASON_CUT_GONE ? reply->error.reason : QUERY_REASON_NONE);
+	typed_number_put(out, (uint64_t)reply->error.statement + 1);
+	typed_number_put(out, reply->error.position);
 	put_text(out, reply->generation != 0 ? generation : reply->error.message);
 	if (reply->claims.is_present)
 		put_claims_reply(out, reply);
 	else
-		put_bytes(out, reply->answer, reply->answer_len);
+		typed_bytes_put(out, reply->answer, reply->answer_len);
 }
 
 void step_reply_set_stamp(struct buf *encoded, uint64_t stamp)

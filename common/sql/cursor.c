@@ -178,3 +178,34 @@ int sql_exec(sqlite3 *db, const char *format, ...)
 	sqlite3_free(sql);
 	return rc;
 }
+
+void sql_finalize(void *stmt)
+{
+	sqlite3_finalize(stmt);
+}
+
+size_t sql_status(sqlite3 *db, int counter)
+{
+	int value = 0, highest;
+
+	sqlite3_db_status(db, counter, &value, &highest, false);
+	return (size_t)value;
+}
+
+bool sql_values_equal(sqlite3_value *a, sqlite3_value *b)
+{
+	const int type = sqlite3_value_type(a);
+	int len;
+
+	if (type != sqlite3_value_type(b))
+		return false;
+	if (type == SQLITE_INTEGER)
+		return sqlite3_value_int64(a) == sqlite3_value_int64(b);
+	if (type == SQLITE_FLOAT)
+		return sqlite3_value_double(a) == sqlite3_value_double(b);
+	if ((len = sqlite3_value_bytes(a)) != sqlite3_value_bytes(b))
+		return false;
+	if (type == SQLITE_TEXT) /* sqlite3_value_blob() would change its type. */
+		return memcmp(sqlite3_value_text(a), sqlite3_value_text(b), (size_t)len) == 0;
+	return len == 0 || memcmp(sqlite3_value_blob(a), sqlite3_value_blob(b), (size_t)len) == 0;
+}

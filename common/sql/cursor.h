@@ -59,6 +59,11 @@ int64_t sql_query_int(sqlite3 *db, int *rc, const char *format, ...);
 char *sql_query_text(sqlite3 *db, int *rc, const char *format, ...);
 /* Runs any number of statements. */
 int sql_exec(sqlite3 *db, const char *format, ...);
+void sql_finalize(void *stmt); /* for a cache of statements, whose errors have been dealt with */
+/* A counter of sqlite3_db_status(), which fails only for an unknown one. */
+size_t sql_status(sqlite3 *db, int counter);
+/* Whether two values have the same type and content. */
+bool sql_values_equal(sqlite3_value *a, sqlite3_value *b);
 /* Replaces *stmt, which may be NULL, unless it has this text already. Frees sql, which is NULL if memory ran out. */
 int sql_prepare(sqlite3 *db, sqlite3_stmt **stmt, char *sql);
 

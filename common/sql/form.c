@@ -213,7 +213,7 @@ static bool is_savepoint_name(const struct sql_token *t)
 static void begin_pass(struct pass *p, struct sql_lexer l)
 {
 	if (p->walk != NULL) {
-		buf_fini(&p->walk->outer);
+		table_walk_end(p->walk);
 		*p->walk = (struct table_walk){.lexer = l};
 	}
 	p->form->hash = p->form->len = 0;
@@ -302,7 +302,7 @@ void sql_form_with(struct sql_form *form, const char *sql, size_t len, struct sq
 		run_pass(&p, l);
 	}
 	if (p.walk != NULL)
-		buf_fini(&walk.outer);
+		table_walk_end(&walk);
 	form->text[form->len] = '\0';
 	form->hash = (form->hash ^ form->hash >> 32) | (uint64_t)1 << 63;
 }

@@ -372,6 +372,11 @@ bool sql_token_is_any(const struct sql_token *t, const char *keywords)
 	return t->kind == SQL_TOKEN_WORD && is_listed(t, keywords);
 }
 
+bool sql_name_is_any(const char *name, const char *names)
+{
+	return is_listed(&(struct sql_token){.start = name, .end = name + strlen(name)}, names);
+}
+
 bool sql_token_is_operator(const struct sql_token *t, const char *operators)
 {
 	return t->kind == SQL_TOKEN_MARK && is_listed(t, operators);
@@ -473,6 +478,14 @@ static inline bool take_name(struct sql_lexer *l, const char *name, char separat
 		return false;
 	l->p = end;
 	return true;
+}
+
+bool sql_token_is_named_any(const struct sql_token *t, const char *names)
+{
+	for (const char *p = names; *p != '\0'; p = strchrnul(p, ' '), p += *p == ' ')
+		if (take_name(&(struct sql_lexer){t->start, t->end}, p, ' ', true))
+			return true;
+	return false;
 }
 
 bool sql_take_name(struct sql_lexer *l, const char *name)

@@ -18,6 +18,7 @@
 #include "common/base/err.h"
 
 #define SQL_HOST_MAX 253 /* bytes of a DNS name; the code that reads the token reports a longer host */
+#define SQL_COLLATIONS "BINARY NOCASE RTRIM" /* SQLite's own */
 
 enum sql_token_kind {
 	SQL_TOKEN_END,
@@ -107,6 +108,7 @@ static inline bool sql_token_is_mark(const struct sql_token *t, char mark)
 
 /* Whether it is one of the keywords, which are separated by single spaces. */
 bool sql_token_is_any(const struct sql_token *t, const char *keywords);
+bool sql_name_is_any(const char *name, const char *names); /* the same for a name without quotes */
 /* The same for marks of any length, as in "-> ->>". */
 bool sql_token_is_operator(const struct sql_token *t, const char *operators);
 /* Whether it is an invalid number that SQLite 3.40 reads as two tokens, such as 0x1IN. */
@@ -116,8 +118,9 @@ bool sql_token_is_name(const struct sql_token *t);    /* SQL_TOKEN_WORD or SQL_T
 /* Whether it is "host:port@table", in any quotes. The second sets *ref to the text between the quotes. */
 bool sql_token_is_quoted_ref(const struct sql_token *t);
 bool sql_token_open_quoted_ref(const struct sql_token *t, struct sql_token *ref);
-/* These two ignore quotes and case, as SQL does when it compares names. */
+/* These three ignore quotes and case, as SQL does when it compares names. */
 bool sql_token_is_named(const struct sql_token *t, const char *name);
+bool sql_token_is_named_any(const struct sql_token *t, const char *names); /* separated by single spaces */
 bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b);
 bool sql_token_names_rowid(const struct sql_token *t); /* by one of its three names */
 

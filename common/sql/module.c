@@ -35,6 +35,5 @@ struct sql_module sql_module_of(const char *create)
 
 bool sql_module_is_full_text(const struct sql_module *m)
 {
-	return sql_token_is_named(&m->name, "fts5") || sql_token_is_named(&m->name, "fts4") ||
-	       sql_token_is_named(&m->name, "fts3");
+	return sql_token_is_named_any(&m->name, "fts5 fts4 fts3");
 }

@@ -35,7 +35,7 @@ void local_names_declare(struct local_names *names, const char *sql, const char 
 			declare_cte(names, &w, statement);
 		}
 	}
-	buf_fini(&w.outer);
+	table_walk_end(&w);
 }
 
 static bool is_declared(const struct local_names *names, const struct sql_token *name)
@@ -93,7 +93,7 @@ struct table_refs sql_find_refs(struct local_names *names, const char *sql, cons
 			refs.writes_local |= w.use == USE_WRITE;
 		}
 	}
-	buf_fini(&w.outer);
+	table_walk_end(&w);
 	return refs;
 }
 
@@ -104,7 +104,7 @@ static bool find_quoted_ref(const char *sql, const char *end)
 
 	while (!found && table_walk_step(&w))
 		found = is_at_quoted_ref(&w);
-	buf_fini(&w.outer);
+	table_walk_end(&w);
 	return found;
 }
 

@@ -154,3 +154,11 @@ bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name
 	}
 	return false;
 }
+
+bool table_walk_end(struct table_walk *w)
+{
+	const bool is_reliable = !w->outer.failed;
+
+	buf_fini(&w->outer);
+	return is_reliable;
+}

@@ -30,7 +30,7 @@ struct sql_cte {
 	bool may_be_hidden; /* SQLite may not find it in the current clause of its compound SELECT */
 };
 
-/* Set lexer and zero the rest. The caller frees `outer`, and checks outer.failed at the end. */
+/* Set lexer and zero the rest. Call table_walk_end() at last. */
 struct table_walk {
 	struct sql_lexer lexer;
 	struct sql_token token, before;
@@ -54,5 +54,7 @@ enum table_use table_walk_to(struct table_walk *w, const struct sql_token *t);
 const struct sql_cte *table_walk_cte(const struct table_walk *w);
 /* Moves to the next local table that has one of the uses. *name lacks the schema. False: the text has ended. */
 bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name);
+/* Frees the walk's memory. False: it has lacked some, so its results are not reliable. */
+bool table_walk_end(struct table_walk *w);
 
 #endif

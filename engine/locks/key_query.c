@@ -73,9 +73,7 @@ bool with_is_read_by(struct sql_lexer with, struct sql_lexer part)
 
 	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
 		found = with_defines(with, &name);
-	found |= walk.outer.failed;
-	buf_fini(&walk.outer);
-	return found;
+	return !table_walk_end(&walk) || found;
 }
 
 bool key_query_reads_cte(const struct key_query *q)

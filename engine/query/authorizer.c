@@ -131,14 +131,9 @@ static int check_function(struct authorizer *a, const char *name)
 /* Modules that keep their rows in this database. Others read files, or open other databases. */
 static int check_module(struct authorizer *a, const char *module)
 {
-	static const char *const allowed[] = {"fts3",      "fts4",  "fts5",      "fts4aux", "fts3tokenize",
-					      "fts5vocab", "rtree", "rtree_i32", "geopoly"};
-	size_t i;
-
-	for (i = 0; module != NULL && i < sizeof(allowed) / sizeof(allowed[0]); i++)
-		if (strcasecmp(module, allowed[i]) == 0)
-			return SQLITE_OK;
-	if (module != NULL && extensions_have_module(a->extensions, module))
+	if (module != NULL &&
+	    (sql_name_is_any(module, "fts3 fts4 fts5 fts4aux fts3tokenize fts5vocab rtree rtree_i32 geopoly") ||
+	     extensions_have_module(a->extensions, module)))
 		return SQLITE_OK;
 	return authorizer_deny(
 	    a, "virtual tables of \"%.60s\" are not allowed, unless a file of sql.extensions brings them",

@@ -22,11 +22,11 @@ enum plain_function sql_function_classify(const void *extensions, const char *na
 
 unsigned plain_collation_traits(const void *extensions, const char *collation)
 {
-	const bool is_built_in = sqlite3_stricmp(collation, "NOCASE") == 0 || sqlite3_stricmp(collation, "RTRIM") == 0;
-
 	if (sqlite3_stricmp(collation, "BINARY") == 0)
 		return 0;
-	return is_built_in && !extensions_replace_collation(extensions, collation) ? PLAIN_COLLATED : PLAIN_OPAQUE;
+	return sql_name_is_any(collation, SQL_COLLATIONS) && !extensions_replace_collation(extensions, collation)
+		   ? PLAIN_COLLATED
+		   : PLAIN_OPAQUE;
 }
 
 static bool is_numeric(enum sql_affinity affinity)

@@ -7,11 +7,8 @@
 
 bool pragma_ignores_data(const struct query_statement *text)
 {
-	struct sql_lexer l = {text->sql, text->sql + text->sql_len};
-	const struct pragma *pragma;
-
-	l.p = sql_skip_blank(l.p, l.end);
-	pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
+	struct sql_lexer l = {sql_skip_blank(text->sql, text->sql + text->sql_len), text->sql + text->sql_len};
+	const struct pragma *pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
 	return pragma != NULL && (pragma->rule == PRAGMA_SETTLED ||
 				  (pragma->rule == PRAGMA_GET_ONLY && strcmp(pragma->name, "schema_version") != 0));
 }
@@ -45,8 +42,7 @@ static unsigned instruction_calls(const struct extensions *extensions, struct sq
 	function = sql_text(q, P4);
 	snprintf(name, sizeof(name), "%.*s", (int)strcspn(function, "("), function);
 	calls = sql_function_kind(name);
-	if (sql_token_is_any(&(struct sql_token){.kind = SQL_TOKEN_WORD, .start = name, .end = name + strlen(name)},
-			     TIME_FUNCTIONS))
+	if (sql_name_is_any(name, TIME_FUNCTIONS))
 		calls |= CALLS_TIME;
 	if (extensions_define(extensions, name) || !sql_function_allowed(name))
 		calls |= CALLS_OTHER_STATE;

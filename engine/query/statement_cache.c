@@ -450,9 +450,7 @@ static bool may_read_view(sqlite3 *db, const char *sql)
 		found = name == NULL || (!sql_take_mark(&ahead, '(') && !sql_table_exists(db, "main", name));
 		sqlite3_free(name);
 	}
-	found |= tables.outer.failed;
-	buf_fini(&tables.outer);
-	return found;
+	return !table_walk_end(&tables) || found;
 }
 
 bool statement_misses_view_changes(struct statement_cache *c, const struct statement *s)

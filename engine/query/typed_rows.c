@@ -36,12 +36,6 @@ bool typed_rows_accepted(const char *accept)
 	return false;
 }
 
-void typed_rows_put_number(struct buf *out, uint64_t v)
-{
-	if (buf_reserve(out, TYPED_NUMBER_BYTES_MAX))
-		out->len = (size_t)(typed_number_store(out->data + out->len, v) - out->data);
-}
-
 int typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
 {
 	struct query_value v = {0};
@@ -70,18 +64,12 @@ void typed_rows_put_magic(struct buf *out)
 	buf_put(out, TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN);
 }
 
-static void put_name(struct buf *out, const char *name, size_t len)
-{
-	typed_rows_put_number(out, len);
-	buf_put(out, name, len);
-}
-
 /* Folded as in result_shape.c. */
 static void put_type(struct buf *out, const char *type)
 {
 	size_t len = type != NULL ? strlen(type) : 0, i;
 
-	put_name(out, type, len);
+	typed_bytes_put(out, type, len);
 	for (i = out->len - len; !out->failed && i < out->len; i++)
 		if (out->data[i] >= 'A' && out->data[i] <= 'Z')
 			out->data[i] = (uint8_t)(out->data[i] - 'A' + 'a');
@@ -94,9 +82,9 @@ bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt, bool qualifies)
 	const char *name = "";
 
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);
-	typed_rows_put_number(out, (uint64_t)columns);
+	typed_number_put(out, (uint64_t)columns);
 	for (i = 0; i < columns && (name = result_column_name(stmt, i, qualifies ? &qualified : NULL)) != NULL; i++)
-		put_name(out, name, strlen(name));
+		typed_bytes_put(out, name, strlen(name));
 	buf_fini(&qualified);
 	for (i = 0; i < columns; i++)
 		put_type(out, sqlite3_column_decltype(stmt, i));
@@ -106,14 +94,14 @@ bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt, bool qualifies)
 void typed_rows_put_result_end(struct buf *out, uint64_t rows)
 {
 	buf_put_u8(out, TYPED_ROWS_RESULT_END);
-	typed_rows_put_number(out, rows);
+	typed_number_put(out, rows);
 }
 
 void typed_rows_put_end(struct buf *out, uint64_t results, uint64_t lsn)
 {
 	buf_put_u8(out, TYPED_ROWS_END);
-	typed_rows_put_number(out, results);
-	typed_rows_put_number(out, lsn);
+	typed_number_put(out, results);
+	typed_number_put(out, lsn);
 }
 
 void typed_rows_put_error(struct buf *out, const struct query_error *error)
@@ -121,9 +109,9 @@ void typed_rows_put_error(struct buf *out, const struct query_error *error)
 	const char *code = query_code_name(error->code);
 
 	buf_put_u8(out, TYPED_ROWS_ERROR);
-	put_name(out, code, strlen(code));
-	put_name(out, error->message, strnlen(error->message, sizeof(error->message)));
-	typed_rows_put_number(out, error->statement >= 0 ? (uint64_t)error->statement + 1 : 0);
+	typed_bytes_put(out, code, strlen(code));
+	typed_bytes_put(out, error->message, strnlen(error->message, sizeof(error->message)));
+	typed_number_put(out, error->statement >= 0 ? (uint64_t)error->statement + 1 : 0);
 }
 
 size_t typed_rows_skip_columns(struct rd *in)

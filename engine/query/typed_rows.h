@@ -51,8 +51,6 @@ void typed_rows_put_result_end(struct buf *out, uint64_t rows);
 void typed_rows_put_end(struct buf *out, uint64_t results, uint64_t lsn);
 void typed_rows_put_error(struct buf *out, const struct query_error *error);
 
-void typed_rows_put_number(struct buf *out, uint64_t v);
-
 /* Reads the beginning of a result, and returns the number of its columns. Malformed input sets in->bad. */
 size_t typed_rows_skip_columns(struct rd *in);
 

@@ -50,11 +50,6 @@ static bool has_prefix(const char *name, const char *prefix)
 	return strncasecmp(name, prefix, strlen(prefix)) == 0;
 }
 
-static bool is_any(const char *name, const char *names)
-{
-	return sql_token_is_any(&(struct sql_token){.kind = SQL_TOKEN_WORD, name, name + strlen(name)}, names);
-}
-
 /* Valid until the next call. */
 static const char *unquote(struct rights_check *c, const struct sql_token *t)
 {
@@ -95,7 +90,8 @@ static bool may_be_shadow(const struct rights_check *c, const char *name)
 {
 	const char *underscore = strrchr(name, '_');
 
-	return underscore != NULL && (c->conn->options.extensions != NULL || is_any(underscore + 1, SHADOW_SUFFIXES));
+	return underscore != NULL &&
+	       (c->conn->options.extensions != NULL || sql_name_is_any(underscore + 1, SHADOW_SUFFIXES));
 }
 
 static bool is_shadow(struct rights_check *c, const char *name)
@@ -177,8 +173,7 @@ static bool can_read_sources(struct rights_check *c, const char *name, unsigned 
 		can = source != NULL && ++*count <= VIEW_SOURCES_MAX && can_read_sources(c, source, count);
 		sqlite3_free(source);
 	}
-	can &= !w->outer.failed;
-	buf_fini(&w->outer);
+	can &= table_walk_end(w);
 	free(w);
 	return can;
 }
@@ -230,9 +225,9 @@ static bool allows_table(struct rights_check *c, const struct need *need, const 
 
 	if (sql_token_is_quoted_ref(&need->name) && type_of(c, name) == TYPE_MISSING)
 		return refuse(c, REMOTE_TABLES, "", "");
-	if (may_read && is_any(name, "vector_top_k") && is_module(c, name))
+	if (may_read && sql_name_is_any(name, "vector_top_k") && is_module(c, name))
 		return allows_vector_search(c, need);
-	if (need->right == RIGHT_SELECT && is_any(name, SCHEMA_TABLES))
+	if (need->right == RIGHT_SELECT && sql_name_is_any(name, SCHEMA_TABLES))
 		return true;
 	return (may_read && is_public_module(c, name)) || (require_right(c, need->right, name) && allows_past(c, name));
 }
@@ -263,7 +258,7 @@ static bool is_of_extension(const struct extensions *extensions, const char *nam
 static bool allows_function(struct rights_check *c, const char *name)
 {
 	if (is_of_extension(c->conn->options.extensions, name) || has_prefix(name, OWN_PREFIX) ||
-	    is_any(name, "rtreecheck optimize"))
+	    sql_name_is_any(name, "rtreecheck optimize"))
 		return refuse(c, "the function ", name, "()");
 	return true;
 }
@@ -340,8 +335,8 @@ static bool allows_use(void *arg, enum table_right right, const char *name)
 
 	if (has_right(c, right, name))
 		return true;
-	return right == RIGHT_SELECT && (is_any(name, SCHEMA_TABLES) || is_public_module(c, name) ||
-					 (c->has_vector_search && is_any(name, "vector_top_k")));
+	return right == RIGHT_SELECT && (sql_name_is_any(name, SCHEMA_TABLES) || is_public_module(c, name) ||
+					 (c->has_vector_search && sql_name_is_any(name, "vector_top_k")));
 }
 
 static bool always_allows_read(void *arg, const char *name)

@@ -112,7 +112,7 @@ static bool need_update_on_all(struct scan *s)
 {
 	struct sql_token name;
 
-	buf_fini(&s->walk.outer);
+	table_walk_end(&s->walk);
 	s->walk = (struct table_walk){.lexer = s->text};
 	while (table_walk_next(&s->walk, USE_READ, &name))
 		if (!need_right(s, RIGHT_UPDATE, &name))
@@ -285,6 +285,6 @@ bool needs_take_statement(struct sql_lexer *text, const struct need_handler *han
 	text->p = sql_skip_blank(s.text.end, text->end);
 	sql_take_explain(&s.text);
 	is_allowed = scan_statement(&s) && (ends_alike || need(&s, NEED_UNKNOWN, &s.walk.before));
-	buf_fini(&s.walk.outer);
+	table_walk_end(&s.walk);
 	return is_allowed;
 }

@@ -195,14 +195,6 @@ static int add_table(struct schema_copy *copy, const char *name)
 	return sql_close(&q);
 }
 
-static size_t used_bytes(sqlite3 *db, int counter)
-{
-	int bytes = 0, peak;
-
-	sqlite3_db_status(db, counter, &bytes, &peak, false); /* fails only for an unknown counter */
-	return (size_t)bytes;
-}
-
 enum stored_kind { STORED_NOTHING, STORED_TABLE, STORED_VIEW }; /* A virtual table counts as nothing. */
 
 static enum stored_kind find_stored(sqlite3 *db, int *rc, const char *name)
@@ -235,6 +227,6 @@ int schema_copy_add(struct schema_copy *copy, const char *name, bool is_readable
 	copy->has_unreadable_table |= kind == STORED_TABLE && !is_readable;
 	rc = kind == STORED_TABLE ? add_table(copy, name) : add_columns(copy, name, kind == STORED_VIEW);
 	copy->table_bytes =
-	    used_bytes(copy->db, SQLITE_DBSTATUS_SCHEMA_USED) + used_bytes(copy->db, SQLITE_DBSTATUS_CACHE_USED);
+	    sql_status(copy->db, SQLITE_DBSTATUS_SCHEMA_USED) + sql_status(copy->db, SQLITE_DBSTATUS_CACHE_USED);
 	return rc;
 }

@@ -84,8 +84,7 @@ static bool add_tables(struct search *s, struct sql_lexer statement)
 	for (struct sql_token name; is_safe && table_walk_next(&w, USE_READ | USE_WRITE, &name);)
 		is_safe =
 		    add_table(s, &name) && unsafe_bytes(s) * (size_t)(statement.end - statement.p) <= COMPARISONS_MAX;
-	s->out->failed |= w.outer.failed || s->unsafe.failing.failed || s->unsafe.of_virtual_tables.failed;
-	buf_fini(&w.outer);
+	s->out->failed |= !table_walk_end(&w) || s->unsafe.failing.failed || s->unsafe.of_virtual_tables.failed;
 	return is_safe;
 }
 
@@ -240,8 +239,7 @@ static bool put_with_barriers(struct search *s, struct buf *out, struct sql_lexe
 		copied = l.p;
 	}
 	buf_put(out, copied, (size_t)(statement.end - copied));
-	s->out->failed |= w.outer.failed || out->failed;
-	buf_fini(&w.outer);
+	s->out->failed |= !table_walk_end(&w) || out->failed;
 	return copied != statement.p;
 }
 
@@ -300,8 +298,7 @@ static bool has_hiding_view(struct search *s, struct sql_lexer statement)
 
 	for (struct sql_token name; !found && table_walk_next(&w, USE_FROM, &name);)
 		found = hides_rows(s, &name);
-	s->out->failed |= w.outer.failed;
-	buf_fini(&w.outer);
+	s->out->failed |= !table_walk_end(&w);
 	return found;
 }
 

@@ -78,24 +78,16 @@ static struct pooled_conn *open_conn(struct conn_pool *pool, struct query_error 
 	return NULL;
 }
 
-static size_t db_status(const struct pooled_conn *p, int counter)
-{
-	int value = 0, highest;
-
-	sqlite3_db_status(p->conn->db, counter, &value, &highest, false); /* fails only for an unknown counter */
-	return (size_t)value;
-}
-
 /* Pages count twice, because of the journals. */
 static size_t measure(struct pooled_conn *p)
 {
 	if (p->used_ms - p->measured_ms >= MEASURE_MS) {
-		p->schema_bytes = db_status(p, SQLITE_DBSTATUS_SCHEMA_USED);
+		p->schema_bytes = sql_status(p->conn->db, SQLITE_DBSTATUS_SCHEMA_USED);
 		p->measured_ms = p->used_ms;
 	}
 	return CONN_BYTES + p->schema_bytes + statement_cache_bytes(p->conn->cache) +
-	       2 * db_status(p, SQLITE_DBSTATUS_CACHE_USED) +
-	       MIN(db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) * WAL_PAGE_SIZE, OVERLAY_MEMORY_MAX);
+	       2 * sql_status(p->conn->db, SQLITE_DBSTATUS_CACHE_USED) +
+	       MIN(sql_status(p->conn->db, SQLITE_DBSTATUS_CACHE_SPILL) * WAL_PAGE_SIZE, OVERLAY_MEMORY_MAX);
 }
 
 /* ---- the lists; mutex held */
@@ -240,7 +232,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 {
 	assert(!p->conn->guard.armed);
 	if (p->has_temporaries || query_conn_is_spent(p->conn) ||
-	    db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
+	    sql_status(p->conn->db, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
 		conn_pool_close(p);
 		return;
 	}

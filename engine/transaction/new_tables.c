@@ -49,9 +49,7 @@ static bool uses_only_new(const struct new_tables *t, struct sql_lexer l)
 	while (only_new && table_walk_next(&walk, USE_READ | USE_WRITE, &name))
 		only_new =
 		    is_new(t, &name) || sql_token_is_any(&name, "sqlite_master sqlite_schema sqlite_temp_master");
-	only_new = only_new && !walk.outer.failed;
-	buf_fini(&walk.outer);
-	return only_new;
+	return table_walk_end(&walk) && only_new;
 }
 
 /* The result of DROP TABLE does not depend on the table's rows, so others may use them until the COMMIT. */

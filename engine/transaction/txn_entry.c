@@ -11,25 +11,19 @@
 
 #define BLOCK_HEADER_BYTES 16 /* of malloc() */
 
-static void pack_bytes(struct buf *out, const void *bytes, size_t len)
-{
-	typed_rows_put_number(out, len);
-	buf_put(out, bytes, len);
-}
-
 static void pack(struct buf *out, const struct execution *x, size_t call_bytes)
 {
 	const struct query_statement *s = x->statement;
 
-	typed_rows_put_number(out, x->time_us);
-	typed_rows_put_number(out, (uint64_t)x->random->first_rowid);
-	pack_bytes(out, x->random->bytes.data, x->random->bytes.len);
-	pack_bytes(out, x->calls.bytes.data, call_bytes);
-	typed_rows_put_number(out, s->param_count);
+	typed_number_put(out, x->time_us);
+	typed_number_put(out, (uint64_t)x->random->first_rowid);
+	typed_bytes_put(out, x->random->bytes.data, x->random->bytes.len);
+	typed_bytes_put(out, x->calls.bytes.data, call_bytes);
+	typed_number_put(out, s->param_count);
 	for (size_t i = 0; i < s->param_count; i++) {
 		const char *name = s->params[i].name;
 
-		pack_bytes(out, name, name != NULL ? strlen(name) + 1 : 0);
+		typed_bytes_put(out, name, name != NULL ? strlen(name) + 1 : 0);
 		typed_value_put(out, &s->params[i].value);
 	}
 }

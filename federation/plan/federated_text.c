@@ -455,7 +455,7 @@ enum query_code federated_text_scan(struct federated_text **out, const char *sql
 	*out = code == QUERY_OK && s.f->statement_count > 0 ? s.f : NULL;
 	if (*out == NULL)
 		federated_text_free(s.f);
-	buf_fini(&s.walk.outer);
+	table_walk_end(&s.walk);
 	return code;
 }
 

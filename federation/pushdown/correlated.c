@@ -51,7 +51,6 @@ struct correlation {
 static bool read_inner_names(struct inner_names *names, struct pushdown *p, struct sql_lexer text)
 {
 	struct table_walk w = {.lexer = text};
-	bool ok;
 
 	while (names->count < INNER_MAX && table_walk_step(&w)) {
 		const struct named_table *table = w.use != USE_NONE ? part_find_table(p, &w.token) : NULL;
@@ -67,9 +66,7 @@ static bool read_inner_names(struct inner_names *names, struct pushdown *p, stru
 		names->all[names->count].alias = alias;
 		names->all[names->count++].schema = table != NULL ? table->schema : NULL;
 	}
-	ok = names->count < INNER_MAX && !w.outer.failed;
-	buf_fini(&w.outer);
-	return ok;
+	return table_walk_end(&w) && names->count < INNER_MAX;
 }
 
 /* last is the last token of a name that may be qualified. */

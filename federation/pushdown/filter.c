@@ -133,9 +133,7 @@ static bool put_term(struct buf *out, const struct filter *x, struct token_range
 			while (i + 1 < term.to && sql_token_is_name(select_token(f, i + 1)))
 				i++;
 		} else if (sql_token_is_word(t, "COLLATE")) {
-			t = select_token(f, ++i);
-			if (!sql_token_is_named(t, "BINARY") && !sql_token_is_named(t, "NOCASE") &&
-			    !sql_token_is_named(t, "RTRIM"))
+			if (!sql_token_is_named_any(select_token(f, ++i), SQL_COLLATIONS))
 				return false;
 		} else if (sql_token_is_mark(t, '.') || (select_may_be_column(t) && !sql_token_is_any(t, OPERATORS) &&
 							 !select_is_mark(f, i + 1, '('))) {

@@ -63,8 +63,7 @@ struct part_sources part_find_sources(const struct pushdown *p, struct sql_lexer
 		sources.has_cte |= may_be_cte(p, &name);
 		sources.is_mixed |= t == NULL || strcmp(t->ref->address, sources.first->ref->address) != 0;
 	}
-	sources.is_mixed |= w.outer.failed;
-	buf_fini(&w.outer);
+	sources.is_mixed |= !table_walk_end(&w);
 	return sources;
 }
 
@@ -160,8 +159,7 @@ sqlite3 *part_shadow(struct pushdown *p, struct sql_lexer text)
 
 	for (struct sql_token name; ok && next_table(&w, &name);)
 		ok = add_to_shadow(p, &name);
-	ok = ok && !w.outer.failed;
-	buf_fini(&w.outer);
+	ok &= table_walk_end(&w);
 	return ok ? remote_shadow_db(p->shadow) : NULL;
 }
 
@@ -208,8 +206,7 @@ void part_put_remote(struct buf *out, const struct pushdown *p, struct sql_lexer
 		text.p = name.end;
 	}
 	buf_put(out, text.p, (size_t)(text.end - text.p));
-	out->failed |= w.outer.failed;
-	buf_fini(&w.outer);
+	out->failed |= !table_walk_end(&w);
 }
 
 bool part_can_bind(const struct pushdown *p, struct sql_lexer text)

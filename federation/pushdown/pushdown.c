@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/sql/explain_prefix.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/conn.h"
 #include "engine/query/functions/sql_functions.h"
@@ -306,8 +307,7 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
 	read_ctes(p, text);
-	if (sql_take_keyword(&body, "EXPLAIN"))
-		sql_take_keyword(&body, "QUERY PLAN");
+	sql_take_explain(&body);
 	body = sql_take_until(&body, 0);
 	verdict = check_statement((struct visible_tables){p->q, p->q->local, p->named, false}, body);
 	p->is_general = p->q->has_own_schema ? p->q->is_general : !verdict.is_plain;

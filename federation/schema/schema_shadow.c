@@ -170,8 +170,7 @@ static void note_collations(struct remote_shadow *s, const char *sql, size_t len
 			continue;
 		t = sql_token_take(&l);
 		s->collates = true;
-		s->has_other_collation |= !sql_token_is_named(&t, "BINARY") && !sql_token_is_named(&t, "NOCASE") &&
-					  !sql_token_is_named(&t, "RTRIM");
+		s->has_other_collation |= !sql_token_is_named_any(&t, SQL_COLLATIONS);
 	}
 }
 

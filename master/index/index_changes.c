@@ -7,24 +7,6 @@
 #include "common/sql/cursor.h"
 #include "engine/query/conn.h"
 
-static bool same_value(sqlite3_value *a, sqlite3_value *b)
-{
-	int type = sqlite3_value_type(a);
-
-	if (type != sqlite3_value_type(b))
-		return false;
-	if (type == SQLITE_NULL)
-		return true;
-	if (type == SQLITE_INTEGER)
-		return sqlite3_value_int64(a) == sqlite3_value_int64(b);
-	if (type == SQLITE_FLOAT)
-		return sqlite3_value_double(a) == sqlite3_value_double(b);
-	if (sqlite3_value_bytes(a) != sqlite3_value_bytes(b))
-		return false;
-	return sqlite3_value_bytes(a) == 0 ||
-	       memcmp(sqlite3_value_blob(a), sqlite3_value_blob(b), (size_t)sqlite3_value_bytes(a)) == 0;
-}
-
 /* Whether an update leaves the row's entry as it is. */
 static bool keeps_entry(const struct index_changes *c, sqlite3 *db)
 {
@@ -35,7 +17,7 @@ static bool keeps_entry(const struct index_changes *c, sqlite3 *db)
 		return false;
 	for (i = 0; i < c->texts->column_count; i++)
 		if (sqlite3_preupdate_old(db, c->texts->columns[i], &old) != SQLITE_OK ||
-		    sqlite3_preupdate_new(db, c->texts->columns[i], &new) != SQLITE_OK || !same_value(old, new))
+		    sqlite3_preupdate_new(db, c->texts->columns[i], &new) != SQLITE_OK || !sql_values_equal(old, new))
 			return false;
 	return true;
 }

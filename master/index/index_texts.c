@@ -73,16 +73,6 @@ static bool take_verb(struct sql_lexer *l, bool *unique)
 	return strcmp(head.schema, "main") == 0;
 }
 
-static bool is_date_function(const struct sql_token *name)
-{
-	static const char *const names[] = {"date", "datetime", "julianday", "strftime", "time", "unixepoch"};
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (sql_token_is_named(name, names[i]))
-			return true;
-	return false;
-}
-
 /* SQLite refuses such a call in an index as soon as a row reaches it, but allows it in the build's SELECTs. */
 static bool may_use_time_zone(struct sql_lexer condition)
 {
@@ -91,11 +81,11 @@ static bool may_use_time_zone(struct sql_lexer condition)
 	for (struct sql_token name, t; call_walk_next(&calls, &name);) {
 		struct sql_lexer rest = calls.rest, arguments;
 
-		if (!is_date_function(&name) || !sql_take_inside(&rest, &arguments))
+		if (!sql_token_is_named_any(&name, "date datetime julianday strftime time unixepoch") ||
+		    !sql_take_inside(&rest, &arguments))
 			continue;
 		while (sql_token_next(&arguments, &t))
-			if (sql_token_is_literal(&t) &&
-			    (sql_token_is_named(&t, "localtime") || sql_token_is_named(&t, "utc")))
+			if (sql_token_is_literal(&t) && sql_token_is_named_any(&t, "localtime utc"))
 				return true;
 	}
 	return false;

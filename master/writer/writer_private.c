@@ -59,10 +59,7 @@ static bool may_commit_in_place(const struct writer *w, const struct write_job *
 /* This walks the whole schema. */
 static uint64_t schema_bytes(const struct writer *w)
 {
-	int bytes = 0, highest;
-
-	sqlite3_db_status(w->db, SQLITE_DBSTATUS_SCHEMA_USED, &bytes, &highest, false); /* The counter is valid. */
-	return (uint64_t)bytes;
+	return sql_status(w->db, SQLITE_DBSTATUS_SCHEMA_USED);
 }
 
 /* 0: unknown, or endless. */

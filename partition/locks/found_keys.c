@@ -209,13 +209,6 @@ void found_keys_put_condition(struct buf *out, const struct found_keys *keys, co
 
 /* ---- sets */
 
-static int compare_hashes(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-
-	return (*x > *y) - (*x < *y);
-}
-
 bool key_set_add(struct key_set *set, const struct found_keys *keys)
 {
 	if (keys->count == 0)
@@ -226,11 +219,11 @@ bool key_set_add(struct key_set *set, const struct found_keys *keys)
 		set->at[set->count++] = keys->at[i].id;
 		set->at[set->count++] = keys->at[i].tuple;
 	}
-	qsort(set->at, set->count, sizeof(*set->at), compare_hashes);
+	qsort(set->at, set->count, sizeof(*set->at), compare_u64);
 	return true;
 }
 
 bool key_set_has(const struct key_set *set, uint64_t hash)
 {
-	return set->count > 0 && bsearch(&hash, set->at, set->count, sizeof(hash), compare_hashes) != NULL;
+	return set->count > 0 && bsearch(&hash, set->at, set->count, sizeof(hash), compare_u64) != NULL;
 }

@@ -31,8 +31,7 @@ static void mark_named(struct row_search *s, struct sql_lexer text)
 		if (o != NULL && o->read_in == OBJECT_UNUSED)
 			o->read_in = OBJECT_NAMED;
 	}
-	s->has_failed |= names.outer.failed;
-	buf_fini(&names.outer);
+	s->has_failed |= !table_walk_end(&names);
 }
 
 /* False: no view was left. */

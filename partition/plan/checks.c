@@ -27,9 +27,7 @@ bool checks_are_read(const struct query_statement *s)
 		found = name == NULL || checks_of_function(name) != CHECK_NONE;
 		sqlite3_free(name);
 	}
-	found = found || walk.outer.failed;
-	buf_fini(&walk.outer);
-	return found;
+	return !table_walk_end(&walk) || found;
 }
 
 enum check checks_of_pragma(const struct query_statement *pragma, struct sql_token *argument)

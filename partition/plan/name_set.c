@@ -46,8 +46,7 @@ void name_set_add_tables(struct name_set *set, struct sql_lexer text)
 		if (describes_schema(&table))
 			name_set_add(set, NAME_OF_SCHEMA, false);
 	}
-	set->is_everything |= walk.outer.failed;
-	buf_fini(&walk.outer);
+	set->is_everything |= !table_walk_end(&walk);
 }
 
 void name_set_fini(struct name_set *set)

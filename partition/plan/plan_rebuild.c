@@ -26,7 +26,7 @@ static bool reads_from(struct sql_lexer statement, const char *table)
 
 	while (!found && table_walk_next(&names, USE_FROM, &token))
 		found = sql_token_is_named(&token, table);
-	buf_fini(&names.outer); /* Without memory the answer is no, and the copy stays ordinary. */
+	table_walk_end(&names); /* Without memory the answer is no, and the copy stays ordinary. */
 	return found;
 }
 
@@ -133,9 +133,8 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 		if (plan->rebuilds == NULL)
 			sqlite3_free(name);
 	}
-	if (names.outer.failed)
+	if (!table_walk_end(&names))
 		query_error_set_memory(error);
-	buf_fini(&names.outer);
 	if (plan->rebuilds != NULL)
 		rewrite_under_all_locks(p, plan);
 	return error->code;

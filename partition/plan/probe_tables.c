@@ -46,9 +46,7 @@ static bool compares_key(const struct stand_in *s, sqlite3_index_info *info, int
 
 	return c->usable && c->op == SQLITE_INDEX_CONSTRAINT_EQ && !sqlite3_vtab_in(info, i, -1) &&
 	       (table == NULL ? c->iColumn == 0 : (c->iColumn < 0 ? table->id_cid : c->iColumn) == table->key_cid) &&
-	       !extensions_replace_collation(s->extensions, collation) &&
-	       (sqlite3_stricmp(collation, "BINARY") == 0 || sqlite3_stricmp(collation, "NOCASE") == 0 ||
-		sqlite3_stricmp(collation, "RTRIM") == 0);
+	       !extensions_replace_collation(s->extensions, collation) && sql_name_is_any(collation, SQL_COLLATIONS);
 }
 
 /* More comparisons cost less, so that a scan comes after all the tables that it might follow. */

@@ -45,9 +45,8 @@ static int walk_reads(sqlite3 *db, struct sql_lexer text, bool *found)
 		else
 			rc = find_name(db, &name, found);
 	}
-	if (walk.outer.failed)
+	if (!table_walk_end(&walk))
 		rc = SQLITE_NOMEM;
-	buf_fini(&walk.outer);
 	return rc;
 }
 

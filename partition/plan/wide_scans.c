@@ -25,10 +25,8 @@
 
 static bool is_harmful(const struct extensions *extensions, const char *function)
 {
-	const struct sql_token name = {.kind = SQL_TOKEN_WORD, .start = function, .end = function + strlen(function)};
-
 	return extensions_define(extensions, function) ||
-	       (sql_function_allowed(function) && !sql_token_is_any(&name, HARMLESS));
+	       (sql_function_allowed(function) && !sql_name_is_any(function, HARMLESS));
 }
 
 /* ---- the text */
@@ -75,9 +73,7 @@ static bool may_read_view(sqlite3 *db, struct sql_lexer text)
 		    name == NULL || !(sql_table_exists(db, NULL, name) || sql_token_is_named(&token, "grizzly_rows"));
 		sqlite3_free(name);
 	}
-	found |= names.outer.failed;
-	buf_fini(&names.outer);
-	return found;
+	return !table_walk_end(&names) || found;
 }
 
 /* The bytecode does not tell a call in a condition from one in SET, in a default or in a CHECK. */

@@ -181,7 +181,7 @@ static void omit(struct text *x, const char *start)
 static bool needs_function(struct sql_lexer text, const char *function)
 {
 	for (struct sql_token t; sql_token_next(&text, &t);) {
-		if (!sql_token_is_literal(&t) && (sql_token_is_named(&t, "arg") || sql_token_is_named(&t, "schema")))
+		if (!sql_token_is_literal(&t) && sql_token_is_named_any(&t, "arg schema"))
 			return true;
 		if (sql_token_is_named(&t, function) && sql_take_mark(&text, '.'))
 			return true;
@@ -279,12 +279,7 @@ static void put_with_values(struct buf *out, struct sql_lexer l, const struct qu
 
 static bool is_search_function(const struct sql_token *t)
 {
-	static const char *const names[] = {"bm25", "highlight", "snippet", "offsets", "matchinfo", "fts5_get_locale"};
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (sql_token_is_named(t, names[i]))
-			return true;
-	return false;
+	return sql_token_is_named_any(t, "bm25 highlight snippet offsets matchinfo fts5_get_locale");
 }
 
 /* A function such as bm25() works only beside the full-text search itself. So its call becomes a hidden column, which
@@ -347,8 +342,7 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 				code = take_search_call(g, &x, &t);
 		}
 	}
-	out->failed |= tables.outer.failed;
-	buf_fini(&tables.outer);
+	out->failed |= !table_walk_end(&tables);
 	buf_put(out, x.copied, (size_t)(sql + len - x.copied));
 	return code;
 }
@@ -375,8 +369,7 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 		g->has_join |= w.clause == CLAUSE_FROM &&
 			       (sql_token_is_word(&w.token, "JOIN") || sql_token_is_mark(&w.token, ','));
 	}
-	pushed.failed = w.outer.failed;
-	buf_fini(&w.outer);
+	pushed.failed = !table_walk_end(&w);
 	subqueries_push_down(&pushed, g, text, is_view);
 	if (!pushed.failed)
 		sql_put_with_aliases(&named, sql_span(&pushed), may_change);

@@ -45,11 +45,6 @@ static struct read_cache_key statement_key(const struct read_statement *s)
 	return (struct read_cache_key){CACHED_STATEMENT, {text->sql, text->sql + text->sql_len}};
 }
 
-static void finalize(void *stmt)
-{
-	sqlite3_finalize(stmt);
-}
-
 /* The statement cache may drop its own statement at any time, so s gets another one. Returns an SQLite
  * result code. */
 static int describe(struct reading *r, struct read_statement *s, const struct statement *prepared)
@@ -74,7 +69,7 @@ static void keep_description(struct reading *r, struct read_statement *s)
 		const size_t bytes = (size_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_MEMUSED, 0);
 
 		read_cache_add(r->planner->reads, statement_key(s),
-			       (struct read_cache_value){s->stmt, bytes, finalize});
+			       (struct read_cache_value){s->stmt, bytes, sql_finalize});
 	} else {
 		sqlite3_finalize(s->stmt);
 	}

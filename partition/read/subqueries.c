@@ -116,9 +116,7 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 		buf_fini(&view);
 	}
 	buf_put(out, select.p, (size_t)(select.end - select.p));
-	ok = ok && !w.outer.failed && !out->failed;
-	buf_fini(&w.outer);
-	return ok;
+	return table_walk_end(&w) && ok && !out->failed;
 }
 
 /* ---- one SELECT */

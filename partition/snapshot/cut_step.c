@@ -145,9 +145,9 @@ static void answer_row(struct front_request *req, uint64_t row[CUT_COLUMNS])
 	buf_clear(out);
 	typed_rows_put_magic(out);
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);
-	typed_rows_put_number(out, CUT_COLUMNS);
+	typed_number_put(out, CUT_COLUMNS);
 	for (size_t i = 0; i < 2 * CUT_COLUMNS; i++) /* empty names and types */
-		typed_rows_put_number(out, 0);
+		typed_number_put(out, 0);
 	buf_put_u8(out, TYPED_ROWS_ROW);
 	for (size_t i = 0; i < CUT_COLUMNS; i++)
 		typed_value_put(out, &(struct query_value){.type = QUERY_INTEGER, .integer = (int64_t)row[i]});

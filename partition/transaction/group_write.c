@@ -6,6 +6,7 @@
 #include "common/base/container.h"
 #include "common/sql/splitter.h"
 #include "engine/query/result_list.h"
+#include "engine/transaction/as_query.h"
 #include "gateway/destinations.h"
 #include "partition/transaction/transaction.h"
 
@@ -21,11 +22,7 @@ struct group_write {
 
 static bool has_one_statement(const struct query_request *request)
 {
-	const char *sql = request->statements[0].sql, *end = sql + request->statements[0].sql_len;
-
-	return request->statement_count == 1 &&
-	       (request->from_statements ||
-		sql_skip_blank(sql_statement_end(sql_skip_blank(sql, end), end), end) == end);
+	return request->statement_count == 1 && (request->from_statements || is_one_statement(request->statements));
 }
 
 static void write_free(struct group_write *w)

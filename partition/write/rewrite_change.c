@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/array.h"
 #include "common/sql/literal.h"
 #include "engine/query/typed_rows.h"
 #include "partition/plan/plain_form.h"
@@ -203,13 +204,6 @@ static void keep_sorted_rows(const struct rewrite *r, struct draft *select, size
 		buf_printf(&select->sql, "%s %zu COLLATE BINARY", i == 1 ? "\nGROUP BY" : ",", i);
 }
 
-static int compare_hashes(const void *left, const void *right)
-{
-	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-
-	return (a > b) - (a < b);
-}
-
 /* A trigger reaches only rows with its own key. All rows of a table that is not partitioned have the hash 0. */
 static bool check_one_row_per_key(struct rewrite *r)
 {
@@ -221,7 +215,7 @@ static bool check_one_row_per_key(struct rewrite *r)
 		return rewrite_check(r, SQLITE_NOMEM);
 	for (size_t i = 0; i < count; i++)
 		hashes[i] = r->selected.rows[i].hash;
-	qsort(hashes, count, sizeof(*hashes), compare_hashes);
+	qsort(hashes, count, sizeof(*hashes), compare_u64);
 	for (size_t i = 1; i < count; i++)
 		repeats |= hashes[i] == hashes[i - 1];
 	free(hashes);

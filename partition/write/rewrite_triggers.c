@@ -53,9 +53,7 @@ static bool reads_only_others(const struct rewrite *r)
 		    name != NULL && sqlite3_stricmp(name, r->name) != 0 && sql_table_exists(r->conn->db, "main", name);
 		sqlite3_free(name);
 	}
-	holds &= !names.outer.failed;
-	buf_fini(&names.outer);
-	return holds;
+	return table_walk_end(&names) && holds;
 }
 
 /* Appends the target, and a WHERE that computes all values of SET. */

@@ -82,8 +82,7 @@ static void mention_sources(struct rewrite *r)
 				   (int)(token.end - token.start), token.start);
 		sqlite3_free(name);
 	}
-	r->write.sql.failed |= names.outer.failed;
-	buf_fini(&names.outer);
+	r->write.sql.failed |= !table_walk_end(&names);
 }
 
 void draft_put_select(struct rewrite *r)
@@ -331,9 +330,9 @@ void rewrite_begin_rows(struct buf *out, size_t width)
 {
 	typed_rows_put_magic(out);
 	buf_put_u8(out, TYPED_ROWS_COLUMNS);
-	typed_rows_put_number(out, width);
+	typed_number_put(out, width);
 	for (size_t i = 0; i < 2 * width; i++)
-		typed_rows_put_number(out, 0);
+		typed_number_put(out, 0);
 }
 
 void rewrite_end_rows(struct buf *out, size_t count)

@@ -8,6 +8,7 @@
  *
  * One thread, and those of the clients. It works inside the scratch directory.
  */
+#include "common/base/array.h"
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
 
@@ -73,13 +74,6 @@ static void on_interrupt(int sig)
 }
 
 /* ---- the disk */
-
-static int compare_u64(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
 
 static uint64_t percentile(const uint64_t *sorted, size_t count, unsigned percent)
 {

@@ -28,7 +28,7 @@ struct record {
 
 static void put_name(struct buf *out, const char *name)
 {
-	typed_rows_put_number(out, strlen(name));
+	typed_number_put(out, strlen(name));
 	buf_puts(out, name);
 }
 
@@ -47,7 +47,7 @@ static void begin_result(struct record *rec, const struct rows_reader *r)
 	end_result(rec);
 	rec->in_result = true;
 	buf_put_u8(&rec->bytes, TYPED_ROWS_COLUMNS);
-	typed_rows_put_number(&rec->bytes, count);
+	typed_number_put(&rec->bytes, count);
 	for (i = 0; i < count; i++)
 		put_name(&rec->bytes, rows_reader_column_name(r, i));
 	for (i = 0; i < count; i++)

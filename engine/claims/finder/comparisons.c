@@ -86,8 +86,7 @@ static bool uses_constants(struct sql_lexer select, const char *column)
 		}
 		follows_constant = false;
 	}
-	has_only_constants &= !w.outer.failed;
-	buf_fini(&w.outer);
+	has_only_constants &= table_walk_end(&w);
 	return is_named && has_only_constants;
 }
 
@@ -143,7 +142,6 @@ bool comparisons_name_collation(struct sql_lexer select, const struct claim_sche
 
 	while (!found && table_walk_step(&w))
 		found = sql_token_is_word(&w.token, "COLLATE") && w.clause != CLAUSE_ORDER;
-	found |= w.outer.failed;
-	buf_fini(&w.outer);
+	found |= !table_walk_end(&w);
 	return found || claim_schema_views_have(schema, select, "COLLATE");
 }

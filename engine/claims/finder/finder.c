@@ -45,11 +45,6 @@ static void forget_schema(struct claim_finder *f)
 	f->has_schema = false;
 }
 
-static void finalize(void *stmt)
-{
-	sqlite3_finalize(stmt); /* repeats an old step's error */
-}
-
 static void free_finder(struct claim_finder *f)
 {
 	if (f == NULL)
@@ -66,7 +61,7 @@ static void free_part(struct conn_claims *part)
 {
 	free_finder(part->finder);
 	free_finder(part->lock_finder);
-	finalize(part->schema_version);
+	sql_finalize(part->schema_version);
 	lru_clear(&part->statements);
 	free(part);
 }
@@ -75,7 +70,7 @@ static struct conn_claims *part_of(struct query_conn *c)
 {
 	if (c->claims == NULL && (c->claims = malloc(sizeof(*c->claims))) != NULL) {
 		*c->claims =
-		    (struct conn_claims){.statements = {.max = SOURCE_STATEMENTS_MAX, .free_object = finalize}};
+		    (struct conn_claims){.statements = {.max = SOURCE_STATEMENTS_MAX, .free_object = sql_finalize}};
 		c->free_claims = free_part;
 	}
 	return c->claims;

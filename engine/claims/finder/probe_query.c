@@ -359,7 +359,7 @@ static bool has_one_scan(const struct claim_finder *f, struct sql_lexer select)
 
 	for (; count < 2 && table_walk_next(&walk, USE_READ, &name); count++)
 		table = claim_schema_find_token(&f->schema, &name);
-	buf_fini(&walk.outer);
+	table_walk_end(&walk);
 	return count == 1 && table != NULL && table->type == OBJECT_TABLE &&
 	       !sql_has_token(select.p, select.end, "WITH UNION VALUES");
 }

@@ -11,13 +11,6 @@
 
 enum { OPCODE = 1, P1, P2, P3, P4 }; /* columns of EXPLAIN */
 
-static bool is_any(const char *opcode, const char *opcodes)
-{
-	const struct sql_token word = {.kind = SQL_TOKEN_WORD, .start = opcode, .end = opcode + strlen(opcode)};
-
-	return sql_token_is_any(&word, opcodes);
-}
-
 static void note_loop(struct probe_query *q, int64_t cursor, size_t key_count)
 {
 	for (struct real_cursor *c = q->cursors; c < q->cursors + q->cursor_count; c++) {
@@ -32,11 +25,11 @@ static void read_instruction(struct probe_query *q, struct sql_cursor *row)
 {
 	const char *opcode = sql_text(row, OPCODE);
 
-	if (is_any(opcode, "Rewind Last"))
+	if (sql_name_is_any(opcode, "Rewind Last"))
 		note_loop(q, sql_int(row, P1), 0);
-	else if (is_any(opcode, "SeekRowid SeekGE SeekGT SeekLE SeekLT IdxGE IdxGT IdxLE IdxLT"))
+	else if (sql_name_is_any(opcode, "SeekRowid SeekGE SeekGT SeekLE SeekLT IdxGE IdxGT IdxLE IdxLT"))
 		note_loop(q, sql_int(row, P1), (size_t)MAX(sql_int(row, P4), 1)); /* A rowid has no P4. */
-	else if (is_any(opcode, "OpenRead ReopenIdx") && sql_int(row, P3) == 0 /* in `main` */ &&
+	else if (sql_name_is_any(opcode, "OpenRead ReopenIdx") && sql_int(row, P3) == 0 /* in `main` */ &&
 		 ARRAY_RESERVE(q->cursors, q->cursor_capacity, q->cursor_count + 1))
 		q->cursors[q->cursor_count++] =
 		    (struct real_cursor){.number = sql_int(row, P1), .root = sql_int(row, P2)};

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/table_walk.h"
 
 static enum object_type type_of(const char *type, bool has_pages)
@@ -202,18 +203,14 @@ bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text
 /* A virtual table without shadow tables may show anything. The name of another cluster's table has an @. */
 static bool has_claims(const struct claim_schema *s, struct sql_token name, struct sql_lexer rest)
 {
-	static const char *const pure_functions[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree",
-						     "generate_series"};
 	const struct schema_object *o = claim_schema_find_token(s, &name);
 
 	if (o != NULL)
 		return o->type != OBJECT_VIRTUAL || o->has_shadow_tables;
 	if (sql_token_is_word(&name, "vector_top_k") && sql_take_mark(&rest, '(') && sql_token_next(&rest, &name))
 		return claim_schema_find_token(s, &name) != NULL;
-	for (size_t i = 0; i < sizeof(pure_functions) / sizeof(pure_functions[0]); i++)
-		if (sql_token_is_named(&name, pure_functions[i]))
-			return true;
-	return memchr(name.start, '@', (size_t)(name.end - name.start)) != NULL;
+	return sql_is_json_table(&name) || sql_token_is_named(&name, "generate_series") ||
+	       memchr(name.start, '@', (size_t)(name.end - name.start)) != NULL;
 }
 
 static bool text_lacks_tables(const void *schema, struct sql_lexer text)
@@ -223,9 +220,7 @@ static bool text_lacks_tables(const void *schema, struct sql_lexer text)
 
 	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ | USE_WRITE, &name);)
 		found = !has_claims(schema, name, walk.lexer);
-	found |= walk.outer.failed;
-	buf_fini(&walk.outer);
-	return found;
+	return !table_walk_end(&walk) || found;
 }
 
 bool claim_schema_lacks_tables(const struct claim_schema *s, struct sql_lexer text)

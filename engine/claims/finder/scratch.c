@@ -24,11 +24,6 @@ struct scratch {
 	sqlite3_value *values[2][COLUMN_OTHERS]; /* of the last old and new row */
 };
 
-static void finalize(void *stmt)
-{
-	sqlite3_finalize(stmt); /* repeats an old step's error */
-}
-
 void scratch_free(struct scratch *s)
 {
 	if (s == NULL)
@@ -51,7 +46,7 @@ static struct scratch *scratch_create(struct claim_finder *f)
 
 	if (s == NULL)
 		return NULL;
-	s->statements = (struct lru){.max = STATEMENTS_MAX, .free_object = finalize};
+	s->statements = (struct lru){.max = STATEMENTS_MAX, .free_object = sql_finalize};
 	access = schema_access_begin(f->source);
 	if ((rc = finder_open_memory(f, &s->db, &s->guard)) == SQLITE_OK)
 		rc = finder_add_stand_ins(f, s->db, &s->guesses);

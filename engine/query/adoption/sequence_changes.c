@@ -59,29 +59,11 @@ static const struct sequence_row *find_row(const struct sequence_rows *rows, con
 	return rows->count > 0 ? bsearch(row, rows->items, rows->count, sizeof(*row), compare_rowids) : NULL;
 }
 
-static bool is_same_value(sqlite3_value *a, sqlite3_value *b)
-{
-	const int type = sqlite3_value_type(a);
-	int len;
-
-	if (type != sqlite3_value_type(b))
-		return false;
-	if (type == SQLITE_INTEGER)
-		return sqlite3_value_int64(a) == sqlite3_value_int64(b);
-	if (type == SQLITE_FLOAT)
-		return sqlite3_value_double(a) == sqlite3_value_double(b);
-	if ((len = sqlite3_value_bytes(a)) != sqlite3_value_bytes(b))
-		return false;
-	if (type == SQLITE_TEXT) /* sqlite3_value_blob() would change its type. */
-		return memcmp(sqlite3_value_text(a), sqlite3_value_text(b), (size_t)len) == 0;
-	return len == 0 || memcmp(sqlite3_value_blob(a), sqlite3_value_blob(b), (size_t)len) == 0;
-}
-
 static bool has_same_row(const struct sequence_rows *rows, const struct sequence_row *row)
 {
 	const struct sequence_row *found = find_row(rows, row);
 
-	return found != NULL && is_same_value(found->name, row->name) && is_same_value(found->seq, row->seq);
+	return found != NULL && sql_values_equal(found->name, row->name) && sql_values_equal(found->seq, row->seq);
 }
 
 int sequence_changes_find(struct sequence_changes *s, sqlite3 *trial, sqlite3 *reader)
@@ -114,9 +96,9 @@ void sequence_changes_fini(struct sequence_changes *s)
 static bool allows_old_row(const struct sequence_changes *s, const struct private_rowids *inserts,
 			   const struct sequence_row *old, const struct sequence_row *now)
 {
-	if (now->rowid != old->rowid || !is_same_value(now->name, old->name))
+	if (now->rowid != old->rowid || !sql_values_equal(now->name, old->name))
 		return false;
-	if (is_same_value(now->seq, old->seq))
+	if (sql_values_equal(now->seq, old->seq))
 		return true;
 	return sqlite3_value_int64(now->seq) > sqlite3_value_int64(old->seq) && has_same_row(&s->after, old) &&
 	       private_rowids_find(inserts, old->table) == NULL;

@@ -186,8 +186,7 @@ static bool put_replaced(sqlite3_str *out, sqlite3 *db, unsigned read, struct sq
 	sqlite3_str_appendf(out, "%.*s", (int)(t.start - copied), copied);
 	if (tables.outer.failed)
 		sqlite3_str_reset(out); /* filter() reports a missing text as a lack of memory. */
-	replaced |= tables.outer.failed;
-	buf_fini(&tables.outer);
+	replaced |= !table_walk_end(&tables);
 	return replaced;
 }
 

@@ -97,9 +97,8 @@ static enum query_code add_sources(struct past *p, const char *sql, const char *
 			return query_error_set(p->error, QUERY_CONFLICT, "a PRAGMA cannot read the past");
 	while (code == QUERY_OK && table_walk_next(&names, USE_READ, &name))
 		code = guard_spend(&p->c->guard, 1) ? add_source(p, &name) : check(p, SQLITE_INTERRUPT);
-	if (names.outer.failed)
+	if (!table_walk_end(&names))
 		code = check(p, SQLITE_NOMEM);
-	buf_fini(&names.outer);
 	return code;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/sql/cursor.h"
+#include "common/sql/lexer.h"
 #include "common/sql/vtab.h"
 
 #define MARK "/* table function */ "
@@ -54,8 +55,7 @@ static int table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 			if (info->aConstraint[i].iColumn != column ||
 			    info->aConstraint[i].op != SQLITE_INDEX_CONSTRAINT_EQ)
 				continue;
-			if ((bit & f->keys) != 0 && sqlite3_stricmp(sqlite3_vtab_collation(info, i), "BINARY") != 0 &&
-			    sqlite3_stricmp(sqlite3_vtab_collation(info, i), "NOCASE") != 0)
+			if ((bit & f->keys) != 0 && !sql_name_is_any(sqlite3_vtab_collation(info, i), "BINARY NOCASE"))
 				continue; /* A lookup would miss rows. */
 			wanted |= bit;
 			if (!info->aConstraint[i].usable)

@@ -96,8 +96,7 @@ static void add_tables(struct uses *u, const char *sql, unsigned uses)
 
 	while (u->error->code == QUERY_OK && table_walk_next(&names, uses, &name))
 		add_name(u, &name, &names);
-	u->views.failed |= names.outer.failed;
-	buf_fini(&names.outer);
+	u->views.failed |= !table_walk_end(&names);
 }
 
 struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struct query_error *error)

@@ -113,13 +113,6 @@ struct walk {
 	bool checks_columns, may_inherit_zone;
 };
 
-static int compare_hashes(const void *left, const void *right)
-{
-	const uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
-
-	return (a > b) - (a < b);
-}
-
 static uint64_t hash_of(struct sql_cursor *row)
 {
 	const char *name = sql_text(row, 0), *sql = sql_text(row, 2);
@@ -130,7 +123,7 @@ static uint64_t hash_of(struct sql_cursor *row)
 static bool was_plain(const struct walk *w, uint64_t hash)
 {
 	return w->earlier.count > 0 &&
-	       bsearch(&hash, w->earlier.hashes, w->earlier.count, sizeof(hash), compare_hashes) != NULL;
+	       bsearch(&hash, w->earlier.hashes, w->earlier.count, sizeof(hash), compare_u64) != NULL;
 }
 
 /* An object that is left out for lack of memory is examined again. */
@@ -220,7 +213,7 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 	if (sql_close(&q) != SQLITE_OK)
 		computed_indexes_fini(list);
 	else if (list->plain.count > 0)
-		qsort(list->plain.hashes, list->plain.count, sizeof(*list->plain.hashes), compare_hashes);
+		qsort(list->plain.hashes, list->plain.count, sizeof(*list->plain.hashes), compare_u64);
 	return q.rc;
 }
 
