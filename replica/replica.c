@@ -234,10 +234,9 @@ static enum db_err io_append(void *arg, const uint8_t *record, size_t len, struc
 	return store_append_record(store_of(arg), record, len, em);
 }
 
-static enum db_err io_append_piece(void *arg, uint64_t offset, const uint8_t *piece, size_t len, uint64_t record_len,
+static enum db_err io_append_piece(void *arg, uint64_t offset, const uint8_t *piece, size_t len, uint64_t,
 				   struct errmsg *em)
 {
-	(void)record_len; /* the store has the record's header */
 	return store_append_piece(store_of(arg), offset, piece, len, em);
 }
 

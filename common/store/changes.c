@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/wal/page_delta.h"
@@ -59,13 +60,8 @@ void change_free(struct store *s, struct change *c)
 
 uint64_t store_settled_lsn(struct store *s)
 {
-	uint64_t lsn = store_visible_lsn(s), durable = wal_durable_lsn(s->wal),
-		 oldest = snapshots_oldest_lsn(&s->snapshots);
-
-	if (durable < lsn)
-		lsn = durable;
-	if (oldest < lsn)
-		lsn = oldest;
+	const uint64_t visible = store_visible_lsn(s), durable = wal_durable_lsn(s->wal);
+	const uint64_t oldest = snapshots_oldest_lsn(&s->snapshots), lsn = MIN(visible, MIN(durable, oldest));
 	/* snapshots_pin() may show an outdated LSN for a moment, at which nobody reads. */
 	return s->recycled != NULL && s->recycled->after.pos.lsn > lsn ? s->recycled->after.pos.lsn : lsn;
 }

@@ -2,14 +2,11 @@
 #include "common/store/holds.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <stdlib.h>
-#include <string.h>
 
+#include "common/store/db_header.h"
 #include "common/store/store_internal.h"
 #include "common/store/vfs.h"
-
-#define SIZE_PAGES_OFFSET 28 /* in page 1 */
 
 struct store_holds {
 	struct store *store;
@@ -73,15 +70,14 @@ bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 {
 	struct store_hold *older;
 	const uint8_t *first;
-	uint32_t size_pages;
 
 	pthread_mutex_lock(&h->mutex);
 	assert(TAILQ_FIRST(&h->held)->snapshot.lsn <= lsn && lsn <= store_visible_lsn(h->store));
 	snapshots_pin_memory(&h->store->snapshots, h->slot);
 	first = store_checked_page(h->store, 1, lsn, CHECK_IF_DUE);
 	if (first != NULL) {
-		memcpy(&size_pages, first + SIZE_PAGES_OFFSET, sizeof(size_pages));
-		*hold = (struct store_hold){.is_held = true, .snapshot = {lsn, be32toh(size_pages)}};
+		*hold =
+		    (struct store_hold){.is_held = true, .snapshot = {lsn, load_u32be(first + DB_HEADER_SIZE_PAGES)}};
 		for (older = TAILQ_LAST(&h->held, hold_list); older->snapshot.lsn > lsn;)
 			older = TAILQ_PREV(older, hold_list, listed);
 		TAILQ_INSERT_AFTER(&h->held, older, hold, listed);

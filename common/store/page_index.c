@@ -107,12 +107,7 @@ void page_index_drop_upto(struct page_index *ix, uint32_t pgno, uint64_t max_lsn
 void page_index_drop_after(struct page_index *ix, uint32_t pgno, uint64_t keep_lsn)
 {
 	version_head *head = head_of(ix, pgno);
-	struct version *v;
 
-	if (head == NULL)
-		return;
-	v = atomic_load(head);
-	while (v != NULL && v->lsn > keep_lsn)
-		v = atomic_load(&v->older);
-	atomic_store(head, v);
+	if (head != NULL)
+		atomic_store(head, page_index_find(ix, pgno, keep_lsn));
 }

@@ -23,7 +23,6 @@ void txn_gate_leave(struct store *s)
 	const unsigned before = atomic_fetch_sub(&s->txn_gate.inside, 1);
 
 	assert(before > 0);
-	(void)before;
 }
 
 bool txn_gate_close(struct store *s)

@@ -29,11 +29,11 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/store/db_header.h"
 #include "common/store/read_set.h"
 #include "common/store/scratch.h"
 #include "common/store/store_internal.h"
 
-#define CHANGE_COUNTER_OFFSET 24 /* in page 1; what SQLite compares to learn whether its cache is current */
 /* A trial's cache is empty after each commit. It copies its first pages from the mapping, without a system call. */
 #define TRIAL_MAPPED_PAGES 256
 #define UNCHECKED_SHARE    16 /* Unchanged pages may take one part in this many of transaction_bytes_max. */
@@ -222,7 +222,7 @@ static int db_read(sqlite3_file *file, void *out, int len, sqlite3_int64 at)
 	if (f->may_read != NULL && !f->may_read(f->may_read_arg) && f->kind == DB_READER)
 		return SQLITE_INTERRUPT;
 	rc = read_pages(f, out, (size_t)len, (uint64_t)at);
-	if (rc != SQLITE_OK || at != CHANGE_COUNTER_OFFSET || len >= (int)WAL_PAGE_SIZE)
+	if (rc != SQLITE_OK || at != DB_HEADER_CHANGE_COUNTER || len >= (int)WAL_PAGE_SIZE)
 		return rc;
 	/* Records that the writer did not write may repeat a change counter it has seen before (a log tail that was cut
 	 * and written anew), and a cache may hold a damaged page from when checksums were missing. Show SQLite a

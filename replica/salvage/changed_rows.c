@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
+#include "common/store/db_header.h"
 #include "common/wal/record.h"
 
 #define DEPTH_MAX   20 /* SQLite's own limit */
@@ -87,16 +88,6 @@ bool page_set_is_empty(const struct page_set *s)
 
 /* ---- pages */
 
-static uint32_t get_u16(const uint8_t *at)
-{
-	return (uint32_t)at[0] << 8 | at[1];
-}
-
-static uint32_t get_u32(const uint8_t *at)
-{
-	return get_u16(at) << 16 | get_u16(at + 2);
-}
-
 static enum db_err damaged(uint32_t pgno, struct errmsg *em)
 {
 	return errmsg_set(em, DB_CORRUPT, "page %" PRIu32 " is not what its table expects", pgno);
@@ -116,7 +107,7 @@ static enum db_err read_page(struct changed_rows *c, uint32_t pgno, uint8_t *out
 
 static uint8_t *header_of(struct node *n)
 {
-	return n->bytes + (n->pgno == 1 ? 100 : 0); /* the file's header comes first */
+	return n->bytes + (n->pgno == 1 ? DB_HEADER_BYTES : 0);
 }
 
 static bool is_inner(struct node *n)
@@ -135,7 +126,7 @@ static enum db_err read_node(struct changed_rows *c, uint32_t pgno, int depth, s
 	n->pgno = pgno;
 	n->next = 0;
 	header = header_of(n);
-	n->cell_count = get_u16(header + 3);
+	n->cell_count = load_u16be(header + 3);
 	if ((header[0] != INNER_TABLE && header[0] != LEAF_TABLE && header[0] != INNER_INDEX &&
 	     header[0] != LEAF_INDEX) ||
 	    header + (is_inner(n) ? 12 : 8) + 2 * (size_t)n->cell_count > n->bytes + WAL_PAGE_SIZE)
@@ -149,7 +140,7 @@ static enum db_err read_node(struct changed_rows *c, uint32_t pgno, int depth, s
 static const uint8_t *cell_at(struct node *n, uint32_t i)
 {
 	const uint8_t *pointers = header_of(n) + (is_inner(n) ? 12 : 8);
-	uint32_t offset = get_u16(pointers + 2 * (size_t)i);
+	uint32_t offset = load_u16be(pointers + 2 * (size_t)i);
 
 	return offset >= 8 && offset <= WAL_PAGE_SIZE - 4 ? n->bytes + offset : NULL;
 }
@@ -160,9 +151,9 @@ static uint32_t child_at(struct node *n, uint32_t i)
 	const uint8_t *cell;
 
 	if (i == n->cell_count)
-		return get_u32(header_of(n) + 8);
+		return load_u32be(header_of(n) + 8);
 	cell = cell_at(n, i);
-	return cell == NULL ? 0 : get_u32(cell);
+	return cell == NULL ? 0 : load_u32be(cell);
 }
 
 /* ---- rows */
@@ -221,7 +212,7 @@ static enum db_err parse_cell(struct changed_rows *c, struct node *n, uint32_t i
 		return DB_OK;
 	if (cell->local + 4 > (size_t)(end - at) || cell->len / WAL_PAGE_SIZE > c->size_pages)
 		return damaged(n->pgno, em);
-	cell->overflow = get_u32(at + cell->local);
+	cell->overflow = load_u32be(at + cell->local);
 	return DB_OK;
 }
 
@@ -243,7 +234,7 @@ static enum db_err claim_long_value(struct changed_rows *c, bool *any, struct er
 		err = read_page(c, pgno, page, em);
 		if (err != DB_OK)
 			break;
-		pgno = get_u32(page);
+		pgno = load_u32be(page);
 	}
 	return err;
 }
@@ -345,7 +336,7 @@ static enum db_err record_begin(struct changed_rows *c, uint64_t len, const uint
 			return err;
 		part = len - c->key.len < c->usable - 4 ? len - c->key.len : c->usable - 4;
 		buf_put(&c->key, page + 4, part);
-		pgno = get_u32(page);
+		pgno = load_u32be(page);
 	}
 	*out = c->key.data;
 	return c->key.failed ? errmsg_set(em, DB_NOMEM, "no memory for a key") : DB_OK;
@@ -444,9 +435,9 @@ enum db_err changed_rows_create(struct changed_rows **out, sqlite3 *db, struct p
 	c->size_pages = (uint32_t)(size / WAL_PAGE_SIZE);
 	if (err == DB_OK && size > 0)
 		err = read_page(c, 1, page, em);
-	c->usable = WAL_PAGE_SIZE - page[20];
-	c->encoding = (int)get_u32(page + 56);
-	c->first_free = get_u32(page + 32);
+	c->usable = WAL_PAGE_SIZE - page[DB_HEADER_RESERVED_BYTES];
+	c->encoding = (int)load_u32be(page + 56);
+	c->first_free = load_u32be(page + DB_HEADER_FIRST_TRUNK);
 	if (err != DB_OK) {
 		free(c);
 		return err;
@@ -478,7 +469,7 @@ static enum db_err find_long_values(struct changed_rows *c, struct errmsg *em)
 		if (!page_set_has(c->changed, pgno))
 			continue;
 		err = read_page(c, pgno, page, em);
-		if (err == DB_OK && get_u32(page) <= c->size_pages) /* the page with the value's next part */
+		if (err == DB_OK && load_u32be(page) <= c->size_pages) /* the page with the value's next part */
 			page_set_add(c->long_values, pgno);
 	}
 	return err;
@@ -502,13 +493,13 @@ static enum db_err add_list(struct changed_rows *c, uint32_t *pgno, struct errms
 
 	if (err != DB_OK)
 		return err;
-	count = get_u32(page + 4);
+	count = load_u32be(page + 4);
 	if (!add_unused(c, *pgno) || count > WAL_PAGE_SIZE / 4 - 2)
 		return damaged(*pgno, em);
 	for (i = 0; i < count; i++)
-		if (!add_unused(c, get_u32(page + 8 + 4 * (size_t)i)))
+		if (!add_unused(c, load_u32be(page + 8 + 4 * (size_t)i)))
 			return damaged(*pgno, em);
-	*pgno = get_u32(page);
+	*pgno = load_u32be(page);
 	return DB_OK;
 }
 

@@ -100,11 +100,6 @@ static bool open_view(struct db_view *v, struct adoption *a, const uint8_t *(*re
 	return db_view_open(v, why);
 }
 
-static uint32_t schema_cookie(const struct db_view *v)
-{
-	return load_u32be(v->first + DB_HEADER_SCHEMA_COOKIE);
-}
-
 /* ---- preparing, on the trial's thread */
 
 static bool check_sql(sqlite3 *trial, int rc, struct refusal *why)
@@ -328,7 +323,8 @@ static bool stage(struct adoption *a, const struct db_view *tip, struct refusal 
 	const bool ok = relocation_run(&r, why) && move_overlay(a, &r, why) && check_size(a, why);
 
 	if (ok)
-		staging_begin(&a->store->staging, &a->store->overlay, &a->pages, &a->deltas, schema_cookie(tip));
+		staging_begin(&a->store->staging, &a->store->overlay, &a->pages, &a->deltas,
+			      load_u32be(tip->first + DB_HEADER_SCHEMA_COOKIE));
 	relocation_fini(&r);
 	return ok;
 }
