@@ -57,14 +57,6 @@ static enum query_outcome run_in_snapshot(struct remote_prepared *p, struct run 
 
 /* ---- around it */
 
-static void put_end(struct run *r, const struct remote_asker *asker, uint64_t lsn, uint64_t started_us)
-{
-	run_encode_trailer(r, lsn, started_us);
-	if (run_is_one_object(r))
-		remote_asker_put(asker, r->out);
-	run_encode_success(r);
-}
-
 /* The nodes in the order of their first mention. */
 enum query_code remote_job_list_clusters(struct remote_job *job, struct query_error *error)
 {
@@ -143,7 +135,10 @@ static enum query_outcome begin(struct remote_prepared *p, struct run *r, const 
 		outcome = run_in_snapshot(p, r, job, &lsn);
 	if (outcome == QUERY_ANSWERED) {
 		r->sink = job->sink;
-		put_end(r, q->asker, job->rewrite != NULL ? job->lsn : lsn, job->started_us);
+		run_encode_trailer(r, job->rewrite != NULL ? job->lsn : lsn, job->started_us);
+		if (run_is_one_object(r))
+			remote_asker_put(q->asker, r->out);
+		run_encode_success(r);
 		if (r->out->failed)
 			outcome = run_out_of_memory(r);
 	}

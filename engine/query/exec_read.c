@@ -10,12 +10,6 @@
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/run_encoding.h"
 
-static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
-{
-	run_encode_trailer(r, lsn, started_us);
-	run_encode_success(r);
-}
-
 static enum query_outcome run_in_past(struct run *r, uint64_t *lsn)
 {
 	if (past_enter(r->c, r->request, lsn, r->error) == QUERY_OK)
@@ -116,7 +110,8 @@ enum query_outcome query_read(struct query_conn *c, const struct query_request *
 		scope_reset(c);
 	}
 	if (outcome == QUERY_ANSWERED) {
-		put_end(&r, lsn, started_us);
+		run_encode_trailer(&r, lsn, started_us);
+		run_encode_success(&r);
 		if (out->failed)
 			outcome = run_out_of_memory(&r);
 	}

@@ -110,8 +110,7 @@ static void result_int64(sqlite3_context *context, sqlite3_int64 value)
 
 static void result_int(sqlite3_context *context, int value)
 {
-	call_tape_note_result(context, &(struct query_value){.type = QUERY_INTEGER, .integer = value});
-	sqlite3_result_int(context, value);
+	result_int64(context, value);
 }
 
 static void result_double(sqlite3_context *context, double value)

@@ -190,41 +190,24 @@ bool result_shape_update(struct result_shape *shape, enum query_format format, b
 
 /* ---- rows */
 
-static inline void begin_row(struct buf *out, enum query_format format, uint64_t row)
+void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
+		       const struct query_value *values)
 {
 	if (row > 0 && format != QUERY_NDJSON)
 		buf_put_u8(out, ',');
 	buf_put_u8(out, format == QUERY_ROWS ? '[' : '{');
-}
+	for (size_t i = 0; i < shape->columns; i++) {
+		const size_t key = i > 0 && format != QUERY_ROWS ? shape->key_ends[i - 1] : 0;
 
-static inline void put_item(struct buf *out, const struct result_shape *shape, enum query_format format, size_t i,
-			    const struct query_value *v)
-{
-	size_t key = i > 0 && format != QUERY_ROWS ? shape->key_ends[i - 1] : 0;
-
-	if (i > 0)
-		buf_put_u8(out, ',');
-	if (format != QUERY_ROWS)
-		buf_put(out, shape->keys.data + key, shape->key_ends[i] - key);
-	json_put_result_value(out, v, shape->integer_texts);
-}
-
-static inline void end_row(struct buf *out, enum query_format format)
-{
+		if (i > 0)
+			buf_put_u8(out, ',');
+		if (format != QUERY_ROWS)
+			buf_put(out, shape->keys.data + key, shape->key_ends[i] - key);
+		json_put_result_value(out, &values[i], shape->integer_texts);
+	}
 	buf_put_u8(out, format == QUERY_ROWS ? ']' : '}');
 	if (format == QUERY_NDJSON)
 		buf_put_u8(out, '\n');
-}
-
-void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
-		       const struct query_value *values)
-{
-	size_t i;
-
-	begin_row(out, format, row);
-	for (i = 0; i < shape->columns; i++)
-		put_item(out, shape, format, i, &values[i]);
-	end_row(out, format);
 }
 
 void result_put_row_count(struct buf *out, uint64_t rows)

@@ -67,8 +67,7 @@ static struct executor executor_of(const struct run *r)
 
 static enum query_outcome fail(struct run *r, enum query_code code)
 {
-	assert(code != QUERY_OK);
-	(void)code; /* it is in r->error */
+	assert(code != QUERY_OK); /* It is in r->error. */
 	if (r->several)
 		r->error->statement = (int)r->index;
 	return QUERY_FAILED;

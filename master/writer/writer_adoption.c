@@ -198,17 +198,12 @@ static enum adoption_outcome begin_batch(struct writer *w, const struct write_jo
 	return outcome;
 }
 
-static void note_shared(struct writer *w, const struct write_job *job)
+static void seal(struct writer *w, struct write_job *job, struct private_result *r)
 {
 	pthread_mutex_lock(&w->mutex);
 	time_slice_note_shared(&w->history, job->sql_hash,
 			       w->jobs_total != job->adoption.jobs_total || writer_has_ready(w));
 	pthread_mutex_unlock(&w->mutex);
-}
-
-static void seal(struct writer *w, struct write_job *job, struct private_result *r)
-{
-	note_shared(w, job);
 	writer_count_adoption(w, ADOPTION_OK, NULL);
 	writer_note_change(w, job, w->conn->ids.key_count);
 	writer_note_written_tables(w, &r->written_rows);

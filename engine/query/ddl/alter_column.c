@@ -311,7 +311,6 @@ enum query_code alter_column(struct query_conn *c, const char *sql, struct query
 	bool is_parsed = parse(&p, sql, sql + strlen(sql));
 
 	assert(is_parsed);
-	(void)is_parsed;
 	error->code = QUERY_OK;
 	x.table = sql_token_name(&p.table);
 	x.column = sql_token_name(&p.column);
