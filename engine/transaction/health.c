@@ -55,6 +55,8 @@ static const struct rule rules[] = {
 
     /* ---- statements after a loss */
 
+    /* As after any failed request, a driver may send ROLLBACK. */
+    {ANY_OBJECTS, ON(OBJECTS_FOUND), HEALTH_ENDED, DO_NOTHING},
     /* Every driver's ROLLBACK succeeds, so it cannot report lost objects (5). */
     {ANY_OBJECTS, ON(ROLLBACK), HEALTH_OBJECTS_LOST, DO_SUCCEED},
     {ANY_LOSS, ON(ROLLBACK), HEALTH_OK, DO_SUCCEED},

@@ -23,7 +23,7 @@
  *     autocommit mode, or when an idempotency record proves that it has committed.
  * (3) Its COMMIT fails, unless it has only read and none of its statements was refused.
  * (4) Once its outcome was reported as unknown, only the idempotency records can settle it.
- * (5) If a stream without a transaction is lost, a statement fails before any runs.
+ * (5) If a stream without a transaction has lost anything, a statement fails before any runs.
  *
  * stream_state.lacks_temporaries is independent of all this.
  */
@@ -86,6 +86,7 @@ enum health_event {
 	ON_COMMIT_REFUSED,  /* likewise, a COMMIT */
 	ON_OUTCOME_UNKNOWN, /* follows those two if the error says so */
 	ON_BEGIN_DROPPED,   /* follows DO_REFUSE_REST if the driver expects a transaction after this request */
+	ON_OBJECTS_FOUND,   /* the master has closed the stream, but has kept everything that the client relies on */
 
 	/* The look-up of the request's idempotency key. */
 	ON_RECORD_MISSING, /* no copy of the request has committed */

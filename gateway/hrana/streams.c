@@ -118,6 +118,8 @@ static void leave_remnant(struct streams *t, struct client_stream *s)
 		return;
 	move_temporaries(remnant, s);
 	remnant->is_remnant = true;
+	remnant->is_complete =
+	    s->stream.stored.count == 0 && !s->may_have_committed && !health_has_loss(s->stream.state.health);
 	give_key(t, remnant, s->remnant_key, STREAM_NONCE_LOST);
 	put_idle(t, remnant);
 }
@@ -149,6 +151,8 @@ static void inherit_temporaries(struct streams *t, struct client_stream *s)
 		retire(t, remnant, false);
 		move_temporaries(s, remnant);
 		state->lacks_temporaries = false;
+		if (remnant->is_complete)
+			state->health = health_next(state->health, ON_OBJECTS_FOUND).next;
 	}
 	pthread_mutex_unlock(&t->mutex);
 	if (!state->lacks_temporaries)

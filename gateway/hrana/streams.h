@@ -36,6 +36,7 @@ struct client_stream {
 	LIST_ENTRY(client_stream) chained; /* while it has a key */
 	TAILQ_ENTRY(client_stream) idle;   /* while is_idle */
 	bool is_idle, is_remnant;
+	bool is_complete;     /* of a remnant: no stored SQL, commit or earlier loss remains to be reported */
 	uint64_t remnant_key; /* in the client's baton; 0: it has none */
 	uint64_t key;         /* of its last id, also while a request has the stream; 0: none */
 	uint64_t term, idle_since_ms;

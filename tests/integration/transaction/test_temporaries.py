@@ -78,6 +78,24 @@ def they_outlast_a_failed_request(c):
     assert metric(c, None, "streams_open") == 0
 
 
+@scenario(replicas=0, settings={"query": {"result_rows_max": 50000}})
+def a_cursor_that_fails_after_its_baton_loses_only_stored_sql(c):
+    s = open_stream(c, prefix="/v3").run("CREATE TEMP TABLE mine AS SELECT 7")
+
+    def break_off():
+        lines = s.cursor(ENDLESS + "SELECT i FROM n")
+        assert lines[1]["type"] == "row" and lines[-1]["error"]["code"] == "TOO_LARGE"
+
+    for after in [], ["ROLLBACK"]:
+        break_off()
+        assert s.run(*after).value("SELECT * FROM mine") == 7
+    s.ask({"type": "store_sql", "sql_id": 1, "sql": "SELECT 1"})
+    break_off()
+    with fails("STREAM_EXPIRED", "stored SQL"):
+        s.run("ROLLBACK", "SELECT 1")
+    assert s.value("SELECT * FROM mine") == 7
+
+
 @scenario(replicas=0, settings={"query": {"turn_ms": 100}})
 def they_outlast_the_write_lock_without_the_changes_of_its_transaction(c):
     create(c)

@@ -36,6 +36,7 @@ static const struct {
     [ON_COMMIT_REFUSED]    = {"E. .. EEE EEE EE", "!! .. !!! !!! !!"},
     [ON_OUTCOME_UNKNOWN]   = {".. .. .D. .d. ..", NONE},
     [ON_BEGIN_DROPPED]     = {".t .. ... ... ..", NONE},
+    [ON_OBJECTS_FOUND]     = {".. .. ... ... EE", NONE},
     [ON_RECORD_MISSING]    = {".. .. ..T ..t ..", NONE},
     [ON_RECORD_FOUND]      = {".. OO OEE OEE ..", NONE},
     /* clang-format on */
@@ -152,7 +153,7 @@ UNIT_TEST(an_unknown_outcome_lasts_until_the_transaction_ends)
 
 UNIT_TEST(lost_objects_are_reported_before_a_statement_runs)
 {
-	const unsigned silent = ~(SET(ON_REFUSED) | SET(ON_COMMIT_REFUSED));
+	const unsigned silent = ~(SET(ON_REFUSED) | SET(ON_COMMIT_REFUSED) | SET(ON_OBJECTS_FOUND));
 
 	CU_ASSERT_FALSE(may_cause(reachable("XY", silent), silent, DO_RUN));
 }
