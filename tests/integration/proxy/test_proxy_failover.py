@@ -413,6 +413,24 @@ def in_a_group_a_transaction_survives_the_master_of_the(ctx, failing):
         assert sum(values(g[1])) == 2
 
 
+@scenario()
+def a_transaction_whose_begin_was_locked_out_is_not_replayed(c):
+    """Its further statements would each commit. The stored SQL keeps a replayed stream alive."""
+    c.ok(TABLE)
+    with LocalProxy(c) as proxy:
+        holder = open_stream(c).run("BEGIN IMMEDIATE")
+        s = stream(proxy, "/v3").run("PRAGMA busy_timeout = 1")
+        steps = [{"stmt": statement("BEGIN IMMEDIATE")},
+                 {"stmt": statement(ADD % 2), "condition": {"type": "ok", "step": 0}}]
+        batch = s.pipeline(store(1, ADD % 1), {"type": "batch", "batch": {"steps": steps}})[1]
+        assert batch["response"]["result"]["step_errors"][0]["reason"] == "locked"
+        holder.run("COMMIT")
+        kill_master(c)
+        with fails("STREAM_EXPIRED"):
+            s.ask(stored(1))
+        assert values(c) == [0] * 4
+
+
 @scenario(long=True, cases={"default": ("/v3",), "parallel": ("/parallel/v3",)})
 def twelve_clients_on_one_row_see_no_kill(c, prefix):
     c.ok(TABLE)

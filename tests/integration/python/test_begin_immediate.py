@@ -143,6 +143,20 @@ def by_default_it_takes_the_write_lock_at_once_as_on_a_file(c):
         assert rows(holder, "SELECT n FROM t") == [(2,)]
 
 
+@scenario(replicas=0, settings={"query": {"turn_ms": 600000}})
+def a_late_begin_that_is_locked_out_loses_its_transaction(c):
+    """A temporary table makes it take the write lock at /parallel/ too, together with the next statement."""
+    holder, other = connect(c), connect(c, url_of(c) + "/parallel/")
+    other.executescript("CREATE TEMP TABLE mine(n); PRAGMA busy_timeout = 10")
+    holder.execute("BEGIN IMMEDIATE")
+    for sql in "SELECT n FROM mine", "INSERT INTO mine VALUES (1)":
+        other.execute("BEGIN IMMEDIATE")
+        with raises(grizzlydb.TransactionLost, "database is locked"):
+            other.execute(sql)
+        other.rollback()
+    assert rows(other, "SELECT n FROM mine") == []
+
+
 # ---- frameworks
 
 # Each of the programs below defines transaction(), which yields a function that runs SQL.
