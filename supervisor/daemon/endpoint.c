@@ -15,6 +15,7 @@
 #include "common/config/bind.h"
 #include "common/file/dirs.h"
 #include "common/wire/fdpass.h"
+#include "supervisor/datadir/datadir.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/process/procfs.h"
 
@@ -118,12 +119,31 @@ static enum db_err fetch(int *fd, const struct cluster_config *config, const str
 	return err;
 }
 
-/* With no node running. The nodes share the read port, so they would not notice another cluster that has it. */
+static enum db_err try_read_port(const struct cluster_config *config, struct errmsg *em)
+{
+	if (config->http_read_port == 0 || addresses_try_port(config->bind, config->http_read_port, em) == DB_OK)
+		return DB_OK;
+	return errmsg_context(em, "the endpoint for reads (setting \"http_read_port\")");
+}
+
+/* A port without listeners is not tried, because that could keep a starting node from binding it. */
+enum db_err endpoint_check_read_port(const struct process nodes[CONFIG_NODES_MAX], struct errmsg *em)
+{
+	struct cluster_config files;
+
+	/* The node itself reports a file that cannot be read. */
+	if (config_load(&files, DATADIR_CONFIG, NULL) != DB_OK || files.http_read_port == 0 ||
+	    !resident_others_listen(files.http_read_port, nodes) || try_read_port(&files, em) == DB_OK)
+		return DB_OK;
+	return resident_blame(em, files.http_read_port);
+}
+
+/* With no node running. */
 static enum db_err bind_first(int *fd, const struct cluster_config *config, unsigned *port, struct errmsg *em)
 {
 	*port = config->http_read_port;
-	if (*port != 0 && addresses_try_port(config->bind, *port, em) != DB_OK)
-		return errmsg_context(em, "the endpoint for reads (setting \"http_read_port\")");
+	if (try_read_port(config, em) != DB_OK)
+		return em->err;
 	*port = config->http_port;
 	return bind_endpoint(fd, config, em);
 }

@@ -19,5 +19,8 @@ enum db_err endpoint_open(int *fd, const struct cluster_config *config, const st
 			  struct process nodes[CONFIG_NODES_MAX], struct errmsg *em);
 /* DB_INVALID: fd is not a socket that listens at bind:http_port. */
 enum db_err endpoint_check(int fd, const struct cluster_config *config, struct errmsg *em);
+/* DB_BUSY: another program has the http_read_port that a node would now read from the files. The nodes share that
+ * port, so a new one would not notice another cluster there. */
+enum db_err endpoint_check_read_port(const struct process nodes[CONFIG_NODES_MAX], struct errmsg *em);
 
 #endif

@@ -17,6 +17,7 @@
 #include "common/config/config_hosts.h"
 #include "common/config/seats.h"
 #include "common/file/textfile.h"
+#include "supervisor/daemon/endpoint.h"
 #include "supervisor/datadir/adopt.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/far_link.h"
@@ -282,7 +283,8 @@ const char *nodes_start(struct nodes *ns, const struct cluster_action *a)
 	assert(m->process->pidfd < 0);
 	m->number = a->number;
 	if (datadir_follow(ns->env->data_dir, &m->why) != DB_OK || expel_stranger(m, &m->why) != DB_OK ||
-	    spawn(m, a, &m->why) != DB_OK || attach(m, &m->why) != DB_OK) {
+	    endpoint_check_read_port(ns->env->processes, &m->why) != DB_OK || spawn(m, a, &m->why) != DB_OK ||
+	    attach(m, &m->why) != DB_OK) {
 		/* A process that is not watched must not live. If the kill fails, expel_stranger() repeats it. */
 		if (process_signal(m->process, SIGKILL, &em) != DB_OK)
 			log_error("%s", em.text);

@@ -34,10 +34,10 @@ static bool is_needed_for_commits(const struct supervisor_env *env, unsigned nod
 enum db_err restart_check_node(const struct supervisor_env *env, unsigned node, struct errmsg *em)
 {
 	struct cluster_config config;
-	enum db_err err;
+	enum db_err err = endpoint_check_read_port(env->processes, em);
 
-	if (!is_needed_for_commits(env, node))
-		return DB_OK;
+	if (err != DB_OK || !is_needed_for_commits(env, node))
+		return err;
 	err = config_load(&config, DATADIR_CONFIG, em);
 	if (err == DB_OK && config_has_tls(&config))
 		err = tls_check(&config, em);

@@ -9,7 +9,8 @@
 #include "common/base/err.h"
 #include "supervisor/env.h"
 
-/* Always accepts a node that commits do not need, because its new program may know more settings than this one. */
+/* Checks only the read port of a node that commits do not need, because its new program may know more settings than
+ * this one. */
 enum db_err restart_check_node(const struct supervisor_env *env, unsigned node, struct errmsg *em);
 /* A successor that refuses a file ends with exit code 2, after which the service manager starts no other one. */
 enum db_err restart_check_supervisor(const struct supervisor_env *env, struct errmsg *em);

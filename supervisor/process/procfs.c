@@ -202,15 +202,16 @@ bool resident_left_behind(const char *dir, struct resident *out)
 
 /* ---- ports */
 
-/* Adds the inodes that listen at port to a pattern. The columns of the kernel's table are those of proc(5). */
+/* Adds the inodes that listen at port to a pattern. The columns of the kernel's table are those of proc(5). Its
+ * listeners come first, and the connections behind them may be very many. */
 static void find_sockets(struct buf *pattern, const char *table, unsigned port)
 {
 	FILE *f = fopen(table, "re");
 	char line[512];
-	unsigned local, state;
+	unsigned local, state = LISTENING;
 	unsigned long inode;
 
-	while (f != NULL && fgets(line, sizeof(line), f) != NULL)
+	while (f != NULL && state == LISTENING && fgets(line, sizeof(line), f) != NULL)
 		if (sscanf(line, " %*u: %*[0-9A-Fa-f]:%x %*[0-9A-Fa-f]:%*x %x %*x:%*x %*x:%*x %*x %*u %*u %lu", &local,
 			   &state, &inode) == 3 &&
 		    local == port && state == LISTENING)
@@ -219,23 +220,38 @@ static void find_sockets(struct buf *pattern, const char *table, unsigned port)
 		fclose(f);
 }
 
+/* Makes a pattern for has_open() that matches the listeners at a TCP port. False: there are none, or no memory. */
+static bool find_listeners(struct buf *pattern, unsigned port)
+{
+	find_sockets(pattern, "/proc/net/tcp", port);
+	find_sockets(pattern, "/proc/net/tcp6", port);
+	if (pattern->len > 0)
+		buf_put(pattern, ")]", sizeof(")]"));
+	return pattern->len > 0 && !pattern->failed;
+}
+
+bool resident_others_listen(unsigned port, const struct process nodes[CONFIG_NODES_MAX])
+{
+	struct buf pattern = {0};
+	bool is_foreign = find_listeners(&pattern, port);
+
+	for (unsigned n = 0; n < CONFIG_NODES_MAX && is_foreign; n++)
+		is_foreign = nodes[n].pidfd < 0 || !has_open(nodes[n].pid, (const char *)pattern.data);
+	buf_fini(&pattern);
+	return is_foreign;
+}
+
 /* Finds the process that listens at a TCP port, a supervisor rather than its nodes. False: there is none, or we may not
  * see it. */
 static bool find_at_port(unsigned port, struct resident *out)
 {
 	struct buf pattern = {0};
 	struct resident r;
-	DIR *proc;
 	pid_t pid;
 
 	memset(out, 0, sizeof(*out));
-	find_sockets(&pattern, "/proc/net/tcp", port);
-	find_sockets(&pattern, "/proc/net/tcp6", port);
-	proc = pattern.len > 0 ? opendir("/proc") : NULL;
-	buf_put(&pattern, ")]", sizeof(")]"));
-	while (next_process(proc, &pid))
-		if (!pattern.failed && !out->supervisor && has_open(pid, (const char *)pattern.data) &&
-		    resident_look(pid, &r))
+	for (DIR *proc = find_listeners(&pattern, port) ? opendir("/proc") : NULL; next_process(proc, &pid);)
+		if (!out->supervisor && has_open(pid, (const char *)pattern.data) && resident_look(pid, &r))
 			resident_add(out, &r);
 	buf_fini(&pattern);
 	return out->pid != 0;

@@ -3,7 +3,7 @@
  *
  * Nodes and supervisors have their data directory as current directory (/proc/<pid>/cwd). Unlike the pids in the
  * directory's files this stays right when the directory is moved, mounted elsewhere, copied or removed. Used at the
- * start of a supervisor and by the stop command; each call reads /proc anew.
+ * start of a supervisor or a node, and by the stop command; each call reads /proc anew.
  */
 #ifndef GRIZZLY_SUPERVISOR_PROCESS_PROCFS_H
 #define GRIZZLY_SUPERVISOR_PROCESS_PROCFS_H
@@ -14,6 +14,8 @@
 #include <sys/types.h>
 
 #include "common/base/err.h"
+#include "common/config/config.h"
+#include "supervisor/process/launcher.h"
 
 #define RESIDENT_PIDS_MAX 160
 
@@ -51,6 +53,8 @@ bool resident_has_cluster(const char *id);
  * file was removed and, unless dir is NULL, supervisors and nodes of a removed directory that had the path dir. False:
  * there are none. */
 bool resident_left_behind(const char *dir, struct resident *out);
+/* Whether something listens at this TCP port, at any address, and none of these nodes does. */
+bool resident_others_listen(unsigned port, const struct process nodes[CONFIG_NODES_MAX]);
 
 /* A sentence about r, with the command that ends it; port: the port that r has, 0: it is not about a port. Pure. */
 void resident_explain(const struct resident *r, unsigned port, char *out, size_t size);

@@ -1,6 +1,7 @@
 """http_read_port: an endpoint on which every node accepts."""
 from support.client import Client
 from support.harness import scenario
+from support.host_checks import fails, succeeds
 
 
 @scenario(start=False)
@@ -28,6 +29,22 @@ def reads_spread_over_the_nodes_and_all_else_reaches_the_master(ctx):
 
     refused = ctx.cluster(replicas=0, settings={"http_read_port": port}).command("run")
     assert refused.returncode != 0 and "http_read_port" in refused.stderr, refused
+
+
+@scenario(replicas=1)
+def a_restarted_node_does_not_join_the_read_port_of_another_cluster(c):
+    other = c.ctx.cluster(replicas=0, settings={"http_read_port": c.port + 50}).start()
+    c.config["http_read_port"] = c.port + 50
+    c.write_config()
+    fails(c.command("restart", "all"), 1, "is not restarted", "http_read_port", other.data_dir)
+    replica, = c.replicas()
+    c.kill(replica)
+    c.wait(lambda: "http_read_port" in c.node(replica).get("reason", ""), 20, "the refusal to start the replica")
+
+    other.stop()
+    c.wait_all_up()
+    succeeds(c.command("restart", "all"))
+    assert Client("127.0.0.1", c.port + 50, c.token).query("SELECT 1").value == 1
 
 
 @scenario(start=False)
