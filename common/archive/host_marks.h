@@ -3,7 +3,8 @@
  *
  * A master writes to archive.dir on its own host, so without a shared file system each host has only its own terms.
  * Each node therefore stores the voters that it knows in "<node>.members" there. A directory that is shared, or was
- * merged from all hosts, has such a mark of every voter. A cluster on one host writes none, and neither did 0.8.0.
+ * merged from all hosts, has such a mark of every voter. The mark of a cluster on one host lists no voters. Such a
+ * cluster writes none until its members change, and 0.8.0 wrote none.
  */
 #ifndef GRIZZLY_COMMON_ARCHIVE_HOST_MARKS_H
 #define GRIZZLY_COMMON_ARCHIVE_HOST_MARKS_H

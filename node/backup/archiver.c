@@ -398,8 +398,10 @@ static void mark_host(struct archiver *a)
 	if (archiver_has_bucket(a) || !a->env->is_original)
 		return;
 	roles_get_members(a->env->roles, &members);
-	if (!members_name_hosts(&members))
+	if (members.version == 0)
 		return;
+	if (!members_name_hosts(&members)) /* After a recovery, an older mark would ask for the lost hosts for ever. */
+		members = (struct members){.version = members.version};
 	if (a->target.path != NULL && members.version == a->marked_version && host_mark_exists(a->target.path, node))
 		return;
 	err = archive_target_open(&a->target, true, &em);

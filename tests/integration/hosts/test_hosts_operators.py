@@ -97,6 +97,23 @@ def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def the_archive_of_a_recovered_host_needs_no_lost_host(ctx):
+    hosts = Hosts(ctx, 2, settings={"archive": {"dir": "archive"}}).start()
+    lost, last = hosts
+    backup = os.path.join(ctx.directory, "backup.db")
+    last.wait(lambda: marked_voters(last) == 2, 20, "the node to mark its directory")
+    lost.power_off()
+    last.stop(None)
+    succeeds(last.command("recover", "--accept-loss"))
+    last.wait_writable()
+    succeeds(last.command("backup", "--to", backup))
+    last.ok("CREATE TABLE t(x)")
+    last.stop()
+    succeeds(last.run("grizzly-supervisor", "restore", "--from", backup, "--to-end", "--archive",
+                      os.path.join(last.data_dir, "archive"), "--data-dir", os.path.join(ctx.directory, "restored")))
+
+
+@scenario(start=False, timeout_s=120)
 def the_last_host_recovers_and_the_lost_ones_cannot_harm_it(ctx):
     hosts = Hosts(ctx, 4).start(3)
     first, second, last, new = hosts
