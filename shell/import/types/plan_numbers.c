@@ -162,10 +162,10 @@ void plan_check_exact_numbers(const struct evidence *e)
 	const enum column_kind kind = column_kind_of(c->type);
 	const struct reading *r = e->plan->options->decimal == ',' ? &e->seen->comma : &e->seen->point;
 
-	if (column_kind_is_number(kind))
-		column_doubt(e, &r->shortened, "--type", "NUMERIC", ROUNDING);
+	if (column_kind_is_number(kind)) /* Except in a REAL column, a whole double becomes its exact integer. */
+		column_doubt(e, kind == KIND_REAL ? &r->respelled : &r->shortened, "--type", "NUMERIC", ROUNDING);
 	else if (kind == KIND_ANY && !e->seen->has_quoted_numbers)
-		column_doubt(e, &r->shortened, "--type", "TEXT", ROUNDING);
+		column_doubt(e, &r->respelled, "--type", "TEXT", ROUNDING);
 }
 
 void plan_check_numbers(const struct evidence *e)

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "common/json/base64.h"
+#include "common/json/number.h"
 #include "shell/import/types/convert.h"
 
 #define WORDS_LEAD      64    /* with so many more words than numbers, a text is no longer examined */
@@ -41,6 +42,14 @@ static bool is_code_word(const struct cell *cell)
 	       (points != 1 || isalpha((uint8_t)cell->text[0]));
 }
 
+/* An export writes the fewest digits that identify a double, which above 2^53 are not its exact value. */
+static bool is_spelled_as_exported(const struct numeral *n)
+{
+	char exported[NUMBER_TEXT_MAX];
+
+	return number_put_real(exported, strtod(n->json, NULL)) == n->len && memcmp(exported, n->json, n->len) == 0;
+}
+
 /* n is NULL if this mark cannot read the cell. */
 static inline void count_reading(struct reading *r, const struct numeral *n, bool is_restyled, bool other_can,
 				 const struct cell *cell, uint64_t line)
@@ -66,7 +75,10 @@ static inline void count_reading(struct reading *r, const struct numeral *n, boo
 	r->has_wide_integers |= n->is_rounded && !n->is_real;
 	count_if(is_restyled || n->group != 0 || n->odd_minus, &r->restyled, cell, line);
 	count_if(n->is_rounded && n->is_real, &r->rounded, cell, line);
-	count_if(n->is_rounded && n->is_real && !n->is_infinite, &r->shortened, cell, line);
+	if (n->is_rounded && n->is_real && !n->is_infinite) {
+		tally_add(&r->shortened, line, cell->text, cell->len);
+		count_if(!is_spelled_as_exported(n), &r->respelled, cell, line);
+	}
 	if (n->is_long_fraction && r->long_fractions < FRACTIONS_TRIED) {
 		r->long_fractions++;
 		count_if(!numeral_prints_back(n), &r->misprinted, cell, line);

@@ -28,6 +28,7 @@ struct reading {
 	struct tally restyled;   /* not spelled as in SQL */
 	struct tally rounded;    /* reals that a double does not print back */
 	struct tally shortened;  /* those of them that are finite; an export writes infinity as 9e999 */
+	struct tally respelled;  /* those of these that an export of their double would spell otherwise */
 	uint64_t long_fractions; /* the first of those with 16 or 17 digits, which are not in rounded */
 	struct tally misprinted; /* those of them that a double does not print back */
 };

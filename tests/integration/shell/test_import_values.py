@@ -95,6 +95,8 @@ COLUMNS = {
         csv("12345678901234567.89", [12345678901234568], into="NUMERIC", options="--exact", says="round"),
         csv("12345678901234567.89", options="--exact", says="round"),
         csv("12345678901234567.89", into="TEXT", options="--exact"),
+        *(csv("38880329163563910.0", [3.888032916356391e16], into=kind, options="--exact") for kind in ("REAL", "")),
+        csv("38880329163563910.0", [38880329163563910], into="NUMERIC", options="--exact", says="round"),
         csv("0.10000000000000001|%.18e|%.20f|1e-05" % (0.1, 0.1), [0.1, 0.1, 0.1, 1e-5])],
     "dates": [
         *(csv("31.01.2026|01.02.2026|n/a", ["2026-01-31", "2026-02-01", None], into=kind) for kind in (None, "DATE")),
