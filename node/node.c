@@ -31,6 +31,7 @@
 #include "gateway/frontend.h"
 #include "node/control.h"
 #include "node/env.h"
+#include "node/health/disk_watch.h"
 #include "node/health/exit_reason.h"
 #include "node/parts.h"
 #include "node/roles.h"
@@ -164,6 +165,7 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 		if (atomic_load(&env->has_old_supervisor))
 			return errmsg_set(em, DB_TOO_OLD, "the supervisor " PEER_TOO_OLD);
 		atomic_store(&env->host_drains, drain_mark_exists());
+		disk_watch_set_deleted(env->disk, store_is_deleted(env->own.store));
 		if ((err = sockets_open_to_hosts(env, em)) != DB_OK)
 			return err;
 		control_open_to_hosts(env->control);

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/base/array.h"
 #include "common/base/log.h"
@@ -265,6 +266,17 @@ enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em)
 	err = log_sync_locked(w, durable_lsn, em);
 	pthread_mutex_unlock(&w->sync_lock);
 	return err;
+}
+
+bool wal_is_deleted(struct wal *w)
+{
+	struct stat st;
+	bool is_deleted;
+
+	pthread_mutex_lock(&w->lock);
+	is_deleted = w->segment_count > 0 && fstat(w->segments[w->segment_count - 1]->fd, &st) == 0 && st.st_nlink == 0;
+	pthread_mutex_unlock(&w->lock);
+	return is_deleted;
 }
 
 static enum db_err read_record(struct wal *w, uint64_t lsn, bool verify, struct wal_record *out, struct errmsg *em)

@@ -149,6 +149,8 @@ void wal_trim(struct wal *w, uint64_t keep_lsn);
 /* Removes spares until at most `keep` are left. The trimmer calls it. */
 void wal_drop_spares(struct wal *w, size_t keep);
 size_t wal_spare_count(struct wal *w);
+/* Whether somebody has deleted the file to which records are appended. */
+bool wal_is_deleted(struct wal *w);
 /* The bytes of the segments that hold lsn and all later records. The last segment always counts. */
 uint64_t wal_bytes_from(struct wal *w, uint64_t lsn);
 /* The first LSN of the oldest of those segments. */

@@ -24,7 +24,7 @@
 #define PROBE_BYTES 512u                /* one sector: overwritten in place it needs no space and no metadata */
 #define FREED_BYTES ((uint64_t)1 << 20) /* with so much more room, a log that was full may be able to grow */
 #define DELETED_TEXT                                                                                                   \
-	"the node's directory was deleted, so it takes no more writes; if no other node has the data, save it now "    \
+	"the node's files were deleted, so it takes no more writes; if no other node has the data, save it now "       \
 	"with GET /backup?noleader"
 
 struct disk_watch {
@@ -92,9 +92,6 @@ static enum db_err look_at_space(struct disk_watch *w, struct errmsg *em)
 	int failed = statvfs(w->dir, &fs) != 0 ? errno : 0;
 
 	disk_pulse_end(&w->pulse, slot, false);
-	if (failed == ENOENT && !atomic_load(&w->is_deleted))
-		log_error(DELETED_TEXT);
-	atomic_store(&w->is_deleted, failed == ENOENT);
 	if (failed != 0)
 		return errmsg_errno(em, failed, "cannot tell how much space is left in \"%s\"", w->dir);
 	note_space(w, (uint64_t)fs.f_bavail * fs.f_frsize);
@@ -238,6 +235,12 @@ void disk_watch_get_report(struct disk_watch *w, struct disk_report *out)
 void disk_watch_set_log_full(struct disk_watch *w, bool full)
 {
 	atomic_store(&w->log_full_bytes, full ? atomic_load(&w->free_bytes) + FREED_BYTES : 0);
+}
+
+void disk_watch_set_deleted(struct disk_watch *w, bool is_deleted)
+{
+	if (!atomic_exchange(&w->is_deleted, is_deleted) && is_deleted)
+		log_error(DELETED_TEXT);
 }
 
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size)

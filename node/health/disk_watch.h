@@ -6,7 +6,7 @@
  * idle node proves as well as a busy one that its disk works, and neither the log's content nor its syncs are touched.
  * The thread may hang with the disk; nobody waits for it, the marks are read without it.
  *
- * Writes to deleted files succeed, and are lost when the node exits. So a deleted directory counts as a disk without
+ * Writes to deleted files succeed, and are lost when the node exits. So deleted files count as a disk without
  * room: the node takes no writes, but stays up, because its open files may be the last copy.
  *
  * Errors: a probe that fails is told in the report and tried again; a full disk is no failure of a probe.
@@ -34,7 +34,7 @@ struct disk_report {
 	uint64_t free_bytes;           /* as of the last look; UINT64_MAX: not known yet */
 	uint64_t low_space_bytes;      /* the mark */
 	bool low_space;                /* below it, and not well above it since */
-	bool is_deleted;               /* the node's directory is gone; low_space is then true too */
+	bool is_deleted;               /* the node's files are gone; low_space is then true too */
 	bool full;                     /* the log or the probe has found no room, whatever free_bytes says */
 	char failure[ERRMSG_TEXT_MAX]; /* of the last probe; empty: it succeeded */
 };
@@ -52,6 +52,7 @@ void disk_watch_get_report(struct disk_watch *w, struct disk_report *out); /* an
 /* Whether the log's last attempt to prepare its next file found no room. Any thread. */
 void disk_watch_set_log_full(struct disk_watch *w, bool full);
 bool disk_watch_is_log_full(struct disk_watch *w);
+void disk_watch_set_deleted(struct disk_watch *w, bool is_deleted); /* any thread */
 /* What a client whose write is refused for want of space is told, and status. */
 void disk_watch_say_low(const struct disk_report *report, char *text, size_t size);
 

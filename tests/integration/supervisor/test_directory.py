@@ -1,5 +1,6 @@
 """A data directory belongs to one supervisor, and a start does the right thing or says what is wrong and what helps."""
 import contextlib
+import glob
 import os
 import shutil
 import signal
@@ -104,11 +105,12 @@ def directory_is_known_whatever_is_done_to_it(c):
     assert code == 1 and "still runs: end it with kill" in said, (code, said)
 
 
-@scenario(replicas=0)
-def a_node_whose_directory_was_deleted_refuses_writes_and_can_be_saved(c):
+@scenario(replicas=0, cases={"directory": ("",), "database": ("main.db",), "log": ("wal/*.wal",)})
+def a_node_whose_files_were_deleted_refuses_writes_and_can_be_saved(c, pattern):
     c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (7)")
-    remove(os.path.join(c.data_dir, "node1"))
-    c.wait(lambda: "directory was deleted" in c.query("UPDATE t SET v = 8").text, 20, "a refused write")
+    for place in glob.glob(os.path.join(c.data_dir, "node1", pattern)):
+        (os.remove if pattern else remove)(place)
+    c.wait(lambda: "files were deleted" in c.query("UPDATE t SET v = 8").text, 20, "a refused write")
     c.wait(lambda: "disk_low" in [p["code"] for p in c.status()["problems"]], 20, "the problem")
     saved = os.path.join(c.ctx.directory, "saved.db")
     with open(saved, "wb") as file:
