@@ -120,7 +120,7 @@ static enum db_err add_clusters(struct json *to, struct bucket_source *s, unsign
 	return err;
 }
 
-static enum db_err list(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
+static enum db_err list(struct bucket_source *s, const struct arguments *o, struct errmsg *em)
 {
 	struct json *all = json_new_object(), *clusters = json_new_array(), *partitions = json_new_array();
 	enum db_err err = add_clusters(clusters, s, 1, em);
@@ -147,7 +147,7 @@ static enum db_err list(struct bucket_source *s, const struct archive_options *o
 
 /* ---- verify */
 
-static const char *scratch_dir(const struct archive_options *o)
+static const char *scratch_dir(const struct arguments *o)
 {
 	return o->data_dir != NULL ? "." : dirs_temporary();
 }
@@ -231,7 +231,7 @@ static enum db_err check_chosen(struct bucket_source *s, struct errmsg *em)
 }
 
 /* The archives of a running or crashed group end at slightly different moments, which is not an error. */
-static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
+static enum db_err verify(struct bucket_source *s, const struct arguments *o, struct errmsg *em)
 {
 	const uint64_t lag_us = archive_lag_limit_ms(s->config) * 1000;
 	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
@@ -340,8 +340,8 @@ static enum db_err verify_directory(const struct cluster_config *config, struct 
 
 /* ---- the commands */
 
-static enum exit_code run(enum db_err (*work)(struct bucket_source *, const struct archive_options *, struct errmsg *),
-			  const struct archive_options *o)
+static enum exit_code run(enum db_err (*work)(struct bucket_source *, const struct arguments *, struct errmsg *),
+			  const struct arguments *o)
 {
 	struct cluster_config config = {0};
 	struct bucket_source source = {.config = &config, .url = o->from != NULL ? o->from : config.archive.url};
@@ -351,7 +351,7 @@ static enum exit_code run(enum db_err (*work)(struct bucket_source *, const stru
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN);
 	log_init("archive", LOG_LEVEL_WARN);
-	err = config_load_for_command(&config, o->data_dir, o->settings, &em);
+	err = config_load_for_command(&config, o->data_dir, o->config.settings, &em);
 	if (err == DB_OK && o->data_dir != NULL) /* relative paths in the settings begin there */
 		err = datadir_enter(o->data_dir, false, &em);
 	if (err == DB_OK && o->data_dir != NULL && work == verify)
@@ -371,12 +371,12 @@ static enum exit_code run(enum db_err (*work)(struct bucket_source *, const stru
 	return command_report(err, &em);
 }
 
-enum exit_code command_archive_list(const struct archive_options *o)
+enum exit_code command_archive_list(const struct arguments *o)
 {
 	return run(list, o);
 }
 
-enum exit_code command_archive_verify(const struct archive_options *o)
+enum exit_code command_archive_verify(const struct arguments *o)
 {
 	return run(verify, o);
 }

@@ -144,7 +144,7 @@ static enum db_err fetch_from_any(struct copy *o, const struct online *nodes, st
 	return err == DB_INVALID ? DB_CLOSED : err;
 }
 
-static enum db_err back_up_online(struct copy *o, const struct backup_options *options, struct errmsg *em)
+static enum db_err back_up_online(struct copy *o, const struct arguments *options, struct errmsg *em)
 {
 	struct cluster_config config;
 	struct online nodes = {0};
@@ -284,7 +284,7 @@ static bool has_other_voters(void)
 }
 
 /* Opens the store as the user of the nodes, for that may write files. */
-static enum db_err back_up_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
+static enum db_err back_up_offline(struct copy *o, const struct arguments *options, struct errmsg *em)
 {
 	char dir[BACKUP_NODE_MAX] = "";
 	pid_t holder = 0;
@@ -344,7 +344,7 @@ static enum db_err check_file(const char *path, unsigned partition, struct errms
 	return check_partition(file.self, file.has_others, partition, em);
 }
 
-static enum db_err back_up_cluster(const char *path, const struct backup_options *options, struct progress *progress,
+static enum db_err back_up_cluster(const char *path, const struct arguments *options, struct progress *progress,
 				   struct errmsg *em)
 {
 	struct copy o = {.progress = progress};
@@ -364,11 +364,11 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 	if (err == DB_OK)
 		print_result(&o.info, o.host, path);
 	if (err == DB_OK && !o.has_no_gap)
-		gap_cover(&o.info, options->settings);
+		gap_cover(&o.info, options->config.settings);
 	return err;
 }
 
-enum exit_code command_backup(const struct backup_options *options)
+enum exit_code command_backup(const struct arguments *options)
 {
 	struct progress progress = {.terminal = isatty(STDERR_FILENO) && !options->progress,
 				    .lines = options->progress};
@@ -377,7 +377,7 @@ enum exit_code command_backup(const struct backup_options *options)
 	const struct group_target group = {.root = to_bucket ? options->to : path,
 					   .is_bucket = to_bucket,
 					   .force = options->force,
-					   .settings = options->settings,
+					   .settings = options->config.settings,
 					   .progress = progress_show,
 					   .arg = &progress};
 	struct errmsg em = {0};

@@ -34,7 +34,7 @@
 #include "supervisor/process/procfs.h"
 
 struct restore {
-	const struct restore_options *options;
+	const struct arguments *options;
 	struct restore_source source;
 	char archive[PATH_MAX];
 	char dir[PATH_MAX];     /* D */
@@ -168,7 +168,7 @@ static bool passes_through(const char *path, const char *entry)
 /* Fails if the entry holds anything that this restore reads. */
 static enum db_err check_removable(const struct restore *r, const char *entry, struct errmsg *em)
 {
-	const struct restore_options *o = r->options;
+	const struct arguments *o = r->options;
 	const char *const inputs[] = {o->from_bucket || o->from_cluster ? "" : r->source.path,
 				      r->archive,
 				      o->from_token_file,
@@ -286,7 +286,7 @@ static enum db_err read_file(struct restore *r, struct errmsg *em)
 /* Gives r->source the database of the only cluster that is restored. */
 static enum db_err read_source(struct restore *r, struct errmsg *em)
 {
-	const struct restore_options *o = r->options;
+	const struct arguments *o = r->options;
 	struct partition_file file;
 	enum db_err err;
 
@@ -316,7 +316,7 @@ static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PAT
 
 static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 {
-	const struct restore_options *o = r->options;
+	const struct arguments *o = r->options;
 	struct cluster_config config = r->config;
 	struct bucket_source from = {.config = &config, .url = o->from}, folder = {0};
 	enum db_err err = resolve_setting(r, config.archive.key_file, em);
@@ -378,7 +378,7 @@ static enum db_err write_folder(const struct restore *r, unsigned folder, struct
 
 static enum db_err restore_whole(struct restore *r, struct errmsg *em)
 {
-	const struct restore_options *o = r->options;
+	const struct arguments *o = r->options;
 	const bool wants_group = o->from_bucket && o->partition == 0 && r->replay.parts[1]->file.self == 1;
 	unsigned number = 1;
 	enum db_err err;
@@ -541,7 +541,7 @@ static void clean_up(struct restore *r, bool made)
 		close(r->dir_fd);
 }
 
-enum exit_code command_restore(const struct restore_options *options)
+enum exit_code command_restore(const struct arguments *options)
 {
 	struct restore *r = calloc(1, sizeof(*r));
 	struct errmsg em = {0};

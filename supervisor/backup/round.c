@@ -26,6 +26,7 @@
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
+#include "common/file/copy_mark.h"
 #include "common/file/owner.h"
 #include "common/file/space.h"
 #include "common/file/spill.h"
@@ -51,6 +52,7 @@ struct round {
 	struct bucket_check check;  /* has the master */
 	struct catalog_backup made; /* the new backup, as the master's response describes it */
 	struct round_state state;
+	bool only_cut; /* `archive cut` */
 };
 
 /* r->check.master stays NULL if only other nodes respond. */
@@ -238,12 +240,12 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 }
 
 /* Waits for a round that is running. *lock_fd holds the lock. */
-static enum db_err prepare(struct round *r, const struct archive_options *o, int *lock_fd, struct errmsg *em)
+static enum db_err prepare(struct round *r, const struct arguments *o, int *lock_fd, struct errmsg *em)
 {
 	enum db_err err = datadir_enter(o->data_dir, false, em);
 
 	if (err == DB_OK)
-		err = config_load_for_command(&r->config, ".", o->settings, em);
+		err = config_load_for_command(&r->config, ".", o->config.settings, em);
 	if (err == DB_OK && r->config.archive.url[0] == '\0')
 		err = errmsg_set(em, DB_INVALID, "archive.url is not set; `backup --to FILE` writes a local backup");
 	if (err == DB_OK)
@@ -267,7 +269,7 @@ static enum db_err record_cut(struct round *r, struct errmsg *em)
 	return err;
 }
 
-static enum db_err run(struct round *r, const struct archive_options *o, struct errmsg *em)
+static enum db_err run(struct round *r, const struct arguments *o, struct errmsg *em)
 {
 	struct bucket_options options = archive_bucket_options(&r->config);
 	struct errmsg write_em = {0};
@@ -279,13 +281,13 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	if (err == DB_OK)
 		err = bucket_open(&r->catalog.bucket, &options, em);
 	r->state.done &= err == DB_OK;
-	if (err == DB_OK && !o->only_cut)
+	if (err == DB_OK && !r->only_cut)
 		err = work(r, o->if_needed, em);
 	/* A mere check takes no cut, because it follows a start, when other partitions may still be down. */
 	if (err == DB_OK && (!o->if_needed || r->state.owes_cut))
 		err = record_cut(r, em);
 	/* The next cut clears its own error, so that one must not replace another. */
-	if (err != DB_OK && (!o->only_cut || r->state.error[0] == '\0'))
+	if (err != DB_OK && (!r->only_cut || r->state.error[0] == '\0'))
 		snprintf(r->state.error, sizeof(r->state.error), "%s", em->text);
 	if (round_state_write(&r->state, &write_em) != DB_OK && err == DB_OK)
 		err = errmsg_set(em, write_em.err, "%s", write_em.text);
@@ -295,9 +297,9 @@ static enum db_err run(struct round *r, const struct archive_options *o, struct 
 	return err;
 }
 
-enum exit_code command_archive_backup(const struct archive_options *o)
+static enum exit_code run_round(const struct arguments *o, bool only_cut)
 {
-	struct round r = {0};
+	struct round r = {.only_cut = only_cut};
 	struct errmsg em = {0};
 	int lock_fd = -1;
 	enum db_err err;
@@ -307,10 +309,23 @@ enum exit_code command_archive_backup(const struct archive_options *o)
 	log_init("archive", LOG_LEVEL_WARN);
 	if (getpriority(PRIO_PROCESS, 0) < NICENESS && setpriority(PRIO_PROCESS, 0, NICENESS) != 0)
 		log_warn("cannot lower the priority: %s", strerror(errno));
-	err = prepare(&r, o, &lock_fd, &em);
+	/* A round uploads and deletes objects, and a copy of the data directory must do neither in its original's bucket. */
+	err = copy_mark_check(o->data_dir, &em);
+	if (err == DB_OK)
+		err = prepare(&r, o, &lock_fd, &em);
 	if (err == DB_OK)
 		err = run(&r, o, &em);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	return command_report(err, &em);
+}
+
+enum exit_code command_archive_backup(const struct arguments *a)
+{
+	return run_round(a, false);
+}
+
+enum exit_code command_archive_cut(const struct arguments *a)
+{
+	return a->if_needed ? EXIT_OK : run_round(a, true);
 }

@@ -4,9 +4,7 @@
  *
  * Apart from main.c so that tests can be the program.
  */
-#ifdef HAVE_CONFIG_H
 #include "config.h"
-#endif
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,15 +15,10 @@
 
 #include "common/client/http_blocking.h"
 #include "common/config/local_cluster.h"
-#include "common/file/copy_mark.h"
 #include "common/sql/library.h"
 #include "common/store/store.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/net/peer_list.h"
-
-#ifndef PACKAGE_VERSION
-#define PACKAGE_VERSION "unknown"
-#endif
 
 static enum exit_code run_command(const struct arguments *a)
 {
@@ -57,27 +50,12 @@ static enum exit_code run_command(const struct arguments *a)
 
 static enum exit_code backup_command(const struct arguments *a)
 {
-	const struct backup_options o = {.data_dir = a->data_dir,
-					 .to = a->to,
-					 .node = a->node,
-					 .force = a->force,
-					 .progress = a->progress,
-					 .offline = a->offline,
-					 .all_partitions = a->all_partitions,
-					 .partition = a->partition,
-					 .settings = a->config.settings};
-
 	if (a->all_partitions && (a->node != NULL || a->offline || a->partition != 0))
 		return options_error(
 		    "--all-partitions asks each partition's running master, so it takes neither --node "
 		    "nor --offline nor --partition",
 		    NULL);
-	return a->to == NULL ? options_error("--to is missing", NULL) : command_backup(&o);
-}
-
-static bool starts_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
+	return a->to == NULL ? options_error("--to is missing", NULL) : command_backup(a);
 }
 
 /* Returns why the options do not fit a running cluster as the source, or NULL. */
@@ -94,7 +72,7 @@ static const char *refuse_cluster_source(const struct arguments *a)
 		return "a partition is not copied over HTTP: restore a backup of `backup --all-partitions`";
 	if (a->from_token_file[0] == '\0')
 		return "--from-token-file is missing: the source needs a token with the role backup or admin";
-	if (a->from_ca_file[0] != '\0' && !starts_with(a->from, "https://"))
+	if (a->from_ca_file[0] != '\0' && strncmp(a->from, "https://", 8) != 0)
 		return "--from-ca-file needs a URL that begins with https://";
 	return NULL;
 }
@@ -111,85 +89,21 @@ static const char *refuse_stored_source(const struct arguments *a, bool is_bucke
 	return NULL;
 }
 
-static enum exit_code read_restore_options(struct restore_options *o, const struct arguments *a)
+static enum exit_code check_source(const struct arguments *a)
 {
 	const char *refusal;
 
-	*o = (struct restore_options){.data_dir = a->data_dir,
-				      .from = a->from,
-				      .from_token_file = a->from_token_file,
-				      .from_ca_file = a->from_ca_file,
-				      .archive = a->archive,
-				      .goal = a->goal,
-				      .config = a->config,
-				      .partitions_at = a->partitions_at,
-				      .partition = a->partition};
 	if (a->from == NULL)
 		return options_error("--from is missing", NULL);
 	if (a->partitions_at != NULL && a->partition == 0)
 		return options_error("--partitions-at needs --partition", NULL);
-	o->from_bucket = starts_with(a->from, "s3://");
-	o->from_cluster = starts_with(a->from, "http://") || starts_with(a->from, "https://");
-	o->refuses_groups = o->from_cluster;
-	if (a->goals == 0)
-		o->goal.until = REPLAY_TO_END;
-	refusal = o->from_cluster ? refuse_cluster_source(a) : refuse_stored_source(a, o->from_bucket);
+	refusal = a->from_cluster ? refuse_cluster_source(a) : refuse_stored_source(a, a->from_bucket);
 	return refusal == NULL ? EXIT_OK : options_error(refusal, NULL);
 }
 
 static enum exit_code restore_command(const struct arguments *a)
 {
-	struct restore_options o;
-	const enum exit_code code = read_restore_options(&o, a);
-
-	return code == EXIT_OK ? command_restore(&o) : code;
-}
-
-static struct archive_options archive_options_of(const struct arguments *a)
-{
-	return (struct archive_options){.data_dir = a->data_dir,
-					.from = a->from,
-					.settings = a->config.settings,
-					.json = a->json,
-					.if_needed = a->if_needed};
-}
-
-static enum exit_code archive_list_command(const struct arguments *a)
-{
-	const struct archive_options o = archive_options_of(a);
-
-	return command_archive_list(&o);
-}
-
-static enum exit_code archive_verify_command(const struct arguments *a)
-{
-	const struct archive_options o = archive_options_of(a);
-
-	return command_archive_verify(&o);
-}
-
-/* A round uploads and deletes objects, and a copy of the data directory must do neither in its original's bucket. */
-static enum exit_code run_round(const struct archive_options *o)
-{
-	struct errmsg em = {0};
-	const enum db_err err = copy_mark_check(o->data_dir, &em);
-
-	return err == DB_OK ? command_archive_backup(o) : command_report(err, &em);
-}
-
-static enum exit_code archive_backup_command(const struct arguments *a)
-{
-	const struct archive_options o = archive_options_of(a);
-
-	return run_round(&o);
-}
-
-static enum exit_code archive_cut_command(const struct arguments *a)
-{
-	struct archive_options o = archive_options_of(a);
-
-	o.only_cut = true;
-	return a->if_needed ? EXIT_OK : run_round(&o);
+	return check_source(a) == EXIT_OK ? command_restore(a) : EXIT_USAGE;
 }
 
 #define NO_ADDRESS "an address is missing, like 127.0.0.1:8084"
@@ -285,20 +199,20 @@ static const struct command {
      "group\n" SOURCE_HELP "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
      "      --partition K   is restored. Without that list: one lost partition, which then rejoins its "
      "group\n" SETTINGS_HELP},
-    {"archive list", archive_list_command, NULL,
+    {"archive list", command_archive_list, NULL,
      "  archive list    show the clusters and backups in a bucket\n"
      "      --from URL      s3://BUCKET/PREFIX[/CLUSTER] (archive.url)\n"
      "      --settings F    read archive.* from this file\n"
      "      --json          as JSON\n"},
-    {"archive verify", archive_verify_command, NULL,
+    {"archive verify", command_archive_verify, NULL,
      "  archive verify  restore the bucket into a scratch file and check it\n"
      "      --from URL      s3://BUCKET/PREFIX[/CLUSTER] (archive.url)\n"
      "      --settings F    read archive.* from this file\n"},
-    {"archive backup", archive_backup_command, NULL,
+    {"archive backup", command_archive_backup, NULL,
      "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
      "      --if-needed     only if the bucket has no proved backup that its log continues\n"
      "      --settings F    read archive.* from this file\n"},
-    {"archive cut", archive_cut_command, NULL,
+    {"archive cut", command_archive_cut, NULL,
      "  archive cut     in partition 1: wait until all partitions have archived this moment, and record it\n"
      "      --if-needed     do nothing; a supervisor of release 0.8.0 asks for that until it is replaced\n"
      "      --settings F    read archive.* from this file\n"},
@@ -410,7 +324,7 @@ static bool has_own_subject(const struct command *c, const struct arguments *a)
 {
 	if (c->run == command_list)
 		return true;
-	if (c->run == archive_list_command || c->run == archive_verify_command)
+	if (c->run == command_archive_list || c->run == command_archive_verify)
 		return a->from != NULL || a->config.settings[0] != '\0' || getenv("GRIZZLY_SET_ARCHIVE_URL") != NULL;
 	return c->run == command_check_config && (a->config.config_path != NULL || a->config.settings[0] != '\0');
 }
@@ -479,35 +393,33 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 	return c->run(&a);
 }
 
-static enum exit_code read_temporary_options(struct restore_options *source, const struct arguments *a)
+static enum exit_code check_temporary_options(const struct arguments *a)
 {
-	*source = (struct restore_options){.config = a->config};
 	if (a->data_dir != NULL)
 		return options_error("temporary takes no --data-dir: it makes a directory below TMPDIR or /var/tmp",
 				     NULL);
 	if (a->from != NULL || a->archive != NULL || a->goals > 0 || a->from_token_file[0] != '\0' ||
 	    a->from_ca_file[0] != '\0')
-		return read_restore_options(source, a);
+		return check_source(a);
 	return EXIT_OK;
 }
 
 /* This command has no data directory and its own exit codes. The words after "--" are another program's. */
 static int run_temporary(int argc, char **argv)
 {
-	struct restore_options source;
 	struct arguments a = {0};
 	int own = 1;
 
 	while (own < argc && strcmp(argv[own], "--") != 0)
 		own++;
 	if (options_parse(&a, own - 1, argv + 1, TEMPORARY_HELP, false) != EXIT_OK ||
-	    read_temporary_options(&source, &a) != EXIT_OK)
+	    check_temporary_options(&a) != EXIT_OK)
 		return EXIT_TEMPORARY_FAILED;
 	if (own == argc - 1) {
 		options_error("a command is missing after", "--");
 		return EXIT_TEMPORARY_FAILED;
 	}
-	return command_temporary(&source, own < argc ? argv + own + 1 : NULL);
+	return command_temporary(&a, own < argc ? argv + own + 1 : NULL);
 }
 
 /* If the caller has closed a standard stream, the next file that is opened would take its place, and get its text.
@@ -539,10 +451,8 @@ int command_line(int argc, char **argv)
 		puts("grizzly-supervisor " PACKAGE_VERSION);
 		return EXIT_OK;
 	}
-	if (store_init_sqlite(&em) != DB_OK || sql_library_start(&em) != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		return EXIT_FAILED;
-	}
+	if (store_init_sqlite(&em) != DB_OK || sql_library_start(&em) != DB_OK)
+		return (int)command_error(EXIT_FAILED, "%s", em.text);
 	if (c != NULL && c->run == NULL)
 		return run_temporary(argc, argv);
 	return (int)(c != NULL ? run_one(c, argc, argv) : options_error("unknown command", argv[1]));

@@ -32,56 +32,15 @@ struct run_options {
 	struct datadir_options config;
 };
 
-struct backup_options {
-	const char *data_dir;
-	const char *to;
-	const char *node; /* NULL: the best */
-	bool force;
-	bool progress; /* lines, also where stderr is no terminal */
-	bool offline;
-	bool all_partitions; /* `to` is a directory, or an s3:// URL */
-	unsigned partition;  /* the only one that is wanted; 0: not given */
-	const char *settings; /* with all_partitions; "": not given */
-};
-
-struct restore_options {
-	const char *data_dir;
-	const char *from;
-	bool from_bucket;    /* from is an s3:// URL */
-	bool from_cluster;   /* from is an http:// or https:// URL */
-	bool refuses_groups; /* and single partitions of them */
-	const char *archive; /* NULL: the backup as it is */
-	/* These two go with from_cluster; "": not given. */
-	const char *from_token_file, *from_ca_file;
-	struct replay_goal goal;
-	struct datadir_options config; /* of the new cluster */
-	const char *partitions_at;     /* NULL: a group is restored side by side */
-	unsigned partition;            /* with partitions_at: the one to restore */
-};
-
-struct archive_options {
-	const char *data_dir; /* may be NULL, except for `archive backup` */
-	const char *from;     /* NULL: archive.url */
-	const char *settings; /* "": not given */
-	bool json, if_needed;
-	bool only_cut; /* `archive cut` */
-};
-
 /* command_line.c: the whole program */
 int command_line(int argc, char **argv);
 
 /* run.c */
 enum exit_code command_run(const struct run_options *o);
 
-/* backup.c */
-enum exit_code command_backup(const struct backup_options *o);
-
-/* restore.c */
-enum exit_code command_restore(const struct restore_options *o);
-
 /* temporary.c. source has the settings and the number of replicas; its `from` is NULL for an empty cluster. words: the
  * command and its arguments, or NULL. Returns the exit code. */
-int command_temporary(const struct restore_options *source, char **words);
+int command_temporary(const struct arguments *source, char **words);
 
 /* first_start.c. Call it in the data directory, with the supervisor's lock held. It does nothing if the directory
  * belongs to a cluster already. restore_from may be NULL. DB_INVALID: the start is refused. DB_CLOSED: the host was
@@ -90,9 +49,10 @@ enum db_err first_start_prepare(struct cluster_config *config, const char *resto
 				struct errmsg *em) MUST_CHECK;
 
 /* archive.c and round.c */
-enum exit_code command_archive_list(const struct archive_options *o);
-enum exit_code command_archive_verify(const struct archive_options *o);
-enum exit_code command_archive_backup(const struct archive_options *o);
+enum exit_code command_archive_list(const struct arguments *a);
+enum exit_code command_archive_verify(const struct arguments *a);
+enum exit_code command_archive_backup(const struct arguments *a);
+enum exit_code command_archive_cut(const struct arguments *a);
 
 /* commands.c */
 enum exit_code command_report(enum db_err err,
@@ -131,6 +91,7 @@ enum db_err command_ask_for_result(const char *request, struct command_result *o
 enum db_err command_read_result(const struct json *answer, struct command_result *out, struct errmsg *em);
 
 /* Each of these is in the file of its name. */
+enum exit_code command_backup(const struct arguments *a);
 enum exit_code command_check_config(const struct arguments *a);
 enum exit_code command_events(const struct arguments *a);
 enum exit_code command_list(const struct arguments *a);
@@ -138,6 +99,7 @@ enum exit_code command_rebuild(const struct arguments *a);
 enum exit_code command_recover(const struct arguments *a);
 enum exit_code command_reinstate(const struct arguments *a);
 enum exit_code command_restart(const struct arguments *a);
+enum exit_code command_restore(const struct arguments *a);
 enum exit_code command_salvage(const struct arguments *a);
 enum exit_code command_scrub(const struct arguments *a);
 enum exit_code command_selftest(const struct arguments *a);

@@ -194,6 +194,12 @@ enum exit_code options_parse(struct arguments *a, int argc, char **argv, const c
 	}
 	a->config.has_http_port = a->config.http_port != 0;
 	a->config.joins |= a->join != NULL;
+	a->from_bucket = a->from != NULL && strncmp(a->from, "s3://", 5) == 0;
+	a->from_cluster =
+	    a->from != NULL && (strncmp(a->from, "http://", 7) == 0 || strncmp(a->from, "https://", 8) == 0);
+	a->refuses_groups = a->from_cluster;
+	if (a->goals == 0)
+		a->goal.until = REPLAY_TO_END;
 	if (has_argument && optind < argc)
 		a->address = argv[optind++];
 	return optind < argc ? options_error("unexpected argument", argv[optind]) : EXIT_OK;

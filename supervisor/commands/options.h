@@ -28,6 +28,9 @@ struct arguments {
 	bool all_partitions;
 	const char *archive;
 	const char *from;
+	bool from_bucket;    /* from is an s3:// URL */
+	bool from_cluster;   /* from is an http:// or https:// URL */
+	bool refuses_groups; /* a restore refuses groups, and single partitions of them */
 	char from_ca_file[PATH_MAX], from_token_file[PATH_MAX];
 	const char *join;
 	const char *node;

@@ -39,7 +39,7 @@
 #define URLS_VARIABLE "GRIZZLY_TEMPORARY_URLS"
 
 struct temporary {
-	const struct restore_options *source;
+	const struct arguments *source;
 	struct temporary_signals signals;
 	struct temporary_dir dir;
 	struct dirs_path data_dir, log_path, cluster_settings, source_settings;
@@ -96,7 +96,7 @@ static enum db_err prepare(struct temporary *t, struct errmsg *em)
 
 static enum db_err restore(struct temporary *t, struct errmsg *em)
 {
-	struct restore_options o = *t->source;
+	struct arguments o = *t->source;
 	enum db_err err;
 
 	o.data_dir = t->data_dir.text;
@@ -273,7 +273,7 @@ static enum db_err clean_up(struct temporary *t, struct errmsg *em)
 	return err;
 }
 
-int command_temporary(const struct restore_options *source, char **words)
+int command_temporary(const struct arguments *source, char **words)
 {
 	struct temporary t = {.source = source, .signals.fd = -1, .dir.lock_fd = -1};
 	struct errmsg em = {0};

@@ -119,7 +119,7 @@ static pid_t fork_tied(const struct temporary_signals *s, int last_signal)
 	return 0;
 }
 
-enum db_err temporary_child_restore(const struct temporary_signals *s, const struct restore_options *options, int *code,
+enum db_err temporary_child_restore(const struct temporary_signals *s, const struct arguments *options, int *code,
 				    struct errmsg *em)
 {
 	const pid_t pid = fork_tied(s, SIGKILL);

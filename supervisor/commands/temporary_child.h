@@ -32,7 +32,7 @@ int temporary_signals_take(const struct temporary_signals *s, int timeout_ms);
  * The child is ended if this process dies. */
 
 /* The process must have no other thread yet. The restore prints everything on the standard error. */
-enum db_err temporary_child_restore(const struct temporary_signals *s, const struct restore_options *options, int *code,
+enum db_err temporary_child_restore(const struct temporary_signals *s, const struct arguments *options, int *code,
 				    struct errmsg *em);
 /* words[0] is searched in PATH. */
 enum db_err temporary_child_execute(const struct temporary_signals *s, char **words, int *code, struct errmsg *em);
