@@ -6,6 +6,7 @@
  */
 #include <ctype.h>
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 
@@ -114,7 +115,7 @@ static enum db_err set_line(struct kafka *k, rd_kafka_conf_t *conf, char *line, 
 static enum db_err read_options(struct kafka *k, rd_kafka_conf_t *conf, const char *path, struct errmsg *em)
 {
 	struct buf text = {0};
-	enum db_err err = textfile_read_utf8(&text, path, OPTIONS_BYTES_MAX, em);
+	enum db_err err = textfile_read_utf8(&text, AT_FDCWD, path, OPTIONS_BYTES_MAX, em);
 	char *rest;
 
 	buf_put_u8(&text, 0);

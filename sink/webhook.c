@@ -2,6 +2,7 @@
 #include "config.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -16,7 +17,7 @@
 /* Unlike token_load(), this accepts any length, because the receiver decides what its tokens look like. */
 static enum db_err read_token(struct buf *token, const char *path, struct errmsg *em)
 {
-	enum db_err err = textfile_read_utf8(token, path, TOKEN_BYTES_MAX, em);
+	enum db_err err = textfile_read_utf8(token, AT_FDCWD, path, TOKEN_BYTES_MAX, em);
 	size_t valid = 0;
 
 	if (err != DB_OK)

@@ -128,20 +128,6 @@ static enum db_err put_in_place(const char *from, const char *to, bool force, st
 	return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", from, to);
 }
 
-static enum db_err write_info(const char *path, const char *dir, const struct backup_info *info, struct errmsg *em)
-{
-	struct json *json = backup_info_to_json(info);
-	struct buf text = {0};
-	enum db_err err;
-
-	json_write_indented(&text, json);
-	json_free(json);
-	buf_puts(&text, "\n");
-	err = textfile_write(path, &text, &(struct textfile_options){.not_secret = true, .owner_dir = dir}, em);
-	buf_fini(&text);
-	return err;
-}
-
 /* ---- FILE */
 
 /* SQLite applies a journal that it finds beside a file, even if it belongs to an earlier file of that name. */
@@ -259,7 +245,9 @@ enum db_err backup_writer_prepare(struct backup_writer *w, const struct backup_i
 		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial.text);
 	if (!owner_give(w->fd, dir)) /* a backup that root makes in another user's directory belongs to that user */
 		return errmsg_errno(em, errno, "cannot give away \"%s\"", w->path);
-	return write_info(w->partial_info.text, dir, info, em);
+	return textfile_write_json(w->partial_info.text, backup_info_to_json(info),
+				   &(struct textfile_options){.not_secret = true, .indented = true, .owner_dir = dir},
+				   em);
 }
 
 enum db_err backup_writer_finish(struct backup_writer *w, struct errmsg *em)

@@ -22,8 +22,6 @@ bool host_mark_exists(const char *archive, const char *node)
 enum db_err host_mark_write(const char *archive, const char *node, const struct members *members, struct errmsg *em)
 {
 	struct json *mark = json_new_object(), *voters = json_new_object();
-	struct buf text = {0};
-	enum db_err err;
 
 	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++)
 		if (members_votes(members->entries[seat].state))
@@ -31,11 +29,7 @@ enum db_err host_mark_write(const char *archive, const char *node, const struct 
 					members->entries[seat].host);
 	json_add_int(mark, "version", (int64_t)members->version);
 	json_add(mark, "voters", voters);
-	json_write(&text, mark);
-	err = textfile_write(dirs_path(MARK_PATH, archive, node).text, &text, NULL, em);
-	buf_fini(&text);
-	json_free(mark);
-	return err;
+	return textfile_write_json(dirs_path(MARK_PATH, archive, node).text, mark, NULL, em);
 }
 
 static int is_mark(const struct dirent *entry)

@@ -22,15 +22,11 @@ struct wal_pos archive_mark_read(const char *path)
 
 enum db_err archive_mark_write(const char *path, struct wal_pos pos, struct errmsg *em)
 {
-	struct buf text = {0};
 	enum db_err err;
 
 	if (pos.lsn == 0)
 		return (err = dirs_remove(path, em)) == DB_OK ? dirs_sync_parent(path, em) : err;
-	buf_printf(&text, "{\"term\": %" PRIu64 ", \"lsn\": %" PRIu64 "}\n", pos.term, pos.lsn);
-	err = textfile_write(path, &text, NULL, em);
-	buf_fini(&text);
-	return err;
+	return textfile_printf(path, NULL, em, "{\"term\": %" PRIu64 ", \"lsn\": %" PRIu64 "}\n", pos.term, pos.lsn);
 }
 
 uint64_t archive_gap_read(const char *archive)

@@ -26,8 +26,6 @@ bool round_state_read(struct round_state *s)
 enum db_err round_state_write(const struct round_state *s, struct errmsg *em)
 {
 	struct json *json = json_new_object();
-	struct buf text = {0};
-	enum db_err err;
 
 	json_add_int(json, "lsn", (int64_t)s->lsn);
 	json_add_int(json, "size_bytes", (int64_t)s->size_bytes);
@@ -36,11 +34,7 @@ enum db_err round_state_write(const struct round_state *s, struct errmsg *em)
 	json_add_bool(json, "done", s->done);
 	json_add_bool(json, "owes_cut", s->owes_cut);
 	json_add_string(json, "error", s->error);
-	json_write(&text, json);
-	json_free(json);
-	err = textfile_write(ROUND_STATE_PATH, &text, &(struct textfile_options){.unsynced = true}, em);
-	buf_fini(&text);
-	return err;
+	return textfile_write_json(ROUND_STATE_PATH, json, &(struct textfile_options){.unsynced = true}, em);
 }
 
 uint64_t round_state_age_s(uint64_t since_us)

@@ -2,6 +2,7 @@
 #include "common/auth/token.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
@@ -30,7 +31,7 @@ static enum db_err check_token(const char *token, size_t len, const char *path, 
 enum db_err token_load(char **token, const char *path, struct errmsg *em)
 {
 	struct buf content = {0};
-	enum db_err err = textfile_read_utf8(&content, path, TOKEN_FILE_BYTES_MAX, em);
+	enum db_err err = textfile_read_utf8(&content, AT_FDCWD, path, TOKEN_FILE_BYTES_MAX, em);
 	const char *text = (const char *)content.data;
 	size_t len = content.len;
 
@@ -71,15 +72,13 @@ bool token_has_random_form(const char *token, size_t len)
 enum db_err token_create(const char *path, const char *preset, struct errmsg *em)
 {
 	char drawn[TOKEN_RANDOM_LEN + 1] = "";
-	struct buf out = {0};
 	enum db_err err;
 
 	if (access(path, F_OK) == 0)
 		return DB_OK;
 	err = preset == NULL ? token_random(drawn, em) : check_token(preset, strlen(preset), "GRIZZLY_TOKEN", em);
-	buf_printf(&out, "%s\n", preset == NULL ? drawn : preset);
 	if (err == DB_OK)
-		err = textfile_write(path, &out, &(struct textfile_options){.exclusive = true}, em);
-	buf_fini(&out);
+		err = textfile_printf(path, &(struct textfile_options){.exclusive = true}, em, "%s\n",
+				      preset == NULL ? drawn : preset);
 	return err == DB_EXISTS ? DB_OK : err;
 }

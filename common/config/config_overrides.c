@@ -245,17 +245,9 @@ void config_put_sources(struct buf *out, const struct cluster_config *c, const c
 
 static enum db_err save(const char *path, const struct json *document, bool needed, struct errmsg *em)
 {
-	struct buf text = {0};
-	enum db_err err;
-
-	if (!needed)
-		return unlink(path) == 0 || errno == ENOENT ? DB_OK
-							    : errmsg_errno(em, errno, "cannot remove \"%s\"", path);
-	json_write_indented(&text, document);
-	buf_puts(&text, "\n");
-	err = textfile_write(path, &text, NULL, em);
-	buf_fini(&text);
-	return err;
+	if (needed)
+		return textfile_write_json(path, json_copy(document), &(struct textfile_options){.indented = true}, em);
+	return unlink(path) == 0 || errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot remove \"%s\"", path);
 }
 
 enum db_err config_save_overrides(const struct cluster_config *c, struct errmsg *em)

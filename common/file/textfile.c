@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -101,10 +102,46 @@ enum db_err textfile_write(const char *path, const struct buf *content, const st
 	return err == DB_OK && !o.unsynced ? dirs_sync_parent(path, em) : err;
 }
 
-enum db_err textfile_read_utf8(struct buf *out, const char *path, size_t bytes_max, struct errmsg *em)
+enum db_err textfile_write_json(const char *path, struct json *document, const struct textfile_options *options,
+				struct errmsg *em)
+{
+	struct buf text = {0};
+	enum db_err err;
+
+	if (options != NULL && options->indented) {
+		json_write_indented(&text, document);
+		buf_puts(&text, "\n");
+	} else {
+		json_write(&text, document);
+	}
+	json_free(document);
+	err = textfile_write(path, &text, options, em);
+	buf_fini(&text);
+	return err;
+}
+
+enum db_err textfile_printf(const char *path, const struct textfile_options *options, struct errmsg *em,
+			    const char *fmt, ...)
+{
+	enum db_err err;
+	va_list ap;
+	char *text;
+	int len;
+
+	va_start(ap, fmt);
+	len = vasprintf(&text, fmt, ap);
+	va_end(ap);
+	if (len < 0)
+		return errmsg_set(em, DB_NOMEM, "no memory to write \"%s\"", path);
+	err = textfile_write(path, &(struct buf){.data = (uint8_t *)text, .len = (size_t)len}, options, em);
+	free(text);
+	return err;
+}
+
+enum db_err textfile_read_utf8(struct buf *out, int dir, const char *path, size_t bytes_max, struct errmsg *em)
 {
 	struct buf content = {0}, converted = {0};
-	enum db_err err = textfile_read(&content, AT_FDCWD, path, bytes_max, em);
+	enum db_err err = textfile_read(&content, dir, path, bytes_max, em);
 	const void *text = content.data;
 	size_t len = content.len;
 

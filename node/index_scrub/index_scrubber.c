@@ -58,17 +58,13 @@ static void save_findings(struct index_scrubber *s)
 {
 	struct json *file = json_new_object();
 	struct errmsg em = {0};
-	struct buf text = {0};
 
 	json_add_int(file, "lsn", (int64_t)store_visible_lsn(s->options.store));
 	pthread_mutex_lock(&s->mutex);
 	json_add(file, "indexes", index_list_describe(&s->list, INDEX_WRONG, SIZE_MAX, true));
 	pthread_mutex_unlock(&s->mutex);
-	json_write(&text, file);
-	if (textfile_write(s->path, &text, NULL, &em) != DB_OK)
+	if (textfile_write_json(s->path, file, NULL, &em) != DB_OK)
 		log_warn("the list of wrong indexes is not saved: %s", em.text);
-	buf_fini(&text);
-	json_free(file);
 }
 
 static void load_findings(struct index_scrubber *s)

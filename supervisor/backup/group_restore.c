@@ -86,8 +86,6 @@ enum db_err group_restore_copy_settings(const struct cut_part *part, unsigned fi
 {
 	const unsigned offset = PORT_STEP * (part->number - 1);
 	struct cluster_config config;
-	struct buf text = {0};
-	struct json *json;
 	enum db_err err;
 
 	config_init(&config);
@@ -95,13 +93,9 @@ enum db_err group_restore_copy_settings(const struct cut_part *part, unsigned fi
 	memcpy(config.cluster_id, part->cluster_id, sizeof(config.cluster_id));
 	config.http_port = first_port + offset;
 	config.http_read_port += config.http_read_port != 0 ? offset : 0;
-	json = config_changed(&config);
-	json_write_indented(&text, json);
-	json_free(json);
-	buf_put_u8(&text, '\n');
 	if (err == DB_OK)
-		err = textfile_write(DATADIR_CONFIG, &text, NULL, em);
-	buf_fini(&text);
+		err = textfile_write_json(DATADIR_CONFIG, config_changed(&config),
+					  &(struct textfile_options){.indented = true}, em);
 	return err == DB_OK ? dirs_copy_file("..", ".", DATADIR_TOKEN, em) : err;
 }
 

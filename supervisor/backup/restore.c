@@ -366,13 +366,10 @@ static enum db_err write_cluster(struct restore *r, const char *folder, struct e
 /* Makes the cluster archive below PREFIX/partitionFOLDER. */
 static enum db_err write_folder(const struct restore *r, unsigned folder, struct errmsg *em)
 {
-	struct buf number = {0};
 	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
-	buf_printf(&number, "%u\n", folder);
 	if (err == DB_OK && cut_folder_of(r->config.archive.url) == 0)
-		err = textfile_write(CONFIG_PARTITION_PATH, &number, NULL, em);
-	buf_fini(&number);
+		err = textfile_printf(CONFIG_PARTITION_PATH, NULL, em, "%u\n", folder);
 	return err;
 }
 

@@ -137,8 +137,6 @@ void other_hosts_keep_settings(struct cluster_config *config)
 {
 	struct cluster_config last = *config;
 	struct errmsg em = {0}, difference = {0};
-	struct buf text = {0};
-	struct json *settings;
 	char stored[256];
 
 	if (textfile_read_start(stored, sizeof(stored), AGREED_PATH) > 0) {
@@ -154,12 +152,9 @@ void other_hosts_keep_settings(struct cluster_config *config)
 			return;
 		}
 	}
-	settings = config_take_quorum_settings(config_agreed(config));
-	json_write(&text, settings);
-	if (textfile_write(AGREED_PATH, &text, NULL, &em) != DB_OK) /* A full disk must not prevent a start. */
+	/* A full disk must not prevent a start. */
+	if (textfile_write_json(AGREED_PATH, config_take_quorum_settings(config_agreed(config)), NULL, &em) != DB_OK)
 		log_error("%s", em.text);
-	buf_fini(&text);
-	json_free(settings);
 }
 
 /* ---- whether anything runs there */

@@ -61,18 +61,11 @@ static enum db_err write_selected(const char *path, const struct cluster_config 
 				  struct errmsg *em)
 {
 	struct json *document = json_new_object();
-	struct buf text = {0};
-	enum db_err err;
 
 	for (const struct config_key *k = config_keys; k->name != NULL; k++)
 		if (c->sources[k - config_keys] != CONFIG_FROM_DEFAULT && is_selected(list, k))
 			config_add_key(document, c, k);
-	json_write_indented(&text, document);
-	json_free(document);
-	buf_puts(&text, "\n");
-	err = textfile_write(path, &text, &(struct textfile_options){.unsynced = true}, em);
-	buf_fini(&text);
-	return err;
+	return textfile_write_json(path, document, &(struct textfile_options){.unsynced = true, .indented = true}, em);
 }
 
 /* A relative path would begin in the data directory, where the user can put no file. */

@@ -41,17 +41,6 @@ struct housekeeping {
 
 /* ---- run/no-master */
 
-static enum db_err write_reason(const char *reason, struct errmsg *em)
-{
-	struct buf text = {0};
-	enum db_err err;
-
-	buf_puts(&text, reason);
-	err = textfile_write(DATADIR_NO_MASTER, &text, &(struct textfile_options){.unsynced = true}, em);
-	buf_fini(&text);
-	return err;
-}
-
 static void tell_reason(struct housekeeping *h, const char *reason)
 {
 	struct errmsg em = {0};
@@ -60,7 +49,8 @@ static void tell_reason(struct housekeeping *h, const char *reason)
 	if (strcmp(reason, h->told) == 0)
 		return;
 	if (reason[0] != '\0')
-		err = write_reason(reason, &em);
+		err =
+		    textfile_printf(DATADIR_NO_MASTER, &(struct textfile_options){.unsynced = true}, &em, "%s", reason);
 	else if (unlink(DATADIR_NO_MASTER) != 0 && errno != ENOENT)
 		err = errmsg_errno(&em, errno, "cannot remove \"%s\"", DATADIR_NO_MASTER);
 	if (err != DB_OK && !h->failing)

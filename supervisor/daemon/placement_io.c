@@ -34,16 +34,12 @@ static void store(const struct placement_record *record, const struct cluster_co
 	char id[2 * sizeof(config->cluster_id) + 1];
 	struct json *file = json_new_object();
 	struct errmsg em = {0};
-	struct buf text = {0};
 
 	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
 	json_add_string(file, "cluster", id);
 	placement_record_add(file, record);
-	json_write(&text, file);
-	if (textfile_write(DATADIR_PLACEMENT, &text, NULL, &em) != DB_OK)
+	if (textfile_write_json(DATADIR_PLACEMENT, file, NULL, &em) != DB_OK)
 		log_error("the state of preferred_hosts is not stored: %s", em.text);
-	buf_fini(&text);
-	json_free(file);
 }
 
 void placement_publish(const struct supervisor_env *env, struct placement_record *last)

@@ -155,13 +155,10 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 static void report_lost_log(const char *text)
 {
 	struct errmsg em = {0};
-	struct buf content = {0};
 
 	log_error("%s", text);
-	buf_puts(&content, text);
-	if (textfile_write(DATADIR_LOG_LOST, &content, NULL, &em) != DB_OK)
+	if (textfile_printf(DATADIR_LOG_LOST, NULL, &em, "%s", text) != DB_OK)
 		log_error("%s", em.text);
-	buf_fini(&content);
 }
 
 static bool has_archive(const struct cluster_config *config)

@@ -30,7 +30,6 @@
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/file/owner.h"
-#include "common/base/text.h"
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
 #include "supervisor/datadir/single_host.h"
@@ -119,43 +118,18 @@ static enum db_err take_options(struct cluster_config *c, const struct datadir_o
 	return o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0' ? take_ca_file(c, o->ca_file, em) : DB_OK;
 }
 
-/* Makes text UTF-8 without a byte-order mark, so that members can be added to it. */
-static enum db_err convert(struct buf *text, const char *path, struct errmsg *em)
-{
-	struct buf converted = {0};
-	const void *bytes = text->data;
-	size_t len = text->len;
-	enum db_err err = text_to_utf8(&bytes, &len, &converted, em);
-
-	if (err != DB_OK) {
-		buf_fini(&converted);
-		return errmsg_context(em, "%s", path);
-	}
-	if (converted.data != NULL) {
-		buf_fini(text);
-		*text = converted;
-		return DB_OK;
-	}
-	memmove(text->data, bytes, len);
-	text->len = len;
-	return DB_OK;
-}
-
 static enum db_err read_given(struct cluster_config *c, struct buf *text, const struct datadir_options *o,
 			      struct errmsg *em)
 {
 	enum db_err err, acted;
 
 	owner_return(); /* the file may be root's */
-	err = textfile_read(text, o->config_dir, o->config_path, CONFIG_FILE_BYTES_MAX, em);
+	err = textfile_read_utf8(text, o->config_dir, o->config_path, CONFIG_FILE_BYTES_MAX, em);
 	acted = owner_act(DATADIR_ROSTER, em);
 	if (acted != DB_OK)
 		return acted;
 	if (err != DB_OK)
 		return err == DB_NOTFOUND ? errmsg_set(em, DB_INVALID, "there is no \"%s\"", o->config_path) : err;
-	err = convert(text, o->config_path, em);
-	if (err != DB_OK)
-		return err;
 	config_init(c);
 	return config_parse(c, (const char *)text->data, text->len, o->config_path, em);
 }
@@ -443,7 +417,7 @@ static enum db_err store_name(const char *name, struct errmsg *em)
 				  "this host has joined without a name, and cannot be renamed: leave out --name, or "
 				  "remove its nodes and join with --name and an empty directory");
 	if (err == DB_OK)
-		err = textfile_read_utf8(&text, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, em);
+		err = textfile_read_utf8(&text, AT_FDCWD, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, em);
 	if (err == DB_OK) {
 		buf_printf(&member, "\n\t\"name\": \"%s\"", name);
 		insert_members(&whole, &text, &member);

@@ -17,13 +17,5 @@ bool origin_file_read(struct catalog_origin *origin)
 
 enum db_err origin_file_write(const struct catalog_origin *origin, struct errmsg *em)
 {
-	struct json *json = catalog_origin_to_json(origin);
-	struct buf text = {0};
-	enum db_err err;
-
-	json_write(&text, json);
-	json_free(json);
-	err = textfile_write(DATADIR_ORIGIN, &text, NULL, em);
-	buf_fini(&text);
-	return err;
+	return textfile_write_json(DATADIR_ORIGIN, catalog_origin_to_json(origin), NULL, em);
 }

@@ -24,7 +24,7 @@ static struct json *node_to_json(const struct roster_node *n)
 	return to;
 }
 
-static struct json *roster_to_json(const struct roster *r)
+enum db_err roster_store(const struct roster *r, const char *path, struct errmsg *em)
 {
 	struct json *to = json_new_object(), *nodes = json_new_array();
 	unsigned i;
@@ -35,20 +35,7 @@ static struct json *roster_to_json(const struct roster *r)
 	json_add_int(to, "supervisor_pid", r->supervisor_pid);
 	json_add_int(to, "term", (int64_t)r->term);
 	json_add(to, "nodes", nodes);
-	return to;
-}
-
-enum db_err roster_store(const struct roster *r, const char *path, struct errmsg *em)
-{
-	struct json *json = roster_to_json(r);
-	struct buf text = {0};
-	enum db_err err;
-
-	json_write_indented(&text, json);
-	json_free(json);
-	err = textfile_write(path, &text, &(struct textfile_options){.unsynced = true}, em);
-	buf_fini(&text);
-	return err;
+	return textfile_write_json(path, to, &(struct textfile_options){.unsynced = true, .indented = true}, em);
 }
 
 /* False: it is none, or negative. */

@@ -14,7 +14,6 @@
 
 enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 {
-	struct buf text = {0};
 	struct coordinator_state state;
 	enum db_err err = coordinator_read(TERM_FILE_PATH, &state, em);
 
@@ -24,10 +23,7 @@ enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 		err = archive_mark_write(ARCHIVE_MARK_RECOVERED, (struct wal_pos){state.term, WAL_LSN_MAX}, em);
 	if (err != DB_OK)
 		return err;
-	buf_printf(&text, "{\"node\": \"node%u\"}\n", number);
-	err = textfile_write(RECOVERY_MARK_PATH, &text, NULL, em);
-	buf_fini(&text);
-	return err;
+	return textfile_printf(RECOVERY_MARK_PATH, NULL, em, "{\"node\": \"node%u\"}\n", number);
 }
 
 enum db_err recovery_mark_read(unsigned *seat, const struct members *members, struct errmsg *em)

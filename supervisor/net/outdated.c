@@ -13,12 +13,8 @@
 
 static enum db_err create_file(const char *path, const char *line, struct errmsg *em)
 {
-	struct buf text = {0};
-	enum db_err err;
+	const enum db_err err = textfile_printf(path, &(struct textfile_options){.exclusive = true}, em, "%s\n", line);
 
-	buf_printf(&text, "%s\n", line);
-	err = textfile_write(path, &text, &(struct textfile_options){.exclusive = true}, em);
-	buf_fini(&text);
 	return err == DB_EXISTS ? DB_OK : err;
 }
 

@@ -287,12 +287,9 @@ static bool names_host(X509 *cert, const char *host, const struct json *own, con
 static void store_names(const struct json *names)
 {
 	struct errmsg em = {0};
-	struct buf text = {0};
 
-	json_write(&text, names);
-	if (textfile_write(SETUP_NAMES_PATH, &text, NULL, &em) != DB_OK)
+	if (textfile_write_json(SETUP_NAMES_PATH, json_copy(names), NULL, &em) != DB_OK)
 		log_warn("a certificate that loses this host's name will not be reported: %s", em.text);
-	buf_fini(&text);
 }
 
 static void check_names(struct json *faults, const struct cluster_config *config, const char *host,
