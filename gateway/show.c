@@ -56,12 +56,12 @@ void show_rows(struct front_request *req, const char *select, const struct buf *
 static void put_feed(struct buf *json, const struct feed_state *state)
 {
 	const struct feed_position oldest = feed_row_end(&state->oldest), newest = feed_row_end(&state->newest);
-	char oldest_id[FEED_ID_MAX], newest_id[FEED_ID_MAX], time[TIME_TEXT_MAX];
+	char oldest_id[FEED_ID_MAX], newest_id[FEED_ID_MAX];
 
 	feed_id_format(&oldest, oldest_id);
 	feed_id_format(&newest, newest_id);
-	time_text_put(state->oldest.time_us, time);
-	buf_printf(json, "[\"on\",\"%s\",\"%s\",\"%s\",%" PRIu64 "]", oldest_id, newest_id, time, state->bytes);
+	buf_printf(json, "[\"on\",\"%s\",\"%s\",\"%s\",%" PRIu64 "]", oldest_id, newest_id,
+		   time_text(state->oldest.time_us).text, state->bytes);
 }
 
 static void show_feed(struct front_request *req)

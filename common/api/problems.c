@@ -412,7 +412,6 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 {
 	int64_t expires_s = json_get_int(node, key);
 	bool has_expired = expires_s < p->now_s;
-	char time[TIME_TEXT_MAX];
 
 	if (expires_s <= 0 || expires_s - p->now_s >= CERTIFICATE_NOTICE_S)
 		return;
@@ -420,9 +419,9 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
 		if (is(other, "host", text_of(node, "host")) && json_get_int(other, key) == expires_s)
 			return;
-	time_text_put((uint64_t)expires_s * 1000000, time);
 	report(p, has_expired ? "certificate_expired" : "certificate_expiring", "the %s of host %s %s at %.19sZ", name,
-	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
+	       text_of(node, "host"), has_expired ? "expired" : "expires",
+	       time_text((uint64_t)expires_s * 1000000).text);
 }
 
 static void check_copy(struct pass *p, const struct json *node)

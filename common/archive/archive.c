@@ -79,10 +79,9 @@ bool archive_name_parse(const char *name, uint64_t *first_lsn, uint64_t *last_ls
 
 char *archive_path(const char *dir, const uint8_t cluster_id[16])
 {
-	char id[33], *path;
+	char *path;
 
-	hex_format(id, cluster_id, 16);
-	return asprintf(&path, "%s/%s", dir, id) < 0 ? NULL : path;
+	return asprintf(&path, "%s/%s", dir, hex_id(cluster_id).text) < 0 ? NULL : path;
 }
 
 /* ---- lists */

@@ -96,19 +96,17 @@ enum db_err backup_info_load(struct backup_info *info, const char *path, struct 
 
 struct json *backup_info_to_json(const struct backup_info *info)
 {
-	char cluster[33], time[TIME_TEXT_MAX], record_checksum[17], db_checksum[17];
+	char record_checksum[17], db_checksum[17];
 	struct json *to = json_new_object();
 
-	hex_format(cluster, info->cluster_id, 16);
-	time_text_put(info->time_us, time);
 	snprintf(record_checksum, sizeof(record_checksum), "%016" PRIx64, info->record_checksum);
 	snprintf(db_checksum, sizeof(db_checksum), "%016" PRIx64, info->db_checksum);
 	json_add_int(to, "format", BACKUP_FORMAT);
-	json_add_string(to, "cluster", cluster);
+	json_add_string(to, "cluster", hex_id(info->cluster_id).text);
 	json_add_string(to, "node", info->node);
 	json_add_int(to, "lsn", (int64_t)info->pos.lsn);
 	json_add_int(to, "term", (int64_t)info->pos.term);
-	json_add_string(to, "time", time);
+	json_add_string(to, "time", time_text(info->time_us).text);
 	json_add_int(to, "time_us", (int64_t)info->time_us);
 	json_add_string(to, "record_checksum", record_checksum);
 	json_add_string(to, "db_checksum", db_checksum);

@@ -195,18 +195,18 @@ static enum db_err follow_plan(struct walk *w, struct errmsg *em)
 static enum db_err reach_end(const struct walk *w, struct errmsg *em)
 {
 	const struct archive_entry *next = log_objects_after_hole(w->list, w->pos);
-	char name[OBJECT_NAME_MAX], cluster[33];
+	char name[OBJECT_NAME_MAX];
 
 	w->s->has_ended = next == NULL;
 	if (next == NULL)
 		return archive_replay_end(w->s, bucket_url(w->log->bucket), w->goal, em);
 	log_object_name(w->log->cluster_id, next, name);
-	hex_format(cluster, w->log->cluster_id, 16);
 	return errmsg_set(em, DB_GAP,
 			  "the archive has a hole: it lacks the records %" PRIu64 " to %" PRIu64
 			  ". The object \"%s/log/%020" PRIu64 "-%020" PRIu64 "-*\" is missing or was never written; "
 			  "the next one is \"%s\"",
-			  w->pos.lsn + 1, next->first_lsn - 1, cluster, next->first_lsn - 1, w->pos.lsn + 1, name);
+			  w->pos.lsn + 1, next->first_lsn - 1, hex_id(w->log->cluster_id).text, next->first_lsn - 1,
+			  w->pos.lsn + 1, name);
 }
 
 static enum db_err walk_to(struct walk *w, const struct replay_goal *goal, struct errmsg *em)

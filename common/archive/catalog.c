@@ -112,13 +112,11 @@ void catalog_fini(struct catalog *c)
 struct json *catalog_origin_to_json(const struct catalog_origin *origin)
 {
 	struct json *to;
-	char cluster[33];
 
 	if (origin->lsn == 0)
 		return json_parse("null", 4, NULL);
 	to = json_new_object();
-	hex_format(cluster, origin->cluster_id, 16);
-	json_add_string(to, "cluster", cluster);
+	json_add_string(to, "cluster", hex_id(origin->cluster_id).text);
 	json_add_int(to, "lsn", (int64_t)origin->lsn);
 	if (origin->restored_lsn != 0) {
 		json_add_int(to, "restored_lsn", (int64_t)origin->restored_lsn);

@@ -27,12 +27,10 @@ static void read_hashes(struct hash_list *list, const struct json *hashes)
 void cluster_record_encode(struct buf *out, const struct cluster_record *r)
 {
 	struct json *json = json_new_object();
-	char replaced[33];
 
-	hex_format(replaced, r->replaced_id, sizeof(r->replaced_id));
 	json_add_int(json, "format", FORMAT);
 	json_add(json, "origin", catalog_origin_to_json(&r->origin));
-	json_add_string(json, "replaced", r->replaced_lsn != 0 ? replaced : NULL);
+	json_add_string(json, "replaced", r->replaced_lsn != 0 ? hex_id(r->replaced_id).text : NULL);
 	json_add_int(json, "replaced_lsn", (int64_t)r->replaced_lsn);
 	json_add_int(json, "started_us", (int64_t)r->started_us);
 	json_add_int(json, "term", (int64_t)r->term);

@@ -175,14 +175,13 @@ static enum ownership rank_of(const struct catalog *c, const struct owner *asker
 static void append_name(char list[ERRMSG_TEXT_MAX], const struct catalog *c)
 {
 	const size_t len = strlen(list);
-	char id[ID_LEN + 1];
 
-	hex_format(id, c->cluster_id, sizeof(c->cluster_id));
 	if (c->from_lsn == 0)
-		snprintf(list + len, ERRMSG_TEXT_MAX - len, "%s%s (no backup)", len > 0 ? ", " : "", id);
+		snprintf(list + len, ERRMSG_TEXT_MAX - len, "%s%s (no backup)", len > 0 ? ", " : "",
+			 hex_id(c->cluster_id).text);
 	else
-		snprintf(list + len, ERRMSG_TEXT_MAX - len, "%s%s (to LSN %" PRIu64 ")", len > 0 ? ", " : "", id,
-			 c->to_lsn);
+		snprintf(list + len, ERRMSG_TEXT_MAX - len, "%s%s (to LSN %" PRIu64 ")", len > 0 ? ", " : "",
+			 hex_id(c->cluster_id).text, c->to_lsn);
 }
 
 /* Lists the current clusters, and the last of the asker's own that one of those has replaced. */
@@ -251,20 +250,18 @@ static enum db_err choose(const struct catalogs *all, const struct restore_query
 enum db_err restore_point_find(const struct catalogs *all, const struct restore_query *q, struct restore_point *out,
 			       struct errmsg *em)
 {
-	char id[ID_LEN + 1];
 	enum db_err err;
 
 	*out = (struct restore_point){0};
 	if ((err = choose(all, q, out, em)) != DB_OK)
 		return err;
-	hex_format(id, out->cluster->cluster_id, sizeof(out->cluster->cluster_id));
 	if (out->cluster->from_lsn == 0)
 		return errmsg_set(em, DB_BUSY, "the newest cluster in \"%s\", %s, has no complete backup",
-				  bucket_url(all->bucket), id);
+				  bucket_url(all->bucket), hex_id(out->cluster->cluster_id).text);
 	if (out->cluster->has_gap)
 		return errmsg_set(em, DB_GAP,
 				  "the log in %s/%s has a gap after LSN %" PRIu64 ", and no backup follows it",
-				  bucket_url(all->bucket), id, out->lsn);
+				  bucket_url(all->bucket), hex_id(out->cluster->cluster_id).text, out->lsn);
 	return DB_OK;
 }
 
@@ -273,25 +270,22 @@ enum db_err restore_point_check_origin(const struct catalogs *all, const uint8_t
 	const struct catalog *own = catalogs_find(all, running_id);
 	const struct catalog_origin *origin = catalog_origin_of(own);
 	const struct catalog *original = origin != NULL ? catalogs_find(all, origin->cluster_id) : NULL;
-	char id[ID_LEN + 1];
 
 	if (original == NULL || origin->has_target || !restore_point_is_current(all, original, own->cluster_id))
 		return DB_OK;
-	hex_format(id, original->cluster_id, sizeof(original->cluster_id));
 	return errmsg_set(em, DB_DIVERGED,
 			  "this cluster was restored from an archive that ended at LSN %" PRIu64
 			  ", but %s/%s has later writes of the original, up to LSN %" PRIu64,
-			  origin->lsn, bucket_url(all->bucket), id, original->last_lsn);
+			  origin->lsn, bucket_url(all->bucket), hex_id(original->cluster_id).text, original->last_lsn);
 }
 
 enum db_err restore_point_check(const struct catalogs *all, const struct restore_query *q, struct restore_point *out,
 				struct errmsg *em)
 {
 	const enum db_err err = restore_point_find(all, q, out, em);
-	char id[ID_LEN + 1];
 
 	if (out->cluster == NULL || has_id(out->cluster, q->running_id))
 		return err;
-	hex_format(id, out->cluster->cluster_id, sizeof(out->cluster->cluster_id));
-	return errmsg_set(em, DB_EXISTS, "a restore chooses the other cluster in %s/%s", bucket_url(all->bucket), id);
+	return errmsg_set(em, DB_EXISTS, "a restore chooses the other cluster in %s/%s", bucket_url(all->bucket),
+			  hex_id(out->cluster->cluster_id).text);
 }

@@ -55,9 +55,6 @@ enum db_err archive_target_check(const struct cluster_config *config, struct err
 
 enum db_err archive_target_conflict(const struct cluster_config *config, struct wal_pos pos, struct errmsg *em)
 {
-	char id[33];
-
-	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
 	return errmsg_set(em, DB_DIVERGED,
 			  ARCHIVE_CONFLICT
 			  ": it has records of term %" PRIu64 " that this master "
@@ -65,7 +62,8 @@ enum db_err archive_target_conflict(const struct cluster_config *config, struct 
 			  "cannot hold two histories. To keep the archive's data, restore from it. To keep this "
 			  "cluster's data, set another %s, or stop the other copy and move the folder %s out of the "
 			  "archive",
-			  pos.term, pos.lsn, config->archive.dir[0] != '\0' ? "archive.dir" : "archive.url", id);
+			  pos.term, pos.lsn, config->archive.dir[0] != '\0' ? "archive.dir" : "archive.url",
+			  hex_id(config->cluster_id).text);
 }
 
 enum db_err archive_target_open(struct archive_target *t, bool creates, struct errmsg *em)

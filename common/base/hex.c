@@ -15,6 +15,14 @@ char *hex_format(char *out, const uint8_t *bytes, size_t len)
 	return out;
 }
 
+struct hex_id hex_id(const uint8_t id[16])
+{
+	struct hex_id hex;
+
+	hex_format(hex.text, id, 16);
+	return hex;
+}
+
 void hex_put(struct buf *out, const uint8_t *bytes, size_t len)
 {
 	if (!buf_reserve(out, 2 * len + 1))
@@ -33,11 +41,6 @@ bool hex_is_digits(const char *text, size_t len)
 	return true;
 }
 
-static int value_of(char digit)
-{
-	return digit <= '9' ? digit - '0' : digit - 'a' + 10;
-}
-
 bool hex_parse(uint8_t *out, size_t size, const char *text)
 {
 	size_t i;
@@ -45,7 +48,7 @@ bool hex_parse(uint8_t *out, size_t size, const char *text)
 	if (strspn(text, "0123456789abcdef") != 2 * size || text[2 * size] != '\0')
 		return false;
 	for (i = 0; i < size; i++)
-		out[i] = (uint8_t)(value_of(text[2 * i]) << 4 | value_of(text[2 * i + 1]));
+		out[i] = (uint8_t)hex_byte(text + 2 * i);
 	return true;
 }
 

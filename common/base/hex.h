@@ -6,6 +6,11 @@
 
 /* Writes 2 * len digits and a NUL. Returns the position of the NUL. */
 char *hex_format(char *out, const uint8_t *bytes, size_t len);
+/* The digits of a cluster's id. */
+struct hex_id {
+	char text[33];
+};
+struct hex_id hex_id(const uint8_t id[16]);
 void hex_put(struct buf *out, const uint8_t *bytes, size_t len);
 bool hex_is_digits(const char *text, size_t len);
 /* False: text is not exactly 2 * size digits. */

@@ -175,6 +175,14 @@ void time_text_put(uint64_t time_us, char out[TIME_TEXT_MAX])
 		put_time(time_us, 6, (unsigned)(time_us % 1000000), out);
 }
 
+struct time_text time_text(uint64_t time_us)
+{
+	struct time_text time;
+
+	time_text_put(time_us, time.text);
+	return time;
+}
+
 const char *time_text_for_log(uint64_t time_us, char out[TIME_TEXT_MAX])
 {
 	return put_time(time_us, 3, (unsigned)(time_us / 1000 % 1000), out);

@@ -23,6 +23,11 @@ bool time_text_parse_near(const char *text, uint64_t now_us, enum time_direction
 bool time_text_parse_seconds(const char *text, unsigned long *ms);
 /* "2026-11-23T08:00:00.123456Z"; "unknown" for 0. */
 void time_text_put(uint64_t time_us, char out[TIME_TEXT_MAX]);
+/* The same by value. */
+struct time_text {
+	char text[TIME_TEXT_MAX];
+};
+struct time_text time_text(uint64_t time_us);
 /* "2026-11-23T08:00:00.123Z": the time of a line in any of our logs. Returns out. */
 const char *time_text_for_log(uint64_t time_us, char out[TIME_TEXT_MAX]);
 

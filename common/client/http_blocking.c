@@ -86,7 +86,6 @@ static bool add_headers(struct curl_slist **headers, const struct http_transfer 
 {
 	const char *const *header;
 	bool has_type = false;
-	char id[2 * 16 + 1];
 
 	for (header = t->headers; header != NULL && *header != NULL; header++) {
 		has_type = has_type || strncasecmp(*header, "Content-Type:", 13) == 0;
@@ -103,8 +102,7 @@ static bool add_headers(struct curl_slist **headers, const struct http_transfer 
 		return false;
 	if (t->tls.cluster_id == NULL)
 		return true;
-	hex_format(id, t->tls.cluster_id, 16);
-	return add_header(headers, CLUSTER_HEADER ": ", id);
+	return add_header(headers, CLUSTER_HEADER ": ", hex_id(t->tls.cluster_id).text);
 }
 
 static bool set_url(CURL *easy, const struct http_transfer *t)

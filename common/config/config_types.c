@@ -171,10 +171,7 @@ static void read_id(struct cluster_config *c, const struct config_key *k, struct
 
 static void add_id(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	char hex[33];
-
-	hex_format(hex, c->cluster_id, sizeof(c->cluster_id));
-	json_add_string(object, k->name, hex);
+	json_add_string(object, k->name, hex_id(c->cluster_id).text);
 }
 
 const struct config_type config_number = {read_number, add_number, NULL, NULL};

@@ -1,6 +1,7 @@
 /* seats.c - see seats.h. */
 #include "common/config/seats.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/integer.h"
@@ -13,6 +14,14 @@ unsigned seats_number(unsigned seat, uint32_t generation)
 uint32_t seats_generation(unsigned number)
 {
 	return (number - 1) / MEMBERS_MAX;
+}
+
+struct seats_id seats_id(unsigned number)
+{
+	struct seats_id id;
+
+	snprintf(id.text, sizeof(id.text), "node%u", number);
+	return id;
 }
 
 unsigned seats_parse_id(const char *text, const char *suffix)

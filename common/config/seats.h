@@ -14,6 +14,11 @@
 
 unsigned seats_number(unsigned seat, uint32_t generation);
 uint32_t seats_generation(unsigned number);
+/* Returns "nodeN". */
+struct seats_id {
+	char text[16];
+};
+struct seats_id seats_id(unsigned number);
 /* Returns N if text is "nodeN" followed by suffix, and otherwise 0. */
 unsigned seats_parse_id(const char *text, const char *suffix);
 

@@ -505,10 +505,7 @@ static void dispatch(struct http_request *req)
 		return;
 	}
 	if (s->options.cluster_id != NULL && http_request_header(req, FOLLOW_HEADER) != NULL) {
-		char id[sizeof(s->options.restored_from)];
-
-		hex_format(id, s->options.cluster_id, 16);
-		http_reply_add_header(req, CLUSTER_HEADER, id);
+		http_reply_add_header(req, CLUSTER_HEADER, hex_id(s->options.cluster_id).text);
 	}
 	if (route == NULL && strcmp(req->path, "*") != 0) {
 		reply_not_found(req);

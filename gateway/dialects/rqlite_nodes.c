@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/config/address_book.h"
 #include "common/config/bind.h"
+#include "common/config/seats.h"
 #include "common/json/indenter.h"
 #include "common/json/json.h"
 #include "gateway/dialects/handlers.h"
@@ -119,13 +120,12 @@ static void put_nodes(const struct survey *s, struct buf *out)
 	struct buf version = {0};
 	bool as_array = rqlite_get_option(http_request_options(s->http), "ver", &version) && version.data[0] == '2';
 	struct json *nodes = as_array ? json_new_array() : json_new_object();
-	char id[16];
 	unsigned i;
 
 	for (i = 0; i < MEMBERS_MAX; i++) {
-		snprintf(id, sizeof(id), "node%u", members_number(&s->members, i));
 		if (s->probes[i].survey != NULL)
-			json_add(nodes, as_array ? NULL : id, describe(s, i, id));
+			json_add(nodes, as_array ? NULL : seats_id(members_number(&s->members, i)).text,
+				 describe(s, i, seats_id(members_number(&s->members, i)).text));
 	}
 	buf_puts(out, as_array ? "{\"nodes\":" : "");
 	json_write(out, nodes);

@@ -138,12 +138,10 @@ static void add_hex(struct http_request *req, const char *name, uint64_t value)
 static void add_headers(struct backups *b, struct http_request *req, const struct transfer *t)
 {
 	const struct snapshot_header *header = snapshot_source_header(t->source);
-	char cluster[33];
 
-	hex_format(cluster, b->env->config.cluster_id, 16);
 	if (!t->form.is_packed)
 		add_number(req, "Content-Length", (uint64_t)header->db_size_pages * WAL_PAGE_SIZE);
-	http_reply_add_header(req, "Grizzly-Cluster", cluster);
+	http_reply_add_header(req, "Grizzly-Cluster", hex_id(b->env->config.cluster_id).text);
 	http_reply_add_header(req, "Grizzly-Node", b->env->options.id);
 	add_number(req, "Grizzly-Lsn", header->pos.lsn);
 	add_number(req, "Grizzly-Term", header->pos.term);

@@ -31,10 +31,8 @@ static struct json *cluster_to_json(const struct catalog *c)
 	struct catalog_origin origin =
 	    catalog_origin_of(c) != NULL ? *catalog_origin_of(c) : (struct catalog_origin){0};
 	struct json *to = json_new_object(), *backups = json_new_array();
-	char id[33], time[TIME_TEXT_MAX];
 
-	hex_format(id, c->cluster_id, sizeof(c->cluster_id));
-	json_add_string(to, "cluster", id);
+	json_add_string(to, "cluster", hex_id(c->cluster_id).text);
 	json_add_int(to, "from_lsn", (int64_t)c->from_lsn);
 	json_add_int(to, "to_lsn", (int64_t)c->to_lsn);
 	origin.restored_lsn = 0; /* only a restore needs it */
@@ -43,9 +41,8 @@ static struct json *cluster_to_json(const struct catalog *c)
 		const struct catalog_backup *b = &c->backups.items[i];
 		struct json *backup = json_new_object();
 
-		time_text_put(b->info.time_us, time);
 		json_add_int(backup, "lsn", (int64_t)b->info.pos.lsn);
-		json_add_string(backup, "time", time);
+		json_add_string(backup, "time", time_text(b->info.time_us).text);
 		json_add_bool(backup, "proved", b->proved);
 		json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
 		if (!b->loaded)
@@ -93,12 +90,10 @@ static void print_cluster(const struct json *c)
 static enum db_err add_last_cut(struct json *to, const struct catalog *c, struct errmsg *em)
 {
 	struct cut_record cut = {0};
-	char time[TIME_TEXT_MAX];
 	enum db_err err = group_store_get(c->bucket, c->cluster_id, UINT64_MAX, &cut, em);
 
-	time_text_put(cut.time_us, time);
 	if (cut.count > 1)
-		json_add_string(to, "last_cut", time);
+		json_add_string(to, "last_cut", time_text(cut.time_us).text);
 	cut_record_fini(&cut);
 	return err;
 }
@@ -154,15 +149,14 @@ static const char *scratch_dir(const struct arguments *o)
 
 static enum db_err verify_part(const struct replayed *r, struct errmsg *em)
 {
-	char id[33], time[TIME_TEXT_MAX], partition[32] = "";
+	char partition[32] = "";
 
 	if (r->file.has_others)
 		snprintf(partition, sizeof(partition), " of partition %u", r->file.self);
 	if (sqlite_check(r->sqlite.db, true, em) != DB_OK)
 		return errmsg_context(em, "the restored database%s fails integrity_check", partition);
-	hex_format(id, r->origin.cluster_id, sizeof(r->origin.cluster_id));
-	time_text_put(r->state.time_us, time);
-	printf("verified cluster %s to lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes)%s\n", id, r->state.pos.lsn, time,
+	printf("verified cluster %s to lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes)%s\n",
+	       hex_id(r->origin.cluster_id).text, r->state.pos.lsn, time_text(r->state.time_us).text,
 	       (uint64_t)r->state.db_size_pages * WAL_PAGE_SIZE, partition);
 	return DB_OK;
 }

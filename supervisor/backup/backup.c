@@ -317,12 +317,9 @@ static enum db_err back_up_offline(struct copy *o, const struct arguments *optio
 
 static void print_result(const struct backup_info *info, const char *host, const char *path)
 {
-	char time[TIME_TEXT_MAX];
-
-	time_text_put(info->time_us, time);
 	printf("backup of %s at lsn=%" PRIu64 " term=%" PRIu64 " time=%s: %" PRIu64 " bytes in %s%s%s\n", info->node,
-	       info->pos.lsn, info->pos.term, time, info->size_bytes, path, host[0] == '\0' ? "" : ", from host ",
-	       host);
+	       info->pos.lsn, info->pos.term, time_text(info->time_us).text, info->size_bytes, path,
+	       host[0] == '\0' ? "" : ", from host ", host);
 }
 
 /* Only the file itself shows what it is, if the nodes are stopped or were behind when they gave their status. */

@@ -124,7 +124,6 @@ static enum db_err choose_cluster(struct bucket_source *s, const struct replay_g
 	struct catalogs *all = &s->clusters;
 	struct restore_point point = {0};
 	enum db_err err = catalogs_read(all, false, em);
-	char id[33];
 
 	for (size_t i = 0; i < all->count && all->count > 1 && goal->until == REPLAY_TO_TIME && err == DB_OK; i++)
 		err = catalog_load_intact(&all->items[i], true, em);
@@ -136,11 +135,10 @@ static enum db_err choose_cluster(struct bucket_source *s, const struct replay_g
 		return errmsg_context(em, "to give up its writes, append the id of another cluster to the URL");
 	if (err != DB_OK && point.cluster == NULL)
 		return em->err = err == DB_EXISTS ? DB_INVALID : err;
-	hex_format(id, point.cluster->cluster_id, sizeof(point.cluster->cluster_id));
 	if (all->count > 1)
 		log_warn(
 		    "using cluster %s of the %zu that `archive list` shows; for another one, append its id to the URL",
-		    id, all->count);
+		    hex_id(point.cluster->cluster_id).text, all->count);
 	return DB_OK;
 }
 

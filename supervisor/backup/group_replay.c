@@ -71,7 +71,6 @@ static enum db_err load(struct group_replay *g, unsigned p, const uint8_t id[16]
 {
 	struct bucket_source from = {0};
 	enum db_err err = DB_OK;
-	char hex[33];
 
 	for (unsigned folder = p, next = 0; folder != 0 && from.clusters.count == 0 && err == DB_OK;) {
 		err = bucket_source_open_folder(&from, g->from, folder, em);
@@ -81,10 +80,9 @@ static enum db_err load(struct group_replay *g, unsigned p, const uint8_t id[16]
 		bucket_source_close(&from);
 		folder = next = partition_set_next(g->from->folders, next);
 	}
-	hex_format(hex, id, 16);
 	if (err == DB_OK && from.clusters.count == 0)
 		err = errmsg_set(em, DB_NOTFOUND, "its archive is missing: no folder %s/partitionK has the cluster %s",
-				 bucket_url(g->from->clusters.bucket), hex);
+				 bucket_url(g->from->clusters.bucket), hex_id(id).text);
 	return err == DB_OK ? DB_OK : errmsg_context(em, "partition %u", p);
 }
 

@@ -351,15 +351,13 @@ static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 static enum db_err write_cluster(struct restore *r, const char *folder, struct errmsg *em)
 {
 	const unsigned nodes = config_node_count(&r->config);
-	char time[TIME_TEXT_MAX];
 	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
 	if (err == DB_OK)
 		err = restore_nodes(&r->source, &r->config, em);
-	time_text_put(r->source.info.time_us, time);
 	buf_printf(&r->results, "restored lsn=%" PRIu64 " time=%s (%" PRIu64 " bytes) for %u node%s in %s%s\n",
-		   r->source.info.pos.lsn, time, (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, nodes,
-		   nodes == 1 ? "" : "s", r->dir, folder);
+		   r->source.info.pos.lsn, time_text(r->source.info.time_us).text,
+		   (uint64_t)r->source.db_size_pages * WAL_PAGE_SIZE, nodes, nodes == 1 ? "" : "s", r->dir, folder);
 	return err == DB_OK ? restore_source_close(&r->source, em) : err;
 }
 
@@ -480,7 +478,6 @@ static enum db_err restore_one_of_group(struct restore *r, struct datadir_option
 
 static enum db_err restore_group(struct restore *r, struct datadir_options *options, struct errmsg *em)
 {
-	char time[TIME_TEXT_MAX];
 	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
 	if (err != DB_OK)
@@ -489,8 +486,8 @@ static enum db_err restore_group(struct restore *r, struct datadir_options *opti
 		return errmsg_set(em, DB_INVALID,
 				  "a group of partitions is restored only to the moment of a backup, because each "
 				  "partition's archive ends at another one; leave out --archive");
-	time_text_put(r->group.cut.time_us, time);
-	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count, time);
+	buf_printf(&r->results, "the backup has %u partitions, as of time=%s\n", r->group.cut.count,
+		   time_text(r->group.cut.time_us).text);
 	return r->options->partitions_at != NULL ? restore_one_of_group(r, options, em) : restore_side_by_side(r, em);
 }
 

@@ -9,6 +9,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/config/seats.h"
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
 #include "common/store/snapshot_copy.h"
@@ -49,18 +50,16 @@ static enum db_err make_node(const struct restore_source *source, const uint8_t 
 					       .record_checksum = load_u64le(cluster_id)};
 	const bool adopted = node == 1 && adopt_download(source);
 	struct snapshot_target *target;
-	char name[16];
 	enum db_err err;
 
-	snprintf(name, sizeof(name), "node%u", node);
-	err = snapshot_target_create(&target, name, &header, cluster_id, NULL, em);
+	err = snapshot_target_create(&target, seats_id(node).text, &header, cluster_id, NULL, em);
 	if (err != DB_OK)
 		return err;
 	err = restore_source_pages(source, adopted ? accept_piece : put_piece, target, em);
 	if (err == DB_OK)
 		err = snapshot_target_finish(target, em);
 	snapshot_target_free(target);
-	return err == DB_OK ? standing_write(name, STANDING_WHOLE, em) : err;
+	return err == DB_OK ? standing_write(seats_id(node).text, STANDING_WHOLE, em) : err;
 }
 
 /* The term is used up, so that the first election takes the next one. */
@@ -79,15 +78,6 @@ static enum db_err write_term(const struct cluster_config *config, struct errmsg
 	return err;
 }
 
-static enum db_err write_restored_from(const struct restore_source *source, struct errmsg *em)
-{
-	char text[2 * 16 + 1];
-	const struct buf content = {.data = (uint8_t *)text, .len = sizeof(text) - 1};
-
-	hex_format(text, source->origin.lsn > 0 ? source->origin.cluster_id : source->info.cluster_id, 16);
-	return textfile_write(RESTORED_FROM_PATH, &content, NULL, em);
-}
-
 enum db_err restore_nodes(struct restore_source *source, const struct cluster_config *config, struct errmsg *em)
 {
 	uint64_t now_us = clock_wall_us();
@@ -101,7 +91,9 @@ enum db_err restore_nodes(struct restore_source *source, const struct cluster_co
 	for (unsigned node = 1; node <= config_node_count(config) && err == DB_OK; node++)
 		err = make_node(source, config->cluster_id, node, em);
 	if (err == DB_OK && (source->origin.lsn > 0 || source->is_backup))
-		err = write_restored_from(source, em);
+		err = textfile_printf(
+		    RESTORED_FROM_PATH, NULL, em, "%s",
+		    hex_id(source->origin.lsn > 0 ? source->origin.cluster_id : source->info.cluster_id).text);
 	if (err == DB_OK && source->tokens.count > 0)
 		err = token_file_store(&source->tokens, DATADIR_TOKENS, config->cluster_id, em);
 	if (err == DB_OK)

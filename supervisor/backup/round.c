@@ -158,7 +158,6 @@ static enum db_err verify_log(struct round *r, struct catalog_backup *before, co
 /* Marks b as proved if it is intact, and the backup before it and the log lead to the same database. */
 static enum db_err verify(struct round *r, struct catalog_backup *b, struct errmsg *em)
 {
-	char time[TIME_TEXT_MAX];
 	struct buf text = {0};
 	enum db_err err = pieces_download(r->catalog.bucket, &r->keys, &b->info, -1, em);
 
@@ -168,8 +167,7 @@ static enum db_err verify(struct round *r, struct catalog_backup *b, struct errm
 	}
 	if (err != DB_OK)
 		return err;
-	time_text_put(clock_wall_us(), time);
-	buf_printf(&text, "%s\n", time);
+	buf_printf(&text, "%s\n", time_text(clock_wall_us()).text);
 	err = bucket_upload_text(&r->catalog, b, ".proved", &text, em);
 	buf_fini(&text);
 	b->proved |= err == DB_OK;
@@ -193,7 +191,6 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 {
 	const bool was_done = r->state.done, verifies = r->config.archive.verify;
 	struct catalog_backup *b = NULL;
-	char time[TIME_TEXT_MAX];
 	size_t deleted = 0;
 	enum db_err err = catalog_list(&r->catalog, em);
 
@@ -232,10 +229,9 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 	if (err != DB_OK)
 		return err;
 	r->state.error[0] = '\0';
-	time_text_put(b->info.time_us, time);
 	printf("backup at lsn=%" PRIu64 " time=%s: %" PRIu64 " bytes in %s, %s; %zu old objects deleted\n",
-	       b->info.pos.lsn, time, b->info.size_bytes, r->config.archive.url, b->proved ? "proved" : "not proved",
-	       deleted);
+	       b->info.pos.lsn, time_text(b->info.time_us).text, b->info.size_bytes, r->config.archive.url,
+	       b->proved ? "proved" : "not proved", deleted);
 	return DB_OK;
 }
 

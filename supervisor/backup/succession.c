@@ -12,35 +12,31 @@
 
 static enum db_err refuse_behind(enum db_err err, const char *place, const uint8_t cluster_id[16], struct errmsg *em)
 {
-	char id[33];
-
-	hex_format(id, cluster_id, 16);
 	return errmsg_set(
 	    em, err,
 	    "%s/%s has later writes than the restored data: stop that cluster if it runs, and restore from "
 	    "there into an empty directory. To give those writes up, restore with --to-time or --to-lsn, "
 	    "or move that folder away",
-	    place, id);
+	    place, hex_id(cluster_id).text);
 }
 
 static enum db_err check_owner(const struct bucket_source *archive, const struct catalog *c, struct errmsg *em)
 {
 	const char *url = bucket_url(c->bucket);
-	char id[33];
+	const struct hex_id id = hex_id(c->cluster_id);
 
-	hex_format(id, c->cluster_id, sizeof(c->cluster_id));
 	if (ownership_of(&c->record.owner, c->cluster_id, &archive->asker) == OWNERSHIP_FOREIGN)
 		return errmsg_set(
 		    em, DB_INVALID,
 		    "%s/%s is a cluster with another first token on other hosts or ports, and this one would "
 		    "take over its backups. For a copy or a second database, " OWN_ARCHIVE
 		    ". After a disaster, give it the old first token, or else a new archive.url",
-		    url, id);
-	if (resident_has_cluster(id))
+		    url, id.text);
+	if (resident_has_cluster(id.text))
 		return errmsg_set(em, DB_INVALID,
 				  "the cluster of %s/%s still runs on this host, and this one would take over its "
 				  "backups: stop it, or " OWN_ARCHIVE,
-				  url, id);
+				  url, id.text);
 	return DB_OK;
 }
 

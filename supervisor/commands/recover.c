@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/config/seats.h"
 #include "common/file/audit.h"
 #include "common/config/config_overrides.h"
 #include "common/config/service_dir.h"
@@ -176,17 +177,17 @@ static enum db_err accept_loss(const struct survey *s, const struct cluster_conf
 	const enum members_state state = s->members.entries[s->best].state;
 	uint64_t term = 0;
 	enum db_err err;
-	char dir[16];
 
-	snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, s->best));
 	/* This comes first, because a start that finds the order would continue without the records of the new log. */
-	err = s->catch_up.is_needed || s->rescue.is_needed ? replace_log(s, dir, config, em) : DB_OK;
+	err = s->catch_up.is_needed || s->rescue.is_needed
+		  ? replace_log(s, seats_id(members_number(&s->members, s->best)).text, config, em)
+		  : DB_OK;
 	if (err == DB_OK)
 		err = raise_term(s, &term, em);
 	if (err == DB_OK)
 		err = set_others_aside(s, em);
 	if (err == DB_OK)
-		err = standing_write(dir, STANDING_WHOLE, em);
+		err = standing_write(seats_id(members_number(&s->members, s->best)).text, STANDING_WHOLE, em);
 	if (err == DB_OK)
 		err = recovery_mark_write(members_number(&s->members, s->best), em);
 	if (err == DB_OK && members_name_hosts(&s->members))

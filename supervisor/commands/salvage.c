@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "common/config/seats.h"
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/salvage_list.h"
@@ -11,10 +12,8 @@
 static struct json *to_json(const struct salvage_file *f, unsigned node)
 {
 	struct json *to = json_new_object();
-	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", node);
-	json_add_string(to, "node", id);
+	json_add_string(to, "node", seats_id(node).text);
 	json_add_string(to, "changes", f->path);
 	json_add_string(to, "records", f->raw);
 	json_add_string(to, "time", f->time);

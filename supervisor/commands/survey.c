@@ -226,7 +226,6 @@ static void plan_catch_up(struct survey *s, const struct cluster_config *config)
 enum db_err survey_take(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	enum db_err err;
-	char dir[16];
 	unsigned n;
 
 	memset(s, 0, sizeof(*s));
@@ -241,11 +240,10 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 		err = DB_OK;
 	}
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
-		snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, n));
 		if (s->nodes[n].state < SURVEY_ELSEWHERE)
-			err = plan_rescue(s, n, dir, config, em);
+			err = plan_rescue(s, n, seats_id(members_number(&s->members, n)).text, config, em);
 		if (err == DB_OK && s->nodes[n].state < SURVEY_DAMAGED)
-			err = look_at(&s->nodes[n], dir, config, em);
+			err = look_at(&s->nodes[n], seats_id(members_number(&s->members, n)).text, config, em);
 		if (better(s, n))
 			s->best = n;
 		s->term = MAX(s->term, s->nodes[n].promised_term);

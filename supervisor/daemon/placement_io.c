@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/config/seats.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/peers.h"
@@ -15,13 +16,11 @@
 struct placement_record placement_load(const struct cluster_config *config)
 {
 	struct placement_record record = {0};
-	char id[2 * sizeof(config->cluster_id) + 1];
 	struct json *file = NULL;
 	struct errmsg em = {0};
 	enum db_err err = json_load(&file, DATADIR_PLACEMENT, &em);
 
-	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
-	if (err == DB_OK && json_string_is(file, "cluster", id))
+	if (err == DB_OK && json_string_is(file, "cluster", hex_id(config->cluster_id).text))
 		record = placement_record_get(file);
 	else if (err != DB_OK && err != DB_NOTFOUND)
 		log_error("only the other hosts know whether preferred_hosts is suspended: %s", em.text);
@@ -31,12 +30,10 @@ struct placement_record placement_load(const struct cluster_config *config)
 
 static void store(const struct placement_record *record, const struct cluster_config *config)
 {
-	char id[2 * sizeof(config->cluster_id) + 1];
 	struct json *file = json_new_object();
 	struct errmsg em = {0};
 
-	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
-	json_add_string(file, "cluster", id);
+	json_add_string(file, "cluster", hex_id(config->cluster_id).text);
 	placement_record_add(file, record);
 	if (textfile_write_json(DATADIR_PLACEMENT, file, NULL, &em) != DB_OK)
 		log_error("the state of preferred_hosts is not stored: %s", em.text);
@@ -89,10 +86,8 @@ static struct json *preference_to_json(const struct supervisor_env *env, const s
 static struct json *nearer_to_json(const struct supervisor_env *env, const struct placement_view *view)
 {
 	struct json *to = json_new_object();
-	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, view->nearer));
-	json_add_string(to, "id", id);
+	json_add_string(to, "id", seats_id(cluster_number(env->cluster, view->nearer)).text);
 	json_add_string(to, "host", cluster_entry(env->cluster, view->nearer)->host);
 	json_add_int(to, "round_trip_ms", (int64_t)view->nearer_ms);
 	json_add_int(to, "master_round_trip_ms", (int64_t)view->master_ms);

@@ -15,6 +15,7 @@
 #include "common/archive/round_state.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/config/seats.h"
 #include "common/json/json.h"
 #include "engine/query/crash_list.h"
 #include "engine/query/diagnostics/explain.h"
@@ -133,27 +134,17 @@ static void add_addresses(struct json *to, const struct cluster_node_view *v, co
 	json_add_string(to, "replication", replication);
 }
 
-static void add_id(struct json *to, const char *key, unsigned number)
-{
-	char id[16];
-
-	snprintf(id, sizeof(id), "node%u", number);
-	json_add_string(to, key, id);
-}
-
 /* Fills *v. For a node of another host returns what its supervisor reports of it; NULL: nothing. */
 static const struct json *look_at(struct cluster_node_view *v, const struct supervisor_env *env, uint64_t now_ms,
 				  unsigned n)
 {
 	const struct json *told;
 	const char *state;
-	char id[16];
 
 	*v = cluster_node_view(env->cluster, n, now_ms);
 	if (v->local)
 		return NULL;
-	snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, n));
-	told = json_get(peers_view(env->peers, v->entry.host).nodes, id);
+	told = json_get(peers_view(env->peers, v->entry.host).nodes, seats_id(cluster_number(env->cluster, n)).text);
 	state = json_get_string(told, "state");
 	v->restarts = (uint64_t)json_get_int(told, "restarts");
 	snprintf(v->ended, sizeof(v->ended), "%s", json_get_string_or(told, "last_end", ""));
@@ -210,7 +201,7 @@ static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_
 	if (!v.local && v.keeps_up)
 		pid = (pid_t)v.status.pid;
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, v.status.db_checksum);
-	add_id(to, "id", cluster_number(env->cluster, n));
+	json_add_string(to, "id", seats_id(cluster_number(env->cluster, n)).text);
 	json_add_string(to, "role", v.role);
 	json_add_string(to, "state", v.state);
 	add_known(to, "pid", pid > 0, (uint64_t)pid);
@@ -280,13 +271,11 @@ struct json *status_json_own_nodes(const struct supervisor_env *env, uint64_t no
 {
 	uint32_t own = members_on_host(cluster_members(env->cluster), env->host);
 	struct json *nodes = json_new_object();
-	char id[16];
 	unsigned i;
 
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, i));
 		if ((own >> i & 1) != 0)
-			json_add(nodes, id, node_to_json(env, now_ms, i));
+			json_add(nodes, seats_id(cluster_number(env->cluster, i)).text, node_to_json(env, now_ms, i));
 	}
 	json_add_int(nodes, STATUS_HOSTS_FARTHEST, status_hosts_round_trip_ms(env, now_ms, UINT32_MAX));
 	return nodes;
@@ -296,18 +285,16 @@ static void add_cluster(struct json *to, const struct cluster *c, const struct c
 {
 	const struct cluster_view v = cluster_view(c);
 	char endpoint[CONFIG_ADDRESS_MAX];
-	char cluster_id[33];
 	char reason[CLUSTER_REASON_MAX];
 
 	cluster_reason(c, now_ms, reason, sizeof(reason));
 	config_host_address(config_shown_host(config), config->http_port, endpoint);
-	hex_format(cluster_id, config->cluster_id, 16);
-	json_add_string(to, "cluster", cluster_id);
+	json_add_string(to, "cluster", hex_id(config->cluster_id).text);
 	add_number(to, "term", v.term);
 	if (v.master == CLUSTER_NOBODY)
 		json_add_null(to, "master");
 	else
-		add_id(to, "master", cluster_number(c, v.master));
+		json_add_string(to, "master", seats_id(cluster_number(c, v.master)).text);
 	json_add_string(to, "endpoint", endpoint);
 	add_number(to, "failovers", v.failovers);
 	json_add_int(to, "supervisor_pid", getpid());
@@ -368,7 +355,7 @@ static struct json *replica_to_json(const struct cluster_node_view *v, const str
 {
 	struct json *to = json_new_object();
 
-	add_id(to, "id", cluster_number(env->cluster, n));
+	json_add_string(to, "id", seats_id(cluster_number(env->cluster, n)).text);
 	add_addresses(to, v, &env->config, "address");
 	json_add_string(to, "role", v->role);
 	json_add_bool(to, "voting", v->voting);

@@ -174,16 +174,13 @@ static void insert_members(struct buf *out, const struct buf *text, const struct
 static enum db_err renew_cluster_id(struct buf *text, const struct cluster_config *c, const struct datadir_options *o,
 				    struct errmsg *em)
 {
-	char old[33], fresh[33];
 	uint8_t id[16];
 	enum db_err err = new_cluster_id(id, o, em);
 	size_t i;
 
-	hex_format(old, c->cluster_id, 16);
-	hex_format(fresh, id, 16);
 	for (i = 0; err == DB_OK && i + 32 <= text->len; i++)
-		if (strncasecmp((const char *)text->data + i, old, 32) == 0)
-			memcpy(text->data + i, fresh, 32);
+		if (strncasecmp((const char *)text->data + i, hex_id(c->cluster_id).text, 32) == 0)
+			memcpy(text->data + i, hex_id(id).text, 32);
 	return err;
 }
 

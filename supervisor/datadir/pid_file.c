@@ -11,10 +11,8 @@
 static struct json *node_to_json(const struct roster_node *n)
 {
 	struct json *to = json_new_object();
-	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", n->number);
-	json_add_string(to, "id", id);
+	json_add_string(to, "id", seats_id(n->number).text);
 	json_add_int(to, "pid", n->pid);
 	json_add_int(to, "start_ticks", (int64_t)n->start_ticks);
 	json_add_int(to, "started_us", (int64_t)n->started_us);

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/seats.h"
 #include "common/file/json_log.h"
 
 static const char *const kind_names[] = {
@@ -22,13 +23,11 @@ static void add_number(struct json *to, const char *key, uint64_t v, uint64_t no
 static struct json *to_json(const struct timeline_note *note, uint32_t number, const char *text)
 {
 	struct json *to = json_log_entry(clock_wall_us(), NULL);
-	char id[16];
 
-	snprintf(id, sizeof(id), "node%u", number);
 	add_number(to, "mono_ms", clock_mono_ms(), TIMELINE_NONE);
 	json_add_string(to, "event", kind_names[note->kind]);
 	if (number != TIMELINE_NOBODY)
-		json_add_string(to, "node", id);
+		json_add_string(to, "node", seats_id(number).text);
 	add_number(to, "term", note->term, 0);
 	add_number(to, "last_term", note->last.term, 0);
 	add_number(to, "lsn", note->last.lsn, 0);

@@ -18,10 +18,7 @@
 
 static const char *key_of(char out[ETCD_KEY_MAX], const struct cluster_config *config, const char *name)
 {
-	char id[33];
-
-	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
-	snprintf(out, ETCD_KEY_MAX, ROOT "%s/%s", id, name);
+	snprintf(out, ETCD_KEY_MAX, ROOT "%s/%s", hex_id(config->cluster_id).text, name);
 	return out;
 }
 

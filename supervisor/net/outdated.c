@@ -23,11 +23,10 @@ struct json *outdated_claim(const struct cluster_config *config, const struct me
 {
 	struct json *claim = host_message_new("claim");
 	uint32_t there = members_on_host(m, called_host);
-	char endpoint[CONFIG_ADDRESS_MAX], id[33];
+	char endpoint[CONFIG_ADDRESS_MAX];
 
-	hex_format(id, config->cluster_id, sizeof(config->cluster_id));
 	config_host_address(own_host, config->http_port, endpoint);
-	json_add_string(claim, "cluster", id);
+	json_add_string(claim, "cluster", hex_id(config->cluster_id).text);
 	json_add_int(claim, "version", (int64_t)m->version);
 	json_add_int(claim, "node", there == 0 ? 0 : members_number(m, (unsigned)__builtin_ctz(there)));
 	json_add_string(claim, "endpoint", endpoint);

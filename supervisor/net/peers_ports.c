@@ -12,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/config/seats.h"
 #include "supervisor/net/peers_priv.h"
 #include "supervisor/net/placement_report.h"
 #include "supervisor/net/port_health.h"
@@ -98,11 +99,9 @@ static struct owner node_of(const struct peer *p, unsigned n, uint64_t now_ms)
 	const struct cluster *cluster = p->owner->env->cluster;
 	struct cluster_node_view v;
 	const struct json *told;
-	char id[16];
 
 	if (p->report != NULL) {
-		snprintf(id, sizeof(id), "node%u", cluster_number(cluster, n));
-		told = json_get(json_get(p->report, "nodes"), id);
+		told = json_get(json_get(p->report, "nodes"), seats_id(cluster_number(cluster, n)).text);
 		const bool has_answered = json_type_of(json_get(told, "term")) == JSON_INTEGER;
 		const bool is_open = has_open_ports(has_answered, json_get_string_or(told, "state", ""));
 

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/thread.h"
 #include "common/config/config_digest.h"
+#include "common/config/seats.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/setup/bucket_probe.h"
 
@@ -56,10 +57,9 @@ static void check_node(struct json *faults, const struct inspector *in, unsigned
 {
 	struct json *facts = NULL;
 	const struct json *hashes;
-	char id[16], path[64];
+	char path[64];
 
-	snprintf(id, sizeof(id), "node%u", node);
-	snprintf(path, sizeof(path), NODE_FACTS_PATH, id);
+	snprintf(path, sizeof(path), NODE_FACTS_PATH, seats_id(node).text);
 	if (json_load(&facts, path, NULL) != DB_OK) /* The node has not started yet. */
 		return;
 	hashes = json_get(facts, NODE_FACTS_SETTINGS);

@@ -44,12 +44,10 @@ static void announce(struct json *faults, const struct announced *a)
 	const struct token_entry *e = a->token;
 	/* Somebody may have given a token as the name of another. */
 	const char *name = token_has_random_form(e->name, strlen(e->name)) ? e->id : e->name;
-	char time[TIME_TEXT_MAX];
 	struct json *fault;
 
-	time_text_put(e->expires_us, time);
 	fault = setup_add_cluster_fault(faults, "token_expiring", name, "the token \"%s\" %s at %s", name,
-					a->has_expired ? "has expired" : "expires", time);
+					a->has_expired ? "has expired" : "expires", time_text(e->expires_us).text);
 	if (fault != NULL)
 		json_add_int(fault, SETUP_EXPIRES, (int64_t)(e->expires_us / SECOND_US));
 }
