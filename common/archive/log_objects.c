@@ -72,6 +72,21 @@ enum db_err log_objects_list(struct archive_list *list, struct bucket *bucket, c
 	return list->entries != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "no memory to list the archive");
 }
 
+enum db_err log_object_read(struct bucket *b, const struct object_keys *keys, const uint8_t cluster_id[16],
+			    const struct archive_entry *entry, struct byte_sink sink, struct errmsg *em)
+{
+	char name[OBJECT_NAME_MAX];
+	struct buf object = {0};
+	enum db_err err;
+
+	log_object_name(cluster_id, entry, name);
+	err = bucket_get(b, name, OBJECT_SIZE_MAX(entry->size), &object, em);
+	if (err == DB_OK)
+		err = object_unpack(keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX, sink, em);
+	buf_fini(&object);
+	return err;
+}
+
 /* ---- which objects a restore reads */
 
 static bool is_better(const struct archive_entry *a, const struct archive_entry *b)

@@ -50,5 +50,8 @@ bool log_objects_supersede(const struct archive_list *list, struct wal_pos pos);
 
 /* An object of the step's own term that ends at this record's LSN with another record; NULL: there is none. */
 const struct archive_entry *log_step_rival(const struct log_step *step, const struct wal_record *record);
+/* Downloads the object, and passes its archive file to the sink. */
+enum db_err log_object_read(struct bucket *b, const struct object_keys *keys, const uint8_t cluster_id[16],
+			    const struct archive_entry *entry, struct byte_sink sink, struct errmsg *em);
 
 #endif

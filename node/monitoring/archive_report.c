@@ -28,7 +28,6 @@ static enum db_err open_file(struct archive_file *f, const struct survey *s, con
 {
 	const struct archive_target *t = s->target;
 	char name[OBJECT_NAME_MAX];
-	struct buf object = {0};
 	enum db_err err;
 	int fd;
 
@@ -37,11 +36,10 @@ static enum db_err open_file(struct archive_file *f, const struct survey *s, con
 	if ((err = spill_open_unlinked(t->node_id, &fd, em)) != DB_OK)
 		return err;
 	log_object_name(t->config->cluster_id, entry, name);
-	if ((err = bucket_get(t->bucket, name, entry->size, &object, em)) == DB_OK &&
-	    (err = object_unpack(&s->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
-				 (struct byte_sink){put_in_scratch, &fd}, em)) == DB_OK)
+	err = log_object_read(t->bucket, &s->keys, t->config->cluster_id, entry,
+			      (struct byte_sink){put_in_scratch, &fd}, em);
+	if (err == DB_OK)
 		err = archive_file_map(f, fd, name, entry, t->config->cluster_id, em);
-	buf_fini(&object);
 	close(fd);
 	return err;
 }

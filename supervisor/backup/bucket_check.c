@@ -69,21 +69,6 @@ static enum db_err check_history(const struct bucket_check *k, const struct arch
 	return bucket_check_await(k, end.term < m->term ? MIN(end.lsn, m->term_start_lsn) : end.lsn, em);
 }
 
-static enum db_err open_object(const struct bucket_check *k, const struct archive_entry *entry, struct errmsg *em)
-{
-	char name[OBJECT_NAME_MAX];
-	struct buf object = {0};
-	enum db_err err;
-
-	log_object_name(k->catalog->cluster_id, entry, name);
-	err = bucket_get(k->catalog->bucket, name, OBJECT_SIZE_MAX(entry->size), &object, em);
-	if (err == DB_OK)
-		err = object_unpack(k->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX, (struct byte_sink){0},
-				    em);
-	buf_fini(&object);
-	return err;
-}
-
 /* Opens the first object after pos and the last of each term, because each master may have had another key. */
 static enum db_err check_continues(const struct bucket_check *k, const struct archive_list *log, struct wal_pos pos,
 				   uint64_t goal_lsn, struct errmsg *em)
@@ -98,7 +83,8 @@ static enum db_err check_continues(const struct bucket_check *k, const struct ar
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < plan.count && err == DB_OK; i++)
 		if (i == 0 || i + 1 == plan.count || plan.steps[i].entry->term != plan.steps[i + 1].entry->term)
-			err = open_object(k, plan.steps[i].entry, em);
+			err = log_object_read(k->catalog->bucket, k->keys, k->catalog->cluster_id, plan.steps[i].entry,
+					      (struct byte_sink){0}, em);
 	free(plan.steps);
 	return err;
 }

@@ -137,41 +137,20 @@ static enum db_err take_segments(struct chain *c, struct errmsg *em)
 
 /* ---- the archive */
 
-static enum db_err put_bytes(void *buf, const uint8_t *bytes, size_t len, struct errmsg *em)
-{
-	(void)em; /* take_records() reports a lack of memory */
-	buf_put(buf, bytes, len);
-	return DB_OK;
-}
-
-static enum db_err read_object(struct buf *out, const struct archive_target *t, const struct archive_entry *entry,
-			       struct errmsg *em)
-{
-	char name[OBJECT_NAME_MAX];
-	struct object_keys keys;
-	struct buf object = {0};
-	enum db_err err = object_keys_load(&keys, t->config->archive.key_file, em);
-
-	log_object_name(t->config->cluster_id, entry, name);
-	if (err == DB_OK)
-		err = bucket_get(t->bucket, name, entry->size, &object, em);
-	if (err == DB_OK)
-		err = object_unpack(&keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
-				    (struct byte_sink){put_bytes, out}, em);
-	buf_fini(&object);
-	return err;
-}
-
 static enum db_err take_step(struct chain *c, const struct archive_target *t, const struct log_step *step,
 			     struct errmsg *em)
 {
 	const uint64_t before_lsn = c->found.last.lsn;
 	struct archive_file file;
+	struct object_keys keys;
 	struct buf bytes = {0};
 	enum db_err err;
 
 	if (t->bucket != NULL) {
-		err = read_object(&bytes, t, step->entry, em);
+		err = object_keys_load(&keys, t->config->archive.key_file, em);
+		if (err == DB_OK)
+			err = log_object_read(t->bucket, &keys, t->config->cluster_id, step->entry,
+					      byte_sink_to_buf(&bytes), em);
 	} else {
 		err = archive_file_open(&file, t->path, step->entry, t->config->cluster_id, em);
 		if (err == DB_OK)
