@@ -86,20 +86,16 @@ static enum db_err store_share(const struct token_share *s, struct errmsg *em)
 	enum db_err err = put(&text, s, em);
 
 	if (err == DB_OK)
-		err = token_file_replace(TOKEN_SHARE_PATH, &text, 0, em);
+		err = textfile_write(TOKEN_SHARE_PATH, &text, &(struct textfile_options){.owner_dir = "."}, em);
 	buf_fini(&text);
 	return err;
 }
 
 static enum db_err store_first(const struct token_set *set, struct errmsg *em)
 {
-	struct buf text = {0};
-	enum db_err err;
+	const struct textfile_options options = {.owner_dir = ".", .modified_us = set->first_us};
 
-	buf_printf(&text, "%s\n", set->first);
-	err = token_file_replace(FIRST_PATH, &text, set->first_us, em);
-	buf_fini(&text);
-	return err;
+	return textfile_printf(FIRST_PATH, &options, em, "%s\n", set->first);
 }
 
 /* ---- updating */

@@ -288,6 +288,9 @@ const char *config_audit_class_name(enum audit_class which); /* likewise: "schem
 /* Appends the files of sql.extensions for a comparison between hosts: without directory and ending, ", " in between. */
 void config_put_extensions(struct buf *out, const struct cluster_config *c);
 bool config_has_tls(const struct cluster_config *c);
+/* archive.url or archive.dir, which exclude each other; "": nothing is archived. */
+const char *config_archive_place(const struct cluster_config *c);
+bool config_has_archive(const struct cluster_config *c);
 bool config_cors_is_set(const struct config_cors *cors); /* some origin is allowed */
 /* The value of Access-Control-Allow-Origin for a page of origin: "*", or origin itself. NULL: it is not allowed. */
 const char *config_cors_allowed(const struct config_cors *cors, const char *origin);

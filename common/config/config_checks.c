@@ -11,6 +11,16 @@ bool config_has_tls(const struct cluster_config *c)
 	return c->tls.cert_file[0] != '\0';
 }
 
+const char *config_archive_place(const struct cluster_config *c)
+{
+	return c->archive.url[0] != '\0' ? c->archive.url : c->archive.dir;
+}
+
+bool config_has_archive(const struct cluster_config *c)
+{
+	return config_archive_place(c)[0] != '\0';
+}
+
 enum db_err config_check_exposure(const struct cluster_config *c, const char *path, struct errmsg *em)
 {
 	char address[INET6_ADDRSTRLEN];

@@ -11,7 +11,11 @@
 
 void audit_write(const char *process, const char *action, const char *detail, const char *by, const char *outcome)
 {
-	audit_write_request(process, action, detail, by, outcome, log_request_id());
+	char user[AUDIT_BY_MAX];
+
+	if (by == NULL)
+		audit_user(user, sizeof(user));
+	audit_write_request(process, action, detail, by != NULL ? by : user, outcome, log_request_id());
 }
 
 void audit_write_request(const char *process, const char *action, const char *detail, const char *by,

@@ -19,7 +19,8 @@
 #define AUDIT_PATH   "log/audit.jsonl"
 #define AUDIT_BY_MAX 192
 
-/* detail and outcome may be empty. A line that cannot be written is logged in its place: what was asked for goes on. */
+/* by NULL: audit_user(). detail and outcome may be empty. A line that cannot be written is logged in its place: what
+ * was asked for goes on. */
 void audit_write(const char *process, const char *action, const char *detail, const char *by, const char *outcome);
 /* The same for a request that the thread's log lines need not be about. request_id "": it has none. */
 void audit_write_request(const char *process, const char *action, const char *detail, const char *by,

@@ -111,12 +111,11 @@ static void add_bucket_backups(struct survey *s)
 
 enum db_err archive_report_put(struct buf *out, struct archive_target *t, const struct json *nodes, struct errmsg *em)
 {
-	const bool has_archive = t->config->archive.url[0] != '\0' || t->config->archive.dir[0] != '\0';
 	struct survey s = {t, .backups = json_new_array()};
 	struct json *report = json_new_object();
 
 	json_add_string(report, "status", "ok");
-	if (has_archive && (s.em.err = archive_target_open(t, false, &s.em)) == DB_OK)
+	if (config_has_archive(t->config) && (s.em.err = archive_target_open(t, false, &s.em)) == DB_OK)
 		s.em.err = archive_target_list(t, 0, &s.log, &s.em);
 	if (t->bucket != NULL && s.em.err == DB_OK)
 		s.em.err = object_keys_load(&s.keys, t->config->archive.key_file, &s.em);

@@ -142,11 +142,6 @@ static enum db_err list(struct bucket_source *s, const struct arguments *o, stru
 
 /* ---- verify */
 
-static const char *scratch_dir(const struct arguments *o)
-{
-	return o->data_dir != NULL ? "." : dirs_temporary();
-}
-
 static enum db_err verify_part(const struct replayed *r, struct errmsg *em)
 {
 	char partition[32] = "";
@@ -228,7 +223,8 @@ static enum db_err check_chosen(struct bucket_source *s, struct errmsg *em)
 static enum db_err verify(struct bucket_source *s, const struct arguments *o, struct errmsg *em)
 {
 	const uint64_t lag_us = archive_lag_limit_ms(s->config) * 1000;
-	struct group_replay g = {s, {.until = REPLAY_TO_END}, .scratch_dir = scratch_dir(o)};
+	struct group_replay g = {
+	    s, {.until = REPLAY_TO_END}, .scratch_dir = o->data_dir != NULL ? "." : dirs_temporary()};
 	char url[PATH_MAX];
 	struct bucket_source group = {.config = s->config, .asker = s->asker};
 	struct cut_record cut = {0};

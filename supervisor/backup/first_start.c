@@ -230,7 +230,6 @@ enum db_err first_start_prepare(struct cluster_config *config, const char *resto
 				struct errmsg *em)
 {
 	struct first_start f = {config, restore_from, token_file, .unfinished = access(DATADIR_UNFINISHED, F_OK) == 0};
-	const bool has_archive = config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
 	struct coordinator_state stored;
 	enum db_err err = coordinator_read(DATADIR_TERM, &stored, em);
 
@@ -242,7 +241,7 @@ enum db_err first_start_prepare(struct cluster_config *config, const char *resto
 		return err;
 	if (f.has_data && access(DATADIR_RESTORED, F_OK) != 0)
 		return DB_OK;
-	if (f.has_data && !has_archive)
+	if (f.has_data && !config_has_archive(config))
 		return remove_mark(DATADIR_RESTORED, em);
 	if (!f.has_data && f.unfinished && restore_from == NULL)
 		return errmsg_set(

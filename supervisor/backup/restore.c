@@ -132,22 +132,7 @@ static enum db_err lock_working(struct restore *r, struct errmsg *em)
 	return errmsg_set(em, DB_BUSY, "another restore works in \"%s\"", r->working);
 }
 
-/* Removes what an interrupted restore has left; the working directory last, as it shows that there was one. */
-static enum db_err remove_left_over(const struct restore *r, struct errmsg *em)
-{
-	DIR *dir = r->inside ? opendir(r->dir) : NULL;
-	struct dirent *entry;
-	enum db_err err = DB_OK;
-
-	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
-		if (is_left_over(entry->d_name, true))
-			err = dirs_remove(dirs_path("%s/%s", r->dir, entry->d_name).text, em);
-	if (dir != NULL)
-		closedir(dir);
-	return err == DB_OK ? dirs_remove(r->working, em) : err;
-}
-
-/* Whether the absolute path leads to or through the entry, which remove_left_over() would delete. */
+/* Whether the absolute path leads to or through the entry, which remove_entry() would delete. */
 static bool passes_through(const char *path, const char *entry)
 {
 	char real[PATH_MAX], part[PATH_MAX];
@@ -188,28 +173,36 @@ static enum db_err check_removable(const struct restore *r, const char *entry, s
 	return DB_OK;
 }
 
-static enum db_err check_left_over(const struct restore *r, struct errmsg *em)
+static enum db_err remove_entry(const struct restore *, const char *entry, struct errmsg *em)
+{
+	return dirs_remove(entry, em);
+}
+
+/* Visits what an interrupted restore has left; the working directory last, as it shows that there was one. */
+static enum db_err visit_left_over(const struct restore *r,
+				   enum db_err (*visit)(const struct restore *, const char *entry, struct errmsg *),
+				   struct errmsg *em)
 {
 	DIR *dir = r->inside ? opendir(r->dir) : NULL;
 	struct dirent *entry;
-	enum db_err err = check_removable(r, r->working, em);
+	enum db_err err = DB_OK;
 
 	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
 		if (is_left_over(entry->d_name, true))
-			err = check_removable(r, dirs_path("%s/%s", r->dir, entry->d_name).text, em);
+			err = visit(r, dirs_path("%s/%s", r->dir, entry->d_name).text, em);
 	if (dir != NULL)
 		closedir(dir);
-	return err;
+	return err == DB_OK ? visit(r, r->working, em) : err;
 }
 
 static enum db_err make_working(struct restore *r, struct errmsg *em)
 {
-	enum db_err err = check_left_over(r, em);
+	enum db_err err = visit_left_over(r, check_removable, em);
 
 	if (err == DB_OK && access(r->working, F_OK) == 0)
 		err = lock_working(r, em);
 	if (err == DB_OK)
-		err = remove_left_over(r, em);
+		err = visit_left_over(r, remove_entry, em);
 	if (r->dir_fd >= 0)
 		close(r->dir_fd);
 	r->dir_fd = -1;
@@ -529,7 +522,8 @@ static void clean_up(struct restore *r, bool made)
 	token_file_fini(&r->source.tokens);
 	if (r->source.fd >= 0)
 		close(r->source.fd);
-	if (r->dir_fd >= 0 && !made && (is_complete ? dirs_remove(r->working, &em) : remove_left_over(r, &em)) != DB_OK)
+	if (r->dir_fd >= 0 && !made &&
+	    (is_complete ? dirs_remove(r->working, &em) : visit_left_over(r, remove_entry, &em)) != DB_OK)
 		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
 	if (r->dir_fd >= 0)
 		close(r->dir_fd);

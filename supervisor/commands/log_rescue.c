@@ -164,11 +164,6 @@ static enum db_err take_step(struct chain *c, const struct archive_target *t, co
 	return err;
 }
 
-static bool has_archive(const struct cluster_config *config)
-{
-	return config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
-}
-
 /* Stops at a gap, and at a file of another history. */
 static enum db_err take_listed(struct chain *c, const struct archive_target *t, const struct archive_list *list,
 			       struct errmsg *em)
@@ -195,7 +190,7 @@ static enum db_err take_archive(struct chain *c, struct errmsg *em)
 	struct archive_list list = {0};
 	enum db_err err;
 
-	if (!has_archive(c->config))
+	if (!config_has_archive(c->config))
 		return DB_OK;
 	err = archive_target_open(&t, false, em);
 	if (err == DB_OK)
@@ -354,7 +349,7 @@ void log_catch_up_plan(struct log_catch_up *plan, const char *dir, const struct 
 	struct chain c;
 
 	plan->last = plan->own;
-	if (!has_archive(config) || chain_init(&c, dir, config, &plan->error) != DB_OK)
+	if (!config_has_archive(config) || chain_init(&c, dir, config, &plan->error) != DB_OK)
 		return;
 	c.own = plan->own;
 	c.has_own = wal_pos_cmp(c.found.last, c.own) == 0;

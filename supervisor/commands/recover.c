@@ -234,7 +234,7 @@ static void print_sinks(const struct survey *s, const struct cluster_config *con
 
 static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, struct errmsg *em)
 {
-	char by[AUDIT_BY_MAX], unit[SERVICE_UNIT_MAX];
+	char unit[SERVICE_UNIT_MAX];
 	const bool is_service = service_of_current_dir(unit);
 	enum db_err err;
 
@@ -256,8 +256,7 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 	if (err != DB_OK)
 		return err;
 	err = accept_loss(s, config, em);
-	audit_user(by, sizeof(by));
-	audit_write("recover", "recover", "--accept-loss", by, err == DB_OK ? "ok" : em->text);
+	audit_write("recover", "recover", "--accept-loss", NULL, err == DB_OK ? "ok" : em->text);
 	return err;
 }
 

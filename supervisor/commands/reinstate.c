@@ -68,7 +68,7 @@ static enum db_err check_files(const struct survey *s, unsigned seat, struct kno
 static enum db_err reinstate(const struct survey *s, const char *id, unsigned number, bool force, struct errmsg *em)
 {
 	const struct survey_node *node = &s->nodes[members_seat(number)];
-	char by[AUDIT_BY_MAX], detail[32];
+	char detail[32];
 	enum db_err err = check_is_local_member(s, id, number, em);
 
 	if (err != DB_OK)
@@ -80,9 +80,8 @@ static enum db_err reinstate(const struct survey *s, const char *id, unsigned nu
 		return DB_OK;
 	}
 	err = standing_write(id, STANDING_WHOLE, em);
-	audit_user(by, sizeof(by));
 	snprintf(detail, sizeof(detail), "%s%s", id, force ? " --force" : "");
-	audit_write("reinstate", "reinstate", detail, by, err == DB_OK ? "ok" : em->text);
+	audit_write("reinstate", "reinstate", detail, NULL, err == DB_OK ? "ok" : em->text);
 	if (err == DB_OK)
 		printf("%s is at LSN %" PRIu64 " of term %" PRIu64 ", and counts in elections from the next start\n",
 		       id, node->last.lsn, node->last.term);

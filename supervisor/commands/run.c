@@ -90,9 +90,8 @@ static enum db_err check_archive_is_kept(const struct cluster_config *config, st
 {
 	struct cluster_config last;
 
-	if (config_has_overrides(config) || config->archive.url[0] != '\0' || config->archive.dir[0] != '\0' ||
-	    config_load(&last, DATADIR_CONFIG, NULL) != DB_OK ||
-	    (last.archive.url[0] == '\0' && last.archive.dir[0] == '\0'))
+	if (config_has_overrides(config) || config_has_archive(config) ||
+	    config_load(&last, DATADIR_CONFIG, NULL) != DB_OK || !config_has_archive(&last))
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "the last start had its archive from --settings or a GRIZZLY_SET_ variable, and this one has "

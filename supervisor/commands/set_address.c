@@ -65,16 +65,15 @@ static enum db_err find_host(char out[MEMBERS_HOST_MAX], const char *text, const
 
 static enum db_err store_address(const char *host, const char *ip, struct errmsg *em)
 {
-	char by[AUDIT_BY_MAX], detail[MEMBERS_HOST_MAX + INET6_ADDRSTRLEN + 8];
+	char detail[MEMBERS_HOST_MAX + INET6_ADDRSTRLEN + 8];
 	enum db_err err = dirs_create(ADDRESS_BOOK_DIR, em);
 
 	if (err == DB_OK)
 		err = address_book_set(host, ip, em);
 	if (err == DB_OK)
 		err = dirs_sync(ADDRESS_BOOK_DIR, em);
-	audit_user(by, sizeof(by));
 	snprintf(detail, sizeof(detail), "%s --to %s", host, ip);
-	audit_write("set-address", "set-address", detail, by, err == DB_OK ? "ok" : em->text);
+	audit_write("set-address", "set-address", detail, NULL, err == DB_OK ? "ok" : em->text);
 	return err;
 }
 

@@ -210,8 +210,11 @@ static bool has_other_hosts(const struct survey *s)
 	return false;
 }
 
-static void plan_catch_up(struct survey *s, const struct cluster_config *config)
+void survey_plan_catch_up(struct survey *s, const struct cluster_config *config)
 {
+	if (s->best >= s->node_count || s->rescue.is_needed || !has_other_hosts(s))
+		return;
+
 	const unsigned number = members_number(&s->members, s->best);
 	const struct known_commits known = ledger_committed(number);
 	struct survey_node *best = &s->nodes[s->best];
@@ -262,12 +265,6 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	s->rescue.highest_lsn = MAX(s->rescue.highest_lsn, s->lacked_lsn);
 	s->rescue.highest_term = s->term;
 	return err;
-}
-
-void survey_plan_catch_up(struct survey *s, const struct cluster_config *config)
-{
-	if (s->best < s->node_count && !s->rescue.is_needed && has_other_hosts(s))
-		plan_catch_up(s, config);
 }
 
 /* ---- the report */

@@ -240,7 +240,7 @@ static void add_log(struct json *to, const struct cluster_config *config)
 	add_number(log, "keep_bytes", config->log.keep_bytes);
 	add_number(log, "max_bytes", config->log.max_bytes);
 	json_add(to, "log", log);
-	add_text(to, "archive", config->archive.url[0] != '\0' ? config->archive.url : config->archive.dir);
+	add_text(to, "archive", config_archive_place(config));
 }
 
 /* Lists the seats in the order of their nodes' numbers. */

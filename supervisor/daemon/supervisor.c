@@ -161,11 +161,6 @@ static void report_lost_log(const char *text)
 		log_error("%s", em.text);
 }
 
-static bool has_archive(const struct cluster_config *config)
-{
-	return config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
-}
-
 static void begin_last_stop(const struct supervisor *s)
 {
 	const uint64_t committed_lsn = restore_watch_remote_lsn(inspector_restore_watch(s->env.inspector));
@@ -320,7 +315,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 				    .lease_ms = config_patience_ms(&s->env.config),
 				    .has_peers = s->env.peer_list != NULL,
 				    .claims = s->env.config.coordinator.etcd.count > 0,
-				    .archive_ms = has_archive(&s->env.config) ? LAST_STOP_MS : 0,
+				    .archive_ms = config_has_archive(&s->env.config) ? LAST_STOP_MS : 0,
 				    .stall_ms = s->env.config.heartbeat.stall_ms};
 	enum db_err err;
 

@@ -241,20 +241,17 @@ enum db_err ledger_create(struct ledger **out, unsigned node_count, struct errms
 	if (l == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the ledger");
 	err = open_book(&l->file, &l->book, em);
-	if (err != DB_OK)
-		goto free_ledger;
+	if (err != DB_OK) {
+		free(l);
+		return err;
+	}
 	l->book.node_count = node_count;
 	pthread_mutex_init(&l->mutex, NULL);
 	err = thread_start(&l->thread, "positions", 0, run, l, em);
-	if (err != DB_OK)
-		goto close_file;
-	*out = l;
-	return DB_OK;
-close_file:
-	pthread_mutex_destroy(&l->mutex);
-	slotfile_close(&l->file);
-free_ledger:
-	free(l);
+	if (err == DB_OK)
+		*out = l;
+	else
+		ledger_free(l);
 	return err;
 }
 

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file/textfile.h"
 #include "common/json/json.h"
 
 #define HEADER_BYTES 4096u /* replica/salvage/salvage.h */
@@ -34,18 +35,10 @@ static uint64_t number_of(const struct json *json, const char *key)
 
 static void read_header(struct salvage_file *f)
 {
-	char header[HEADER_BYTES];
-	const char *end;
-	struct json *json;
-	ssize_t n;
-	int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+	char header[HEADER_BYTES + 1];
+	const char *end = memchr(header, '\n', textfile_read_start(header, sizeof(header), f->path));
+	struct json *json = end == NULL ? NULL : json_parse(header, (size_t)(end - header), NULL);
 
-	if (fd < 0)
-		return;
-	n = read(fd, header, sizeof(header));
-	close(fd);
-	end = n <= 0 ? NULL : memchr(header, '\n', (size_t)n);
-	json = end == NULL ? NULL : json_parse(header, (size_t)(end - header), NULL);
 	if (number_of(json, "salvage") == 1) {
 		f->readable = true;
 		f->complete = json_get_bool(json, "complete");

@@ -103,7 +103,7 @@ static enum db_err probe(bool *denied, const struct member *m, const struct memb
 		    *answer = NULL;
 	enum db_err err = host_link_call(&answer, m->config, to, true, key, claim, CALL_TIMEOUT_MS, NULL);
 
-	*denied = outdated_is_denied(answer);
+	*denied = json_get_bool(answer, "denied");
 	json_free(answer);
 	return err;
 }

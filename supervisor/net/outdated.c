@@ -71,11 +71,6 @@ struct json *outdated_answer(const struct json *request, const struct cluster_co
 	return answer;
 }
 
-bool outdated_is_denied(const struct json *answer)
-{
-	return json_get_bool(answer, "denied");
-}
-
 enum db_err outdated_read(char why[CLUSTER_TEXT_MAX], struct errmsg *em)
 {
 	struct buf text = {0};

@@ -22,8 +22,6 @@ struct json *outdated_claim(const struct cluster_config *config, const struct me
  * Otherwise why stays as it is. */
 struct json *outdated_answer(const struct json *request, const struct cluster_config *config, const struct members *m,
 			     char why[CLUSTER_TEXT_MAX]);
-/* The answer comes from a host that goes on in its own cluster. */
-bool outdated_is_denied(const struct json *answer);
 
 /* The stored reason; "": there is none. */
 enum db_err outdated_read(char why[CLUSTER_TEXT_MAX], struct errmsg *em);

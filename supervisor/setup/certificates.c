@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "common/config/bind.h"
 #include "common/config/config_digest.h"
 #include "common/file/textfile.h"
 
@@ -96,13 +97,6 @@ static void describe_trust(struct json *report, const struct cluster_config *con
 
 /* ---- names */
 
-static bool is_address(const char *name)
-{
-	struct in6_addr address;
-
-	return inet_pton(AF_INET, name, &address) == 1 || inet_pton(AF_INET6, name, &address) == 1;
-}
-
 /* Some clients fall back to the common name. */
 static bool covers(X509 *cert, const char *name)
 {
@@ -112,8 +106,8 @@ static bool covers(X509 *cert, const char *name)
 /* Others, such as Go's, do not. */
 static bool covers_as_alternative(X509 *cert, const char *name)
 {
-	return is_address(name) ? X509_check_ip_asc(cert, name, 0) == 1
-				: X509_check_host(cert, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+	return bind_is_address(name) ? X509_check_ip_asc(cert, name, 0) == 1
+				     : X509_check_host(cert, name, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
 }
 
 static void add_once(struct json *names, const char *name)
@@ -188,7 +182,7 @@ static struct json *list_own_names(const struct cluster_config *config, const ch
 	add_once(names, config->bind);
 	add_interfaces(names);
 	for (const struct json *name = json_first(alternatives); name != NULL; name = json_next(name))
-		if (!is_address(json_as_string(name)))
+		if (!bind_is_address(json_as_string(name)))
 			add_if_machine(names, json_as_string(name));
 	for (const struct json *name = json_first(known); name != NULL; name = json_next(name))
 		add_if_machine(names, json_as_string(name));
@@ -263,7 +257,7 @@ static void check_other_names(struct json *faults, const struct json *known, con
 static bool may_name_host(const char *name, const char *host)
 {
 	if (strncmp(name, "*.", 2) == 0) {
-		if (is_address(host))
+		if (bind_is_address(host))
 			return true;
 		name++;
 		host += strcspn(host, ".");
