@@ -11,11 +11,10 @@
 
 static void add_hashes(struct json *to, const char *key, const struct hash_list *list)
 {
-	struct json *hashes = json_new_array();
+	struct json *hashes = json_add(to, key, json_new_array());
 
 	for (size_t i = 0; i < list->count; i++)
 		json_add_int(hashes, NULL, (int64_t)list->items[i]);
-	json_add(to, key, hashes);
 }
 
 static void read_hashes(struct hash_list *list, const struct json *hashes)

@@ -38,12 +38,11 @@ static void read_classes(struct cluster_config *c, const struct config_key *k, s
 
 static void add_classes(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *list = json_new_array();
+	struct json *list = json_add(object, k->name, json_new_array());
 
 	for (unsigned i = 0; names[i] != NULL; i++)
 		if (c->logging.audit & 1u << i)
 			json_add_string(list, NULL, names[i]);
-	json_add(object, k->name, list);
 }
 
 const struct config_type config_audit_classes = {read_classes, add_classes, ALLOWED, NULL};

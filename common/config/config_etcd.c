@@ -44,14 +44,13 @@ static void add_urls(struct json *object, const struct cluster_config *c, const 
 {
 	const struct config_etcd *etcd = &c->coordinator.etcd;
 	char url[CONFIG_REMOTE_ADDRESS_MAX + 8];
-	struct json *list = json_new_array();
+	struct json *list = json_add(object, k->name, json_new_array());
 	size_t i;
 
 	for (i = 0; i < etcd->count; i++) {
 		snprintf(url, sizeof(url), "%s://%s", etcd->urls[i].tls ? "https" : "http", etcd->urls[i].address);
 		json_add_string(list, NULL, url);
 	}
-	json_add(object, k->name, list);
 }
 
 const struct config_type config_etcd_urls = {read_urls, add_urls, "a list of URLs", NULL};

@@ -24,11 +24,10 @@ static void read_paths(struct cluster_config *c, const struct config_key *k, str
 
 static void add_paths(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *list = json_new_array();
+	struct json *list = json_add(object, k->name, json_new_array());
 
 	for (size_t i = 0; i < c->sql.extensions.count; i++)
 		json_add_string(list, NULL, c->sql.extensions.paths[i]);
-	json_add(object, k->name, list);
 }
 
 const struct config_type config_extension_files = {read_paths, add_paths, "a list of files", NULL};

@@ -24,11 +24,10 @@ static void read_hosts(struct cluster_config *c, const struct config_key *k, str
 
 static void add_hosts(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *list = json_new_array();
+	struct json *list = json_add(object, k->name, json_new_array());
 
 	for (size_t i = 0; i < c->preferred.count; i++)
 		json_add_string(list, NULL, c->preferred.hosts[i]);
-	json_add(object, k->name, list);
 }
 
 const struct config_type config_preferred_hosts = {read_hosts, add_hosts, "a list of hosts", NULL};

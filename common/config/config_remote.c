@@ -139,27 +139,24 @@ static struct json *list_addresses(const struct config_remote_node *node)
 
 static void add_nodes(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *nodes = json_new_object(), *entry, *tls;
+	struct json *nodes = json_add(object, k->name, json_new_object()), *entry, *tls;
 	const struct config_remote_node *node;
 
 	for (node = c->remote.nodes; node < c->remote.nodes + c->remote.node_count; node++) {
 		if (json_get(nodes, node->address) != NULL)
 			continue; /* the file has it in capitals, too: the first one counts */
-		entry = json_new_object();
+		entry = json_add(nodes, node->address, json_new_object());
 		json_add_string(entry, "token_file", node->token_file);
 		if (node->addresses[0] != '\0')
 			json_add(entry, "addresses", list_addresses(node));
 		if (node->insecure)
 			json_add_bool(entry, "insecure", true);
 		if (node->tls) {
-			tls = json_new_object();
+			tls = json_add(entry, "tls", json_new_object());
 			if (node->ca_file[0] != '\0')
 				json_add_string(tls, "ca_file", node->ca_file);
-			json_add(entry, "tls", tls);
 		}
-		json_add(nodes, node->address, entry);
 	}
-	json_add(object, k->name, nodes);
 }
 
 static void read_allowed(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
@@ -180,12 +177,11 @@ static void read_allowed(struct cluster_config *c, const struct config_key *k, s
 
 static void add_allowed(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
-	struct json *list = json_new_array();
+	struct json *list = json_add(object, k->name, json_new_array());
 	size_t i;
 
 	for (i = 0; i < c->remote.allow_count; i++)
 		json_add_string(list, NULL, c->remote.allow[i]);
-	json_add(object, k->name, list);
 }
 
 /* Asks no DNS, because a name may lead elsewhere later. */

@@ -212,16 +212,17 @@ struct json *json_copy(const struct json *v)
 	return (struct json *)cJSON_Duplicate(item(v), true);
 }
 
-void json_add(struct json *container, const char *key, struct json *v)
+struct json *json_add(struct json *container, const char *key, struct json *v)
 {
 	cJSON *to = item(container);
 
 	if (to != NULL && v != NULL &&
 	    (key == NULL ? cJSON_AddItemToArray(to, item(v)) : cJSON_AddItemToObject(to, key, item(v))))
-		return;
+		return v;
 	json_free(v);
 	if (to != NULL)
 		to->type = cJSON_Invalid; /* (2) */
+	return NULL;
 }
 
 /* The text with a question mark for each byte that is not UTF-8. */

@@ -49,7 +49,8 @@ const char *json_key(const struct json *v); /* NULL: it is in no object */
 struct json *json_new_object(void); /* for json_free() or json_add() */
 struct json *json_new_array(void);
 struct json *json_copy(const struct json *v);
-void json_add(struct json *container, const char *key, struct json *v);          /* takes v; NULL: memory was short */
+/* Takes v, which is NULL if memory was short. Returns it, or NULL if it could not be added. */
+struct json *json_add(struct json *container, const char *key, struct json *v);
 void json_add_string(struct json *container, const char *key, const char *text); /* not UTF-8: '?'; NULL: null */
 void json_add_int(struct json *container, const char *key, int64_t v);
 void json_add_bool(struct json *container, const char *key, bool v);

@@ -120,11 +120,10 @@ struct json *index_list_describe(const struct index_list *l, enum index_verdict 
 
 		if (l->items[i].last.verdict != verdict)
 			continue;
-		item = json_new_object();
+		item = json_add(array, NULL, json_new_object());
 		json_add_string(item, "name", l->items[i].name);
 		if (with_reasons)
 			json_add_string(item, "reason", l->items[i].last.reason);
-		json_add(array, NULL, item);
 		count_max--;
 	}
 	return array;

@@ -39,7 +39,7 @@ static struct json *cluster_to_json(const struct catalog *c)
 	json_add(to, "origin", catalog_origin_to_json(&origin));
 	for (size_t i = 0; i < c->backups.count; i++) {
 		const struct catalog_backup *b = &c->backups.items[i];
-		struct json *backup = json_new_object();
+		struct json *backup = json_add(backups, NULL, json_new_object());
 
 		json_add_int(backup, "lsn", (int64_t)b->info.pos.lsn);
 		json_add_string(backup, "time", time_text(b->info.time_us).text);
@@ -51,7 +51,6 @@ static struct json *cluster_to_json(const struct catalog *c)
 			json_add_bool(backup, "superseded", true);
 		else if (i + 1 == c->usable ? c->has_gap : b->to_lsn < b[1].info.pos.lsn)
 			json_add_int(backup, "gap_after_lsn", (int64_t)b->to_lsn);
-		json_add(backups, NULL, backup);
 	}
 	json_add(to, "backups", backups);
 	return to;

@@ -48,7 +48,7 @@ static const char *configured_endpoint(char endpoint[CONFIG_ADDRESS_MAX])
 /* Returns false, and has printed why, if the directory cannot be entered. */
 static bool add_cluster(struct json *list, const char *name, const char *data_dir)
 {
-	struct json *row = json_new_object(), *status = NULL;
+	struct json *row = json_add(list, NULL, json_new_object()), *status = NULL;
 	const char *state = "unknown", *endpoint = NULL;
 	const bool is_entered = chdir(data_dir) == 0;
 	char configured[CONFIG_ADDRESS_MAX];
@@ -71,7 +71,6 @@ static bool add_cluster(struct json *list, const char *name, const char *data_di
 	json_add_string(row, "endpoint", endpoint);
 	json_add_string(row, "state", state);
 	json_add_string(row, "version", json_get_string(status, "version"));
-	json_add(list, NULL, row);
 	json_free(status);
 	return is_entered;
 }

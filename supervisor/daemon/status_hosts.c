@@ -178,11 +178,10 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 
 static void add_measurement(struct json *list, const char *host, const char *key, int64_t ms)
 {
-	struct json *to = json_new_object();
+	struct json *to = json_add(list, NULL, json_new_object());
 
 	json_add_string(to, "host", host);
 	json_add_int(to, key, ms);
-	json_add(list, NULL, to);
 }
 
 static long long ahead_ms(const struct json *host, const struct json *other)

@@ -55,10 +55,9 @@ static void add_salvage(struct json *to, unsigned number)
 		json_add_null(to, "salvage");
 		return;
 	}
-	list = json_new_array();
+	list = json_add(to, "salvage", json_new_array());
 	for (size_t i = 0; i < files.count; i++)
 		json_add_string(list, NULL, files.items[i].path);
-	json_add(to, "salvage", list);
 }
 
 /* How far a replica has caught up; null: it has. */
@@ -72,12 +71,11 @@ static void add_catch_up(struct json *to, const struct wire_catch_up *c)
 		json_add_null(to, "catch_up");
 		return;
 	}
-	v = json_new_object();
+	v = json_add(to, "catch_up", json_new_object());
 	json_add_string(v, "by", pages ? "snapshot" : "log");
 	add_number(v, pages ? "done_bytes" : "done_lsn", c->done * unit);
 	add_number(v, pages ? "total_bytes" : "total_lsn", c->total * unit);
 	add_known(v, "left_ms", c->left_ms != UINT64_MAX, c->left_ms);
-	json_add(to, "catch_up", v);
 }
 
 /* What the node's heartbeat says of its catching up, its disk and its log's thread; how its last process ended. */
@@ -113,12 +111,11 @@ static void add_links(struct json *to, const struct cluster_node_view *v)
 	const struct wire_node_status *s = &v->status;
 	bool answers = v->answered && v->running;
 	bool follows = answers && s->role == WIRE_ROLE_REPLICA && (s->ready || s->catch_up.by != WIRE_CATCH_UP_NONE);
-	struct json *links = json_new_object();
+	struct json *links = json_add(to, "links", json_new_object());
 
 	add_link(links, "records", follows, s->records_by_libnng);
 	add_link(links, "acks", follows, false);
 	add_link(links, "heartbeats", answers, v->local && s->control_by_libnng);
-	json_add(to, "links", links);
 }
 
 /* The two addresses of a member. */
@@ -235,11 +232,10 @@ static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_
 
 static void add_log(struct json *to, const struct cluster_config *config)
 {
-	struct json *log = json_new_object();
+	struct json *log = json_add(to, "log", json_new_object());
 
 	add_number(log, "keep_bytes", config->log.keep_bytes);
 	add_number(log, "max_bytes", config->log.max_bytes);
-	json_add(to, "log", log);
 	add_text(to, "archive", config_archive_place(config));
 }
 
@@ -257,14 +253,13 @@ static void sort_seats(unsigned seats[CLUSTER_NODES_MAX], const struct cluster *
 
 static void add_nodes(struct json *to, const struct supervisor_env *env, uint64_t now_ms)
 {
-	struct json *nodes = json_new_array();
+	struct json *nodes = json_add(to, "nodes", json_new_array());
 	unsigned seats[CLUSTER_NODES_MAX], i;
 
 	sort_seats(seats, env->cluster);
 	for (i = 0; i < CLUSTER_NODES_MAX; i++)
 		if (cluster_node_is_present(env->cluster, seats[i]))
 			json_add(nodes, NULL, node_to_json(env, now_ms, seats[i]));
-	json_add(to, "nodes", nodes);
 }
 
 struct json *status_json_own_nodes(const struct supervisor_env *env, uint64_t now_ms)
@@ -312,7 +307,7 @@ static void add_refused(struct json *to)
 {
 	struct crash_list_entry *entries = malloc(CRASH_LIST_MAX * sizeof(*entries));
 	size_t count = entries == NULL ? 0 : crash_list_read(entries), i;
-	struct json *list = json_new_array(), *entry;
+	struct json *list = json_add(to, "refused_statements", json_new_array()), *entry;
 
 	for (i = 0; i < count; i++) {
 		struct query_statement statement = {.sql = entries[i].sql, .sql_len = strlen(entries[i].sql)};
@@ -321,15 +316,13 @@ static void add_refused(struct json *to)
 
 		query_put_shape(&shape, &request, sizeof(entries[i].sql));
 		buf_put(&shape, "", 1);
-		entry = json_new_object();
+		entry = json_add(list, NULL, json_new_object());
 		json_add_string(entry, "crashed", entries[i].node);
 		add_number(entry, "left_ms", entries[i].left_ms);
 		json_add_string(entry, "sql", shape.failed ? NULL : (const char *)shape.data);
-		json_add(list, NULL, entry);
 		buf_fini(&shape);
 	}
 	free(entries);
-	json_add(to, "refused_statements", list);
 }
 
 struct json *status_json_create(const struct supervisor_env *env, uint64_t now_ms)

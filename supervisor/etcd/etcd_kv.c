@@ -109,12 +109,11 @@ enum db_err etcd_list(struct etcd_client *c, const char *prefix, etcd_visit *vis
 
 void etcd_add_put(struct json *puts, const char *key, const char *value, int64_t lease)
 {
-	struct json *put = object_with_key(key), *operation = json_new_object();
+	struct json *put = object_with_key(key), *operation = json_add(puts, NULL, json_new_object());
 
 	add_base64(put, "value", value);
 	json_add_int(put, "lease", lease);
 	json_add(operation, "request_put", put);
-	json_add(puts, NULL, operation);
 }
 
 void etcd_add_json_put(struct json *puts, const char *key, struct json *value, int64_t lease)

@@ -219,12 +219,11 @@ static void add_host(struct json *unreachable, const struct peer_ports *pp, cons
 		return;
 	buf_printf(&text, ": %s", failure);
 	buf_put_u8(&text, '\0');
-	entry = json_new_object();
+	entry = json_add(unreachable, host, json_new_object());
 	json_add_string(entry, SETUP_PORTS, text.failed ? "?" : (const char *)text.data);
 	json_add_bool(entry, SETUP_MASTER_NEEDS, master_needs);
 	json_add_bool(entry, SETUP_BARS_MASTER, bars_master);
 	json_add_int(entry, "count", count);
-	json_add(unreachable, host, entry);
 	buf_fini(&text);
 }
 
