@@ -30,12 +30,11 @@ static const char *content_type(const struct console_asset *asset)
 	return strcmp(ending, ".css") == 0 ? "text/css; charset=utf-8" : "text/html; charset=utf-8";
 }
 
-void console_on_asset(void *arg, struct http_request *req)
+void console_on_asset(void *, struct http_request *req)
 {
 	const struct console_asset *asset = find(http_request_path(req));
 	struct buf body = {0};
 
-	(void)arg;
 	if (asset == NULL) {
 		http_reply_errorf(req, QUERY_NOT_FOUND, "no such path; the console is at " CONSOLE_PATH);
 		return;

@@ -24,12 +24,11 @@ static uint64_t read_key(struct http_request *http)
 	return key;
 }
 
-void frontend_on_cancel(void *arg, struct http_request *http)
+void frontend_on_cancel(void *, struct http_request *http)
 {
 	struct front_request *req = calloc(1, sizeof(*req));
 	struct query_request *query = calloc(1, sizeof(*query));
 
-	(void)arg;
 	if (req == NULL || query == NULL) {
 		free(req);
 		free(query);

@@ -44,13 +44,11 @@ void front_worker_arm_tick(struct front_worker *w)
 		log_error("cannot add a timer: requests that wait may wait too long");
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void on_tick(evutil_socket_t, short, void *arg)
 {
 	struct front_worker *w = arg;
 	struct frontend *f = w->frontend;
 
-	(void)fd;
-	(void)what;
 	w->ticking = false;
 	wait_for_lsn_dispatch_due(w); /* for deadlines and clients that have gone */
 	wait_for_locks_look_after(w, true);
@@ -118,13 +116,11 @@ void frontend_on_role_change(struct frontend *f)
 	collector_wake(f->collector);
 }
 
-static void on_renewal(evutil_socket_t fd, short what, void *arg)
+static void on_renewal(evutil_socket_t, short, void *arg)
 {
 	struct front_worker *w = arg;
 	const struct role_functions *role = &w->frontend->options.role;
 
-	(void)fd;
-	(void)what;
 	atomic_store(&w->waits_for_lease, true);
 	role->renew_lease(role->roles);
 }

@@ -195,12 +195,11 @@ static void take_reply(struct inquiry *q, unsigned partition, const char *node, 
 	count_down(q, result);
 }
 
-static void on_member(void *arg, enum db_err err, const struct errmsg *em)
+static void on_member(void *arg, enum db_err err, const struct errmsg *)
 {
 	const struct member_call *call = arg;
 	struct buf body = call->body;
 
-	(void)em;
 	take_reply(call->inquiry, call->inquiry->partition, call->node,
 		   (struct rd){body.data, body.len, .bad = err != DB_OK || call->status != 200});
 	buf_fini(&body);

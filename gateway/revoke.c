@@ -62,13 +62,12 @@ static void start(struct http_request *http, const struct json *body)
 				   "\"idempotency_key\"");
 }
 
-void frontend_on_revoke(void *arg, struct http_request *http)
+void frontend_on_revoke(void *, struct http_request *http)
 {
 	size_t len;
 	const void *text = http_request_body(http, &len);
 	struct json *body = len > 0 && len <= BODY_BYTES_MAX ? json_parse(text, len, NULL) : NULL;
 
-	(void)arg;
 	start(http, body);
 	json_free(body);
 }

@@ -220,7 +220,7 @@ void write_state_answer(struct front_request *req)
 
 /* ---- entry */
 
-void frontend_on_writes(void *arg, struct http_request *http)
+void frontend_on_writes(void *, struct http_request *http)
 {
 	struct front_request *req = calloc(1, sizeof(*req));
 	char id[QUERY_REQUEST_ID_MAX + 1];
@@ -228,7 +228,6 @@ void frontend_on_writes(void *arg, struct http_request *http)
 	uint64_t lsn = 0;
 	bool lost;
 
-	(void)arg;
 	if (code != QUERY_OK) {
 		http_reply_errorf(http, code, "%s",
 				  code == QUERY_INTERNAL

@@ -40,9 +40,8 @@ static void resume(struct job *job, int host)
 		job_drop(job);
 }
 
-static void expire(struct job *job, const struct failure *failure)
+static void expire(struct job *job, const struct failure *)
 {
-	(void)failure;
 	job_drop(job);
 }
 

@@ -17,22 +17,20 @@
 #define CLOSED_MS          100  /* So long after a connection has ended, probes are frequent. */
 #define TRAFFIC_MS         5000 /* So long after a request, a transaction may still be open. */
 
-static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
+static void tls_of(const void *arg, const char *address, bool, struct client_tls *tls)
 {
 	const struct proxy_options *o = arg;
 
-	(void)member;
 	for (int i = 0; i < o->url_count; i++)
 		if (o->urls[i].uses_tls && strcmp(o->urls[i].address, address) == 0)
 			*tls = o->tls;
 }
 
 /* A master's death closes its idle connections. Open transactions must be replayed before others take their rows. */
-static void on_connection(void *arg, const char *address, int change)
+static void on_connection(void *arg, const char *, int change)
 {
 	struct proxy *p = arg;
 
-	(void)address;
 	if (change > 0 || p->journals.count == 0)
 		return;
 	p->closed_ms = clock_mono_ms();
@@ -76,14 +74,13 @@ static void forget_journals(struct proxy *p, uint64_t now_ms)
 		p->phase = PROXY_CLOSED;
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
 	struct proxy *p = arg;
 	const uint64_t now_ms = clock_mono_ms();
 	const enum traffic traffic = traffic_of(p, now_ms);
 	bool is_busy;
 
-	(void)fd, (void)what;
 	p->is_in_timer = true;
 	choose_host(p, now_ms);
 	probes_send(p, traffic, now_ms);

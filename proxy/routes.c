@@ -14,11 +14,10 @@
 /* Some drivers never recover from a connection that is closed just as they use it. */
 #define IDLE_TIMEOUT_MS 3600000
 
-static void on_health(void *arg, struct http_request *http)
+static void on_health(void *, struct http_request *http)
 {
 	struct buf body = {0};
 
-	(void)arg;
 	buf_puts(&body, "{\"status\":\"ok\"}\n");
 	http_reply(http, 200, "application/json", &body);
 }
@@ -128,9 +127,8 @@ static enum db_err start_worker(void *arg, struct http_worker *worker, void **da
 	return proxy_init(p, http_worker_base(worker), em);
 }
 
-static void stop_worker(void *arg, struct http_worker *worker, void *data)
+static void stop_worker(void *arg, struct http_worker *, void *)
 {
-	(void)worker, (void)data;
 	proxy_fini(arg);
 }
 

@@ -38,9 +38,8 @@ void upstream_walk_headers(struct upstream *u, void (*each)(void *arg, const cha
 	}
 }
 
-static void find_request_id(void *arg, const char *name, const char *value)
+static void find_request_id(void *arg, const char *name, const char *)
 {
-	(void)value;
 	*(bool *)arg |= strcasecmp(name, HTTP_REQUEST_ID_HEADER) == 0;
 }
 

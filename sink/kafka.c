@@ -68,19 +68,17 @@ static void note_failure(struct kafka *k, const char *topic, size_t len, rd_kafk
 			   code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE ? "; raise the topic's max.message.bytes" : "");
 }
 
-static void on_report(rd_kafka_t *producer, const rd_kafka_message_t *m, void *arg)
+static void on_report(rd_kafka_t *, const rd_kafka_message_t *m, void *arg)
 {
 	struct kafka *k = arg;
 
-	(void)producer;
 	note_failure(k, k->topic_name(m->rkt), m->key_len + m->len, m->err);
 }
 
-static void on_error(rd_kafka_t *producer, int code, const char *reason, void *arg)
+static void on_error(rd_kafka_t *, int code, const char *reason, void *arg)
 {
 	struct kafka *k = arg;
 
-	(void)producer;
 	if (code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
 		k->was_down = true;
 	if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN || k->last_error.err == DB_OK)

@@ -38,13 +38,12 @@ struct response {
 };
 
 /* The body is read only so that the connection can be used again. */
-static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
+static bool on_body(struct http_transfer *t, const void *, size_t len)
 {
 	const char *retry_after = http_transfer_header(t, "Retry-After");
 	struct response *r = t->arg;
 	struct tm date = {0};
 
-	(void)bytes;
 	if (retry_after != NULL)
 		r->retry_after_s = strptime(retry_after, "%a, %d %b %Y %T GMT", &date) != NULL
 				       ? timegm(&date) - time(NULL)

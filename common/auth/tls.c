@@ -69,12 +69,8 @@ enum db_err tls_check_ca_file(const char *key, const char *path, struct errmsg *
 }
 
 /* A key with a passphrase would have OpenSSL ask at a terminal that nobody looks at. */
-static int no_passphrase(char *out, int size, int writing, void *arg)
+static int no_passphrase(char *, int, int, void *)
 {
-	(void)out;
-	(void)size;
-	(void)writing;
-	(void)arg;
 	return -1;
 }
 

@@ -25,21 +25,19 @@ static void stop(struct reader *r, enum db_err err)
 	XML_StopParser(r->parser, XML_FALSE);
 }
 
-static void on_doctype(void *arg, const char *name, const char *system_id, const char *public_id, int has_subset)
+static void on_doctype(void *arg, const char *, const char *, const char *, int)
 {
 	struct reader *r = arg;
 
-	(void)name, (void)system_id, (void)public_id, (void)has_subset;
 	stop(r, errmsg_set(r->em, DB_CORRUPT, "the XML has a DTD"));
 }
 
-static void on_start(void *arg, const char *name, const char **attributes)
+static void on_start(void *arg, const char *name, const char **)
 {
 	struct reader *r = arg;
 	const char *colon = strchr(name, ':');
 	const size_t len = strlen(r->path), room = sizeof(r->path) - len;
 
-	(void)attributes;
 	if ((size_t)snprintf(r->path + len, room, "/%s", colon != NULL ? colon + 1 : name) >= room)
 		stop(r, errmsg_set(r->em, DB_CORRUPT, "the XML is nested too deeply"));
 	r->text.len = 0;
@@ -55,13 +53,12 @@ static void on_text(void *arg, const char *text, int len)
 		stop(r, errmsg_set(r->em, DB_NOMEM, "out of memory"));
 }
 
-static void on_end(void *arg, const char *name)
+static void on_end(void *arg, const char *)
 {
 	struct reader *r = arg;
 	const size_t len = strlen(r->path);
 	enum db_err err;
 
-	(void)name;
 	for (const struct xml_field *f = r->fields; f->path != NULL && r->err == DB_OK; f++) {
 		const bool has_text = r->is_leaf && r->text.len > 0 && r->text.len < f->size;
 

@@ -44,11 +44,10 @@ static size_t on_bytes(char *bytes, size_t size, size_t count, void *arg)
 	return r->stopped == DB_OK ? size * count : CURL_WRITEFUNC_ERROR;
 }
 
-static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remote_port, int local_port)
+static int on_about_to_send(void *arg, char *, char *, int, int)
 {
 	struct run *r = arg;
 
-	(void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
 	if (r->copies > 0 && r->t->never_resends)
 		return CURL_PREREQFUNC_ABORT;
 	r->t->sent = true;
@@ -56,13 +55,12 @@ static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remo
 	return CURL_PREREQFUNC_OK;
 }
 
-static curl_socket_t open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *address)
+static curl_socket_t open_socket(void *arg, curlsocktype, struct curl_sockaddr *address)
 {
 	const struct http_transfer *t = arg;
 	const struct linger reset = {.l_onoff = 1};
 	int fd = socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 
-	(void)purpose;
 	if (fd < 0 || !t->reset_on_close || setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset)) == 0)
 		return fd;
 	close(fd);
@@ -125,11 +123,10 @@ static bool set_body(CURL *easy, const struct http_transfer *t)
 				   SET(easy, CURLOPT_POSTFIELDS, t->body));
 }
 
-static CURLcode prepare_context(CURL *easy, void *ctx, void *arg)
+static CURLcode prepare_context(CURL *, void *ctx, void *arg)
 {
 	const struct client_tls *tls = arg;
 
-	(void)easy;
 	if (tls->ca_file != NULL)
 		tls_apply_revocation_lists(ctx);
 	return !tls->any_name || client_tls_expect_member(tls, ctx) ? CURLE_OK : CURLE_OUT_OF_MEMORY;

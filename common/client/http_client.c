@@ -138,11 +138,10 @@ static void call_fail(struct http_call *call, enum db_err err, const char *why)
 	call_end(call, call->x.sent || err == DB_TIMEOUT ? err : DB_UNAVAILABLE, why); /* (2) */
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
 	struct http_call *call = arg;
 
-	(void)fd, (void)what;
 	if (!is_running(call))
 		call_close(call);
 	else if (call->x.is_withdrawn)
@@ -156,14 +155,13 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 /* ---- connecting and writing */
 
 /* on_input() reports a failure, because the server may have sent a response before it closed the connection. */
-static void on_writable(evutil_socket_t fd, short what, void *arg)
+static void on_writable(evutil_socket_t fd, short, void *arg)
 {
 	struct http_call *call = arg;
 	struct exchange *x = &call->x;
 	const size_t first = call->out.len, all = first + x->body_len;
 	enum db_err err = DB_OK;
 
-	(void)what;
 	x->sent = true; /* (2) */
 	while (err == DB_OK && x->written < first)
 		err = transport_write(&call->transport, call->out.data + x->written, first - x->written, &x->written);
@@ -190,7 +188,7 @@ static void on_refusal(struct http_call *call, const char *why)
 	connect_soon(call);
 }
 
-static void on_connecting(evutil_socket_t fd, short what, void *arg)
+static void on_connecting(evutil_socket_t, short what, void *arg)
 {
 	struct http_call *call = arg;
 	struct event_base *base = call->client->base;
@@ -199,7 +197,6 @@ static void on_connecting(evutil_socket_t fd, short what, void *arg)
 	struct transport_wait wait;
 	enum db_err err = t->lookup != NULL ? transport_connect(t, what == EV_TIMEOUT, &wait, &em) : DB_NOMEM;
 
-	(void)fd;
 	if (err == DB_BUSY) {
 		event_assign(&call->output, base, wait.fd, wait.what, on_connecting, call);
 		if (arm(&call->output, wait.ms))
@@ -343,11 +340,10 @@ static bool receive(struct http_call *call)
 	return err == DB_OK;
 }
 
-static void on_input(evutil_socket_t fd, short what, void *arg)
+static void on_input(evutil_socket_t, short what, void *arg)
 {
 	struct http_call *call = arg;
 
-	(void)fd;
 	if (!is_running(call)) {
 		call_close(call);
 		return;

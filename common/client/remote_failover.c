@@ -17,11 +17,10 @@
 
 /* ---- probes */
 
-static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
+static void on_probe_end(void *arg, enum db_err err, const struct errmsg *)
 {
 	struct remote_address *a = arg;
 
-	(void)em;
 	address_health_end_probe(&a->health, err == DB_OK ? a->probe_status : 0, clock_mono_ms());
 }
 
@@ -102,14 +101,12 @@ static bool would_be_repeated(const struct remote_fetch *f)
 	return retry_is_due(&try);
 }
 
-static void on_check(evutil_socket_t fd, short what, void *arg)
+static void on_check(evutil_socket_t, short, void *arg)
 {
 	struct remote_fetch *f = arg;
 	const struct address_health *health = &f->at->health;
 	const uint64_t now_ms = clock_mono_ms();
 
-	(void)fd;
-	(void)what;
 	if (f->has_progressed || remote_fetch_is_paused(f))
 		f->heard_ms = now_ms;
 	f->has_progressed = false;

@@ -64,10 +64,8 @@ static void flush_dirty(struct remote_pool *p)
 	}
 }
 
-static void on_flush(evutil_socket_t fd, short what, void *arg)
+static void on_flush(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	flush_dirty(arg);
 }
 
@@ -104,11 +102,10 @@ static void run_inbox(struct remote_pool *p)
 	pthread_mutex_unlock(&p->mutex);
 }
 
-static void on_wake(evutil_socket_t fd, short what, void *arg)
+static void on_wake(evutil_socket_t fd, short, void *arg)
 {
 	struct remote_pool *p = arg;
 
-	(void)what;
 	wake_clear(fd); /* before the inbox is emptied: a post in between wakes again */
 	run_inbox(p);
 	if (atomic_load(&p->quit))

@@ -210,12 +210,10 @@ static bool may_own_connection(const struct remote_fetch *f)
 }
 
 /* Before the head of the response, the other node is late. Afterwards the reader may be slow. */
-static void on_stall_timer(evutil_socket_t fd, short what, void *arg)
+static void on_stall_timer(evutil_socket_t, short, void *arg)
 {
 	struct remote_fetch *f = arg;
 
-	(void)fd;
-	(void)what;
 	if (!f->head_known && !may_own_connection(f)) {
 		arm(&f->timer, 0, LATE_MS);
 		return;
@@ -387,19 +385,15 @@ static void address_advance(struct remote_address *a)
 	}
 }
 
-static void on_address_timer(evutil_socket_t fd, short what, void *arg)
+static void on_address_timer(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	address_advance(arg);
 }
 
-static void on_deadline(evutil_socket_t fd, short what, void *arg)
+static void on_deadline(evutil_socket_t, short, void *arg)
 {
 	struct remote_fetch *f = arg;
 
-	(void)fd;
-	(void)what;
 	if (f->at->backoff.failures > 0 && !f->request.at_once) {
 		fetch_refuse(f);
 		return;

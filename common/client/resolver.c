@@ -51,9 +51,8 @@ static size_t count_threads_with_own_name(void)
 	return count;
 }
 
-static int on_start(void *state, void *reserved, void *easy)
+static int on_start(void *, void *, void *easy)
 {
-	(void)state, (void)reserved;
 	return needs_lookup(easy) && count_threads_with_own_name() > RESOLVER_ABANDONED_MAX;
 }
 

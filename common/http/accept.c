@@ -47,23 +47,20 @@ static void run_resume(struct http_task *task)
 	set_paused(CONTAINER_OF(task, struct http_worker, resume_task), false);
 }
 
-static void on_resume(evutil_socket_t fd, short what, void *arg)
+static void on_resume(evutil_socket_t, short, void *arg)
 {
 	struct http_worker *w = arg;
 
-	(void)fd;
-	(void)what;
 	w->skips_first_listener = false;
 	set_paused(w, atomic_load(&w->full));
 }
 
 /* accept() failed, most likely for want of descriptors. The socket stays readable, so trying on would only spin: the
  * listener rests until the next sweep. */
-static void on_accept_error(struct evconnlistener *listener, void *http)
+static void on_accept_error(struct evconnlistener *listener, void *)
 {
 	int saved_errno = errno;
 
-	(void)http;
 	evconnlistener_disable(listener);
 	log_warn("http cannot accept: %s", strerror(saved_errno));
 }

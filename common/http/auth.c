@@ -334,9 +334,7 @@ void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms)
 		arm(w, req->due_ms - until_ms);
 }
 
-void http_delayed_due(evutil_socket_t fd, short what, void *worker)
+void http_delayed_due(evutil_socket_t, short, void *worker)
 {
-	(void)fd;
-	(void)what;
 	http_delayed_answer_until(worker, clock_mono_ms());
 }

@@ -117,12 +117,11 @@ static void conn_free(struct http_conn *c)
 }
 
 /* evhttp's close callback, (1): the connection's end, whoever brought it about. */
-static void on_close(struct evhttp_connection *evcon, void *arg)
+static void on_close(struct evhttp_connection *, void *arg)
 {
 	struct http_conn *c = arg;
 	struct http_worker *w = c->worker;
 
-	(void)evcon;
 	if (c->ssl != NULL)
 		http_tls_shut_down(c);
 	/* evhttp calls shutdown() before close(), so the client would see an orderly end before the reset. Connecting
@@ -334,12 +333,11 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
 }
 
 /* A request has been answered, (3) and (4): get ready for the next before evhttp reads on. */
-static void on_reply_sent(struct evhttp_request *ereq, void *arg)
+static void on_reply_sent(struct evhttp_request *, void *arg)
 {
 	struct http_conn *c = arg;
 	struct evbuffer *input = bufferevent_get_input(c->bev);
 
-	(void)ereq;
 	http_conn_set_state(c, CONN_READING);
 	TAILQ_REMOVE(&c->worker->conns, c, entry);
 	TAILQ_INSERT_HEAD(&c->worker->conns, c, entry);
@@ -426,12 +424,11 @@ void http_conn_flush_soon(struct http_conn *c)
 	c->is_flush = true;
 }
 
-void http_conn_flush_all(evutil_socket_t fd, short what, void *worker)
+void http_conn_flush_all(evutil_socket_t, short, void *worker)
 {
 	struct http_worker *w = worker;
 	struct http_conn *c;
 
-	(void)fd, (void)what;
 	while ((c = TAILQ_FIRST(&w->flush)) != NULL) {
 		remove_flush(c);
 		http_conn_flush(c);

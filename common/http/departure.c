@@ -58,11 +58,10 @@ static void on_written(struct bufferevent *bev, void *arg)
 
 static bool ask(struct http_conn *c);
 
-static void on_event(struct bufferevent *bev, short what, void *arg)
+static void on_event(struct bufferevent *, short what, void *arg)
 {
 	struct http_conn *c = arg;
 
-	(void)bev;
 	if ((what & BEV_EVENT_CONNECTED) != 0)
 		return;
 	if (c->req != NULL) /* A client that only shuts down its sending side does so at once, which does not count. */

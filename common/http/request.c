@@ -151,10 +151,8 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 		http_cors_answer(req, cors);
 }
 
-void http_free_reference(const void *bytes, size_t len, void *arg)
+void http_free_reference(const void *bytes, size_t, void *)
 {
-	(void)len;
-	(void)arg;
 	free((void *)(uintptr_t)bytes);
 }
 

@@ -13,7 +13,7 @@
 #define RECEIVE_BYTES 4096
 
 /* While this event is added the socket stays in the epoll set, whatever evhttp does with its own events. */
-static void on_readable(evutil_socket_t fd, short what, void *arg)
+static void on_readable(evutil_socket_t fd, short, void *arg)
 {
 	struct http_conn *c = arg;
 	struct evbuffer *input = bufferevent_get_input(c->bev);
@@ -21,7 +21,6 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
 	ssize_t n;
 	int rc;
 
-	(void)what;
 	if (c->state != CONN_READING || c->is_held || (bufferevent_get_enabled(c->bev) & EV_READ) != 0) {
 		event_del(c->readable);
 		if (c->state == CONN_PENDING && evbuffer_get_length(input) == 0)

@@ -50,28 +50,22 @@ static size_t run_local(struct http_worker *w)
 	return http_tasks_run(first);
 }
 
-static void on_inbox(evutil_socket_t fd, short what, void *arg)
+static void on_inbox(evutil_socket_t, short, void *arg)
 {
 	struct http_worker *w = arg;
 
-	(void)fd;
-	(void)what;
 	http_inbox_run(&w->inbox);
 }
 
-static void on_local(evutil_socket_t fd, short what, void *arg)
+static void on_local(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	run_local(arg);
 }
 
-static void on_fresh(evutil_socket_t fd, short what, void *arg)
+static void on_fresh(evutil_socket_t, short, void *arg)
 {
 	struct http_worker *w = arg;
 
-	(void)fd;
-	(void)what;
 	http_conn_settle_fresh(w);
 	if (w->accepted) {
 		w->accepted = false;
@@ -92,12 +86,10 @@ void http_worker_set_idle(struct http_worker *w, bool is_idle)
 		w->is_idle = is_idle; /* otherwise the next sweep tries again */
 }
 
-static void on_sweep(evutil_socket_t fd, short what, void *arg)
+static void on_sweep(evutil_socket_t, short, void *arg)
 {
 	struct http_worker *w = arg;
 
-	(void)fd;
-	(void)what;
 	w->now_ms = clock_mono_ms();
 	http_conn_sweep(w);
 	http_accept_make_room(w);

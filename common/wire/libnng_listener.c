@@ -120,10 +120,8 @@ static void watch(void *arg)
 	}
 }
 
-static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *watcher)
+static void on_pipe_event(nng_pipe, nng_pipe_ev, void *watcher)
 {
-	(void)pipe;
-	(void)event;
 	thread_note_work(watcher);
 }
 

@@ -67,11 +67,10 @@ struct link_req {
 
 /* ---- sockets */
 
-static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
+static void on_pipe_event(nng_pipe, nng_pipe_ev event, void *arg)
 {
 	struct req_socket *s = arg;
 
-	(void)pipe;
 	pthread_mutex_lock(&s->lock);
 	s->pipes += event == NNG_PIPE_EV_ADD_PRE ? 1 : -1;
 	s->lingers &= event != NNG_PIPE_EV_REM_POST;

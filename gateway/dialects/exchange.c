@@ -52,12 +52,10 @@ static void on_wakeup(void *arg)
 		go_on(x);
 }
 
-static void on_stall_timer(evutil_socket_t fd, short what, void *arg)
+static void on_stall_timer(evutil_socket_t, short, void *arg)
 {
 	struct exchange *x = arg;
 
-	(void)fd;
-	(void)what;
 	if (http_stream_stalled_ms(x->stream) >= STALL_MS)
 		http_stream_give_up(x->stream);
 }

@@ -45,56 +45,49 @@ static void start_rqlite(struct http_request *http, enum rqlite_endpoint endpoin
 		exchange_start(http, t);
 }
 
-void rqlite_on_execute(void *arg, struct http_request *http)
+void rqlite_on_execute(void *, struct http_request *http)
 {
-	(void)arg;
 	start_rqlite(http, RQLITE_EXECUTE);
 }
 
-void rqlite_on_query(void *arg, struct http_request *http)
+void rqlite_on_query(void *, struct http_request *http)
 {
-	(void)arg;
 	start_rqlite(http, RQLITE_QUERY);
 }
 
-void rqlite_on_request(void *arg, struct http_request *http)
+void rqlite_on_request(void *, struct http_request *http)
 {
-	(void)arg;
 	start_rqlite(http, RQLITE_REQUEST);
 }
 
-void libsql_on_batch(void *arg, struct http_request *http)
+void libsql_on_batch(void *, struct http_request *http)
 {
 	size_t len;
 	const void *body = http_request_body(http, &len);
 
-	(void)arg;
 	exchange_start(http, libsql_batch_translate(body, len, config_of(http)->query.statements_max));
 }
 
 /* Clients probe for it, and fall back to JSON after an error status. */
-void libsql_on_protobuf(void *arg, struct http_request *http)
+void libsql_on_protobuf(void *, struct http_request *http)
 {
-	(void)arg;
 	http_reply_errorf(http, QUERY_NOT_FOUND, "Grizzly has no Protobuf: send JSON to /v3/pipeline or /v3/cursor");
 }
 
 /* libSQL syncs embedded replicas in gRPC-Web, or in plain HTTP if this probe succeeds. Only with the second protocol
  * does the message of the refusal reach the program; with the first it is only logged. */
-void libsql_on_sync_probe(void *arg, struct http_request *http)
+void libsql_on_sync_probe(void *, struct http_request *http)
 {
 	struct buf body = {0};
 
-	(void)arg;
 	buf_puts(&body, "{\"current_generation\":1}\n");
 	http_reply(http, 200, "application/json", &body);
 }
 
-void libsql_on_sync(void *arg, struct http_request *http)
+void libsql_on_sync(void *, struct http_request *http)
 {
 	struct buf no_body = {0};
 
-	(void)arg;
 	if (!has_type(http, GRPC_TYPE)) {
 		http_reply_errorf(http, QUERY_NOT_FOUND, NO_SYNC);
 		return;
@@ -113,14 +106,13 @@ static enum query_code check_mcp_access(const struct http_request *http, struct 
 	return QUERY_OK;
 }
 
-void mcp_on_message(void *arg, struct http_request *http)
+void mcp_on_message(void *, struct http_request *http)
 {
 	struct mcp_input input = {.version = http_request_header(http, "MCP-Protocol-Version"),
 				  .method = http_request_header(http, "Mcp-Method"),
 				  .name = http_request_header(http, "Mcp-Name")};
 	struct query_error error;
 
-	(void)arg;
 	if (check_mcp_access(http, &error) != QUERY_OK) {
 		http_reply_error(http, &error);
 		return;

@@ -196,11 +196,10 @@ static void fail(struct batch *b, const struct query_error *error)
 	buf_puts(&b->t.out, "}]\n");
 }
 
-static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
+static void on_end(void *arg, const struct query_error *error, uint64_t)
 {
 	struct batch *b = arg;
 
-	(void)lsn;
 	b->t.is_done = true;
 	if (error->code != QUERY_OK)
 		fail(b, error);

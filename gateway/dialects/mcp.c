@@ -109,11 +109,10 @@ static void refuse_version(struct mcp *m, const char *version)
 
 /* ---- calling a tool */
 
-static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
+static void on_end(void *arg, const struct query_error *error, uint64_t)
 {
 	struct mcp *m = arg;
 
-	(void)lsn;
 	begin_answer(m, "result");
 	mcp_call_put_result(&m->call, error, &m->call.t.out);
 	end_result(m);

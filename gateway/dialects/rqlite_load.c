@@ -42,11 +42,10 @@ static void on_result(void *arg, const struct answer_result *result)
 	}
 }
 
-static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
+static void on_end(void *arg, const struct query_error *error, uint64_t)
 {
 	struct script *s = arg;
 
-	(void)lsn;
 	s->t.status = frontend_put_load_answer(&s->t.out, &s->load, error);
 	s->t.is_done = true;
 }

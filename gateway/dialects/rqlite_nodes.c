@@ -200,7 +200,7 @@ static enum db_err read_members(struct survey *s, const struct front_worker *w, 
 	return err;
 }
 
-void rqlite_on_nodes(void *arg, struct http_request *http)
+void rqlite_on_nodes(void *, struct http_request *http)
 {
 	struct front_worker *w = http_worker_data(http_request_worker(http));
 	bool with_nonvoters = rqlite_has_option(http_request_options(http), "nonvoters");
@@ -208,7 +208,6 @@ void rqlite_on_nodes(void *arg, struct http_request *http)
 	struct errmsg em = {0};
 	unsigned i;
 
-	(void)arg;
 	if (s == NULL || read_members(s, w, &em) != DB_OK) {
 		http_reply_errorf(http, QUERY_INTERNAL, "%s", s == NULL ? "out of memory" : em.text);
 		free(s);

@@ -242,11 +242,10 @@ void front_fetch_withdraw(struct front_fetch *f)
 		remote_fetch_withdraw(f->fetch);
 }
 
-static void on_probe_end(void *arg, enum db_err err, const struct errmsg *em)
+static void on_probe_end(void *arg, enum db_err err, const struct errmsg *)
 {
 	struct front_fetch *f = arg;
 
-	(void)em;
 	f->probe = NULL;
 	f->alive_ms = clock_mono_ms();
 	if (f->has_ended || f->has_head || (err != DB_TIMEOUT && err != DB_UNAVAILABLE))

@@ -312,19 +312,17 @@ static bool run_slowly(struct live *l, struct query_conn *c)
 
 /* ---- the start */
 
-static void on_master_head(void *arg, int status, const char *content_type)
+static void on_master_head(void *arg, int status, const char *)
 {
 	struct follower *f = arg;
 
-	(void)content_type;
 	f->master_status = status;
 	front_fetch_cancel(f->fetch);
 }
 
-static void on_master_end(void *arg, enum db_err err, const struct errmsg *em)
+static void on_master_end(void *arg, enum db_err err, const struct errmsg *)
 {
 	(void)err; /* The next poll asks again. */
-	(void)em;
 	((struct follower *)arg)->fetch = NULL;
 }
 

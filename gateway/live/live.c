@@ -155,18 +155,14 @@ static void start_round(struct live_group *g)
 }
 
 /* The callback of the group's timers `throttle` and `resume`. */
-static void on_resume(evutil_socket_t fd, short what, void *arg)
+static void on_resume(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	start_round(arg);
 	run_queue(arg, clock_mono_us() + SLICE_US);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	enqueue_if_due(arg);
 }
 
@@ -184,11 +180,10 @@ void live_run_slowly(struct live *l)
 	l->has_run = false;
 }
 
-static bool on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
+static bool on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *)
 {
 	struct live *l = CONTAINER_OF(fill, struct live, fill);
 
-	(void)sink;
 	l->has_run = atomic_load(&l->is_ended) || l->kind->run_slowly(l, c);
 	return l->has_run;
 }
@@ -323,15 +318,13 @@ static void keep_alive(struct live *l)
 	}
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void on_tick(evutil_socket_t, short, void *arg)
 {
 	struct live_group *g = arg;
 	uint64_t now_ms = clock_mono_ms();
 	struct query_error error;
 	struct live *l;
 
-	(void)fd;
-	(void)what;
 	admission_update_readiness(&g->readiness, g->worker, now_ms);
 	TAILQ_FOREACH(l, &g->all, listed) {
 		if (l->stream == NULL)

@@ -94,13 +94,11 @@ struct piece *piece_add(struct piece_cache *c, const struct piece *content, cons
 	return p;
 }
 
-void piece_release(const void *bytes, size_t len, void *piece)
+void piece_release(const void *, size_t, void *piece)
 {
 	struct piece *p = piece;
 	bool is_last;
 
-	(void)bytes;
-	(void)len;
 	if (p == NULL)
 		return;
 	pthread_mutex_lock(&p->cache->mutex);

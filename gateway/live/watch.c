@@ -243,7 +243,7 @@ static void watch_free(struct live *l)
 	free(w);
 }
 
-void watch_on_request(void *arg, struct http_request *http)
+void watch_on_request(void *, struct http_request *http)
 {
 	static const struct live_kind kind = {.counted_as = FRONT_WATCHES,
 					      .poll = poll_watch,
@@ -257,7 +257,6 @@ void watch_on_request(void *arg, struct http_request *http)
 	struct live_options options;
 	enum query_code code;
 
-	(void)arg;
 	if (w == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;

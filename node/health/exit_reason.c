@@ -141,13 +141,12 @@ static bool put_log(const struct line *why)
 }
 
 /* The process dies as it would have without us, with a core file where they are wanted. */
-static void on_crash(int number, siginfo_t *info, void *context)
+static void on_crash(int number, siginfo_t *info, void *)
 {
 	bool by_itself = info->si_code > 0 || (info->si_code == SI_TKILL && info->si_pid == getpid());
 	const char *sql = by_itself ? crash_list_note() : NULL;
 	struct line why = {.len = 0};
 
-	(void)context;
 	if (sql != NULL) {
 		put(&why, "crashed on a statement that every node refuses from now on: ");
 		put(&why, sql);

@@ -25,9 +25,8 @@
 #include "node/tokens.h"
 #include "partition/entry_points.h"
 
-static void on_query(void *arg, struct http_request *req)
+static void on_query(void *, struct http_request *req)
 {
-	(void)arg;
 	frontend_on_query(req);
 }
 
@@ -38,20 +37,18 @@ static void on_changes(void *arg, struct http_request *req)
 	follow_start(env->feed_pieces, req);
 }
 
-static void on_health(void *arg, struct http_request *req)
+static void on_health(void *, struct http_request *req)
 {
 	struct buf body = {0};
 
-	(void)arg;
 	buf_puts(&body, "{\"status\":\"ok\"}\n");
 	http_reply(req, 200, "application/json", &body);
 }
 
-static void on_version(void *arg, struct http_request *req)
+static void on_version(void *, struct http_request *req)
 {
 	struct buf body = {0};
 
-	(void)arg;
 	buf_puts(&body, "grizzly " PACKAGE_VERSION);
 	http_reply(req, 200, "text/plain", &body);
 }
@@ -178,10 +175,8 @@ static enum db_err worker_start(void *arg, struct http_worker *worker, void **da
 	return err;
 }
 
-static void worker_stop(void *arg, struct http_worker *worker, void *data)
+static void worker_stop(void *, struct http_worker *, void *data)
 {
-	(void)arg;
-	(void)worker;
 	front_worker_free(data);
 }
 

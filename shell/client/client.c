@@ -122,10 +122,8 @@ static bool empty_file(FILE *file)
 	return fseeko(file, 0, SEEK_SET) == 0 && (fileno(file) < 0 || ftruncate(fileno(file), 0) == 0);
 }
 
-static bool note_row(void *has_row, const struct query_value *values, size_t count)
+static bool note_row(void *has_row, const struct query_value *, size_t)
 {
-	(void)values;
-	(void)count;
 	*(bool *)has_row = true;
 	return true;
 }

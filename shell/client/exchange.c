@@ -65,9 +65,8 @@ static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 }
 
 /* A node that is not ready for another reason, such as low disk space, still answers reads. */
-static bool stop_at_no_master(struct exchange *x, const void *bytes, size_t len)
+static bool stop_at_no_master(struct exchange *, const void *bytes, size_t len)
 {
-	(void)x;
 	return memmem(bytes, len, "NO_MASTER", strlen("NO_MASTER")) == NULL;
 }
 

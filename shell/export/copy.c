@@ -209,11 +209,10 @@ static bool run_to_rows(struct copy *c, size_t column_count)
 	return false;
 }
 
-static bool on_table_columns(void *arg, const char *const *names, size_t count)
+static bool on_table_columns(void *arg, const char *const *, size_t count)
 {
 	struct copy *c = arg;
 
-	(void)names;
 	return !c->has_begun || run_to_rows(c, count);
 }
 

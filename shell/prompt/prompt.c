@@ -101,12 +101,11 @@ static bool read_paste(struct buf *text)
 	return false;
 }
 
-static unsigned char on_paste(EditLine *editor, int key)
+static unsigned char on_paste(EditLine *editor, int)
 {
 	const char *refusal = NULL;
 	struct buf text = {0};
 
-	(void)key;
 	if (read_paste(&text) && text.len > 0) {
 		if (!screen_is_text((const char *)text.data, text.len))
 			refusal = "is not UTF-8";
@@ -166,7 +165,7 @@ static bool is_input_waiting(void)
 	return poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0;
 }
 
-static unsigned char on_tab(EditLine *editor, int key)
+static unsigned char on_tab(EditLine *editor, int)
 {
 	struct prompt *p = prompt_of(editor);
 	const LineInfo *line = el_line(editor);
@@ -176,7 +175,6 @@ static unsigned char on_tab(EditLine *editor, int key)
 	struct buf text = {0};
 	unsigned char result;
 
-	(void)key;
 	if (strspn(line->buffer, " \t") >= cursor)
 		return el_insertstr(editor, "\t") == 0 ? CC_REFRESH : CC_ERROR;
 	buf_put(&text, before->data, before->len);

@@ -160,13 +160,12 @@ static enum db_err run_editor(const struct buf *before, struct buf *after, struc
 	return err;
 }
 
-static enum shell_status edit(struct session *s, const struct command_line *line)
+static enum shell_status edit(struct session *s, const struct command_line *)
 {
 	struct buf edited = {0};
 	struct errmsg em = {0};
 	enum shell_status status;
 
-	(void)line;
 	if (run_editor(&s->last_statement, &edited, &em) != DB_OK)
 		status = session_report(s, SHELL_FAILED, "%s", em.text);
 	else if (edited.len == 0 ||
@@ -185,16 +184,14 @@ static enum shell_status run_program(struct session *s, const struct command_lin
 	return system(line->rest) == 0 ? SHELL_OK : session_report(s, SHELL_FAILED, "the command failed");
 }
 
-static enum shell_status quit(struct session *s, const struct command_line *line)
+static enum shell_status quit(struct session *s, const struct command_line *)
 {
-	(void)line;
 	s->quit = true;
 	return SHELL_OK;
 }
 
-static enum shell_status help(struct session *s, const struct command_line *line)
+static enum shell_status help(struct session *, const struct command_line *line)
 {
-	(void)s;
 	for (const struct command *c = commands; c->name != NULL; c++)
 		if (c->help != NULL && strstr(c->name, line->rest) != NULL)
 			printf("%s %-*s %s\n", c->name, 25 - (int)strlen(c->name), c->arguments, c->help);

@@ -93,11 +93,10 @@ static enum shell_status show_objects(struct session *s, const char *path, const
 	return display_end(&s->display);
 }
 
-enum shell_status inspect_status(struct session *s, const struct command_line *line)
+enum shell_status inspect_status(struct session *s, const struct command_line *)
 {
 	static const char *const keys[] = {"id", "http", "role", "state", "member", "applied_lsn", "lag_ms"};
 
-	(void)line;
 	return show_objects(s, "/cluster", "nodes", keys, sizeof(keys) / sizeof(keys[0]));
 }
 

@@ -20,10 +20,8 @@ bool local_schema_lacks_function(sqlite3 *db, char name[LOCAL_SCHEMA_NAME_SIZE])
 	       sqlite3_errmsg(db)[len] == '\0';
 }
 
-static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)
+static void refuse(sqlite3_context *context, int, sqlite3_value **)
 {
-	(void)argc;
-	(void)argv;
 	sqlite3_result_error(context, "the function is missing", -1);
 }
 

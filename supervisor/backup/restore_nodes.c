@@ -23,9 +23,8 @@ static enum db_err put_piece(void *arg, uint32_t first_pgno, const uint8_t *page
 	return snapshot_target_write(arg, first_pgno, pages, (size_t)count * WAL_PAGE_SIZE, em);
 }
 
-static enum db_err accept_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+static enum db_err accept_piece(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *)
 {
-	(void)em;
 	snapshot_target_accept(arg, first_pgno, pages, count);
 	return DB_OK;
 }

@@ -72,11 +72,10 @@ enum db_err restore_source_pages(const struct restore_source *s, restore_pages_f
 	return err;
 }
 
-static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *em)
+static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *pages, uint32_t count, struct errmsg *)
 {
 	uint64_t *checksum = arg;
 
-	(void)em;
 	*checksum ^= checksum_pages(first_pgno, pages, count);
 	return DB_OK;
 }

@@ -33,19 +33,17 @@ void sqlite_file_close(struct sqlite_file *f)
 	*f = (struct sqlite_file){0};
 }
 
-static int compare_bytes(void *arg, int a_len, const void *a, int b_len, const void *b)
+static int compare_bytes(void *, int a_len, const void *a, int b_len, const void *b)
 {
 	int order = memcmp(a, b, (size_t)(a_len < b_len ? a_len : b_len));
 
-	(void)arg;
 	return order != 0 ? order : a_len - b_len;
 }
 
 /* Programs define collations of their own. SQLite must know all of them before it checks a file, though a quick check
  * does not use them. */
-static void stand_in(void *arg, sqlite3 *db, int encoding, const char *collation)
+static void stand_in(void *, sqlite3 *db, int encoding, const char *collation)
 {
-	(void)arg;
 	sqlite3_create_collation(db, collation, encoding, NULL, compare_bytes); /* if it fails so does the check */
 }
 

@@ -231,13 +231,12 @@ void election_master_lost(struct cluster *c, uint64_t now_ms, const char *why)
 
 /* ---- answers */
 
-void election_on_promise(struct cluster *c, unsigned n, uint64_t now_ms)
+void election_on_promise(struct cluster *c, unsigned n, uint64_t)
 {
 	struct member *m = &c->members[n];
 	const struct wire_node_status *s = &m->status;
 	char why[CLUSTER_TEXT_MAX];
 
-	(void)now_ms;
 	if (s->accepted && s->promised_term == c->term && s->role == WIRE_ROLE_REPLICA) {
 		m->promised = c->phase == PHASE_ELECTING;
 		m->refused = false;

@@ -360,9 +360,8 @@ static enum exit_code run_in_background(const struct run_options *o)
 	return code == EXIT_OK && o->join != NULL ? join_await_vote(o->data_dir) : code;
 }
 
-static void end_at_once(int sig)
+static void end_at_once(int)
 {
-	(void)sig;
 	_exit(EXIT_OK);
 }
 

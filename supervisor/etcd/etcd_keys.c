@@ -159,14 +159,13 @@ struct listing {
 	unsigned master_keys; /* of the MASTER_KEYS that write_master() writes */
 };
 
-static void note_key(void *arg, const char *key, const struct json *value)
+static void note_key(void *arg, const char *key, const struct json *)
 {
 	static const char *const names[MASTER_KEYS] = {"term", "master", "master_host", "members"};
 	struct listing *l = arg;
 	const char *name = key + strnlen(key, l->prefix_len);
 	unsigned n, number = strncmp(name, "hosts/", 6) == 0 ? seats_parse_id(name + 6, "") : 0;
 
-	(void)value;
 	if (seats_find(l->members, number) != NULL)
 		l->nodes |= 1u << members_seat(number);
 	for (n = 0; n < MASTER_KEYS; n++)

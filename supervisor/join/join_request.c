@@ -119,13 +119,11 @@ void join_request_send(struct join_request *j, const char *endpoint, unsigned ol
 }
 
 /* Always offers our certificate: whether the cluster asks clients for one is not known yet. */
-static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
+static void tls_of(const void *arg, const char *, bool, struct client_tls *tls)
 {
 	const struct join_request *j = arg;
 	const struct cluster_config *config = j->options.config;
 
-	(void)address;
-	(void)member;
 	client_tls_own(tls, config);
 	tls->cluster_id = j->has_cluster_id ? j->cluster_id : NULL;
 	tls->cert_file = config->tls.cert_file;

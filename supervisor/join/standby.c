@@ -115,13 +115,12 @@ static void stop(void *arg)
 }
 
 /* The start that follows the join loads everything again, so a setting that was removed keeps its value until then. */
-static void on_files_changed(void *arg, bool new_tls)
+static void on_files_changed(void *arg, bool)
 {
 	struct standby *s = arg;
 	struct cluster_config fresh = *s->config;
 	struct errmsg em = {0};
 
-	(void)new_tls;
 	if (config_load_overridden(&fresh, NULL, s->config->settings_path, &em) == DB_OK &&
 	    config_save_overrides(&fresh, &em) == DB_OK)
 		config_apply(s->config, &fresh);
@@ -317,10 +316,8 @@ static void run_job(void *arg)
 	wake_up(j->done_fd);
 }
 
-static void on_job_done(evutil_socket_t fd, short what, void *arg)
+static void on_job_done(evutil_socket_t, short, void *arg)
 {
-	(void)fd;
-	(void)what;
 	event_base_loopbreak(arg);
 }
 

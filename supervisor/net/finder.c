@@ -51,11 +51,10 @@ static void end_lookup(struct known_host *h)
 	h->lookup = NULL;
 }
 
-static void on_result(evutil_socket_t fd, short what, void *arg)
+static void on_result(evutil_socket_t fd, short, void *arg)
 {
 	struct known_host *h = arg;
 
-	(void)what;
 	if (recv(fd, &h->dns, sizeof(h->dns), 0) != (ssize_t)sizeof(h->dns))
 		memset(&h->dns, 0, sizeof(h->dns));
 	end_lookup(h);

@@ -1,12 +1,10 @@
 /* loop_event.c - see loop_event.h. */
 #include "supervisor/process/loop_event.h"
 
-static void on_event(evutil_socket_t fd, short what, void *arg)
+static void on_event(evutil_socket_t, short, void *arg)
 {
 	const struct loop_event *e = arg;
 
-	(void)fd;
-	(void)what;
 	e->run(e->arg);
 }
 
