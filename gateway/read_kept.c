@@ -7,7 +7,6 @@
 #include <xxhash.h>
 
 #include "common/base/container.h"
-#include "engine/query/conn.h"
 #include "gateway/destinations.h"
 #include "gateway/rights.h"
 

@@ -10,7 +10,6 @@
 #include "common/sql/statement_kind.h"
 #include "engine/query/feed/past.h"
 #include "engine/query/idempotency/keys.h"
-#include "engine/query/result_shape.h"
 #include "engine/query/typed_rows.h"
 #include "engine/transaction/effects.h"
 #include "gateway/front_request.h"

@@ -5,7 +5,6 @@
 #include "common/base/clock.h"
 #include "common/base/time_text.h"
 #include "common/json/json.h"
-#include "engine/query/conn.h"
 #include "engine/query/feed/feed_state.h"
 #include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"

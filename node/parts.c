@@ -23,7 +23,6 @@
 #include "common/wire/mesh.h"
 #include "engine/query/functions/guard.h"
 #include "engine/query/functions/rowid_counters.h"
-#include "gateway/destinations.h"
 #include "gateway/frontend.h"
 #include "gateway/live/pieces.h"
 #include "node/backup/archiver.h"

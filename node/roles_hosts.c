@@ -1,5 +1,4 @@
 /* roles_hosts.c - what the roles do in addition when the cluster has several hosts; see roles.h. */
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "common/client/remote_access.h"

@@ -21,7 +21,6 @@
 #include "common/http/server.h"
 #include "common/wire/mesh.h"
 #include "common/wire/tunnel.h"
-#include "gateway/frontend.h"
 #include "node/env.h"
 #include "node/sinks/sinks.h"
 #include "node/tokens.h"

@@ -2,8 +2,6 @@
 #include "node/sockets.h"
 
 #include <errno.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 #include "common/base/log.h"
 #include "common/client/own_addresses.h"

@@ -2,7 +2,6 @@
 #include "node/tokens.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

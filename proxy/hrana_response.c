@@ -18,7 +18,6 @@
 #include "proxy/replay.h"
 #include "proxy/rules/as_cursor.h"
 #include "proxy/rules/refusal.h"
-#include "proxy/rules/relay_rules.h"
 
 #define RESULT_DIFFERS "the response broke off in a failover, and its first rows had changed when it was repeated"
 

@@ -2,7 +2,6 @@
 #include "shell/options.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -2,7 +2,6 @@
 #include "common/api/activity.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>

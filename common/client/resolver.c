@@ -5,7 +5,6 @@
 #include <glob.h>
 #include <pthread.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/thread.h"
 #include "common/file/textfile.h"

@@ -5,7 +5,6 @@
 
 #include "common/sql/call_walk.h"
 #include "engine/transaction/key_decider.h"
-#include "engine/transaction/keyed_run.h"
 #include "engine/transaction/step_results.h"
 
 /* ---- the outcome */

@@ -14,7 +14,6 @@
 #include "common/file/copy_mark.h"
 #include "common/sql/cursor.h"
 #include "common/store/store.h"
-#include "engine/query/extensions.h"
 #include "engine/query/schema_conn.h"
 
 #define BATCH_TIMEOUT_MS 30000u

@@ -2,7 +2,6 @@
 #include "node/sinks/sink_rules.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 

@@ -2,7 +2,6 @@
 #include "shell/export/export_rows.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <sys/param.h>
 
 #include "common/base/text.h"

@@ -2,7 +2,6 @@
 #include "supervisor/backup/restore_nodes.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/config/bind.h"
 #include "common/config/service_dir.h"
 #include "common/file/dirs.h"
 #include "supervisor/commands/commands.h"

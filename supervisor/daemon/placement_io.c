@@ -1,7 +1,6 @@
 /* placement_io.c - see placement_io.h. */
 #include "supervisor/daemon/placement_io.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/base/clock.h"

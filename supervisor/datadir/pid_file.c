@@ -1,7 +1,6 @@
 /* pid_file.c - see pid_file.h. */
 #include "supervisor/datadir/pid_file.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/config/seats.h"

@@ -13,7 +13,6 @@
 #include "common/config/seats.h"
 #include "common/file/dirs.h"
 #include "common/file/slotfile.h"
-#include "common/wal/commit_mark.h"
 #include "supervisor/datadir/datadir.h"
 
 #define LEDGER_VERSION 1u

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/datadir/term_file.h"
 
 bool single_host_is_here(void)
 {

@@ -1,8 +1,6 @@
 /* timeline.c - see timeline.h. */
 #include "supervisor/datadir/timeline.h"
 
-#include <stdio.h>
-
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"

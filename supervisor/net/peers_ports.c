@@ -4,7 +4,6 @@
  * A firewall keeps the connections that exist, and some ports are first used after an election. So the links in use say
  * nothing about them. A thread runs each batch of probes; everything else runs on the loop thread.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
