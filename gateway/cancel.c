@@ -26,19 +26,10 @@ static uint64_t read_key(struct http_request *http)
 
 void frontend_on_cancel(void *, struct http_request *http)
 {
-	struct front_request *req = calloc(1, sizeof(*req));
-	struct query_request *query = calloc(1, sizeof(*query));
+	struct front_request *req = front_request_create(sizeof(*req), REQUEST_CANCEL, http, 0);
 
-	if (req == NULL || query == NULL) {
-		free(req);
-		free(query);
-		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
-		return;
-	}
-	query->role = http_request_limited_role(http);
-	*req = (struct front_request){.kind = REQUEST_CANCEL, .query = query};
-	front_request_init(req, http, 0);
-	front_request_dispatch(req);
+	if (req != NULL)
+		front_request_dispatch(req);
 }
 
 void cancel_by_key(struct front_request *req)

@@ -78,33 +78,25 @@ struct load_request {
 	struct query_load load;
 };
 
-static enum query_code start(struct http_request *http, const struct query_load *load, struct query_error *error)
+static void start(struct http_request *http, const struct query_load *load)
 {
 	static const struct query_statement listed = {.sql = "POST /db/load", .sql_len = sizeof("POST /db/load") - 1};
-	struct load_request *l = calloc(1, sizeof(*l));
-	struct query_request *query = calloc(1, sizeof(*query));
+	struct load_request *l = front_request_create(sizeof(*l), REQUEST_LOAD, http, UINT64_MAX);
 
-	if (l == NULL || query == NULL) {
-		free(l);
-		free(query);
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	}
-	query->role = http_request_limited_role(http);
-	strcpy(query->trace_id, http_request_id(http));
+	if (l == NULL)
+		return;
 	l->load = *load;
-	l->req = (struct front_request){.kind = REQUEST_LOAD, .query = query, .load = &l->load};
-	front_request_init(&l->req, http, UINT64_MAX);
+	l->req.load = &l->load;
 	front_request_begin_activity(&l->req);
-	activity_set_sql(query->activity, &listed, 1);
-	l->load.cancelled = &query->activity->cancelled;
+	activity_set_sql(l->req.query->activity, &listed, 1);
+	l->load.cancelled = &l->req.query->activity->cancelled;
 	front_request_dispatch(&l->req);
-	return QUERY_OK;
 }
 
 void frontend_on_load(struct http_request *http, bool must_be_file)
 {
 	struct query_load load = {0};
-	struct query_error error;
+	struct query_error error = {0};
 
 	load.bytes = http_request_upload(http, &load.len);
 	if (load.bytes == NULL)
@@ -114,7 +106,8 @@ void frontend_on_load(struct http_request *http, bool must_be_file)
 				IDEMPOTENCY_KEY_HEADER " works only for pipelines; remove it");
 	else if (must_be_file && !query_load_is_file(&load))
 		query_error_set(&error, QUERY_BAD_REQUEST, "invalid SQLite data");
-	else if (start(http, &load, &error) == QUERY_OK)
-		return;
-	reply(http, &load, &error);
+	if (error.code == QUERY_OK)
+		start(http, &load);
+	else
+		reply(http, &load, &error);
 }

@@ -37,23 +37,15 @@ static void start(struct http_request *http, const struct json *body)
 {
 	static const struct query_statement listed = {.sql = LISTED_AS, .sql_len = sizeof(LISTED_AS) - 1};
 	const int64_t timeout_ms = json_get_int(body, "timeout_ms");
-	struct revoke_request *r = calloc(1, sizeof(*r));
-	struct query_request *query = calloc(1, sizeof(*query));
+	struct revoke_request *r =
+	    front_request_create(sizeof(*r), REQUEST_REVOKE, http, timeout_ms > 0 ? (uint64_t)timeout_ms : 0);
 
-	if (r == NULL || query == NULL) {
-		free(r);
-		free(query);
-		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+	if (r == NULL)
 		return;
-	}
-	query->role = http_request_limited_role(http);
-	query->request_id = r->id;
-	query->fingerprint = receipts_revoked_fingerprint;
-	strcpy(query->trace_id, http_request_id(http));
-	r->req = (struct front_request){.kind = REQUEST_REVOKE, .query = query};
-	front_request_init(&r->req, http, timeout_ms > 0 ? (uint64_t)timeout_ms : 0);
+	r->req.query->request_id = r->id;
+	r->req.query->fingerprint = receipts_revoked_fingerprint;
 	front_request_begin_activity(&r->req);
-	activity_set_sql(query->activity, &listed, 1);
+	activity_set_sql(r->req.query->activity, &listed, 1);
 	if (read_id(r, body))
 		front_request_dispatch(&r->req);
 	else
