@@ -131,7 +131,7 @@ bool read_kept_takes(struct front_request *req, enum route route)
 	req->snapshot = kept_snapshots_borrow(req->worker->frontend->snapshots, &demand);
 	if (req->snapshot == NULL)
 		return false;
-	if (rights_check_request_at(req->http, req->query, &req->snapshot->hold, &error) != QUERY_OK) {
+	if (rights_check_request(req->http, req->query, &req->snapshot->hold, &error) != QUERY_OK) {
 		front_request_deny(req, &error);
 		return true;
 	}

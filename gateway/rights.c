@@ -39,7 +39,7 @@ static struct rights_check check_of(const struct http_request *http, const struc
 	return (struct rights_check){.role = role,
 				     .conn = w->conn,
 				     .cache = &w->rights,
-				     .snapshot = snapshot->is_held ? snapshot : NULL,
+				     .snapshot = snapshot != NULL && snapshot->is_held ? snapshot : NULL,
 				     .visible_lsn = store_visible_lsn(w->frontend->options.store)};
 }
 
@@ -72,15 +72,7 @@ void rights_rewrite_request(const struct http_request *http, struct query_reques
 }
 
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
-				     struct query_error *error)
-{
-	static const struct store_hold none;
-
-	return rights_check_request_at(http, query, &none, error);
-}
-
-enum query_code rights_check_request_at(struct http_request *http, const struct query_request *query,
-					const struct store_hold *snapshot, struct query_error *error)
+				     const struct store_hold *snapshot, struct query_error *error)
 {
 	const struct table_role *role;
 	struct table_roles *roles;
@@ -141,15 +133,14 @@ static enum query_code add_request_barriers(struct rights_check check, struct qu
 
 enum query_code rights_admit_request(struct http_request *http, struct query_request *query, struct query_error *error)
 {
-	static const struct store_hold none;
 	const struct table_role *role;
 	struct table_roles *roles;
 	enum query_code code = rights_find_role(http, &roles, &role, error);
 
 	if (role != NULL)
-		code = check_texts(check_of(http, role, &none), query, error);
+		code = check_texts(check_of(http, role, NULL), query, error);
 	if (code == QUERY_OK && (role != NULL || http_request_header(http, VIEW_BARRIERS_HEADER) != NULL))
-		code = add_request_barriers(check_of(http, role, &none), query, error);
+		code = add_request_barriers(check_of(http, role, NULL), query, error);
 	table_roles_release(roles);
 	return code;
 }

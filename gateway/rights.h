@@ -14,14 +14,11 @@
 
 /* Rewrites the PRAGMAs of gateway/unused_switch.h. rights_check_pipeline() does that too. */
 void rights_rewrite_request(const struct http_request *http, struct query_request *query);
-/* Allows all statements of the request, or none. */
+/* Allows all statements of the request, or none. It reads the snapshot if that is held; it may be NULL. */
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
-				     struct query_error *error);
+				     const struct store_hold *snapshot, struct query_error *error);
 /* The same, and then gives the statements the barriers of engine/rights/view_barrier.h. Nothing may be running them. */
 enum query_code rights_admit_request(struct http_request *http, struct query_request *query, struct query_error *error);
-/* Checks a request that reads this snapshot, if it is held. */
-enum query_code rights_check_request_at(struct http_request *http, const struct query_request *query,
-					const struct store_hold *snapshot, struct query_error *error);
 /* Gives each step a refusal or its barriers. Its stored SQL must have been looked up. Returns an error only if the
  * check itself has failed. snapshot is the stream's, and need not be held. */
 enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, const struct store_hold *snapshot,

@@ -163,7 +163,7 @@ static void end_run(struct watch *w)
 
 static enum query_code check_rights(struct live *l, struct query_error *error)
 {
-	return rights_check_request(l->http, l->query, error);
+	return rights_check_request(l->http, l->query, NULL, error);
 }
 
 static void start_run(struct watch *w)
