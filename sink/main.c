@@ -45,26 +45,24 @@ static void parse_arguments(struct sink *s, int argc, char **argv)
 	    {"ack-url", required_argument, NULL, 'a'},    {"options-file", required_argument, NULL, 'o'},
 	    {"timeout-ms", required_argument, NULL, 'm'}, {"help", no_argument, NULL, 'h'},
 	    {"version", no_argument, NULL, 'V'},          {0}};
+	const char **const values[] = {['t'] = &s->options.token_file,
+				       ['c'] = &s->options.ca_file,
+				       ['a'] = &s->options.ack_url,
+				       ['o'] = &s->options.options_file};
 	int64_t ms = TIMEOUT_MS;
 	int c;
 
 	while ((c = getopt_long(argc, argv, "h", known, NULL)) != -1) {
-		if (c == 't') {
-			s->options.token_file = optarg;
-		} else if (c == 'c') {
-			s->options.ca_file = optarg;
-		} else if (c == 'a') {
-			s->options.ack_url = optarg;
-		} else if (c == 'o') {
-			s->options.options_file = optarg;
-		} else if (c == 'm') {
+		if (c == 'm') {
 			if (!json_parse_int(optarg, strlen(optarg), &ms) || ms < 1 || ms > TIMEOUT_MS_MAX)
 				errx(EXIT_CODE_CONFIG, "--timeout-ms expects a number from 1 to %d", TIMEOUT_MS_MAX);
 		} else if (c == 'h' || c == 'V') {
 			fputs(c == 'h' ? usage : "grizzly-sink " PACKAGE_VERSION "\n", stdout);
 			exit(EXIT_CODE_DONE);
-		} else {
+		} else if (c == '?') {
 			errx(EXIT_CODE_CONFIG, "try --help");
+		} else {
+			*values[c] = optarg;
 		}
 	}
 	s->options.timeout_ms = (uint64_t)ms;

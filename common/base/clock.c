@@ -1,13 +1,14 @@
-/* clock.c - see clock.h. clock_gettime() cannot fail with these clocks on Linux. */
+/* clock.c - see clock.h. On Linux, clock_gettime() fails only for a thread that has ended. */
 #include "common/base/clock.h"
 
 #include <time.h>
 
-static uint64_t clock_us(clockid_t id)
+uint64_t clock_us(clockid_t id)
 {
 	struct timespec ts;
 
-	clock_gettime(id, &ts);
+	if (clock_gettime(id, &ts) != 0)
+		return 0;
 	return (uint64_t)ts.tv_sec * 1000000u + (uint64_t)ts.tv_nsec / 1000u;
 }
 

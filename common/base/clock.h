@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+uint64_t clock_us(clockid_t id); /* 0: it is the CPU clock of a thread that has ended */
 uint64_t clock_mono_us(void); /* CLOCK_MONOTONIC in microseconds */
 uint64_t clock_mono_ms(void); /* CLOCK_MONOTONIC in milliseconds */
 uint64_t clock_boot_us(void); /* CLOCK_BOOTTIME, for leases: it also runs while the host is suspended */

@@ -153,10 +153,7 @@ void thread_detach(struct thread *t)
 
 uint64_t thread_cpu_us(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+	return clock_us(CLOCK_THREAD_CPUTIME_ID);
 }
 
 uint64_t thread_cpu_estimate_us(void)

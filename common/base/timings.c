@@ -18,7 +18,7 @@ void histogram_add(struct histogram *h, const struct histogram_scale *scale, uin
 	atomic_fetch_add_explicit(&h->sum, value * times, memory_order_relaxed);
 }
 
-void histogram_collect(struct histogram *sum, const struct histogram *h)
+static void histogram_collect(struct histogram *sum, const struct histogram *h)
 {
 	size_t i;
 

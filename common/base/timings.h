@@ -31,8 +31,6 @@ struct histogram {
 
 /* Counts value, times times. Any thread. */
 void histogram_add(struct histogram *h, const struct histogram_scale *scale, uint64_t value, uint64_t times);
-/* sum += h; sum is the caller's alone. */
-void histogram_collect(struct histogram *sum, const struct histogram *h);
 
 /* kind and stage of each, as they are shown. */
 #define TIMINGS(X)                                                                                                     \

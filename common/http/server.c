@@ -185,11 +185,9 @@ void http_server_free(struct http_server *s)
 uint64_t http_server_cpu_us(const struct http_server *s)
 {
 	uint64_t us = 0;
-	struct timespec t;
 
 	for (unsigned i = 0; i < s->worker_count; i++)
-		if (clock_gettime(s->workers[i].cpu_clock, &t) == 0)
-			us += (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+		us += clock_us(s->workers[i].cpu_clock);
 	return us;
 }
 

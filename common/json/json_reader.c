@@ -53,8 +53,7 @@ static void count_place(struct json_error *e, const char *text, size_t at)
 }
 
 /* Returns false, as the functions below do. */
-static bool fail(struct json_reader *r, const char *at, const char *fmt, ...) PRINTF_LIKE(3, 4);
-static bool fail(struct json_reader *r, const char *at, const char *fmt, ...)
+static bool PRINTF_LIKE(3, 4) fail(struct json_reader *r, const char *at, const char *fmt, ...)
 {
 	char text[sizeof(r->error.text)];
 	va_list args;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/hex.h"
+#include "common/json/number.h"
 #include "common/wire/exit_code.h"
 #include "common/base/log.h"
 #include "engine/query/crash_list.h"
@@ -41,15 +42,10 @@ static void put(struct line *l, const char *s)
 
 static void put_number(struct line *l, uint64_t n)
 {
-	char digits[21];
-	size_t i = sizeof(digits) - 1;
+	char digits[NUMBER_TEXT_MAX];
 
-	digits[i] = '\0';
-	do {
-		digits[--i] = (char)('0' + n % 10);
-		n /= 10;
-	} while (n > 0);
-	put(l, digits + i);
+	digits[number_put_uint(digits, n)] = '\0';
+	put(l, digits);
 }
 
 /* False: it could not be written; there is nobody left to tell. */
