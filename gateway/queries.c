@@ -85,15 +85,13 @@ static void reply_to_node(struct inquiry *q)
 static void reply_to_cancel(struct inquiry *q, const char *warning)
 {
 	struct query_error outcome;
-	char by[AUDIT_BY_MAX];
 
 	if (q->result <= CANCEL_PENDING && warning[0] != '\0')
 		query_error_set(&outcome, QUERY_REMOTE_ERROR, "the query may still be running: %s", warning);
 	else
 		query_error_set(&outcome, outcomes[q->result].code, "%s", outcomes[q->result].message);
-	http_request_put_client(q->req->http, by, sizeof(by));
-	audit_write(q->req->worker->frontend->options.node_id, "cancel query", q->statement.query_id, by,
-		    outcome.code == QUERY_OK ? "ok" : outcome.message);
+	http_request_audit_action(q->req->http, "cancel query", q->statement.query_id,
+				  outcome.code == QUERY_OK ? "ok" : outcome.message);
 	if (outcome.code == QUERY_OK)
 		show_message(q->req, outcome.message);
 	else
@@ -109,11 +107,7 @@ static void reply_with_rows(struct inquiry *q, const char *select, const char *w
 
 static void reply_to_reset(struct inquiry *q, const char *warning)
 {
-	char by[AUDIT_BY_MAX];
-
-	http_request_put_client(q->req->http, by, sizeof(by));
-	audit_write(q->req->worker->frontend->options.node_id, "reset statements", "", by,
-		    warning[0] == '\0' ? "ok" : warning);
+	http_request_audit_action(q->req->http, "reset statements", "", warning[0] == '\0' ? "ok" : warning);
 	if (warning[0] == '\0')
 		show_message(q->req, "the statement statistics were reset");
 	else

@@ -11,7 +11,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/feed/sink_table.h"
-#include "common/file/audit.h"
 #include "engine/query/result_list.h"
 #include "engine/transaction/turn.h"
 #include "federation/reads/reads.h"
@@ -31,16 +30,6 @@ static void write_free(struct write *w)
 	free(w->sink);
 	buf_fini(&w->job.answer);
 	free(w);
-}
-
-static void audit(const struct write *w, const char *action, const char *object)
-{
-	const struct query_error *error = &w->job.error;
-	char by[AUDIT_BY_MAX];
-
-	http_request_put_client(w->req->http, by, sizeof(by));
-	audit_write(frontend_get_options(w->req->worker->frontend)->node_id, action, object, by,
-		    error->code == QUERY_OK ? "ok" : error->message);
 }
 
 static void end_json(const struct front_request *req, struct write *w)
@@ -100,12 +89,14 @@ static void on_written(struct http_task *task)
 {
 	struct write *w = CONTAINER_OF(task, struct write, task);
 	struct front_request *req = w->req;
+	const char *outcome = w->job.error.code == QUERY_OK ? "ok" : w->job.error.message;
 
 	front_request_speaks(req);
 	if (w->job.feed != FEED_SWITCH_NONE && (w->job.outcome != WRITE_MOVED || w->job.error.code != QUERY_OK))
-		audit(w, w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "");
+		http_request_audit_action(req->http, w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "",
+					  outcome);
 	if (w->sink != NULL && w->job.outcome != WRITE_MOVED)
-		audit(w, "remove sink", w->sink);
+		http_request_audit_action(req->http, "remove sink", w->sink, outcome);
 	claimant_release(&req->claimant);
 	switch (w->job.outcome) {
 	case WRITE_DONE:

@@ -16,10 +16,7 @@
 
 static void on_health(void *, struct http_request *http)
 {
-	struct buf body = {0};
-
-	buf_puts(&body, "{\"status\":\"ok\"}\n");
-	http_reply(http, 200, "application/json", &body);
+	http_reply_text(http, "application/json", "{\"status\":\"ok\"}\n");
 }
 
 static void on_ready(void *arg, struct http_request *http)

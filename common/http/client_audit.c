@@ -1,4 +1,5 @@
 /* client_audit.c - see server.h: names a request's client, and audits requests without an activity. */
+#include "common/file/audit.h"
 #include "common/http/internal.h"
 
 #include <stdio.h>
@@ -30,6 +31,15 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 		snprintf(out, size, "token \"%s\" from %s", req->token_name, from);
 	else
 		snprintf(out, size, "%s from %s", req->grant.role != AUTH_NONE ? "the first token" : "a client", from);
+}
+
+void http_request_audit_action(const struct http_request *req, const char *action, const char *object,
+			       const char *outcome)
+{
+	char by[AUDIT_BY_MAX];
+
+	http_request_put_client(req, by, sizeof(by));
+	audit_write(req->worker->server->options.name, action, object, by, outcome);
 }
 
 void http_request_find_client_addr(struct http_request *req, bool is_passed_on)

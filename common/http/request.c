@@ -234,6 +234,14 @@ done:
 	buf_fini(body);
 }
 
+void http_reply_text(struct http_request *req, const char *content_type, const char *text)
+{
+	struct buf body = {0};
+
+	buf_puts(&body, text);
+	http_reply(req, 200, content_type, &body);
+}
+
 void http_reply_error(struct http_request *req, const struct query_error *error)
 {
 	struct buf body = {0};

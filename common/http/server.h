@@ -188,6 +188,9 @@ uint16_t http_request_local_port(const struct http_request *req); /* at which it
  * request on sends that text in this header, which counts only from a node of the cluster or of its group. */
 #define CLIENT_HEADER "Grizzly-Client"
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
+/* As audit_write(), for this server and the request's client. */
+void http_request_audit_action(const struct http_request *req, const char *action, const char *object,
+			       const char *outcome);
 /* Applies logging.audit to a request that has no activity. query NULL: it has no SQL. error NULL: it has succeeded. */
 void http_request_audit(const struct http_request *req, const struct query_request *query,
 			const struct query_error *error);
@@ -222,6 +225,7 @@ void http_reply_add_header(struct http_request *req, const char *name, const cha
 void http_request_note_failure(struct http_request *req, enum query_code code);
 /* Each of these ends the request: req must not be used afterwards. body's content is taken (left cleared). */
 void http_reply(struct http_request *req, int status, const char *content_type, struct buf *body);
+void http_reply_text(struct http_request *req, const char *content_type, const char *text); /* with status 200 */
 void http_reply_error(struct http_request *req, const struct query_error *error);
 void http_reply_errorf(struct http_request *req, enum query_code code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* 401, counted as an authentication failure: for a handler that found a wrong token in the body. */

@@ -78,23 +78,18 @@ void libsql_on_protobuf(void *, struct http_request *http)
  * does the message of the refusal reach the program; with the first it is only logged. */
 void libsql_on_sync_probe(void *, struct http_request *http)
 {
-	struct buf body = {0};
-
-	buf_puts(&body, "{\"current_generation\":1}\n");
-	http_reply(http, 200, "application/json", &body);
+	http_reply_text(http, "application/json", "{\"current_generation\":1}\n");
 }
 
 void libsql_on_sync(void *, struct http_request *http)
 {
-	struct buf no_body = {0};
-
 	if (!has_type(http, GRPC_TYPE)) {
 		http_reply_errorf(http, QUERY_NOT_FOUND, NO_SYNC);
 		return;
 	}
 	http_reply_add_header(http, "grpc-status", GRPC_UNIMPLEMENTED);
 	http_reply_add_header(http, "grpc-message", NO_SYNC);
-	http_reply(http, 200, GRPC_TYPE "-web+proto", &no_body);
+	http_reply_text(http, GRPC_TYPE "-web+proto", "");
 }
 
 static enum query_code check_mcp_access(const struct http_request *http, struct query_error *error)

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/file/audit.h"
 #include "common/file/textfile.h"
 #include "config.h"
 #include "console/assets.h"
@@ -39,18 +38,12 @@ static void on_changes(void *arg, struct http_request *req)
 
 static void on_health(void *, struct http_request *req)
 {
-	struct buf body = {0};
-
-	buf_puts(&body, "{\"status\":\"ok\"}\n");
-	http_reply(req, 200, "application/json", &body);
+	http_reply_text(req, "application/json", "{\"status\":\"ok\"}\n");
 }
 
 static void on_version(void *, struct http_request *req)
 {
-	struct buf body = {0};
-
-	buf_puts(&body, "grizzly " PACKAGE_VERSION);
-	http_reply(req, 200, "text/plain", &body);
+	http_reply_text(req, "text/plain", "grizzly " PACKAGE_VERSION);
 }
 
 /* rqlite's name for /ready. With the option noleader it asks only whether the node runs. */
@@ -74,14 +67,6 @@ static void on_status(void *arg, struct http_request *req)
 	http_reply(req, 200, "application/json", &body);
 }
 
-static void audit(const struct node_env *env, const struct http_request *req, const char *action, const char *outcome)
-{
-	char by[AUDIT_BY_MAX];
-
-	http_request_put_client(req, by, sizeof(by));
-	audit_write(env->options.id, action, "", by, outcome);
-}
-
 /* A database that differs from the master's, or lacks what was committed, is nobody's backup. Nor is that of a replica
  * which has just started: it shows its last checkpoint, perhaps nothing, until it has heard of a master.
  *
@@ -103,7 +88,7 @@ static void start_backup(struct node_env *env, struct http_request *req, bool is
 		 (!is_current || env->config.durability == DURABILITY_ASYNC))
 		query_error_set(&error, QUERY_NO_MASTER,
 				"this replica has not caught up with its master since it started");
-	audit(env, req, "backup", error.code == QUERY_OK ? "begun" : error.message);
+	http_request_audit_action(req, "backup", "", error.code == QUERY_OK ? "begun" : error.message);
 	if (error.code == QUERY_OK)
 		backups_on_request(env->backups, req);
 	else
@@ -149,11 +134,11 @@ static void on_backup(void *arg, struct http_request *req)
 		barrier_start(req, on_current, arg);
 }
 
-static void on_load(void *arg, struct http_request *req)
+static void on_load(void *, struct http_request *req)
 {
 	if (redirects(req))
 		return;
-	audit(arg, req, "load", "begun");
+	http_request_audit_action(req, "load", "", "begun");
 	rqlite_on_load(req, strncmp(http_request_path(req), "/boot", strlen("/boot")) == 0);
 }
 
