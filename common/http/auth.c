@@ -21,7 +21,6 @@
 #include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/json/base64.h"
-#include "common/wire/endpoint.h"
 
 #define RETRY_AFTER_S "2"
 
@@ -37,10 +36,14 @@ union http_peer http_peer_of(int fd)
 
 uint16_t http_request_local_port(const struct http_request *req)
 {
+	struct sockaddr_in6 local = {0}; /* an IPv4 address has its port in the same place */
+	socklen_t len = sizeof(local);
+
 	if (req->conn == NULL)
 		return 0;
-	if (req->conn->local_port == 0)
-		req->conn->local_port = endpoint_port(bufferevent_getfd(req->conn->bev));
+	if (req->conn->local_port == 0 &&
+	    getsockname(bufferevent_getfd(req->conn->bev), (struct sockaddr *)&local, &len) == 0)
+		req->conn->local_port = ntohs(local.sin6_port);
 	return req->conn->local_port;
 }
 
