@@ -66,12 +66,12 @@ void gather_found(struct members *m, unsigned count)
 	m->awaited = (uint8_t)count;
 }
 
-/* A node's silence counts only since we know of it. */
+/* A node's silence counts only since we know of it, and not while an idle cluster postpones its heartbeats. */
 static bool has_answered_lately(const struct cluster *c, unsigned n, uint64_t now_ms)
 {
 	uint64_t known_ms = c->agreed.entries[n].state == MEMBERS_LEARNING ? c->change.since_ms : c->begun_ms;
 
-	return now_ms - c->members[n].answered_ms < GATHER_SILENT_MS || now_ms - known_ms < GATHER_SILENT_MS;
+	return now_ms - c->members[n].silent_since_ms < GATHER_SILENT_MS || now_ms - known_ms < GATHER_SILENT_MS;
 }
 
 struct gather_state gather_answer(const struct cluster *c, const char *asker, uint64_t now_ms)

@@ -994,6 +994,22 @@ static void a_name_is_free_when_its_node_has_been_silent_for_a_while(void)
 	UNIT_EQ(gather_answer(s.c, voter_on('d').host, s.now_ms).old_node, 0);
 }
 
+static void a_name_stays_used_between_the_heartbeats_of_an_idle_cluster(void)
+{
+	prepare("abc", 'b');
+	s.options.interval_ms = GATHER_SILENT_MS / 5;
+	begin(2);
+	run(8000);
+	CU_ASSERT(cluster_is_idle(s.c, s.now_ms));
+	for (unsigned ms = 0; ms < 2 * GATHER_SILENT_MS; ms++) {
+		run(1);
+		CU_ASSERT_FATAL(gather_answer(s.c, voter_on('c').host, s.now_ms).name_answers);
+	}
+	s.nodes[2].silent = true;
+	run(4 * GATHER_SILENT_MS);
+	CU_ASSERT(!gather_answer(s.c, voter_on('c').host, s.now_ms).name_answers);
+}
+
 /* Returns whether host c stops to join anew, if it hears of its removal so long after its start. */
 static bool rejoins_after(uint64_t ms, bool has_peers)
 {
@@ -1173,6 +1189,7 @@ static const struct unit_test tests[] = {
     TEST(a_node_that_has_forgotten_is_not_started_again),
     TEST(the_vote_of_the_last_awaited_host_ends_the_founding),
     TEST(a_name_is_free_when_its_node_has_been_silent_for_a_while),
+    TEST(a_name_stays_used_between_the_heartbeats_of_an_idle_cluster),
     TEST(only_a_host_that_was_removed_before_its_start_joins_anew),
     TEST(a_new_node_under_our_name_is_ours_only_after_an_invitation),
     TEST(a_preferred_voter_must_be_fit_for_30_s_without_a_break),
