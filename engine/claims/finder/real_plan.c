@@ -91,9 +91,11 @@ static uint64_t ops_without_sorting(sqlite3_stmt *stmt)
 uint64_t real_plan_measure(struct claim_finder *f, uint64_t ops_max)
 {
 	const struct guard before = f->guard;
-	struct sql_cursor rows = sql_open(f->source->db, "%.*s", (int)f->statement->sql_len, f->statement->sql);
+	struct sql_cursor rows;
 	uint64_t ops = ops_max;
 
+	f->source->authorizer.phase = AUTHORIZER_STEP; /* The SQL is the client's, and pragma_optimize would write. */
+	rows = sql_open(f->source->db, "%.*s", (int)f->statement->sql_len, f->statement->sql);
 	f->guard.ops_max = before.ops + ops_max;
 	bind_parameters(f, &rows, NULL);
 	while (sql_next(&rows))
@@ -101,6 +103,7 @@ uint64_t real_plan_measure(struct claim_finder *f, uint64_t ops_max)
 	if (rows.stmt != NULL && f->guard.stop == GUARD_GO)
 		ops = ops_without_sorting(rows.stmt);
 	sql_close(&rows); /* The statement itself will meet the same error. */
+	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
 	f->guard = before;
 	return MIN(ops, ops_max);
 }

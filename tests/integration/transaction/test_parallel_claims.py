@@ -1,7 +1,7 @@
 """Which rows a statement claims at /parallel/: writes that change its result wait, and others do not."""
 from support.claims import PATIENT, at_once, claim_metric, parallel, waiting
 from support.harness import scenario
-from support.hrana import CLOSE, encode, execute
+from support.hrana import CLOSE, encode, execute, fails
 from support.metrics import metrics
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
@@ -375,6 +375,18 @@ def an_undone_migration_hides_no_later_write(c):
 def finding_claims_leaves_a_statement_its_memory(c):
     sql = "WITH b AS MATERIALIZED (SELECT zeroblob(50000) || value AS v FROM generate_series(1, 1500)) "
     assert parallel(c).run("BEGIN").value(sql + "SELECT count(v) FROM b") == 1500
+
+
+@scenario(replicas=0)
+def measuring_a_read_runs_no_forbidden_pragma(c):
+    """The probe lacks the index and exceeds its first budget, so the finder runs the statement itself."""
+    c.ok("CREATE TABLE t(name); CREATE INDEX by_name ON t(lower(name)); CREATE TABLE other(n);"
+         "INSERT INTO t SELECT value FROM generate_series(1, 5000)")
+    s = parallel(c).run("BEGIN", "INSERT INTO other VALUES (1)")
+    with fails("SQLITE_AUTH", "only as a statement of its own"):
+        s.rows("SELECT name FROM t WHERE lower(name) = 'a' UNION ALL SELECT * FROM pragma_optimize(0x10002)")
+    s.run("COMMIT")
+    assert c.query("SELECT count(*) FROM other").value == 1
 
 
 @scenario(shared=True)
