@@ -73,12 +73,7 @@ static enum query_code control_unguarded(struct query_conn *c, enum conn_control
 
 enum query_code query_savepoint_open(struct query_conn *c, struct query_error *error)
 {
-	const struct counter_values before = counters_get(&c->counters);
-	const enum query_code code = control_unguarded(c, CONN_SAVEPOINT, error);
-
-	if (c->scope.depth > 0) /* Without our savepoint, a full-text table would not have written its buffers yet. */
-		counters_restore(&c->counters, &before);
-	return code;
+	return control_unguarded(c, CONN_SAVEPOINT, error);
 }
 
 enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct query_error *error)
