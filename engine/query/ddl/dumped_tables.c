@@ -43,16 +43,12 @@ const char *dumped_table_values(const char *sql, const char *end)
 	return sql_take(&l, "VALUES") ? sql : NULL;
 }
 
-static bool take_catalog_name(struct sql_lexer *l)
-{
-	for (const char *p = CATALOG_TABLES_SQL; (p = strstr(p, RECEIPTS_PREFIX)) != NULL; p++) {
-		char name[32];
-
-		if (sql_take(l, sqlite3_snprintf(sizeof(name), name, "%.*s", (int)strcspn(p, "( "), p)))
-			return true;
-	}
-	return false;
-}
+/* This text names each table that a backup of any release may have. */
+static const char own_tables[] = CATALOG_TABLES_SQL CATALOG_ADDITIONS_SQL
+    "_grizzly_changes _grizzly_feed _grizzly_former_copies _grizzly_full_text _grizzly_keys _grizzly_libraries "
+    "_grizzly_members _grizzly_merge _grizzly_merged _grizzly_rebuilds _grizzly_receipts _grizzly_sink_filters "
+    "_grizzly_sink_topics _grizzly_sinks _grizzly_statistics _grizzly_statistics_runs _grizzly_statistics_state "
+    "_grizzly_tokens";
 
 static bool take_own_name(struct sql_lexer *l)
 {
@@ -61,13 +57,13 @@ static bool take_own_name(struct sql_lexer *l)
 
 	if (!sql_has_word(t.start, t.end, RECEIPTS_PREFIX))
 		return false;
-	return take_catalog_name(l) || sql_take(l, RECEIPTS_PREFIX "receipts") ||
-	       sql_take(l, RECEIPTS_PREFIX "members") || sql_take(l, RECEIPTS_PREFIX "tokens") ||
-	       sql_take(l, RECEIPTS_PREFIX "feed") || sql_take(l, RECEIPTS_PREFIX "changes") ||
-	       sql_take(l, RECEIPTS_PREFIX "sinks") || sql_take(l, RECEIPTS_PREFIX "rebuilds") ||
-	       sql_take(l, RECEIPTS_PREFIX "libraries") || sql_take(l, RECEIPTS_PREFIX "statistics") ||
-	       sql_take(l, RECEIPTS_PREFIX "statistics_state") || sql_take(l, RECEIPTS_PREFIX "statistics_runs") ||
-	       sql_take(l, RECEIPTS_KEYS_TABLE);
+	for (const char *p = own_tables; (p = strstr(p, RECEIPTS_PREFIX)) != NULL; p++) {
+		char name[32];
+
+		if (sql_take(l, sqlite3_snprintf(sizeof(name), name, "%.*s", (int)strcspn(p, "( "), p)))
+			return true;
+	}
+	return false;
 }
 
 const char *dumped_own_table(const char *sql, const char *end)

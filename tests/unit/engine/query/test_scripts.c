@@ -490,6 +490,8 @@ static void test_a_clusters_own_tables_in_a_dump_are_passed_over(void)
 	fixture_write_ok(&b,
 			 "BEGIN TRANSACTION; CREATE TABLE _grizzly_receipts(a, b); CREATE TABLE t(a);"
 			 "INSERT INTO _grizzly_receipts VALUES(1,';');INSERT INTO \"_grizzly_members\" VALUES(2,X'00');"
+			 "CREATE TABLE _grizzly_full_text(unused); CREATE TABLE _grizzly_sink_filters(name, tables);"
+			 "CREATE TABLE _grizzly_group(a); CREATE TABLE _grizzly_marks(a);"
 			 "CREATE INDEX _grizzly_building ON t(a) WHERE 'being built' IS NULL; COMMIT;");
 	fixture_read_is(&b, "{\"sql\":\"SELECT group_concat(name) FROM sqlite_schema\"}",
 			"{\"status\":\"ok\",\"columns\":[\"group_concat(name)\"],\"types\":[\"\"],\"rows\":[[\"t\"]]");
