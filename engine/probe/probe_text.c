@@ -70,7 +70,8 @@ bool text_may_read_clock(struct sql_lexer l)
 	while (sql_token_next(&l, &t)) {
 		struct sql_lexer rest = l;
 
-		if (token_is_current_time(&t) || sql_token_is_named(&t, "now") || sql_token_is_named(&t, "subsec"))
+		if (token_is_current_time(&t) || sql_token_is_named(&t, "now") || sql_token_is_named(&t, "subsec") ||
+		    sql_token_is_named(&t, "subsecond"))
 			return true;
 		if (sql_token_is_any(&t, "count last_insert_rowid changes total_changes OVER IN") ||
 		    !sql_take_mark(&rest, '('))

@@ -188,6 +188,7 @@ UNIT_TEST(the_router_computes_what_has_no_partial_form)
 {
 	SENDS(6, "SELECT length(group_concat(name)) FROM cust");
 	SENDS(6, "SELECT no < unixepoch() AS past, count(*) FROM ord GROUP BY past");
+	SENDS(6, "SELECT no < unixepoch('subsecond') AS past, count(*) FROM ord GROUP BY past");
 	SENDS(4, "SELECT no, max(q) < unixepoch('now') FROM ord GROUP BY no");
 	SENDS(6, "SELECT typeof(random()) FROM cust LIMIT 1");
 	SENDS(6, "SELECT no + 1 AS b FROM ord GROUP BY b HAVING sum(\"b\") > 6");
