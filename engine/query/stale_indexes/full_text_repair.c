@@ -39,20 +39,21 @@ static bool has_phrase(struct repair *r, const char *text, bool is_old)
 	return rc == SQLITE_ERROR ? is_old : found;
 }
 
+/* Another value may have either text as its own, so finding both proves nothing. */
 static enum spelling look_up(struct repair *r, const char *old_text, const char *new_text)
 {
+	const bool has_new = has_phrase(r, new_text, false);
+
 	r->searches++;
-	if (has_phrase(r, new_text, false))
-		return r->mode == FULL_TEXT_REPAIR_MIXED ? SPELLING_UNKNOWN : SPELLING_NEW;
-	return has_phrase(r, old_text, true) ? SPELLING_OLD : SPELLING_UNKNOWN;
+	if (has_phrase(r, old_text, true))
+		return has_new ? SPELLING_UNKNOWN : SPELLING_OLD;
+	return has_new && r->mode != FULL_TEXT_REPAIR_MIXED ? SPELLING_NEW : SPELLING_UNKNOWN;
 }
 
-/* Whether a value goes on after a NUL, and a table of trigrams lacks that part. */
-static bool lacks_rest(struct repair *r, struct sql_cursor *row, int column)
+/* Whether a table of trigrams lacks the part of a value that follows a NUL. */
+static bool lacks_rest(struct repair *r, const char *rest)
 {
-	const char *text = sql_text(row, column), *rest = text + strlen(text) + 1;
-
-	if (rest - text > sqlite3_column_bytes(row->stmt, column) || strlen(rest) < TRIGRAM_BYTES)
+	if (strlen(rest) < TRIGRAM_BYTES)
 		return false;
 	r->searches++;
 	return !has_phrase(r, rest, false);
@@ -69,10 +70,12 @@ static bool step_with_old_digits(sqlite3 *db, struct sql_cursor *q)
 }
 
 /* Reads the texts as both versions spell them, which also covers the REALs inside a view or a virtual column. An
- * application may have indexed other words than these, so a changed text is looked up in the index. */
+ * application may have indexed other words than these, so a changed text is looked up in the index. In a table that
+ * stores its content, any such text counts as old, because an exact check follows. */
 static enum spelling find_spelling(struct repair *r, const char *texts, const char *source)
 {
 	const bool has_trigrams = sql_has_word(r->module.arguments.p, r->module.arguments.end, "trigram");
+	const bool is_own = !r->module.has_content_option;
 	struct sql_cursor old = sql_open(r->db, "SELECT %s FROM main.\"%w\"", texts, source);
 	struct sql_cursor new = sql_open(r->db, "SELECT %s FROM main.\"%w\"", texts, source);
 	enum spelling found = SPELLING_UNKNOWN;
@@ -80,9 +83,12 @@ static enum spelling find_spelling(struct repair *r, const char *texts, const ch
 	while (found == SPELLING_UNKNOWN && r->rc == SQLITE_OK && r->searches < SEARCHES_MAX &&
 	       step_with_old_digits(r->db, &old) && sql_next(&new))
 		for (int i = 0; i < sqlite3_column_count(new.stmt) && found == SPELLING_UNKNOWN; i++) {
-			if (strcmp(sql_text(&old, i), sql_text(&new, i)) != 0)
-				found = look_up(r, sql_text(&old, i), sql_text(&new, i));
-			else if (has_trigrams && lacks_rest(r, &new, i))
+			const char *text = sql_text(&new, i);
+
+			if (strcmp(sql_text(&old, i), text) != 0)
+				found = is_own ? SPELLING_OLD : look_up(r, sql_text(&old, i), text);
+			else if (has_trigrams && strlen(text) < (size_t)sqlite3_column_bytes(new.stmt, i) &&
+				 (is_own || lacks_rest(r, text + strlen(text) + 1)))
 				found = SPELLING_OLD;
 		}
 	sql_check(&new, sql_close(&old));
@@ -173,8 +179,8 @@ static const char *repair_own_content(struct repair *r)
 {
 	int rc;
 
-	if (r->mode == FULL_TEXT_REPAIR)
-		return has_old_content(r, NULL) ? rebuild(r) : NULL;
+	if (r->mode == FULL_TEXT_REPAIR && !has_old_content(r, NULL))
+		return NULL;
 	if (((rc = run_command(r, "integrity-check")) & 0xFF) == SQLITE_CORRUPT)
 		return rebuild(r);
 	r->rc = rc == SQLITE_ERROR ? SQLITE_OK : rc; /* Nobody can write a table that lacks its tokenizer. */

@@ -157,6 +157,23 @@ def trigrams_after_a_nul_are_found(ctx):
 
 
 @scenario(start=False, timeout_s=900, long=True)
+def a_table_is_rebuilt_although_a_search_does_not_show_its_former_texts(ctx):
+    """A text has the new spelling of a REAL, a row has another language, and a value has two NULs."""
+    rows = "VALUES (1, '0.30000000000000004', 0.1 + 0.2), (2, 'cub', 0.1 + 0.7)"
+    c = written_by_last_release(ctx, """
+        CREATE VIRTUAL TABLE own USING fts5(a, b); INSERT INTO own VALUES ('0.79999999999999993', 0.1 + 0.7);
+        CREATE TABLE item(id INTEGER PRIMARY KEY, a, b); INSERT INTO item %s;
+        CREATE VIRTUAL TABLE external USING fts5(a, b, content=item); INSERT INTO external(external) VALUES ('rebuild');
+        CREATE VIRTUAL TABLE german USING fts4(a, languageid=l); INSERT INTO german(a, l) VALUES (0.1 + 0.7, 49);
+        CREATE VIRTUAL TABLE parts USING fts5(a, tokenize=trigram);
+        INSERT INTO parts VALUES ('bear' || char(0, 0) || 'cub')""" % rows)
+    restart(c, {})
+    assert [search(c, table, OLD_TOKEN) for table in ("own", "external")] == [[], []]
+    assert search(c, "parts", "cub") == [1]
+    c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
 def rows_that_now_violate_a_check_are_kept_and_move(ctx):
     """A blob was LIKE nothing. The REAL that became a key stays the text that it was."""
     old = written_by_last_release(ctx, """
