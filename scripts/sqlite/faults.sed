@@ -72,3 +72,11 @@ s/^\( *if( \)\(sqlite3ExprReferencesUpdatedColumn(\)$/\1(pTab->aCol[i].colFlags 
 # NULL passes a CHECK, but ALTER TABLE … ADD CHECK refuses a row for which the condition is NULL.
 #probe CREATE TABLE t(b); INSERT INTO t VALUES (NULL); ALTER TABLE t ADD CHECK (b > 0); SELECT 1
 s/^\( *"FROM %Q.%Q WHERE (%.\*s) IS \)NOT TRUE",$/\1FALSE",/
+
+# A STRICT table checks the type of a virtual column whenever it computes the value. Older versions never did, and their
+# rows with another type can be neither read, corrected nor deleted. sqlite3ExprCodeGeneratedColumn() must check only a
+# row that is being written, which is in registers.
+#probe CREATE TABLE t(a ANY, g ANY AS (a)) STRICT; INSERT INTO t VALUES (1.5);
+#probe PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, 'g ANY', 'g INT');
+#probe PRAGMA writable_schema = RESET; SELECT g = 1.5 FROM t
+s/^   && (pTab->tabFlags & TF_Strict)!=0$/& \&\& pParse->iSelfTab<0/

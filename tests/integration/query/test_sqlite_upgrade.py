@@ -174,6 +174,18 @@ def a_table_is_rebuilt_although_a_search_does_not_show_its_former_texts(ctx):
 
 
 @scenario(start=False, timeout_s=900, long=True)
+def generated_values_of_another_type_in_a_strict_table_can_be_read_and_corrected(ctx):
+    old = written_by_last_release(ctx, """
+        CREATE TABLE t(id INTEGER PRIMARY KEY, doc TEXT, n INTEGER AS (doc ->> 0)) STRICT; CREATE INDEX t_n ON t(n);
+        INSERT INTO t(doc) VALUES ('[1]'), ('[1.5]'), ('["x"]')""")
+    for c in restored_backup(old), restart(old, {}):
+        assert c.query("SELECT n FROM t INDEXED BY t_n ORDER BY n").rows == [[1], [1.5], ["x"]]
+        c.query("INSERT INTO t(doc) VALUES ('[2.5]')").must_fail(409, "CONSTRAINT")
+        c.ok("UPDATE t SET doc = '[2]' WHERE n = 1.5; DELETE FROM t WHERE id = 3")
+        c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
 def rows_that_now_violate_a_check_are_kept_and_move(ctx):
     """A blob was LIKE nothing. The REAL that became a key stays the text that it was."""
     old = written_by_last_release(ctx, """
