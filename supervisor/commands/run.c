@@ -14,6 +14,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -85,18 +86,20 @@ static void note_refusal(const char *text)
 	timeline_append(NULL, &note, TIMELINE_NOBODY, text);
 }
 
-/* A start by hand, without the service's options, must not end the backups. */
+/* A start by hand, without the service's options, must not end the backups. Another variable, such as that of the log's
+ * level, does not show that the operator has thought of them. */
 static enum db_err check_archive_is_kept(const struct cluster_config *config, struct errmsg *em)
 {
+	const bool is_meant = config->settings_path[0] != '\0' || getenv("GRIZZLY_SET_ARCHIVE_URL") != NULL ||
+			      getenv("GRIZZLY_SET_ARCHIVE_DIR") != NULL;
 	struct cluster_config last;
 
-	if (config_has_overrides(config) || config_has_archive(config) ||
-	    config_load(&last, DATADIR_CONFIG, NULL) != DB_OK || !config_has_archive(&last))
+	if (is_meant || config_has_archive(config) || config_load(&last, DATADIR_CONFIG, NULL) != DB_OK ||
+	    !config_has_archive(&last))
 		return DB_OK;
 	return errmsg_set(em, DB_INVALID,
 			  "the last start had its archive from --settings or a GRIZZLY_SET_ variable, and this one has "
-			  "none: give them again. To stop archiving, delete " CONFIG_OVERRIDES_PATH
-			  " in the data directory");
+			  "none: give them again. To stop archiving, start once with an empty GRIZZLY_SET_ARCHIVE_URL");
 }
 
 /* Such a cluster would look healthy, with three nodes by default, but not survive the loss of this host. */

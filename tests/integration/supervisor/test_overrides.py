@@ -72,8 +72,12 @@ def a_start_without_its_overrides_does_not_end_the_archive(ctx):
     c.start_supervisor("--settings", write_settings(ctx, {"archive": {"dir": "archive"}}))
     c.wait_ready()
     c.stop()
-    fails(c.command("run", "--daemon"), 2, "give them again", "run/settings.json")
-    os.remove(os.path.join(c.data_dir, "run", "settings.json"))
+    for variables in {}, {"GRIZZLY_SET_LOGGING_LEVEL": "debug"}:
+        set_variables(c, **variables)
+        fails(c.command("run", "--daemon"), 2, "give them again", "empty GRIZZLY_SET_ARCHIVE_URL")
+    set_variables(c, GRIZZLY_SET_ARCHIVE_URL="")
+    c.start().stop()
+    set_variables(c)
     c.start()
 
 
