@@ -342,7 +342,7 @@ static bool has_endpoint_of(const char *urls, const char *dir)
 		char url[2 * CONFIG_ADDRESS_MAX], address[CONFIG_ADDRESS_MAX], own[CONFIG_ADDRESS_MAX];
 		const size_t len = strcspn(p, ", ");
 
-		snprintf(url, sizeof(url), "%.*s", (int)len, p);
+		snprintf(url, sizeof(url), "%s%.*s", memmem(p, len, "://", 3) != NULL ? "" : "http://", (int)len, p);
 		p += len;
 		for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]) && http_url_address(url, address); i++) {
 			config_host_address(hosts[i], config.http_port, own);

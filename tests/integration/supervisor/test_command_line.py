@@ -49,6 +49,7 @@ def commands_find_the_cluster_and_need_no_current_directory(ctx):
     own, other = "%s:%d" % (c.address, c.port), "%s:%d" % (c.address, c.port + 1)
     assert "GRIZZLY_URL" in shell(c, "GRIZZLY_URL=http://%s grizzly-supervisor reload" % other, 2).stderr
     shell(c, "GRIZZLY_URL=http://%s,http://%s/parallel/ grizzly-supervisor token list" % (other, own))
+    shell(c, "GRIZZLY_URL=%s grizzly-supervisor token list" % own)
     shell(c, "GRIZZLY_URL=http://%s grizzly-supervisor token list --data-dir data" % other)
     assert "missing" in shell(c, "GRIZZLY_DATA_DIR=missing grizzly 'SELECT 1'", 2).stderr
     shell(c, "TMPDIR=$PWD grizzly-supervisor temporary -- grizzly-supervisor token add rehearsal --role read")
