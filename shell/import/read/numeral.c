@@ -242,6 +242,8 @@ static bool cut_accounting_minus(struct cursor *c)
 
 bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
 {
+	static const char factors[] =
+	    " k K M s bn mn mil mln thousand million billion trillion lakh crore 万 億 亿 °S °W BC BCE CR DR ";
 	struct cursor c = {text, text + len, NULL};
 	char before[NUMERAL_UNIT_SIZE / 2], after[NUMERAL_UNIT_SIZE / 2];
 	const char *first, *last, *sign;
@@ -269,7 +271,7 @@ bool numeral_split_unit(struct quantity *q, const char *text, size_t len)
 	snprintf(q->unit, sizeof(q->unit), "%.*s%.*s", (int)strlen(before) - 2, before + 1, (int)strlen(after) - 2,
 		 after + 1);
 	q->is_money = is_currency(before) || is_currency(after);
-	q->is_scaled = (first > c.p && last < c.end) || strstr(" k K M s bn mn million billion ", after) != NULL;
+	q->is_scaled = (first > c.p && last < c.end) || strstr(factors, after) != NULL;
 	if (first > c.p && !is_currency(before))
 		return false;
 	return last == c.end || is_unit(after, *last == ' ' || *last == '\xc2');

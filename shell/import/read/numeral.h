@@ -47,7 +47,7 @@ bool numeral_is_inf(const char *text, size_t len);
 struct quantity {
 	char number[48], unit[NUMERAL_UNIT_SIZE]; /* unit may be empty */
 	bool is_money;
-	bool is_scaled; /* as 5k and $1.2M may be, so the number alone would be wrong */
+	bool is_scaled; /* as 5k and $1.2M may be, or negated, as 12°S, so the number alone would be wrong */
 };
 
 /* Whether the text is a number with a currency, a percent sign, a unit, an accountant's minus, or blanks around it. */

@@ -1,4 +1,5 @@
 /* plan_numbers.c - decides whether a column has numbers, and how they are spelled; see plan_column.h. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <sys/param.h>
 
@@ -49,13 +50,15 @@ void plan_choose_mark(struct evidence *e)
 	e->reading = mark == ',' ? comma : point;
 }
 
-/* Whether the numbers mean the same without their units. $5 beside 3 does; 5% beside 0.05 may not. */
+/* Whether the numbers mean the same without their units. $5 beside 3 does; 5% beside 0.05 may not, and neither does
+ * 3 days in a column of a type such as INTERVAL or STRING. */
 static bool has_one_unit(const struct evidence *e)
 {
 	const struct column_survey *seen = e->seen;
+	const struct conversion *how = &e->column->conversion;
 
-	return !seen->has_other_units && (seen->first_unit.is_money || e->column->conversion.is_forced ||
-					  seen->units.count >= e->reading->numbers.count);
+	return !seen->has_other_units && (seen->first_unit.is_money || how->is_forced ||
+					  (seen->units.count >= e->reading->numbers.count && how->kind != KIND_MIXED));
 }
 
 /* A row of units or of totals has its word in the first row, or in the first column of the last. */
@@ -145,6 +148,7 @@ static void check_losses(const struct evidence *e)
 	const struct reading *r = e->reading;
 	const bool is_declared = c->target != NULL && column_kind_of(c->target->type) != KIND_ANY;
 	const bool has_misprints = r->misprinted.count * MISPRINTS_RARE > r->long_fractions;
+	const bool has_moved_minus = r->restyled.example[0] == '(' || isdigit((uint8_t)r->restyled.example[0]);
 
 	if (c->conversion.kind != KIND_INTEGER)
 		column_doubt(e, has_misprints ? &r->misprinted : &r->rounded, "--type",
@@ -152,6 +156,10 @@ static void check_losses(const struct evidence *e)
 	if (!r->has_amounts && e->seen->units.count == 0 && !is_declared)
 		column_doubt(e, &e->seen->versions, "--type", "TEXT",
 			     "these may be versions, and 1.1 and 1.10 would be one number; if not, use --type REAL");
+	if (has_moved_minus && r->restyled.count == r->numbers.count && !is_declared &&
+	    r->reals + r->grouped + e->seen->units.count == 0)
+		column_doubt(e, &r->restyled, "--type", "TEXT",
+			     "these may be years or codes; if they are all negative numbers, use --type INTEGER");
 }
 
 /* Grizzly exports no such number, but the scripts that migrate from other servers do. Without a numeric type, a number

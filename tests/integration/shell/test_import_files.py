@@ -177,10 +177,15 @@ FILES = {
         *(column([text], [9], note=unit) for text, unit in (
             ("9 %", '"%"'), ("9 €", '"€"'), ("9mAh", '"mAh"'), ("9 A", '"A"'), ('9"', "alone"), ("USD 9", '"USD"'))),
         column(["5 kg", "300g"], note="one kind"),
+        *(column([text], note="one kind") for text in ("33.9°S", "5 thousand", "20.00 DR")),
+        column(["3 days", "5 days"], into="k, v INTERVAL"),
         column(["$9.00", "-$1,200.50", "$.5", "3"], [9.0, -1200.5, 0.5, 3.0], options="--type v=REAL"),
         stops("a;v\nx;1.200 €\n", "--decimal", options="--type v=REAL"),
         stops("v\n5 kg\n300 g\n", "not a number", options="--type v=REAL"),
         *(column(texts) for texts in (["12 Main", "3 Elm St"], ["1st", "2nd"], ["3A", "12B"], ["SKU 1"], ["1.jpg"]))],
+    "only_integers_in_brackets": [
+        settled("v\n(2019)\n(1994)\n", [["(2019)"], ["(1994)"]], "--type v=TEXT"), stops("v\n1990-\n", "years"),
+        column(["(5)", "7"], [-5, 7], note="number"), column(["(5)"], [-5], note="number", into="k, v INT")],
     "spellings_of_one_number": [
         column(["1.50", "2.5", "1.50", "3", "4.0"], [1.5, 2.5, 1.5, 3.0, 4.0]), key(["1.10", "1.1"], [1.1, 1.1])],
     "a_column_without_values": [
