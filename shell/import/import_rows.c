@@ -23,9 +23,11 @@ static bool take_column(void *arg, const struct query_value *values, size_t coun
 	struct table *t = arg;
 	struct table_column *c;
 
-	if (count != 6 || values[0].type != QUERY_TEXT || values[1].type != QUERY_TEXT ||
+	if (count != 8 || values[0].type != QUERY_TEXT || values[1].type != QUERY_TEXT ||
 	    t->column_count == COLUMNS_MAX)
 		return false;
+	t->is_view = values[6].integer != 0;
+	t->is_strict = values[7].integer != 0;
 	c = &t->columns[t->column_count++];
 	*c = (struct table_column){strndup(values[0].data.bytes, values[0].data.len),
 				   strndup(values[1].data.bytes, values[1].data.len),
@@ -50,9 +52,10 @@ static enum db_err read_table(struct rows_job *r, struct errmsg *em)
 	/* Outside a STRICT table, ANY has numeric affinity like any unknown type. */
 	return remote_query(
 	    r->job->client, &(struct result_sink){.row = take_column, .arg = &r->table}, em,
-	    "SELECT name, iif(type LIKE 'ANY' AND NOT (SELECT strict FROM pragma_table_list(%Q)), 'ANY, not STRICT', "
-	    "type), \"notnull\", pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(%Q)), hidden, "
-	    "\"notnull\" AND dflt_value IS NULL AND NOT pk FROM pragma_table_xinfo(%Q) WHERE hidden <> 1",
+	    "SELECT name, iif(type LIKE 'ANY' AND NOT strict, 'ANY, not STRICT', type), \"notnull\", "
+	    "pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(%Q)), hidden, "
+	    "\"notnull\" AND dflt_value IS NULL AND NOT pk, is_view, strict FROM pragma_table_xinfo(%Q) LEFT JOIN "
+	    "(SELECT type = 'view' AS is_view, strict FROM pragma_table_list(%Q) LIMIT 1) WHERE hidden <> 1",
 	    name, name, name);
 }
 

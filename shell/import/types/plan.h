@@ -36,6 +36,8 @@ struct table {
 	struct table_column columns[COLUMNS_MAX];
 	size_t column_count;
 	bool may_ignore_rows; /* by a conflict clause or a trigger */
+	bool is_view;         /* SQLite reports its columns without a type as BLOB */
+	bool is_strict;
 };
 
 struct planned_column {

@@ -4,6 +4,11 @@
 
 #include "shell/import/types/plan.h"
 
+/* A later import converts for these too, as it does not for TEXT. They have the affinity of TEXT; with that of DATE,
+ * day < '2026' would compare with a number. */
+#define DATE_TYPE "DATE_TEXT"
+#define TIME_TYPE "TIME_TEXT"
+
 /* The file's way of writing numbers, dates and NULL, as far as its unambiguous columns show it. */
 struct habits {
 	bool point, comma; /* as the decimal mark */

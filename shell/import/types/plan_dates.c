@@ -12,11 +12,6 @@
 	"^([a-z]+,? )?([0-9]{1,2}(\\.? [^0-9 ]+ |[./-][0-9]+[./-])[12][0-9]{3}|"                                       \
 	"[12][0-9]{3}([./-][0-9]{1,2}){2})([ T][0-9]+:|$)"
 
-/* A later import converts for these too, as it does not for TEXT. They have the affinity of TEXT; with that of DATE,
- * day < '2026' would compare with a number. */
-#define DATE_TYPE "DATE_TEXT"
-#define TIME_TYPE "TIME_TEXT"
-
 static bool is_declared(const struct evidence *e, const char *word)
 {
 	return e->column->type != NULL && strcasestr(e->column->type, word) != NULL;

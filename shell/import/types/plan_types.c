@@ -117,7 +117,10 @@ static void plan_type(struct evidence *e)
 {
 	struct planned_column *c = e->column;
 	struct conversion *how = &c->conversion;
-	const char *date_type = how->date.form != DATE_NONE ? "TEXT" : NULL;
+	const struct table *table = e->plan->table;
+	const char *date_type = how->date.form == DATE_NONE   ? NULL
+				: how->date.form == DATE_TIME ? TIME_TYPE
+							      : DATE_TYPE;
 
 	how->is_forced = c->type != NULL;
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
@@ -130,14 +133,14 @@ static void plan_type(struct evidence *e)
 	if (date_type == NULL && !how->exact && !how->is_forced && takes_dates(c->type))
 		date_type = plan_dates(e);
 	if (c->type == NULL)
-		c->type = date_type != NULL ? date_type : how->exact ? "" : new_type(e);
+		c->type = date_type != NULL ? (table->is_strict ? "TEXT" : date_type) : how->exact ? "" : new_type(e);
 	describe_type(how, c->type);
 	column_note(e, &e->seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
 	if (how->exact && !how->is_forced) {
 		plan_check_exact_numbers(e);
 		return;
 	}
-	if (how->is_binary && e->seen->values > 0)
+	if (how->is_binary && e->seen->values > 0 && !table->is_view)
 		check_blobs(e);
 	else if (how->kind != KIND_TEXT && how->vector_shape == 0 && date_type == NULL && how->date.form == DATE_NONE)
 		plan_check_numbers(e);

@@ -440,3 +440,29 @@ def a_file_that_is_named_sql_is_never_taken_for_csv(c):
         assert not columns_of(c, table)
     grizzly(c, "import", path, table, "--format", "csv")
     assert_same(rows_of(c, table), ROWS)
+
+
+@scenario(shared=True)
+def a_column_that_date_has_created_converts_later_files_too(c):
+    t = fresh_name()
+    grizzly(c, "import", save(c, "day,at\n03/01/2026,9 am\n"), t, "--date", "day=dmy", "--date", "at=time")
+    grizzly(c, "import", save(c, "day,at\n31/01/2026,5 pm\n"), t)
+    assert rows_of(c, t) == [["2026-01-03", "09:00:00"], ["2026-01-31", "17:00:00"]]
+    assert columns_of(c, t) == "day DATE_TEXT, at TIME_TEXT"
+
+
+@scenario(shared=True)
+def a_strict_table_gets_a_column_of_dates(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE %s(id INT) STRICT" % t)
+    grizzly(c, "import", save(c, "id,day\n1,31/01/2026\n"), t, "--alter")
+    assert rows_of(c, t) == [[1, "2026-01-31"]]
+
+
+@scenario(shared=True)
+def a_view_of_columns_without_types_takes_texts(c):
+    t = fresh_name()
+    c.ok("CREATE TABLE {0}(name, path, photo BLOB); CREATE VIEW {0}_v AS SELECT * FROM {0}; CREATE TRIGGER {0}_i "
+         "INSTEAD OF INSERT ON {0}_v BEGIN INSERT INTO {0} VALUES (new.name, new.path, new.photo); END".format(t))
+    grizzly(c, "import", save(c, "name,path,photo\nAnna,/usr,\\x0a\n"), t + "_v", "--strict")
+    assert rows_of(c, t) == [["Anna", "/usr", {"$blob": "Cg=="}]]
