@@ -47,6 +47,9 @@ LISTED_READS = (
     "SELECT max({a.id}) AS o0, {a.id} * 2 AS o1" + JOINED,
     "SELECT {a.key}, {a.term}, count({b.id}) AS o0" + LEFT_JOINED + " GROUP BY {a.key}",
     "WITH w1 AS (SELECT count(*), max({a.int}), count(*) FROM {a}) SELECT w1.*, {b.id} FROM w1, {b} WHERE {b.where}",
+    # aliases without AS, also with the name of another column
+    "SELECT c0, c1, {b.id} FROM (SELECT ({a.int}) c0, count(*) c1 FROM {a} GROUP BY c0) JOIN {b} ON {b.int} = c0",
+    "SELECT {a.id}, (SELECT count(*) id FROM {b} WHERE {b.int} = {a.int} HAVING count(*) > 1) o0 FROM {a}",
     # NOCASE and RTRIM
     "SELECT {a.id}, {b.id} FROM {a} JOIN {b} ON {a.text} = {b.text} WHERE {b.text2} = {text}",
     "SELECT {a.text}, count(*) AS o0" + JOINED + " GROUP BY 1" + ANY_OF_EQUALS,

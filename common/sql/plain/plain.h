@@ -9,8 +9,9 @@
  *   expressions that are not recursive, and an outermost UNION ALL without ORDER BY or LIMIT;
  * - operators, CASE, CAST and listed functions, but no COLLATE or window, and a row value only in (a, b) > (?, ?);
  * - in a group, a COLLATE with one of SQLite's own collations at the end of a term of the outermost ORDER BY;
- * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have AS, and
+ * - in a source (a view, or a subquery in FROM or WITH), result columns that are a column or have an alias, and
  *   aggregates whose names nothing can use;
+ * - in a view or subquery, an alias only after AS or a parenthesis;
  * - a sorted source only where no lookup by keys can change its order, or where that order has no effect;
  * - a generated JSON column in one of SUBTYPE_READERS only inside json() or json_extract();
  * - random values that are merely returned, stored, or sort the outermost SELECT.

@@ -275,13 +275,14 @@ static void take_result(struct plain_check *c, struct sql_lexer *l, const struct
 	const size_t json_columns = c->json_columns, aggregates = c->aggregates;
 	const unsigned traits = plain_take_expression(c, l, scope);
 	const unsigned json = c->json_columns > json_columns ? PLAIN_JSON : 0;
-	const bool has_as = sql_comes_next(*l, "AS");
+	/* Elsewhere, the pushdown of a correlated subquery could take an alias for an outer column. */
+	const bool marks_alias = sql_comes_next(*l, "AS") || (l->p > column.p && l->p[-1] == ')');
 	struct sql_token name = sql_token_take(&column);
 
 	while (sql_take_mark(&column, '.'))
 		name = sql_token_take(&column);
 	if (sql_take_alias(l, &name)) {
-		if (!has_as && role != ROLE_OUTERMOST)
+		if (!marks_alias && role != ROLE_OUTERMOST)
 			plain_refuse(c, name);
 	} else if (sql_token_is_any(&name, "TRUE FALSE") && column.p == l->p) {
 		name = (struct sql_token){0};

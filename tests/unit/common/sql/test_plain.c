@@ -115,6 +115,7 @@ UNIT_TEST(the_obstacle_is_named)
 	expect("SELECT * FROM (SELECT a FROM far UNION ALL SELECT a FROM near)", "UNION");
 	expect("SELECT * FROM (SELECT id + 1 FROM far)", "id");
 	expect("SELECT * FROM (SELECT id + 1 k FROM far)", "k");
+	expect("SELECT total, (SELECT max(b) b FROM near) FROM (SELECT a, count(*) total FROM far GROUP BY a)", "");
 	expect("SELECT * FROM far WHERE id = last_insert_rowid()", "last_insert_rowid");
 	expect("SELECT * FROM far WHERE random() % 2", "random");
 	expect("SELECT random() AS r FROM far WHERE r > 0", "r");
