@@ -36,7 +36,7 @@ unsigned plain_compare(struct plain_check *c, struct sql_token op, unsigned left
 		plain_refuse(c, op);
 	if (converts && (sql_token_is_operator(&op, "< <= > >=") || sql_token_is_word(&op, "BETWEEN")))
 		plain_refuse(c, op);
-	if (!(left & PLAIN_DISTANT)) /* Without a CAST, a rowid is compared as a number. */
+	if (!(left & PLAIN_DISTANT) && !(right & TRAIT_COLLATE)) /* Without a CAST, a rowid is compared as a number. */
 		plain_check_collation(c, (left & PLAIN_ROWID) | (right & SPECIAL_COLLATION));
 	c->collated_comparisons += ((left | right) & PLAIN_COLLATED) != 0;
 	return ((left | right) & TRAIT_RANDOM) | (is_lookup ? TRAIT_RANDOM_LOOKUP : 0);
@@ -211,7 +211,7 @@ static unsigned take_column(struct plain_check *c, struct sql_lexer *l, const st
 	if ((traits & TRAIT_RANDOM) && !c->allows_random)
 		plain_refuse(c, name);
 	c->json_columns += (traits & PLAIN_JSON) != 0;
-	return traits & ~(unsigned)PLAIN_HIDDEN;
+	return traits & ~(unsigned)(PLAIN_HIDDEN | TRAIT_COLLATE);
 }
 
 static unsigned take_negation(struct plain_check *c, struct sql_lexer *l, const struct plain_scope *scope);
@@ -255,7 +255,7 @@ static unsigned take_operand(struct plain_check *c, struct sql_lexer *l, const s
 	while (sql_comes_next(*l, "COLLATE")) {
 		plain_refuse(c, sql_token_take(l));
 		sql_token_take(l);
-		traits = (traits & ~(unsigned)PLAIN_ROWID) | PLAIN_COLLATED;
+		traits = (traits & ~(unsigned)PLAIN_ROWID) | PLAIN_COLLATED | TRAIT_COLLATE;
 	}
 	return traits;
 }

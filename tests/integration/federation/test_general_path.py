@@ -105,6 +105,12 @@ def a_remote_rowid_displaces_no_collation(ctx):
         for key in "t.id COLLATE NOCASE", "t.rowid", "t.k":
             d.check(sql % (key + (" AS id" if "UNION" in sql else "")))
 
+    # A COLLATE decides a comparison from either side, unless it has become the collation of a subquery's column.
+    d.check("INSERT INTO here(name) VALUES ('1 ')")
+    compared = "SELECT h.id FROM ~there t, (SELECT id, name, name COLLATE RTRIM AS padded FROM here) h WHERE "
+    assert d.check(compared + "CAST(t.id AS TEXT) = h.name COLLATE RTRIM")["rows"] == [[3]]
+    d.near.query(compared.replace("~", d.prefix) + "CAST(t.id AS TEXT) = h.padded").must_fail(400, "SQL_ERROR")
+
 
 @scenario(start=False)
 def uncommitted_and_temporary_objects_are_checked_too(ctx):
