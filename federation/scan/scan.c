@@ -466,7 +466,8 @@ static void add_columns(struct choice *c)
 		if (!wants_column(c, i))
 			continue;
 		shape->columns[shape->column_count++] = (int)i;
-		if (c->q->is_general && c->schema->columns[i].may_be_json) /* A plain statement has no use for it. */
+		/* A plain statement has no use for it. Only those send correlated subqueries, which cannot return it. */
+		if (c->q->is_general && c->schema->columns[i].may_be_json && c->schema->outer_count == 0)
 			shape->columns[shape->column_count++] = REMOTE_SUBTYPE;
 	}
 	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q))

@@ -164,3 +164,11 @@ def a_source_keeps_the_names_of_its_expressions(ctx):
     select = "SELECT (SELECT max(k) FROM ~there), k IN (SELECT id FROM ~there WHERE id > ?) FROM here"
     for sql in "SELECT * FROM (%s)", "WITH c AS (%s) SELECT * FROM c UNION SELECT 1, 2":
         d.check(sql % select, [1])
+
+
+@scenario(start=False)
+def a_correlated_subquery_is_sent_beside_a_general_statement(ctx):
+    d = Compared(ctx, "CREATE TABLE here(k INT); INSERT INTO here VALUES (1), (2);",
+                 "CREATE TABLE doc(k INT, j, tag AS (j -> 'tag')); INSERT INTO doc(k) VALUES (2);")
+    response = d.run("SELECT (SELECT count(*) FROM ~doc WHERE doc.k <= here.k) FROM here; SELECT k FROM ~doc" + GENERAL)
+    assert [result["rows"] for result in response["results"]] == [[[0], [1]], [[None], [2]]]
