@@ -14,7 +14,7 @@
 #include "common/file/textfile.h"
 
 #define STOPPING_PATH "run/stopping"      /* the master's last commit; the nodes lock it */
-#define LAST_PATH     "run/stopping.last" /* replicas archive too */
+#define LAST_PATH     "run/stopping.last" /* replicas archive too, until a master has finished or a node has failed */
 #define FAILED_PATH   "run/unarchived"    /* the LSN and the message, if the disk had room for them */
 
 static enum db_err create(const char *path, const char *text, struct errmsg *em)
@@ -37,14 +37,17 @@ enum db_err last_stop_begin(bool is_last, uint64_t committed_lsn, struct errmsg 
 		snprintf(text, sizeof(text), "%" PRIu64, committed_lsn);
 	if (err == DB_OK && is_last)
 		err = create(LAST_PATH, "", em);
-	return err == DB_OK ? create(STOPPING_PATH, text, em) : err;
+	if (err == DB_OK && is_last && committed_lsn != 0)
+		err = last_stop_fail(committed_lsn, "no node of this host was running to archive the last ones", em);
+	/* A full disk has room for empty files, and the nodes must take their turns then too. */
+	return create(STOPPING_PATH, text, em) == DB_OK ? err : em->err;
 }
 
 enum db_err last_stop_forget(struct errmsg *em)
 {
 	const enum db_err err = dirs_remove(STOPPING_PATH, em);
 
-	return err == DB_OK ? last_stop_succeed(true, em) : err;
+	return err == DB_OK ? last_stop_end_turn(true, true, em) : err;
 }
 
 enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em)
@@ -81,7 +84,7 @@ bool last_stop_await_turn(bool is_master, int *fd)
 		return false;
 	while (flock(*fd, LOCK_EX) != 0 && errno == EINTR)
 		continue;
-	if (access(FAILED_PATH, F_OK) != 0 && (is_master || access(LAST_PATH, F_OK) == 0))
+	if (is_master || access(LAST_PATH, F_OK) == 0)
 		return true;
 	close(*fd);
 	return false;
@@ -95,9 +98,9 @@ enum db_err last_stop_fail(uint64_t lsn, const char *why, struct errmsg *em)
 	return create(FAILED_PATH, text, em);
 }
 
-enum db_err last_stop_succeed(bool is_master, struct errmsg *em)
+enum db_err last_stop_end_turn(bool is_master, bool has_succeeded, struct errmsg *em)
 {
-	const enum db_err err = is_master ? dirs_remove(LAST_PATH, em) : DB_OK;
+	const enum db_err err = is_master || !has_succeeded ? dirs_remove(LAST_PATH, em) : DB_OK;
 
-	return err == DB_OK ? dirs_remove(FAILED_PATH, em) : err;
+	return err == DB_OK && has_succeeded ? dirs_remove(FAILED_PATH, em) : err;
 }

@@ -19,8 +19,9 @@
 
 /* ---- the supervisor, or `stop` in its place */
 
-/* Call it before the nodes get their signal. is_last: no master serves on another host. committed_lsn: what the last
- * master has reported from another host, because the nodes of this one may lack it; otherwise 0. */
+/* Call it before the nodes get their signal. is_last: no master serves on another host. committed_lsn: the last
+ * commit that this host knows of, unless it is archived; otherwise 0. The node that archives may lack it, and if no node
+ * takes its turn, the last host's stop fails. */
 enum db_err last_stop_begin(bool is_last, uint64_t committed_lsn, struct errmsg *em) MUST_CHECK;
 /* Removes the files. Call it at a start. */
 enum db_err last_stop_forget(struct errmsg *em) MUST_CHECK;
@@ -37,7 +38,7 @@ uint64_t last_stop_committed_lsn(void); /* as last_stop_begin() was given it */
 bool last_stop_await_turn(bool is_master, int *fd);
 /* Says why a restore lacks the writes up to lsn. The supervisor may call it too. */
 enum db_err last_stop_fail(uint64_t lsn, const char *why, struct errmsg *em) MUST_CHECK;
-/* Takes that back. After a master, no other node has anything to add. */
-enum db_err last_stop_succeed(bool is_master, struct errmsg *em) MUST_CHECK;
+/* A success takes that back. After a master or a failure, no replica has anything to add. */
+enum db_err last_stop_end_turn(bool is_master, bool has_succeeded, struct errmsg *em) MUST_CHECK;
 
 #endif

@@ -436,7 +436,7 @@ static void work_last_time(struct archiver *a)
 		change_term(a, term);
 	if (a->must_finish)
 		archiver_finish(a);
-	else if (term != 0 && !last_stop_has_begun())
+	else if (term != 0)
 		archiver_work_as_master(a, true);
 }
 

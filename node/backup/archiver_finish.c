@@ -146,17 +146,17 @@ void archiver_finish(struct archiver *a)
 {
 	const uint64_t lsn = archiver_last_write(a), began_ms = clock_mono_ms();
 	struct errmsg why = {0}, em = {0};
+	bool has_succeeded;
 
 	atomic_store(&a->listing_wanted, true); /* No later listing would notice another history. */
 	while (atomic_load(&a->env->archived_lsn) < lsn && attempt_last_files(a) && !archiver_is_cancelled(a) &&
 	       clock_mono_ms() < MAX(began_ms, a->written_ms) + STOP_STALL_MS)
 		poll(NULL, 0, atomic_load(&a->env->archived_lsn) < lsn ? STOP_RETRY_MS : 0);
-	if (is_restorable(a, lsn, &why)) {
-		em.err = last_stop_succeed(a->term != 0, &em);
-	} else {
+	has_succeeded = is_restorable(a, lsn, &why);
+	if (!has_succeeded) {
 		log_error("archive: %s", why.text);
 		em.err = last_stop_fail(lsn, why.text, &em);
 	}
-	if (em.err != DB_OK)
+	if (last_stop_end_turn(a->term != 0, has_succeeded, &em) != DB_OK || em.err != DB_OK)
 		log_error("archive: %s", em.text);
 }

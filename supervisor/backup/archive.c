@@ -22,6 +22,7 @@
 #include "supervisor/backup/online.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/owner_identity.h"
+#include "supervisor/datadir/positions_file.h"
 
 /* ---- list */
 
@@ -177,6 +178,11 @@ static enum db_err check_current(uint64_t lsn, const struct online_source *maste
 	if (last_stop_result(&stopped_lsn, em) != DB_OK &&
 	    (stopped_lsn > lsn || message_is(em->text, MESSAGE_ARCHIVE_CONFLICT)))
 		return DB_GAP;
+	/* After a crash, neither a stop nor a master says how far the cluster has got. */
+	if (master->committed_lsn == 0 && !last_stop_has_begun() && datadir_lock_holder() <= 0 &&
+	    (stopped_lsn = ledger_lacked_lsn((struct wal_pos){0})) > lsn)
+		return errmsg_set(em, DB_GAP, "the writes up to lsn=%" PRIu64 " are not archived: start the cluster",
+				  stopped_lsn);
 	if (master->archive_conflicts)
 		return errmsg_set(em, DB_GAP, "%s", master->archive_error);
 	if (master->committed_lsn <= lsn)

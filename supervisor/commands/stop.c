@@ -211,7 +211,7 @@ static enum exit_code stop_this_host(const char *data_dir, bool all_hosts)
 		printf("nothing runs\n");
 	else if (code == EXIT_OK)
 		printf("stopped %u node%s that ran without a supervisor\n", count, count == 1 ? "" : "s");
-	if ((had_supervisor || count > 0) && last_stop_result(NULL, &em) != DB_OK)
+	if (last_stop_result(NULL, &em) != DB_OK) /* It stands until the next start, so a repetition fails too. */
 		return command_error(EXIT_FAILED, "%s", em.text);
 	return code;
 }

@@ -163,7 +163,7 @@ static void report_lost_log(const char *text)
 
 static void begin_last_stop(const struct supervisor *s)
 {
-	const uint64_t committed_lsn = restore_watch_remote_lsn(inspector_restore_watch(s->env.inspector));
+	const uint64_t committed_lsn = restore_watch_unarchived_lsn(inspector_restore_watch(s->env.inspector));
 	struct errmsg em = {0};
 
 	if (last_stop_begin(cluster_view(s->cluster).stops_last, committed_lsn, &em) != DB_OK)

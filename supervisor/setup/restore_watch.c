@@ -17,6 +17,7 @@
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/origin_file.h"
 #include "supervisor/datadir/owner_identity.h"
+#include "supervisor/datadir/positions_file.h"
 #include "supervisor/setup/files.h"
 
 #define TICK_MS      250u
@@ -331,9 +332,12 @@ void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster
 	    master.local && master.status.archive.error[0] == '\0' && master.status.archive.archived_lsn != 0;
 }
 
-uint64_t restore_watch_remote_lsn(const struct restore_watch *w)
+/* The commit marks have the last commit even of a node that was just killed. */
+uint64_t restore_watch_unarchived_lsn(const struct restore_watch *w)
 {
-	return w->is_local ? 0 : w->committed_lsn;
+	const uint64_t lsn = MAX(w->committed_lsn, ledger_lacked_lsn((struct wal_pos){.term = w->term}));
+
+	return config_has_archive(&w->config) && lsn > w->archived_lsn ? lsn : 0;
 }
 
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults)
@@ -367,7 +371,7 @@ enum db_err restore_watch_finish(struct restore_watch *w, bool is_last, struct e
 	thread_stop(&w->thread);
 	w->deadline_ms = clock_mono_ms() + FINISH_MS;
 	w->is_writer |= is_last && w->is_local && setup_file_stamp(DATADIR_TOKENS) != w->first_tokens_stamp;
-	if (w->is_writer && (is_due(&w->upload, upload_stamp(w)) || w->upload.has_changed))
+	if (w->is_writer && (is_due(&w->upload, upload_stamp(w)) || w->upload.has_changed || is_last))
 		run_task(w, &w->upload, upload);
 	if (!is_last)
 		return DB_OK;

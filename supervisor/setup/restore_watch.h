@@ -23,8 +23,8 @@ void restore_watch_free(struct restore_watch *w); /* NULL is fine */
 
 /* The loop thread calls it a few times a second. */
 void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster, uint64_t now_ms);
-/* The last commit that the last master has reported, or 0 if it was on this host. Only for the loop thread. */
-uint64_t restore_watch_remote_lsn(const struct restore_watch *w);
+/* The last commit that this host knows of, or 0 if no archive may lack it. Only for the loop thread. */
+uint64_t restore_watch_unarchived_lsn(const struct restore_watch *w);
 /* Adds the current findings to the faults of a report. Any thread may call it. */
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults);
 /* Ends the thread when the nodes have ended, and does what it has left, for a few seconds at most. If is_last, it fails

@@ -3,11 +3,12 @@ import gzip
 import itertools
 import os
 import shutil
+import signal
 import subprocess
 import time
 
 from support import network, tokens
-from support.buckets import Archive, await_backup
+from support.buckets import Archive, await_backup, write_archived
 from support.harness import scenario
 from support.host_checks import succeeds
 from support.hosts import Hosts
@@ -77,9 +78,37 @@ def a_stop_says_what_is_not_archived(ctx, fault):
     s3.fail(fault)
     assert "up to LSN %d, are not archived" % lsn in c.stop(code=1)
     s3.heal()
+    assert c.command("stop").returncode == 1
     assert "not archived" in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
     c.start().stop()
     assert a.rows() == [1] and "verified" in a.run("archive", "verify", "--data-dir", c.data_dir)
+
+
+@scenario(start=False, cases={"alone": (0,), "with_replicas": (2,)})
+def a_stop_answers_for_a_master_that_has_just_died(ctx, replicas):
+    _, a, c = started(ctx, replicas=replicas)
+    master = c.pid(c.master())
+    c.freeze("supervisor")
+    lsn = write(c, 1)
+    os.kill(master, signal.SIGKILL)
+    c.supervisor.terminate()
+    c.thaw(c.supervisor.pid)
+    code = c.supervisor.wait()
+    assert code == (0 if a.clusters()[0]["to_lsn"] >= lsn else 3)
+    c.start().stop()
+    assert a.rows() == [1]
+
+
+@scenario(start=False)
+def a_verification_reports_the_writes_that_a_crash_has_left(ctx):
+    _, a, c = started(ctx, replicas=0)
+    lsn = write(c, 1)
+    c.kill_all()
+    assert "up to lsn=%d" % lsn in a.run("archive", "verify", "--data-dir", c.data_dir, code=1)
+    c.start()
+    write_archived(c, "SELECT 1")
+    c.kill_all()
+    assert "verified" in a.run("archive", "verify", "--data-dir", c.data_dir)
 
 
 @scenario(start=False, timeout_s=120)
