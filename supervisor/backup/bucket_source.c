@@ -60,7 +60,7 @@ static enum db_err list_folders(struct bucket_source *s, const char *url, bool *
 	return err;
 }
 
-/* The URL ends with a cluster id, so the bucket is opened again one level higher. */
+/* If the URL ends with a cluster id, the bucket is opened again one level higher. */
 static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 {
 	char *url = strdup(bucket_url(s->clusters.bucket));
@@ -68,11 +68,11 @@ static enum db_err open_one_cluster(struct bucket_source *s, struct errmsg *em)
 	enum db_err err = slash != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
 	uint8_t id[16];
 
-	if (slash != NULL && slash[-1] != '/') {
+	if (slash != NULL && slash[-1] != '/' && hex_parse(id, sizeof(id), slash + 1)) {
 		*slash = '\0';
 		err = list_folders(s, url, &(bool){false}, em);
 		s->clusters.count = 0;
-		if (err == DB_OK && hex_parse(id, sizeof(id), slash + 1))
+		if (err == DB_OK)
 			err = catalogs_add(&s->clusters, id, em);
 	}
 	free(url);

@@ -204,6 +204,24 @@ def tokens_that_cannot_be_stored_are_a_problem(ctx):
 
 
 @scenario(start=False)
+def a_stop_replaces_tokens_that_the_bucket_has_lost(ctx):
+    s3, a, c, options = shop(ctx)
+    app = tokens.add(c, "app", "write")
+    assert "verified" in a.run("archive", "verify", "--data-dir", c.data_dir)
+    del s3.objects[s3.names("/tokens")[0]]
+    c.stop()
+    assert accepts(start(lose_disk(c), *options), app)
+
+
+@scenario(start=False)
+def a_folder_named_backups_does_not_move_the_prefix(ctx):
+    s3, a, _, _ = shop(ctx)
+    s3.objects["sites/staging/backups/dump.sql"] = b"SELECT 1"
+    staging = start(Archive(ctx, s3, "sites/staging").cluster(), "--restore-from", a.url)
+    assert s3.names("sites/" + staging.config["cluster"]) == []
+
+
+@scenario(start=False)
 def a_stop_notices_an_emptied_bucket(ctx):
     s3, _, c, _ = shop(ctx)
     s3.objects.clear()
