@@ -142,6 +142,17 @@ static inline void typed_value_put(struct buf *out, const struct query_value *v)
 	out->len = (size_t)(at + len - out->data);
 }
 
+/* Appends the values of the statement's current row. */
+static inline void typed_columns_put(struct buf *out, sqlite3_stmt *stmt)
+{
+	struct query_value v = {0};
+
+	for (int i = 0, count = sqlite3_column_count(stmt); i < count; i++) {
+		out->failed |= !query_value_from_sqlite(&v, sqlite3_column_value(stmt, i));
+		typed_value_put(out, &v);
+	}
+}
+
 static inline uint64_t typed_number_read(struct rd *in)
 {
 	uint64_t v = 0;

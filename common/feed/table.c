@@ -59,16 +59,6 @@ int feed_table_select(const struct sql_table *t, sqlite3 *db, bool by_key, sqlit
 	return sql_prepare(db, stmt, sqlite3_str_finish(sql));
 }
 
-static void put_values(struct buf *out, sqlite3_stmt *stmt)
-{
-	struct query_value v = {0};
-
-	for (int i = 0, count = sqlite3_column_count(stmt); i < count; i++) {
-		out->failed |= !query_value_from_sqlite(&v, sqlite3_column_value(stmt, i));
-		typed_value_put(out, &v);
-	}
-}
-
 int feed_table_put_row(const struct sql_table *t, sqlite3_stmt *stmt, struct buf *out)
 {
 	sqlite3 *db = sqlite3_db_handle(stmt);
@@ -76,12 +66,12 @@ int feed_table_put_row(const struct sql_table *t, sqlite3_stmt *stmt, struct buf
 
 	if (!t->has_rowid)
 		buf_put_u8(out, TYPED_NULL);
-	put_values(out, stmt);
+	typed_columns_put(out, stmt);
 	if (!is_too_wide(t, db))
 		return SQLITE_OK;
 	last = sql_open(db, "SELECT \"%w\" FROM main.\"%w\" WHERE %s = %lld", t->columns[t->count - 1].name, t->name,
 			t->rowid_name, sqlite3_column_int64(stmt, 0));
 	if (sql_check(&last, sql_next(&last) ? SQLITE_OK : SQLITE_CORRUPT))
-		put_values(out, last.stmt);
+		typed_columns_put(out, last.stmt);
 	return sql_close(&last);
 }

@@ -57,16 +57,10 @@ void result_put_row_count(struct buf *out, uint64_t rows);
  * triggers have changed more rows, and "inserts_zero" if a last_insert_id of 0 is a rowid. */
 void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts, bool for_stream);
 
-/* Column i of the current row; texts and blobs are borrowed from stmt. False: SQLite had no memory for it. */
-static inline bool result_get_value(struct query_value *v, sqlite3_stmt *stmt, int i)
-{
-	return query_value_from_sqlite(v, sqlite3_column_value(stmt, i));
-}
-
 /* The same for each column in turn; *row_bytes starts at 0. SQLITE_OK, SQLITE_NOMEM or RESULT_ROW_TOO_LARGE. */
 static inline int result_next_value(struct query_value *v, sqlite3_stmt *stmt, int i, size_t *row_bytes)
 {
-	if (!result_get_value(v, stmt, i))
+	if (!query_value_from_sqlite(v, sqlite3_column_value(stmt, i)))
 		return SQLITE_NOMEM;
 	if ((v->type == QUERY_TEXT || v->type == QUERY_BLOB) && (*row_bytes += v->data.len) > RESULT_ROW_BYTES_MAX)
 		return RESULT_ROW_TOO_LARGE;

@@ -81,19 +81,6 @@ static void put_text(struct buf *saved, sqlite3_stmt *stmt, int column)
 		buf_put_blob(saved, text, strlen(text) + 1);
 }
 
-static void put_row(struct buf *saved, sqlite3_stmt *rows)
-{
-	struct query_value v = {0};
-	int i;
-
-	buf_put_u8(saved, 1);
-	for (i = 0; i < sqlite3_column_count(rows); i++) {
-		if (!result_get_value(&v, rows, i))
-			saved->failed = true;
-		typed_value_put(saved, &v);
-	}
-}
-
 /* The current row of objects. An SQLite result code. */
 static int save_object(sqlite3 *db, sqlite3_stmt *objects, struct buf *saved)
 {
@@ -104,8 +91,10 @@ static int save_object(sqlite3 *db, sqlite3_stmt *objects, struct buf *saved)
 		put_text(saved, objects, column);
 	if (sqlite3_column_type(objects, SELECT) != SQLITE_NULL) {
 		rows = sql_open(db, "%s", sqlite3_column_text(objects, SELECT));
-		while (saved->len <= bytes_max() && sql_next(&rows))
-			put_row(saved, rows.stmt);
+		while (saved->len <= bytes_max() && sql_next(&rows)) {
+			buf_put_u8(saved, 1);
+			typed_columns_put(saved, rows.stmt);
+		}
 		rc = sql_close(&rows);
 	}
 	buf_put_u8(saved, 0);
