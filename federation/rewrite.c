@@ -6,7 +6,6 @@
 
 #include "common/sql/literal.h"
 #include "common/sql/result_names.h"
-#include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
 #include "federation/pushdown/pushdown.h"
 #include "federation/pushdown/subquery.h"

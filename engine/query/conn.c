@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "common/api/known_messages.h"
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/sql/json_tables.h"
 #include "engine/query/ddl/listings.h"

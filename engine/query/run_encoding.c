@@ -2,7 +2,6 @@
 #include "engine/query/run_encoding.h"
 
 #include "common/base/clock.h"
-#include "common/sql/splitter.h"
 #include "engine/query/result_list.h"
 #include "engine/query/typed_rows.h"
 

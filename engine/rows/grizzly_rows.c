@@ -7,7 +7,6 @@
 #include "common/base/buf.h"
 #include "common/base/container.h"
 #include "common/sql/vtab.h"
-#include "engine/query/typed_rows.h"
 #include "engine/rows/rows_reader.h"
 
 struct rows_table {

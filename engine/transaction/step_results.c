@@ -5,7 +5,6 @@
 
 #include "common/json/json.h"
 #include "common/sql/lock_clause.h"
-#include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/rows/results.h"
 #include "engine/rows/rows_reader.h"

@@ -13,7 +13,6 @@
 
 #include "common/api/typed_value.h"
 #include "common/base/memory.h"
-#include "engine/query/bind.h"
 #include "engine/query/statistics/optimize.h"
 
 #define BYTES_MAX      ((size_t)64 << 20)

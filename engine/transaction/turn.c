@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "engine/transaction/progress.h"
 

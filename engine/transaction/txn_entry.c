@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "engine/query/typed_rows.h"
 #include "engine/transaction/read_committed.h"
 
 #define BLOCK_HEADER_BYTES 16 /* of malloc() */

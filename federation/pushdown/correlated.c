@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "common/sql/literal.h"
-#include "engine/probe/probe_text.h"
 #include "federation/pushdown/effects.h"
 #include "federation/schema/schema_local.h"
 

@@ -1,8 +1,6 @@
 /* filter.c - see filter.h. */
 #include "federation/pushdown/filter.h"
 
-#include <stdlib.h>
-
 #include "common/sql/literal.h"
 #include "federation/pushdown/effects.h"
 #include "federation/select/select_terms.h"

@@ -8,7 +8,6 @@
 #include "common/base/array.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
-#include "common/sql/table.h"
 #include "engine/query/conn.h"
 #include "federation/schema/schema_local.h"
 

@@ -11,7 +11,6 @@
 #include "common/sql/explain_prefix.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/conn.h"
-#include "engine/query/functions/sql_functions.h"
 #include "engine/query/plain_schema.h"
 #include "federation/pushdown/correlated.h"
 #include "federation/pushdown/effects.h"

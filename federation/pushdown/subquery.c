@@ -1,14 +1,12 @@
 /* subquery.c - see subquery.h. */
 #include "federation/pushdown/subquery.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/api/known_messages.h"
 #include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "common/sql/result_names.h"
-#include "common/sql/statement_kind.h"
 #include "federation/pushdown/effects.h"
 #include "federation/select/select_page.h"
 

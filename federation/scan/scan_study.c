@@ -2,7 +2,6 @@
 #include "federation/scan/scan_study.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "federation/scan/bytecode.h"
 #include "federation/scan/scan.h"

@@ -5,7 +5,6 @@
 
 #include "common/sql/lock_clause.h"
 #include "common/sql/statement_kind.h"
-#include "engine/query/bind.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/typed_rows.h"

@@ -8,7 +8,6 @@
 #include "common/base/array.h"
 #include "common/base/log.h"
 #include "common/sql/cursor.h"
-#include "engine/probe/probe_text.h"
 #include "engine/probe/stand_ins.h"
 #include "engine/query/functions/guard.h"
 #include "partition/plan/probe_tables.h"

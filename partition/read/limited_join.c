@@ -1,8 +1,6 @@
 /* limited_join.c - see limited_join.h. */
 #include "partition/read/limited_join.h"
 
-#include "partition/read/split.h"
-
 /* A subquery is in no schema, so main.t.x becomes t.x. Other subqueries stay as they are, because t may have another
  * meaning there. */
 static void put_without_schema(struct buf *out, const struct select_form *f, struct token_range r)

@@ -23,7 +23,6 @@
 #include "partition/plan/planner.h"
 #include "partition/plan/checks.h"
 #include "partition/read/program.h"
-#include "partition/read/table_schema.h"
 
 static void refuse_owns(sqlite3_context *context, int, sqlite3_value **)
 {

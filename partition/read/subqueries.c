@@ -9,7 +9,6 @@
 #include "common/api/known_messages.h"
 #include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
-#include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
 
 #define SELECTS_MAX     100    /* that are tried in one text */

@@ -4,7 +4,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
-#include "common/sql/splitter.h"
 #include "engine/query/result_list.h"
 #include "engine/transaction/as_query.h"
 #include "gateway/destinations.h"

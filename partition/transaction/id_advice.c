@@ -8,7 +8,6 @@
  */
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/json/json.h"
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
 #include "engine/query/partition_rules/group.h"

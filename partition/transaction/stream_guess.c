@@ -7,7 +7,6 @@
 #include "partition/transaction/stream.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"

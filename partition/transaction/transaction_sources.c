@@ -2,7 +2,6 @@
  * transaction_sources.c - the statements of a group_txn that its router reads or rewrites, and later verifies. They run
  * on a federated slow-query thread.
  */
-#include <sys/param.h>
 
 #include "common/api/known_messages.h"
 #include "common/base/clock.h"

@@ -7,9 +7,7 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
-#include "common/sql/literal.h"
 #include "common/sql/splitter.h"
-#include "engine/query/partition_rules/generated_ids.h"
 #include "engine/query/typed_rows.h"
 #include "engine/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"

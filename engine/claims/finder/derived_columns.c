@@ -1,8 +1,6 @@
 /* derived_columns.c - see schema.h: the values in a table's unique keys that SQLite computes, and their SQL. */
 #include "engine/claims/finder/schema.h"
 
-#include <stdlib.h>
-
 #include "common/sql/literal.h"
 #include "engine/query/functions/sql_functions.h"
 

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
-#include "engine/query/bind.h"
 
 /* ---- the row */
 

@@ -6,7 +6,6 @@
 #include "engine/claims/finder/finder_priv.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 #include <xxhash.h>
 
 #include "engine/probe/stand_ins.h"

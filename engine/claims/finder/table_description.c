@@ -5,7 +5,6 @@
 
 #include "common/base/array.h"
 #include "common/sql/insert_key.h"
-#include "engine/probe/probe_text.h"
 
 #define DESCRIBED_COLUMNS 16 /* more only if they are indexed */
 

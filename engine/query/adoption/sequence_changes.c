@@ -2,7 +2,6 @@
 #include "engine/query/adoption/sequence_changes.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/array.h"
 #include "common/sql/cursor.h"

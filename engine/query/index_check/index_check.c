@@ -1,8 +1,6 @@
 /* index_check.c - see index_check.h: the transactions of a check, and what ends them. */
 #include "engine/query/index_check/index_check.h"
 
-#include <string.h>
-
 #include "common/base/log.h"
 #include "engine/query/index_check/check_priv.h"
 #include "engine/query/stale_indexes/computed_indexes.h"

@@ -6,7 +6,6 @@
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/ddl/schema_edit.h"
-#include "engine/query/functions/rowid_counters.h"
 #include "engine/query/step.h"
 
 /* ---- the two ALTERs */

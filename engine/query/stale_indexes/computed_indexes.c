@@ -1,7 +1,6 @@
 /* computed_indexes.c - see computed_indexes.h. */
 #include "engine/query/stale_indexes/computed_indexes.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
