@@ -50,6 +50,8 @@ public class StatementsTest extends Fixture {
         assertArrayEquals(new int[] {1, 1}, named.executeBatch());
         assertEquals(List.of("a!", "b!"), column(named.getGeneratedKeys()));
         fails("42703", () -> statement.execute("INSERT INTO w VALUES (1)", new String[] {"nowhere"}));
+        statement.execute("INSERT INTO f VALUES ('y')", new String[] {"ROWID"});
+        assertEquals(List.of(8), column(statement.getGeneratedKeys()));
     }
 
     private PreparedStatement batchOf(int count, int last) throws SQLException {
