@@ -5,6 +5,8 @@ import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import java.io.ByteArrayInputStream;
+import java.io.StringReader;
 import java.sql.BatchUpdateException;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -112,6 +114,14 @@ public class StatementsTest extends Fixture {
         assertNull(db.prepareStatement("DELETE FROM t").getMetaData());
         fails("07001", query::executeQuery);
         fails("07009", () -> query.setInt(2, 0));
+    }
+
+    @Test
+    public void aStreamWithANegativeLengthIsReadToItsEnd() throws SQLException {
+        PreparedStatement query = db.prepareStatement("SELECT ? || hex(?)");
+        query.setCharacterStream(1, new StringReader("abc"), -1);
+        query.setBinaryStream(2, new ByteArrayInputStream(new byte[] {1, 2}), -1);
+        assertEquals(List.of("abc0102"), column(query.executeQuery()));
     }
 
     @Test

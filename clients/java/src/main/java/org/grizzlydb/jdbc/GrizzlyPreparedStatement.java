@@ -30,8 +30,8 @@ import java.util.List;
 /** SQL and the values of its parameters. The server first sees it when it runs, and caches it by its text. */
 public final class GrizzlyPreparedStatement extends GrizzlyStatement implements PreparedStatement {
     private static final Object UNSET = new Object();
-    /** As the length of a stream, it means up to the end. */
-    private static final long ALL = Long.MAX_VALUE;
+    /** Like any negative length of a stream, it means up to the end. */
+    private static final long ALL = -1;
     private static final int CHUNK_CHARS = 8192;
 
     private final List<Sql> script;
@@ -156,9 +156,13 @@ public final class GrizzlyPreparedStatement extends GrizzlyStatement implements 
 
     // ---- streams
 
+    private static long limitOf(long length) {
+        return length < 0 ? Long.MAX_VALUE : length;
+    }
+
     private static byte[] bytes(InputStream in, long length) throws SQLException {
         try {
-            byte[] bytes = in == null ? null : in.readNBytes(narrow(Math.max(length, 0)));
+            byte[] bytes = in == null ? null : in.readNBytes(narrow(limitOf(length)));
             checkLength(in == null ? length : bytes.length, length);
             return bytes;
         } catch (IOException e) {
@@ -176,9 +180,10 @@ public final class GrizzlyPreparedStatement extends GrizzlyStatement implements 
         }
         StringBuilder text = new StringBuilder();
         char[] chunk = new char[CHUNK_CHARS];
+        long limit = limitOf(length);
         try {
-            for (int count = 0; count >= 0 && text.length() < length;) {
-                count = in.read(chunk, 0, (int) Math.min(chunk.length, length - text.length()));
+            for (int count = 0; count >= 0 && text.length() < limit;) {
+                count = in.read(chunk, 0, (int) Math.min(chunk.length, limit - text.length()));
                 text.append(chunk, 0, Math.max(count, 0));
             }
         } catch (IOException e) {
@@ -188,7 +193,7 @@ public final class GrizzlyPreparedStatement extends GrizzlyStatement implements 
     }
 
     private static void checkLength(long found, long announced) throws IOException {
-        if (announced != ALL && found != announced) {
+        if (announced >= 0 && found != announced) {
             throw new IOException("it has " + found + " bytes instead of " + announced);
         }
     }
