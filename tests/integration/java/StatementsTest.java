@@ -125,6 +125,16 @@ public class StatementsTest extends Fixture {
     }
 
     @Test
+    public void aLargeObjectIsReadUpToItsEnd() throws SQLException {
+        ResultSet rows = statement.executeQuery("SELECT '', 'abc'");
+        assertTrue(rows.next());
+        assertEquals("", rows.getClob(1).getSubString(1, 0));
+        assertEquals("bc", rows.getClob(2).getSubString(2, 100));
+        assertArrayEquals(new byte[0], rows.getBlob(1).getBytes(1, 0));
+        assertArrayEquals(new byte[] {'b', 'c'}, rows.getBlob(2).getBytes(2, 100));
+    }
+
+    @Test
     public void aRealReadsAsInSql() throws SQLException {
         ResultSet rows = statement.executeQuery("SELECT column1, CAST(column1 AS TEXT) FROM (VALUES "
                 + "(0.1234567890123456), (0.1 + 0.2), (49.47), "

@@ -33,8 +33,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.function.Function;
-import javax.sql.rowset.serial.SerialBlob;
-import javax.sql.rowset.serial.SerialClob;
 
 /** The position in a result, and the getters of its current row. */
 public final class GrizzlyResultSet extends ForwardOnlyResultSet {
@@ -228,16 +226,6 @@ public final class GrizzlyResultSet extends ForwardOnlyResultSet {
         }
     }
 
-    @Override
-    public Blob getBlob(int column) throws SQLException {
-        return value(column) == null ? null : new SerialBlob(getBytes(column));
-    }
-
-    @Override
-    public Clob getClob(int column) throws SQLException {
-        return value(column) == null ? null : new SerialClob(getString(column).toCharArray());
-    }
-
     @Override @Deprecated
     public BigDecimal getBigDecimal(int column, int scale) throws SQLException {
         return map(getBigDecimal(column), number -> number.setScale(scale, RoundingMode.HALF_UP));
@@ -293,6 +281,8 @@ public final class GrizzlyResultSet extends ForwardOnlyResultSet {
     @Override public String getString(int column) throws SQLException { return Values.toText(value(column)); }
     @Override public String getNString(int column) throws SQLException { return getString(column); }
     @Override public byte[] getBytes(int column) throws SQLException { return Values.toBytes(value(column)); }
+    @Override public Blob getBlob(int column) throws SQLException { return Values.toBlob(value(column)); }
+    @Override public Clob getClob(int column) throws SQLException { return Values.toClob(value(column)); }
     @Override public double getDouble(int column) throws SQLException { return Values.toDouble(value(column)); }
     @Override public float getFloat(int column) throws SQLException { return (float) getDouble(column); }
     @Override public boolean getBoolean(int column) throws SQLException { return getDouble(column) != 0; }

@@ -17,6 +17,9 @@ import java.util.Locale;
 import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import javax.sql.rowset.serial.SerialBlob;
+import javax.sql.rowset.serial.SerialClob;
+import javax.sql.rowset.serial.SerialException;
 
 /**
  * Converts between Java's values and SQLite's, which are null, Long, Double, String and byte[]. It stores what
@@ -87,6 +90,28 @@ final class Values {
             return bytes;
         }
         return value == null ? null : toText(value).getBytes(StandardCharsets.UTF_8);
+    }
+
+    /** JDBC's length is only a limit, but the JDK's class fails beyond the end, and cannot read an empty value. */
+    static Blob toBlob(Object value) throws SQLException {
+        return value == null ? null : new SerialBlob(toBytes(value)) {
+            @Override
+            public byte[] getBytes(long position, int length) throws SerialException {
+                int count = (int) Math.min(length, length() - position + 1);
+                return count == 0 ? new byte[0] : super.getBytes(position, count);
+            }
+        };
+    }
+
+    /** The JDK's class has the same limits as that for a Blob. */
+    static Clob toClob(Object value) throws SQLException {
+        return value == null ? null : new SerialClob(toText(value).toCharArray()) {
+            @Override
+            public String getSubString(long position, int length) throws SerialException {
+                int count = (int) Math.min(length, length() - position + 1);
+                return count == 0 ? "" : super.getSubString(position, count);
+            }
+        };
     }
 
     static long toLong(Object value, long min, long max) throws SQLException {
