@@ -3,9 +3,11 @@ import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import java.lang.reflect.Field;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import org.junit.Test;
 
 /** Its results are larger than the heap that its scenario allows. */
@@ -32,6 +34,25 @@ public class StreamingTest extends Fixture {
         db.commit();
         readRest(rows, 2);
         assertEquals("1", committed());
+    }
+
+    private static Field field(Object owner, String name) throws NoSuchFieldException {
+        Field field = owner.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field;
+    }
+
+    @Test
+    public void aSlowReaderGetsTheRestFromAFile() throws SQLException, ReflectiveOperationException {
+        statement.setQueryTimeout(120);
+        ResultSet rows = statement.executeQuery(LARGE);
+        // The test moves the start of the call back, so that it need not wait for a part of the time limit.
+        Object call = field(statement, "call").get(statement);
+        field(call, "startedAt").setLong(call, System.nanoTime() - TimeUnit.SECONDS.toNanos(60));
+        assertTrue(rows.next());
+        // Like the time limit, this would fail a result that is still with the server.
+        statement.cancel();
+        readRest(rows, 2);
     }
 
     @Test

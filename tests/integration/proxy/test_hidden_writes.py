@@ -1,4 +1,4 @@
-"""The proxy and the Python driver repeat a SELECT, unless an extension's function has written in it."""
+"""The proxy and the drivers repeat a SELECT, unless an extension's function has written in it."""
 import json
 import os
 import signal
@@ -10,6 +10,7 @@ from support.driver import connect, grizzlydb, raises, rows
 from support.group import Group
 from support.harness import Context, build_preloaded, scenario
 from support.hrana import execute, fails, open_stream, statement, transaction
+from support.java import NO_ASAN, jdbc_url, talk_to_java
 from support.local_proxy import LocalProxy
 from support.proxy import Proxy, Request
 
@@ -128,6 +129,21 @@ def the_driver_writes_once(ctx: Context) -> None:
             db.execute("CREATE TEMP TABLE kept(v)")
             assert rows(db, WRITE) == [(0,)] and rows(db, "SELECT * FROM kept") == []
             assert count(c) == before + 3
+
+
+@scenario(start=False, timeout_s=120, no_asan=NO_ASAN)
+def the_jdbc_driver_writes_once(ctx: Context) -> None:
+    c = start(ctx)
+    with LocalProxy(c) as proxy, talk_to_java(c, "Commands") as java:
+        for port in (c.port, proxy.port):
+            network, before = Proxy((c.address, port)), count(c)
+            assert [java.ask(line) for line in (jdbc_url(network.url), WRITE)] == ["ok", "0"]
+            lost = lose_next_success(network)
+            assert java.ask(READ) == "0" and lost
+            lose_next_success(network)
+            assert java.ask(WRITE) == "08007" and count(c) == before + 2
+            lines = "CREATE TEMP TABLE kept AS SELECT 7", WRITE, "SELECT * FROM kept"
+            assert [java.ask(line) for line in lines] == ["ok", "0", "7"] and count(c) == before + 3
 
 
 @scenario(replicas=0)
