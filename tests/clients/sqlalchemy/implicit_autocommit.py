@@ -37,6 +37,7 @@ def a_failed_write_leaves_nothing(observer: Engine) -> None:
         with raises(exc.IntegrityError, "FOREIGN KEY"):
             connection.execute(sa.insert(Book).values(author_id=99, title="orphan"))
         connection.execution_options(autocommit=False).execute(ADD, "undone")
+        assert sa.inspect(connection).has_table("author")
         connection.connection.rollback()
         connection.execute(ADD, "a")
         assert names(observer) == ["a"]

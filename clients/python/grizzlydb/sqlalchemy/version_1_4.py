@@ -7,7 +7,7 @@ from typing import Any
 from sqlalchemy import exc
 from sqlalchemy.dialects.sqlite import base, pysqlite
 
-from ..sql_text import WRITING_KINDS, Kind, parse
+from ..sql_text import WRITING_KINDS, Kind, Statement, parse
 
 
 class SQLiteExecutionContext(base.SQLiteExecutionContext):
@@ -20,19 +20,21 @@ class SQLiteExecutionContext(base.SQLiteExecutionContext):
         if connection.in_transaction() or connection._Connection__in_begin:  # A handler of "begin" may send BEGIN.
             return
         try:
-            self._prepare_autocommit(parse(self.statement).kind)
+            self._prepare_autocommit(parse(self.statement))
         except BaseException as error:  # SQLAlchemy handles no error of pre_exec().
             connection._handle_dbapi_exception(error, self.statement, self.parameters, self.cursor, self)
 
-    def _prepare_autocommit(self, kind: Kind) -> None:
+    def _prepare_autocommit(self, statement: Statement) -> None:
         """The base class misses REPLACE, WITH and a leading comment, so the pool would roll those writes back.
 
         A write gets a transaction as in 2.0, so that READONLY applies to DDL and the pool restores foreign_keys."""
-        if kind in (Kind.BEGIN, Kind.SAVEPOINT):
+        if statement.kind in (Kind.BEGIN, Kind.SAVEPOINT):
             raise exc.InvalidRequestError("SQLAlchemy 1.4 would end this transaction at its first write or error; "
                                           "use Connection.begin() instead of BEGIN or SAVEPOINT")
         option = self.execution_options.get("autocommit")
-        self.should_autocommit = option if isinstance(option, bool) else kind in WRITING_KINDS
+        # The inspector's PRAGMAs must not commit an earlier write that had autocommit=False.
+        writes = statement.sets_pragma if statement.verb == "PRAGMA" else statement.kind in WRITING_KINDS
+        self.should_autocommit = option if isinstance(option, bool) else writes
         if self.should_autocommit:
             self.dialect.do_begin(self._dbapi_connection)
 
