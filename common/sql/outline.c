@@ -182,6 +182,15 @@ struct sql_lexer sql_table_definitions(const char *sql, const char *end)
 	return l;
 }
 
+/* Inside the parentheses, the word is a name. */
+bool sql_table_is_strict(const char *sql, size_t len)
+{
+	struct sql_lexer l = sql_table_definitions(sql, sql + len);
+
+	sql_take_until(&l, 0);
+	return sql_has_token(l.p, l.end, "STRICT");
+}
+
 /* ---- FROM */
 
 struct from_item sql_take_from_item(struct sql_lexer *from)

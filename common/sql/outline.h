@@ -73,6 +73,8 @@ bool sql_inserts_one_row(struct sql_lexer rest);
 struct sql_lexer sql_take_assigned(struct sql_lexer *assignment);
 /* The text of a CREATE TABLE from its first column on, for sql_take_item(). */
 struct sql_lexer sql_table_definitions(const char *sql, const char *end);
+/* Whether it makes a STRICT table, where the type ANY leaves values as they are. */
+bool sql_table_is_strict(const char *sql, size_t len);
 
 /* ---- FROM */
 

@@ -104,7 +104,7 @@ static bool take_text(struct remote_draft *d, const struct query_value *sql)
 		return false; /* a table has one text */
 	d->has_text = true;
 	d->may_use_json = sql_may_use_json((struct sql_lexer){sql->data.bytes, sql->data.bytes + sql->data.len});
-	schema->is_strict = remote_ddl_is_strict(sql->data.bytes, sql->data.len);
+	schema->is_strict = sql_table_is_strict(sql->data.bytes, sql->data.len);
 	schema->is_fts5 = schema->is_virtual && sql_has_word(sql->data.bytes, sql->data.bytes + sql->data.len, "fts5");
 	return schema->is_virtual || take_collations(schema, sql);
 }

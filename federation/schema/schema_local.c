@@ -2,6 +2,7 @@
 #include "federation/schema/schema_local.h"
 
 #include "common/sql/json_tables.h"
+#include "common/sql/outline.h"
 #include "common/sql/table.h"
 #include "federation/schema/schema_answer.h"
 #include "federation/schema/schema_types.h"
@@ -30,7 +31,7 @@ bool table_schema_add(struct remote_schema *schema, const char *name, const stru
 static bool take_column(struct remote_schema *schema, const struct sql_column *from, const char *collation,
 			const char *sql)
 {
-	bool is_any = strcasecmp(from->type, "ANY") == 0 && sql != NULL && remote_ddl_is_strict(sql, strlen(sql));
+	bool is_any = strcasecmp(from->type, "ANY") == 0 && sql != NULL && sql_table_is_strict(sql, strlen(sql));
 	struct remote_column *c = remote_schema_add_column(schema, from->name, remote_plain_type(from->type, is_any));
 
 	if (c == NULL)

@@ -200,7 +200,7 @@ static void begin_table(struct remote_shadow *s, const struct query_value *name,
 	s->create.failed |= s->text.failed;
 	if (!s->text.failed)
 		s->definitions = sql_table_definitions((char *)s->text.data, (char *)s->text.data + s->text.len);
-	s->strict = remote_ddl_is_strict(sql->data.bytes, sql->data.len);
+	s->strict = sql_table_is_strict(sql->data.bytes, sql->data.len);
 	note_collations(s, sql->data.bytes, sql->data.len);
 }
 

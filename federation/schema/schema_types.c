@@ -78,11 +78,3 @@ bool remote_ddl_take_collation(struct sql_lexer *definitions, struct sql_token *
 			*name = t;
 	return true;
 }
-
-bool remote_ddl_is_strict(const char *sql, size_t len)
-{
-	struct sql_lexer l = sql_table_definitions(sql, sql + len);
-
-	sql_take_until(&l, 0);
-	return sql_has_token(l.p, l.end, "STRICT");
-}

@@ -31,7 +31,4 @@ bool remote_type_is_plain(const char *type);
 /* Takes the next column from sql_table_definitions(), and sets *name to its collation. False: no column is left. */
 bool remote_ddl_take_collation(struct sql_lexer *definitions, struct sql_token *name);
 
-/* Whether the table is STRICT, where the type ANY leaves values as they are. */
-bool remote_ddl_is_strict(const char *sql, size_t len);
-
 #endif

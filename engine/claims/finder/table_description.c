@@ -122,15 +122,6 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 		t->key = COLUMN_BIT(COLUMN_ROWID);
 }
 
-/* Inside the parentheses, the word is a name. */
-static bool is_strict(const char *table_sql)
-{
-	struct sql_lexer l = sql_table_definitions(table_sql, table_sql + strlen(table_sql));
-
-	sql_take_until(&l, 0);
-	return sql_has_token(l.p, l.end, "STRICT");
-}
-
 /* Like claim_table_get(), but the result may not be complete. */
 static struct claim_table *get_columns(const struct claim_schema *s, struct schema_object *object, sqlite3 *db)
 {
@@ -148,7 +139,7 @@ static struct claim_table *get_columns(const struct claim_schema *s, struct sche
 		t->root = claim_schema_root(s, object->name);
 		t->extensions = s->extensions;
 		t->is_utf16 = s->encoding != SQLITE_UTF8;
-		t->sql.is_strict = is_strict(object->sql);
+		t->sql.is_strict = sql_table_is_strict(object->sql, strlen(object->sql));
 		describe_columns(t, db);
 		object->table = t;
 	}

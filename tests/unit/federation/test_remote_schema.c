@@ -53,7 +53,7 @@ static void test_collations_in_a_text(void)
 
 static bool is_strict(const char *sql)
 {
-	return remote_ddl_is_strict(sql, strlen(sql));
+	return sql_table_is_strict(sql, strlen(sql));
 }
 
 static void test_strict_tables(void)
