@@ -231,12 +231,9 @@ static enum part take_statement_error(struct response_scan *s, const struct json
 	const bool is_busy = strcmp(code, "SQLITE_BUSY") == 0;
 	const bool is_locked = is_busy && json_string_is(error, "reason", "locked");
 	const bool is_marked = json_get(error, "replay") != NULL && !s->ignores_marks;
-	struct pipeline_step *step = current_step(s);
 
-	if (step != NULL) {
-		step->outcome = STEP_FAILED;
-		s->is_aborted |= is_locked && step->text.kind == SQL_BEGIN; /* A replay would leave no transaction. */
-	}
+	if (current_step(s) != NULL)
+		current_step(s)->outcome = STEP_FAILED;
 	if (!s->has_statement_error && s->error.code == QUERY_OK)
 		query_error_set(&s->error, QUERY_OK, "%s", json_get_string_or(error, "message", ""));
 	s->has_statement_error = true;

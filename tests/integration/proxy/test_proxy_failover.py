@@ -12,6 +12,7 @@ from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement
 from support.local_proxy import LocalProxy
 from support.lock_replays import cancel_all, kill_master, open_transactions
 from support.proxy import Proxy, Request
+from support.releases import last_release
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)"
 ADD = "UPDATE t SET n = n + 1 WHERE id = %d RETURNING n"
@@ -413,17 +414,17 @@ def in_a_group_a_transaction_survives_the_master_of_the(ctx, failing):
         assert sum(values(g[1])) == 2
 
 
-@scenario()
-def a_transaction_whose_begin_was_locked_out_is_not_replayed(c):
+@scenario(cases={"this_release": (False,), "last_release": (True,)}, timeout_s=900)
+def a_transaction_whose_begin_was_locked_out_is_not_replayed(c, is_old):
     """Its further statements would each commit. The stored SQL keeps a replayed stream alive."""
     c.ok(TABLE)
-    with LocalProxy(c) as proxy:
+    with LocalProxy(c, "--path", "/", build=last_release(c.ctx) if is_old else None) as proxy:
         holder = open_stream(c).run("BEGIN IMMEDIATE")
         s = stream(proxy, "/v3").run("PRAGMA busy_timeout = 1")
         steps = [{"stmt": statement("BEGIN IMMEDIATE")},
                  {"stmt": statement(ADD % 2), "condition": {"type": "ok", "step": 0}}]
         batch = s.pipeline(store(1, ADD % 1), {"type": "batch", "batch": {"steps": steps}})[1]
-        assert batch["response"]["result"]["step_errors"][0]["reason"] == "locked"
+        assert batch["response"]["result"]["step_errors"][0]["code"] == "SQLITE_BUSY"
         holder.run("COMMIT")
         kill_master(c)
         with fails("STREAM_EXPIRED"):

@@ -68,7 +68,8 @@ def a_waiter_is_busy_after(c, headers, setup):
     for alone in "CREATE INDEX i ON t(n)", "VACUUM":
         assert errors_of(s.pipeline(execute(alone))) == [locked]
     assert s.ask(transaction(INSERT, begin="BEGIN IMMEDIATE"))["result"]["step_errors"][0]["code"] == "SQLITE_BUSY"
-    assert errors_of(s.pipeline(execute("BEGIN IMMEDIATE"), execute(INSERT))) == [locked, ("SQLITE_ABORT", None)]
+    assert errors_of(s.pipeline(execute("BEGIN IMMEDIATE"), execute(INSERT))) == [("SQLITE_BUSY", None),
+                                                                                  ("SQLITE_ABORT", None)]
     s.run("ROLLBACK", "BEGIN")
     assert errors_of(s.pipeline(execute(INSERT))) == [locked]
     holder.run("COMMIT")

@@ -20,7 +20,7 @@ final class Failure extends Exception {
     final String code;
     final String extendedCode;
     final boolean isOutcomeUnknown;
-    final String reason;
+    String reason;
 
     Failure(String code, String message, IOException cause) {
         super(message, cause);

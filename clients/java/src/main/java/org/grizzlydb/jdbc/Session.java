@@ -348,6 +348,9 @@ final class Session {
     /** hasNotBegun: the step that failed was the transaction's BEGIN. */
     private SQLException fail(Failure failure, Call call, boolean hasNotBegun, boolean mayCommit) {
         requests.finish();
+        if (hasNotBegun && failure.code.equals("SQLITE_BUSY")) {
+            failure.reason = "locked"; // The server omits it, because it cannot know that no later step runs.
+        }
         if (!failure.isStatementError()) {
             return lose(failure, call, mayCommit);
         }
