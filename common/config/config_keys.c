@@ -94,7 +94,7 @@ const struct config_key config_keys[] = {
      "In a multi-host cluster, how long the replicas wait for a silent master before they allow an election. Up to "
      "the default, they wait only 300 ms if its host accepts no connection either, unless `trust_clocks` is set. "
      "Raise it for distant hosts. 0 selects the default."},
-    {"", "trust_clocks", 0, FLAG(trust_clocks, false),
+    {"", "trust_clocks", CONFIG_MAY_DIFFER, FLAG(trust_clocks, false),
      "In a multi-host cluster, lets a master rely on its lease instead of asking a majority before it executes "
      "requests. This saves a round trip. But if a clock stops, as in a virtual machine that is paused or migrated, a "
      "replaced master can serve outdated reads."},
@@ -188,7 +188,7 @@ const struct config_key config_keys[] = {
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "
      "not start if an extension fails to load. Use the same list on all hosts."},
-    {"sql", "double_quoted_strings", CONFIG_NEW_DEFAULT, FLAG(sql.double_quoted_strings, false),
+    {"sql", "double_quoted_strings", CONFIG_MAY_DIFFER | CONFIG_NEW_DEFAULT, FLAG(sql.double_quoted_strings, false),
      "Takes a name in double quotes for a string wherever there is no such column, as SQLite does. A misspelled "
      "column can then make a DELETE remove every row. Use the same value on all hosts."},
     {"heartbeat", "interval_ms", 0, NUMBER(heartbeat.interval_ms, 10, 60000, 100),

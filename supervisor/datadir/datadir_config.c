@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +15,6 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 #include "common/auth/auth.h"
 #include "common/auth/tls_members.h"
@@ -35,7 +33,7 @@
 #include "supervisor/datadir/single_host.h"
 
 #define CONFIG_ADVICE   "; --config is copied only at the first start, so make the change there too, or use --settings"
-#define GIVEN_HASH_PATH DATADIR_RUN "/config.hash"
+#define LAST_GIVEN_PATH DATADIR_RUN "/config.last"
 #define IGNORED         "\nwarning: --%s is ignored: "
 
 static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *o, struct errmsg *em)
@@ -291,18 +289,31 @@ static enum db_err create_config(struct cluster_config *c, const struct datadir_
 	return err;
 }
 
-/* --config with an existing cluster.json may only repeat it, except for the settings that a reload applies: those may
- * have been changed since the first start. With is_strict, every difference is an error. */
-static enum db_err compare_given(const struct cluster_config *c, const struct datadir_options *o, bool is_strict,
-				 struct errmsg *em)
+static enum db_err refuse_differences(const struct cluster_config *c, const struct cluster_config *given,
+				      const struct datadir_options *o, struct errmsg *em)
 {
-	struct cluster_config given;
-	struct buf text = {0}, names = {0}, others = {0};
-	enum db_err err = read_given(&given, &text, o, em);
+	struct buf names = {0};
+	enum db_err err = DB_OK;
 
-	buf_fini(&text);
-	if (err == DB_OK)
-		err = config_override(&given, o->settings, em);
+	config_put_differences(&names, c, given);
+	if (names.failed)
+		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
+	else if (names.len > 0)
+		err =
+		    errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s" CONFIG_ADVICE,
+			       o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
+	buf_fini(&names);
+	return err;
+}
+
+/* --config with an existing cluster.json may only repeat it, except for the settings that a reload applies: those may
+ * have been changed since the first start. */
+static enum db_err compare_given(const struct cluster_config *c, struct cluster_config given,
+				 const struct datadir_options *o, struct errmsg *em)
+{
+	struct buf others = {0};
+	enum db_err err = config_override(&given, o->settings, em);
+
 	if (err == DB_OK)
 		err = config_read_partition(&given, DATADIR_CONFIG, em);
 	if (err != DB_OK)
@@ -323,61 +334,46 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	given.insecure |= o->insecure;
 	if (o->ca_file[0] != '\0')
 		given.tls = c->tls;
-	config_copy_used(&given, c, is_strict ? 0 : CONFIG_RELOAD);
+	config_copy_used(&given, c, CONFIG_RELOAD);
 	config_put_differences(&others, c, &given);
-	config_copy_used(&given, c, is_strict ? 0 : CONFIG_MAY_DIFFER);
-	config_put_differences(&names, c, &given);
-	if (names.failed || others.failed)
-		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
-	else if (names.len > 0)
-		err =
-		    errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s" CONFIG_ADVICE,
-			       o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
-	else if (others.len > 0)
+	config_copy_used(&given, c, CONFIG_MAY_DIFFER);
+	err = refuse_differences(c, &given, o, em);
+	if (err == DB_OK && others.len > 0)
 		log_warn("\"%s\" is not followed in %.*s: \"%s\" in the data directory has other values",
 			 o->config_path, (int)others.len, (const char *)others.data, DATADIR_CONFIG);
-	buf_fini(&names);
 	buf_fini(&others);
 	return err;
 }
 
-/* The cluster.json of a host that has joined or was restored has more settings than the given file, and another id. So
- * this compares only those that the file has. */
-static enum db_err compare_listed(const struct cluster_config *c, const struct buf *text,
-				  const struct datadir_options *o, struct errmsg *em)
+/* An edit of the given file would have no effect, so it is refused unless cluster.json has it too. last is that file at
+ * the previous start. The other settings may differ: cluster.json may have been edited, or filled by a join. */
+static enum db_err check_edits(const struct cluster_config *c, const struct cluster_config *given,
+			       const struct cluster_config *last, const struct datadir_options *o, struct errmsg *em)
 {
-	struct cluster_config given = *c;
-	struct buf names = {0};
-	enum db_err err;
+	struct cluster_config wanted = *c;
 
-	memset(given.sources, 0, sizeof(given.sources));
-	err = config_read_document(&given, text->data, text->len, o->config_path, CONFIG_FROM_FILE, em);
-	if (err == DB_OK)
-		err = config_override(&given, o->settings, em);
-	if (err == DB_OK)
-		err = config_read_partition(&given, DATADIR_CONFIG, em);
-	memcpy(given.cluster_id, c->cluster_id, sizeof(c->cluster_id));
-	given.replicas = c->replicas;
-	config_put_differences(&names, c, &given);
-	if (err == DB_OK && names.failed)
-		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
-	else if (err == DB_OK && names.len > 0)
-		err =
-		    errmsg_set(em, DB_INVALID, "\"%s\" contradicts \"%s\" in the data directory in %.*s" CONFIG_ADVICE,
-			       o->config_path, DATADIR_CONFIG, (int)names.len, (const char *)names.data);
-	buf_fini(&names);
-	return err;
+	for (size_t i = 0; config_keys[i].name != NULL; i++) {
+		const struct config_key *k = &config_keys[i];
+		const bool is_listed =
+		    given->sources[i] != CONFIG_FROM_DEFAULT || last->sources[i] != CONFIG_FROM_DEFAULT;
+
+		if (is_listed && !config_key_equal(given, last, k) && !config_is_overridden(c, k))
+			config_copy_key(&wanted, given, k);
+	}
+	memcpy(wanted.cluster_id, c->cluster_id, sizeof(c->cluster_id));
+	wanted.replicas = c->replicas;
+	if (take_options(&wanted, o, em) != DB_OK || config_read_partition(&wanted, DATADIR_CONFIG, em) != DB_OK)
+		return em->err;
+	return refuse_differences(c, &wanted, o, em);
 }
 
-/* An edit of cluster.json may leave the file of --config behind. But an edit of that file would have no effect, so it
- * is refused unless cluster.json has it too. A hash of the file at the last start tells which one was edited. */
+/* Compares the file of --config with cluster.json, and keeps a copy by which the next start finds the edits. */
 static enum db_err check_given(const struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
 {
-	char last[32] = "";
-	struct cluster_config given;
-	struct buf text = {0}, hash = {0};
+	struct cluster_config given, last;
+	struct buf text = {0};
 	const bool is_copy = !o->new_cluster && !o->joins;
-	bool is_new, is_edited;
+	bool has_last;
 	enum db_err err;
 
 	if (o->config_path == NULL)
@@ -386,19 +382,17 @@ static enum db_err check_given(const struct cluster_config *c, const struct data
 		buf_fini(&text);
 		return is_copy ? err : DB_OK; /* A member does not need the file. */
 	}
-	buf_printf(&hash, "%016" PRIx64, (uint64_t)XXH3_64bits(text.data, text.len));
-	is_new = textfile_read_start(last, sizeof(last), GIVEN_HASH_PATH) == 0 || !datadir_has_nodes();
-	is_edited = !is_new && !hash.failed && memcmp(last, hash.data, hash.len) != 0;
-	if (is_copy)
-		err = compare_given(c, o, is_edited, em);
-	else if (is_edited)
-		err = compare_listed(c, &text, o, em);
+	config_init(&last);
+	has_last = datadir_has_nodes() && config_read_file(&last, LAST_GIVEN_PATH, CONFIG_FROM_FILE, NULL) == DB_OK;
+	if (has_last)
+		err = check_edits(c, &given, &last, o, em);
+	if (err == DB_OK && is_copy)
+		err = compare_given(c, given, o, em);
 	/* A restore has no such directory yet, and a full disk must not prevent a start. */
-	if (err == DB_OK && (is_new || is_edited) && access(DATADIR_RUN, F_OK) == 0 &&
-	    textfile_write(GIVEN_HASH_PATH, &hash, NULL, em) != DB_OK)
+	if (err == DB_OK && !(has_last && config_equal(&given, &last)) && access(DATADIR_RUN, F_OK) == 0 &&
+	    textfile_write(LAST_GIVEN_PATH, &text, NULL, em) != DB_OK)
 		log_error("%s", em->text);
 	buf_fini(&text);
-	buf_fini(&hash);
 	return err;
 }
 

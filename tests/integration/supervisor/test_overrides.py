@@ -86,7 +86,8 @@ def an_edit_of_the_config_file_is_not_ignored(ctx, has_peers):
     c = ctx.cluster(replicas=0)
     stored = Path(c.data_dir, "cluster.json")
     settings = {**c.config, "feed": {"keep_s": 1000}}
-    options = ["--config", write_settings(ctx, settings), *(["--peers", "127.0.0.1:%d" % c.port] * has_peers)]
+    given = Path(write_settings(ctx, settings))
+    options = ["--config", str(given), *(["--peers", "127.0.0.1:%d" % c.port] * has_peers)]
     stored.unlink()
 
     def start_with(keep_s):
@@ -101,6 +102,18 @@ def an_edit_of_the_config_file_is_not_ignored(ctx, has_peers):
     start_with(1000)
     store(1000, 2000)
     start_with(2000)
+    # The file lags behind, and that stops neither a new comment nor an edit of another setting in both files.
+    given.write_text("// a comment\n" + given.read_text())
+    start_with(2000)
+    for path in given, stored:
+        path.write_text(path.read_text().replace("{", '{"drain_ms": 1,', 1))
+    start_with(2000)
+    # The upgrade steps name these two, and the file may predate them.
+    stored.write_text(stored.read_text().replace("{", '{"trust_clocks": true, "sql.double_quoted_strings": true,', 1))
+    start_with(2000)
+    write_settings(ctx, settings)
+    fails(c.command("run", "--daemon", *options), 2, "in drain_ms;")
+    settings["drain_ms"] = 1
     write_settings(ctx, {**settings, "feed": {"keep_s": 3000}})
     fails(c.command("run", "--daemon", *options), 2, "feed.keep_s", "--settings")
     store(2000, 3000)
