@@ -129,6 +129,17 @@ static enum db_err check_not_cloned(const struct peer_list *peers, const struct 
 			  config->name, l.hosts[l.self].host);
 }
 
+/* Such a cluster would look healthy, with three nodes by default, but not survive the loss of this host. */
+enum db_err join_check_reach(const struct cluster_config *config, const struct peer_list *peers, struct errmsg *em)
+{
+	if (peers == NULL || !peer_list_is_out_of_reach(peers, config->name, config->bind) || !single_host_is_here())
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID,
+			  "the data directory holds a single-host cluster on a loopback address, such as the package "
+			  "starts by itself, which the hosts of --peers cannot reach. To go on alone, start it without "
+			  "--peers. " SINGLE_HOST_ADVICE);
+}
+
 enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, struct errmsg *em)
 {
 	bool names_hosts = o->join != NULL && strcmp(o->join, "etcd") != 0;

@@ -15,6 +15,9 @@
  * With --peers, *o then also gets the name, address and port of this host's entry, and removed nodes are set aside. */
 enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, struct errmsg *em);
 
+/* DB_INVALID: the directory holds a single-host cluster that these peers cannot reach. peers may be NULL. */
+enum db_err join_check_reach(const struct cluster_config *config, const struct peer_list *peers, struct errmsg *em);
+
 /* Puts the endpoints that the value of --join names, NUL-terminated. "etcd" names those that coordinator.etcd lists. */
 enum db_err join_find_endpoints(struct buf *out, const char *join, const struct cluster_config *config,
 				struct errmsg *em);

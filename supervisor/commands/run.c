@@ -32,7 +32,6 @@
 #include "supervisor/daemon/supervisor.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/membership.h"
-#include "supervisor/datadir/single_host.h"
 #include "supervisor/datadir/timeline.h"
 #include "supervisor/join/join_probe.h"
 #include "supervisor/join/standby.h"
@@ -102,17 +101,6 @@ static enum db_err check_archive_is_kept(const struct cluster_config *config, st
 			  "none: give them again. To stop archiving, start once with an empty GRIZZLY_SET_ARCHIVE_URL");
 }
 
-/* Such a cluster would look healthy, with three nodes by default, but not survive the loss of this host. */
-static enum db_err check_peers_in_reach(const struct cluster_config *config, const struct peer_list *peers,
-					struct errmsg *em)
-{
-	if (peers == NULL || !peer_list_is_out_of_reach(peers, config->name, config->bind) || !single_host_is_here())
-		return DB_OK;
-	return errmsg_set(em, DB_INVALID,
-			  "the data directory holds a single-host cluster on a loopback address, such as the package "
-			  "starts by itself, which the hosts of --peers cannot reach. " SINGLE_HOST_ADVICE);
-}
-
 /* With the lock held: the configuration, the user, the tokens. */
 static enum db_err prepare(struct cluster_config *config, const struct run_options *o, struct errmsg *em)
 {
@@ -121,7 +109,7 @@ static enum db_err prepare(struct cluster_config *config, const struct run_optio
 	if (err == DB_OK)
 		err = check_archive_is_kept(config, em);
 	if (err == DB_OK)
-		err = check_peers_in_reach(config, o->peers, em);
+		err = join_check_reach(config, o->peers, em);
 	if (err == DB_OK)
 		err = owner_become(DATADIR_ROSTER, em);
 	if (err == DB_OK && config_has_tls(config)) /* otherwise nodes would be started and end one after the other */
@@ -282,7 +270,7 @@ static enum exit_code report_running(int report_fd, const struct run_options *o,
 	const bool has_settings = datadir_has_nodes() && config_load(&running, DATADIR_CONFIG, NULL) == DB_OK;
 
 	if (has_settings && (datadir_check_running(&running, &o->config, &em) != DB_OK ||
-			     check_peers_in_reach(&running, o->peers, &em) != DB_OK)) {
+			     join_check_reach(&running, o->peers, &em) != DB_OK)) {
 		errmsg_context(&em, "%s, and nothing was changed", first_line);
 		return report(report_fd, EXIT_USAGE, em.text);
 	}

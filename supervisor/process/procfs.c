@@ -14,7 +14,6 @@
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
 
-#define COMMAND_LINE_MAX 4096
 #define LISTENING        0x0a
 #define OTHER_PORT       "choose another port (keep clusters 400 ports apart)"
 #define ADVICE_ROOM      100 /* for that advice, and for the context that callers add */
@@ -28,6 +27,17 @@ static bool read_command_line(pid_t pid, char out[COMMAND_LINE_MAX])
 {
 	memset(out, 0, COMMAND_LINE_MAX);
 	return textfile_read_start(out, COMMAND_LINE_MAX - 1, dirs_path("/proc/%d/cmdline", (int)pid).text) > 0;
+}
+
+const char *resident_option(pid_t pid, const char *option, char words[COMMAND_LINE_MAX])
+{
+	const size_t len = strlen(option);
+
+	if (read_command_line(pid, words))
+		for (const char *w = words; *w != '\0'; w += strlen(w) + 1)
+			if (strncmp(w, option, len) == 0 && (w[len] == '\0' || w[len] == '='))
+				return w + len + 1;
+	return "";
 }
 
 static void look_at_directory(struct resident *r)
@@ -125,18 +135,14 @@ void resident_nodes(struct resident_node *out)
 {
 	char words[COMMAND_LINE_MAX];
 	struct resident r;
-	const char *w;
 	unsigned number;
 	pid_t pid;
 
 	memset(out, 0, CONFIG_NODES_MAX * sizeof(*out));
 	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);) {
-		if (!resident_look(pid, &r) || !r.grizzly || r.supervisor || !r.here || !read_command_line(pid, words))
+		if (!resident_look(pid, &r) || !r.grizzly || r.supervisor || !r.here)
 			continue;
-		for (w = words; *w != '\0' && strcmp(w, "--id") != 0; w += strlen(w) + 1)
-			;
-		w += *w == '\0' ? 0 : strlen(w) + 1;
-		number = seats_parse_id(w, "");
+		number = seats_parse_id(resident_option(pid, "--id", words), "");
 		if (number > 0 && number > out[members_seat(number)].number)
 			out[members_seat(number)] = (struct resident_node){pid, number};
 	}

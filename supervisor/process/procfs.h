@@ -18,6 +18,7 @@
 #include "supervisor/process/launcher.h"
 
 #define RESIDENT_PIDS_MAX 160
+#define COMMAND_LINE_MAX  4096
 
 struct resident {
 	pid_t pid;
@@ -32,6 +33,8 @@ struct resident {
 
 /* False: there is no such process. */
 bool resident_look(pid_t pid, struct resident *out);
+/* Returns the value of an option in the process's command line, which it reads into words. "": there is none. */
+const char *resident_option(pid_t pid, const char *option, char words[COMMAND_LINE_MAX]);
 /* Adds r to *sum, a summary of one cluster's processes (pid 0: still empty). It names the supervisor alone, which ends
  * its nodes, or all nodes if there is none. */
 void resident_add(struct resident *sum, const struct resident *r);

@@ -14,7 +14,7 @@ from support import certs
 from support.harness import scenario
 from support.load import Load
 from support.other_builds import OTHERS_VERSION, other_build
-from support.releases import install, last_release, version_of
+from support.releases import install, last_release, start_build, version_of
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
 
@@ -37,6 +37,12 @@ def must_restart(c, what):
     code, out, err = restart(c, what)
     assert code == 0, "restart %s: exit %d: %s%s" % (what, code, out, err)
     return out
+
+
+def check_upgrade_is_refused(c, words):
+    pids = c.pids()
+    code, _, said = restart(c, "all")
+    assert code == 1 and "nothing is restarted" in said and words in said and c.pids() == pids, said
 
 
 def versions(c):
@@ -216,14 +222,43 @@ def upgrade_waits_for_a_certificate_with_the_exact_member_name(ctx):
     issue("127.0.0.1", "*.example.org")
     c.supervisor_bin = os.path.join(ctx.directory, "bin", "grizzly-supervisor")
     install(c, last_release(ctx))
-    pids = c.start().pids()
+    c.start()
     install(c, ctx.build_dir)
-    code, _, said = restart(c, "all")
-    assert code == 1 and "nothing is restarted" in said and "tls.member_name" in said and c.pids() == pids, said
+    check_upgrade_is_refused(c, "tls.member_name")
     issue("127.0.0.1", "members.example.org")
     must_restart(c, "all")
     assert set(versions(c)) == {version_of(ctx.build_dir)}
     c.wait_writable()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def upgrade_keeps_a_supervisor_whose_peers_have_no_effect(ctx):
+    c = start_build(ctx, last_release(ctx), replicas=0)
+    peers = "db-1.invalid,db-2.invalid"
+    for options in ["--peers", peers], ["--peers=" + peers]:
+        c.stop()
+        install(c, last_release(ctx))
+        c.start_supervisor(*options)
+        c.wait_ready()
+        install(c, ctx.build_dir)
+        check_upgrade_is_refused(c, "without --peers")
+    c.stop()
+    c.start()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def upgrade_names_a_way_to_keep_a_remote_without_tls(ctx):
+    entry = {"token_file": "token"}
+    c = start_build(ctx, last_release(ctx), replicas=0, settings={"remote": {"nodes": {"db.invalid:8080": entry}}})
+    install(c, ctx.build_dir)
+    check_upgrade_is_refused(c, "top level")
+    entry["insecure"] = True
+    c.write_config()
+    check_upgrade_is_refused(c, "top level")
+    c.config["insecure"] = entry.pop("insecure")
+    c.write_config()
+    must_restart(c, "all")
+    assert set(versions(c)) == {version_of(ctx.build_dir)}
 
 
 @scenario(replicas=0, timeout_s=60)
