@@ -6,7 +6,6 @@ import base64
 import html
 import re
 import subprocess
-import textwrap
 
 from mkdocs.exceptions import PluginError
 from mkdocs.structure.pages import Page
@@ -62,21 +61,6 @@ def flowchart(lines: list[str]) -> list[str]:
     return statements
 
 
-def state_diagram(lines: list[str]) -> list[str]:
-    statements = []
-    for line in lines:
-        match = re.fullmatch(r"(\w+|\[\*\]) --> (\w+|\[\*\])(?:: (.+))?", line)
-        if not match:
-            raise ValueError(line)
-        tail, head = match[1].replace("[*]", "*start"), match[2].replace("[*]", "*end")
-        for state in tail, head:
-            if state.startswith("*"):
-                statements.append(f'"{state}" [shape=point, width=0.15, fillcolor=black]')
-        label = "<br/>".join(f" {part} " for part in textwrap.wrap(match[3] or "", 12))
-        statements.append(f'"{tail}" -> "{head}" [label={quoted(label)}]')
-    return statements
-
-
 def sequence_diagram(lines: list[str]) -> list[str]:
     dividers = {"par": "in parallel", "and": "and", "end": ""}
     participants, rows = [], []
@@ -98,10 +82,9 @@ def sequence_diagram(lines: list[str]) -> list[str]:
 def draw(source: str) -> bytes:
     """Returns the diagram as SVG, or raises ValueError with a line that it cannot translate."""
     kind, *lines = (line.strip() for line in source.splitlines() if line.strip())
-    graphs = {"flowchart TB": flowchart, "stateDiagram-v2": state_diagram}
-    if kind in graphs:
+    if kind == "flowchart TB":
         command = ["dot", "-Tsvg"]
-        program = "\n".join(["digraph {", GRAPH_STYLE, *graphs[kind](lines), "}"])
+        program = "\n".join(["digraph {", GRAPH_STYLE, *flowchart(lines), "}"])
     elif kind == "sequenceDiagram":
         command = ["mscgen", "-T", "svg", "-o", "-"]
         program = ";\n".join(["msc { width=720", *sequence_diagram(lines), "}"])

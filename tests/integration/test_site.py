@@ -58,13 +58,13 @@ def every_page_is_rendered(ctx):
 
 @scenario(start=False, timeout_s=60, no_asan=NO_ASAN)
 def diagrams_keep_their_labels(ctx):
-    diagrams = ('flowchart TB\na([Ant]) -- "Bee" --> b[(Cat)]', "stateDiagram-v2\n[*] --> Ant\nAnt --> Cat: Bee",
+    diagrams = ('flowchart TB\na([Ant]) -- "Bee" --> b[(Cat)]',
                 "sequenceDiagram\nparticipant A as Ant\nA->>A: Bee\nNote over A: Cat")
     site, done = build_small_site(ctx, "\n\n".join("```mermaid\n%s\n```" % diagram for diagram in diagrams))
     assert done.returncode == 0, done.stderr
     pictures = re.findall(r'base64,(.*?)"', (site / "index.html").read_text())
     labels = [sorted(re.findall(rb"(\w+)\s*</text>", base64.b64decode(picture))) for picture in pictures]
-    assert labels == [[b"Ant", b"Bee", b"Cat"]] * 3
+    assert labels == [[b"Ant", b"Bee", b"Cat"]] * 2
 
 
 @scenario(start=False, timeout_s=60, no_asan=NO_ASAN, cases={
