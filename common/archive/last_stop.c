@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #define STOPPING_PATH "run/stopping"      /* the master's last commit; the nodes lock it */
 #define LAST_PATH     "run/stopping.last" /* replicas archive too, until a master has finished or a node has failed */
 #define FAILED_PATH   "run/unarchived"    /* the LSN and the message, if the disk had room for them */
+#define UNATTENDED    "no node of this host has archived the last ones"
 
 static enum db_err create(const char *path, const char *text, struct errmsg *em)
 {
@@ -38,7 +40,7 @@ enum db_err last_stop_begin(bool is_last, uint64_t committed_lsn, struct errmsg 
 	if (err == DB_OK && is_last)
 		err = create(LAST_PATH, "", em);
 	if (err == DB_OK && is_last && committed_lsn != 0)
-		err = last_stop_fail(committed_lsn, "no node of this host was running to archive the last ones", em);
+		err = last_stop_fail(committed_lsn, UNATTENDED, em);
 	/* A full disk has room for empty files, and the nodes must take their turns then too. */
 	return create(STOPPING_PATH, text, em) == DB_OK ? err : em->err;
 }
@@ -63,6 +65,13 @@ enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em)
 		*lsn = last_lsn;
 	return errmsg_set(em, DB_GAP, "a restore would lose writes, so keep the data directory:%s",
 			  why[0] != '\0' ? why : " the last ones are not archived");
+}
+
+bool last_stop_is_unattended(void)
+{
+	char text[ERRMSG_TEXT_MAX];
+
+	return textfile_read_start(text, sizeof(text), FAILED_PATH) > 0 && strstr(text, UNATTENDED) != NULL;
 }
 
 bool last_stop_has_begun(void)

@@ -28,6 +28,8 @@ enum db_err last_stop_forget(struct errmsg *em) MUST_CHECK;
 /* DB_GAP: the stop has left writes that a restore lacks, and the message says which. Unless lsn is NULL, *lsn becomes
  * the last of them, or 0 if that is not known. */
 enum db_err last_stop_result(uint64_t *lsn, struct errmsg *em) MUST_CHECK;
+/* Whether that result is still the one of last_stop_begin(), because no node has taken its turn. */
+bool last_stop_is_unattended(void);
 
 /* ---- a node */
 

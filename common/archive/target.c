@@ -115,6 +115,19 @@ enum db_err archive_target_list(struct archive_target *t, uint64_t after_lsn, st
 	return err;
 }
 
+enum db_err archive_target_end(struct archive_target *t, struct wal_pos known, uint64_t *lsn, struct errmsg *em)
+{
+	struct archive_list list = {0};
+	const enum db_err err = archive_target_list(t, known.lsn, &list, em);
+
+	*lsn = known.lsn;
+	for (size_t i = 0; i < list.count; i++)
+		if (list.entries[i].last_lsn > *lsn && (t->bucket == NULL || list.entries[i].term >= known.term))
+			*lsn = list.entries[i].last_lsn;
+	archive_list_fini(&list);
+	return err;
+}
+
 enum db_err archive_target_get(struct archive_target *t, struct archive_entry *entry, struct errmsg *em)
 {
 	struct archive_header h;

@@ -41,6 +41,10 @@ uint64_t archive_target_batch_bytes(const struct archive_target *t);
 /* Lists the files whose last LSN is above after_lsn. DB_NOTFOUND: the directory does not exist. */
 enum db_err archive_target_list(struct archive_target *t, uint64_t after_lsn, struct archive_list *list,
 				struct errmsg *em) MUST_CHECK;
+/* Finds the highest LSN in the archive, or known.lsn if that is higher. Objects of a term before known.term do not
+ * count, because a failover may have discarded their records. The listing of a directory has no terms. */
+enum db_err archive_target_end(struct archive_target *t, struct wal_pos known, uint64_t *lsn,
+			       struct errmsg *em) MUST_CHECK;
 /* Sets the term and the checksum of a listed entry, without a request to a bucket. DB_CORRUPT: the file is damaged. */
 enum db_err archive_target_get(struct archive_target *t, struct archive_entry *entry, struct errmsg *em) MUST_CHECK;
 /* Writes one file with the records from entry->first_lsn to entry->last_lsn, as the master of entry->term. If they do

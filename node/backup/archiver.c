@@ -329,21 +329,6 @@ void archiver_work_as_master(struct archiver *a, bool last_time)
 
 /* ---- a replica */
 
-/* Finds the highest LSN in the archive, or known.lsn if that is higher. Objects of a term before known.term do not
- * count, because a failover may have discarded their records. The listing of a directory has no terms. */
-enum db_err archiver_list_end(struct archiver *a, struct wal_pos known, uint64_t *lsn, struct errmsg *em)
-{
-	struct archive_list list = {0};
-	const enum db_err err = archive_target_list(&a->target, known.lsn, &list, em);
-
-	*lsn = known.lsn;
-	for (size_t i = 0; i < list.count; i++)
-		if (!archiver_has_bucket(a) || list.entries[i].term >= known.term)
-			*lsn = MAX(*lsn, list.entries[i].last_lsn);
-	archive_list_fini(&list);
-	return err;
-}
-
 /* A replica keeps its log from the end of the archive on. It lists a directory itself, because the master may write to
  * another host's directory. The end of a bucket arrives in COMMIT (roles.c). */
 static void work_as_replica(struct archiver *a)
@@ -357,7 +342,7 @@ static void work_as_replica(struct archiver *a)
 	a->not_before_ms = clock_mono_ms() + LIST_EVERY_MS;
 	err = archive_target_open(&a->target, false, &em);
 	if (err == DB_OK)
-		err = archiver_list_end(a, (struct wal_pos){0}, &lsn, &em);
+		err = archive_target_end(&a->target, (struct wal_pos){0}, &lsn, &em);
 	if (err == DB_NOTFOUND) /* nothing was archived yet */
 		return;
 	if (err == DB_OK)

@@ -47,7 +47,7 @@ static enum db_err list_end(struct archiver *a, uint64_t *lsn, struct errmsg *em
 
 	if (wal_peek(store_wal(a->env->own.store), archiver_last_write(a), &r, NULL) == DB_OK)
 		known.term = r.term;
-	return archiver_list_end(a, known, lsn, em);
+	return archive_target_end(&a->target, known, lsn, em);
 }
 
 /* Sends the commits of a master that is gone, as that master would have. Its host stops, and no other node may follow. */

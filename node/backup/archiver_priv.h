@@ -47,7 +47,6 @@ void archiver_note_error(struct archiver *a, const char *text);
 enum db_err archiver_write_files(struct archiver *a, uint64_t term, const struct store_status *store,
 				 struct errmsg *em);
 void archiver_work_as_master(struct archiver *a, bool last_time);
-enum db_err archiver_list_end(struct archiver *a, struct wal_pos known, uint64_t *lsn, struct errmsg *em);
 bool archiver_is_cancelled(void *arg);
 
 /* ---- archiver_finish.c */

@@ -478,12 +478,16 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 /* DB_GAP: a restore would not give the data with which this host has stopped. */
 static enum db_err finish_archive(struct supervisor *s, struct errmsg *em)
 {
+	struct restore_watch *watch = inspector_restore_watch(s->env.inspector);
 	struct errmsg why = {0};
 
+	/* A node that is still starting gives no result, nor does one of 0.8.0, but the archive may be complete. */
+	if (last_stop_is_unattended() &&
+	    (restore_watch_find_last_commit(watch, &why) != DB_OK || last_stop_end_turn(true, true, &why) != DB_OK))
+		log_error("archive: %s", why.text);
 	if (last_stop_result(NULL, em) != DB_OK)
 		return DB_GAP;
-	if (restore_watch_finish(inspector_restore_watch(s->env.inspector), cluster_view(s->cluster).stops_last,
-				 &why) == DB_OK)
+	if (restore_watch_finish(watch, cluster_view(s->cluster).stops_last, &why) == DB_OK)
 		return DB_OK;
 	if (last_stop_fail(0, why.text, em) != DB_OK)
 		log_error("%s", em->text);

@@ -8,6 +8,7 @@
 
 #include "common/api/known_messages.h"
 #include "common/archive/cluster_record.h"
+#include "common/archive/marks.h"
 #include "common/archive/restore_point.h"
 #include "common/archive/round_state.h"
 #include "common/archive/stored_tokens.h"
@@ -333,11 +334,36 @@ void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster
 }
 
 /* The commit marks have the last commit even of a node that was just killed. */
+static uint64_t last_commit(const struct restore_watch *w)
+{
+	return MAX(w->committed_lsn, ledger_lacked_lsn((struct wal_pos){.term = w->term}));
+}
+
 uint64_t restore_watch_unarchived_lsn(const struct restore_watch *w)
 {
-	const uint64_t lsn = MAX(w->committed_lsn, ledger_lacked_lsn((struct wal_pos){.term = w->term}));
+	const uint64_t lsn = last_commit(w);
 
 	return config_has_archive(&w->config) && lsn > w->archived_lsn ? lsn : 0;
+}
+
+static bool has_passed(void *deadline_ms)
+{
+	return clock_mono_ms() > *(uint64_t *)deadline_ms;
+}
+
+enum db_err restore_watch_find_last_commit(const struct restore_watch *w, struct errmsg *em)
+{
+	uint64_t deadline_ms = clock_mono_ms() + FINISH_MS, end_lsn;
+	struct archive_target t = {.config = &w->config, .cancelled = has_passed, .arg = &deadline_ms};
+	const uint64_t lsn = last_commit(w);
+	enum db_err err = archive_target_open(&t, false, em);
+
+	if (err == DB_OK)
+		err = archive_target_end(&t, (struct wal_pos){w->term, lsn - 1}, &end_lsn, em);
+	if (err == DB_OK && (end_lsn < lsn || (t.path != NULL && archive_gap_read(t.path) != 0)))
+		err = errmsg_set(em, DB_GAP, "a restore does not reach LSN %" PRIu64, lsn);
+	archive_target_close(&t);
+	return err;
 }
 
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults)

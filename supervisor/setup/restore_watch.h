@@ -25,6 +25,8 @@ void restore_watch_free(struct restore_watch *w); /* NULL is fine */
 void restore_watch_follow(struct restore_watch *w, const struct cluster *cluster, uint64_t now_ms);
 /* The last commit that this host knows of, or 0 if no archive may lack it. Only for the loop thread. */
 uint64_t restore_watch_unarchived_lsn(const struct restore_watch *w);
+/* Asks the archive for that commit, for a few seconds at most. DB_GAP: a restore does not reach it. */
+enum db_err restore_watch_find_last_commit(const struct restore_watch *w, struct errmsg *em) MUST_CHECK;
 /* Adds the current findings to the faults of a report. Any thread may call it. */
 void restore_watch_add_faults(struct restore_watch *w, struct json *faults);
 /* Ends the thread when the nodes have ended, and does what it has left, for a few seconds at most. If is_last, it fails

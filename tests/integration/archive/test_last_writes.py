@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from support import network, tokens
+from support import network, releases, tokens
 from support.buckets import Archive, await_backup, write_archived
 from support.harness import scenario
 from support.host_checks import succeeds
@@ -97,6 +97,34 @@ def a_stop_answers_for_a_master_that_has_just_died(ctx, replicas):
     assert code == (0 if a.clusters()[0]["to_lsn"] >= lsn else 3)
     c.start().stop()
     assert a.rows() == [1]
+
+
+@scenario(start=False, cases={"bucket": (True,), "directory": (False,)})
+def a_stop_without_a_running_node_asks_the_archive(ctx, is_bucket):
+    archive = Archive(ctx, S3Mock(ctx)).settings if is_bucket else {"dir": os.path.join(ctx.directory, "archive")}
+    c = releases.start_build(ctx, ctx.build_dir, replicas=0, settings={"archive": dict(archive, interval_ms=NEVER_MS)})
+
+    def stop_without_nodes():
+        for program in "grizzly-master", "grizzly-replica":
+            path = os.path.join(os.path.dirname(c.supervisor_bin), program)
+            os.unlink(path)
+            shutil.copy(shutil.which("false"), path)
+        c.start_supervisor()
+        c.wait(c.status, 20, "the supervisor")
+        done = c.command("stop")
+        c.supervisor.wait()
+        releases.install(c, ctx.build_dir)
+        return done
+    if is_bucket:
+        await_backup(c, 1)
+    c.ok(TABLE)
+    c.stop()
+    succeeds(stop_without_nodes())
+    write_archived(c.start(), "SELECT 1")
+    write(c, 1)
+    c.kill_all()
+    done = stop_without_nodes()
+    assert done.returncode == 1 and "no node of this host" in done.stderr, done
 
 
 @scenario(start=False)
