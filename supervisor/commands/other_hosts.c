@@ -230,6 +230,8 @@ bool other_hosts_exist(void)
 	return load(&k, NULL) == DB_OK && others_of(&k) != 0;
 }
 
+#define STOP_REQUEST "{\"command\":\"stop\",\"all\":true,\"relayed\":true}"
+
 enum exit_code other_hosts_stop(void)
 {
 	enum exit_code code = EXIT_OK;
@@ -246,7 +248,7 @@ enum exit_code other_hosts_stop(void)
 		if ((others_of(&k) >> n & 1) != 0 &&
 		    (members_host_is_name(entries[n].host) || /* it may have left the address in the book */
 		     try_port(entries[n].host, entries[n].endpoint_port) != PORT_CLOSED) &&
-		    (ask(&k, entries[n].host, STOP_ALL_REQUEST, &result, &em) == DB_OK || em.err == DB_TOO_OLD))
+		    (ask(&k, entries[n].host, STOP_REQUEST, &result, &em) == DB_OK || em.err == DB_TOO_OLD))
 			told |= 1u << n;
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((others_of(&k) >> n & 1) == 0)

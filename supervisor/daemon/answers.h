@@ -25,7 +25,7 @@ struct pending_answer {
 
 struct answers {
 	struct supervisor_env *env;
-	void (*stop)(void *arg, bool all_hosts);      /* after drain_ms, unless all hosts stop */
+	void (*stop)(void *arg, bool all_hosts, bool drains); /* all_hosts: as in CLUSTER_STOP */
 	bool (*reload)(void *arg, struct buf *said);  /* takes up the configuration; said: what came of it */
 	enum db_err (*replace)(void *arg, const char *program, struct errmsg *em); /* a moment after the answer */
 	void *arg;

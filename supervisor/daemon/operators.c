@@ -66,13 +66,13 @@ static void on_drain_end(void *arg)
 	stop_now(arg, false);
 }
 
-static void stop(void *arg, bool all_hosts)
+static void stop(void *arg, bool all_hosts, bool drains)
 {
 	struct operators *o = arg;
-	uint64_t ms = all_hosts || o->stops ? 0 : o->env->config.drain_ms;
+	uint64_t ms = !drains || o->stops ? 0 : o->env->config.drain_ms;
 	struct errmsg em = {0};
 
-	if (evtimer_pending(&o->drain_event.event, NULL) && !all_hosts)
+	if (evtimer_pending(&o->drain_event.event, NULL) && drains)
 		return;
 	o->stops = true;
 	loop_event_cancel(&o->replace_event); /* The successor would not know of the stop. */
@@ -97,7 +97,7 @@ static void on_stop_signal(void *arg)
 	log_info("signal %d: stopping", sig);
 	audit_write("supervisor", "stop", "", sig == SIGTERM ? "SIGTERM" : "SIGINT", "ok: stopping");
 	loop_event_cancel(&o->drain_event); /* a signal during the drain ends it */
-	stop(o, false);
+	stop(o, false, true);
 }
 
 /* A node that restarts would not come up with a new tls.member_name for which its own certificate is not valid. */

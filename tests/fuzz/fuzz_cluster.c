@@ -272,7 +272,7 @@ static void feed(struct supervisor_env *env, const struct cluster_event *ev)
 	step(CONTAINER_OF(env, struct world, env), ev);
 }
 
-static void stop(void *arg, bool all_hosts)
+static void stop(void *arg, bool all_hosts, bool)
 {
 	step(arg, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
 }

@@ -201,6 +201,17 @@ def a_shutdown_of_all_hosts_leaves_every_row_in_the_bucket(ctx, durability):
 
 
 @scenario(start=False, timeout_s=120, long=True)
+def a_stop_of_all_hosts_leaves_no_failure_on_the_hosts_that_stop_first(ctx):
+    _, a, hosts = three_hosts(ctx, durability="async")
+    master = hosts.master()
+    lsn = write(master, 1)
+    for host in hosts:
+        await_commit(host, lsn)
+    succeeds(master.command("stop", "--all"))
+    assert [host.command("stop").returncode for host in hosts] == [0, 0, 0] and a.rows() == [1]
+
+
+@scenario(start=False, timeout_s=120, long=True)
 def only_the_last_host_answers_for_the_archive(ctx):
     s3, a, hosts = three_hosts(ctx)
     write(hosts[1], 1)
