@@ -40,13 +40,19 @@ static const char *new_type(const struct evidence *e)
 	return seen->literals > 0 && seen->strings + seen->blobs + seen->booleans > 0 ? "" : "TEXT";
 }
 
-static void check_blobs(const struct evidence *e)
+/* may_lack_type: SQLite reports a view's column as BLOB also if it has no type. */
+static void check_blobs(const struct evidence *e, bool may_lack_type)
 {
 	const struct column_survey *seen = e->seen;
 	const char *first = seen->non_blobs.example;
 
 	e->column->conversion.is_base64 = seen->base64 == seen->values && seen->has_base64_symbol;
-	if (e->column->conversion.is_base64)
+	if (may_lack_type && !e->column->conversion.is_base64)
+		plan_check_numbers(e);
+	else if (may_lack_type)
+		column_doubt(e, &seen->non_blobs, "--type", "TEXT",
+			     "this may be text; if it is base64, use --type BLOB");
+	else if (e->column->conversion.is_base64)
 		column_note(e, &seen->non_blobs, "read as base64");
 	else if (foreign_matches("^(([a-z0-9+/=]{4})+|([a-f0-9]{2})+)(\\.{3})?$", first, strchr(first, '\0')))
 		column_doubt_spelling(
@@ -140,8 +146,8 @@ static void plan_type(struct evidence *e)
 		plan_check_exact_numbers(e);
 		return;
 	}
-	if (how->is_binary && e->seen->values > 0 && !table->is_view)
-		check_blobs(e);
+	if (how->is_binary && e->seen->values > 0)
+		check_blobs(e, table->is_view && !how->is_forced && strcmp(c->type, "BLOB") == 0);
 	else if (how->kind != KIND_TEXT && how->vector_shape == 0 && date_type == NULL && how->date.form == DATE_NONE)
 		plan_check_numbers(e);
 	check_nulls(e);

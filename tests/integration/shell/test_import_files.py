@@ -464,5 +464,9 @@ def a_view_of_columns_without_types_takes_texts(c):
     t = fresh_name()
     c.ok("CREATE TABLE {0}(name, path, photo BLOB); CREATE VIEW {0}_v AS SELECT * FROM {0}; CREATE TRIGGER {0}_i "
          "INSTEAD OF INSERT ON {0}_v BEGIN INSERT INTO {0} VALUES (new.name, new.path, new.photo); END".format(t))
-    grizzly(c, "import", save(c, "name,path,photo\nAnna,/usr,\\x0a\n"), t + "_v", "--strict")
-    assert rows_of(c, t) == [["Anna", "/usr", {"$blob": "Cg=="}]]
+    grizzly(c, "import", save(c, "name,path,photo\nAnna,/tmp/a,\\x0a\n"), t + "_v", "--strict")
+    unclear = save(c, "name,path,photo\nBert,/usr,Cg==\n")
+    said = grizzly(c, "import", unclear, t + "_v", code=1).stderr
+    assert "--type path=TEXT" in said and "--type photo=TEXT" in said, said
+    grizzly(c, "import", unclear, t + "_v", "--type", "path=TEXT", "--type", "photo=BLOB")
+    assert rows_of(c, t) == [["Anna", "/tmp/a", {"$blob": "Cg=="}], ["Bert", "/usr", {"$blob": "Cg=="}]]
