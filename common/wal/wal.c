@@ -270,11 +270,14 @@ enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em)
 
 bool wal_is_deleted(struct wal *w)
 {
+	const struct segment *last;
 	struct stat st;
 	bool is_deleted;
 
 	pthread_mutex_lock(&w->lock);
-	is_deleted = w->segment_count > 0 && fstat(w->segments[w->segment_count - 1]->fd, &st) == 0 && st.st_nlink == 0;
+	last = w->segment_count > 0 ? w->segments[w->segment_count - 1] : NULL;
+	/* An append may just be replacing an empty file by a larger one of the same name. */
+	is_deleted = last != NULL && last->count > 0 && fstat(last->fd, &st) == 0 && st.st_nlink == 0;
 	pthread_mutex_unlock(&w->lock);
 	return is_deleted;
 }
