@@ -174,10 +174,11 @@ static bool are_safe_columns(const struct search *s, struct sql_lexer columns, s
 	return true;
 }
 
-/* Whether it is `FROM view WHERE column MATCH value`. No other condition then decides whether the search runs. */
+/* Whether it is `FROM view WHERE column MATCH constant`, or the same with =. No other condition then decides
+ * whether the search runs. */
 static bool is_lone_search(const struct search *s, struct sql_lexer l)
 {
-	struct sql_token table, column, value;
+	struct sql_token table, column, t;
 
 	if (!sql_take_keyword(&l, "FROM"))
 		return false;
@@ -185,11 +186,16 @@ static bool is_lone_search(const struct search *s, struct sql_lexer l)
 	sql_take_alias(&l, &table);
 	if (!sql_take_keyword(&l, "WHERE"))
 		return false;
+	sql_take_mark(&l, '(');
 	column = sql_take_qualified(&l, &table);
-	if (!is_listed(&s->unsafe.of_virtual_tables, &column) || !sql_take_keyword(&l, "MATCH"))
+	t = sql_token_take(&l);
+	if (!is_listed(&s->unsafe.of_virtual_tables, &column) || is_listed(&s->unsafe.failing, &column) ||
+	    !(sql_token_is_word(&t, "MATCH") || sql_token_is_operator(&t, "= ==")))
 		return false;
-	value = sql_token_take(&l);
-	return (sql_token_is_literal(&value) || value.kind == SQL_TOKEN_VARIABLE) && clause_is_empty(l);
+	while (sql_token_next(&l, &t))
+		if (!sql_token_is_literal(&t) && t.kind != SQL_TOKEN_VARIABLE && !sql_token_is_operator(&t, "( ) ||"))
+			return false;
+	return true;
 }
 
 /* SQLite may merge a view with any part of a SELECT but the outermost result columns, ORDER BY and LIMIT. */
@@ -291,23 +297,49 @@ static bool may_change_name(const char *column, const char *end)
 	return sql_has_subquery((struct sql_lexer){column, end}) || (has_schema && count > 3);
 }
 
-static bool has_hiding_view(struct search *s, struct sql_lexer statement)
+/* Also sets s->unsafe.searched. A view adds its names only once, so the schema bounds that list. */
+static bool find_hiding_views(struct search *s, struct sql_lexer statement)
 {
 	struct table_walk w = {.lexer = statement};
+	struct buf *all = &s->unsafe.searched;
 	bool found = false;
 
-	for (struct sql_token name; !found && table_walk_next(&w, USE_FROM, &name);)
-		found = hides_rows(s, &name);
-	s->out->failed |= !table_walk_end(&w);
+	buf_clear(all);
+	for (struct sql_token name; table_walk_next(&w, USE_FROM, &name);) {
+		const struct view_columns *c;
+
+		if (!hides_rows(s, &name))
+			continue;
+		found = true;
+		c = s->schema->get_columns(s->schema->arg, unquote(s, &name));
+		if (c != NULL && c->searched.len > 0 &&
+		    (all->len == 0 || memmem(all->data, all->len, c->searched.data, c->searched.len) == NULL))
+			buf_put(all, c->searched.data, c->searched.len);
+	}
+	s->out->failed |= !table_walk_end(&w) || all->failed;
 	return found;
 }
 
-static bool searches_view(const struct search *s, struct sql_lexer l)
+/* A view may have its column's name, and a plain result column only passes that name on. */
+static bool may_test_column(const struct table_walk *w)
 {
-	for (struct sql_token before = {0}, t; sql_token_next(&l, &t); before = t)
-		if (sql_token_is_word(&t, "MATCH") && is_listed(&s->unsafe.of_virtual_tables, &before))
-			return true;
-	return false;
+	struct sql_lexer rest = w->lexer;
+
+	return (w->use & USE_FROM) == 0 && !sql_token_is_literal(&w->token) && !sql_comes_next(rest, "FROM") &&
+	       !sql_take_mark(&rest, ',') && !sql_take_mark(&rest, '.');
+}
+
+/* Behind a barrier, a MATCH would fail, and a comparison with a searched column would silently find nothing. */
+static bool searches_view(struct search *s, struct sql_lexer l)
+{
+	struct table_walk w = {.lexer = l};
+	bool found = false;
+
+	while (!found && table_walk_step(&w))
+		found = (is_listed(&s->unsafe.searched, &w.token) && may_test_column(&w)) ||
+			(sql_token_is_word(&w.token, "MATCH") && is_listed(&s->unsafe.of_virtual_tables, &w.before));
+	s->out->failed |= !table_walk_end(&w);
+	return found;
 }
 
 static enum barrier_outcome rewrite(struct search *s, struct buf *out, struct sql_lexer statement)
@@ -315,7 +347,7 @@ static enum barrier_outcome rewrite(struct search *s, struct buf *out, struct sq
 	struct buf named = {0}, unqualified = {0};
 	bool has_changed = false;
 
-	if (!has_hiding_view(s, statement))
+	if (!find_hiding_views(s, statement))
 		return BARRIER_UNNEEDED;
 	if (searches_view(s, statement))
 		return BARRIER_STOPS_MATCH;
@@ -396,5 +428,6 @@ enum barrier_outcome view_barrier_add(struct buf *out, struct sql_lexer text, co
 	buf_fini(&s.name);
 	buf_fini(&s.unsafe.failing);
 	buf_fini(&s.unsafe.of_virtual_tables);
+	buf_fini(&s.unsafe.searched);
 	return outcome;
 }

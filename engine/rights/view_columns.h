@@ -19,6 +19,7 @@
 struct view_columns {
 	struct buf failing;
 	struct buf of_virtual_tables; /* these fail only if their table rejects the condition */
+	struct buf searched;          /* those of them that are named after their table, and have no value */
 };
 
 /* NULL: the view cannot be prepared, or memory is short. */

@@ -99,6 +99,14 @@ def a_view_can_be_searched_and_can_replace_a_table(c):
         CREATE VIEW search AS SELECT id, word, words FROM posts JOIN words ON words.rowid = id WHERE is_public""")
     client = client_with(c, add(c, "page", "page"))
     assert client.query("SELECT id FROM search s WHERE s.words MATCH ? ORDER BY id", params=["bear"]).rows == [[1]]
+    for search in "words = 'bear'", "(words MATCH 'be' || '*')":
+        assert client.query("SELECT id FROM search WHERE " + search).rows == [[1]]
+    for sql in ("search WHERE words = 'bear' AND id = 1", "json_each('[\"bear\"]'), search WHERE value = words",
+                "(SELECT words AS w FROM search) WHERE w IN ('bear', 'cub')"):
+        assert_denied(client.query("SELECT 1 FROM " + sql), "only condition")
+    c.ok("CREATE VIEW outer_words AS SELECT id, word, words AS outer_words FROM search")
+    unsearched = "SELECT outer_words.id, outer_words FROM outer_words WHERE word IN ('bear', 'outer_words')"
+    assert [row[0] for row in client.query(unsearched).rows] == [1]
     assert_denied(client.query("SELECT id FROM search WHERE " + PROBE % "word MATCH '('"), "only condition")
 
     probe = "SELECT id FROM outer_new WHERE " + PROBE % "part"
