@@ -19,6 +19,7 @@ enum {
 	TRAIT_RANDOM = 256,        /* it may have another value each time that it is computed */
 	TRAIT_RANDOM_LOOKUP = 512, /* it compares a distant column with such a value */
 	TRAIT_COLLATE = 1024,      /* it ends with COLLATE, which takes precedence over the other operand's collation */
+	TRAIT_CAST_KEY = 2048,     /* it is a row value, of which an element has a rowid that is no mere column */
 };
 
 /* Names are kept as their hashes. */

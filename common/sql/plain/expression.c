@@ -23,6 +23,12 @@ static void expect_keyword(struct plain_check *c, struct sql_lexer *l, const cha
 		plain_give_up(c, l);
 }
 
+/* Without a CAST, a rowid is compared as a number. */
+static bool has_cast_key(unsigned traits)
+{
+	return (traits & (PLAIN_ROWID | PLAIN_DISTANT)) == PLAIN_ROWID || (traits & TRAIT_CAST_KEY);
+}
+
 /* `op` may also be a keyword that compares, such as USING. */
 unsigned plain_compare(struct plain_check *c, struct sql_token op, unsigned left, unsigned right)
 {
@@ -36,8 +42,8 @@ unsigned plain_compare(struct plain_check *c, struct sql_token op, unsigned left
 		plain_refuse(c, op);
 	if (converts && (sql_token_is_operator(&op, "< <= > >=") || sql_token_is_word(&op, "BETWEEN")))
 		plain_refuse(c, op);
-	if (!(left & PLAIN_DISTANT) && !(right & TRAIT_COLLATE)) /* Without a CAST, a rowid is compared as a number. */
-		plain_check_collation(c, (left & PLAIN_ROWID) | (right & SPECIAL_COLLATION));
+	if (has_cast_key(left) && !(right & TRAIT_COLLATE))
+		plain_check_collation(c, PLAIN_ROWID | (right & SPECIAL_COLLATION));
 	c->collated_comparisons += ((left | right) & PLAIN_COLLATED) != 0;
 	return ((left | right) & TRAIT_RANDOM) | (is_lookup ? TRAIT_RANDOM_LOOKUP : 0);
 }
@@ -183,8 +189,12 @@ static unsigned take_enclosed(struct plain_check *c, struct sql_lexer *l, const 
 		return take_subquery(c, l, scope);
 	traits = plain_take_expression(c, l, scope);
 	comma = plain_peek(*l);
-	if (sql_take_mark(l, ','))
-		traits |= take_list(c, l, scope);
+	while (sql_take_mark(l, ',')) { /* Each element of a row value has its own collation. */
+		const unsigned next = plain_take_expression(c, l, scope);
+
+		traits |= next | (has_cast_key(traits) || has_cast_key(next) ? TRAIT_CAST_KEY : 0);
+		traits &= ~(unsigned)TRAIT_COLLATE;
+	}
 	expect_mark(c, l, ')');
 	if (!sql_token_is_mark(&comma, ','))
 		return traits;

@@ -111,6 +111,12 @@ def a_remote_rowid_displaces_no_collation(ctx):
     assert d.check(compared + "CAST(t.id AS TEXT) = h.name COLLATE RTRIM")["rows"] == [[3]]
     d.near.query(compared.replace("~", d.prefix) + "CAST(t.id AS TEXT) = h.padded").must_fail(400, "SQL_ERROR")
 
+    # Each element of a row value has its own collation.
+    for rows in ("(CAST(t.id AS TEXT), 'a') = (h.padded, 'A' COLLATE NOCASE)",
+                 "(CAST(t.id AS TEXT), t.k) = (h.padded, 1)"):
+        assert "COLLATE" in d.near.query(compared.replace("~", d.prefix) + rows).must_fail(400, "SQL_ERROR")["message"]
+    assert d.check(compared + "(t.id, t.k) = (h.padded, 1)")["rows"] == [[3]]
+
 
 @scenario(start=False)
 def uncommitted_and_temporary_objects_are_checked_too(ctx):
