@@ -285,6 +285,18 @@ def busy_timeout_ends_a_wait(ctx):
     assert total(g) == 2
 
 
+@scenario(start=False)
+def a_transaction_that_has_got_no_key_commits_beside_a_holder_of_all(ctx):
+    g, (a, _, far, _) = start(ctx, timeout_ms=5000)
+    holder, waiter = patient(g[1]).run("BEGIN EXCLUSIVE", ADD % a), open_stream(g[2]).run("PRAGMA busy_timeout = 10")
+    for begin in BEGIN, "BEGIN":
+        with fails("SQLITE_BUSY", "database is locked"):
+            waiter.run(begin, "SAVEPOINT s").run(ADD % far)
+        waiter.run("ROLLBACK TO s", "COMMIT")
+    holder.run("COMMIT")
+    assert total(g) == 1
+
+
 @scenario(start=False, cases={"busy_timeout": (False,), "time_limit": (True,)})
 def only_the_statement_of_a_waiter_fails_at_its(ctx, has_time_limit):
     g, (a, b, far, other) = start(ctx)
