@@ -47,7 +47,6 @@ def a_wrong_option_is_named_without_its_value(ctx):
              ((*url, "--listen", "8079"), "HOST:PORT"), ((*url, "--listen", "0.0.0.0:8079"), "--insecure"),
              *(((*url, "--path", path), "--path takes /,") for path in ("", "parallel", "/parallel/v2", "/" + SECRET)),
              (("--url", "127.0.0.1:1/parallel/,127.0.0.1:2/read-committed"), "different paths"),
-             (("--url", "127.0.0.1:1/parallel/", "--path", "/"), "--path differs"),
              ((*url, "--retry-for", "-1"), "seconds"), ((*url, "--key-file", junk), "needs --cert-file"),
              ((*url, "--ca-file", junk + "s"), "cannot read"), ((*url, "--ca-file", junk), "no certificate"),
              ((*url, "--cert-file", junk), "a certificate and its key")]

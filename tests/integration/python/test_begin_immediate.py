@@ -62,6 +62,10 @@ def it_protects_them_through_the_proxy(c):
             db = connect(c, proxy.url)
             db.execute("BEGIN")
             assert loses_update(c, db), "the proxy adds its path"
+    with LocalProxy(c, "--path", "/", urls=[url_of(c) + PATH]) as proxy:
+        db = connect(c, proxy.url)
+        db.execute("BEGIN")
+        assert not loses_update(c, db), "--path overrides the path in --url"
 
 
 @scenario(replicas=0, settings=SHORT_TURN)
