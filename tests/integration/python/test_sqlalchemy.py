@@ -88,3 +88,32 @@ def a_caught_error_does_not_hide_a_lost_transaction(c):
 def pragma_foreign_keys_works_as_on_a_file_in_a(ctx, is_group):
     need_python(ctx)
     run(Group(ctx)[2] if is_group else ctx.cluster(replicas=0).start(), "foreign_keys.py")
+
+
+REPEAT_BEGIN = """
+import grizzlydb, sqlalchemy
+
+holder, engine = grizzlydb.connect(), sqlalchemy.create_engine("grizzly://")
+sqlalchemy.event.listen(engine, "connect", lambda connection, _: connection.execute("PRAGMA busy_timeout = 10"))
+for has_read in False, True:
+    holder.execute("BEGIN IMMEDIATE")
+    with engine.begin() as db:
+        if has_read:
+            db.exec_driver_sql("SELECT n FROM t").all()
+        for _ in range(2):
+            try:
+                db.exec_driver_sql("BEGIN IMMEDIATE")
+            except sqlalchemy.exc.OperationalError as error:
+                print("locked" if "database is locked" in str(error) else error)
+        holder.commit()
+        db.exec_driver_sql("BEGIN IMMEDIATE")
+        db.exec_driver_sql("INSERT INTO t VALUES (1)")
+"""
+
+
+@scenario(timeout_s=120, replicas=0, settings=PATIENT)
+def a_program_can_repeat_a_begin_that_was_locked_out(c):
+    c.ok("CREATE TABLE t(n)")
+    done = run_python(c, "-c", REPEAT_BEGIN)
+    assert (done.stdout.split(), done.stderr) == (["locked"] * 4, "")
+    assert c.query("SELECT count(*) FROM t").value == 2
