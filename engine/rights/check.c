@@ -463,10 +463,12 @@ enum query_code rights_add_barriers(struct rights_check *c, const char *sql, siz
 		return query_error_deny(error,
 					"a condition that can fail may not choose the rows of a view that is written, "
 					"because its error could reveal a hidden row; select their keys first");
-	if (outcome == BARRIER_STOPS_MATCH)
+	if (outcome == BARRIER_STOPS_SEARCH)
 		return query_error_deny(error,
-					"a MATCH on a view must be the only condition of a SELECT from that view "
-					"alone, because its error could reveal a hidden row; select the keys first");
+					"a search in a view must be the only condition of a SELECT from that view "
+					"alone, and a view with a virtual table's hidden column allows no other "
+					"condition that can fail, because an error could reveal a hidden row; select "
+					"the keys first, or use a view without that column");
 	return out->failed ? query_error_set_memory(error) : QUERY_OK;
 }
 

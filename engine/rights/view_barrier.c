@@ -297,60 +297,44 @@ static bool may_change_name(const char *column, const char *end)
 	return sql_has_subquery((struct sql_lexer){column, end}) || (has_schema && count > 3);
 }
 
-/* Also sets s->unsafe.searched. A view adds its names only once, so the schema bounds that list. */
-static bool find_hiding_views(struct search *s, struct sql_lexer statement)
+/* A virtual table takes a comparison with its hidden column as an argument, such as FTS5's search. Behind a barrier, it
+ * would be a plain comparison, and silently find nothing. A statement need not name a column to compare it, so such a
+ * view never gets a barrier. */
+static enum barrier_outcome check_views(struct search *s, struct sql_lexer statement)
 {
 	struct table_walk w = {.lexer = statement};
-	struct buf *all = &s->unsafe.searched;
-	bool found = false;
+	enum barrier_outcome outcome = BARRIER_UNNEEDED;
 
-	buf_clear(all);
-	for (struct sql_token name; table_walk_next(&w, USE_FROM, &name);) {
-		const struct view_columns *c;
+	for (struct sql_token name; outcome <= BARRIER_ADDED && table_walk_next(&w, USE_FROM, &name);) {
+		const struct view_columns *columns;
 
 		if (!hides_rows(s, &name))
 			continue;
-		found = true;
-		c = s->schema->get_columns(s->schema->arg, unquote(s, &name));
-		if (c != NULL && c->searched.len > 0 &&
-		    (all->len == 0 || memmem(all->data, all->len, c->searched.data, c->searched.len) == NULL))
-			buf_put(all, c->searched.data, c->searched.len);
+		columns = s->schema->get_columns(s->schema->arg, unquote(s, &name));
+		outcome = columns != NULL && columns->has_hidden ? BARRIER_STOPS_SEARCH : BARRIER_ADDED;
 	}
-	s->out->failed |= !table_walk_end(&w) || all->failed;
-	return found;
-}
-
-/* A view may have its column's name, and a plain result column only passes that name on. */
-static bool may_test_column(const struct table_walk *w)
-{
-	struct sql_lexer rest = w->lexer;
-
-	return (w->use & USE_FROM) == 0 && !sql_token_is_literal(&w->token) && !sql_comes_next(rest, "FROM") &&
-	       !sql_take_mark(&rest, ',') && !sql_take_mark(&rest, '.');
-}
-
-/* Behind a barrier, a MATCH would fail, and a comparison with a searched column would silently find nothing. */
-static bool searches_view(struct search *s, struct sql_lexer l)
-{
-	struct table_walk w = {.lexer = l};
-	bool found = false;
-
-	while (!found && table_walk_step(&w))
-		found = (is_listed(&s->unsafe.searched, &w.token) && may_test_column(&w)) ||
-			(sql_token_is_word(&w.token, "MATCH") && is_listed(&s->unsafe.of_virtual_tables, &w.before));
 	s->out->failed |= !table_walk_end(&w);
-	return found;
+	return outcome;
+}
+
+static bool searches_view(const struct search *s, struct sql_lexer l)
+{
+	for (struct sql_token before = {0}, t; sql_token_next(&l, &t); before = t)
+		if (sql_token_is_word(&t, "MATCH") && is_listed(&s->unsafe.of_virtual_tables, &before))
+			return true;
+	return false;
 }
 
 static enum barrier_outcome rewrite(struct search *s, struct buf *out, struct sql_lexer statement)
 {
+	const enum barrier_outcome outcome = check_views(s, statement);
 	struct buf named = {0}, unqualified = {0};
 	bool has_changed = false;
 
-	if (!find_hiding_views(s, statement))
-		return BARRIER_UNNEEDED;
+	if (outcome != BARRIER_ADDED)
+		return outcome;
 	if (searches_view(s, statement))
-		return BARRIER_STOPS_MATCH;
+		return BARRIER_STOPS_SEARCH;
 	sql_put_with_aliases(&named, statement, may_change_name);
 	if (!named.failed)
 		put_without_schemas(&unqualified, sql_span(&named));
@@ -428,6 +412,5 @@ enum barrier_outcome view_barrier_add(struct buf *out, struct sql_lexer text, co
 	buf_fini(&s.name);
 	buf_fini(&s.unsafe.failing);
 	buf_fini(&s.unsafe.of_virtual_tables);
-	buf_fini(&s.unsafe.searched);
 	return outcome;
 }

@@ -23,8 +23,8 @@ struct barrier_schema {
 enum barrier_outcome {
 	BARRIER_UNNEEDED,
 	BARRIER_ADDED,
-	BARRIER_STOPS_WRITE, /* the view is the target of an UPDATE or DELETE */
-	BARRIER_STOPS_MATCH, /* SQLite could not pass a MATCH on to the view's virtual table */
+	BARRIER_STOPS_WRITE,  /* the view is the target of an UPDATE or DELETE */
+	BARRIER_STOPS_SEARCH, /* SQLite could not pass a search on to the view's virtual table */
 };
 
 /* With BARRIER_ADDED, out has the new text and a NUL. A second call changes nothing. Check out->failed in any case. */

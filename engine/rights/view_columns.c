@@ -48,12 +48,11 @@ static void add_name(struct buf *list, const char *name)
 	buf_put_u8(list, ' ');
 }
 
-/* FTS5 takes = on the column with its table's name as a search. */
-static bool is_searched(sqlite3_stmt *stmt, int column)
+static bool is_hidden(sqlite3 *db, struct sql_cursor *all, int column)
 {
-	const char *table = sqlite3_column_table_name(stmt, column);
-
-	return table != NULL && sqlite3_stricmp(table, sqlite3_column_origin_name(stmt, column)) == 0;
+	return sql_query_int(db, &all->rc, "SELECT hidden = 1 FROM pragma_table_xinfo(%Q) WHERE name = %Q",
+			     sqlite3_column_table_name(all->stmt, column),
+			     sqlite3_column_origin_name(all->stmt, column));
 }
 
 static void classify(struct view_columns *columns, sqlite3 *db, const char *view, struct sql_cursor *all)
@@ -72,8 +71,7 @@ static void classify(struct view_columns *columns, sqlite3 *db, const char *view
 			add_name(&columns->failing, name);
 		else if (tested.virtual_reads != own.virtual_reads)
 			add_name(&columns->of_virtual_tables, name);
-		if (tested.virtual_reads != own.virtual_reads && is_searched(all->stmt, i))
-			add_name(&columns->searched, name);
+		columns->has_hidden |= is_hidden(db, all, i);
 	}
 }
 
@@ -88,7 +86,7 @@ struct view_columns *view_columns_create(struct query_conn *c, const char *view)
 	all = conn_open_cursor(c, "SELECT * FROM main.\"%w\"", view);
 	classify(columns, c->db, view, &all);
 	if (conn_close_cursor(c, &all, &ignored) == QUERY_OK && !columns->failing.failed &&
-	    !columns->of_virtual_tables.failed && !columns->searched.failed)
+	    !columns->of_virtual_tables.failed)
 		return columns;
 	view_columns_free(columns);
 	return NULL;
@@ -100,6 +98,5 @@ void view_columns_free(struct view_columns *columns)
 		return;
 	buf_fini(&columns->failing);
 	buf_fini(&columns->of_virtual_tables);
-	buf_fini(&columns->searched);
 	free(columns);
 }

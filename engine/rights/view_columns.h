@@ -15,11 +15,11 @@
 	"avg coalesce count date datetime ifnull iif instr julianday length lower max min nullif round substr "        \
 	"substring time total typeof unixepoch upper"
 
-/* Each is SQL text, with a quoted name for each column. */
+/* Each buffer is SQL text, with a quoted name for each column. */
 struct view_columns {
 	struct buf failing;
 	struct buf of_virtual_tables; /* these fail only if their table rejects the condition */
-	struct buf searched;          /* those of them that are named after their table, and have no value */
+	bool has_hidden;              /* the view exposes a hidden column of a virtual table */
 };
 
 /* NULL: the view cannot be prepared, or memory is short. */

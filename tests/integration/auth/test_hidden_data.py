@@ -101,13 +101,22 @@ def a_view_can_be_searched_and_can_replace_a_table(c):
     assert client.query("SELECT id FROM search s WHERE s.words MATCH ? ORDER BY id", params=["bear"]).rows == [[1]]
     for search in "words = 'bear'", "(words MATCH 'be' || '*')":
         assert client.query("SELECT id FROM search WHERE " + search).rows == [[1]]
-    for sql in ("search WHERE words = 'bear' AND id = 1", "json_each('[\"bear\"]'), search WHERE value = words",
-                "(SELECT words AS w FROM search) WHERE w IN ('bear', 'cub')"):
-        assert_denied(client.query("SELECT 1 FROM " + sql), "only condition")
-    c.ok("CREATE VIEW outer_words AS SELECT id, word, words AS outer_words FROM search")
-    unsearched = "SELECT outer_words.id, outer_words FROM outer_words WHERE word IN ('bear', 'outer_words')"
-    assert [row[0] for row in client.query(unsearched).rows] == [1]
-    assert_denied(client.query("SELECT id FROM search WHERE " + PROBE % "word MATCH '('"), "only condition")
+    c.ok("""CREATE VIEW outer_words AS SELECT id, words AS w FROM search;
+        CREATE VIEW outer_both AS SELECT * FROM outer_words UNION ALL SELECT id, words FROM search WHERE id > 1;
+        CREATE VIEW outer_json AS SELECT value, json FROM pub, json_each WHERE value = pub.id;
+        CREATE VIEW outer_plain AS SELECT id, word, upper(word) AS big, value FROM search, generate_series(1, 1)""")
+    searches = ["SELECT 1 FROM " + text for text in (
+        "search WHERE words = 'bear' AND id = 1", "json_each('[\"bear\"]'), search WHERE value = words",
+        "(SELECT words AS w FROM search) WHERE w IN ('bear', 'elk')", "search WHERE (words, id) = ('bear', 1)",
+        "(WITH t(a, b, w) AS (SELECT * FROM search) SELECT a FROM t WHERE w = 'bear')",
+        "search JOIN (SELECT 'bear' AS words, 1 AS id) USING (words, id)",
+        "search NATURAL JOIN (SELECT 'bear' AS 'words')", "outer_words WHERE (w, id) = ('bear', 1)",
+        "outer_both WHERE (w, id) = ('bear', 1)", "outer_json WHERE json = '[1, 2]' AND value = 1")]
+    assert [sql for sql in searches if c.query(sql).rows != [[1]]] == []
+    assert [sql for sql in searches if "only condition" not in client.query(sql).text] == []
+    assert client.query("SELECT id FROM outer_plain WHERE word = 'bear' AND big = 'BEAR' AND value = 1").rows == [[1]]
+    for view in "search", "outer_plain":
+        assert_denied(client.query("SELECT id FROM %s WHERE %s" % (view, PROBE % "word MATCH '('")), "only condition")
 
     probe = "SELECT id FROM outer_new WHERE " + PROBE % "part"
     assert client.query(probe).rows == []
