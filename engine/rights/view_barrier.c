@@ -226,11 +226,14 @@ static bool put_with_barriers(struct search *s, struct buf *out, struct sql_lexe
 {
 	struct table_walk w = {.lexer = statement};
 	const char *copied = statement.p;
+	size_t open_parentheses = 0; /* directly before the token */
 
 	while (table_walk_step(&w)) {
 		struct sql_lexer l = {w.token.start, statement.end};
 		struct sql_token schema, name, alias;
+		bool has_alias;
 
+		open_parentheses = sql_token_is_mark(&w.before, '(') ? open_parentheses + 1 : 0;
 		if ((w.use & USE_FROM) == 0 || table_walk_cte(&w) != NULL || w.token.start < copied)
 			continue;
 		name = sql_take_qualified(&l, &schema);
@@ -238,11 +241,15 @@ static bool put_with_barriers(struct search *s, struct buf *out, struct sql_lexe
 			continue;
 		buf_put(out, copied, (size_t)(w.token.start - copied));
 		buf_printf(out, OPENING "%.*s" CLOSING, (int)(name.end - w.token.start), w.token.start);
-		if (!sql_take_alias(&l, &alias))
-			buf_printf(out, " AS %.*s", (int)(name.end - name.start), name.start);
+		has_alias = sql_take_alias(&l, &alias);
 		buf_put(out, name.end, (size_t)(l.p - name.end));
 		sql_take_keyword(&l, "NOT INDEXED"); /* It means nothing for a view, and a subquery cannot have it. */
+		/* SQLite would ignore an alias inside the parentheses of `JOIN (view)`. */
+		for (size_t i = 0; !has_alias && i < open_parentheses && sql_take_mark(&l, ')'); i++)
+			buf_put_u8(out, ')');
 		copied = l.p;
+		if (!has_alias && !sql_take_alias(&l, &alias))
+			buf_printf(out, " AS %.*s ", (int)(name.end - name.start), name.start);
 	}
 	buf_put(out, copied, (size_t)(statement.end - copied));
 	s->out->failed |= !table_walk_end(&w) || out->failed;

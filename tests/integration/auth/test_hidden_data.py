@@ -59,6 +59,8 @@ def no_error_depends_on_a_row_that_a_view_hides(c, partitions, spread):
     assert (response["columns"], response["rows"]) == ([scalar, "id"], [[0, 1], [0, 3]])
     response = client.query("SELECT main.pub.id, main.pub.id + 1 FROM pub WHERE main.pub.body || '' = '$.a'").must()
     assert (response["columns"], response["rows"]) == (["id", "main.pub.id + 1"], [[1, 2]])
+    for join in "(pub)ON pub.id", "((pub NOT INDEXED)) ON pub.id", "(pub) p ON p.id", "((pub), (SELECT 2)) ON pub.id":
+        assert client.query("SELECT body FROM (SELECT 1 AS n) JOIN %s = n WHERE abs(id)" % join).rows == [["$.a"]], join
     copy = "INSERT INTO notes SELECT id FROM pub WHERE abs(id) = 1"
     client.query(copy, request_id="copy").must()
     assert c.query(copy, request_id="copy").must()["repeated"]  # The first token's request gets no barrier.
