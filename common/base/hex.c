@@ -17,7 +17,7 @@ char *hex_format(char *out, const uint8_t *bytes, size_t len)
 
 struct hex_id hex_id(const uint8_t id[16])
 {
-	struct hex_id hex;
+	struct hex_id hex = {0};
 
 	hex_format(hex.text, id, 16);
 	return hex;

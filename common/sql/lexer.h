@@ -17,7 +17,7 @@
 
 #include "common/base/err.h"
 
-#define SQL_HOST_MAX 253 /* bytes of a DNS name; the code that reads the token reports a longer host */
+#define SQL_HOST_MAX   253 /* bytes of a DNS name; the code that reads the token reports a longer host */
 #define SQL_COLLATIONS "BINARY NOCASE RTRIM" /* SQLite's own */
 
 enum sql_token_kind {
