@@ -44,8 +44,9 @@ void write_targets_put_restricted(struct buf *out, const struct query_statement 
 	buf_puts(out, keeps_where ? FILTER_END : ")");
 	if (!clause_is_empty(o.where)) {
 		sql_put_span(out, keeps_where ? " AND (" : " AND CASE WHEN 0 = 1 THEN (", o.where);
-		buf_puts(out, keeps_where ? ")" : ") ELSE 1 END ");
+		buf_puts(out, keeps_where ? ")" : ") ELSE 1 END");
 	}
+	buf_put_u8(out, ' '); /* The next clause may begin without one. */
 	buf_put(out, o.where.end, (size_t)(s->sql + s->sql_len - o.where.end));
 	buf_put_u8(out, '\0');
 	out->len -= !out->failed;

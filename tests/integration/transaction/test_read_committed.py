@@ -197,6 +197,16 @@ def keys_that_triggers_generate_conflict_only_once_they_are_read(c):
 
 # ---- writes
 
+@scenario(shared=True)
+def a_clause_may_follow_a_write_without_a_space(c):
+    for sql in "UPDATE user SET n = (SELECT 7)RETURNING n", "UPDATE user SET n = length('7 bears')RETURNING n":
+        c.ok(SCHEMA)
+        s = read_committed(c).run("BEGIN")
+        assert s.rows(sql) == [(7,)] * 3
+        s.run("COMMIT")
+        assert c.query("SELECT n FROM user").rows == [[7]] * 3
+
+
 @scenario(quick=True, **HASTY)
 def no_timer_passes_a_written_row_or_key(c):
     take = "UPDATE job SET state = 'run' WHERE id = 1 AND state = 'new' RETURNING id"
