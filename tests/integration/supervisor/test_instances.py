@@ -96,7 +96,7 @@ def a_service_archives_to_no_directory_that_systemd_empties(ctx: Context) -> Non
     c.stop()
     c.start().ok("CREATE TABLE t(n)")
     c.wait(lambda: [p for p in c.status()["problems"] if p["code"] == "archive_failing"], 20, "the problem")
-    c.stop()
+    c.stop(code=1)  # The table is in no archive.
     assert not os.listdir("/var/tmp")
 
 
