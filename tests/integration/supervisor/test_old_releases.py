@@ -48,7 +48,7 @@ def commands_refuse_an_old_supervisor_except_stop(ctx):
     assert c.start().query("SELECT n FROM t").rows == [[1], [2]]
 
 
-@scenario(**OPTIONS)
+@scenario(long=True, **OPTIONS)
 def a_supervisor_does_not_adopt_old_nodes(ctx):
     c = start_old(ctx)
     pids = c.pids()
