@@ -419,6 +419,7 @@ static void work_last_time(struct archiver *a)
 
 	if (term != a->term)
 		change_term(a, term);
+	mark_host(a); /* The members may have changed since the last look. */
 	if (a->must_finish)
 		archiver_finish(a);
 	else if (term != 0)

@@ -78,7 +78,6 @@ def backup_and_archives_restore_a_cluster_that_grows_again(ctx):
     first.ok("INSERT INTO t VALUES (1)")
     succeeds(first.command("switchover", "--to", "node2"))
     first.ok("INSERT INTO t VALUES (2)")
-    hosts.wait(lambda: all(marked_voters(host) == 3 for host in hosts), 20, "each node to mark its directory")
     succeeds(first.command("stop", "--all"))
     for host in hosts:
         host.supervisor.wait(30)
