@@ -46,6 +46,25 @@ s/^\( *if( pColl2==0 || \)\(sqlite3StrICmp(pColl1->zName, pColl2->zName) ){\)$/\
 #probe SELECT integrity_check = 'ok' FROM pragma_integrity_check
 s/^ *sqlite3VdbeAppendP4(v, pValue, P4_MEM);$/if( pCol->affinity==SQLITE_AFF_REAL \&\& (pValue->flags \& MEM_Int) ) sqlite3VdbeMemRealify(pValue); &/
 
+# DROP COLUMN stores that default in the older rows, as an integer again. sqlite3AlterDropColumn() must read a column
+# that has a default with its own affinity.
+#probe CREATE TABLE t(a, b); INSERT INTO t VALUES (1, 2); ALTER TABLE t ADD COLUMN r REAL DEFAULT 9007199254740993;
+#probe CREATE INDEX i ON t(r); ALTER TABLE t DROP COLUMN b;
+#probe SELECT integrity_check = 'ok' FROM pragma_integrity_check
+s/^ *pTab->aCol\[i\].affinity = SQLITE_AFF_NUMERIC;$/if( pTab->aCol[i].iDflt==0 ) &/
+
+# IN converts its left side in place, so a later use of an aggregate, a GROUP BY column or NEW.x has another type.
+# sqlite3ExprCodeIN() must convert a copy, unless the value is in a temporary register.
+#probe CREATE TABLE t(r); INSERT INTO t VALUES (3.0); CREATE TABLE u(id INT); INSERT INTO u VALUES (3);
+#probe SELECT typeof(max(r)) = 'real' FROM t HAVING max(r) IN (SELECT id FROM u)
+s/^ *sqlite3VdbeAddOp4(v, OP_Affinity, rLhs, nVector, 0, zAff, nVector);$/if( nVector==1 \&\& iDummy==0 ){ sqlite3VdbeAddOp2(v, OP_SCopy, rLhs, ++pParse->nMem); rLhs = pParse->nMem; } &/
+
+# The search of an index converts such a value in place too. codeAllEqualityTerms() must copy a single key, as it does
+# several.
+#probe CREATE TABLE t(r); INSERT INTO t VALUES ('3'); CREATE TABLE u(id INT UNIQUE); INSERT INTO u VALUES (3);
+#probe SELECT typeof(r) = 'text' FROM t GROUP BY r HAVING (SELECT count(*) FROM u WHERE id = r)
+s/^      if( nReg==1 ){$/      if( 0 ){/
+
 # RIGHT and FULL JOIN give an unmatched row twice with (x, y) IN (…). sqlite3WhereRightJoinLoop() must leave that term
 # out of its search.
 #probe CREATE TABLE a(x); CREATE TABLE b(x, y); CREATE INDEX i ON b(x); CREATE TABLE s(x, y);
