@@ -8,13 +8,10 @@ from generated.reference import ORDINARY, SIMPLE
 UNDEFINED = "undefined: the result depends on the order of a scan"
 UNDEFINED_ERROR = "undefined: SQLite raises the error for a value that no row has"
 UNDEFINED_ORDER = "undefined: with its indexes, plain SQLite loses that order or subtype too"
-CONVERTED = "undefined: SQLite returns a subquery's number as text, after IN has compared it with texts"
 
 REVERSED = SIMPLE._replace(pragmas=SIMPLE.pragmas + "; PRAGMA reverse_unordered_selects = ON")
 # With `j = 'a'` in WHERE, SQLite may evaluate json_extract(j, …) for that constant, although no row has it.
 WITHOUT_CONSTANT_PROPAGATION = SIMPLE._replace(off=SIMPLE.off | 0x8000)
-# If SQLite moves such a term into an aggregate subquery, IN applies its affinity to the value that is then returned.
-WITHOUT_PUSHDOWN = SIMPLE._replace(off=SIMPLE.off | 0x1000)
 
 
 def results(executed, schema, image, planner):
@@ -72,7 +69,4 @@ def excuse(checker, case, finding):
         return UNDEFINED_ORDER
     if finding.kind == "wrong error" and agrees(checker, case, checker.image, WITHOUT_CONSTANT_PROPAGATION):
         return UNDEFINED_ERROR
-    has_in = finding.kind == "wrong rows" and " IN " in finding.statement.template
-    if has_in and agrees(checker, case, checker.image, WITHOUT_PUSHDOWN):
-        return CONVERTED
     return None
