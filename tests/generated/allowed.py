@@ -7,7 +7,7 @@ from generated.case import REMOTE_PLACES, REQUEST, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE, REMOTE_GROUP
 
 GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
-INVALID_COLUMN = "generated column|no such column|has no column named"
+INVALID_COLUMN = "generated column|no such column|has no column named|duplicate column name"
 RANDOM_LOOKUP = re.compile(r"= (iif\()?random\(")
 RANDOM_ERROR, COLLATION_ERROR = NOT_PLAIN_ERRORS = "AS MATERIALIZED", "cannot take the collation"
 GROUP_PLACES = {PARTITIONED, REMOTE_GROUP}
