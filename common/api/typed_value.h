@@ -109,16 +109,17 @@ static inline void typed_bytes_put(struct buf *out, const void *bytes, size_t le
 	buf_put(out, bytes, len);
 }
 
-/* Appends a value. A NaN becomes NULL. */
-static inline void typed_value_put(struct buf *out, const struct query_value *v)
+static inline size_t typed_value_size_max(const struct query_value *v)
+{
+	return 1 + TYPED_NUMBER_BYTES_MAX + (v->type == QUERY_TEXT || v->type == QUERY_BLOB ? v->data.len : 0);
+}
+
+/* The caller has reserved typed_value_size_max() bytes at `at`. Returns the end of the value. A NaN becomes NULL. */
+static inline uint8_t *typed_value_store(uint8_t *at, const struct query_value *v)
 {
 	size_t len = v->type == QUERY_TEXT || v->type == QUERY_BLOB ? v->data.len : 0;
 	uint64_t bits;
-	uint8_t *at;
 
-	if (!buf_reserve(out, 1 + TYPED_NUMBER_BYTES_MAX + len))
-		return;
-	at = out->data + out->len;
 	if (v->type == QUERY_INTEGER && v->integer >= 0 && v->integer <= TYPED_SHORT_INTEGER_MAX) {
 		*at++ = (uint8_t)(TYPED_SHORT_INTEGER | v->integer);
 	} else if (v->type == QUERY_INTEGER) {
@@ -139,7 +140,13 @@ static inline void typed_value_put(struct buf *out, const struct query_value *v)
 	}
 	if (len > 0)
 		memcpy(at, v->data.bytes, len);
-	out->len = (size_t)(at + len - out->data);
+	return at + len;
+}
+
+static inline void typed_value_put(struct buf *out, const struct query_value *v)
+{
+	if (buf_reserve(out, typed_value_size_max(v)))
+		out->len = (size_t)(typed_value_store(out->data + out->len, v) - out->data);
 }
 
 /* Appends the values of the statement's current row. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/typed_value.h"
 #include "common/base/array.h"
 #include "common/file/spill.h"
 
@@ -70,58 +71,6 @@ static size_t aligned(size_t size)
 	return (size + sizeof(void *) - 1) & ~(sizeof(void *) - 1);
 }
 
-static size_t uint_size(uint64_t v)
-{
-	size_t n = 1;
-
-	while (n < 8 && v >> (8 * n) != 0)
-		n++;
-	return n;
-}
-
-/* A value is a byte with its type in the low three bits, and how many bytes of number follow above them; then the
- * number (an integer, sign folded in; a real; a length), then the bytes of a text or blob. */
-static uint64_t number_of(const struct query_value *v)
-{
-	uint64_t n;
-
-	switch (v->type) {
-	case QUERY_INTEGER:
-		return ((uint64_t)v->integer << 1) ^ (uint64_t)(v->integer >> 63);
-	case QUERY_REAL:
-		memcpy(&n, &v->real, sizeof(n));
-		return n;
-	case QUERY_TEXT:
-	case QUERY_BLOB:
-		return v->data.len;
-	case QUERY_NULL:
-		break;
-	}
-	return 0;
-}
-
-static size_t value_size(const struct query_value *v)
-{
-	if (v->type == QUERY_NULL)
-		return 1;
-	return 1 + uint_size(number_of(v)) + (v->type == QUERY_TEXT || v->type == QUERY_BLOB ? v->data.len : 0);
-}
-
-static uint8_t *put_value(uint8_t *p, const struct query_value *v)
-{
-	uint64_t n = number_of(v);
-	size_t size = v->type == QUERY_NULL ? 0 : uint_size(n), i;
-
-	*p++ = (uint8_t)((unsigned)v->type | (unsigned)(size << 3));
-	for (i = 0; i < size; i++)
-		*p++ = (uint8_t)(n >> (8 * i));
-	if ((v->type == QUERY_TEXT || v->type == QUERY_BLOB) && v->data.len > 0) {
-		memcpy(p, v->data.bytes, v->data.len);
-		p += v->data.len;
-	}
-	return p;
-}
-
 static enum db_err too_large(struct errmsg *em)
 {
 	return errmsg_set(em, DB_TOO_LARGE,
@@ -129,7 +78,7 @@ static enum db_err too_large(struct errmsg *em)
 			  "or a subquery that is sent there whole");
 }
 
-/* size: of the row that does not fit any more. */
+/* size: of the row that may not fit any more. */
 static enum db_err add_chunk(struct row_store *s, size_t size, struct errmsg *em)
 {
 	struct row_budget *b = s->budget;
@@ -171,7 +120,7 @@ enum db_err row_store_add(struct row_store *s, const struct query_value *values,
 	uint8_t *p;
 
 	for (i = 0; i < s->columns; i++)
-		size += value_size(&values[i]);
+		size += typed_value_size_max(&values[i]);
 	if (size > UINT32_MAX)
 		return too_large(em);
 	whole = aligned(sizeof(struct stored_row) + size);
@@ -184,12 +133,12 @@ enum db_err row_store_add(struct row_store *s, const struct query_value *values,
 	*row = (struct stored_row *)(void *)(c->data + c->used);
 	(*row)->next = NULL;
 	(*row)->hash = 0;
-	(*row)->size = (uint32_t)size;
 	p = (*row)->bytes;
 	for (i = 0; i < s->columns; i++)
-		p = put_value(p, &values[i]);
-	assert(p == (*row)->bytes + size);
-	c->used += whole;
+		p = typed_value_store(p, &values[i]);
+	assert(p <= (*row)->bytes + size);
+	(*row)->size = (uint32_t)(p - (*row)->bytes);
+	c->used += aligned(sizeof(struct stored_row) + (*row)->size);
 	s->rows++;
 	return DB_OK;
 }
@@ -229,27 +178,10 @@ struct stored_row *row_store_next(const struct row_store *s, struct row_walk *w)
 
 void row_store_values(const struct row_store *s, const struct stored_row *row, struct query_value *values)
 {
-	const uint8_t *p = row->bytes;
-	uint64_t n;
-	size_t i, k, size;
+	struct rd in = {.p = row->bytes, .left = row->size};
 
-	for (i = 0; i < s->columns; i++) {
-		struct query_value *v = &values[i];
-
-		v->type = (enum query_value_type)(*p & 7);
-		size = *p++ >> 3;
-		for (n = 0, k = 0; k < size; k++)
-			n |= (uint64_t)*p++ << (8 * k);
-		if (v->type == QUERY_INTEGER) {
-			v->integer = (int64_t)(n >> 1) ^ -(int64_t)(n & 1);
-		} else if (v->type == QUERY_REAL) {
-			memcpy(&v->real, &n, sizeof(n));
-		} else if (v->type != QUERY_NULL) {
-			v->data.bytes = (const char *)p;
-			v->data.len = n;
-			p += n;
-		}
-	}
+	for (size_t i = 0; i < s->columns; i++)
+		typed_value_read(&in, &values[i]);
 }
 
 /* ---- by hash */
