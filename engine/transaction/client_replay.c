@@ -24,8 +24,8 @@ static void apply_write_part(const struct segment *g, const struct execution *x,
 	struct lock_receipt old;
 
 	level->is_replay = true;
-	if (replay_value_read_hashed(REPLAY_OF_WRITE, value, x->signer, level->given, &level->old_hash, &old,
-				     &level->picks))
+	if (replay_value_read_locks(REPLAY_OF_WRITE, value, x->signer, level->given, &level->old_hash, &old,
+				    &level->picks))
 		lock_replay_use_receipt(x->claimant, g->on.conn, &old);
 }
 
@@ -65,15 +65,15 @@ static void put_lock_part(struct buf *out, const struct execution *x)
 	const struct row_proof *proof = &search->proof;
 
 	if (proof->is_old || (proof->queries.len > 0 && level != NULL && level->is_plain_read && level->may_mark)) {
-		replay_value_format_hashed(REPLAY_OF_ROWS, out, x->locks->signer, search->statement, proof->hash,
-					   &x->claimant->receipt, &proof->queries);
+		replay_value_format_locks(REPLAY_OF_ROWS, out, x->locks->signer, search->statement, &proof->hash,
+					  &x->claimant->receipt, &proof->queries);
 		return;
 	}
-	replay_value_format_locks(out, x->locks->signer, search->statement, &x->claimant->receipt,
-				  search->picks.len > 0 ? &search->picks : &search->locked_keys);
+	replay_value_format_locks(REPLAY_OF_LOCKS, out, x->locks->signer, search->statement, NULL,
+				  &x->claimant->receipt, search->picks.len > 0 ? &search->picks : &search->locked_keys);
 	if (search->values.hash != 0 && !search->values.is_incomplete)
-		replay_value_format_hashed(REPLAY_OF_VALUES, out, x->locks->signer, search->statement,
-					   search->values.hash, &x->claimant->receipt, &(struct buf){0});
+		replay_value_format_locks(REPLAY_OF_VALUES, out, x->locks->signer, search->statement,
+					  &search->values.hash, &x->claimant->receipt, &(struct buf){0});
 }
 
 void client_replay_put_value(const struct execution *x)
@@ -87,8 +87,8 @@ void client_replay_put_value(const struct execution *x)
 	if (x->locks != NULL && x->locks->signer != NULL)
 		put_lock_part(out, x);
 	if (x->signer != NULL && x->read_committed != NULL && x->is_dml)
-		replay_value_format_hashed(REPLAY_OF_WRITE, out, x->signer, given, x->stored_hash,
-					   &x->claimant->receipt, &x->read_committed->picks);
+		replay_value_format_locks(REPLAY_OF_WRITE, out, x->signer, given, &x->stored_hash,
+					  &x->claimant->receipt, &x->read_committed->picks);
 	if (out->len > 0 && x->claimant != NULL)
 		x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
 	if (x->signer != NULL && x->needs_replay_value)

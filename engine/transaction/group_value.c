@@ -40,7 +40,7 @@ static void format_locks(struct buf *out, const struct replay_signer *signer, co
 
 	buf_put_u64le(&locks, r->catalog_version);
 	buf_put(&locks, r->receipts.data, r->receipts.len);
-	replay_value_format_group_locks(out, signer, s, &locks);
+	replay_value_format_part(out, signer, s, REPLAY_OF_GROUP, &locks);
 	buf_fini(&locks);
 }
 
@@ -103,7 +103,7 @@ struct group_value group_value_read(const char *text, const struct replay_signer
 		take_tape(&r, &tape);
 	else
 		r.time_us = 0;
-	if (replay_value_read_group_locks(text, signer, s, &locks))
+	if (replay_value_read_part(text, signer, s, REPLAY_OF_GROUP, &locks))
 		take_locks(&r, &locks);
 	buf_fini(&tape.bytes);
 	buf_fini(&locks);

@@ -16,8 +16,6 @@
 #define RANDOM_AT      (ROWID_AT + 8)
 #define TERM_TAG       "rowterm"
 #define TERM_SIZE      (sizeof(TERM_TAG) + 8)
-#define LOCK_PREFIX    "lock:"
-#define GROUP_PREFIX   "lock:group:"
 
 /* Signs all of the value behind its signature. The prefix keeps one kind of value from passing for the other. */
 static bool sign(uint8_t out[EVP_MAX_MD_SIZE], const struct replay_signer *signer, const struct query_statement *s,
@@ -165,8 +163,8 @@ bool replay_value_read_receipt(struct rd in, struct lock_receipt *receipt, struc
 	return !in.bad && !picks->failed;
 }
 
-static void put_lock_part(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			  const char *prefix, const struct buf *contents)
+void replay_value_format_part(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			      const char *prefix, const struct buf *contents)
 {
 	const uint8_t signature[SIGNATURE_SIZE] = {0};
 	struct buf value = {.failed = contents->failed};
@@ -191,8 +189,8 @@ static bool parse_locks(const char *text, const char *prefix, struct buf *value)
 	return is_parsed;
 }
 
-static bool read_lock_part(const char *text, const struct replay_signer *signer, const struct query_statement *s,
-			   const char *prefix, struct buf *contents)
+bool replay_value_read_part(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			    const char *prefix, struct buf *contents)
 {
 	struct buf value = {0};
 	const bool is_taken = parse_locks(text, prefix, &value) &&
@@ -205,77 +203,45 @@ static bool read_lock_part(const char *text, const struct replay_signer *signer,
 	return is_taken && !contents->failed;
 }
 
-void replay_value_format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+void replay_value_format_locks(const char *prefix, struct buf *out, const struct replay_signer *signer,
+			       const struct query_statement *s, const uint64_t *hash,
 			       const struct lock_receipt *receipt, const struct buf *picks)
 {
 	struct buf contents = {0};
 
+	if (hash != NULL)
+		buf_put_u64le(&contents, *hash);
 	replay_value_put_receipt(&contents, receipt, picks);
-	put_lock_part(out, signer, s, LOCK_PREFIX, &contents);
+	replay_value_format_part(out, signer, s, prefix, &contents);
 	buf_fini(&contents);
 }
 
-bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
-			     struct lock_receipt *receipt, struct buf *picks)
+bool replay_value_read_locks(const char *prefix, const char *text, const struct replay_signer *signer,
+			     const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
+			     struct buf *picks)
 {
+	const char *part = hash != NULL ? strstr(text, prefix) : text; /* A part without a hash is the first one. */
 	struct buf contents = {0};
-	const bool is_taken =
-	    read_lock_part(text, signer, s, LOCK_PREFIX, &contents) &&
-	    replay_value_read_receipt((struct rd){.p = contents.data, .left = contents.len}, receipt, picks);
-
-	buf_fini(&contents);
-	return is_taken;
-}
-
-void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
-				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,
-				const struct buf *picks)
-{
-	struct buf contents = {0};
-
-	buf_put_u64le(&contents, hash);
-	replay_value_put_receipt(&contents, receipt, picks);
-	put_lock_part(out, signer, s, prefix, &contents);
-	buf_fini(&contents);
-}
-
-bool replay_value_read_hashed(const char *prefix, const char *text, const struct replay_signer *signer,
-			      const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
-			      struct buf *picks)
-{
-	const char *part = strstr(text, prefix);
-	struct buf contents = {0};
-	bool is_taken = part != NULL && read_lock_part(part, signer, s, prefix, &contents);
+	bool is_taken = part != NULL && replay_value_read_part(part, signer, s, prefix, &contents);
 
 	if (is_taken) {
 		struct rd in = {.p = contents.data, .left = contents.len};
-		const uint64_t signed_hash = rd_u64le(&in);
+		const uint64_t signed_hash = hash != NULL ? rd_u64le(&in) : 0;
 
 		is_taken = replay_value_read_receipt(in, receipt, picks);
-		*hash = is_taken ? signed_hash : 0;
+		if (hash != NULL)
+			*hash = is_taken ? signed_hash : 0;
 	}
 	buf_fini(&contents);
 	return is_taken;
 }
 
-void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,
-				     const struct query_statement *s, const struct buf *locks)
-{
-	put_lock_part(out, signer, s, GROUP_PREFIX, locks);
-}
-
-bool replay_value_read_group_locks(const char *text, const struct replay_signer *signer,
-				   const struct query_statement *s, struct buf *locks)
-{
-	return read_lock_part(text, signer, s, GROUP_PREFIX, locks);
-}
-
 bool replay_value_has_group_locks(const char *text)
 {
-	return strncmp(text, GROUP_PREFIX, strlen(GROUP_PREFIX)) == 0;
+	return strncmp(text, REPLAY_OF_GROUP, strlen(REPLAY_OF_GROUP)) == 0;
 }
 
 bool replay_value_has_locks(const char *text)
 {
-	return strncmp(text, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
+	return strncmp(text, REPLAY_OF_LOCKS, strlen(REPLAY_OF_LOCKS)) == 0;
 }

@@ -47,28 +47,25 @@ void replay_value_format(struct buf *out, const struct replay_signer *signer, co
 bool replay_value_read(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 		       uint64_t *time_us, struct random_tape *tape);
 
-/* The same for the lock receipt. Reading also fails if memory is short. */
-void replay_value_format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			       const struct lock_receipt *receipt, const struct buf *picks);
-bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
-			     struct lock_receipt *receipt, struct buf *picks);
-
-/* The same for the parts of READ COMMITTED. */
+/* The same for the parts with a lock receipt. hash is NULL exactly for REPLAY_OF_LOCKS; the others are of READ
+ * COMMITTED. Reading also fails if memory is short. */
+#define REPLAY_OF_LOCKS  "lock:"
 #define REPLAY_OF_WRITE  "lock:write:"
 #define REPLAY_OF_ROWS   "lock:rows:"
 #define REPLAY_OF_VALUES "lock:values:"
-void replay_value_format_hashed(const char *prefix, struct buf *out, const struct replay_signer *signer,
-				const struct query_statement *s, uint64_t hash, const struct lock_receipt *receipt,
-				const struct buf *picks);
-bool replay_value_read_hashed(const char *prefix, const char *text, const struct replay_signer *signer,
-			      const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
-			      struct buf *picks);
+void replay_value_format_locks(const char *prefix, struct buf *out, const struct replay_signer *signer,
+			       const struct query_statement *s, const uint64_t *hash,
+			       const struct lock_receipt *receipt, const struct buf *picks);
+bool replay_value_read_locks(const char *prefix, const char *text, const struct replay_signer *signer,
+			     const struct query_statement *s, uint64_t *hash, struct lock_receipt *receipt,
+			     struct buf *picks);
 
-/* The same for the receipts of a group's partitions (group_value.h), whose prefix is "lock:group:". */
-void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,
-				     const struct query_statement *s, const struct buf *locks);
-bool replay_value_read_group_locks(const char *text, const struct replay_signer *signer,
-				   const struct query_statement *s, struct buf *locks);
+/* The same for a part with any contents, such as the receipts of a group's partitions (group_value.h). */
+#define REPLAY_OF_GROUP "lock:group:"
+void replay_value_format_part(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			      const char *prefix, const struct buf *contents);
+bool replay_value_read_part(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			    const char *prefix, struct buf *contents);
 bool replay_value_has_locks(const char *text); /* of either kind, valid or not */
 bool replay_value_has_group_locks(const char *text);
 

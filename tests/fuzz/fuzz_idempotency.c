@@ -76,13 +76,15 @@ static void check_lock_receipt(const char *text, const uint8_t *data, size_t siz
 
 	buf_printf(&forged, "lock:%s:", text);
 	buf_put_u8(&forged, '\0');
-	FUZZ_CHECK(!replay_value_read_locks(text, &signer, &statement, &found, &picks));
-	FUZZ_CHECK(!replay_value_read_locks((const char *)forged.data, &signer, &statement, &found, &picks));
+	FUZZ_CHECK(!replay_value_read_locks(REPLAY_OF_LOCKS, text, &signer, &statement, NULL, &found, &picks));
+	FUZZ_CHECK(!replay_value_read_locks(REPLAY_OF_LOCKS, (const char *)forged.data, &signer, &statement, NULL,
+					    &found, &picks));
 	buf_put(&picks, data, size);
-	replay_value_format_locks(&value, &signer, &statement, &given, &picks);
+	replay_value_format_locks(REPLAY_OF_LOCKS, &value, &signer, &statement, NULL, &given, &picks);
 	buf_put_u8(&value, '\0');
 	buf_clear(&picks);
-	FUZZ_CHECK(replay_value_read_locks((const char *)value.data, &signer, &statement, &found, &picks));
+	FUZZ_CHECK(replay_value_read_locks(REPLAY_OF_LOCKS, (const char *)value.data, &signer, &statement, NULL, &found,
+					   &picks));
 	FUZZ_CHECK(memcmp(&found, &given, sizeof(given)) == 0 && picks.len == size);
 	FUZZ_CHECK(size == 0 || memcmp(picks.data, data, size) == 0);
 	buf_fini(&forged);
@@ -99,17 +101,17 @@ static void check_write_value(const char *text, const uint8_t *data, size_t size
 	uint64_t hash = 0;
 
 	buf_printf(&value, "lock:write:%s:%c", text, '\0');
-	FUZZ_CHECK(!replay_value_read_hashed(REPLAY_OF_WRITE, text, &signer, &statement, &hash, &receipt, &picks));
-	FUZZ_CHECK(!replay_value_read_hashed(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
-					     &receipt, &picks));
+	FUZZ_CHECK(!replay_value_read_locks(REPLAY_OF_WRITE, text, &signer, &statement, &hash, &receipt, &picks));
+	FUZZ_CHECK(!replay_value_read_locks(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
+					    &receipt, &picks));
 	buf_clear(&value);
 	buf_put(&picks, data, size);
-	replay_value_format_locks(&value, &signer, &statement, &receipt, &picks);
-	replay_value_format_hashed(REPLAY_OF_WRITE, &value, &signer, &statement, 9, &receipt, &picks);
+	replay_value_format_locks(REPLAY_OF_LOCKS, &value, &signer, &statement, NULL, &receipt, &picks);
+	replay_value_format_locks(REPLAY_OF_WRITE, &value, &signer, &statement, &(uint64_t){9}, &receipt, &picks);
 	buf_put_u8(&value, '\0');
 	buf_clear(&picks);
-	FUZZ_CHECK(replay_value_read_hashed(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
-					    &receipt, &picks));
+	FUZZ_CHECK(replay_value_read_locks(REPLAY_OF_WRITE, (const char *)value.data, &signer, &statement, &hash,
+					   &receipt, &picks));
 	FUZZ_CHECK(hash == 9 && picks.len == size);
 	buf_fini(&value);
 	buf_fini(&picks);
