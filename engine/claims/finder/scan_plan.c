@@ -11,31 +11,17 @@
 #define TABLE_ROWS       1e6 /* SQLite assumes about as many without statistics */
 
 /* NULL: the probe evaluates this operator itself. */
-static const char *operator_text(int op)
-{
-	switch (op) {
-	case SQLITE_INDEX_CONSTRAINT_EQ:
-		return "=";
-	case SQLITE_INDEX_CONSTRAINT_NE:
-		return "<>";
-	case SQLITE_INDEX_CONSTRAINT_LT:
-		return "<";
-	case SQLITE_INDEX_CONSTRAINT_LE:
-		return "<=";
-	case SQLITE_INDEX_CONSTRAINT_GT:
-		return ">";
-	case SQLITE_INDEX_CONSTRAINT_GE:
-		return ">=";
-	case SQLITE_INDEX_CONSTRAINT_IS:
-		return "IS";
-	case SQLITE_INDEX_CONSTRAINT_ISNULL:
-		return "IS NULL";
-	case SQLITE_INDEX_CONSTRAINT_ISNOTNULL:
-		return "IS NOT NULL";
-	default:
-		return NULL;
-	}
-}
+static const char *const operator_texts[UINT8_MAX + 1] = {
+    [SQLITE_INDEX_CONSTRAINT_EQ] = "=",
+    [SQLITE_INDEX_CONSTRAINT_NE] = "<>",
+    [SQLITE_INDEX_CONSTRAINT_LT] = "<",
+    [SQLITE_INDEX_CONSTRAINT_LE] = "<=",
+    [SQLITE_INDEX_CONSTRAINT_GT] = ">",
+    [SQLITE_INDEX_CONSTRAINT_GE] = ">=",
+    [SQLITE_INDEX_CONSTRAINT_IS] = "IS",
+    [SQLITE_INDEX_CONSTRAINT_ISNULL] = "IS NULL",
+    [SQLITE_INDEX_CONSTRAINT_ISNOTNULL] = "IS NOT NULL",
+};
 
 /* -1: the column can have no range. */
 static int ranged_column(const struct claim_table *t, int cid)
@@ -89,7 +75,7 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 		const struct sqlite3_index_constraint *c = &info->aConstraint[i];
 		struct scan_term term = {.op = c->op};
 
-		if (!c->usable || operator_text(c->op) == NULL ||
+		if (!c->usable || operator_texts[c->op] == NULL ||
 		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
 			continue;
 		term.collation = collation_named(p->table, sqlite3_vtab_collation(info, i));
@@ -250,7 +236,7 @@ static void put_term(sqlite3_str *out, const struct scan_plan *p, int index, int
 	if (scan_term_has_value(term) && term->collation != p->table->types[term->column].collation)
 		sqlite3_str_appendf(out, " COLLATE %s", collations[term->collation]);
 	if (index != p->list_term) {
-		sqlite3_str_appendf(out, " %s%s", operator_text(term->op), scan_term_has_value(term) ? " ?" : "");
+		sqlite3_str_appendf(out, " %s%s", operator_texts[term->op], scan_term_has_value(term) ? " ?" : "");
 		return;
 	}
 	sqlite3_str_appendall(out, " IN (");
