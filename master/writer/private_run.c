@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/sql/cursor.h"
 #include "common/store/txn_gate.h"
 #include "engine/locks/locked_rows.h"
 #include "engine/query/feed/capture.h"
@@ -106,13 +107,11 @@ static void check_time_slice(struct private_run *run)
 static bool leaves_index_to_steps(const struct private_run *run)
 {
 	const struct job_adoption *a = &run->job->adoption;
-	int spilled = 0, highest;
 
 	if (!a->is_index || run->watch.db == NULL)
 		return false;
-	/* The counter is valid. */
-	sqlite3_db_status(run->watch.db, SQLITE_DBSTATUS_CACHE_SPILL, &spilled, &highest, false);
-	return a->tables.is_outdated || spilled > INDEX_SPILLED_PAGES_MAX;
+	return a->tables.is_outdated ||
+	       sql_status(run->watch.db, SQLITE_DBSTATUS_CACHE_SPILL) > INDEX_SPILLED_PAGES_MAX;
 }
 
 static bool must_stop(void *arg)
