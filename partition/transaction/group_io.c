@@ -142,7 +142,7 @@ static void start_commit(struct http_task *task)
 {
 	struct group_io *io = CONTAINER_OF(task, struct group_io, task);
 
-	group_txn_commit(io->txn, &io->call, 1);
+	group_txn_commit(io->txn, &io->call, 1, NULL);
 }
 
 static void start_abort(struct http_task *task)

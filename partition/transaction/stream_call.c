@@ -688,7 +688,7 @@ static void fence_next(struct stream_call *c)
 
 	memcpy(step.fingerprint, receipts_revoked_fingerprint, sizeof(step.fingerprint));
 	if (sending.partition == 0)
-		group_txn_commit_once(c->t->txn, &c->call, &c->receipt);
+		group_txn_commit(c->t->txn, &c->call, 0, &c->receipt);
 	else if (step_send(&sending, &error) != QUERY_OK)
 		finish(c, &error, true);
 }
@@ -771,7 +771,7 @@ static void start_operation(struct stream_call *c)
 	} else if (h->run.options.key != NULL) {
 		commit_with_key(c);
 	} else {
-		group_txn_commit(*txn, &c->call, 0);
+		group_txn_commit(*txn, &c->call, 0, NULL);
 	}
 }
 

@@ -73,16 +73,15 @@ void group_txn_free(struct group_txn *t); /* NULL is fine */
 void group_txn_execute(struct group_txn *t, struct group_call *call, const struct query_request *request);
 /* Takes the lock "all" in every partition. */
 void group_txn_lock_all(struct group_txn *t, struct group_call *call);
-/* With decider 0 the transaction chooses one. Only group_txn_free() may follow. */
-void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned decider);
-/* The same with an idempotency record, which the decider stores if the transaction has written. If the
- * decider has one already, the transaction is undone, and ends with GROUP_DONE and that record in `found`. */
 struct group_receipt {
 	struct query_request request; /* only its request_id and fingerprint */
 	unsigned bucket;              /* for key_decider() */
 	struct buf record, found;
 };
-void group_txn_commit_once(struct group_txn *t, struct group_call *call, struct group_receipt *receipt);
+/* With decider 0 the transaction chooses one. Only group_txn_free() may follow. receipt may be NULL. It is an
+ * idempotency record, which the decider stores if the transaction has written. If the decider has one already, the
+ * transaction is undone, and ends with GROUP_DONE and that record in `found`. */
+void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned decider, struct group_receipt *receipt);
 /* Runs all statements of the request in an empty transaction, and commits. On GROUP_DONE, response has the response up
  * to its trailer, or call->results has it if result_list_is_wanted(). */
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,
