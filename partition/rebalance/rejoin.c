@@ -56,13 +56,6 @@ static enum query_code run(struct rejoin *r, struct partition_set to, const char
 	return code;
 }
 
-static bool read_row(const struct rejoin *r, unsigned partition, struct query_value *row, size_t columns)
-{
-	struct rd rows = round_rows(&r->m->io->round, partition);
-
-	return step_read_row(&rows, row, columns);
-}
-
 /* ---- checks */
 
 /* Several partitions may be lost at once. But a move must begin again in all members. */
@@ -91,7 +84,7 @@ static enum query_code compare(struct rejoin *r)
 		end = hex_format(end, r->catalog->partitions[p].cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	if (run(r, partition_set_of(r->number), COPY_SQL, r->old_id, ids) != QUERY_OK && error->code != QUERY_SQL_ERROR)
 		return error->code;
-	if (!read_row(r, r->number, copy, COPY_COLUMNS) || copy[COPY_SELF].integer != r->number ||
+	if (!round_read_row(&r->m->io->round, r->number, copy, COPY_COLUMNS) || copy[COPY_SELF].integer != r->number ||
 	    (r->is_restored && !copy[COPY_IS_OF_PARTITION].integer && !copy[COPY_IS_OF_GROUP].integer))
 		return query_error_set(error, QUERY_REMOTE_ERROR,
 				       "another cluster answers at that address, and it was not restored alone from a "
@@ -103,7 +96,7 @@ static enum query_code compare(struct rejoin *r)
 		r->number) != QUERY_OK)
 		return error->code;
 	r->lacks_writes |= !copy[COPY_IS_OF_PARTITION].integer;
-	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0 && read_row(r, p, row, 3);) {
+	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0 && round_read_row(&r->m->io->round, p, row, 3);) {
 		lacks_catalog |= row[0].integer > copy[COPY_VERSION].integer;
 		r->lacks_writes |= row[2].integer > copy[COPY_LSN].integer;
 		r->lost_records = MAX(r->lost_records, row[2].integer - copy[COPY_LSN].integer);
@@ -124,13 +117,13 @@ static enum query_code check_displaced(struct rejoin *r)
 	if (run(r, partition_set_of(r->catalog->self),
 		"SELECT generation, lsn FROM _grizzly_marks WHERE number = %u ORDER BY 1 DESC", r->number) != QUERY_OK)
 		return r->m->io->error.code;
-	if (!read_row(r, r->catalog->self, mark, 2))
+	if (!round_read_row(&r->m->io->round, r->catalog->self, mark, 2))
 		return QUERY_OK;
 	if (run(r, partition_set_of(r->number),
 		"SELECT 1 FROM _grizzly_starts WHERE generation > %lld AND lsn BETWEEN 1 AND %lld - 1",
 		(long long)mark[0].integer, (long long)mark[1].integer) != QUERY_OK)
 		return r->m->io->error.code;
-	r->lacks_writes = read_row(r, r->number, mark, 1);
+	r->lacks_writes = round_read_row(&r->m->io->round, r->number, mark, 1);
 	return QUERY_OK;
 }
 
@@ -174,7 +167,7 @@ static enum query_code finish(struct rejoin *r, unsigned partition, const struct
 		(long long)txn[0].integer, (long long)txn[1].integer) != QUERY_OK)
 		return m->io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
-		if (read_row(r, p, &stamp, 1))
+		if (round_read_row(&r->m->io->round, p, &stamp, 1))
 			step.stamp = MAX(step.stamp, (uint64_t)stamp.integer);
 	step.kind = STEP_KIND_FINISH;
 	step.commits = step.stamp != 0;
@@ -206,7 +199,7 @@ static enum query_code repair(struct rejoin *r)
 	for (unsigned p = 0, in_doubt = 0; (p = partition_set_next(r->present, p)) != 0; in_doubt = 0)
 		while (code == QUERY_OK &&
 		       (code = run(r, partition_set_of(p), prepared, r->number, p, in_doubt)) == QUERY_OK &&
-		       read_row(r, p, txn, 3))
+		       round_read_row(&r->m->io->round, p, txn, 3))
 			code = finish(r, p, txn, &in_doubt);
 	if (code == QUERY_OK)
 		code = copy_send_again(r->m, r->catalog, r->number);

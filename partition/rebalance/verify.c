@@ -145,15 +145,14 @@ static void put_select_identity(struct buf *sql, const struct verification *v)
  * range. */
 static enum query_code find_end(struct verification *v, unsigned partition, struct buf *sql)
 {
-	struct rd rows, end;
+	const struct buf *answer = &v->m->io->round.parts[partition].answer;
 
 	if (send_sql(v, partition_set_of(partition), sql, false) != QUERY_OK)
 		return v->m->io->error.code;
-	rows = end = round_rows(&v->m->io->round, partition);
-	if (step_read_row(&rows, v->row, v->identity_count)) {
+	if (round_read_row(&v->m->io->round, partition, v->row, v->identity_count)) {
 		set_end(v);
 		buf_clear(&v->position);
-		buf_put(&v->position, end.p, end.left);
+		buf_put(&v->position, answer->data, answer->len);
 	}
 	return mover_check(v->m, v->position.failed || v->up_to.failed ? SQLITE_NOMEM : SQLITE_OK);
 }
@@ -194,7 +193,6 @@ static enum query_code count_misplaced(struct verification *v, const char *key, 
 	do {
 		const uint64_t began_ms = clock_mono_ms();
 		struct buf sql = {0};
-		struct rd rows;
 
 		put_select_identity(&sql, v);
 		put_page(&sql, v);
@@ -208,8 +206,7 @@ static enum query_code count_misplaced(struct verification *v, const char *key, 
 		buf_puts(&sql, ")");
 		if (send_sql(v, partition_set_of(partition), &sql, false) != QUERY_OK)
 			return v->m->io->error.code;
-		rows = round_rows(&v->m->io->round, partition);
-		if (!step_read_row(&rows, v->row, 1))
+		if (!round_read_row(&v->m->io->round, partition, v->row, 1))
 			return query_error_set(&v->m->io->error, QUERY_INTERNAL, "partition %u has sent no count",
 					       partition);
 		count += v->row->integer;
@@ -332,7 +329,6 @@ static enum query_code compare_counter(struct verification *v, struct partition_
 {
 	struct partition_set wrong;
 	struct buf sql = {0};
-	struct rd rows;
 
 	assert(v->m->io->txn != NULL);
 	if (!sql_table_exists(v->m->io->conn->db, "main", "sqlite_sequence"))
@@ -345,8 +341,7 @@ static enum query_code compare_counter(struct verification *v, struct partition_
 	*different = partition_set_union(*different, wrong);
 	if (!v->repairs || partition_set_count(wrong) == 0)
 		return QUERY_OK;
-	rows = round_rows(&v->m->io->round, 1);
-	if (!step_read_row(&rows, v->row, 1))
+	if (!round_read_row(&v->m->io->round, 1, v->row, 1))
 		return query_error_set(&v->m->io->error, QUERY_INTERNAL, "partition 1 has sent no counter");
 	buf_puts(&sql, "DELETE FROM main.sqlite_sequence WHERE name = ");
 	sql_put_quoted(&sql, v->t.name, strlen(v->t.name), '\'');
@@ -501,12 +496,9 @@ static enum query_code find_unswept(struct verification *v, struct partition_set
 	buf_puts(&sql, "SELECT 1 WHERE (SELECT max(rowid) FROM _grizzly_intake) = 0");
 	if (send_sql(v, among, &sql, false) != QUERY_OK)
 		return v->m->io->error.code;
-	for (unsigned p = 0; (p = partition_set_next(among, p)) != 0;) {
-		struct rd rows = round_rows(&v->m->io->round, p);
-
-		if (step_read_row(&rows, &(struct query_value){0}, 1))
+	for (unsigned p = 0; (p = partition_set_next(among, p)) != 0;)
+		if (round_read_row(&v->m->io->round, p, &(struct query_value){0}, 1))
 			partition_set_add(&v->searched, p);
-	}
 	return QUERY_OK;
 }
 

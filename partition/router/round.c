@@ -74,6 +74,13 @@ struct rd round_rows(const struct round *r, unsigned partition)
 	return (struct rd){.p = r->parts[partition].answer.data, .left = r->parts[partition].answer.len};
 }
 
+bool round_read_row(const struct round *r, unsigned partition, struct query_value *row, size_t columns)
+{
+	struct rd rows = round_rows(r, partition);
+
+	return step_read_row(&rows, row, columns);
+}
+
 unsigned round_failed(const struct round *r)
 {
 	unsigned p = 0;
@@ -108,11 +115,10 @@ static void on_round(struct round *r)
 
 	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;) {
 		const struct query_error *error = &r->parts[p].error;
-		struct rd rows = round_rows(r, p);
 
 		if (error->code != QUERY_OK && error->code != QUERY_SQL_ERROR) {
 			query_error_set(&s->error, error->code, "%s", error->message);
-		} else if (step_read_row(&rows, &value, 1) && value.type == QUERY_INTEGER) {
+		} else if (round_read_row(r, p, &value, 1) && value.type == QUERY_INTEGER) {
 			s->value = value.integer;
 			s->found = p;
 		}

@@ -29,6 +29,8 @@ void round_start_sql(struct round *r, struct front_worker *worker, const char *s
 		     size_t param_count);
 /* The rows that this SQL has returned in a partition, for step_read_row(); none if it has failed. */
 struct rd round_rows(const struct round *r, unsigned partition);
+/* Reads the first of them, which has that many columns. False: there is none. */
+bool round_read_row(const struct round *r, unsigned partition, struct query_value *row, size_t columns);
 /* The lowest partition that has failed, or 0. */
 unsigned round_failed(const struct round *r);
 /* A partition's answer to the step `describe`, for json_free(); NULL if it has given none. */

@@ -72,9 +72,7 @@ static enum query_code run(const struct source *s, struct partition_set in, bool
 
 static bool read_row(const struct source *s, unsigned partition, struct query_value *row, size_t columns)
 {
-	struct rd rows = round_rows(&s->io->round, partition);
-
-	return step_read_row(&rows, row, columns) && row->type == QUERY_INTEGER;
+	return round_read_row(&s->io->round, partition, row, columns) && row->type == QUERY_INTEGER;
 }
 
 /* Sets *seq to the last record that all targets have. */

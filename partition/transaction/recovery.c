@@ -280,10 +280,9 @@ static void drop_outcomes(struct round *round)
 
 	buf_puts(&ids, "[0");
 	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;) {
-		struct rd rows = round_rows(round, p);
 		struct query_value row[2];
 
-		if (!step_read_row(&rows, row, 2)) {
+		if (!round_read_row(round, p, row, 2)) {
 			away |= (uint64_t)1 << p % 64;
 			continue;
 		}
