@@ -7,29 +7,16 @@
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
+#include "common/store/adoption/btree.h"
 #include "common/store/db_header.h"
 #include "common/wal/record.h"
 
-#define DEPTH_MAX   20 /* SQLite's own limit */
-#define INNER_INDEX 2
-#define INNER_TABLE 5
-#define LEAF_INDEX  10
-#define LEAF_TABLE  13
+#define DEPTH_MAX 20 /* SQLite's own limit */
 
 struct node {
-	uint32_t pgno;
-	uint32_t cell_count;
+	struct btree_page page;
 	uint32_t next; /* the next cell to look at; on an inner page also the next child */
 	uint8_t bytes[WAL_PAGE_SIZE];
-};
-
-/* A row where it lies: rowid or key, and the beginning of its record. */
-struct cell {
-	int64_t rowid;
-	uint64_t len;         /* of the record */
-	const uint8_t *bytes; /* as much of it as lies on the page */
-	uint32_t local;
-	uint32_t overflow; /* the page that holds more of it; 0: none does */
 };
 
 struct changed_rows {
@@ -45,7 +32,10 @@ struct changed_rows {
 	bool has_rowids;
 	int leaf_depth;
 	int depth; /* of the page being looked at; -1: the table is done */
-	struct cell cell;
+	struct btree_cell cell; /* of the row found last */
+	const uint8_t *record;  /* the part of its record that lies on the page */
+	uint32_t overflow;      /* the page that holds more of it; 0: none does */
+	struct refusal why;     /* only takes the messages of btree.h */
 	struct buf key; /* of the row found last, where it does not lie on one page */
 	struct node nodes[DEPTH_MAX];
 };
@@ -105,114 +95,39 @@ static enum db_err read_page(struct changed_rows *c, uint32_t pgno, uint8_t *out
 	return DB_OK;
 }
 
-static uint8_t *header_of(struct node *n)
-{
-	return n->bytes + (n->pgno == 1 ? DB_HEADER_BYTES : 0);
-}
-
-static bool is_inner(struct node *n)
-{
-	return header_of(n)[0] == INNER_TABLE || header_of(n)[0] == INNER_INDEX;
-}
-
 static enum db_err read_node(struct changed_rows *c, uint32_t pgno, int depth, struct errmsg *em)
 {
 	struct node *n = &c->nodes[depth];
-	const uint8_t *header;
 	enum db_err err = read_page(c, pgno, n->bytes, em);
 
 	if (err != DB_OK)
 		return err;
-	n->pgno = pgno;
 	n->next = 0;
-	header = header_of(n);
-	n->cell_count = load_u16be(header + 3);
-	if ((header[0] != INNER_TABLE && header[0] != LEAF_TABLE && header[0] != INNER_INDEX &&
-	     header[0] != LEAF_INDEX) ||
-	    header + (is_inner(n) ? 12 : 8) + 2 * (size_t)n->cell_count > n->bytes + WAL_PAGE_SIZE)
+	if (!btree_parse_page(&n->page, n->bytes, pgno, c->usable, &c->why) || n->page.type == BTREE_OVERFLOW)
 		return damaged(pgno, em);
 	if (c->long_values != NULL)
 		page_set_remove(c->long_values, pgno);
 	return DB_OK;
 }
 
-/* NULL: the page is damaged. */
-static const uint8_t *cell_at(struct node *n, uint32_t i)
-{
-	const uint8_t *pointers = header_of(n) + (is_inner(n) ? 12 : 8);
-	uint32_t offset = load_u16be(pointers + 2 * (size_t)i);
-
-	return offset >= 8 && offset <= WAL_PAGE_SIZE - 4 ? n->bytes + offset : NULL;
-}
-
 /* The i-th child of an inner page, the last one behind all cells; 0: the page is damaged. */
-static uint32_t child_at(struct node *n, uint32_t i)
+static uint32_t child_at(struct changed_rows *c, const struct node *n, uint32_t i)
 {
-	const uint8_t *cell;
+	struct btree_cell cell = {.child_at = n->page.cell_offsets_at - PGNO_BYTES};
 
-	if (i == n->cell_count)
-		return load_u32be(header_of(n) + 8);
-	cell = cell_at(n, i);
-	return cell == NULL ? 0 : load_u32be(cell);
+	if (i < n->page.cell_count && !btree_read_cell(&n->page, i, &cell, &c->why))
+		return 0;
+	return load_u32be(n->bytes + cell.child_at);
 }
 
 /* ---- rows */
 
-/* SQLite's integers of 1 to 9 bytes. False: it does not end before `end`. */
-static bool get_varint(const uint8_t **at, const uint8_t *end, uint64_t *value)
-{
-	int i;
-
-	*value = 0;
-	for (i = 0; *at < end; i++) {
-		uint8_t byte = *(*at)++;
-
-		if (i == 8) {
-			*value = *value << 8 | byte;
-			return true;
-		}
-		*value = *value << 7 | (byte & 0x7f);
-		if (byte < 0x80)
-			return true;
-	}
-	return false;
-}
-
-/* How much of a record lies on the row's own page. */
-static uint32_t local_bytes(const struct changed_rows *c, uint64_t len)
-{
-	uint32_t max = c->has_rowids ? c->usable - 35 : (c->usable - 12) * 64 / 255 - 23;
-	uint32_t min = (c->usable - 12) * 32 / 255 - 23;
-	uint32_t fitting;
-
-	if (len <= max)
-		return (uint32_t)len;
-	fitting = min + (uint32_t)((len - min) % (c->usable - 4));
-	return fitting <= max ? fitting : min;
-}
-
 static enum db_err parse_cell(struct changed_rows *c, struct node *n, uint32_t i, struct errmsg *em)
 {
-	const uint8_t *at = cell_at(n, i), *end = n->bytes + WAL_PAGE_SIZE;
-	struct cell *cell = &c->cell;
-	uint64_t rowid = 0;
-
-	if (at == NULL)
-		return damaged(n->pgno, em);
-	at += is_inner(n) ? 4 : 0; /* a child's page number */
-	if (!get_varint(&at, end, &cell->len) || (c->has_rowids && !get_varint(&at, end, &rowid)))
-		return damaged(n->pgno, em);
-	cell->rowid = (int64_t)rowid;
-	cell->bytes = at;
-	cell->local = local_bytes(c, cell->len);
-	cell->overflow = 0;
-	if (cell->local > (size_t)(end - at))
-		return damaged(n->pgno, em);
-	if (cell->local == cell->len)
-		return DB_OK;
-	if (cell->local + 4 > (size_t)(end - at) || cell->len / WAL_PAGE_SIZE > c->size_pages)
-		return damaged(n->pgno, em);
-	cell->overflow = load_u32be(at + cell->local);
+	if (!btree_read_cell(&n->page, i, &c->cell, &c->why) || c->cell.payload_size / WAL_PAGE_SIZE > c->size_pages)
+		return damaged(n->page.pgno, em);
+	c->record = n->bytes + c->cell.payload_at;
+	c->overflow = c->cell.overflow_at != 0 ? load_u32be(n->bytes + c->cell.overflow_at) : 0;
 	return DB_OK;
 }
 
@@ -220,8 +135,8 @@ static enum db_err parse_cell(struct changed_rows *c, struct node *n, uint32_t i
 static enum db_err claim_long_value(struct changed_rows *c, bool *any, struct errmsg *em)
 {
 	uint8_t page[WAL_PAGE_SIZE];
-	uint32_t pgno = c->cell.overflow;
-	uint64_t left = c->cell.len - c->cell.local;
+	uint32_t pgno = c->overflow;
+	uint64_t left = c->cell.payload_size - c->cell.local_size;
 	enum db_err err = DB_OK;
 
 	*any = false;
@@ -244,8 +159,8 @@ static enum db_err is_wanted(struct changed_rows *c, const struct node *n, bool 
 	bool any = false;
 	enum db_err err = DB_OK;
 
-	*wanted = c->wanted == ROWS_ALL || page_set_has(c->changed, n->pgno);
-	if (c->long_values != NULL && c->cell.overflow != 0 && (*wanted || c->wanted == ROWS_WITH_LONG_VALUES))
+	*wanted = c->wanted == ROWS_ALL || page_set_has(c->changed, n->page.pgno);
+	if (c->long_values != NULL && c->overflow != 0 && (*wanted || c->wanted == ROWS_WITH_LONG_VALUES))
 		err = claim_long_value(c, &any, em);
 	if (c->wanted == ROWS_WITH_LONG_VALUES)
 		*wanted = any;
@@ -257,13 +172,13 @@ static enum db_err is_wanted(struct changed_rows *c, const struct node *n, bool 
 /* Reads the i-th child of the inner page at c->depth, unless nothing on it can be wanted, and goes there. */
 static enum db_err descend(struct changed_rows *c, struct node *n, uint32_t i, struct errmsg *em)
 {
-	uint32_t pgno = child_at(n, i);
+	uint32_t pgno = child_at(c, n, i);
 	enum db_err err;
 
 	if (c->depth + 1 == c->leaf_depth && c->wanted == ROWS_ON_CHANGED_PAGES && !page_set_has(c->changed, pgno))
 		return DB_OK;
 	err = read_node(c, pgno, c->depth + 1, em);
-	if (err == DB_OK && is_inner(&c->nodes[c->depth + 1]) != (c->depth + 1 < c->leaf_depth))
+	if (err == DB_OK && btree_is_interior(&c->nodes[c->depth + 1].page) != (c->depth + 1 < c->leaf_depth))
 		err = damaged(pgno, em);
 	c->depth += err == DB_OK;
 	return err;
@@ -272,16 +187,16 @@ static enum db_err descend(struct changed_rows *c, struct node *n, uint32_t i, s
 enum db_err changed_rows_begin(struct changed_rows *c, uint32_t root, enum rows_wanted wanted, struct errmsg *em)
 {
 	enum db_err err = read_node(c, root, 0, em);
-	uint8_t kind = header_of(&c->nodes[0])[0];
+	const enum btree_type type = c->nodes[0].page.type;
 
-	c->has_rowids = kind == INNER_TABLE || kind == LEAF_TABLE;
+	c->has_rowids = type == BTREE_TABLE_INTERIOR || type == BTREE_TABLE_LEAF;
 	c->wanted = wanted;
 	c->depth = 0;
 	/* All leaves are at one depth. */
-	for (c->leaf_depth = 0; err == DB_OK && is_inner(&c->nodes[c->leaf_depth]); c->leaf_depth++) {
+	for (c->leaf_depth = 0; err == DB_OK && btree_is_interior(&c->nodes[c->leaf_depth].page); c->leaf_depth++) {
 		if (c->leaf_depth + 1 == DEPTH_MAX)
 			return damaged(root, em);
-		err = read_node(c, child_at(&c->nodes[c->leaf_depth], 0), c->leaf_depth + 1, em);
+		err = read_node(c, child_at(c, &c->nodes[c->leaf_depth], 0), c->leaf_depth + 1, em);
 	}
 	return err;
 }
@@ -297,14 +212,15 @@ enum db_err changed_rows_next(struct changed_rows *c, bool *found, struct errmsg
 	while (err == DB_OK && !*found && c->depth >= 0) {
 		n = &c->nodes[c->depth];
 		leaf = c->depth == c->leaf_depth;
-		if (n->next > n->cell_count || (leaf && n->next == n->cell_count)) {
+		if (n->next > n->page.cell_count || (leaf && n->next == n->page.cell_count)) {
 			c->depth--;
 			continue;
 		}
 		i = n->next++;
 		if (!leaf)
 			err = descend(c, n, i, em);
-		if (err != DB_OK || i == n->cell_count || (!leaf && c->has_rowids)) /* there inner pages hold no rows */
+		if (err != DB_OK || i == n->page.cell_count ||
+		    (!leaf && c->has_rowids)) /* there inner pages hold no rows */
 			continue;
 		err = parse_cell(c, n, i, em);
 		if (err == DB_OK)
@@ -319,17 +235,17 @@ enum db_err changed_rows_next(struct changed_rows *c, bool *found, struct errmsg
 static enum db_err record_begin(struct changed_rows *c, uint64_t len, const uint8_t **out, struct errmsg *em)
 {
 	uint8_t page[WAL_PAGE_SIZE];
-	uint32_t pgno = c->cell.overflow;
+	uint32_t pgno = c->overflow;
 	enum db_err err;
 	size_t part;
 
-	*out = c->cell.bytes;
-	if (len <= c->cell.local)
+	*out = c->record;
+	if (len <= c->cell.local_size)
 		return DB_OK;
-	if (len > c->cell.len)
-		return damaged(c->nodes[c->depth < 0 ? 0 : c->depth].pgno, em);
+	if (len > c->cell.payload_size)
+		return damaged(c->nodes[c->depth < 0 ? 0 : c->depth].page.pgno, em);
 	buf_clear(&c->key);
-	buf_put(&c->key, c->cell.bytes, c->cell.local);
+	buf_put(&c->key, c->record, c->cell.local_size);
 	while (c->key.len < len && !c->key.failed) {
 		err = read_page(c, pgno, page, em);
 		if (err != DB_OK)
@@ -371,13 +287,12 @@ static int bind_field(const struct changed_rows *c, sqlite3_stmt *stmt, int i, u
 }
 
 /* Where in the record the values begin that follow the first key_count ones. */
-static bool key_end(const uint8_t *types, const uint8_t *end, int key_count, uint64_t *at)
+static bool key_end(const uint8_t *record, uint32_t types_at, uint32_t header_len, int key_count, uint64_t *at)
 {
 	uint64_t type;
-	int i;
 
-	for (i = 0; i < key_count; i++) {
-		if (!get_varint(&types, end, &type))
+	for (int i = 0; i < key_count; i++) {
+		if (!btree_read_varint(record, &types_at, header_len, &type))
 			return false;
 		*at += value_bytes(type);
 	}
@@ -386,29 +301,31 @@ static bool key_end(const uint8_t *types, const uint8_t *end, int key_count, uin
 
 enum db_err changed_rows_bind_key(struct changed_rows *c, sqlite3_stmt *stmt, int key_count, struct errmsg *em)
 {
-	const uint8_t *at = c->cell.bytes, *record, *types;
+	const uint8_t *record;
+	uint32_t at = 0;
 	uint64_t header_len, end, type;
 	enum db_err err;
 	int i, rc = SQLITE_OK;
 
 	if (c->has_rowids)
-		return sqlite3_bind_int64(stmt, 1, c->cell.rowid) == SQLITE_OK
+		return sqlite3_bind_int64(stmt, 1, (sqlite3_int64)c->cell.rowid) == SQLITE_OK
 			   ? DB_OK
 			   : errmsg_set(em, DB_NOMEM, "no memory for a key");
-	if (!get_varint(&at, at + c->cell.local, &header_len) || header_len > c->cell.len)
+	if (!btree_read_varint(c->record, &at, c->cell.local_size, &header_len) || header_len > c->cell.payload_size)
 		return errmsg_set(em, DB_CORRUPT, "a row has no header");
 	end = header_len;
 	err = record_begin(c, header_len, &record, em);
-	if (err == DB_OK && !key_end(record + (at - c->cell.bytes), record + header_len, key_count, &end))
+	if (err == DB_OK && !key_end(record, at, (uint32_t)header_len, key_count, &end))
 		err = errmsg_set(em, DB_CORRUPT, "a row is shorter than its key");
 	if (err == DB_OK)
 		err = record_begin(c, end, &record, em);
 	if (err != DB_OK)
 		return err;
-	types = record + (at - c->cell.bytes);
-	for (i = 0, end = header_len; i < key_count && rc == SQLITE_OK; i++, end += value_bytes(type)) {
-		get_varint(&types, record + header_len, &type); /* it was read before */
+	end = header_len;
+	for (i = 0; i < key_count && rc == SQLITE_OK && btree_read_varint(record, &at, (uint32_t)header_len, &type);
+	     i++) {
 		rc = bind_field(c, stmt, i + 1, type, record + end);
+		end += value_bytes(type);
 	}
 	return rc == SQLITE_OK ? DB_OK : errmsg_set(em, DB_NOMEM, "no memory for a key");
 }

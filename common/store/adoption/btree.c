@@ -8,7 +8,7 @@
 #define CELL_OFFSET_BYTES 2u
 #define VARINT_BYTES_MAX  9u
 
-static bool is_interior(const struct btree_page *p)
+bool btree_is_interior(const struct btree_page *p)
 {
 	return p->type == BTREE_INDEX_INTERIOR || p->type == BTREE_TABLE_INTERIOR;
 }
@@ -18,25 +18,29 @@ static uint32_t cell_offsets_end(const struct btree_page *p)
 	return p->cell_offsets_at + p->cell_count * CELL_OFFSET_BYTES;
 }
 
-bool btree_open_page(struct btree_page *p, const struct db_view *v, uint32_t pgno, struct refusal *why)
+bool btree_parse_page(struct btree_page *p, const uint8_t *bytes, uint32_t pgno, uint32_t usable_size,
+		      struct refusal *why)
 {
-	const uint8_t *bytes = db_view_page(v, pgno, why);
 	const uint32_t header_at = pgno == 1 ? DB_HEADER_BYTES : 0;
 
-	*p = (struct btree_page){
-	    .bytes = bytes, .pgno = pgno, .usable_size = page_format_usable_size(v->format), .type = BTREE_OVERFLOW};
-	if (bytes == NULL)
-		return false;
+	*p = (struct btree_page){.bytes = bytes, .pgno = pgno, .usable_size = usable_size, .type = BTREE_OVERFLOW};
 	if (pgno != 1 && load_u32be(bytes) <= DB_VIEW_PAGES_MAX)
 		return true;
 	p->type = bytes[header_at];
-	if (!is_interior(p) && p->type != BTREE_INDEX_LEAF && p->type != BTREE_TABLE_LEAF)
+	if (!btree_is_interior(p) && p->type != BTREE_INDEX_LEAF && p->type != BTREE_TABLE_LEAF)
 		return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u has the unknown type %u", pgno, bytes[header_at]);
 	p->cell_count = load_u16be(bytes + header_at + CELL_COUNT_AT);
-	p->cell_offsets_at = header_at + LEAF_HEADER_BYTES + (is_interior(p) ? PGNO_BYTES : 0);
+	p->cell_offsets_at = header_at + LEAF_HEADER_BYTES + (btree_is_interior(p) ? PGNO_BYTES : 0);
 	if (cell_offsets_end(p) > p->usable_size)
 		return refuse(why, ADOPTION_BAD_STRUCTURE, "page %u has no room for %u cells", pgno, p->cell_count);
 	return true;
+}
+
+bool btree_open_page(struct btree_page *p, const struct db_view *v, uint32_t pgno, struct refusal *why)
+{
+	const uint8_t *bytes = db_view_page(v, pgno, why);
+
+	return bytes != NULL && btree_parse_page(p, bytes, pgno, page_format_usable_size(v->format), why);
 }
 
 bool btree_read_varint(const uint8_t *bytes, uint32_t *at, uint32_t end, uint64_t *value)
@@ -75,20 +79,19 @@ static uint32_t local_size(const struct btree_page *p, uint64_t payload_size)
 static bool parse_cell(const struct btree_page *p, uint32_t at, struct btree_cell *cell)
 {
 	const bool has_rowid = p->type == BTREE_TABLE_LEAF || p->type == BTREE_TABLE_INTERIOR;
-	uint64_t payload_size = 0, rowid;
 
-	if (is_interior(p)) {
+	if (btree_is_interior(p)) {
 		cell->child_at = at;
 		at += PGNO_BYTES;
 	}
-	if (p->type != BTREE_TABLE_INTERIOR && !btree_read_varint(p->bytes, &at, p->usable_size, &payload_size))
+	if (p->type != BTREE_TABLE_INTERIOR && !btree_read_varint(p->bytes, &at, p->usable_size, &cell->payload_size))
 		return false;
-	if (has_rowid && !btree_read_varint(p->bytes, &at, p->usable_size, &rowid))
+	if (has_rowid && !btree_read_varint(p->bytes, &at, p->usable_size, &cell->rowid))
 		return false;
 	cell->payload_at = at;
-	cell->local_size = local_size(p, payload_size);
+	cell->local_size = local_size(p, cell->payload_size);
 	at += cell->local_size;
-	if (cell->local_size < payload_size) {
+	if (cell->local_size < cell->payload_size) {
 		cell->overflow_at = at;
 		at += PGNO_BYTES;
 	}
@@ -130,7 +133,7 @@ bool btree_visit_pointers(const struct db_view *v, uint32_t pgno, btree_visitor 
 		if (cell.overflow_at != 0 && !visit_at(&p, cell.overflow_at, visit, arg, why))
 			return false;
 	}
-	return !is_interior(&p) || visit_at(&p, p.cell_offsets_at - PGNO_BYTES, visit, arg, why);
+	return !btree_is_interior(&p) || visit_at(&p, p.cell_offsets_at - PGNO_BYTES, visit, arg, why);
 }
 
 struct collector {

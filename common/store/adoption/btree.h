@@ -31,6 +31,7 @@ struct btree_page {
 
 struct btree_cell {
 	uint32_t child_at; /* 0 in a leaf */
+	uint64_t rowid, payload_size;
 	uint32_t payload_at;
 	uint32_t local_size;  /* of the part of the payload that is in this page */
 	uint32_t overflow_at; /* 0 if that part is the whole payload */
@@ -38,6 +39,9 @@ struct btree_cell {
 
 /* Reads the header of a page that is in use. */
 bool btree_open_page(struct btree_page *p, const struct db_view *v, uint32_t pgno, struct refusal *why) MUST_CHECK;
+bool btree_parse_page(struct btree_page *p, const uint8_t *bytes, uint32_t pgno, uint32_t usable_size,
+		      struct refusal *why) MUST_CHECK;
+bool btree_is_interior(const struct btree_page *p);
 bool btree_read_cell(const struct btree_page *p, uint32_t index, struct btree_cell *cell,
 		     struct refusal *why) MUST_CHECK;
 /* Reads the varint at *at and moves *at behind it. Returns false if it does not fit before end. */
