@@ -1,14 +1,12 @@
 /* lost_writes.c - see lost_writes.h. One mutex guards the list; the file is written under it, which is rare. */
 #include "replica/salvage/lost_writes.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include <xxhash.h>
 
 #include "common/base/buf.h"
@@ -96,27 +94,13 @@ static enum db_err decode(struct lost_writes *l, const uint8_t *bytes, size_t le
 
 static enum db_err read_file(struct lost_writes *l, struct errmsg *em)
 {
-	int fd = open(l->path, O_RDONLY | O_CLOEXEC);
-	enum db_err err = DB_OK;
 	struct buf bytes = {0};
-	ssize_t got = 1;
+	enum db_err err = textfile_read(&bytes, AT_FDCWD, l->path, FILE_BYTES_MAX, em);
 
-	if (fd < 0)
-		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", l->path);
-	while (got > 0 && bytes.len <= FILE_BYTES_MAX && buf_reserve(&bytes, 65536)) {
-		got = read(fd, bytes.data + bytes.len, 65536);
-		if (got > 0)
-			bytes.len += (size_t)got;
-	}
-	if (got < 0)
-		err = errmsg_errno(em, errno, "cannot read \"%s\"", l->path);
-	else if (bytes.failed)
-		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	else
+	if (err == DB_OK || err == DB_INVALID) /* A file that is too large counts as damaged. */
 		err = decode(l, bytes.data, bytes.len, em);
-	close(fd);
 	buf_fini(&bytes);
-	return err;
+	return err == DB_NOTFOUND ? DB_OK : err;
 }
 
 static void encode(const struct lost_writes *l, struct buf *out)

@@ -26,9 +26,9 @@
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/config/service_dir.h"
-#include "common/auth/token.h"
 #include "common/file/program.h"
 #include "supervisor/commands/other_hosts.h"
+#include "supervisor/net/host_link.h"
 #include "supervisor/process/procfs.h"
 
 #define NODE_DESCRIPTORS 512u /* of a node beside its clients: about what the default settings need */
@@ -53,19 +53,14 @@ static void error_of(unsigned *errors, const char *text)
 static void check_tokens(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
 	struct errmsg em = {0};
-	char *token = NULL;
-	size_t i;
+	char token[HOST_KEY_MAX];
 
-	if (in_data_dir && access(DATADIR_TOKEN, F_OK) == 0 && token_load(&token, DATADIR_TOKEN, &em) != DB_OK)
+	if (in_data_dir && access(DATADIR_TOKEN, F_OK) == 0 && host_key_load(token, DATADIR_TOKEN, &em) != DB_OK)
 		error_of(errors, em.text);
-	free(token);
-	for (i = 0; in_data_dir && i < c->remote.node_count; i++) {
-		token = NULL;
-		/* A node that lacks the token of another one starts all the same. */
-		if (token_load(&token, c->remote.nodes[i].token_file, &em) != DB_OK)
+	/* A node that lacks the token of another one starts all the same. */
+	for (size_t i = 0; in_data_dir && i < c->remote.node_count; i++)
+		if (host_key_load(token, c->remote.nodes[i].token_file, &em) != DB_OK)
 			warn_of("remote.nodes \"%s\": %s", c->remote.nodes[i].address, em.text);
-		free(token);
-	}
 }
 
 static void warn_of_path(const char *subject, const char *path, const char *failure)

@@ -79,13 +79,10 @@ static enum db_err await_claim(bool *is_asked, const struct members *m, const st
 
 static bool has_config_of_a_join(void)
 {
-	const size_t len = strlen(ADMISSION_CONFIG_MARK);
-	struct buf text = {0};
-	bool has = textfile_read(&text, AT_FDCWD, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, NULL) == DB_OK &&
-		   text.len >= len && memcmp(text.data, ADMISSION_CONFIG_MARK, len) == 0;
+	char start[sizeof(ADMISSION_CONFIG_MARK)];
 
-	buf_fini(&text);
-	return has;
+	textfile_read_start(start, sizeof(start), DATADIR_CONFIG);
+	return strcmp(start, ADMISSION_CONFIG_MARK) == 0;
 }
 
 static enum db_err check_address(const struct members *m, const struct cluster_config *config, const char *host,
